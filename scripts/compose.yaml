@@ -1,9 +1,11 @@
 # The servers of scripts/servers for those who have Docker and no Debian, on fixed ports:
 #
+#   scripts/certs .servers/certs
 #   docker compose -f scripts/compose.yaml up --detach --wait
 #   export OUTRIDER_TEST_POSTGRES='postgres://postgres@127.0.0.1:25432/outrider?sslmode=disable'
 #   export OUTRIDER_TEST_POSTGRES_POOLER='postgres://postgres@127.0.0.1:26432/outrider?sslmode=disable'
 #   export OUTRIDER_TEST_MYSQL=mysql://root@127.0.0.1:23306/
+#   export OUTRIDER_TEST_MYSQL_CERTS=$PWD/.servers/certs
 #   export OUTRIDER_TEST_MARIADB=mysql://root@127.0.0.1:23307/
 #   export OUTRIDER_TEST_KAFKA=127.0.0.1:29092
 #   export OUTRIDER_TEST_KAFKA_SASL=kafka://outrider:outrider-secret@127.0.0.1:29093
@@ -65,6 +67,10 @@ services:
       - --performance-schema=OFF
       - --mysqlx=OFF
       - --default-authentication-plugin=mysql_native_password
+      - --ssl-ca=/certs/ca.pem
+      - --ssl-cert=/certs/server.pem
+      - --ssl-key=/certs/server-key.pem
+    volumes: ["../.servers/certs:/certs:ro"]
     environment:
       MYSQL_ALLOW_EMPTY_PASSWORD: "yes"
     ports: ["127.0.0.1:23306:3306"]
@@ -84,6 +90,10 @@ services:
       - --server-id=1
       - --log-bin=binlog
       - --binlog-format=ROW
+      - --ssl-ca=/certs/ca.pem
+      - --ssl-cert=/certs/server.pem
+      - --ssl-key=/certs/server-key.pem
+    volumes: ["../.servers/certs:/certs:ro"]
     environment:
       MARIADB_ALLOW_EMPTY_ROOT_PASSWORD: "yes"
     ports: ["127.0.0.1:23307:3306"]

@@ -84,6 +84,9 @@ func TestComposeIsAsTheServersScript(t *testing.T) {
 	}
 	used := map[string]bool{}
 	for _, m := range variable.FindAllStringSubmatch(text, -1) {
+		if strings.HasSuffix(m[1], "_CERTS") {
+			continue // a directory, not an address
+		}
 		if a := regexp.MustCompile(`127\.0\.0\.1:(\d+)`).FindStringSubmatch(m[2]); a != nil && published[a[1]] {
 			used[a[1]] = true
 			continue
