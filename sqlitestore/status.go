@@ -115,6 +115,7 @@ func (t *tally) add(state store.State, n, at int64) {
 		t.OldestPending = max(t.OldestPending, age)
 	case store.Waiting:
 		t.Waiting.N += n
+		t.OldestPending = max(t.OldestPending, age)
 	case store.Scheduled:
 		t.Scheduled.N += n
 	case store.Failed:
