@@ -79,6 +79,7 @@ func (c *statusCmd) Run(a *app) error {
 func writeStatus(w io.Writer, s store.Status) {
 	if s.Workers {
 		writeTasks(w, s)
+		writeWarnings(w, s)
 		return
 	}
 	rows := [][]string{{"DESTINATION", "OLDEST", "PENDING", "PUBLISHING", "WAITING", "SCHEDULED", "FAILED", "BLOCKED KEYS", "LANES HELD"}}
@@ -109,6 +110,10 @@ func writeStatus(w io.Writer, s store.Status) {
 			fmt.Fprintf(w, "%s: %s\n", d.Name, left)
 		}
 	}
+	writeWarnings(w, s)
+}
+
+func writeWarnings(w io.Writer, s store.Status) {
 	for _, x := range s.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", line(x, 500))
 	}
