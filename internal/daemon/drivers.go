@@ -61,7 +61,7 @@ func openStore(ctx context.Context, s config.Source, log *slog.Logger, inspect b
 	var err error
 	switch {
 	case s.Table != nil:
-		st, err = openTable(ctx, s, log)
+		st, err = openTable(ctx, s, log, inspect)
 	case s.Postgres != nil:
 		st, err = openPostgres(ctx, *s.Postgres, log, inspect)
 	case s.MySQL != nil:
@@ -78,11 +78,11 @@ func openStore(ctx context.Context, s config.Source, log *slog.Logger, inspect b
 }
 
 // openTable opens a table of events that was there before.
-func openTable(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
+func openTable(ctx context.Context, s config.Source, log *slog.Logger, inspect bool) (store.Store, error) {
 	switch {
 	case s.Postgres != nil:
 		c := s.Postgres
-		st, err := pgstore.OpenTable(ctx, pgstore.Config{DSN: c.DSN.Reveal(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}, *s.Table)
+		st, err := pgstore.OpenTable(ctx, pgstore.Config{DSN: c.DSN.Reveal(), Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}, *s.Table)
 		if err != nil {
 			return nil, err // not st, whose nil would be none
 		}
