@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"context"
+	"crypto/md5"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -15,23 +16,35 @@ import (
 // mysql is for MariaDB, too.
 type mysql struct{}
 
-// mysqlLock is the name of the lock that migrations hold. Such names are the
-// server's, not the database's, and have 64 characters at most.
-const mysqlLock = "concat('outrider ', md5(coalesce(database(), '')))"
+// mysqlLockName returns the name of the migration lock as an SQL literal. Lock
+// names are server-wide and limited to 64 characters, so it holds a hash of the
+// database name. The hash is computed here because MySQL 9.6 has no md5(). It must
+// stay MD5, or different releases would not exclude each other.
+func mysqlLockName(ctx context.Context, c *sql.Conn) (string, error) {
+	var database []byte // binary, so that the connection's character set has no effect
+	if err := c.QueryRowContext(ctx, "select cast(database() as binary)").Scan(&database); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("'outrider %x'", md5.Sum(database)), nil
+}
 
 // lock takes a lock of the session, as one of a transaction would end with the
 // first table that is made. A runner that dies loses it with its connection. A
 // day is as long as it takes.
 func (mysql) lock(ctx context.Context, c *sql.Conn) (func(), error) {
 	none := func() {}
+	name, err := mysqlLockName(ctx, c)
+	if err != nil {
+		return none, err
+	}
 	var got sql.NullBool
-	if err := c.QueryRowContext(ctx, "select get_lock("+mysqlLock+", 86400)").Scan(&got); err != nil {
+	if err := c.QueryRowContext(ctx, "select get_lock("+name+", 86400)").Scan(&got); err != nil {
 		return none, err
 	}
 	if !got.Bool {
 		return none, errors.New("another one has held the lock for a day")
 	}
-	return func() { conclude(ctx, c, "do release_lock("+mysqlLock+")") }, nil
+	return func() { conclude(ctx, c, "do release_lock("+name+")") }, nil
 }
 
 func (mysql) exists(tables ...string) string {
