@@ -178,6 +178,9 @@ func (e *events) checkColumn(what, name string, fixed bool, classes []class) err
 func (e *events) checkStatus() error {
 	s := e.Status
 	if s == nil {
+		if len(e.AlsoPending)+len(e.IgnoreStatus) > 0 {
+			return errors.New("ignore_status and AlsoPending require a status column")
+		}
 		return nil
 	}
 	if err := e.checkColumn("status.column", s.Column, false, nil); err != nil {
@@ -185,24 +188,32 @@ func (e *events) checkStatus() error {
 	}
 	c := e.columns[s.Column]
 	seen := map[string]string{}
-	for _, w := range []struct{ what, word string }{
-		{"pending", s.Pending}, {"publishing", s.Publishing}, {"published", s.Published}, {"failed", s.Failed},
-	} {
+	type setting struct{ what, word string }
+	settings := []setting{{"status.pending", s.Pending}, {"status.publishing", s.Publishing}, {"status.published", s.Published}, {"status.failed", s.Failed}}
+	settings = slices.DeleteFunc(settings, func(w setting) bool { return w.word == "" })
+	for _, value := range e.AlsoPending {
+		settings = append(settings, setting{"status.pending", value})
+	}
+	for _, value := range e.IgnoreStatus {
+		settings = append(settings, setting{"ignore_status", value})
+	}
+	if slices.Contains(e.AlsoPending, s.Discarded) && s.Discarded != s.Published {
+		return fmt.Errorf("status.pending: %q is also status.discarded", s.Discarded)
+	}
+	for _, w := range settings {
 		switch {
-		case w.word == "":
-			continue
 		case w.word == "NULL" && !c.Null:
-			return fmt.Errorf("status.%s: column %s cannot be NULL", w.what, s.Column)
+			return fmt.Errorf("%s: column %s cannot be NULL", w.what, s.Column)
 		case w.word != "NULL" && len(c.Words) > 0 && !slices.Contains(c.Words, w.word):
-			return outrider.WithHint(fmt.Errorf("status.%s: %q is no value of column %s", w.what, w.word, s.Column), "it is one of "+strings.Join(c.Words, ", "))
+			return outrider.WithHint(fmt.Errorf("%s: %q is no value of column %s", w.what, w.word, s.Column), "it is one of "+strings.Join(c.Words, ", "))
 		case w.word != "NULL" && c.Length > 0 && len([]rune(w.word)) > c.Length:
-			return fmt.Errorf("status.%s: %q does not fit column %s, which is %s", w.what, w.word, s.Column, c.Type)
+			return fmt.Errorf("%s: %q does not fit column %s, which is %s", w.what, w.word, s.Column, c.Type)
 		case w.word != "NULL" && (c.class == integer || c.class == booleans) && !isNumber(w.word) && w.word != "true" && w.word != "false":
-			return fmt.Errorf("status.%s: %q is no value of column %s, which is %s", w.what, w.word, s.Column, c.Type)
+			return fmt.Errorf("%s: %q is no value of column %s, which is %s", w.what, w.word, s.Column, c.Type)
 		case seen[w.word] != "":
-			return fmt.Errorf("status.%s: %q is what %s is, too", w.what, w.word, seen[w.word])
+			return fmt.Errorf("%s: %q is what %s is, too", w.what, w.word, seen[w.word])
 		}
-		seen[w.word] = w.what
+		seen[w.word] = strings.TrimPrefix(w.what, "status.")
 	}
 	return nil
 }

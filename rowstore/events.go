@@ -142,7 +142,7 @@ func (e *events) says(word string) bool { return e.Status != nil && word != "" }
 func (e *events) conditions() {
 	switch {
 	case e.Status != nil:
-		e.open = e.is(e.Status.Pending)
+		e.open = e.isAny(e.pendingValues())
 	case e.Delivered == byMark:
 		e.open = e.col(e.PublishedAt) + ` is null`
 	case e.Delivered == byNote:

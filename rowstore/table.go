@@ -44,6 +44,11 @@ type Table struct {
 	// What is sent.
 	Payload string `yaml:"payload" means:"nothing"`
 
+	// What a number in the payload or headers column means on PostgreSQL. With read, it refers to a
+	// large object, whose content is sent. With none, it is data. With auto, a number that matches a
+	// large object is refused as ambiguous. Columns of type oid or lo are always read.
+	LargeObjects string `yaml:"large_objects" means:"auto" enum:"auto|read|none"`
+
 	// The payload's content type, or =TEXT.
 	ContentType string `yaml:"content_type" default:"=application/json"`
 
@@ -74,6 +79,15 @@ type Table struct {
 
 	// Where a row stands, in the table's own words.
 	Status *Status `yaml:"status"`
+
+	// AlsoPending lists status values that mean "to be sent" in addition to Status.Pending, such as
+	// RETRY. They are read but never written. In a configuration file they follow the first value
+	// of status.pending.
+	AlsoPending []string
+
+	// Status values of rows that are never to be sent, such as CANCELLED. These rows are not
+	// reported as unmapped and do not block their key.
+	IgnoreStatus []string `yaml:"ignore_status" means:"none"`
 
 	// How often it was tried.
 	Attempts string `yaml:"attempts"`
@@ -136,7 +150,8 @@ type Status struct {
 	// Its name.
 	Column string `yaml:"column" default:"status"`
 
-	// To be sent.
+	// To be sent. A configuration file may list several values, as in [PENDING, RETRY]; the relay
+	// writes only the first.
 	Pending string `yaml:"pending" default:"PENDING"`
 
 	// In somebody's hands. Publishers that know the word then leave the row alone.

@@ -1,0 +1,48 @@
+package config
+
+import (
+	"reflect"
+
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+var tableType = reflect.TypeFor[*rowstore.Table]()
+
+// table decodes the mapping of an adopted table. status.pending may be a list: its first value
+// becomes Status.Pending and the others Table.AlsoPending.
+func (d *decoder) table(n *node, path string) *rowstore.Table {
+	t := &rowstore.Table{}
+	at := join(path, "status.pending")
+	switch pending := child(child(n, "status"), "pending"); {
+	case pending == nil:
+	case pending.kind == null, pending.kind == sequence && len(pending.items) == 0:
+		d.fail(pending.position, at, `has no value; enter the status value of rows that wait to be sent, or "NULL" in quotes if their status is NULL`)
+		*pending = node{kind: scalar, position: pending.position}
+	case pending.kind == sequence:
+		t.AlsoPending = make([]string, len(pending.items)-1)
+		for i, item := range pending.items {
+			if item.kind == null {
+				d.fail(item.position, at, `has an item without a value; write "NULL" in quotes for rows whose status is NULL`)
+				item.kind = scalar
+			} else if i > 0 {
+				d.field(item, reflect.ValueOf(&t.AlsoPending[i-1]).Elem(), "", at)
+			}
+		}
+		*pending = *pending.items[0]
+	}
+	d.structure(n, reflect.ValueOf(t).Elem(), path)
+	return t
+}
+
+// child returns the value of a key, or nil if n is nil or lacks the key.
+func child(n *node, key string) *node {
+	if n == nil {
+		return nil
+	}
+	for _, e := range n.entries {
+		if e.key == key {
+			return e.value
+		}
+	}
+	return nil
+}
