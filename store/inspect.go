@@ -105,7 +105,17 @@ type DestinationStatus struct {
 	FailedByType map[string]int64 `json:"failed_by_type,omitempty"`
 	BlockedKeys  Count            `json:"blocked_keys"`
 	Leases       []LeaseStatus    `json:"leases"`
+	// Excluded counts the stored events that are older than the destination's
+	// start position.
+	Excluded Count `json:"excluded,omitzero"`
+	// IncludeSQL is a statement that makes the excluded events pending, to be run
+	// while the relays are stopped. It is empty for a Retirer, whose destination
+	// is retired and added again instead.
+	IncludeSQL string `json:"include_sql,omitempty"`
 }
+
+// ReasonBeforeStart is the Entry.Reason of an Excluded event.
+const ReasonBeforeStart = "written before the destination started"
 
 // LeaseStatus shows who has which lanes.
 type LeaseStatus struct {
@@ -171,7 +181,7 @@ type Entry struct {
 	Unordered bool
 	State     State
 	// Reason says why a pending one waits: "new", "retry", "due later",
-	// "held behind ROW".
+	// "held behind ROW". For an excluded event it is ReasonBeforeStart.
 	Reason    string
 	Attempts  int
 	Class     string

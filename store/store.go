@@ -298,6 +298,9 @@ const (
 	Failed
 	// Discarded by an operator.
 	Discarded
+	// Excluded: not sent, because the event is older than the destination's
+	// start position. An Inspector reports it; it is never an outcome.
+	Excluded
 )
 
 // String is the state's name as people see it.
@@ -313,6 +316,8 @@ func (s State) String() string {
 		return "FAILED"
 	case Discarded:
 		return "DISCARDED"
+	case Excluded:
+		return "EXCLUDED"
 	default:
 		return "UNCHANGED"
 	}
