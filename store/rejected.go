@@ -1,0 +1,9 @@
+package store
+
+import "errors"
+
+// ErrRowRejected reports that the database rejected a write to particular rows, for example
+// because of a constraint or a trigger. Operator.Retry and Operator.Skip return it together
+// with the number of other events, which they did change. Tasks.End returns it after it has
+// recorded the task as failed; the call need not be repeated.
+var ErrRowRejected = errors.New("the database rejected the write")
