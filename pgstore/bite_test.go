@@ -9,8 +9,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// These hold what no other test was found to miss when its line was taken out
-// of the code: see docs/BITES.md.
+// These tests cover faults that mutation testing found no other test to detect.
 
 // What commits while a window is being read, with an id that lies in it, is not
 // part of it: whoever read the page again after a death would else read

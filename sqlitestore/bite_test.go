@@ -11,8 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// These hold what no other test was found to miss when its line was taken out
-// of the code: see docs/BITES.md.
+// These tests cover faults that mutation testing found no other test to detect.
 
 // impatient is a connection to the file that does not wait for others.
 func impatient(t *testing.T, db *testDB) *sql.DB {

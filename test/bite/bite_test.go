@@ -1,102 +1,12 @@
 package main
 
 import (
-	"flag"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
-
-var update = flag.Bool("update", false, "write docs/BITES.md anew")
-
-var root = filepath.Join("..", "..")
-
-func table(t *testing.T) []*entry {
-	t.Helper()
-	entries, err := load("table")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return entries
-}
-
-// texts are all of the project's code, to look for names of subtests in.
-func texts(t *testing.T) string {
-	t.Helper()
-	var all strings.Builder
-	for _, pattern := range []string{"*.go", "*/*.go", "*/*/*.go"} {
-		files, err := filepath.Glob(filepath.Join(root, pattern))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, f := range files {
-			b, err := os.ReadFile(f)
-			if err != nil {
-				t.Fatal(err)
-			}
-			all.Write(b)
-		}
-	}
-	return all.String()
-}
-
-// The table fits the code as it is: lines that are not there any more, or a test
-// that has another name, would make it a list of what was once so.
-func TestTableFitsTheCode(t *testing.T) {
-	code := texts(t)
-	subtest := func(name string) bool {
-		return strings.Contains(code, `"`+name+`"`) || strings.Contains(code, `"`+strings.ReplaceAll(name, "_", " ")+`"`)
-	}
-	for _, e := range table(t) {
-		if err := e.check(root, subtest); err != nil {
-			t.Errorf("%s: %s: %v", e.at, e.name, err)
-		}
-	}
-}
-
-// Nothing is left out: each invariant and each known fault has something that
-// was taken away, and there are no others.
-func TestTableIsWhole(t *testing.T) {
-	ts, err := topics(root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(ts) < 30 || ts[0].id != "1" || ts[9].id != "10" {
-		t.Fatalf("invariants and cases were not found in the documents: %v", ts)
-	}
-	entries := table(t)
-	for _, x := range ts {
-		if !slices.ContainsFunc(entries, func(e *entry) bool { return slices.Contains(e.tags, x.id) }) {
-			t.Errorf("nothing in the table is for %s: %s", x.id, x.text)
-		}
-	}
-	for _, e := range entries {
-		for _, tag := range e.tags {
-			if !slices.ContainsFunc(ts, func(x topic) bool { return x.id == tag }) {
-				t.Errorf("%s: %s is for %q, which is neither an invariant nor a case", e.at, e.name, tag)
-			}
-		}
-	}
-}
-
-func TestDocument(t *testing.T) {
-	ts, err := topics(root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := document(ts, table(t))
-	file := filepath.Join(root, "docs", "BITES.md")
-	if *update {
-		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := os.ReadFile(file); err != nil || string(got) != want {
-		t.Errorf("docs/BITES.md is not what the table says (%v): go test ./test/bite -update", err)
-	}
-}
 
 // The runner tells apart what it is there to tell apart, on a module of its own.
 func TestRunner(t *testing.T) {

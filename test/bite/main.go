@@ -1,25 +1,23 @@
-// Bite shows that the tests bite: for each line of a table that something rests
-// on, it takes the line away and sees that the test fails which is there for
-// it, and fails for that reason. Nothing in the tree is changed: the compiler is
-// given other files in place of some (go build -overlay).
+// Bite runs mutation tests for the delivery invariants. It applies each patch in
+// table/invariants.txt with go build -overlay, leaving the source tree unchanged,
+// and checks that the named test fails for the expected reason.
 //
-// The tables are in table/*.txt. An entry looks like this, and is shown in
-// docs/BITES.md:
+// Run make bite before a release. The patches depend on source text, so make test
+// does not check them. An entry has this format:
 //
 //	== name
-//	for: 2 LSE-01
-//	gone: what is taken away, in a sentence without a capital and a full stop
+//	for: the number of the invariant
+//	gone: the fault that the patch introduces
 //	test: pgstore TestStore/Lease/SettleAfterTakeOver
-//	says: a regular expression that matches what the test then says
+//	says: a regular expression that matches the failure
 //	--- pgstore/writes.go
-//	 a line that stays, to make the place clear
-//	-a line that is taken away
-//	+what stands there instead, if anything
+//	 a context line
+//	-a removed line
+//	+an added line
 //
-// What it is for are invariants of docs/DESIGN.md and cases of docs/FAULTS.md.
-// The lines have to be in the file exactly once. A test that fails by not
-// coming to an end has "hangs: 20s" in place of says. "args" are for the test's
-// binary and "env" for its environment; an entry can change several places.
+// The context and removed lines must occur exactly once in the file. An entry can
+// have several patches. If the test is expected to hang, "hangs: 20s" replaces
+// "says". "args" and "env" set the test binary's arguments and environment.
 package main
 
 import (
@@ -36,7 +34,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	only := flag.String("only", "", "names, invariants, cases, files or folders, with commas between")
+	only := flag.String("only", "", "names, invariants, files or folders, with commas between")
 	part := flag.String("part", "1/1", "which part of how many, such as 2/5")
 	list := flag.Bool("list", false, "show what there is and run nothing")
 	quick := flag.Bool("quick", false, "do not see first that the tests pass as the code is")

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
-	"go/parser"
-	"go/token"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -182,23 +179,10 @@ func (d *edit) apply(text string) (string, error) {
 	return (whole[:at] + neu + whole[at+len(old):])[1:], nil
 }
 
-// impatience has tests give up sooner on what never comes: without a line that
-// something rests on, that is how many of them fail.
-var impatience = map[string][]edit{
-	"pgstore": {suiteLimit, {file: "pgstore/watch_test.go",
-		old: "	deadline := time.Now().Add(time.Minute)", new: "	deadline := time.Now().Add(15 * time.Second)"}},
-	"sqlitestore": {suiteLimit},
-	"memstore":    {suiteLimit},
-}
-
-var suiteLimit = edit{file: "storetest/storetest.go", old: "const limit = time.Minute", new: "const limit = 15 * time.Second"}
-
 // mutate gives the changed files, by their name.
 func (e *entry) mutate(root string) (map[string]string, error) {
 	out := map[string]string{}
-	edits := slices.Concat(impatience[e.pkg], e.edits)
-	for i := range edits {
-		d := &edits[i]
+	for _, d := range e.edits {
 		text, ok := out[d.file]
 		if !ok {
 			b, err := os.ReadFile(filepath.Join(root, d.file))
@@ -214,50 +198,6 @@ func (e *entry) mutate(root string) (map[string]string, error) {
 		out[d.file] = text
 	}
 	return out, nil
-}
-
-var testFunc = regexp.MustCompile(`(?m)^func (Test[A-Za-z0-9_]*)\(`)
-
-// check finds out without running anything whether an entry still fits the
-// code: its lines are there, once, what it makes of them is Go, and its test
-// is there. names are all texts that subtests can have as a name.
-func (e *entry) check(root string, names func(string) bool) error {
-	changed, err := e.mutate(root)
-	if err != nil {
-		return err
-	}
-	for name, text := range changed {
-		if filepath.Ext(name) != ".go" {
-			continue
-		}
-		if _, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution); err != nil {
-			return fmt.Errorf("what the change makes is no Go: %w", err)
-		}
-	}
-	files, err := filepath.Glob(filepath.Join(root, e.pkg, "*_test.go"))
-	if err != nil {
-		return err
-	}
-	parts := strings.Split(e.test, "/")
-	found := false
-	for _, f := range files {
-		b, err := os.ReadFile(f)
-		if err != nil {
-			return err
-		}
-		found = found || slices.ContainsFunc(testFunc.FindAllSubmatch(b, -1), func(m [][]byte) bool {
-			return bytes.Equal(m[1], []byte(parts[0]))
-		})
-	}
-	if !found {
-		return fmt.Errorf("package %s has no %s", e.pkg, parts[0])
-	}
-	for _, p := range parts[1:] {
-		if !names(p) {
-			return fmt.Errorf("no test has the part %q of %s", p, e.test)
-		}
-	}
-	return nil
 }
 
 // files are those that an entry changes.
