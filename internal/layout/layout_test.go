@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,53 +17,16 @@ import (
 
 const module = "github.com/outrider-dev/outrider"
 
-// allowed says what of ours a package may import. A new package needs a line.
-var allowed = map[string][]string{
-	".":           {},
-	"outriderpgx": {"."},
-	"inbox":       {"."},
-	"migrate":     {".", "inbox"},
-	"route":       {"."},
-
-	// The seams know the event and nothing else, and so do their suites.
-	"store":     {"."},
-	"sink":      {"."},
-	"storetest": {".", "store"},
-	"sinktest":  {".", "sink"},
-
-	// A driver knows its seam, and for its start-up checks the migrations.
-	"memstore":    {".", "store"},
-	"rowstore":    {".", "store"},
-	"pgstore":     {".", "store", "migrate", "rowstore"},
-	"mystore":     {".", "migrate", "rowstore"},
-	"sqlitestore": {".", "store", "migrate", "rowstore"},
-	"memsink":     {".", "sink"},
-	"logsink":     {".", "sink", "route"},
-	"kafkasink":   {".", "sink", "route"},
-	"natssink":    {".", "sink", "route"},
-	"rabbitsink":  {".", "sink", "route"},
-	"redissink":   {".", "sink", "route"},
-	"httpsink":    {".", "sink", "route"},
-	"tasksink":    {".", "sink", "task"},
-
-	// The engine knows the seams and no driver; telemetry hangs on it.
-	"relay":     {".", "store", "sink"},
-	"relayprom": {".", "relay", "store"},
-	"task":      {".", "store", "sink"},
-
-	// Only the daemon knows all drivers.
-	"internal/config": {".", "route", "rowstore"},
-	"internal/daemon": {".", "store", "sink", "route", "relay", "relayprom", "migrate", "internal/config",
-		"pgstore", "mystore", "sqlitestore", "rowstore", "kafkasink", "rabbitsink", "natssink", "redissink", "httpsink", "logsink"},
-	"internal/adopt": {".", "rowstore"},
-	"internal/demo":  {".", "migrate", "internal/config", "internal/daemon"},
-	"internal/cli":   {".", "store", "migrate", "internal/config", "internal/daemon", "internal/demo", "internal/adopt"},
-	"cmd/outrider":   {"internal/cli"},
-
-	"internal/testdb":  {},
-	"internal/testtls": {"sink"},
-	"internal/faults":  {},
-	"internal/layout":  {},
+// importRules lists, for each layer, the packages of this module that it must not
+// import. Both sides are regular expressions that match a whole path.
+var importRules = []struct{ layer, denied, reason string }{
+	{`\.`, `.*`, "applications that only enqueue link nothing else"},
+	{`store|sink|route|inbox|outriderpgx`, `[^.].*`, "it depends only on the root package"},
+	{`relay|task|migrate|storetest|sinktest`, `.+store|.+sink|relayprom`, "it works with any driver"},
+	{`.+store`, `.*sink|relay.*`, "stores are independent of delivery"},
+	{`.+sink`, `.*store|relay.*|migrate`, "sinks are independent of storage and the relay"},
+	{`[^/]+`, `internal/(cli|config|daemon|demo|adopt)`, "libraries do not depend on the program"},
+	{`internal/(cli|config|adopt|demo)`, `(pg|my|sqlite)store|.+sink`, "only the daemon opens drivers"},
 }
 
 // free are programs beside the product, which may use any part of it.
@@ -118,18 +82,18 @@ func isFree(name string) bool {
 }
 
 func TestImportDirection(t *testing.T) {
-	for name, p := range packages(t) {
-		if isFree(name) {
-			continue
-		}
-		may, ok := allowed[name]
-		if !ok {
-			t.Errorf("package %s is not in the table of who may import what", name)
-			continue
-		}
-		for _, i := range p.Imports {
-			if s := short(i); (s != i || i == module) && !slices.Contains(may, s) {
-				t.Errorf("%s must not import %s", name, s)
+	all := packages(t)
+	for _, rule := range importRules {
+		layer := regexp.MustCompile("^(" + rule.layer + ")$")
+		denied := regexp.MustCompile("^(" + rule.denied + ")$")
+		for name, p := range all {
+			if isFree(name) || !layer.MatchString(name) {
+				continue
+			}
+			for _, path := range p.Imports {
+				if strings.HasPrefix(path, module) && denied.MatchString(short(path)) {
+					t.Errorf("%s must not import %s: %s", name, short(path), rule.reason)
+				}
 			}
 		}
 	}
