@@ -79,7 +79,9 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, er
 		}
 	}
 	l.mu.Unlock()
-	marked := func(r row) bool { return l.st.events.marks() || r.x != nil && r.x.state == waiting }
+	marked := func(r row) bool {
+		return l.st.events.marks() || r.unreadable != nil || r.x != nil && r.x.state == waiting
+	}
 	if len(b.later) == 0 && !slices.ContainsFunc(c.rows, marked) {
 		return c, nil
 	}
@@ -305,11 +307,22 @@ func (b *fresh) unknown(id place) bool {
 	if x := b.xs.rows[id]; x != nil && x.state != pending {
 		return false
 	}
-	if p, ok := l.passed[id]; ok && l.excluded(p.key, b.xs) && p.in == l.bursts[p.key] {
+	if p, ok := l.passed[id]; ok && b.excluded(p.key, id) && p.in == l.bursts[p.key] {
 		b.waits(p.key)
 		return false
 	}
 	return true
+}
+
+// excluded reports whether a row must wait for other rows of its key. Called with mu held.
+func (b *fresh) excluded(key string, id place) bool {
+	if key == "" {
+		return false
+	}
+	_, stopped := b.l.stopped[key]
+	_, burst := b.l.bursts[key]
+	_, touched := b.l.looks.touched[key]
+	return stopped || burst || touched || b.xs.blocks(key, id)
 }
 
 // waits notes that something comes when what is in hand is settled. Called with mu
@@ -336,7 +349,7 @@ func (b *fresh) choose(ids []place, rows map[place]*row) {
 		switch {
 		case !l.Lanes.Has(r.rec.Lane):
 			l.others[id] = struct{}{}
-		case l.excluded(key, b.xs):
+		case b.excluded(key, id):
 			l.pass(id, key)
 			b.waits(key)
 		case r.x == nil && r.due > b.now && b.now > 0:

@@ -23,6 +23,8 @@ type row struct {
 	rec     outrider.Record
 	version int64 // of the row, where it has one; or made1, where that is noted
 	due     int64 // of the next try, as the table says; 0: nothing
+
+	unreadable error // names a cell that could not be converted; the row must not be sent
 }
 
 // scanner reads rows; number is the outbox's.
@@ -66,8 +68,11 @@ func (s scanner) scan(rows *sql.Rows, out *row, extra ...any) error {
 // written.
 func (c *reader) scan(rows *sql.Rows, out *row) error {
 	if err := rows.Scan(c.dest...); err != nil {
-		return err
+		if out.unreadable, err = c.scanReadable(rows, err); err != nil {
+			return err
+		}
 	}
+	c.attempts = min(max(c.attempts, 0), math.MaxInt32-2) // callers add to it and store 32 bits
 	rec := &out.rec
 	out.at, out.due = c.at.place(), c.next.Int64
 	id := c.idOf(out.at)
