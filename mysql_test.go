@@ -3,7 +3,6 @@ package outrider_test
 import (
 	"database/sql"
 	"fmt"
-	"net/url"
 	"strings"
 	"testing"
 
@@ -163,11 +162,7 @@ func TestMySQLIDsAscend(t *testing.T) {
 // openMySQL opens what testdb gives, with more of the driver's parameters.
 func openMySQL(t testing.TB, dsn, params string) *sql.DB {
 	t.Helper()
-	u, err := url.Parse(dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	db, err := sql.Open("mysql", fmt.Sprintf("%s@tcp(%s)%s?%s", u.User, u.Host, u.Path, params))
+	db, err := sql.Open("mysql", testdb.WithParams(testdb.MySQLDriverDSN(t, dsn), params))
 	if err != nil {
 		t.Fatal(err)
 	}

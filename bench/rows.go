@@ -60,7 +60,10 @@ func withMySQL(dsn string, do func(*sql.DB) error) error {
 }
 
 // onMySQL is the URL of a database on the server that another URL names.
-func onMySQL(url, name string) string { return url[:strings.LastIndexByte(url, '/')+1] + name }
+func onMySQL(url, name string) string {
+	base, _, _ := strings.Cut(url, "?")
+	return base[:strings.LastIndexByte(base, '/')+1] + name + url[len(base):]
+}
 
 // onServer does something in none of its databases.
 func onServer(server string, do func(*sql.DB) error) error {

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"net/url"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -28,22 +27,15 @@ import (
 // onAll runs a test on each kind of database, with a table for what work writes.
 func onAll(t *testing.T, test func(t *testing.T, db *sql.DB, in *inbox.Inbox)) {
 	t.Helper()
-	mysql := func(dsn string) string {
-		u, err := url.Parse(dsn)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return fmt.Sprintf("%s@tcp(%s)%s", u.User, u.Host, u.Path)
-	}
 	for name, open := range map[string]func(t *testing.T) (driver, dsn string, d outrider.Dialect){
 		"postgres": func(t *testing.T) (string, string, outrider.Dialect) {
 			return "pgx", testdb.Postgres(t), outrider.Postgres
 		},
 		"mysql": func(t *testing.T) (string, string, outrider.Dialect) {
-			return "mysql", mysql(testdb.MySQL(t)), outrider.MySQL
+			return "mysql", testdb.MySQLDriverDSN(t, testdb.MySQL(t)), outrider.MySQL
 		},
 		"mariadb": func(t *testing.T) (string, string, outrider.Dialect) {
-			return "mysql", mysql(testdb.MariaDB(t)), outrider.MySQL
+			return "mysql", testdb.MySQLDriverDSN(t, testdb.MariaDB(t)), outrider.MySQL
 		},
 		"sqlite": func(t *testing.T) (string, string, outrider.Dialect) {
 			return "sqlite", filepath.Join(t.TempDir(), "db") + "?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_txlock=immediate", outrider.SQLite

@@ -5,7 +5,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"net/url"
 	"regexp"
 	"strings"
@@ -30,11 +29,7 @@ func onMySQL(t *testing.T, test func(t *testing.T, dsn string)) {
 
 func openMySQL(t *testing.T, dsn string) *sql.DB {
 	t.Helper()
-	u, err := url.Parse(dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	config, err := mysql.ParseDSN(fmt.Sprintf("%s@tcp(%s)%s", u.User, u.Host, u.Path))
+	config, err := mysql.ParseDSN(testdb.MySQLDriverDSN(t, dsn))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,6 +119,9 @@ func TestMySQLInterrupted(t *testing.T) {
 		u, err := url.Parse(dsn)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if u.Query().Has("ssl-ca") {
+			t.Skip("the proxy cannot match statements on an encrypted connection")
 		}
 		proxy := faults.NewProxy(t, u.Host)
 		u.Host = proxy.Addr()

@@ -19,7 +19,7 @@ func TestStartErrorsOfMySQL(t *testing.T) {
 				"wrong password": {strings.Replace(dsn, "root@", "root:wrong@", 1), "look at user and password of the DSN"},
 				"no server":      {"mysql://u@127.0.0.1:1/x", "connection refused | look at the address, and whether the server is up"},
 				"no port":        {"mysql://u:s3cr3t@h:x/y", "the DSN cannot be read"},
-				"unknown TLS":    {dsn + "?tls=maybe", "unknown config name: maybe"},
+				"unknown TLS":    {testdb.WithParams(dsn, "tls=maybe"), "unknown config name: maybe"},
 			} {
 				if got := startError(t, fmt.Sprintf("listen: off\nsources: [{name: s, mysql: {dsn: %q}}]", c.dsn)+toLog); !strings.Contains(got, c.want) {
 					t.Errorf("%s:\ngot  %s\nwant %s", what, got, c.want)

@@ -45,7 +45,31 @@ func mysqlDatabase(t testing.TB, key string) string {
 			t.Errorf("testdb: drop database %s: %v", name, err)
 		}
 	})
-	return strings.TrimSuffix(server, "/") + "/" + name
+	u, err := url.Parse(server)
+	if err != nil {
+		t.Fatalf("testdb: %s: %v", key, err)
+	}
+	u.Path = "/" + name
+	return u.String()
+}
+
+// WithParams appends name=value parameters to a DSN that may already have some.
+func WithParams(dsn string, params ...string) string {
+	separator := "?"
+	if strings.Contains(dsn, "?") {
+		separator = "&"
+	}
+	return dsn + separator + strings.Join(params, "&")
+}
+
+// MySQLDriverDSN converts a URL from MySQL or MariaDB to the form that sql.Open takes.
+func MySQLDriverDSN(t testing.TB, dsn string) string {
+	t.Helper()
+	config, err := mysqlConfig(dsn)
+	if err != nil {
+		t.Fatalf("testdb: %v", err)
+	}
+	return config.FormatDSN()
 }
 
 // dropMySQL first ends the connections to the database: a transaction that one of them left open keeps
@@ -79,8 +103,7 @@ func dropMySQL(server, name string) error {
 	return err
 }
 
-// openMySQL takes a URL as MySQL returns it. By itself a server waits for a lock for days.
-func openMySQL(dsn string) (*sql.DB, error) {
+func mysqlConfig(dsn string) (*mysql.Config, error) {
 	u, err := url.Parse(dsn)
 	if err != nil {
 		return nil, err
@@ -92,6 +115,16 @@ func openMySQL(dsn string) (*sql.DB, error) {
 	config.Net, config.Addr, config.DBName = "tcp", u.Host, strings.TrimPrefix(u.Path, "/")
 	config.User = u.User.Username()
 	config.Passwd, _ = u.User.Password()
+	config.TLSConfig, err = registerMySQLTLS(u)
+	return config, err
+}
+
+// openMySQL takes a URL as MySQL returns it. By itself a server waits for a lock for days.
+func openMySQL(dsn string) (*sql.DB, error) {
+	config, err := mysqlConfig(dsn)
+	if err != nil {
+		return nil, err
+	}
 	config.Params = map[string]string{"lock_wait_timeout": "5"}
 	connector, err := mysql.NewConnector(config)
 	if err != nil {
