@@ -1,6 +1,7 @@
 package mystore
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -16,44 +17,64 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-// ParseDSN reads a URL such as mysql://user:password@host:3306/database, or
-// mariadb://, as a configuration of the driver. Parameters are the driver's own,
-// such as tls=true; a socket is given by ?socket=/path/to/mysqld.sock.
+// ParseDSN converts a URL such as mysql://user:password@host:3306/database, or
+// mariadb://, to a driver configuration. It accepts the driver's parameters, such as
+// tls=true, session variables, and these:
+//
+//   - socket: the path of a Unix socket to use instead of host and port.
+//   - ssl-mode: DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY, as in
+//     MySQL's client. With any parameter below, the default is VERIFY_IDENTITY.
+//   - ssl-ca: a PEM file with the CAs to trust instead of the system's. It raises
+//     REQUIRED to VERIFY_CA.
+//   - ssl-cert and ssl-key: PEM files with a client certificate and its key.
+//   - ssl-server-name: the name to verify. Default: the URL's host.
+//
+// ParseDSN reads the files. It rejects contradictory TLS settings and well-known
+// parameters of other clients. Its errors do not contain the password.
 func ParseDSN(dsn string) (*mysql.Config, error) {
-	const hint = "write mysql://user:password@host:3306/database"
 	u, err := url.Parse(dsn)
-	if err != nil {
-		var ue *url.Error
-		if errors.As(err, &ue) { // its text has the password
-			err = ue.Err
-		}
-		return nil, outrider.WithHint(fmt.Errorf("mystore: the DSN cannot be read: %w", err), hint)
+	if err != nil { // not wrapped: even its cause can quote part of the password
+		return nil, outrider.WithHint(errors.New("mystore: the DSN cannot be read as a URL"), hintDSN)
 	}
 	name := strings.TrimPrefix(u.Path, "/")
 	switch {
 	case u.Scheme != "mysql" && u.Scheme != "mariadb":
-		return nil, outrider.WithHint(fmt.Errorf("mystore: %q is no DSN of MySQL", u.Scheme+"://"), hint)
+		return nil, outrider.WithHint(fmt.Errorf("mystore: %q is no DSN of MySQL", u.Scheme+"://"), hintDSN)
 	case name == "" || strings.Contains(name, "/"):
-		return nil, outrider.WithHint(errors.New("mystore: the DSN names no database"), hint)
+		return nil, outrider.WithHint(errors.New("mystore: the DSN names no database"), hintDSN)
 	}
-	query := u.Query()
+	query, err := parseParameters(u.RawQuery)
+	if err != nil {
+		return nil, err
+	}
 	socket := query.Get("socket")
 	query.Del("socket")
-	c, err := mysql.ParseDSN("/?" + query.Encode())
+	encryption, err := cutTLSParameters(query)
 	if err != nil {
-		return nil, outrider.WithHint(fmt.Errorf("mystore: the DSN's parameters: %w", err), hint+", and behind a question mark what the driver github.com/go-sql-driver/mysql knows")
+		return nil, tlsSettingsError(err)
+	}
+	if err := refuseForeignParameters(query); err != nil {
+		return nil, err
+	}
+	// The driver takes the TLS server name from the address while it parses.
+	host, port := cmp.Or(u.Hostname(), "127.0.0.1"), cmp.Or(u.Port(), "3306")
+	c, err := mysql.ParseDSN("tcp(" + net.JoinHostPort(host, port) + ")/?" + query.Encode())
+	if err != nil {
+		return nil, outrider.WithHint(fmt.Errorf("mystore: the DSN's parameters: %w", err), hintParameters)
+	}
+	if err := encryption.apply(c, host); err != nil {
+		return nil, tlsSettingsError(err)
 	}
 	c.User, c.DBName = u.User.Username(), name
 	c.Passwd, _ = u.User.Password()
-	port := u.Port()
-	if port == "" {
-		port = "3306"
-	}
-	c.Net, c.Addr = "tcp", net.JoinHostPort(u.Hostname(), port)
 	if socket != "" {
 		c.Net, c.Addr = "unix", socket
 	}
 	return c, nil
+}
+
+func tlsSettingsError(err error) error {
+	return outrider.WithHint(fmt.Errorf("mystore: invalid TLS settings: %w", err), hintTLS)
 }
 
 // connectTimeout bounds a connection of which the DSN says nothing.
@@ -95,13 +116,16 @@ type connector struct{ driver.Connector }
 var settings = []string{
 	`set session transaction isolation level read committed`,
 	`set session time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', innodb_lock_wait_timeout = 10`,
+	// Other values leave transactions open, or truncate, refuse or alter query results.
+	`set session autocommit = 1, completion_type = 'NO_CHAIN', sql_select_limit = 18446744073709551615, ` +
+		`group_concat_max_len = 1048576, sql_big_selects = 1, sql_auto_is_null = 0`,
 }
 
 // Connect implements driver.Connector.
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := c.Connector.Connect(ctx)
 	if err != nil {
-		return nil, err
+		return nil, explainConnect(err)
 	}
 	for _, s := range settings {
 		x, ok := conn.(driver.ExecerContext)

@@ -24,6 +24,12 @@ const (
 	codeReadOnly    = 1290
 	codeReadOnlyToo = 1792
 	codeReadOnlyDB  = 1836
+	codeSyntax      = 1064
+	codeNoVariable  = 1193
+	codeGlobalOnly  = 1229
+	codeWrongValue  = 1231
+	codeWrongType   = 1232
+	codeTLSRequired = 3159
 )
 
 // code is the server's number of an error; 0: it is not the server's.
@@ -47,6 +53,21 @@ func (serverErrors) InTheWay(err error) bool {
 
 func (serverErrors) Explain(err error) error { return Explain(err) }
 
+// explainConnect adds a hint to errors whose cause is known only while connecting, when
+// the only statements are those that the driver makes from the DSN's parameters.
+func explainConnect(err error) error {
+	switch code(err) {
+	case codeSyntax, codeUnknown, codeNoVariable, codeGlobalOnly, codeWrongValue, codeWrongType:
+		return outrider.WithHint(err, hintParameters)
+	case codeTLSRequired:
+		return outrider.WithHint(err, "add ssl-mode=VERIFY_IDENTITY to the DSN, with ssl-ca=FILE for a private CA, or add a tls block to the configuration file")
+	}
+	if hint := tlsHint(err); hint != "" {
+		return outrider.WithHint(err, hint)
+	}
+	return err
+}
+
 // Explain adds to an error of MySQL's what usually helps, as a hint
 // (outrider.Hint), unless it has one. The relay's store does so itself.
 func Explain(err error) error {
@@ -60,7 +81,7 @@ func Explain(err error) error {
 	case codeRefused, codeColumn:
 		hint = "the user lacks a right: grant select, insert, update, delete, lock tables on the database, or less, as docs/OPERATING.md says"
 	case codeAccess, codePassword:
-		hint = "look at user and password of the DSN, and at the hosts that the user may come from"
+		hint = "look at user and password of the DSN, and at the hosts that the user may come from; the account may also require TLS or a client certificate"
 	case codeNoDatabase:
 		hint = "there is no such database: look at the DSN"
 	case codeReadOnly, codeReadOnlyToo, codeReadOnlyDB:
