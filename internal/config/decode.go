@@ -165,7 +165,7 @@ func (d *decoder) field(n *node, v reflect.Value, tag reflect.StructTag, path st
 	case t.Kind() == reflect.Slice:
 		d.list(n, v, tag, path)
 	case n.kind == null:
-		d.fail(n.position, path, "has no value; leave the key out for its default")
+		d.fail(n.position, path, "has no value; %s", adviceForNoValue(path, tag))
 	case n.kind != scalar:
 		d.wrongKind(n, path, scalar)
 	default:
@@ -180,6 +180,25 @@ func (d *decoder) field(n *node, v reflect.Value, tag reflect.StructTag, path st
 		}
 		d.scalar(&node{position: n.position, text: text}, v, tag, path)
 	}
+}
+
+// statusRows describes the rows that each value of table.status marks.
+var statusRows = map[string]string{
+	"pending": "rows waiting to be sent", "publishing": "rows being sent", "published": "delivered rows",
+	"failed": "failed rows", "discarded": "discarded rows",
+}
+
+// adviceForNoValue says how to fix a key without a value. It does not suggest the default
+// for a status value: if the table uses another one, the relay would find no rows.
+func adviceForNoValue(path string, tag reflect.StructTag) string {
+	_, key, _ := strings.Cut(path, ".table.status.")
+	switch {
+	case statusRows[key] != "":
+		return "set it to the value that the table's status column has for " + statusRows[key]
+	case tag.Get("needed") != "":
+		return "a value is required"
+	}
+	return "leave the key out for its default"
 }
 
 func (d *decoder) wrongKind(n *node, path string, want kind) {
