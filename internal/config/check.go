@@ -162,6 +162,9 @@ func (k *checker) sources() {
 		if s.MySQL != nil && k.sound(path+".mysql.dsn") && !mysqlForm.MatchString(s.MySQL.DSN.Reveal()) {
 			k.bad(path+".mysql.dsn", "has another form, %s", wantMySQL)
 		}
+		if s.MySQL != nil {
+			k.tls(path+".mysql.tls", s.MySQL.TLS)
+		}
 	}
 }
 

@@ -203,10 +203,14 @@ type Postgres struct {
 
 // MySQL is a database of MySQL 8.0 or MariaDB 10.6, or newer.
 type MySQL struct {
-	// Where it is: mysql://user:password@host:3306/database, or mariadb://; with
-	// ?tls=true behind it connections are encrypted. A secret: best given as
-	// {env: NAME} or {file: PATH}.
+	// The database's URL: mysql://user:password@host:3306/database, or mariadb://.
+	// The parameters ssl-mode, ssl-ca, ssl-cert, ssl-key and ssl-server-name are an
+	// alternative to the tls block. A secret: best given as {env: NAME} or {file: PATH}.
 	DSN Secret `yaml:"dsn" needed:"true"`
+
+	// Encrypts connections and verifies the server's certificate and name. An empty
+	// block (tls: {}) trusts the system's certificate authorities.
+	TLS *TLS `yaml:"tls" means:"set by the DSN; otherwise no encryption"`
 
 	// Connections that carry claims and commits; there are two more for
 	// renewals and for news.

@@ -14,23 +14,18 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/route"
 )
 
 // CheckHost looks at what the file names on this host: files of logs, keys and
 // databases. It is apart from Load, since operators read the same file on hosts
 // where no relay runs. Nothing is made, written or connected to. dsn is how the
-// driver reads a source's DSN; its error is not shown, as it may hold the password.
+// driver reads a source's DSN; only errors known to omit the password are shown.
 func (c *Config) CheckHost(dsn func(Source) error) error {
 	k := &checker{Config: c}
 	for i, s := range c.Sources {
-		path, kind := fmt.Sprintf("sources[%d]", i), s.Dialect()
-		switch {
-		case s.SQLite != nil:
-			k.writable(path+".sqlite.path", string(s.SQLite.Path))
-		case dsn(s) != nil:
-			k.bad(fmt.Sprintf("%s.%s.dsn", path, kind), "cannot be understood: write %s://USER:PASSWORD@HOST:PORT/DATABASE, with special characters of the password percent-encoded, as @ is %%40", kind)
-		}
+		k.sourceOnHost(fmt.Sprintf("sources[%d].%s", i, s.Dialect()), s, dsn)
 	}
 	for i, d := range c.Destinations {
 		path := fmt.Sprintf("destinations[%d]", i)
@@ -57,6 +52,27 @@ func (c *Config) CheckHost(dsn func(Source) error) error {
 	e := &Error{File: c.file, Problems: k.problems}
 	e.sort()
 	return e
+}
+
+// sourceOnHost checks a source's files and DSN. path is that of its database block.
+func (k *checker) sourceOnHost(path string, s Source, parseDSN func(Source) error) {
+	if s.SQLite != nil {
+		k.writable(path+".path", string(s.SQLite.Path))
+		return
+	}
+	if s.MySQL != nil {
+		before := len(k.problems)
+		if k.tlsFiles(path+".tls", s.MySQL.TLS); len(k.problems) > before {
+			return // parseDSN would report the same files
+		}
+	}
+	switch err := parseDSN(s); {
+	case err == nil:
+	case s.MySQL != nil && outrider.Hint(err) != "": // from mystore.ParseDSN
+		k.bad(path+".dsn", "%v; %s", err, outrider.Hint(err))
+	default:
+		k.bad(path+".dsn", "cannot be understood: write %s://USER:PASSWORD@HOST:PORT/DATABASE, with special characters of the password percent-encoded, as @ is %%40", s.Dialect())
+	}
 }
 
 // writable finds out whether a file can be written or made, without making it.

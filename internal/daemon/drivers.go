@@ -89,7 +89,7 @@ func openTable(ctx context.Context, s config.Source, log *slog.Logger, inspect b
 		return st, nil
 	case s.MySQL != nil:
 		c := s.MySQL
-		st, err := mystore.OpenTable(ctx, mystore.Config{DSN: c.DSN.Reveal(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}, *s.Table)
+		st, err := mystore.OpenTable(ctx, mystore.Config{DSN: c.EffectiveDSN(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}, *s.Table)
 		if err != nil {
 			return nil, err // as above
 		}
@@ -125,7 +125,7 @@ func openPostgres(ctx context.Context, c config.Postgres, log *slog.Logger, insp
 
 func openMySQL(ctx context.Context, c config.MySQL, log *slog.Logger) (store.Store, error) {
 	st, err := mystore.Open(ctx, mystore.Config{
-		DSN: c.DSN.Reveal(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log,
+		DSN: c.EffectiveDSN(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log,
 	})
 	if err != nil {
 		return nil, err // not st, whose nil would be none
@@ -187,7 +187,7 @@ func openDB(s config.Source, sqlite string) (*sql.DB, outrider.Dialect, error) {
 		}
 		return db, outrider.SQLite, nil
 	case s.MySQL != nil:
-		db, err := mystore.OpenDB(s.MySQL.DSN.Reveal())
+		db, err := mystore.OpenDB(s.MySQL.EffectiveDSN())
 		if err != nil {
 			return nil, 0, explain(err)
 		}

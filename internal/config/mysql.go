@@ -1,0 +1,32 @@
+package config
+
+import (
+	"net/url"
+	"strings"
+)
+
+// EffectiveDSN returns the DSN with the tls block added as parameters. Every connection
+// must be opened with it, not with DSN. It contains the password.
+func (m *MySQL) EffectiveDSN() string {
+	dsn, t := m.DSN.Reveal(), m.TLS
+	if t == nil {
+		return dsn
+	}
+	params := url.Values{"ssl-mode": {"VERIFY_IDENTITY"}}
+	for name, value := range map[string]string{
+		"ssl-ca": string(t.CAFile), "ssl-cert": string(t.CertFile), "ssl-key": string(t.KeyFile), "ssl-server-name": t.ServerName,
+	} {
+		if value != "" {
+			params.Set(name, value)
+		}
+	}
+	if t.InsecureSkipVerify {
+		params.Set("ssl-mode", "REQUIRED")
+		params.Del("ssl-ca")
+	}
+	dsn, _, _ = strings.Cut(dsn, "#") // parameters after a fragment would be ignored
+	if strings.Contains(dsn, "?") {
+		return dsn + "&" + params.Encode()
+	}
+	return dsn + "?" + params.Encode()
+}
