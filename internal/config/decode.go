@@ -157,6 +157,8 @@ func (d *decoder) field(n *node, v reflect.Value, tag reflect.StructTag, path st
 	switch {
 	case t == secretType:
 		d.secret(n, v, path)
+	case t == tableType:
+		v.Set(reflect.ValueOf(d.table(n, path)))
 	case t.Kind() == reflect.Pointer && isBlock(t.Elem()):
 		v.Set(reflect.New(t.Elem()))
 		d.structure(n, v.Elem(), path)

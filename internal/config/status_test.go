@@ -12,7 +12,7 @@ func TestEmptyStatusValueAsksForTheTablesValue(t *testing.T) {
 		file := "destinations: [{name: d, log: {}}]\nsources:\n- name: s\n  sqlite: {path: a.db}\n  table:\n    name: t\n    status:\n      " + entry + "\n"
 		_, err := Parse("f", []byte(file), environment)
 		var invalid *Error
-		if !errors.As(err, &invalid) || len(invalid.Problems) != 1 || !strings.Contains(err.Error(), "status column") || strings.Contains(err.Error(), "default") {
+		if !errors.As(err, &invalid) || len(invalid.Problems) != 1 || !strings.Contains(err.Error(), " rows") || strings.Contains(err.Error(), "default") {
 			t.Errorf("%s %v", entry, err)
 		}
 	}
