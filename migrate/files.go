@@ -146,7 +146,7 @@ func indent(s string) string {
 // SQL is all that Up would run on an empty database, for people who apply
 // statements with a tool of their own: run it in one transaction. MySQL has none
 // for tables: if it is interrupted there, run it again. It ends with the INSERT of
-// PlainInsert in a comment.
+// TextInsert in a comment, followed by that of PlainInsert where binary payloads need it.
 func SQL(o Options) (string, error) {
 	m, err := newMigrator(o)
 	if err != nil {
@@ -169,35 +169,48 @@ func SQL(o Options) (string, error) {
 		what = "a consumer inserts first, in the transaction of its work: if that adds no row, or MySQL calls it a duplicate, the message was handled"
 	}
 	b.WriteString("\n-- What " + what + ":\n")
-	for line := range strings.Lines(m.plainInsert()) {
-		b.WriteString("--   " + line)
-	}
-	b.WriteString(";\n")
-	switch m.Set {
-	case Stream:
-		b.WriteString(m.payloadNote("$4"))
-	case Tasks:
-		b.WriteString(m.payloadNote("$2"))
+	b.WriteString(commentedOut(m.textInsert()))
+	if m.textInsert() != m.plainInsert() && m.Payload != outrider.PayloadJSON {
+		b.WriteString("-- The statement above takes the payload as a string. For a binary payload, pass bytes to this one.\n" +
+			"-- Do not pass it a string: PostgreSQL would interpret its backslashes as bytea escapes.\n")
+		b.WriteString(commentedOut(m.plainInsert()))
 	}
 	return b.String(), nil
 }
 
-// payloadNote says how a text gets into a column of bytes: as it is, PostgreSQL
-// takes it for its own notation of bytes, and changes what has a backslash in it
-// without a word.
-func (m *migrator) payloadNote(payload string) string {
-	if m.Dialect != outrider.Postgres || m.Payload == outrider.PayloadJSON {
-		return ""
+func commentedOut(statement string) string {
+	return "--   " + strings.ReplaceAll(statement, "\n", "\n--   ") + ";\n"
+}
+
+// TextInsert is PlainInsert for a payload that is passed as a string, such as a
+// JSON document. The string is stored unchanged. The two statements differ only
+// on PostgreSQL.
+func TextInsert(o Options) (string, error) {
+	return insertStatement(o, (*migrator).textInsert)
+}
+
+func (m *migrator) textInsert() string {
+	if m.Dialect != outrider.Postgres || m.Set == Inbox {
+		return m.plainInsert()
 	}
-	return "-- The payload, " + payload + ", is bytes. For a text write convert_to(" + payload + ", 'UTF8') in its place: a text that is\n" +
-		"-- given as it is, also in quotes, is changed where it has a backslash, as JSON has.\n"
+	parameter := "$4"
+	if m.Set == Tasks {
+		parameter = "$2"
+	}
+	payload := "convert_to(" + parameter + ", 'UTF8')"
+	if m.Payload == outrider.PayloadJSON {
+		// JDBC sends strings as varchar, which needs a cast. Casting to text first
+		// keeps drivers that infer parameter types from encoding the JSON again.
+		payload = parameter + "::text::json"
+	}
+	return strings.Replace(m.plainInsert(), parameter, payload, 1)
 }
 
 // PlainInsert is the INSERT that is enough to enqueue an event from any
 // language, with the dialect's parameters: aggregate type, aggregate id, event
 // type, payload, key. A key of NULL means the aggregate id, an empty one that
 // the event waits for no other. On PostgreSQL with PayloadBytea the payload is
-// bytes; a text has to go through convert_to($4, 'UTF8').
+// bytes; use TextInsert to pass a string.
 //
 // With the set Tasks it adds a task: type, payload, and the key of which there is to be one
 // task that is not over, or NULL. It adds none where there is one.
@@ -205,6 +218,10 @@ func (m *migrator) payloadNote(payload string) string {
 // With the set Inbox it is the INSERT by which a consumer finds out whether it has handled
 // a message: consumer, event id.
 func PlainInsert(o Options) (string, error) {
+	return insertStatement(o, (*migrator).plainInsert)
+}
+
+func insertStatement(o Options, build func(*migrator) string) (string, error) {
 	m, err := newMigrator(o)
 	if err != nil {
 		return "", err
@@ -212,7 +229,7 @@ func PlainInsert(o Options) (string, error) {
 	if m.Set == Rows {
 		return "", errors.New("migrate: with the set Rows events are in a table of your own")
 	}
-	return m.plainInsert(), nil
+	return build(m), nil
 }
 
 func (m *migrator) plainInsert() string {

@@ -318,16 +318,20 @@ func (c *migrateSQLCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	insert := ""
+	var insert, insertText string
 	if o.Set != migrate.Rows { // there it is the application's own
+		if insertText, err = migrate.TextInsert(o); err != nil {
+			return err
+		}
 		if insert, err = migrate.PlainInsert(o); err != nil {
 			return err
 		}
 	}
 	view := struct {
-		SQL    string `json:"sql"`
-		Insert string `json:"insert,omitempty"`
-	}{ddl, insert}
+		SQL        string `json:"sql"`
+		Insert     string `json:"insert,omitempty"`
+		InsertText string `json:"insert_text,omitempty"`
+	}{ddl, insert, insertText}
 	next := "outrider migrate status" + c.flags()
 	if c.DB == "" && c.File == "" {
 		next = "outrider migrate status --db DSN" + c.flags()
