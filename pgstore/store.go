@@ -195,6 +195,12 @@ const durable = `; select set_config('synchronous_commit', 'local', false) where
 // setSession has a connection live under the settings.
 func setSession(c *pgx.ConnConfig) {
 	nameSession(c)
+	// A read-only connection is closed. This matters for the lease connection, which
+	// belongs to no pool and would stay connected to a former primary.
+	keepOpen := c.OnPgError
+	c.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
+		return err.Code != "25006" && keepOpen(conn, err)
+	}
 	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
 		_, err := conn.Exec(ctx, settings+durable).ReadAll()
 		return err
@@ -233,7 +239,7 @@ func (s *Store) probe(ctx context.Context) error {
 	}
 	// First of all: through a pooler, the settings of this store's sessions
 	// would become those of others.
-	if err := s.checkPooler(ctx); err != nil {
+	if err := checkPooler(ctx, s.cfg.DSN); err != nil {
 		return err
 	}
 	return s.probeBy(ctx, s.pool)
@@ -283,41 +289,6 @@ func checkVersion(number, text string) error {
 			"PostgreSQL 14 or newer is needed, and this does not call itself one")
 	case n < minVersion:
 		return outrider.WithHint(fmt.Errorf("pgstore: PostgreSQL %s is too old", text), "PostgreSQL 14 or newer is needed")
-	}
-	return nil
-}
-
-// checkPooler finds out whether a transaction pooler stands between: one
-// connection's server process then serves another as soon as it is idle.
-// Poolers hand out the server used last, so the second asks right behind the
-// first.
-func (s *Store) checkPooler(ctx context.Context) error {
-	cfg, err := pgx.ParseConfig(s.cfg.DSN)
-	if err != nil {
-		return fmt.Errorf("pgstore: %w", err)
-	}
-	nameSession(cfg)
-	cfg.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
-	var conns [2]*pgx.Conn
-	for i := range conns {
-		c, err := pgx.ConnectConfig(ctx, cfg)
-		if err != nil {
-			return connectError(err)
-		}
-		defer c.Close(context.WithoutCancel(ctx))
-		conns[i] = c
-	}
-	for range 3 {
-		var pid [2]int
-		for i, c := range conns {
-			if err := c.QueryRow(ctx, `select pg_backend_pid()`).Scan(&pid[i]); err != nil {
-				return fmt.Errorf("pgstore: %w", err)
-			}
-		}
-		if pid[0] == pid[1] {
-			return outrider.WithHint(errors.New("pgstore: a transaction pooler stands in front of the database: two connections were served by one server process"),
-				"the relay needs session locks and prepared statements: give it a DSN that leads to PostgreSQL itself (applications may go on enqueueing through the pooler, and status, list, show, retry, skip and retire work through it)")
-		}
 	}
 	return nil
 }

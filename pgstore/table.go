@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -16,31 +17,51 @@ import (
 )
 
 // OpenTable opens an outbox in a table that somebody else has made, beside which there
-// are the tables of the set migrate.Rows. Of cfg it uses DSN, MaxConns, BusyPoll,
-// IdlePoll and Logger.
+// are the tables of the set migrate.Rows. Of cfg it uses DSN, Inspect, MaxConns, BusyPoll,
+// IdlePoll and Logger. Without Inspect it refuses a transaction pooler.
 func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Store, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	pool, err := openPool(cfg.DSN, cfg.MaxConns)
+	conn, err := pgx.ParseConfig(cfg.DSN)
 	if err != nil {
-		return nil, err
+		return nil, ErrDSN
 	}
-	aside, err := openPool(cfg.DSN, 0)
-	if err != nil {
-		return nil, errors.Join(err, pool.Close())
+	nameSession(conn)
+	if err := checkTableSchema(ctx, *conn, t); err != nil {
+		return nil, Explain(fmt.Errorf("pgstore: %w", err))
 	}
-	var s *rowstore.Store
-	err = migrate.Check(ctx, pool, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Set(t.Set())})
-	if err == nil {
-		s, err = rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: aside, Errors: serverErrors{}, Table: t,
-			BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
+	var inspectSetup string
+	if cfg.Inspect {
+		inspectSetup = localRowSettings()
+		// Statements are unnamed, and described inside their transaction.
+		conn.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
+	} else {
+		if err := checkPooler(ctx, cfg.DSN); err != nil {
+			return nil, err
+		}
+		conn.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error {
+			_, err := c.Exec(ctx, rowSettings+durable).ReadAll()
+			return err
+		}
 	}
+	pool, aside := openPool(conn, cfg.MaxConns), openPool(conn, 0)
+	s, err := rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: aside, Errors: serverErrors{}, Table: t,
+		InspectSetup: inspectSetup, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
 	if err != nil {
 		return nil, errors.Join(Explain(fmt.Errorf("pgstore: %w", err)), pool.Close(), aside.Close())
 	}
 	return s, nil
+}
+
+// checkTableSchema checks the tables that hold the delivery state of t. It uses no
+// session state, so it is safe behind a transaction pooler.
+func checkTableSchema(ctx context.Context, conn pgx.ConnConfig, t rowstore.Table) error {
+	conn.DefaultQueryExecMode = pgx.QueryExecModeExec
+	db := stdlib.OpenDB(conn)
+	defer db.Close()
+	return migrate.Check(ctx, db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Set(t.Set())})
 }
 
 // rowSettings are what connections to tables of others live under: whatever role and
@@ -57,21 +78,18 @@ const rowSettings = `
 	set idle_session_timeout = 0;
 	set standard_conforming_strings = on`
 
+// localRowSettings returns the equivalent of rowSettings and durable for one transaction.
+func localRowSettings() string {
+	return `set transaction isolation level read committed;` + strings.ReplaceAll(rowSettings, "set ", "set local ") +
+		`; select set_config('synchronous_commit', 'local', true) where current_setting('synchronous_commit') = 'off'`
+}
+
 // openPool makes a pool of connections; conns is its bound, 0 for none.
-func openPool(dsn string, conns int) (*sql.DB, error) {
-	c, err := pgx.ParseConfig(dsn)
-	if err != nil {
-		return nil, ErrDSN
-	}
-	nameSession(c)
-	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-		_, err := conn.Exec(ctx, rowSettings+durable).ReadAll()
-		return err
-	}
+func openPool(c *pgx.ConnConfig, conns int) *sql.DB {
 	pool := stdlib.OpenDB(*c)
 	pool.SetMaxOpenConns(conns)
 	pool.SetMaxIdleConns(max(2, conns))
-	return pool, nil
+	return pool
 }
 
 // serverErrors implements rowstore.Errors.
@@ -83,5 +101,8 @@ func (serverErrors) Answered(err error) bool { return errors.As(err, new(*pgconn
 func (serverErrors) InTheWay(err error) bool {
 	return isCode(err, "40P01") || isCode(err, "40001") || isCode(err, "55P03")
 }
+
+// NeedsReconnect implements rowstore.ConnectionErrors.
+func (serverErrors) NeedsReconnect(err error) bool { return ofSession(err) }
 
 func (serverErrors) Explain(err error) error { return Explain(err) }

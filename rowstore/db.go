@@ -3,7 +3,6 @@ package rowstore
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -32,6 +31,10 @@ type db struct {
 	prefix string // of the outbox's tables
 	errs   Errors
 	turn   chan struct{} // filled while somebody writes; nil: many can
+
+	pools        []*sql.DB         // all pools of the Store
+	inspectSetup string            // see Config.InspectSetup
+	guard        *rowSecurityGuard // nil: statements are not guarded
 }
 
 // takeTurn waits until nobody else of this process writes. SQLite has one writer at a
@@ -57,7 +60,7 @@ type querier interface {
 
 // row runs a query that gives one row.
 func (d *db) row(ctx context.Context, dest []any, query string, args ...any) error {
-	return d.rowOf(ctx, d.pool, dest, query, args...)
+	return d.read(ctx, func(q querier) error { return d.rowOf(ctx, q, dest, query, args...) })
 }
 
 func (d *db) rowOf(ctx context.Context, q querier, dest []any, query string, args ...any) error {
@@ -66,7 +69,7 @@ func (d *db) rowOf(ctx context.Context, q querier, dest []any, query string, arg
 
 // rows calls scan for each row of a query.
 func (d *db) rows(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
-	return d.rowsOf(ctx, d.pool, scan, query, args...)
+	return d.read(ctx, func(q querier) error { return d.rowsOf(ctx, q, scan, query, args...) })
 }
 
 func (d *db) rowsOf(ctx context.Context, q querier, scan func(*sql.Rows) error, query string, args ...any) error {
@@ -89,6 +92,8 @@ type tx struct {
 	ctx   context.Context
 	tx    querier
 	found int64 // how many rows its statements have written
+
+	rejected *rejections // nil: a rejected row fails the transaction
 }
 
 // exec runs a statement and tells how many rows it found.
@@ -145,7 +150,10 @@ func (d *db) write(ctx context.Context, f func(*tx) error) error {
 	}
 }
 
-func (d *db) once(ctx context.Context, f func(*tx) error) error {
+func (d *db) once(ctx context.Context, f func(*tx) error) (err error) {
+	if err := d.guard.check(ctx); err != nil {
+		return err
+	}
 	done, err := d.takeTurn(ctx)
 	if err != nil {
 		return err
@@ -156,17 +164,28 @@ func (d *db) once(ctx context.Context, f func(*tx) error) error {
 		return err
 	}
 	defer c.Close() //nolint:errcheck // the commit tells
+	defer func() {  // after the rollback
+		if d.needsReconnect(err) {
+			discardConn(c)
+			d.discardIdle(ctx)
+		}
+	}()
 	t, err := c.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer t.Rollback() // nothing to roll back after the commit
+	if d.inspectSetup != "" {
+		if _, err := t.ExecContext(ctx, d.inspectSetup); err != nil {
+			return err
+		}
+	}
 	if err := f(&tx{db: d, ctx: ctx, tx: t}); err != nil {
 		return err
 	}
 	err = t.Commit()
 	if err != nil {
-		_ = c.Raw(func(any) error { return driver.ErrBadConn }) // SQLite keeps the transaction that it did not commit
+		discardConn(c) // SQLite keeps the transaction that it did not commit
 	}
 	if err == nil || d.errs.Answered(err) || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return err // a context that has ended keeps package sql from committing

@@ -3,7 +3,6 @@ package rowstore
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"maps"
@@ -59,9 +58,13 @@ func (ses *session) lost() error {
 	return nil
 }
 
+var errInspectOnly = outrider.WithHint(errors.New("the store is open for operator commands only"), "open it without Inspect to run a relay or task worker")
+
 // Join implements store.Store.
 func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, error) {
 	switch {
+	case s.inspectSetup != "":
+		return nil, fmt.Errorf("rowstore: join: %w", errInspectOnly)
 	case p.TTL <= 0 || p.Grace <= 0:
 		return nil, errors.New("rowstore: JoinParams.TTL and Grace are needed")
 	case len(p.Destinations) > 1:
@@ -95,6 +98,9 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 // introduce makes the destination known if there is none yet, and gives the outbox's
 // number.
 func (e *events) introduce(t *tx, d store.Destination) (number int64, err error) {
+	if t.inspectSetup != "" {
+		return 0, errInspectOnly
+	}
 	name, mine := d.Name, rand.Int64N(1<<59)
 	// Nobody else is between this statement and the end of the transaction.
 	_, err = t.exec(`insert into {sources} (source, destination, number) values (?, ?, ?)`+t.upsert(`source`, `source`),
@@ -156,7 +162,7 @@ func (ses *session) hangUp() {
 	ses.renewing.Lock()
 	defer ses.renewing.Unlock()
 	if ses.conn != nil {
-		_ = ses.conn.Raw(func(any) error { return driver.ErrBadConn }) // not to be used by others, who would have the lock
+		discardConn(ses.conn) // not to be used by others, who would have the lock
 		_ = ses.conn.Close()
 		ses.conn = nil
 	}
@@ -205,6 +211,13 @@ func (ses *session) prolong(ctx context.Context, q querier) error {
 func (ses *session) renew(ctx context.Context) (r store.Renewal, held map[int64]int64, err error) {
 	ses.renewing.Lock()
 	defer ses.renewing.Unlock()
+	defer func() {
+		if ses.conn != nil && ses.st.needsReconnect(err) {
+			discardConn(ses.conn)
+			ses.conn = nil
+			ses.st.discardIdle(ctx)
+		}
+	}()
 	r, held = ses.params.Alone(), map[int64]int64{}
 	if moved := ses.st.cfg.Moved; moved != nil {
 		if err := moved(); err != nil {

@@ -38,6 +38,11 @@ type Config struct {
 	// Errors understands those of the driver. Needed.
 	Errors Errors
 
+	// InspectSetup, if set, opens the Store for operator commands through connections
+	// that keep no session state. Every query then runs in a transaction that starts
+	// with these statements, and Join and Tasks are refused.
+	InspectSetup string
+
 	// Presence tells whether relays live where the database cannot. nil: leases run out.
 	Presence Presence
 
@@ -137,11 +142,21 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.Dialect == outrider.SQLite {
 		turn = make(chan struct{}, 1)
 	}
-	s := &Store{cfg: cfg, db: &db{cfg.Pool, d, cfg.Prefix, cfg.Errors, turn}, aside: &db{cfg.Aside, d, cfg.Prefix, cfg.Errors, turn}}
+	newDB := func(pool *sql.DB) *db {
+		return &db{pool: pool, dialect: d, prefix: cfg.Prefix, errs: cfg.Errors, turn: turn,
+			pools: []*sql.DB{cfg.Pool, cfg.Aside}, inspectSetup: cfg.InspectSetup}
+	}
+	s := &Store{cfg: cfg, db: newDB(cfg.Pool), aside: newDB(cfg.Aside)}
 	if n := cfg.Pool.Stats().MaxOpenConnections; turn == nil {
 		s.beside = make(chan struct{}, n/2)
 	}
 	if s.events, err = s.compile(ctx, cfg.Table); err != nil {
+		return nil, err
+	}
+	if cfg.Dialect == outrider.Postgres {
+		s.guard = &rowSecurityGuard{store: s}
+	}
+	if err := s.guard.check(ctx); err != nil {
 		return nil, err
 	}
 	return s, nil
