@@ -80,7 +80,7 @@ const rowSettings = `
 
 // localRowSettings returns the equivalent of rowSettings and durable for one transaction.
 func localRowSettings() string {
-	return `set transaction isolation level read committed;` + strings.ReplaceAll(rowSettings, "set ", "set local ") +
+	return `set local transaction isolation level read committed;` + strings.ReplaceAll(rowSettings, "set ", "set local ") +
 		`; select set_config('synchronous_commit', 'local', true) where current_setting('synchronous_commit') = 'off'`
 }
 
