@@ -22,7 +22,7 @@ import (
 var (
 	// ErrMissing: the tables have not been made.
 	ErrMissing = errors.New("the outbox has not been migrated")
-	// ErrOlder: migrations are still to be applied.
+	// ErrOlder: required migrations are still to be applied.
 	ErrOlder = errors.New("the outbox's schema is older than this program")
 	// ErrNewer: migrations were applied that this program doesn't know.
 	ErrNewer = errors.New("the outbox's schema is newer than this program")
@@ -148,7 +148,8 @@ func Up(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 // Down takes back migrations down to Options.To and returns them, newest first.
 // It refuses with ErrPending while the tables hold events, delivered or not,
 // unless Options.Force is set. On MySQL nothing keeps new ones out between the look
-// and the removal: stop first whoever inserts.
+// and the removal: stop first whoever inserts. Going back to a version that this
+// program runs on removes no events and is not refused.
 func Down(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 	m, err := newMigrator(o)
 	if err != nil {
@@ -198,7 +199,7 @@ func Status(ctx context.Context, db *sql.DB, o Options) (State, error) {
 // Check says whether this program can work with the tables as they are: nil, or
 // an error that wraps one of ErrMissing, ErrOlder, ErrNewer and ErrDrift and
 // carries a hint. It takes no lock and changes nothing; stores call it when
-// they start.
+// they start. An older version that this program still runs on is accepted.
 func Check(ctx context.Context, db *sql.DB, o Options) error {
 	m, err := newMigrator(o)
 	if err != nil {
@@ -242,8 +243,8 @@ func (m *migrator) check(s *state) error {
 		return outrider.WithHint(fmt.Errorf("%w: table %s exists, but outbox_migrations has no word of it", ErrMissing, m.set.first),
 			"this user may have no right to read outbox_migrations: grant it; if these are Outrider's tables, run the statements on outbox_migrations that "+m.command("sql")+
 				" prints; if the table is another's, give the outbox a schema, or on SQLite a file, of its own")
-	} else if v < len(m.files) {
-		return outrider.WithHint(fmt.Errorf("%w: it has version %d, version %d is needed", ErrOlder, v, len(m.files)),
+	} else if v < m.required() {
+		return outrider.WithHint(fmt.Errorf("%w: it has version %d, version %d is needed", ErrOlder, v, m.required()),
 			"run: "+m.command("up"))
 	}
 	return m.checkDrift(s)

@@ -81,7 +81,17 @@ func (m *migrator) read(ctx context.Context, q querier) (*state, error) {
 	if err := q.QueryRowContext(ctx, "select "+m.fingerprintSQL(tables)).Scan(&now); err != nil {
 		return nil, err
 	}
-	s.drift = differences(s.applied[len(s.applied)-1].fingerprint, now)
+	if s.drift = m.drift(s.applied, now); len(s.drift) == 0 {
+		return s, nil
+	}
+	// A migration that committed between the queries above is not drift.
+	after, err := m.history(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if after.version() != s.version() {
+		return m.read(ctx, q)
+	}
 	return s, nil
 }
 
@@ -116,7 +126,7 @@ func (m *migrator) history(ctx context.Context, q querier) (*state, error) {
 // up applies the next migration up to last; nil: there is none.
 func (m *migrator) up(ctx context.Context, db *sql.DB, last int) (*Step, error) {
 	var step *Step
-	err := m.transact(ctx, db, func(c *sql.Conn) error {
+	err := m.transactWithRetry(ctx, db, func(c *sql.Conn) error {
 		s, err := m.history(ctx, c)
 		if err != nil {
 			return err
@@ -180,7 +190,7 @@ func (m *migrator) refuseUnknown(ctx context.Context, c *sql.Conn, s *state) err
 // down takes back the newest migration above last; nil: there is none.
 func (m *migrator) down(ctx context.Context, db *sql.DB, last int) (*Step, error) {
 	var step *Step
-	err := m.transact(ctx, db, func(c *sql.Conn) error {
+	err := m.transactWithRetry(ctx, db, func(c *sql.Conn) error {
 		s, err := m.history(ctx, c)
 		if err != nil {
 			return err
@@ -223,7 +233,7 @@ func (m *migrator) unrecord(ctx context.Context, c *sql.Conn, version int) error
 }
 
 func (m *migrator) refusePending(ctx context.Context, c *sql.Conn) error {
-	if m.Force {
+	if m.Force || m.To >= m.required() {
 		return nil
 	}
 	for _, table := range m.set.kept {

@@ -28,7 +28,7 @@ func TestMigrateStatusCodes(t *testing.T) {
 	}
 	status("no file", "hint: outrider migrate up --db "+dsn+" makes it", exitMigrate)
 	mustRun(t, "migrate", "up", "--db", dsn)
-	status("current", "version 1, the newest", exitOK)
+	status("current", "version 2, the newest", exitOK)
 	db, err := sql.Open("sqlite", file)
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestMigrateStatusCodes(t *testing.T) {
 	status("added", "none of that does harm", exitOK)
 	exec("drop index outbox_events_key_idx")
 	status("dropped", "no relay of this version starts: the outbox's schema was changed by something else: index outbox_events_key_idx is missing", exitDrift)
-	exec("update outbox_migrations set version = 7")
+	exec("update outbox_migrations set version = version + 7")
 	status("newer", "no relay of this version starts: the outbox's schema is newer than this program", exitDrift)
 	exec("drop table outbox_migrations")
 	for _, table := range []string{"journal", "held_keys", "exceptions", "relays", "leases", "source", "events"} {

@@ -1,0 +1,112 @@
+package migrate
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// A migration that follows the first describes itself in comment lines:
+//
+//	-- optional      this program also runs without it, and reverting it loses no data
+//	-- changes: WHAT it creates, alters or drops this object of the fingerprint
+var (
+	optionalLine = regexp.MustCompile(`(?m)^-- optional\r?$`)
+	changesLine  = regexp.MustCompile(`(?m)^-- changes: (\S+ \S+)`)
+)
+
+// required is the oldest version that this program runs on.
+func (m *migrator) required() int {
+	v := len(m.files)
+	for v > 1 && optionalLine.MatchString(m.files[v-1].up) {
+		v--
+	}
+	return v
+}
+
+// changes reports whether the migration defines an object. One that lists no
+// objects defines all of them.
+func (f file) changes(what string) bool {
+	listed := changesLine.FindAllStringSubmatch(f.up, -1)
+	return listed == nil || slices.ContainsFunc(listed, func(match []string) bool { return match[1] == what })
+}
+
+// drift compares each object with the fingerprint of the last migration that
+// defined it. Later fingerprints include what users had changed by then: they
+// would accept a dropped index, and require one that a user had added.
+func (m *migrator) drift(history []applied, now string) []difference {
+	var out []difference
+	for _, a := range history {
+		if a.version < 1 {
+			continue // compare reports it
+		}
+		f := m.files[a.version-1]
+		out = slices.DeleteFunc(out, func(d difference) bool { return f.changes(d.what) })
+		for _, d := range differences(a.fingerprint, now) {
+			if f.changes(d.what) {
+				out = append(out, d)
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b difference) int { return strings.Compare(a.what, b.what) })
+	return out
+}
+
+const (
+	lockAttempts = 40
+	lockPause    = time.Second
+)
+
+// transactWithRetry repeats a migration that could not lock its tables. On
+// PostgreSQL, migrations of tables in use set a short lock_timeout, because
+// relays queue behind a lock request that waits.
+func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*sql.Conn) error) error {
+	for attempt := 1; ; attempt++ {
+		err := m.transact(ctx, db, fn)
+		var coded interface{ SQLState() string }
+		if !errors.As(err, &coded) || coded.SQLState() != "55P03" && coded.SQLState() != "40P01" {
+			return err
+		}
+		if attempt == lockAttempts {
+			return outrider.WithHint(err, "a long transaction, such as pg_dump, is using the tables; run the command again when it has ended")
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(err, ctx.Err())
+		case <-time.After(lockPause):
+		}
+	}
+}
+
+// UpgradeSQL returns what Up would run on a database that is at version from,
+// for use with another migration tool. With from 0 it is the same as SQL.
+func UpgradeSQL(o Options, from int) (string, error) {
+	if from == 0 {
+		return SQL(o)
+	}
+	m, err := newMigrator(o)
+	if err != nil {
+		return "", err
+	}
+	if from < 0 {
+		return "", fmt.Errorf("%w: %d", ErrNoVersion, from)
+	}
+	if err := m.known(max(from, o.To)); err != nil {
+		return "", err
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "-- Upgrades the outbox's tables (%s, %s) from version %d. Run it in one transaction.\n", m.Dialect, m.Set, from)
+	for _, f := range m.files[from:] {
+		if o.To == 0 || f.version <= o.To {
+			fmt.Fprintf(&b, "\n-- Version %d: %s\n%s", f.version, f.name, m.upSQL(f))
+		}
+	}
+	return b.String(), nil
+}
