@@ -229,6 +229,8 @@ type destination struct {
 	name   string
 	leases []*lease
 
+	excluded store.Count // events that existed when it started
+
 	open       []*cell // by row id, without what was published or discarded
 	done       int     // how many of open are so since, and still there
 	keys       map[string]*key

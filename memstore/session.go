@@ -40,6 +40,7 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 				s.introduce(d.Name, s.rows)
 			default:
 				s.introduce(d.Name, nil)
+				s.find(d.Name).exclude(s.rows)
 			}
 		}
 		ss.seen = now

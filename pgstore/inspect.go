@@ -119,6 +119,11 @@ func (v view) status(ctx context.Context) (store.Status, error) {
 	if err := v.storage(ctx, &out); err != nil {
 		return out, Explain(fmt.Errorf("pgstore: status: %w", err))
 	}
+	warnings, err := v.publicationWarnings(ctx)
+	if err != nil {
+		return out, Explain(fmt.Errorf("pgstore: status: %w", err))
+	}
+	out.Warnings = append(out.Warnings, warnings...)
 	if err := v.checkSource(ctx, false); err != nil {
 		out.Warnings = append(out.Warnings, strings.TrimPrefix(err.Error(), "pgstore: ")+"; "+outrider.Hint(err))
 	}
@@ -229,7 +234,8 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	d.Stuck = capped(stuckApart + min(stuckInHand, countCap+1))
 	d.OldestPending = max(age(oldest), age(oldestWaiting), age(oldestHeld))
 	d.OldestFailed, d.OldestBlocked = age(oldestFailed), age(oldestBlocked)
-	return d, nil
+	d.Excluded, err = v.countExcluded(ctx, name)
+	return d, err
 }
 
 // heldPending counts successors of held keys that their leases have passed, up
@@ -262,10 +268,10 @@ func capped(n int64) store.Count {
 }
 
 const entriesSQL = `
-	select destination, id, event_id::text, event_type, aggregate_type, aggregate_id, event_key, state, reason,
+	select destination, id, event_id::text, event_type, aggregate_type, aggregate_id, event_key, ` + shownState + `, reason,
 		attempts, class, message, created_at, last_failed,
 		greatest(coalesce(extract(epoch from due_at - clock_timestamp())::float8, 0), 0)
-	from outbox_state where id = any($1) and ($2 = '' or destination = $2)
+	from outbox_state s where id = any($1) and ($2 = '' or destination = $2)
 	order by id, destination`
 
 // List implements store.Inspector. FAILED, waiting and such are found through
@@ -416,6 +422,9 @@ func (v view) entries(ctx context.Context, ids []int64, p store.ListParams) ([]s
 		}
 		e.DueIn = time.Duration(due * float64(time.Second))
 		e.State = stateOf(state, e.Reason)
+		if e.State == store.Excluded {
+			e.Reason = store.ReasonBeforeStart
+		}
 		if (p.State == store.Unchanged || p.State == e.State) && (p.Type == "" || p.Type == e.Type) {
 			out = append(out, e)
 		}
@@ -436,6 +445,8 @@ func stateOf(word, reason string) store.State {
 		return store.Failed
 	case word == "DISCARDED":
 		return store.Discarded
+	case word == "EXCLUDED":
+		return store.Excluded
 	case word == "PUBLISHED":
 		return store.Published
 	}

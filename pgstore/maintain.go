@@ -31,7 +31,7 @@ func (s *Store) tidy(ctx context.Context) error {
 func (s *Store) trimJournal(ctx context.Context) error {
 	_, err := s.pool.Exec(ctx, `
 		delete from outbox_journal where entry = any(array(
-			select entry from (select entry, settled_at from outbox_journal order by entry limit 50000) j
+			select entry from (select entry, settled_at from outbox_journal where entry > 0 order by entry limit 50000) j
 			where settled_at < clock_timestamp() - $1 * interval '1 second'))`, s.cfg.JournalRetention.Seconds())
 	if err != nil {
 		return Explain(fmt.Errorf("pgstore: trim the journal: %w", err))

@@ -28,7 +28,10 @@ var _ store.Rebaser = (*Store)(nil)
 func (s *Store) Rebase(ctx context.Context, dry bool) (store.RebaseReport, error) {
 	r := store.RebaseReport{Pending: map[string]int64{}}
 	err := s.inTx(ctx, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, `set local statement_timeout = 0; lock table outbox_leases in exclusive mode;
+		// transaction_timeout exists from PostgreSQL 17.
+		if _, err := tx.Exec(ctx, `set local statement_timeout = 0;
+			select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout';
+			lock table outbox_leases in exclusive mode;
 			lock table outbox_events in share row exclusive mode`); err != nil {
 			return err
 		}
@@ -55,11 +58,20 @@ func (s *Store) Rebase(ctx context.Context, dry bool) (store.RebaseReport, error
 		if err := tx.QueryRow(ctx, `select pg_current_snapshot()::text`).Scan(&base); err != nil {
 			return err
 		}
-		if err := pendingRows(ctx, tx, r.Pending); err != nil {
+		last, behind, err := lastEventID(ctx, tx)
+		if err != nil {
+			return err
+		}
+		if err := pendingRows(ctx, tx, last, r.Pending); err != nil {
 			return err
 		}
 		if dry {
 			return errDry
+		}
+		if behind {
+			if _, err := tx.Exec(ctx, `select setval('outbox_events_id_seq', $1)`, last); err != nil {
+				return err
+			}
 		}
 		for _, sql := range rebaseSQL {
 			if _, err := tx.Exec(ctx, strings.ReplaceAll(sql, "{{base}}", "'"+base+"'::pg_snapshot")); err != nil {
@@ -100,10 +112,10 @@ func nobodyAtWork(ctx context.Context, tx pgx.Tx) error {
 // also if it has been passed there; and for a held key by the key's own place. Where hi
 // is beyond the ids that were given out, as somebody chose one, it says nothing of those
 // that were written since: then only what was there when it was last noted is done.
-func pendingRows(ctx context.Context, tx pgx.Tx, counts map[string]int64) error {
+func pendingRows(ctx context.Context, tx pgx.Tx, last int64, counts map[string]int64) error {
 	if _, err := tx.Exec(ctx, `
 		create temporary table rebase_pending on commit drop as
-		with given as materialized (select last_value as last, (select seen_id from outbox_source) as seen from outbox_events_id_seq)
+		with given as materialized (select `+itoa(last)+`::bigint as last, seen_id as seen from outbox_source)
 		select l.destination, e.id
 		from outbox_events e
 		join (select destination, lanes, base, target, top, last, seen, case when at > last then seen else at end as at,
@@ -136,6 +148,8 @@ func pendingRows(ctx context.Context, tx pgx.Tx, counts map[string]int64) error 
 }
 
 var rebaseSQL = []string{
+	advanceIdentitiesSQL,
+	rebaseStartSQL,
 	// Done for one, pending for another.
 	`insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, pass, created_at)
 	 select distinct l.destination, e.id, e.lane, coalesce(e.event_key, e.aggregate_id), e.event_id, e.event_type, 'PUBLISHED', true, e.created_at

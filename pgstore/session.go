@@ -85,6 +85,13 @@ func (s *Store) checkSchema(ctx context.Context) error {
 	if err := migrate.Check(ctx, db, migrate.Options{Dialect: outrider.Postgres}); err != nil {
 		return fmt.Errorf("pgstore: %w", err)
 	}
+	warnings, err := s.view().publicationWarnings(ctx)
+	if err != nil {
+		return fmt.Errorf("pgstore: check publications: %w", err)
+	}
+	for _, w := range warnings {
+		s.cfg.Logger.Warn("the schema does not support logical replication", "hint", w)
+	}
 	if !s.cfg.Doorbell {
 		return nil
 	}
@@ -176,6 +183,9 @@ func (s *Store) addDestination(ctx context.Context, d store.Destination) error {
 			return Explain(fmt.Errorf("pgstore: make destination %q known: %w", d.Name, err))
 		}
 		if tag.RowsAffected() > 0 && !d.FromEarliest {
+			if _, err := tx.Exec(ctx, recordStartSQL, d.Name); err != nil {
+				return Explain(fmt.Errorf("pgstore: record the start of destination %q: %w", d.Name, err))
+			}
 			var passed int64
 			if err := tx.QueryRow(ctx, `select count(*) from (select from outbox_events limit 10000) e`).Scan(&passed); err != nil {
 				return Explain(fmt.Errorf("pgstore: make destination %q known: %w", d.Name, err))

@@ -44,6 +44,7 @@ type view struct {
 
 type viewDest struct {
 	name   string
+	start  int64         // the last excluded id
 	unheld store.LaneSet // in hand there is stuck
 	leases []store.LeaseStatus
 	lanes  [outrider.Lanes]*viewLease
@@ -63,9 +64,9 @@ func (s *Stream) look(ctx context.Context, destination string) (*view, error) {
 	}
 	err = s.query(ctx, func(r *sql.Rows) (bool, error) {
 		var name, owner, doc string
-		var id, lanes, lock, epoch, expires int64
+		var id, lanes, lock, epoch, expires, start int64
 		l := &viewLease{}
-		if err := r.Scan(&name, &id, &lanes, &owner, &lock, &epoch, &expires, &l.base, &doc); err != nil {
+		if err := r.Scan(&name, &id, &lanes, &owner, &lock, &epoch, &expires, &l.base, &doc, &start); err != nil {
 			return false, err
 		}
 		if err := json.Unmarshal([]byte(doc), &l.hand); err != nil {
@@ -73,7 +74,7 @@ func (s *Stream) look(ctx context.Context, destination string) (*view, error) {
 		}
 		d := v.dests[name]
 		if d == nil {
-			d = &viewDest{name: name}
+			d = &viewDest{name: name, start: start}
 			v.dests[name] = d
 			v.names = append(v.names, name)
 		}
@@ -85,7 +86,7 @@ func (s *Stream) look(ctx context.Context, destination string) (*view, error) {
 			}
 		}
 		return true, nil
-	}, `select destination, lease, lanes, coalesce(owner, ''), coalesce(owner_lock, 0), epoch, coalesce(expires_at, 0), base, open
+	}, `select destination, lease, lanes, coalesce(owner, ''), coalesce(owner_lock, 0), epoch, coalesce(expires_at, 0), base, open, `+startOfLease+`
 		from outbox_leases where ?1 = '' or destination = ?1 order by destination, lease`, destination)
 	for _, d := range v.dests {
 		d.unheld = store.Unheld(d.leases)
@@ -210,6 +211,9 @@ func (v *view) exceptional(e *store.Entry, r *row, x *viewException, h *viewHeld
 // place is the state of a row that is no exception: by where its lease stands,
 // and its key if that is held back.
 func (v *view) place(d *viewDest, r *row, h *viewHeld) (store.State, string) {
+	if r.id <= d.start {
+		return store.Excluded, store.ReasonBeforeStart
+	}
 	l := d.lease(r.rec.Lane)
 	if h != nil && h.joined == 0 && r.id > h.at {
 		switch {

@@ -67,6 +67,9 @@ func (s *Stream) addDestination(ctx context.Context, d store.Destination) error 
 			insert into outbox_leases (destination, lanes, base)
 			select ?1, -1, `+base+`
 			where not exists (select 1 from outbox_leases where destination = ?1)`, d.Name)
+		if err == nil {
+			_, err = t.exec(recordStartSQL, d.Name)
+		}
 		return err
 	})
 	if err != nil {

@@ -147,6 +147,10 @@ func (t *tally) status() store.DestinationStatus {
 func (v *view) sum(ctx context.Context, d *viewDest) (*tally, error) {
 	t := newTally(v.now)
 	t.Name, t.Leases = d.name, d.leases
+	var err error
+	if t.Excluded, err = v.countExcluded(ctx, d); err != nil {
+		return nil, err
+	}
 	if err := v.sumFresh(ctx, d, t); err != nil {
 		return nil, err
 	}

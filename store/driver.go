@@ -80,5 +80,5 @@ func SayNew(log *slog.Logger, destination string, passed int64) {
 		return
 	}
 	log.Warn("a destination is new and begins with the next event: those that are there already are not sent to it", "destination", destination, "events", passed,
-		"hint", "to have them sent, stop the relay, run outrider retire "+destination+", and start it with from: earliest")
+		"hint", "to have them sent, stop the relay, run outrider retire "+destination+" --yes, and start it with from: earliest; that sends all stored events, including those already published")
 }
