@@ -17,7 +17,7 @@ func number(n int64) string { return strconv.FormatInt(n, 10) }
 
 type listCmd struct {
 	selection
-	State       string `enum:"any,pending,waiting,publishing,scheduled,published,failed,discarded" default:"any" help:"Only events in this state: pending, waiting (for their next attempt), publishing, scheduled, published, failed, discarded."`
+	State       string `enum:"any,pending,waiting,publishing,scheduled,published,failed,discarded,excluded" default:"any" help:"Only events in this state: pending, waiting (for their next attempt), publishing, scheduled, published, failed, discarded, excluded."`
 	Type        string `placeholder:"TYPE" help:"Only events of this type."`
 	Key         string `placeholder:"KEY" help:"Only events of this key."`
 	Destination string `placeholder:"NAME" help:"Only as they stand with this destination."`
@@ -28,6 +28,7 @@ type listCmd struct {
 var states = map[string]store.State{
 	"any": store.Unchanged, "pending": store.Pending, "waiting": store.Waiting, "publishing": store.InHand,
 	"scheduled": store.Scheduled, "published": store.Published, "failed": store.Failed, "discarded": store.Discarded,
+	"excluded": store.Excluded,
 }
 
 func (*listCmd) Help() string {
@@ -41,11 +42,10 @@ func (c *listCmd) Run(a *app) error {
 	return with(a, &c.selection, "be looked into", func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
-		page, stopped, err := c.find(ctx, i)
+		page, stopped, err := c.find(ctx, matchingInspector{i, c.matches(a)})
 		if err != nil {
 			return err
 		}
-		page.Entries = c.matches(a).mark(page.Entries, nil)
 		note := ""
 		switch {
 		case stopped:

@@ -75,6 +75,7 @@ func (*validateCmd) Help() string {
 type validateView struct {
 	OK       bool             `json:"ok"`
 	Problems []config.Problem `json:"problems,omitempty"`
+	Warnings []string         `json:"warnings,omitempty"`
 	Listen   string           `json:"listen,omitempty"`
 	Sources  []sourcePlaces   `json:"sources,omitempty"`
 }
@@ -139,7 +140,7 @@ func (c *validateCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	view := validateView{OK: true, Listen: cfg.Listen}
+	view := validateView{OK: true, Listen: cfg.Listen, Warnings: fromWarnings(cfg)}
 	for _, s := range cfg.Sources {
 		sp := sourcePlaces{Name: s.Name, Kind: s.Dialect().String()}
 		for _, d := range cfg.Destinations {
@@ -160,6 +161,9 @@ func (c *validateCmd) Run(a *app) error {
 				fmt.Fprintf(w, "%s (%s) -> %s: %s, %s\n", s.Name, s.Kind, d.Name, d.Place, match)
 				writeRoutes(w, d.Routes)
 			}
+		}
+		for _, warning := range view.Warnings {
+			fmt.Fprintf(w, "warning: %s\n", warning)
 		}
 	}, "outrider run -c "+quote(c.File))
 }

@@ -50,6 +50,7 @@ func (c *statusCmd) Run(a *app) error {
 				}
 			}
 			s.Warnings = append(s.Warnings, c.findings(s, forget, c.named(a, src.Name))...)
+			s.Warnings = append(s.Warnings, c.excludedWarnings(a, src.Name, s)...)
 			all = append(all, s)
 			shown = append(shown, src)
 			view.Sources = append(view.Sources, viewStatus(src.Name, s))
@@ -115,7 +116,7 @@ func writeStatus(w io.Writer, s store.Status) {
 
 func writeWarnings(w io.Writer, s store.Status) {
 	for _, x := range s.Warnings {
-		fmt.Fprintf(w, "warning: %s\n", line(x, 500))
+		fmt.Fprintf(w, "warning: %s\n", line(x, 1000))
 	}
 }
 

@@ -35,6 +35,7 @@ type destinationView struct {
 	Failed        store.Count      `json:"failed"`
 	FailedByType  map[string]int64 `json:"failed_by_type,omitempty"`
 	BlockedKeys   store.Count      `json:"blocked_keys"`
+	Excluded      store.Count      `json:"excluded,omitzero"`
 	Leases        []leaseView      `json:"leases"`
 }
 
@@ -116,7 +117,7 @@ func viewStatus(source string, s store.Status) sourceView {
 			Name: d.Name, OldestPending: seconds(d.OldestPending), OldestBlocked: seconds(d.OldestBlocked),
 			OldestFailed: seconds(d.OldestFailed), Pending: d.Pending, Publishing: d.Publishing,
 			Waiting: d.Waiting, Scheduled: d.Scheduled, Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys,
-			Leases: []leaseView{},
+			Excluded: d.Excluded, Leases: []leaseView{},
 		}
 		for _, l := range d.Leases {
 			dv.Leases = append(dv.Leases, leaseView{number(l.ID), l.Count, l.Owner, number(l.Epoch), seconds(l.Expires), l.Held(), l.Gone})

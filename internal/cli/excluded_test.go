@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/store"
+)
+
+func runInto(t *testing.T, view any, args ...string) {
+	t.Helper()
+	out := mustRun(t, append(args, "-o", "json")...)
+	if err := json.NewDecoder(strings.NewReader(out[max(0, strings.Index(out, "{")):])).Decode(view); err != nil {
+		t.Fatalf("%v in %s", err, out)
+	}
+}
+
+// Events written before the first run are reported on both schema versions, and
+// the advice from status sends them.
+func TestEventsBeforeFirstRunAreExcluded(t *testing.T) {
+	cleanEnvironment(t)
+	t.Run("PostgreSQL", func(t *testing.T) {
+		dsn := testdb.Postgres(t)
+		testExcluded(t, "pgx", dsn, fmt.Sprintf("postgres: {dsn: %q}", dsn))
+	})
+	t.Run("SQLite", func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "shop.db")
+		testExcluded(t, "sqlite", file, fmt.Sprintf("sqlite: {path: %q}", file))
+	})
+}
+
+func testExcluded(t *testing.T, driver, dsn, source string) {
+	t.Helper()
+	configure := func(keys string) string {
+		return writeConfig(t, "listen: \"off\"\nsources: [{name: shop, "+source+"}]\ndestinations: [{name: out, log: {}"+keys+"}]\n")
+	}
+	omitted, now, earliest := configure(""), configure(", from: now"), configure(`, from: earliest, match: "header.tenant:acme"`)
+	listed := func(file, state string) int {
+		var v listView
+		runInto(t, &v, "list", "-c", file, "--state", state)
+		return len(v.Entries)
+	}
+	relayUntil := func(file, state string, n int) {
+		p := start(t, "run", "-c", file)
+		for deadline := time.Now().Add(limit); listed(file, state) != n; time.Sleep(50 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("want %d %s:\n%s", n, state, p.said())
+			}
+		}
+		p.signal(t, os.Interrupt)
+		p.end(t)
+	}
+	mustRun(t, "migrate", "up", "--to", "1", "-c", omitted)
+	db, err := sql.Open(driver, dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.Exec(`insert into outbox_events (aggregate_type, aggregate_id, event_type, headers)
+		values ('a', '1', 'T', '{"tenant":"acme"}'), ('a', '1', 'T', null)`); err != nil {
+		t.Fatal(err)
+	}
+	relayUntil(omitted, "excluded", 2)
+
+	mustRun(t, "migrate", "up", "-c", omitted)
+	if driver == "sqlite" { // users trim this journal themselves
+		if _, err := db.Exec(`delete from outbox_journal`); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var n int
+	if err := db.QueryRow(`select count(*) from outbox_state where state = 'EXCLUDED' and reason = $1`, store.ReasonBeforeStart).Scan(&n); err != nil || n != 2 {
+		t.Errorf("outbox_state has %d excluded events: %v", n, err)
+	}
+	for _, file := range []string{omitted, now, earliest} {
+		var valid validateView
+		if runInto(t, &valid, "config", "validate", "-c", file); (len(valid.Warnings) > 0) != (file == omitted) {
+			t.Errorf("config validate: %q", valid.Warnings)
+		}
+		var status statusView
+		runInto(t, &status, "status", "-c", file)
+		s := status.Sources[0]
+		if advised := strings.Contains(fmt.Sprint(s.Warnings), "outrider retire out"); s.Destinations[0].Excluded.N != 2 || advised == (file == now) {
+			t.Errorf("status: %+v", s)
+		}
+	}
+
+	mustRun(t, "retire", "out", "--yes", "-c", earliest)
+	relayUntil(earliest, "published", 1)
+	if n := listed(earliest, "excluded"); n != 1 {
+		t.Errorf("%d events are excluded by the match, want 1", n)
+	}
+}
