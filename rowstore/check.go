@@ -73,7 +73,7 @@ func (e *events) check() error {
 			return err
 		}
 	}
-	return errors.Join(e.checkStatus(), e.checkTogether(), e.checkWritten(), e.checkUnique())
+	return errors.Join(e.checkStatus(), e.checkTogether(), e.checkWritten(), e.checkOverwritten(), e.checkContent(), e.checkUnique())
 }
 
 // checkWritten finds columns that the relay is to write and cannot: each event would be sent
@@ -82,6 +82,31 @@ func (e *events) checkWritten() error {
 	for _, w := range e.written() {
 		if c := e.columns[w[1]]; c != nil && c.Generated {
 			return outrider.WithHint(fmt.Errorf("%s: column %s is generated, and cannot be written", w[0], w[1]), "name the column that it is made of")
+		}
+	}
+	return nil
+}
+
+// checkOverwritten refuses a mapping that writes a column which identifies, orders or makes up
+// the event.
+func (e *events) checkOverwritten() error {
+	data := [][2]string{
+		{"id", e.ID}, {"event_id", e.EventID}, {"key", e.Key}, {"aggregate_id", e.AggregateID}, {"aggregate_type", e.AggregateType},
+		{"type", e.Type}, {"payload", e.Payload}, {"content_type", e.ContentType}, {"headers", e.Headers}, {"created_at", e.CreatedAt},
+	}
+	for _, name := range e.Order {
+		data = append(data, [2]string{"order", name})
+	}
+	written := e.written()
+	if s := e.Status; s != nil && (s.Publishing != "" || s.Failed != "") { // also with delivered: delete
+		written = append(written, [2]string{"status.column", s.Column})
+	}
+	for _, w := range written {
+		for _, d := range data {
+			if w[1] != "" && w[1] == d[1] {
+				return outrider.WithHint(fmt.Errorf("%s: column %s would be overwritten, but it is also mapped as %s", w[0], w[1], d[0]),
+					"if the column holds the application's data, remove "+w[0]+" from the mapping; otherwise map another column as "+d[0])
+			}
 		}
 	}
 	return nil

@@ -47,14 +47,16 @@ func (e *events) claimOrder() string {
 			}
 			sort.WriteString(`, `)
 		}
-		sort.WriteString(column)
-		if desc {
-			sort.WriteString(` desc`)
+		for _, expression := range e.sortTerms(e.columns[name], column) {
+			sort.WriteString(expression)
+			if desc {
+				sort.WriteString(` desc`)
+			}
+			if e.kind != outrider.MySQL && nulls != "" {
+				sort.WriteString(` nulls ` + nulls)
+			}
+			sort.WriteString(`, `)
 		}
-		if e.kind != outrider.MySQL && nulls != "" {
-			sort.WriteString(` nulls ` + nulls)
-		}
-		sort.WriteString(`, `)
 	}
 	return sort.String()
 }
@@ -63,17 +65,21 @@ func (e *events) claimOrder() string {
 func (q *Tasks) nextClaim(t *tx, kind string) (id place, again bool, err error) {
 	sort := q.claimOrder()
 	of, args := q.ofType(kind)
-	since, claimedAt := q.table+`.`+q.col(q.since), q.table+`.`+q.col(q.ClaimedAt)
-	id, err = q.firstFree(t, sort, q.pending+of+` and (`+since+` is null or `+since+` <= `+q.at(q.since, `?`)+`)`, append(slices.Clone(args), -ceilMicros(q.restFrom())))
-	if err != nil {
-		return "", false, err
+	due := of + ` and (` + q.table + `.` + q.col(q.since) + ` is null or ` + q.compareTime(q.since, `<=`, `?`) + `)`
+	var ids []place
+	for _, status := range q.pendingRanges() {
+		if id, err = q.firstFree(t, sort, status+due, append(slices.Clone(args), -ceilMicros(q.restFrom()))); err != nil {
+			return "", false, err
+		}
+		ids = append(ids, id)
 	}
-	left, err := q.firstFree(t, sort, q.hand+of+` and `+claimedAt+` <= `+q.at(q.ClaimedAt, `?`), append(args, -ceilMicros(q.StuckAfter)))
-	if err != nil || left == "" || id == "" {
-		return cmp.Or(id, left), left != "", err
+	left, err := q.firstFree(t, sort, q.hand+of+` and `+q.compareTime(q.ClaimedAt, `<=`, `?`), append(args, -ceilMicros(q.StuckAfter)))
+	ids = slices.DeleteFunc(append(ids, left), func(id place) bool { return id == "" })
+	if err != nil || len(ids) < 2 {
+		return cmp.Or(ids...), left != "", err
 	}
-	in, both := q.in([]place{id, left})
-	id, _, err = q.first(t, q.ClaimedAt, sort, in, both...)
+	in, list := q.in(ids)
+	id, _, err = q.first(t, q.ClaimedAt, sort, in, list...)
 	return id, id == left, err
 }
 

@@ -50,6 +50,9 @@ type Column struct {
 	class   class
 	most    int64  // that a whole number can be
 	charset string // of a text on MySQL, where each column has its own
+	base    string // on PostgreSQL, the type without modifiers and with domains resolved
+
+	looseTime bool // on SQLite, it holds times in any format
 }
 
 // Is reports whether a column is of a kind: text, number, bytes, uuid, truth, time (with
@@ -91,26 +94,28 @@ func (d *db) columns(ctx context.Context, table string) ([]Column, error) {
 			exists (select from pg_index i where i.indrelid = a.attrelid and i.indisprimary and a.attnum = any(i.indkey::int2[])),
 			exists (select from pg_index i join pg_class c on c.oid = i.indrelid where i.indrelid = a.attrelid and i.indisunique and i.indisvalid and i.indpred is null
 				and (i.indnkeyatts = 1 and i.indkey[0] = a.attnum or (c.relkind = 'p' or c.relispartition) and a.attnum = any(i.indkey::int2[]))),
-			a.attgenerated <> '', false, ''
+			a.attgenerated <> '', false, '',
+			(with recursive chain (id, base) as (select oid, typbasetype from pg_type where oid = a.atttypid
+				union all select t.oid, t.typbasetype from pg_type t join chain on t.oid = chain.base) select format_type(id, null) from chain where base = 0)
 			from pg_attribute a where a.attrelid = to_regclass(?) and a.attnum > 0 and not a.attisdropped order by a.attnum`, []any{d.name(table)}
 	case outrider.MySQL:
 		query, args = `select column_name, column_type, is_nullable = 'YES', '', column_key = 'PRI',
 			exists (select 1 from information_schema.statistics s where s.table_schema = c.table_schema and s.table_name = c.table_name and s.non_unique = 0 and s.column_name = c.column_name
 				and (not exists (select 1 from information_schema.statistics o where o.table_schema = s.table_schema and o.table_name = s.table_name and o.index_name = s.index_name and o.seq_in_index <> s.seq_in_index)
 					or exists (select 1 from information_schema.partitions p where p.table_schema = s.table_schema and p.table_name = s.table_name and p.partition_name is not null))),
-			coalesce(generation_expression, '') <> '', extra like '%on update%', coalesce(character_set_name, '')
+			coalesce(generation_expression, '') <> '', extra like '%on update%', coalesce(character_set_name, ''), ''
 			from information_schema.columns c where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by ordinal_position`, []any{schema, name}
 	default:
 		query, args = `select name, lower(type), "notnull" = 0 and pk = 0, '', pk > 0,
 			pk > 0 and (select count(*) from pragma_table_xinfo(?) where pk > 0) = 1 or exists (select 1 from pragma_index_list(?) i where i."unique" and not i.partial
 				and (select count(*) from pragma_index_info(i.name)) = 1 and (select name from pragma_index_info(i.name)) = t.name),
-			hidden in (2, 3), false, '' from pragma_table_xinfo(?) t`, []any{name, name, name}
+			hidden in (2, 3), false, '', '' from pragma_table_xinfo(?) t`, []any{name, name, name}
 	}
 	var out []Column
 	err := d.rows(ctx, func(r *sql.Rows) error {
 		var c Column
 		var words string
-		if err := r.Scan(&c.Name, &c.Type, &c.Null, &words, &c.Key, &c.Unique, &c.Generated, &c.Touched, &c.charset); err != nil {
+		if err := r.Scan(&c.Name, &c.Type, &c.Null, &words, &c.Key, &c.Unique, &c.Generated, &c.Touched, &c.charset, &c.base); err != nil {
 			return err
 		}
 		if words != "" {

@@ -20,6 +20,8 @@ type due struct {
 	xs  *exceptions
 	now int64
 
+	unmapped *unmapped
+
 	queued map[place]string // rows that come from a key's burst
 	more   bool             // there is something for the next claim
 }
@@ -57,6 +59,9 @@ func (l *lease) claimDue(ctx context.Context, p store.ClaimParams) (*claim, erro
 
 func (b *due) read(ctx context.Context) (err error) {
 	if err := b.l.st.row(ctx, []any{&b.now}, `select `+b.l.st.now); err != nil {
+		return err
+	}
+	if b.unmapped, err = b.l.st.latestUnmapped(ctx); err != nil {
 		return err
 	}
 	if b.xs, err = b.l.exceptions(ctx); err != nil {
@@ -131,10 +136,9 @@ func (b *due) delayed(ctx context.Context) ([]place, error) {
 	if e.AvailableAt == "" {
 		return nil, nil
 	}
-	available := e.col(e.AvailableAt)
+	from, args := e.firstPending(pendingQuery{where: ` and ` + e.compareTime(e.AvailableAt, `>`, `0`), byTime: e.AvailableAt, timeOnly: true}, 1)
 	var next sql.NullInt64
-	err := b.l.st.row(ctx, []any{&next}, `select (select `+e.micros(e.columns[e.AvailableAt])+` from `+e.scan+`
-		where `+e.pending+` and `+available+` > `+e.at(e.AvailableAt, `0`)+` order by `+e.table+`.`+available+` limit 1)`)
+	err := b.l.st.row(ctx, []any{&next}, `select (select `+e.micros(e.columns[e.AvailableAt])+` from `+from+`)`, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +149,8 @@ func (b *due) delayed(ctx context.Context) ([]place, error) {
 	l.mu.Lock()
 	limit := b.p.MaxRecords + 1 + len(l.hand) + len(l.others) + len(l.passed) + len(b.xs.rows)
 	l.mu.Unlock()
-	ids, err := l.st.ids(ctx, `where `+e.pending+` and `+available+` <= `+e.at(e.AvailableAt, `0`)+` order by `+e.table+`.`+available+`, `+e.inOrder()+` limit ?`, limit)
+	from, args = e.firstPending(pendingQuery{where: ` and ` + e.compareTime(e.AvailableAt, `<=`, `0`), byTime: e.AvailableAt}, limit)
+	ids, err := l.st.idsOf(ctx, from, ``, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +161,7 @@ func (b *due) delayed(ctx context.Context) ([]place, error) {
 		_, other := l.others[id]
 		_, ended := l.looks.ended[id]
 		x := b.xs.rows[id]
-		if p, ok := l.passed[id]; ok && b.held(p.key) {
+		if p, ok := l.passed[id]; ok && (b.held(p.key) || b.unmapped.blocks(p.key, id)) {
 			return true
 		}
 		return hand || other || ended || x != nil && x.state != pending
@@ -234,6 +239,9 @@ func (b *due) offer(ctx context.Context, ids []place) (full bool, err error) {
 		switch {
 		case !l.Lanes.Has(r.rec.Lane):
 			l.others[id] = struct{}{}
+		case !head && b.unmapped.blocks(key, id):
+			l.passed[id] = passed{key: key}
+			b.unqueue(id)
 		case !head && b.held(key):
 			l.passed[id] = passed{key: key}
 		case key != "" && b.p.KeyShare > 0 && c.share[key] >= b.p.KeyShare:

@@ -22,7 +22,8 @@ type events struct {
 	id      *Column
 	order   []*Column // of a key's events, without the id
 
-	zone zone
+	zone   zone
+	survey *survey
 
 	open    string // condition: it has not been sent, and nobody has it in hand
 	pending string // and it is to be
@@ -51,7 +52,7 @@ func (d *db) compile(ctx context.Context, t Table) (*events, error) {
 	if len(columns) == 0 {
 		return nil, outrider.WithHint(fmt.Errorf("rowstore: there is no table %s, or it may not be read", t.Name), "look at its name and schema, the DSN's database, and the user's rights; a name with a dot of its own stands in quotes: "+d.quote("cap.published"))
 	}
-	e := &events{dialect: d.dialect, Table: t, table: d.name(t.Name), columns: columns}
+	e := &events{dialect: d.dialect, Table: t, table: d.name(t.Name), columns: columns, survey: &survey{}}
 	if err := e.check(); err != nil {
 		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, err)
 	}
@@ -66,6 +67,9 @@ func (d *db) compile(ctx context.Context, t Table) (*events, error) {
 		if o != t.ID {
 			e.order = append(e.order, columns[o])
 		}
+	}
+	if err := e.findLooseTimes(ctx, d); err != nil {
+		return nil, err
 	}
 	e.conditions()
 	e.selection()
@@ -222,7 +226,13 @@ func (e *events) places() string {
 	for _, o := range e.order {
 		switch o.class {
 		case instants, naives:
-			out = append(out, e.micros(o))
+			out = append(out, e.microsOf(o, e.col(o.Name)))
+		case integer:
+			if e.kind == outrider.SQLite { // the column can hold other types
+				out = append(out, `cast(`+e.col(o.Name)+` as integer)`)
+			} else {
+				out = append(out, e.text1(o.Name))
+			}
 		default:
 			out = append(out, e.text1(o.Name))
 		}
@@ -242,7 +252,7 @@ func (e *events) idColumn() string {
 func (e *events) inOrder() string {
 	var out []string
 	for _, o := range e.order {
-		out = append(out, e.table+`.`+e.col(o.Name))
+		out = append(out, e.sortBy(o.Name))
 	}
 	return strings.Join(append(out, e.table+`.`+e.col(e.ID)), `, `)
 }
@@ -271,15 +281,15 @@ func (e *events) selection() {
 	}
 	head := []string{e.places(), e.text1(e.EventID), e.text1(e.AggregateType), e.text1(e.AggregateID), e.text1(e.Type), e.text1(key),
 		e.text1(e.ContentType), micros(e.CreatedAt), micros(e.AvailableAt), version, number(e.Attempts), micros(e.NextAttempt)}
-	rest := []string{e.text1(e.Headers)}
+	rest := []string{e.unresolved(), e.content(e.Headers)}
 	for _, h := range e.HeaderColumns {
 		_, column, _ := cutHeader(h)
 		rest = append(rest, e.text1(column))
 	}
 	size, payload := `null`, `null`
 	if e.Payload != "" {
-		payload = e.text1(e.Payload)
-		if e.kind == outrider.Postgres && strings.HasPrefix(e.columns[e.Payload].Type, "json") {
+		payload = e.content(e.Payload)
+		if e.kind == outrider.Postgres && strings.HasPrefix(e.columns[e.Payload].Type, "json") || e.readsLargeObjects(e.Payload) {
 			e.once = ` cross join lateral (select ` + payload + ` as outrider_payload offset 0) once`
 			payload = `outrider_payload`
 		}
@@ -375,13 +385,12 @@ func (e *events) hint(ctx context.Context, d *db) error {
 	return nil
 }
 
-// micros is a column that holds a time, in microseconds since 1970.
-func (e *events) micros(c *Column) string { return e.microsOf(c, e.col(c.Name)) }
-
+// microsOf converts a time to microseconds since 1970. Sort keys and delivery records persist
+// its result, which therefore must not change between releases. To compare times, use micros.
 func (e *events) microsOf(c *Column, col string) string {
 	switch {
 	case c.class == integer:
-		return col + ` * ` + strconv.Itoa(e.unit())
+		return e.integerMicros(col)
 	case e.kind == outrider.Postgres:
 		at := col
 		if c.class == naives {

@@ -28,7 +28,7 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Clai
 	}
 	c, err := read(ctx, p)
 	if err != nil {
-		return nil, err
+		return nil, explainLargeObject(err)
 	}
 	return c.claim, nil
 }
@@ -49,6 +49,8 @@ type fresh struct {
 	seen  int             // rows looked at
 	found map[place]*row  // was read with their places
 	later []*exception    // rows whose next try is due later, as another publisher has written
+
+	unmapped *unmapped
 }
 
 // claimFresh reads pending rows.
@@ -127,6 +129,9 @@ func (l *lease) exclusive() bool {
 }
 
 func (b *fresh) read(ctx context.Context) (err error) {
+	if b.unmapped, err = b.l.st.latestUnmapped(ctx); err != nil {
+		return err
+	}
 	if b.xs, err = b.l.exceptions(ctx); err != nil {
 		return err
 	}
@@ -213,16 +218,8 @@ func (b *fresh) pending(ctx context.Context, to place, want int) (ids []place, w
 
 // first are the first rows that are pending, and not delayed.
 func (s *Store) first(ctx context.Context, limit int) (ids []place, err error) {
-	return s.ids(ctx, s.events.firstRows(`?`), limit)
-}
-
-// firstRows is the end of a query for as many of these rows.
-func (e *events) firstRows(limit string) string {
-	now := ``
-	if e.AvailableAt != "" {
-		now = ` and ` + e.col(e.AvailableAt) + ` is null`
-	}
-	return `where ` + e.pending + now + ` order by ` + e.inOrder() + ` limit ` + limit
+	from, args := s.events.firstPending(pendingQuery{where: s.events.undelayed()}, limit)
+	return s.idsOf(ctx, from, ``, args...)
 }
 
 // head is first with what the rows hold, and payloads of up to so many bytes.
@@ -230,6 +227,7 @@ func (l *lease) head(ctx context.Context, limit, inline int) (ids []place, rows 
 	e := l.st.events
 	rows = make(map[place]*row, limit)
 	to := l.ses.reader()
+	from, args := e.firstPending(pendingQuery{where: e.undelayed(), records: true}, limit)
 	// Behind the limit, as a record takes more to make than a row to find.
 	err = l.st.rows(ctx, func(r *sql.Rows) error {
 		w := &row{}
@@ -238,13 +236,8 @@ func (l *lease) head(ctx context.Context, limit, inline int) (ids []place, rows 
 		}
 		ids, rows[w.at] = append(ids, w.at), w
 		return nil
-	}, `select `+e.record+` from (select `+e.made+` from `+e.scan+` `+e.firstRows(`?`)+`) head`+e.once, inline, limit)
+	}, `select `+e.record+` from (select `+e.made+` from `+from+`) head`+e.once, append([]any{inline}, args...)...)
 	return ids, rows, err
-}
-
-// ids reads the places of pending rows.
-func (s *Store) ids(ctx context.Context, where string, args ...any) ([]place, error) {
-	return s.idsOf(ctx, s.events.scan, where, args...)
 }
 
 // idsOf reads places from the events' table, by the index that is named with it.
@@ -307,6 +300,9 @@ func (b *fresh) unknown(id place) bool {
 	if x := b.xs.rows[id]; x != nil && x.state != pending {
 		return false
 	}
+	if p, ok := l.passed[id]; ok && b.unmapped.blocks(p.key, id) {
+		return false
+	}
 	if p, ok := l.passed[id]; ok && b.excluded(p.key, id) && p.in == l.bursts[p.key] {
 		b.waits(p.key)
 		return false
@@ -349,8 +345,10 @@ func (b *fresh) choose(ids []place, rows map[place]*row) {
 		switch {
 		case !l.Lanes.Has(r.rec.Lane):
 			l.others[id] = struct{}{}
+		case b.unmapped.blocks(key, id):
+			l.passed[id] = passed{key: key}
 		case b.excluded(key, id):
-			l.pass(id, key)
+			b.pass(id, key)
 			b.waits(key)
 		case r.x == nil && r.due > b.now && b.now > 0:
 			b.postpone(r)
@@ -359,7 +357,7 @@ func (b *fresh) choose(ids []place, rows map[place]*row) {
 		case key != "" && b.p.KeyShare > 0 && c.share[key] >= b.p.KeyShare:
 			l.bursts[key] = &burst{}
 			c.bursts = append(c.bursts, key)
-			l.pass(id, key)
+			b.pass(id, key)
 		case !c.fits(r, b.p):
 			b.full = true
 			return
@@ -367,6 +365,18 @@ func (b *fresh) choose(ids []place, rows map[place]*row) {
 			c.add(r)
 		}
 	}
+}
+
+// pass records that a row has to wait. Sort keys hold times as they are stored, so where the query
+// sorts by instant, a burst keeps the order of the query. Called with mu held.
+func (b *fresh) pass(id place, key string) {
+	k := b.l.bursts[key]
+	if k == nil || !slices.ContainsFunc(b.l.st.events.order, (*Column).sortsAsInstant) {
+		b.l.pass(id, key)
+		return
+	}
+	k.rows = append(k.rows, id)
+	b.l.passed[id] = passed{key, k}
 }
 
 // postpone takes over a retry that another publisher has planned: from here on it is one

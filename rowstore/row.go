@@ -43,6 +43,7 @@ type reader struct {
 	attempts                                                   int
 	headers, payload                                           []byte
 	more                                                       []sql.NullString // of HeaderColumns
+	unresolvedColumn                                           sql.NullString
 	dest                                                       []any
 }
 
@@ -50,7 +51,7 @@ type reader struct {
 func (s scanner) reader(extra ...any) *reader {
 	c := &reader{scanner: s, at: s.placeDest(), more: make([]sql.NullString, len(s.HeaderColumns))}
 	c.dest = append(c.at.dest(), &c.eventID, &c.aggregateType, &c.aggregateID, &c.typ, &c.key, &c.contentType, &c.created, &c.available,
-		&c.version, &c.attempts, &c.next, &c.headers)
+		&c.version, &c.attempts, &c.next, &c.unresolvedColumn, &c.headers)
 	for i := range c.more {
 		c.dest = append(c.dest, &c.more[i])
 	}
@@ -71,6 +72,9 @@ func (c *reader) scan(rows *sql.Rows, out *row) error {
 		if out.unreadable, err = c.scanReadable(rows, err); err != nil {
 			return err
 		}
+	}
+	if c.unresolvedColumn.Valid {
+		out.unreadable = c.unresolvedError(c.unresolvedColumn.String)
 	}
 	c.attempts = min(max(c.attempts, 0), math.MaxInt32-2) // callers add to it and store 32 bits
 	rec := &out.rec
@@ -255,10 +259,13 @@ func (c *claim) payloads(ctx context.Context) error {
 			err := r.Scan(append(p.dest(), &payload)...)
 			if i, ok := at[p.place()]; ok { // in both: some rows may yet be dropped
 				c.claim.Records[i].Payload = payload
+				if payload == nil && e.readsLargeObjects(e.Payload) { // unlinked since the row was read
+					c.rows[i].unreadable = e.unresolvedError(e.Payload)
+				}
 				delete(gone, p.place())
 			}
 			return err
-		}, `select `+e.places()+`, `+e.text1(e.Payload)+` from `+e.byID+` where `+in, args...)
+		}, `select `+e.places()+`, `+e.content(e.Payload)+` from `+e.byID+` where `+in, args...)
 		if err != nil {
 			return fmt.Errorf("payloads: %w", err)
 		}

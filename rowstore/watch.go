@@ -13,7 +13,7 @@ func (s *Store) Watch(ctx context.Context, notify func()) error {
 	p := poller{cfg: &s.cfg}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	query := s.watchSQL()
+	query, args := s.watchSQL()
 	var looked time.Time
 	var took time.Duration
 	var newest sql.NullString
@@ -39,7 +39,7 @@ func (s *Store) Watch(ctx context.Context, notify func()) error {
 		}
 		var at sight
 		began := time.Now()
-		err := s.aside.row(ctx, []any{&at.last, &at.changes, &at.some, &at.sum}, query, s.events.source)
+		err := s.aside.row(ctx, []any{&at.last, &at.changes, &at.some, &at.sum}, query, args...)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -70,14 +70,15 @@ func (s *Store) newestSQL() string {
 
 // watchSQL sees what was committed by what the first pending rows are, and what
 // operators did by its number.
-func (s *Store) watchSQL() string {
+func (s *Store) watchSQL() (string, []any) {
 	e := s.events
+	from, args := e.firstPending(pendingQuery{where: e.undelayed(), stored: true}, 1000)
 	last := `0`
 	if e.id.class == integer { // there may be many in front of it that wait
 		last = `coalesce((select max(` + e.col(e.ID) + `) from ` + e.table + `), 0)`
 	}
 	return `select ` + last + `, coalesce((select changes from {sources} where source = ?), 0), count(*), ` + e.sum + `
-		from (select ` + e.col(e.ID) + ` as x from ` + e.scan + ` ` + e.firstRows(`1000`) + `) w`
+		from (select ` + e.col(e.ID) + ` as x from ` + from + `) w`, append([]any{e.source}, args...)
 }
 
 // sight is what one look has seen.

@@ -195,6 +195,11 @@ func (w *Worker) Run(ctx context.Context) {
 		go func() { defer close(cleaned); w.clean(ctx) }()
 		defer func() { <-cleaned }()
 	}
+	if from, ok := w.cfg.Tasks.(warner); ok {
+		logged := make(chan struct{})
+		go func() { defer close(logged); w.logWarnings(ctx, from) }()
+		defer func() { <-logged }()
+	}
 	r := &run{Worker: w, over: make(chan *job), ended: make(chan *job)}
 	for _, k := range w.kinds {
 		r.kinds = append(r.kinds, &k)

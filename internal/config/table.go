@@ -12,8 +12,8 @@ var tableType = reflect.TypeFor[*rowstore.Table]()
 // becomes Status.Pending and the others Table.AlsoPending.
 func (d *decoder) table(n *node, path string) *rowstore.Table {
 	t := &rowstore.Table{}
-	at := join(path, "status.pending")
-	switch pending := child(child(n, "status"), "pending"); {
+	status, at := child(n, "status"), join(path, "status.pending")
+	switch pending := child(status, "pending"); {
 	case pending == nil:
 	case pending.kind == null, pending.kind == sequence && len(pending.items) == 0:
 		d.fail(pending.position, at, `has no value; enter the status value of rows that wait to be sent, or "NULL" in quotes if their status is NULL`)
@@ -30,8 +30,20 @@ func (d *decoder) table(n *node, path string) *rowstore.Table {
 		}
 		*pending = *pending.items[0]
 	}
+	d.requireValue(child(status, "published"), join(path, "status.published"), "the status value of delivered rows")
+	d.requireValue(child(status, "column"), join(path, "status.column"), "the column that holds a row's delivery status")
+	d.requireValue(child(n, "published_at"), join(path, "published_at"), "the column that is set when a row is delivered")
 	d.structure(n, reflect.ValueOf(t).Elem(), path)
 	return t
+}
+
+// requireValue reports a key that adopt left for the user to fill in. The usual advice to omit the
+// key would select a default that does not fit the table.
+func (d *decoder) requireValue(n *node, path, want string) {
+	if n != nil && n.kind == null {
+		d.fail(n.position, path, "has no value; enter %s", want)
+		n.kind = scalar
+	}
 }
 
 // child returns the value of a key, or nil if n is nil or lacks the key.

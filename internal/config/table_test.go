@@ -1,0 +1,30 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestStatusValues(t *testing.T) {
+	for status, want := range map[string]string{
+		`pending: NEW`:                  `NEW []`,
+		`pending: [NEW]`:                `NEW []`,
+		`pending: [NEW, RETRY, "NULL"]`: `NEW [RETRY NULL]`,
+		`pending: [NEW, null]`:          `"NULL" in quotes`,
+		`pending: [[NEW]]`:              `status.pending: is `,
+		`pending: []`:                   `status.pending: has no value; enter`,
+		`pending: null`:                 `status.pending: has no value; enter`,
+		`published: null`:               `status.published: has no value; enter`,
+		`column: null`:                  `status.column: has no value; enter`,
+	} {
+		c, err := Parse("f", []byte("sources: [{name: s, sqlite: {path: a.db}, table: {name: t, status: {"+status+"}}}]\ndestinations: [{name: d, log: {}}]\n"), environment)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(c.Sources[0].Table.Status.Pending, " ", c.Sources[0].Table.AlsoPending)
+		}
+		if !strings.Contains(got, want) || strings.Contains(got, "leave the key out") {
+			t.Errorf("%s: got %s, want %s", status, got, want)
+		}
+	}
+}
