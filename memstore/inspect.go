@@ -119,9 +119,7 @@ func (d *destination) status(now time.Time, live bool) store.DestinationStatus {
 			out.OldestPending = max(out.OldestPending, age)
 		case store.Waiting:
 			out.Waiting.N++
-			if !x.due.After(now) {
-				out.OldestPending = max(out.OldestPending, age)
-			}
+			out.OldestPending = max(out.OldestPending, age)
 		case store.Scheduled:
 			out.Scheduled.N++
 		case store.Failed:

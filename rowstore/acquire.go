@@ -31,7 +31,7 @@ func (ses *session) Acquire(ctx context.Context, p store.AcquireParams) ([]store
 	}
 	known := ses.epochs()
 	var taken []*lease
-	err := ses.st.write(ctx, func(t *tx) error {
+	err := ses.st.writeIsolating(ctx, ses.st.db, func(t *tx) error {
 		taken = nil
 		if err := ses.alone(t); err != nil {
 			return err

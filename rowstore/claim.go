@@ -36,8 +36,14 @@ func (c *claim) mark(ctx context.Context, beside []*exception) error {
 		}
 	}
 	marks := func(t *tx) (err error) {
-		if gone, err = e.markExceptions(t, waits); err == nil {
-			there, err = e.markRows(t, l.ID, rows, gone)
+		if gone, err = e.markExceptions(t, waits); err != nil {
+			return err
+		}
+		c.excludeRejected(t, gone)
+		known := len(t.rejected.rows)
+		there, err = e.markRows(t, l.ID, rows, gone)
+		if err == nil && len(t.rejected.rows) > known {
+			return errRestart // later rows of the same keys were marked
 		}
 		return err
 	}
@@ -53,7 +59,7 @@ func (c *claim) mark(ctx context.Context, beside []*exception) error {
 	switch {
 	case c.claim.Kind == store.Fresh:
 		return l.writeBeside(ctx, what, marks, notes)
-	case len(waits)+len(rows) == 0:
+	case len(waits)+len(rows) == 0 && !slices.ContainsFunc(c.rows, func(r row) bool { return r.unreadable != nil }):
 		return nil
 	}
 	return l.write(ctx, what, marks, notes)

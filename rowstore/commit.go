@@ -152,9 +152,6 @@ func (p *plan) write(t *tx) error {
 	if err := e.eachOf(t, p.cleared, `delete from {exceptions}`); err != nil {
 		return err
 	}
-	if err := e.giveBack(t, lease, p.back); err != nil {
-		return err
-	}
 	for _, x := range p.ends {
 		var err error
 		switch x.o.State {
@@ -166,6 +163,13 @@ func (p *plan) write(t *tx) error {
 		if err != nil {
 			return err
 		}
+	}
+	// Last, so that of two conflicting rows of a key the earlier one is accepted.
+	if err := e.giveBack(t, lease, p.back); err != nil {
+		return err
+	}
+	for _, x := range p.ends {
+		t.rejected.describe(x.r.at, x.o)
 	}
 	if err := p.writeChanged(t); err != nil {
 		return err

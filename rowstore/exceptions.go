@@ -3,6 +3,7 @@ package rowstore
 import (
 	"context"
 	"database/sql"
+	"math"
 	"slices"
 
 	"github.com/outrider-dev/outrider/store"
@@ -90,6 +91,9 @@ func (l *lease) exceptions(ctx context.Context) (*exceptions, error) {
 		}
 		return err
 	}, liveExceptions, l.st.events.source)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.looks.read = xs
 	return xs, err
 }
 
@@ -101,7 +105,7 @@ func (xs *exceptions) add(x *exception) {
 			xs.last[sort] = max(xs.last[sort], x.at)
 		}
 		return
-	case x.state == waiting, x.state == publishing, x.holds:
+	case x.state == waiting, x.state == publishing, x.holds, x.isolated():
 		xs.count++
 	}
 	if !x.holds {
@@ -118,7 +122,7 @@ func (e *events) putExceptions(t *tx, xs []*exception) error {
 	for chunk := range slices.Chunk(xs, 500) {
 		args := make([]any, 0, columns*len(chunk))
 		for _, x := range chunk {
-			args = append(args, e.source, []byte(x.at), []byte(x.key), x.lane, x.state, bit(x.live), bit(x.holds), bit(x.slow), x.due, x.attempts,
+			args = append(args, e.source, []byte(x.at), []byte(x.key), x.lane, x.state, bit(x.live), bit(x.holds), bit(x.slow), x.due, min(x.attempts, math.MaxInt32),
 				x.waited, x.starts, x.together, bit(x.again), x.class, x.message, x.last)
 		}
 		_, err := t.exec(`insert into {exceptions} (source, `+exceptionColumns+`) values `+marks(len(chunk), columns)+

@@ -26,7 +26,9 @@ func (l *lease) resolve(ctx context.Context) error {
 		return nil
 	}
 	var writes, epoch int64
-	err := l.st.row(ctx, []any{&writes, &epoch}, `select writes, epoch from {leases} where lease = ?`, l.ID)
+	// The COMMIT may still be in transit. Its transaction has locked the lease row, so a locking
+	// read waits until it has committed or rolled back.
+	err := l.st.row(ctx, []any{&writes, &epoch}, `select writes, epoch from {leases} where lease = ?`+l.st.lock, l.ID)
 	if errors.Is(err, sql.ErrNoRows) {
 		return store.ErrFenced // joined with another
 	}
@@ -52,7 +54,7 @@ func (l *lease) resolve(ctx context.Context) error {
 // when that is found out later. Called with writing held.
 func (l *lease) write(ctx context.Context, what *written, steps ...func(*tx) error) error {
 	l.unsure = what
-	return l.written(what, l.st.write(ctx, func(t *tx) error {
+	return l.written(what, l.st.writeIsolating(ctx, l.st.db, func(t *tx) error {
 		err := l.fence(t)
 		for i := 0; i < len(steps) && err == nil; i++ {
 			err = steps[i](t)
@@ -72,7 +74,7 @@ func (l *lease) writeBeside(ctx context.Context, what *written, ahead, f func(*t
 	default:
 		l.writing.Lock()
 	}
-	err := l.st.write(ctx, func(t *tx) error {
+	err := l.st.writeIsolating(ctx, l.st.db, func(t *tx) error {
 		if err := ahead(t); err != nil {
 			return err
 		}

@@ -31,6 +31,7 @@ type view struct {
 	destination string
 	live        *exceptions
 	hand        map[place]bool // in a claim in hand
+	orphans     []place        // sorted; read by Status only
 }
 
 // shown is a row as people see it.
@@ -155,7 +156,7 @@ func (v *view) entry(r *row, t *told) store.Entry {
 		e.State = store.Discarded
 	case state == "PUBLISHED":
 		e.State, e.Reason = store.Published, t.result.String
-	case state == "FAILED", x != nil && x.state == failed && state == "PENDING":
+	case state == "FAILED", x != nil && x.state == failed && state == "PENDING", x.isolated():
 		e.State = store.Failed
 	case state == "HELD":
 		e.Reason = "kept back by " + strings.Join(v.s.events.Except, " or ")
@@ -173,7 +174,7 @@ func (v *view) entry(r *row, t *told) store.Entry {
 		e.State, e.Reason, e.DueIn = store.Waiting, "retry", span(r.due-v.now)
 	case rec.AvailableAt.UnixMicro() > v.now:
 		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", span(rec.AvailableAt.UnixMicro()-v.now)
-	case rec.Key != "" && head != nil && head.at != r.at:
+	case v.live.blocks(rec.Key, r.at) && head.at != r.at:
 		e.State, e.Reason = store.Pending, "held behind "+idText(v.s.events.idOf(head.at))
 	default:
 		e.State, e.Reason = store.Pending, "new"
@@ -253,6 +254,10 @@ func (v *view) where(p store.ListParams) (table, where string, args []any) {
 	case p.Key != "" && e.columns[e.AggregateID].class == texts:
 		return e.table, e.col(e.AggregateID) + ` = ?`, []any{p.Key}
 	case p.State == store.Failed && e.says(e.failedWord()):
+		if ids := v.live.isolated(); len(ids) > 0 {
+			in, args := e.in(ids[:min(len(ids), walkLimit)])
+			return e.table, `(` + e.is(e.Status.Failed) + ` or ` + in + `)`, args
+		}
 		return e.scan, e.is(e.Status.Failed), nil
 	case p.State == store.Failed: // what the table has no word for is known beside it
 		return v.those(func(x *exception) bool { return x.state == failed })

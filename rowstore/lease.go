@@ -68,6 +68,9 @@ func (b *burst) add(id place) {
 
 // pass notes that a row is passed over. Called with mu held.
 func (l *lease) pass(id place, key string) {
+	if xs := l.looks.read; xs.heads[key].isolated() && xs.blocks(key, id) {
+		delete(l.bursts, key) // a burst would overtake the isolated row once that is restored
+	}
 	b := l.bursts[key]
 	if b != nil {
 		b.add(id)
@@ -80,6 +83,7 @@ func (l *lease) pass(id place, key string) {
 type look struct {
 	ended   map[place]struct{}  // rows that have an outcome
 	touched map[string]struct{} // keys of which something did not get through
+	read    *exceptions         // as the claim has read them
 }
 
 // claim is the driver's part of a store.Claim.
@@ -123,24 +127,12 @@ func (l *lease) rests() bool {
 func (l *lease) begin() (end func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.looks = &look{map[place]struct{}{}, map[string]struct{}{}}
+	l.looks = &look{ended: map[place]struct{}{}, touched: map[string]struct{}{}}
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.looks = nil
 	}
-}
-
-// excluded reports whether nothing of a key is part of a Fresh claim now. Called
-// with mu held.
-func (l *lease) excluded(key string, xs *exceptions) bool {
-	if key == "" {
-		return false
-	}
-	_, stopped := l.stopped[key]
-	_, burst := l.bursts[key]
-	_, touched := l.looks.touched[key]
-	return stopped || burst || touched || xs.heads[key] != nil
 }
 
 // take notes that a row is handed out. Called with mu held.

@@ -15,6 +15,10 @@ import (
 // has removed, or ended otherwise, so that no key waits for them; and gives back what a
 // publisher that is none of ours has left in hand.
 func (s *Store) Maintain(ctx context.Context) error {
+	// Rows hidden by row security must not be mistaken for deleted rows.
+	if err := s.checkRowSecurity(ctx); err != nil {
+		return fmt.Errorf("rowstore: maintain: %w", err)
+	}
 	if err := s.forgetEnded(ctx); err != nil {
 		return fmt.Errorf("rowstore: forget rows that are gone: %w", err)
 	}
@@ -23,6 +27,9 @@ func (s *Store) Maintain(ctx context.Context) error {
 	}
 	if err := s.forgetNotes(ctx); err != nil {
 		return fmt.Errorf("rowstore: forget notes of rows that are gone: %w", err)
+	}
+	if err := s.recheckIsolated(ctx, maintainStep); err != nil {
+		return fmt.Errorf("rowstore: recheck isolated rows: %w", err)
 	}
 	return nil
 }
@@ -49,11 +56,11 @@ func (s *Store) forgetEnded(ctx context.Context) error {
 			in, args := e.rowIDs(ids)
 			err := t.rows(func(r *sql.Rows) error {
 				var at []byte
-				var x said
-				err := r.Scan(&at, &x.state, &x.due)
-				xs[place(at)] = x
+				var x exception
+				err := r.Scan(&at, &x.state, &x.due, &x.class)
+				xs[place(at)] = said{x.state, x.due, x.isolated()}
 				return err
-			}, `select row_id, state, due_at from {exceptions} where source = ? and `+in+t.skip, slices.Concat([]any{e.source}, args)...)
+			}, `select row_id, state, due_at, class from {exceptions} where source = ? and `+in+t.skip, slices.Concat([]any{e.source}, args)...)
 			if err != nil || len(xs) == 0 {
 				return err
 			}
@@ -77,8 +84,9 @@ func (s *Store) forgetEnded(ctx context.Context) error {
 
 // said is what is known of a row beside its table.
 type said struct {
-	state string
-	due   int64 // microseconds since 1970
+	state    string
+	due      int64 // microseconds since 1970
+	isolated bool
 }
 
 // ended are those of some rows that are gone, or done, or of which somebody has changed the
@@ -100,7 +108,7 @@ func (e *events) ended(t *tx, xs map[place]said) (out []place, moved map[place]i
 		err := r.Scan(append(p.dest(), &state, &due)...)
 		id := p.place()
 		x := xs[id]
-		open[id] = e.agree(x.state, state)
+		open[id] = e.agree(x.state, state) || x.isolated && (state == pending || state == publishing || state == "HELD")
 		if away := due.Int64 - x.due; e.NextAttempt != "" && x.state == waiting && max(away, -away) > roundedBy {
 			moved[id] = due.Int64 // NULL: at once
 		}
@@ -131,7 +139,7 @@ func (e *events) agree(said, status string) bool {
 	return true
 }
 
-// ours are the rows that relays have in hand, or had when they died.
+// ours are the rows that relays have in hand, or had when they died, or have isolated.
 func (s *Store) ours(t *tx) (map[place]bool, error) {
 	out := map[place]bool{}
 	// In this order: what takes long goes from the one to the other.
@@ -150,7 +158,11 @@ func (s *Store) ours(t *tx) (map[place]bool, error) {
 		return nil, err
 	}
 	slow, err := readPlaces(t, `select row_id from {exceptions} where source = ? and live = 1 and state = '`+publishing+`'`, s.events.source)
-	for _, id := range slow {
+	if err != nil {
+		return nil, err
+	}
+	isolated, err := readPlaces(t, isolatedRows, s.events.source)
+	for _, id := range slices.Concat(slow, isolated) {
 		out[id] = true
 	}
 	return out, err
@@ -172,7 +184,7 @@ func (s *Store) freeStuck(ctx context.Context) error {
 	stuck := e.hand + ` and ` + e.col(e.ClaimedAt) + ` < ` + e.at(e.ClaimedAt, `?`)
 	args := []any{-e.StuckAfter.Microseconds()}
 	for n := maintainStep; n >= maintainStep; {
-		err := s.aside.write(ctx, func(t *tx) error {
+		err := s.writeIsolating(ctx, s.aside, func(t *tx) error {
 			ours, err := s.ours(t)
 			if err != nil {
 				return err

@@ -39,7 +39,7 @@ func (e *events) letGo(c *change) {
 // failure is what is noted of a try that failed.
 func (e *events) failure(c *change, o *store.Outcome) {
 	if e.Attempts != "" && e.AttemptsCount == "failures" {
-		c.add(e.col(e.Attempts)+` = ?`, min(int64(o.Attempts), e.columns[e.Attempts].most))
+		c.add(e.col(e.Attempts)+` = ?`, e.fitAttempts(o.Attempts))
 	}
 	if e.Error != "" {
 		why := e.columns[e.Error]
@@ -53,6 +53,9 @@ func (e *events) failure(c *change, o *store.Outcome) {
 		c.add(e.col(e.NextAttempt)+` = `+e.at(e.NextAttempt, `?`), ceilMicros(o.Due))
 	}
 }
+
+// fitAttempts limits a count to the range of the attempts column.
+func (e *events) fitAttempts(n int) int64 { return min(int64(n), e.columns[e.Attempts].most) }
 
 // fit is as much of a text as a column takes.
 func (e *events) fit(column, text string) string {
@@ -156,12 +159,13 @@ func (e *events) update(t *tx, ids []place, c change, where string, args []any) 
 	if e.Version != "" {
 		set = append(slices.Clone(set), e.col(e.Version)+` = `+e.next(e.Version, `0`))
 	}
-	for chunk := range slices.Chunk(ids, most) {
+	err := t.changeRows(ids, func(chunk []place) error {
 		in, list := e.in(chunk)
 		_, err := t.exec(`update `+e.byID+` set `+strings.Join(set, `, `)+` where `+e.those(in, where), slices.Concat(c.args, list, args)...)
-		if err != nil {
-			return fmt.Errorf("table %s: %w", e.Name, err)
-		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("table %s: %w", e.Name, err)
 	}
 	return nil
 }
@@ -189,11 +193,13 @@ func (e *events) publish(t *tx, lease int64, rows []*row) error {
 
 // done removes those of some rows that a condition holds for.
 func (e *events) done(t *tx, ids []place, where string, more []any) error {
-	for chunk := range slices.Chunk(ids, most) {
+	err := t.changeRows(ids, func(chunk []place) error {
 		in, args := e.in(chunk)
-		if _, err := t.exec(`delete from `+e.table+` where `+e.those(in, where), slices.Concat(args, more)...); err != nil {
-			return fmt.Errorf("table %s: %w", e.Name, err)
-		}
+		_, err := t.exec(`delete from `+e.table+` where `+e.those(in, where), slices.Concat(args, more)...)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("table %s: %w", e.Name, err)
 	}
 	return nil
 }
@@ -234,10 +240,8 @@ func (e *events) giveBack(t *tx, lease int64, ids []place) error {
 	return e.update(t, ids, c, where, args)
 }
 
-// take marks rows as in hand, and tells which of them are; nil: all. Others may have been
-// quicker, or have changed them since they were read. What is behind such a row waits for
-// it, if it is of the same key: it is there with false.
-func (e *events) take(t *tx, lease int64, rows []*row) (map[place]bool, error) {
+// claiming is the change that marks a row as claimed under a lease.
+func (e *events) claiming(lease int64) change {
 	var c change
 	e.status(&c, e.Status.Publishing)
 	if e.ClaimedBy != "" {
@@ -249,6 +253,13 @@ func (e *events) take(t *tx, lease int64, rows []*row) (map[place]bool, error) {
 	if e.Attempts != "" && e.AttemptsCount == "claims" {
 		c.add(e.col(e.Attempts) + ` = ` + e.next(e.Attempts, e.col(e.Attempts)))
 	}
+	return c
+}
+
+// take marks rows as in hand, and tells which of them are; nil: all. Others may have been
+// quicker, or have changed them since they were read. What is behind such a row waits for
+// it, if it is of the same key: it is there with false.
+func (e *events) take(t *tx, lease int64, rows []*row) (map[place]bool, error) {
 	got, err := e.lockRows(t, rows)
 	if err != nil {
 		return nil, fmt.Errorf("table %s: %w", e.Name, err)
@@ -265,7 +276,7 @@ func (e *events) take(t *tx, lease int64, rows []*row) (map[place]bool, error) {
 			ids = append(ids, r.at)
 		}
 	}
-	return got, e.update(t, ids, c, e.pending, nil)
+	return got, e.update(t, ids, e.claiming(lease), e.pending, nil)
 }
 
 // lockRows locks rows that are as they were read, and tells which could be; nil: all, as is
@@ -323,8 +334,14 @@ func (e *events) revive(t *tx, ids []place) error {
 	if !e.says(e.failedWord()) {
 		return nil
 	}
-	var c change
-	e.status(&c, e.Status.Pending)
+	return e.update(t, ids, e.resetting(), e.is(e.Status.Failed), nil)
+}
+
+// resetting is the change that makes a row pending, with no attempts.
+func (e *events) resetting() (c change) {
+	if e.Status != nil {
+		e.status(&c, e.Status.Pending)
+	}
 	if e.Attempts != "" {
 		c.add(e.col(e.Attempts) + ` = 0`)
 	}
@@ -332,7 +349,7 @@ func (e *events) revive(t *tx, ids []place) error {
 		c.add(e.col(e.NextAttempt) + ` = null`)
 	}
 	e.letGo(&c)
-	return e.update(t, ids, c, e.is(e.Status.Failed), nil)
+	return c
 }
 
 func (e *events) failedWord() string {
@@ -349,8 +366,26 @@ func (e *events) discard(t *tx, ids []place) error {
 	if e.says(e.failedWord()) {
 		open = `(` + open + ` or ` + e.is(e.Status.Failed) + `)`
 	}
-	if e.Delivered == byMark {
-		return e.update(t, ids, e.over(true), open, nil)
+	return e.finish(t, ids, true, open)
+}
+
+// finish ends those of some rows that satisfy a condition, in the way that Table.Delivered sets.
+func (e *events) finish(t *tx, ids []place, discarded bool, where string) error {
+	switch e.Delivered {
+	case byMark:
+		return e.update(t, ids, e.over(discarded), where, nil)
+	case byDelete:
+		return e.done(t, ids, where, nil)
 	}
-	return e.done(t, ids, open, nil)
+	var rows []*row
+	for _, id := range ids {
+		r, err := e.reread(t, id)
+		if err != nil {
+			return err
+		}
+		if r.at == id {
+			rows = append(rows, &r)
+		}
+	}
+	return e.noteRows(t, rows)
 }

@@ -11,12 +11,15 @@ import (
 
 // Retry implements store.Operator.
 func (s *Store) Retry(ctx context.Context, target store.Target) (int, error) {
-	return s.act(ctx, "retry", target, func(t *tx, ids []place) error {
+	return s.act(ctx, "retry", target, func(t *tx, ids, stranded []place) error {
+		if err := s.events.restore(t, stranded); err != nil {
+			return err
+		}
 		if err := s.events.revive(t, ids); err != nil {
 			return err
 		}
 		// Those that have failed begin anew, the others are hurried.
-		return s.events.eachOf(t, ids, `
+		return s.events.eachOf(t, t.rejected.others(ids), `
 			update {exceptions} set attempts = case when state = 'FAILED' then 0 else attempts end, waited = case when state = 'FAILED' then 0 else waited end,
 				starts = 0, together = 0, live = 1, holds = case when octet_length(event_key) > 0 then 1 else 0 end, due_at = `+t.now+`, state = 'WAITING'`)
 	})
@@ -24,28 +27,32 @@ func (s *Store) Retry(ctx context.Context, target store.Target) (int, error) {
 
 // Skip implements store.Operator.
 func (s *Store) Skip(ctx context.Context, target store.Target) (int, error) {
-	return s.act(ctx, "skip", target, func(t *tx, ids []place) error {
+	return s.act(ctx, "skip", target, func(t *tx, ids, stranded []place) error {
+		if err := s.events.finish(t, stranded, true, s.events.unfinished()); err != nil {
+			return err
+		}
 		if err := s.events.discard(t, ids); err != nil {
 			return err
 		}
-		return s.events.eachOf(t, ids, `update {exceptions} set state = 'DISCARDED', live = 0, holds = 0`)
+		return s.events.eachOf(t, t.rejected.others(slices.Concat(ids, stranded)), `update {exceptions} set state = 'DISCARDED', live = 0, holds = 0`)
 	})
 }
 
 // act does something to the rows meant: of an id those that have failed or wait, of a
-// key the head, if that has failed, of rows those that have failed.
-func (s *Store) act(ctx context.Context, what string, target store.Target, f func(*tx, []place) error) (int, error) {
+// key the head, if that has failed, of rows those that have failed. f receives isolated and
+// orphaned rows separately, as stranded: they may have the claimed status.
+func (s *Store) act(ctx context.Context, what string, target store.Target, f func(t *tx, ids, stranded []place) error) (int, error) {
 	if err := target.Check(); err != nil {
 		return 0, fmt.Errorf("rowstore: %s: %w", what, err)
 	}
-	var ids []place
+	var ids, stranded []place
 	where, args, named, err := s.meant(ctx, target)
 	if err != nil || where == "" {
 		return 0, err
 	}
 	source := s.events.source
-	err = s.write(ctx, func(t *tx) error {
-		ids = nil
+	rejected, err := s.writeRows(ctx, func(t *tx) error {
+		ids, stranded = nil, nil
 		if target.Destination != "" {
 			var mine int
 			if err := t.row([]any{&mine}, `select count(*) from {sources} where source = ? and destination = ?`, source, target.Destination); err != nil || mine == 0 && !(s.events.native() && target.Destination == nobodyYet) {
@@ -56,10 +63,18 @@ func (s *Store) act(ctx context.Context, what string, target store.Target, f fun
 		if err == nil {
 			ids, err = s.events.failedBefore(t, ids, named, target.ID != "")
 		}
-		if err != nil || len(ids) == 0 {
+		if err == nil {
+			stranded, err = readPlaces(t, isolatedRows+` and `+where, append([]any{source}, args...)...)
+		}
+		if err == nil && target.ID != "" {
+			var orphans []place
+			orphans, err = s.orphansAmong(t, named, t.lock)
+			stranded = append(stranded, orphans...)
+		}
+		if ids = without(ids, stranded); err != nil || len(ids)+len(stranded) == 0 {
 			return err
 		}
-		if err := f(t, ids); err != nil {
+		if err := f(t, ids, stranded); err != nil {
 			return err
 		}
 		_, err = t.exec(`update {sources} set changes = changes + 1 where source = ?`, source)
@@ -68,7 +83,11 @@ func (s *Store) act(ctx context.Context, what string, target store.Target, f fun
 	if err != nil {
 		return 0, fmt.Errorf("rowstore: %s: %w", what, err)
 	}
-	return len(ids), nil
+	changed := len(rejected.others(slices.Concat(ids, stranded)))
+	if err := s.events.rejectedError(rejected); err != nil {
+		return changed, fmt.Errorf("rowstore: %s: %w", what, err)
+	}
+	return changed, nil
 }
 
 // failedBefore adds those of some rows that another publisher has given up: of them only the

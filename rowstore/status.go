@@ -21,6 +21,10 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	}
 	out.Workers = s.events.native()
 	v, err := s.look(ctx)
+	if err == nil {
+		err = v.findOrphans(ctx)
+		out.Warnings = append(v.isolationWarnings(), v.orphanWarnings()...)
+	}
 	if err == nil && v.destination != "" && !(out.Workers && v.sc.number == 0) {
 		var d store.DestinationStatus
 		d, err = v.sum(ctx)
@@ -129,14 +133,12 @@ func (v *view) count(d *store.DestinationStatus, r *shown, unheld store.LaneSet,
 	case store.InHand:
 		d.Publishing.N++
 		d.OldestPending = max(d.OldestPending, age)
-		if unheld.Has(r.rec.Lane) {
+		if v.stuck(r.at, unheld.Has(r.rec.Lane)) {
 			d.Stuck.N++
 		}
 	case store.Waiting:
 		d.Waiting.N++
-		if e.DueIn == 0 {
-			d.OldestPending = max(d.OldestPending, age)
-		}
+		d.OldestPending = max(d.OldestPending, age)
 	case store.Scheduled:
 		d.Scheduled.N++
 	case store.Failed:

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -30,6 +29,9 @@ type Tasks struct {
 	rest time.Duration
 	scanner
 	since string // the column that says when a pending task was tried last, or is due
+
+	isolation *taskIsolation
+	excluded  *[]place // set in the copy that nextUsable makes; a pointer keeps Tasks comparable
 }
 
 var _ store.Tasks = (*Tasks)(nil)
@@ -38,7 +40,7 @@ var _ store.Tasks = (*Tasks)(nil)
 // failed is left alone, at least.
 func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duration) (*Tasks, error) {
 	e := s.events
-	q := &Tasks{st: s, rest: rest, scanner: scanner{events: e}, since: e.NextAttempt}
+	q := &Tasks{st: s, rest: rest, scanner: scanner{events: e}, since: e.NextAttempt, isolation: &taskIsolation{}}
 	if q.since == "" {
 		q.since = e.ClaimedAt
 	}
@@ -91,16 +93,28 @@ func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time
 		}
 		p.Type = ""
 	}
-	var task *store.Task
-	var later time.Duration
-	err := q.st.write(ctx, func(t *tx) error {
+	q.recheck(ctx)
+	for {
+		task, later, isolated, err := q.takeNext(ctx, p)
+		if !isolated {
+			return task, later, err
+		}
+	}
+}
+
+// takeNext claims the next task, or isolates it if it cannot be claimed.
+func (q *Tasks) takeNext(ctx context.Context, p store.TakeParams) (task *store.Task, later time.Duration, isolated bool, err error) {
+	err = q.st.writeIsolating(ctx, q.st.db, func(t *tx) error {
 		task = nil
+		if isolated = q.rejectedClaim(t); isolated {
+			return nil
+		}
 		began := time.Now()
 		turn, err := q.turn(t, p.Rates)
 		if later = turn.after - ahead; err != nil || later > 0 {
 			return err
 		}
-		id, again, err := q.next(t, p.Type)
+		id, again, err := q.nextUsable(t, p.Type)
 		if err != nil || id == "" {
 			return err
 		}
@@ -111,6 +125,9 @@ func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time
 			return nil // others were quicker
 		}
 		h, err := q.take(t, id, again)
+		if t.rejected.has(id) {
+			return errRestart // also returns the reservation
+		}
 		if err != nil {
 			return err
 		}
@@ -118,9 +135,9 @@ func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time
 		return nil
 	})
 	if err != nil {
-		return nil, 0, fmt.Errorf("rowstore: take a task: %w", err)
+		return nil, 0, false, fmt.Errorf("rowstore: take a task: %w", err)
 	}
-	return task, max(0, later), nil
+	return task, max(0, later), isolated, nil
 }
 
 // next finds the task that comes next, and locks it. Each of the three ways to be due is a
@@ -154,10 +171,11 @@ func (q *Tasks) next(t *tx, kind string) (id place, again bool, err error) {
 
 // ofType is the end of a condition for tasks of a type; "": of all.
 func (q *Tasks) ofType(kind string) (where string, args []any) {
+	where, args = q.notExcluded()
 	if kind == "" {
-		return ``, nil
+		return where, args
 	}
-	return ` and ` + q.table + `.` + q.col(q.Type) + ` = ?`, []any{kind}
+	return where + ` and ` + q.table + `.` + q.col(q.Type) + ` = ?`, append(args, kind)
 }
 
 // restFrom is how long before now a try may have been for the next to be due.
@@ -192,6 +210,10 @@ func (q *Tasks) take(t *tx, id place, again bool) (*hold, error) {
 	if err := t.rows(func(r *sql.Rows) error { return q.scan(r, &h.row) }, `select `+q.record+` from `+q.byID+q.once+` where `+in, append([]any{everything}, list...)...); err != nil {
 		return nil, err
 	}
+	if err := h.row.unreadable; err != nil {
+		t.rejected.add(id, err)
+		return nil, err
+	}
 	var c change
 	q.status(&c, q.Status.Publishing)
 	c.add(q.col(q.ClaimedAt) + ` = ` + q.at(q.ClaimedAt, `0`))
@@ -204,7 +226,7 @@ func (q *Tasks) take(t *tx, id place, again bool) (*hold, error) {
 		counted++
 		rec.Attempts++
 	}
-	c.add(q.col(q.Attempts)+` = ?`, min(counted, math.MaxInt32)) // somebody may have written as many
+	c.add(q.col(q.Attempts)+` = ?`, q.fitAttempts(counted)) // somebody may have written as many
 	if q.ClaimedBy != "" {
 		me := by(rand.Int64N(1e10)) // of 20 characters at most
 		h.fence = me
@@ -324,14 +346,23 @@ func (q *Tasks) End(ctx context.Context, task *store.Task, o store.Outcome) erro
 	if err != nil {
 		return err
 	}
-	err = q.st.write(ctx, func(t *tx) error {
+	var rejected error
+	err = q.st.writeIsolating(ctx, q.st.db, func(t *tx) error {
 		err := q.end(t, h, o)
+		if t.rejected.has(h.row.at) && !errors.Is(err, errRestart) {
+			t.rejected.describe(h.row.at, &o)
+			rejected = q.rejectedError(t.rejected)
+			return nil
+		}
 		if errors.Is(err, store.ErrFenced) {
 			return q.lost(t, h)
 		}
 		return err
 	})
 	switch {
+	case err == nil && rejected != nil:
+		q.isolation.none.Store(false)
+		err = rejected
 	case errors.Is(err, errUnknown):
 		h.unsure = true
 	case errors.Is(err, store.ErrFenced) && h.unsure:
@@ -372,7 +403,7 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 		q.status(&c, q.Status.Pending)
 		q.letGo(&c)
 		if q.AttemptsCount == "claims" {
-			c.add(q.col(q.Attempts)+` = ?`, o.Attempts)
+			c.add(q.col(q.Attempts)+` = ?`, q.fitAttempts(o.Attempts))
 		}
 		return q.update(t, h.ids(), c, where, args)
 	case store.Waiting:
@@ -391,7 +422,7 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 		q.failure(&c, &o)
 	}
 	if q.AttemptsCount == "claims" {
-		c.add(q.col(q.Attempts)+` = ?`, o.Attempts)
+		c.add(q.col(q.Attempts)+` = ?`, q.fitAttempts(o.Attempts))
 	}
 	c.add(q.col(q.ClaimedAt) + ` = ` + q.at(q.ClaimedAt, `0`))
 	return q.update(t, h.ids(), c, where, args)
@@ -402,9 +433,12 @@ func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
 	if q.Status == nil || q.PublishedAt == "" {
 		return 0, outrider.WithHint(fmt.Errorf("rowstore: table %s: nothing tells when a task was done", q.Name), "name the column as published_at, or remove them with a job of your own")
 	}
+	if err := q.st.checkRowSecurity(ctx, "DELETE"); err != nil {
+		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
+	}
 	at := q.table + `.` + q.col(q.PublishedAt)
 	var n int
-	err := q.st.write(ctx, func(t *tx) error {
+	rejected, err := q.st.writeRows(ctx, func(t *tx) error {
 		var ids []place
 		err := t.rows(func(r *sql.Rows) error {
 			p := q.placeDest()
@@ -416,10 +450,11 @@ func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
 		if n = len(ids); err != nil || n == 0 {
 			return err
 		}
-		in, args := q.in(ids)
-		_, err = t.exec(`delete from `+q.table+` where `+in, args...)
-		return err
+		return q.done(t, ids, `1 = 1`, nil)
 	})
+	if n -= len(rejected.rows); err == nil && n <= 0 {
+		err = q.rejectedError(rejected)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("rowstore: remove tasks that are done: %w", err)
 	}

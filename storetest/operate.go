@@ -13,6 +13,7 @@ var operateTests = []test{
 	{"List", testList},
 	{"Pages", testPages},
 	{"Status", testStatus},
+	{"OldestPendingIncludesRetries", testOldestPendingIncludesRetries},
 	{"StatusOfTheDead", testStatusOfTheDead},
 	{"StatusOfTheDeadBesideTheLiving", testStatusOfTheDeadBesideTheLiving},
 	{"StatusOfTheExpired", testStatusOfTheExpired},

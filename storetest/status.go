@@ -141,3 +141,18 @@ func testStatusOfTheExpired(b *bench) {
 		b.t.Errorf("left: %+v, %+v", l, r)
 	}
 }
+
+// An event counts toward the oldest pending age between retries.
+func testOldestPendingIncludesRetries(b *bench) {
+	m := b.owner()
+	b.put(events("a")...)
+	m.settle(m.hand(), waiting(1, forever))
+	b.pause()
+	s, err := b.inspector().Status(b.ctx)
+	if err != nil || len(s.Destinations) != 1 {
+		b.t.Fatalf("status: %+v, %v", s, err)
+	}
+	if d := s.Destinations[0]; d.Waiting.N != 1 || d.OldestPending <= 0 || d.OldestPending >= forever {
+		b.t.Errorf("%d waiting, oldest pending %v; want 1 and its age", d.Waiting.N, d.OldestPending)
+	}
+}

@@ -259,6 +259,9 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 		case errors.Is(err, store.ErrFenced):
 			log.Warn("task was changed by somebody else while it was done, and is left as it is")
 			return false
+		case errors.Is(err, store.ErrRowRejected):
+			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", err)
+			return false
 		}
 		if !pause(ctx, rest) {
 			log.Error("task is done once more, since nobody could note what became of it", "error", err)

@@ -93,10 +93,14 @@ func (b *bulk) run(a *app) error {
 		if !b.Yes {
 			return b.ask(ctx, i)
 		}
+		var rejected []error
 		err := b.each(ctx, i, func(destination string, rows []string) (bool, error) {
 			n, err := b.do(o, ctx, store.Target{Destination: destination, Rows: rows})
 			b.done.Changed += n
 			b.done.Destinations[destination] += n
+			if errors.Is(err, store.ErrRowRejected) {
+				rejected, err = append(rejected, err), nil
+			}
 			return true, err
 		})
 		switch {
@@ -104,6 +108,8 @@ func (b *bulk) run(a *app) error {
 			return b.halfWay(ctx, err)
 		case err != nil:
 			return err
+		case len(rejected) > 0:
+			return outrider.WithHint(fmt.Errorf("%s changed; the rest remain FAILED: %w", b.changed(b.done.Changed), errors.Join(rejected...)), outrider.Hint(rejected[0]))
 		case b.found == 0:
 			return b.nothing()
 		}
