@@ -5,8 +5,6 @@ import (
 	"database/sql"
 	"fmt"
 	"log/slog"
-	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +15,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/relay"
@@ -60,7 +60,7 @@ func arrive(t testing.TB, sk *memsink.Sink, n int) {
 // READ among them.
 func (db *testDB) appDB(t testing.TB, params ...string) *sql.DB {
 	t.Helper()
-	c, err := mystore.ParseDSN(db.dsn + "?" + strings.Join(params, "&"))
+	c, err := mystore.ParseDSN(testdb.WithParams(db.dsn, params...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,20 +146,14 @@ func order(app *sql.DB, o *outrider.Outbox, w, i int) error {
 	return tx.Commit()
 }
 
-// clean removes what is done, by the statement of docs/OPERATING.md for events of any
+// clean removes what is done, by the statement of docs/guides/cleanup.md for events of any
 // age, until ctx ends. Its session reads what is committed, as that says.
 func clean(ctx context.Context, t *testing.T, db *testDB) (n int64) {
 	t.Helper()
-	doc, err := os.ReadFile("../docs/OPERATING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := regexp.MustCompile("(?s)```sql\nset session transaction isolation level read committed;\n(delete e .*?) - 7 \\* 86400(.*?);\n```").FindSubmatch(doc)
-	if m == nil {
-		t.Fatal("docs/OPERATING.md has no statement for it")
-	}
+	script := doctest.Statements(doctest.SQL(t, "docs/guides/cleanup.md", "mysql-delete"))
+	statement := strings.Replace(script[len(script)-1], "- 7 * 86400", "+ 60", 1)
 	for ctx.Err() == nil {
-		r, err := db.ExecContext(context.WithoutCancel(ctx), string(m[1])+" + 60"+string(m[2]))
+		r, err := db.ExecContext(context.WithoutCancel(ctx), statement)
 		if err != nil {
 			t.Errorf("clean up: %v", err)
 			return n

@@ -5,8 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/doctest"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -381,21 +380,13 @@ func TestPartitionsMadeAheadStopNobody(t *testing.T) {
 	}
 }
 
-// removeSQL is the statement of docs/OPERATING.md.
+// removeSQL is the statement of docs/guides/cleanup.md.
 func removeSQL(t testing.TB) string {
 	t.Helper()
-	doc, err := os.ReadFile("../docs/OPERATING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := regexp.MustCompile("(?s)```sql\n(do \\$\\$\n.*?end \\$\\$;)\n```").FindSubmatch(doc)
-	if m == nil {
-		t.Fatal("docs/OPERATING.md has no statement for it")
-	}
-	return string(m[1])
+	return doctest.SQL(t, "docs/guides/cleanup.md", "remove-partition")
 }
 
-// The statement of docs/OPERATING.md takes a partition away when nobody needs
+// The statement of docs/guides/cleanup.md takes a partition away when nobody needs
 // it, says who does, and stops no relay.
 func TestRemovingAPartition(t *testing.T) {
 	remove := removeSQL(t)

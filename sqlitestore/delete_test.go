@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strconv"
 	"sync/atomic"
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/doctest"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sink"
@@ -18,26 +18,19 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// deleteSQL is the statement of docs/OPERATING.md, for events of any age.
+// deleteSQL is the statement of docs/guides/cleanup.md, for events of any age.
 func deleteSQL(t *testing.T) string {
 	t.Helper()
-	doc, err := os.ReadFile("../docs/OPERATING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := regexp.MustCompile("(?s)```sql\n(delete from outbox_events.*?;)\n```").FindSubmatch(doc)
-	if m == nil {
-		t.Fatal("docs/OPERATING.md has no statement for it")
-	}
+	statement := doctest.SQL(t, "docs/guides/cleanup.md", "sqlite-delete")
 	age := regexp.MustCompile(`7 \* 86400`)
-	if !age.Match(m[1]) {
+	if !age.MatchString(statement) {
 		t.Fatal("the statement has no age")
 	}
-	return string(age.ReplaceAll(m[1], []byte("-60")))
+	return age.ReplaceAllString(statement, "-60")
 }
 
 // Events that nobody needs are deleted while relays run, by the statement of
-// docs/OPERATING.md: what is to come still arrives, in order, behind a head that
+// docs/guides/cleanup.md: what is to come still arrives, in order, behind a head that
 // has failed too, and in the end none is left.
 func TestDeletingEvents(t *testing.T) {
 	const perKey, keys = 60, 8

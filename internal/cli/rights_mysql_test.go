@@ -4,16 +4,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/doctest"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
 
-// With exactly the grants of docs/OPERATING.md, each user of a MySQL does what it is
+// With exactly the grants of docs/guides/privileges.md, each user of a MySQL does what it is
 // for.
 func TestRightsOnMySQL(t *testing.T) {
 	cleanEnvironment(t)
@@ -27,10 +27,6 @@ func TestRightsOnMySQL(t *testing.T) {
 
 func rightsOnMySQL(t *testing.T, dsn string) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/OPERATING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	db, err := mystore.OpenDB(dsn)
 	if err != nil {
 		t.Fatal(err)
@@ -53,12 +49,11 @@ func rightsOnMySQL(t *testing.T, dsn string) {
 		defer exec("drop user " + user)
 	}
 	mustRun(t, "migrate", "up", "--db", dsn)
-	grants := regexp.MustCompile(`(?m)^(grant .* on )shop(\..* to )shop_(\w+);$`).FindAllStringSubmatch(string(text), -1)
-	if len(grants) != 14 {
-		t.Fatalf("the document has %d grants", len(grants))
-	}
-	for _, g := range grants {
-		exec(g[1] + name + g[2] + g[3] + name[len(name)-12:])
+	for role, id := range map[string]string{"app": "mysql-app", "relay": "mysql-relay", "operator": "mysql-operator"} {
+		names := strings.NewReplacer("shop.", name+".", "shop_"+role, role+name[len(name)-12:])
+		for _, grant := range doctest.Statements(doctest.SQL(t, "docs/guides/privileges.md", id)) {
+			exec(names.Replace(grant))
+		}
 	}
 
 	app, err := mystore.OpenDB(as("app"))

@@ -13,17 +13,17 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/doctest"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/pgstore"
 )
 
 // rightsDB is a database in which PUBLIC may do nothing, with a role of its own
-// for each of those that docs/OPERATING.md speaks of.
+// for each of those that docs/guides/privileges.md speaks of.
 type rightsDB struct {
 	*pgx.Conn // as a superuser
 	dsn, name string
 	roles     []string
-	blocks    []string // the SQL of the document
 }
 
 var documentRoles = []string{"shop_owner", "shop_app", "shop_relay", "shop_operator"}
@@ -54,18 +54,6 @@ func newRightsDB(t *testing.T) *rightsDB {
 		r.exec(t, "create role "+role+" login")
 	}
 	r.exec(t, "revoke all on database "+r.name+" from public; revoke all on schema public from public")
-	text, err := os.ReadFile("../../docs/OPERATING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "\n## Rights on PostgreSQL\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, m := range regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		r.blocks = append(r.blocks, m[1])
-	}
-	if len(r.blocks) != 8 {
-		t.Fatalf("the document has %d blocks of GRANTs", len(r.blocks))
-	}
 	return r
 }
 
@@ -77,19 +65,21 @@ func (r *rightsDB) exec(t *testing.T, sql string) {
 }
 
 // statements are those of a block, with the names of this database.
-func (r *rightsDB) statements(block string) []string {
+func (r *rightsDB) statements(t *testing.T, id string) []string {
+	t.Helper()
+	block := doctest.SQL(t, "docs/guides/privileges.md", id)
 	for i, name := range documentRoles {
 		block = strings.ReplaceAll(block, name, r.roles[i])
 	}
 	block = strings.ReplaceAll(block, "database shop ", "database "+r.name+" ")
-	return strings.Split(strings.TrimSuffix(strings.TrimSpace(block), ";"), ";")
+	return doctest.Statements(block)
 }
 
-// grant runs the document's blocks, counted from 0.
-func (r *rightsDB) grant(t *testing.T, blocks ...int) {
+// grant runs the document's blocks with the given ids.
+func (r *rightsDB) grant(t *testing.T, ids ...string) {
 	t.Helper()
-	for _, i := range blocks {
-		for _, sql := range r.statements(r.blocks[i]) {
+	for _, id := range ids {
+		for _, sql := range r.statements(t, id) {
 			r.exec(t, sql)
 		}
 	}
@@ -101,16 +91,16 @@ func (r *rightsDB) as(role string) string {
 	return strings.Replace(r.dsn, "postgres@", r.roles[i]+"@", 1)
 }
 
-// The blocks of the document, in its order.
+// The ids of the document's blocks.
 const (
-	ownerBlock = iota
-	appBlock
-	relayBlock
-	bellBlock
-	partitionsBlock
-	lookBlock
-	actBlock
-	retireBlock
+	ownerBlock      = "postgres-owner"
+	appBlock        = "postgres-app"
+	relayBlock      = "postgres-relay"
+	bellBlock       = "postgres-doorbell"
+	partitionsBlock = "postgres-partitions"
+	lookBlock       = "postgres-inspect"
+	actBlock        = "postgres-retry"
+	retireBlock     = "postgres-retire"
 )
 
 func (r *rightsDB) refused(t *testing.T, want []string, args ...string) {
@@ -260,7 +250,7 @@ destinations: [{name: orders, log: {}}]
 	r.grant(t, relayBlock, bellBlock)
 	form := regexp.MustCompile(`(?s)grant (.*?)\s+on (.*?)\s+to `)
 	tried := 0
-	for _, sql := range append(r.statements(r.blocks[relayBlock]), r.statements(r.blocks[bellBlock])...) {
+	for _, sql := range append(r.statements(t, relayBlock), r.statements(t, bellBlock)...) {
 		m := form.FindStringSubmatch(sql)
 		if strings.HasPrefix(m[2], "database") || strings.HasPrefix(m[2], "schema") {
 			continue

@@ -6,45 +6,21 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/doctest"
 )
 
 var update = flag.Bool("update", false, "write the generated reference")
 
-const referenceFile = "../../docs/CONFIG.md"
-
-// The reference is made of the comments and tags of config.go, so it cannot say
-// anything else than the code does.
+// The configuration reference is generated from the comments and tags of the structs.
 func TestReference(t *testing.T) {
-	want := reference(t)
-	if *update {
-		if err := os.WriteFile(referenceFile, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	got, err := os.ReadFile(referenceFile)
-	if err != nil || string(got) != want {
-		t.Fatalf("docs/CONFIG.md is not up to date: go test ./internal/config -run TestReference -update (%v)", err)
-	}
-}
-
-// The example in the reference is a file that is taken.
-func TestReferenceExample(t *testing.T) {
-	data, err := os.ReadFile("testdata/example.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Parse("example.yaml", data, func(name string) (string, bool) {
-		if name == "KAFKA_BROKER" {
-			return "kafka:9092", true
-		}
-		return "postgres://app@db/shop", true
-	}); err != nil {
-		t.Error(err)
-	}
+	w := referenceWriter{comments: comments(t), anchors: map[reflect.Type]string{}}
+	w.section(t, reflect.TypeFor[Config](), "")
+	doctest.CheckGenerated(t, "docs/reference/configuration.md", w.String(), *update)
 }
 
 // walk calls f for each field of a file, in its order.
@@ -76,7 +52,11 @@ func blockType(t reflect.Type) reflect.Type {
 func comments(t *testing.T) map[string]string {
 	t.Helper()
 	out := map[string]string{}
-	for _, name := range []string{"config.go", "policy.go", "http.go", "../../rowstore/table.go"} {
+	names, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range append(names, "../../rowstore/table.go") {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
@@ -114,89 +94,65 @@ func readComments(file *ast.File, out map[string]string) {
 
 func flat(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-func reference(t *testing.T) string {
-	t.Helper()
-	example, err := os.ReadFile("testdata/example.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var b strings.Builder
-	b.WriteString(intro + "\n```yaml\n" + string(example) + "```\n")
-	docs := comments(t)
-	section(t, &b, docs, reflect.TypeFor[Config](), "The file", "")
-	return b.String()
+type referenceWriter struct {
+	strings.Builder
+	comments map[string]string
+	anchors  map[reflect.Type]string // a block with several uses is described once
 }
 
-const intro = `# Configuration
-
-Generated from internal/config/config.go and rowstore/table.go; a test keeps it up to date.
-
-One YAML file for ` + "`outrider run -c outrider.yaml`" + `; ` + "`outrider config validate -c outrider.yaml`" + ` tells all that is
-wrong with it. An unknown key is an error, with its line and the nearest name. Anchors, aliases and tags are not
-supported.
-
-- **Durations** have a unit: ` + "`250ms`, `5s`, `1h30m`" + `. **Sizes** are bytes, or end with ` + "`KiB`, `MiB`, `GiB`" + `.
-- **` + "`${NAME}`" + `** in a value is replaced by the environment variable, **` + "`${NAME:-default}`" + `** by the default if that is
-  unset or empty; ` + "`$${`" + ` stands for ` + "`${`" + `. What is inserted is always a value, whatever it contains.
-- **Secrets** are given as ` + "`{env: NAME}` or `{file: PATH}`" + ` (one line end at the end is taken off). A text is taken too. No
-  output shows them.
-- Relative paths are relative to the folder of the file.
-- ` + "`match`" + ` picks events by terms that must all hold, such as ` + "`type:Order* header.tenant:acme,beta !type:OrderDebug`" + `: a field, a colon, and
-  one value or several with commas, of which one must hold. ` + "`!`" + ` turns a term around; ` + "`*`" + ` stands for any text; a value with spaces,
-  commas or quotes is put in double quotes. Fields are ` + "`type`" + `, ` + "`aggregate_type`" + `, ` + "`aggregate_id`" + `, ` + "`key`" + ` (empty: unordered), ` + "`content_type`" + `
-  and ` + "`header.NAME`" + `. Empty picks all.
-- ` + "`to`" + ` makes a name of the same fields in braces, with filters behind ` + "`|`" + `: ` + "`lower`" + `, ` + "`kebab`" + ` (order-placed), ` + "`snake`" + ` (order_placed), ` + "`dot`" + `
-  (order.placed). A field that is empty or missing in an event is an error of that event, which is FAILED as no_target.
-- ` + "`routes`" + ` are pairs of both; the first whose ` + "`match`" + ` holds makes the name.
-`
-
 // section writes a struct's table, then the sections of its blocks.
-func section(t *testing.T, b *strings.Builder, docs map[string]string, typ reflect.Type, title, path string) {
+func (w *referenceWriter) section(t *testing.T, typ reflect.Type, path string) {
 	t.Helper()
-	fmt.Fprintf(b, "\n## %s\n\n", title)
-	if path != "" {
-		fmt.Fprintf(b, "%s\n\n", docs[typ.Name()])
+	if path == "" {
+		w.WriteString("\n## Top level\n\n")
+	} else {
+		fmt.Fprintf(w, "\n## `%s`\n\n%s\n\n", path, w.comments[typ.Name()])
 	}
-	b.WriteString("| key | default | what it is |\n|---|---|---|\n")
-	type inner struct {
-		typ         reflect.Type
-		title, path string
+	w.WriteString("| Key | Default | Description |\n|---|---|---|\n")
+	type block struct {
+		typ  reflect.Type
+		path string
 	}
-	var blocks []inner
+	var blocks []block
 	for i := range typ.NumField() {
 		f := typ.Field(i)
 		name := f.Tag.Get("yaml")
 		if name == "" {
 			continue
 		}
-		doc := docs[typ.Name()+"."+f.Name]
+		doc := w.comments[typ.Name()+"."+f.Name]
 		if doc == "" {
 			t.Errorf("%s.%s has no comment", typ.Name(), f.Name)
 		}
-		fmt.Fprintf(b, "| `%s` | %s | %s%s |\n", name, defaultText(f), strings.ReplaceAll(doc, "|", `\|`), strings.ReplaceAll(limits(f), "|", `\|`))
-		if in := blockType(f.Type); in != nil {
-			at := join(path, name)
-			if f.Type.Kind() == reflect.Slice {
-				at += "[]"
+		key := "`" + name + "`"
+		if inner := blockType(f.Type); inner != nil {
+			if w.anchors[inner] == "" {
+				at := join(path, name)
+				if f.Type.Kind() == reflect.Slice {
+					at += "[]"
+				}
+				w.anchors[inner] = strings.NewReplacer("[]", "", ".", "").Replace(at)
+				blocks = append(blocks, block{inner, at})
 			}
-			blocks = append(blocks, inner{in, "`" + at + "`", at})
+			key = "[" + key + "](#" + w.anchors[inner] + ")"
 		}
+		w.WriteString(doctest.Row(key, defaultText(f), doc+limits(f)))
 	}
-	for _, in := range blocks {
-		section(t, b, docs, in.typ, in.title, in.path)
+	for _, b := range blocks {
+		w.section(t, b.typ, b.path)
 	}
 }
 
 func defaultText(f reflect.StructField) string {
 	switch tag := f.Tag; {
 	case tag.Get("needed") != "":
-		return "**needed**"
+		return "**required**"
 	case tag.Get("means") != "":
 		return tag.Get("means")
 	case tag.Get("default") != "":
 		return "`" + tag.Get("default") + "`"
 	case f.Type.Kind() == reflect.Struct && blockType(f.Type) != nil:
-		return "see below"
+		return "see its keys"
 	default:
 		return "none"
 	}

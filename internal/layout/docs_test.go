@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"go/format"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -14,9 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/migrate"
 )
 
 // root is the project's folder.
@@ -59,7 +54,7 @@ func isDocument(name string) bool { return filepath.Ext(name) == ".md" }
 func documents(t *testing.T) map[string]string {
 	t.Helper()
 	docs := files(t, isDocument)
-	for _, name := range []string{"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "docs/DEPENDENCIES.md"} {
+	for _, name := range []string{"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "docs/internals/dependencies.md"} {
 		if docs[name] == "" {
 			t.Errorf("%s is missing", name)
 		}
@@ -167,18 +162,18 @@ var dependency = regexp.MustCompile("(?m)^\\| `([^`]+)` \\|")
 func TestDependenciesAreExplained(t *testing.T) {
 	imported := imports(t)
 	var explained []string
-	for _, m := range dependency.FindAllStringSubmatch(documents(t)["docs/DEPENDENCIES.md"], -1) {
+	for _, m := range dependency.FindAllStringSubmatch(documents(t)["docs/internals/dependencies.md"], -1) {
 		explained = append(explained, m[1])
 	}
 	for _, m := range requirements(t) {
 		direct := slices.ContainsFunc(imported, func(p string) bool { return moduleOf(t, p) == m })
 		if has := slices.Contains(explained, m); direct != has {
-			t.Errorf("%s: imported: %v, has a line in docs/DEPENDENCIES.md: %v", m, direct, has)
+			t.Errorf("%s: imported: %v, has a line in docs/internals/dependencies.md: %v", m, direct, has)
 		}
 	}
 	for _, m := range explained {
 		if !slices.Contains(requirements(t), m) {
-			t.Errorf("%s has a line in docs/DEPENDENCIES.md and is not in go.mod", m)
+			t.Errorf("%s has a line in docs/internals/dependencies.md and is not in go.mod", m)
 		}
 	}
 }
@@ -236,97 +231,7 @@ func goCommand(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// blocks are a document's code blocks of a language.
-func blocks(text, language string) []string {
-	var out []string
-	for _, part := range strings.Split(text, "\n```"+language+"\n")[1:] {
-		code, _, _ := strings.Cut(part, "\n```")
-		out = append(out, code+"\n")
-	}
-	return out
-}
-
-// What README shows compiles, and is formatted.
-func TestReadmeCompiles(t *testing.T) {
-	readme := documents(t)["README.md"]
-	code := blocks(readme, "go")
-	if len(code) != 5 {
-		t.Fatalf("README.md has %d blocks of Go, want 5", len(code))
-	}
-	for _, b := range code {
-		if nice, err := format.Source([]byte(b)); err != nil || string(nice) != b {
-			t.Errorf("not formatted (%v):\n%s", err, b)
-		}
-	}
-	names := []string{"context", "database/sql", "fmt", "time", "github.com/jackc/pgx/v5"}
-	for _, p := range []string{"", "/inbox", "/kafkasink", "/outriderpgx", "/pgstore", "/relay", "/rowstore", "/store", "/task"} {
-		names = append(names, module+p)
-	}
-	src := "package readme\n\nimport (\n"
-	for _, n := range names {
-		src += fmt.Sprintf("\t%q\n", n)
-	}
-	src += ")\n\nvar _ = []any{placeOrder, addWithPgx, runRelay, countOnce, addTask, runTasks}\n\n" + strings.Join(code, "\n")
-
-	// A package that is only seen through the overlay, so that nothing is
-	// written into the project.
-	dir := t.TempDir()
-	file := filepath.Join(dir, "readme.go")
-	abs, err := filepath.Abs(filepath.Join(root, "internal", "layout", "readme", "readme.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {abs: file}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, b := range map[string][]byte{file: []byte(src), filepath.Join(dir, "overlay.json"): overlay} {
-		if err := os.WriteFile(name, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	goCommand(t, "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", os.DevNull, "./internal/layout/readme")
-}
-
-// The INSERT in README is the one that the tables are made for.
-func TestReadmeInsert(t *testing.T) {
-	want, err := migrate.PlainInsert(migrate.Options{Dialect: outrider.Postgres})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := blocks(documents(t)["README.md"], "sql"); len(got) != 1 || strings.TrimSpace(got[0]) != strings.TrimSpace(want) {
-		t.Errorf("README.md has %q, want %q", got, want)
-	}
-}
-
-var (
-	command     = regexp.MustCompile("(?m)(?:^|`)outrider ([a-z]+)(?: ([a-z]+)\\b)?")
-	target      = regexp.MustCompile("(?m)(?:^|`)make ([a-z-]+)")
-	helpOf      = regexp.MustCompile(`(?m)^\$ outrider ([a-z]+)(?: ([a-z]+))? --help$`)
-	metric      = regexp.MustCompile(`\boutrider_[a-z_]+\b`)
-	notMetrics  = []string{"outrider_events"} // a channel of PostgreSQL
-	metricFiles = []string{"relayprom/relayprom.go", "relayprom/tasks.go", "internal/daemon/gauges.go", "internal/daemon/metrics.go"}
-)
-
-// Commands that the documents name exist.
-func TestNamedCommandsExist(t *testing.T) {
-	b, err := os.ReadFile(filepath.Join(root, "internal", "cli", "testdata", "help.golden"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	have := map[string][]string{}
-	for _, m := range helpOf.FindAllStringSubmatch(string(b), -1) {
-		have[m[1]] = append(have[m[1]], m[2])
-	}
-	for doc, text := range documents(t) {
-		for _, m := range command.FindAllStringSubmatch(text, -1) {
-			sub, ok := have[m[1]]
-			if !ok || len(sub) > 1 && m[2] != "" && !slices.Contains(sub, m[2]) {
-				t.Errorf("%s names the command %q, which does not exist", doc, strings.Trim(m[0], "`\n"))
-			}
-		}
-	}
-}
+var target = regexp.MustCompile("(?m)(?:^|`)make ([a-z-]+)")
 
 // Targets of make that the documents name exist.
 func TestNamedTargetsExist(t *testing.T) {
@@ -338,25 +243,6 @@ func TestNamedTargetsExist(t *testing.T) {
 		for _, m := range target.FindAllStringSubmatch(text, -1) {
 			if !strings.Contains(string(b), "\n"+m[1]+":") {
 				t.Errorf("%s names make %s, which does not exist", doc, m[1])
-			}
-		}
-	}
-}
-
-// Metrics that the documents name exist.
-func TestNamedMetricsExist(t *testing.T) {
-	code := files(t, func(name string) bool { return slices.Contains(metricFiles, filepath.ToSlash(name)) })
-	have := strings.Builder{}
-	for _, text := range code {
-		have.WriteString(text)
-	}
-	for doc, text := range documents(t) {
-		for _, name := range metric.FindAllString(text, -1) {
-			if slices.Contains(notMetrics, name) {
-				continue
-			}
-			if !regexp.MustCompile(`\b` + name + `\b`).MatchString(have.String()) {
-				t.Errorf("%s names the metric %s, which does not exist", doc, name)
 			}
 		}
 	}

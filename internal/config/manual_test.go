@@ -1,0 +1,50 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/doctest"
+)
+
+// Every YAML block in the manual is valid. A block can omit sources or destinations;
+// an indented block continues the one before it.
+func TestManualExamplesAreValid(t *testing.T) {
+	environment := map[string]string{
+		"OUTRIDER_DB":     "postgres://app@db/shop",
+		"OUTRIDER_DSN":    "postgres://app@db/shop",
+		"MYSQL_DSN":       "mysql://app@db/shop",
+		"BROKER_PASSWORD": "example",
+		"WEBHOOK_SECRET":  "whsec_" + strings.Repeat("A", 32),
+	}
+	lookup := func(name string) (string, bool) {
+		value, ok := environment[name]
+		return value, ok
+	}
+	for _, page := range doctest.Pages(t) {
+		var example string
+		for _, b := range page.Blocks("yaml") {
+			if !strings.HasPrefix(b.Code, " ") {
+				example = ""
+			}
+			example += b.Code
+			file := example
+			if !strings.Contains(file, "sources:") {
+				file += "sources: [{name: shop, postgres: {dsn: {env: OUTRIDER_DB}}}]\n"
+			}
+			if !strings.Contains(file, "destinations:") {
+				file += "destinations: [{name: orders, log: {}, from: earliest}]\n"
+			}
+			c, err := Parse("outrider.yaml", []byte(file), lookup)
+			if err != nil {
+				t.Errorf("%s: %v\n%s", page.Path, err, file)
+				continue
+			}
+			for _, d := range c.Destinations {
+				if d.From != "earliest" {
+					t.Errorf("%s: destination %s lacks from: earliest", page.Path, d.Name)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package daemon
+
+import (
+	"flag"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/relayprom"
+	"github.com/outrider-dev/outrider/store"
+)
+
+var update = flag.Bool("update", false, "write the metrics reference")
+
+// The metrics reference is generated from the collectors' descriptors.
+func TestReference(t *testing.T) {
+	// A histogram reports its type only after an observation.
+	relays, tasks := relayprom.New(relayprom.Config{}), relayprom.NewTasks("shop")
+	hooks := relays.Hooks()
+	hooks.Event("orders", &outrider.Record{}, relay.EventOutcome{Outcome: relay.Published})
+	hooks.Publish("orders", 1, 0)
+	hooks.Claim("orders", 1, 0)
+	hooks.Settle("orders", 1, 0)
+	tasks.Ended(&store.Task{Record: &outrider.Record{}}, store.Outcome{}, 0)
+
+	page := metricsSection(t, "Database metrics", newDatabaseGauges("shop", nil, config.Metrics{}, nil)) +
+		metricsSection(t, "Relay metrics", relays, newRegistry("")) +
+		metricsSection(t, "Task metrics", tasks)
+	doctest.CheckGenerated(t, "docs/reference/metrics.md", page, *update)
+}
+
+// descriptorFields parses Desc.String, because a Desc has no exported fields.
+var descriptorFields = regexp.MustCompile(`fqName: "(\w+)", help: ("(?:[^"\\]|\\.)*").*variableLabels: \{(.*?)\}`)
+
+func metricsSection(t *testing.T, title string, collectors ...prometheus.Collector) string {
+	t.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors...)
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	observed := map[string]string{}
+	for _, f := range families {
+		observed[f.GetName()] = strings.ToLower(f.GetType().String())
+	}
+	descriptors := make(chan *prometheus.Desc)
+	go func() {
+		defer close(descriptors)
+		registry.Describe(descriptors)
+	}()
+	var rows []string
+	for d := range descriptors {
+		m := descriptorFields.FindStringSubmatch(d.String())
+		if m == nil {
+			t.Fatalf("cannot parse %s", d)
+		}
+		name, kind := m[1], "gauge"
+		switch {
+		case !strings.HasPrefix(name, "outrider_"):
+			continue
+		case observed[name] != "":
+			kind = observed[name]
+		case strings.HasSuffix(name, "_total"):
+			kind = "counter"
+		}
+		help, err := strconv.Unquote(m[2])
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows = append(rows, doctest.Row("`"+name+"`", kind, strings.ReplaceAll(m[3], ",", ", "), help))
+	}
+	slices.Sort(rows)
+	return "\n## " + title + "\n\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n" + strings.Join(rows, "")
+}
