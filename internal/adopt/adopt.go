@@ -8,6 +8,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -28,6 +29,8 @@ type Report struct {
 // Line is one of the mapping.
 type Line struct {
 	Key, Value, Why string
+
+	list bool // Value is a YAML sequence
 }
 
 // Finding is a danger sign, with what it was seen by.
@@ -59,6 +62,9 @@ type look struct {
 	given   bool // the mapping was, and not worked out
 	used    map[string]bool
 	keepers []keeper
+	sampled rowSet
+	// ambiguous is set if the user must choose the column that marks delivery.
+	ambiguous bool
 	// failedGuessed says that no row shows a word for failures: another column may tell of them.
 	failedGuessed bool
 	Report
@@ -71,7 +77,9 @@ func Look(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table strin
 	if err != nil {
 		return nil, err
 	}
-	l.infer()
+	if err := l.infer(); err != nil {
+		return nil, fmt.Errorf("inspect table %s: %w", table, err)
+	}
 	if l.Table.Payload == "" && l.Table.Type == "" && l.Table.Status == nil {
 		return nil, outrider.WithHint(fmt.Errorf("table %s has neither a payload nor a type nor a state of events", table), "it may be another table; else write the mapping by hand, as docs/ADOPTING.md tells")
 	}
@@ -90,6 +98,9 @@ func Judge(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore
 	l.Table, l.given = t, true
 	for _, name := range named(&t) {
 		l.used[name] = true
+	}
+	if err := l.readSample(); err != nil {
+		return nil, fmt.Errorf("inspect table %s: %w", t.Name, err)
 	}
 	l.findKeepers()
 	return l.report()
@@ -139,14 +150,14 @@ func (l *look) report() (*Report, error) {
 	if err := l.findings(); err != nil {
 		return nil, fmt.Errorf("look at table %s: %w", l.name, err)
 	}
-	l.Notes = append(l.notes(), l.leftOut()...)
+	l.Notes = slices.Concat(l.Notes, l.notes(), l.leftOut())
 	return &l.Report, nil
 }
 
 // note puts a line into the mapping.
 func (l *look) note(key, value, why string) {
 	if value != "" {
-		l.Lines = append(l.Lines, Line{key, value, why})
+		l.Lines = append(l.Lines, Line{Key: key, Value: value, Why: why})
 	}
 }
 

@@ -52,7 +52,7 @@ func (l *look) findDelivered() (status, at *rowstore.Column) {
 // has noted what it delivers, that does.
 func (l *look) findHistory(rows int64) {
 	t := &l.Table
-	if t.Status != nil || t.PublishedAt != "" || t.Delivered == "delete" || rows == 0 ||
+	if l.ambiguous || t.Status != nil || t.PublishedAt != "" || t.Delivered == "delete" || rows == 0 ||
 		l.given && l.number(`select count(*) from (select 1 as x from outbox_row_done limit 1) s`) > 0 {
 		return
 	}

@@ -64,7 +64,7 @@ func (l *look) inferExcept() {
 			continue
 		}
 		if len(l.Table.Except) == 0 {
-			l.Lines = append(l.Lines, Line{"except", "", "what keeps a row from being sent"})
+			l.Lines = append(l.Lines, Line{Key: "except", Why: "what keeps a row from being sent"})
 		}
 		l.Table.Except = append(l.Table.Except, k.Name)
 		l.note("  -", k.Name, k.why)

@@ -22,15 +22,20 @@ func (l *look) findings() error {
 		l.found("view", "it is a view: nothing keeps two of its rows from having one id, and the relay refuses it", "the kind of "+l.name, "name the table that it reads")
 		return nil
 	}
-	rows := l.number(`select count(*) from ` + l.sample("1 as x"))
+	rows := int64(len(l.sampled))
 	if rows >= sampleRows {
 		l.Rows = rows
 	}
+	if err := l.findRowSecurity(); err != nil {
+		return err
+	}
+	l.findApplicationData()
+	l.findLargeObjects()
 	l.findTasks()
 	l.findIndex()
 	l.findTwins()
 	l.findAgain()
-	if t.Status == nil && t.PublishedAt == "" && t.Delivered != "delete" {
+	if t.Status == nil && t.PublishedAt == "" && t.Delivered != "delete" && !l.ambiguous {
 		l.found("no-state", "nothing says whether an event was delivered: each look goes over all rows that are kept", "the columns "+l.names(), "delete delivered rows (delivered: delete), or keep the table short")
 	}
 	l.findHistory(rows)
@@ -174,7 +179,7 @@ func (l *look) findOld() {
 // time, are far apart.
 func (l *look) findGaps() {
 	i := slices.IndexFunc(l.columns, func(c rowstore.Column) bool { return c.Name == l.Table.ID && c.Is("number") })
-	if i < 0 || l.removed || l.Table.Delivered == "delete" || !l.leads(l.Table.ID) {
+	if i < 0 || l.removed || l.Table.Delivered == "delete" || !l.leads(l.Table.ID) || l.outOfOrder(l.Table.ID) != "" {
 		return
 	}
 	id := l.quote(l.Table.ID)
@@ -210,6 +215,7 @@ func (l *look) findOrder() {
 	if t.Unordered || key == t.ID || strings.HasPrefix(key, "=") {
 		return
 	}
+	l.findIDOrder()
 	if len(t.Order) == 0 {
 		if !slices.ContainsFunc(l.columns, func(c rowstore.Column) bool { return c.Name == t.ID && c.Is("number") }) {
 			l.found("no-order", "the ids do not grow and no column tells the order: events of one thing may be sent in any", "id "+t.ID+", and no time of creation",

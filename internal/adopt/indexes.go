@@ -92,7 +92,7 @@ func (l *look) findIndex() {
 	var names []string
 	for _, x := range l.indexes {
 		names = append(names, x.String())
-		if x.where == "" && x.columns[0] == marker || x.where != "" && takes(x.where, marker, pending) {
+		if x.where == "" && x.columns[0] == marker || x.where != "" && len(t.AlsoPending) == 0 && takes(x.where, marker, pending) {
 			return
 		}
 	}

@@ -10,14 +10,20 @@ import (
 
 // infer works out the mapping: names that people give such columns, types that could serve,
 // and for the status the words that there are.
-func (l *look) infer() {
+func (l *look) infer() error {
 	t := &l.Table
 	l.note("name", l.name, "")
 	l.inferID()
+	if err := l.readSample(); err != nil {
+		return err
+	}
 	l.take(&t.EventID, "event_id", "consumers know an event by it", isID, "eventid", "messageid", "eventuuid", "uuid", "uid", "guid", "messageuuid")
 	created := l.find(l.isTime, "createdat", "createdon", "creationtime", "created", "occurredat", "occurredon", "publicationdate", "senttime", "enqueuetime",
 		"insertedat", "createtime", "added", "timestamp", "createddate")
-	l.inferOrder(created)
+	orderLine, counted := len(l.Lines), l.counted()
+	for _, name := range counted {
+		l.used[name] = true
+	}
 	l.take(&t.AggregateType, "aggregate_type", "the kind of thing that events are of", isText, "aggregatetype", "entitytype", "aggregatename", "destination", "topic", "listenerid", "queue", "queuename")
 	l.take(&t.AggregateID, "aggregate_id", "the thing that an event is of", nil, "aggregateid", "entityid", "partitionkey", "outboxid", "aggregateuuid")
 	l.take(&t.Type, "type", "what has happened", isText, "eventtype", "messagetype", "recordtype", "type", "eventname", "kind", "name", "jobclass", "classname")
@@ -34,6 +40,12 @@ func (l *look) infer() {
 	l.inferState(lib)
 	l.inferThing()
 	l.inferPayload()
+	l.inferLargeObjects()
+	if column, why := l.chooseOrder(counted); column != "" {
+		t.Order = []string{column}
+		l.Lines = slices.Insert(l.Lines, orderLine, Line{Key: "order", Value: flowList(column), Why: why, list: true})
+	}
+	l.takeWritten(&t.Version, "version", "optimistic lock; the relay increments it with each update", isNumber, "version", "lockversion", "rowversion", "optlock")
 	if t.AggregateID == "" && t.Key == "" {
 		why := "events of one thing may come in any order: no column is known to say which belong together" + l.maybeKeys()
 		t.Unordered = true
@@ -42,6 +54,7 @@ func (l *look) infer() {
 		l.note("unordered", "true", why)
 	}
 	l.inferTimes()
+	return nil
 }
 
 func (l *look) inferID() {
@@ -74,33 +87,6 @@ func (l *look) inferID() {
 	}
 }
 
-// inferOrder finds what puts events in order where the id does not. What the database counts up
-// comes first: events of one statement have one time, and each a number of its own.
-func (l *look) inferOrder(created *rowstore.Column) {
-	counted := l.counted()
-	if slices.Contains(counted, l.Table.ID) {
-		return
-	}
-	if c := l.first(func(c rowstore.Column) bool { return slices.Contains(counted, c.Name) }); c != nil {
-		l.Table.Order = []string{c.Name}
-		l.note("order", "["+c.Name+"]", "the database counts it up, and not the id")
-		return
-	}
-	for _, c := range l.columns {
-		if c.Name == l.Table.ID && c.Is("number") {
-			return // it grows
-		}
-	}
-	switch c := l.find(isNumber, "sequence", "sequencenumber", "seq", "position", "globalposition", "offset"); {
-	case c != nil:
-		l.Table.Order = []string{c.Name}
-		l.note("order", "["+c.Name+"]", "the id does not grow")
-	case created != nil:
-		l.Table.Order = []string{created.Name}
-		l.note("order", "["+created.Name+"]", "the id does not grow; of events with one time it decides")
-	}
-}
-
 // counted are the columns that the database itself counts up. In SQLite that is the id alone.
 func (l *look) counted() []string {
 	var query string
@@ -111,6 +97,9 @@ func (l *look) counted() []string {
 	case outrider.MySQL:
 		query = `select column_name from information_schema.columns where table_schema = ` + l.schema + ` and table_name = ` + l.text(l.bare) + ` and extra like '%auto_increment%'`
 	default:
+		if i := slices.IndexFunc(l.columns, l.isRowID); i >= 0 {
+			return []string{l.columns[i].Name}
+		}
 		return nil
 	}
 	names, _ := l.list(query) // without an answer names of columns tell
@@ -126,30 +115,26 @@ func (l *look) inferState(lib library) {
 	for _, c := range l.columns {
 		l.used[c.Name] = l.used[c.Name] || c.Generated // what follows is written to
 	}
-	status, publishedAt := l.findDelivered()
-	if publishedAt != nil {
-		t.PublishedAt = publishedAt.Name
-		l.note("published_at", publishedAt.Name, "written when an event was delivered")
-	}
-	if status != nil {
-		l.inferWords(status, lib)
-	}
-	attempts := l.take(&t.Attempts, "attempts", "", isNumber, "retrycount", "failurecount", "attemptcount", "attempts", "retries", "tries", "numberofattempts", "retryno", "attempt", "completionattempts", "executionscount", "errorcount")
+	l.inferMarker(lib)
+	attempts := l.takeWritten(&t.Attempts, "attempts", "the relay writes the attempt count", isNumber, attemptNames...)
 	if attempts != nil && t.Status != nil && t.Status.Publishing != "" && strings.Contains(plain(attempts.Name), "attempt") {
 		t.AttemptsCount = "claims"
 		l.note("attempts_count", "claims", "it is called attempts, and rows are marked before they are sent; say failures if it grows only with those")
 	}
-	l.take(&t.Error, "error", "the last failure", isText, "lasterror", "lasterrormessage", "errormessage", "error", "failurereason", "exception")
-	l.take(&t.NextAttempt, "next_attempt", "", l.isTime, "nextretryat", "nextattemptat", "nextattempttime", "retryat", "nextattempt", "nextretry", "runat")
-	l.take(&t.AvailableAt, "available_at", "not sent before", l.isTime, "availableat", "availablefrom", "scheduledat", "scheduledfor", "scheduledtime", "sendat", "sendafter", "notbefore", "visibleat", "visibleafter",
-		"deliverat", "deliverafter", "publishat", "publishafter", "processafter", "executeat", "executeafter", "runafter", "startafter", "dueat", "delayeduntil", "lockeduntil", "leaseexpiresat", "enqueuetime")
-	if t.Status != nil && t.Status.Publishing != "" {
-		l.take(&t.ClaimedBy, "claimed_by", "who has a row in hand", isText, claimants...)
-		l.take(&t.ClaimedAt, "claimed_at", "since when", l.isTime, "lockedat", "claimedat", "attemptedat", "processingat", "startedat")
+	l.takeWritten(&t.Error, "error", "the relay writes the last delivery error", isText, errorNames...)
+	retryTimes := nextAttemptNames
+	if attempts != nil { // without retries, run_at is the application's schedule
+		retryTimes = append(slices.Clone(retryTimes), "runat")
 	}
-	l.take(&t.Version, "version", "raised with each write, as the application does", isNumber, "version", "lockversion", "rowversion", "optlock")
+	l.takeWritten(&t.NextAttempt, "next_attempt", "the relay writes the time of the next retry", l.isTime, retryTimes...)
+	l.take(&t.AvailableAt, "available_at", "not sent before", l.isTime, "availableat", "availablefrom", "scheduledat", "scheduledfor", "scheduledtime", "sendat", "sendafter", "notbefore", "visibleat", "visibleafter",
+		"deliverat", "deliverafter", "publishat", "publishafter", "processafter", "executeat", "executeafter", "runafter", "startafter", "dueat", "delayeduntil", "lockeduntil", "leaseexpiresat", "enqueuetime", "runat")
+	if t.Status != nil && t.Status.Publishing != "" {
+		l.takeWritten(&t.ClaimedBy, "claimed_by", "who has a row in hand", isText, claimants...)
+		l.takeWritten(&t.ClaimedAt, "claimed_at", "since when", l.isTime, "lockedat", "claimedat", "attemptedat", "processingat", "startedat")
+	}
 	l.inferExcept()
-	if t.Status == nil && t.PublishedAt == "" {
+	if t.Status == nil && t.PublishedAt == "" && !l.ambiguous {
 		t.Delivered = "note"
 		l.note("delivered", "note", "nothing says that an event was delivered: the relay keeps their ids; take delete if nobody needs the rows")
 	}

@@ -12,6 +12,7 @@ type library struct {
 	columns []string
 	most    int              // a table with more columns is another's; 0: any number
 	status  *rowstore.Status // its words, which may mean something else than elsewhere
+	lock    string           // the optimistic lock column
 	jobs    bool             // rows ask for work that its own workers do
 }
 
@@ -26,7 +27,7 @@ var libraries = []library{
 	{name: "CAP", columns: []string{"name", "content", "retries", "added", "expiresat", "statusname"},
 		status: &rowstore.Status{Pending: "Scheduled", Published: "Succeeded", Failed: "Failed"}},
 	{name: "Brighter", columns: []string{"messageid", "messagetype", "topic", "dispatched", "headerbag", "body"}},
-	{name: "gruelbox transaction-outbox", columns: []string{"invocation", "nextattempttime", "attempts", "blocked", "processed"}},
+	{name: "gruelbox transaction-outbox", columns: []string{"invocation", "nextattempttime", "attempts", "blocked", "processed"}, lock: "version"},
 	{name: "namastack-outbox", columns: []string{"recordkey", "recordtype", "payload", "status", "nextretryat", "partitionno"},
 		status: &rowstore.Status{Pending: "NEW", Published: "COMPLETED", Failed: "FAILED"}},
 	{name: "Watermill's SQL Pub/Sub", columns: []string{"offset", "uuid", "payload", "metadata", "transactionid"}},

@@ -22,7 +22,7 @@ func TestCountedOrder(t *testing.T) {
 		{"beside a number of the application's", "postgres", `id bigint primary key, n bigserial`, "n"},
 		{"the id", "postgres", `id bigserial primary key, n bigserial`, ""},
 		{"the id", "mysql", `id int auto_increment primary key`, ""},
-		{"a number that the application gives", "mysql", `id int primary key`, ""},
+		{"a number that the application gives", "mysql", `id int primary key`, "created_at"},
 		{"none", "postgres", `id uuid primary key, n bigint`, "sequence"},
 		{"none", "sqlite", `id text primary key, n integer`, "sequence"},
 	} {

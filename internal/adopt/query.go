@@ -112,7 +112,7 @@ func (l *look) sample(columns string) string {
 		id = l.quote(l.Table.ID)
 	}
 	rows := fmt.Sprintf("select %s as row_id, %s from %s", id, columns, l.table)
-	if !l.leads(l.Table.ID) {
+	if !l.leads(l.Table.ID) && !l.isRowID(l.column(l.Table.ID)) {
 		return fmt.Sprintf("(%s limit %d) s", rows, sampleRows)
 	}
 	return fmt.Sprintf("(select * from (%[1]s order by %[2]s limit %[3]d) a union select * from (%[1]s order by %[2]s desc limit %[3]d) b) s", rows, id, sampleRows/2)

@@ -153,8 +153,8 @@ func TestBounded(t *testing.T) {
 	defer db.Close()
 	const count = 100_000
 	f := sign(t, db, outrider.Postgres, `create table t (id bigint primary key, aggregate_id text, event_type text, payload text, status text, locked_by text, locked_at timestamptz, created_at timestamptz); insert into t
-		select i, i % 100, 'T', '{}', case i when 100000 then 'ODD' else 'PUBLISHED' end, null, null, now() - interval '1 day' from generate_series(1, 100000) i; analyze t; select pg_stat_reset()`, "unknown-state")
-	if f == nil || f.Evidence != "1 ODD, of 10000 rows that were looked at" {
+		select i, i % 100, 'T', '{}', case i when 100000 then 'BROKEN' else 'PUBLISHED' end, null, null, now() - interval '1 day' from generate_series(1, 100000) i; analyze t; select pg_stat_reset()`, "unknown-state")
+	if f == nil || f.Evidence != "1 BROKEN, of 10000 rows that were looked at" {
 		t.Errorf("%+v", f)
 	}
 	db.SetMaxIdleConns(0) // a session tells what it has read when it ends

@@ -73,7 +73,7 @@ func (l *look) inferPayload() {
 	t := &l.Table
 	large := func(c rowstore.Column) bool {
 		kind := strings.ToLower(c.Type)
-		return !l.used[c.Name] && !strings.HasSuffix(kind, "[]") && !outcome.MatchString(c.Name) && (strings.HasPrefix(kind, "json") || strings.HasSuffix(kind, "blob") || strings.HasSuffix(kind, "text") || kind == "bytea")
+		return !l.used[c.Name] && !strings.HasSuffix(kind, "[]") && !outcome.MatchString(c.Name) && (strings.HasPrefix(kind, "json") || strings.HasSuffix(kind, "blob") || strings.HasSuffix(kind, "text") || kind == "bytea" || kind == "oid" || kind == "lo")
 	}
 	i := slices.IndexFunc(l.columns, large)
 	if t.Payload != "" || t.Status == nil && t.PublishedAt == "" || i < 0 || slices.ContainsFunc(l.columns[i+1:], large) {
@@ -96,7 +96,7 @@ func (l *look) findTasks() {
 		return
 	}
 	const what = "a relay would mark each as delivered, with an empty message"
-	if l.Tasks = t.Status != nil && t.Status.Publishing != "" && t.Attempts != ""; !l.Tasks {
+	if l.Tasks = l.holdsTasks(); !l.Tasks {
 		l.found("no-payload", "nothing is known to be sent: "+what, "the columns "+l.names(), "name it as payload; if the rows ask for work, see docs/ADOPTING.md, \"A table of slow tasks\"")
 		return
 	}
@@ -105,6 +105,12 @@ func (l *look) findTasks() {
 		fix += "; it needs a word for failed, and the time of the last try"
 	}
 	l.found("tasks", "the rows are tasks, and have nothing to send: "+what, "no payload and no type among the columns "+l.names(), fix)
+}
+
+// holdsTasks reports whether rows are claimed and retried but have no message to send.
+func (l *look) holdsTasks() bool {
+	t := &l.Table
+	return t.Payload == "" && t.Type == "" && t.Status != nil && t.Status.Publishing != "" && t.Attempts != ""
 }
 
 // taskNotes are notes for package task.

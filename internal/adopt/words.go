@@ -22,7 +22,7 @@ var words = map[string][]string{
 
 // inferWords finds the table's words: they are the library's, or among those of the type, of
 // a check and of a sample.
-func (l *look) inferWords(c *rowstore.Column, lib library) {
+func (l *look) inferWords(c *rowstore.Column, lib library, times []rowstore.Column) {
 	if lib.status != nil {
 		s := *lib.status
 		s.Column = c.Name
@@ -45,7 +45,7 @@ func (l *look) inferWords(c *rowstore.Column, lib library) {
 		there = append(there, `"NULL"`) // as the mapping has it
 	}
 	if c.Is("truth") || c.Is("number") {
-		l.inferTruth(c, first, there)
+		l.inferTruth(c, first, there, times)
 		return
 	}
 	s := &rowstore.Status{Column: c.Name}
@@ -53,6 +53,10 @@ func (l *look) inferWords(c *rowstore.Column, lib library) {
 	remarks := map[string]string{}
 	if s.Pending != "" && !slices.Contains(there, s.Pending) {
 		remarks["pending"] = "what a new row has"
+	}
+	l.Table.AlsoPending = l.retryValues(s, there)
+	if s.Pending == "" {
+		remarks["pending"] = l.proposePending(s, there, times)
 	}
 	why := "its words are " + strings.Join(there, ", ")
 	if len(there) == 0 {
@@ -80,7 +84,7 @@ func (l *look) guessWords(s *rowstore.Status, length int, there []string, remark
 		}
 	}
 	strange := func(word string) bool {
-		return stateOf(word) == "" && word != s.Pending && !slices.Contains(heldBack, plain(word))
+		return stateOf(word) == "" && word != s.Pending && !slices.Contains(l.Table.AlsoPending, word) && !slices.Contains(heldBack, plain(word))
 	}
 	if !slices.ContainsFunc(there, strange) {
 		guess(&s.Pending, "pending")
@@ -90,7 +94,7 @@ func (l *look) guessWords(s *rowstore.Status, length int, there []string, remark
 			l.failedGuessed = remarks["failed"] != ""
 		}
 	}
-	if l.takesInHand(len(there) == 0) {
+	if l.takesInHand(s, len(there) == 0) {
 		guess(&s.Publishing, "publishing")
 	}
 }
@@ -104,10 +108,10 @@ func (l *look) failsByStatus() bool {
 
 // takesInHand reports whether rows are taken in hand: then there is a word for it, though none
 // may have it now. A time alone says so only as long as no row tells otherwise.
-func (l *look) takesInHand(empty bool) bool {
+func (l *look) takesInHand(s *rowstore.Status, empty bool) bool {
 	return slices.ContainsFunc(l.columns, func(c rowstore.Column) bool {
 		name := plain(c.Name)
-		return slices.Contains(claimants, name) || empty && (name == "lockedat" || name == "claimedat")
+		return slices.Contains(claimants, name) && l.recordsClaim(c, s) || empty && (name == "lockedat" || name == "claimedat")
 	})
 }
 
@@ -175,15 +179,17 @@ var (
 
 // inferTruth takes a state that is no text for whether an event was delivered. Numbers can mean
 // more: where there are others than 0 and 1, none is taken that no row has.
-func (l *look) inferTruth(c *rowstore.Column, first string, there []string) {
+func (l *look) inferTruth(c *rowstore.Column, first string, there []string, times []rowstore.Column) {
 	s := &rowstore.Status{Column: c.Name, Pending: "0", Published: "1"}
 	why := "a truth: whether it was delivered"
 	if c.Is("truth") {
 		s.Pending, s.Published = "false", "true"
+		remarks := map[string]string{}
 		if slices.Contains(there, `"NULL"`) {
 			s.Pending, why = "", why+"; it is false in no row, and NULL in some"
+			remarks["pending"] = l.proposePending(s, []string{`"NULL"`}, times)
 		}
-		l.state(s, why, nil)
+		l.state(s, why, remarks)
 		return
 	}
 	if first != "" && !slices.Contains(there, first) {
@@ -199,10 +205,10 @@ func (l *look) inferTruth(c *rowstore.Column, first string, there []string) {
 	case first != "":
 		s.Pending, remarks["pending"] = first, "what a new row has"
 	case !slices.Contains(there, "0"):
-		s.Pending = ""
+		s.Pending, remarks["pending"] = "", ""
 	}
 	if s.Pending != "0" || !slices.Contains(there, "1") {
-		s.Published = ""
+		s.Published, remarks["published"] = "", ""
 	}
 	l.state(s, why, remarks)
 }
@@ -212,15 +218,25 @@ func (l *look) inferTruth(c *rowstore.Column, first string, there []string) {
 // there without one, and the file is refused until somebody has filled them in.
 func (l *look) state(s *rowstore.Status, why string, remarks map[string]string) {
 	l.Table.Status = s
-	l.Lines = append(l.Lines, Line{"status", "", why}, Line{"  column", s.Column, ""})
+	l.Lines = append(l.Lines, Line{Key: "status", Why: why}, Line{Key: "  column", Value: s.Column})
 	for _, x := range []struct{ key, word, missing string }{
 		{"pending", s.Pending, "to be filled in: what an event has that waits to be sent"}, {"publishing", s.Publishing, ""},
 		{"published", s.Published, "to be filled in: what an event has that was delivered"}, {"failed", s.Failed, ""},
 	} {
-		if x.word == "" && x.missing != "" {
-			l.Lines = append(l.Lines, Line{"  " + x.key, "", x.missing})
+		line := Line{Key: "  " + x.key, Value: x.word, Why: remarks[x.key]}
+		if x.word == "" {
+			if x.missing == "" {
+				continue
+			}
+			line.Why = cmp.Or(line.Why, x.missing)
 		}
-		l.note("  "+x.key, x.word, remarks[x.key])
+		if retries := l.Table.AlsoPending; x.key == "pending" && len(retries) > 0 {
+			line.Why = strings.TrimPrefix(line.Why+"; rows with status "+strings.Join(retries, " or ")+" are waiting for a retry", "; ")
+			if x.word != "" {
+				line.Value, line.list = flowList(append([]string{x.word}, retries...)...), true
+			}
+		}
+		l.Lines = append(l.Lines, line)
 	}
 }
 
@@ -235,7 +251,7 @@ func (l *look) sampleWords(column string) []string {
 
 // unset reports whether a column is NULL in some rows.
 func (l *look) unset(column string) bool {
-	return l.number(`select count(*) from `+l.sample(l.quote(column)+" as w")+` where w is null`) > 0
+	return len(l.rowsWithStatus(column, "NULL")) > 0
 }
 
 // literal is a text in the definition of a check, which MySQL escapes once more.
@@ -266,7 +282,7 @@ func (l *look) findWords() error {
 		return nil
 	}
 	var known []string
-	for _, w := range []string{s.Pending, s.Publishing, s.Published, s.Failed, s.Discarded} {
+	for _, w := range slices.Concat([]string{s.Pending, s.Publishing, s.Published, s.Failed, s.Discarded}, l.Table.AlsoPending, l.Table.IgnoreStatus) {
 		if w != "" {
 			known = append(known, l.text(l.stored(w)))
 		}
@@ -284,7 +300,7 @@ func (l *look) findWords() error {
 		return err
 	})
 	if len(others) > 0 {
-		l.found("unknown-state", "rows in a state that the mapping has no word for are left as they are", strings.Join(others, ", ")+l.among(), "name the word in status, or see that nothing waits for them")
+		l.found("unknown-state", "rows in a state that the mapping has no word for are left as they are", strings.Join(others, ", ")+l.among(), "if these rows should be sent, add the value to the status.pending list; if they are final, add it to ignore_status")
 	}
 	return err
 }

@@ -160,7 +160,7 @@ func checkWords(t *testing.T, kind string, cases []wordsCase) {
 			t.Fatal(err)
 		}
 		_, err = config.Load(file)
-		if missing := strings.Contains(x.want, "- "); missing != (err != nil) || missing && !strings.Contains(err.Error(), "has no value") {
+		if missing := strings.Contains(x.want, "- "); missing != (err != nil) || missing && !strings.Contains(err.Error(), "status.p") {
 			t.Errorf("%s with rows %q: %v, of\n%s", x.column, x.rows, err, b.String())
 		}
 	}

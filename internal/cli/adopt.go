@@ -118,7 +118,7 @@ func writeSource(w io.Writer, src config.Source, r *adopt.Report) {
 
 func writeNotes(w io.Writer, notes []string) {
 	for _, note := range notes {
-		fmt.Fprintln(w, "# "+note)
+		fmt.Fprintln(w, "# "+adopt.Comment(note))
 	}
 }
 
@@ -127,9 +127,9 @@ func writeFindings(w io.Writer, r *adopt.Report, next string) error {
 		fmt.Fprintf(w, "# of a large table %d rows were looked at\n", r.Rows)
 	}
 	for _, f := range r.Finding {
-		fmt.Fprintf(w, "# %s: %s\n#   seen by: %s\n", f.Name, f.What, line(f.Evidence, 500))
+		fmt.Fprintf(w, "# %s: %s\n#   seen by: %s\n", f.Name, adopt.Comment(f.What), line(f.Evidence, 500))
 		if f.Fix != "" {
-			fmt.Fprintf(w, "#   fix: %s\n", f.Fix)
+			fmt.Fprintf(w, "#   fix: %s\n", adopt.Comment(f.Fix))
 		}
 	}
 	if len(r.Finding) == 0 {
