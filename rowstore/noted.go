@@ -47,9 +47,9 @@ func (e *events) noteRows(t *tx, rows []*row) error {
 	return nil
 }
 
-// noteAll notes that all rows were delivered that there are.
+// noteAll records all existing rows as excluded.
 func (e *events) noteAll(t *tx) error {
-	_, err := t.exec(`insert into {done} (source, row_id, done_at, made_at) select ?, `+e.idAsText()+`, `+e.now+`, `+e.made1("")+` from `+e.table+` where `+e.open+
+	_, err := t.exec(`insert into {done} (source, row_id, done_at, made_at) select ?, `+e.idAsText()+`, `+excludedAt+`, `+e.made1("")+` from `+e.table+` where `+e.open+
 		t.upsert(`source, row_id`, `done_at`, `made_at`), e.source)
 	return err
 }
