@@ -120,8 +120,8 @@ func (e *events) mayPrecede(c *Column, plus string) string {
 	return `(` + col + ` <= ` + upTo + ` or ` + col + ` >= ` + from + `)`
 }
 
-// oldestBefore returns the end of a WHERE clause for rows whose time is at least age ago. With an
-// index on the column, recent rows are not read.
+// oldestBefore returns the end of a WHERE clause for rows whose time is at least age ago. On SQLite
+// they are not sorted, and recent times are not parsed.
 func (e *events) oldestBefore(name string, age time.Duration) string {
 	c, plus := e.columns[name], strconv.FormatInt(-ceilMicros(age), 10)
 	if !c.looseTime {

@@ -112,3 +112,36 @@ func TestSQLiteTimesOrderAKey(t *testing.T) {
 		})
 	}
 }
+
+func TestIntegerTimesDoNotOverflow(t *testing.T) {
+	onEach(t, strings.Replace(refundsDDL, `claimed_at bigint`, `claimed_at int, created_at int`, 1), func(t *testing.T, db *database) {
+		db.exec(t, `insert into refunds (id, status, created_at, next_at) values (1, 'PENDING', 1700000000, 9223372036854775807), (2, 'PENDING', 1700000000, 1.5)`)
+		table := refunds()
+		table.Unit, table.CreatedAt = "s", "created_at"
+		page, err := db.open(t, table).(store.Inspector).List(t.Context(), store.ListParams{})
+		if e := page.Entries; err != nil || len(e) != 2 || e[0].State != store.Scheduled || e[1].State != store.Pending || e[1].CreatedAt.Unix() != 1700000000 {
+			t.Errorf("%+v, %v", e, err)
+		}
+	})
+}
+
+func TestSQLiteRecommendsAnIndexForSortedBacklog(t *testing.T) {
+	db := onSQLite(t)
+	db.exec(t, refundsDDL+`; alter table refunds add created_at text; with recursive n (i) as (select 1 union all select i + 1 from n limit 5001)
+		insert into refunds (id, status, created_at) select i, 'PENDING', datetime(1700000000 - i, 'unixepoch') from n`)
+	table := refunds()
+	table.Order = []string{"created_at"}
+	q := db.tasks(t, table, 0)
+	warnings, err := q.Warnings(t.Context())
+	_, index, found := strings.Cut(strings.Join(warnings, ""), "create index")
+	if err != nil || !found {
+		t.Fatal(warnings, err)
+	}
+	db.exec(t, `create index`+index)
+	if warnings, err := q.Warnings(t.Context()); len(warnings) > 0 || err != nil {
+		t.Error(warnings, err)
+	}
+	if x := take(t, q); x.Row != "5001" {
+		t.Errorf("claimed row %s", x.Row)
+	}
+}

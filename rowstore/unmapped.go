@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -73,8 +74,14 @@ func (s *Store) findUnmapped(ctx context.Context) (*unmapped, error) {
 	}
 	status, id := e.col(e.Status.Column), e.col(e.ID)
 	unknown := ` where (` + e.isAny(e.knownValues()) + `) is not true`
-	from, candidates := e.scan, e.distinctStatus()+unknown
-	if !indexed {
+	from := e.scan
+	var candidates string
+	if indexed {
+		if candidates, err = s.distinctStatus(ctx); err != nil {
+			return nil, err
+		}
+		candidates += unknown
+	} else {
 		end := func(direction string) string {
 			return `select * from (select ` + id + `, ` + status + ` from ` + e.table + ` order by ` + id + direction + ` limit ` + strconv.Itoa(unmappedSample) + `) edge` + unknown
 		}
@@ -124,17 +131,51 @@ func (s *Store) statusIndexed(ctx context.Context) (indexed bool, err error) {
 }
 
 // distinctStatus returns a derived table of the status values, with one index probe for each.
-func (e *events) distinctStatus() string {
+func (s *Store) distinctStatus(ctx context.Context) (string, error) {
+	e := s.events
 	status, limit := e.col(e.Status.Column), ` limit `+strconv.Itoa(unmappedValues)
-	if e.kind == outrider.MySQL { // a loose index scan
-		return `(select distinct ` + status + ` from ` + e.scan + limit + `) present`
+	if e.kind == outrider.MySQL {
+		return s.distinctStatusMySQL(ctx)
 	}
 	first := func(condition string) string {
 		return `(select t.` + status + ` from ` + e.table + ` t where t.` + status + condition + ` order by 1 limit 1)`
 	}
 	return `(with recursive outrider_values (v) as (select ` + first(` is not null`) + ` union all
 			select ` + first(` > p.v`) + ` from outrider_values p where p.v is not null)
-		select * from ` + first(` is null`) + ` n union all select v from outrider_values where v is not null` + limit + `) present`
+		select * from ` + first(` is null`) + ` n union all select v from outrider_values where v is not null` + limit + `) present`, nil
+}
+
+// distinctStatusMySQL probes with constants. Depending on its statistics, MySQL reads the whole
+// index for DISTINCT.
+func (s *Store) distinctStatusMySQL(ctx context.Context) (string, error) {
+	e := s.events
+	c, status := e.columns[e.Status.Column], e.col(e.Status.Column)
+	probe := func(condition string) string {
+		return `(select ` + status + ` from ` + e.scan + ` where ` + status + condition + ` limit 1)`
+	}
+	probes := []string{probe(` is null`)}
+	for _, value := range c.Words { // an enumeration sorts by position but compares as text
+		probes = append(probes, probe(` = `+e.text(value)))
+	}
+	selected := status
+	if c.class == booleans {
+		selected += ` + 0`
+	}
+	for after := ` is not null`; len(c.Words) == 0 && len(probes) < unmappedValues; {
+		var value string
+		err := s.row(ctx, []any{&value}, `select `+selected+` from `+e.scan+` where `+status+after+` order by `+status+` limit 1`)
+		if errors.Is(err, sql.ErrNoRows) {
+			break
+		}
+		if err != nil {
+			return "", err
+		}
+		if c.class != booleans {
+			value = e.text(value)
+		}
+		probes, after = append(probes, probe(` = `+value)), ` > `+value
+	}
+	return `(` + strings.Join(probes, ` union all `) + `) present`, nil
 }
 
 // groupByStatus counts the rows of a derived table by status value.
