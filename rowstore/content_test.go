@@ -6,6 +6,7 @@ import (
 
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/store"
 )
 
 func TestContentIsSentInsteadOfItsRepresentation(t *testing.T) {
@@ -58,8 +59,13 @@ func TestUnresolvedLargeObjectIsNotDelivered(t *testing.T) {
 		ddl := refundsDDL + `; alter table refunds add headers text, add error text`
 		insert := `insert into refunds (id, k, status, payload, headers) values (1, 'a', 'PENDING', ` + c.payload + `, ` + c.headers + `), (2, 'b', 'PENDING', '9999999999', null)`
 		check := func(t *testing.T, db *database) {
-			if got := db.text(t, `select concat(status, ' ', error) from refunds where id = 1`); !strings.HasPrefix(got, "FAILED") || !strings.Contains(got, "large object") {
-				t.Errorf("the row is %s", got)
+			s := db.open(t, table)
+			if err := s.(store.Maintainer).Maintain(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			page, err := s.(store.Inspector).List(t.Context(), store.ListParams{State: store.Failed})
+			if e := page.Entries; err != nil || len(e) != 1 || e[0].Row != "1" || !strings.Contains(e[0].Message, "large object") {
+				t.Errorf("failed rows: %+v, %v", e, err)
 			}
 		}
 		t.Run(name+"/event", func(t *testing.T) {
@@ -67,7 +73,7 @@ func TestUnresolvedLargeObjectIsNotDelivered(t *testing.T) {
 			db.exec(t, ddl)
 			relays(t, db.open(t, table), sk)
 			db.exec(t, insert+`, (3, 'a', 'PENDING', 'blocked', null)`)
-			db.until(t, "both keys are settled", `select count(*) = 2 from refunds where id < 3 and status in ('SENT', 'FAILED')`)
+			db.until(t, "the other key is sent", `select status = 'SENT' from refunds where id = 2`)
 			if got := payloads(sk); got != "9999999999" {
 				t.Errorf("sent %s", got)
 			}
