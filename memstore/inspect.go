@@ -19,6 +19,8 @@ func (x *cell) shown(now time.Time) (store.State, string) {
 		return store.Scheduled, "due later"
 	case x.state == store.Scheduled:
 		return store.Pending, x.behind()
+	case x.state == store.Excluded:
+		return store.Excluded, store.ReasonBeforeStart
 	case x.state == store.Waiting:
 		return store.Waiting, "retry"
 	case x.state == store.Pending:
@@ -89,7 +91,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 
 // status sums a destination up; live says that the end of a connection shows.
 func (d *destination) status(now time.Time, live bool) store.DestinationStatus {
-	out := store.DestinationStatus{Name: d.name, FailedByType: map[string]int64{}}
+	out := store.DestinationStatus{Name: d.name, Excluded: d.excluded, FailedByType: map[string]int64{}}
 	for _, l := range d.leases {
 		ls := store.LeaseStatus{ID: l.id, Lanes: l.lanes, Count: l.lanes.Len(), Epoch: l.epoch}
 		if l.owner != nil {

@@ -30,6 +30,7 @@ type view struct {
 	now         int64
 	destination string
 	live        *exceptions
+	unmapped    unmapped       // set by Status only
 	hand        map[place]bool // in a claim in hand
 	orphans     []place        // sorted; read by Status only
 }
@@ -46,7 +47,9 @@ type told struct {
 	why, result sql.NullString
 }
 
-func (e *events) told() string { return e.state + `, ` + e.text1(e.Error) + `, ` + e.text1(e.Result) }
+func (e *events) told() string {
+	return e.shownState() + `, ` + e.text1(e.Error) + `, ` + e.text1(e.Result)
+}
 
 // reason takes an error as it was written down apart: "refused: no such site". What others have
 // written has no class.
@@ -154,6 +157,8 @@ func (v *view) entry(r *row, t *told) store.Entry {
 	switch head := v.live.heads[rec.Key]; {
 	case x != nil && x.state == discarded && state != "PENDING", state == "DISCARDED":
 		e.State = store.Discarded
+	case state == "EXCLUDED":
+		e.State, e.Reason = store.Excluded, store.ReasonBeforeStart
 	case state == "PUBLISHED":
 		e.State, e.Reason = store.Published, t.result.String
 	case state == "FAILED", x != nil && x.state == failed && state == "PENDING", x.isolated():
@@ -176,6 +181,8 @@ func (v *view) entry(r *row, t *told) store.Entry {
 		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", span(rec.AvailableAt.UnixMicro()-v.now)
 	case v.live.blocks(rec.Key, r.at) && head.at != r.at:
 		e.State, e.Reason = store.Pending, "held behind "+idText(v.s.events.idOf(head.at))
+	case v.unmapped.blocks(rec.Key, r.at):
+		e.State, e.Reason = store.Pending, "held behind "+idText(v.s.events.idOf(v.unmapped.blockers[rec.Key]))
 	default:
 		e.State, e.Reason = store.Pending, "new"
 	}

@@ -25,6 +25,9 @@ func (s *Store) Maintain(ctx context.Context) error {
 	if err := s.freeStuck(ctx); err != nil {
 		return fmt.Errorf("rowstore: give back rows that are stuck: %w", err)
 	}
+	if err := s.surveyTable(ctx); err != nil {
+		return err
+	}
 	if err := s.forgetNotes(ctx); err != nil {
 		return fmt.Errorf("rowstore: forget notes of rows that are gone: %w", err)
 	}
@@ -181,7 +184,7 @@ func (s *Store) freeStuck(ctx context.Context) error {
 	}
 	began := time.Now()
 	defer func() { s.freed, s.freeing = time.Now(), time.Since(began) }() // where it had to wait for others, too
-	stuck := e.hand + ` and ` + e.col(e.ClaimedAt) + ` < ` + e.at(e.ClaimedAt, `?`)
+	stuck := e.hand + ` and ` + e.compareTime(e.ClaimedAt, `<`, `?`)
 	args := []any{-e.StuckAfter.Microseconds()}
 	for n := maintainStep; n >= maintainStep; {
 		err := s.writeIsolating(ctx, s.aside, func(t *tx) error {

@@ -22,12 +22,17 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	out.Workers = s.events.native()
 	v, err := s.look(ctx)
 	if err == nil {
+		err = v.reportUnmapped(ctx, &out)
+	}
+	if err == nil {
 		err = v.findOrphans(ctx)
 		out.Warnings = append(v.isolationWarnings(), v.orphanWarnings()...)
 	}
 	if err == nil && v.destination != "" && !(out.Workers && v.sc.number == 0) {
 		var d store.DestinationStatus
-		d, err = v.sum(ctx)
+		if d, err = v.sum(ctx); err == nil {
+			err = s.countExcluded(ctx, &d)
+		}
 		out.Destinations = append(out.Destinations, d)
 	}
 	if err == nil {
@@ -48,6 +53,17 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 		return out, fmt.Errorf("rowstore: status: %w", s.explain(err))
 	}
 	return out, nil
+}
+
+// reportUnmapped adds the unmapped rows to the view, and the warnings about them to the status.
+func (v *view) reportUnmapped(ctx context.Context, out *store.Status) error {
+	u, err := v.s.findUnmapped(ctx)
+	if err != nil {
+		return err
+	}
+	v.unmapped = *u
+	out.Warnings = append(out.Warnings, nonEmpty(u.valuesWarning(v.s.events), u.blockersWarning(v.s.events))...)
+	return nil
 }
 
 // sizeSQL tells what the events' table takes up.

@@ -135,7 +135,7 @@ func (q *Tasks) takeNext(ctx context.Context, p store.TakeParams) (task *store.T
 		return nil
 	})
 	if err != nil {
-		return nil, 0, false, fmt.Errorf("rowstore: take a task: %w", err)
+		return nil, 0, false, fmt.Errorf("rowstore: take a task: %w", explainLargeObject(err))
 	}
 	return task, max(0, later), isolated, nil
 }
@@ -153,16 +153,15 @@ func (q *Tasks) next(t *tx, kind string) (id place, again bool, err error) {
 		never = ``
 	}
 	of, args := q.ofType(kind)
-	id, _, err = q.first(t, q.since, never, q.pending+of+` and `+since+` is null`, args...)
+	id, _, err = q.lockPending(t, never, of+` and `+since+` is null`, args...)
 	if err != nil || id != "" {
 		return id, false, err
 	}
-	id, tried, err := q.first(t, q.since, since+`, `, q.pending+of+` and `+since+` <= `+q.at(q.since, `?`), append(args, -ceilMicros(q.restFrom()))...)
+	id, tried, err := q.lockPending(t, q.sortBy(q.since)+`, `, of+` and `+q.compareTime(q.since, `<=`, `?`), append(args, -ceilMicros(q.restFrom()))...)
 	if err != nil {
 		return "", false, err
 	}
-	claimedAt := q.table + `.` + q.col(q.ClaimedAt)
-	left, claimed, err := q.first(t, q.ClaimedAt, claimedAt+`, `, q.hand+of+` and `+claimedAt+` <= `+q.at(q.ClaimedAt, `?`), append(args, -ceilMicros(q.StuckAfter))...)
+	left, claimed, err := q.first(t, q.ClaimedAt, q.sortBy(q.ClaimedAt)+`, `, q.hand+of+` and `+q.compareTime(q.ClaimedAt, `<=`, `?`), append(args, -ceilMicros(q.StuckAfter))...)
 	if err != nil || left == "" || id != "" && tried <= claimed {
 		return id, false, err
 	}
@@ -436,7 +435,6 @@ func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
 	if err := q.st.checkRowSecurity(ctx, "DELETE"); err != nil {
 		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
 	}
-	at := q.table + `.` + q.col(q.PublishedAt)
 	var n int
 	rejected, err := q.st.writeRows(ctx, func(t *tx) error {
 		var ids []place
@@ -445,8 +443,8 @@ func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
 			err := r.Scan(p.dest()...)
 			ids = append(ids, p.place())
 			return err
-		}, `select `+q.places()+` from `+q.table+` where `+at+` <= `+q.at(q.PublishedAt, `?`)+` and (`+q.is(q.Status.Published)+` or `+q.is(q.Status.Discarded)+`)
-			order by `+at+` limit `+fmt.Sprint(maintainStep)+q.skip, -ceilMicros(keep))
+		}, `select `+q.places()+` from `+q.table+` where (`+q.is(q.Status.Published)+` or `+q.is(q.Status.Discarded)+`)
+			and `+q.oldestBefore(q.PublishedAt, keep)+` limit `+fmt.Sprint(maintainStep)+q.skip)
 		if n = len(ids); err != nil || n == 0 {
 			return err
 		}
