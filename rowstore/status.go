@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -26,7 +27,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	}
 	if err == nil {
 		err = v.findOrphans(ctx)
-		out.Warnings = append(v.isolationWarnings(), v.orphanWarnings()...)
+		out.Warnings = slices.Concat(out.Warnings, v.isolationWarnings(), v.orphanWarnings())
 	}
 	if err == nil && v.destination != "" && !(out.Workers && v.sc.number == 0) {
 		var d store.DestinationStatus
