@@ -95,6 +95,8 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 				Err: sink.ErrHeld}
 		case ctx.Err() != nil:
 			r = sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: context.Cause(ctx)}
+		case !b.MaySend():
+			r = sink.LeaseExpired()
 		default:
 			r = s.write(m)
 		}

@@ -54,7 +54,7 @@ func (d *disk) lines() []string {
 }
 
 func TestSuite(t *testing.T) {
-	sinktest.Run(t, sinktest.Harness{New: func(t *testing.T) sinktest.Env {
+	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		d := &disk{}
 		return sinktest.Env{
 			Place: "here", OtherPlace: "there",

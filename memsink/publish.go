@@ -99,6 +99,8 @@ func (s *Sink) publishAtOnce(ctx context.Context, b sink.Batch) {
 			r = sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: sink.ErrHeld}
 		case ctx.Err() != nil:
 			r = sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped}
+		case !b.MaySend():
+			r = sink.LeaseExpired()
 		default:
 			r = s.take(ctx, m)
 		}
@@ -173,6 +175,9 @@ func (s *Sink) drive(l *line) {
 		case head.c == nil:
 		case head.c.ctx.Err() != nil:
 			head.report(sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped})
+			l.stop(1)
+		case !head.c.b.MaySend():
+			head.report(sink.LeaseExpired())
 			l.stop(1)
 		default:
 			head.begun = true

@@ -59,7 +59,7 @@ func TestSuite(t *testing.T) {
 			name := fmt.Sprintf("decide=%v,no-in-flight=%v,no-order=%v,dedup=%v",
 				decide, cfg.NoOrderInFlight, cfg.NoOrder, cfg.Deduplicate)
 			t.Run(name, func(t *testing.T) {
-				sinktest.Run(t, sinktest.Harness{New: func(*testing.T) sinktest.Env { return env(cfg, decide) }})
+				sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(*testing.T) sinktest.Env { return env(cfg, decide) }})
 			})
 		}
 	}

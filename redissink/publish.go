@@ -20,7 +20,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 		}
 		var w wave
 		for len(w.is) < s.cfg.MaxInFlight {
-			i, ok := q.Next()
+			i, ok := q.NextToSend()
 			if !ok {
 				break
 			}

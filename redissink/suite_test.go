@@ -66,7 +66,7 @@ func open(t *testing.T, cfg Config) *Sink {
 
 func TestSuite(t *testing.T) {
 	address := testdb.Redis(t)
-	sinktest.Run(t, sinktest.Harness{New: func(t *testing.T) sinktest.Env {
+	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		network, c := sinktest.NewNetwork(), connect(t, address)
 		return sinktest.Env{
 			Open: func(t *testing.T) sink.Sink {

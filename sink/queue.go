@@ -38,12 +38,23 @@ func (q *Queue) Left() int { return q.left }
 
 // Next gives the index of a message that may be sent now. false: there is none until
 // another one is done.
+//
+// Next does not check the lease; see NextToSend.
 func (q *Queue) Next() (i int, ok bool) {
 	if len(q.ready) == 0 {
 		return 0, false
 	}
 	i, q.ready = q.ready[0], q.ready[1:]
 	return i, true
+}
+
+// NextToSend is Next with a check of Batch.MaySend. If the lease has expired, it
+// reports the messages that were ready and returns false, so Left may become 0.
+func (q *Queue) NextToSend() (i int, ok bool) {
+	if len(q.ready) > 0 && !q.batch.MaySend() {
+		q.Stop(LeaseExpired())
+	}
+	return q.Next()
 }
 
 // Done reports what became of a message that Next has given.

@@ -4,6 +4,7 @@ package sink
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -85,6 +86,29 @@ type Batch struct {
 	// the sink reports every message NotSent with ClassHeld and sends none.
 	// It does not block.
 	Stale func() bool
+
+	// LeaseValid, if not nil, reports whether the relay can still be sure that
+	// it holds the lease on these messages. It may be called from any goroutine
+	// and does not block. Sinks use it through MaySend.
+	LeaseValid func() bool
+}
+
+// MaySend reports whether a new request may start. A sink calls it immediately
+// before it sends each message, and reports LeaseExpired for the message if the
+// result is false. Requests that are in flight may finish. Queue.NextToSend makes
+// this check.
+//
+// A sink that does not call MaySend is stopped later, through the context of
+// Publish, and until then may send concurrently with the lease's next owner.
+func (b *Batch) MaySend() bool { return b.LeaseValid == nil || b.LeaseValid() }
+
+// ErrLeaseExpired is the error of a LeaseExpired result.
+var ErrLeaseExpired = errors.New("not sent because the relay could not renew its lease in time")
+
+// LeaseExpired returns the result for a message that was not sent because
+// Batch.MaySend returned false. It does not count as an attempt.
+func LeaseExpired() Result {
+	return Result{Status: NotSent, Class: ClassHeld, Err: ErrLeaseExpired}
 }
 
 // Message is one event on its way out.

@@ -34,6 +34,10 @@ type Harness struct {
 	// New makes an Env of its own for one test: nobody else writes to its
 	// places. Servers may be shared.
 	New func(t *testing.T) Env
+
+	// ChecksLease declares that the sink obeys sink.Batch.MaySend. If it is
+	// false, that behavior is not tested.
+	ChecksLease bool
 }
 
 // Env is a destination with room for one test.
@@ -47,6 +51,10 @@ type Env struct {
 
 	// Missing is a place that does not exist; "" where every place exists.
 	Missing string
+
+	// Unroutable is a target for which the destination accepts a message and
+	// then returns it. If it is empty, Missing is used.
+	Unroutable string
 
 	// Make makes the place that is missing. nil: not tested.
 	Make func(t *testing.T)
@@ -145,6 +153,10 @@ func Run(t *testing.T, h Harness) {
 		{"Unreachable", testUnreachable},
 		{"Outage", testOutage},
 		{"Deduplicates", testDeduplicates},
+		{"EqualIDs", testEqualIDs},
+		{"EqualIDsNoTarget", testEqualIDsNoTarget},
+		{"LeaseExpired", testLeaseExpired},
+		{"LeaseExpiresDuringBatch", testLeaseExpiresDuringBatch},
 		{"Goroutines", testGoroutines},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -155,7 +167,7 @@ func Run(t *testing.T, h Harness) {
 			if env.Fits == 0 {
 				env.Fits = 1<<20 - 16<<10
 			}
-			c.test(&suite{T: t, Env: env})
+			c.test(&suite{T: t, Env: env, checksLease: h.ChecksLease})
 		})
 	}
 }
@@ -166,6 +178,9 @@ type suite struct {
 	Env
 	sink sink.Sink
 	caps sink.Capabilities
+
+	checksLease bool
+	leaseValid  func() bool // passed in every batch
 }
 
 // open makes the test's sink and closes it at the end.
@@ -257,7 +272,7 @@ func (s *suite) startStale(ctx context.Context, ms []sink.Message, stale func() 
 		c.onReport = onReport[0]
 	}
 	go func() {
-		s.sink.Publish(ctx, sink.Batch{Messages: ms, Report: c.report, Accepted: c.accept, Stale: stale})
+		s.sink.Publish(ctx, sink.Batch{Messages: ms, Report: c.report, Accepted: c.accept, Stale: stale, LeaseValid: s.leaseValid})
 		close(c.done)
 	}()
 	return c

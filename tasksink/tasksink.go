@@ -91,12 +91,12 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 	busy := 0
 	for q.Left() > 0 {
 		for busy < s.cfg.Concurrency && ctx.Err() == nil {
-			i, ok := q.Next()
+			i, ok := q.NextToSend()
 			if !ok {
 				break
 			}
 			busy++
-			go func() { answers <- done{i, s.handle(ctx, b.Messages[i])} }()
+			go func() { answers <- done{i, s.handle(ctx, b.Messages[i], b.MaySend)} }()
 		}
 		if busy > 0 {
 			a := <-answers // each ends with ctx, or in time
@@ -112,7 +112,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 // patience is how long a handler may take to return once its context has ended.
 const patience = time.Second
 
-func (s *Sink) handle(ctx context.Context, m sink.Message) sink.Result {
+func (s *Sink) handle(ctx context.Context, m sink.Message, maySend func() bool) sink.Result {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	line := m.Key
@@ -121,6 +121,9 @@ func (s *Sink) handle(ctx context.Context, m sink.Message) sink.Result {
 	}
 	if !s.free(ctx, line) {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: errBusy}
+	}
+	if !maySend() {
+		return sink.LeaseExpired()
 	}
 	returned, over := make(chan error, 1), make(chan struct{})
 	go func() {

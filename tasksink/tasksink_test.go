@@ -78,7 +78,7 @@ func open(t *testing.T, cfg tasksink.Config) *tasksink.Sink {
 }
 
 func TestSuite(t *testing.T) {
-	sinktest.Run(t, sinktest.Harness{New: func(*testing.T) sinktest.Env {
+	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(*testing.T) sinktest.Env {
 		a := &application{handled: map[string][]sinktest.Arrived{}, left: make(chan struct{}, 1)}
 		return sinktest.Env{
 			Open:  func(t *testing.T) sink.Sink { return open(t, tasksink.Config{Do: a.handle}) },
