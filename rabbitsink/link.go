@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +24,7 @@ type link struct {
 	raw     net.Conn
 	blocked atomic.Pointer[string] // why the server takes no messages; nil: it does
 	asking  singleflight.Group
+	singles atomic.Uint64 // numbers the single-message channels
 
 	mu       sync.Mutex
 	channels map[string]*channel // by exchange
@@ -69,8 +72,8 @@ func (l *link) to(ctx context.Context, exchange string) (*channel, error) {
 }
 
 // apart is a channel for one message to an exchange.
-func (l *link) apart(ctx context.Context, exchange, id string) (*channel, error) {
-	made, err := l.ask(ctx, "message "+id, func() (any, error) {
+func (l *link) apart(ctx context.Context, exchange string) (*channel, error) {
+	made, err := l.ask(ctx, fmt.Sprint("message ", l.singles.Add(1)), func() (any, error) {
 		ch, err := l.open(exchange)
 		if err == nil {
 			ch.single = true
@@ -104,7 +107,7 @@ func (l *link) open(exchange string) (*channel, error) {
 	if err != nil {
 		return nil, err
 	}
-	ch := &channel{s: l.s, ch: c, way: map[uint64]*sent{}, tags: map[string]uint64{}}
+	ch := &channel{s: l.s, ch: c, way: map[uint64]*sent{}}
 	closes := c.NotifyClose(make(chan *amqp.Error, 1))
 	if exchange != "" { // the default one is always there
 		// The kind counts for nothing: it is looked up, not made.
@@ -161,10 +164,9 @@ type channel struct {
 	publishing sync.Mutex
 
 	mu      sync.Mutex
-	way     map[uint64]*sent  // what awaits its confirm, by delivery tag
-	tags    map[string]uint64 // of events that do
-	works   bool              // something was confirmed
-	retired bool              // it takes nothing more
+	way     map[uint64]*sent // what awaits its confirm, by delivery tag
+	works   bool             // something was confirmed
+	retired bool             // it takes nothing more
 }
 
 // sent is a message on its way.
@@ -183,6 +185,10 @@ func (ch *channel) idle() bool {
 	return ch.retired
 }
 
+// appIDPrefix precedes the delivery tag in a message's app_id. A returned message has
+// its properties but no delivery tag, and no value from the event is certain to be unique.
+const appIDPrefix = "outrider/"
+
 // send lets a message leave. Its answer comes as an event, unless there is an error.
 func (ch *channel) send(c *call, i int, p place, msg *amqp.Publishing) (tag uint64, err error) {
 	ch.publishing.Lock()
@@ -194,8 +200,9 @@ func (ch *channel) send(c *call, i int, p place, msg *amqp.Publishing) (tag uint
 		ch.mu.Unlock()
 		return 0, errRetired
 	}
-	ch.way[tag], ch.tags[c.b.Messages[i].ID] = s, tag
+	ch.way[tag] = s
 	ch.mu.Unlock()
+	msg.AppId = appIDPrefix + strconv.FormatUint(tag, 10)
 	confirm, err := ch.ch.PublishWithDeferredConfirm(p.exchange, p.key, true, false, *msg)
 	if err != nil {
 		if ch.take(tag) == nil {
@@ -214,12 +221,7 @@ func (ch *channel) take(tag uint64) *sent {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	s := ch.way[tag]
-	if s != nil {
-		delete(ch.way, tag)
-		if id := s.c.b.Messages[s.i].ID; ch.tags[id] == tag {
-			delete(ch.tags, id)
-		}
-	}
+	delete(ch.way, tag)
 	return s
 }
 
@@ -269,10 +271,13 @@ func (ch *channel) overtaken() (tags []uint64) {
 
 // returned notes that a message had no queue to go to. Its confirm follows.
 func (ch *channel) returned(r *amqp.Return) {
-	id, _ := r.Headers["id"].(string)
+	tag, err := strconv.ParseUint(strings.TrimPrefix(r.AppId, appIDPrefix), 10, 64)
+	if err != nil {
+		return
+	}
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	if s := ch.way[ch.tags[id]]; s != nil {
+	if s := ch.way[tag]; s != nil {
 		s.back = r
 	}
 }
@@ -329,24 +334,18 @@ type limits struct {
 const plain = 128 << 10
 
 // unproven reports whether a message is larger than any before: the server may end its channel
-// for it, so it has one to itself.
+// for it, so it has one to itself. A message over the last known limit is sent in the same way,
+// because the limit may have been raised.
 func (l *limits) unproven(size int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return size > max(plain, l.proven)
+	return size > max(plain, l.proven) || l.most > 0 && size > max(l.most, l.proven)
 }
 
 func (l *limits) prove(size int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.proven = max(l.proven, size)
-}
-
-// beyond reports whether a message is larger than the server takes, as far as it has said so.
-func (l *limits) beyond(size int) (most int, is bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.most, l.most > 0 && size > l.most
 }
 
 // learn takes the limit from what the server says of a message beyond it.

@@ -83,7 +83,7 @@ func (c *call) fill() {
 			c.q.Stop(sink.Result{Status: sink.NotSent, Class: sink.ClassThrottled, Err: fmt.Errorf("%w: %s", errBlocked, *why)})
 			return
 		}
-		i, ok := c.q.Next()
+		i, ok := c.q.NextToSend()
 		if !ok {
 			return
 		}
@@ -99,6 +99,10 @@ func (c *call) send(i int) {
 		return
 	}
 	ch, tag, err := c.leave(i, msg)
+	if errors.Is(err, sink.ErrLeaseExpired) {
+		c.q.Done(i, sink.LeaseExpired())
+		return
+	}
 	if err != nil {
 		c.q.Done(i, notSent(c.ctx, err))
 		return
@@ -115,13 +119,19 @@ func (c *call) leave(i int, msg *amqp.Publishing) (ch *channel, tag uint64, err 
 	}
 	for {
 		if c.s.unproven(len(msg.Body)) {
-			ch, err = c.l.apart(c.ctx, p.exchange, c.b.Messages[i].ID)
+			ch, err = c.l.apart(c.ctx, p.exchange)
 		} else {
 			ch, err = c.l.to(c.ctx, p.exchange)
 		}
 		if err != nil {
 			c.closed[p.exchange] = err // others would ask for the same
 			return nil, 0, err
+		}
+		if !c.b.MaySend() { // opening the channel may have taken long
+			if ch.single {
+				go ch.ch.Close() //nolint:errcheck // nothing was sent on it
+			}
+			return nil, 0, sink.ErrLeaseExpired
 		}
 		if tag, err = ch.send(c, i, p, msg); !errors.Is(err, errRetired) {
 			return ch, tag, err
@@ -181,9 +191,6 @@ func (c *call) prepare(i int) (*amqp.Publishing, sink.Result, bool) {
 	}
 	if err != nil {
 		return reject(sink.ClassNoTarget, err)
-	}
-	if most, is := c.s.beyond(len(m.Payload)); is {
-		return reject(sink.ClassOversize, fmt.Errorf("the payload has %d bytes, and the server takes %d at most", len(m.Payload), most))
 	}
 	headers := make(amqp.Table, 9+len(m.Headers))
 	size := 0

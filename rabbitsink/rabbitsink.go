@@ -8,7 +8,8 @@
 // key unless the event is unordered. The properties message_id, type, content_type and
 // timestamp say the same where they have room: 255 bytes, and whole seconds. An event's own
 // header that is named CC or BCC, which would send copies, travels as header.CC or
-// header.BCC.
+// header.BCC. The property app_id is "outrider/" and a number that identifies the message if
+// the server returns it.
 //
 // Delivered means that the server has confirmed the message and had a queue to put it in:
 // a durable queue keeps it over a restart. RabbitMQ drops no copies: consumers go by the

@@ -111,7 +111,7 @@ func open(t *testing.T, cfg Config) *Sink {
 
 func TestSuite(t *testing.T) {
 	url := testdb.RabbitMQ(t)
-	sinktest.Run(t, sinktest.Harness{New: func(t *testing.T) sinktest.Env {
+	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		network, a := sinktest.NewNetwork(), connect(t, url)
 		here, missing := place{name(), "here"}, place{name(), "here"}
 		there := place{here.exchange, "there"}
@@ -123,6 +123,7 @@ func TestSuite(t *testing.T) {
 				return open(t, Config{URLs: []string{url}, ConfirmTimeout: 10 * time.Second, dial: network.Dial})
 			},
 			Place: here.String(), OtherPlace: there.String(), Missing: missing.String(),
+			Unroutable: here.exchange + "/unbound",
 			Make: func(*testing.T) {
 				a.exchange(missing.exchange)
 				a.queue(missing, nil)
