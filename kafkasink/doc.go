@@ -50,7 +50,8 @@
 // Kafka answers for a batch, and the library fails the whole partition with it.
 // A record that is too large is found before it is sent, by the topic's
 // max.message.bytes and segment.bytes, which are read when the topic is first
-// used and again every TopicRefresh; reading them takes the ACL operation
+// used, again every TopicRefresh, and before a record is rejected for its size;
+// reading them takes the ACL operation
 // DescribeConfigs on the topic. Its size counts before compression, as in the
 // Java client. If a batch is refused for the fault of one of its records (too
 // old, without a key in a compacted topic, against a policy), all are answered

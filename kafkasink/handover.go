@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -92,6 +93,13 @@ func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone,
 		return false, false
 	}
 	switch size, has := sl.size(), cl.batchLimit(topic); {
+	case !sl.call.b.MaySend():
+		s.refuse(sl, sink.LeaseExpired())
+		return false, false
+	case size > ti.limit && !slices.Contains(sl.call.lookedUp, topic):
+		// A rejection is final, so it must not rest on a cached limit.
+		s.lookup(sl.call, []string{topic}, places)
+		return s.mayGo(cl, sl, places)
 	case size > ti.limit:
 		s.refuse(sl, sink.Result{Status: sink.Reject, Class: sink.ClassOversize,
 			Err: fmt.Errorf("%d bytes with key, headers and batch are over the limit of %d for topic %q", size, ti.limit, topic)})
@@ -175,6 +183,7 @@ func (s *Sink) destinations(c *call) map[string]*topicInfo {
 // lookup asks the cluster for topics. If it cannot be asked, they are refused
 // as what kept it from answering says.
 func (s *Sink) lookup(c *call, names []string, places map[string]*topicInfo) {
+	c.lookedUp = append(c.lookedUp, names...)
 	found, err := s.topics.lookup(c.ctx, c.client.kc, names...)
 	if err == nil {
 		s.topics.put(found)
@@ -305,6 +314,10 @@ func (s *Sink) sendAlone(c *call, sl *slot, solo *client) *client {
 		}
 	}
 	if isHeld, _ := s.checkMarks(sl); isHeld {
+		return solo
+	}
+	if !c.b.MaySend() {
+		s.refuse(sl, sink.LeaseExpired())
 		return solo
 	}
 	if solo == nil {

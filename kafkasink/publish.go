@@ -24,6 +24,8 @@ type call struct {
 	// The client's counts when the hand-over began.
 	writes, answers, lost int64
 
+	lookedUp []string // topics whose configuration was read during this call
+
 	*buffers
 	left     atomic.Int64 // messages not reported
 	inClient atomic.Int64 // messages whose callback is to come
@@ -55,6 +57,9 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 	case <-c.done:
 	case <-ctx.Done():
 		s.cut(c, sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errCut})
+		if c.inClient.Load() > 0 && !b.MaySend() {
+			s.replace(c.client) // otherwise the library keeps retrying the buffered records
+		}
 	case <-timer.C:
 		s.expire(c)
 	}

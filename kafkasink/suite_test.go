@@ -164,7 +164,7 @@ func env(t *testing.T, brokers []string, timestamp string) sinktest.Env {
 }
 
 func TestSuiteFake(t *testing.T) {
-	sinktest.Run(t, sinktest.Harness{New: func(t *testing.T) sinktest.Env {
+	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		cluster, brokers := fake(t)
 		e := env(t, brokers, "sent")
 		e.Poison = func(m *sink.Message) { m.Payload = []byte("poison") }
@@ -189,7 +189,7 @@ func holdsPoison(r *kmsg.ProduceRequest) bool {
 
 func TestSuiteReal(t *testing.T) {
 	brokers := []string{testdb.Kafka(t)}
-	sinktest.Run(t, sinktest.Harness{New: func(t *testing.T) sinktest.Env {
+	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		e := env(t, brokers, "created")
 		// Over message.timestamp.after.max.ms, an hour by default.
 		e.Poison = func(m *sink.Message) { m.CreatedAt = m.CreatedAt.Add(1000 * time.Hour) }
