@@ -50,6 +50,7 @@ func (s *Sink) acknowledged(m *nats.Msg) {
 func answer(m *nats.Msg) (e event) {
 	var a pubAck
 	e.r = a.read(m)
+	e.stream, e.seq = a.Stream, a.Seq
 	e.copied = a.Duplicate && e.r.Status == sink.Delivered
 	return e
 }

@@ -21,6 +21,10 @@
 // at most once a minute. How durable an acknowledged
 // message is, is the stream's configuration: storage and replicas.
 //
+// If the original of a duplicate was purged or deleted, the message is sent again
+// with a slash and the original's sequence appended to Nats-Msg-Id. If the sink
+// cannot determine that, it logs a warning with the event's id instead.
+//
 // # Order
 //
 // JetStream does not refuse what follows a message that was lost or refused.
@@ -79,6 +83,8 @@ type Sink struct {
 	deaf  atomic.Pointer[error] // why no acknowledgement can come
 	blind atomic.Bool           // the user may not ask which streams there are
 
+	lookupDenied atomic.Bool // the user may not read a stream's state or messages
+
 	mu      sync.Mutex
 	inbox   string           // the prefix of replies, with its dot
 	pending map[string]*sent // by reply subject
@@ -105,7 +111,12 @@ func New(cfg Config) (*Sink, error) {
 	s.opts = append(opts,
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) { s.disconnected(err) }),
 		nats.ConnectHandler(func(*nats.Conn) { s.down.Store(nil) }),
-		nats.ReconnectHandler(func(*nats.Conn) { s.down.Store(nil); s.deaf.Store(nil); s.blind.Store(false) }),
+		nats.ReconnectHandler(func(*nats.Conn) {
+			s.down.Store(nil)
+			s.deaf.Store(nil)
+			s.blind.Store(false)
+			s.lookupDenied.Store(false)
+		}),
 		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { s.down.Store(&err) }),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { s.asyncError(err) }),
 		nats.ClosedHandler(func(*nats.Conn) { s.closed() }),
@@ -248,8 +259,12 @@ func (s *Sink) asyncError(err error) {
 		return
 	}
 	subject = strings.TrimSuffix(subject, "\"")
-	if strings.HasPrefix(subject, "$JS.API.") {
+	if subject == "$JS.API.STREAM.NAMES" || subject == "$JS.API.INFO" {
 		s.blind.Store(true)
+		return
+	}
+	if strings.HasPrefix(subject, "$JS.API.") {
+		s.lookupDenied.Store(true)
 		return
 	}
 	s.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -27,6 +28,9 @@ type call struct {
 	nobody   map[string]sink.Result // subject: what was found out about it
 	unclear  []event                // of messages that no stream has taken, until it is known why
 	causes   chan cause             // one at most is being found out
+
+	duplicates                duplicates
+	limitChecked, limitRaised bool // see publishFailed
 }
 
 // cause is why no stream has taken the messages of a subject.
@@ -40,6 +44,8 @@ type event struct {
 	i      int
 	r      sink.Result
 	copied bool // the stream has dropped it for its id
+	stream string
+	seq    uint64 // of the original, if copied
 }
 
 // flight is a message on its way.
@@ -58,12 +64,13 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 		nobody:   map[string]sink.Result{},
 		causes:   make(chan cause, 1),
 	}
+	defer c.logUnverified()
 	c.places()
 	timer := time.NewTimer(s.cfg.AckTimeout)
 	defer timer.Stop()
 	for c.queue.Left() > 0 {
 		for c.inFlight < s.cfg.MaxInFlight && ctx.Err() == nil {
-			i, ok := c.queue.Next()
+			i, ok := c.queue.NextToSend()
 			if !ok {
 				break
 			}
@@ -106,6 +113,9 @@ func (c *call) send(i int) {
 		c.queue.Done(i, r)
 		return
 	}
+	if seq, ok := c.duplicates.replaces[i]; ok {
+		msg.Header[nats.MsgIdHdr][0] += "/" + strconv.FormatUint(seq, 10)
+	}
 	if deaf := c.s.deaf.Load(); deaf != nil { // it would be stored again and again
 		c.queue.Done(i, sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(*deaf, hintInbox)})
 		return
@@ -115,7 +125,7 @@ func (c *call) send(i int) {
 	if err := c.s.conn().PublishMsg(msg); err != nil {
 		if c.s.take(msg.Reply) {
 			c.inFlight--
-			c.queue.Done(i, c.s.notSent(err))
+			c.queue.Done(i, c.publishFailed(err))
 		}
 		return
 	}
@@ -179,8 +189,9 @@ func (c *call) answered(e event) {
 		e.r = r
 	}
 	c.inFlight--
-	if m := &c.b.Messages[e.i]; e.copied && !m.Redelivery {
-		c.s.tellCopy(m.ID, e.r.Receipt)
+	if e.copied {
+		c.handleDuplicate(e)
+		return
 	}
 	c.queue.Done(e.i, e.r)
 }

@@ -145,7 +145,7 @@ func open(t *testing.T, cfg Config) *Sink {
 func suite(t *testing.T, url string) {
 	t.Helper()
 	js := jetStream(t, url)
-	sinktest.Run(t, sinktest.Harness{New: func(t *testing.T) sinktest.Env {
+	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		network := sinktest.NewNetwork()
 		name, missing := newStream(t, js), streamName()
 		small := newStream(t, js, func(c *jetstream.StreamConfig) { c.MaxMsgSize = 1000 })
