@@ -31,7 +31,7 @@ const (
 )
 
 // deliver sends one message and tells what became of it.
-func (s *Sink) deliver(ctx context.Context, m *sink.Message) sink.Result {
+func (s *Sink) deliver(ctx context.Context, m *sink.Message, maySend func() bool) sink.Result {
 	to, err := m.To, error(nil)
 	if to == "" {
 		to, err = s.cfg.URLs.To(m.Record)
@@ -51,23 +51,37 @@ func (s *Sink) deliver(ctx context.Context, m *sink.Message) sink.Result {
 	if leave == nil {
 		return s.placed(h, refused)
 	}
+	if !maySend() { // enter may have waited
+		leave(uncounted)
+		return sink.LeaseExpired()
+	}
 	r := s.call(ctx, m, to, u)
-	leave(r)
+	if h.failedBefore(m.Row, r) {
+		leave(uncounted)
+	} else {
+		leave(r)
+	}
 	return s.placed(h, r)
 }
 
 // call makes the request, and reads the answer.
 func (s *Sink) call(ctx context.Context, m *sink.Message, to string, u *url.URL) sink.Result {
-	var left atomic.Bool
+	var left, responded atomic.Bool
 	limited, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	req, err := s.request(httptrace.WithClientTrace(limited, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { left.Store(true) },
+		GotConn:              func(httptrace.GotConnInfo) { left.Store(true) },
+		GotFirstResponseByte: func() { responded.Store(true) },
 	}), m, u)
 	if err != nil {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
 	}
 	resp, err := s.transport.RoundTrip(req) // a client would follow redirects, and copy all headers for that
+	if err != nil && responded.Load() && limited.Err() == nil {
+		// The endpoint is reachable, so this counts like a 500. The client's error
+		// quotes the response, which may contain secrets.
+		return sink.Result{Status: sink.Retry, Class: sink.ClassRefused, Err: fmt.Errorf("%w: %.1000s", errMalformed, s.mask(err.Error()))}
+	}
 	if err != nil {
 		return failed(ctx, err, left.Load())
 	}
@@ -79,7 +93,10 @@ func (s *Sink) call(ctx context.Context, m *sink.Message, to string, u *url.URL)
 	return r
 }
 
-var errGone = errors.New("the endpoint has answered 410 Gone, and is not called for an hour")
+var (
+	errGone      = errors.New("the endpoint has answered 410 Gone, and is not called for an hour; restart the relay to retry sooner")
+	errMalformed = errors.New("the endpoint sent a malformed or incomplete HTTP response")
+)
 
 // request makes the request of a message.
 func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.Request, error) {
@@ -259,14 +276,18 @@ func valuesOf(headers map[string]string) *regexp.Regexp {
 	return regexp.MustCompile("(?i)" + strings.Join(forms, "|"))
 }
 
+// mask removes secrets from response text that will be stored or logged.
+func (s *Sink) mask(text string) string {
+	if s.own != nil { // the endpoint may echo the request's headers
+		text = s.own.ReplaceAllString(text, "***")
+	}
+	return secretForm.ReplaceAllString(text, "$1***")
+}
+
 // evidence is what an answer says beside its status, in one line.
 func (s *Sink) evidence(resp *http.Response) string {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, kept))
-	text := strings.Join(strings.Fields(strings.ToValidUTF8(string(body), "?")), " ")
-	if s.own != nil { // it may say what it was called with
-		text = s.own.ReplaceAllString(text, "***")
-	}
-	text = secretForm.ReplaceAllString(text, "$1***") // people read it, and logs keep it
+	text := s.mask(strings.Join(strings.Fields(strings.ToValidUTF8(string(body), "?")), " "))
 	if to := resp.Header.Get("Location"); to != "" {
 		if u, err := url.Parse(to); err == nil {
 			u.RawQuery = "" // it may hold a secret

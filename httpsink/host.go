@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +36,28 @@ type host struct {
 	rate *rate.Limiter // nil: no bound
 	down *gobreaker.TwoStepCircuitBreaker[struct{}]
 	took atomic.Pointer[time.Time] // when it took a message last
+
+	mu         sync.Mutex
+	unanswered []string // rows that got no response since the host last responded
+}
+
+// uncounted is a result that the host's breaker counts as neither success nor failure.
+var uncounted = sink.Result{Status: sink.NotSent, Class: sink.ClassStopped}
+
+// failedBefore records the result for a row and reports whether it repeats a missing
+// response that the breaker has already counted. One event must not pause its host.
+func (h *host) failedBefore(row string, r sink.Result) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case r.Status != sink.Unknown:
+		h.unanswered = nil
+	case slices.Contains(h.unanswered, row):
+		return h.down.State() == gobreaker.StateClosed
+	case row != "" && len(h.unanswered) < hostFailures:
+		h.unanswered = append(h.unanswered, row)
+	}
+	return false
 }
 
 func (s *Sink) host(name string) *host {

@@ -43,6 +43,7 @@
 //	no connection                      NotSent unreachable
 //	the host has not answered of late  NotSent unreachable
 //	more than MaxPerSecond             NotSent throttled
+//	a malformed response               Retry   refused
 //	connection lost on the way         Unknown unreachable
 //	no answer in time                  Unknown timeout
 //	behind a failure of its key        NotSent held
@@ -125,12 +126,12 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 	inFlight := 0
 	for q.Left() > 0 {
 		for inFlight < s.cfg.MaxInFlight && ctx.Err() == nil {
-			i, ok := q.Next()
+			i, ok := q.NextToSend()
 			if !ok {
 				break
 			}
 			inFlight++
-			go func() { answers <- done{i, s.deliver(ctx, &b.Messages[i])} }()
+			go func() { answers <- done{i, s.deliver(ctx, &b.Messages[i], b.MaySend)} }()
 		}
 		if inFlight > 0 {
 			a := <-answers // each ends with ctx, or in time

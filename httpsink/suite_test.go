@@ -109,7 +109,7 @@ func open(t *testing.T, cfg Config) *Sink {
 }
 
 func TestSuite(t *testing.T) {
-	sinktest.Run(t, sinktest.Harness{New: func(t *testing.T) sinktest.Env {
+	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		network, r := sinktest.NewNetwork(), newReceiver(t)
 		return sinktest.Env{
 			Open:  func(t *testing.T) sink.Sink { return open(t, Config{Timeout: 10 * time.Second, dial: network.Dial}) },
