@@ -127,6 +127,7 @@ type tally struct {
 	answered    int // a definite no, which needs somebody who says it
 	rejected    int // those that lie in the message
 	unknown     int
+	isolated    int // of the unknown ones, those that are no evidence of an outage
 	held        int // by the sink
 	unreachable int
 	throttled   int
@@ -150,7 +151,7 @@ func (t *tally) count(r *sink.Result) {
 		return
 	case r.Part && turnedAway(r):
 		t.apart++
-	case r.Class == sink.ClassUnreachable:
+	case r.Class == sink.ClassUnreachable && r.Status != sink.Unknown: // a message can cause a lost connection
 		t.unreachable++
 	case r.Class == sink.ClassThrottled:
 		t.throttled++
@@ -174,6 +175,7 @@ func (t *tally) add(o tally) {
 	t.answered += o.answered
 	t.rejected += o.rejected
 	t.unknown += o.unknown
+	t.isolated += o.isolated
 	t.held += o.held
 	t.unreachable += o.unreachable
 	t.throttled += o.throttled
@@ -193,6 +195,8 @@ type finding struct {
 	keep    bool // keep what was turned away in hand
 	part    bool // only a part is down
 	through bool // others got through since the call began
+
+	failures int // consecutive times the message being classified was throttled, unreachable or unanswered
 }
 
 // feed tells the breaker of new results of a call, of which sum are all so far.
@@ -215,7 +219,7 @@ func (b *breaker) feed(c *call, t, sum tally) finding {
 	if t.delivered+t.answered > 0 {
 		b.unknowns = 0
 	} else if !f.through {
-		b.unknowns += t.unknown
+		b.unknowns += t.unknown - t.isolated
 	}
 	switch {
 	case t.unreachable > 0 && !b.parts.down():

@@ -32,9 +32,10 @@ type circuit struct {
 
 // lone is what a circuit knows of an event that was turned away, or had no answer.
 type lone struct {
-	times int
-	at    time.Duration // when last
-	alone bool          // others of the circuit got through since the time before: it is not all of them
+	times    int
+	at       time.Duration // when last
+	alone    bool          // others of the circuit got through since the time before: it is not all of them
+	isolated bool          // alone was true for this failure or an earlier one
 }
 
 // circuitOf is the one that an event has beside the destination's, or nil.
@@ -131,9 +132,10 @@ func (c *circuit) isAlone(row string, r *sink.Result, began time.Duration) bool 
 		c.turned = map[string]lone{}
 	}
 	l := c.turned[row]
-	l = lone{l.times + 1, c.dest.relay.now(), l.times > 0 && c.through >= l.at || c.through > began}
+	alone := l.times > 0 && c.through >= l.at || c.through > began
+	l = lone{l.times + 1, c.dest.relay.now(), alone, alone || l.isolated}
 	c.turned[row] = l
-	return l.alone
+	return l.alone || l.isolated && r.Status == sink.Unknown
 }
 
 func (c *circuit) of(row string) lone {

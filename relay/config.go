@@ -156,7 +156,8 @@ type Destination struct {
 	// counts.
 	Retries []RetryRule
 
-	// Order says what becomes of a key whose event is FAILED.
+	// Order says what becomes of a key whose event is FAILED. It applies when the
+	// event fails: a change to Skip does not unblock keys that are already blocked.
 	Order Order
 
 	// DeadLetters is where copies of FAILED events go. nil: nowhere.
@@ -223,7 +224,8 @@ func (d *Destination) retryOf(r *outrider.Record) *Retry {
 type Breaker struct {
 	// Unknowns is how many messages in a row may end without a clear answer,
 	// with none delivered since they were sent, before the destination counts as down.
-	// Unreachable ones open the breaker at once. 0: 5.
+	// A lost connection counts here too; repeated failures of an event that failed while
+	// others were delivered do not. A failure to connect opens the breaker at once. 0: 5.
 	Unknowns int
 
 	// Base and Cap are between which delays a single message is sent to see

@@ -17,6 +17,12 @@ var (
 	errHangs       = errors.New("the sink does not return from a call with this message, however long it waits")
 )
 
+// releaseAfter is the number of uncounted failures after which an event without a
+// response waits in the store between attempts instead of staying claimed. There an
+// operator can see its error and skip it. An event that is throttled or cannot be
+// sent stays claimed for longer, so that a short outage writes nothing to the store.
+const releaseAfter = 2
+
 // judge decides what one result means for its record. Costs: what was refused,
 // was not sent, was throttled or fell into an outage has none; Retry costs an
 // attempt; an unknown end costs one only if others got through meanwhile,
@@ -42,8 +48,11 @@ func (w *worker) judge(c *call, j int, f finding) {
 	if r.Part && turnedAway(r) { // the sink knows what else would have to be found out
 		f = finding{down: f.down, part: true}
 	}
+	history := w.turned[k.rec(i).Row]
+	f.through, f.failures = f.through || history.bypassed, history.times
 	if own := w.dest.circuitOf(k.rec(i)); own != nil { // what became of others that it is for counts, not of all
-		f.through = own.of(k.rec(i).Row).alone
+		l := own.of(k.rec(i).Row)
+		f.through, f.failures = l.alone, l.times
 		if own.rests() > 0 {
 			f.part = true
 			f.keep = false
@@ -62,6 +71,10 @@ func (w *worker) judge(c *call, j int, f finding) {
 		switch {
 		case w.cutting, f.part && !f.through, k.claim.Exclusive,
 			r.Err == errHung && len(c.msgs) == 1: //nolint:errorlint // it is that one; others go first, and tell whether it is the message
+			w.wait(k, i, r)
+		case w.relay.keeper.untilExpiry() <= 0: // the relay canceled the call
+			w.keep(k, i, r)
+		case (f.down || !f.through) && f.failures >= releaseAfter:
 			w.wait(k, i, r)
 		case f.down || !f.through:
 			w.keep(k, i, r) // a few of these in a row open the breaker
@@ -107,6 +120,8 @@ func (w *worker) overtook(k *work, i int, key string, r *sink.Result) bool {
 // judgeRetry is judge for a refusal that may pass.
 func (w *worker) judgeRetry(c *call, k *work, i int, r *sink.Result, f finding) {
 	switch {
+	case turnedAway(r) && f.failures >= patience: // see releaseAfter
+		w.wait(k, i, r)
 	case turnedAway(r) && f.keep && !w.cutting:
 		w.keep(k, i, r)
 	case turnedAway(r):
@@ -125,9 +140,11 @@ func (w *worker) judgeRetry(c *call, k *work, i int, r *sink.Result, f finding) 
 // judgeNotSent is judge for what has not left.
 func (w *worker) judgeNotSent(c *call, k *work, i int, r *sink.Result, f finding) {
 	switch {
+	case f.down && r.Class != sink.ClassHeld && f.failures >= patience: // see releaseAfter
+		w.wait(k, i, r)
 	case (f.down || f.keep && turnedAway(r)) && !w.cutting:
 		w.keep(k, i, r)
-	case r.Class == sink.ClassHeld && (c.stale.Load() || w.puzzled(k, i)):
+	case r.Class == sink.ClassHeld && (c.stale.Load() || errors.Is(r.Err, sink.ErrLeaseExpired) || w.puzzled(k, i)):
 		w.keep(k, i, r)
 	case r.Class == sink.ClassStopped && !w.cutting && !k.claim.Exclusive:
 		w.keep(k, i, r) // the call's time was over
@@ -186,6 +203,7 @@ func (w *worker) failed(k *work, i int, r *sink.Result) {
 
 // fail gives a message up.
 func (w *worker) fail(k *work, i int, class sink.Class, err error) {
+	delete(w.turned, k.rec(i).Row)
 	o := store.Outcome{State: store.Failed, Attempts: k.attempts(i), Waited: k.waited(i), Class: string(class), Message: text(err)}
 	o.Free = w.dest.Order == Skip && !w.dest.hasLetter(&o) // else see sendLetters
 	w.end1(k, i, o)

@@ -34,6 +34,20 @@ func (k *keeper) left() time.Duration {
 	return time.Duration(k.renewed.Load()) + k.relay.cfg.LeaseTTL - k.relay.now()
 }
 
+// untilExpiry is the time until a lease can expire in the store. A renewal
+// guarantees two thirds of the TTL; see store.Session.Renew.
+func (k *keeper) untilExpiry() time.Duration { return k.left() - k.relay.cfg.LeaseTTL/3 }
+
+// cancelAtExpiry cancels a call of a sink when its lease can have expired. This
+// stops requests in flight, and sinks that do not check sink.Batch.MaySend. It
+// returns when ctx has ended.
+func (k *keeper) cancelAtExpiry(ctx context.Context, cancel context.CancelFunc) {
+	for ctx.Err() == nil && k.untilExpiry() > 0 {
+		sleep(ctx, k.untilExpiry())
+	}
+	cancel()
+}
+
 func (k *keeper) show() (joined bool, relays int, ago time.Duration) {
 	if at := k.renewed.Load(); at != 0 {
 		ago = k.relay.now() - time.Duration(at)

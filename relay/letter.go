@@ -98,6 +98,7 @@ func (w *worker) sendLetters(settle []store.Settlement) {
 	began := w.relay.now()
 	ctx, cancel := context.WithTimeout(w.pub, letterTimeout)
 	defer cancel()
+	go w.relay.keeper.cancelAtExpiry(ctx, cancel)
 	for rest := all; len(rest) > 0; {
 		n := w.letterRun(rest)
 		w.post(ctx, rest[:n])
@@ -188,6 +189,8 @@ func (w *worker) post(ctx context.Context, all []*letter) {
 	for _, l := range all {
 		switch {
 		case l.result.Status == sink.Reject: // it has no place
+		case !w.relay.keeper.fresh():
+			l.result = sink.LeaseExpired()
 		case ctx.Err() != nil, d.letters.restsAt(l.To, w.relay.now()):
 			l.result = sink.Result{Status: sink.NotSent, Err: errLetterRests}
 		default:
@@ -205,7 +208,7 @@ func (w *worker) post(ctx context.Context, all []*letter) {
 		places[send[i].To] = places[send[i].To] || r.Status == sink.Delivered || r.Status == sink.Reject || r.Class == sink.ClassRefused
 	}
 	for place, answers := range places {
-		if !answers && w.pub.Err() == nil {
+		if !answers && w.pub.Err() == nil && w.relay.keeper.fresh() {
 			d.letters.rest(place, w.relay.now()+letterRest)
 		}
 	}
@@ -214,7 +217,7 @@ func (w *worker) post(ctx context.Context, all []*letter) {
 // publishLetters calls the sink, and waits no longer than it may take.
 func (w *worker) publishLetters(ctx context.Context, send []*letter) []sink.Result {
 	l := &w.dest.letters
-	b := sink.Batch{}
+	b := sink.Batch{LeaseValid: w.relay.keeper.fresh}
 	for _, x := range send {
 		b.Messages = append(b.Messages, x.Message)
 	}

@@ -72,6 +72,10 @@ func (p *parts) full() bool {
 type away struct {
 	times   int
 	through uint64 // delivered to the destination by then
+
+	unanswered bool // the last attempt got no response
+	bypassed   bool // neither did the one before, and other messages were delivered in between
+	isolated   bool // other messages were delivered since its first failed attempt began
 }
 
 // hang is a message that was in a call that did not return.
@@ -102,7 +106,8 @@ func (w *worker) noteAway(t *tally, c *call, fresh []int) {
 			continue
 		case r.Status == sink.NotSent && r.Class == sink.ClassHeld:
 			if before { // by the sink, until it knows what became of the last try
-				w.turned[row] = away{a.times + 1, a.through}
+				a.times++
+				w.turned[row] = a
 			}
 			continue
 		case !turnedAway(r) && r.Status != sink.Unknown && r.Status != sink.NotSent:
@@ -120,7 +125,15 @@ func (w *worker) noteAway(t *tally, c *call, fresh []int) {
 		} else if len(w.turned) >= awayMost {
 			clear(w.turned)
 		}
-		w.turned[row] = away{a.times + 1, through}
+		a = away{
+			times: a.times + 1, through: through, unanswered: r.Status == sink.Unknown,
+			bypassed: a.unanswered && through > a.through,
+			isolated: a.isolated || through > c.through || before && through > a.through || c.k.attempts(int(c.at[j])) > 0,
+		}
+		w.turned[row] = a
+		if a.unanswered && a.isolated && !r.Part && len(w.turned) < w.dest.Breaker.Unknowns {
+			t.isolated++
+		}
 	}
 }
 

@@ -34,6 +34,7 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 	var beside sync.WaitGroup
 	beside.Go(func() { r.watch(ctx) })
 	beside.Go(func() { r.maintainNow(ctx) })
+	beside.Go(func() { r.warnOfBlockedKeys(ctx) })
 	beside.Go(func() { r.failures.run(ctx) })
 	defer r.failures.sum()
 	for sess != nil {

@@ -425,8 +425,9 @@ func (w *worker) begin(c *call) {
 	c.k.sent = true
 	began := c.began // c is used anew once it has returned
 	w.dest.calling.Add(1)
+	go w.relay.keeper.cancelAtExpiry(ctx, cancel)
 	go func() {
-		w.dest.Sink.Publish(ctx, sink.Batch{Messages: c.msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale})
+		w.dest.Sink.Publish(ctx, sink.Batch{Messages: c.msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: w.relay.keeper.fresh})
 		cancel()
 		// All before the worker learns of it, which may let Run return.
 		if f := w.relay.cfg.Hooks.Publish; f != nil {
