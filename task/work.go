@@ -91,6 +91,11 @@ func (w *Worker) work(ctx context.Context, j *job) {
 		return
 	}
 	began := time.Now()
+	if !h.until.IsZero() && !began.Before(h.until) { // another worker may have claimed it
+		w.cfg.Logger.Warn("task released because its claim expired before the handler could start", "id", t.ID, "row", t.Row)
+		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1})
+		return
+	}
 	o := w.try(ctx, h, j)
 	if !w.end(ctx, h, o) {
 		return

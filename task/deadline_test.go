@@ -1,0 +1,31 @@
+package task
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// lateQueue returns each task only after its claim has expired, as when the
+// process was paused.
+type lateQueue struct{ *queue }
+
+func (q lateQueue) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+	t, wait, err := q.queue.Take(ctx, p)
+	if t != nil {
+		time.Sleep(time.Until(t.Until))
+	}
+	return t, wait, err
+}
+
+func TestHandlerDoesNotStartAfterClaimExpiry(t *testing.T) {
+	q := &queue{}
+	q.add("a")
+	runFor(t, q, 5*time.Minute, func(context.Context, *store.Task) error {
+		t.Error("the handler started after the claim had expired")
+		return nil
+	}, func(c *Config) { c.Tasks = lateQueue{q} })
+	q.want(t, "a PENDING 0")
+}
