@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -257,7 +258,7 @@ func (w *worker) publishLetters(ctx context.Context, send []*letter) []sink.Resu
 func (w *worker) undelivered(l *letter, pause time.Duration) {
 	o, r := l.outcome, l.result
 	w.relay.log.seldom("letter "+w.dest.Name+l.To+string(r.Class), "a dead letter could not be delivered",
-		"destination", w.dest.Name, "to", l.To, "event", l.ID, "class", r.Class, "error", text(r.Err), "hint", hint(r.Err))
+		"destination", w.dest.Name, "to", redact.URL(l.To), "event", l.ID, "class", r.Class, "error", text(r.Err), "hint", hint(r.Err))
 	why := clean(fmt.Sprintf(" (no dead letter: %s)", cmp.Or(text(r.Err), string(r.Class), r.Status.String())), store.MaxMessage/2)
 	o.Message = clean(o.Message, store.MaxMessage-len(why)) + why
 	if r.Status == sink.Reject {

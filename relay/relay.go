@@ -5,7 +5,7 @@
 //
 //	r, err := relay.New(relay.Config{
 //		Store:        st,
-//		Destinations: []relay.Destination{{Name: "kafka", Sink: k, To: rules.To}},
+//		Destinations: []relay.Destination{{Name: "kafka", Sink: k, To: rules.To, FromEarliest: true}},
 //	})
 //	...
 //	err = r.Run(ctx)
