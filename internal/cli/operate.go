@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
@@ -59,13 +60,14 @@ func (c *retryCmd) Run(a *app) error {
 	if c.All {
 		return (&bulk{wide: &c.wide, target: &c.target, selection: &c.selection, deed: retryAll}).run(a)
 	}
-	return operate(a, &c.selection, &c.target, store.Operator.Retry, dueNow)
+	return operate(a, &c.selection, &c.target, openTimeout, store.Operator.Retry, dueNow)
 }
 
 type skipCmd struct {
 	selection
 	target
 	wide
+	Wait time.Duration `default:"2m" placeholder:"DURATION" help:"How long to wait for the current attempt of a PUBLISHING event to end (default 2m)."`
 }
 
 func (*skipCmd) Help() string {
@@ -83,7 +85,8 @@ func (c *skipCmd) Run(a *app) error {
 	if c.All {
 		return (&bulk{wide: &c.wide, target: &c.target, selection: &c.selection, deed: skipAll}).run(a)
 	}
-	return operate(a, &c.selection, &c.target, store.Operator.Skip, discarded)
+	skip := func(o store.Operator, ctx context.Context, t store.Target) (int, error) { return c.skip(ctx, a, o, t) }
+	return operate(a, &c.selection, &c.target, openTimeout+max(0, c.Wait), skip, discarded)
 }
 
 // dueNow is what retry says.
@@ -118,13 +121,13 @@ func discarded(ctx context.Context, o store.Operator, t *target) string {
 	return "discarded; the key goes on"
 }
 
-func operate(a *app, s *selection, t *target, do func(store.Operator, context.Context, store.Target) (int, error), done func(context.Context, store.Operator, *target) string) error {
+func operate(a *app, s *selection, t *target, timeout time.Duration, do func(store.Operator, context.Context, store.Target) (int, error), done func(context.Context, store.Operator, *target) string) error {
 	what, err := t.store()
 	if err != nil {
 		return err
 	}
 	return with(a, s, "be operated on", func(o store.Operator) error {
-		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+		ctx, cancel := context.WithTimeout(a.ctx, timeout)
 		defer cancel()
 		n, err := do(o, ctx, what)
 		if err != nil {
@@ -183,7 +186,7 @@ func notOperated(ctx context.Context, o store.Operator, s *selection, t *target,
 // sent to one of them counts before what is over with another.
 func over(e store.Entry) int {
 	switch {
-	case e.State == store.Published && e.Reason == notMatched:
+	case e.State == store.Excluded:
 		return 4
 	case e.State == store.Published:
 		return 3
@@ -208,14 +211,16 @@ func heldBehind(e store.Entry) string {
 // instead is what to do about an event that is neither FAILED nor waiting.
 func instead(e store.Entry, s *selection) string {
 	switch {
-	case e.State == store.Published && e.Reason == notMatched:
+	case e.State == store.Excluded && e.Reason == notMatched:
 		return "the destination's match does not want it; an event that is inserted after the match was changed is sent"
+	case e.State == store.Excluded:
+		return "it is older than the destination; to send it, insert it again as a new event"
 	case e.State == store.Published:
 		return s.word("it is done; to send it once more, insert it again as a new event")
 	case e.State == store.Discarded:
 		return s.word("it was skipped before, which is final; to send it after all, insert it again as a new event")
 	case e.State == store.InHand:
-		return s.word("a relay is sending it; look again in a moment: outrider show ") + quote(e.Row) + s.flags()
+		return s.word("a relay has claimed it; repeat the command when the attempt has ended, or start a relay if none is running: outrider status") + s.flags()
 	case e.State == store.Scheduled:
 		return s.word("it is sent when it is due; an event that has not come to its turn cannot be skipped")
 	case heldBehind(e) != "":
