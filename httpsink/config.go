@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -113,7 +114,7 @@ func (c Config) validate() ([]signer, error) {
 		bad("Format is %q, want %s, %s or %s", c.Format, Webhook, CloudEvent, CloudEventJSON)
 	}
 	if _, err := url.Parse(c.Source); err != nil {
-		bad("Source is %q, want a URI", c.Source)
+		bad("Source is %q, want a URI", redact.URL(c.Source))
 	}
 	if c.Timeout < 10*time.Millisecond {
 		bad("Timeout is %v, want at least 10ms", c.Timeout)
@@ -173,9 +174,9 @@ func parseURL(to string) (*url.URL, error) {
 	case err != nil:
 		return nil, errors.New("the URL cannot be read") // its text may hold a secret
 	case u.Scheme != "http" && u.Scheme != "https", u.Host == "":
-		return nil, fmt.Errorf("%s is not the URL of an endpoint: want https://host/path", u.Redacted())
+		return nil, fmt.Errorf("%s is not the URL of an endpoint: want https://host/path", redact.URL(to))
 	case u.User != nil:
-		return nil, fmt.Errorf("%s has a user: give it as a header (Authorization)", u.Redacted())
+		return nil, fmt.Errorf("%s has a user: give it as a header (Authorization)", redact.URL(to))
 	}
 	return u, nil
 }

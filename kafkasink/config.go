@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -188,8 +189,8 @@ func (c Config) validate() error {
 		bad("Brokers", "is missing")
 	}
 	for i, b := range c.Brokers {
-		if _, _, err := net.SplitHostPort(b); err != nil {
-			bad(fmt.Sprintf("Brokers[%d]", i), "is %q, want host:port", b)
+		if _, _, err := net.SplitHostPort(b); err != nil || strings.Contains(b, "@") {
+			bad(fmt.Sprintf("Brokers[%d]", i), "is %q, want host:port", redact.URL(b))
 		}
 	}
 	if _, ok := codecs[c.Compression]; !ok {

@@ -164,6 +164,8 @@ func tlsHint(err error) string {
 		return "connect to a host name that the server's certificate lists, or set that name with ssl-server-name in the DSN or tls.server_name in the configuration file"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "name the CA that issued the server's certificate with ssl-ca=FILE in the DSN or tls.ca_file in the configuration file"
+	case errors.Is(err, mysql.ErrInvalidConn): // how TLS 1.3 reports a rejected client certificate
+		return "the server closed the connection during login: check the address, the server's log and the client certificate, if any"
 	case errors.Is(err, mysql.ErrNoTLS):
 		return "enable TLS on the server, or remove the TLS settings to connect without encryption"
 	}

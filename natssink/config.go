@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -101,7 +102,7 @@ func (c Config) validate() error {
 	}
 	for i, u := range c.URLs {
 		if p, err := url.Parse(u); err != nil || p.Host == "" {
-			bad("URLs[%d] is %q, want nats://host:port", i, u)
+			bad("URLs[%d] is %q, want nats://host:port", i, redact.URL(u))
 		}
 	}
 	if c.AckTimeout < 10*time.Millisecond {

@@ -53,6 +53,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -130,8 +131,8 @@ func (c Config) validate() error {
 		bad("Addresses is missing")
 	}
 	for i, a := range c.Addresses {
-		if _, port, err := net.SplitHostPort(a); err != nil || port == "" {
-			bad("Addresses[%d] is %q, want host:port", i, a)
+		if _, port, err := net.SplitHostPort(a); err != nil || port == "" || strings.Contains(a, "@") {
+			bad("Addresses[%d] is %q, want host:port", i, redact.URL(a))
 		}
 	}
 	if c.Cluster && c.Master != "" {

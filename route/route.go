@@ -40,6 +40,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/redact"
 )
 
 // SyntaxError is what is wrong with a Match or a Template.
@@ -53,7 +54,7 @@ type SyntaxError struct {
 
 // Error gives column, reason and suggestion on one line.
 func (e *SyntaxError) Error() string {
-	s := fmt.Sprintf("%q, column %d: %s", e.Input, e.Column, e.Reason)
+	s := fmt.Sprintf("%q, column %d: %s", redact.URL(e.Input), e.Column, e.Reason)
 	if e.Nearest != "" {
 		s += fmt.Sprintf("; did you mean %q?", e.Nearest)
 	}

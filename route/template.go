@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/redact"
 )
 
 // Template makes the name of a place from an event. The zero value makes the
@@ -114,13 +115,13 @@ func (t Template) Expand(rec *outrider.Record) (string, error) {
 		b.WriteString(p.literal)
 		v, ok := p.field.value(rec)
 		if !ok {
-			return "", fmt.Errorf("the event has no %s, which %q needs", p.name, t.text)
+			return "", fmt.Errorf("the event has no %s, which %q needs", p.name, redact.URL(t.text))
 		}
 		for _, f := range p.filters {
 			v = f(v)
 		}
 		if v == "" {
-			return "", fmt.Errorf("%s is empty in the event, and %q needs it", p.name, t.text)
+			return "", fmt.Errorf("%s is empty in the event, and %q needs it", p.name, redact.URL(t.text))
 		}
 		b.WriteString(v)
 	}

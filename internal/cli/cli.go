@@ -96,7 +96,7 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 type exit int
 
 func (a *app) run(args []string) (code int) {
-	a.redact = func(s string) string { return s }
+	a.redact = redactArguments(args)
 	a.args, a.json = args, asksForJSON(args)
 	var c commands
 	parser, err := newParser(&c, a)
@@ -279,9 +279,9 @@ func (a *app) fail(err error, code int) int {
 		}
 	}
 	// Drivers spread an error over lines.
-	text := strings.Join(strings.Fields(err.Error()), " ")
+	text := strings.Join(strings.Fields(a.redact(err.Error())), " ")
 	if a.json {
-		f := failure{Error: a.redact(text), Hint: a.redact(hint), Code: code}
+		f := failure{Error: text, Hint: a.redact(hint), Code: code}
 		if invalid != nil {
 			f.Error, f.Problems = a.redact(err.Error()), invalid.Problems
 		}
@@ -296,7 +296,7 @@ func (a *app) fail(err error, code int) int {
 			fmt.Fprintf(a.err, "error: %s\n", a.redact(line))
 		}
 	default:
-		fmt.Fprintf(a.err, "error: %s\n", a.redact(text))
+		fmt.Fprintf(a.err, "error: %s\n", text)
 	}
 	if hint != "" {
 		fmt.Fprintf(a.err, "hint: %s\n", a.redact(hint))

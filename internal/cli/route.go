@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -145,6 +146,7 @@ func routed(d config.Destination, rec *outrider.Record) routedView {
 	if v.To, err = rules.To(rec); err != nil {
 		v.Result, v.Reason = "FAILED", err.Error()
 	}
+	v.To = redact.URL(v.To)
 	return v
 }
 

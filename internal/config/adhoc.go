@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"reflect"
+	"regexp"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -42,6 +43,7 @@ func Adhoc(db, to string) (*Config, error) {
 	for _, secret := range dsnSecrets(db)[1:] {
 		c.secrets = append(c.secrets, NewSecret(secret))
 	}
+	c.maskURLs(db, to)
 	if to == "" {
 		return &c, nil
 	}
@@ -60,7 +62,7 @@ func Adhoc(db, to string) (*Config, error) {
 		c.secrets = append(c.secrets, d.Redis.Password)
 	}
 	for _, p := range c.check(nil) {
-		return nil, outrider.WithHint(fmt.Errorf("%s: %s", p.Path, p.Message), targetForms)
+		return nil, outrider.WithHint(fmt.Errorf("%s: %s", p.Path, c.Redact(p.Message)), targetForms)
 	}
 	return &c, nil
 }
@@ -96,12 +98,15 @@ func adhocSource(db string) (Source, error) {
 	return s, nil
 }
 
+// slashInPassword matches //user:pass/word@host, where "pass" would be reported as a bad port.
+var slashInPassword = regexp.MustCompile(`^//[^/@:\[]*:\d*[^\d/@,{][^/@]*/.*@`)
+
 func adhocDestination(to string) (Destination, error) {
 	d := defaults[Destination]()
 	d.Name = Dev
 	scheme, rest, ok := strings.Cut(to, ":")
 	if !ok || !contains([]string{"log", "kafka", "amqp", "nats", "redis", "http", "https"}, scheme) {
-		return d, outrider.WithHint(fmt.Errorf("the destination %q is of no kind that is known", to), targetForms)
+		return d, outrider.WithHint(fmt.Errorf("the destination %q is of no kind that is known", RedactDSN(to)), targetForms)
 	}
 	if scheme == "log" {
 		l := LogSink{File: Path(strings.TrimPrefix(rest, "//"))}
@@ -110,6 +115,10 @@ func adhocDestination(to string) (Destination, error) {
 	}
 	// Not url.Parse: a template has characters that no URL has.
 	hosts, place, _ := strings.Cut(strings.TrimPrefix(rest, "//"), "/")
+	if slashInPassword.MatchString(rest) {
+		return d, outrider.WithHint(fmt.Errorf("the destination %q is not a valid URL", RedactDSN(to)),
+			"percent-encode special characters in the password (/ is %2F)")
+	}
 	if scheme == "http" || scheme == "https" {
 		h := defaults[HTTP]()
 		// It is the caller's own machine, and his own word.
@@ -117,7 +126,7 @@ func adhocDestination(to string) (Destination, error) {
 		d.HTTP, place = &h, to
 	}
 	if hosts == "" || place == "" {
-		return d, outrider.WithHint(fmt.Errorf("the destination %q lacks an address or a place", to), targetForms)
+		return d, outrider.WithHint(fmt.Errorf("the destination %q lacks an address or a place", RedactDSN(to)), targetForms)
 	}
 	t, err := route.ParseTemplate(place)
 	if err != nil {
@@ -159,8 +168,8 @@ func adhocDestination(to string) (Destination, error) {
 
 // cutLogin takes user:password@ off the addresses.
 func cutLogin(hosts string) (list []string, user string, password Secret, err error) {
-	login, rest, ok := strings.Cut(hosts, "@")
-	if ok {
+	if at := strings.LastIndexByte(hosts, '@'); at >= 0 {
+		login, rest := hosts[:at], hosts[at+1:]
 		u, err := url.Parse("x://" + login + "@h")
 		if err != nil {
 			return nil, "", password, outrider.WithHint(fmt.Errorf("the log-in before @ cannot be read"), targetForms)

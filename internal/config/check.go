@@ -276,15 +276,15 @@ func (k *checker) places(path string, d *Destination) {
 		wrong = endpoint
 	}
 	if d.To != nil && k.sound(path+".to") && wrong(*d.To) != "" {
-		k.bad(path+".to", "is %q: %s", d.To, wrong(*d.To))
+		k.bad(path+".to", "is %q: %s", RedactDSN(d.To.String()), wrong(*d.To))
 	}
 	if t := d.DeadLetter; t != nil && k.sound(path+".dead_letter") && wrong(*t) != "" {
-		k.bad(path+".dead_letter", "is %q: %s", t, wrong(*t))
+		k.bad(path+".dead_letter", "is %q: %s", RedactDSN(t.String()), wrong(*t))
 	}
 	for i, r := range d.Routes {
 		at := fmt.Sprintf("%s.routes[%d].to", path, i)
 		if k.sound(at) && wrong(r.To) != "" {
-			k.bad(at, "is %q: %s", r.To, wrong(r.To))
+			k.bad(at, "is %q: %s", RedactDSN(r.To.String()), wrong(r.To))
 		}
 	}
 }

@@ -6,6 +6,7 @@
 package config
 
 import (
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -46,6 +47,7 @@ type Config struct {
 
 	file    string
 	secrets []Secret
+	urls    *strings.Replacer // masks the credentials of configured URLs
 	at      map[string]position
 }
 

@@ -51,14 +51,10 @@ func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Confi
 	}
 	d.structure(root, reflect.ValueOf(c).Elem(), "")
 	c.secrets = d.secrets
+	c.maskURLs(d.values(root)...)
 	d.problems = append(d.problems, c.check(d.problems)...)
 	if len(d.problems) > 0 {
-		e := &Error{File: file, Problems: d.problems}
-		e.sort()
-		for i := range e.Problems {
-			e.Problems[i].Message = (&Config{secrets: d.secrets}).Redact(e.Problems[i].Message)
-		}
-		return nil, e
+		return nil, c.invalid(d.problems)
 	}
 	return c, nil
 }
@@ -184,9 +180,10 @@ func (d *decoder) field(n *node, v reflect.Value, tag reflect.StructTag, path st
 	}
 }
 
-// statusRows describes the rows that each value of table.status marks.
+// statusRows describes the rows that each value of table.status marks. For
+// pending, see decoder.table.
 var statusRows = map[string]string{
-	"pending": "rows waiting to be sent", "publishing": "rows being sent", "published": "delivered rows",
+	"publishing": "rows being sent", "published": "delivered rows",
 	"failed": "failed rows", "discarded": "discarded rows",
 }
 

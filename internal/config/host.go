@@ -49,9 +49,7 @@ func (c *Config) CheckHost(dsn func(Source) error) error {
 	if len(k.problems) == 0 {
 		return nil
 	}
-	e := &Error{File: c.file, Problems: k.problems}
-	e.sort()
-	return e
+	return c.invalid(k.problems)
 }
 
 // sourceOnHost checks a source's files and DSN. path is that of its database block.

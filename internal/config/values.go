@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/redact"
 )
 
 // Redacted stands for a secret wherever one would be shown.
@@ -113,13 +115,11 @@ func (c *Config) Redact(s string) string {
 			s = strings.ReplaceAll(s, text, Redacted)
 		}
 	}
+	if c.urls != nil {
+		s = c.urls.Replace(s)
+	}
 	return s
 }
 
-// RedactDSN is a DSN without its password, to be shown.
-func RedactDSN(dsn string) string {
-	if u, err := url.Parse(dsn); err == nil && u.Scheme != "" {
-		return passwordPair.ReplaceAllString(u.Redacted(), "password=xxxxx")
-	}
-	return passwordPair.ReplaceAllString(dsn, "password=xxxxx")
-}
+// RedactDSN returns a DSN or URL with its credentials masked.
+func RedactDSN(dsn string) string { return redact.URL(dsn) }

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/kafkasink"
 	"github.com/outrider-dev/outrider/logsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -178,6 +180,10 @@ func OpenDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
 // changed, and none is made.
 func LookDB(s config.Source) (*sql.DB, outrider.Dialect, error) { return openDB(s, "mode=rw") }
 
+// unescapedPassword matches a URL whose password contains @ or /. pgx would take the rest
+// of the password for the host or the database, and quote it in errors.
+var unescapedPassword = regexp.MustCompile(`^postgres(ql)?://[^/@?]*:[^/@?]*(@[^/?]+@|(@[^/?]*)?/[^?]*@[^?]*[:/])`)
+
 func openDB(s config.Source, sqlite string) (*sql.DB, outrider.Dialect, error) {
 	switch {
 	case s.SQLite != nil:
@@ -192,6 +198,9 @@ func openDB(s config.Source, sqlite string) (*sql.DB, outrider.Dialect, error) {
 			return nil, 0, explain(err)
 		}
 		return db, outrider.MySQL, nil
+	}
+	if unescapedPassword.MatchString(s.Postgres.DSN.Reveal()) {
+		return nil, 0, pgstore.ErrDSN
 	}
 	c, err := pgx.ParseConfig(s.Postgres.DSN.Reveal())
 	if err != nil {
@@ -380,19 +389,27 @@ type fileSink struct {
 
 func (s *fileSink) Close(context.Context) error { return s.file.Close() }
 
+func joinRedacted(urls []string) string {
+	redacted := make([]string, len(urls))
+	for i, u := range urls {
+		redacted[i] = redact.URL(u)
+	}
+	return strings.Join(redacted, ",")
+}
+
 // Place shows where a destination's events go, without secrets.
 func Place(d config.Destination) string {
 	to := ""
 	if d.To != nil {
-		to = "/" + d.To.String()
+		to = "/" + redact.URL(d.To.String())
 	}
 	switch {
 	case d.Kafka != nil:
 		return "kafka://" + strings.Join(d.Kafka.Brokers, ",") + to
 	case d.RabbitMQ != nil:
-		return strings.Join(d.RabbitMQ.URLs, ",") + to
+		return joinRedacted(d.RabbitMQ.URLs) + to
 	case d.NATS != nil:
-		return strings.Join(d.NATS.URLs, ",") + to
+		return joinRedacted(d.NATS.URLs) + to
 	case d.Redis != nil:
 		return "redis://" + strings.Join(d.Redis.Addresses, ",") + to
 	case d.HTTP != nil:
