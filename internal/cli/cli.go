@@ -36,7 +36,7 @@ type commands struct {
 	Dev     devCmd     `cmd:"" group:"start" help:"Relay one database to one destination, without a file."`
 	Run     runCmd     `cmd:"" group:"start" help:"Relay as a configuration file says."`
 	Migrate migrateCmd `cmd:"" group:"start" help:"Make, check and remove the outbox's tables."`
-	Adopt   adoptCmd   `cmd:"" group:"start" help:"Look at a table of events that is there already, and write how it can be served."`
+	Adopt   adoptCmd   `cmd:"" group:"start" help:"Inspect an existing outbox table and print a mapping for it."`
 	Config  configCmd  `cmd:"" group:"start" help:"Look at a configuration file."`
 	Route   routeCmd   `cmd:"" group:"start" help:"Try the routes of a configuration file."`
 

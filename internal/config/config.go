@@ -272,8 +272,8 @@ type Destination struct {
 	// Lines of JSON on standard output or in a file.
 	Log *LogSink `yaml:"log"`
 
-	// Picks the events that are for this destination; the others count as
-	// published. Terms like type:Order* or !header.tenant:acme, all of which
+	// Picks the events that are for this destination; the others are not
+	// sent. Terms like type:Order* or !header.tenant:acme, all of which
 	// must hold.
 	Match route.Match `yaml:"match" means:"every event"`
 
@@ -289,7 +289,8 @@ type Destination struct {
 
 	// Where a destination that is new to the database begins: with the oldest
 	// event kept, or with the next one. No effect on one that is known, nor on a table
-	// that says of its rows whether they were delivered.
+	// that says of its rows whether they were delivered. With now, earlier events are shown
+	// as EXCLUDED.
 	From string `yaml:"from" default:"now" enum:"earliest|now"`
 
 	// What becomes of a key whose event is FAILED: block holds its later
