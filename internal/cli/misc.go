@@ -102,7 +102,7 @@ type routeView struct {
 func viewPlace(d config.Destination) placeView {
 	v := placeView{Name: d.Name, Place: daemon.Place(d), Match: d.Match.String()}
 	for _, r := range d.Routes {
-		v.Routes = append(v.Routes, routeView{r.Match.String(), r.To.String()})
+		v.Routes = append(v.Routes, routeView{r.Match.String(), config.RedactDSN(r.To.String())})
 	}
 	return v
 }
