@@ -37,7 +37,7 @@ func TestGoSnippetsCompile(t *testing.T) {
 			}
 			source := "package snippet\n"
 			for _, p := range importable {
-				used := regexp.MustCompile(`\b` + path.Base(strings.TrimSuffix(p, "/v5")) + `\.[A-Z]`)
+				used := regexp.MustCompile(`(?m)^[^/\n]*\b` + path.Base(strings.TrimSuffix(p, "/v5")) + `\.[A-Z]`) // not in a comment
 				if !strings.Contains(p, "/cmd/") && used.MatchString(b.Code) {
 					source += fmt.Sprintf("import %q\n", p)
 				}
