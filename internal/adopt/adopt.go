@@ -81,7 +81,7 @@ func Look(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table strin
 		return nil, fmt.Errorf("inspect table %s: %w", table, err)
 	}
 	if l.Table.Payload == "" && l.Table.Type == "" && l.Table.Status == nil {
-		return nil, outrider.WithHint(fmt.Errorf("table %s has neither a payload nor a type nor a state of events", table), "it may be another table; else write the mapping by hand, as docs/ADOPTING.md tells")
+		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s: no payload, event type or status column was recognized", table), "check the table name, or write the mapping manually; see docs/guides/adopting.md")
 	}
 	return l.report()
 }
@@ -131,7 +131,7 @@ func newLook(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table st
 		return nil, err
 	}
 	if len(columns) == 0 {
-		return nil, outrider.WithHint(fmt.Errorf("there is no table %s, or it may not be read", table), "give it as SCHEMA.TABLE, in the spelling of the database; a name with a dot of its own stands in quotes")
+		return nil, outrider.WithHint(fmt.Errorf("table %s does not exist, or this user cannot read it", table), "use SCHEMA.TABLE with the exact letter case, quote a name that contains a dot, and check the SELECT privilege")
 	}
 	l := &look{ctx: ctx, db: db, dialect: dialect, name: table, schema: "database()", columns: columns, used: map[string]bool{}}
 	l.table = l.quoteTable(table)
@@ -141,14 +141,14 @@ func newLook(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table st
 	}
 	l.Table.Name = table
 	if err := errors.Join(l.readKind(), l.readIndexes()); err != nil {
-		return nil, fmt.Errorf("look at table %s: %w", table, err)
+		return nil, fmt.Errorf("inspect table %s: %w", table, err)
 	}
 	return l, nil
 }
 
 func (l *look) report() (*Report, error) {
 	if err := l.findings(); err != nil {
-		return nil, fmt.Errorf("look at table %s: %w", l.name, err)
+		return nil, fmt.Errorf("inspect table %s: %w", l.name, err)
 	}
 	l.Notes = slices.Concat(l.Notes, l.notes(), l.leftOut())
 	return &l.Report, nil

@@ -60,7 +60,7 @@ func TestPublishedTables(t *testing.T) {
 			r.WriteMapping(&b, "")
 			fmt.Fprintln(&b, strings.Join(r.Notes, "\n"))
 			for _, f := range r.Finding {
-				fmt.Fprintf(&b, "%s: %s\n  seen by: %s\n  fix: %s\n", f.Name, f.What, f.Evidence, f.Fix)
+				fmt.Fprintf(&b, "%s: %s\n  evidence: %s\n  fix: %s\n", f.Name, f.What, f.Evidence, f.Fix)
 			}
 			if again := judge(t, dialect, db, r); !slices.Equal(again, names(r.Finding)) {
 				t.Errorf("of the mapping as it is written %v is found, before it was %v", again, names(r.Finding))

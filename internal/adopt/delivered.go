@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -56,12 +55,12 @@ func (l *look) findHistory(rows int64) {
 		l.given && l.number(`select count(*) from (select 1 as x from outbox_row_done limit 1) s`) > 0 {
 		return
 	}
-	evidence := fmt.Sprintf("%d rows", rows)
+	evidence := "the table has " + countRows(rows)
 	if l.Rows > 0 {
 		evidence += " or more"
 	}
-	l.found("history", "nothing says which events were delivered: with from: earliest the relay sends all rows that are there, else none of them", evidence,
-		"name the column that tells it in status or published_at; if there is none, take away what was delivered first")
+	l.found("history", "delivered and undelivered rows cannot be distinguished: from: earliest sends all existing rows, and any other setting skips them all", evidence,
+		"map the column that records delivery as status or published_at; if there is none, delete the delivered rows before starting the relay")
 }
 
 // leftOut is a note of the columns that the mapping does not have: what was not understood is
@@ -80,7 +79,7 @@ func (l *look) leftOut() []string {
 	if len(out) == 0 {
 		return nil
 	}
-	return []string{"The mapping leaves out " + strings.Join(out, ", ") + ": see that none of them tells what became of an event, or which belong together."}
+	return []string{"Unmapped columns: " + strings.Join(out, ", ") + ". Verify that none of them is the delivery status or the ordering key."}
 }
 
 // named are the columns that lines of the mapping name, but for a state and what keeps rows back.

@@ -33,19 +33,19 @@ func (l *look) findKeepers() {
 	}
 	s := l.Table.Status
 	for _, stop := range slices.Concat(givenUp, heldBack) {
-		add("true: not to be sent", stop, "is"+stop)
+		add("the row is not sent while this flag is set", stop, "is"+stop)
 		switch {
 		case stop != "failed":
-			add("set: not to be sent", stop+"at", stop+"on")
+			add("the row is not sent unless this is NULL", stop+"at", stop+"on")
 		case s == nil || s.Failed == "" || l.failedGuessed:
-			add("set: given up; leave it out if it is only the time of the last failure", "failedat", "failedon")
+			add("marks a permanent failure; remove this line if it is also set before a retry", "failedat", "failedon")
 		}
 	}
 	if s != nil && s.Publishing != "" {
 		return
 	}
 	n := len(l.keepers)
-	add("set while somebody has the row in hand, and left behind by one who has died", "lockedat", "claimedat", "reservedat", "processingat", "performedat", "startedat",
+	add("marks a row claimed by another publisher; it stays set if that publisher crashes", "lockedat", "claimedat", "reservedat", "processingat", "performedat", "startedat",
 		"lockedby", "claimedby", "reservedby", "lockedbyid", "locked", "islocked", "inprogress", "isprocessing", "processing")
 	for i := range l.keepers[n:] {
 		l.keepers[n+i].hand = true
@@ -64,7 +64,7 @@ func (l *look) inferExcept() {
 			continue
 		}
 		if len(l.Table.Except) == 0 {
-			l.Lines = append(l.Lines, Line{Key: "except", Why: "what keeps a row from being sent"})
+			l.Lines = append(l.Lines, Line{Key: "except", Why: "columns that exclude a row from delivery"})
 		}
 		l.Table.Except = append(l.Table.Except, k.Name)
 		l.note("  -", k.Name, k.why)
@@ -78,14 +78,14 @@ func (l *look) findExcept() {
 		if slices.ContainsFunc(l.Table.Except, func(name string) bool { return strings.HasPrefix(name, k.Name) }) {
 			continue
 		}
-		fix := "name it in except"
+		fix := "add " + k.Name + " to except"
 		if !k.serves() {
 			stored := ""
 			if l.dialect == outrider.Postgres {
 				stored = " stored"
 			}
-			fix = fmt.Sprintf("alter table %s add column %s int generated always as (nullif(%s, 0))%s, and name that in except", l.table, l.quote(k.Name+"_set"), l.quote(k.Name), stored)
+			fix = fmt.Sprintf("alter table %s add column %s int generated always as (nullif(%s, 0))%s; then add the new column to except", l.table, l.quote(k.Name+"_set"), l.quote(k.Name), stored)
 		}
-		l.found("not-except", "the relay sends events that the application has given up, or that somebody has in hand", "column "+k.Name+" of type "+k.Type, fix)
+		l.found("not-except", "the relay may send rows that the application has excluded or that another publisher has claimed", "column "+k.Name+" ("+k.Type+") is not listed in except", fix)
 	}
 }

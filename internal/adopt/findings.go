@@ -19,7 +19,7 @@ func (l *look) found(name, what, evidence, fix string) {
 func (l *look) findings() error {
 	t := &l.Table
 	if l.kind == "view" {
-		l.found("view", "it is a view: nothing keeps two of its rows from having one id, and the relay refuses it", "the kind of "+l.name, "name the table that it reads")
+		l.found("view", "the relay cannot use a view, because a view does not enforce unique ids", l.name+" is a view", "adopt the underlying table")
 		return nil
 	}
 	rows := int64(len(l.sampled))
@@ -36,11 +36,11 @@ func (l *look) findings() error {
 	l.findTwins()
 	l.findAgain()
 	if t.Status == nil && t.PublishedAt == "" && t.Delivered != "delete" && !l.ambiguous {
-		l.found("no-state", "nothing says whether an event was delivered: each look goes over all rows that are kept", "the columns "+l.names(), "delete delivered rows (delivered: delete), or keep the table short")
+		l.found("no-state", "no column records delivery, so every poll scans all rows", "columns: "+l.names(), "set delivered: delete, or keep the table small")
 	}
 	l.findHistory(rows)
 	if t.Attempts == "" {
-		l.found("no-attempts", "the table does not count failures: the relay does, in a table of its own", "the columns "+l.names(), "")
+		l.found("no-attempts", "no attempt counter is mapped; the relay counts attempts in its own table", "columns: "+l.names(), "")
 	}
 	if err := l.findWords(); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (l *look) findings() error {
 	l.findOrder()
 	for _, c := range l.columns {
 		if c.Name == t.Payload && strings.EqualFold(c.Type, "jsonb") {
-			l.found("jsonb", "jsonb rewrites numbers, spaces and the order of members: signatures over the text do not hold", "the type of "+c.Name, "type json or text, if somebody signs payloads")
+			l.found("jsonb", "jsonb normalizes numbers, whitespace and key order, which invalidates signatures over the original text", c.Name+" has type jsonb", "if payloads are signed, use type json or text")
 		}
 	}
 	l.findZone()
@@ -63,11 +63,11 @@ func (l *look) findings() error {
 		return err
 	}
 	if l.slow > 0 {
-		evidence := fmt.Sprintf("%d queries took longer than %v, and were ended", l.slow, patience)
+		evidence := fmt.Sprintf("queries canceled after %[2]v: %[1]d", l.slow, patience)
 		if l.slow >= mostSlow {
-			evidence += "; then it was left alone"
+			evidence += "; the remaining queries were skipped"
 		}
-		l.found("not-seen", "the table is locked, or too large: there may be more danger signs", evidence, "look again when it is at rest")
+		l.found("not-seen", "this report is incomplete, because the table is locked or too slow to read", evidence, "run adopt again when the database is less busy")
 	}
 	return nil
 }
@@ -82,11 +82,11 @@ func (l *look) findTwins() {
 	fix := fmt.Sprintf("create unique index %s%s on %s (%s)", l.concurrently(), l.indexName("_id"), l.table, id)
 	switch {
 	case l.kind == "partitioned":
-		fix = "create a unique index on " + id + " and what the table is partitioned by"
+		fix = "create a unique index on " + id + " and the partition key"
 	case l.columns[i].Key:
-		fix = "name a column that is unique by itself; if there is none, add one that is counted up"
+		fix = "set id to a column with its own unique index, or add an auto-increment column"
 	}
-	l.found("not-unique", "two rows can have one id, and the relay refuses such a table: what it writes to one would reach the other", "no unique index on "+l.Table.ID+" alone", fix)
+	l.found("not-unique", "the relay refuses an id that is not unique, because marking one row could also mark another", "no single-column unique index on "+l.Table.ID, fix)
 }
 
 // findAgain looks whether SQLite gives the ids of deleted rows to new ones. Where the mapping is
@@ -101,8 +101,8 @@ func (l *look) findAgain() {
 		l.given && l.number(`select min(`+l.quote(t.ID)+`) from `+l.table) == 1 {
 		return
 	}
-	l.found("ids-again", "the ids of deleted rows come again, and with them those of events: consumers take a new event for an old one, and so does the relay with what it has noted of failures",
-		t.ID+" is integer primary key without autoincrement, and no column has an id of the event", "name a column with an id of its own as event_id, or declare "+t.ID+" integer primary key autoincrement")
+	l.found("ids-again", "SQLite can reuse the id of a deleted row; consumers then drop the new event as a duplicate, and it inherits the old event's failures",
+		t.ID+" is integer primary key without autoincrement, and event_id is not mapped", "map a column with unique event ids as event_id, or declare "+t.ID+" integer primary key autoincrement")
 }
 
 func (l *look) names() string {
@@ -123,18 +123,18 @@ func (l *look) findStuck() {
 	}
 	tell := func(age string, long int, seen, fix string) {
 		if n, among := l.inHand(age, long); n > 0 {
-			l.found("stuck", "a publisher has died with events in hand, and nobody takes them", fmt.Sprintf("%d rows %s%s", n, seen, among), fix)
+			l.found("stuck", "rows were claimed but never completed, probably because a publisher crashed", countRows(n)+" "+seen+among, fix)
 		}
 	}
 	status := l.quote(t.Status.Column) + " = "
-	back := "when no publisher is at work, update " + l.table + " set " + status + l.text(cmp.Or(t.Status.Pending, "...")) + " where " + status + l.text(t.Status.Publishing)
+	back := "stop all publishers, then run: update " + l.table + " set " + status + l.text(cmp.Or(t.Status.Pending, "...")) + " where " + status + l.text(t.Status.Publishing)
 	if t.ClaimedAt == "" {
-		tell(l.age(t.CreatedAt), 3600, "are "+t.Status.Publishing+", and were made more than an hour ago; no column tells since when somebody has them", "no relay takes them without claimed_at: "+back)
+		tell(l.age(t.CreatedAt), 3600, "in status "+t.Status.Publishing+", created more than an hour ago", "the relay cannot recover these rows without claimed_at; "+back)
 		return
 	}
-	tell(l.age(t.ClaimedAt), 600, "have been "+t.Status.Publishing+" for more than ten minutes", "the relay takes them once claimed_at is older than stuck_after")
+	tell(l.age(t.ClaimedAt), 600, "in status "+t.Status.Publishing+" for more than ten minutes", "none needed: the relay recovers a row once claimed_at is older than stuck_after")
 	unknown := l.quote(t.ClaimedAt) + " is null"
-	tell("case when "+unknown+" then "+l.age(t.CreatedAt)+" end", 600, "are "+t.Status.Publishing+" with no "+t.ClaimedAt+", and were made more than ten minutes ago", "no relay takes them, as it cannot know since when: "+back+" and "+unknown)
+	tell("case when "+unknown+" then "+l.age(t.CreatedAt)+" end", 600, "in status "+t.Status.Publishing+" with no "+t.ClaimedAt+", created more than ten minutes ago", "the relay does not recover a row that has no claim time; "+back+" and "+unknown)
 }
 
 // inHand counts the rows in hand for which an age is greater than so many seconds.
@@ -156,8 +156,8 @@ func (l *look) findLeft() {
 		}
 		n := l.number(`select count(*) from ` + l.sample("case when "+l.pending()+" then "+l.age(k.Name)+" end as age") + ` where age > 600`)
 		if n > 0 {
-			l.found("stuck", "who had events in hand has died, and the relay leaves them to him", fmt.Sprintf("%s is older than ten minutes in %d rows%s", k.Name, n, l.among()),
-				"set "+k.Name+" to NULL where nobody is at work")
+			l.found("stuck", "the relay skips rows that are still marked as claimed, probably by a publisher that crashed", fmt.Sprintf("%s is older than ten minutes in %s%s", k.Name, countRows(n), l.among()),
+				"set "+k.Name+" to NULL in rows that no publisher is processing")
 		}
 	}
 }
@@ -171,7 +171,7 @@ func (l *look) findOld() {
 	const month = 30 * 86400
 	old := l.number(`select max(age) from ` + l.sample("case when "+l.delivered()+" then "+l.age(t.CreatedAt)+" end as age"))
 	if old > month {
-		l.found("no-retention", "nothing removes what was delivered: the table grows for ever", fmt.Sprintf("a delivered row is %d days old%s", old/86400, l.among()), "delete what is delivered and older than your longest investigation, a thousand rows at a time")
+		l.found("no-retention", "no cleanup of delivered rows was found, so the table may grow without limit", fmt.Sprintf("a delivered row is %d days old%s", old/86400, l.among()), "choose a retention period, and delete older delivered rows in batches of about 1,000")
 	}
 }
 
@@ -187,7 +187,7 @@ func (l *look) findGaps() {
 	rows := l.number("select count(*) from " + steps)
 	missing := l.number("select sum(step) / min(step) - count(step) from " + steps)
 	if missing > l.reserved(rows) && missing < 1000*rows {
-		l.found("gaps", "ids are missing: something deletes rows, or transactions were rolled back", fmt.Sprintf("%d between the %d greatest", missing, rows), "find out what it is, if nothing should delete rows")
+		l.found("gaps", "the ids have gaps, caused by deleted rows, rollbacks or ids allocated in blocks", fmt.Sprintf("%d missing among the %d highest ids", missing, rows), "verify that no job deletes undelivered rows")
 	}
 }
 
@@ -218,22 +218,22 @@ func (l *look) findOrder() {
 	l.findIDOrder()
 	if len(t.Order) == 0 {
 		if !slices.ContainsFunc(l.columns, func(c rowstore.Column) bool { return c.Name == t.ID && c.Is("number") }) {
-			l.found("no-order", "the ids do not grow and no column tells the order: events of one thing may be sent in any", "id "+t.ID+", and no time of creation",
-				"add a column that grows, such as bigint generated always as identity, and name it in order")
+			l.found("no-order", "no column defines the order, so events with the same key can be delivered out of order", t.ID+" is not a sequential number, and order is not set",
+				"add an identity or auto-increment column, and set order to it")
 		}
 		return
 	}
 	evidence := ""
 	if n := l.number(`select count(*) from (select k, o from ` + l.sample(l.quote(key)+" as k, "+l.quote(t.Order[0])+" as o") + ` group by k, o having count(*) > 1) x`); n > 0 {
-		evidence = fmt.Sprintf("%d places are taken more than once%s", n, l.among())
+		evidence = fmt.Sprintf("duplicate (%s, %s) pairs: %d%s", key, t.Order[0], n, l.among())
 	} else if value := l.defaultOf(t.Order[0]); now.MatchString(value) {
-		evidence = t.Order[0] + " is " + value + " by default, which is one time for all rows of a statement"
+		evidence = t.Order[0] + " is " + value + " by default, which is the same for all rows of a statement"
 		if l.dialect == outrider.Postgres {
-			evidence = t.Order[0] + " is " + value + " by default, which is one time for all rows of a transaction"
+			evidence = t.Order[0] + " is " + value + " by default, which is the same for all rows of a transaction"
 		}
 	}
 	if evidence != "" {
-		l.found("ties", "events of one thing have the same place: which comes first is chance, though always the same", evidence, "add a column that grows, and name it in order")
+		l.found("ties", "events with the same key can have equal order values; they are then delivered in id order, which may differ from insertion order", evidence, "add an identity or auto-increment column, and set order to it")
 	}
 }
 
@@ -259,26 +259,26 @@ func (l *look) notes() []string {
 		return l.taskNotes()
 	}
 	var missing []string
-	for _, x := range [][2]string{{t.Attempts, "how often an event was tried"}, {t.Error, "why it failed"}, {t.NextAttempt, "when it is tried again"}, {t.ClaimedBy, "who has it in hand"}, {t.ClaimedAt, "since when"}} {
+	for _, x := range [][2]string{{t.Attempts, "attempts"}, {t.Error, "error"}, {t.NextAttempt, "next_attempt"}, {t.ClaimedBy, "claimed_by"}, {t.ClaimedAt, "claimed_at"}} {
 		if x[0] == "" {
 			missing = append(missing, x[1])
 		}
 	}
 	var notes []string
 	if len(missing) > 0 {
-		notes = append(notes, "The mapping has no column for "+strings.Join(missing, ", ")+": relays keep that in outbox_row_exceptions and outbox_row_claims.")
+		notes = append(notes, "The mapping has no column for "+strings.Join(missing, ", ")+". The relay stores this state in outbox_row_exceptions and outbox_row_claims.")
 	}
-	renews, fence := "expires_at in outbox_row_relays", "the row is still to be sent"
+	renews, fence := "expires_at in outbox_row_relays", "the row is still pending"
 	if t.ClaimedAt != "" {
-		renews += ", and " + t.ClaimedAt
+		renews += " and " + t.ClaimedAt
 	}
 	switch {
 	case t.ClaimedBy != "":
-		fence = t.ClaimedBy + " still names it"
+		fence = t.ClaimedBy + " still identifies that lease"
 	case t.Status != nil && t.Status.Publishing != "":
 		fence = t.Status.Column + " is still " + t.Status.Publishing
 	case t.Version != "":
-		fence = t.Version + " is as it was read"
+		fence = t.Version + " is unchanged"
 	}
-	return append(notes, "While it sends, a relay renews "+renews+". It writes the outcome only if outbox_row_leases still has its epoch, and "+fence+".")
+	return append(notes, "During delivery, the relay renews "+renews+". It records the result only if it still holds its lease in outbox_row_leases and "+fence+".")
 }

@@ -96,9 +96,9 @@ func (l *look) findIndex() {
 			return
 		}
 	}
-	evidence := "no index at all"
+	evidence := "the table has no index"
 	if len(names) > 0 {
-		evidence = "the indexes are " + strings.Join(names, "; ")
+		evidence = "existing indexes: " + strings.Join(names, "; ")
 	}
 	quoted := []string{l.quote(marker)}
 	for _, c := range append(append([]string{}, t.Order...), t.ID) {
@@ -106,9 +106,9 @@ func (l *look) findIndex() {
 	}
 	fix := fmt.Sprintf("create index %s%s on %s (%s)", l.concurrently(), l.indexName("_pending"), l.table, strings.Join(quoted, ", "))
 	if l.dialect == outrider.Postgres && l.kind == "partitioned" {
-		fix += "; it takes over those that partitions have, which can be made concurrently before"
+		fix += "; to avoid blocking writes, first create the same index concurrently on each partition"
 	}
-	l.found("no-index", "each look for events to be sent reads the whole table", evidence, fix)
+	l.found("no-index", "no index selects the pending rows, so every poll scans the whole table", evidence, fix)
 }
 
 // concurrently keeps an index from being in the way of writers while it is made. PostgreSQL

@@ -17,20 +17,20 @@ func (l *look) infer() error {
 	if err := l.readSample(); err != nil {
 		return err
 	}
-	l.take(&t.EventID, "event_id", "consumers know an event by it", isID, "eventid", "messageid", "eventuuid", "uuid", "uid", "guid", "messageuuid")
+	l.take(&t.EventID, "event_id", "consumers use it to detect duplicates", isID, "eventid", "messageid", "eventuuid", "uuid", "uid", "guid", "messageuuid")
 	created := l.find(l.isTime, "createdat", "createdon", "creationtime", "created", "occurredat", "occurredon", "publicationdate", "senttime", "enqueuetime",
 		"insertedat", "createtime", "added", "timestamp", "createddate")
 	orderLine, counted := len(l.Lines), l.counted()
 	for _, name := range counted {
 		l.used[name] = true
 	}
-	l.take(&t.AggregateType, "aggregate_type", "the kind of thing that events are of", isText, "aggregatetype", "entitytype", "aggregatename", "destination", "topic", "listenerid", "queue", "queuename")
-	l.take(&t.AggregateID, "aggregate_id", "the thing that an event is of", nil, "aggregateid", "entityid", "partitionkey", "outboxid", "aggregateuuid")
-	l.take(&t.Type, "type", "what has happened", isText, "eventtype", "messagetype", "recordtype", "type", "eventname", "kind", "name", "jobclass", "classname")
-	l.take(&t.Key, "key", "events of one key are sent in order", nil, "eventkey", "messagekey", "recordkey", "routingkey", "orderingkey", "key")
-	l.take(&t.Payload, "payload", "what is sent", nil, "payload", "body", "data", "eventdata", "content", "message", "serializedevent", "eventpayload", "value", "args", "arguments", "handler", "invocation", "serializedparams")
+	l.take(&t.AggregateType, "aggregate_type", "type of the entity that the event describes", isText, "aggregatetype", "entitytype", "aggregatename", "destination", "topic", "listenerid", "queue", "queuename")
+	l.take(&t.AggregateID, "aggregate_id", "id of the entity; the default ordering key", nil, "aggregateid", "entityid", "partitionkey", "outboxid", "aggregateuuid")
+	l.take(&t.Type, "type", "event type", isText, "eventtype", "messagetype", "recordtype", "type", "eventname", "kind", "name", "jobclass", "classname")
+	l.take(&t.Key, "key", "events with the same key are delivered in order", nil, "eventkey", "messagekey", "recordkey", "routingkey", "orderingkey", "key")
+	l.take(&t.Payload, "payload", "message body", nil, "payload", "body", "data", "eventdata", "content", "message", "serializedevent", "eventpayload", "value", "args", "arguments", "handler", "invocation", "serializedparams")
 	l.take(&t.ContentType, "content_type", "", isText, "contenttype", "mediatype")
-	l.take(&t.Headers, "headers", "its members are sent as headers", isText, "headers", "headerbag", "metadata", "properties")
+	l.take(&t.Headers, "headers", "JSON object of message headers", isText, "headers", "headerbag", "metadata", "properties")
 	if created != nil {
 		t.CreatedAt = created.Name
 		l.note("created_at", created.Name, "")
@@ -47,7 +47,7 @@ func (l *look) infer() error {
 	}
 	l.takeWritten(&t.Version, "version", "optimistic lock; the relay increments it with each update", isNumber, "version", "lockversion", "rowversion", "optlock")
 	if t.AggregateID == "" && t.Key == "" {
-		why := "events of one thing may come in any order: no column is known to say which belong together" + l.maybeKeys()
+		why := "events may be delivered in any order: no ordering key was recognized" + l.maybeKeys()
 		t.Unordered = true
 		t.Order = nil
 		l.Lines = slices.DeleteFunc(l.Lines, func(x Line) bool { return x.Key == "order" })
@@ -63,7 +63,7 @@ func (l *look) inferID() {
 		if i >= 0 {
 			c := l.columns[i]
 			l.Table.ID, l.used[c.Name] = c.Name, true
-			l.note("id", c.Name, why+", of type "+c.Type)
+			l.note("id", c.Name, why+" ("+c.Type+")")
 		}
 		return i >= 0
 	}
@@ -74,16 +74,16 @@ func (l *look) inferID() {
 		}
 	}
 	// Part of a key is the same in many rows, as a tenant's number is.
-	if single == 1 && take("the primary key", func(c rowstore.Column) bool { return c.Key }) ||
+	if single == 1 && take("primary key", func(c rowstore.Column) bool { return c.Key }) ||
 		take("part of the primary key", func(c rowstore.Column) bool { return c.Key && c.Unique && plain(c.Name) == "id" }) ||
-		take("no two rows have the same", func(c rowstore.Column) bool { return c.Unique && !c.Null && (isNumber(c) || isID(c)) }) ||
+		take("unique and NOT NULL", func(c rowstore.Column) bool { return c.Unique && !c.Null && (isNumber(c) || isID(c)) }) ||
 		take("part of the primary key", func(c rowstore.Column) bool { return c.Key && plain(c.Name) == "id" }) ||
 		take("part of the primary key", func(c rowstore.Column) bool { return c.Key }) {
 		return
 	}
 	if c := l.find(nil, "id", "eventid", "messageid"); c != nil {
 		l.Table.ID = c.Name
-		l.note("id", c.Name, "there is no primary key: it has to be unique")
+		l.note("id", c.Name, "the table has no primary key; this column needs a unique index")
 	}
 }
 
@@ -119,7 +119,7 @@ func (l *look) inferState(lib library) {
 	attempts := l.takeWritten(&t.Attempts, "attempts", "the relay writes the attempt count", isNumber, attemptNames...)
 	if attempts != nil && t.Status != nil && t.Status.Publishing != "" && strings.Contains(plain(attempts.Name), "attempt") {
 		t.AttemptsCount = "claims"
-		l.note("attempts_count", "claims", "it is called attempts, and rows are marked before they are sent; say failures if it grows only with those")
+		l.note("attempts_count", "claims", "assumes that every attempt is counted; use failures if only failed attempts are")
 	}
 	l.takeWritten(&t.Error, "error", "the relay writes the last delivery error", isText, errorNames...)
 	retryTimes := nextAttemptNames
@@ -127,15 +127,15 @@ func (l *look) inferState(lib library) {
 		retryTimes = append(slices.Clone(retryTimes), "runat")
 	}
 	l.takeWritten(&t.NextAttempt, "next_attempt", "the relay writes the time of the next retry", l.isTime, retryTimes...)
-	l.take(&t.AvailableAt, "available_at", "not sent before", l.isTime, "availableat", "availablefrom", "scheduledat", "scheduledfor", "scheduledtime", "sendat", "sendafter", "notbefore", "visibleat", "visibleafter",
+	l.take(&t.AvailableAt, "available_at", "earliest delivery time", l.isTime, "availableat", "availablefrom", "scheduledat", "scheduledfor", "scheduledtime", "sendat", "sendafter", "notbefore", "visibleat", "visibleafter",
 		"deliverat", "deliverafter", "publishat", "publishafter", "processafter", "executeat", "executeafter", "runafter", "startafter", "dueat", "delayeduntil", "lockeduntil", "leaseexpiresat", "enqueuetime", "runat")
 	if t.Status != nil && t.Status.Publishing != "" {
-		l.takeWritten(&t.ClaimedBy, "claimed_by", "who has a row in hand", isText, claimants...)
-		l.takeWritten(&t.ClaimedAt, "claimed_at", "since when", l.isTime, "lockedat", "claimedat", "attemptedat", "processingat", "startedat")
+		l.takeWritten(&t.ClaimedBy, "claimed_by", "the relay writes its lease id when it claims a row", isText, claimants...)
+		l.takeWritten(&t.ClaimedAt, "claimed_at", "the relay writes the claim time", l.isTime, "lockedat", "claimedat", "attemptedat", "processingat", "startedat")
 	}
 	l.inferExcept()
 	if t.Status == nil && t.PublishedAt == "" && !l.ambiguous {
 		t.Delivered = "note"
-		l.note("delivered", "note", "nothing says that an event was delivered: the relay keeps their ids; take delete if nobody needs the rows")
+		l.note("delivered", "note", "no column records delivery, so the relay stores delivered ids in its own table; use delete to remove delivered rows instead")
 	}
 }

@@ -23,11 +23,11 @@ func (l *look) findJobs() error {
 		l.removed = true
 		switch s := l.Table.Status; {
 		case marker != "" && !strings.Contains(strings.ToLower(job), strings.ToLower(marker)):
-			l.found("deletes", "something removes rows whatever their state: what was not delivered goes with the rest", oneLine(job), "have it remove delivered ones alone")
+			l.found("deletes", "a trigger or scheduled job deletes rows regardless of their status, so undelivered events can be lost", oneLine(job), "restrict the statement to delivered rows")
 		case s != nil && s.Failed != "" && takes(job, s.Column, s.Failed):
-			l.found("failed-deleted", "a job removes events that have failed: nobody will ever look at them", oneLine(job), "keep them until somebody has decided")
+			l.found("failed-deleted", "a trigger or scheduled job deletes failed events, so they cannot be investigated or retried", oneLine(job), "keep failed rows until an operator retries or skips them")
 		default:
-			l.found("deletes", "something removes rows: see that it leaves what has not been delivered", oneLine(job), "")
+			l.found("deletes", "a trigger or scheduled job deletes rows; verify that it keeps undelivered events", oneLine(job), "")
 		}
 	}
 	return nil
@@ -37,12 +37,12 @@ func (l *look) findJobs() error {
 func (l *look) findBonds() error {
 	for _, x := range l.indexes {
 		if x.unique && !x.primary && l.kind == "table" {
-			l.found("unique", "a unique index reaches over all rows: the table cannot be partitioned by time, and deleting a row frees its value", "index "+x.String(), "")
+			l.found("unique", "a unique index prevents partitioning by time, and no longer rejects a duplicate once the original row is deleted", "index "+x.String(), "")
 		}
 	}
 	keys, err := l.foreignKeys()
 	for _, k := range keys {
-		l.found("foreign-key", "a foreign key holds rows together: deleting may fail or take others along", oneLine(k), "")
+		l.found("foreign-key", "a foreign key can make deletions fail or cascade", oneLine(k), "")
 	}
 	return err
 }

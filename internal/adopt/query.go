@@ -123,5 +123,12 @@ func (l *look) among() string {
 	if l.Rows == 0 {
 		return ""
 	}
-	return fmt.Sprintf(", of %d rows that were looked at", l.Rows)
+	return fmt.Sprintf(" (in a sample of %d rows)", l.Rows)
+}
+
+func countRows(n int64) string {
+	if n == 1 {
+		return "1 row"
+	}
+	return fmt.Sprintf("%d rows", n)
 }

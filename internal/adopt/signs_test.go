@@ -33,39 +33,39 @@ func TestSigns(t *testing.T) {
 		{"a state that is NULL", "sqlite", claims + `insert into t values (1, '', 'PENDING', null), (2, '', null, null)`, "unknown-state", "1 NULL", ""},
 		{"a truth as a number", "mysql", `create table t (id int primary key, payload text, sent boolean, sent_at timestamp null); insert into t values (1, '', false, null), (2, '', true, null)`, "unknown-state", "", ""},
 		{"stuck, and nobody wrote since when", "postgres", claims + `insert into t values (1, '', 'PROCESSING', now() - interval '5 days'), (2, '', 'PROCESSING', now()), (3, '', 'PENDING', now() - interval '5 days')`,
-			"stuck", "1 rows are PROCESSING", `set "status" = 'PENDING' where "status" = 'PROCESSING'`},
+			"stuck", "1 row in status PROCESSING", `set "status" = 'PENDING' where "status" = 'PROCESSING'`},
 		{"stuck since nobody knows when", "postgres", held + `insert into t values (1, '', 'PUBLISHING', null, now() - interval '11 minutes'), (2, '', 'PUBLISHING', null, now()), (3, '', 'PUBLISHING', now(), now() - interval '11 minutes'), (4, '', 'PENDING', null, now() - interval '11 minutes')`,
-			"stuck", "1 rows are PUBLISHING with no locked_at", `where "status" = 'PUBLISHING' and "locked_at" is null`},
+			"stuck", "1 row in status PUBLISHING with no locked_at", `where "status" = 'PUBLISHING' and "locked_at" is null`},
 		{"stuck since nobody knows when", "mysql", held + `insert into t values (1, '', 'PUBLISHING', null, now() - interval 11 minute), (2, '', 'PUBLISHING', null, now()), (3, '', 'PUBLISHING', now(), now() - interval 11 minute), (4, '', 'PENDING', null, now() - interval 11 minute)`,
-			"stuck", "1 rows are PUBLISHING with no locked_at", "where `status` = 'PUBLISHING' and `locked_at` is null"},
+			"stuck", "1 row in status PUBLISHING with no locked_at", "where `status` = 'PUBLISHING' and `locked_at` is null"},
 		{"stuck since nobody knows when", "sqlite", held + `insert into t values (1, '', 'PUBLISHING', null, datetime('now', '-11 minutes')), (2, '', 'PUBLISHING', null, datetime('now')), (3, '', 'PUBLISHING', datetime('now'), datetime('now', '-11 minutes')), (4, '', 'PENDING', null, datetime('now', '-11 minutes'))`,
-			"stuck", "1 rows are PUBLISHING with no locked_at", `where "status" = 'PUBLISHING' and "locked_at" is null`},
+			"stuck", "1 row in status PUBLISHING with no locked_at", `where "status" = 'PUBLISHING' and "locked_at" is null`},
 		{"left in hand without a status", "sqlite", `create table t (id integer primary key, payload text, sent_at text, locked_at text); insert into t values (1, '', null, datetime('now', '-1 day')), (2, '', '2020-01-01', '2020-01-01')`,
-			"stuck", "in 1 rows", "set locked_at to NULL"},
+			"stuck", "in 1 row", "set locked_at to NULL"},
 		{"a trigger that speaks of deleting", "postgres", claims + `create table log (what text); create function f() returns trigger language plpgsql as $$ begin insert into log values ('DELETE from ' || tg_table_name || ', not t'); return old; end $$; ` +
 			`create trigger audit after delete on t for each row execute function f()`, "deletes", "", ""},
 		{"one that deletes", "sqlite", claims + `create trigger tidy after insert on t begin delete from t where status = 'PUBLISHED'; end`, "deletes", "delete from t", ""},
-		{"one that deletes all that is old", "sqlite", claims + `create trigger tidy after insert on t begin delete from t where created_at < '2020-01-01'; end`, "deletes", "created_at <", "delivered ones alone"},
+		{"one that deletes all that is old", "sqlite", claims + `create trigger tidy after insert on t begin delete from t where created_at < '2020-01-01'; end`, "deletes", "created_at <", "delivered rows"},
 		{"one that keeps what has failed", "sqlite", `create table t (id integer primary key, payload text, status text check (status in ('PENDING', 'PUBLISHED', 'FAILED'))); create trigger tidy after insert on t begin delete from t where status not in ('PENDING', 'FAILED'); end`,
 			"failed-deleted", "", ""},
 		{"cleaned up by a trigger", "sqlite", claims + `insert into t values (1, '', 'PUBLISHED', '2020-01-01'); create trigger tidy after insert on t begin delete from t where status = 'PUBLISHED'; end`, "no-retention", "", ""},
 		{"no index on a partitioned table", "postgres", `create table t (id bigint, payload text, status text, created_at timestamptz, primary key (id, created_at)) partition by range (created_at)`, "no-index", "t_pkey", `create index "t_pending"`},
 		{"nor on a view", "postgres", `create table r (id bigint primary key, payload text, status text); create view t as select * from r`, "no-index", "", ""},
-		{"a view", "postgres", `create table r (id bigint primary key, payload text, status text); create view t as select * from r`, "view", "the kind of t", ""},
-		{"ties of a transaction", "postgres", `create table t (id uuid primary key, aggregate_id text, payload text, created_at timestamptz default now())`, "ties", "now() by default, which is one time for all rows of a transaction", ""},
+		{"a view", "postgres", `create table r (id bigint primary key, payload text, status text); create view t as select * from r`, "view", "t is a view", ""},
+		{"ties of a transaction", "postgres", `create table t (id uuid primary key, aggregate_id text, payload text, created_at timestamptz default now())`, "ties", "now() by default, which is the same for all rows of a transaction", ""},
 		{"none by the clock", "postgres", `create table t (id uuid primary key, aggregate_id text, payload text, created_at timestamptz default clock_timestamp())`, "ties", "", ""},
 		{"ties of a statement", "mysql", `create table t (id char(36) primary key, aggregate_id varchar(9), payload text, created_at timestamp(6) not null default current_timestamp(6))`, "ties", "for all rows of a statement", ""},
 		{"ids that come again", "sqlite", `create table t (id integer primary key, payload text, sent_at text)`, "ids-again", "without autoincrement", "event_id"},
 		{"ids that are counted up", "sqlite", `create table t (id integer primary key autoincrement, payload text, sent_at text)`, "ids-again", "", ""},
 		{"ids of the events' own", "sqlite", `create table t (id integer primary key, event_id text, payload text, sent_at text)`, "ids-again", "", ""},
 		{"ids that others give", "sqlite", `create table t (id int primary key, payload text, sent_at text)`, "ids-again", "", ""},
-		{"times without zone", "mysql", `create table t (id int primary key, payload text, sent_at datetime)`, "no-zone", "sent_at without zone", "application's; timestamp for new tables"},
-		{"nothing to send", "sqlite", `create table t (id integer primary key, thing_id integer, status varchar(9))`, "no-payload", "thing_id", "name it as payload"},
+		{"times without zone", "mysql", `create table t (id int primary key, payload text, sent_at datetime)`, "no-zone", "sent_at", "use timestamp for new tables"},
+		{"nothing to send", "sqlite", `create table t (id integer primary key, thing_id integer, status varchar(9))`, "no-payload", "thing_id", "set payload"},
 		{"something to send, of another name", "sqlite", `create table t (id integer primary key, thing_id integer, status varchar(9), envelope text)`, "no-payload", "", ""},
-		{"gaps", "postgres", claims + `insert into t select i, '', 'PENDING', null from generate_series(1, 20) i; delete from t where id in (3, 4, 9)`, "gaps", "3 between the 17 greatest", ""},
+		{"gaps", "postgres", claims + `insert into t select i, '', 'PENDING', null from generate_series(1, 20) i; delete from t where id in (3, 4, 9)`, "gaps", "3 missing among the 17", ""},
 		{"ids that a statement has reserved", "mysql", counted + `insert into t (payload) select '' from information_schema.columns limit 40; insert into t (payload) values (''); insert into t (payload) select '' from information_schema.columns limit 70; insert into t (payload) values ('')`, "gaps", "", ""},
 		{"ids that a statement has reserved", "mariadb", counted + `insert into t (payload) select '' from information_schema.columns limit 40; insert into t (payload) values (''); insert into t (payload) select '' from information_schema.columns limit 70; insert into t (payload) values ('')`, "gaps", "", ""},
-		{"more than it can have", "mysql", counted + `insert into t (payload) select '' from information_schema.columns limit 100; delete from t where id between 10 and 90`, "gaps", "81 between the 19 greatest", ""},
+		{"more than it can have", "mysql", counted + `insert into t (payload) select '' from information_schema.columns limit 100; delete from t where id between 10 and 90`, "gaps", "81 missing among the 19", ""},
 		{"steps of two", "mysql", claims + `insert into t values (1, '', 'PENDING', null), (3, '', 'PENDING', null), (5, '', 'PENDING', null)`, "gaps", "", ""},
 		{"ids made of the time", "sqlite", claims + `insert into t values (7190000000000000001, '', 'PENDING', null), (7190000000000500002, '', 'PENDING', null), (7190000000000500003, '', 'PENDING', null)`, "gaps", "", ""},
 		{"old, and not delivered", "sqlite", claims + `insert into t values (1, '', 'PENDING', '2020-01-01')`, "no-retention", "", ""},
@@ -110,14 +110,14 @@ func sign(t *testing.T, db *sql.DB, dialect outrider.Dialect, statements, name s
 func TestZones(t *testing.T) {
 	const table = ` (id int primary key, payload varchar(9), status varchar(10), locked_by varchar(9), locked_at `
 	for _, x := range []struct{ name, kind, at, want, why string }{
-		{"nobody knows", "postgres", "null", "America/New_York", "no row shows"},
-		{"the database's", "postgres", "now()", "America/New_York", "the newest locked_at agrees"},
-		{"of yesterday", "postgres", "now() - interval '1 day'", "America/New_York", "no time is new enough"},
-		{"the application's is UTC", "postgres", "now() at time zone 'UTC'", "UTC", "the newest locked_at is of this moment in it"},
-		{"the application's is another", "postgres", "now() at time zone 'Asia/Kolkata'", "+05:30", "would be to come in America/New_York"},
-		{"a time that is in no zone", "postgres", "now() + interval '3 days'", "America/New_York", "no row shows"},
-		{"the application's is to the west", "mysql", "utc_timestamp() - interval 9 hour", "UTC", "no time is new enough"},
-		{"the application's is to the east", "mysql", "utc_timestamp() + interval 9 hour", "+09:00", "would be to come in UTC"},
+		{"nobody knows", "postgres", "null", "America/New_York", "no row confirms"},
+		{"the database's", "postgres", "now()", "America/New_York", "the newest locked_at matches it"},
+		{"of yesterday", "postgres", "now() - interval '1 day'", "America/New_York", "no row is recent enough"},
+		{"the application's is UTC", "postgres", "now() at time zone 'UTC'", "UTC", "the newest locked_at matches the current time in UTC"},
+		{"the application's is another", "postgres", "now() at time zone 'Asia/Kolkata'", "+05:30", "would be in the future in America/New_York"},
+		{"a time that is in no zone", "postgres", "now() + interval '3 days'", "America/New_York", "no row confirms"},
+		{"the application's is to the west", "mysql", "utc_timestamp() - interval 9 hour", "UTC", "no row is recent enough"},
+		{"the application's is to the east", "mysql", "utc_timestamp() + interval 9 hour", "+09:00", "would be in the future in UTC"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
@@ -154,7 +154,7 @@ func TestBounded(t *testing.T) {
 	const count = 100_000
 	f := sign(t, db, outrider.Postgres, `create table t (id bigint primary key, aggregate_id text, event_type text, payload text, status text, locked_by text, locked_at timestamptz, created_at timestamptz); insert into t
 		select i, i % 100, 'T', '{}', case i when 100000 then 'BROKEN' else 'PUBLISHED' end, null, null, now() - interval '1 day' from generate_series(1, 100000) i; analyze t; select pg_stat_reset()`, "unknown-state")
-	if f == nil || f.Evidence != "1 BROKEN, of 10000 rows that were looked at" {
+	if f == nil || f.Evidence != "1 BROKEN (in a sample of 10000 rows)" {
 		t.Errorf("%+v", f)
 	}
 	db.SetMaxIdleConns(0) // a session tells what it has read when it ends
@@ -233,11 +233,11 @@ func TestDeliveredNames(t *testing.T) {
 func TestHistory(t *testing.T) {
 	db, dialect := open(t, "sqlite")
 	f := sign(t, db, dialect, `create table t (id integer primary key, payload text, gone text, shipment_ref text, invoice_no text); insert into t (payload) values (''), ('')`, "history")
-	if f == nil || f.Evidence != "2 rows" {
+	if f == nil || f.Evidence != "the table has 2 rows" {
 		t.Errorf("%+v", f)
 	}
 	r, err := Look(t.Context(), db, dialect, "t")
-	if err != nil || !strings.Contains(strings.Join(r.Notes, "\n"), "leaves out gone, shipment_ref, invoice_no:") {
+	if err != nil || !strings.Contains(strings.Join(r.Notes, "\n"), ": gone, shipment_ref, invoice_no.") {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if f := sign(t, db, dialect, `delete from t`, "history"); f != nil {
@@ -252,9 +252,9 @@ func TestHistory(t *testing.T) {
 func TestMaybeKeys(t *testing.T) {
 	db, dialect := open(t, "sqlite")
 	for columns, want := range map[string]string{
-		"id text primary key, created_at text, order_no text":                                "belong together; if order_no does, name it as key, and created_at in order, instead of this",
-		"id integer primary key, shipment_ref text, invoiceNo int, note text, trace_id text": "belong together; if shipment_ref or invoiceNo does, name it as key instead of this",
-		"id integer primary key, note text, message_id text":                                 "belong together",
+		"id text primary key, created_at text, order_no text":                                "if order_no groups related events, replace this line with key: COLUMN and order: [created_at]",
+		"id integer primary key, shipment_ref text, invoiceNo int, note text, trace_id text": "if shipment_ref or invoiceNo groups related events, replace this line with key: COLUMN",
+		"id integer primary key, note text, message_id text":                                 "no ordering key was recognized",
 	} {
 		sign(t, db, dialect, `drop table if exists t; create table t (`+columns+`, payload text, sent_at text)`, "")
 		r, err := Look(t.Context(), db, dialect, "t")
@@ -262,7 +262,7 @@ func TestMaybeKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		i := slices.IndexFunc(r.Lines, func(x Line) bool { return x.Key == "unordered" })
-		if i < 0 || !strings.HasPrefix(r.Lines[i].Why, "events of one thing may come in any order") || !strings.HasSuffix(r.Lines[i].Why, want) {
+		if i < 0 || !strings.HasPrefix(r.Lines[i].Why, "events may be delivered in any order") || !strings.HasSuffix(r.Lines[i].Why, want) {
 			t.Errorf("%s: %+v, want %q", columns, r.Lines, want)
 		}
 	}

@@ -33,9 +33,9 @@ func (l *look) inferThing() {
 			found = append(found, c)
 		}
 	}
-	why := "the only id of something else"
+	why := "the only column that refers to another entity"
 	if len(found) > 1 {
-		why = "the only id of something else that no two rows have"
+		why = "the only unique column that refers to another entity"
 		found = slices.DeleteFunc(found, func(c rowstore.Column) bool { return !c.Unique })
 	}
 	if len(found) != 1 {
@@ -46,7 +46,7 @@ func (l *look) inferThing() {
 	l.note("aggregate_id", t.AggregateID, why)
 	if t.AggregateType == "" {
 		t.AggregateType = "=" + strings.ToLower(thingForm.FindStringSubmatch(t.AggregateID)[1])
-		l.note("aggregate_type", t.AggregateType, "the name of that")
+		l.note("aggregate_type", t.AggregateType, "a constant, derived from the name "+t.AggregateID)
 	}
 }
 
@@ -63,9 +63,9 @@ func (l *look) maybeKeys() string {
 	}
 	order := ""
 	if len(l.Table.Order) > 0 {
-		order = ", and " + l.Table.Order[0] + " in order,"
+		order = " and order: " + flowList(l.Table.Order...)
 	}
-	return "; if " + strings.Join(names, " or ") + " does, name it as key" + order + " instead of this"
+	return "; if " + strings.Join(names, " or ") + " groups related events, replace this line with key: COLUMN" + order
 }
 
 // inferPayload takes for what is sent the one column for large things that nothing else is.
@@ -81,30 +81,30 @@ func (l *look) inferPayload() {
 	}
 	t.Payload = l.columns[i].Name
 	l.used[t.Payload] = true
-	l.note("payload", t.Payload, "a guess: the only column for something large")
+	l.note("payload", t.Payload, "assumed: the only remaining text, JSON or binary column")
 }
 
 // findTasks looks for rows that ask for work rather than have something to send.
 func (l *look) findTasks() {
 	t := &l.Table
 	if lib := known(l.columns); lib.jobs {
-		l.found("jobs", "the rows are jobs for the workers of "+lib.name+": the relay hands them to a destination, and marks them as done whether or not anybody has done them",
-			"the columns "+l.names(), "see that who gets the messages does the work, or leave the table to its workers")
+		l.found("jobs", "the rows are "+lib.name+" jobs; the relay would send them to a destination and mark them as done without running them",
+			"columns: "+l.names(), "adopt this table only if the consumer runs the jobs")
 		return
 	}
 	if t.Payload != "" || t.Type != "" {
 		return
 	}
-	const what = "a relay would mark each as delivered, with an empty message"
+	const what = "a relay would send empty messages and mark the rows as delivered"
 	if l.Tasks = l.holdsTasks(); !l.Tasks {
-		l.found("no-payload", "nothing is known to be sent: "+what, "the columns "+l.names(), "name it as payload; if the rows ask for work, see docs/ADOPTING.md, \"A table of slow tasks\"")
+		l.found("no-payload", "no payload column was recognized; "+what, "columns: "+l.names(), "set payload to the column that holds the message; if the rows are tasks, see docs/guides/tasks.md")
 		return
 	}
-	fix := "have them worked through in Go, by package task: see docs/ADOPTING.md, \"A table of slow tasks\", and examples/adopted/websites"
+	fix := "process them with the Go package task; see docs/guides/tasks.md and examples/adopted/websites"
 	if t.Status.Failed == "" || t.ClaimedAt == "" {
-		fix += "; it needs a word for failed, and the time of the last try"
+		fix += "; the mapping must include status.failed and claimed_at"
 	}
-	l.found("tasks", "the rows are tasks, and have nothing to send: "+what, "no payload and no type among the columns "+l.names(), fix)
+	l.found("tasks", "the rows are tasks, not messages; "+what, "no payload or event type among the columns "+l.names(), fix)
 }
 
 // holdsTasks reports whether rows are claimed and retried but have no message to send.
@@ -116,13 +116,13 @@ func (l *look) holdsTasks() bool {
 // taskNotes are notes for package task.
 func (l *look) taskNotes() []string {
 	t := &l.Table
-	note := "A worker renews nothing, and has stuck_after for a task."
+	note := "Claims are not renewed, so a task must finish within stuck_after."
 	if t.ClaimedBy != "" {
-		note = "While it works, a worker renews " + t.ClaimedAt + "."
+		note = "While a task runs, the worker renews " + t.ClaimedAt + "."
 	}
-	note += " It writes the outcome only if " + cmp.Or(t.ClaimedBy, t.Version, t.ClaimedAt, "the state") + " is as it left it."
+	note += " The worker records the result only if " + cmp.Or(t.ClaimedBy, t.Version, t.ClaimedAt, "the status") + " has not changed since the claim."
 	if t.NextAttempt == "" && t.ClaimedAt != "" {
-		note += " The rest after a failure counts from " + t.ClaimedAt + "."
+		note += " The retry delay is measured from " + t.ClaimedAt + "."
 	}
 	return []string{note}
 }

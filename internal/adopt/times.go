@@ -17,27 +17,27 @@ func (l *look) inferTimes() {
 	if names := l.times("naive"); len(names) > 0 {
 		var why string
 		t.Zone, why = l.zone(names)
-		l.note("zone", t.Zone, strings.Join(names, ", ")+" without zone: "+why)
+		l.note("zone", t.Zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why)
 	}
 	if names := l.times("number"); len(names) > 0 {
 		t.Unit = l.unitOf(names[0])
-		l.note("unit", t.Unit, strings.Join(names, ", ")+" as a number")
+		l.note("unit", t.Unit, "assumed unit of the Unix time in "+strings.Join(names, ", "))
 	}
 }
 
 // findZone tells of times without zone: where the mapping is given, if it has another one than
 // they seem to be in.
 func (l *look) findZone() {
-	const what = "times without zone mean what the writer's session was set to"
-	better := map[outrider.Dialect]string{outrider.Postgres: "; timestamptz for new tables", outrider.MySQL: "; timestamp for new tables"}
+	const what = "timestamps without a time zone are misread unless zone matches the zone that the application writes"
+	better := map[outrider.Dialect]string{outrider.Postgres: "; use timestamptz for new tables", outrider.MySQL: "; use timestamp for new tables"}
 	for _, x := range l.Lines {
 		if x.Key == "zone" {
-			l.found("no-zone", what, x.Why, "see that it is the application's"+better[l.dialect])
+			l.found("no-zone", what, x.Why, "verify the zone setting"+better[l.dialect])
 		}
 	}
 	if names := l.times("naive"); l.given && len(names) > 0 {
 		if zone, why := l.zone(names); l.east(zone) != l.east(l.Table.Zone) {
-			l.found("no-zone", what+", and the mapping says "+l.Table.Zone, strings.Join(names, ", ")+" without zone: "+why, "zone: "+zone+" in the mapping, if that is the application's")
+			l.found("no-zone", what+"; the mapping uses "+l.Table.Zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why, "if the application writes times in "+zone+", set zone to that value")
 		}
 	}
 }
@@ -72,7 +72,7 @@ func (l *look) unitOf(column string) string {
 func (l *look) zone(names []string) (zone, why string) {
 	zone, why = l.serverZone()
 	if i := slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(plain(name), "utc") }); i >= 0 {
-		zone, why = "UTC", names[i]+" says so"
+		zone, why = "UTC", "the name "+names[i]+" indicates UTC"
 	}
 	const slack, busy, farthest = 60, 900, 14 * 3600 // seconds
 	newest, ahead := "", int64(0)                    // of the clock in UTC
@@ -88,15 +88,15 @@ func (l *look) zone(names []string) (zone, why string) {
 	fits := func(east int64) bool { return east-ahead >= -slack && east-ahead <= busy }
 	switch east := l.east(zone); {
 	case newest == "":
-		return zone, why + "; no row shows whether the application writes them so"
+		return zone, why + "; no row confirms that the application uses it"
 	case fits(east):
-		return zone, why + ", and the newest " + newest + " agrees"
+		return zone, why + ", and the newest " + newest + " matches it"
 	case fits(0):
-		return "UTC", "the newest " + newest + " is of this moment in it, though " + why
+		return "UTC", "the newest " + newest + " matches the current time in UTC, although " + why
 	case ahead > east+slack: // no time is to come, and zones differ by quarters of an hour
-		return offset(int64(math.Ceil(float64(ahead-slack)/busy)) * busy), "the newest " + newest + " would be to come in " + zone + ", though " + why + "; give the zone's name if it has summer time"
+		return offset(int64(math.Ceil(float64(ahead-slack)/busy)) * busy), why + ", but the newest " + newest + " would be in the future in " + zone + "; this offset is only a lower bound, so replace it with the application's time zone"
 	}
-	return zone, why + "; no time is new enough to show whether the application writes them so"
+	return zone, why + "; no row is recent enough to confirm that the application uses it"
 }
 
 // serverZone is the one that the database gives to a time, and how that is known.
@@ -108,13 +108,13 @@ func (l *look) serverZone() (zone, why string) {
 	case outrider.MySQL:
 		query = `select concat(@@global.time_zone, if(@@global.time_zone = 'SYSTEM', concat(' (', @@system_time_zone, ')'), '')) union all select @@global.time_zone from dual where @@global.time_zone <> 'SYSTEM'`
 	default:
-		return "UTC", "SQLite's own times are in UTC"
+		return "UTC", "SQLite's date functions use UTC"
 	}
 	found, err := l.list(query)
 	if err != nil || len(found) == 0 {
-		return "UTC", "the database does not say"
+		return "UTC", "the server's time zone is unknown, so UTC is assumed"
 	}
-	why = "the database's zone is " + found[0]
+	why = "the server's time zone is " + found[0]
 	switch east := l.east(""); {
 	case len(found) > 1 && !strings.HasSuffix(found[1], "UTC"):
 		return found[1], why

@@ -26,7 +26,7 @@ func (l *look) inferWords(c *rowstore.Column, lib library, times []rowstore.Colu
 	if lib.status != nil {
 		s := *lib.status
 		s.Column = c.Name
-		l.state(&s, "the words of "+lib.name, nil)
+		l.state(&s, "status values of "+lib.name, nil)
 		return
 	}
 	there, all := slices.Clone(c.Words), true // whether there can be no others
@@ -52,20 +52,20 @@ func (l *look) inferWords(c *rowstore.Column, lib library, times []rowstore.Colu
 	place(s, first, there)
 	remarks := map[string]string{}
 	if s.Pending != "" && !slices.Contains(there, s.Pending) {
-		remarks["pending"] = "what a new row has"
+		remarks["pending"] = "the column default"
 	}
 	l.Table.AlsoPending = l.retryValues(s, there)
 	if s.Pending == "" {
 		remarks["pending"] = l.proposePending(s, there, times)
 	}
-	why := "its words are " + strings.Join(there, ", ")
+	why := "values found: " + strings.Join(there, ", ")
 	if len(there) == 0 {
-		why = "no row shows its words yet: look at what the application writes"
+		why = "no values found; verify the values below against the application"
 	}
 	if !all {
 		l.guessWords(s, c.Length, there, remarks)
 		if s.Failed == "" {
-			why += "; none for failures was seen: add failed, if there is one"
+			why += "; add failed if the application has a status for permanent failures"
 		}
 	}
 	l.state(s, why, remarks)
@@ -80,7 +80,7 @@ func (l *look) guessWords(s *rowstore.Status, length int, there []string, remark
 			return
 		}
 		if *to = usual(state, like, length); *to != "" {
-			remarks[state] = "the usual word: no row has it yet"
+			remarks[state] = "assumed: no row has this value yet"
 		}
 	}
 	strange := func(word string) bool {
@@ -181,12 +181,12 @@ var (
 // more: where there are others than 0 and 1, none is taken that no row has.
 func (l *look) inferTruth(c *rowstore.Column, first string, there []string, times []rowstore.Column) {
 	s := &rowstore.Status{Column: c.Name, Pending: "0", Published: "1"}
-	why := "a truth: whether it was delivered"
+	why := "a flag that marks delivered rows"
 	if c.Is("truth") {
 		s.Pending, s.Published = "false", "true"
 		remarks := map[string]string{}
 		if slices.Contains(there, `"NULL"`) {
-			s.Pending, why = "", why+"; it is false in no row, and NULL in some"
+			s.Pending, why = "", why+"; some rows are NULL and none is false"
 			remarks["pending"] = l.proposePending(s, []string{`"NULL"`}, times)
 		}
 		l.state(s, why, remarks)
@@ -199,11 +199,11 @@ func (l *look) inferTruth(c *rowstore.Column, first string, there []string, time
 		l.state(s, why, nil)
 		return
 	}
-	why = "its numbers are " + strings.Join(there, ", ") + ": look at what the application means by them, and add publishing and failed, if there are such"
-	remarks := map[string]string{"pending": "a guess", "published": "a guess"}
+	why = "values found: " + strings.Join(there, ", ") + "; verify their meaning, and add publishing and failed if the application uses them"
+	remarks := map[string]string{"pending": "assumed", "published": "assumed"}
 	switch {
 	case first != "":
-		s.Pending, remarks["pending"] = first, "what a new row has"
+		s.Pending, remarks["pending"] = first, "the column default"
 	case !slices.Contains(there, "0"):
 		s.Pending, remarks["pending"] = "", ""
 	}
@@ -220,8 +220,8 @@ func (l *look) state(s *rowstore.Status, why string, remarks map[string]string) 
 	l.Table.Status = s
 	l.Lines = append(l.Lines, Line{Key: "status", Why: why}, Line{Key: "  column", Value: s.Column})
 	for _, x := range []struct{ key, word, missing string }{
-		{"pending", s.Pending, "to be filled in: what an event has that waits to be sent"}, {"publishing", s.Publishing, ""},
-		{"published", s.Published, "to be filled in: what an event has that was delivered"}, {"failed", s.Failed, ""},
+		{"pending", s.Pending, "required: the status of events that are waiting to be sent"}, {"publishing", s.Publishing, ""},
+		{"published", s.Published, "required: the status of delivered events"}, {"failed", s.Failed, ""},
 	} {
 		line := Line{Key: "  " + x.key, Value: x.word, Why: remarks[x.key]}
 		if x.word == "" {
@@ -300,7 +300,7 @@ func (l *look) findWords() error {
 		return err
 	})
 	if len(others) > 0 {
-		l.found("unknown-state", "rows in a state that the mapping has no word for are left as they are", strings.Join(others, ", ")+l.among(), "if these rows should be sent, add the value to the status.pending list; if they are final, add it to ignore_status")
+		l.found("unknown-state", "rows whose status value is not in the mapping are never sent", strings.Join(others, ", ")+l.among(), "if these rows should be sent, add the value to the status.pending list; if they are final, add it to ignore_status")
 	}
 	return err
 }

@@ -34,7 +34,7 @@ func TestWordsOfExamples(t *testing.T) {
 			}
 			var b strings.Builder
 			r.WriteMapping(&b, "")
-			if text := b.String(); !strings.Contains(text, "no row shows its words yet") || strings.Count(text, "no row has it yet") < 3 && x[0] == "orders" {
+			if text := b.String(); !strings.Contains(text, "no values found") || strings.Count(text, "assumed") < 3 && x[0] == "orders" {
 				t.Errorf("it is not said that no row shows them:\n%s", text)
 			}
 		})

@@ -15,8 +15,8 @@ import (
 
 type adoptCmd struct {
 	selection
-	Table string `required:"" placeholder:"TABLE" help:"The table with events, as SCHEMA.TABLE if it is in another schema."`
-	Check bool   `help:"Look for danger signs only, of the mapping in FILE if it has the table; exits with 1 if there are any."`
+	Table string `required:"" placeholder:"TABLE" help:"The existing outbox table. Use SCHEMA.TABLE for a table in another schema."`
+	Check bool   `help:"Print only the findings, and exit with status 1 if there are any. Checks the table's mapping in FILE if there is one."`
 }
 
 // adoptView is the report as JSON.
@@ -45,7 +45,7 @@ func (c *adoptCmd) Run(a *app) error {
 	}
 	defer db.Close() // nothing was written
 	if name := c.Table[strings.LastIndexByte(c.Table, '.')+1:]; name == "outbox_events" && migrate.Check(a.ctx, db, migrate.Options{Dialect: dialect}) == nil {
-		return outrider.WithHint(errors.New("outbox_events is Outrider's own table here: there is nothing to adopt"),
+		return outrider.WithHint(errors.New("cannot adopt outbox_events: it is Outrider's own table and needs no mapping"),
 			"outrider dev"+c.flags()+" --to URL, or outrider run -c FILE")
 	}
 	var r *adopt.Report
@@ -61,9 +61,9 @@ func (c *adoptCmd) Run(a *app) error {
 	if view.Findings == nil {
 		view.Findings = []adopt.Finding{}
 	}
-	next := "outrider migrate up --set rows" + c.flags() + ", which makes the relay's own tables; docs/ADOPTING.md tells the rest"
+	next := "outrider migrate up --set rows" + c.flags() + " (creates the relay's tables); then add a destination with from: earliest; see docs/guides/adopting.md"
 	if r.Tasks {
-		next = "outrider migrate up --set rows" + c.flags() + ", which makes the tables beside it, and a worker as examples/adopted/websites is one; docs/ADOPTING.md tells the rest"
+		next = "outrider migrate up --set rows" + c.flags() + " (creates the worker's tables); then write a worker; see docs/guides/tasks.md"
 	}
 	if c.Check {
 		next = ""
@@ -91,21 +91,21 @@ func (c *adoptCmd) Run(a *app) error {
 // to send it is all comments: a relay would mark all rows as delivered.
 func writeSource(w io.Writer, src config.Source, r *adopt.Report) {
 	if r.Preset != "" {
-		fmt.Fprintf(w, "# This looks like the table of %s.\n", r.Preset)
+		fmt.Fprintf(w, "# The columns match the schema of %s.\n", r.Preset)
 	}
 	if r.Table.Payload == "" && r.Table.Type == "" {
 		if r.Tasks {
-			fmt.Fprintln(w, "# These rows are tasks, and no relay can do them: it would mark each as done, with an empty message.")
-			fmt.Fprintln(w, "# They need a worker in Go, by package task, which is given this mapping as a rowstore.Table.")
+			fmt.Fprintln(w, "# This table holds tasks. Do not run a relay on it: the tasks would be marked as done without being run.")
+			fmt.Fprintln(w, "# Write a worker with the Go package task, and pass it this mapping as a rowstore.Table.")
 		} else {
-			fmt.Fprintln(w, "# Nothing was recognised as what is sent: name it as payload, and make this the table of a source.")
+			fmt.Fprintln(w, "# No payload column was recognized. Set payload, uncomment the mapping and add it to a source.")
 		}
-		fmt.Fprintln(w, "# Read each line: what a column is for, only its team knows for certain.")
+		fmt.Fprintln(w, "# This mapping was inferred from the table's definition and rows. Review every line before using it.")
 		r.WriteMapping(w, "# ")
 		writeNotes(w, r.Notes)
 		return
 	}
-	fmt.Fprintln(w, "# Read each line: what a column is for, only its team knows for certain.")
+	fmt.Fprintln(w, "# This mapping was inferred from the table's definition and rows. Review every line before using it.")
 	fmt.Fprintf(w, "sources:\n  - name: adopted\n    %s:\n", src.Dialect())
 	if src.SQLite != nil {
 		fmt.Fprintf(w, "      path: %q\n", src.SQLite.Path)
@@ -124,16 +124,16 @@ func writeNotes(w io.Writer, notes []string) {
 
 func writeFindings(w io.Writer, r *adopt.Report, next string) error {
 	if r.Rows > 0 {
-		fmt.Fprintf(w, "# of a large table %d rows were looked at\n", r.Rows)
+		fmt.Fprintf(w, "# The findings are based on a sample of %d rows.\n", r.Rows)
 	}
 	for _, f := range r.Finding {
-		fmt.Fprintf(w, "# %s: %s\n#   seen by: %s\n", f.Name, adopt.Comment(f.What), line(f.Evidence, 500))
+		fmt.Fprintf(w, "# %s: %s\n#   evidence: %s\n", f.Name, adopt.Comment(f.What), line(f.Evidence, 500))
 		if f.Fix != "" {
 			fmt.Fprintf(w, "#   fix: %s\n", adopt.Comment(f.Fix))
 		}
 	}
 	if len(r.Finding) == 0 {
-		fmt.Fprintln(w, "# no danger signs were found")
+		fmt.Fprintln(w, "# No findings.")
 	}
 	if next == "" {
 		return nil

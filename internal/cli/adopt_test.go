@@ -103,7 +103,7 @@ func TestAdoptTasks(t *testing.T) {
 			t.Errorf("it is no comment: %s", line)
 		}
 	}
-	for _, want := range []string{"package task", "examples/adopted/websites", "docs/ADOPTING.md", "aggregate_id: site_id"} {
+	for _, want := range []string{"package task", "examples/adopted/websites", "docs/guides/tasks.md", "aggregate_id: site_id"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("nothing of %s in\n%s", want, out)
 		}
@@ -126,7 +126,7 @@ func TestAdoptCheckOfFile(t *testing.T) {
 	for _, want := range []struct {
 		code int
 		says string
-	}{{exitFailed, "1 ODD"}, {exitOK, "no danger signs"}} {
+	}{{exitFailed, "1 ODD"}, {exitOK, "No findings"}} {
 		var out strings.Builder
 		code := Run(t.Context(), []string{"adopt", "-c", file, "--table", "Order", "--check"}, strings.NewReader(""), &out, io.Discard)
 		if code != want.code || !strings.Contains(out.String(), want.says) {
