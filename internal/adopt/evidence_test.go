@@ -80,6 +80,8 @@ func TestOrderOfNumericIDs(t *testing.T) {
 		checkMappings(t, kind, []mappingCase{
 			{"assigned by the database", id + rest, "(1,'k','','2024-01-02'), (2,'m','','2024-01-01'), (3,'k','','2024-01-02')", "-order"},
 			{"assigned by the application", "id bigint primary key" + rest, "", "order=[created_at]"},
+			{"position in a list", id + rest + ", position int", "(1,'k','',null,2), (2,'k','',null,1)", "-order"},
+			{"contradicted by versions", id + rest + ", version int", "(1,'k','',null,2), (2,'k','',null,1)", "order=[version] -version"},
 			{"contradicted by times", id + rest, inverted, "order=[created_at]"},
 		})
 	}

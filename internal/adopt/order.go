@@ -23,7 +23,11 @@ func (l *look) chooseOrder(counted []string) (column, why string) {
 	if numeric {
 		doubt = l.orderDoubt(t.ID, counted)
 	}
-	for _, name := range slices.Concat(versionNames, sequenceNames) {
+	candidates := versionNames
+	if doubt != "" { // a name such as position is too weak to override a reliable id
+		candidates = slices.Concat(versionNames, sequenceNames)
+	}
+	for _, name := range candidates {
 		for _, c := range l.columns {
 			if plain(c.Name) != name || !isNumber(c) || c.Name == t.ID || slices.Contains(counted, c.Name) {
 				continue
