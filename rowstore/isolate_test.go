@@ -2,6 +2,7 @@ package rowstore_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/memsink"
+	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -276,5 +279,45 @@ func TestRestoredRowIsNotOvertaken(t *testing.T) {
 	}
 	if got := strings.Join(sent, " "); got != "1 2 3 4" {
 		t.Errorf("sent %s", got)
+	}
+}
+
+func TestRelayContinuesPastRejectedRows(t *testing.T) {
+	onEach(t, guardedDDL, func(t *testing.T, db *database) {
+		db.exec(t, `insert into guarded (id, k, forbid) values
+			(1, 'a', 'PUBLISHING'), (2, 'a', null), (3, 'b', 'PUBLISHED'), (4, 'b', null), (5, 'c', 'FAILED'), (6, 'c', null)`)
+		table := guarded(true)
+		table.Payload = "k"
+		sk := memsink.New(memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
+			if string(m.Payload) == "c" {
+				return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid}
+			}
+			return memsink.Deliver
+		}})
+		s := db.open(t, table)
+		stop := relays(t, s, sk)
+		db.until(t, "three rows are isolated", `select count(*) = 3 from outbox_row_exceptions where state = 'FAILED'`)
+		db.until(t, "row 4 is published", `select status = 'PUBLISHED' from guarded where id = 4`)
+		db.exec(t, `update guarded set forbid = null where id = 1`)
+		db.exec(t, `update guarded set forbid = null where id = 3`)
+		db.until(t, "keys a and b are published", `select count(*) = 4 from guarded where status = 'PUBLISHED'`)
+		stop()
+		expectFailed(t, s, "5:update_rejected")
+		if got := payloads(sk); got != "b b a a" {
+			t.Errorf("sent %s", got)
+		}
+	})
+}
+
+func TestCleanContinuesPastReferencedTask(t *testing.T) {
+	db := onPostgres(t)
+	db.exec(t, guardedDDL+`; insert into guarded (id, status, done_at) values (1, 'PUBLISHED', 1), (2, 'PUBLISHED', 2);
+		create table child (id integer references guarded); insert into child values (1)`)
+	q := db.tasks(t, guarded(true), 0)
+	if n, err := q.Clean(t.Context(), 0); n != 1 || err != nil {
+		t.Errorf("removed %d tasks, want 1: %v", n, err)
+	}
+	if _, err := q.Clean(t.Context(), 0); !errors.Is(err, store.ErrRowRejected) {
+		t.Errorf("the remaining task was not reported: %v", err)
 	}
 }
