@@ -299,7 +299,7 @@ func TestMySQLRights(t *testing.T) {
 
 func TestMySQLWithoutDatabase(t *testing.T) {
 	onMySQL(t, func(t *testing.T, dsn string) {
-		db := openMySQL(t, dsn[:strings.LastIndex(dsn, "/")+1])
+		db := openMySQL(t, strings.Replace(dsn, testdb.DatabaseName(t, dsn), "", 1))
 		if _, err := migrate.Up(t.Context(), db, my); err == nil || !strings.Contains(err.Error(), "names no database") {
 			t.Errorf("got %v", err)
 		}
