@@ -51,7 +51,7 @@ func TestReadOnlyConnectionsAreDiscarded(t *testing.T) {
 			t.Fatal(err)
 		}
 		proxy := faults.NewProxy(t, u.Host)
-		u.Host = proxy.Addr()
+		u.Host = strings.Replace(proxy.Addr(), "127.0.0.1", u.Hostname(), 1) // TLS verifies the name
 		db.dsn = u.String()
 
 		db.exec(t, shopDDL[db.dialect])
