@@ -159,6 +159,9 @@ func SQL(o Options) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "-- The outbox's tables (%s, %s). %s\n%s;\n", m.Dialect, m.Set, how, m.createMigrations())
 	for _, f := range m.files {
+		if o.To > 0 && f.version > o.To {
+			break
+		}
 		fmt.Fprintf(&b, "\n-- Version %d: %s\n%s", f.version, f.name, m.upSQL(f))
 	}
 	if m.Set == Rows {

@@ -66,6 +66,8 @@ func Explain(err error) error {
 		return outrider.WithHint(err, "row security would hide events from the relay, and they would never be sent: alter role ROLE bypassrls, or turn it off for the outbox's tables")
 	case errors.As(err, &pg) && pg.Code == "42501" && strings.HasPrefix(pg.Message, "permission denied for database "):
 		return outrider.WithHint(err, "grant connect on "+strings.TrimPrefix(pg.Message, "permission denied for ")+" to ROLE")
+	case errors.As(err, &pg) && pg.Code == "42P10" && strings.Contains(pg.Message, "outbox_leases"):
+		return outrider.WithHint(err, adviceReplicaIdentity)
 	case errors.As(err, &pg):
 		for n := len(pg.Code); n >= 2; n-- {
 			if a := advice[pg.Code[:n]]; a != "" {

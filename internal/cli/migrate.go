@@ -249,6 +249,8 @@ func (c *migrateStatusCmd) Run(a *app) error {
 		wrong := migrate.Check(a.ctx, db, o)
 		code, next := exitDrift, runnable(outrider.Hint(wrong), a.flags)
 		switch {
+		case wrong == nil && s.Version < s.Newest:
+			view.State, code, next = "ok", exitOK, "upgrade all relays, then: outrider migrate up"+c.flags()
 		case wrong == nil:
 			view.State, code, next = "ok", exitOK, c.served("outrider status"+c.selection.flags())
 		case errors.Is(wrong, migrate.ErrMissing) && s.Version == 0:
@@ -303,6 +305,7 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 
 type migrateSQLCmd struct {
 	schema
+	From int `placeholder:"VERSION" help:"Print only the statements that upgrade a database from this version."`
 }
 
 func (c *migrateSQLCmd) Help() string {
@@ -314,7 +317,10 @@ func (c *migrateSQLCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	ddl, err := migrate.SQL(o)
+	ddl, err := migrate.UpgradeSQL(o, c.From)
+	if errors.Is(err, migrate.ErrNoVersion) {
+		return usageOf(err)
+	}
 	if err != nil {
 		return err
 	}
