@@ -46,7 +46,7 @@ func (s *selection) word(text string) string {
 	if !s.Tasks {
 		return text
 	}
-	return strings.NewReplacer("an event", "a task", "event", "task", "a relay is sending it", "a worker has it in hand", "a relay", "a worker",
+	return strings.NewReplacer("an event", "a task", "event", "task", "a relay", "a worker",
 		"it is sent", "it is done", "to send it", "to have it done").Replace(text)
 }
 
