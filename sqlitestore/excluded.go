@@ -18,10 +18,10 @@ const recordStartSQL = `
 	from outbox_leases where destination = ? and base > 0 and changes() > 0`
 
 // startOfLease is the last excluded id for a row of outbox_leases, or 0.
-const startOfLease = `(select coalesce(max(j.to_id), 0) from outbox_journal j where j.entry < 0 and j.destination = outbox_leases.destination)`
+const startOfLease = `(select coalesce(max(j.to_id), 0) from outbox_journal j where j.entry between -9223372036854775807 and -1 and j.destination = outbox_leases.destination)`
 
 func (v *view) countExcluded(ctx context.Context, d *viewDest) (store.Count, error) {
 	var n int64
-	err := v.s.row(ctx, []any{&n}, `select count(*) from (select 1 from outbox_events where id <= ? limit ?)`, d.start, countCap+1)
+	err := v.s.row(ctx, []any{&n}, `select count(*) from (select 1 from outbox_events where id > 0 and id <= ? limit ?)`, d.start, countCap+1)
 	return store.Count{N: min(n, countCap), Estimate: n > countCap}, err
 }

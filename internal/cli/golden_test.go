@@ -77,7 +77,7 @@ var entries = []store.Entry{
 
 func (f *fakeStore) all() []store.Entry {
 	if f.entries != nil {
-		return f.entries
+		return slices.Clone(f.entries)
 	}
 	return entries
 }

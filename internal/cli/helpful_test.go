@@ -169,9 +169,9 @@ func TestMigrateToVersion(t *testing.T) {
 		t.Fatal(got)
 	}
 	for _, x := range []expectation{
-		{"there already", nil, append([]string{"migrate", "down", "--to", "1"}, file...), []string{"nothing to do: the tables are at version 1 already\n", "--- exit 0"}, []string{"no tables"}},
-		{"down to none such", nil, append([]string{"migrate", "down", "--to", "5"}, file...), []string{"error: migrate down: there is no such version: 5, the newest is 1\nhint: outrider migrate down --help\n--- exit 2"}, nil},
-		{"up to none such", nil, append([]string{"migrate", "up", "--to", "99"}, file...), []string{"error: migrate up: there is no such version: 99, the newest is 1\nhint: outrider migrate up --help\n--- exit 2"}, nil},
+		{"there already", nil, append([]string{"migrate", "down", "--to", "2"}, file...), []string{"nothing to do: the tables are at version 2 already\n", "--- exit 0"}, []string{"no tables"}},
+		{"down to none such", nil, append([]string{"migrate", "down", "--to", "5"}, file...), []string{"error: migrate down: there is no such version: 5, the newest is 2\nhint: outrider migrate down --help\n--- exit 2"}, nil},
+		{"up to none such", nil, append([]string{"migrate", "up", "--to", "99"}, file...), []string{"error: migrate up: there is no such version: 99, the newest is 2\nhint: outrider migrate up --help\n--- exit 2"}, nil},
 		{"down", nil, append([]string{"migrate", "down"}, file...), []string{"removed 0001"}, nil},
 		{"nothing there", nil, append([]string{"migrate", "down"}, file...), []string{"nothing to do: there are no tables\n"}, nil},
 	} {
