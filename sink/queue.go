@@ -91,4 +91,4 @@ func (q *Queue) report(i int, r Result) {
 }
 
 // ErrHeld is the evidence for ClassHeld.
-var ErrHeld = errors.New("held behind an earlier message of its key")
+var ErrHeld = errors.New("blocked by an earlier message with the same key")

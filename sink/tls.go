@@ -33,7 +33,7 @@ func (t *TLS) Config() (*tls.Config, error) {
 		return nil, nil //nolint:nilnil // as package tls has it
 	}
 	if (t.CertFile == "") != (t.KeyFile == "") {
-		return nil, errors.New("TLS has one of CertFile and KeyFile, want both or neither")
+		return nil, errors.New("TLS.CertFile and TLS.KeyFile must be set together")
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName, InsecureSkipVerify: t.InsecureSkipVerify}
 	if t.CAFile != "" {
