@@ -337,7 +337,7 @@ func (b *breaker) recover(throttled bool, wish time.Duration) {
 // isBack says so where its being down was told. mu is held.
 func (b *breaker) isBack() {
 	if b.told {
-		b.dest.relay.log.Info("the destination is back", "destination", b.dest.Name)
+		b.dest.relay.log.Info("destination recovered", "destination", b.dest.Name)
 	}
 	b.told = false
 }
@@ -377,7 +377,7 @@ func (b *breaker) become(s CircuitState) {
 func (b *breaker) announce(opens bool) {
 	log, id := b.dest.relay.log, "open "+b.dest.Name
 	if !b.told && (opens || log.may(id)) {
-		b.told = log.seldom(id, "the destination counts as down; events wait without losing attempts",
+		b.told = log.seldom(id, "destination unavailable; events wait without using retry attempts",
 			"destination", b.dest.Name, "error", b.err)
 	}
 }

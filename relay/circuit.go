@@ -93,7 +93,7 @@ func (c *circuit) feed(t *tally, began time.Duration) {
 	}
 	if t.delivered+t.answered > 0 && t.throttled == 0 {
 		if c.told {
-			log.Info("these events are answered again", "destination", c.dest.Name, "breaker", c.Name)
+			log.Info("circuit breaker closed; delivery of matching events resumed", "destination", c.dest.Name, "breaker", c.Name)
 		}
 		c.isOpen, c.unknowns, c.failed, c.told = false, 0, 0, false
 		return
@@ -113,7 +113,7 @@ func (c *circuit) feed(t *tally, began time.Duration) {
 		return
 	}
 	c.isOpen, c.openedAt, c.until = true, now, now+jitter(max(c.Breaker.Base, wish))
-	c.told = log.seldom("open "+c.dest.Name+" "+c.Name, "these events cannot be delivered; they wait without losing attempts, and others go on",
+	c.told = log.seldom("open "+c.dest.Name+" "+c.Name, "circuit breaker opened; only matching events wait, without using retry attempts",
 		"destination", c.dest.Name, "breaker", c.Name, "error", c.err)
 }
 

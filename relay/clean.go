@@ -56,9 +56,9 @@ func classed(r sink.Result) (_ sink.Result, ok bool) {
 	said := clean(string(r.Class), maxClass)
 	r.Class = sink.ClassOther
 	if r.Err == nil {
-		r.Err = fmt.Errorf("of class %q", said)
+		r.Err = fmt.Errorf("unknown error class %q", said)
 	} else {
-		r.Err = fmt.Errorf("of class %q: %w", said, r.Err)
+		r.Err = fmt.Errorf("unknown error class %q: %w", said, r.Err)
 	}
 	return r, false
 }

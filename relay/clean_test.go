@@ -79,7 +79,7 @@ func TestClassThatDoesNotExist(t *testing.T) {
 			if e.State != s || e.Class != string(sink.ClassOther) {
 				t.Errorf("%s ended as %v of class %q", e.Key, e.State, e.Class)
 			}
-			if !strings.HasPrefix(e.Message, `of class "a�b�ccc`) || strings.HasSuffix(e.Message, "evidence") != (e.Key == "retry") {
+			if !strings.HasPrefix(e.Message, `unknown error class "a�b�ccc`) || strings.HasSuffix(e.Message, "evidence") != (e.Key == "retry") {
 				t.Errorf("%s: its evidence is %q", e.Key, e.Message)
 			}
 		}

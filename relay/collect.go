@@ -51,7 +51,7 @@ func (w *worker) collectCall(c *call) {
 		w.dest.hung.add(c.through, w.dest.brk.delivered.Load(), w.relay.now())
 		if c.fate.CompareAndSwap(isOpen, isHung) {
 			c.dead.Store(true)
-			w.brokenPromise("did not return although its context had ended")
+			w.brokenPromise("Publish did not return after its context was canceled")
 		} else {
 			w.dest.hung.returned()
 		}
@@ -96,7 +96,7 @@ func (w *worker) missing(c *call, fresh []int) []int {
 				}
 			}
 			fresh = append(fresh, j)
-			w.brokenPromise("did not report a message")
+			w.brokenPromise("did not report a result for a message")
 		}
 	}
 	slices.Sort(fresh)
@@ -222,7 +222,7 @@ func (w *worker) brokenPromise(what string) {
 	if f := w.relay.cfg.Hooks.Broken; f != nil {
 		f(w.dest.Name)
 	}
-	w.relay.log.seldom("broken "+w.dest.Name+what, "the sink breaks a promise of its interface",
+	w.relay.log.seldom("broken "+w.dest.Name+what, "sink violated the Sink interface contract",
 		"destination", w.dest.Name, "what", what)
 }
 

@@ -346,14 +346,14 @@ type field struct {
 // configuration with its defaults.
 func (c Config) validate() error {
 	if c.Store == nil {
-		return errors.New("relay: Config.Store is needed")
+		return errors.New("relay: Config.Store is required")
 	}
 	if len(c.Destinations) == 0 {
 		return errors.New("relay: Config.Destinations is empty")
 	}
 	if len(c.Destinations) > 1 && !c.Store.Capabilities().FanOut {
-		return outrider.WithHint(errors.New("relay: Config.Destinations: this store serves one destination"),
-			"run one relay per table, or use a native stream, which serves any number")
+		return outrider.WithHint(errors.New("relay: Config.Destinations: this store supports only one destination"),
+			"run one relay per table, or use a native stream, which supports multiple destinations")
 	}
 	for _, f := range []field{
 		{"LeaseTTL", c.LeaseTTL > 0, "must be positive"},
@@ -382,20 +382,20 @@ func (c Config) validateDestinations() error {
 	seen := map[string]bool{}
 	for i, d := range c.Destinations {
 		for _, f := range []field{
-			{"Name", d.Name != "", "is needed"},
+			{"Name", d.Name != "", "is required"},
 			{"Name", !seen[d.Name], fmt.Sprintf("%q is used twice", d.Name)},
-			{"Name", len(d.Name) <= 255, "must have 255 bytes at most"},
-			{"Sink", d.Sink != nil, "is needed"},
+			{"Name", len(d.Name) <= 255, "must not exceed 255 bytes"},
+			{"Sink", d.Sink != nil, "is required"},
 			{"Order", d.Order <= Skip, "must be Block or Skip"},
 			{"Retry.Base", d.Retry.Base >= 0, "must not be negative"},
 			{"Retry.Cap", d.Retry.Cap >= 0, "must not be negative"},
 			{"Retry.MaxAge", d.Retry.MaxAge >= 0, "must not be negative"},
-			{"Retries", !slices.ContainsFunc(d.Retries, RetryRule.wrong), "need Match, and delays that are not negative"},
-			{"DeadLetters.Sink", d.DeadLetters == nil || d.DeadLetters.Sink != nil, "is needed"},
+			{"Retries", !slices.ContainsFunc(d.Retries, RetryRule.wrong), "must each have Match and non-negative delays"},
+			{"DeadLetters.Sink", d.DeadLetters == nil || d.DeadLetters.Sink != nil, "is required"},
 			{"Breaker.Unknowns", d.Breaker.Unknowns > 0, "must be positive"},
 			{"Breaker.Base", d.Breaker.Base > 0, "must be positive"},
 			{"Breaker.Cap", d.Breaker.Cap >= d.Breaker.Base, "must be at least Base"},
-			{"Breakers", !slices.ContainsFunc(d.Breakers, BreakerRule.wrong), "need Match, and Cap at least Base"},
+			{"Breakers", !slices.ContainsFunc(d.Breakers, BreakerRule.wrong), "must each have Match and a Cap of at least Base"},
 			{"PublishTimeout", d.PublishTimeout > 0, "must be positive"},
 			{"SlowAfter", d.SlowAfter > 0, "must be positive"},
 		} {

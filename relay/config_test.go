@@ -30,7 +30,7 @@ func TestConfigIsValidated(t *testing.T) {
 		"Config.Grace":                       func(c *Config) { c.Grace = time.Hour },
 		"Config.MaxBytesInFlight":            func(c *Config) { c.MaxBytesInFlight = 1 },
 		"Config.InFlightClaims":              func(c *Config) { c.InFlightClaims = 1 },
-		"this store serves one destination": func(c *Config) {
+		"supports only one destination": func(c *Config) {
 			c.Store = memstore.New(memstore.Config{NoFanOut: true})
 			c.Destinations = append(c.Destinations, Destination{Name: "b", Sink: c.Destinations[0].Sink})
 		},

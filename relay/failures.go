@@ -53,7 +53,7 @@ func (f *failures) refusal(d *destination, r *outrider.Record, class sink.Class,
 	if longest := d.retryOf(r).Cap; told && f.now()-last < max(refusalOver, longer(longest, longest)) {
 		return
 	}
-	f.log.Warn("an event was refused and is tried again; others that are refused alike are not named",
+	f.log.Warn("event delivery failed and will be retried; similar failures are not logged",
 		"destination", d.Name, "event", r.ID, "row", r.Row, "type", r.Type, "key", r.Key,
 		"class", class, "attempts", attempts, "error", text(err), "hint", hint(err))
 }
@@ -68,7 +68,7 @@ func (f *failures) note(destination string, r *outrider.Record, o *store.Outcome
 	if n > failuresShown {
 		return
 	}
-	f.log.Warn("an event was given up and needs somebody", "destination", destination, "event", r.ID, "row", r.Row,
+	f.log.Warn("event marked FAILED; retry or skip it", "destination", destination, "event", r.ID, "row", r.Row,
 		"type", r.Type, "key", r.Key, "class", o.Class, "attempts", o.Attempts, "error", o.Message)
 }
 
@@ -87,7 +87,7 @@ func (f *failures) sum() {
 	})
 	for _, k := range all {
 		if more := seen[k] - failuresShown; more > 0 {
-			f.log.Warn("more events were given up, which are not named here", "destination", k.destination, "class", k.class, "events", more)
+			f.log.Warn("additional events were marked FAILED and not logged individually", "destination", k.destination, "class", k.class, "events", more)
 		}
 	}
 }

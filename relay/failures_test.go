@@ -206,7 +206,7 @@ func TestRefusalsAreToldAtOnce(t *testing.T) {
 				t.Errorf("%s: %q, want %q", when, got, want)
 			}
 		}
-		const line = "out an event was refused and is tried again; others that are refused alike are not named make it"
+		const line = "out event delivery failed and will be retried; similar failures are not logged make it"
 		w.add(append(many(50, 50), "good")...)
 		time.Sleep(10 * time.Second)
 		told("at first", line)
@@ -248,7 +248,7 @@ func TestOutagesAreTold(t *testing.T) {
 	inWorld(t, memsink.Config{}, func(w *world) {
 		lines := &logLines{}
 		r := w.start(func(c *Config) { c.Logger = lines.logger() })
-		const down, back = "out the destination counts as down; events wait without losing attempts", "out the destination is back"
+		const down, back = "out destination unavailable; events wait without using retry attempts", "out destination recovered"
 		outage := func(d time.Duration, want ...string) {
 			t.Helper()
 			w.sink.Break(nil)

@@ -10,11 +10,11 @@ import (
 )
 
 var (
-	errWorkerDied  = errors.New("processes died while they had this event alone in hand")
-	errPutOff      = errors.New("the destination, or the part of it that this event goes to, is down")
-	errNotReported = errors.New("the sink did not say what became of the message")
-	errHung        = errors.New("the sink has not returned from a call with this message")
-	errHangs       = errors.New("the sink does not return from a call with this message, however long it waits")
+	errWorkerDied  = errors.New("the relay crashed repeatedly while delivering this event in isolation")
+	errPutOff      = errors.New("the destination or this event's target is unavailable")
+	errNotReported = errors.New("the sink reported no result for the message")
+	errHung        = errors.New("the sink's Publish call for this message did not return")
+	errHangs       = errors.New("the sink's Publish call hangs repeatedly on this message")
 )
 
 // releaseAfter is the number of uncounted failures after which an event without a
@@ -100,7 +100,7 @@ func (w *worker) overtook(k *work, i int, key string, r *sink.Result) bool {
 	switch {
 	case r.Status == sink.Delivered && !parked && h.slow: // behind one that took long, not one that failed
 	case r.Status == sink.Delivered:
-		w.brokenPromise("delivered a message behind one of its key that had failed")
+		w.brokenPromise("delivered a message after an earlier message with the same key failed")
 	case r.Status == sink.NotSent:
 	default:
 		k.again[i] = true
@@ -192,7 +192,7 @@ func (w *worker) failed(k *work, i int, r *sink.Result) {
 		return
 	}
 	if p.MaxAge > 0 && k.waited(i) >= p.MaxAge {
-		w.fail(k, i, sink.ClassExpired, fmt.Errorf("retried for longer than %v; last: %s: %w", p.MaxAge, r.Class, r.Err))
+		w.fail(k, i, sink.ClassExpired, fmt.Errorf("retried for longer than %v; last error: %s: %w", p.MaxAge, r.Class, r.Err))
 		return
 	}
 	o := w.waiting(k, i, p.after(n-p.Immediate, r.RetryAfter), r.Class, r.Err)

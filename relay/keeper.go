@@ -127,7 +127,7 @@ func (m *membership) rejoin(ctx context.Context) {
 		_ = sess.Leave(jctx)
 		return
 	}
-	m.relay.log.Warn("membership is gone; the relay joins anew", "relay", m.relay.cfg.Name)
+	m.relay.log.Warn("relay membership lost; rejoining", "relay", m.relay.cfg.Name)
 	select {
 	case m.next <- sess:
 	default:

@@ -135,7 +135,7 @@ func (m *membership) lost(asked []store.Lease, ids []int64) {
 		if f := m.relay.cfg.Hooks.LeaseLost; f != nil {
 			f(x.lease.Destination)
 		}
-		m.relay.log.seldom("lost "+x.lease.Destination, "a lease was lost", "destination", x.lease.Destination,
+		m.relay.log.seldom("lost "+x.lease.Destination, "lease lost", "destination", x.lease.Destination,
 			"lease", id)
 	}
 }

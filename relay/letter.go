@@ -80,8 +80,8 @@ type letter struct {
 }
 
 var (
-	errLetterRests = errors.New("others could not be delivered a moment ago")
-	errLetterLate  = errors.New("the sink has not returned in time")
+	errLetterRests = errors.New("dead-letter publishing is paused after a recent failure or timeout")
+	errLetterLate  = errors.New("the dead-letter sink timed out")
 )
 
 // hasLetter reports whether a copy of an event goes out before it has this outcome.
@@ -257,9 +257,9 @@ func (w *worker) publishLetters(ctx context.Context, send []*letter) []sink.Resu
 // one that hangs each time would take it from them.
 func (w *worker) undelivered(l *letter, pause time.Duration) {
 	o, r := l.outcome, l.result
-	w.relay.log.seldom("letter "+w.dest.Name+l.To+string(r.Class), "a dead letter could not be delivered",
+	w.relay.log.seldom("letter "+w.dest.Name+l.To+string(r.Class), "cannot deliver a dead-letter message",
 		"destination", w.dest.Name, "to", redact.URL(l.To), "event", l.ID, "class", r.Class, "error", text(r.Err), "hint", hint(r.Err))
-	why := clean(fmt.Sprintf(" (no dead letter: %s)", cmp.Or(text(r.Err), string(r.Class), r.Status.String())), store.MaxMessage/2)
+	why := clean(fmt.Sprintf(" (dead letter not delivered: %s)", cmp.Or(text(r.Err), string(r.Class), r.Status.String())), store.MaxMessage/2)
 	o.Message = clean(o.Message, store.MaxMessage-len(why)) + why
 	if r.Status == sink.Reject {
 		return

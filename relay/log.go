@@ -53,7 +53,7 @@ func (l *logger) seldom(id, msg string, args ...any) bool {
 	s.at, s.skipped = time.Now(), 0
 	l.mu.Unlock()
 	if skipped > 0 {
-		args = append(args, "repeated", fmt.Sprintf("%d times since", skipped))
+		args = append(args, "repeated", fmt.Sprintf("%d times since last logged", skipped))
 	}
 	l.Warn(msg, args...)
 	return true

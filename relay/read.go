@@ -259,7 +259,7 @@ func (w *worker) fenced() {
 	if w.ctx.Err() != nil {
 		return
 	}
-	w.relay.log.seldom("fenced "+w.dest.Name, "a lease has gone to another relay; what was in hand is dropped",
+	w.relay.log.seldom("fenced "+w.dest.Name, "lease taken over by another relay; the new owner will redeliver unsettled events",
 		"destination", w.dest.Name, "lease", w.lease.ID, "events", w.unfinished())
 	if w.relay.cfg.Hooks.Fenced != nil {
 		w.relay.cfg.Hooks.Fenced(w.dest.Name)

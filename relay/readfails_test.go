@@ -49,7 +49,7 @@ func TestOneKindOfClaimFails(t *testing.T) {
 		log.mu.Lock()
 		text := log.buf.String()
 		log.mu.Unlock()
-		if off, on := strings.Count(text, "cannot be asked"), strings.Count(text, "asked again"); off != 1 || on != 0 {
+		if off, on := strings.Count(text, "store operation failed"), strings.Count(text, "store recovered"); off != 1 || on != 0 {
 			t.Errorf("said %d times that the store cannot be asked, and %d times that it can:\n%s", off, on, text)
 		}
 		if n := w.events.get(&w.events.storeErr); n > 150 {
@@ -61,7 +61,7 @@ func TestOneKindOfClaimFails(t *testing.T) {
 		log.mu.Lock()
 		text = log.buf.String()
 		log.mu.Unlock()
-		if on := strings.Count(text, "asked again"); on != 1 {
+		if on := strings.Count(text, "store recovered"); on != 1 {
 			t.Errorf("said %d times that the store can be asked again:\n%s", on, text)
 		}
 		r.end()

@@ -82,7 +82,7 @@ func New(cfg Config) (*Relay, error) {
 }
 
 // ErrRan says that Run was called twice; make a new Relay instead.
-var ErrRan = errors.New("relay: Run has been called before")
+var ErrRan = errors.New("relay: Run can be called only once")
 
 // Run joins the store and relays until ctx ends, then stops softly: nothing
 // new is taken, what was begun may end within Config.SoftTimeout, what is known

@@ -26,7 +26,7 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("relay: cannot join the store: %w", err)
+		return fmt.Errorf("relay: cannot register with the store: %w", err)
 	}
 	r.keeper.joined.Store(true)
 	defer r.keeper.joined.Store(false)
@@ -63,7 +63,7 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 	}
 	beside.Wait()
 	if !within(r.cfg.SettleTimeout/5, r.asking.Wait) {
-		err = errors.Join(err, errors.New("relay: calls of the store have not returned"))
+		err = errors.Join(err, errors.New("relay: store calls were still running at shutdown"))
 	}
 	return err
 }
@@ -160,21 +160,21 @@ func (m *membership) handBack(all []*worker) error {
 	var errs []error
 	for _, w := range all {
 		if w.undone > 0 {
-			errs = append(errs, fmt.Errorf("relay: %d events of %s were left in hand and will be sent again", w.undone, w.dest.Name))
+			errs = append(errs, fmt.Errorf("relay: %d events for destination %s were unsettled at shutdown and will be sent again", w.undone, w.dest.Name))
 		}
 		if w.lapsed.Load() {
 			continue
 		}
 		if _, err := m.sess.Release(ctx, w.lease, 0); unlessFenced(err) != nil {
-			errs = append(errs, fmt.Errorf("relay: cannot give back a lease: %w", err))
+			errs = append(errs, fmt.Errorf("relay: cannot release a lease: %w", err))
 		}
 	}
 	if err := m.sess.Leave(ctx); err != nil {
-		errs = append(errs, fmt.Errorf("relay: cannot leave the store: %w", err))
+		errs = append(errs, fmt.Errorf("relay: cannot deregister from the store: %w", err))
 	}
 	for _, d := range r.dests {
 		if n := d.calling.Load(); n > 0 {
-			errs = append(errs, fmt.Errorf("relay: %d calls of the sink of %s have not returned", n, d.Name))
+			errs = append(errs, fmt.Errorf("relay: %d Publish calls for destination %s were still running at shutdown", n, d.Name))
 		}
 	}
 	return errors.Join(errs...)
@@ -220,10 +220,10 @@ func (r *Relay) maintainNow(ctx context.Context) {
 		switch {
 		case err != nil && (was == nil || was.Error() != err.Error()) && !r.troubles.told(err):
 			said = true
-			r.log.Warn("the store's maintenance complains", "error", err, "hint", hint(err))
+			r.log.Warn("store maintenance reported a problem", "error", err, "hint", hint(err))
 		case err == nil && said:
 			said = false
-			r.log.Info("the store's maintenance is well again")
+			r.log.Info("store maintenance recovered")
 		}
 		sleep(ctx, r.cfg.MaintainEvery)
 	}
@@ -249,8 +249,8 @@ func (m *membership) sweep(ctx context.Context) {
 			r.cfg.Hooks.Swept(s.Found)
 		}
 		if s.Found > 0 {
-			r.log.Error("events were passed over and will not be sent", "found", s.Found, "rows", s.Rows,
-				"hint", "look whether they were written with an id or a transaction's id of their own, as copied rows are; insert them anew without these to have them sent")
+			r.log.Error("events were missed and will not be delivered", "found", s.Found, "rows", s.Rows,
+				"hint", "check whether the rows were inserted with an explicit row ID or transaction ID, as copied rows are; to deliver them, insert them again without those columns")
 		}
 	}
 }

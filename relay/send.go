@@ -482,7 +482,7 @@ func (h *handle) report(i int, r sink.Result) {
 	if r.Status != sink.Delivered {
 		var ok bool
 		if r, ok = classed(r); !ok {
-			c.w.brokenPromise("reported a class that does not exist")
+			c.w.brokenPromise("reported an unknown error class")
 		}
 	}
 	h.results[i] = r

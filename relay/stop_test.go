@@ -102,7 +102,7 @@ func TestLIF02_StubbornSinkDoesNotHoldTheStop(t *testing.T) {
 			if took := time.Since(from); took > limit {
 				t.Errorf("the stop took %v", took)
 			}
-			if r.err == nil || !strings.Contains(r.err.Error(), "have not returned") {
+			if r.err == nil || !strings.Contains(r.err.Error(), "still running") {
 				t.Errorf("Run returned %v", r.err)
 			}
 			check := func() {
@@ -247,7 +247,7 @@ func TestStopWithResultsAndWithoutDatabase(t *testing.T) {
 		if took := time.Since(from); took > 25*time.Second {
 			t.Errorf("the stop took %v", took)
 		}
-		if r.err == nil || !strings.Contains(r.err.Error(), "1 events of out were left in hand") {
+		if r.err == nil || !strings.Contains(r.err.Error(), "1 events for destination out were unsettled") {
 			t.Errorf("Run returned %v, which does not say what is left", r.err)
 		}
 	})

@@ -56,7 +56,7 @@ func (t *troubles) begin(id, dest, op string, err error) {
 	x.causes[cause] = true
 	t.mu.Unlock()
 	if !said {
-		t.log.Warn("the store cannot be asked; waiting for it", "op", op, "destination", dest,
+		t.log.Warn("store operation failed; retrying", "op", op, "destination", dest,
 			"error", err, "hint", hint(err))
 	}
 }
@@ -73,7 +73,7 @@ func (t *troubles) end(id string) {
 	}
 	t.mu.Unlock()
 	if over {
-		t.log.Info("the store can be asked again", "op", x.op, "destination", x.dest)
+		t.log.Info("store recovered", "op", x.op, "destination", x.dest)
 	}
 }
 

@@ -83,18 +83,18 @@ func TestOneCauseIsSaidOnce(t *testing.T) {
 			if h := r.Health(); !h.Ready() || h.Stuck || h.StoreError != "" || h.StoreHint != "" || h.StoreFailing != 0 {
 				t.Errorf("health: %+v", h)
 			}
-			if off, on := log.count("cannot be asked"), log.count("asked again"); off != i+1 || on != i+1 {
+			if off, on := log.count("store operation failed"), log.count("store recovered"); off != i+1 || on != i+1 {
 				t.Errorf("%d outages were said %d times, their ends %d times:\n%s", i+1, off, on, log.buf.String())
 			}
 		}
-		if off, on := log.count("maintenance complains"), log.count("maintenance is well"); off != 0 || on != 0 {
+		if off, on := log.count("maintenance reported a problem"), log.count("maintenance recovered"); off != 0 || on != 0 {
 			t.Errorf("maintenance said %d times what had been said, and %d times that it is over", off, on)
 		}
 		s.full.Store(true) // alone
 		time.Sleep(time.Minute)
 		s.full.Store(false)
 		time.Sleep(time.Minute)
-		if off, on := log.count("maintenance complains"), log.count("maintenance is well"); off != 1 || on != 1 {
+		if off, on := log.count("maintenance reported a problem"), log.count("maintenance recovered"); off != 1 || on != 1 {
 			t.Errorf("maintenance said %d times what nobody else had said, and %d times that it is over", off, on)
 		}
 		w.mustBe(store.Published, ids...)
@@ -135,7 +135,7 @@ func TestCausesAreToldApart(t *testing.T) {
 		{"settle", b, 5, 2}, // anew
 	} {
 		tr.note(step.id, "d", step.id, step.err)
-		if off, on := log.count("cannot be asked"), log.count("asked again"); off != step.off || on != step.on {
+		if off, on := log.count("store operation failed"), log.count("store recovered"); off != step.off || on != step.on {
 			t.Errorf("step %d: said %d times that it cannot be asked and %d times that it can:\n%s", i, off, on, log.buf.String())
 		}
 		now += time.Second
