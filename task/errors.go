@@ -11,7 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var errNoReason = errors.New("no reason was given")
+var errNoReason = errors.New("unspecified error")
 
 // failure is an error that says more than that a try has failed.
 type failure struct {
@@ -43,7 +43,7 @@ func Postpone(err error, after time.Duration) error {
 // Snooze is no error: it is too early for the task, which is to come again after a while, for
 // tables that can keep it. It costs no attempt.
 func Snooze(after time.Duration) error {
-	return &failure{err: fmt.Errorf("put off for %v", after), free: true, after: after}
+	return &failure{err: fmt.Errorf("deferred for %v", after), free: true, after: after}
 }
 
 // Send is a Handler that sends tasks to a sink; to is the place there.

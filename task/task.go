@@ -127,11 +127,11 @@ func New(cfg Config) (*Worker, error) {
 		cfg.Tasks = nil
 	}
 	if cfg.Tasks == nil || (cfg.Do == nil) == (len(cfg.Types) == 0) {
-		return nil, errors.New("task: Config.Tasks is needed, and either Types or Do")
+		return nil, errors.New("task: Config requires Tasks and exactly one of Types and Do")
 	}
 	for _, n := range []float64{float64(cfg.Every), float64(cfg.MaxAttempts), float64(cfg.Grace), float64(cfg.Concurrency), float64(cfg.Timeout), float64(cfg.Poll), float64(cfg.Keep), cfg.Rate, cfg.SharedRate} {
 		if n < 0 || math.IsNaN(n) {
-			return nil, errors.New("task: numbers and times of Config cannot be negative")
+			return nil, errors.New("task: numbers and durations in Config must not be negative")
 		}
 	}
 	orDefault(&cfg.Concurrency, 1)
@@ -149,7 +149,7 @@ func New(cfg Config) (*Worker, error) {
 	}
 	for name, t := range types {
 		if t.Do == nil || name == "" && cfg.Do == nil || t.Concurrency < 0 || t.Timeout < 0 || t.MaxAttempts < 0 || !(t.SharedRate >= 0) {
-			return nil, errors.New("task: Config.Types: " + name + ": a name and Do are needed, and numbers cannot be negative")
+			return nil, errors.New("task: Config.Types: " + name + ": a name and Do are required, and numbers must not be negative")
 		}
 		orDefault(&t.Concurrency, cfg.Concurrency)
 		orDefault(&t.Timeout, cfg.Timeout)
@@ -346,9 +346,9 @@ func (r *run) heard(ctx context.Context, k *kind, err error) {
 	case ctx.Err() != nil:
 		return
 	case err != nil && !k.away:
-		r.cfg.Logger.Warn("tasks stand still: the store does not give any", "type", k.name, "error", err)
+		r.cfg.Logger.Warn("cannot claim tasks; retrying", "type", k.name, "error", err)
 	case err == nil && k.away:
-		r.cfg.Logger.Info("the store gives tasks again", "type", k.name)
+		r.cfg.Logger.Info("task claiming resumed", "type", k.name)
 	}
 	k.away = err != nil
 }
@@ -364,7 +364,7 @@ func (w *Worker) clean(ctx context.Context) {
 			n, err = w.cfg.Tasks.Clean(cleaning, w.cfg.Keep)
 			cancel()
 			if err != nil && ctx.Err() == nil {
-				w.cfg.Logger.Warn("tasks that are done stay in the table", "error", err)
+				w.cfg.Logger.Warn("cannot delete completed tasks", "error", err)
 			}
 		}
 	}

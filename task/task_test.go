@@ -169,7 +169,7 @@ func TestTaskThatKillsItsWorkers(t *testing.T) {
 	q.add("bad")
 	q.waiting[0].Attempts, q.waiting[0].Again = 4, true
 	runFor(t, q, time.Minute, func(context.Context, *store.Task) error { t.Error("it is done once more"); return nil }, func(c *Config) { c.MaxAttempts = 3 })
-	q.want(t, "bad FAILED 3 the last try has not ended in time")
+	q.want(t, "bad FAILED 3 the worker crashed or its claim expired during the final attempt")
 }
 
 // Only deaths are held against a task that was not tried: one that was put off in its last try, or that
@@ -203,7 +203,7 @@ func TestTasksBesideOneThatKills(t *testing.T) {
 		}
 		return d.does(time.Second)(ctx, x)
 	}, func(c *Config) { c.Concurrency, c.MaxAttempts, c.Timeout, c.Every = 3, 3, time.Hour, time.Minute })
-	q.want(t, "long PUBLISHED 1", "a PUBLISHED 4", "b PUBLISHED 4", "worse FAILED 3 the last try has not ended in time", "c PUBLISHED 1")
+	q.want(t, "long PUBLISHED 1", "a PUBLISHED 4", "b PUBLISHED 4", "worse FAILED 3 the worker crashed or its claim expired during the final attempt", "c PUBLISHED 1")
 	if d.most != 1 {
 		t.Errorf("%d were done at once", d.most)
 	}

@@ -15,14 +15,14 @@ import (
 
 // Why a handler's context ends.
 var (
-	errTimeout = errors.New("it has had the time that a task has")
-	errStopped = errors.New("its worker was to stop")
-	errLost    = errors.New("the task is not this worker's any more")
+	errTimeout = errors.New("the task timed out")
+	errStopped = errors.New("the worker is shutting down")
+	errLost    = errors.New("the worker lost its claim on the task")
 )
 
-var errNoReturn = errors.New("its handler has ended without a word")
+var errNoReturn = errors.New("the handler exited without returning (runtime.Goexit)")
 
-var errNotCommitted = errors.New("the transaction that completes it was not committed")
+var errNotCommitted = errors.New("the transaction passed to Complete was not committed")
 
 // hand is a task in a handler's hands.
 type hand struct {
@@ -40,7 +40,7 @@ func of(ctx context.Context) (*hand, error) {
 	if h, ok := ctx.Value(handKey{}).(*hand); ok {
 		return h, nil
 	}
-	return nil, errors.New("task: this context is not one that a Worker has given to a Handler; for events see package inbox")
+	return nil, errors.New("task: the context does not come from a Worker's call to a Handler; for events, use package inbox")
 }
 
 // Complete notes that the task is done in the transaction that writes what came of it: both
@@ -133,11 +133,11 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	log := w.cfg.Logger.With("id", t.ID, "row", t.Row, "attempt", t.Attempts)
 	switch {
 	case o.State == store.Failed:
-		log.Error("task given up", "class", o.Class, "error", o.Message)
+		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", o.Message)
 	case o.State == store.Waiting && o.Attempts < t.Attempts:
-		log.Info("task put off", "why", o.Message)
+		log.Info("task deferred", "why", o.Message)
 	case o.State == store.Waiting:
-		log.Warn("task has failed, and is tried again", "class", o.Class, "error", o.Message)
+		log.Warn("task failed and will be retried", "class", o.Class, "error", o.Message)
 	}
 }
 
@@ -145,7 +145,7 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 	if h.Again && h.Attempts > j.MaxAttempts && j.free == nil {
 		// Whoever had it last has died with it alone, or was given no more time.
-		return store.Outcome{State: store.Failed, Attempts: j.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the last try has not ended in time"}
+		return store.Outcome{State: store.Failed, Attempts: j.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}
 	}
 	err := w.do(ctx, h, j.kind)
 	if err == nil && h.completed {
@@ -195,7 +195,7 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 		err := errNoReturn
 		defer func() {
 			if p := recover(); p != nil {
-				w.cfg.Logger.Error("task has panicked", "id", h.ID, "panic", p, "stack", string(debug.Stack()))
+				w.cfg.Logger.Error("task handler panicked", "id", h.ID, "panic", p, "stack", string(debug.Stack()))
 				err = fmt.Errorf("panic: %v", p)
 			}
 			returned <- err
@@ -262,14 +262,14 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 		case err == nil, h.completed:
 			return true
 		case errors.Is(err, store.ErrFenced):
-			log.Warn("task was changed by somebody else while it was done, and is left as it is")
+			log.Warn("task outcome discarded because its row was modified while the handler was running")
 			return false
 		case errors.Is(err, store.ErrRowRejected):
 			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", err)
 			return false
 		}
 		if !pause(ctx, rest) {
-			log.Error("task is done once more, since nobody could note what became of it", "error", err)
+			log.Error("cannot record the task outcome; the task will run again", "error", err)
 			return false
 		}
 	}

@@ -153,8 +153,8 @@ func TestTimeout(t *testing.T) {
 		}
 		return nil
 	}, func(c *Config) { c.Timeout, c.MaxAttempts = 10*time.Second, 2 })
-	q.want(t, "slow PENDING 1 it has had the time that a task has", "quick PUBLISHED 1",
-		"slow FAILED 2 it has had the time that a task has")
+	q.want(t, "slow PENDING 1 the task timed out", "quick PUBLISHED 1",
+		"slow FAILED 2 the task timed out")
 }
 
 // executor is a transaction that writes nothing.
@@ -196,7 +196,7 @@ func TestComplete(t *testing.T) {
 		}
 	})
 	want := []string{
-		"done PUBLISHED 2 rows", "open FAILED the transaction that completes it was not committed", "fenced FAILED " + store.ErrFenced.Error(),
+		"done PUBLISHED 2 rows", "open FAILED the transaction passed to Complete was not committed", "fenced FAILED " + store.ErrFenced.Error(),
 		"said PUBLISHED nothing to do", "later PENDING put off for 1h0m0s",
 	}
 	if !slices.Equal(told, want) {
@@ -242,7 +242,7 @@ func TestHandlersThatMisbehave(t *testing.T) {
 		}
 		return nil
 	}, func(c *Config) { c.MaxAttempts = 1 })
-	q.want(t, "late PUBLISHED 1", "gone FAILED 1 its handler has ended without a word", "good PUBLISHED 1")
+	q.want(t, "late PUBLISHED 1", "gone FAILED 1 the handler exited without returning (runtime.Goexit)", "good PUBLISHED 1")
 }
 
 // An error for one type leaves the others alone.
