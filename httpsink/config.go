@@ -111,23 +111,23 @@ func (c Config) validate() ([]signer, error) {
 	var errs []string
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Sprintf(format, args...)) }
 	if !slices.Contains([]Format{Webhook, CloudEvent, CloudEventJSON}, c.Format) {
-		bad("Format is %q, want %s, %s or %s", c.Format, Webhook, CloudEvent, CloudEventJSON)
+		bad("Format is %q; expected %s, %s or %s", c.Format, Webhook, CloudEvent, CloudEventJSON)
 	}
 	if _, err := url.Parse(c.Source); err != nil {
-		bad("Source is %q, want a URI", redact.URL(c.Source))
+		bad("Source is %q; expected a URI", redact.URL(c.Source))
 	}
 	if c.Timeout < 10*time.Millisecond {
-		bad("Timeout is %v, want at least 10ms", c.Timeout)
+		bad("Timeout is %v; expected at least 10ms", c.Timeout)
 	}
 	if c.MaxPerSecond < 0 {
-		bad("MaxPerSecond is %d, want 0 or more", c.MaxPerSecond)
+		bad("MaxPerSecond is %d; expected 0 or more", c.MaxPerSecond)
 	}
 	if c.MaxPerHost < 1 || c.MaxInFlight < 1 {
-		bad("MaxPerHost and MaxInFlight have to be at least 1")
+		bad("MaxPerHost and MaxInFlight must be at least 1")
 	}
 	for _, code := range c.Success {
 		if code < 200 || code > 299 {
-			bad("Success has %d, want numbers from 200 to 299", code)
+			bad("Success contains %d; expected status codes from 200 to 299", code)
 		}
 	}
 	for name, value := range c.Headers {
@@ -144,7 +144,7 @@ func (c Config) validate() ([]signer, error) {
 	}
 	for _, to := range c.URLs.Constants() {
 		if _, err := parseURL(to); err != nil {
-			bad("URLs has a rule whose target is wrong: %v", err)
+			bad("URLs has a rule with an invalid target: %v", err)
 		}
 	}
 	if len(errs) > 0 {
@@ -172,17 +172,17 @@ func parseURL(to string) (*url.URL, error) {
 	u, err := url.Parse(to)
 	switch {
 	case err != nil:
-		return nil, errors.New("the URL cannot be read") // its text may hold a secret
+		return nil, errors.New("cannot parse the URL") // its text may hold a secret
 	case u.Scheme != "http" && u.Scheme != "https", u.Host == "":
-		return nil, fmt.Errorf("%s is not the URL of an endpoint: want https://host/path", redact.URL(to))
+		return nil, fmt.Errorf("invalid endpoint URL %s; expected https://host/path", redact.URL(to))
 	case u.User != nil:
-		return nil, fmt.Errorf("%s has a user: give it as a header (Authorization)", redact.URL(to))
+		return nil, fmt.Errorf("URL %s contains credentials; use an Authorization header instead", redact.URL(to))
 	}
 	return u, nil
 }
 
 // errForbidden is about an address.
-var errForbidden = errors.New("this address is not public, and not allowed")
+var errForbidden = errors.New("address is not public and not in the allow list")
 
 // guard looks at the address that is about to be dialled: a name can lead to another one
 // than when it was looked at before.
@@ -224,10 +224,10 @@ func checkHeader(name, value string) error {
 	if name == "" || strings.ContainsFunc(name, func(r rune) bool {
 		return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r)
 	}) {
-		return fmt.Errorf("%q is not the name of a header of HTTP", name)
+		return fmt.Errorf("invalid HTTP header name %q", name)
 	}
 	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) || value != strings.Trim(value, " \t") {
-		return fmt.Errorf("header %s has a control character, or a space at an end", http.CanonicalHeaderKey(name))
+		return fmt.Errorf("header %s contains a control character or leading or trailing whitespace", http.CanonicalHeaderKey(name))
 	}
 	return nil
 }

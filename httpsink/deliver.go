@@ -24,10 +24,10 @@ import (
 )
 
 const (
-	hintReach     = "check the URL, and that it can be reached from here"
-	hintAuth      = "check the secrets and headers that the endpoint wants"
-	hintForbidden = "allow its network, if it is one of your own"
-	hintMoved     = "give the URL to which it leads, if that is the right one"
+	hintReach     = "check that the URL is correct and reachable from this host"
+	hintAuth      = "check the signing secrets and authentication headers that the endpoint requires"
+	hintForbidden = "if you trust this address, add its network to the destination's allow setting"
+	hintMoved     = "redirects are not followed; if the redirect target is correct, configure it as the URL"
 )
 
 // deliver sends one message and tells what became of it.
@@ -94,7 +94,7 @@ func (s *Sink) call(ctx context.Context, m *sink.Message, to string, u *url.URL)
 }
 
 var (
-	errGone      = errors.New("the endpoint has answered 410 Gone, and is not called for an hour; restart the relay to retry sooner")
+	errGone      = errors.New("the endpoint returned 410 Gone, so requests to it are suspended for an hour; restart the relay to retry sooner")
 	errMalformed = errors.New("the endpoint sent a malformed or incomplete HTTP response")
 )
 
@@ -202,7 +202,7 @@ func failed(ctx context.Context, err error, left bool) sink.Result {
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded):
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: err}
 	}
-	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("connection lost before the answer: %w", err)}
+	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("connection lost before the response: %w", err)}
 }
 
 // verdict sorts an answer.
@@ -216,7 +216,7 @@ func (s *Sink) verdict(resp *http.Response) sink.Result {
 	hint := ""
 	switch {
 	case code < 300:
-		r.Status, r.Class, hint = sink.Retry, sink.ClassNoTarget, "see that the URL is the right one, and what success and answer_type say"
+		r.Status, r.Class, hint = sink.Retry, sink.ClassNoTarget, "check the URL and the success and answer_type settings"
 	case code == http.StatusGone:
 		r.Class = sink.ClassNoTarget
 	case code == http.StatusNotFound:
@@ -234,7 +234,7 @@ func (s *Sink) verdict(resp *http.Response) sink.Result {
 	case code == http.StatusRequestTimeout, code == http.StatusTooEarly, code >= 500:
 		r.Status = sink.Retry
 	}
-	r.Err = fmt.Errorf("the endpoint has answered %s%s", resp.Status, s.evidence(resp))
+	r.Err = fmt.Errorf("the endpoint returned %s%s", resp.Status, s.evidence(resp))
 	if hint != "" {
 		r.Err = outrider.WithHint(r.Err, hint)
 	}

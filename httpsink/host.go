@@ -123,7 +123,7 @@ func (h *host) enter(ctx context.Context) (leave func(sink.Result), refused sink
 		turn.Cancel()
 		leave(stopped)
 		return nil, sink.Result{Status: sink.NotSent, Class: sink.ClassThrottled, RetryAfter: wait,
-			Err: fmt.Errorf("the host gets no more than %v requests a second", h.rate.Limit())}
+			Err: fmt.Errorf("rate limit of %v requests per second reached for this host", h.rate.Limit())}
 	}
 	t := time.NewTimer(wait)
 	defer t.Stop()
@@ -164,4 +164,4 @@ func (s *Sink) placed(h *host, r sink.Result) sink.Result {
 	return r
 }
 
-var errDown = fmt.Errorf("the host has not answered %d times in a row, and is left alone for %v", hostFailures, hostPause)
+var errDown = fmt.Errorf("the host did not respond to %d consecutive requests; backing off for %v", hostFailures, hostPause)

@@ -145,8 +145,8 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 }
 
 var (
-	errStopped = errors.New("the call was ended before this message was sent")
-	errCut     = errors.New("the call was ended while this message was on its way")
+	errStopped = errors.New("publish canceled before the message was sent")
+	errCut     = errors.New("publish canceled while the message was in flight")
 )
 
 // forgetGone is for how long an endpoint that has answered 410 is not called.

@@ -18,7 +18,7 @@ func newSigner(secret string) (signer, error) {
 	kind, text, ok := strings.Cut(secret, "_")
 	key, err := base64.StdEncoding.DecodeString(text)
 	if !ok || err != nil {
-		return nil, errors.New("want whsec_ or whsk_ and base64 behind it")
+		return nil, errors.New("expected whsec_ or whsk_ followed by base64")
 	}
 	switch {
 	case kind == "whsec" && len(key) >= 24 && len(key) <= 64:
@@ -28,7 +28,7 @@ func newSigner(secret string) (signer, error) {
 			return "v1," + base64.StdEncoding.EncodeToString(h.Sum(nil))
 		}, nil
 	case kind == "whsec":
-		return nil, fmt.Errorf("the secret has %d bytes, want 24 to 64", len(key))
+		return nil, fmt.Errorf("the secret has %d bytes; expected 24 to 64", len(key))
 	case kind == "whsk" && (len(key) == ed25519.SeedSize || len(key) == ed25519.PrivateKeySize):
 		private := ed25519.PrivateKey(key)
 		if len(key) == ed25519.SeedSize {
@@ -38,9 +38,9 @@ func newSigner(secret string) (signer, error) {
 			return "v1a," + base64.StdEncoding.EncodeToString(ed25519.Sign(private, signed))
 		}, nil
 	case kind == "whsk":
-		return nil, fmt.Errorf("the key has %d bytes, want %d or its seed's %d", len(key), ed25519.PrivateKeySize, ed25519.SeedSize)
+		return nil, fmt.Errorf("the key has %d bytes; expected %d (private key) or %d (seed)", len(key), ed25519.PrivateKeySize, ed25519.SeedSize)
 	}
-	return nil, errors.New("want whsec_ or whsk_ and base64 behind it")
+	return nil, errors.New("expected whsec_ or whsk_ followed by base64")
 }
 
 // sign gives the value of webhook-signature.
