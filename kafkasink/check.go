@@ -23,10 +23,10 @@ func (s *Sink) Check(ctx context.Context) error {
 		if down := cl.downError(); down != nil {
 			err = down
 		}
-		return checkError("no broker answers", err, hintUnreachable)
+		return checkError("cannot connect to any broker", err, hintUnreachable)
 	}
 	if _, _, err := cl.kc.ProducerID(ctx); err != nil {
-		return checkError("no producer id", err, hintAuth)
+		return checkError("cannot obtain a producer ID", err, hintAuth)
 	}
 	names := s.cfg.Topics.Constants()
 	if len(names) == 0 {
@@ -34,7 +34,7 @@ func (s *Sink) Check(ctx context.Context) error {
 	}
 	found, err := s.topics.lookup(ctx, cl.kc, names...)
 	if err != nil {
-		return checkError("looking up topics", err, hintUnreachable)
+		return checkError("cannot fetch topic metadata", err, hintUnreachable)
 	}
 	s.topics.put(found)
 	var errs []error
@@ -78,7 +78,7 @@ func (s *Sink) checkWrite(ctx context.Context, cl *client, names []string) []err
 	}
 	resp, err := req.RequestWith(ctx, cl.kc)
 	if err != nil {
-		return []error{checkError("asking for rights", err, hintUnreachable)}
+		return []error{checkError("cannot check topic permissions", err, hintUnreachable)}
 	}
 	var errs []error
 	for _, t := range resp.Topics {

@@ -14,12 +14,12 @@ import (
 )
 
 var (
-	errStale   = errors.New("held, since an earlier message has failed and the call was made without knowing")
-	errLate    = errors.New("held behind an earlier message of its key, or an earlier try, whose answer is still awaited")
-	errStopped = errors.New("the call was ended before this message was sent")
-	errCut     = errors.New("the call was ended while this message was on its way")
-	errShared  = errors.New("refused in one batch with others; it goes alone next time")
-	errTimeout = errors.New("no answer within the delivery time-out")
+	errStale   = errors.New("not sent, to preserve order after an earlier message failed")
+	errLate    = errors.New("not sent because an earlier attempt or an earlier message with the same key is still in flight")
+	errStopped = errors.New("publish canceled before the message was sent")
+	errCut     = errors.New("publish canceled while the message was in flight")
+	errShared  = errors.New("the broker rejected the batch containing this message; it will be retried individually")
+	errTimeout = errors.New("no acknowledgment within the delivery timeout")
 )
 
 // verdict is what an error says of a record.
@@ -77,11 +77,11 @@ func judge(err error) verdict {
 }
 
 const (
-	hintTopic       = "create the topic, or correct the rule that names it; topics are never created by the relay"
-	hintClock       = "look at the clocks of this host and of the brokers, and at message.timestamp.before.max.ms and .after.max.ms of the topic"
-	hintTopicAuth   = "give the user the ACL operations Write and Describe on the topic"
-	hintAuth        = "check SASL mechanism, user and password, and the ACL operation IdempotentWrite on the cluster"
-	hintUnreachable = "check the addresses of the brokers, that the addresses which they advertise can be reached from here, and whether they want TLS or SASL"
+	hintTopic       = "create the topic or correct the routing rule; the relay does not create topics"
+	hintClock       = "check the clocks of this host and the brokers, and the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
+	hintTopicAuth   = "grant the user the Write and Describe ACL operations on the topic"
+	hintAuth        = "check the SASL mechanism, user and password, and the IdempotentWrite ACL operation on the cluster"
+	hintUnreachable = "check the broker addresses, that their advertised listeners are reachable from this host, and whether they require TLS or SASL"
 )
 
 func isNetwork(err error) bool {
@@ -96,7 +96,7 @@ func (v verdict) result(err error, maybeSent bool) sink.Result {
 	r := sink.Result{Status: v.status, Class: v.class, Err: outrider.WithHint(err, v.hint)}
 	if maybeSent && r.Status != sink.Unknown {
 		r.Status = sink.Unknown
-		r.Err = fmt.Errorf("an answer was lost, then: %w", r.Err)
+		r.Err = fmt.Errorf("an earlier attempt was not acknowledged and may have succeeded: %w", r.Err)
 	}
 	return r
 }

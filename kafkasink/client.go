@@ -61,7 +61,7 @@ type place struct {
 	partition int32
 }
 
-var errFenced = errors.New("this client has been replaced")
+var errFenced = errors.New("the Kafka client was restarted")
 
 func newClient(cfg Config, tc *tls.Config, limit func(topic string) int, onFence func(*client)) (*client, error) {
 	c := &client{
@@ -159,7 +159,7 @@ func (c *client) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Co
 	// Results tell of an outage only when the library has given up, after
 	// DeliveryTimeout.
 	if c.kc.BufferedProduceRecords() > 0 && c.told.CompareAndSwap(0, time.Now().Unix()) {
-		c.logger.Warn("a Kafka broker cannot be reached; it is tried again, and what is on its way waits", "error", err)
+		c.logger.Warn("cannot connect to a Kafka broker; in-flight messages wait while the client reconnects", "error", err)
 	}
 }
 

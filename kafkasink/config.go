@@ -186,15 +186,15 @@ func (c Config) validate() error {
 		errs = append(errs, fmt.Errorf("%s %s", field, fmt.Sprintf(format, args...)))
 	}
 	if len(c.Brokers) == 0 {
-		bad("Brokers", "is missing")
+		bad("Brokers", "is required")
 	}
 	for i, b := range c.Brokers {
 		if _, _, err := net.SplitHostPort(b); err != nil || strings.Contains(b, "@") {
-			bad(fmt.Sprintf("Brokers[%d]", i), "is %q, want host:port", redact.URL(b))
+			bad(fmt.Sprintf("Brokers[%d]", i), "is %q; expected host:port", redact.URL(b))
 		}
 	}
 	if _, ok := codecs[c.Compression]; !ok {
-		bad("Compression", "is %q, want none, gzip, snappy, lz4 or zstd", c.Compression)
+		bad("Compression", "is %q; expected none, gzip, snappy, lz4 or zstd", c.Compression)
 	}
 	for i, t := range append([]TopicSettings{{"all", c.Format, c.Timestamp, c.Partitioner}}, c.PerTopic...) {
 		at := ""
@@ -202,46 +202,46 @@ func (c Config) validate() error {
 			at = fmt.Sprintf("PerTopic[%d].", i-1)
 		}
 		if _, err := path.Match(t.Topics, ""); err != nil || t.Topics == "" {
-			bad(at+"Topics", "is %q, want a name, or one with * and ?", t.Topics)
+			bad(at+"Topics", "is %q; expected a topic name, optionally with the wildcards * and ?", t.Topics)
 		}
 		if _, ok := partitioners[t.Partitioner]; !ok {
-			bad(at+"Partitioner", "is %q, want java, fnv or crc32", t.Partitioner)
+			bad(at+"Partitioner", "is %q; expected java, fnv or crc32", t.Partitioner)
 		}
 		if t.Timestamp != "sent" && t.Timestamp != "created" {
-			bad(at+"Timestamp", "is %q, want sent or created", t.Timestamp)
+			bad(at+"Timestamp", "is %q; expected sent or created", t.Timestamp)
 		}
 		if t.Format != "headers" && t.Format != "cloudevents" && t.Format != "cloudevents-json" {
-			bad(at+"Format", "is %q, want headers, cloudevents or cloudevents-json", t.Format)
+			bad(at+"Format", "is %q; expected headers, cloudevents or cloudevents-json", t.Format)
 		}
 	}
 	if _, err := url.Parse(c.Source); err != nil {
-		bad("Source", "is %q, want a URI", c.Source)
+		bad("Source", "is %q; expected a URI", c.Source)
 	}
 	if c.Linger < 0 || c.Linger > time.Minute {
-		bad("Linger", "is %v, want 0 to 1m", c.Linger)
+		bad("Linger", "is %v; expected 0 to 1m", c.Linger)
 	}
 	if c.DeliveryTimeout < 100*time.Millisecond {
-		bad("DeliveryTimeout", "is %v, want at least 100ms", c.DeliveryTimeout)
+		bad("DeliveryTimeout", "is %v; expected at least 100ms", c.DeliveryTimeout)
 	}
 	if c.TopicRefresh < 0 {
-		bad("TopicRefresh", "is %v, want a positive duration", c.TopicRefresh)
+		bad("TopicRefresh", "is %v; expected a positive duration", c.TopicRefresh)
 	}
 	if c.MaxMessageBytes != 0 && (c.MaxMessageBytes < 512 || c.MaxMessageBytes > 1<<30) {
-		bad("MaxMessageBytes", "is %d, want 0 or 512 to 1073741824", c.MaxMessageBytes)
+		bad("MaxMessageBytes", "is %d; expected 0 or 512 to 1073741824", c.MaxMessageBytes)
 	}
 	if s := c.SASL; s != nil {
 		switch s.Mechanism {
 		case "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512":
 		default:
-			bad("SASL.Mechanism", "is %q, want PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512", s.Mechanism)
+			bad("SASL.Mechanism", "is %q; expected PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512", s.Mechanism)
 		}
 		if s.User == "" || s.Password == "" {
-			bad("SASL", "needs User and Password")
+			bad("SASL", "requires User and Password")
 		}
 	}
 	for _, name := range c.Topics.Constants() {
 		if err := checkName(name); err != nil {
-			bad("Topics", "has a rule whose target is wrong: %v", err)
+			bad("Topics", "has a rule with an invalid target: %v", err)
 		}
 	}
 	if err := errors.Join(errs...); err != nil {

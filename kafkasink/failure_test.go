@@ -383,7 +383,7 @@ func TestBrokerAwayIsToldOnce(t *testing.T) {
 	hurry(s, time.Second)
 	cluster.Close()
 	publish(s, ms...)
-	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "cannot be reached") {
+	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "cannot connect") {
 		t.Errorf("want one line, got:\n%s", text)
 	}
 }

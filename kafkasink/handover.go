@@ -102,7 +102,7 @@ func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone,
 		return s.mayGo(cl, sl, places)
 	case size > ti.limit:
 		s.refuse(sl, sink.Result{Status: sink.Reject, Class: sink.ClassOversize,
-			Err: fmt.Errorf("%d bytes with key, headers and batch are over the limit of %d for topic %q", size, ti.limit, topic)})
+			Err: fmt.Errorf("message size of %d bytes (including key, headers and batch overhead) exceeds the limit of %d for topic %q", size, ti.limit, topic)})
 		return false, false
 	case size > has: // the limit was raised after this client had asked for it
 		cl.renew.Store(true)
@@ -202,7 +202,7 @@ func (s *Sink) lookup(c *call, names []string, places map[string]*topicInfo) {
 			v = verdict{class: sink.ClassUnreachable, hint: hintUnreachable}
 		}
 		v.status = sink.NotSent // nothing has been sent, whatever the reason
-		r = v.result(fmt.Errorf("looking up the topic: %w", err), false)
+		r = v.result(fmt.Errorf("cannot fetch topic metadata: %w", err), false)
 	}
 	for _, name := range names {
 		places[name] = &topicInfo{refuse: &r}

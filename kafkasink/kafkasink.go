@@ -125,7 +125,7 @@ func (s *Sink) replace(old *client) {
 	fresh, err := s.newClient()
 	if err != nil { // the same options were good before
 		s.mu.Unlock()
-		s.cfg.Logger.Error("kafka client: cannot be made anew", "err", err)
+		s.cfg.Logger.Error("cannot restart the Kafka client", "err", err)
 		return
 	}
 	s.client = fresh

@@ -170,7 +170,7 @@ func (t *topics) metadata(ctx context.Context, kc *kgo.Client, names []string, f
 	}
 	for _, name := range names {
 		if found[name] == nil {
-			return nil, fmt.Errorf("the brokers did not answer for topic %q", name)
+			return nil, fmt.Errorf("the brokers returned no metadata for topic %q", name)
 		}
 	}
 	return again, nil
@@ -210,13 +210,13 @@ func (t *topics) limits(ctx context.Context, kc *kgo.Client, names []string, fou
 // event's fields gets an answer that says what is wrong.
 func checkName(name string) error {
 	if name == "" || name == "." || name == ".." || len(name) > 249 {
-		return outrider.WithHint(fmt.Errorf("%q is no topic's name", name), hintTopic)
+		return outrider.WithHint(fmt.Errorf("invalid topic name %q", name), hintTopic)
 	}
 	for _, c := range []byte(name) {
 		switch {
 		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '.', c == '_', c == '-':
 		default:
-			return outrider.WithHint(fmt.Errorf("%q is no topic's name: %q is not allowed in it", name, c), hintTopic)
+			return outrider.WithHint(fmt.Errorf("invalid topic name %q: character %q is not allowed", name, c), hintTopic)
 		}
 	}
 	return nil
