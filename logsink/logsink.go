@@ -63,7 +63,7 @@ type Sink struct {
 // New makes a Sink.
 func New(cfg Config) (*Sink, error) {
 	if cfg.Writer == nil {
-		return nil, errors.New("logsink: Writer is missing")
+		return nil, errors.New("logsink: Writer is required")
 	}
 	return &Sink{cfg: cfg}, nil
 }
@@ -89,7 +89,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 		switch {
 		case stale:
 			r = sink.Result{Status: sink.NotSent, Class: sink.ClassHeld,
-				Err: errors.New("held, since an earlier message has failed and the call was made without knowing")}
+				Err: errors.New("not sent, to preserve order after an earlier message failed")}
 		case m.Key != "" && stopped[m.Key]:
 			r = sink.Result{Status: sink.NotSent, Class: sink.ClassHeld,
 				Err: sink.ErrHeld}
@@ -185,6 +185,6 @@ func (s *Sink) flush() sink.Result {
 	default:
 		s.torn = true
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassOther,
-			Err: fmt.Errorf("write ended after %d of %d bytes: %w", n, s.buf.Len(), err)}
+			Err: fmt.Errorf("write failed after %d of %d bytes: %w", n, s.buf.Len(), err)}
 	}
 }
