@@ -106,7 +106,7 @@ func (s *Sink) Close(ctx context.Context) error {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("memsink: Decide has not returned: %w", ctx.Err())
+		return fmt.Errorf("memsink: Decide did not return: %w", ctx.Err())
 	}
 }
 
@@ -204,10 +204,10 @@ func (s *Sink) refuse(m *sink.Message) (sink.Result, bool) {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: broken}, false
 	case len(s.cfg.Places) > 0 && !slices.Contains(s.cfg.Places, m.To):
 		return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget,
-			Err: fmt.Errorf("there is no place %q", m.To)}, false
+			Err: fmt.Errorf("target %q does not exist", m.To)}, false
 	case s.cfg.MaxBytes > 0 && len(m.Payload) > s.cfg.MaxBytes:
 		return sink.Result{Status: sink.Reject, Class: sink.ClassOversize,
-			Err: fmt.Errorf("payload of %d bytes is over the limit of %d", len(m.Payload), s.cfg.MaxBytes)}, false
+			Err: fmt.Errorf("payload of %d bytes exceeds the limit of %d", len(m.Payload), s.cfg.MaxBytes)}, false
 	}
 	return sink.Result{}, true
 }

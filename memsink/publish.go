@@ -8,9 +8,9 @@ import (
 )
 
 var (
-	errStale   = errors.New("held, since an earlier message has failed and the call was made without knowing")
-	errStopped = errors.New("the call was ended before this message was sent")
-	errCut     = errors.New("the call was ended while this message was on its way")
+	errStale   = errors.New("not sent, to preserve order after an earlier message failed")
+	errStopped = errors.New("publish canceled before the message was sent")
+	errCut     = errors.New("publish canceled while the message was in flight")
 )
 
 // call is one Publish. Its fields are guarded by Sink.mu.
