@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	hintStream = "create a stream that listens to the subject, or correct the rule that names it"
-	hintOther  = "have the stream that is named listen to the subject, or name the one that does"
-	hintReach  = "check the addresses of the servers, and that the server runs with JetStream"
-	hintAuth   = "check user, token, nkey or credentials"
+	hintStream = "create a stream that captures the subject, or correct the routing rule"
+	hintOther  = "add the subject to the configured stream, or set stream to the one that captures it"
+	hintReach  = "check the server addresses and that JetStream is enabled"
+	hintAuth   = "check the user and password, token, NKey or credentials file"
 	hintRights = "allow the user to publish to the subject"
-	hintInbox  = "allow the user to subscribe to _INBOX.>, or name what it may subscribe to (inbox_prefix)"
+	hintInbox  = "allow the user to subscribe to _INBOX.>, or set inbox_prefix to a permitted prefix"
 )
 
 var (
-	errStopped = errors.New("the call was ended before this message was sent")
-	errCut     = errors.New("the call was ended while this message was on its way")
-	errTimeout = errors.New("no acknowledgement in time")
-	errNobody  = errors.New("no stream has taken the message")
-	errNowhere = errors.New("the stream knows the message's id and has no place for it: an earlier try may yet get through, or nobody wants it")
+	errStopped = errors.New("publish canceled before the message was sent")
+	errCut     = errors.New("publish canceled while the message was in flight")
+	errTimeout = errors.New("timed out waiting for the JetStream acknowledgment")
+	errNobody  = errors.New("no stream accepted the message")
+	errNowhere = errors.New("JetStream returned no sequence number: an earlier attempt may still be replicating, or the stream has no interested consumer")
 )
 
 // pubAck is JetStream's answer to a publish.
@@ -63,14 +63,14 @@ func (a *pubAck) read(m *nats.Msg) sink.Result {
 	if err := json.Unmarshal(m.Data, a); err != nil {
 		// Somebody else answered, a subscriber of the subject perhaps.
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassOther,
-			Err: fmt.Errorf("the answer is no acknowledgement of a stream: %w", err)}
+			Err: fmt.Errorf("the response is not a JetStream acknowledgment: %w", err)}
 	}
 	switch {
 	case a.Error != nil:
 		return verdict(a.Error)
 	case a.Stream == "":
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassOther,
-			Err: errors.New("the answer is no acknowledgement of a stream")}
+			Err: errors.New("the response is not a JetStream acknowledgment")}
 	case a.Seq == 0:
 		// Servers of 2.10 call a message a copy when an earlier try has only been
 		// proposed to the other replicas, which may never get it. Those before 2.10.19
@@ -128,7 +128,7 @@ func (s *Sink) notSent(err error) sink.Result {
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload):
 		return sink.Result{Status: sink.Reject, Class: sink.ClassOversize,
-			Err: fmt.Errorf("payload and headers are over the server's limit of %d bytes: %w", s.conn().MaxPayload(), err)}
+			Err: fmt.Errorf("payload and headers exceed the server's limit of %d bytes: %w", s.conn().MaxPayload(), err)}
 	case errors.Is(err, nats.ErrBadSubject):
 		return sink.Result{Status: sink.Reject, Class: sink.ClassNoTarget, Err: outrider.WithHint(err, hintStream)}
 	case errors.Is(err, nats.ErrHeadersNotSupported):
@@ -160,7 +160,7 @@ func (s *Sink) unreachable(err error) sink.Result {
 	return r
 }
 
-var errNoConnection = errors.New("nats: there is no connection to a server yet")
+var errNoConnection = errors.New("nats: not yet connected to a server")
 
 func isAuth(err error) bool {
 	return errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthExpired) ||
@@ -171,7 +171,7 @@ func isAuth(err error) bool {
 // it has no leader at the moment.
 func (s *Sink) whyNobody(ctx context.Context, subject string) sink.Result {
 	unknown := sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget,
-		Err: outrider.WithHint(fmt.Errorf("no stream has taken %q, and the user may not ask which there are", subject), hintStream)}
+		Err: outrider.WithHint(fmt.Errorf("no stream accepted subject %q, and the user lacks permission to list streams", subject), hintStream)}
 	if s.blind.Load() {
 		return unknown
 	}
@@ -186,15 +186,15 @@ func (s *Sink) whyNobody(ctx context.Context, subject string) sink.Result {
 	case errors.Is(err, jetstream.ErrStreamNotFound):
 		// It may be made at any time, as by a deploy that comes second.
 		return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget,
-			Err: outrider.WithHint(fmt.Errorf("no stream listens to %q", subject), hintStream)}
+			Err: outrider.WithHint(fmt.Errorf("no stream captures subject %q", subject), hintStream)}
 	case err == nil: // a part of the destination is down
 		return sink.Result{Status: sink.Retry, Class: sink.ClassUnreachable,
-			Err: fmt.Errorf("stream %s listens to %q and does not answer; it may have no leader", stream, subject)}
+			Err: fmt.Errorf("stream %s captures subject %q but is not responding; it may have no leader", stream, subject)}
 	case s.blind.Load():
 		return unknown
 	}
 	return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable,
-		Err: outrider.WithHint(fmt.Errorf("no stream answers for %q, and JetStream cannot be asked: %w", subject, err), hintReach)}
+		Err: outrider.WithHint(fmt.Errorf("no stream responded for subject %q, and the stream lookup failed: %w", subject, err), hintReach)}
 }
 
 // Check implements sink.Checker: a server answers and takes the login, it runs
@@ -207,7 +207,7 @@ func (s *Sink) Check(ctx context.Context) error {
 		defer cancel()
 	}
 	if err := s.conn().FlushWithContext(ctx); err != nil {
-		return fmt.Errorf("nats: no server answers: %w", s.unreachable(err).Err)
+		return fmt.Errorf("nats: cannot connect to any server: %w", s.unreachable(err).Err)
 	}
 	js, err := jetstream.New(s.conn())
 	if err != nil {
@@ -222,7 +222,7 @@ func (s *Sink) Check(ctx context.Context) error {
 		case err != nil:
 			errs = append(errs, outrider.WithHint(fmt.Errorf("nats: subject %q: %w", subject, err), hintStream))
 		case s.cfg.Stream != "" && name != s.cfg.Stream:
-			errs = append(errs, outrider.WithHint(fmt.Errorf("nats: subject %q is taken by stream %s, and not by %s", subject, name, s.cfg.Stream), hintOther))
+			errs = append(errs, outrider.WithHint(fmt.Errorf("nats: subject %q belongs to stream %s, not to the configured stream %s", subject, name, s.cfg.Stream), hintOther))
 		}
 	}
 	return errors.Join(errs...)

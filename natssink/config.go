@@ -98,18 +98,18 @@ func (c Config) validate() error {
 	var errs []string
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Sprintf(format, args...)) }
 	if len(c.URLs) == 0 {
-		bad("URLs is missing")
+		bad("URLs is required")
 	}
 	for i, u := range c.URLs {
 		if p, err := url.Parse(u); err != nil || p.Host == "" {
-			bad("URLs[%d] is %q, want nats://host:port", i, redact.URL(u))
+			bad("URLs[%d] is %q; expected nats://host:port", i, redact.URL(u))
 		}
 	}
 	if c.AckTimeout < 10*time.Millisecond {
-		bad("AckTimeout is %v, want at least 10ms", c.AckTimeout)
+		bad("AckTimeout is %v; expected at least 10ms", c.AckTimeout)
 	}
 	if c.MaxInFlight < 1 {
-		bad("MaxInFlight is %d, want at least 1", c.MaxInFlight)
+		bad("MaxInFlight is %d; expected at least 1", c.MaxInFlight)
 	}
 	ways := 0
 	for _, given := range []bool{c.User != "", c.Token != "", c.NKeyFile != "", c.CredsFile != ""} {
@@ -118,17 +118,17 @@ func (c Config) validate() error {
 		}
 	}
 	if ways > 1 {
-		bad("User, Token, NKeyFile and CredsFile exclude each other, and %d are given", ways)
+		bad("User, Token, NKeyFile and CredsFile are mutually exclusive, but %d are set", ways)
 	}
 	if p := c.InboxPrefix; strings.HasSuffix(p, ".") || strings.ContainsAny(p, " *>") {
-		bad("InboxPrefix is %q, want the beginning of a subject, such as _INBOX_relay", p)
+		bad("InboxPrefix is %q; expected a subject prefix such as _INBOX_relay", p)
 	}
 	if c.Password != "" && c.User == "" {
-		bad("Password is given without User")
+		bad("Password requires User")
 	}
 	for _, subject := range c.Subjects.Constants() {
 		if err := checkSubject(subject); err != nil {
-			bad("Subjects has a rule whose target is wrong: %v", err)
+			bad("Subjects has a rule with an invalid target: %v", err)
 		}
 	}
 	if len(errs) > 0 {

@@ -15,7 +15,7 @@ import (
 const lookupTimeout = 2 * time.Second
 
 var (
-	errLookupDenied = errors.New("the user may not publish to $JS.API.STREAM.INFO or $JS.API.STREAM.MSG.GET")
+	errLookupDenied = errors.New("the user lacks permission to publish to $JS.API.STREAM.INFO or $JS.API.STREAM.MSG.GET")
 	errConsumable   = errors.New("the original message may have been consumed or purged")
 	errSuperseded   = errors.New("the original message may have been purged, or replaced under max_msgs_per_subject")
 )

@@ -128,7 +128,7 @@ func New(cfg Config) (*Sink, error) {
 		if err == nil { // the next attempt has begun, and forgotten it
 			err = nats.ErrNoServers
 		}
-		cfg.Logger.Debug("no server answers yet; the connection is tried again and again", "error", err)
+		cfg.Logger.Debug("cannot connect to any NATS server; retrying in the background", "error", err)
 	}
 	return s, nil
 }
@@ -238,7 +238,7 @@ func (s *Sink) disconnected(err error) {
 	s.pending = map[string]*sent{}
 	s.mu.Unlock()
 	r := sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable,
-		Err: fmt.Errorf("connection lost before the acknowledgement: %w", err)}
+		Err: fmt.Errorf("connection lost before the acknowledgment: %w", err)}
 	for _, p := range lost {
 		p.c.events <- event{i: p.i, r: r}
 	}

@@ -384,7 +384,7 @@ func TestNoServerAtFirstIsSaid(t *testing.T) {
 		}
 		closeLater(t, s)
 		got := out.String() // New alone writes to it
-		if !test.said && got != "" || test.said && (strings.Count(got, "\n") != 1 || !strings.Contains(got, "no server answers yet") || !strings.Contains(got, "error=") || strings.Contains(got, `error=""`) || !strings.Contains(got, "level=DEBUG")) {
+		if !test.said && got != "" || test.said && (strings.Count(got, "\n") != 1 || !strings.Contains(got, "cannot connect") || !strings.Contains(got, "error=") || strings.Contains(got, `error=""`) || !strings.Contains(got, "level=DEBUG")) {
 			t.Errorf("%s: %q", test.name, got)
 		}
 		if strings.Contains(got, "hidden") {
@@ -471,17 +471,17 @@ func TestCheck(t *testing.T) {
 func TestConfig(t *testing.T) {
 	good := Config{URLs: []string{"nats://127.0.0.1:4222"}}
 	for field, change := range map[string]func(*Config){
-		"URLs is missing": func(c *Config) { c.URLs = nil },
-		"URLs[0]":         func(c *Config) { c.URLs = []string{"localhost"} },
-		"AckTimeout":      func(c *Config) { c.AckTimeout = -1 },
-		"MaxInFlight":     func(c *Config) { c.MaxInFlight = -1 },
-		"Subjects has":    func(c *Config) { c.Subjects = rules(t, "a b") },
-		"exclude":         func(c *Config) { c.User, c.Token = "u", "t" },
-		"Password":        func(c *Config) { c.Password = "p" },
-		"TLS":             func(c *Config) { c.TLS = &sink.TLS{CertFile: "x"} },
-		"TLS.CAFile":      func(c *Config) { c.TLS = &sink.TLS{CAFile: "/no/such/file"} },
-		"NKeyFile":        func(c *Config) { c.NKeyFile = "/no/such/file" },
-		"CredsFile":       func(c *Config) { c.CredsFile = "/no/such/file" },
+		"URLs is required": func(c *Config) { c.URLs = nil },
+		"URLs[0]":          func(c *Config) { c.URLs = []string{"localhost"} },
+		"AckTimeout":       func(c *Config) { c.AckTimeout = -1 },
+		"MaxInFlight":      func(c *Config) { c.MaxInFlight = -1 },
+		"Subjects has":     func(c *Config) { c.Subjects = rules(t, "a b") },
+		"exclude":          func(c *Config) { c.User, c.Token = "u", "t" },
+		"Password":         func(c *Config) { c.Password = "p" },
+		"TLS":              func(c *Config) { c.TLS = &sink.TLS{CertFile: "x"} },
+		"TLS.CAFile":       func(c *Config) { c.TLS = &sink.TLS{CAFile: "/no/such/file"} },
+		"NKeyFile":         func(c *Config) { c.NKeyFile = "/no/such/file" },
+		"CredsFile":        func(c *Config) { c.CredsFile = "/no/such/file" },
 	} {
 		c := good
 		change(&c)

@@ -144,10 +144,10 @@ func (c *call) prepare(m *sink.Message, msg *nats.Msg) (sink.Result, bool) {
 	msg.Header = make(nats.Header, 8+len(m.Headers))
 	add := func(name, value string) {
 		if strings.ContainsAny(value, "\r\n") || value != strings.Trim(value, " \t\n\r") {
-			err = fmt.Errorf("header %q has a line break, or a space at an end", name)
+			err = fmt.Errorf("header %q contains a line break or leading or trailing whitespace", name)
 		}
 		if strings.IndexFunc(name, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == ':' }) >= 0 {
-			err = fmt.Errorf("header %q has a name with other characters than printable ASCII, or with a space or colon", name)
+			err = fmt.Errorf("invalid header name %q: use printable ASCII without spaces or colons", name)
 		}
 		if len(name) > 5 && strings.EqualFold(name[:5], "Nats-") {
 			name = sink.HeaderPrefix + name
@@ -226,9 +226,9 @@ func (s *Sink) tellCopy(id, kept string) {
 	if before != 0 && time.Duration(now-before) < time.Minute || !s.told.CompareAndSwap(before, now) {
 		return
 	}
-	s.cfg.Logger.Warn("the stream has dropped an event for its id, which it knows from another one; perhaps there are more",
+	s.cfg.Logger.Warn("JetStream dropped a new event because its ID was already used; other events may be affected",
 		"event", id, "kept", kept,
-		"hint", "an event's id is given once, and sources that make their own ids need destinations of different names; after a destination has begun anew, as by outrider retire, what the stream has of it already is no fault")
+		"hint", "event IDs must be unique; give each source that generates its own IDs a different destination name; duplicates are expected after a destination is reset, for example by outrider retire")
 }
 
 // expire answers what has waited too long, and says when to look again.
@@ -281,13 +281,13 @@ const maxSubject = 3800
 func checkSubject(subject string) error {
 	// Beyond some 4,000 bytes the server ends the connection.
 	if len(subject) > maxSubject {
-		return fmt.Errorf("%.40q... has %d bytes, and a subject has %d at most", subject, len(subject), maxSubject)
+		return fmt.Errorf("subject %.40q... has %d bytes; the limit is %d", subject, len(subject), maxSubject)
 	}
 	bad := subject == "" || strings.HasPrefix(subject, ".") || strings.HasSuffix(subject, ".") ||
 		strings.Contains(subject, "..") || strings.ContainsAny(subject, " \t\r\n\x00*>")
 	// $ begins the server's own subjects, and commands to it.
 	if bad || strings.HasPrefix(subject, "$") || strings.HasPrefix(subject, "_INBOX.") {
-		return fmt.Errorf("%q is no subject to publish events to", subject)
+		return fmt.Errorf("invalid or reserved subject %q", subject)
 	}
 	return nil
 }
