@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	hintExchange = "make the exchange, or correct the rule that names it"
-	hintBinding  = "bind a queue to the exchange for this routing key, or correct the rule"
-	hintReach    = "check the addresses of the servers, and whether they want TLS (amqps://)"
-	hintAuth     = "check user, password and virtual host"
-	hintRights   = "allow the user to write to the exchange, and to read its name"
+	hintExchange = "declare the exchange or correct the routing rule"
+	hintBinding  = "bind a queue to the exchange for this routing key, or correct the routing rule"
+	hintReach    = "check the server addresses and whether the servers require TLS (amqps://)"
+	hintAuth     = "check the user, password and virtual host"
+	hintRights   = "grant the user permission to write to the exchange and to check that it exists (passive declare)"
 	hintBlocked  = "free memory or disk space on the server, or raise its limits"
 )
 
 var (
-	errBlocked = errors.New("the server takes no messages at the moment")
-	errNack    = errors.New("the server has not taken the message: a queue is full, or has failed")
-	errStopped = errors.New("the call was ended before this message was sent")
-	errCut     = errors.New("the call was ended while this message was on its way")
-	errTimeout = errors.New("no confirm in time")
-	errRetired = errors.New("the channel has been closed, as nothing was sent on it")
+	errBlocked = errors.New("the server has blocked publishing")
+	errNack    = errors.New("the server rejected the message (nack): a queue is full or has failed")
+	errStopped = errors.New("publish canceled before the message was sent")
+	errCut     = errors.New("publish canceled while the message was in flight")
+	errTimeout = errors.New("timed out waiting for the publisher confirm")
+	errRetired = errors.New("the channel was closed because it was idle")
 )
 
 // String is the place as rules write it.
@@ -67,9 +67,9 @@ func lost(why *amqp.Error, works bool, maxBytes, size int) sink.Result {
 	case why.Code == amqp.NotFound:
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassNoTarget, Err: outrider.WithHint(why, hintExchange)}
 	case why.Code == amqp.PreconditionFailed:
-		return sink.Result{Status: sink.Unknown, Class: sink.ClassOther, Err: fmt.Errorf("lost with another message, which the server did not take: %w", why)}
+		return sink.Result{Status: sink.Unknown, Class: sink.ClassOther, Err: fmt.Errorf("the channel was closed because the server rejected another message: %w", why)}
 	}
-	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("the connection was lost before the confirm: %w", why)}
+	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("connection lost before the publisher confirm: %w", why)}
 }
 
 // Check implements sink.Checker: a server answers and takes the login, and what the rules

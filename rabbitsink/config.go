@@ -68,27 +68,27 @@ func (c Config) validate() error {
 	var errs []string
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Sprintf(format, args...)) }
 	if len(c.URLs) == 0 {
-		bad("URLs is missing")
+		bad("URLs is required")
 	}
 	for i, u := range c.URLs {
 		if p, err := url.Parse(u); err != nil || p.Host == "" || p.Scheme != "amqp" && p.Scheme != "amqps" {
-			bad("URLs[%d] is wrong, want amqp://host:5672/vhost or amqps://host:5671/vhost", i) // it may hold a password
+			bad("URLs[%d] is invalid; expected amqp://host:5672/vhost or amqps://host:5671/vhost", i) // it may hold a password
 		} else if c.TLS != nil && p.Scheme != "amqps" {
-			bad("URLs[%d] begins with amqp://, and with TLS it has to be amqps://", i)
+			bad("URLs[%d] uses amqp://, but TLS requires amqps://", i)
 		}
 	}
 	if c.ConfirmTimeout < 10*time.Millisecond {
-		bad("ConfirmTimeout is %v, want at least 10ms", c.ConfirmTimeout)
+		bad("ConfirmTimeout is %v; expected at least 10ms", c.ConfirmTimeout)
 	}
 	if c.MaxInFlight < 1 {
-		bad("MaxInFlight is %d, want at least 1", c.MaxInFlight)
+		bad("MaxInFlight is %d; expected at least 1", c.MaxInFlight)
 	}
 	if c.Password != "" && c.User == "" {
-		bad("Password is given without User")
+		bad("Password requires User")
 	}
 	for _, to := range c.Places.Constants() {
 		if _, err := parsePlace(to); err != nil {
-			bad("Places has a rule whose target is wrong: %v", err)
+			bad("Places has a rule with an invalid target: %v", err)
 		}
 	}
 	if len(errs) > 0 {
@@ -108,9 +108,9 @@ func parsePlace(to string) (place, error) {
 	exchange, key, _ := strings.Cut(to, "/")
 	switch {
 	case exchange == "" && key == "":
-		return place{}, fmt.Errorf("%q names neither an exchange nor a queue: want EXCHANGE/ROUTING_KEY or /QUEUE", to)
+		return place{}, fmt.Errorf("%q names neither an exchange nor a queue; expected EXCHANGE/ROUTING_KEY or /QUEUE", to)
 	case len(exchange) > maxName, len(key) > maxName:
-		return place{}, fmt.Errorf("%.40q... is too long: an exchange and a routing key have %d bytes at most", to, maxName)
+		return place{}, fmt.Errorf("%.40q... is too long: exchange names and routing keys are limited to %d bytes", to, maxName)
 	}
 	return place{exchange, key}, nil
 }

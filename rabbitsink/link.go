@@ -100,7 +100,7 @@ func (l *link) ask(ctx context.Context, what string, f func() (any, error)) (any
 	}
 }
 
-var errSilent = errors.New("the server does not answer")
+var errSilent = errors.New("the server is not responding")
 
 func (l *link) open(exchange string) (*channel, error) {
 	c, err := l.conn.Channel()

@@ -174,7 +174,7 @@ func (c *call) cut() {
 	c.q.Stop(sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped})
 }
 
-var errNoRoom = errors.New("the headers have more bytes than the server takes")
+var errNoRoom = errors.New("the headers exceed the server's frame size")
 
 // prepare makes the message, and finds what AMQP cannot carry.
 func (c *call) prepare(i int) (*amqp.Publishing, sink.Result, bool) {
@@ -199,7 +199,7 @@ func (c *call) prepare(i int) (*amqp.Publishing, sink.Result, bool) {
 			name = sink.HeaderPrefix + name
 		}
 		if len(name) > maxName {
-			err = fmt.Errorf("header %.40q... has a name of more than %d bytes", name, maxName)
+			err = fmt.Errorf("header name %.40q... exceeds %d bytes", name, maxName)
 		}
 		headers[name] = value
 		size += len(name) + len(value) + 6
@@ -213,7 +213,7 @@ func (c *call) prepare(i int) (*amqp.Publishing, sink.Result, bool) {
 	}
 	// They have to fit into one frame, together with the properties.
 	if frame := c.l.conn.Config.FrameSize; frame > 0 && size > frame-2000 {
-		return reject(sink.ClassInvalid, fmt.Errorf("%w: %d of %d", errNoRoom, size, frame-2000))
+		return reject(sink.ClassInvalid, fmt.Errorf("%w: %d bytes, limit %d", errNoRoom, size, frame-2000))
 	}
 	return &amqp.Publishing{
 		Headers: headers, Body: m.Payload, DeliveryMode: amqp.Persistent, Timestamp: m.CreatedAt,

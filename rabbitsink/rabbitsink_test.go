@@ -185,13 +185,13 @@ func TestBlocked(t *testing.T) {
 func TestConfig(t *testing.T) {
 	url := []string{"amqp://h"}
 	for want, cfg := range map[string]Config{
-		"URLs is missing": {},
-		"URLs[0]":         {URLs: []string{"http://h"}},
-		"with TLS":        {URLs: url, TLS: &sink.TLS{}},
-		"ConfirmTimeout":  {URLs: url, ConfirmTimeout: 1},
-		"MaxInFlight":     {URLs: url, MaxInFlight: -1},
-		"Password":        {URLs: url, Password: "x"},
-		"TLS has one of":  {URLs: []string{"amqps://h"}, TLS: &sink.TLS{KeyFile: "x"}},
+		"URLs is required": {},
+		"URLs[0]":          {URLs: []string{"http://h"}},
+		"TLS requires":     {URLs: url, TLS: &sink.TLS{}},
+		"ConfirmTimeout":   {URLs: url, ConfirmTimeout: 1},
+		"MaxInFlight":      {URLs: url, MaxInFlight: -1},
+		"Password":         {URLs: url, Password: "x"},
+		"set together":     {URLs: []string{"amqps://h"}, TLS: &sink.TLS{KeyFile: "x"}},
 	} {
 		if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
