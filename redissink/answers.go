@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	hintReach  = "check the addresses of the servers, and whether they want TLS"
-	hintAuth   = "check user and password"
-	hintRights = "allow the user XADD on the stream"
-	hintMemory = "free memory, or raise maxmemory: nothing is lost meanwhile"
-	hintType   = "name another stream: what is there is none"
-	hintEvict  = "set maxmemory-policy to noeviction, or to a volatile one: this one deletes whole streams, with what nobody has read"
+	hintReach  = "check the server addresses and whether the servers require TLS"
+	hintAuth   = "check the user and password"
+	hintRights = "grant the user permission to run XADD on the stream"
+	hintMemory = "free memory on the server or raise maxmemory; events wait in the outbox until then"
+	hintType   = "the Redis key exists but is not a stream; use a different stream name"
+	hintEvict  = "set maxmemory-policy to noeviction or a volatile-* policy; allkeys-* policies can evict entire streams, including unread entries"
 )
 
 var (
-	errNoName  = errors.New("the stream has no name")
-	errStopped = errors.New("the call was ended before this message was sent")
-	errCut     = errors.New("the call was ended while this message was on its way")
-	errFew     = errors.New("fewer replicas have the message than are asked for")
+	errNoName  = errors.New("the stream name is empty")
+	errStopped = errors.New("publish canceled before the message was sent")
+	errCut     = errors.New("publish canceled while the message was in flight")
+	errFew     = errors.New("fewer replicas than required acknowledged the message")
 )
 
 // verdict sorts what went wrong with a message.
@@ -44,7 +44,7 @@ func verdict(ctx context.Context, err error) sink.Result {
 	case errors.As(err, &network) && network.Timeout():
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: err}
 	}
-	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("connection lost before the answer: %w", err)}
+	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("connection lost before the response: %w", err)}
 }
 
 // refusal sorts what a server has answered.

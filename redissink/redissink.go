@@ -128,33 +128,33 @@ func (c Config) validate() error {
 	var errs []string
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Sprintf(format, args...)) }
 	if len(c.Addresses) == 0 {
-		bad("Addresses is missing")
+		bad("Addresses is required")
 	}
 	for i, a := range c.Addresses {
 		if _, port, err := net.SplitHostPort(a); err != nil || port == "" || strings.Contains(a, "@") {
-			bad("Addresses[%d] is %q, want host:port", i, redact.URL(a))
+			bad("Addresses[%d] is %q; expected host:port", i, redact.URL(a))
 		}
 	}
 	if c.Cluster && c.Master != "" {
-		bad("Cluster and Master exclude each other")
+		bad("Cluster and Master are mutually exclusive")
 	}
 	if c.Cluster && c.Database != 0 {
-		bad("Database is %d, and a cluster has 0 alone", c.Database)
+		bad("Database is %d, but Redis Cluster supports only database 0", c.Database)
 	}
 	if c.Cluster && c.Replicas > 0 {
-		bad("Replicas is %d, and a cluster cannot be asked for them", c.Replicas)
+		bad("Replicas is %d, but waiting for replicas is not supported with Cluster", c.Replicas)
 	}
 	if c.Database < 0 || c.MaxLen < 0 || c.Replicas < 0 {
 		bad("Database, MaxLen and Replicas cannot be negative")
 	}
 	if c.Timeout < 10*time.Millisecond {
-		bad("Timeout is %v, want at least 10ms", c.Timeout)
+		bad("Timeout is %v; expected at least 10ms", c.Timeout)
 	}
 	if c.MaxInFlight < 1 {
-		bad("MaxInFlight is %d, want at least 1", c.MaxInFlight)
+		bad("MaxInFlight is %d; expected at least 1", c.MaxInFlight)
 	}
 	if c.User != "" && c.Password == "" || c.SentinelUser != "" && c.SentinelPassword == "" {
-		bad("a user is given without a password")
+		bad("a user is set without a password")
 	}
 	if len(errs) > 0 {
 		return errors.New("redissink: config: " + strings.Join(errs, "; "))

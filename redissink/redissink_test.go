@@ -80,16 +80,16 @@ func TestMaxLen(t *testing.T) {
 func TestConfig(t *testing.T) {
 	one := []string{"h:1"}
 	for want, cfg := range map[string]Config{
-		"Addresses is missing": {},
-		"Addresses[0]":         {Addresses: []string{"h"}},
-		"exclude each other":   {Addresses: one, Cluster: true, Master: "m"},
-		"Database":             {Addresses: []string{"h:1", "h:2"}, Database: 1},
-		"Replicas":             {Addresses: one, Cluster: true, Replicas: 1},
-		"negative":             {Addresses: one, MaxLen: -1},
-		"Timeout":              {Addresses: one, Timeout: 1},
-		"MaxInFlight":          {Addresses: one, MaxInFlight: -1},
-		"without a password":   {Addresses: one, User: "u"},
-		"TLS":                  {Addresses: one, TLS: &sink.TLS{KeyFile: "x"}},
+		"Addresses is required": {},
+		"Addresses[0]":          {Addresses: []string{"h"}},
+		"mutually exclusive":    {Addresses: one, Cluster: true, Master: "m"},
+		"Database":              {Addresses: []string{"h:1", "h:2"}, Database: 1},
+		"Replicas":              {Addresses: one, Cluster: true, Replicas: 1},
+		"negative":              {Addresses: one, MaxLen: -1},
+		"Timeout":               {Addresses: one, Timeout: 1},
+		"MaxInFlight":           {Addresses: one, MaxInFlight: -1},
+		"without a password":    {Addresses: one, User: "u"},
+		"TLS":                   {Addresses: one, TLS: &sink.TLS{KeyFile: "x"}},
 	} {
 		if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
