@@ -54,7 +54,7 @@ var _ sink.Sink = (*Sink)(nil)
 // New makes a Sink.
 func New(cfg Config) (*Sink, error) {
 	if cfg.Do == nil || cfg.Concurrency < 0 || cfg.Timeout < 0 {
-		return nil, errors.New("tasksink: Config.Do is needed, Concurrency and Timeout cannot be negative")
+		return nil, errors.New("tasksink: Config.Do is required, and Concurrency and Timeout must not be negative")
 	}
 	if cfg.Concurrency == 0 {
 		cfg.Concurrency = 16
@@ -75,9 +75,9 @@ func (s *Sink) Capabilities() sink.Capabilities { return sink.Capabilities{Order
 func (s *Sink) Close(context.Context) error { return nil }
 
 var (
-	errStopped = errors.New("the call was ended before this event was handled")
-	errLate    = errors.New("the handler has not returned in time")
-	errBusy    = errors.New("an earlier event of the key is still being handled")
+	errStopped = errors.New("publish canceled before the event was handled")
+	errLate    = errors.New("the handler timed out")
+	errBusy    = errors.New("an earlier event with the same key is still being handled")
 )
 
 // Publish implements sink.Sink.
@@ -151,7 +151,7 @@ func (s *Sink) handle(ctx context.Context, m sink.Message, maySend func() bool) 
 func (s *Sink) call(ctx context.Context, m sink.Message) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.cfg.Logger.Error("the handler of an event has panicked", "id", m.ID, "panic", p, "stack", string(debug.Stack()))
+			s.cfg.Logger.Error("event handler panicked", "id", m.ID, "panic", p, "stack", string(debug.Stack()))
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
