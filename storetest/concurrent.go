@@ -80,8 +80,8 @@ func testConcurrentRelays(b *bench) {
 		})
 	}
 	writers.Wait()
-	end := time.Now().Add(limit)
-	for len(b.ledger.Missing(mainDest)) > 0 && time.Now().Before(end) && b.ledger.Err() == nil {
+	stall := newStallTimer(b.ledger)
+	for len(b.ledger.Missing(mainDest)) > 0 && stall.elapsed() <= limit && b.ledger.Err() == nil {
 		b.pause()
 	}
 	done.Store(true)

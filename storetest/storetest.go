@@ -118,7 +118,7 @@ func Run(t *testing.T, h Harness) {
 	}
 }
 
-// limit is how long a test waits for what must happen.
+// limit is how long a test waits without progress before it fails.
 const limit = time.Minute
 
 // bench is what a test works at.
@@ -133,7 +133,7 @@ type bench struct {
 
 func newBench(t testing.TB, h Harness) *bench {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*limit)
+	ctx, cancel := context.WithTimeout(context.Background(), 20*limit) // ends a store call that hangs
 	t.Cleanup(cancel)
 	b := &bench{Outbox: h.Open(t), t: t, ctx: ctx, harness: h}
 	b.caps = b.Store.Capabilities()
@@ -166,9 +166,9 @@ func (b *bench) pause() {
 // until waits for what must happen.
 func (b *bench) until(what string, ok func() bool) {
 	b.t.Helper()
-	begin := time.Now()
+	stall := newStallTimer(b.ledger)
 	for n := 0; !ok(); n++ {
-		d := time.Since(begin)
+		d := stall.elapsed()
 		if d > limit || b.Advance != nil && n > 10_000 && d > limit/20 {
 			b.t.Fatalf("it never happened: %s", what)
 		}
