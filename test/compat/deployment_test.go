@@ -1,0 +1,194 @@
+package compat
+
+import (
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "modernc.org/sqlite"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/mystore"
+)
+
+// deployment is a database with a native outbox, an adopted table, tasks and an
+// inbox, and a configuration that delivers both tables to a webhook.
+type deployment struct {
+	t                   *testing.T
+	db                  *sql.DB
+	dsn, config, listen string
+	webhook             webhook
+	lastAdoptedID       int
+}
+
+const configTemplate = `
+listen: %[1]s
+relay: {grace: 5s}
+sources:
+  - {name: native, %[2]s}
+  - name: adopted
+    %[2]s
+    table:
+      name: shop_outbox
+      aggregate_id: order_id
+      type: event_type
+      payload: payload
+      attempts: attempts
+      status: {pending: NEW, published: SENT, failed: DEAD}
+destinations:
+  - {name: native, source: native, %[3]s}
+  - {name: adopted, source: adopted, %[3]s}
+`
+
+func newDeployment(t *testing.T, database string) *deployment {
+	t.Helper()
+	d := &deployment{t: t, config: filepath.Join(t.TempDir(), "outrider.yaml"), listen: fmt.Sprint("127.0.0.1:", testdb.FreePort(t))}
+	var source string
+	var err error
+	switch database {
+	case "Postgres":
+		d.dsn = testdb.Postgres(t)
+		source = fmt.Sprintf("postgres: {dsn: %q}", d.dsn)
+		d.db, err = sql.Open("pgx", d.dsn)
+	case "MySQL":
+		d.dsn = testdb.MySQL(t)
+		source = fmt.Sprintf("mysql: {dsn: %q}", d.dsn)
+		d.db, err = mystore.OpenDB(d.dsn)
+	default:
+		path := filepath.Join(t.TempDir(), "shop.db")
+		d.dsn, source = "sqlite:"+path, fmt.Sprintf("sqlite: {path: %q}", path)
+		d.db, err = sql.Open("sqlite", "file:"+path+"?_pragma=busy_timeout(60000)")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { d.db.Close() })
+	d.exec(`create table shop_outbox (id bigint primary key, order_id varchar(40), event_type varchar(40),
+		payload text, status varchar(10) not null, attempts int not null)`)
+	server := httptest.NewServer(&d.webhook)
+	t.Cleanup(server.Close)
+	destination := fmt.Sprintf("to: %q, from: earliest, http: {allow: [127.0.0.1/32]}, retry: {immediate: 0, base: 10h, cap: 10h}", server.URL)
+	writeFile(t, d.config, fmt.Sprintf(configTemplate, d.listen, source, destination))
+	return d
+}
+
+func (d *deployment) exec(query string) {
+	d.t.Helper()
+	if _, err := d.db.ExecContext(d.t.Context(), query); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d *deployment) app(b build, args ...string) string {
+	d.t.Helper()
+	return b.run(d.t, "app", append([]string{d.dsn}, args...)...)
+}
+
+func (d *deployment) migrate(b build) {
+	d.t.Helper()
+	for _, set := range []string{"stream", "rows", "tasks", "inbox"} {
+		b.run(d.t, "outrider", "migrate", "up", "--db", d.dsn, "--set", set)
+		b.run(d.t, "outrider", "migrate", "status", "--db", d.dsn, "--set", set)
+	}
+}
+
+// enqueue adds the events native-NAME and adopted-NAME. That name is both the
+// type and the payload.
+func (d *deployment) enqueue(b build, key, name string) {
+	d.t.Helper()
+	d.app(b, "event", key, "native-"+name)
+	d.lastAdoptedID++
+	d.exec(fmt.Sprintf(`insert into shop_outbox values (%d, '%s', 'adopted-%[3]s', 'adopted-%[3]s', 'NEW', 0)`, d.lastAdoptedID, key, name))
+}
+
+// startRelay returns a function that signals the relay and waits for its exit.
+func (d *deployment) startRelay(b build) (stop func(os.Signal) error) {
+	d.t.Helper()
+	cmd := exec.CommandContext(d.t.Context(), filepath.Join(b.bin, "outrider"), "run", "-c", d.config)
+	cmd.Stderr = d.t.Output()
+	if err := cmd.Start(); err != nil {
+		d.t.Fatal(err)
+	}
+	d.t.Cleanup(func() { _ = cmd.Wait() })
+	return func(signal os.Signal) error {
+		if err := cmd.Process.Signal(signal); err != nil {
+			return err
+		}
+		return cmd.Wait()
+	}
+}
+
+// operate runs an operator command on the source native, adopted or task.
+func (d *deployment) operate(b build, source string, args ...string) string {
+	d.t.Helper()
+	if source == "task" {
+		return b.run(d.t, "outrider", append(args, "--db", d.dsn, "--tasks")...)
+	}
+	return b.run(d.t, "outrider", append(args, "-c", d.config, "--source", source)...)
+}
+
+type entry struct {
+	Row, Type, Key, State, Reason, Class, Message string
+	EventID                                       string `json:"event_id"`
+	Attempts                                      int
+}
+
+// list returns every event and task by name.
+func (d *deployment) list(b build) map[string]entry {
+	d.t.Helper()
+	entries := map[string]entry{}
+	for _, source := range []string{"native", "adopted", "task"} {
+		var page struct{ Entries []entry }
+		if err := json.Unmarshal([]byte(d.operate(b, source, "list", "-o", "json")), &page); err != nil {
+			d.t.Fatal(err)
+		}
+		for _, e := range page.Entries {
+			entries[e.Type] = e
+		}
+	}
+	return entries
+}
+
+// awaitStates waits until the events in want, named without their source, have
+// those states in every source, and all other events are PUBLISHED.
+func (d *deployment) awaitStates(b build, want map[string]string) {
+	d.t.Helper()
+	await(d.t, func() string {
+		wrong := d.list(b)
+		maps.DeleteFunc(wrong, func(name string, e entry) bool {
+			_, name, _ = strings.Cut(name, "-")
+			state, listed := want[name]
+			return e.State == state || e.State+": "+e.Reason == state || !listed && e.State == "PUBLISHED"
+		})
+		if len(wrong) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("states %v, got %+v", want, wrong)
+	})
+}
+
+// await polls until pending returns "". It fails if pending reports nothing new
+// for two minutes.
+func await(t *testing.T, pending func() string) {
+	t.Helper()
+	seen := map[string]bool{}
+	for changed := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		switch what := pending(); {
+		case what == "":
+			return
+		case !seen[what]:
+			seen[what], changed = true, time.Now()
+		case time.Since(changed) > 2*time.Minute:
+			t.Fatalf("still waiting for %s", what)
+		}
+	}
+}

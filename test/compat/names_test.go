@@ -1,0 +1,149 @@
+package compat
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// missing returns the elements of want that are not in got.
+func missing(want, got []string) []string {
+	return slices.DeleteFunc(slices.Clone(want), func(s string) bool { return slices.Contains(got, s) })
+}
+
+// requireKept checks that the current build has every released name. The examples
+// show that the names were collected at all.
+func requireKept(t *testing.T, released, current []string, examples ...string) {
+	t.Helper()
+	for _, example := range examples {
+		if !strings.Contains(strings.Join(released, "\n"), example) {
+			t.Errorf("%q is not among the released names: %q", example, released)
+		}
+	}
+	for _, name := range missing(released, current) {
+		t.Errorf("removed or changed since the release: %s", name)
+	}
+}
+
+var (
+	helpCommand  = regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z]+)*)  +\S`)
+	helpFlag     = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[a-z-]+)`)
+	helpVariable = regexp.MustCompile(`\(\$OUTRIDER_\w+\)`)
+)
+
+// commandLine lists a command's flags, environment variables and subcommands.
+func (b build) commandLine(t *testing.T, command string) []string {
+	t.Helper()
+	help := b.run(t, "outrider", append(strings.Fields(command), "--help")...)
+	names := []string{command}
+	for _, m := range helpFlag.FindAllStringSubmatch(help, -1) {
+		names = append(names, command+" "+m[2])
+		if m[1] != "" {
+			names = append(names, command+" "+m[2]+" as "+m[1])
+		}
+	}
+	for _, variable := range helpVariable.FindAllString(help, -1) {
+		names = append(names, command+" "+variable)
+	}
+	for _, m := range helpCommand.FindAllStringSubmatch(help, -1) {
+		if m[1] != command && strings.HasPrefix(m[1], command) {
+			names = append(names, b.commandLine(t, m[1])...)
+		}
+	}
+	return names
+}
+
+func TestCommandsAndFlags(t *testing.T) {
+	released, current := builds(t)
+	requireKept(t, released.commandLine(t, ""), current.commandLine(t, ""),
+		"migrate down --force", "run --config as -c", "run ($OUTRIDER_CONFIG)")
+}
+
+func TestConfigurationKeysAndLibraryMetrics(t *testing.T) {
+	released, current := builds(t)
+	requireKept(t, strings.Split(released.run(t, "names"), "\n"), strings.Split(current.run(t, "names"), "\n"),
+		"key sources.table.status.pending", "key destinations.from defaults to now", "outrider_events_total")
+}
+
+// jsonStructs returns the JSON field names of each struct in the program, by
+// source position.
+func (b build) jsonStructs(t *testing.T) map[string][]string {
+	t.Helper()
+	files := mustExecute(t, b.source, "go", "list", "-buildvcs=false", "-deps", "-f",
+		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`, "./cmd/outrider")
+	structs := map[string][]string{}
+	positions := token.NewFileSet()
+	for path := range strings.SplitSeq(files, "\n") {
+		file, err := parser.ParseFile(positions, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			if s, ok := node.(*ast.StructType); ok {
+				structs[positions.Position(s.Pos()).String()] = jsonNames(s)
+			}
+		}
+	}
+	return structs
+}
+
+func jsonNames(s *ast.StructType) (names []string) {
+	for _, field := range s.Fields.List {
+		if field.Tag == nil {
+			continue
+		}
+		tag := reflect.StructTag(strings.Trim(field.Tag.Value, "`")).Get("json")
+		if name, _, _ := strings.Cut(tag, ","); name != "" && name != "-" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Structs are matched by their fields, so they can be moved and renamed. This
+// covers the optional fields that the commands of TestOutputs do not print.
+func TestJSONFields(t *testing.T) {
+	released, current := builds(t)
+	candidates := current.jsonStructs(t)
+	var all []string
+	for position, want := range released.jsonStructs(t) {
+		all = append(all, want...)
+		closest := want
+		for _, got := range candidates {
+			if lost := missing(want, got); len(lost) < len(closest) {
+				closest = lost
+			}
+		}
+		if len(closest) > 0 {
+			t.Errorf("the released struct at %s has lost the JSON fields %q", position, closest)
+		}
+	}
+	if !slices.Contains(all, "payload_base64") {
+		t.Errorf("payload_base64 is not among the released fields: %q", all)
+	}
+}
+
+func TestReleasedMigrationsAreUnchanged(t *testing.T) {
+	released, current := builds(t)
+	paths, err := filepath.Glob(filepath.Join(released.source, "migrate", "*", "0*.sql"))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no released migrations: %v", err)
+	}
+	for _, path := range paths {
+		want, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		name := strings.TrimPrefix(path, released.source)
+		if got, err := os.ReadFile(filepath.Join(current.source, name)); err != nil || string(got) != string(want) {
+			t.Errorf("%s differs from the release (%v); add a migration instead", name, err)
+		}
+	}
+}
