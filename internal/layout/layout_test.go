@@ -21,7 +21,7 @@ const module = "github.com/outrider-dev/outrider"
 // import. Both sides are regular expressions that match a whole path.
 var importRules = []struct{ layer, denied, reason string }{
 	{`\.`, `.*`, "applications that only enqueue link nothing else"},
-	{`store|sink|route|inbox|outriderpgx`, `[^.].*`, "it depends only on the root package"},
+	{`store|sink|route|inbox|outriderpgx`, `[a-z]+`, "of the public packages it depends only on the root"},
 	{`relay|task|migrate|storetest|sinktest`, `.+store|.+sink|relayprom`, "it works with any driver"},
 	{`.+store`, `.*sink|relay.*`, "stores are independent of delivery"},
 	{`.+sink`, `.*store|relay.*|migrate`, "sinks are independent of storage and the relay"},
