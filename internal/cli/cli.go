@@ -273,7 +273,7 @@ func (a *app) fail(err error, code int) int {
 	hint := runnable(outrider.Hint(err), a.flags)
 	if errors.As(err, &invalid) && hint == "" {
 		hint = "docs/CONFIG.md tells each key with its default"
-		other := func(p config.Problem) bool { return !strings.Contains(p.Message, "environment variable") }
+		other := func(p config.Problem) bool { return !p.MissingVariable }
 		if !slices.ContainsFunc(invalid.Problems, other) {
 			hint = "set it where this command runs, as in NAME=value outrider ..."
 		}

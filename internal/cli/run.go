@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
@@ -56,10 +55,9 @@ func (c *runCmd) Run(a *app) error {
 		a.file = s
 	}
 	err = a.relay(cfg, c.Strict, "outrider status"+s.flags())
-	for _, src := range cfg.Sources {
-		if err != nil && a.flags == "" && strings.HasPrefix(err.Error(), "source "+src.Name+": ") {
-			a.flags = s.of(src.Name, true).flags()
-		}
+	var failed *daemon.SourceError
+	if a.flags == "" && errors.As(err, &failed) {
+		a.flags = s.of(failed.Source, true).flags()
 	}
 	return err
 }

@@ -73,6 +73,11 @@ func (d *decoder) fail(at position, path, format string, args ...any) {
 	})
 }
 
+// markMissingVariable sets MissingVariable on the most recent problem.
+func (d *decoder) markMissingVariable(missing bool) {
+	d.problems[len(d.problems)-1].MissingVariable = missing
+}
+
 // structure fills a struct from a map. Nothing is the same as an empty map.
 func (d *decoder) structure(n *node, v reflect.Value, path string) {
 	if n.kind != mapping && n.kind != null {
@@ -170,10 +175,12 @@ func (d *decoder) field(n *node, v reflect.Value, tag reflect.StructTag, path st
 		text, err := interpolate(n.text, d.lookup)
 		if err != nil {
 			d.fail(n.position, path, "%v", err)
+			d.markMissingVariable(errors.As(err, new(unsetError)))
 			return
 		}
-		if w := whence(n); text == "" && w != "" && (t.Kind() != reflect.String && isPlain(t) || t == pathType && tag.Get("needed") != "") {
+		if w, isVariable := whence(n); text == "" && w != "" && (t.Kind() != reflect.String && isPlain(t) || t == pathType && tag.Get("needed") != "") {
 			d.fail(n.position, path, "is empty%s", w)
+			d.markMissingVariable(isVariable)
 			return
 		}
 		d.scalar(&node{position: n.position, text: text}, v, tag, path)
@@ -235,6 +242,7 @@ func (d *decoder) secret(n *node, v reflect.Value, path string) {
 		var err error
 		if text, err = interpolate(n.text, d.lookup); err != nil {
 			d.fail(n.position, path, "%v", err)
+			d.markMissingVariable(errors.As(err, new(unsetError)))
 			return
 		}
 	case mapping:
@@ -247,7 +255,9 @@ func (d *decoder) secret(n *node, v reflect.Value, path string) {
 		return
 	}
 	if text == "" {
-		d.fail(n.position, path, "is empty%s", whence(n))
+		w, isVariable := whence(n)
+		d.fail(n.position, path, "is empty%s", w)
+		d.markMissingVariable(isVariable)
 		return
 	}
 	for _, s := range dsnSecrets(text) {
@@ -262,19 +272,19 @@ func isPlain(t reflect.Type) bool {
 }
 
 // whence says what a text that turned out empty was taken from.
-func whence(n *node) string {
+func whence(n *node) (origin string, isVariable bool) {
 	name := n.text
 	switch {
 	case n.kind == mapping && n.entries[0].key == "env":
 		name = n.entries[0].value.text
 	case n.kind == mapping:
-		return ": so is the file " + n.entries[0].value.text
+		return ": so is the file " + n.entries[0].value.text, false
 	case !strings.HasPrefix(name, "${") || strings.Count(name, "${") > 1 || !strings.HasSuffix(name, "}"):
-		return ""
+		return "", false
 	default:
 		name, _, _ = strings.Cut(strings.Trim(name, "${}"), ":-")
 	}
-	return ": the environment variable " + name + " has no value"
+	return ": the environment variable " + name + " has no value", true
 }
 
 func (d *decoder) reference(n *node, path string) (string, bool) {
@@ -289,6 +299,7 @@ func (d *decoder) reference(n *node, path string) (string, bool) {
 		text, ok := d.lookup(e.value.text)
 		if !ok {
 			d.fail(e.position, path, "the environment variable %s is not set", e.value.text)
+			d.markMissingVariable(true)
 		}
 		return text, ok
 	case "file":

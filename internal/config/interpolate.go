@@ -35,6 +35,9 @@ func interpolate(s string, lookup func(string) (string, bool)) (string, error) {
 	}
 }
 
+// unsetError reports an environment variable that is not set.
+type unsetError struct{ error }
+
 func variable(s string, lookup func(string) (string, bool)) (string, error) {
 	name, fallback, hasFallback := strings.Cut(s, ":-")
 	if !isName(name) {
@@ -45,7 +48,7 @@ func variable(s string, lookup func(string) (string, bool)) (string, error) {
 	case hasFallback && value == "":
 		return fallback, nil
 	case !ok:
-		return "", fmt.Errorf("the environment variable %s is not set; set it, or write ${%s:-default}", name, name)
+		return "", unsetError{fmt.Errorf("the environment variable %s is not set; set it, or write ${%s:-default}", name, name)}
 	}
 	return value, nil
 }

@@ -12,6 +12,8 @@ type Problem struct {
 	Column  int    `json:"column,omitempty"`
 	Path    string `json:"path,omitempty"` // such as destinations[0].kafka.brokers
 	Message string `json:"message"`
+	// MissingVariable reports that the cause is an unset or empty environment variable.
+	MissingVariable bool `json:"-"`
 }
 
 // Error is everything that is wrong with a file, in its order.

@@ -58,7 +58,7 @@ func (d *Daemon) openSinks(ctx context.Context, o Options) (map[string]sink.Sink
 			err = unusable[i]
 		}
 		if err != nil {
-			return nil, outrider.WithHint(fmt.Errorf("source %s: destination %s: %w", dest.Source, dest.Name, err), outrider.Hint(err))
+			return nil, outrider.WithHint(&SourceError{dest.Source, fmt.Errorf("destination %s: %w", dest.Name, err)}, outrider.Hint(err))
 		}
 	}
 	if ctx.Err() != nil { // no wonder that nobody has answered

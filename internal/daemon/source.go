@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -141,10 +140,20 @@ func (s *source) serve(ctx context.Context) error {
 	return err
 }
 
+// SourceError is an error that concerns one source.
+type SourceError struct {
+	Source string
+	Err    error
+}
+
+func (e *SourceError) Error() string { return "source " + e.Source + ": " + e.Err.Error() }
+
+func (e *SourceError) Unwrap() error { return e.Err }
+
 // failed notes why the source is not served, and says of which it is.
 func (s *source) failed(err error) error {
 	err = explain(err)
-	err = outrider.WithHint(fmt.Errorf("source %s: %w", s.conf.Name, err), outrider.Hint(err))
+	err = outrider.WithHint(&SourceError{s.conf.Name, err}, outrider.Hint(err))
 	s.failure.Store(&err)
 	return err
 }
