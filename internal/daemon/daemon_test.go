@@ -204,7 +204,7 @@ func TestStartErrorsOfPostgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("changed tables", source(dsn)+toLog, "changed by something else")
-	if _, err := conn.Exec(t.Context(), "update outbox_migrations set version = version + 1"); err != nil {
+	if _, err := conn.Exec(t.Context(), "update outbox_migrations set version = version + 10"); err != nil {
 		t.Fatal(err)
 	}
 	check("newer schema", source(dsn)+toLog, "newer than this program")
