@@ -22,20 +22,20 @@ import (
 func TestConfig(t *testing.T) {
 	good := Config{Brokers: []string{"127.0.0.1:9092"}}
 	for field, change := range map[string]func(*Config){
-		"Brokers is missing": func(c *Config) { c.Brokers = nil },
-		"Brokers[0]":         func(c *Config) { c.Brokers = []string{"localhost"} },
-		"Compression":        func(c *Config) { c.Compression = "brotli" },
-		"Partitioner":        func(c *Config) { c.Partitioner = "murmur3" },
-		"Timestamp":          func(c *Config) { c.Timestamp = "now" },
-		"Linger":             func(c *Config) { c.Linger = -1 },
-		"DeliveryTimeout":    func(c *Config) { c.DeliveryTimeout = 1 },
-		"TopicRefresh":       func(c *Config) { c.TopicRefresh = -1 },
-		"MaxMessageBytes":    func(c *Config) { c.MaxMessageBytes = 1 },
-		"TLS":                func(c *Config) { c.TLS = &sink.TLS{KeyFile: "x"} },
-		"TLS.CAFile":         func(c *Config) { c.TLS = &sink.TLS{CAFile: "/no/such/file"} },
-		"SASL.Mechanism":     func(c *Config) { c.SASL = &SASL{Mechanism: "GSSAPI", User: "u", Password: "p"} },
-		"Topics has":         func(c *Config) { c.Topics = rules(t, "", "no topic") },
-		"SASL needs":         func(c *Config) { c.SASL = &SASL{Mechanism: "PLAIN", User: "u"} },
+		"Brokers is required": func(c *Config) { c.Brokers = nil },
+		"Brokers[0]":          func(c *Config) { c.Brokers = []string{"localhost"} },
+		"Compression":         func(c *Config) { c.Compression = "brotli" },
+		"Partitioner":         func(c *Config) { c.Partitioner = "murmur3" },
+		"Timestamp":           func(c *Config) { c.Timestamp = "now" },
+		"Linger":              func(c *Config) { c.Linger = -1 },
+		"DeliveryTimeout":     func(c *Config) { c.DeliveryTimeout = 1 },
+		"TopicRefresh":        func(c *Config) { c.TopicRefresh = -1 },
+		"MaxMessageBytes":     func(c *Config) { c.MaxMessageBytes = 1 },
+		"TLS":                 func(c *Config) { c.TLS = &sink.TLS{KeyFile: "x"} },
+		"TLS.CAFile":          func(c *Config) { c.TLS = &sink.TLS{CAFile: "/no/such/file"} },
+		"SASL.Mechanism":      func(c *Config) { c.SASL = &SASL{Mechanism: "GSSAPI", User: "u", Password: "p"} },
+		"Topics has":          func(c *Config) { c.Topics = rules(t, "", "no topic") },
+		"SASL requires":       func(c *Config) { c.SASL = &SASL{Mechanism: "PLAIN", User: "u"} },
 	} {
 		c := good
 		change(&c)

@@ -81,7 +81,7 @@ func TestExpectedStream(t *testing.T) {
 	want(t, "a message for its stream", publish(closeLater(t, open(t, Config{URLs: []string{url}, Stream: name})), message(name+".a", "1", "k"))[0], sink.Delivered, sink.ClassNone)
 	other := closeLater(t, open(t, Config{URLs: []string{url}, Stream: "ORDERS", Subjects: rules(t, name+".a")}))
 	want(t, "a message for another", publish(other, message(name+".a", "2", "k"))[0], sink.Retry, sink.ClassNoTarget)
-	if err := checked(t, other, 10*time.Second); err == nil || !strings.Contains(err.Error(), "and not by ORDERS") {
+	if err := checked(t, other, 10*time.Second); err == nil || !strings.Contains(err.Error(), "configured stream ORDERS") {
 		t.Errorf("the check says %v", err)
 	}
 }
@@ -476,7 +476,7 @@ func TestConfig(t *testing.T) {
 		"AckTimeout":       func(c *Config) { c.AckTimeout = -1 },
 		"MaxInFlight":      func(c *Config) { c.MaxInFlight = -1 },
 		"Subjects has":     func(c *Config) { c.Subjects = rules(t, "a b") },
-		"exclude":          func(c *Config) { c.User, c.Token = "u", "t" },
+		"exclusive":        func(c *Config) { c.User, c.Token = "u", "t" },
 		"Password":         func(c *Config) { c.Password = "p" },
 		"TLS":              func(c *Config) { c.TLS = &sink.TLS{CertFile: "x"} },
 		"TLS.CAFile":       func(c *Config) { c.TLS = &sink.TLS{CAFile: "/no/such/file"} },

@@ -57,7 +57,7 @@ func TestDeadLetters(t *testing.T) {
 		if e := w.entries()[ids[0]]; e.Message != "as scripted" {
 			t.Errorf("one with a letter says %q", e.Message)
 		}
-		if e := w.entries()[ids[4]]; e.Message != "as scripted (no dead letter: it has no place)" {
+		if e := w.entries()[ids[4]]; e.Message != "as scripted (dead letter not delivered: it has no place)" {
 			t.Errorf("one without a letter says %q", e.Message)
 		}
 	})

@@ -197,7 +197,7 @@ func TestComplete(t *testing.T) {
 	})
 	want := []string{
 		"done PUBLISHED 2 rows", "open FAILED the transaction passed to Complete was not committed", "fenced FAILED " + store.ErrFenced.Error(),
-		"said PUBLISHED nothing to do", "later PENDING put off for 1h0m0s",
+		"said PUBLISHED nothing to do", "later PENDING deferred for 1h0m0s",
 	}
 	if !slices.Equal(told, want) {
 		t.Errorf("told\n%q, want\n%q", told, want)
