@@ -52,7 +52,7 @@ func (c *Config) check(e *Event) *refusal {
 func (c *Config) checkNames(e *Event) *refusal {
 	if e.ID != "" {
 		if _, err := ParseID(e.ID); err != nil {
-			return &refusal{"ID", "is not usable: " + err.Error(), "leave it empty, or take NewID or any other UUID"}
+			return &refusal{"ID", "is invalid: " + err.Error(), "leave it empty to generate an ID, or use NewID or any other UUID"}
 		}
 	}
 	for _, f := range []struct {
@@ -66,33 +66,33 @@ func (c *Config) checkNames(e *Event) *refusal {
 		{"ContentType", e.ContentType, "MaxType", c.MaxType, false},
 	} {
 		if f.needed && f.value == "" {
-			return &refusal{f.name, "is empty", "every event says what happened to what: set AggregateType, AggregateID and Type"}
+			return &refusal{f.name, "is empty", "set AggregateType, AggregateID and Type; all three are required"}
 		}
 		if r := checkField(f.name, f.value, f.limit, f.max); r != nil {
 			return r
 		}
 	}
 	if hasControl(e.ContentType) {
-		return &refusal{"ContentType", "has control characters", "it is sent as a header: give a media type"}
+		return &refusal{"ContentType", "has control characters", "use a media type such as application/json; it is sent as a header"}
 	}
 	return nil
 }
 
 func (c *Config) checkKey(e *Event) *refusal {
 	if e.Unordered && e.Key != "" {
-		return &refusal{"Key", "is set though Unordered is too", "keep one: Key for events that wait for each other, Unordered for one that waits for none"}
+		return &refusal{"Key", "cannot be combined with Unordered", "set Key for ordered delivery or Unordered for delivery in any order, but not both"}
 	}
 	return checkField("Key", e.Key, "MaxKey", c.MaxKey)
 }
 
 func (c *Config) checkPayload(e *Event) *refusal {
 	if r := checkSize("Payload", len(e.Payload), "MaxPayload", c.MaxPayload); r != nil {
-		r.hint = "store what is large elsewhere and send where it is, or raise Config.MaxPayload as far as the destinations allow"
+		r.hint = "store large data elsewhere and send a reference, or raise Config.MaxPayload within the limits of the destinations"
 		return r
 	}
 	// json.Valid leaves open what stands between quotes, the database doesn't.
 	if c.Payload == PayloadJSON && e.Payload != nil && !(json.Valid(e.Payload) && utf8.Valid(e.Payload)) {
-		return &refusal{"Payload", "is not valid JSON", "the payload column was made as json: send JSON, or migrate with payload bytea"}
+		return &refusal{"Payload", "is not valid JSON", "the payload column has type json: send JSON, or create the tables with payload bytea"}
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (c *Config) checkHeaders(e *Event) *refusal {
 		return r
 	}
 	if e.Traceparent != "" && !validTraceparent(e.Traceparent) {
-		return &refusal{"Traceparent", "is not a W3C trace context", "it looks like 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01; leave it empty for none"}
+		return &refusal{"Traceparent", "is not a W3C trace context", "use the format 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01, or leave it empty"}
 	}
 	return nil
 }
@@ -121,14 +121,14 @@ func (c *Config) checkHeaders(e *Event) *refusal {
 func checkHeader(name, value string) (problem, hint string) {
 	switch {
 	case name == "":
-		return "has an empty name", "name the header or leave it out"
+		return "has an empty name", "give the header a name or remove it"
 	case !utf8.ValidString(name) || hasControl(name):
-		return "has a name with control characters or invalid UTF-8", "header names are plain text"
+		return "has a name with control characters or invalid UTF-8", "use only printable UTF-8 characters in header names"
 	case slices.Contains(reservedHeaders, strings.ToLower(name)):
 		if strings.EqualFold(name, "traceparent") {
 			return "is reserved", "set Event.Traceparent"
 		}
-		return "is reserved", "sinks make the headers " + strings.Join(reservedHeaders, ", ") + " themselves; take another name"
+		return "is reserved", "use another name; sinks set these headers: " + strings.Join(reservedHeaders, ", ")
 	}
 	if problem := checkText(value); problem != "" {
 		return problem, textHint
@@ -145,11 +145,11 @@ var (
 func checkTimes(e *Event) *refusal {
 	switch at := availableAt(e); {
 	case e.Delay < 0:
-		return &refusal{"Delay", "is negative", "0 means at once"}
+		return &refusal{"Delay", "is negative", "use a positive duration, or 0 for no delay"}
 	case e.Delay > 0 && !e.AvailableAt.IsZero():
-		return &refusal{"Delay", "is set though AvailableAt is too", "keep one of them"}
+		return &refusal{"Delay", "cannot be combined with AvailableAt", "set either Delay or AvailableAt"}
 	case !e.AvailableAt.IsZero() && (at.Before(earliest) || !at.Before(latest)):
-		return &refusal{"AvailableAt", "is out of range", "it has to lie in the years 1 to 9999; leave it zero for at once"}
+		return &refusal{"AvailableAt", "is out of range", "use a time in the years 1 to 9999, or the zero time for no delay"}
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func availableAt(e *Event) time.Time {
 	return e.AvailableAt.Add(time.Microsecond - 1).UTC().Truncate(time.Microsecond)
 }
 
-const textHint = "databases and destinations take valid UTF-8 without NUL; other bytes belong into the payload"
+const textHint = "use valid UTF-8 without NUL characters; put binary data in the payload"
 
 func checkField(name, value, limit string, most int) *refusal {
 	if problem := checkText(value); problem != "" {

@@ -94,7 +94,7 @@ func (c Config) validate() error {
 	case c.Payload > PayloadJSON:
 		return bad("Payload", "%s is unknown", c.Payload)
 	case c.Payload == PayloadJSON && c.Dialect != Postgres:
-		return bad("Payload", "%s exists on PostgreSQL only", c.Payload)
+		return bad("Payload", "%s is supported on PostgreSQL only", c.Payload)
 	}
 	if _, err := quoteTable(c.Dialect, c.Table); err != nil {
 		return bad("Table", "%w", err)
@@ -106,7 +106,7 @@ func (c Config) validate() error {
 		return bad("MaxKey", "%d is not between 1 and %d", c.MaxKey, largestKey)
 	}
 	if c.Dialect == MySQL && (c.MaxType < 1 || c.MaxType > largestKey) {
-		return bad("MaxType", "%d is not between 1 and %d, where the columns on MySQL end", c.MaxType, largestKey)
+		return bad("MaxType", "%d is not between 1 and %d, the column size on MySQL", c.MaxType, largestKey)
 	}
 	for _, l := range []struct {
 		field string
@@ -133,7 +133,7 @@ func quoteTable(d Dialect, name string) (string, error) {
 			return "", fmt.Errorf("%q: %w", name, err)
 		}
 		if d == Postgres && len(part) > 63 {
-			return "", fmt.Errorf("%q: %q has %d bytes, PostgreSQL cuts names at 63", name, part, len(part))
+			return "", fmt.Errorf("%q: %q has %d bytes; PostgreSQL truncates identifiers to 63", name, part, len(part))
 		}
 		parts = append(parts, quote+strings.ReplaceAll(part, quote, quote+quote)+quote)
 		if after == "" {
@@ -142,7 +142,7 @@ func quoteTable(d Dialect, name string) (string, error) {
 		rest = after[1:]
 	}
 	if len(parts) > 2 {
-		return "", fmt.Errorf("%q has more parts than schema and table", name)
+		return "", fmt.Errorf("%q has too many parts; use TABLE or SCHEMA.TABLE", name)
 	}
 	return strings.Join(parts, "."), nil
 }
@@ -160,7 +160,7 @@ func cutIdentifier(s string) (name, after string, err error) {
 			return "", "", err
 		}
 	} else if strings.Contains(name, `"`) {
-		return "", "", errors.New(`a quote stands inside a name; quote the whole name and double the quote`)
+		return "", "", errors.New("an unquoted name contains a quote; quote the whole name and double the inner quote")
 	}
 	switch {
 	case name == "":
@@ -181,10 +181,10 @@ func cutQuoted(s string) (name, after string, err error) {
 			b.WriteByte('"')
 			i++
 		case i+1 < len(s) && s[i+1] != '.':
-			return "", "", errors.New("something other than a dot follows the closing quote")
+			return "", "", errors.New("expected a dot after the closing quote")
 		default:
 			return b.String(), s[i+1:], nil
 		}
 	}
-	return "", "", errors.New("a quote is not closed")
+	return "", "", errors.New("the closing quote is missing")
 }

@@ -59,17 +59,17 @@ func formatID(u [16]byte) string {
 // is refused: it is what a variable that nobody set looks like, and consumers
 // would drop all such events but the first.
 func ParseID(s string) (string, error) {
-	const want = "a UUID such as 0190163d-8694-739b-aea5-966c26f8ad91 is wanted"
+	const want = "expected a UUID such as 0190163d-8694-739b-aea5-966c26f8ad91"
 	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
-		return "", fmt.Errorf("%.40q is not an id: %s", s, want)
+		return "", fmt.Errorf("%.40q is not a valid id: %s", s, want)
 	}
 	digits := s[0:8] + s[9:13] + s[14:18] + s[19:23] + s[24:]
 	var u [16]byte
 	if _, err := hex.Decode(u[:], []byte(digits)); err != nil {
-		return "", fmt.Errorf("%.40q is not an id: %s", s, want)
+		return "", fmt.Errorf("%.40q is not a valid id: %s", s, want)
 	}
 	if u == [16]byte{} {
-		return "", fmt.Errorf("the nil UUID identifies nothing: %s", want)
+		return "", fmt.Errorf("the nil UUID is not allowed: %s", want)
 	}
 	return strings.ToLower(s), nil
 }

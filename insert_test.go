@@ -296,13 +296,13 @@ func TestDatabaseErrors(t *testing.T) {
 		if got := Hint(err); !strings.Contains(got, hint) || hint == "" && got != "" {
 			t.Errorf("%s: hint %q", state, got)
 		}
-		if told := strings.HasSuffix(err.Error(), ": make the table: outrider migrate up"); told != (state == "42P01" || state == "3F000") {
+		if told := strings.HasSuffix(err.Error(), ": create the table: outrider migrate up"); told != (state == "42P01" || state == "3F000") {
 			t.Errorf("%s: %v", state, err)
 		}
 	}
 	missing := errors.New("SQL logic error: no such table: outbox_events (1)")
 	err := newOutbox(t, Config{Dialect: SQLite}).Add(t.Context(), &recorder{err: missing}, placed())
-	if !errors.Is(err, missing) || !strings.HasSuffix(err.Error(), ": make the table: outrider migrate up") || !strings.Contains(Hint(err), "outrider migrate up; or look at Config.Table") {
+	if !errors.Is(err, missing) || !strings.HasSuffix(err.Error(), ": create the table: outrider migrate up") || !strings.Contains(Hint(err), "outrider migrate up; or check Config.Table") {
 		t.Errorf("%v with hint %q", err, Hint(err))
 	}
 	for _, busy := range []string{"database is locked (5) (SQLITE_BUSY)", "database table is locked"} {
@@ -324,15 +324,15 @@ func TestMySQLErrors(t *testing.T) {
 		"Error 1146 (42S02): Table 'shop.outbox_events' doesn't exist":               "outrider migrate up",
 		"ERROR 1146 (42S02): La table 'shop.outbox_events' n'existe pas":             "outrider migrate up",
 		"Error 1049 (42000): Unknown database 'nowhere'":                             "outrider migrate up",
-		"Error 1046 (3D000): No database selected":                                   "name the database in the DSN",
+		"Error 1046 (3D000): No database selected":                                   "specify the database in the DSN",
 		"Error 1064 (42000): You have an error in your SQL syntax":                   "Config.Dialect mysql",
 		"Error 1054 (42S22): Unknown column 'event_key' in 'field list'":             "migrate status",
 		"Error 1142 (42000): INSERT command denied to user 'app'@'%'":                "grant insert on `outbox_events` to USER",
-		"Error 1290 (HY000): The MySQL server is running with the --read-only":       "connect to the one that is written to",
+		"Error 1290 (HY000): The MySQL server is running with the --read-only":       "connect to the primary",
 		"Error 1205 (HY000): Lock wait timeout exceeded; try restarting transaction": "roll back, and run the whole transaction again",
 		"Error 1213: Deadlock found when trying to get lock":                         "roll back, and run the whole transaction again",
-		"Error 1153 (08S01): Got a packet bigger than 'max_allowed_packet' bytes":    "raise its max_allowed_packet",
-		"packet for query is too large. Try adjusting the `Config.MaxAllowedPacket`": "raise its max_allowed_packet",
+		"Error 1153 (08S01): Got a packet bigger than 'max_allowed_packet' bytes":    "raise max_allowed_packet",
+		"packet for query is too large. Try adjusting the `Config.MaxAllowedPacket`": "raise max_allowed_packet",
 		"Error 1062 (23000): Duplicate entry '1' for key 'PRIMARY'":                  "",
 		"invalid connection": "",
 	} {
@@ -341,7 +341,7 @@ func TestMySQLErrors(t *testing.T) {
 		if got := Hint(err); !errors.Is(err, cause) || !strings.Contains(got, hint) || hint == "" && got != "" {
 			t.Errorf("%v\nhint %q, want %q", err, got, hint)
 		}
-		if told := strings.HasSuffix(err.Error(), ": make the table: outrider migrate up"); told != (hint == "outrider migrate up") {
+		if told := strings.HasSuffix(err.Error(), ": create the table: outrider migrate up"); told != (hint == "outrider migrate up") {
 			t.Errorf("%v", err)
 		}
 	}

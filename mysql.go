@@ -16,8 +16,8 @@ var tooLarge = regexp.MustCompile(`(?i)max_?allowed_?packet|max_long_data_size`)
 // and for those that say all there is.
 func (o *Outbox) explainMySQL(err error) error {
 	if tooLarge.MatchString(err.Error()) {
-		return WithHint(err, "an event is larger than the server takes a statement: raise its max_allowed_packet, and maxAllowedPacket in the DSN, "+
-			"or store what is large elsewhere and let Config.MaxPayload refuse it")
+		return WithHint(err, "the statement exceeds the packet size limit: raise max_allowed_packet on the server and maxAllowedPacket in the DSN, "+
+			"or store large data elsewhere and limit the size with Config.MaxPayload")
 	}
 	m := mysqlNumber.FindStringSubmatch(err.Error())
 	if m == nil {
@@ -25,19 +25,19 @@ func (o *Outbox) explainMySQL(err error) error {
 	}
 	switch m[1] {
 	case "1146", "1049": // no such table, no such database
-		return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or look at "+o.field+" and at the database that the DSN names")
+		return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or check "+o.field+" and the database name in the DSN")
 	case "1046": // no database selected
-		return WithHint(err, "name the database in the DSN, or in "+o.field)
+		return WithHint(err, "specify the database in the DSN or in "+o.field)
 	case "1064": // syntax error
 		return WithHint(err, o.dialectHint())
 	case "1054", "1406": // unknown column, data too long
-		return WithHint(err, "the table is not the outbox's, or an old one: outrider migrate status"+o.migrate)
+		return WithHint(err, "the table is outdated or is not an Outrider table; check it with: outrider migrate status"+o.migrate)
 	case "1044", "1142", "1143": // no right to the database, the table, a column
 		return WithHint(err, "the user needs INSERT: grant insert on "+o.table+" to USER")
 	case "1290", "1836": // read-only
-		return WithHint(err, "the server only reads, as a replica does: connect to the one that is written to")
+		return WithHint(err, "the server is read-only and may be a replica: connect to the primary")
 	case "1205", "1213": // lock wait timeout, deadlock
-		return WithHint(err, "another transaction was in the way: roll back, and run the whole transaction again")
+		return WithHint(err, "deadlock or lock wait timeout: roll back, and run the whole transaction again")
 	}
 	return nil
 }

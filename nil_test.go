@@ -25,7 +25,7 @@ func TestAddThroughNil(t *testing.T) {
 		"pgx.Tx": outriderpgx.Tx(tx), "*pgxpool.Pool": outriderpgx.Tx((*pgxpool.Pool)(nil)), "nothing by pgx": outriderpgx.Tx(nil),
 	} {
 		err := o.Add(context.Background(), by, outrider.Event{AggregateType: "a", AggregateID: "1", Type: "T"})
-		if err == nil || !strings.Contains(err.Error(), "what Add is to write through is nil") {
+		if err == nil || !strings.Contains(err.Error(), "passed to Add is nil") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -81,7 +81,7 @@ func (o *Outbox) Add(ctx context.Context, tx Execer, events ...Event) error {
 		return fmt.Errorf("outrider: nothing was written: %w", err)
 	}
 	if isNil(tx) {
-		return errors.New("outrider: what Add is to write through is nil")
+		return errors.New("outrider: the transaction passed to Add is nil")
 	}
 	for i := range events {
 		if r := o.config.check(&events[i]); r != nil {
@@ -157,7 +157,7 @@ func (o *Outbox) exec(ctx context.Context, tx Execer, rows []row, cols columns, 
 
 // hintMigrate stands in the error's text, too: it is the first that most people
 // see of it, and they have not heard of Hint then.
-func (o *Outbox) hintMigrate() string { return "make the table: outrider migrate up" + o.migrate }
+func (o *Outbox) hintMigrate() string { return "create the table: outrider migrate up" + o.migrate }
 
 // explain adds a hint to what drivers report.
 func (o *Outbox) explain(err error) error {
@@ -167,7 +167,7 @@ func (o *Outbox) explain(err error) error {
 			return explained
 		}
 		if strings.Contains(err.Error(), "no such table") { // SQLite's drivers have no codes in common
-			return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or look at "+o.field+" and the file's path")
+			return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or check "+o.field+" and the path of the database file")
 		}
 		if lockedFile.MatchString(err.Error()) {
 			return WithHint(err, hintLocked)
@@ -179,17 +179,17 @@ func (o *Outbox) explain(err error) error {
 	}
 	switch coded.SQLState() {
 	case "42P01", "3F000": // undefined_table, invalid_schema_name
-		return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or look at "+o.field+", at the search_path and at the role's USAGE on the schema")
+		return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or check "+o.field+", the search_path and the role's USAGE privilege on the schema")
 	case "42601": // syntax_error
 		return WithHint(err, o.dialectHint())
 	case "42703": // undefined_column
-		return WithHint(err, "the table is not the outbox's, or an old one: outrider migrate status"+o.migrate)
+		return WithHint(err, "the table is outdated or is not an Outrider table; check it with: outrider migrate status"+o.migrate)
 	case "42804": // datatype_mismatch
-		return WithHint(err, "the payload column is of another type than Config.Payload ("+o.config.Payload.String()+"): set it to what the tables were made with, PayloadBytea or PayloadJSON")
+		return WithHint(err, "Config.Payload ("+o.config.Payload.String()+") does not match the type of the payload column: set it to PayloadBytea or PayloadJSON to match")
 	case "42501": // insufficient_privilege
-		return WithHint(err, "the role needs INSERT on "+o.table+" and USAGE on the sequence of its id: docs/OPERATING.md, \"Rights on PostgreSQL\"")
+		return WithHint(err, "the role needs INSERT on "+o.table+" and USAGE on its id sequence; see docs/guides/privileges.md")
 	case "25P02": // in_failed_sql_transaction
-		return WithHint(err, "an earlier statement of the transaction failed; its error is the one to look at")
+		return WithHint(err, "an earlier statement aborted the transaction; check the error of that statement")
 	}
 	return err
 }
@@ -199,7 +199,7 @@ var lockedFile = regexp.MustCompile(`database( table| schema)? is locked`)
 
 // hintLocked: without a busy timeout SQLite does not wait at all, and a
 // transaction that has read before it writes cannot be waited for.
-const hintLocked = "another connection writes: roll back and try again; open the file with _pragma=busy_timeout(10000), _pragma=journal_mode(wal) and _txlock=immediate (modernc.org/sqlite's spelling), so that a writer waits for its turn"
+const hintLocked = "another connection holds the write lock: roll back and try again; to make writers wait for the lock, open the file with _pragma=busy_timeout(10000), _pragma=journal_mode(wal) and _txlock=immediate (modernc.org/sqlite syntax)"
 
 // otherDialect is what drivers say of a statement in another dialect, which has
 // other signs for parameters: some find out before the database is asked.
@@ -207,7 +207,7 @@ var otherDialect = regexp.MustCompile(`(?i)syntax|unrecognized token|(named|unus
 
 // dialectHint: no database but the one of the dialect understands the INSERT.
 func (o *Outbox) dialectHint() string {
-	return "the statement is written for Config.Dialect " + o.config.Dialect.String() + ": set the one of the database that the connection leads to"
+	return "the statement was generated for Config.Dialect " + o.config.Dialect.String() + ": check that the dialect matches the database"
 }
 
 // beginner is what *sql.DB and what embeds it have. *sql.Conn has it too, but may

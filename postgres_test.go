@@ -165,7 +165,7 @@ func TestPostgresWrongDialect(t *testing.T) {
 	dsn := migrated(t, outrider.PayloadBytea)
 	for _, mode := range modes {
 		err := mustNew(t, outrider.Config{Dialect: outrider.SQLite}).Add(t.Context(), open(t, dsn, mode), placed())
-		if want := "the statement is written for Config.Dialect sqlite: set the one of the database"; !strings.HasPrefix(outrider.Hint(err), want) {
+		if want := "the statement was generated for Config.Dialect sqlite"; !strings.HasPrefix(outrider.Hint(err), want) {
 			t.Errorf("%s: hint %q of %v", mode, outrider.Hint(err), err)
 		}
 	}

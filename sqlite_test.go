@@ -33,7 +33,7 @@ func TestSQLiteBasics(t *testing.T) { testBasics(t, openSQLite(t), lite) }
 func TestSQLiteWrongDialect(t *testing.T) {
 	o := mustNew(t, outrider.Config{Dialect: outrider.Postgres})
 	err := o.Add(t.Context(), openSQLite(t), placed())
-	if want := "the statement is written for Config.Dialect postgres: set the one of the database"; !strings.HasPrefix(outrider.Hint(err), want) {
+	if want := "the statement was generated for Config.Dialect postgres"; !strings.HasPrefix(outrider.Hint(err), want) {
 		t.Errorf("hint %q of %v", outrider.Hint(err), err)
 	}
 }

@@ -64,7 +64,7 @@ func (o *Outbox) AddTasks(ctx context.Context, tx Execer, tasks ...Task) (added 
 		return 0, fmt.Errorf("outrider: nothing was written: %w", err)
 	}
 	if isNil(tx) {
-		return 0, errors.New("outrider: what AddTasks is to write through is nil")
+		return 0, errors.New("outrider: the transaction passed to AddTasks is nil")
 	}
 	rows := make([]row, len(tasks))
 	for i := range tasks {
@@ -96,11 +96,11 @@ func checkTask(t *Task) *refusal {
 			return &refusal{f.name, problem, textHint}
 		}
 		if n := utf8.RuneCountInString(f.value); n > maxTaskText {
-			return &refusal{f.name, fmt.Sprintf("has %d characters, at most %d are allowed", n, maxTaskText), "shorten it, as by a hash"}
+			return &refusal{f.name, fmt.Sprintf("has %d characters, at most %d are allowed", n, maxTaskText), "shorten it, for example by hashing it"}
 		}
 	}
 	if t.Once && t.Unique == "" {
-		return &refusal{"Once", "is set and Unique is not", "Unique says what there is to be one task of"}
+		return &refusal{"Once", "requires Unique", "set Unique to the key that identifies duplicate tasks"}
 	}
 	return nil
 }
