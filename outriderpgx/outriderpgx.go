@@ -60,5 +60,5 @@ type result int64
 func (r result) RowsAffected() (int64, error) { return int64(r), nil }
 
 func (result) LastInsertId() (int64, error) {
-	return 0, errors.New("PostgreSQL has no last insert id")
+	return 0, errors.New("PostgreSQL does not support LastInsertId")
 }
