@@ -25,7 +25,7 @@ import (
 // ErrRetry says that another transaction was in the way: mostly one with the same event, or
 // a deadlock with it. Roll back, and handle the message again; brokers do so if it is not
 // acknowledged.
-var ErrRetry = errors.New("another transaction was in the way")
+var ErrRetry = errors.New("conflict with a concurrent transaction")
 
 // Inbox knows what was handled. It holds no connection, and may be used by many goroutines.
 type Inbox struct {
@@ -38,7 +38,7 @@ type Inbox struct {
 // New makes an Inbox for a kind of database.
 func New(d outrider.Dialect) (*Inbox, error) {
 	if insert[d] == "" {
-		return nil, outrider.WithHint(fmt.Errorf("inbox: dialect %s is not supported", d), "give outrider.Postgres, outrider.MySQL or outrider.SQLite")
+		return nil, outrider.WithHint(fmt.Errorf("inbox: dialect %s is not supported", d), "use outrider.Postgres, outrider.MySQL or outrider.SQLite")
 	}
 	return &Inbox{dialect: d, dropped: map[string]uint64{}}, nil
 }
@@ -65,7 +65,7 @@ func (i *Inbox) Once(ctx context.Context, tx outrider.Execer, consumer, eventID 
 	isNew, err := i.note(ctx, tx, consumer, eventID)
 	switch {
 	case err != nil:
-		return false, i.explain(fmt.Errorf("inbox: note event %s for %s: %w", eventID, consumer, err))
+		return false, i.explain(fmt.Errorf("inbox: record event %s for %s: %w", eventID, consumer, err))
 	case !isNew:
 		i.mu.Lock()
 		i.dropped[consumer]++
@@ -95,7 +95,7 @@ func check(tx outrider.Execer, consumer, eventID string) error {
 		case utf8.RuneCountInString(text) > longest:
 			return fmt.Errorf("inbox: the %s has more than %d characters: it begins with %.40q", what, longest, text)
 		case !utf8.ValidString(text), strings.ContainsRune(text, 0):
-			return fmt.Errorf("inbox: the %s is no text: %.40q", what, text)
+			return fmt.Errorf("inbox: the %s contains invalid UTF-8 or a NUL character: %.40q", what, text)
 		case strings.HasSuffix(text, " "): // MySQL compares without them
 			return fmt.Errorf("inbox: the %s ends with a space: %q", what, text)
 		}
@@ -163,7 +163,7 @@ var clean = map[outrider.Dialect]string{
 // *sql.DB, so that each lot of 5,000 is a transaction by itself.
 func (i *Inbox) Clean(ctx context.Context, db outrider.Execer, keep time.Duration) (int, error) {
 	if keep < time.Second {
-		return 0, fmt.Errorf("inbox: %v is too short to keep what was handled", keep)
+		return 0, fmt.Errorf("inbox: retention period %v is too short; the minimum is 1s", keep)
 	}
 	for total := 0; ; {
 		res, err := db.ExecContext(ctx, clean[i.dialect], int64(keep.Seconds()))
@@ -205,7 +205,7 @@ func (i *Inbox) explain(err error) error {
 	case state == "40001", state == "40P01", state == "55P03", state == "" && inTheWay.MatchString(err.Error()):
 		return outrider.WithHint(fmt.Errorf("%w: %w", ErrRetry, err), "roll back, and handle the message again")
 	case state == "42P01", state == "" && noTable.MatchString(err.Error()):
-		return outrider.WithHint(err, "make the table, in the consumer's database: outrider migrate up --set inbox")
+		return outrider.WithHint(err, "create the table in the consumer's database: outrider migrate up --set inbox")
 	}
 	return err
 }
