@@ -53,11 +53,11 @@ func newMigrator(o Options) (*migrator, error) {
 	case o.To < 0:
 		return nil, fmt.Errorf("migrate: Options.To: %d is not a version", o.To)
 	case m.set == nil:
-		return nil, fmt.Errorf("migrate: Options.Set: %q is unknown; there are %q, %q, %q and %q", o.Set, Stream, Rows, Inbox, Tasks)
+		return nil, fmt.Errorf("migrate: Options.Set: %q is unknown; use %q, %q, %q or %q", o.Set, Stream, Rows, Inbox, Tasks)
 	case o.Dialect == outrider.Postgres:
 		m.dialect = postgres{}
 	case o.Dialect != outrider.Postgres && o.Payload == outrider.PayloadJSON:
-		return nil, fmt.Errorf("migrate: Options.Payload: %s exists on PostgreSQL only", o.Payload)
+		return nil, fmt.Errorf("migrate: Options.Payload: %s is supported on PostgreSQL only", o.Payload)
 	case o.Dialect == outrider.MySQL:
 		m.dialect = mysql{}
 	case o.Dialect == outrider.SQLite:
@@ -131,7 +131,7 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 // upSQL is what applies a migration: its file, then the row that tells of it,
 // with the schema as it is right then.
 func (m *migrator) upSQL(f file) string {
-	return fmt.Sprintf("%s\n-- Tells of it, with the schema as it is now.\ninsert into outbox_migrations (set_name, version, name, checksum, fingerprint)\nselect '%s', %d, '%s', '%s',\n%s;\n",
+	return fmt.Sprintf("%s\n-- Record the migration and a fingerprint of the resulting schema.\ninsert into outbox_migrations (set_name, version, name, checksum, fingerprint)\nselect '%s', %d, '%s', '%s',\n%s;\n",
 		strings.TrimSpace(m.render(f.up)), m.Set, f.version, f.name, f.checksum, indent(m.fingerprintSQL(f.tables)))
 }
 
@@ -152,9 +152,9 @@ func SQL(o Options) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	how := "To be run in one transaction."
+	how := "Run this script in one transaction."
 	if m.Dialect == outrider.MySQL {
-		how = "If this is interrupted, run it again: MySQL commits each statement by itself."
+		how = "If this script is interrupted, run it again: MySQL commits each statement separately."
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "-- The outbox's tables (%s, %s). %s\n%s;\n", m.Dialect, m.Set, how, m.createMigrations())
@@ -167,11 +167,11 @@ func SQL(o Options) (string, error) {
 	if m.Set == Rows {
 		return b.String(), nil
 	}
-	what := "an application has to insert at least, in its own transaction"
+	what := "To enqueue, insert at least these columns in the application's transaction"
 	if m.Set == Inbox {
-		what = "a consumer inserts first, in the transaction of its work: if that adds no row, or MySQL calls it a duplicate, the message was handled"
+		what = "Run this first in the consumer's transaction. If it inserts no row (on MySQL, fails with a duplicate key), the message was already handled"
 	}
-	b.WriteString("\n-- What " + what + ":\n")
+	b.WriteString("\n-- " + what + ":\n")
 	b.WriteString(commentedOut(m.textInsert()))
 	if m.textInsert() != m.plainInsert() && m.Payload != outrider.PayloadJSON {
 		b.WriteString("-- The statement above takes the payload as a string. For a binary payload, pass bytes to this one.\n" +
@@ -230,7 +230,7 @@ func insertStatement(o Options, build func(*migrator) string) (string, error) {
 		return "", err
 	}
 	if m.Set == Rows {
-		return "", errors.New("migrate: with the set Rows events are in a table of your own")
+		return "", errors.New("migrate: the set Rows has no insert statement because events are stored in the adopted table")
 	}
 	return build(m), nil
 }

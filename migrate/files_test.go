@@ -109,10 +109,10 @@ func TestMySQLVersions(t *testing.T) {
 		"9.1.0":                            "",
 		"10.6.0-MariaDB":                   "",
 		"11.8.3-MariaDB-0+deb13u1":         "",
-		"5.7.44-log":                       "the server is MySQL 5.7.44-log, and MySQL is served from 8.0.1 on",
-		"8.0.0-dmr":                        "the server is MySQL 8.0.0-dmr, and MySQL is served from 8.0.1 on",
-		"10.5.29-MariaDB-0+deb11u1":        "the server is MariaDB 10.5.29-MariaDB-0+deb11u1, and MariaDB is served from 10.6 on",
-		"a proxy that says something else": "the server is MySQL a proxy that says something else, and MySQL is served from 8.0.1 on",
+		"5.7.44-log":                       "the server is MySQL 5.7.44-log, but MySQL 8.0.1 or newer is required",
+		"8.0.0-dmr":                        "the server is MySQL 8.0.0-dmr, but MySQL 8.0.1 or newer is required",
+		"10.5.29-MariaDB-0+deb11u1":        "the server is MariaDB 10.5.29-MariaDB-0+deb11u1, but MariaDB 10.6 or newer is required",
+		"a proxy that says something else": "the server is MySQL a proxy that says something else, but MySQL 8.0.1 or newer is required",
 	} {
 		if got := mysqlTooOld(version); got != want {
 			t.Errorf("%s: %q, want %q", version, got, want)

@@ -26,7 +26,7 @@ type difference struct {
 func (d difference) String() string {
 	switch {
 	case d.now == "":
-		return d.what + " is missing; it was made as: " + d.was
+		return d.what + " is missing; expected: " + d.was
 	case d.was == "":
 		return d.what + " was added: " + d.now
 	default:
@@ -124,6 +124,6 @@ func (m *migrator) checkPayload(s *state) error {
 	if !ok || is.def == m.Payload.String() {
 		return nil
 	}
-	return outrider.WithHint(fmt.Errorf("%w: %s.payload is of type %s, and %s was asked for", ErrDrift, m.set.first, is.def, m.Payload),
-		"the type is chosen when the table is made; configure payload "+is.def)
+	return outrider.WithHint(fmt.Errorf("%w: %s.payload is of type %s, but %s was requested", ErrDrift, m.set.first, is.def, m.Payload),
+		"the type is fixed when the table is created; configure payload "+is.def)
 }

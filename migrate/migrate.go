@@ -27,11 +27,11 @@ var (
 	// ErrNewer: migrations were applied that this program doesn't know.
 	ErrNewer = errors.New("the outbox's schema is newer than this program")
 	// ErrDrift: the tables are not as the migrations left them.
-	ErrDrift = errors.New("the outbox's schema was changed by something else")
+	ErrDrift = errors.New("the outbox's schema was changed outside of its migrations")
 	// ErrPending: Down would remove events.
 	ErrPending = errors.New("the outbox still holds events")
 	// ErrNoVersion: Options.To is a version that this program doesn't know.
-	ErrNoVersion = errors.New("there is no such version")
+	ErrNoVersion = errors.New("unknown schema version")
 )
 
 // Set is one of the table sets that a dialect has.
@@ -60,13 +60,13 @@ type tableSet struct {
 
 var sets = map[Set]*tableSet{
 	Stream: {"", "outbox_events", []string{"outbox_events"},
-		"has rows, delivered or not, and would be dropped with them", "let the relays finish and keep what you need, then use --force", ""},
+		"is not empty; dropping it would delete all events, including undelivered ones", "wait for the relays to finish, back up the rows you need, then use --force", ""},
 	Rows: {"_rows", "outbox_row_sources", []string{"outbox_row_exceptions", "outbox_row_done"},
-		"says which events have failed or wait, or were delivered", "without it they are sent again: see that none are left, then use --force", " --set rows"},
+		"is not empty; dropping it would delete the delivery state of events", "events that lose their delivery state are sent again; make sure that none remain, then use --force", " --set rows"},
 	Inbox: {"_inbox", "inbox_events", []string{"inbox_events"},
-		"says what consumers have handled", "without it they handle again what comes again: stop them, then use --force", " --set inbox"},
+		"is not empty; dropping it would delete the record of handled messages", "consumers would no longer detect duplicates; stop them, then use --force", " --set inbox"},
 	Tasks: {"_tasks", "outbox_tasks", []string{"outbox_tasks"},
-		"has tasks, done or not, and would be dropped with them", "let the workers finish and keep what you need, then use --force", " --set tasks"},
+		"is not empty; dropping it would delete all tasks, including unfinished ones", "wait for the workers to finish, back up the rows you need, then use --force", " --set tasks"},
 }
 
 // Options say what is to be migrated.
@@ -234,17 +234,17 @@ func (m *migrator) check(s *state) error {
 		return err
 	}
 	if v := s.version(); v == 0 && s.tables == 0 {
-		return outrider.WithHint(fmt.Errorf("%w: there is no table %s", ErrMissing, m.set.first),
-			"run: "+m.command("up")+"; if it was, look at "+m.whereabouts())
+		return outrider.WithHint(fmt.Errorf("%w: table %s does not exist", ErrMissing, m.set.first),
+			"run: "+m.command("up")+"; if you already did, check "+m.whereabouts())
 	} else if v == 0 && m.interrupted(s) {
-		return outrider.WithHint(fmt.Errorf("%w: that was interrupted, and some of its tables exist", ErrMissing),
-			"run: "+m.command("up")+", which begins it again")
+		return outrider.WithHint(fmt.Errorf("%w: a migration was interrupted after it created some of the tables", ErrMissing),
+			"to restart the migration, run: "+m.command("up"))
 	} else if v == 0 {
-		return outrider.WithHint(fmt.Errorf("%w: table %s exists, but outbox_migrations has no word of it", ErrMissing, m.set.first),
-			"this user may have no right to read outbox_migrations: grant it; if these are Outrider's tables, run the statements on outbox_migrations that "+m.command("sql")+
-				" prints; if the table is another's, give the outbox a schema, or on SQLite a file, of its own")
+		return outrider.WithHint(fmt.Errorf("%w: table %s exists but is not recorded in outbox_migrations", ErrMissing, m.set.first),
+			"check that this user has the SELECT privilege on outbox_migrations; if these are Outrider's tables, run the statements on outbox_migrations that "+m.command("sql")+
+				" prints; if the table belongs to another application, use a separate schema (on SQLite, a separate file) for the outbox")
 	} else if v < m.required() {
-		return outrider.WithHint(fmt.Errorf("%w: it has version %d, version %d is needed", ErrOlder, v, m.required()),
+		return outrider.WithHint(fmt.Errorf("%w: found version %d, but version %d is required", ErrOlder, v, m.required()),
 			"run: "+m.command("up"))
 	}
 	return m.checkDrift(s)
@@ -254,7 +254,7 @@ func (m *migrator) check(s *state) error {
 // stop at these too: they would build on something unknown.
 func (m *migrator) compare(s *state) error {
 	if v := s.version(); v > len(m.files) {
-		return outrider.WithHint(fmt.Errorf("%w: it has version %d, this program knows %d", ErrNewer, v, len(m.files)),
+		return outrider.WithHint(fmt.Errorf("%w: found version %d, but this program supports up to version %d", ErrNewer, v, len(m.files)),
 			"use the newer release of outrider that migrated it")
 	}
 	for i, a := range s.applied {
@@ -263,7 +263,7 @@ func (m *migrator) compare(s *state) error {
 				"restore the missing row from a backup, or migrate an empty database")
 		}
 		if f := m.files[i]; a.checksum != f.checksum {
-			return outrider.WithHint(fmt.Errorf("%w: version %d (%s) was applied from another text: checksum %.12s is recorded, %.12s expected",
+			return outrider.WithHint(fmt.Errorf("%w: version %d (%s) was applied from a different script: recorded checksum %.12s, expected %.12s",
 				ErrDrift, f.version, f.name, a.checksum, f.checksum),
 				"use the release of outrider that migrated it, or migrate an empty database")
 		}
@@ -294,9 +294,9 @@ func (m *migrator) whereabouts() string {
 	case outrider.SQLite:
 		return "the path of the file"
 	case outrider.MySQL:
-		return "the database that the connection names"
+		return "the database name in the DSN"
 	}
-	return "the database and the search_path that the connection names, and at the role's USAGE on the schema"
+	return "the connection's database and search_path, and the role's USAGE privilege on the schema"
 }
 
 // servable reports whether a relay would serve the database at all.
@@ -312,8 +312,8 @@ func (m *migrator) servable(ctx context.Context, db *sql.DB) error {
 		return err
 	}
 	if encoding != "UTF8" {
-		return outrider.WithHint(fmt.Errorf("the database is encoded in %s, and only UTF8 is served", encoding),
-			"make one with: create database NAME encoding 'UTF8' template template0")
+		return outrider.WithHint(fmt.Errorf("the database encoding is %s, but UTF8 is required", encoding),
+			"create a UTF8 database: create database NAME encoding 'UTF8' template template0")
 	}
 	return nil
 }

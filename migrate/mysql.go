@@ -42,7 +42,7 @@ func (mysql) lock(ctx context.Context, c *sql.Conn) (func(), error) {
 		return none, err
 	}
 	if !got.Bool {
-		return none, errors.New("another one has held the lock for a day")
+		return none, errors.New("timed out after 24 hours waiting for another migration")
 	}
 	return func() { conclude(ctx, c, "do release_lock("+name+")") }, nil
 }
@@ -118,13 +118,13 @@ func mysqlServable(ctx context.Context, db *sql.DB) error {
 		return err
 	}
 	if !named {
-		return outrider.WithHint(errors.New("the connection names no database"), "put its name behind the address: mysql://USER:PASSWORD@HOST:PORT/DATABASE")
+		return outrider.WithHint(errors.New("no database is selected"), "add the database name to the DSN: mysql://USER:PASSWORD@HOST:PORT/DATABASE")
 	}
 	if old := mysqlTooOld(version); old != "" {
-		return outrider.WithHint(errors.New(old), "take a newer server")
+		return outrider.WithHint(errors.New(old), "upgrade the database server")
 	}
 	if !innodb {
-		return outrider.WithHint(errors.New("the server has no InnoDB, and no other engine has transactions"), "enable it in the server's configuration")
+		return outrider.WithHint(errors.New("the InnoDB storage engine is required but is not available"), "enable it in the server's configuration")
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func mysqlTooOld(version string) string {
 	if slices.Compare(has, least) >= 0 {
 		return ""
 	}
-	return fmt.Sprintf("the server is %s %s, and %s is served from %s on", name, version, name, from)
+	return fmt.Sprintf("the server is %s %s, but %s %s or newer is required", name, version, name, from)
 }
 
 // mysqlDenied is an error that tells of a missing right, as the drivers print it.
@@ -150,6 +150,6 @@ func explainMySQL(err error) error {
 	if !mysqlDenied.MatchString(err.Error()) {
 		return err
 	}
-	return outrider.WithHint(err, "to look: grant select on DATABASE.* to USER; to migrate: "+
+	return outrider.WithHint(err, "to read the status: grant select on DATABASE.* to USER; to migrate: "+
 		"grant create, drop, alter, index, select, insert, update, delete on DATABASE.* to USER")
 }

@@ -300,7 +300,7 @@ func TestMySQLRights(t *testing.T) {
 func TestMySQLWithoutDatabase(t *testing.T) {
 	onMySQL(t, func(t *testing.T, dsn string) {
 		db := openMySQL(t, strings.Replace(dsn, testdb.DatabaseName(t, dsn), "", 1))
-		if _, err := migrate.Up(t.Context(), db, my); err == nil || !strings.Contains(err.Error(), "names no database") {
+		if _, err := migrate.Up(t.Context(), db, my); err == nil || !strings.Contains(err.Error(), "no database is selected") {
 			t.Errorf("got %v", err)
 		}
 	})

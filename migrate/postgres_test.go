@@ -120,7 +120,7 @@ func TestPostgresPayload(t *testing.T) {
 		"check": migrate.Check(t.Context(), db, bytea),
 		"up":    func() error { _, err := migrate.Up(t.Context(), db, bytea); return err }(),
 	} {
-		if !errors.Is(err, migrate.ErrDrift) || !strings.Contains(err.Error(), "payload is of type json, and bytea") {
+		if !errors.Is(err, migrate.ErrDrift) || !strings.Contains(err.Error(), "payload is of type json, but bytea") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -26,10 +26,10 @@ func explainRights(err error) error {
 	if !errors.As(err, &coded) {
 		return err
 	}
-	const owner = "the tables belong to the role that made them, and only it, or a member of it, changes them"
+	const owner = "only the role that owns the tables, or a member of that role, can alter them"
 	switch text := err.Error(); {
 	case coded.SQLState() == "3F000": // invalid_schema_name
-		return outrider.WithHint(err, "the search_path names no schema that the role may use: "+createGrant("public"))
+		return outrider.WithHint(err, "the role cannot use any schema in the search_path: "+createGrant("public"))
 	case coded.SQLState() != "42501": // insufficient_privilege
 		return err
 	case strings.Contains(text, "permission denied for schema "):
@@ -41,13 +41,12 @@ func explainRights(err error) error {
 		name, _, _ = strings.Cut(name, " ")
 		return outrider.WithHint(err, "grant connect on database "+name+" to ROLE")
 	case strings.Contains(text, "permission denied for table outbox_migrations"):
-		return outrider.WithHint(err, "to look: grant select on outbox_migrations to ROLE; to migrate: "+owner)
+		return outrider.WithHint(err, "to read the status: grant select on outbox_migrations to ROLE; to migrate: "+owner)
 	default:
-		return outrider.WithHint(err, owner+"; to make them a role needs this: "+createGrant("public"))
+		return outrider.WithHint(err, owner+"; to create them: "+createGrant("public"))
 	}
 }
 
 func createGrant(schema string) string {
-	return "grant usage, create on schema " + schema + " to ROLE, where ROLE is the one that migrates; " +
-		`docs/OPERATING.md has the rights of each role under "Rights on PostgreSQL"`
+	return "grant usage, create on schema " + schema + " to ROLE, where ROLE runs the migrations; see docs/guides/privileges.md"
 }

@@ -275,7 +275,7 @@ func (m *migrator) stepOf(ctx context.Context, q querier, version int) (*Step, e
 			return &Step{Version: a.version, Name: a.name, AppliedAt: a.at}, nil
 		}
 	}
-	return nil, errors.New("outbox_migrations has no row of version " + strconv.Itoa(version))
+	return nil, errors.New("outbox_migrations has no row for version " + strconv.Itoa(version))
 }
 
 // transact runs fn in a transaction of which there is one at a time.
@@ -288,7 +288,7 @@ func (m *migrator) transact(ctx context.Context, db *sql.DB, fn func(*sql.Conn) 
 	unlock, err := m.lock(ctx, c)
 	if err != nil {
 		conclude(ctx, c, "rollback")
-		return fmt.Errorf("lock against other migrations: %w", err)
+		return fmt.Errorf("acquire the migration lock: %w", err)
 	}
 	defer unlock()
 	done := false

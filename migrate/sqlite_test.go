@@ -183,7 +183,7 @@ func TestSQLiteFailureLeavesNothing(t *testing.T) {
 }
 
 func TestOptions(t *testing.T) {
-	if _, err := migrate.PlainInsert(liteRows); err == nil || !strings.Contains(err.Error(), "events are in a table of your own") {
+	if _, err := migrate.PlainInsert(liteRows); err == nil || !strings.Contains(err.Error(), "adopted table") {
 		t.Errorf("an INSERT into a table that is not ours: %v", err)
 	}
 	for _, c := range []struct {
@@ -206,7 +206,7 @@ func TestOptions(t *testing.T) {
 	tooFar.To = 99
 	for name, move := range map[string]func(context.Context, *sql.DB, migrate.Options) ([]migrate.Step, error){"up": migrate.Up, "down": migrate.Down} {
 		_, err := move(t.Context(), openSQLite(t, filepath.Join(t.TempDir(), "db")), tooFar)
-		if !errors.Is(err, migrate.ErrNoVersion) || err.Error() != "migrate "+name+": there is no such version: 99, the newest is 2" {
+		if !errors.Is(err, migrate.ErrNoVersion) || err.Error() != "migrate "+name+": unknown schema version: 99, the newest is 2" {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
