@@ -76,9 +76,9 @@ func CleanText(s string) string {
 // passed is how many are there already, counted up to 10,000.
 func SayNew(log *slog.Logger, destination string, passed int64) {
 	if passed == 0 {
-		log.Info("a destination is new and begins with the next event", "destination", destination)
+		log.Info("new destination starts at the next event", "destination", destination)
 		return
 	}
-	log.Warn("a destination is new and begins with the next event: those that are there already are not sent to it", "destination", destination, "events", passed,
-		"hint", "to have them sent, stop the relay, run outrider retire "+destination+" --yes, and start it with from: earliest; that sends all stored events, including those already published")
+	log.Warn("new destination starts at the next event; existing events are not sent to it", "destination", destination, "events", passed,
+		"hint", "to send them, stop the relay, run outrider retire "+destination+" --yes, and restart the relay with from: earliest; that sends all stored events, including those already published")
 }

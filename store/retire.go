@@ -40,20 +40,20 @@ func (d DestinationStatus) Retiring() RetireReport {
 
 // Errors of Retirer, and of Acquire for a destination that was retired.
 var (
-	ErrServed             = errors.New("a relay serves the destination")
-	ErrUnknownDestination = errors.New("there is no such destination")
+	ErrServed             = errors.New("the destination is in use by a relay")
+	ErrUnknownDestination = errors.New("unknown destination")
 )
 
 // Served is ErrServed with what to do about it, for drivers. left is how long
 // the relay's lease lives.
 func Served(relay string, left time.Duration) error {
 	return outrider.WithHint(fmt.Errorf("%w: %s", ErrServed, relay),
-		fmt.Sprintf("take the destination out of the relay's configuration and restart it, or stop the relay; if it is dead, its lease expires in %v",
+		fmt.Sprintf("stop the relay, or remove the destination from its configuration and restart it; if the relay has crashed, its lease expires in %v",
 			max(time.Second, left.Round(time.Second))))
 }
 
 // Retired is ErrUnknownDestination as Acquire gives it, for drivers.
 func Retired(destination string) error {
-	return outrider.WithHint(fmt.Errorf("%w: %q was retired after this relay had joined", ErrUnknownDestination, destination),
-		"take it out of the relay's configuration; if it is wanted after all, restart the relay, and it begins anew")
+	return outrider.WithHint(fmt.Errorf("%w: %q was retired after this relay started", ErrUnknownDestination, destination),
+		"remove it from the relay's configuration, or restart the relay to register it as a new destination")
 }

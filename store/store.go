@@ -23,7 +23,7 @@ import (
 // ErrFenced says that a lease is not held any more: somebody took it over, or
 // gave it up, since it was acquired. Nothing was written. What was in hand
 // under it is no longer the caller's.
-var ErrFenced = errors.New("lease is not held any more")
+var ErrFenced = errors.New("the lease is no longer held")
 
 // Store is one outbox.
 type Store interface {

@@ -39,7 +39,7 @@ type Tasks interface {
 }
 
 // ErrCompleted says that a task's own transaction has ended it.
-var ErrCompleted = errors.New("the task was completed")
+var ErrCompleted = errors.New("the task is already completed")
 
 // TakeParams say which task is wanted.
 type TakeParams struct {
