@@ -80,7 +80,7 @@ func (ss *session) Forget(pub *store.Claim) {
 	for _, x := range slices.Clone(c.lease.claims[i:]) {
 		if x == c || c.Kind == store.Fresh && x.Kind == store.Fresh {
 			if x.started {
-				ss.store.misuse = append(ss.store.misuse, "memstore: misuse: a claim was forgotten that had been started")
+				ss.store.misuse = append(ss.store.misuse, "memstore: misuse: Forget was called on a started claim")
 				continue
 			}
 			x.drop()

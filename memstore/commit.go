@@ -142,7 +142,7 @@ func (l *lease) check(p store.CommitParams) error {
 	for _, st := range p.Settle {
 		c, ok := st.Claim.Driver.(*claim)
 		if !ok || !slices.Contains(l.claims, c) || !c.started {
-			return misuse("settlement of a claim that is not in hand")
+			return misuse("cannot settle a claim that is not in flight")
 		}
 		first := !c.settled && !settled[c]
 		if err := c.check(st.Outcomes, first); err != nil {
@@ -151,7 +151,7 @@ func (l *lease) check(p store.CommitParams) error {
 		if first && c.Kind == store.Fresh {
 			for _, x := range l.claims[:slices.Index(l.claims, c)] {
 				if x.Kind == store.Fresh && !x.settled && !settled[x] {
-					return misuse("a Fresh claim was settled before the one in front of it")
+					return misuse("a Fresh claim was settled before an earlier one")
 				}
 			}
 		}
@@ -166,17 +166,17 @@ func (l *lease) check(p store.CommitParams) error {
 	for _, pub := range p.Start {
 		c, ok := pub.Driver.(*claim)
 		if !ok || !slices.Contains(l.claims, c) || c.started || starting[c] {
-			return misuse("start of a claim that has been started, settled or forgotten, or has no records")
+			return misuse("cannot start a claim that is empty or already started, settled or forgotten")
 		}
 		for _, x := range l.claims {
 			busy := left[x] > 0 || starting[x]
 			switch {
 			case x == c:
 			case busy && (c.Exclusive || x.Exclusive):
-				return misuse("start of a claim beside an exclusive one")
+				return misuse("cannot start a claim concurrently with an exclusive claim")
 			case c.Kind == store.Fresh && x.Kind == store.Fresh && !x.started && !starting[x] &&
 				slices.Index(l.claims, x) < slices.Index(l.claims, c):
-				return misuse("a Fresh claim was started before the one in front of it")
+				return misuse("a Fresh claim was started before an earlier one")
 			}
 		}
 		starting[c] = true
@@ -198,11 +198,11 @@ func (c *claim) check(outcomes []store.Outcome, first bool) error {
 		case first && o.State == store.Unchanged:
 			return misuse("outcome %d of a first settlement is Unchanged", i)
 		case !first && o.State != store.Unchanged && x.claim != c:
-			return misuse("outcome %d was settled before", i)
+			return misuse("outcome %d is already settled", i)
 		case !first:
 			continue
 		case x.key != nil && stopped[x.key] && o.State != store.Pending:
-			return misuse("outcome %d is %d behind one of its key that was not delivered", i, o.State)
+			return misuse("outcome %d has state %d, but an earlier event with the same key was not delivered", i, o.State)
 		}
 		switch {
 		case o.State == store.Published, o.State == store.Scheduled, o.State == store.Failed && o.Free:

@@ -19,7 +19,7 @@ type session struct {
 	left   bool
 }
 
-var errConnection = errors.New("memstore: connection is lost")
+var errConnection = errors.New("memstore: connection lost")
 
 // Join implements store.Store.
 func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, error) {
@@ -27,15 +27,15 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 	err := s.do(ctx, OpJoin, func(now time.Time) error {
 		switch {
 		case p.TTL <= 0 || p.Grace <= 0:
-			return errors.New("memstore: TTL and Grace are needed")
+			return errors.New("memstore: TTL and Grace are required")
 		case s.cfg.NoFanOut && len(p.Destinations) > 1:
-			return errors.New("memstore: this store serves one destination")
+			return errors.New("memstore: this store supports only one destination")
 		}
 		for _, d := range p.Destinations {
 			switch {
 			case s.find(d.Name) != nil || p.Again:
 			case s.cfg.NoFanOut && len(s.destinations) > 0:
-				return fmt.Errorf("memstore: this store serves %q alone", s.destinations[0].name)
+				return fmt.Errorf("memstore: this store serves only destination %q", s.destinations[0].name)
 			case s.cfg.NoFanOut || d.FromEarliest:
 				s.introduce(d.Name, s.rows)
 			default:
@@ -253,7 +253,7 @@ func (ss *session) Merge(ctx context.Context, pa, pb store.Lease) (store.Lease, 
 			return misuse("merge of leases %d and %d", a.id, b.id)
 		}
 		if len(a.claims)+len(b.claims) > 0 {
-			return misuse("merge of leases %d and %d with claims in hand", a.id, b.id)
+			return misuse("cannot merge leases %d and %d while they have unsettled claims", a.id, b.id)
 		}
 		a.lanes |= b.lanes
 		a.page = max(a.page, b.page)

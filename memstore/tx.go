@@ -89,9 +89,9 @@ func (s *Store) SetNextID(id int64) {
 func makeRow(id int64, e outrider.Event, now time.Time) (*row, error) {
 	switch {
 	case e.AggregateType == "" || e.AggregateID == "" || e.Type == "":
-		return nil, errors.New("memstore: aggregate type, aggregate id and type are needed")
+		return nil, errors.New("memstore: aggregate type, aggregate id and type are required")
 	case e.Unordered && e.Key != "":
-		return nil, errors.New("memstore: an unordered event has no key")
+		return nil, errors.New("memstore: an unordered event cannot have a key")
 	case e.Delay != 0 && !e.AvailableAt.IsZero():
 		return nil, errors.New("memstore: only one of AvailableAt and Delay may be set")
 	}
