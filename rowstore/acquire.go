@@ -229,7 +229,7 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, b
 	case !oka || !okb:
 		return a, false, store.ErrFenced
 	case la == lb:
-		return a, false, errors.New("rowstore: two leases are needed to join them")
+		return a, false, errors.New("rowstore: a merge requires two leases")
 	}
 	first, second := la, lb
 	if la.ID > lb.ID { // one order of locking
@@ -263,7 +263,7 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, b
 		return err
 	})
 	if err != nil {
-		return a, false, fmt.Errorf("rowstore: join lease %d into %d: %w", b.ID, a.ID, err)
+		return a, false, fmt.Errorf("rowstore: merge lease %d into %d: %w", b.ID, a.ID, err)
 	}
 	return joined.Lease, true, nil
 }

@@ -50,9 +50,9 @@ func TestIDsThatComeAgain(t *testing.T) {
 		table rowstore.Table
 		want  string
 	}{
-		{rowstore.Table{}, "comes again"},
-		{rowstore.Table{EventID: "uid", CreatedAt: "made"}, "comes again"},
-		{rowstore.Table{Delivered: "delete"}, "comes again"},
+		{rowstore.Table{}, "can reuse"},
+		{rowstore.Table{EventID: "uid", CreatedAt: "made"}, "can reuse"},
+		{rowstore.Table{Delivered: "delete"}, "can reuse"},
 		{rowstore.Table{Delivered: "delete", EventID: "uid"}, ""},
 	} {
 		c.table.Name, c.table.Payload = "log", "payload"

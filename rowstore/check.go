@@ -50,7 +50,7 @@ func (e *events) check() error {
 			return err
 		}
 		if e.columns[name].Touched {
-			return outrider.WithHint(fmt.Errorf("order: column %s is given a new time with each write to the row, and its event a new place", name), "alter the column to be without ON UPDATE, or name another")
+			return outrider.WithHint(fmt.Errorf("order: column %s changes on every update of the row, which would reorder events", name), "remove ON UPDATE from the column, or order by another column")
 		}
 	}
 	for _, term := range t.ClaimOrder {
@@ -81,7 +81,7 @@ func (e *events) check() error {
 func (e *events) checkWritten() error {
 	for _, w := range e.written() {
 		if c := e.columns[w[1]]; c != nil && c.Generated {
-			return outrider.WithHint(fmt.Errorf("%s: column %s is generated, and cannot be written", w[0], w[1]), "name the column that it is made of")
+			return outrider.WithHint(fmt.Errorf("%s: column %s is generated, and cannot be written", w[0], w[1]), "map the column that it is generated from")
 		}
 	}
 	return nil
@@ -130,7 +130,7 @@ func (e *events) mayWrite(ctx context.Context, d *db) error {
 	if err := d.rows(ctx, func(*sql.Rows) error { return nil }, `explain `+statement+` where 1 = 0`); err != nil {
 		err = fmt.Errorf("the relay cannot write to table %s: %w", e.Name, err)
 		if strings.Contains(err.Error(), "denied") { // and not a lock that somebody holds
-			err = outrider.WithHint(err, "it needs SELECT and UPDATE on it, and DELETE with delivered: delete")
+			err = outrider.WithHint(err, "grant SELECT and UPDATE on the table; delivered: delete also requires DELETE")
 		}
 		return err
 	}
@@ -153,7 +153,7 @@ func (e *events) written() [][2]string {
 // reach others that were not.
 func (e *events) checkUnique() error {
 	if c := e.columns[e.ID]; c != nil && !c.Unique {
-		return outrider.WithHint(fmt.Errorf("id: nothing keeps two rows from having the same %s", e.ID), "name a column that is the primary key by itself, or has a unique index of its own")
+		return outrider.WithHint(fmt.Errorf("id: column %s has no unique constraint", e.ID), "map a column that has a single-column primary key or unique index")
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (e *events) times() []class {
 }
 
 var classNames = map[class]string{
-	texts: "a text", integer: "a whole number", binaries: "bytes", uuids: "a UUID", instants: "a time", naives: "a time without zone", booleans: "a truth",
+	texts: "text", integer: "an integer", binaries: "bytes", uuids: "a UUID", instants: "a timestamp", naives: "a timestamp without time zone", booleans: "a boolean",
 }
 
 func (e *events) checkColumn(what, name string, fixed bool, classes []class) error {
@@ -181,11 +181,11 @@ func (e *events) checkColumn(what, name string, fixed bool, classes []class) err
 			names = append(names, n)
 		}
 		slices.Sort(names)
-		hint := "it has " + strings.Join(names, ", ")
+		hint := "available columns: " + strings.Join(names, ", ")
 		if fixed {
-			hint += "; a text that is to stand for one begins with ="
+			hint += "; to use a constant instead of a column, prefix it with ="
 		}
-		return outrider.WithHint(fmt.Errorf("%s: there is no column %q", what, name), hint)
+		return outrider.WithHint(fmt.Errorf("%s: column %q does not exist", what, name), hint)
 	}
 	if len(classes) > 0 && !slices.Contains(classes, c.class) {
 		var want []string
@@ -194,7 +194,7 @@ func (e *events) checkColumn(what, name string, fixed bool, classes []class) err
 				want = append(want, n)
 			}
 		}
-		return fmt.Errorf("%s: column %s is of type %s, and %s is needed", what, name, c.Type, strings.Join(want, " or "))
+		return fmt.Errorf("%s: column %s has type %s; expected %s", what, name, c.Type, strings.Join(want, " or "))
 	}
 	return nil
 }
@@ -230,13 +230,13 @@ func (e *events) checkStatus() error {
 		case w.word == "NULL" && !c.Null:
 			return fmt.Errorf("%s: column %s cannot be NULL", w.what, s.Column)
 		case w.word != "NULL" && len(c.Words) > 0 && !slices.Contains(c.Words, w.word):
-			return outrider.WithHint(fmt.Errorf("%s: %q is no value of column %s", w.what, w.word, s.Column), "it is one of "+strings.Join(c.Words, ", "))
+			return outrider.WithHint(fmt.Errorf("%s: %q is not a valid value for column %s", w.what, w.word, s.Column), "use one of: "+strings.Join(c.Words, ", "))
 		case w.word != "NULL" && c.Length > 0 && len([]rune(w.word)) > c.Length:
-			return fmt.Errorf("%s: %q does not fit column %s, which is %s", w.what, w.word, s.Column, c.Type)
+			return fmt.Errorf("%s: %q does not fit column %s of type %s", w.what, w.word, s.Column, c.Type)
 		case w.word != "NULL" && (c.class == integer || c.class == booleans) && !isNumber(w.word) && w.word != "true" && w.word != "false":
-			return fmt.Errorf("%s: %q is no value of column %s, which is %s", w.what, w.word, s.Column, c.Type)
+			return fmt.Errorf("%s: %q is not a valid value for column %s of type %s", w.what, w.word, s.Column, c.Type)
 		case seen[w.word] != "":
-			return fmt.Errorf("%s: %q is what %s is, too", w.what, w.word, seen[w.word])
+			return fmt.Errorf("%s: %q is already used for %s", w.what, w.word, seen[w.word])
 		}
 		seen[w.word] = strings.TrimPrefix(w.what, "status.")
 	}
@@ -253,17 +253,17 @@ func (e *events) checkTogether() error {
 	publishing := t.Status != nil && t.Status.Publishing != ""
 	switch {
 	case (t.ClaimedBy != "" || t.ClaimedAt != "") && !publishing:
-		return errors.New("claimed_by and claimed_at need status.publishing, the word for a row in somebody's hands")
+		return errors.New("claimed_by and claimed_at require status.publishing, the status value of a claimed row")
 	case t.Delivered == byMark && t.Status == nil && t.PublishedAt == "":
-		return outrider.WithHint(errors.New("delivered: there is nothing to mark a row with"), "name status or published_at, or take delete or note")
+		return outrider.WithHint(errors.New("delivered: no column is mapped to mark a row as delivered"), "map status or published_at, or set delivered to delete or note")
 	case t.Delivered == byNote && e.kind == outrider.MySQL && e.columns[t.ID].Length > 255:
-		return fmt.Errorf("delivered: note has room for ids of 255 characters, and column %s is %s", t.ID, e.columns[t.ID].Type)
+		return fmt.Errorf("delivered: note supports ids of up to 255 characters, but column %s has type %s", t.ID, e.columns[t.ID].Type)
 	case t.Delivered == byNote && t.Status != nil:
-		return outrider.WithHint(errors.New("delivered: note is for tables without a status"), "take mark or delete")
+		return outrider.WithHint(errors.New("delivered: note requires a table without a status"), "set delivered to mark or delete")
 	case t.Unordered && (t.Key != "" || len(t.Order) > 0):
-		return errors.New("unordered: key and order have no meaning then")
+		return errors.New("unordered: cannot be combined with key or order")
 	case t.AttemptsCount == "claims" && t.Attempts != "" && !publishing:
-		return errors.New("attempts_count: claims are written where status.publishing is; without it, take failures")
+		return errors.New("attempts_count: claims requires status.publishing; set it, or use attempts_count: failures")
 	}
 	return nil
 }

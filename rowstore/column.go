@@ -126,7 +126,7 @@ func (d *db) columns(ctx context.Context, table string) ([]Column, error) {
 		return nil
 	}, query, args...)
 	if err != nil {
-		return nil, fmt.Errorf("rowstore: look at table %s: %w", table, err)
+		return nil, fmt.Errorf("rowstore: inspect table %s: %w", table, err)
 	}
 	return out, nil
 }

@@ -62,7 +62,7 @@ func (p *plan) build(c store.CommitParams) error {
 		s := &c.Settle[i]
 		d, ok := s.Claim.Driver.(*claim)
 		if !ok || d.l != l {
-			return errors.New("rowstore: a claim of another lease")
+			return errors.New("rowstore: the claim belongs to another lease")
 		}
 		if len(s.Outcomes) != len(d.rows) {
 			return fmt.Errorf("rowstore: settlement of a claim of %d records has %d outcomes", len(d.rows), len(s.Outcomes))
@@ -70,7 +70,7 @@ func (p *plan) build(c store.CommitParams) error {
 		if !d.settled {
 			if d.claim.Kind == store.Fresh {
 				if len(open) == 0 || open[0] != d || !d.started {
-					return errors.New("rowstore: fresh claims are settled in the order in which they were started")
+					return errors.New("rowstore: fresh claims must be settled in the order in which they were started")
 				}
 				open = open[1:]
 			}
@@ -85,7 +85,7 @@ func (p *plan) build(c store.CommitParams) error {
 	for _, c := range c.Start {
 		d, ok := c.Driver.(*claim)
 		if !ok || d.l != l || d.started || d.settled {
-			return errors.New("rowstore: a claim was started that is not handed out")
+			return errors.New("rowstore: cannot start a claim that is unknown or no longer outstanding")
 		}
 		p.started = append(p.started, d)
 	}

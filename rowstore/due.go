@@ -39,7 +39,7 @@ func (l *lease) claimDue(ctx context.Context, p store.ClaimParams) (*claim, erro
 	b := &due{l: l, p: p, c: l.newClaim(store.Due), queued: map[place]string{}}
 	if err := b.read(ctx); err != nil {
 		b.c.abandon()
-		return nil, fmt.Errorf("rowstore: read what is due of lease %d: %w", l.ID, l.st.explain(err))
+		return nil, fmt.Errorf("rowstore: read due events of lease %d: %w", l.ID, l.st.explain(err))
 	}
 	l.mu.Lock()
 	b.c.claim.Exclusive = len(b.c.rows) > 0 && b.c.sort == inPieces

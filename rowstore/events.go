@@ -50,7 +50,7 @@ func (d *db) compile(ctx context.Context, t Table) (*events, error) {
 		columns[list[i].Name] = &list[i]
 	}
 	if len(columns) == 0 {
-		return nil, outrider.WithHint(fmt.Errorf("rowstore: there is no table %s, or it may not be read", t.Name), "look at its name and schema, the DSN's database, and the user's rights; a name with a dot of its own stands in quotes: "+d.quote("cap.published"))
+		return nil, outrider.WithHint(fmt.Errorf("rowstore: table %s does not exist or is not readable", t.Name), "check the table name, the schema, the database in the DSN and the user's privileges; quote a name that contains a dot: "+d.quote("cap.published"))
 	}
 	e := &events{dialect: d.dialect, Table: t, table: d.name(t.Name), columns: columns, survey: &survey{}}
 	if err := e.check(); err != nil {
@@ -97,7 +97,7 @@ func (d *db) sourceOf(ctx context.Context, table string) (string, error) {
 	}
 	var here bool
 	if err := d.row(ctx, []any{&schema, &name, &here}, query, args...); err != nil {
-		return "", fmt.Errorf("rowstore: look where table %s is: %w", table, d.explain(err))
+		return "", fmt.Errorf("rowstore: find the schema of table %s: %w", table, d.explain(err))
 	}
 	if strings.Contains(name, ".") { // and not one in a schema
 		name = `"` + name + `"`
@@ -348,7 +348,7 @@ func (e *events) hint(ctx context.Context, d *db) error {
 	}, `select index_name, column_name from information_schema.statistics
 		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by index_name, seq_in_index`, schema, table)
 	if err != nil {
-		return fmt.Errorf("rowstore: look at the indexes of %s: %w", e.Name, d.explain(err))
+		return fmt.Errorf("rowstore: read the indexes of %s: %w", e.Name, d.explain(err))
 	}
 	if p := indexes["PRIMARY"]; len(p) > 0 && p[0] == e.ID {
 		e.byID += ` force index (primary)`
@@ -440,7 +440,7 @@ type zone struct {
 	offset int64  // microseconds east of UTC, for SQLite
 }
 
-var errNoZone = errors.New("there is no such time zone")
+var errNoZone = errors.New("unknown time zone")
 
 // zoneOf looks whether the database knows a zone.
 func (d *db) zoneOf(ctx context.Context, name string) (zone, error) {
@@ -469,9 +469,9 @@ func (d *db) zoneOf(ctx context.Context, name string) (zone, error) {
 		err = errNoZone
 	}
 	if err != nil {
-		hint := "write it as UTC or as +09:00"
+		hint := "use UTC or an offset such as +09:00"
 		if d.kind == outrider.MySQL {
-			hint += "; for names the server needs its table of zones: see mysql_tzinfo_to_sql"
+			hint += "; named zones require the server's time zone tables: see mysql_tzinfo_to_sql"
 		}
 		return z, outrider.WithHint(fmt.Errorf("rowstore: zone %q: %w", name, err), hint)
 	}

@@ -19,7 +19,7 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Clai
 		return nil, store.ErrFenced
 	}
 	if p.MaxRecords <= 0 || p.MaxBytes <= 0 {
-		return nil, errors.New("rowstore: ClaimParams.MaxRecords and MaxBytes are needed")
+		return nil, errors.New("rowstore: ClaimParams.MaxRecords and MaxBytes are required")
 	}
 	defer ses.st.work.begin()()
 	read := l.claimFresh

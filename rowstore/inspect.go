@@ -198,7 +198,7 @@ func (s *Store) List(ctx context.Context, p store.ListParams) (store.Page, error
 	if p.AfterRow != "" {
 		var ok bool
 		if after, ok = s.events.parseID(p.AfterRow); !ok {
-			return store.Page{}, outrider.WithHint(fmt.Errorf("rowstore: list: %q is not a row id", p.AfterRow), "give what the page before ended with")
+			return store.Page{}, outrider.WithHint(fmt.Errorf("rowstore: list: %q is not a row id", p.AfterRow), "use the last row id of the previous page")
 		}
 	}
 	v, err := s.look(ctx)

@@ -20,16 +20,16 @@ func (s *Store) Maintain(ctx context.Context) error {
 		return fmt.Errorf("rowstore: maintain: %w", err)
 	}
 	if err := s.forgetEnded(ctx); err != nil {
-		return fmt.Errorf("rowstore: forget rows that are gone: %w", err)
+		return fmt.Errorf("rowstore: remove the delivery state of deleted rows: %w", err)
 	}
 	if err := s.freeStuck(ctx); err != nil {
-		return fmt.Errorf("rowstore: give back rows that are stuck: %w", err)
+		return fmt.Errorf("rowstore: release stuck rows: %w", err)
 	}
 	if err := s.surveyTable(ctx); err != nil {
 		return err
 	}
 	if err := s.forgetNotes(ctx); err != nil {
-		return fmt.Errorf("rowstore: forget notes of rows that are gone: %w", err)
+		return fmt.Errorf("rowstore: remove the delivery records of deleted rows: %w", err)
 	}
 	if err := s.recheckIsolated(ctx, maintainStep); err != nil {
 		return fmt.Errorf("rowstore: recheck isolated rows: %w", err)

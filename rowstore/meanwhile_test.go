@@ -272,9 +272,9 @@ func TestRefused(t *testing.T) {
 		table rowstore.Table
 		want  string
 	}{
-		{db, rowstore.Table{ID: "tenant", PublishedAt: "sent"}, "id: nothing keeps two rows from having the same tenant"},
+		{db, rowstore.Table{ID: "tenant", PublishedAt: "sent"}, "id: column tenant has no unique constraint"},
 		{db, rowstore.Table{Status: &rowstore.Status{}}, "status.column: column status is generated"},
-		{my, rowstore.Table{Order: []string{"made"}, PublishedAt: "sent"}, "order: column made is given a new time"},
+		{my, rowstore.Table{Order: []string{"made"}, PublishedAt: "sent"}, "order: column made changes on every update"},
 		{db, rowstore.Table{PublishedAt: "sent"}, ""},
 	} {
 		c.table.Name = "parts"

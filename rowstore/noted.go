@@ -121,10 +121,10 @@ func (e *events) checkAgain(ctx context.Context, d *db) error {
 	if err != nil || grows {
 		return err
 	}
-	what := "name event_id, or "
+	what := "map event_id, or "
 	if notes {
 		what = ""
 	}
-	return outrider.WithHint(fmt.Errorf("rowstore: table %s: id: the %s of a row that was deleted comes again, and its event would be taken for the one before", e.Name, e.ID),
+	return outrider.WithHint(fmt.Errorf("rowstore: table %s: id: SQLite can reuse the %s of a deleted row, so a new event could be mistaken for a duplicate", e.Name, e.ID),
 		what+"declare the column integer primary key autoincrement")
 }

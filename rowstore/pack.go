@@ -23,7 +23,7 @@ func pack(ids []place) []byte {
 	return out
 }
 
-var errPacked = errors.New("row_ids of a claim were not written by a relay")
+var errPacked = errors.New("the row_ids value of a claim is malformed")
 
 func unpack(doc []byte) ([]place, error) {
 	var out []place

@@ -43,7 +43,7 @@ func (v *value) Scan(src any) error {
 	case string:
 		return v.read([]byte(x))
 	default:
-		return fmt.Errorf("a value of type %T is none of an id", src)
+		return fmt.Errorf("a value of type %T cannot be used as an id", src)
 	}
 	return nil
 }

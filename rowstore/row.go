@@ -267,7 +267,7 @@ func (c *claim) payloads(ctx context.Context) error {
 			return err
 		}, `select `+e.places()+`, `+e.content(e.Payload)+` from `+e.byID+` where `+in, args...)
 		if err != nil {
-			return fmt.Errorf("payloads: %w", err)
+			return fmt.Errorf("read payloads: %w", err)
 		}
 	}
 	if len(gone) > 0 && !e.marks() { // whoever marks rows finds out then that they are gone

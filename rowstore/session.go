@@ -53,7 +53,7 @@ func (ses *session) Kill() {
 
 func (ses *session) lost() error {
 	if ses.losing.CompareAndSwap(true, false) {
-		return fmt.Errorf("%w: its answer was lost", errUnknown)
+		return fmt.Errorf("%w: the response was lost", errUnknown)
 	}
 	return nil
 }
@@ -66,12 +66,12 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 	case s.inspectSetup != "":
 		return nil, fmt.Errorf("rowstore: join: %w", errInspectOnly)
 	case p.TTL <= 0 || p.Grace <= 0:
-		return nil, errors.New("rowstore: JoinParams.TTL and Grace are needed")
+		return nil, errors.New("rowstore: JoinParams.TTL and Grace are required")
 	case len(p.Destinations) > 1:
-		return nil, outrider.WithHint(fmt.Errorf("rowstore: this outbox serves one destination, not %d", len(p.Destinations)),
-			"a row is done or not, for one destination")
+		return nil, outrider.WithHint(fmt.Errorf("rowstore: this outbox supports only one destination, but %d are configured", len(p.Destinations)),
+			"configure one destination; each row has a single delivery status")
 	case len(s.events.ClaimOrder) > 0:
-		return nil, errors.New("rowstore: Table.ClaimOrder is for tasks; a relay sends by Order")
+		return nil, errors.New("rowstore: Table.ClaimOrder applies only to tasks; use Order for a relay")
 	}
 	ses := &session{st: s, params: p, relay: rand.Int64N(1<<62) + 1, leases: map[int64]*lease{}, scanner: scanner{events: s.events}}
 	if err := s.events.mayWrite(ctx, s.db); err != nil {
@@ -117,7 +117,7 @@ func (e *events) introduce(t *tx, d store.Destination) (number int64, err error)
 		return 0, err
 	case is != name:
 		return 0, outrider.WithHint(fmt.Errorf("this outbox serves %q, not %q", is, name),
-			t.bind("a row is done or not, for one destination; if this one was renamed: update {sources} set destination = ", t.prefix)+t.text(name)+" where source = "+t.text(e.source))
+			t.bind("this outbox supports only one destination; if it was renamed, run: update {sources} set destination = ", t.prefix)+t.text(name)+" where source = "+t.text(e.source))
 	case leases == 0:
 		_, err = t.exec(`insert into {leases} (source, lanes) values (?, -1)`, e.source)
 	}
@@ -175,7 +175,7 @@ func (ses *session) hangUp() {
 // cutName makes a relay's name fit. It is for people; nothing rests on it.
 func cutName(name string) string { return cutTo(store.CutText(name), 255) }
 
-var errLeft = errors.New("rowstore: the session has left")
+var errLeft = errors.New("rowstore: the session is closed")
 
 // Renew implements store.Session. Most calls only read.
 func (ses *session) Renew(ctx context.Context, leases []store.Lease) (store.Renewal, error) {
@@ -320,7 +320,7 @@ func (ses *session) confirm(ctx context.Context, c *sql.Conn) error {
 			_, err := c.ExecContext(ctx, ses.bind(`update `+ses.byID+` set `+ses.col(ses.ClaimedAt)+` = `+ses.at(ses.ClaimedAt, `0`)+` where `+in+` and `+where, ses.st.prefix),
 				slices.Concat(args, more)...)
 			if err != nil {
-				return fmt.Errorf("confirm what is in hand: %w", err)
+				return fmt.Errorf("renew claimed rows: %w", err)
 			}
 		}
 	}

@@ -81,7 +81,7 @@ type Presence interface {
 
 func (c Config) withDefaults() (Config, error) {
 	if c.Pool == nil || c.Aside == nil || c.Errors == nil || dialects[c.Dialect] == nil {
-		return c, errors.New("rowstore: Config.Dialect, Pool, Aside and Errors are needed")
+		return c, errors.New("rowstore: Config.Dialect, Pool, Aside and Errors are required")
 	}
 	if c.BusyPoll < 0 || c.IdlePoll < 0 {
 		return c, errors.New("rowstore: Config.BusyPoll and IdlePoll cannot be negative")

@@ -56,7 +56,7 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 		}
 	}
 	if len(missing) > 0 {
-		return nil, outrider.WithHint(fmt.Errorf("rowstore: table %s: tasks need %s", e.Name, strings.Join(missing, ", ")), "name the columns and words that the table has for them")
+		return nil, outrider.WithHint(fmt.Errorf("rowstore: table %s: tasks need %s", e.Name, strings.Join(missing, ", ")), "add these columns and status values to the table mapping")
 	}
 	err := s.write(ctx, func(t *tx) (err error) {
 		q.number, err = e.introduce(t, store.Destination{Name: destination, FromEarliest: true})
@@ -82,7 +82,7 @@ func held(t *store.Task) (*hold, error) {
 	if h, ok := t.Driver.(*hold); ok {
 		return h, nil
 	}
-	return nil, errors.New("rowstore: a task that is not one of this store's")
+	return nil, errors.New("rowstore: the task belongs to another store")
 }
 
 // Take implements store.Tasks.
@@ -135,7 +135,7 @@ func (q *Tasks) takeNext(ctx context.Context, p store.TakeParams) (task *store.T
 		return nil
 	})
 	if err != nil {
-		return nil, 0, false, fmt.Errorf("rowstore: take a task: %w", explainLargeObject(err))
+		return nil, 0, false, fmt.Errorf("rowstore: claim a task: %w", explainLargeObject(err))
 	}
 	return task, max(0, later), isolated, nil
 }
@@ -368,7 +368,7 @@ func (q *Tasks) End(ctx context.Context, task *store.Task, o store.Outcome) erro
 		return nil // by the write whose answer was lost
 	}
 	if err != nil {
-		return fmt.Errorf("rowstore: end task %s: %w", task.Row, err)
+		return fmt.Errorf("rowstore: record the outcome of task %s: %w", task.Row, err)
 	}
 	return nil
 }
@@ -410,7 +410,7 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 	case store.Failed:
 		q.status(&c, q.Status.Failed)
 	default:
-		return fmt.Errorf("a task does not end as %v", o.State)
+		return fmt.Errorf("%v is not a valid task outcome", o.State)
 	}
 	if o.Class == "" { // it has not failed: its handler wants to see it later
 		if q.NextAttempt != "" {
@@ -430,7 +430,7 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 // Clean implements store.Tasks. Without published_at nobody knows when a task was done.
 func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
 	if q.Status == nil || q.PublishedAt == "" {
-		return 0, outrider.WithHint(fmt.Errorf("rowstore: table %s: nothing tells when a task was done", q.Name), "name the column as published_at, or remove them with a job of your own")
+		return 0, outrider.WithHint(fmt.Errorf("rowstore: table %s: cannot remove finished tasks because no column is mapped for the completion time", q.Name), "map that column as published_at, or delete finished tasks with your own job")
 	}
 	if err := q.st.checkRowSecurity(ctx, "DELETE"); err != nil {
 		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
@@ -454,7 +454,7 @@ func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
 		err = q.rejectedError(rejected)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("rowstore: remove tasks that are done: %w", err)
+		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
 	}
 	return n, nil
 }
