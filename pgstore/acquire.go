@@ -169,7 +169,7 @@ func (ses *session) take(ctx context.Context, tx pgx.Tx, f freeLease, own int64)
 	}
 	var h hand
 	if err := json.Unmarshal(doc, &h); err != nil {
-		return nil, fmt.Errorf("lease %d: what it has in hand: %w", l.ID, err)
+		return nil, fmt.Errorf("lease %d: decode unsettled claims: %w", l.ID, err)
 	}
 	l.redo = h.Redo
 	l.read, l.saved = l.done, l.done.base.xmax
@@ -212,7 +212,7 @@ func free(ctx context.Context, tx pgx.Tx, id int64, clean bool) error {
 	}
 	var h hand
 	if err := json.Unmarshal(doc, &h); err != nil {
-		return fmt.Errorf("lease %d: what it has in hand: %w", id, err)
+		return fmt.Errorf("lease %d: decode unsettled claims: %w", id, err)
 	}
 	doc, err := json.Marshal(h.died(clean))
 	if err != nil {

@@ -28,11 +28,11 @@ func (l *lease) full(ctx context.Context, limit int) (bool, error) {
 	}
 	rows, err := l.ses.st.pool.Query(ctx, waitingSQL, mask(l.Lanes), l.Destination, limit)
 	if err != nil {
-		return true, fmt.Errorf("pgstore: count exceptions of lease %d: %w", l.ID, err)
+		return true, fmt.Errorf("pgstore: count waiting events of lease %d: %w", l.ID, err)
 	}
 	found, err := collectLaned(rows)
 	if err != nil {
-		return true, fmt.Errorf("pgstore: count exceptions of lease %d: %w", l.ID, err)
+		return true, fmt.Errorf("pgstore: count waiting events of lease %d: %w", l.ID, err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -126,7 +126,7 @@ func (p *plan) build(c store.CommitParams) error {
 			}
 			p.passEmpty()
 			if len(p.open) == 0 || p.open[0] != d || !d.started {
-				return errors.New("pgstore: fresh claims are settled in the order in which they were started")
+				return errors.New("pgstore: fresh claims must be settled in the order in which they were started")
 			}
 			p.settleFresh(d, s)
 		case *due:
@@ -136,14 +136,14 @@ func (p *plan) build(c store.CommitParams) error {
 			}
 			p.settleDue(d, s)
 		default:
-			return errors.New("pgstore: a claim of another store")
+			return errors.New("pgstore: the claim belongs to another store")
 		}
 	}
 	p.passEmpty()
 	for _, c := range c.Start {
 		if f, ok := c.Driver.(*fresh); ok {
 			if !slices.Contains(p.open, f) {
-				return errors.New("pgstore: a claim was started that is not handed out")
+				return errors.New("pgstore: cannot start a claim that is unknown or no longer outstanding")
 			}
 			p.started = append(p.started, f)
 		}
@@ -263,7 +263,7 @@ func (p *plan) hold(f *fresh, rec *outrider.Record, id int64, o *store.Outcome) 
 		base, err := parseSnapshot(f.page.Base)
 		snap, err2 := parseSnapshot(f.page.Snap)
 		if err != nil || err2 != nil {
-			panic("pgstore: a page whose snapshots were read before cannot be read: " + f.page.Base + ", " + f.page.Snap)
+			panic("pgstore: cannot parse the previously valid snapshots of a page: " + f.page.Base + ", " + f.page.Snap)
 		}
 		k = &heldKey{key: rec.Key, lane: rec.Lane, base: base, target: &snap, noted: true, born: f.no}
 		p.keys[rec.Key] = k

@@ -45,11 +45,11 @@ func (s *Store) compact(ctx context.Context) error {
 		err = s.rewrite(ctx, h.table)
 		switch {
 		case err == nil:
-			s.cfg.Logger.Info("dead versions were cut off; something holds an old snapshot", "table", h.table, "bytes", size)
+			s.cfg.Logger.Info("compacted a table because an old snapshot prevents vacuum", "table", h.table, "bytes", size)
 		case isCode(err, "55P03"), errors.Is(err, errFull): // a lock could not be had; or it has that many rows
 		case isCode(err, "42501"):
 			return outrider.WithHint(fmt.Errorf("pgstore: %s has grown to %d bytes: %w", h.table, size, err),
-				"end the old transaction that keeps dead rows from being vacuumed away (`outrider status` names it); granting TRUNCATE on the table to the relay's role lets relays help themselves")
+				"end the long transaction that prevents vacuum (`outrider status` shows it), or grant TRUNCATE on the table to the relay's role so that relays can compact it")
 		default:
 			return fmt.Errorf("pgstore: compact %s: %w", h.table, err)
 		}

@@ -53,7 +53,7 @@ func TestRelayOnAFullDisk(t *testing.T) {
 	}
 	gate.open()
 	until(t, "a relay that is not ready", func() bool { h := r.Health(); return !h.Ready() && h.Stuck })
-	if h := r.Health(); !strings.Contains(h.StoreError, "53100") || !strings.Contains(h.StoreHint, "disk is full: make room") || sk.Len() == n {
+	if h := r.Health(); !strings.Contains(h.StoreError, "53100") || !strings.Contains(h.StoreHint, "disk is full: free some space") || sk.Len() == n {
 		t.Errorf("%d messages were sent; health: %+v", sk.Len(), h)
 	}
 	if err := os.Remove(ballast.Name()); err != nil {
@@ -66,7 +66,7 @@ func TestRelayOnAFullDisk(t *testing.T) {
 	until(t, "a relay that is well", func() bool { return r.Health().StoreError == "" })
 	stop()
 	// A page's worth of room may let a commit through before the next one fails.
-	if off, on := log.count("disk is full: make room"), log.count("asked again"); off == 0 || on != off {
+	if off, on := log.count("disk is full: free some space"), log.count("store recovered"); off == 0 || on != off {
 		t.Errorf("said %d times that the disk is full, and %d times that it is not:\n%s", off, on, log.text())
 	}
 	mustBeOnceInOrder(t, sk, n, keys)

@@ -139,7 +139,7 @@ func (l *lease) readSingles(ctx context.Context, p store.ClaimParams) (found []s
 			return err
 		})
 	if err := l.ses.st.readEvents(ctx, &b); err != nil {
-		return nil, false, fmt.Errorf("pgstore: read due exceptions of lease %d: %w", l.ID, err)
+		return nil, false, fmt.Errorf("pgstore: read due events of lease %d: %w", l.ID, err)
 	}
 	rows := make([]row, len(out))
 	for i := range out {
@@ -286,7 +286,7 @@ func (l *lease) readDrains(ctx context.Context, p store.ClaimParams, d *due, sin
 			Query(func(r pgx.Rows) error { return l.reader.rows(r, &found[i], p.MaxBytes, 0) })
 	}
 	if err := l.ses.st.readEvents(ctx, &b); err != nil {
-		return fmt.Errorf("pgstore: read held keys of lease %d: %w", l.ID, err)
+		return fmt.Errorf("pgstore: read blocked keys of lease %d: %w", l.ID, err)
 	}
 	cuts, err := l.cutDrains(ctx, p, keys, found, share, bytes, len(singles) > 0)
 	if err != nil {
@@ -459,7 +459,7 @@ func (d *due) begin(ctx context.Context, singles []single) error {
 		if len(gone) > 0 {
 			b.Queue(`
 				update outbox_exceptions x set state = 'FAILED', class = 'other', last_failed = clock_timestamp(),
-					message = 'the row of the event is gone: its partition was dropped or the row deleted'
+					message = 'the event row was deleted, or its partition was dropped'
 				from `+named, l.ID, l.Epoch, l.writes+1, l.Destination, gone)
 		}
 		for _, dr := range d.drains {

@@ -21,35 +21,35 @@ var advice = map[string]string{
 	"26000": adviceDirect,
 	"42P05": adviceDirect,
 
-	"25006": "the server takes no writes: it is a standby, or default_transaction_read_only is on: give a DSN that leads to the primary " +
-		"(with several hosts, target_session_attrs=read-write), or turn that off; a relay goes on by itself when writes are taken",
-	"28":    "check user, password and pg_hba.conf: the server refuses the log-in",
-	"3D000": "check the database's name, the last part of the DSN: there is no such database",
-	"3F000": "the search_path names no schema that the role may use",
-	"42501": `grant what the error names; docs/OPERATING.md lists the rights of relays and operators under "Rights on PostgreSQL"`,
+	"25006": "the server is read-only: if it is a standby, connect to the primary (with several hosts, set target_session_attrs=read-write); " +
+		"otherwise turn off default_transaction_read_only; relays resume automatically when the server accepts writes",
+	"28":    "authentication failed: check the user, the password and pg_hba.conf",
+	"3D000": "the database does not exist: check its name in the DSN",
+	"3F000": "the role cannot use any schema in the search_path: check the search_path and the role's USAGE privilege",
+	"42501": "grant the missing privilege; docs/guides/privileges.md lists the grants for relays and operators",
 	"42703": adviceSchema,
-	"42704": "if the error names a parameter, check those of the DSN, behind the ?: the driver passes on to the server what it does not know itself",
+	"42704": "if the error names a parameter, check the query parameters of the DSN: the driver passes unknown parameters to the server",
 	"42883": adviceSchema,
 	"42P01": adviceSchema,
 
-	"53":    "the server lacks something that the error names: look at its log; nothing is lost, and a relay goes on by itself",
-	"53100": "the server's disk is full: make room; nothing is lost, and a relay goes on by itself",
-	"53200": "the server is out of memory: give it more, or lower work_mem and the number of connections; nothing is lost, and a relay goes on by itself",
-	"53300": "the server has no connection left: raise max_connections, or lower max_conns",
-	"53400": "the server has come to a limit of its configuration, which the error names: raise it; nothing is lost, and a relay goes on by itself",
+	"53":    "the server has insufficient resources: check its log; no events are lost, and relays resume automatically",
+	"53100": "the server's disk is full: free some space; no events are lost, and relays resume automatically",
+	"53200": "the server is out of memory: add memory, or lower work_mem and the number of connections; no events are lost, and relays resume automatically",
+	"53300": "the server has too many connections: raise max_connections, or lower max_conns",
+	"53400": "a server configuration limit was exceeded: raise the limit named in the error; no events are lost, and relays resume automatically",
 	"57P":   adviceReach,
-	"58":    "the server's disk or file system reports an error: look at its log, and at the kernel's",
+	"58":    "the server reported a disk or file system error: check the server log and the kernel log",
 	"XX001": adviceDamage,
 	"XX002": adviceDamage,
 }
 
 const (
-	adviceDirect = "a transaction pooler may stand in front of the database: give a DSN that leads to PostgreSQL itself"
-	adviceSchema = "the schema is missing or old: run `outrider migrate up`, or look at the search_path of the role"
-	adviceReach  = "look at host, port and database of the DSN, and whether the server is up"
-	adviceSlow   = "the server gave no answer in time: look at what keeps it busy (pg_stat_activity), and whether it can still be reached"
-	adviceName   = "check the host's name, and the network: it cannot be resolved"
-	adviceDamage = "a table or index is damaged: look at the server's log and disk, and restore a backup or run reindex"
+	adviceDirect = "the DSN may point to a transaction pooler: connect directly to PostgreSQL"
+	adviceSchema = "the schema is missing or outdated: run `outrider migrate up`, or check the role's search_path"
+	adviceReach  = "check the host, port and database in the DSN, and that the server is running"
+	adviceSlow   = "the server did not respond in time: check its load (pg_stat_activity) and the network"
+	adviceName   = "the host name cannot be resolved: check the name and the DNS settings"
+	adviceDamage = "a table or index is corrupt: check the server's log and disk, then restore a backup or run reindex"
 )
 
 // Explain adds to an error of PostgreSQL's what usually helps, as a hint
@@ -63,7 +63,7 @@ func Explain(err error) error {
 	case errors.As(err, new(*pgconn.ParseConfigError)):
 		return ErrDSN // the client's words hold the DSN, and of a malformed one the password
 	case errors.As(err, &pg) && pg.Code == "42501" && strings.Contains(pg.Message, "row-level security"):
-		return outrider.WithHint(err, "row security would hide events from the relay, and they would never be sent: alter role ROLE bypassrls, or turn it off for the outbox's tables")
+		return outrider.WithHint(err, "row-level security would hide events from the relay: run alter role ROLE bypassrls, or disable it on the outbox tables")
 	case errors.As(err, &pg) && pg.Code == "42501" && strings.HasPrefix(pg.Message, "permission denied for database "):
 		return outrider.WithHint(err, "grant connect on "+strings.TrimPrefix(pg.Message, "permission denied for ")+" to ROLE")
 	case errors.As(err, &pg) && pg.Code == "42P10" && strings.Contains(pg.Message, "outbox_leases"):
@@ -78,7 +78,7 @@ func Explain(err error) error {
 	case errors.As(err, new(*net.DNSError)):
 		return outrider.WithHint(err, adviceName)
 	case strings.Contains(err.Error(), "server refused TLS connection"):
-		return outrider.WithHint(err, "the server speaks no TLS, which the DSN asks for by sslmode: turn it on there, or give sslmode=disable in a network that may hear")
+		return outrider.WithHint(err, "the DSN's sslmode requires TLS, but the server does not support it: enable TLS on the server, or set sslmode=disable on a trusted network")
 	case errors.Is(err, context.DeadlineExceeded) && !errors.As(err, new(*pgconn.ConnectError)):
 		return outrider.WithHint(err, adviceSlow)
 	case unreached(err):

@@ -21,7 +21,7 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (_ *store.Cl
 		return nil, store.ErrFenced
 	}
 	if p.MaxRecords <= 0 || p.MaxBytes <= 0 {
-		return nil, fmt.Errorf("pgstore: ClaimParams.MaxRecords and MaxBytes are needed")
+		return nil, fmt.Errorf("pgstore: ClaimParams.MaxRecords and MaxBytes are required")
 	}
 	if err := l.whereabouts(ctx); err != nil {
 		return nil, err

@@ -62,7 +62,7 @@ func TestGoneEvents(t *testing.T) {
 				act(func(s *pgstore.Store) (int, error) { return s.Retry(x.ctx, target) }, 1)
 				list(1, store.ListParams{State: store.Waiting})
 				x.claim(store.Due)
-				if e := list(2, store.ListParams{State: store.Failed})[0]; !strings.Contains(e.Message, "is gone") || time.Since(e.LastFailure) > time.Hour {
+				if e := list(2, store.ListParams{State: store.Failed})[0]; !strings.Contains(e.Message, "was deleted") || time.Since(e.LastFailure) > time.Hour {
 					t.Errorf("retried, it stands as %+v", e)
 				}
 			}

@@ -46,9 +46,9 @@ func (v view) oldestTransaction(ctx context.Context, out *store.Status) error {
 	fix := fmt.Sprintf("end its transaction, or the session: select pg_terminate_backend(%d)", pid)
 	if pid == 0 {
 		what = fmt.Sprintf("the prepared transaction %q", name)
-		fix = "commit or roll back what was prepared"
+		fix = "end it with COMMIT PREPARED or ROLLBACK PREPARED"
 	}
-	out.Warnings = append(out.Warnings, fmt.Sprintf("%s has been open for %s and keeps vacuum from what is dead by now, so that the tables grow; %s",
+	out.Warnings = append(out.Warnings, fmt.Sprintf("%s has been open for %s and prevents vacuum from removing dead rows, so the tables grow; %s",
 		what, out.OldestTransaction.Round(time.Second), fix))
 	return nil
 }

@@ -160,7 +160,7 @@ func (l *lease) resolve(ctx context.Context) error {
 	_, err := l.ses.st.pool.Exec(ctx, `update outbox_leases set writes = writes + 2
 		where lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5`, l.ID, l.Epoch, l.writes)
 	if err != nil {
-		return fmt.Errorf("pgstore: fence off a write of lease %d: %w", l.ID, err)
+		return fmt.Errorf("pgstore: fence an unconfirmed write to lease %d: %w", l.ID, err)
 	}
 	var writes, epoch int64
 	err = l.ses.st.pool.QueryRow(ctx, `select writes, epoch from outbox_leases where lease = $1`, l.ID).Scan(&writes, &epoch)

@@ -30,7 +30,7 @@ func (l *lease) lookDue(ctx context.Context) (time.Duration, error) {
 			             and (($1::bigint >> lane::int) & 1) = 1 order by event_key limit $5)`,
 			mask(l.Lanes), l.Destination, l.inHandIDs(), after, limit).Scan(&next, &freed, &ats)
 		if err != nil {
-			return 0, fmt.Errorf("pgstore: look for due exceptions of lease %d: %w", l.ID, err)
+			return 0, fmt.Errorf("pgstore: poll for due events of lease %d: %w", l.ID, err)
 		}
 		l.free(freed, ats)
 		// They are found until they are written or deleted, which takes a

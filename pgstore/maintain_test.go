@@ -127,7 +127,7 @@ func TestMaintainLargeIDs(t *testing.T) {
 		set(math.MaxInt64 - left)
 		insert(10)
 		err := s.Maintain(ctx)
-		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("run out: the sequence outbox_events_id_seq stands at %d, %d are left", math.MaxInt64-left+9, left-9)) || outrider.Hint(err) == "" {
+		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("out of ids: the sequence outbox_events_id_seq is at %d, with %d left", math.MaxInt64-left+9, left-9)) || outrider.Hint(err) == "" {
 			t.Errorf("with %d ids left: %v, hint %q", left, err, outrider.Hint(err))
 		}
 	}

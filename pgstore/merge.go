@@ -30,7 +30,7 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (_ store.Lease,
 		return ses.merged(ctx, la, b)
 	}
 	if la == lb || la.Destination != lb.Destination {
-		return a, false, errors.New("pgstore: two leases of one destination are needed to join them")
+		return a, false, errors.New("pgstore: a merge requires two leases of the same destination")
 	}
 	first, second := la, lb
 	if la.ID > lb.ID { // one order of locking
@@ -159,7 +159,7 @@ func (ses *session) join(ctx context.Context, a, b *lease) error {
 	a.moved(err)
 	if err != nil {
 		b.moved(err)
-		return fmt.Errorf("pgstore: join lease %d into %d: %w", b.ID, a.ID, err)
+		return fmt.Errorf("pgstore: merge lease %d into %d: %w", b.ID, a.ID, err)
 	}
 	return nil
 }

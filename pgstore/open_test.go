@@ -141,8 +141,8 @@ func TestOpenErrors(t *testing.T) {
 		{"not a DSN", "postgres://%zz", "postgres://"},
 		{"a password that is not encoded", "postgres://u:sec@ret@host:foo/x", "percent-encoded"},
 		{"nobody listens", "postgres://postgres@127.0.0.1:1/outrider?sslmode=disable", "host, port"},
-		{"no such database", with(func(u *url.URL) { u.Path = "/nothing_here" }), "database's name"},
-		{"no such role", with(func(u *url.URL) { u.User = url.User("nobody_here") }), "user, password"},
+		{"no such database", with(func(u *url.URL) { u.Path = "/nothing_here" }), "database does not exist"},
+		{"no such role", with(func(u *url.URL) { u.User = url.User("nobody_here") }), "authentication failed"},
 		{"not migrated", dsn, "outrider migrate up"},
 	} {
 		s, err := pgstore.Open(ctx, pgstore.Config{DSN: c.dsn})
@@ -193,7 +193,7 @@ func TestJoinErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer poor.Close()
-	if _, err := poor.Join(ctx, p); err == nil || !strings.Contains(outrider.Hint(err), "Rights on PostgreSQL") {
+	if _, err := poor.Join(ctx, p); err == nil || !strings.Contains(outrider.Hint(err), "docs/guides/privileges.md") {
 		t.Errorf("join without privileges: %v, hint %q", err, outrider.Hint(err))
 	}
 	if _, err := db.Exec(`alter table outbox_leases drop column hi`); err != nil {

@@ -44,7 +44,7 @@ type partitionsKnown struct {
 
 // errSetChanged says that partitions came or went while events were read, and
 // that they are all there now: what was read has to be read again.
-var errSetChanged = errors.New("the partitions of outbox_events changed meanwhile")
+var errSetChanged = errors.New("the partitions of outbox_events changed concurrently")
 
 // changes is how many of these in a row a claim bears.
 const changes = 5
@@ -97,11 +97,11 @@ func (v view) partitions(ctx context.Context) (set int64, parts []partition, err
 		from pg_inherits i join pg_class c on c.oid = i.inhrelid
 		where i.inhparent = 'outbox_events'::regclass and not i.inhdetachpending`).Scan(&set, &first, &names, &bounds, &divided)
 	if err != nil {
-		return 0, nil, Explain(fmt.Errorf("look at the partitions of outbox_events: %w", err))
+		return 0, nil, Explain(fmt.Errorf("list the partitions of outbox_events: %w", err))
 	}
 	if divided != nil {
-		return 0, nil, outrider.WithHint(fmt.Errorf("the partition %s of outbox_events has partitions itself: nobody would notice one that is missing", *divided),
-			"no event is read: replace it by one without")
+		return 0, nil, outrider.WithHint(fmt.Errorf("partition %s of outbox_events has subpartitions, which are not supported because a missing one cannot be detected", *divided),
+			"delivery is paused: replace it with a partition that has no subpartitions")
 	}
 	for i, bound := range bounds {
 		if p, ok := parseBound(names[i], bound); ok {
@@ -144,16 +144,16 @@ func gap(parts []partition, first int64) error {
 	for _, p := range parts {
 		if p.from > at {
 			return outrider.WithHint(
-				fmt.Errorf("outbox_events has no partition for the ids from %d to %d: events in it may not have been sent", at, p.from-1),
-				fmt.Sprintf("no event is read until it is back: alter table outbox_events attach partition NAME for values from (%s) to (%d). If it was removed on purpose, and no destination needs anything of it any more: update outbox_source set first_id = %[2]d", bound(at, first), p.from))
+				fmt.Errorf("outbox_events has no partition for the ids from %d to %d: the missing partition may contain undelivered events", at, p.from-1),
+				fmt.Sprintf("delivery is paused until the partition is attached: alter table outbox_events attach partition NAME for values from (%s) to (%d). If it was removed intentionally and no destination needs its events: update outbox_source set first_id = %[2]d", bound(at, first), p.from))
 		}
 		if at = max(at, p.to); at == noEnd {
 			return nil
 		}
 	}
 	return outrider.WithHint(
-		fmt.Errorf("outbox_events has no partition for the ids from %d on: events in it may not have been sent, and inserts fail", at),
-		fmt.Sprintf("no event is read until it is back: alter table outbox_events attach partition NAME for values from (%s) to (maxvalue). If there never was one, make it: create table outbox_events_p%d partition of outbox_events for values from (%[1]s) to (maxvalue)", bound(at, first), at))
+		fmt.Errorf("outbox_events has no partition for the ids from %d onward: inserts fail, and the missing partition may contain undelivered events", at),
+		fmt.Sprintf("delivery is paused until the partition is attached: alter table outbox_events attach partition NAME for values from (%s) to (maxvalue). If it never existed, create it: create table outbox_events_p%d partition of outbox_events for values from (%[1]s) to (maxvalue)", bound(at, first), at))
 }
 
 // bound is where the partition that holds at begins, in SQL. What begins the

@@ -12,7 +12,7 @@ import (
 
 // ErrTransactionPooler reports that the DSN of a relay or task worker leads to a
 // transaction pooler. Only a store opened with Config.Inspect works through one.
-var ErrTransactionPooler = outrider.WithHint(errors.New("pgstore: the DSN leads to a transaction pooler: connections share server processes"),
+var ErrTransactionPooler = outrider.WithHint(errors.New("pgstore: the DSN points to a transaction pooler: connections share server processes"),
 	"relays and task workers need their own sessions: use a DSN that connects directly to PostgreSQL (applications and operator commands can keep using the pooler)")
 
 // checkPooler fails unless two connections each keep a server process of their

@@ -98,7 +98,7 @@ func (r *reader) scan(rows pgx.Rows, out *row) ([][]byte, error) {
 	v := rows.RawValues()
 	fields := rows.FieldDescriptions()
 	if fields[0].Format != pgx.BinaryFormatCode {
-		return nil, fmt.Errorf("pgstore: the server sends text where binary was asked for")
+		return nil, fmt.Errorf("pgstore: the server returned text format instead of the requested binary format")
 	}
 	if v[0] == nil {
 		return v[14:], nil // the event's row is gone
@@ -239,7 +239,7 @@ func (s *Store) fetchLarge(ctx context.Context, rows []row) error {
 	}
 	for i := range rows {
 		if rows[i].large {
-			return fmt.Errorf("pgstore: read large payloads: row %d went away while it was read", rows[i].id)
+			return fmt.Errorf("pgstore: read large payloads: row %d was deleted concurrently", rows[i].id)
 		}
 	}
 	return nil

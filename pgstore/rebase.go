@@ -39,7 +39,7 @@ func (s *Store) Rebase(ctx context.Context, dry bool) (store.RebaseReport, error
 			select s.system_identifier, (select system_identifier::text from pg_control_system())
 			from outbox_source s`).Scan(&r.From, &r.To)
 		if errors.Is(err, pgx.ErrNoRows) {
-			return errors.New("no relay has ever worked on this outbox: there are no positions to move")
+			return errors.New("there are no positions to rebase because no relay has run on this outbox")
 		}
 		if err != nil {
 			return err
@@ -102,7 +102,7 @@ func nobodyAtWork(ctx context.Context, tx pgx.Tx) error {
 		return err
 	}
 	if name != "" {
-		return outrider.WithHint(fmt.Errorf("relay %q is at work", name), "stop all relays of this database first")
+		return outrider.WithHint(fmt.Errorf("relay %q is running", name), "stop all relays of this database first")
 	}
 	return nil
 }

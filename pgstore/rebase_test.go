@@ -51,7 +51,7 @@ func TestRebase(t *testing.T) {
 		t.Fatalf("d got %v", rows)
 	}
 	insert(5, "c") // rows 21-25: pending for both
-	if _, err := s.Rebase(ctx, true); err == nil || !strings.Contains(err.Error(), "at work") {
+	if _, err := s.Rebase(ctx, true); err == nil || !strings.Contains(err.Error(), "is running") {
 		t.Fatalf("rebase beside a relay: %v", err)
 	}
 	if err := ses.Leave(ctx); err != nil {
@@ -261,7 +261,7 @@ func TestRebaseBelowAFarID(t *testing.T) {
 
 func TestRebaseBeforeAnyRelay(t *testing.T) {
 	s, _ := open(t, pgstore.Config{})
-	if _, err := s.Rebase(t.Context(), false); err == nil || !strings.Contains(err.Error(), "no relay has ever worked") {
+	if _, err := s.Rebase(t.Context(), false); err == nil || !strings.Contains(err.Error(), "no positions to rebase") {
 		t.Errorf("rebase: %v", err)
 	}
 }

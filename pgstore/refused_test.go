@@ -67,9 +67,9 @@ func out(state, text, hint string) refusal {
 // is gone. Nothing comes twice or out of order, and no attempt is counted.
 func TestRefusedWhileRunning(t *testing.T) {
 	for name, c := range map[string]refusal{
-		"rights_on_events": {state: "42501", hint: "Rights on PostgreSQL",
+		"rights_on_events": {state: "42501", hint: "docs/guides/privileges.md",
 			cause: []string{`revoke select on outbox_events from ROLE`}, mend: []string{`grant select on outbox_events to ROLE`}},
-		"rights_on_leases": {state: "42501", hint: "Rights on PostgreSQL",
+		"rights_on_leases": {state: "42501", hint: "docs/guides/privileges.md",
 			cause: []string{`revoke select, update on outbox_leases from ROLE`}, mend: []string{`grant select, update on outbox_leases to ROLE`}},
 		"no_events": {state: "42P01", hint: "outrider migrate up",
 			cause: []string{`alter table outbox_events rename to elsewhere`}, mend: []string{`alter table elsewhere rename to outbox_events`}},
@@ -79,11 +79,11 @@ func TestRefusedWhileRunning(t *testing.T) {
 			cause: []string{`alter role ROLE set search_path = nowhere`}, mend: []string{`alter role ROLE reset search_path`}},
 		"read_only": {state: "25006", hint: "default_transaction_read_only", anew: true,
 			cause: []string{`alter role ROLE set default_transaction_read_only = on`}, mend: []string{`alter role ROLE reset default_transaction_read_only`}},
-		"disk_full":  out("53100", `could not extend file "base/5/16390": No space left on device`, "disk is full: make room"),
-		"no_memory":  out("53200", "out of memory", "out of memory: give it more"),
-		"a_limit":    out("53400", "temporary file size exceeds temp_file_limit", "raise it"),
-		"resources":  out("53000", "insufficient resources", "lacks something"),
-		"disk_fault": out("58030", `could not read block 1 in file "base/5/16390": Input/output error`, "look at its log"),
+		"disk_full":  out("53100", `could not extend file "base/5/16390": No space left on device`, "disk is full: free some space"),
+		"no_memory":  out("53200", "out of memory", "out of memory: add memory"),
+		"a_limit":    out("53400", "temporary file size exceeds temp_file_limit", "raise the limit"),
+		"resources":  out("53000", "insufficient resources", "has insufficient resources"),
+		"disk_fault": out("58030", `could not read block 1 in file "base/5/16390": Input/output error`, "check the server log"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -134,7 +134,7 @@ func refusedWhileRunning(t *testing.T, c refusal) {
 	arrive(t, sk, n+keys, "when the cause was gone")
 	until(t, "all is well", func() bool { return r.Health().StoreError == "" })
 	stop()
-	if off, on := log.count(c.hint), log.count("asked again"); off != 1 || on == 0 {
+	if off, on := log.count(c.hint), log.count("store recovered"); off != 1 || on == 0 {
 		t.Errorf("said %d times what is wrong, and %d times that it is over:\n%s", off, on, log.text())
 	}
 	mustBeOnceInOrder(t, sk, n+keys, keys)

@@ -18,7 +18,7 @@ type snapshot struct {
 func parseSnapshot(text string) (snapshot, error) {
 	parts := strings.SplitN(text, ":", 3)
 	if len(parts) != 3 {
-		return snapshot{}, fmt.Errorf("snapshot %q: want xmin:xmax:xip", text)
+		return snapshot{}, fmt.Errorf("snapshot %q: expected xmin:xmax:xip", text)
 	}
 	s := snapshot{text: text}
 	var err error

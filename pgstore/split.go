@@ -41,18 +41,18 @@ func (s *Store) makeAhead(ctx context.Context) error {
 		return splitLast(ctx, conn, end, border)
 	})
 	if tried && err != nil {
-		err = fmt.Errorf("pgstore: make a partition ahead: %w", err)
+		err = fmt.Errorf("pgstore: create the next partition: %w", err)
 		if left := s.unbind(ctx, end); left != nil {
 			err = fmt.Errorf("%w; %w", err, left)
 		}
 		if errors.Is(err, errInTheWay) {
-			return outrider.WithHint(err, "events still fit the last partition; one is made ahead when that transaction has ended")
+			return outrider.WithHint(err, "inserts continue into the last partition; the next one is created after that transaction ends")
 		}
 		return outrider.WithHint(err,
-			"events still fit the last partition; it only grows. The relay's role needs to own the tables for this; another way is to have their owner attach partitions by hand")
+			"inserts continue into the last partition, which keeps growing; make the relay's role the owner of the tables, or attach partitions manually as their owner")
 	}
 	if tried {
-		s.cfg.Logger.Info("made a partition ahead", "from_id", border)
+		s.cfg.Logger.Info("created the next partition", "from_id", border)
 	}
 	return err
 }
@@ -69,8 +69,8 @@ func (v view) due(ctx context.Context) (end *partition, border int64, err error)
 		return nil, 0, fmt.Errorf("pgstore: %w", err)
 	}
 	if left := math.MaxInt64 - seq; left < fewIDs {
-		return nil, 0, outrider.WithHint(fmt.Errorf("pgstore: the ids of outbox_events run out: the sequence outbox_events_id_seq stands at %d, %d are left", seq, left),
-			"no insert works after the last. Somebody has set the sequence that far: begin anew in tables of another schema, before it ends")
+		return nil, 0, outrider.WithHint(fmt.Errorf("pgstore: outbox_events is running out of ids: the sequence outbox_events_id_seq is at %d, with %d left", seq, left),
+			"the sequence was probably advanced manually, and inserts will fail when it is exhausted; move to a new outbox in another schema before then")
 	}
 	end = last(parts)
 	from, size := max(0, end.from), v.cfg.PartitionSize
@@ -102,7 +102,7 @@ func splitLast(ctx context.Context, conn *pgxpool.Conn, last *partition, border 
 		return err
 	}
 	if far != nil {
-		return fmt.Errorf("there is an event with the id %d, which is not of the sequence", *far)
+		return fmt.Errorf("an event has the id %d, which the sequence did not generate", *far)
 	}
 	if err := inTheWay(ctx, conn, last); err != nil {
 		return err
@@ -135,7 +135,7 @@ const gently = `begin; set local lock_timeout = '200ms';`
 
 // errInTheWay says that a transaction has held the last partition for a while,
 // which a split would wait for in vain, and everybody else behind it.
-var errInTheWay = errors.New("a transaction has held the last partition for a while")
+var errInTheWay = errors.New("a long transaction holds a lock on the last partition")
 
 // inTheWay reports who holds the last partition now and did so some time ago.
 // Others' statements end within that time, as a rule.
@@ -159,7 +159,7 @@ func inTheWay(ctx context.Context, conn *pgxpool.Conn, last *partition) error {
 		return err
 	}
 	if pids != "" {
-		return fmt.Errorf("%w: that of the server process %s", errInTheWay, pids)
+		return fmt.Errorf("%w: server process %s", errInTheWay, pids)
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (s *Store) unbind(ctx context.Context, last *partition) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("remove the check %s of %s, which refuses ids beyond the border until the next try: %w", splitCheck, last.name, err)
+	return fmt.Errorf("drop check constraint %s of %s, which rejects ids beyond the partition boundary until the next attempt: %w", splitCheck, last.name, err)
 }
 
 // aloneAtIt calls f unless somebody else is at work on the partitions: two who

@@ -25,7 +25,7 @@ func TestSplitThatFailsLeavesInsertsAlone(t *testing.T) {
 		"an id of somebody's own": {
 			[]string{`insert into outbox_events (id, aggregate_type, aggregate_id, event_type, payload) values (5000000, 'a', 'k', 'T', '{}')`,
 				`alter table outbox_events_p0 add constraint outbox_events_bound check (id < 1600) not valid`},
-			"an event with the id 5000000", []string{`delete from outbox_events where id = 5000000`},
+			"an event has the id 5000000", []string{`delete from outbox_events where id = 5000000`},
 		},
 		"a table of that name": {[]string{`create table outbox_events_p1600 ()`}, `"outbox_events_p1600" already exists`,
 			[]string{`drop table outbox_events_p1600`}},
@@ -79,7 +79,7 @@ func TestSplitIsNotTriedBehindALongTransaction(t *testing.T) {
 			select {
 			case err := <-done:
 				over = true
-				if err == nil || !strings.Contains(err.Error(), "a transaction has held the last partition") || outrider.Hint(err) == "" {
+				if err == nil || !strings.Contains(err.Error(), "holds a lock on the last partition") || outrider.Hint(err) == "" {
 					t.Errorf("maintain: %v, hint %q", err, outrider.Hint(err))
 				}
 			default:
@@ -118,7 +118,7 @@ func TestSpareIsSplitWithoutACheck(t *testing.T) {
 	if _, err := reader.ExecContext(ctx, `select from outbox_events`); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Maintain(ctx); err == nil || !strings.Contains(err.Error(), "a transaction has held the last partition") {
+	if err := s.Maintain(ctx); err == nil || !strings.Contains(err.Error(), "holds a lock on the last partition") {
 		t.Errorf("beside a reader that stays: %v", err)
 	}
 	execAll(t, db, some(100))
@@ -275,7 +275,7 @@ func TestDividedPartitionIsRefused(t *testing.T) {
 	s, db := twoPartitions(t, pgstore.Config{}, 0)
 	execAll(t, db, detachOldest, `create table divided (like outbox_events including all) partition by range (id)`,
 		`alter table outbox_events attach partition divided for values from (minvalue) to (1600)`)
-	if err := s.Maintain(ctx); err == nil || !strings.Contains(err.Error(), "the partition divided of outbox_events has partitions itself") || outrider.Hint(err) == "" {
+	if err := s.Maintain(ctx); err == nil || !strings.Contains(err.Error(), "partition divided of outbox_events has subpartitions") || outrider.Hint(err) == "" {
 		t.Errorf("it says %v, hint %q", err, outrider.Hint(err))
 	}
 }

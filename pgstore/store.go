@@ -3,7 +3,7 @@
 //
 // A position cannot be an id, since ids commit out of order. It is a snapshot:
 // everything visible in it is done. Candidates are the rows of transactions
-// that were open in it or began after it; docs/DESIGN.md has the algorithm,
+// that were open in it or began after it; docs/internals/stream.md has the algorithm,
 // and position.go its form in code.
 package pgstore
 
@@ -92,7 +92,7 @@ func (c Config) validate() error {
 	case c.MaxConns < 0, c.BusyPoll < 0, c.IdlePoll < 0, c.PartitionSize < 0:
 		return errors.New("pgstore: Config.MaxConns, BusyPoll, IdlePoll and PartitionSize cannot be negative")
 	case c.MaxConns == 1:
-		return errors.New("pgstore: Config.MaxConns is 1; a claim runs beside a commit, so at least 2 are needed")
+		return errors.New("pgstore: Config.MaxConns is 1; at least 2 are required because claims and commits run concurrently")
 	}
 	return nil
 }
@@ -258,8 +258,8 @@ func (s *Store) probeBy(ctx context.Context, q querier) error {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	if encoding != "UTF8" {
-		return outrider.WithHint(fmt.Errorf("pgstore: the database is encoded in %s; it has to be UTF8", encoding),
-			"what a destination answers is kept as text, and other encodings cannot hold all of it: convert the database, or have the outbox in one of its own")
+		return outrider.WithHint(fmt.Errorf("pgstore: the database encoding is %s, but UTF8 is required", encoding),
+			"convert the database to UTF8, or put the outbox in a separate UTF8 database; other encodings cannot store every response from a destination")
 	}
 	var typ *string
 	if err := q.QueryRow(ctx, `
@@ -268,7 +268,7 @@ func (s *Store) probeBy(ctx context.Context, q querier) error {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	if typ == nil {
-		return outrider.WithHint(errors.New("pgstore: there is no table outbox_events on the search path"),
+		return outrider.WithHint(errors.New("pgstore: table outbox_events does not exist in the search path"),
 			"create it with: outrider migrate up --db DSN")
 	}
 	s.sql = newStatements(*typ)
@@ -285,17 +285,17 @@ func checkVersion(number, text string) error {
 	n, err := strconv.Atoi(number)
 	switch {
 	case err != nil || n <= 0:
-		return outrider.WithHint(fmt.Errorf("pgstore: the server's version %q (server_version_num %q) cannot be understood", text, number),
-			"PostgreSQL 14 or newer is needed, and this does not call itself one")
+		return outrider.WithHint(fmt.Errorf("pgstore: cannot parse the server version %q (server_version_num %q)", text, number),
+			"check that the server is PostgreSQL 14 or newer")
 	case n < minVersion:
-		return outrider.WithHint(fmt.Errorf("pgstore: PostgreSQL %s is too old", text), "PostgreSQL 14 or newer is needed")
+		return outrider.WithHint(fmt.Errorf("pgstore: PostgreSQL %s is too old", text), "upgrade to PostgreSQL 14 or newer")
 	}
 	return nil
 }
 
 // ErrDSN says that a DSN cannot be understood, without showing it.
-var ErrDSN = outrider.WithHint(errors.New("pgstore: the DSN cannot be understood"),
-	"write postgres://USER:PASSWORD@HOST:PORT/DATABASE, with special characters of the password percent-encoded, as @ is %40")
+var ErrDSN = outrider.WithHint(errors.New("pgstore: cannot parse the DSN"),
+	"use postgres://USER:PASSWORD@HOST:PORT/DATABASE, with special characters in the password percent-encoded (@ is %40)")
 
 // randomLock is a number for an advisory lock that no two relays share.
 func randomLock() int64 {

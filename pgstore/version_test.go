@@ -23,12 +23,12 @@ func TestVersionCheck(t *testing.T) {
 		{"190000", "19devel", ""},
 		{"1000000", "", ""},
 		{"170002", "whatever a packager writes", ""},
-		{"", "17.2", "cannot be understood"},
-		{"17.2", "17.2", "cannot be understood"},
-		{"18beta1", "18beta1", "cannot be understood"},
-		{"-170002", "17.2", "cannot be understood"},
-		{"0", "17.2", "cannot be understood"},
-		{"99999999999999999999", "17.2", "cannot be understood"},
+		{"", "17.2", "cannot parse"},
+		{"17.2", "17.2", "cannot parse"},
+		{"18beta1", "18beta1", "cannot parse"},
+		{"-170002", "17.2", "cannot parse"},
+		{"0", "17.2", "cannot parse"},
+		{"99999999999999999999", "17.2", "cannot parse"},
 	} {
 		err := pgstore.CheckVersion(c.number, c.text)
 		switch {

@@ -86,7 +86,7 @@ func (s *Store) watchDoorbell(ctx context.Context, notify func()) error {
 			continue
 		}
 		if err := s.sleepUntilRung(ctx, &poll); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("doorbell does not work, polling instead", "error", err)
+			s.cfg.Logger.Warn("doorbell (LISTEN/NOTIFY wake-up) failed; polling instead", "error", err)
 			poll.quiet = 0
 		}
 	}
