@@ -22,7 +22,7 @@ func (ses *session) Acquire(ctx context.Context, p store.AcquireParams) ([]store
 		return nil, nil
 	}
 	if ses.hasLeft() {
-		return nil, fmt.Errorf("sqlitestore: acquire leases of %q: the session has left", p.Destination)
+		return nil, fmt.Errorf("sqlitestore: acquire leases of %q: the session is closed", p.Destination)
 	}
 	ses.acquiring.Lock()
 	defer ses.acquiring.Unlock()
@@ -146,7 +146,7 @@ func (ses *session) take(t *tx, f freeLease) (*lease, error) {
 func (l *lease) stand(t *tx, doc string, clean bool) error {
 	var h hand
 	if err := json.Unmarshal([]byte(doc), &h); err != nil {
-		return fmt.Errorf("lease %d: what it has in hand: %w", l.ID, err)
+		return fmt.Errorf("lease %d: decode unsettled claims: %w", l.ID, err)
 	}
 	h = h.died(clean)
 	l.redo, l.was, l.read, l.saved = h.Redo, h.Redo, l.done, l.done

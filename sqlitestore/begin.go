@@ -130,7 +130,7 @@ func (b *dueBuilder) setAside(t *tx) error {
 	for _, id := range b.gone {
 		if _, err := t.exec(`
 			update outbox_exceptions set state = 'FAILED', class = 'other', last_failed = ?1,
-				message = 'the row of the event is gone: somebody deleted it'
+				message = 'the event row was deleted'
 			where destination = ?2 and id = ?3`, t.now, b.l.Destination, id); err != nil {
 			return err
 		}

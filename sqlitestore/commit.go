@@ -115,7 +115,7 @@ func (p *plan) build(c store.CommitParams) error {
 			}
 			p.passEmpty()
 			if len(p.open) == 0 || p.open[0] != d || !d.started {
-				return errors.New("sqlitestore: fresh claims are settled in the order in which they were started")
+				return errors.New("sqlitestore: fresh claims must be settled in the order in which they were started")
 			}
 			p.settleFresh(d, s)
 		case *due:
@@ -125,14 +125,14 @@ func (p *plan) build(c store.CommitParams) error {
 			}
 			p.settleDue(d, s)
 		default:
-			return errors.New("sqlitestore: a claim of another store")
+			return errors.New("sqlitestore: the claim belongs to another store")
 		}
 	}
 	p.passEmpty()
 	for _, c := range c.Start {
 		if f, ok := c.Driver.(*fresh); ok {
 			if !slices.Contains(p.open, f) {
-				return errors.New("sqlitestore: a claim was started that is not handed out")
+				return errors.New("sqlitestore: cannot start a claim that is unknown or no longer outstanding")
 			}
 			p.started = append(p.started, f)
 		}

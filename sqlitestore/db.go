@@ -99,7 +99,7 @@ func (db *database) dsn() (string, error) {
 	return fmt.Sprintf("%s?mode=rw&_pragma=busy_timeout(%d)", u.String(), busyStep.Milliseconds()), nil
 }
 
-var errNoFile = errors.New("there is no file")
+var errNoFile = errors.New("cannot find the database file")
 
 func statFile(path string) (os.FileInfo, error) {
 	fi, err := os.Stat(path)
@@ -111,9 +111,9 @@ func statFile(path string) (os.FileInfo, error) {
 		}
 		return nil, outrider.WithHint(fmt.Errorf("sqlitestore: %w %s", errNoFile, path), hint)
 	case err != nil:
-		return nil, outrider.WithHint(fmt.Errorf("sqlitestore: %w", err), "check who may enter the directory")
+		return nil, outrider.WithHint(fmt.Errorf("sqlitestore: %w", err), "check the permissions of the directory")
 	case !fi.Mode().IsRegular():
-		return nil, outrider.WithHint(fmt.Errorf("sqlitestore: %s is not a file", path), "give the path of a SQLite database")
+		return nil, outrider.WithHint(fmt.Errorf("sqlitestore: %s is not a file", path), "specify the path of a SQLite database file")
 	}
 	return fi, nil
 }
@@ -141,8 +141,8 @@ func prepare(ctx context.Context, pool *sql.DB, cfg Config) error {
 		return explain(fmt.Errorf("open %s: %w", cfg.Path, err))
 	}
 	if mode != "wal" {
-		return outrider.WithHint(fmt.Errorf("%s stays in journal mode %q, and write-ahead logging is needed", cfg.Path, mode),
-			"its directory has to be writable and on a local disk, not on a network share")
+		return outrider.WithHint(fmt.Errorf("cannot enable write-ahead logging (WAL) for %s: the journal mode is still %q", cfg.Path, mode),
+			"put the file in a writable directory on a local disk, not on a network share")
 	}
 	return nil
 }
@@ -169,11 +169,11 @@ func (db *database) probe(ctx context.Context) error {
 // itself. Text that does not begin with two numbers is no release's, and of that
 // nothing is known.
 func checkVersion(text string) error {
-	const hint = "SQLite 3.43 or newer is needed: this program was linked with another modernc.org/sqlite than it was tested with"
+	const hint = "SQLite 3.43 or newer is required: rebuild this program with the version of modernc.org/sqlite in Outrider's go.mod"
 	var a, b, c int
 	switch n, _ := fmt.Sscanf(text, "%d.%d.%d", &a, &b, &c); {
 	case n < 2:
-		return outrider.WithHint(fmt.Errorf("SQLite's version %q cannot be understood", text), hint)
+		return outrider.WithHint(fmt.Errorf("cannot parse the SQLite version %q", text), hint)
 	case a*1_000_000+b*1_000+c < minVersion:
 		return outrider.WithHint(fmt.Errorf("SQLite %s is too old", text), hint)
 	}
@@ -202,10 +202,10 @@ func (db *database) sameFile() error {
 	switch {
 	case errors.Is(err, errNoFile):
 		return outrider.WithHint(fmt.Errorf("sqlitestore: %s was deleted or moved while it was open", db.cfg.Path),
-			"nothing is sent, as nobody writes to it any more: move it back, or stop the relay, restore a backup and start it")
+			"delivery has stopped: move the file back, or stop the relay, restore a backup and start the relay again")
 	case err == nil && !os.SameFile(fi, db.file):
 		return outrider.WithHint(fmt.Errorf("sqlitestore: %s was replaced by another file while it was open", db.cfg.Path),
-			"nothing that is written to the new file is seen: restart the relay; to restore a backup, stop the relay first")
+			"restart the relay so that it reads the new file; always stop the relay before restoring a backup")
 	}
 	return err
 }
@@ -322,8 +322,8 @@ func (db *database) write(ctx context.Context, w *writer, f func(*tx) error) err
 	t := &tx{ctx: context.WithoutCancel(ctx), w: w}
 	if err := retry(ctx, db.busy, func() error { return w.begin(ctx) }); err != nil {
 		if isBusy(err) {
-			err = outrider.WithHint(fmt.Errorf("sqlitestore: another process has been writing for more than %v: %w", db.cfg.BusyTimeout, err),
-				"keep transactions short, and look for a shell or a tool with an open one")
+			err = outrider.WithHint(fmt.Errorf("sqlitestore: another process has held the write lock for more than %v: %w", db.cfg.BusyTimeout, err),
+				"keep transactions short, and check for an open transaction in a shell or other tool")
 		}
 		return explain(err)
 	}

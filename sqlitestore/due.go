@@ -92,7 +92,7 @@ func (l *lease) claimDue(ctx context.Context, p store.ClaimParams) (*store.Claim
 	for range 16 {
 		c, again, err := l.readDue(ctx, p)
 		if err != nil {
-			return nil, fmt.Errorf("sqlitestore: read what is due of lease %d: %w", l.ID, explain(err))
+			return nil, fmt.Errorf("sqlitestore: read due events of lease %d: %w", l.ID, explain(err))
 		}
 		if !again {
 			return c, nil

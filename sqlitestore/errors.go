@@ -37,20 +37,20 @@ func explain(err error) error {
 	switch code(err) {
 	case codeError:
 		if m := err.Error(); strings.Contains(m, "no such table") || strings.Contains(m, "no such column") {
-			hint = "the schema is missing or old: run `outrider migrate up`"
+			hint = "the schema is missing or outdated: run `outrider migrate up`"
 		}
 	case codeReadOnly:
-		hint = "the relay has to write to the file and to its folder, where SQLite keeps -wal and -shm files beside it: check their owner and mode"
+		hint = "the relay needs write access to the file and its directory, where SQLite creates the -wal and -shm files: check their owner and permissions"
 	case codeIOErr:
-		hint = "the disk or its file system reports an error: look at the kernel's log; SQLite needs a local disk"
+		hint = "disk or file system error: check the kernel log, and that the file is on a local disk"
 	case codeCorrupt:
-		hint = "the file is damaged: stop all writers, then see `pragma integrity_check` and restore a backup"
+		hint = "the database file is corrupt: stop all writers, run `pragma integrity_check`, and restore a backup"
 	case codeFull:
-		hint = "the disk is full: make room; nothing is lost, and sending goes on by itself"
+		hint = "the disk is full: free some space; no events are lost, and delivery resumes automatically"
 	case codeCantOpen:
-		hint = "check that the file and its folder can be read and written by the relay"
+		hint = "check that the relay can read and write the file and its directory"
 	case codeNotADB:
-		hint = "the file is not a SQLite database, or an encrypted one: check the path"
+		hint = "the file is encrypted or is not a SQLite database: check the path"
 	}
 	if hint == "" {
 		return err

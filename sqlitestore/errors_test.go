@@ -30,8 +30,8 @@ func TestOpenErrors(t *testing.T) {
 	for _, c := range []struct{ path, want, hint string }{
 		{"", "Config.Path is empty", ""},
 		{":memory:", ":memory:", "memstore"},
-		{filepath.Join(dir, "none"), "there is no file", "outrider migrate up"},
-		{filepath.Join(dir, "none", "db"), "there is no file", "directory does not exist"},
+		{filepath.Join(dir, "none"), "cannot find the database file", "outrider migrate up"},
+		{filepath.Join(dir, "none", "db"), "cannot find the database file", "directory does not exist"},
 		{dir, "is not a file", "path of a SQLite database"},
 		{text, "not a database", "check the path"},
 		{empty, "has no table", "outrider migrate up"},
@@ -139,11 +139,11 @@ func TestSource(t *testing.T) {
 			t.Errorf("got %v, hint %q", err, outrider.Hint(err))
 		}
 	}
-	want(s.Maintain(context.Background()), "set back, from 10")
+	want(s.Maintain(context.Background()), "went backward from 10")
 	_, err := s.Join(context.Background(), store.JoinParams{TTL: time.Hour, Grace: time.Hour})
-	want(err, "set back, from 10")
+	want(err, "went backward from 10")
 	db.exec(t, "insert into sqlite_sequence (name, seq) values ('outbox_events', 10)")
-	want(s.Maintain(context.Background()), "set back, from 10") // until somebody says that it is put right
+	want(s.Maintain(context.Background()), "went backward from 10") // until somebody says that it is put right
 	db.exec(t, "update outbox_source set seen_id = 10")
 	if err := s.Maintain(context.Background()); err != nil {
 		t.Error(err)
@@ -176,7 +176,7 @@ func TestSourceRestoredWhileOpen(t *testing.T) {
 		db.exec(t, q)
 	}
 	for range 2 { // it is said until somebody does something
-		if err := maintain(); err == nil || !strings.Contains(err.Error(), "set back, from 10") || outrider.Hint(err) == "" {
+		if err := maintain(); err == nil || !strings.Contains(err.Error(), "went backward from 10") || outrider.Hint(err) == "" {
 			t.Errorf("got %v, hint %q", err, outrider.Hint(err))
 		}
 	}

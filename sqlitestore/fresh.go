@@ -20,7 +20,7 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Clai
 		return nil, store.ErrFenced
 	}
 	if p.MaxRecords <= 0 || p.MaxBytes <= 0 {
-		return nil, errors.New("sqlitestore: ClaimParams.MaxRecords and MaxBytes are needed")
+		return nil, errors.New("sqlitestore: ClaimParams.MaxRecords and MaxBytes are required")
 	}
 	if p.Kind == store.Due {
 		if err := ses.st.checkIDs(ctx); err != nil {
@@ -183,7 +183,7 @@ func (l *lease) full(ctx context.Context, most int) (bool, error) {
 		return false, err
 	}
 	if err := l.countWaiting(ctx); err != nil {
-		return false, fmt.Errorf("sqlitestore: count exceptions of lease %d: %w", l.ID, explain(err))
+		return false, fmt.Errorf("sqlitestore: count waiting events of lease %d: %w", l.ID, explain(err))
 	}
 	return count() >= most, nil
 }

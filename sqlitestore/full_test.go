@@ -184,7 +184,7 @@ func relayOnAFullDisk(t *testing.T, disk diskFull) {
 	if sk.Len() == n {
 		t.Error("everything was sent on a full disk")
 	}
-	if off, on := r.log.count("cannot be asked"), r.log.count("asked again"); off != 1 || on != 0 || r.log.count("disk is full: make room") != 1 {
+	if off, on := r.log.count("store operation failed"), r.log.count("store recovered"); off != 1 || on != 0 || r.log.count("disk is full: free some space") != 1 {
 		t.Errorf("said %d times that the disk is full, %d times that it is not:\n%s", off, on, r.log.text())
 	}
 	free()
@@ -194,7 +194,7 @@ func relayOnAFullDisk(t *testing.T, disk diskFull) {
 		t.Fatal(err)
 	}
 	r.stop() // settles
-	if off, on := r.log.count("cannot be asked"), r.log.count("asked again"); off != 1 || on != 1 {
+	if off, on := r.log.count("store operation failed"), r.log.count("store recovered"); off != 1 || on != 1 {
 		t.Errorf("said %d times that the disk is full, %d times that it is not:\n%s", off, on, r.log.text())
 	}
 	last := map[string]int{}

@@ -84,7 +84,7 @@ func TestGoneEvents(t *testing.T) {
 				}
 				list(1, store.ListParams{State: store.Waiting})
 				next(store.Due)
-				if e := list(2, store.ListParams{State: store.Failed})[0]; !strings.Contains(e.Message, "is gone") {
+				if e := list(2, store.ListParams{State: store.Failed})[0]; !strings.Contains(e.Message, "was deleted") {
 					t.Errorf("retried, it stands as %+v", e)
 				}
 			}

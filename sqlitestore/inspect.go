@@ -304,7 +304,7 @@ func afterRow(text string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, outrider.WithHint(fmt.Errorf("sqlitestore: list: %q is not a row id", text), "give the number that the page before ended with")
+		return 0, outrider.WithHint(fmt.Errorf("sqlitestore: list: %q is not a row id", text), "use the last row id of the previous page")
 	}
 	return n, nil
 }

@@ -52,7 +52,7 @@ func (m *members) tryLocks() bool {
 func (m *members) take(lock int64) (*os.File, error) {
 	f, err := os.OpenFile(m.path(lock), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o660)
 	if err != nil {
-		return nil, fmt.Errorf("sqlitestore: make a lock file: %w", err)
+		return nil, fmt.Errorf("sqlitestore: create a lock file: %w", err)
 	}
 	if ok, err := flock(f, true); err != nil || !ok {
 		m.giveUp(f, lock)
@@ -110,7 +110,7 @@ func (b *member) LoseAnswer(lose bool) { b.losing.Store(lose) }
 // lost is the error of an answer that a test has lost.
 func (b *member) lost() error {
 	if b.losing.CompareAndSwap(true, false) {
-		return fmt.Errorf("%w: its answer was lost", errUnknown)
+		return fmt.Errorf("%w: the response was lost", errUnknown)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (m *members) join(ctx context.Context, p store.JoinParams) (*member, error)
 	b := &member{members: m, params: p, names: string(names), lock: randomLock(), gone: map[int64]time.Duration{}}
 	if m.locks {
 		if b.file, err = m.take(b.lock); err != nil {
-			return nil, outrider.WithHint(err, "the relay makes small files beside the database: check that it may")
+			return nil, outrider.WithHint(err, "check that the relay can create lock files in the directory of the database")
 		}
 	}
 	err = m.db.write(ctx, m.db.renewer, func(t *tx) error {
@@ -245,7 +245,7 @@ func (b *member) tryRenew(ctx context.Context, leases []store.Lease) (held map[i
 	left := b.left
 	b.mu.Unlock()
 	if left {
-		return nil, out, errors.New("sqlitestore: the session has left")
+		return nil, out, errors.New("sqlitestore: the session is closed")
 	}
 	// Leases of a file that is not at its path any more are nobody's: another
 	// relay may have those of the one that is.

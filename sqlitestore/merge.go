@@ -19,7 +19,7 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, b
 	case la == nil || lb == nil:
 		return a, false, store.ErrFenced
 	case la == lb || la.Destination != lb.Destination:
-		return a, false, errors.New("sqlitestore: two leases of one destination are needed to join them")
+		return a, false, errors.New("sqlitestore: a merge requires two leases of the same destination")
 	}
 	first, second := la, lb
 	if la.ID > lb.ID { // one order of locking
@@ -38,7 +38,7 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, b
 		return a, false, nil
 	}
 	if err := la.join(ctx, lb); err != nil {
-		return a, false, fmt.Errorf("sqlitestore: join lease %d into %d: %w", b.ID, a.ID, err)
+		return a, false, fmt.Errorf("sqlitestore: merge lease %d into %d: %w", b.ID, a.ID, err)
 	}
 	ses.leases.drop(lb.Lease)
 	return la.Lease, true, nil

@@ -74,7 +74,7 @@ func testFileReplaced(t *testing.T, opened func(*testing.T, *testDB) (_ store.St
 				t.Fatal(err)
 			}
 		}},
-		"moved": {text: "was deleted or moved", hint: "move it back", do: other, back: true},
+		"moved": {text: "was deleted or moved", hint: "move the file back", do: other, back: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -110,7 +110,7 @@ func testFileReplaced(t *testing.T, opened func(*testing.T, *testDB) (_ store.St
 					t.Fatal(err)
 				}
 			}
-			if off, on := r.log.count(c.text), r.log.count("asked again"); off != 1 || c.back && on == 0 {
+			if off, on := r.log.count(c.text), r.log.count("store recovered"); off != 1 || c.back && on == 0 {
 				t.Errorf("said %d times what is wrong and %d times that it is over:\n%s", off, on, r.log.text())
 			}
 		})

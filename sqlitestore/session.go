@@ -23,7 +23,7 @@ var (
 // Join implements store.Store.
 func (s *Stream) Join(ctx context.Context, p store.JoinParams) (store.Session, error) {
 	if p.TTL <= 0 || p.Grace <= 0 {
-		return nil, errors.New("sqlitestore: JoinParams.TTL and Grace are needed")
+		return nil, errors.New("sqlitestore: JoinParams.TTL and Grace are required")
 	}
 	if err := s.checkSource(ctx); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (s *Stream) addDestination(ctx context.Context, d store.Destination) error 
 	var known bool
 	err := s.row(ctx, []any{&known}, `select exists (select 1 from outbox_leases where destination = ?)`, d.Name)
 	if err != nil {
-		return fmt.Errorf("sqlitestore: look for destination %q: %w", d.Name, explain(err))
+		return fmt.Errorf("sqlitestore: look up destination %q: %w", d.Name, explain(err))
 	}
 	if known {
 		return nil
@@ -58,7 +58,7 @@ func (s *Stream) addDestination(ctx context.Context, d store.Destination) error 
 	} else {
 		var passed int64
 		if err := s.row(ctx, []any{&passed}, `select count(*) from (select 1 from outbox_events where id > 0 limit 10000)`); err != nil {
-			return fmt.Errorf("sqlitestore: make destination %q known: %w", d.Name, explain(err))
+			return fmt.Errorf("sqlitestore: register destination %q: %w", d.Name, explain(err))
 		}
 		store.SayNew(s.cfg.Logger, d.Name, passed)
 	}
@@ -73,7 +73,7 @@ func (s *Stream) addDestination(ctx context.Context, d store.Destination) error 
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("sqlitestore: make destination %q known: %w", d.Name, err)
+		return fmt.Errorf("sqlitestore: register destination %q: %w", d.Name, err)
 	}
 	return nil
 }

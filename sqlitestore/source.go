@@ -58,7 +58,7 @@ func (s *Stream) checkIDs(ctx context.Context) error {
 	var seq, seen, base int64
 	var there sql.NullString
 	if err := s.row(ctx, []any{&seq, &seen, &base, &there}, sourceSQL, id); err != nil {
-		return explain(fmt.Errorf("sqlitestore: look at the source: %w", err))
+		return explain(fmt.Errorf("sqlitestore: check the id sequence: %w", err))
 	}
 	switch most := max(seen, base, before); {
 	case seen < 0:
@@ -96,7 +96,7 @@ func (s *Stream) checkIDs(ctx context.Context) error {
 
 func wentBack(from, seq int64) error {
 	to := max(from, seq)
-	return outrider.WithHint(fmt.Errorf("sqlitestore: the ids of outbox_events were set back, from %d: events that came since have ids that were given out before, and would never be sent (the last id is %d)", from, seq),
-		fmt.Sprintf("stop all relays; set the ids forward: update sqlite_sequence set seq = %d where name = 'outbox_events' (insert the row if there is none); "+
-			"insert the events that came since then again, and delete them under their former ids; then update outbox_source set seen_id = %d", to, to))
+	return outrider.WithHint(fmt.Errorf("sqlitestore: the id sequence of outbox_events went backward from %d (the last id is %d): events inserted since then reuse old ids and would never be sent", from, seq),
+		fmt.Sprintf("stop all relays; advance the sequence: update sqlite_sequence set seq = %d where name = 'outbox_events' (insert the row if there is none); "+
+			"insert the affected events again and delete their original rows; then update outbox_source set seen_id = %d", to, to))
 }

@@ -57,7 +57,7 @@ func TestIDsSetBackUnderASession(t *testing.T) {
 			db.exec(t, "delete from sqlite_sequence where name = 'outbox_events'")
 			refused := func(n int, err error) {
 				t.Helper()
-				if n != 0 || err == nil || !strings.Contains(err.Error(), "set back, from 50") || !strings.Contains(outrider.Hint(err), "seen_id") {
+				if n != 0 || err == nil || !strings.Contains(err.Error(), "went backward from 50") || !strings.Contains(outrider.Hint(err), "seen_id") {
 					t.Fatalf("published %d, %v, hint %q", n, err, outrider.Hint(err))
 				}
 			}

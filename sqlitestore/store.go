@@ -69,7 +69,7 @@ func (c Config) validate() error {
 	case c.Path == "":
 		return errors.New("sqlitestore: Config.Path is empty")
 	case c.Path == ":memory:":
-		return outrider.WithHint(errors.New("sqlitestore: Config.Path is :memory:, which each connection has for itself"), "give the path of a file, or use memstore")
+		return outrider.WithHint(errors.New("sqlitestore: Config.Path cannot be :memory: because connections do not share an in-memory database"), "specify a file path, or use memstore")
 	case c.MaxReaders < 0, c.BusyTimeout < 0, c.BusyPoll < 0, c.IdlePoll < 0:
 		return errors.New("sqlitestore: Config.MaxReaders, BusyTimeout, BusyPoll and IdlePoll cannot be negative")
 	}

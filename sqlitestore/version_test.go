@@ -26,12 +26,12 @@ func TestVersionCheck(t *testing.T) {
 		{"3.51.0 2025-11-04", ""},
 		{"3.100.0", ""},
 		{"4.0.0", ""},
-		{"", "cannot be understood"},
-		{"3", "cannot be understood"},
-		{"3beta", "cannot be understood"},
-		{"v3.50.1", "cannot be understood"},
-		{"libsql 3.50.1", "cannot be understood"},
-		{"99999999999999999999.1.1", "cannot be understood"},
+		{"", "cannot parse"},
+		{"3", "cannot parse"},
+		{"3beta", "cannot parse"},
+		{"v3.50.1", "cannot parse"},
+		{"libsql 3.50.1", "cannot parse"},
+		{"99999999999999999999.1.1", "cannot parse"},
 	} {
 		err := sqlitestore.CheckVersion(c.text)
 		switch {
