@@ -34,14 +34,14 @@ import (
 func ParseDSN(dsn string) (*mysql.Config, error) {
 	u, err := url.Parse(dsn)
 	if err != nil { // not wrapped: even its cause can quote part of the password
-		return nil, outrider.WithHint(errors.New("mystore: the DSN cannot be read as a URL"), hintDSN)
+		return nil, outrider.WithHint(errors.New("mystore: the DSN is not a valid URL"), hintDSN)
 	}
 	name := strings.TrimPrefix(u.Path, "/")
 	switch {
 	case u.Scheme != "mysql" && u.Scheme != "mariadb":
-		return nil, outrider.WithHint(fmt.Errorf("mystore: %q is no DSN of MySQL", u.Scheme+"://"), hintDSN)
+		return nil, outrider.WithHint(fmt.Errorf("mystore: unsupported DSN scheme %q", u.Scheme+"://"), hintDSN)
 	case name == "" || strings.Contains(name, "/"):
-		return nil, outrider.WithHint(errors.New("mystore: the DSN names no database"), hintDSN)
+		return nil, outrider.WithHint(errors.New("mystore: the DSN has no database name"), hintDSN)
 	}
 	query, err := parseParameters(u.RawQuery)
 	if err != nil {
@@ -60,7 +60,7 @@ func ParseDSN(dsn string) (*mysql.Config, error) {
 	host, port := cmp.Or(u.Hostname(), "127.0.0.1"), cmp.Or(u.Port(), "3306")
 	c, err := mysql.ParseDSN("tcp(" + net.JoinHostPort(host, port) + ")/?" + query.Encode())
 	if err != nil {
-		return nil, outrider.WithHint(fmt.Errorf("mystore: the DSN's parameters: %w", err), hintParameters)
+		return nil, outrider.WithHint(fmt.Errorf("mystore: invalid DSN parameters: %w", err), hintParameters)
 	}
 	if err := encryption.apply(c, host); err != nil {
 		return nil, tlsSettingsError(err)
@@ -130,7 +130,7 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	for _, s := range settings {
 		x, ok := conn.(driver.ExecerContext)
 		if !ok {
-			return nil, errors.Join(errors.New("mystore: the driver runs no plain statements"), conn.Close())
+			return nil, errors.Join(errors.New("mystore: the driver does not support unprepared statements"), conn.Close())
 		}
 		if _, err := x.ExecContext(ctx, s, nil); err != nil {
 			return nil, errors.Join(err, conn.Close())

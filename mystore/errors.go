@@ -77,19 +77,19 @@ func Explain(err error) error {
 	hint := ""
 	switch code(err) {
 	case codeNoTable, codeUnknown:
-		hint = "the schema is missing or old: run `outrider migrate up`"
+		hint = "the schema is missing or outdated: run `outrider migrate up`"
 	case codeRefused, codeColumn:
-		hint = "the user lacks a right: grant select, insert, update, delete, lock tables on the database, or less, as docs/OPERATING.md says"
+		hint = "the user lacks a privilege: grant select, insert, update, delete, lock tables on the database; docs/guides/privileges.md lists the minimum grants"
 	case codeAccess, codePassword:
-		hint = "look at user and password of the DSN, and at the hosts that the user may come from; the account may also require TLS or a client certificate"
+		hint = "check the user and password in the DSN, and the hosts that the user may connect from; the account may also require TLS or a client certificate"
 	case codeNoDatabase:
-		hint = "there is no such database: look at the DSN"
+		hint = "the database does not exist: check its name in the DSN"
 	case codeReadOnly, codeReadOnlyToo, codeReadOnlyDB:
-		hint = "the server only reads, as a replica does: give the DSN of the one that is written to"
+		hint = "the server is read-only and may be a replica: use the DSN of the primary"
 	case codeDiskFull, codeTableFull:
-		hint = "the disk is full: make room; nothing is lost, and sending goes on by itself"
+		hint = "the disk is full: free some space; no events are lost, and delivery resumes automatically"
 	case codeLockTimeout:
-		hint = "somebody keeps rows of the outbox locked: look for long transactions in information_schema.innodb_trx"
+		hint = "another transaction holds locks on outbox rows: check information_schema.innodb_trx for long transactions"
 	}
 	if hint == "" {
 		return err

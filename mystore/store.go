@@ -40,7 +40,7 @@ type Config struct {
 
 func (c Config) withDefaults() (Config, error) {
 	if c.DSN == "" {
-		return c, errors.New("mystore: Config.DSN is needed")
+		return c, errors.New("mystore: Config.DSN is required")
 	}
 	if c.MaxConns < 0 || c.BusyPoll < 0 || c.IdlePoll < 0 {
 		return c, errors.New("mystore: Config.MaxConns, BusyPoll and IdlePoll cannot be negative")
