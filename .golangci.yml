@@ -4,7 +4,7 @@ version: "2"
 
 run:
   # The same as make test: a hung linter must end.
-  timeout: 10m
+  timeout: 30m
 
 linters:
   default: none

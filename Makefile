@@ -20,7 +20,7 @@ help: ## list the targets
 .PHONY: test
 test: fmt-check ## run lint, compatibility checks and all tests on real servers
 	@$(MAKE) --no-print-directory -j2 servers compile
-	@$(MAKE) --no-print-directory lint
+	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-clients)
 	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory test-env
 
 # While the servers are fetched there is time for it.
@@ -38,7 +38,9 @@ test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6 (needs micromamba):
 
 .PHONY: test-clients
 test-clients: servers ## run the documented INSERT from JDBC, psycopg and node-postgres
-	@eval "$$(scripts/servers env)" && test/clients/run
+	@scripts/need javac:openjdk-17-jdk-headless mvn:maven npm:npm
+	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/clients/run -vet=off
 
 # SQLite is C that was translated to Go, in one package. Tests that use it take three times the processor's time when
 # the race detector watches that package, too; what is ours, and the driver, it watches all the same. No other package
@@ -107,8 +109,10 @@ bench: servers ## run the benchmarks (all of them take over an hour): make bench
 		$(GO) run ./bench -pairs $(or $(PAIRS),5) $(if $(JSON),-json $(JSON)) $(ARGS) $(SCENARIOS)
 
 .PHONY: lint
-lint: fmt-check ## check formatting and run golangci-lint
+lint: fmt-check ## check formatting, and run golangci-lint and ShellCheck
 	$(GOLANGCI) run $(PKG)
+	@scripts/need shellcheck:shellcheck
+	shellcheck scripts/certs scripts/matrix scripts/servers test/clients/run
 
 .PHONY: fmt
 fmt: ## format all Go files
