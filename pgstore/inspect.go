@@ -125,6 +125,7 @@ func (v view) status(ctx context.Context) (store.Status, error) {
 	}
 	out.Warnings = append(out.Warnings, warnings...)
 	if err := v.checkSource(ctx, false); err != nil {
+		out.NeedsRebase = errors.As(err, new(restoredError))
 		out.Warnings = append(out.Warnings, strings.TrimPrefix(err.Error(), "pgstore: ")+"; "+outrider.Hint(err))
 	}
 	return out, nil

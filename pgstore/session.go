@@ -142,10 +142,10 @@ func (v view) checkSource(ctx context.Context, note bool) error {
 	}
 	switch {
 	case system != seenSystem:
-		return outrider.WithHint(fmt.Errorf("pgstore: this is another cluster (%s) than the one that the positions belong to (%s): it was restored or copied", system, seenSystem),
+		return outrider.WithHint(restoredError{fmt.Errorf("pgstore: this is another cluster (%s) than the one that the positions belong to (%s): it was restored or copied", system, seenSystem)},
 			"nothing is sent until the positions are moved: see what is pending with `outrider rebase --dry-run`, then run `outrider rebase`")
 	case xid < seenXid:
-		return outrider.WithHint(fmt.Errorf("pgstore: the cluster's transaction ids went back, from %d to %d: it was restored", seenXid, xid),
+		return outrider.WithHint(restoredError{fmt.Errorf("pgstore: the cluster's transaction ids went back, from %d to %d: it was restored", seenXid, xid)},
 			"nothing is sent until the positions are moved: see what is pending with `outrider rebase --dry-run`, then run `outrider rebase`")
 	case lastID < seenID:
 		return outrider.WithHint(fmt.Errorf("pgstore: the sequence outbox_events_id_seq went back, from %d to %d: new events would sort before old ones", seenID, lastID),
@@ -490,3 +490,6 @@ func (ses *session) Leave(ctx context.Context) error {
 	}
 	return nil
 }
+
+// restoredError reports that the stored positions are invalid until a rebase.
+type restoredError struct{ error }

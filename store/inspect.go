@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -66,6 +67,8 @@ type Status struct {
 	Storage Storage `json:"storage"`
 	// Warnings are findings that need somebody, each with its fix.
 	Warnings []string `json:"warnings,omitempty"`
+	// NeedsRebase reports that relays cannot start until Rebaser.Rebase is called.
+	NeedsRebase bool `json:"needs_rebase,omitempty"`
 }
 
 // Storage is what the outbox takes up. All of it is 0 in a store that does not
@@ -191,6 +194,16 @@ type Entry struct {
 	LastFailure time.Time
 	// DueIn is how long until the next attempt; 0: now or none.
 	DueIn time.Duration
+}
+
+// BlockedBy returns the row ID in the Reason "held behind ROW", or "" for any
+// other Reason and for a row ID that is not a number.
+func (e Entry) BlockedBy() string {
+	row, blocked := strings.CutPrefix(e.Reason, "held behind ")
+	if !blocked || strings.ContainsFunc(row, func(r rune) bool { return r < '0' || r > '9' }) {
+		return ""
+	}
+	return row
 }
 
 // Detail is one event in full.

@@ -79,7 +79,7 @@ type bulk struct {
 }
 
 func (b *bulk) run(a *app) error {
-	return with(a, b.selection, "be operated on", func(o store.Operator) error {
+	return with(a, b.selection, canOperate, func(o store.Operator) error {
 		i, ok := o.(store.Inspector)
 		if !ok {
 			return fmt.Errorf("this kind of database cannot be looked into, so %s --all does not find what has FAILED", b.name)
@@ -157,7 +157,7 @@ func (b *bulk) ask(ctx context.Context, i store.Inspector) error {
 	if b.found == 0 {
 		return b.nothing()
 	}
-	events := plural(b.found, b.word("FAILED event"), b.word("FAILED events"))
+	events := plural(b.found, "FAILED "+b.noun(), "FAILED "+b.noun()+"s")
 	if b.found >= bulkCount {
 		events = "at least " + events
 	}
@@ -187,10 +187,10 @@ func (b *bulk) nothing() error {
 		of = " of destination " + b.Destination
 	}
 	if b.Class == "" || len(b.classes) == 0 {
-		return outrider.WithHint(fmt.Errorf(b.word("no event%s has FAILED"), of), "outrider status"+b.flags())
+		return outrider.WithHint(fmt.Errorf("no %s%s has FAILED", b.noun(), of), "outrider status"+b.flags())
 	}
-	return outrider.WithHint(fmt.Errorf(b.word("no event%s has FAILED with class %q"), of, b.Class),
-		b.word("there are FAILED events of class ")+strings.Join(slices.Sorted(maps.Keys(b.classes)), ", "))
+	return outrider.WithHint(fmt.Errorf("no %s%s has FAILED with class %q", b.noun(), of, b.Class),
+		"there are FAILED "+b.noun()+"s of class "+strings.Join(slices.Sorted(maps.Keys(b.classes)), ", "))
 }
 
 // halfWay says how far it came.
@@ -210,7 +210,7 @@ func (b *bulk) changed(n int) string { return b.count(n) }
 
 func (b *bulk) write(ctx context.Context, w io.Writer, o store.Operator) {
 	if b.done.Changed == 0 {
-		fmt.Fprintln(w, b.word("0 events: somebody else decided about them meanwhile"))
+		fmt.Fprintln(w, "0 "+b.noun()+"s: somebody else decided about them meanwhile")
 		return
 	}
 	fmt.Fprintf(w, "%s: %s\n", b.changed(b.done.Changed), b.said(ctx, o))

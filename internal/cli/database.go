@@ -2,7 +2,6 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -41,17 +40,22 @@ func (s *selection) flags() string {
 	return b.String()
 }
 
-// word is a text about events, or about tasks where those are meant.
-func (s *selection) word(text string) string {
-	if !s.Tasks {
-		return text
+// choose returns the text for tasks if --tasks is set, and otherwise the text for events.
+func (s *selection) choose(events, tasks string) string {
+	if s.Tasks {
+		return tasks
 	}
-	return strings.NewReplacer("an event", "a task", "event", "task", "a relay", "a worker",
-		"it is sent", "it is done", "to send it", "to have it done").Replace(text)
+	return events
 }
 
+// noun names the selected kind of row.
+func (s *selection) noun() string { return s.choose("event", "task") }
+
+// processor names what processes the selected kind of row.
+func (s *selection) processor() string { return s.choose("relay", "worker") }
+
 // count is a number of events, or of tasks.
-func (s *selection) count(n int) string { return plural(n, s.word("event"), s.word("events")) }
+func (s *selection) count(n int) string { return plural(n, s.noun(), s.noun()+"s") }
 
 // of is the selection with one of its sources named, where there are several.
 func (s *selection) of(source string, several bool) *selection {
@@ -188,41 +192,39 @@ func (s *selection) one(a *app) (config.Source, error) {
 // openTimeout bounds what an operator waits for a database that is away.
 const openTimeout = 30 * time.Second
 
+// capability is what a command requires of a store and of the database role.
+type capability struct {
+	privileges  daemon.Rights
+	unsupported error // returned if the store lacks the interface
+}
+
+var (
+	canInspect = capability{daemon.ToLook, errors.New("this kind of database cannot be looked into")}
+	canOperate = capability{daemon.ToAct, errors.New("this kind of database cannot be operated on")}
+	canRetire  = capability{daemon.ToRetire, errors.New("this kind of database cannot retire a destination")}
+	canRebase  = capability{daemon.ToLook, outrider.WithHint(errors.New("this kind of database cannot be rebased"),
+		"rebase is for PostgreSQL alone, whose positions belong to one cluster; other databases keep it in the outbox itself, and need nothing after a restore")}
+)
+
 // with opens the store of the one source and calls f with what of it is asked
 // for.
-func with[T any](a *app, s *selection, what string, f func(T) error) error {
+func with[T any](a *app, s *selection, need capability, f func(T) error) error {
 	src, err := s.one(a)
 	if err != nil {
 		return err
 	}
-	return withSource(a, src, what, f)
+	return withSource(a, src, need, f)
 }
 
-func withSource[T any](a *app, src config.Source, what string, f func(T) error) error {
+func withSource[T any](a *app, src config.Source, need capability, f func(T) error) error {
 	st, err := a.open(a.ctx, src, a.logger(config.Log{Level: "warn"}))
 	if err != nil {
 		return err
 	}
 	defer st.Close() //nolint:errcheck // what was asked for is done
 	t, ok := st.(T)
-	switch {
-	case !ok && what == "be rebased":
-		return outrider.WithHint(errors.New("this kind of database cannot be rebased"),
-			"rebase is for PostgreSQL alone, whose positions belong to one cluster; other databases keep it in the outbox itself, and need nothing after a restore")
-	case !ok:
-		return fmt.Errorf("this kind of database cannot %s", what)
+	if !ok {
+		return need.unsupported
 	}
-	return daemon.ExplainRights(a.ctx, src, rightsTo(what), f(t))
-}
-
-// rightsTo are those of the database that a command needs.
-func rightsTo(what string) daemon.Rights {
-	switch what {
-	case "be operated on":
-		return daemon.ToAct
-	case "retire a destination":
-		return daemon.ToRetire
-	default:
-		return daemon.ToLook
-	}
+	return daemon.ExplainRights(a.ctx, src, need.privileges, f(t))
 }

@@ -56,6 +56,7 @@ func (f *fakeStore) Status(context.Context) (store.Status, error) {
 		Warnings: []string{"partitions end in 2 days\nmake more"},
 	}
 	if f.moved {
+		s.NeedsRebase = true
 		s.Warnings = append(s.Warnings, "this is another cluster: see what is pending with `outrider rebase --dry-run`, then run `outrider rebase`")
 	}
 	if f.relays {

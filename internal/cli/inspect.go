@@ -39,7 +39,7 @@ func (c *listCmd) Run(a *app) error {
 	if c.Limit < 1 || c.Limit > 1000 {
 		return usagef("--limit is %d, want 1 to 1000", c.Limit)
 	}
-	return with(a, &c.selection, "be looked into", func(i store.Inspector) error {
+	return with(a, &c.selection, canInspect, func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
 		page, stopped, err := c.find(ctx, matchingInspector{i, c.matches(a)})
@@ -49,7 +49,7 @@ func (c *listCmd) Run(a *app) error {
 		note := ""
 		switch {
 		case stopped:
-			note = fmt.Sprintf(c.word("so far only up to row %s was looked at: events that do not match come in between"), page.Next)
+			note = fmt.Sprintf("so far only up to row %s was looked at: %ss that do not match come in between", page.Next, c.noun())
 		case len(page.Entries) == 0:
 			if note, err = c.nothing(ctx, i); err != nil {
 				return err
@@ -116,16 +116,16 @@ func (c *listCmd) nothing(ctx context.Context, i store.Inspector) (string, error
 		return "", err
 	}
 	if len(s.Destinations) == 0 && !c.Tasks {
-		return c.word("no destination is known yet, so no event stands anywhere: a relay has to run once; until then single events are shown by: outrider show ID") + c.flags(), nil
+		return "no destination is known yet, so no event stands anywhere: a relay has to run once; until then single events are shown by: outrider show ID" + c.flags(), nil
 	}
 	if c.Destination != "" {
 		var known []string
 		for _, d := range s.Destinations {
 			known = append(known, d.Name)
 		}
-		return c.word("no event matches"), knownDestination(c.Destination, known)
+		return "no " + c.noun() + " matches", knownDestination(c.Destination, known)
 	}
-	return c.word("no event matches"), nil
+	return "no " + c.noun() + " matches", nil
 }
 
 func (c *listCmd) write(w io.Writer, page store.Page, note string) {
@@ -133,7 +133,7 @@ func (c *listCmd) write(w io.Writer, page store.Page, note string) {
 		fmt.Fprintln(w, note)
 		return
 	}
-	rows := [][]string{{"ROW", strings.ToUpper(c.word("event")), "CREATED", "TYPE", "KEY", "DESTINATION", "STATE", "ATTEMPTS", "WHY"}}
+	rows := [][]string{{"ROW", strings.ToUpper(c.noun()), "CREATED", "TYPE", "KEY", "DESTINATION", "STATE", "ATTEMPTS", "WHY"}}
 	for _, e := range page.Entries {
 		rows = append(rows, []string{
 			e.Row, e.EventID, stamp(e.CreatedAt), line(e.Type, 40), keyText(e.Key, e.Unordered), e.Destination,
@@ -217,7 +217,7 @@ type showCmd struct {
 }
 
 func (c *showCmd) Run(a *app) error {
-	return with(a, &c.selection, "be looked into", func(i store.Inspector) error {
+	return with(a, &c.selection, canInspect, func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
 		events, err := i.Show(ctx, c.ID)
@@ -253,7 +253,7 @@ func (c *showCmd) write(w io.Writer, d store.Detail) {
 		aggregate, payload = "gone with the row", "gone with the row"
 	}
 	rows := [][]string{
-		{c.word("event"), r.ID}, {"row", r.Row}, {"type", line(r.Type, 200)}, {"aggregate", aggregate},
+		{c.noun(), r.ID}, {"row", r.Row}, {"type", line(r.Type, 200)}, {"aggregate", aggregate},
 		{"key", keyText(r.Key, r.Unordered)}, {"created", stamp(r.CreatedAt)},
 	}
 	if !r.AvailableAt.IsZero() {
@@ -334,7 +334,7 @@ func (c *showCmd) next(events []store.Detail) string {
 	}
 	for _, d := range events {
 		for _, e := range d.Entries {
-			if head := heldBehind(e); head != "" {
+			if head := e.BlockedBy(); head != "" {
 				return "outrider show " + quote(head) + c.flags()
 			}
 		}

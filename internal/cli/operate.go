@@ -126,7 +126,7 @@ func operate(a *app, s *selection, t *target, timeout time.Duration, do func(sto
 	if err != nil {
 		return err
 	}
-	return with(a, s, "be operated on", func(o store.Operator) error {
+	return with(a, s, canOperate, func(o store.Operator) error {
 		ctx, cancel := context.WithTimeout(a.ctx, timeout)
 		defer cancel()
 		n, err := do(o, ctx, what)
@@ -147,13 +147,13 @@ func operate(a *app, s *selection, t *target, timeout time.Duration, do func(sto
 func notOperated(ctx context.Context, o store.Operator, s *selection, t *target, m matches) error {
 	i, ok := o.(store.Inspector)
 	if !ok {
-		return fmt.Errorf(s.word("no FAILED or waiting event %s was found"), t)
+		return fmt.Errorf("no FAILED or waiting %s %s was found", s.noun(), t)
 	}
 	if err := checkDestination(ctx, i, t.Destination); err != nil {
 		return err
 	}
 	if t.Key != "" {
-		return outrider.WithHint(fmt.Errorf(s.word("no FAILED event holds key %q back"), t.Key), "outrider list"+option("key", t.Key)+s.flags())
+		return outrider.WithHint(fmt.Errorf("no FAILED %s holds key %q back", s.noun(), t.Key), "outrider list"+option("key", t.Key)+s.flags())
 	}
 	events, err := i.Show(ctx, t.ID)
 	if err != nil {
@@ -164,7 +164,7 @@ func notOperated(ctx context.Context, o store.Operator, s *selection, t *target,
 	}
 	var states []string
 	var first store.Entry // that which needs somebody most
-	hint := s.word("a relay has to run once before there is anything to decide: outrider status") + s.flags()
+	hint := "a " + s.processor() + " has to run once before there is anything to decide: outrider status" + s.flags()
 	for _, d := range events {
 		for _, e := range m.mark(d.Entries, &d.Record) {
 			if t.Destination != "" && t.Destination != e.Destination {
@@ -179,7 +179,7 @@ func notOperated(ctx context.Context, o store.Operator, s *selection, t *target,
 	if states == nil {
 		states = []string{"no destination is known yet"}
 	}
-	return outrider.WithHint(fmt.Errorf(s.word("event %s is neither FAILED nor waiting for its next attempt (%s)"), t.ID, strings.Join(states, "; ")), hint)
+	return outrider.WithHint(fmt.Errorf("%s %s is neither FAILED nor waiting for its next attempt (%s)", s.noun(), t.ID, strings.Join(states, "; ")), hint)
 }
 
 // over orders how an event stands with its destinations: what is still to be
@@ -192,20 +192,11 @@ func over(e store.Entry) int {
 		return 3
 	case e.State == store.Discarded:
 		return 2
-	case heldBehind(e) == "":
+	case e.BlockedBy() == "":
 		return 1
 	default:
 		return 0
 	}
-}
-
-// heldBehind is the row that holds an event back, "" if none does.
-func heldBehind(e store.Entry) string {
-	head, held := strings.CutPrefix(e.Reason, "held behind ")
-	if !held || strings.ContainsFunc(head, func(r rune) bool { return r < '0' || r > '9' }) {
-		return ""
-	}
-	return head
 }
 
 // instead is what to do about an event that is neither FAILED nor waiting.
@@ -216,23 +207,28 @@ func instead(e store.Entry, s *selection) string {
 	case e.State == store.Excluded:
 		return "it is older than the destination; to send it, insert it again as a new event"
 	case e.State == store.Published:
-		return s.word("it is done; to send it once more, insert it again as a new event")
+		return s.choose("it is done; to send it once more, insert it again as a new event",
+			"it is done; to have it done once more, insert it again as a new task")
 	case e.State == store.Discarded:
-		return s.word("it was skipped before, which is final; to send it after all, insert it again as a new event")
+		return s.choose("it was skipped before, which is final; to send it after all, insert it again as a new event",
+			"it was skipped before, which is final; to have it done after all, insert it again as a new task")
 	case e.State == store.InHand:
-		return s.word("a relay has claimed it; repeat the command when the attempt has ended, or start a relay if none is running: outrider status") + s.flags()
+		return "a " + s.processor() + " has claimed it; repeat the command when the attempt has ended, or start a " + s.processor() + " if none is running: outrider status" + s.flags()
 	case e.State == store.Scheduled:
-		return s.word("it is sent when it is due; an event that has not come to its turn cannot be skipped")
-	case heldBehind(e) != "":
-		return "decide about the event that holds it back: outrider show " + quote(heldBehind(e)) + s.flags()
+		return s.choose("it is sent when it is due; an event that has not come to its turn cannot be skipped",
+			"it is done when it is due; a task that has not come to its turn cannot be skipped")
+	case e.BlockedBy() != "":
+		return "decide about the event that holds it back: outrider show " + quote(e.BlockedBy()) + s.flags()
 	default:
-		return s.word("it is sent as soon as its turn comes, if a relay runs: outrider status") + s.flags()
+		return s.choose("it is sent as soon as its turn comes, if a relay runs: outrider status",
+			"it is done as soon as its turn comes, if a worker runs: outrider status") + s.flags()
 	}
 }
 
 func noEvent(id string, s *selection) error {
-	return outrider.WithHint(fmt.Errorf(s.word("there is no event %q"), id),
-		s.word("give the id of an event or the number of its row; outrider list")+s.flags()+" shows both")
+	return outrider.WithHint(fmt.Errorf("there is no %s %q", s.noun(), id),
+		s.choose("give the id of an event or the number of its row; outrider list",
+			"give the id of a task or the number of its row; outrider list")+s.flags()+" shows both")
 }
 
 // checkDestination finds out whether a destination is known; "" is.
@@ -290,7 +286,7 @@ type retireView struct {
 }
 
 func (c *retireCmd) Run(a *app) error {
-	return with(a, &c.selection, "retire a destination", func(r store.Retirer) error {
+	return with(a, &c.selection, canRetire, func(r store.Retirer) error {
 		report, err := r.Retire(a.ctx, c.Destination, true)
 		if err != nil {
 			return c.explain(a, r, err)
@@ -381,7 +377,7 @@ type rebaseView struct {
 }
 
 func (c *rebaseCmd) Run(a *app) error {
-	return with(a, &c.selection, "be rebased", func(r store.Rebaser) error {
+	return with(a, &c.selection, canRebase, func(r store.Rebaser) error {
 		needed, err := c.needed(a, r)
 		if err != nil {
 			return err
@@ -412,7 +408,7 @@ func (c *rebaseCmd) needed(a *app, r store.Rebaser) (bool, error) {
 	if c.Force {
 		err = nil // it does not depend on the answer
 	}
-	return elsewhere(s), err
+	return s.NeedsRebase, err
 }
 
 func writeRebase(w io.Writer, v rebaseView) {

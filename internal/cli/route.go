@@ -112,7 +112,7 @@ func (c *routeTestCmd) event() (*outrider.Record, error) {
 // find looks an event up.
 func find(a *app, src config.Source, id string, s *selection) (*outrider.Record, error) {
 	var rec *outrider.Record
-	err := withSource(a, src, "be looked into", func(i store.Inspector) error {
+	err := withSource(a, src, canInspect, func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
 		events, err := i.Show(ctx, id)

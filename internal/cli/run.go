@@ -174,7 +174,7 @@ func (c *devCmd) prepare(a *app, src config.Source) error {
 // tellBefore says that there are events which dev will not send: those that an
 // earlier run had, perhaps on their way to another --to, and those that failed.
 func (c *devCmd) tellBefore(a *app, cfg *config.Config, s *selection) error {
-	return withSource(a, cfg.Sources[0], "be looked into", func(i store.Inspector) error {
+	return withSource(a, cfg.Sources[0], canInspect, func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
 		st, err := i.Status(ctx)

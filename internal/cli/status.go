@@ -31,7 +31,7 @@ func (c *statusCmd) Run(a *app) error {
 	var failed []error // of sources that say nothing; the others do
 	for _, src := range sources {
 		a.flags = c.of(src.Name, len(sources) > 1).flags()
-		err := withSource(a, src, "be looked into", func(i store.Inspector) error {
+		err := withSource(a, src, canInspect, func(i store.Inspector) error {
 			s, err := i.Status(ctx)
 			if err != nil {
 				return err
@@ -148,7 +148,7 @@ func since(c store.Count, oldest time.Duration) string {
 func (c *statusCmd) next(sources []config.Source, all []store.Status) string {
 	flags := func(i int) string { return c.of(sources[i].Name, len(sources) > 1).flags() }
 	for i, s := range all {
-		if elsewhere(s) {
+		if s.NeedsRebase {
 			return "outrider rebase --dry-run" + flags(i)
 		}
 	}
@@ -283,16 +283,10 @@ func (c *statusCmd) findings(s store.Status, forget func(string) string, named f
 	}
 	if alive(s) == 0 && len(waiting) > 0 {
 		start := ""
-		if !elsewhere(s) {
+		if !s.NeedsRebase {
 			start = "; start one: " + c.start(true, false)
 		}
 		out = append(out, "no relay is running, and events wait to be sent: "+strings.Join(waiting, ", ")+start)
 	}
 	return out
-}
-
-// elsewhere reports whether the store warns that its positions belong to another
-// cluster: no relay starts before a rebase.
-func elsewhere(s store.Status) bool {
-	return slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, "outrider rebase --dry-run") })
 }
