@@ -130,7 +130,7 @@ func (p *parser) term() (term, error) {
 	}
 	name := p.in[start:p.at]
 	if !p.next(':') {
-		return t, p.fail(start, "a term is field:value, and %q has no colon", name)
+		return t, p.fail(start, "the term %q has no colon; expected field:value", name)
 	}
 	var err error
 	if t.field, err = parseField(p.in, name, start+1); err != nil {

@@ -92,7 +92,7 @@ func (f *field) value(r *outrider.Record) (string, bool) {
 func parseField(input, name string, column int) (field, error) {
 	if header, ok := strings.CutPrefix(name, "header."); ok {
 		if header == "" {
-			return field{}, &SyntaxError{input, column + len(name), "a header's name is missing after \"header.\"", ""}
+			return field{}, &SyntaxError{input, column + len(name), "a header name is missing after \"header.\"", ""}
 		}
 		return field{header: header}, nil
 	}
@@ -102,7 +102,7 @@ func parseField(input, name string, column int) (field, error) {
 	near := nearest(name, append([]string{"aggregate"}, fieldNames...))
 	if near == "" {
 		return field{}, &SyntaxError{input, column,
-			fmt.Sprintf("unknown field %q, there are %s", name, strings.Join(fieldNames, ", ")), ""}
+			fmt.Sprintf("unknown field %q; valid fields: %s", name, strings.Join(fieldNames, ", ")), ""}
 	}
 	return field{}, &SyntaxError{input, column, fmt.Sprintf("unknown field %q", name), near}
 }

@@ -95,7 +95,7 @@ func TestMatchErrors(t *testing.T) {
 		"typ:Order":               {1, "unknown field", "type"},
 		"type:A agregate_type:x":  {8, "unknown field", "aggregate_type"},
 		"!Type:A":                 {2, "unknown field", "type"},
-		"something:A":             {1, "there are type, aggregate_type", ""},
+		"something:A":             {1, "valid fields: type, aggregate_type", ""},
 		"Order*":                  {1, "no colon", ""},
 		"type:A Order":            {8, "no colon", ""},
 		"type:":                   {6, "value is missing", ""},
@@ -178,12 +178,12 @@ func TestTemplateErrors(t *testing.T) {
 		reason  string
 		nearest string
 	}{
-		"":                   {1, "missing", ""},
+		"":                   {1, "empty", ""},
 		"{typ}":              {2, "unknown field", "type"},
 		"a-{agregate_type}":  {4, "unknown field", "aggregate_type"},
 		"{type|kebap}":       {7, "unknown filter", "kebab"},
 		"{type|lower|sname}": {13, "unknown filter", "snake"},
-		"{type|capitalise}":  {7, "there are lower, kebab", ""},
+		"{type|capitalise}":  {7, "valid filters: lower, kebab", ""},
 		"{}":                 {2, "missing", ""},
 		"{type":              {1, "not closed", ""},
 		"type}":              {5, "without {", ""},

@@ -40,7 +40,7 @@ var filterNames = []string{"lower", "kebab", "snake", "dot"}
 // text is refused: it names no place.
 func ParseTemplate(s string) (Template, error) {
 	if s == "" {
-		return Template{}, &SyntaxError{s, 1, "the name of a place is missing", ""}
+		return Template{}, &SyntaxError{s, 1, "the target is empty", ""}
 	}
 	t := Template{text: s}
 	var lit strings.Builder
@@ -51,11 +51,11 @@ func ParseTemplate(s string) (Template, error) {
 			lit.WriteByte(c)
 			i++
 		case c == '}':
-			return Template{}, &SyntaxError{s, i + 1, "} without {; a literal one is }}", ""}
+			return Template{}, &SyntaxError{s, i + 1, "} without {; write }} for a literal }", ""}
 		case c == '{':
 			end := strings.IndexByte(s[i:], '}')
 			if end < 0 {
-				return Template{}, &SyntaxError{s, i + 1, "{ is not closed; a literal one is {{", ""}
+				return Template{}, &SyntaxError{s, i + 1, "{ is not closed; add }, or write {{ for a literal {", ""}
 			}
 			p, err := parsePart(s, i+1, i+end)
 			if err != nil {
@@ -78,7 +78,7 @@ func parsePart(s string, from, to int) (part, error) {
 	names := strings.Split(s[from:to], "|")
 	p := part{name: names[0]}
 	if p.name == "" {
-		return p, &SyntaxError{s, from + 1, "a field's name is missing in the braces", ""}
+		return p, &SyntaxError{s, from + 1, "a field name is missing in the braces", ""}
 	}
 	var err error
 	if p.field, err = parseField(s, p.name, from+1); err != nil {
@@ -91,7 +91,7 @@ func parsePart(s string, from, to int) (part, error) {
 			near := nearest(n, filterNames)
 			reason := fmt.Sprintf("unknown filter %q", n)
 			if near == "" {
-				reason += ", there are " + strings.Join(filterNames, ", ")
+				reason += "; valid filters: " + strings.Join(filterNames, ", ")
 			}
 			return p, &SyntaxError{s, at + 1, reason, near}
 		}
@@ -115,13 +115,13 @@ func (t Template) Expand(rec *outrider.Record) (string, error) {
 		b.WriteString(p.literal)
 		v, ok := p.field.value(rec)
 		if !ok {
-			return "", fmt.Errorf("the event has no %s, which %q needs", p.name, redact.URL(t.text))
+			return "", fmt.Errorf("the event has no %s, which the template %q requires", p.name, redact.URL(t.text))
 		}
 		for _, f := range p.filters {
 			v = f(v)
 		}
 		if v == "" {
-			return "", fmt.Errorf("%s is empty in the event, and %q needs it", p.name, redact.URL(t.text))
+			return "", fmt.Errorf("the event's %s is empty, but the template %q requires a value", p.name, redact.URL(t.text))
 		}
 		b.WriteString(v)
 	}
