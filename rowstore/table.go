@@ -2,82 +2,87 @@ package rowstore
 
 import "time"
 
-// Table says how events are kept in a table that somebody has made: which of its
-// columns is what. A column is given by its name, as the database spells it. Where a text
-// does for all events, it is given behind a =, as =order. What is not named is never
-// written to.
+// Table maps the columns of an existing table to event fields and delivery state. Spell column
+// names as the database does. Where `=TEXT` is allowed, it sets a constant for all events,
+// such as `=order`. The relay never writes unmapped columns. A column that it writes cannot
+// also supply the ID, order, key or content of an event.
 type Table struct {
-	// The table, with its schema if it is in another: shop.outbox. What has a dot of its own stands in
-	// quotes as well: '"cap.published"'.
+	// Table name, optionally with a schema: `shop.outbox`. If the name itself contains a dot, add
+	// double quotes: `'"cap.published"'`.
 	Name string `yaml:"name" needed:"true"`
 
-	// The row's own id: the primary key, or unique. A number, a UUID, BINARY(16) or a text.
+	// Primary key or unique column: a number, UUID, BINARY(16) or text.
 	ID string `yaml:"id" default:"id"`
 
-	// What puts the events of a key in order, such as created_at; where that is the same, the
-	// id decides.
-	Order []string `yaml:"order" means:"the id"`
+	// List of columns that order the events of a key, such as `[created_at]`. The `id` column
+	// breaks ties.
+	Order []string `yaml:"order" means:"the id column"`
 
 	// ClaimOrder is that in which Tasks are taken, as columns with what SQL says behind them: priority
 	// desc, run_at nulls first. Where they are the same, Order and the id decide. With an index on the
 	// status and these the next one is found at once. Default: those never tried, then the oldest try.
 	ClaimOrder []string
 
-	// What consumers know an event by, and drop duplicates.
-	EventID string `yaml:"event_id" means:"the id; of a number a UUID is made"`
+	// Column with the event ID, which consumers use to drop duplicates.
+	EventID string `yaml:"event_id" means:"the id column, converted to a UUID if numeric"`
 
-	// The kind of thing that the event is of, or =TEXT.
+	// Column with the type of entity that the event describes, or `=TEXT`.
 	AggregateType string `yaml:"aggregate_type" means:"empty"`
 
-	// Which one it is of.
-	AggregateID string `yaml:"aggregate_id" means:"the id"`
+	// Column with the ID of the entity that the event describes.
+	AggregateID string `yaml:"aggregate_id" means:"the id column"`
 
-	// What has happened, or =TEXT.
+	// Column with the event type, or `=TEXT`.
 	Type string `yaml:"type" means:"empty"`
 
-	// Events of one key are sent in order. Where it is NULL, the aggregate's id is the key.
-	Key string `yaml:"key" means:"the aggregate's id"`
+	// Column with the ordering key. Events of one key are sent in order. If it is NULL, the
+	// aggregate ID is used.
+	Key string `yaml:"key" means:"the aggregate ID"`
 
-	// Nothing is in order: each event is sent as soon as it can be.
+	// Disables ordering, so that no event waits for another.
 	Unordered bool `yaml:"unordered" default:"false"`
 
-	// What is sent.
-	Payload string `yaml:"payload" means:"nothing"`
+	// Column with the message body.
+	Payload string `yaml:"payload" means:"empty"`
 
-	// What a number in the payload or headers column means on PostgreSQL. With read, it refers to a
-	// large object, whose content is sent. With none, it is data. With auto, a number that matches a
-	// large object is refused as ambiguous. Columns of type oid or lo are always read.
+	// Meaning of a number in the payload or headers column on PostgreSQL. With `read`, it refers
+	// to a large object, whose content is sent. With `none`, it is data. With `auto`, the row is
+	// FAILED as ambiguous if a large object has that number. Columns of type oid or lo are always
+	// read.
 	LargeObjects string `yaml:"large_objects" means:"auto" enum:"auto|read|none"`
 
-	// The payload's content type, or =TEXT.
+	// Column with the payload's content type, or `=TEXT`.
 	ContentType string `yaml:"content_type" default:"=application/json"`
 
-	// A JSON object whose members are sent as headers.
+	// Column with a JSON object whose members are sent as headers.
 	Headers string `yaml:"headers"`
 
-	// Columns that are sent as headers of their name, or of another: tenant=tenant_id.
+	// List of columns to send as headers. To rename one, write `HEADER=COLUMN`, as in
+	// `tenant=tenant_id`.
 	HeaderColumns []string `yaml:"header_columns" means:"none"`
 
-	// When the row was written.
+	// Column with the row's creation time.
 	CreatedAt string `yaml:"created_at"`
 
-	// Before when it is not to be sent. NULL: at once, and in order.
+	// Column with the earliest delivery time. If it is NULL, the event is sent without delay and
+	// in order.
 	AvailableAt string `yaml:"available_at"`
 
-	// When it was delivered. Without status, it is this that says so.
+	// Column where the relay writes the delivery time. Without `status`, NULL means that the row
+	// is pending.
 	PublishedAt string `yaml:"published_at"`
 
-	// The zone of times that have none: UTC, +09:00 or Asia/Seoul.
+	// Time zone of timestamps stored without one, such as `UTC`, `+09:00` or `Asia/Seoul`.
 	Zone string `yaml:"zone" default:"UTC"`
 
-	// The unit of times that are numbers since 1970.
+	// Unit of times stored as integers (Unix time).
 	Unit string `yaml:"unit" default:"ms" enum:"s|ms|us"`
 
-	// Columns that keep a row from being sent: a truth while it is true, any other while it is
-	// not NULL.
+	// List of columns that exclude a row from delivery: a boolean column while it is true, any
+	// other column while it is not NULL.
 	Except []string `yaml:"except" means:"none"`
 
-	// Where a row stands, in the table's own words.
+	// Delivery status column and its values.
 	Status *Status `yaml:"status"`
 
 	// AlsoPending lists status values that mean "to be sent" in addition to Status.Pending, such as
@@ -89,37 +94,43 @@ type Table struct {
 	// reported as unmapped and do not block their key.
 	IgnoreStatus []string `yaml:"ignore_status" means:"none"`
 
-	// How often it was tried.
+	// Column where the relay counts attempts.
 	Attempts string `yaml:"attempts"`
 
-	// What attempts counts: failures, or claims, which are written before the event is sent.
+	// When `attempts` is incremented: after each failure, or at each claim, before the event is
+	// sent.
 	AttemptsCount string `yaml:"attempts_count" default:"failures" enum:"failures|claims"`
 
-	// Why the last try failed. It is cut to the column's length.
+	// Column where the relay writes the last error, truncated to the column's length.
 	Error string `yaml:"error"`
 
-	// What the handler of a task has said of it when it was done; see package task.
+	// Column where a task worker writes the handler's result. Used only for tasks.
 	Result string `yaml:"result"`
 
-	// When the next try is due.
+	// Column where the relay writes the time of the next retry. The row is not sent before that
+	// time.
 	NextAttempt string `yaml:"next_attempt"`
 
-	// Who has the row in hand. Needs status.publishing.
+	// Column where the relay identifies itself when it claims the row. Requires
+	// `status.publishing`.
 	ClaimedBy string `yaml:"claimed_by"`
 
-	// Since when, or when that was last confirmed. Needs status.publishing.
+	// Column where the relay writes the time at which it made or last renewed the claim. Requires
+	// `status.publishing`.
 	ClaimedAt string `yaml:"claimed_at"`
 
-	// How old claimed_at may be until anybody may send the row: that of a publisher that
-	// has died. What a relay has in hand it confirms well before.
+	// Age of `claimed_at` at which a claim expires and the row can be sent again. Running relays
+	// renew their claims before then. If `claimed_at` is NULL, another publisher's claim never
+	// expires.
 	StuckAfter time.Duration `yaml:"stuck_after" default:"5m" min:"1s" max:"168h"`
 
-	// A number that grows with each write, by which an application notices that of others.
+	// Optimistic locking column, which the relay increments on every update. Do not map an
+	// aggregate version or schema version here.
 	Version string `yaml:"version"`
 
-	// What becomes of a row whose event was delivered: mark writes status or published_at,
-	// delete removes it, note leaves it alone and keeps its id in a table of the relay's own.
-	Delivered string `yaml:"delivered" means:"mark, or note where there is nothing to write" enum:"mark|delete|note"`
+	// How delivery is recorded. `mark` sets `status` or `published_at`. `delete` deletes the row.
+	// `note` leaves the row unchanged and stores its ID in `outbox_row_done`.
+	Delivered string `yaml:"delivered" means:"mark if status or published_at is mapped, otherwise note" enum:"mark|delete|note"`
 
 	prefix string // of the tables beside it, where they were made for it alone
 }
@@ -144,27 +155,28 @@ func (t Table) Set() string {
 // native reports whether it is OutboxTasks, of which no relay has anything in hand.
 func (t Table) native() bool { return t.prefix != "" }
 
-// Status is the column that says where a row stands, with the table's words. A row with
-// another word is left alone. NULL is a word, too.
+// Status maps the values of the delivery status column. Write SQL NULL as `"NULL"`, in quotes.
+// Rows with an unmapped value are reported, but not sent or changed. If that value clearly
+// means a retry, such as RETRY, the row blocks later events of its key.
 type Status struct {
-	// Its name.
+	// Name of the status column.
 	Column string `yaml:"column" default:"status"`
 
-	// To be sent. A configuration file may list several values, as in [PENDING, RETRY]; the relay
-	// writes only the first.
+	// Value for rows waiting to be sent. A configuration file can list several, as in
+	// `[PENDING, RETRY]`; the relay writes only the first.
 	Pending string `yaml:"pending" default:"PENDING"`
 
-	// In somebody's hands. Publishers that know the word then leave the row alone.
-	Publishing string `yaml:"publishing" means:"the table has no word for it"`
+	// Value for claimed rows. Other publishers that recognize it do not send these rows.
+	Publishing string `yaml:"publishing" means:"none"`
 
-	// Delivered.
+	// Value for delivered rows.
 	Published string `yaml:"published" default:"PUBLISHED"`
 
-	// Given up until somebody has looked.
-	Failed string `yaml:"failed" means:"the table has no word for it"`
+	// Value for FAILED rows, which an operator must retry or skip.
+	Failed string `yaml:"failed" means:"none"`
 
-	// Discarded by an operator.
-	Discarded string `yaml:"discarded" means:"what published is"`
+	// Value for rows discarded with `outrider skip`.
+	Discarded string `yaml:"discarded" means:"same as published"`
 }
 
 // How delivered rows are told from others.

@@ -21,8 +21,8 @@ func defaults[T any]() T {
 
 // The forms of the command line, as errors show them.
 const (
-	databaseForms = "give it as postgres://user@host:5432/database, mysql://user@host:3306/database or sqlite:path/to/file.db"
-	targetForms   = "give it as kafka://host:9092/topic, amqp://host:5672/exchange/routing-key, nats://host:4222/subject, redis://host:6379/stream, https://host/path, log: (standard output) or log:FILE (places may have fields: {aggregate_type}-events)"
+	databaseForms = "use postgres://user@host:5432/database, mysql://user@host:3306/database or sqlite:path/to/file.db"
+	targetForms   = "use kafka://host:9092/topic, amqp://host:5672/exchange/routing-key, nats://host:4222/subject, redis://host:6379/stream, https://host/path, log: (standard output) or log:FILE; the target can be a template, such as {aggregate_type}-events"
 )
 
 // Dev is the name of the destination of Adhoc.
@@ -82,9 +82,9 @@ func adhocSource(db string) (Source, error) {
 		my.DSN = NewSecret(db)
 		s.MySQL = &my
 	case scheme == "mysql", scheme == "mariadb":
-		return s, outrider.WithHint(fmt.Errorf("the database %q has no name, or no address", RedactDSN(db)), databaseForms)
+		return s, outrider.WithHint(fmt.Errorf("the database URL %q needs a host and a database name", RedactDSN(db)), databaseForms)
 	case scheme == "sqlite" && strings.TrimPrefix(rest, "//") == "":
-		return s, outrider.WithHint(fmt.Errorf("the database %q names no file", db), databaseForms)
+		return s, outrider.WithHint(fmt.Errorf("the database URL %q has no file path", db), databaseForms)
 	case scheme == "sqlite" && strings.HasSuffix(rest, inMemory):
 		return s, outrider.WithHint(fmt.Errorf("the database %q %s", db, noMemory), databaseForms)
 	case scheme == "sqlite":
@@ -93,7 +93,7 @@ func adhocSource(db string) (Source, error) {
 		lite.Path = Path(strings.TrimPrefix(rest, "//"))
 		s.SQLite = &lite
 	default:
-		return s, outrider.WithHint(fmt.Errorf("the database %q is of no kind that is known", RedactDSN(db)), databaseForms)
+		return s, outrider.WithHint(fmt.Errorf("the database URL %q has a missing or unsupported scheme", RedactDSN(db)), databaseForms)
 	}
 	return s, nil
 }
@@ -106,7 +106,7 @@ func adhocDestination(to string) (Destination, error) {
 	d.Name = Dev
 	scheme, rest, ok := strings.Cut(to, ":")
 	if !ok || !contains([]string{"log", "kafka", "amqp", "nats", "redis", "http", "https"}, scheme) {
-		return d, outrider.WithHint(fmt.Errorf("the destination %q is of no kind that is known", RedactDSN(to)), targetForms)
+		return d, outrider.WithHint(fmt.Errorf("the destination URL %q has a missing or unsupported scheme", RedactDSN(to)), targetForms)
 	}
 	if scheme == "log" {
 		l := LogSink{File: Path(strings.TrimPrefix(rest, "//"))}
@@ -126,7 +126,7 @@ func adhocDestination(to string) (Destination, error) {
 		d.HTTP, place = &h, to
 	}
 	if hosts == "" || place == "" {
-		return d, outrider.WithHint(fmt.Errorf("the destination %q lacks an address or a place", RedactDSN(to)), targetForms)
+		return d, outrider.WithHint(fmt.Errorf("the destination URL %q needs a host and a target", RedactDSN(to)), targetForms)
 	}
 	t, err := route.ParseTemplate(place)
 	if err != nil {
@@ -172,7 +172,7 @@ func cutLogin(hosts string) (list []string, user string, password Secret, err er
 		login, rest := hosts[:at], hosts[at+1:]
 		u, err := url.Parse("x://" + login + "@h")
 		if err != nil {
-			return nil, "", password, outrider.WithHint(fmt.Errorf("the log-in before @ cannot be read"), targetForms)
+			return nil, "", password, outrider.WithHint(fmt.Errorf("cannot parse the credentials in the destination URL; percent-encode special characters"), targetForms)
 		}
 		text, _ := u.User.Password()
 		user, password, hosts = u.User.Username(), NewSecret(text), rest

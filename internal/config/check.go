@@ -94,14 +94,14 @@ func (k *checker) listen() {
 	}
 	host, p, err := net.SplitHostPort(k.Listen)
 	if err != nil {
-		k.bad("listen", "is %q, want host:port, or off", k.Listen)
+		k.bad("listen", "is %q; expected host:port, or off", k.Listen)
 		return
 	}
 	if wrong := port(p); wrong != "" {
-		k.bad("listen", "%s, or 0 for a free one", wrong)
+		k.bad("listen", "%s, or 0 for any free port", wrong)
 	}
 	if !k.AllowRemote && !isLoopback(host) {
-		k.bad("listen", "%s can be reached by others, and the endpoint has no authentication; listen on 127.0.0.1, or set allow_remote: true if something in front of it keeps strangers out", k.Listen)
+		k.bad("listen", "%s is not a loopback address, and the endpoint has no authentication; listen on 127.0.0.1, or restrict access with a firewall or proxy and set allow_remote: true", k.Listen)
 	}
 }
 
@@ -119,16 +119,16 @@ func (k *checker) relay() {
 		return
 	}
 	if r.Grace > r.LeaseTTL {
-		k.bad("relay.grace", "is %v, more than lease_ttl (%v)", r.Grace, r.LeaseTTL)
+		k.bad("relay.grace", "is %v; must not exceed lease_ttl (%v)", r.Grace, r.LeaseTTL)
 	}
 	if r.MaxBytesInFlight < r.MaxBytes {
-		k.bad("relay.max_bytes_in_flight", "is %v, less than max_bytes (%v)", r.MaxBytesInFlight, r.MaxBytes)
+		k.bad("relay.max_bytes_in_flight", "is %v; must be at least max_bytes (%v)", r.MaxBytesInFlight, r.MaxBytes)
 	}
 	if r.MaxRecordsInFlight < r.MaxRecords {
-		k.bad("relay.max_records_in_flight", "is %d, less than max_records (%d)", r.MaxRecordsInFlight, r.MaxRecords)
+		k.bad("relay.max_records_in_flight", "is %d; must be at least max_records (%d)", r.MaxRecordsInFlight, r.MaxRecords)
 	}
 	if r.PollMax < r.PollMin {
-		k.bad("relay.poll_max", "is %v, less than poll_min (%v)", r.PollMax, r.PollMin)
+		k.bad("relay.poll_max", "is %v; must be at least poll_min (%v)", r.PollMax, r.PollMin)
 	}
 }
 
@@ -137,9 +137,9 @@ func (k *checker) name(path, name string, seen map[string]bool) {
 	case !k.sound(path):
 		return
 	case !nameForm.MatchString(name):
-		k.bad(path, "is %q, want up to 63 small letters, digits, - and _, the first no sign", name)
+		k.bad(path, "is %q; expected up to 63 lowercase letters, digits, - and _, starting with a letter or digit", name)
 	case seen[name]:
-		k.bad(path, "%q is used twice", name)
+		k.bad(path, "%q is used twice; names must be unique", name)
 	}
 	seen[name] = true
 }
@@ -160,7 +160,7 @@ func (k *checker) sources() {
 			k.dsn(path+".postgres.dsn", s.Postgres.DSN.Reveal())
 		}
 		if s.MySQL != nil && k.sound(path+".mysql.dsn") && !mysqlForm.MatchString(s.MySQL.DSN.Reveal()) {
-			k.bad(path+".mysql.dsn", "has another form, %s", wantMySQL)
+			k.bad(path+".mysql.dsn", "is not a valid MySQL URL; %s", wantMySQL)
 		}
 		if s.MySQL != nil {
 			k.tls(path+".mysql.tls", s.MySQL.TLS)
@@ -188,9 +188,9 @@ func (k *checker) oneOf(path string, block any, blocks kinds) {
 	switch len(given) {
 	case 1:
 	case 0:
-		k.bad(path, "says nothing of its kind: one of %s is needed", strings.Join(names, ", "))
+		k.bad(path, "requires one of these keys: %s", strings.Join(names, ", "))
 	default:
-		k.bad(path, "has %s; exactly one of them can be", strings.Join(given, " and "))
+		k.bad(path, "has %s; keep only one of them", strings.Join(given, " and "))
 	}
 }
 
@@ -225,7 +225,7 @@ func (k *checker) destinations() {
 	}
 	for i, s := range k.Sources {
 		if !used[s.Name] && nameForm.MatchString(s.Name) && k.sound("sources", "destinations") {
-			k.bad(fmt.Sprintf("sources[%d].name", i), "no destination takes its events: name the source %q in one, or remove it", s.Name)
+			k.bad(fmt.Sprintf("sources[%d].name", i), "no destination uses this source; set source: %q in a destination, or remove the source", s.Name)
 		}
 	}
 }
@@ -240,13 +240,13 @@ func (k *checker) source(path string, d *Destination) {
 	case d.Source == "" && len(names) == 1:
 		d.Source = names[0]
 	case d.Source == "":
-		k.bad(path, "is missing; there are %s", strings.Join(names, ", "))
+		k.bad(path, "is required with several sources; use one of: %s", strings.Join(names, ", "))
 	case !contains(names, d.Source):
-		hint := "there are " + strings.Join(names, ", ")
+		hint := "configured sources: " + strings.Join(names, ", ")
 		if near := nearest(d.Source, names); near != "" {
 			hint = fmt.Sprintf("did you mean %q?", near)
 		}
-		k.bad(path, "there is no source %q; %s", d.Source, hint)
+		k.bad(path, "unknown source %q; %s", d.Source, hint)
 	}
 }
 
@@ -254,9 +254,9 @@ func (k *checker) routes(path string, d *Destination) {
 	switch {
 	case !k.keysSound(path, *d, "to", "routes", "kafka", "rabbitmq", "nats", "redis", "http", "log"):
 	case d.To != nil && len(d.Routes) > 0:
-		k.bad(path+".to", "stands beside routes; take one of them")
+		k.bad(path+".to", "cannot be combined with routes; remove one of them")
 	case d.To == nil && len(d.Routes) == 0 && d.Log == nil:
-		k.bad(path, "says nothing of where events go: to or routes is needed")
+		k.bad(path, "has no target; set the key \"to\" or \"routes\"")
 	default:
 		k.places(path, d)
 	}
@@ -276,15 +276,15 @@ func (k *checker) places(path string, d *Destination) {
 		wrong = endpoint
 	}
 	if d.To != nil && k.sound(path+".to") && wrong(*d.To) != "" {
-		k.bad(path+".to", "is %q: %s", RedactDSN(d.To.String()), wrong(*d.To))
+		k.bad(path+".to", "invalid target %q: %s", RedactDSN(d.To.String()), wrong(*d.To))
 	}
 	if t := d.DeadLetter; t != nil && k.sound(path+".dead_letter") && wrong(*t) != "" {
-		k.bad(path+".dead_letter", "is %q: %s", RedactDSN(t.String()), wrong(*t))
+		k.bad(path+".dead_letter", "invalid target %q: %s", RedactDSN(t.String()), wrong(*t))
 	}
 	for i, r := range d.Routes {
 		at := fmt.Sprintf("%s.routes[%d].to", path, i)
 		if k.sound(at) && wrong(r.To) != "" {
-			k.bad(at, "is %q: %s", RedactDSN(r.To.String()), wrong(r.To))
+			k.bad(at, "invalid target %q: %s", RedactDSN(r.To.String()), wrong(r.To))
 		}
 	}
 }
@@ -302,12 +302,12 @@ func (k *checker) retry(path string, d *Destination) {
 
 func (k *checker) delays(path string, base, limit time.Duration) {
 	if limit < base && k.sound(path) {
-		k.bad(path+".cap", "is %v, less than base (%v)", limit, base)
+		k.bad(path+".cap", "is %v; must be at least base (%v)", limit, base)
 	}
 }
 
 func (k *checker) kafka(path string, c *Kafka) {
-	k.addresses(path+".brokers", c.Brokers, "they belong under sasl, in a configuration file")
+	k.addresses(path+".brokers", c.Brokers, "set them under sasl in a configuration file")
 	k.tls(path+".tls", c.TLS)
 }
 
@@ -321,9 +321,9 @@ func (k *checker) addresses(path string, list []string, login string) {
 		host, p, err := net.SplitHostPort(b)
 		switch {
 		case strings.Contains(b, "@"):
-			k.bad(at, "has a user or password in it; %s", login)
+			k.bad(at, "must not contain credentials; %s", login)
 		case err != nil || host == "" || p == "":
-			k.bad(at, "is %q, want host:port", b)
+			k.bad(at, "is %q; expected host:port", b)
 		case port(p) != "":
 			k.bad(at, "%s", port(p))
 		}
@@ -337,11 +337,11 @@ func (k *checker) urls(path string, list []string, scheme, secure, example, logi
 		u, err := url.Parse(s)
 		switch {
 		case err != nil || u.Host == "":
-			k.bad(at, "is no address, want %s", example)
+			k.bad(at, "is not a valid URL; expected %s", example)
 		case u.User != nil:
-			k.bad(at, "holds a login, which would be shown; use %s", login)
+			k.bad(at, "must not contain credentials; use the keys %s", login)
 		case u.Scheme != scheme && u.Scheme != secure:
-			k.bad(at, "is %q, want %s:// or %s://", s, scheme, secure)
+			k.bad(at, "is %q; expected %s:// or %s://", s, scheme, secure)
 		case portOf(u) != "":
 			k.bad(at, "%s", portOf(u))
 		}
@@ -357,14 +357,14 @@ func (k *checker) rabbitmq(path string, c *RabbitMQ) {
 	k.tls(path+".tls", c.TLS)
 	for i, u := range c.URLs {
 		if c.TLS != nil && strings.HasPrefix(u, "amqp:") {
-			k.bad(fmt.Sprintf("%s.urls[%d]", path, i), "begins with amqp://, which is not encrypted, and there is a tls block: write amqps://")
+			k.bad(fmt.Sprintf("%s.urls[%d]", path, i), "uses unencrypted amqp:// although tls is set; use amqps://")
 		}
 	}
 }
 
 func (k *checker) login(path, user string, password Secret) {
 	if (user == "") != password.IsZero() {
-		k.bad(path, "has one of user and password; both or neither")
+		k.bad(path, "user and password must be set together")
 	}
 }
 
@@ -372,19 +372,19 @@ func (k *checker) redis(path string, c *Redis) {
 	if !k.sound(path) {
 		return
 	}
-	k.addresses(path+".addresses", c.Addresses, "use user and password")
+	k.addresses(path+".addresses", c.Addresses, "use the keys user and password")
 	cluster := c.Cluster || len(c.Addresses) > 1 && c.Master == ""
 	switch {
 	case c.User != "" && c.Password.IsZero():
-		k.bad(path+".user", "stands without password")
+		k.bad(path+".user", "requires password")
 	case c.SentinelUser != "" && c.SentinelPassword.IsZero():
-		k.bad(path+".sentinel_user", "stands without sentinel_password")
+		k.bad(path+".sentinel_user", "requires sentinel_password")
 	case c.Cluster && c.Master != "":
-		k.bad(path+".cluster", "stands beside master: sentinels are for a server that is no cluster")
+		k.bad(path+".cluster", "cannot be combined with master; use either Redis Cluster or Sentinel")
 	case cluster && c.Database != 0:
-		k.bad(path+".database", "is %d, and a cluster has 0 alone", c.Database)
+		k.bad(path+".database", "is %d; Redis Cluster supports only database 0", c.Database)
 	case cluster && c.Replicas != 0:
-		k.bad(path+".replicas", "is %d, and a cluster cannot be asked for them", c.Replicas)
+		k.bad(path+".replicas", "is %d; waiting for replicas is not supported with Redis Cluster, so remove this key", c.Replicas)
 	}
 	k.tls(path+".tls", c.TLS)
 }
@@ -392,7 +392,7 @@ func (k *checker) redis(path string, c *Redis) {
 func (k *checker) http(path string, c *HTTP) {
 	for i, a := range c.Allow {
 		if _, err := netip.ParsePrefix(a); err != nil && k.sound(fmt.Sprintf("%s.allow[%d]", path, i)) {
-			k.bad(fmt.Sprintf("%s.allow[%d]", path, i), "is %q, want a network such as 10.0.0.0/8, or 127.0.0.1/32 for one address", a)
+			k.bad(fmt.Sprintf("%s.allow[%d]", path, i), "is %q; expected a CIDR range such as 10.0.0.0/8, or 127.0.0.1/32 for one address", a)
 		}
 	}
 	k.tls(path+".tls", c.TLS)
@@ -410,7 +410,7 @@ func (k *checker) nats(path string, c *NATS) {
 		}
 	}
 	if logins > 1 {
-		k.bad(path, "logs in twice: take one of user and password, token, nkey_file, creds_file")
+		k.bad(path, "has more than one authentication method; keep one of: user and password, token, nkey_file, creds_file")
 	}
 	k.login(path, c.User, c.Password)
 	k.tls(path+".tls", c.TLS)
@@ -418,6 +418,6 @@ func (k *checker) nats(path string, c *NATS) {
 
 func (k *checker) tls(path string, t *TLS) {
 	if t != nil && k.sound(path) && (t.CertFile == "") != (t.KeyFile == "") {
-		k.bad(path, "has one of cert_file and key_file; both or neither")
+		k.bad(path, "cert_file and key_file must be set together")
 	}
 }

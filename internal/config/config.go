@@ -2,7 +2,7 @@
 //
 // An unknown key, a wrong type, a missing or impossible value is an error that
 // names the line and the key; all that is wrong is told at once. Each field's comment and
-// tags are its reference: docs/CONFIG.md is generated from this file.
+// tags are its reference: docs/reference/configuration.md is generated from this file.
 package config
 
 import (
@@ -21,28 +21,26 @@ import (
 // max bound it; enum lists the values; special gives words that stand for a
 // value; needed says that there is no default.
 type Config struct {
-	// Address of the HTTP endpoint with /healthz, /readyz and /metrics. It
-	// has no authentication, so an address that is not loopback is refused
-	// unless allow_remote is set. Port 0 takes a free one.
+	// Address of the HTTP endpoint for /healthz, /readyz and /metrics. It has no authentication,
+	// so a non-loopback address requires `allow_remote`. Port 0 selects a free port.
 	Listen string `yaml:"listen" default:"127.0.0.1:9477" special:"off: no endpoint"`
 
-	// Lets listen be an address that others can reach. What stands in front
-	// of it has to keep strangers out.
+	// Allows a non-loopback `listen` address. Restrict access with a firewall or proxy.
 	AllowRemote bool `yaml:"allow_remote" default:"false"`
 
-	// What /metrics shows.
+	// Prometheus metrics.
 	Metrics Metrics `yaml:"metrics"`
 
-	// What is written to standard error.
+	// Logging to standard error.
 	Log Log `yaml:"log"`
 
-	// Bounds of the relays, one of which runs per source.
+	// Limits and timing for each relay.
 	Relay Relay `yaml:"relay"`
 
-	// Databases that hold an outbox. At least one.
+	// Databases to read events from. At least one is required.
 	Sources []Source `yaml:"sources" needed:"true"`
 
-	// Places where events go. At least one per source.
+	// Systems to deliver events to. Each source needs at least one.
 	Destinations []Destination `yaml:"destinations" needed:"true"`
 
 	file    string
@@ -51,105 +49,106 @@ type Config struct {
 	at      map[string]position
 }
 
-// Metrics are for Prometheus, on /metrics.
+// Metrics configures the Prometheus metrics at /metrics.
 type Metrics struct {
-	// Event types that are a value of the label event_type; all others are
-	// "other", so that nobody's events can make series without end.
+	// Event types that get their own value of the `event_type` label. All other types are reported
+	// as `other`, which limits the number of time series.
 	EventTypes []string `yaml:"event_types" means:"none"`
 
-	// How often the database is asked for what waits and failed, over
-	// connections of their own and whatever the scrapes do.
-	DatabaseEvery time.Duration `yaml:"database_every" default:"15s" special:"off: never" min:"1s" max:"1h"`
+	// Interval between queries for database metrics, such as pending and failed events. The
+	// queries use separate connections and are independent of scrapes.
+	DatabaseEvery time.Duration `yaml:"database_every" default:"15s" special:"off: no database metrics" min:"1s" max:"1h"`
 }
 
-// Log is how the relay's messages are written.
+// Log configures the relay's log output.
 type Log struct {
-	// The least important messages that are written.
+	// Minimum severity of logged messages.
 	Level string `yaml:"level" default:"info" enum:"debug|info|warn|error"`
 
-	// One line of key=value pairs, or one JSON object, per message.
+	// Format of each log line: key=value pairs or a JSON object.
 	Format string `yaml:"format" default:"text" enum:"text|json"`
 }
 
-// Relay bounds what a relay takes in hand.
+// Relay applies to each source separately. A lease gives one relay the right to deliver
+// a share of a destination's events. A claim is a batch of events read under a lease.
 type Relay struct {
-	// Shows this relay to people, as in status. Two relays of one name are
-	// still two.
-	Name string `yaml:"name" means:"host name and process id"`
+	// Name shown for this relay, for example by `outrider status`. It need not be unique.
+	Name string `yaml:"name" means:"host name and process ID"`
 
-	// How long a lease lives without renewal, which is when it is taken over
-	// if nobody can tell whether its owner is alive.
+	// Time after which a lease that is not renewed expires, so that another relay can take it
+	// over.
 	LeaseTTL time.Duration `yaml:"lease_ttl" default:"15s" min:"1s" max:"10m"`
 
-	// How long after the end of its owner's connection a lease is taken over.
-	// At most lease_ttl.
+	// Delay before a lease is taken over after its owner's database connection closes. A relay
+	// that has not renewed for 60% of this time starts no new requests. Must not exceed
+	// `lease_ttl`.
 	Grace time.Duration `yaml:"grace" default:"1s" min:"100ms" max:"10m"`
 
-	// Events in one claim at most.
+	// Maximum number of events per claim.
 	MaxRecords int `yaml:"max_records" default:"5000" min:"1" max:"100000"`
 
-	// Bytes of payloads, and of texts and headers beyond 1 KiB an event, in one
-	// claim at most. One event is sent however large it is.
+	// Maximum size of a claim. Payloads count in full; other fields and headers count above 1 KiB
+	// per event. A single larger event is still sent.
 	MaxBytes Size `yaml:"max_bytes" default:"16MiB" min:"1KiB" max:"1GiB"`
 
-	// Events of one key in a claim at most. The rest of a key's burst is read
-	// beside it, so that it delays no other key.
-	KeyShare int `yaml:"key_share" means:"a fifth of max_records" special:"unlimited: no bound" min:"1"`
+	// Maximum number of events of one key per claim. The key's remaining events are read
+	// separately, so a burst does not delay other keys.
+	KeyShare int `yaml:"key_share" means:"20% of max_records" special:"unlimited: no limit" min:"1"`
 
-	// Claims of new events in hand per lease: one being read, the others
-	// being sent and settled.
+	// Maximum number of concurrent claims of new events per lease, including the one being read.
 	InFlightClaims int `yaml:"in_flight_claims" default:"3" min:"2" max:"100"`
 
-	// Events in hand over all destinations of a source. At least max_records.
-	// This is also what can be sent twice after a crash.
+	// Maximum number of claimed events across all destinations of a source. This also limits
+	// duplicates after a crash. Must be at least `max_records`.
 	MaxRecordsInFlight int `yaml:"max_records_in_flight" default:"50000" min:"1" max:"10000000"`
 
-	// The same in hand, over all destinations of a source. At least max_bytes.
+	// Maximum size of claimed events across all destinations of a source. Must be at least
+	// `max_bytes`.
 	MaxBytesInFlight Size `yaml:"max_bytes_in_flight" default:"64MiB" min:"1KiB" max:"64GiB"`
 
-	// Events per lease that wait for another try, and keys that are held, from
-	// which on it takes no new ones. A store may bear a few times as many keys.
-	// Failed events that hold no key do not count, nor do scheduled ones.
-	MaxExceptions int `yaml:"max_exceptions" default:"10000" special:"unlimited: no bound" min:"1"`
+	// Number of retrying events, isolated rows and blocked keys per lease at which the relay stops
+	// claiming new events. Some stores allow several times as many keys. Scheduled events and
+	// other FAILED events that block no key do not count.
+	MaxExceptions int `yaml:"max_exceptions" default:"10000" special:"unlimited: no limit" min:"1"`
 
-	// Processes that may die with an event alone in hand before it is FAILED
-	// as worker_died.
+	// Number of relay crashes, with an event being sent in isolation, after which that event is
+	// marked FAILED with class `worker_died`.
 	MaxStarts int `yaml:"max_starts" default:"3" min:"1" max:"1000"`
 
-	// How long after SIGTERM what was begun may go on.
-	SoftTimeout time.Duration `yaml:"soft_timeout" default:"20s" special:"none: not at all" min:"1ms" max:"1h"`
+	// Time allowed after SIGTERM for deliveries in progress to finish.
+	SoftTimeout time.Duration `yaml:"soft_timeout" default:"20s" special:"none: cancel immediately" min:"1ms" max:"1h"`
 
-	// How long after that, calls may take to return and what is known may
-	// take to be written.
+	// Time allowed after `soft_timeout` for canceled calls to return and results to be saved.
 	SettleTimeout time.Duration `yaml:"settle_timeout" default:"5s" min:"10ms" max:"10m"`
 
-	// Shortest delay between two looks for new events, where the database
-	// cannot tell of them.
+	// Minimum polling interval when the store does not signal new events. See also the source's
+	// `busy_poll`.
 	PollMin time.Duration `yaml:"poll_min" default:"2ms" min:"100us" max:"1h"`
 
-	// Longest delay between two looks, on an idle outbox. At least poll_min.
+	// Maximum polling interval when the store does not signal new events. Must be at least
+	// `poll_min`.
 	PollMax time.Duration `yaml:"poll_max" default:"100ms" min:"100us" max:"1h"`
 
-	// Delay between two looks where the database does tell.
+	// Fallback polling interval when the store signals new events.
 	SafetyPoll time.Duration `yaml:"safety_poll" default:"1s" min:"10ms" max:"1h"`
 
-	// How often waiting events are looked at though none is known to fall
-	// due: operators may have freed some.
+	// Interval between checks for events that were released externally, for example by
+	// `outrider retry`.
 	DuePoll time.Duration `yaml:"due_poll" default:"500ms" min:"10ms" max:"1h"`
 
-	// How often the database's maintenance is run, such as making partitions.
+	// Interval between maintenance runs, which for example create partitions and recheck isolated
+	// rows.
 	MaintainEvery time.Duration `yaml:"maintain_every" default:"30s" min:"100ms" max:"24h"`
 
-	// How often a bounded sample of what was read is looked at for events that
-	// were passed over. outrider_sweep_found_total counts them and must stay 0.
+	// Interval between consistency checks, which search a sample of events for any that the relay
+	// missed. The metric `outrider_sweep_found_total` counts them and should always be 0.
 	SweepEvery time.Duration `yaml:"sweep_every" default:"1m" min:"1s" max:"24h"`
 }
 
-// Source is a database with an outbox. Exactly one of the blocks says which
-// kind it is.
+// Source defines a database that contains an outbox. Set exactly one of `postgres`, `mysql` and
+// `sqlite`.
 type Source struct {
-	// Identifies the source in metrics and on the command line. Small
-	// letters, digits, - and _.
+	// Name of the source in metrics and commands. Up to 63 lowercase letters, digits, `-` and `_`.
 	Name string `yaml:"name" needed:"true"`
 
 	// A PostgreSQL database.
@@ -161,8 +160,8 @@ type Source struct {
 	// A SQLite file.
 	SQLite *SQLite `yaml:"sqlite"`
 
-	// A table of events that is there already, instead of the outbox's own: which of
-	// its columns is what. docs/ADOPTING.md is the way there. It serves one destination.
+	// Maps an existing table to read instead of the native outbox. `outrider adopt` generates this
+	// block. The source can then have only one destination.
 	Table *rowstore.Table `yaml:"table"`
 }
 
@@ -178,387 +177,378 @@ func (s *Source) Dialect() outrider.Dialect {
 	}
 }
 
-// Postgres is a PostgreSQL database, version 14 or newer.
+// Postgres configures the connection to PostgreSQL 14 or later.
 type Postgres struct {
-	// Where it is: postgres://user:password@host:5432/database, or key=value
-	// pairs. It has to lead to PostgreSQL itself, not to a transaction
-	// pooler. A secret: best given as {env: NAME} or {file: PATH}.
+	// Connection string: `postgres://user:password@host:5432/database` or key=value pairs. Relays
+	// refuse to run through a transaction pooler. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	DSN Secret `yaml:"dsn" needed:"true"`
 
-	// Connections that carry claims and commits; there is one more for
-	// renewals.
+	// Maximum number of connections for claims and commits. Lease renewal uses one more.
 	MaxConns int `yaml:"max_conns" default:"6" min:"2" max:"1000"`
 
-	// How often the database is asked for news while events are coming.
+	// Polling interval while events are arriving.
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
-	// How far that backs off when none come.
+	// Maximum polling interval while the outbox is idle.
 	IdlePoll time.Duration `yaml:"idle_poll" default:"25ms" min:"1ms" max:"10m"`
 
-	// Listens for the trigger that migrations can install, and polls only as
-	// a safety net while idle.
+	// Uses LISTEN/NOTIFY to wake an idle relay, with polling as a fallback. Requires the trigger
+	// from `outrider migrate doorbell on`.
 	Doorbell bool `yaml:"doorbell" default:"false"`
 
-	// Ids in one partition of the events' table.
+	// Number of IDs per partition of the events table.
 	PartitionSize int `yaml:"partition_size" default:"10000000" min:"100000"`
 }
 
-// MySQL is a database of MySQL 8.0 or MariaDB 10.6, or newer.
+// MySQL configures the connection to MySQL 8.0 or later, or MariaDB 10.6 or later.
 type MySQL struct {
-	// The database's URL: mysql://user:password@host:3306/database, or mariadb://.
-	// The parameters ssl-mode, ssl-ca, ssl-cert, ssl-key and ssl-server-name are an
-	// alternative to the tls block. A secret: best given as {env: NAME} or {file: PATH}.
+	// Database URL: `mysql://user:password@host:3306/database`, or the same with `mariadb://`. The
+	// parameters `ssl-mode`, `ssl-ca`, `ssl-cert`, `ssl-key` and `ssl-server-name` are an
+	// alternative to `tls`. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	DSN Secret `yaml:"dsn" needed:"true"`
 
-	// Encrypts connections and verifies the server's certificate and name. An empty
-	// block (tls: {}) trusts the system's certificate authorities.
+	// Enables TLS and verifies the server's certificate and host name. `tls: {}` uses the system's
+	// CA certificates.
 	TLS *TLS `yaml:"tls" means:"set by the DSN; otherwise no encryption"`
 
-	// Connections that carry claims and commits; there are two more for
-	// renewals and for news.
+	// Maximum number of connections for claims and commits. Lease renewal and polling use two
+	// more.
 	MaxConns int `yaml:"max_conns" default:"8" min:"2" max:"1000"`
 
-	// How often the database is asked for news while events are coming.
+	// Polling interval while events are arriving.
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
-	// How far that backs off when none come.
+	// Maximum polling interval while the outbox is idle.
 	IdlePoll time.Duration `yaml:"idle_poll" default:"50ms" min:"1ms" max:"10m"`
 }
 
-// SQLite is a SQLite file on a local disk.
+// SQLite configures a database file, which must be on a local disk.
 type SQLite struct {
-	// The database file. Relative to the configuration file.
+	// Path of the database file.
 	Path Path `yaml:"path" needed:"true"`
 
-	// How long a statement waits for another writer.
+	// Maximum time that a statement waits for another writer's lock.
 	BusyTimeout time.Duration `yaml:"busy_timeout" default:"10s" min:"1ms" max:"10m"`
 
-	// Connections that read.
+	// Maximum number of read connections.
 	MaxReaders int `yaml:"max_readers" default:"4" min:"1" max:"1000"`
 
-	// How often the file is looked at for news while events are coming.
+	// Polling interval while events are arriving.
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
-	// How far that backs off when none come.
+	// Maximum polling interval while the outbox is idle.
 	IdlePoll time.Duration `yaml:"idle_poll" default:"25ms" min:"1ms" max:"10m"`
 }
 
-// Destination is one place where events go. Exactly one of kafka, rabbitmq, nats,
-// redis, http and log says of which kind it is.
+// Destination defines a system that receives events. Set exactly one of `kafka`, `rabbitmq`,
+// `nats`, `redis`, `http` and `log`.
 type Destination struct {
-	// Identifies the destination in the database for good: under another name
-	// it is another destination and starts anew. Small letters, digits, - and
-	// _.
+	// Name under which delivery progress is stored. Renaming creates a new destination, which
+	// starts at `from`. Up to 63 lowercase letters, digits, `-` and `_`.
 	Name string `yaml:"name" needed:"true"`
 
-	// The source whose events it gets.
-	Source string `yaml:"source" means:"the source, if there is only one"`
+	// Name of the source to read. Required if there are several.
+	Source string `yaml:"source" means:"the only source"`
 
-	// An Apache Kafka cluster.
+	// Delivers to Apache Kafka.
 	Kafka *Kafka `yaml:"kafka"`
 
-	// A RabbitMQ server.
+	// Delivers to RabbitMQ.
 	RabbitMQ *RabbitMQ `yaml:"rabbitmq"`
 
-	// A NATS server with JetStream.
+	// Delivers to NATS JetStream.
 	NATS *NATS `yaml:"nats"`
 
-	// Streams of a Redis server.
+	// Delivers to Redis Streams.
 	Redis *Redis `yaml:"redis"`
 
-	// Endpoints that are called, as webhooks are.
+	// Delivers by HTTP POST (webhooks).
 	HTTP *HTTP `yaml:"http"`
 
-	// Lines of JSON on standard output or in a file.
+	// Writes JSON lines to standard output or a file.
 	Log *LogSink `yaml:"log"`
 
-	// Picks the events that are for this destination; the others are not
-	// sent. Terms like type:Order* or !header.tenant:acme, all of which
-	// must hold.
+	// Filter of terms that must all match, such as `type:Order* !header.tenant:acme`. Other events
+	// are not sent to this destination.
 	Match route.Match `yaml:"match" means:"every event"`
 
-	// Makes the place of an event, such as "{aggregate_type|kebab}-events":
-	// a topic, a subject, a stream, a URL, or for RabbitMQ an exchange, a slash
-	// and the routing key (/QUEUE for a queue alone). Put it in quotes: YAML reads
-	// { as the begin of a map. Needed but for log, unless routes is given.
+	// Template for the target: a topic, subject, stream or URL, such as
+	// `"{aggregate_type}-events"`. For RabbitMQ, use `EXCHANGE/ROUTING_KEY` or `/QUEUE`. Quote a
+	// value that contains braces. Every destination except `log` requires either `to` or `routes`.
 	To *route.Template `yaml:"to"`
 
-	// Instead of to: rules that are tried in order. An event that none of
-	// them matches is FAILED as no_target.
+	// Routing rules, as an alternative to `to`. The first matching rule applies. An event that
+	// matches none is marked FAILED with class `no_target`.
 	Routes []Route `yaml:"routes"`
 
-	// Where a destination that is new to the database begins: with the oldest
-	// event kept, or with the next one. No effect on one that is known, nor on a table
-	// that says of its rows whether they were delivered. With now, earlier events are shown
-	// as EXCLUDED.
+	// Starting point of a new destination. `earliest` sends all stored events. `now` does not send
+	// events written before the first start, and shows them as EXCLUDED. It has no effect after
+	// the first start, or on tables that record delivery in their rows (the MySQL outbox, and
+	// adopted tables unless `delivered` is `note`).
 	From string `yaml:"from" default:"now" enum:"earliest|now"`
 
-	// What becomes of a key whose event is FAILED: block holds its later
-	// events back until somebody has decided (outrider retry, outrider skip);
-	// skip lets them go on without it.
+	// What happens to later events of a key when an event becomes FAILED. With `block`, they wait
+	// for `outrider retry` or `outrider skip`. With `skip`, they are delivered. Changing this
+	// setting does not release keys that are already blocked.
 	Order string `yaml:"order" default:"block" enum:"block|skip"`
 
-	// Where a copy of each event that is FAILED goes, before it is: another topic, subject,
-	// stream or URL, or exchange and routing key, at the same server. It has the event's id and,
-	// in headers dead_letter_*, what was wrong.
-	DeadLetter *route.Template `yaml:"dead_letter" means:"nowhere; the event is FAILED in the outbox in any case"`
+	// Target that receives a copy of an event before it is marked FAILED. It uses this
+	// destination's connection settings and the syntax of `to`. The copy has the same ID, and
+	// `dead_letter_*` headers that describe the error. The original stays in the outbox.
+	DeadLetter *route.Template `yaml:"dead_letter" means:"none"`
 
-	// How often and when a message is tried again.
+	// Retry policy for failed deliveries.
 	Retry Retry `yaml:"retry"`
 
-	// The same for some events, such as those of one type. The first that matches
-	// counts, and retry for all others.
+	// Retry policies for specific events. The first matching rule applies; other events use
+	// `retry`.
 	Retries []RetryRule `yaml:"retries"`
 
-	// When the destination counts as down. Nothing is then sent to it but
-	// single probes, and an outage costs no attempts.
+	// Circuit breaker that pauses delivery while the destination is down.
 	Breaker Breaker `yaml:"breaker"`
 
-	// One more for some events, such as those of a type that go to a place of their own: while
-	// that is down they wait, and no others, up to max_exceptions of them. The first that matches counts.
+	// Additional circuit breakers for specific events, such as those of one target. An open
+	// breaker pauses only its own events, until `relay.max_exceptions` is reached. The first
+	// matching rule applies.
 	Breakers []BreakerRule `yaml:"breakers"`
 
-	// Bounds one call to the destination.
+	// Timeout for sending one batch.
 	PublishTimeout time.Duration `yaml:"publish_timeout" default:"30s" min:"10ms" max:"1h"`
 
-	// How long a message may take before its batch is settled without it. Its
-	// key waits, others do not.
+	// Time after which the results of a batch are saved without waiting for a slow message. Only
+	// that message's key continues to wait.
 	SlowAfter time.Duration `yaml:"slow_after" default:"1s" min:"1ms" max:"1h"`
 }
 
-// Route sends the events that match to one place.
+// Route sends matching events to one target.
 type Route struct {
-	// Picks events, as the destination's match does.
+	// Event filter, with the syntax of the destination's `match`.
 	Match route.Match `yaml:"match" means:"every event"`
 
-	// Makes the place, as the destination's to does.
+	// Target template, with the syntax of the destination's `to`.
 	To route.Template `yaml:"to" needed:"true"`
 }
 
-// Kafka is how an Apache Kafka cluster is reached.
+// Kafka configures the connection and the producer.
 type Kafka struct {
-	// Addresses, host:port, from which the cluster is found.
+	// List of bootstrap brokers, each as `host:port`.
 	Brokers []string `yaml:"brokers" needed:"true"`
 
-	// Names this client to the brokers.
+	// Client ID reported to the brokers.
 	ClientID string `yaml:"client_id" default:"outrider"`
 
-	// How batches are compressed.
+	// Compression codec for record batches.
 	Compression string `yaml:"compression" default:"none" enum:"none|gzip|snappy|lz4|zstd"`
 
-	// How long a batch waits for company.
+	// Time that the producer waits for more records before it sends a batch.
 	Linger time.Duration `yaml:"linger" default:"0s" max:"1m"`
 
-	// How long a message may take from the client's hands to its
-	// acknowledgement.
+	// Maximum time to wait for a record to be acknowledged.
 	DeliveryTimeout time.Duration `yaml:"delivery_timeout" default:"30s" min:"100ms" max:"1h"`
 
-	// The largest record, with its key and headers, before compression.
-	MaxMessageBytes Size `yaml:"max_message_bytes" means:"what the topic allows" min:"512" max:"1GiB"`
+	// Maximum uncompressed size of a record, including its key and headers.
+	MaxMessageBytes Size `yaml:"max_message_bytes" means:"the topic's limit" min:"512" max:"1GiB"`
 
-	// How old what is known of a topic may become before it is looked up
-	// again.
+	// Maximum age of cached topic metadata.
 	TopicRefresh time.Duration `yaml:"topic_refresh" default:"1m" min:"1s" max:"24h"`
 
-	// How a key chooses its partition: java as the Java client and Debezium
-	// do (murmur2), fnv as Sarama does, crc32 as librdkafka does by default.
+	// Hash that assigns keys to partitions. `java` (murmur2) is compatible with the Java client
+	// and Debezium, `fnv` with Sarama, and `crc32` with the default of librdkafka.
 	Partitioner string `yaml:"partitioner" default:"java" enum:"java|fnv|crc32"`
 
-	// A record's timestamp, from which on the topic's retention counts: when it
-	// was sent, or when its row was written. With created a topic deletes what
-	// was acknowledged and is older than its retention, as after an outage, and
-	// refuses what is an hour ahead of the broker. The header created_at is
-	// there in any case.
+	// Record timestamp: the time of sending, or the event's creation time. Topic retention counts
+	// from it, so with `created`, Kafka can delete old events right after delivery, for example
+	// after an outage. It can also reject timestamps an hour ahead of its clock. The `created_at`
+	// header is sent in both cases.
 	Timestamp string `yaml:"timestamp" default:"sent" enum:"sent|created"`
 
-	// How an event becomes a record: headers is the payload with headers beside it;
-	// cloudevents the same with the attributes of CloudEvents as headers;
-	// cloudevents-json one JSON object.
+	// Record format. `headers` sends the payload as the value and the metadata as headers.
+	// `cloudevents` is CloudEvents binary mode (attributes as headers). `cloudevents-json` is
+	// structured mode (one JSON object).
 	Format string `yaml:"format" default:"headers" enum:"headers|cloudevents|cloudevents-json"`
 
-	// The attribute source of CloudEvents: a URI that says who sends.
+	// URI that identifies the sender in the CloudEvents `source` attribute.
 	Source string `yaml:"event_source" default:"/outrider"`
 
-	// Picks events that say that their key is over, such as type:CustomerDeleted: they are
-	// sent without a value, for which a compacted topic forgets the key. Terms as in match.
+	// Filter for events to send as tombstones, such as `type:CustomerDeleted`. A tombstone has a
+	// null value and deletes its key from a compacted topic. The syntax is that of `match`.
 	Tombstones *route.Match `yaml:"tombstones" means:"none"`
 
-	// Other settings for some topics. The first that matches counts.
+	// Overrides for specific topics. The first matching entry applies.
 	PerTopic []KafkaTopics `yaml:"per_topic" means:"none"`
 
-	// Encrypts connections. An empty block (tls: {}) trusts the host's
-	// authorities.
+	// Enables TLS and verifies the server's certificate and host name. `tls: {}` uses the system's
+	// CA certificates.
 	TLS *TLS `yaml:"tls" means:"no encryption"`
 
-	// Logs in.
-	SASL *SASL `yaml:"sasl" means:"no log-in"`
+	// SASL authentication.
+	SASL *SASL `yaml:"sasl" means:"no authentication"`
 }
 
-// TLS is how connections are encrypted.
+// TLS is the same for MySQL sources and all destinations that have a `tls` key.
 type TLS struct {
-	// The authorities to trust, in PEM.
-	CAFile Path `yaml:"ca_file" means:"the host's"`
+	// PEM file with the trusted CA certificates.
+	CAFile Path `yaml:"ca_file" means:"system CAs"`
 
-	// The client's certificate, in PEM. Together with key_file.
-	CertFile Path `yaml:"cert_file" means:"none is shown"`
+	// PEM file with the client certificate for mutual TLS. Requires `key_file`.
+	CertFile Path `yaml:"cert_file" means:"none"`
 
-	// The client's key, in PEM.
+	// PEM file with the client's private key. Requires `cert_file`.
 	KeyFile Path `yaml:"key_file" means:"none"`
 
-	// The name to find in the server's certificate.
-	ServerName string `yaml:"server_name" means:"the one that was dialled"`
+	// Host name to verify in the server's certificate.
+	ServerName string `yaml:"server_name" means:"the host in the address"`
 
-	// Takes any certificate from anybody. For tests.
+	// Disables verification of the server's certificate. Use it only for testing.
 	InsecureSkipVerify bool `yaml:"insecure_skip_verify" default:"false"`
 }
 
-// KafkaTopics are settings for some topics of a cluster.
+// KafkaTopics overrides settings for matching topics.
 type KafkaTopics struct {
-	// Their name, in which * stands for any text and ? for one letter.
+	// Topic name pattern. `*` matches any text and `?` matches one character.
 	Topics string `yaml:"topics" needed:"true"`
 
-	// As above.
-	Format string `yaml:"format" means:"that of kafka" enum:"headers|cloudevents|cloudevents-json"`
+	// Record format for these topics.
+	Format string `yaml:"format" means:"kafka.format" enum:"headers|cloudevents|cloudevents-json"`
 
-	// As above.
-	Timestamp string `yaml:"timestamp" means:"that of kafka" enum:"sent|created"`
+	// Record timestamp for these topics.
+	Timestamp string `yaml:"timestamp" means:"kafka.timestamp" enum:"sent|created"`
 
-	// As above.
-	Partitioner string `yaml:"partitioner" means:"that of kafka" enum:"java|fnv|crc32"`
+	// Partitioner for these topics.
+	Partitioner string `yaml:"partitioner" means:"kafka.partitioner" enum:"java|fnv|crc32"`
 }
 
-// SASL is a log-in to Kafka.
+// SASL configures authentication to Kafka.
 type SASL struct {
-	// How the password is shown to the broker.
+	// SASL mechanism.
 	Mechanism string `yaml:"mechanism" needed:"true" enum:"PLAIN|SCRAM-SHA-256|SCRAM-SHA-512"`
 
-	// Who logs in.
+	// User name.
 	User string `yaml:"user" needed:"true"`
 
-	// A secret: best given as {env: NAME} or {file: PATH}.
+	// Password. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	Password Secret `yaml:"password" needed:"true"`
 }
 
-// NATS is how a NATS server is reached. The stream that takes the subjects has
-// to exist.
+// NATS configures delivery to JetStream. A stream for the target subjects must already exist.
+// Use at most one authentication method: `user` and `password`, `token`, `nkey_file` or
+// `creds_file`.
 type NATS struct {
-	// Addresses of the servers, nats://host:4222 or tls://host:4222.
+	// List of server URLs, each as `nats://host:4222` or `tls://host:4222`.
 	URLs []string `yaml:"urls" needed:"true"`
 
-	// Names this client to the server.
+	// Connection name reported to the server.
 	Name string `yaml:"client_name" default:"outrider"`
 
-	// The stream that has to take the events, where another might listen to their subject one day.
-	Stream string `yaml:"stream" means:"whichever listens"`
+	// Expected stream. Publishing fails if the subject belongs to another stream.
+	Stream string `yaml:"stream" means:"any stream"`
 
-	// Who logs in, with password.
-	User string `yaml:"user" means:"nobody"`
+	// User name. Requires `password`.
+	User string `yaml:"user" means:"none"`
 
-	// A secret: best given as {env: NAME} or {file: PATH}.
+	// Password. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	Password Secret `yaml:"password" means:"none"`
 
-	// Instead of user and password. A secret.
+	// Authentication token. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	Token Secret `yaml:"token" means:"none"`
 
-	// Instead: a file with the seed of an nkey.
+	// File that contains an NKey seed.
 	NKeyFile Path `yaml:"nkey_file" means:"none"`
 
-	// Instead: a file with a JWT and its seed.
+	// Credentials file that contains a user JWT and its seed.
 	CredsFile Path `yaml:"creds_file" means:"none"`
 
-	// Begins the subjects on which acknowledgements come, for a user that may
-	// subscribe to no others.
+	// Prefix of the reply subjects for acknowledgments. Set it if the user's subscribe permissions
+	// require another prefix.
 	InboxPrefix string `yaml:"inbox_prefix" default:"_INBOX"`
 
-	// Encrypts connections. An empty block (tls: {}) trusts the host's
-	// authorities.
-	TLS *TLS `yaml:"tls" means:"as the server asks for"`
+	// Enables TLS and verifies the server's certificate and host name. `tls: {}` uses the system's
+	// CA certificates.
+	TLS *TLS `yaml:"tls" means:"TLS if the URL or server requires it"`
 
-	// How long a message may take from the client's hands to its
-	// acknowledgement.
+	// Maximum time to wait for a message to be acknowledged.
 	AckTimeout time.Duration `yaml:"ack_timeout" default:"5s" min:"10ms" max:"1h"`
 
-	// Messages of one call that are on their way at once, each of another
-	// key.
+	// Maximum number of unacknowledged messages per batch, with at most one per key.
 	MaxInFlight int `yaml:"max_in_flight" default:"512" min:"1" max:"100000"`
 }
 
-// RabbitMQ is how a RabbitMQ server is reached. Exchanges, queues and their bindings
-// have to exist.
+// RabbitMQ configures delivery over AMQP. Exchanges, queues and bindings must already exist.
 type RabbitMQ struct {
-	// Addresses of the nodes of one cluster, amqp://host:5672/vhost or amqps://.
+	// List of the nodes of one cluster, each as `amqp://host:5672/vhost`. Use `amqps://` for TLS.
 	URLs []string `yaml:"urls" needed:"true"`
 
-	// Names this client to the server.
+	// Connection name reported to the server.
 	Name string `yaml:"client_name" default:"outrider"`
 
-	// Who logs in, with password.
+	// User name. Requires `password`.
 	User string `yaml:"user" means:"guest"`
 
-	// A secret: best given as {env: NAME} or {file: PATH}.
-	Password Secret `yaml:"password" means:"that of guest"`
+	// Password. Secret; prefer `{env: NAME}` or `{file: PATH}`.
+	Password Secret `yaml:"password" means:"guest"`
 
-	// How connections to amqps:// are encrypted.
-	TLS *TLS `yaml:"tls" means:"with the host's authorities"`
+	// TLS settings for `amqps://` URLs.
+	TLS *TLS `yaml:"tls" means:"system CAs"`
 
-	// How long a message may take from the client's hands to its confirm.
+	// Maximum time to wait for a publisher confirm.
 	ConfirmTimeout time.Duration `yaml:"confirm_timeout" default:"10s" min:"10ms" max:"1h"`
 
-	// Messages of one call that are on their way at once, each of another key.
+	// Maximum number of unacknowledged messages per batch, with at most one per key.
 	MaxInFlight int `yaml:"max_in_flight" default:"1000" min:"1" max:"100000"`
 }
 
-// Redis is how a Redis server is reached, a cluster, or a master that sentinels know.
+// Redis configures delivery to a single server, a Redis Cluster, or a master managed by
+// Sentinel.
 type Redis struct {
-	// Addresses, host:port, of the server, of some nodes of a cluster, or of the
-	// sentinels.
+	// List of `host:port` addresses: the server, some cluster nodes, or the sentinels.
 	Addresses []string `yaml:"addresses" needed:"true"`
 
-	// The address is that of a cluster. Several are without saying so.
+	// Connects to a Redis Cluster. Several addresses without `master` imply this.
 	Cluster bool `yaml:"cluster" default:"false"`
 
-	// The name by which sentinels know the master.
-	Master string `yaml:"master" means:"there are no sentinels"`
+	// Sentinel master name. Setting it enables Sentinel.
+	Master string `yaml:"master" means:"none"`
 
-	// The number of the database. A cluster has 0 alone.
+	// Database number. Must be 0 with Redis Cluster.
 	Database int `yaml:"database" default:"0" min:"0" max:"1000000"`
 
-	// Names this client to the server.
+	// Connection name reported to the server.
 	Name string `yaml:"client_name" default:"outrider"`
 
-	// Who logs in, with password.
+	// ACL user name. Requires `password`.
 	User string `yaml:"user" means:"the server's default user"`
 
-	// A secret: best given as {env: NAME} or {file: PATH}.
+	// Password. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	Password Secret `yaml:"password" means:"none"`
 
-	// Who logs in to the sentinels, with sentinel_password.
-	SentinelUser string `yaml:"sentinel_user" means:"their default user"`
+	// User name for the sentinels. Requires `sentinel_password`.
+	SentinelUser string `yaml:"sentinel_user" means:"the sentinels' default user"`
 
-	// A secret, as password.
+	// Password for the sentinels. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	SentinelPassword Secret `yaml:"sentinel_password" means:"none"`
 
-	// Encrypts connections. An empty block (tls: {}) trusts the host's
-	// authorities.
+	// Enables TLS and verifies the server's certificate and host name. `tls: {}` uses the system's
+	// CA certificates.
 	TLS *TLS `yaml:"tls" means:"no encryption"`
 
-	// About how many entries a stream keeps: each message trims what is older,
-	// read or not.
+	// Approximate maximum number of entries per stream. Older entries are deleted even if they
+	// have not been read.
 	MaxLen int `yaml:"max_len" default:"0" special:"0: streams are not trimmed" min:"0"`
 
-	// How many replicas must have a message before it counts as delivered.
+	// Number of replicas that must acknowledge a message before it counts as delivered. Not
+	// supported with Redis Cluster.
 	Replicas int `yaml:"replicas" default:"0" min:"0" max:"100"`
 
-	// How long an answer may take.
+	// Maximum time to wait for a response.
 	Timeout time.Duration `yaml:"timeout" default:"5s" min:"10ms" max:"1h"`
 
-	// Messages that go to the server together, each of another key.
+	// Maximum number of messages per pipeline, with at most one per key.
 	MaxInFlight int `yaml:"max_in_flight" default:"1000" min:"1" max:"100000"`
 }
 
-// LogSink writes events as lines of JSON.
+// LogSink configures output of one JSON line per event.
 type LogSink struct {
-	// A file to append to. Relative to the configuration file.
+	// File to append to.
 	File Path `yaml:"file" means:"standard output"`
 }
 

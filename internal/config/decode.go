@@ -24,12 +24,12 @@ const maxFile = 256 << 10
 func Load(file string) (*Config, error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, outrider.WithHint(err, "outrider dev needs no file; docs/CONFIG.md begins with one to copy")
+		return nil, outrider.WithHint(err, "check the path, or copy the example in docs/reference/configuration.md; outrider dev runs without a file")
 	}
 	defer f.Close() //nolint:errcheck // it was only read
 	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err != nil {
-		return nil, outrider.WithHint(err, "give the configuration file itself")
+		return nil, outrider.WithHint(err, "pass the path of a readable YAML file, not a directory")
 	}
 	return Parse(file, data, os.LookupEnv)
 }
@@ -39,14 +39,14 @@ func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Confi
 	d := &decoder{file: file, dir: filepath.Dir(file), lookup: lookup, at: map[string]position{}}
 	c := &Config{file: file, at: d.at}
 	if len(data) > maxFile {
-		return nil, &Error{File: file, Problems: []Problem{{Line: 1, Message: fmt.Sprintf("has more than %d bytes", maxFile)}}}
+		return nil, &Error{File: file, Problems: []Problem{{Line: 1, Message: fmt.Sprintf("the file exceeds the limit of %d bytes", maxFile)}}}
 	}
 	root, problem := parse(data)
 	if problem != nil {
 		return nil, &Error{File: file, Problems: []Problem{*problem}}
 	}
 	if root.kind == scalar || root.kind == sequence {
-		d.fail(root.position, "", "the file has to be a map of keys to values")
+		d.fail(root.position, "", "the file must be a YAML map with the keys sources and destinations")
 		return nil, &Error{File: file, Problems: d.problems}
 	}
 	d.structure(root, reflect.ValueOf(c).Elem(), "")
@@ -121,7 +121,7 @@ func keysOf(t reflect.Type) []string {
 }
 
 func (d *decoder) unknown(e entry, path string, names []string) {
-	hint := "there are " + strings.Join(names, ", ")
+	hint := "valid keys: " + strings.Join(names, ", ")
 	if near := nearest(e.key, names); near != "" {
 		hint = fmt.Sprintf("did you mean %q?", near)
 	}
@@ -132,7 +132,7 @@ func (d *decoder) unknown(e entry, path string, names []string) {
 func (d *decoder) missing(n *node, v reflect.Value, tag reflect.StructTag, path, name string) {
 	switch {
 	case tag.Get("needed") != "":
-		d.fail(n.position, join(path, name), "is missing")
+		d.fail(n.position, join(path, name), "is required")
 	case v.Kind() == reflect.Struct && isBlock(v.Type()):
 		d.structure(&node{kind: null, position: n.position}, v, join(path, name))
 	case tag.Get("default") != "":
@@ -204,18 +204,18 @@ func adviceForNoValue(path string, tag reflect.StructTag) string {
 	case tag.Get("needed") != "":
 		return "a value is required"
 	}
-	return "leave the key out for its default"
+	return "set one, or remove the key to use the default"
 }
 
 func (d *decoder) wrongKind(n *node, path string, want kind) {
 	hint := ""
 	if want == scalar && n.kind == mapping {
-		hint = `; a value that begins with { has to be put in quotes`
+		hint = "; put a value that begins with { in quotes"
 	}
 	if want == sequence && n.kind == scalar {
 		hint = `; write it as [...] or with - before each line`
 	}
-	d.fail(n.position, path, "is %v, want %v%s", n.kind, want, hint)
+	d.fail(n.position, path, "is %v; expected %v%s", n.kind, want, hint)
 }
 
 func (d *decoder) list(n *node, v reflect.Value, tag reflect.StructTag, path string) {
@@ -251,7 +251,7 @@ func (d *decoder) secret(n *node, v reflect.Value, path string) {
 			return
 		}
 	default:
-		d.fail(n.position, path, "is %v, want {env: NAME} or {file: PATH}", n.kind)
+		d.fail(n.position, path, "is %v; expected {env: NAME} or {file: PATH}", n.kind)
 		return
 	}
 	if text == "" {
@@ -278,7 +278,7 @@ func whence(n *node) (origin string, isVariable bool) {
 	case n.kind == mapping && n.entries[0].key == "env":
 		name = n.entries[0].value.text
 	case n.kind == mapping:
-		return ": so is the file " + n.entries[0].value.text, false
+		return ": no value in the file " + n.entries[0].value.text, false
 	case !strings.HasPrefix(name, "${") || strings.Count(name, "${") > 1 || !strings.HasSuffix(name, "}"):
 		return "", false
 	default:
@@ -288,7 +288,7 @@ func whence(n *node) (origin string, isVariable bool) {
 }
 
 func (d *decoder) reference(n *node, path string) (string, bool) {
-	const want = "want exactly one of {env: NAME} and {file: PATH}"
+	const want = "expected either {env: NAME} or {file: PATH}"
 	if len(n.entries) != 1 || n.entries[0].value.kind != scalar {
 		d.fail(n.position, path, want)
 		return "", false
@@ -348,7 +348,7 @@ func describe(text string, err error) error {
 	if se := (*route.SyntaxError)(nil); errors.As(err, &se) {
 		return err
 	}
-	return fmt.Errorf("is %q: %w", text, err)
+	return fmt.Errorf("is %q; %w", text, err)
 }
 
 func (d *decoder) set(text string, v reflect.Value) error {
@@ -356,10 +356,10 @@ func (d *decoder) set(text string, v reflect.Value) error {
 	case t == durationType:
 		x, err := time.ParseDuration(text)
 		if err != nil {
-			return errors.New("want a duration with its unit, such as 250ms, 5s or 1h30m")
+			return errors.New("expected a duration with a unit, such as 250ms, 5s or 1h30m")
 		}
 		if x < 0 {
-			return errors.New("want a duration that is not negative")
+			return errors.New("expected a duration that is not negative")
 		}
 		v.SetInt(int64(x))
 	case t == sizeType:
@@ -380,12 +380,12 @@ func (d *decoder) set(text string, v reflect.Value) error {
 	case t.Kind() == reflect.Int:
 		x, err := strconv.Atoi(text)
 		if err != nil {
-			return errors.New("want a whole number")
+			return errors.New("expected an integer")
 		}
 		v.SetInt(int64(x))
 	case t.Kind() == reflect.Bool:
 		if text != "true" && text != "false" {
-			return errors.New("want true or false")
+			return errors.New("expected true or false")
 		}
 		v.SetBool(text == "true")
 	}
@@ -403,14 +403,14 @@ func inRange(v reflect.Value, tag reflect.StructTag) error {
 		if near := nearest(v.String(), names); near != "" {
 			hint = fmt.Sprintf("; did you mean %q?", near)
 		}
-		return fmt.Errorf("is %q, want %s%s", v.String(), strings.Join(names, ", "), hint)
+		return fmt.Errorf("is %q; expected one of %s%s", v.String(), strings.Join(names, ", "), hint)
 	}
 	if v.Kind() != reflect.Int && v.Kind() != reflect.Int64 {
 		return nil
 	}
 	low, high := tag.Get("min"), tag.Get("max")
 	if low != "" && v.Int() < bound(low, v.Type()) || high != "" && v.Int() > bound(high, v.Type()) {
-		return fmt.Errorf("is %v, want %s", v.Interface(), rangeText(low, high))
+		return fmt.Errorf("is %v; expected %s", v.Interface(), rangeText(low, high))
 	}
 	return nil
 }

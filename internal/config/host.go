@@ -69,7 +69,7 @@ func (k *checker) sourceOnHost(path string, s Source, parseDSN func(Source) erro
 	case s.MySQL != nil && outrider.Hint(err) != "": // from mystore.ParseDSN
 		k.bad(path+".dsn", "%v; %s", err, outrider.Hint(err))
 	default:
-		k.bad(path+".dsn", "cannot be understood: write %s://USER:PASSWORD@HOST:PORT/DATABASE, with special characters of the password percent-encoded, as @ is %%40", s.Dialect())
+		k.bad(path+".dsn", "cannot be parsed; use %s://USER:PASSWORD@HOST:PORT/DATABASE and percent-encode special characters in the password (@ is %%40)", s.Dialect())
 	}
 }
 
@@ -77,7 +77,7 @@ func (k *checker) sourceOnHost(path string, s Source, parseDSN func(Source) erro
 func (k *checker) writable(path, file string) {
 	switch info, err := os.Stat(file); {
 	case err == nil && info.IsDir():
-		k.bad(path, "%s is a folder", file)
+		k.bad(path, "%s is a directory; expected a file", file)
 	case err == nil && info.Mode().IsRegular():
 		f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND, 0)
 		if err != nil {
@@ -96,11 +96,11 @@ func (k *checker) writable(path, file string) {
 func (k *checker) folder(path, dir string) {
 	switch info, err := os.Stat(dir); {
 	case err != nil:
-		k.bad(path, "cannot be made: %v", err)
+		k.bad(path, "cannot be created: %v", err)
 	case !info.IsDir():
-		k.bad(path, "cannot be made: %s is no folder", dir)
+		k.bad(path, "cannot be created: %s is not a directory", dir)
 	case info.Mode().Perm()&0o222 == 0:
-		k.bad(path, "cannot be made: nobody may write in the folder %s", dir)
+		k.bad(path, "cannot be created: the directory %s is not writable", dir)
 	}
 }
 
@@ -120,32 +120,32 @@ func (k *checker) tlsFiles(path string, t *TLS) {
 		return
 	}
 	if ca := k.readable(path+".ca_file", t.CAFile); ca != nil && !x509.NewCertPool().AppendCertsFromPEM(ca) {
-		k.bad(path+".ca_file", "%s has no certificate in PEM", t.CAFile)
+		k.bad(path+".ca_file", "%s contains no PEM certificate", t.CAFile)
 	}
 	cert, key := k.readable(path+".cert_file", t.CertFile), k.readable(path+".key_file", t.KeyFile)
 	if cert == nil || key == nil {
 		return
 	}
 	if _, err := tls.X509KeyPair(cert, key); err != nil {
-		k.bad(path+".cert_file", "does not go with key_file: %v", err)
+		k.bad(path+".cert_file", "does not form a valid key pair with key_file: %v", err)
 	}
 }
 
 // dsn looks at a DSN's form. What it is stays unsaid: it is a secret.
 func (k *checker) dsn(path, dsn string) {
 	scheme, _, isURL := strings.Cut(dsn, "://")
-	const want = "want postgres://USER:PASSWORD@HOST:PORT/DATABASE"
+	const want = "expected postgres://USER:PASSWORD@HOST:PORT/DATABASE"
 	switch {
 	case strings.HasPrefix(dsn, "sqlite:"), strings.HasPrefix(dsn, "file:"):
-		k.bad(path, "is a file of SQLite; write sqlite: {path: ...} instead of postgres")
+		k.bad(path, "is a SQLite path; use sqlite: {path: ...} instead of postgres")
 	case mysqlForm.MatchString(dsn):
-		k.bad(path, "leads to MySQL; write mysql: {dsn: ...} instead of postgres")
+		k.bad(path, "is a MySQL URL; use mysql: {dsn: ...} instead of postgres")
 	case isURL && scheme != "postgres" && scheme != "postgresql":
 		// Anything may stand before :// in what is no URL, such as a password.
 		if strings.Trim(scheme, "abcdefghijklmnopqrstuvwxyz0123456789+") != "" {
-			scheme = "another"
+			scheme = "not shown"
 		}
-		k.bad(path, "has the scheme %s, %s", scheme, want)
+		k.bad(path, "has an unsupported scheme (%s); %s", scheme, want)
 	case !isURL && !strings.Contains(dsn, "="):
 		k.bad(path, "is neither a URL nor key=value pairs; %s", want)
 	}
@@ -154,12 +154,12 @@ func (k *checker) dsn(path, dsn string) {
 // mysqlForm is that of a DSN for MySQL or MariaDB: the database has to be named.
 var mysqlForm = regexp.MustCompile(`^(mysql|mariadb)://[^?]+/[^/?]+(\?|$)`)
 
-const wantMySQL = "want mysql://USER:PASSWORD@HOST:PORT/DATABASE"
+const wantMySQL = "expected mysql://USER:PASSWORD@HOST:PORT/DATABASE"
 
 // inMemory is what a database in memory is called.
 const inMemory = ":memory:"
 
-const noMemory = "is in memory, where the application cannot write to it; want the path of a file"
+const noMemory = "is in memory, so the application cannot write to it; use a file path"
 
 // sqlitePath refuses what is no path: a file of that name would be made.
 func (k *checker) sqlitePath(path, file string) {
@@ -170,13 +170,13 @@ func (k *checker) sqlitePath(path, file string) {
 	}
 	for _, scheme := range []string{"postgres:/", "postgresql:/", "mysql:/", "mariadb:/"} {
 		if strings.Contains(base, scheme) {
-			k.bad(path, "is an address, want the path of a file; for PostgreSQL write postgres: {dsn: ...}, for MySQL mysql: {dsn: ...}")
+			k.bad(path, "is a URL, not a file path; for a database server, use postgres: {dsn: ...} or mysql: {dsn: ...}")
 			return
 		}
 	}
 	for _, scheme := range []string{"sqlite:", "file:"} {
 		if strings.HasPrefix(filepath.Base(base), scheme) || strings.Contains(base, "/"+scheme) {
-			k.bad(path, "begins with %s, want the path alone", scheme)
+			k.bad(path, "must be a plain file path; remove the prefix %q", scheme)
 			return
 		}
 	}
@@ -185,7 +185,7 @@ func (k *checker) sqlitePath(path, file string) {
 // port says what is wrong with one; "" for nothing.
 func port(p string) string {
 	if _, err := net.DefaultResolver.LookupPort(context.Background(), "tcp", p); err != nil {
-		return fmt.Sprintf("has the port %q, want 1 to 65535", p)
+		return fmt.Sprintf("has an invalid port %q; expected 1 to 65535", p)
 	}
 	return ""
 }
@@ -207,11 +207,11 @@ var field = regexp.MustCompile(`\{[^}]*\}`)
 func subject(t route.Template) string {
 	switch s := literals(t); {
 	case strings.ContainsAny(s, " \t\r\n"):
-		return "has white space, which no subject has"
+		return "a NATS subject cannot contain white space"
 	case strings.ContainsAny(s, "*>"):
-		return "has * or >, which stand for many subjects: an event is sent to one"
+		return "cannot publish to a NATS subject with a wildcard (* or >)"
 	case strings.HasPrefix(s, "."), strings.HasSuffix(s, "."), strings.Contains(s, ".."):
-		return "has nothing between two dots, or before or behind one"
+		return "a NATS subject cannot have leading, trailing or consecutive dots"
 	}
 	return ""
 }
@@ -219,7 +219,7 @@ func subject(t route.Template) string {
 // exchange says what is no place of RabbitMQ.
 func exchange(t route.Template) string {
 	if strings.Trim(literals(t), "/") == "" {
-		return "names neither an exchange nor a queue: want EXCHANGE/ROUTING_KEY or /QUEUE"
+		return "expected EXCHANGE/ROUTING_KEY or /QUEUE"
 	}
 	return ""
 }
@@ -232,9 +232,9 @@ func endpoint(t route.Template) string {
 	u, err := url.Parse(literals(t))
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return "is not the URL of an endpoint: want https://host/path"
+		return "expected an HTTP URL, such as https://host/path"
 	case u.User != nil:
-		return "holds a login, which would be shown; give it under headers (Authorization)"
+		return "the URL must not contain credentials; set Authorization under http.headers"
 	}
 	return ""
 }
@@ -244,7 +244,7 @@ func topic(t route.Template) string {
 	if strings.IndexFunc(literals(t), func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("._-", r))
 	}) >= 0 {
-		return "has other characters than letters, digits, dot, _ and -, and no topic has those"
+		return "a Kafka topic name can contain only ASCII letters, digits, dots, _ and -"
 	}
 	return ""
 }

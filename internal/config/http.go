@@ -2,57 +2,57 @@ package config
 
 import "time"
 
-// HTTP is how endpoints are called. Which ones is what to and routes say.
+// HTTP configures webhook requests. The URLs come from the destination's `to` or `routes`.
 type HTTP struct {
-	// How an event becomes a request: webhook is the payload with headers beside
-	// it, by the Standard Webhooks specification; cloudevents the same with the
-	// attributes of CloudEvents as headers; cloudevents-json one JSON object.
+	// Request format. `webhook` sends the payload as the body, with Standard Webhooks headers.
+	// `cloudevents` is CloudEvents binary mode (attributes as headers). `cloudevents-json` is
+	// structured mode (one JSON object).
 	Format string `yaml:"format" default:"webhook" enum:"webhook|cloudevents|cloudevents-json"`
 
-	// The attribute source of CloudEvents: a URI that says who sends.
+	// URI that identifies the sender in the CloudEvents `source` attribute.
 	Source string `yaml:"event_source" default:"/outrider"`
 
-	// Sign each request: whsec_ and base64 for HMAC-SHA256, whsk_ and base64 for
-	// ed25519. Two are for the time in which receivers change from one to the other.
-	// Secrets: best given as {env: NAME} or {file: PATH}.
+	// List of signing keys: `whsec_` (HMAC-SHA256) or `whsk_` (Ed25519), followed by the key in
+	// base64. To rotate a key, list both the old and the new one. Secret; prefer `{env: NAME}` or
+	// `{file: PATH}`.
 	Secrets []Secret `yaml:"secrets" means:"requests are not signed"`
 
-	// Go with each request, such as Authorization.
+	// Headers added to every request, such as Authorization.
 	Headers []Header `yaml:"headers" means:"none"`
 
-	// Networks that may be called although they are not public, such as
-	// 10.0.0.0/8 or 127.0.0.1/32.
-	Allow []string `yaml:"allow" means:"public addresses alone"`
+	// List of non-public networks that the relay may connect to, such as
+	// `[10.0.0.0/8, 127.0.0.1/32]`.
+	Allow []string `yaml:"allow" means:"public addresses only"`
 
-	// Statuses that say that a message has arrived, such as [200, 202].
+	// Status codes that count as a successful delivery, such as `[200, 202]`.
 	Success []int `yaml:"success" means:"200 to 299"`
 
-	// The content type that such an answer has, such as application/json: one who answers
-	// anything with a page to log in has another. A 204 has none.
+	// Content type required of a successful response, such as `application/json`. This prevents a
+	// login page from counting as a delivery. Status 204 is exempt.
 	AnswerType string `yaml:"answer_type" means:"any"`
 
-	// How https:// is encrypted.
-	TLS *TLS `yaml:"tls" means:"with the host's authorities"`
+	// TLS settings for `https://` URLs.
+	TLS *TLS `yaml:"tls" means:"system CAs"`
 
-	// How long a request may take, from dialling to the end of the answer.
+	// Timeout for one request, from connecting to the end of the response.
 	Timeout time.Duration `yaml:"timeout" default:"15s" min:"10ms" max:"1h"`
 
-	// Requests that a host gets at once.
+	// Maximum number of concurrent requests per host.
 	MaxPerHost int `yaml:"max_per_host" default:"64" min:"1" max:"100000"`
 
-	// Requests that a host gets in a second from one relay.
-	MaxPerSecond int `yaml:"max_per_second" means:"any number" min:"0" max:"1000000"`
+	// Maximum number of requests per second to each host, per relay.
+	MaxPerSecond int `yaml:"max_per_second" means:"no limit" min:"0" max:"1000000"`
 
-	// Messages of one call that are on their way, or wait for their host, each of
-	// another key.
+	// Maximum number of requests per batch that are in progress or queued for a host, with at most
+	// one per key.
 	MaxInFlight int `yaml:"max_in_flight" default:"512" min:"1" max:"100000"`
 }
 
-// Header is one of a request.
+// Header defines an HTTP request header.
 type Header struct {
-	// Its name.
+	// Header name.
 	Name string `yaml:"name" needed:"true"`
 
-	// A secret: best given as {env: NAME} or {file: PATH}.
+	// Header value. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	Value Secret `yaml:"value" needed:"true"`
 }

@@ -23,7 +23,7 @@ func interpolate(s string, lookup func(string) (string, bool)) (string, error) {
 		}
 		end := strings.IndexByte(s[i:], '}')
 		if end < 0 {
-			return "", fmt.Errorf("${ is not closed; a literal one is $${")
+			return "", fmt.Errorf("${ is not closed; add }, or write $${ for a literal ${")
 		}
 		b.WriteString(s[:i])
 		value, err := variable(s[i+2:i+end], lookup)
@@ -41,7 +41,7 @@ type unsetError struct{ error }
 func variable(s string, lookup func(string) (string, bool)) (string, error) {
 	name, fallback, hasFallback := strings.Cut(s, ":-")
 	if !isName(name) {
-		return "", fmt.Errorf("${%s} does not name an environment variable; a literal one is $${", s)
+		return "", fmt.Errorf("${%s} is not a valid environment variable name; write $${ for a literal ${", s)
 	}
 	value, ok := lookup(name)
 	switch {

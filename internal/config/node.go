@@ -41,7 +41,7 @@ const (
 )
 
 func (k kind) String() string {
-	return [...]string{"a value", "nothing", "a map", "a list"}[k]
+	return [...]string{"a single value", "empty", "a map", "a list"}[k]
 }
 
 // maxDepth is how deep a file may be nested; a configuration needs six.
@@ -52,7 +52,7 @@ func parse(data []byte) (n *node, err *Problem) {
 	// The library has been seen to panic on texts that no person writes.
 	defer func() {
 		if r := recover(); r != nil {
-			n, err = nil, &Problem{Line: 1, Message: "is not valid YAML"}
+			n, err = nil, &Problem{Line: 1, Message: "invalid YAML"}
 		}
 	}()
 	file, perr := parser.ParseBytes(data, 0)
@@ -64,7 +64,7 @@ func parse(data []byte) (n *node, err *Problem) {
 		switch {
 		case doc.Body == nil:
 		case body != nil:
-			return nil, problemAt(doc.Body, "the file holds more than one document")
+			return nil, problemAt(doc.Body, "the file contains more than one YAML document; merge them")
 		default:
 			body = doc.Body
 		}
@@ -76,10 +76,10 @@ func parse(data []byte) (n *node, err *Problem) {
 }
 
 func syntaxProblem(err error) *Problem {
-	p := &Problem{Line: 1, Message: "is not valid YAML: " + firstLine(err.Error())}
+	p := &Problem{Line: 1, Message: "invalid YAML: " + firstLine(err.Error())}
 	var at yaml.Error
 	if errors.As(err, &at) {
-		p.Message = "is not valid YAML: " + firstLine(at.GetMessage())
+		p.Message = "invalid YAML: " + firstLine(at.GetMessage())
 		if t := at.GetToken(); t != nil && t.Position != nil {
 			p.Line, p.Column = t.Position.Line, t.Position.Column
 		}
@@ -105,7 +105,7 @@ func unquoted(data []byte, p *Problem) *Problem {
 	for strings.Count(value, "}") > strings.Count(value, "{") { // of the map around it
 		value = strings.TrimSuffix(value, "}")
 	}
-	p.Message = fmt.Sprintf("is not valid YAML: a value that begins with { has to be put in quotes, or it is read as a map: %s: %q", m[1], value)
+	p.Message = fmt.Sprintf("invalid YAML: put a value that begins with { in quotes, as in %s: %q", m[1], value)
 	return p
 }
 
@@ -128,7 +128,7 @@ func positionOf(t *token.Token) position {
 
 func convert(n ast.Node, depth int) (*node, *Problem) {
 	if depth > maxDepth {
-		return nil, problemAt(n, "is nested too deeply")
+		return nil, problemAt(n, "the YAML is nested too deeply")
 	}
 	out := &node{position: positionOf(n.GetToken())}
 	switch n := n.(type) {
@@ -154,11 +154,11 @@ func convert(n ast.Node, depth int) (*node, *Problem) {
 			out.items = append(out.items, item)
 		}
 	case *ast.AnchorNode, *ast.AliasNode:
-		return nil, problemAt(n, "anchors and aliases are not supported: write the value out, or use ${NAME}")
+		return nil, problemAt(n, "anchors and aliases are not supported; repeat the value, or use ${NAME}")
 	case *ast.TagNode:
 		return nil, problemAt(n, "tags such as %s are not supported", n.Start.Value)
 	default:
-		return nil, problemAt(n, "this form of YAML is not supported")
+		return nil, problemAt(n, "this YAML syntax is not supported")
 	}
 	return out, nil
 }
@@ -170,7 +170,7 @@ func (out *node) addEntries(values []*ast.MappingValueNode, depth int) *Problem 
 		key, ok := v.Key.(*ast.StringNode)
 		at := positionOf(v.Key.GetToken())
 		if !ok {
-			return problemAt(v.Key, "a key has to be a plain name")
+			return problemAt(v.Key, "a key must be a plain string")
 		}
 		if i == 0 {
 			// The token of a map is the colon behind its first key.

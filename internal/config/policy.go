@@ -6,56 +6,58 @@ import (
 	"github.com/outrider-dev/outrider/route"
 )
 
-// RetryRule is a retry policy for some events.
+// RetryRule sets the retry policy for matching events.
 type RetryRule struct {
-	// Picks events, as the destination's match does.
+	// Event filter, with the syntax of the destination's `match`.
 	Match route.Match `yaml:"match" needed:"true"`
 
-	// What it leaves out has the defaults of retry, whatever the destination has.
+	// Policy for these events. Omitted keys use the built-in defaults, not the destination's
+	// `retry`.
 	Retry Retry `yaml:"retry"`
 }
 
-// Retry is a destination's retry policy. Attempts are counted with the event,
-// over all relays and restarts.
+// Retry configures exponential backoff. Attempts are stored in the database, so the count is
+// shared by all relays and survives restarts.
 type Retry struct {
-	// How many times a message is tried again at once.
-	Immediate int `yaml:"immediate" default:"3" special:"0: never" min:"0" max:"100"`
+	// Number of immediate retries before backoff begins.
+	Immediate int `yaml:"immediate" default:"3" special:"0: no immediate retries" min:"0" max:"100"`
 
-	// The delay after that; it doubles with each failure, and some of it is
-	// added by chance.
+	// First backoff delay. It doubles after each failure, with random jitter.
 	Base time.Duration `yaml:"base" default:"1s" min:"1ms" max:"24h"`
 
-	// The longest delay. At least base.
+	// Maximum backoff delay. Must be at least `base`.
 	Cap time.Duration `yaml:"cap" default:"5m" min:"1ms" max:"240h"`
 
-	// After how many failed attempts an event is FAILED.
-	MaxAttempts int `yaml:"max_attempts" default:"20" special:"unlimited: never" min:"1"`
+	// Number of failed attempts after which an event is marked FAILED. A permanent error fails it
+	// immediately.
+	MaxAttempts int `yaml:"max_attempts" default:"20" special:"unlimited: no limit" min:"1"`
 
-	// For how long an event is retried: its failed attempts and the pauses
-	// behind them. Time in which it only waited, as for a destination that was
-	// down or while no relay ran, does not count.
-	MaxAge time.Duration `yaml:"max_age" default:"unlimited" special:"unlimited: no bound" min:"1s"`
+	// Total time in failed attempts and backoff after which an event is marked FAILED. Time during
+	// which the destination is down or no relay runs does not count.
+	MaxAge time.Duration `yaml:"max_age" default:"unlimited" special:"unlimited: no limit" min:"1s"`
 }
 
-// Breaker is a destination's circuit breaker.
+// Breaker configures a circuit breaker. While it is open, the relay sends only single messages
+// as probes, and the outage uses no retry attempts.
 type Breaker struct {
-	// How many messages in a row may end without a clear answer before the
-	// destination counts as down. One that cannot be reached counts as soon as the
-	// sink says so: Kafka's after delivery_timeout.
+	// Number of consecutive messages with an unknown result, such as a timeout or lost connection,
+	// that opens the breaker. A failure to connect opens it immediately (for Kafka, after
+	// `delivery_timeout`).
 	Unknowns int `yaml:"unknowns" default:"5" min:"1" max:"1000000"`
 
-	// The first delay between probes; it doubles each time.
+	// First delay between probes. It doubles after each failed probe.
 	Base time.Duration `yaml:"base" default:"250ms" min:"1ms" max:"1h"`
 
-	// The longest delay between probes. At least base.
+	// Maximum delay between probes. Must be at least `base`.
 	Cap time.Duration `yaml:"cap" default:"15s" min:"1ms" max:"24h"`
 }
 
-// BreakerRule is a circuit breaker for some events.
+// BreakerRule adds a circuit breaker for matching events.
 type BreakerRule struct {
-	// Picks events, as the destination's match does.
+	// Event filter, with the syntax of the destination's `match`.
 	Match route.Match `yaml:"match" needed:"true"`
 
-	// What it leaves out has the defaults of breaker, whatever the destination has.
+	// Settings of this breaker. Omitted keys use the built-in defaults, not the destination's
+	// `breaker`.
 	Breaker Breaker `yaml:"breaker"`
 }

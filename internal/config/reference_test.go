@@ -106,7 +106,9 @@ func (w *referenceWriter) section(t *testing.T, typ reflect.Type, path string) {
 	if path == "" {
 		w.WriteString("\n## Top level\n\n")
 	} else {
-		fmt.Fprintf(w, "\n## `%s`\n\n%s\n\n", path, w.comments[typ.Name()])
+		// A doc comment begins with the name of the Go type, which users never see.
+		doc := strings.Replace(w.comments[typ.Name()], typ.Name(), "This block", 1)
+		fmt.Fprintf(w, "\n## `%s`\n\n%s\n\n", path, doc)
 	}
 	w.WriteString("| Key | Default | Description |\n|---|---|---|\n")
 	type block struct {

@@ -23,7 +23,7 @@ func TestStatusValues(t *testing.T) {
 		if err == nil {
 			got = fmt.Sprint(c.Sources[0].Table.Status.Pending, " ", c.Sources[0].Table.AlsoPending)
 		}
-		if !strings.Contains(got, want) || strings.Contains(got, "leave the key out") {
+		if !strings.Contains(got, want) || strings.Contains(got, "remove the key") {
 			t.Errorf("%s: got %s, want %s", status, got, want)
 		}
 	}

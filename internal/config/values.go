@@ -80,10 +80,10 @@ func parseSize(s string) (Size, error) {
 	}
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("want a number of bytes, such as 65536, 64KiB or 16MiB")
+		return 0, fmt.Errorf("expected a size, such as 65536, 64KiB or 16MiB")
 	}
 	if n > math.MaxInt64/int64(scale) {
-		return 0, fmt.Errorf("is more than there is")
+		return 0, fmt.Errorf("the size is too large")
 	}
 	return Size(n * int64(scale)), nil
 }
