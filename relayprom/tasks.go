@@ -21,9 +21,9 @@ type Tasks struct {
 func NewTasks(source string) *Tasks {
 	labels := prometheus.Labels{"source": source}
 	return &Tasks{
-		ended: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "outrider_tasks_total", Help: "Tries of tasks that ended.", ConstLabels: labels},
+		ended: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "outrider_tasks_total", Help: "Completed task attempts, by outcome.", ConstLabels: labels},
 			[]string{"task_type", "outcome"}),
-		took: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "outrider_task_duration_seconds", Help: "How long tries of tasks took.",
+		took: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "outrider_task_duration_seconds", Help: "Duration of task attempts.",
 			ConstLabels: labels, Buckets: prometheus.ExponentialBuckets(.01, 3, 11)}, []string{"task_type"}),
 	}
 }

@@ -110,7 +110,7 @@ func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
 		return nil
 	}
 	for i, err := range errs[1:] {
-		d.sources[i+1].log.Error("the source cannot be served", "error", err, "hint", outrider.Hint(err))
+		d.sources[i+1].log.Error("source failed to start", "error", err, "hint", outrider.Hint(err))
 	}
 	return errs[0]
 }

@@ -135,15 +135,15 @@ func TestStartErrors(t *testing.T) {
 	}
 	defer taken.Close()
 	for name, test := range map[string]struct{ yaml, want string }{
-		"no file":                          {fmt.Sprintf("sources: [{name: s, sqlite: {path: %q}}]", filepath.Join(dir, "x.db")) + toLog, "no such file or directory | make the database with: outrider migrate up"},
+		"no file":                          {fmt.Sprintf("sources: [{name: s, sqlite: {path: %q}}]", filepath.Join(dir, "x.db")) + toLog, "no such file or directory | check the path, or create the database with: outrider migrate up"},
 		"no tables":                        {fmt.Sprintf("sources: [{name: s, sqlite: {path: %q}}]", unmigrated) + toLog, "the outbox has not been migrated"},
-		"no server":                        {"sources: [{name: s, postgres: {dsn: 'postgres://u@127.0.0.1:1/x'}}]" + toLog, "connection refused | look at host, port and database of the DSN"},
+		"no server":                        {"sources: [{name: s, postgres: {dsn: 'postgres://u@127.0.0.1:1/x'}}]" + toLog, "connection refused | check the host, port and database in the DSN"},
 		"no DSN":                           {"sources: [{name: s, postgres: {dsn: 'postgres://u@[x/y'}}]" + toLog, "| write postgres://"},
-		"port taken":                       {fmt.Sprintf("listen: %s\nsources: [{name: s, sqlite: {path: %q}}]", taken.Addr(), good) + toLog, "address already in use | choose another address by listen"},
+		"port taken":                       {fmt.Sprintf("listen: %s\nsources: [{name: s, sqlite: {path: %q}}]", taken.Addr(), good) + toLog, "address already in use | set listen to another address"},
 		"broker away, which is waited for": {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, kafka: {brokers: ['127.0.0.1:1']}, to: x}]", good), "started"},
-		"log into nowhere":                 {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, log: {file: %q}}]", good, filepath.Join(dir, "no", "log")), "no such file or directory | look at the path: the folder has to exist"},
-		"no topic's name":                  {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, kafka: {brokers: ['127.0.0.1:1']}, to: ..}]", good), `source s: destination d: kafkasink: config: Topics has a rule whose target is wrong: ".." is no topic's name`},
-		"no subject":                       {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, nats: {urls: ['nats://127.0.0.1:1']}, to: $SYS.x}]", good), `natssink: config: Subjects has a rule whose target is wrong: "$SYS.x" is no subject`},
+		"log into nowhere":                 {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, log: {file: %q}}]", good, filepath.Join(dir, "no", "log")), "no such file or directory | check that the file's directory exists"},
+		"no topic's name":                  {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, kafka: {brokers: ['127.0.0.1:1']}, to: ..}]", good), `source s: destination d: kafkasink: config: Topics has a rule with an invalid target: invalid topic name ".."`},
+		"no subject":                       {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, nats: {urls: ['nats://127.0.0.1:1']}, to: $SYS.x}]", good), `natssink: config: Subjects has a rule with an invalid target: invalid or reserved subject "$SYS.x"`},
 		"CA missing":                       {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, nats: {urls: ['nats://127.0.0.1:1'], tls: {ca_file: nowhere}}, to: x}]", good), "nowhere: no such file"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -183,7 +183,7 @@ func TestStartErrorsOfPostgres(t *testing.T) {
 		}
 	}
 	check("no tables", source(dsn)+toLog, "the outbox has not been migrated")
-	check("no database", source(strings.Replace(dsn, testdb.DatabaseName(t, dsn), "nowhere", 1))+toLog, "there is no such database")
+	check("no database", source(strings.Replace(dsn, testdb.DatabaseName(t, dsn), "nowhere", 1))+toLog, "the database does not exist")
 	up(t, dsn)
 	check("all well", source(dsn)+toLog, "started")
 	check("pooler", source(testdb.Pooler(t, testdb.DatabaseName(t, dsn)))+toLog, "pooler")
@@ -198,12 +198,12 @@ func TestStartErrorsOfPostgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = conn.Exec(context.Background(), fmt.Sprintf("drop role %q", role)) })
-	check("no rights", source(strings.Replace(dsn, "postgres@", role+"@", 1))+toLog, "lacks rights: SELECT on outbox_migrations, SELECT on outbox_events, SELECT, INSERT, UPDATE on outbox_source and more | grant select on outbox_migrations to "+role+"; grant select on outbox_events to ")
+	check("no rights", source(strings.Replace(dsn, "postgres@", role+"@", 1))+toLog, "lacks privileges: SELECT on outbox_migrations, SELECT on outbox_events, SELECT, INSERT, UPDATE on outbox_source and more | grant select on outbox_migrations to "+role+"; grant select on outbox_events to ")
 
 	if _, err := conn.Exec(t.Context(), "alter table outbox_events drop column headers"); err != nil {
 		t.Fatal(err)
 	}
-	check("changed tables", source(dsn)+toLog, "changed by something else")
+	check("changed tables", source(dsn)+toLog, "changed outside of its migrations")
 	if _, err := conn.Exec(t.Context(), "update outbox_migrations set version = version + 10"); err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func TestStartErrorsOfPostgres(t *testing.T) {
 func TestReadinessTellsReasons(t *testing.T) {
 	d := &Daemon{redact: func(s string) string { return strings.ReplaceAll(s, "s3cr3t", "***") }}
 	if r := d.sourceReadiness("s", relay.Health{}, outrider.WithHint(errors.New("s3cr3t is away"), "look there")); r.Ready ||
-		strings.Join(r.Reasons, "; ") != "it cannot be served, and is tried again: *** is away (look there)" {
+		strings.Join(r.Reasons, "; ") != "the source is unavailable and will be retried: *** is away (look there)" {
 		t.Errorf("a source that is away: %+v", r)
 	}
 	for _, test := range []struct {
@@ -223,13 +223,13 @@ func TestReadinessTellsReasons(t *testing.T) {
 		reasons string
 	}{
 		{"at work", relay.Health{Running: true, Relays: 1}, true, ""},
-		{"not joined", relay.Health{}, false, "the relay has not joined the database, or has left it"},
-		{"starved", relay.Health{Running: true, Starved: true, Renewed: 1500 * time.Millisecond}, false, "leases could not be renewed for 1.5 s; nothing is sent until they are"},
-		{"store away", relay.Health{Running: true, StoreError: "s3cr3t"}, true, "the database cannot be asked: ***"},
+		{"not joined", relay.Health{}, false, "the relay is not registered in the database; it is starting or has stopped"},
+		{"starved", relay.Health{Running: true, Starved: true, Renewed: 1500 * time.Millisecond}, false, "leases could not be renewed for 1.5 s; delivery is paused until renewal succeeds"},
+		{"store away", relay.Health{Running: true, StoreError: "s3cr3t"}, true, "database query failed: ***"},
 		{"store away, and what to do", relay.Health{Running: true, StoreError: "full", StoreHint: "make room", StoreFailing: time.Second}, true,
-			"the database cannot be asked: full (make room)"},
+			"database query failed: full (make room)"},
 		{"stuck", relay.Health{Running: true, Stuck: true, StoreError: "s3cr3t", StoreHint: "grant it", StoreFailing: 2500 * time.Millisecond}, false,
-			"the database cannot be asked for 2.5 s: *** (grant it)"},
+			"database queries have been failing for 2.5 s: *** (grant it)"},
 		{"maintenance", relay.Health{Running: true, MaintainError: "no partitions", MaintainHint: "make some"}, true, "maintenance: no partitions (make some)"},
 		{"destination down", relay.Health{Running: true, Destinations: []relay.DestinationHealth{{Name: "k", Circuit: "open", Down: 2 * time.Second, Error: "refused"}}}, true,
 			"destination k has been down for 2.0 s: refused"},

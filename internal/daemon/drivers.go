@@ -71,7 +71,7 @@ func openStore(ctx context.Context, s config.Source, log *slog.Logger, inspect b
 	case s.SQLite != nil:
 		st, err = openSQLite(ctx, *s.SQLite, log)
 	default:
-		err = fmt.Errorf("source %s is of no kind", s.Name)
+		err = fmt.Errorf("source %s has no database type", s.Name)
 	}
 	if err != nil {
 		return nil, explain(err)
@@ -155,7 +155,7 @@ func checkSchema(ctx context.Context, s config.Source, want Rights) error {
 	if s.SQLite != nil {
 		// Opening would make an empty file.
 		if _, err := os.Stat(string(s.SQLite.Path)); err != nil {
-			return outrider.WithHint(err, "make the database with: outrider migrate up --db sqlite:"+string(s.SQLite.Path))
+			return outrider.WithHint(err, "check the path, or create the database with: outrider migrate up --db sqlite:"+string(s.SQLite.Path))
 		}
 	}
 	if s.Postgres != nil && s.Table == nil {
@@ -253,7 +253,7 @@ func newSink(d config.Destination, stdout io.Writer, log *slog.Logger) (sink.Sin
 	case d.Log != nil:
 		return newLog(*d.Log, d, stdout)
 	default:
-		return nil, fmt.Errorf("destination %s is of no kind", d.Name)
+		return nil, fmt.Errorf("destination %s has no sink type", d.Name)
 	}
 }
 
@@ -294,7 +294,7 @@ func newRabbitMQ(c config.RabbitMQ, d config.Destination) (sink.Sink, error) {
 func newRedis(c config.Redis, d config.Destination, log *slog.Logger) (sink.Sink, error) {
 	redissink.LogTo(log)
 	if c.MaxLen > 0 {
-		log.Warn("streams are trimmed with each event, whether their entries were read or not", "destination", d.Name, "max_len", c.MaxLen)
+		log.Warn("max_len is set; Redis trims old stream entries even if they have not been read", "destination", d.Name, "max_len", c.MaxLen)
 	}
 	return orNil(redissink.New(redissink.Config{
 		Addresses: c.Addresses, Cluster: c.Cluster, Master: c.Master, Database: c.Database, Name: c.Name,

@@ -34,15 +34,15 @@ func explain(err error) error {
 	case errors.As(err, new(*pgconn.PgError)), errors.As(err, new(*pgconn.ConnectError)), errors.As(err, new(*pgconn.ParseConfigError)):
 		return pgstore.Explain(err)
 	case errors.As(err, new(*net.DNSError)):
-		return outrider.WithHint(err, "the host's name cannot be resolved: look at it, and at the network")
+		return outrider.WithHint(err, "cannot resolve the host name; check its spelling and the DNS settings")
 	case isUnreachable(err):
-		return outrider.WithHint(err, "look at the address, and whether the server is up")
+		return outrider.WithHint(err, "check the address and that the server is running")
 	case errors.As(err, &lite) && lite.Code()&0xff == sqliteNotADB:
-		return outrider.WithHint(err, "the file is there and holds something else than an SQLite database, or one that is encrypted: look at the path; a path without a file makes a new one")
+		return outrider.WithHint(err, "the file is not a SQLite database, or is encrypted; check the path")
 	case errors.As(err, &lite) && lite.Code()&0xff == sqliteReadOnly:
-		return outrider.WithHint(err, "the user that runs this has to be able to write to the file and its folder, also to look: what SQLite notes of readers lies beside the file")
+		return outrider.WithHint(err, "give this user write access to the database file and its directory; SQLite needs it for its WAL files, even for reads")
 	case strings.Contains(err.Error(), "unable to open database file"):
-		return outrider.WithHint(err, "look at the path: it has to be a file, and its folder has to exist and to be writable")
+		return outrider.WithHint(err, "check that the path names a file in an existing, writable directory")
 	}
 	return err
 }

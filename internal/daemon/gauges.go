@@ -79,24 +79,24 @@ func newDatabaseGauges(source string, open func(context.Context) (figures, error
 		return prometheus.NewDesc("outrider_"+name, help, by, g.source)
 	}
 	const by = "destination"
-	g.oldestPending = of("oldest_pending_timestamp_seconds", "When the oldest event that should have been delivered was written; 0: none.", by)
-	g.oldestBlocked = of("oldest_blocked_timestamp_seconds", "When the oldest event behind a failed or waiting one of its key was written; 0: none.", by)
-	g.oldestFailed = of("oldest_failed_timestamp_seconds", "When the oldest FAILED event was written; 0: none.", by)
-	g.pending = of("pending_events", "Events not sent yet.", by)
-	g.publishing = of("publishing_events", "Events sent whose end is not known.", by)
-	g.stuck = of("stuck_publishing_events", "Events in hand with no relay that lives: their lease has expired, or its owner is gone.", by)
-	g.waiting = of("waiting_events", "Events that wait for their next attempt.", by)
-	g.scheduled = of("scheduled_events", "Events not to be sent yet.", by)
-	g.failed = of("failed_events", "Events given up; a person has to look.", by, "event_type")
-	g.blockedKeys = of("blocked_keys", "Keys that are held back.", by)
-	g.isEstimate = of("count_is_estimate", "1 if one of the numbers is capped or estimated.", by)
-	g.oldestTransaction = of("oldest_transaction_timestamp_seconds", "When the oldest open transaction that keeps the database from tidying up began; 0: none.")
-	g.tableBytes = of("table_bytes", "Size of the outbox's tables with their indexes; on SQLite of the whole file.")
-	g.deadTuples = of("dead_tuples", "About how many rows of the outbox's tables await vacuum.")
-	g.partitions = of("partitions", "Partitions of the events' table.")
-	g.lastPartition = of("last_partition_ids", "Ids handed out since the last partition's first, 0 with another ahead of it; while it grows none is made ahead; -1: no partition reaches to the end of all ids.")
-	g.errorsTotal = of("collector_errors_total", "Times that the database could not be asked.")
-	g.lastSuccess = of("collector_last_success_timestamp_seconds", "When the database was asked last.")
+	g.oldestPending = of("oldest_pending_timestamp_seconds", "Creation time of the oldest event that is due for delivery or waiting for a retry, or 0 if there is none.", by)
+	g.oldestBlocked = of("oldest_blocked_timestamp_seconds", "Creation time of the oldest event blocked by a failed or retrying event of the same key, or 0 if there is none.", by)
+	g.oldestFailed = of("oldest_failed_timestamp_seconds", "Creation time of the oldest FAILED event, or 0 if there is none.", by)
+	g.pending = of("pending_events", "Events waiting to be sent.", by)
+	g.publishing = of("publishing_events", "Events being sent, with no result recorded yet.", by)
+	g.stuck = of("stuck_publishing_events", "Claimed events that no running relay is sending: the lease expired, its owner disconnected, or the claim can never expire.", by)
+	g.waiting = of("waiting_events", "Events waiting for a retry.", by)
+	g.scheduled = of("scheduled_events", "Events scheduled for later delivery.", by)
+	g.failed = of("failed_events", "FAILED events, which an operator must retry or skip.", by, "event_type")
+	g.blockedKeys = of("blocked_keys", "Keys whose later events are blocked by an undelivered event.", by)
+	g.isEstimate = of("count_is_estimate", "1 if any event count of the destination is capped or estimated, otherwise 0.", by)
+	g.oldestTransaction = of("oldest_transaction_timestamp_seconds", "Start time of the oldest open transaction that prevents removal of old row versions, or 0 if there is none.")
+	g.tableBytes = of("table_bytes", "Size of the outbox tables and their indexes. On SQLite, the size of the whole database file.")
+	g.deadTuples = of("dead_tuples", "Estimated number of dead rows in the outbox tables that are waiting for vacuum.")
+	g.partitions = of("partitions", "Number of partitions of the events table.")
+	g.lastPartition = of("last_partition_ids", "IDs used in the last partition, or 0 while it is still unused. Steady growth means that new partitions are not being created. -1 means that no partition covers the highest IDs.")
+	g.errorsTotal = of("collector_errors_total", "Failed attempts to collect the database metrics.")
+	g.lastSuccess = of("collector_last_success_timestamp_seconds", "Time of the last successful collection of the database metrics.")
 	return g
 }
 
@@ -134,7 +134,7 @@ func (g *databaseGauges) ask(ctx context.Context) {
 		g.status, g.at = s, time.Now()
 	case ctx.Err() == nil:
 		g.errors++
-		g.log.Debug("the database's figures cannot be had", "error", err)
+		g.log.Debug("cannot collect database metrics", "error", err)
 	}
 }
 

@@ -62,18 +62,18 @@ func (d *Daemon) sourceReadiness(name string, h relay.Health, failure error) Sou
 	r := SourceReadiness{Name: name, Ready: h.Ready(), Relays: h.Relays}
 	switch {
 	case failure != nil:
-		r.Reasons = append(r.Reasons, d.redact("it cannot be served, and is tried again: "+advised(failure.Error(), outrider.Hint(failure))))
+		r.Reasons = append(r.Reasons, d.redact("the source is unavailable and will be retried: "+advised(failure.Error(), outrider.Hint(failure))))
 	case !h.Running:
-		r.Reasons = append(r.Reasons, "the relay has not joined the database, or has left it")
+		r.Reasons = append(r.Reasons, "the relay is not registered in the database; it is starting or has stopped")
 	}
 	if h.Starved {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("leases could not be renewed for %.1f s; nothing is sent until they are", h.Renewed.Seconds()))
+		r.Reasons = append(r.Reasons, fmt.Sprintf("leases could not be renewed for %.1f s; delivery is paused until renewal succeeds", h.Renewed.Seconds()))
 	}
 	switch {
 	case h.Stuck:
-		r.Reasons = append(r.Reasons, d.redact(fmt.Sprintf("the database cannot be asked for %.1f s: %s", h.StoreFailing.Seconds(), advised(h.StoreError, h.StoreHint))))
+		r.Reasons = append(r.Reasons, d.redact(fmt.Sprintf("database queries have been failing for %.1f s: %s", h.StoreFailing.Seconds(), advised(h.StoreError, h.StoreHint))))
 	case h.StoreError != "":
-		r.Notes = append(r.Notes, d.redact("the database cannot be asked: "+advised(h.StoreError, h.StoreHint)))
+		r.Notes = append(r.Notes, d.redact("database query failed: "+advised(h.StoreError, h.StoreHint)))
 	}
 	if h.MaintainError != "" {
 		r.Notes = append(r.Notes, d.redact("maintenance: "+advised(h.MaintainError, h.MaintainHint)))
@@ -91,7 +91,7 @@ func (d *Daemon) sourceReadiness(name string, h relay.Health, failure error) Sou
 			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("destination %s has been down for %.1f s: %s", x.Name, x.Down.Seconds(), x.Error)))
 		}
 		for _, b := range x.Breakers {
-			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("events of destination %s, %s, have not been delivered for %.1f s: %s", x.Name, b.Name, b.Down.Seconds(), b.Error)))
+			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("destination %s: circuit breaker %s has been open for %.1f s: %s", x.Name, b.Name, b.Down.Seconds(), b.Error)))
 		}
 		r.Destinations = append(r.Destinations, dr)
 	}
@@ -123,7 +123,7 @@ func (d *Daemon) handler(gatherer prometheus.Gatherer) http.Handler {
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(gatherer, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, "outrider\n\n/healthz  live\n/readyz   at work, and why not\n/metrics  for Prometheus\n")
+		fmt.Fprint(w, "outrider\n\n/healthz  liveness check\n/readyz   readiness check\n/metrics  Prometheus metrics\n")
 	})
 	return mux
 }
@@ -141,7 +141,7 @@ func (d *Daemon) listen(ctx context.Context, address string, gatherer prometheus
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, "tcp", address)
 	if err != nil {
-		return outrider.WithHint(fmt.Errorf("the endpoint: %w", err), "choose another address by listen (port 0: any that is free, for several relays with one file), or listen: off")
+		return outrider.WithHint(fmt.Errorf("cannot start the HTTP endpoint: %w", err), "set listen to another address (port 0 selects a free port), or disable the endpoint with listen: off")
 	}
 	d.address = l.Addr().String()
 	server := &http.Server{

@@ -11,7 +11,7 @@ import (
 func newRegistry(version string) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "outrider_build_info", Help: "1, with the version of the program.",
+		Name: "outrider_build_info", Help: "Always 1. The version label identifies the Outrider build.",
 		ConstLabels: prometheus.Labels{"version": version, "goversion": runtime.Version()},
 	})
 	build.Set(1)

@@ -13,7 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 )
 
-// Rights is what a role of PostgreSQL has to be granted; docs/OPERATING.md has
+// Rights is what a role of PostgreSQL has to be granted; docs/guides/privileges.md has
 // the statements. What a relay can do without is not in it: it says so when it
 // comes to that.
 type Rights []right
@@ -62,7 +62,7 @@ var (
 		rights("insert update delete", "outbox_leases", "outbox_relays", "outbox_exceptions", "outbox_held_keys"))
 )
 
-const rightsDoc = `docs/OPERATING.md has all of them under "Rights on PostgreSQL"`
+const rightsDoc = `docs/guides/privileges.md has all of them under "Rights on PostgreSQL"`
 
 // checkRights names what the role of the connection lacks, and how it is
 // granted. Without it the first statement would fail that happens to need it,
@@ -86,7 +86,7 @@ func checkRights(ctx context.Context, db *sql.DB, want Rights) error {
 	if len(names) > 3 {
 		text += " and more"
 	}
-	return outrider.WithHint(fmt.Errorf("the role %s lacks rights: %s", role, text), strings.Join(granted, "; ")+"; "+rightsDoc)
+	return outrider.WithHint(fmt.Errorf("the role %s lacks privileges: %s", role, text), strings.Join(granted, "; ")+"; "+rightsDoc)
 }
 
 // checkSchemaUsage: without USAGE on their schema, tables look as if they were
@@ -105,7 +105,7 @@ func checkSchemaUsage(ctx context.Context, db *sql.DB) error {
 	if err != nil {
 		return err
 	}
-	return outrider.WithHint(fmt.Errorf("the role %s sees no table outbox_events: there is one in schema %s, on which it lacks USAGE", role, schema),
+	return outrider.WithHint(fmt.Errorf("the role %s cannot access outbox_events: it lacks USAGE on schema %s", role, schema),
 		fmt.Sprintf("grant usage on schema %s to %s; %s", schema, role, rightsDoc))
 }
 

@@ -36,12 +36,12 @@ func TestSecureDestinations(t *testing.T) {
 	}
 	for what, c := range map[string]struct{ to, hint string }{
 		"kafka":                     {toKafka(tls, "p"), ""},
-		"kafka, wrong name":         {toKafka(otherName, "p"), "brokers"},
-		"kafka, no certificate":     {toKafka(withoutCert, "p"), "brokers"},
+		"kafka, wrong name":         {toKafka(otherName, "p"), "broker addresses"},
+		"kafka, no certificate":     {toKafka(withoutCert, "p"), "broker addresses"},
 		"nats":                      {toNATS(tls, "p"), ""},
-		"nats, wrong name":          {toNATS(otherName, "p"), "addresses of the servers"},
-		"nats, no certificate":      {toNATS(withoutCert, "p"), "addresses of the servers"},
-		"nats, wrong password":      {toNATS(tls, "wrong"), "user, token"},
+		"nats, wrong name":          {toNATS(otherName, "p"), "server addresses"},
+		"nats, no certificate":      {toNATS(withoutCert, "p"), "server addresses"},
+		"nats, wrong password":      {toNATS(tls, "wrong"), "NKey"},
 		"nats, missing credentials": {strings.Replace(toNATS(tls, "p"), "user: u, password: p", "creds_file: /no/such/file", 1), "new"},
 	} {
 		t.Run(what, func(t *testing.T) {

@@ -66,7 +66,7 @@ func (d *Daemon) openSinks(ctx context.Context, o Options) (map[string]sink.Sink
 	}
 	for i, err := range unusable {
 		if err != nil {
-			d.log.Warn("the destination cannot be used yet; it is tried again and again",
+			d.log.Warn("destination is unavailable; the relay will keep retrying",
 				"source", dests[i].Source, "destination", dests[i].Name,
 				"error", d.redact(err.Error()), "hint", outrider.Hint(err))
 		}
@@ -81,7 +81,7 @@ func openSink(dest config.Destination, o Options, log *slog.Logger) (sink.Sink, 
 	}
 	err = explain(err)
 	if dest.Log != nil && outrider.Hint(err) == "" {
-		err = outrider.WithHint(err, "look at the path: the folder has to exist and to be writable")
+		err = outrider.WithHint(err, "check that the file's directory exists and is writable")
 	}
 	return nil, err
 }
@@ -96,7 +96,7 @@ func checkSink(ctx context.Context, k sink.Sink) error {
 	defer cancel()
 	err := c.Check(ctx)
 	if errors.Is(err, context.DeadlineExceeded) && outrider.Hint(err) == "" {
-		err = outrider.WithHint(err, "nobody answered in time: look at the address, and whether the server is up")
+		err = outrider.WithHint(err, "the destination did not respond in time; check the address and that the server is running")
 	}
 	return explain(err)
 }

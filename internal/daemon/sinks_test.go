@@ -29,7 +29,7 @@ func TestUnusableDestinations(t *testing.T) {
 		"- {name: good, source: two, log: {}}\n", one, two)
 	kafka, nats := testdb.Kafka(t), testdb.NATS(t)
 	for what, c := range map[string]struct{ to, want, hint string }{
-		"no broker":      {"kafka: {brokers: ['127.0.0.1:1']}, to: x", "connection refused", "brokers"},
+		"no broker":      {"kafka: {brokers: ['127.0.0.1:1']}, to: x", "connection refused", "broker addresses"},
 		"no topic":       {fmt.Sprintf("kafka: {brokers: [%q]}, to: daemon-no-such-topic", kafka), `topic "daemon-no-such-topic"`, "topic"},
 		"wrong password": {kafkaSASL(t, "wrong-secret"), "SASL", "user"},
 		"no NATS server": {"nats: {urls: ['nats://127.0.0.1:1']}, to: x", "connection refused", "server"},

@@ -65,7 +65,7 @@ func (s *source) openFigures(ctx context.Context) (figures, error) {
 	}
 	f, ok := st.(figures)
 	if !ok {
-		return nil, errors.Join(errors.New("the store has no figures"), st.Close())
+		return nil, errors.Join(errors.New("the store does not provide metrics"), st.Close())
 	}
 	return f, nil
 }
@@ -102,7 +102,7 @@ func (s *source) run(ctx context.Context, alone func() bool) error {
 		if err == nil || ctx.Err() != nil || alone() {
 			return err
 		}
-		s.log.Error("the source cannot be served; the others are, and it is tried again", "error", err, "hint", outrider.Hint(err), "in", wait)
+		s.log.Error("source is unavailable and will be retried; other sources are not affected", "error", err, "hint", outrider.Hint(err), "in", wait)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -134,7 +134,7 @@ func (s *source) serve(ctx context.Context) error {
 	if ctx.Err() == nil { // it could not join, and a relay runs once
 		s.relay.Store(nil)
 		if e := s.close(ctx); e != nil {
-			s.log.Warn("the source could not be closed", "error", e)
+			s.log.Warn("cannot close source", "error", e)
 		}
 	}
 	return err

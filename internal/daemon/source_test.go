@@ -109,7 +109,7 @@ destinations:
 	}
 	until(t, "the event of the source that is there is sent", got("a.log", first))
 	until(t, "it is said", func() bool {
-		return strings.Contains(said.String(), "the source cannot be served; the others are") && strings.Contains(said.String(), "msg=relaying")
+		return strings.Contains(said.String(), "source is unavailable and will be retried") && strings.Contains(said.String(), "msg=relaying")
 	})
 	if r := d.Ready(); r.Ready || !r.Sources[1].Ready || !strings.Contains(strings.Join(r.Sources[0].Reasons, ""), "outrider migrate up") {
 		t.Errorf("%+v", r)
@@ -130,7 +130,7 @@ func TestNoSourceAtTheStart(t *testing.T) {
 	got := startError(t, fmt.Sprintf(`
 sources: [{name: a, sqlite: {path: %q}}, {name: b, sqlite: {path: %q}}]
 destinations: [{name: x, source: a, log: {}}, {name: y, source: b, log: {}}]`, filepath.Join(dir, "a.db"), filepath.Join(dir, "b.db")))
-	if !strings.HasPrefix(got, "source a: ") || !strings.Contains(got, "| make the database with: outrider migrate up") {
+	if !strings.HasPrefix(got, "source a: ") || !strings.Contains(got, "| check the path, or create the database with: outrider migrate up") {
 		t.Error(got)
 	}
 }
