@@ -30,14 +30,14 @@ func (a *app) classifier(api string) task.Handler {
 			return fmt.Errorf("website %s: %w", id, err)
 		}
 		if known {
-			return task.Result(ctx, "it has a category already: no call was made")
+			return task.Result(ctx, "already classified; the API was not called")
 		}
 		category, err := ask(ctx, api, site, t.ID)
 		if err != nil {
 			return err
 		}
 		if category == "" {
-			return task.Result(ctx, "the API knows no category: nothing was stored")
+			return task.Result(ctx, "the API returned no category; nothing was stored")
 		}
 		tx, err := a.db.BeginTx(ctx, nil)
 		if err != nil {

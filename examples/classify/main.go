@@ -32,20 +32,20 @@ func main() {
 func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	f := flag.NewFlagSet("classify", flag.ContinueOnError)
 	f.SetOutput(out)
-	dsn := f.String("db", "", "the database: mysql://user:password@host:3306/name")
-	outbox := f.Bool("outbox", false, "tasks are in the outbox's table, not in the application's own")
-	add := f.Int("add", 0, "add so many websites, and end")
-	api := f.String("api", "", "the API that knows the category of a website")
-	rate := f.Float64("rate", 10, "calls a second that the API takes, of all processes together")
-	timeout := f.Duration("timeout", 30*time.Second, "how long a call may take")
-	lease := f.Duration("lease", 5*time.Minute, "how long a process has for a task before others take it for dead")
-	rest := f.Duration("rest", 10*time.Minute, "pause before a task that has failed is tried again")
-	attempts := f.Int("attempts", 5, "how often a task is tried")
+	dsn := f.String("db", "", "database URL: mysql://user:password@host:3306/name")
+	outbox := f.Bool("outbox", false, "store tasks in outbox_tasks instead of the application's table")
+	add := f.Int("add", 0, "add this number of websites and exit")
+	api := f.String("api", "", "URL of the classification API")
+	rate := f.Float64("rate", 10, "maximum API calls per second, across all processes")
+	timeout := f.Duration("timeout", 30*time.Second, "timeout for one API call")
+	lease := f.Duration("lease", 5*time.Minute, "time after which an unrenewed claim on a task expires")
+	rest := f.Duration("rest", 10*time.Minute, "delay before a failed task is retried")
+	attempts := f.Int("attempts", 5, "maximum attempts per task")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if *dsn == "" {
-		return errors.New("--db is missing: the DSN of a MySQL database")
+		return errors.New("--db is required; set it to the DSN of a MySQL database")
 	}
 	a, err := open(ctx, *dsn, *outbox)
 	if err != nil {
@@ -56,11 +56,11 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		if err := a.addMany(ctx, *add); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(out, "%d websites are there; those that are new have a task each\n", *add)
+		_, err = fmt.Fprintf(out, "%d websites stored; a task was enqueued for each new one\n", *add)
 		return err
 	}
 	if *api == "" {
-		return errors.New("--api is missing: the URL of the API")
+		return errors.New("--api is required; set it to the URL of the classification API")
 	}
 	tasks, closeTasks, err := a.tasks(ctx, *dsn, *lease, *rest)
 	if err != nil {

@@ -275,9 +275,9 @@ func TestCommandLine(t *testing.T) {
 		t.Error("the usage is no end")
 	}
 	for want, args := range map[string][]string{
-		"--api is missing": {"--db", testdb.MySQL(t)},
-		"DSN of MySQL":     {"--db", "x"},
-		"--db is missing":  nil,
+		"--api is required":      {"--db", testdb.MySQL(t)},
+		"unsupported DSN scheme": {"--db", "x"},
+		"--db is required":       nil,
 	} {
 		if err := run(t.Context(), args, &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", args, err, want)

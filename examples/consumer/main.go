@@ -21,9 +21,9 @@ import (
 )
 
 func main() {
-	db := flag.String("db", "postgres://postgres@127.0.0.1/billing", "database of the consumer")
-	kafka := flag.String("kafka", "", "a broker's address, such as 127.0.0.1:9092")
-	rabbit := flag.String("rabbitmq", "", "a server's URL, such as amqp://guest:guest@127.0.0.1/")
+	db := flag.String("db", "postgres://postgres@127.0.0.1/billing", "URL of the consumer's database")
+	kafka := flag.String("kafka", "", "Kafka broker address, such as 127.0.0.1:9092")
+	rabbit := flag.String("rabbitmq", "", "RabbitMQ URL, such as amqp://guest:guest@127.0.0.1/")
 	from := flag.String("from", "orders", "topic or queue")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
@@ -36,7 +36,7 @@ func main() {
 	case *rabbit != "":
 		err = b.fromRabbitMQ(ctx, *rabbit, *from)
 	default:
-		err = errors.New("give --kafka or --rabbitmq")
+		err = errors.New("--kafka or --rabbitmq is required")
 	}
 	if err != nil && ctx.Err() == nil {
 		log.Fatal(err)
@@ -74,7 +74,7 @@ type order struct {
 func (b *billing) handle(ctx context.Context, id string, payload []byte) error {
 	err := b.count(ctx, id, payload)
 	if err != nil && ctx.Err() == nil {
-		log.Printf("message %q is tried again: %v", id, err)
+		log.Printf("message %q failed and will be retried: %v", id, err)
 	}
 	return err
 }
@@ -82,7 +82,7 @@ func (b *billing) handle(ctx context.Context, id string, payload []byte) error {
 func (b *billing) count(ctx context.Context, id string, payload []byte) error {
 	var o order
 	if err := json.Unmarshal(payload, &o); err != nil || id == "" {
-		log.Printf("message %q is no order, and is passed over: %v", id, err)
+		log.Printf("skipping message %q, which has no ID or is not a valid order: %v", id, err)
 		return nil
 	}
 	tx, err := b.db.BeginTx(ctx, nil)

@@ -44,5 +44,5 @@ func (b *billing) fromRabbitMQ(ctx context.Context, url, queue string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return errors.New("the connection to RabbitMQ has ended")
+	return errors.New("the connection to RabbitMQ was closed")
 }

@@ -46,18 +46,18 @@ func (c *check) arrived(id, key string, payload []byte, wait time.Duration) {
 	c.seen[id] = true
 	var f flight
 	if err := json.Unmarshal(payload, &f); err != nil {
-		c.problem("departure %d cannot be read: %v", want.Line, err)
+		c.problem("cannot decode departure %d: %v", want.Line, err)
 		return
 	}
 	f.ID = id
 	number := f.Number
 	f.Number = 0
 	if f != *want || key != want.Origin {
-		c.problem("departure %d of %s is %+v", want.Line, key, f)
+		c.problem("departure %d with key %s differs from the input: %+v", want.Line, key, f)
 		return
 	}
 	if number != c.last[key]+1 {
-		c.problem("%s: number %d comes behind %d", key, number, c.last[key])
+		c.problem("%s: out of order: number %d arrived after %d", key, number, c.last[key])
 	}
 	c.last[key] = max(c.last[key], number)
 	c.waits = append(c.waits, wait)

@@ -32,13 +32,13 @@ type options struct {
 func (o options) check() error {
 	switch {
 	case o.db == "":
-		return errors.New("--db is missing: the DSN of a PostgreSQL database")
+		return errors.New("--db is required; set it to the DSN of a PostgreSQL database")
 	case o.kafka == "":
-		return errors.New("--kafka is missing: host:port of a broker")
+		return errors.New("--kafka is required; set it to the host:port of a broker")
 	case o.writers < 1:
-		return fmt.Errorf("--writers is %d, want at least 1", o.writers)
+		return fmt.Errorf("--writers is %d; expected at least 1", o.writers)
 	case o.lines < 0:
-		return fmt.Errorf("--lines is %d, want at least 1, or 0 for all", o.lines)
+		return fmt.Errorf("--lines is %d; expected at least 1, or 0 for all", o.lines)
 	}
 	return nil
 }
@@ -50,8 +50,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	f.StringVar(&o.db, "db", "", "`DSN` of a PostgreSQL database, not through a pooler")
 	f.StringVar(&o.kafka, "kafka", "", "`host:port` of a Kafka broker")
 	f.StringVar(&o.file, "file", "", "`path` of a gzipped CSV file to be used instead of the sample")
-	f.IntVar(&o.lines, "lines", 0, "how many departures; 0: all")
-	f.IntVar(&o.writers, "writers", 16, "how many write at the same time")
+	f.IntVar(&o.lines, "lines", 0, "number of departures to write; 0 for all")
+	f.IntVar(&o.writers, "writers", 16, "number of concurrent writers")
 	if err := f.Parse(args); errors.Is(err, flag.ErrHelp) {
 		return nil // it has been shown
 	} else if err != nil {

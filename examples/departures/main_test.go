@@ -30,7 +30,7 @@ func TestDepartures(t *testing.T) {
 		t.Fatal(err)
 	}
 	// On a machine that is busy with other things some may come twice.
-	want := regexp.MustCompile(`arrived, 0 missing, [0-9]+ twice, 0 problems\n$`)
+	want := regexp.MustCompile(`arrived, 0 missing, [0-9]+ duplicates, 0 problems\n$`)
 	if !want.MatchString(out.String()) {
 		t.Errorf("the output does not match %q", want)
 	}
@@ -58,10 +58,10 @@ func TestCommandLine(t *testing.T) {
 		want string // the error; "": none
 	}{
 		{[]string{"-h"}, ""},
-		{nil, "--db is missing: the DSN of a PostgreSQL database"},
-		{[]string{"--db", "x"}, "--kafka is missing: host:port of a broker"},
-		{[]string{"--db", "x", "--kafka", "y", "--writers", "0"}, "--writers is 0, want at least 1"},
-		{[]string{"--db", "x", "--kafka", "y", "--lines", "-1"}, "--lines is -1, want at least 1, or 0 for all"},
+		{nil, "--db is required; set it to the DSN of a PostgreSQL database"},
+		{[]string{"--db", "x"}, "--kafka is required; set it to the host:port of a broker"},
+		{[]string{"--db", "x", "--kafka", "y", "--writers", "0"}, "--writers is 0; expected at least 1"},
+		{[]string{"--db", "x", "--kafka", "y", "--lines", "-1"}, "--lines is -1; expected at least 1, or 0 for all"},
 	} {
 		var out bytes.Buffer
 		err := run(t.Context(), tt.args, &out)
@@ -92,8 +92,8 @@ func TestCheck(t *testing.T) {
 		{"of an earlier run", []message{a, {"x", "ORD", 5}, c, b}, "", 0},
 		{"again", []message{a, b, c, a, b}, "", 2},
 		{"missing", []message{a, c}, "1 departures have not arrived", 0},
-		{"swapped", []message{b, a, c}, "number 9 comes behind 7", 0},
-		{"of another airport", []message{a, {"b", "LAX", 9}, c}, "departure 2 of LAX", 0},
+		{"swapped", []message{b, a, c}, "number 9 arrived after 7", 0},
+		{"of another airport", []message{a, {"b", "LAX", 9}, c}, "departure 2 with key LAX", 0},
 	} {
 		check := newCheck(flights, map[string]int64{"ORD": 7, "LAX": 0})
 		for _, m := range tt.messages {

@@ -129,7 +129,7 @@ func newConsumer(ctx context.Context, broker, topic string) (*kgo.Client, error)
 	}
 	if _, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, nil, topic); err != nil {
 		cl.Close()
-		return nil, fmt.Errorf("make the topic: %w", err)
+		return nil, fmt.Errorf("create topic: %w", err)
 	}
 	return cl, nil
 }
@@ -159,7 +159,7 @@ func await(ctx context.Context, c *check) error {
 		case n == 0:
 			return nil
 		case quiet > patience:
-			return fmt.Errorf("nothing has arrived for %v", patience)
+			return fmt.Errorf("no events received for %v", patience)
 		}
 		select {
 		case <-tick.C:
@@ -177,7 +177,7 @@ func progress(ctx context.Context, out io.Writer, c *check) {
 		select {
 		case <-tick.C:
 			n, _ := c.missing()
-			fmt.Fprintf(out, "%d are still to arrive\n", n)
+			fmt.Fprintf(out, "waiting for %d events\n", n)
 		case <-ctx.Done():
 			return
 		}
@@ -189,10 +189,10 @@ func (c *check) report(out io.Writer, flights int, booked, took time.Duration) e
 	missing, _ := c.missing()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fmt.Fprintf(out, "booked in %.1f s, %.0f a second\n", booked.Seconds(), float64(flights)/booked.Seconds())
+	fmt.Fprintf(out, "booked in %.1f s, %.0f per second\n", booked.Seconds(), float64(flights)/booked.Seconds())
 	fmt.Fprintf(out, "all arrived %.2f s after the last booking; from insert to arrival p50 %v, p95 %v\n",
 		(took - booked).Seconds(), c.wait(0.5).Round(time.Millisecond), c.wait(0.95).Round(time.Millisecond))
-	fmt.Fprintf(out, "%d arrived, %d missing, %d twice, %d problems\n", len(c.seen), missing, c.again, len(c.problems))
+	fmt.Fprintf(out, "%d arrived, %d missing, %d duplicates, %d problems\n", len(c.seen), missing, c.again, len(c.problems))
 	var errs []error
 	if missing > 0 {
 		errs = append(errs, fmt.Errorf("%d departures have not arrived", missing))

@@ -41,9 +41,9 @@ func main() {
 
 func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	f := flag.NewFlagSet("websites", flag.ContinueOnError)
-	dsn := f.String("db", "", "the database: mysql://user:password@host:3306/name")
-	every := f.Duration("every", time.Second, "pause between two tasks")
-	rest := f.Duration("rest", 10*time.Minute, "pause before a task that failed is tried again")
+	dsn := f.String("db", "", "database URL: mysql://user:password@host:3306/name")
+	every := f.Duration("every", time.Second, "interval between tasks")
+	rest := f.Duration("rest", 10*time.Minute, "delay before a failed task is retried")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
