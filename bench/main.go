@@ -4,7 +4,7 @@
 //
 //	go run ./bench -postgres DSN -kafka HOST:PORT [-pairs 5] [-json FILE] [scenario ...]
 //
-// docs/BENCH.md says what is measured and how. Databases, topics and files are
+// docs/benchmarks.md says what is measured and how. Databases, topics and files are
 // made and dropped by the program. What is measured runs in processes of its
 // own, which are this program once more.
 package main
