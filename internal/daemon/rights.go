@@ -62,7 +62,7 @@ var (
 		rights("insert update delete", "outbox_leases", "outbox_relays", "outbox_exceptions", "outbox_held_keys"))
 )
 
-const rightsDoc = `docs/guides/privileges.md has all of them under "Rights on PostgreSQL"`
+const rightsDoc = "see docs/guides/privileges.md"
 
 // checkRights names what the role of the connection lacks, and how it is
 // granted. Without it the first statement would fail that happens to need it,
