@@ -79,8 +79,8 @@ func ExampleEventError() {
 	fmt.Println(outrider.Hint(err))
 	// Output:
 	// 1 Key
-	// outrider: event 1: Key is set though Unordered is too
-	// keep one: Key for events that wait for each other, Unordered for one that waits for none
+	// outrider: event 1: Key cannot be combined with Unordered
+	// set Key for ordered delivery or Unordered for delivery in any order, but not both
 }
 
 func ExampleParseID() {
@@ -88,7 +88,7 @@ func ExampleParseID() {
 	fmt.Println(outrider.ParseID("order-42"))
 	// Output:
 	// 0190163d-8694-739b-aea5-966c26f8ad91 <nil>
-	//  "order-42" is not an id: a UUID such as 0190163d-8694-739b-aea5-966c26f8ad91 is wanted
+	//  "order-42" is not a valid id: expected a UUID such as 0190163d-8694-739b-aea5-966c26f8ad91
 }
 
 func ExampleLane() {
