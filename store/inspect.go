@@ -244,9 +244,9 @@ func (t Target) Check() error {
 	}
 	switch {
 	case meant != 1:
-		return errors.New("an event's id, a key or rows are needed, one of them")
+		return errors.New("specify exactly one of an event id, a key or a list of rows")
 	case len(t.Rows) > MaxRows:
-		return fmt.Errorf("%d rows are too many at once, want at most %d", len(t.Rows), MaxRows)
+		return fmt.Errorf("too many rows in one request: %d; the maximum is %d", len(t.Rows), MaxRows)
 	}
 	return nil
 }
