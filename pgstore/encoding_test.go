@@ -34,14 +34,14 @@ func TestOtherEncodingsAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer latin.Close()
-	if _, err := migrate.Up(t.Context(), latin, migrate.Options{Dialect: outrider.Postgres}); err == nil || !strings.Contains(err.Error(), "encoded in LATIN1") || outrider.Hint(err) == "" {
+	if _, err := migrate.Up(t.Context(), latin, migrate.Options{Dialect: outrider.Postgres}); err == nil || !strings.Contains(err.Error(), "encoding is LATIN1") || outrider.Hint(err) == "" {
 		t.Errorf("migrate: %v, hint %q", err, outrider.Hint(err))
 	}
 	s, err := pgstore.Open(t.Context(), pgstore.Config{DSN: u.String()})
 	if err == nil {
 		_ = s.Close()
 	}
-	if err == nil || !strings.Contains(err.Error(), "encoded in LATIN1") || outrider.Hint(err) == "" {
+	if err == nil || !strings.Contains(err.Error(), "encoding is LATIN1") || outrider.Hint(err) == "" {
 		t.Errorf("%v, hint %q", err, outrider.Hint(err))
 	}
 }

@@ -92,7 +92,7 @@ func TestSetTellsOfAPartitionThatCameBack(t *testing.T) {
 // empty payload.
 func TestLargePayloadThatWentAway(t *testing.T) {
 	rows := []row{{id: 7, size: 1 << 20, large: true, rec: &outrider.Record{}}}
-	if err := openStore(t).fetchLarge(context.Background(), rows); err == nil || !strings.Contains(err.Error(), "row 7 went away") {
+	if err := openStore(t).fetchLarge(context.Background(), rows); err == nil || !strings.Contains(err.Error(), "row 7 was deleted concurrently") {
 		t.Errorf("it says %v", err)
 	}
 }

@@ -46,10 +46,10 @@ type departed struct {
 func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, err error) {
 	defer s.explain(&err)
 	if p.TTL <= 0 || p.Grace <= 0 {
-		return nil, errors.New("pgstore: JoinParams.TTL and Grace are needed")
+		return nil, errors.New("pgstore: JoinParams.TTL and Grace are required")
 	}
 	if s.cfg.Inspect {
-		return nil, errors.New("pgstore: the store was opened with Config.Inspect, which no relay can join")
+		return nil, errors.New("pgstore: a relay cannot join a store opened with Config.Inspect")
 	}
 	if err := s.checkSchema(ctx); err != nil {
 		return nil, err
@@ -100,8 +100,8 @@ func (s *Store) checkSchema(ctx context.Context) error {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	if !there {
-		return outrider.WithHint(errors.New("pgstore: the doorbell is to be used, and its trigger is not there"),
-			"make it with: outrider migrate doorbell on --db DSN")
+		return outrider.WithHint(errors.New("pgstore: the doorbell (LISTEN/NOTIFY wake-up) is enabled, but its trigger is missing"),
+			"create it with: outrider migrate doorbell on --db DSN")
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (v view) checkSource(ctx context.Context, note bool) error {
 		       pg_snapshot_xmax(pg_current_snapshot()),
 		       (select last_value from outbox_events_id_seq)`).Scan(&system, &xid, &lastID)
 	if err != nil {
-		return Explain(fmt.Errorf("pgstore: look at the cluster: %w", err))
+		return Explain(fmt.Errorf("pgstore: read the cluster identity: %w", err))
 	}
 	if first && !note {
 		return nil
@@ -142,14 +142,14 @@ func (v view) checkSource(ctx context.Context, note bool) error {
 	}
 	switch {
 	case system != seenSystem:
-		return outrider.WithHint(restoredError{fmt.Errorf("pgstore: this is another cluster (%s) than the one that the positions belong to (%s): it was restored or copied", system, seenSystem)},
-			"nothing is sent until the positions are moved: see what is pending with `outrider rebase --dry-run`, then run `outrider rebase`")
+		return outrider.WithHint(restoredError{fmt.Errorf("pgstore: the database was restored or copied: this is cluster %s, but the stored positions belong to another cluster (%s)", system, seenSystem)},
+			"delivery is paused until the positions are rebased: review the pending events with `outrider rebase --dry-run`, then run `outrider rebase`")
 	case xid < seenXid:
-		return outrider.WithHint(restoredError{fmt.Errorf("pgstore: the cluster's transaction ids went back, from %d to %d: it was restored", seenXid, xid)},
-			"nothing is sent until the positions are moved: see what is pending with `outrider rebase --dry-run`, then run `outrider rebase`")
+		return outrider.WithHint(restoredError{fmt.Errorf("pgstore: the database was restored: its transaction ids went backward from %d to %d", seenXid, xid)},
+			"delivery is paused until the positions are rebased: review the pending events with `outrider rebase --dry-run`, then run `outrider rebase`")
 	case lastID < seenID:
-		return outrider.WithHint(fmt.Errorf("pgstore: the sequence outbox_events_id_seq went back, from %d to %d: new events would sort before old ones", seenID, lastID),
-			fmt.Sprintf("set it forward: select setval('outbox_events_id_seq', %d)", seenID))
+		return outrider.WithHint(fmt.Errorf("pgstore: the sequence outbox_events_id_seq went backward from %d to %d: new events would sort before old ones", seenID, lastID),
+			fmt.Sprintf("advance the sequence: select setval('outbox_events_id_seq', %d)", seenID))
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (s *Store) addDestination(ctx context.Context, d store.Destination) error {
 			select $1, -1, `+base+`, `+hi+`
 			where not exists (select from outbox_leases where destination = $1)`, d.Name)
 		if err != nil {
-			return Explain(fmt.Errorf("pgstore: make destination %q known: %w", d.Name, err))
+			return Explain(fmt.Errorf("pgstore: register destination %q: %w", d.Name, err))
 		}
 		if tag.RowsAffected() > 0 && !d.FromEarliest {
 			if _, err := tx.Exec(ctx, recordStartSQL, d.Name); err != nil {
@@ -188,7 +188,7 @@ func (s *Store) addDestination(ctx context.Context, d store.Destination) error {
 			}
 			var passed int64
 			if err := tx.QueryRow(ctx, `select count(*) from (select from outbox_events limit 10000) e`).Scan(&passed); err != nil {
-				return Explain(fmt.Errorf("pgstore: make destination %q known: %w", d.Name, err))
+				return Explain(fmt.Errorf("pgstore: register destination %q: %w", d.Name, err))
 			}
 			store.SayNew(s.cfg.Logger, d.Name, passed)
 		}
@@ -274,7 +274,7 @@ func (ses *session) connect(ctx context.Context) error {
 	}
 	if crashed {
 		ses.leases.clear()
-		ses.st.cfg.Logger.Warn("the database server has recovered from a crash, or was set back; leases are taken anew from what it knows", "relay", ses.params.Relay)
+		ses.st.cfg.Logger.Warn("the database server recovered from a crash or was restored; reacquiring leases from the stored state", "relay", ses.params.Relay)
 	}
 	ses.conn, ses.lock, ses.run = conn, lock, run
 	return nil
@@ -452,7 +452,7 @@ func (ses *session) look(ctx context.Context) (own int64, dead []int64, err erro
 // ensure reconnects if need be. Called with connMu held.
 func (ses *session) ensure(ctx context.Context) error {
 	if ses.left {
-		return errors.New("pgstore: the session has left")
+		return errors.New("pgstore: the session is closed")
 	}
 	if ses.conn != nil && !ses.conn.IsClosed() {
 		return nil
