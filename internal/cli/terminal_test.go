@@ -76,18 +76,18 @@ func TestDemoKeys(t *testing.T) {
 		}
 	}()
 	s.wait("running, pid ")
-	s.press("k", "kill -9 of the relay")
-	s.wait("is started again")
+	s.press("k", "killed the relay")
+	s.wait("restarting it")
 	s.press("x", "running, pid ") // no key of ours
 	s.press("b", "the broker is stopped")
 	s.wait("down")
-	s.press("b", "the broker is back")
-	s.press("p", "an order is committed that the broker will refuse")
+	s.press("b", "the broker is running again")
+	s.press("p", "enqueueing a poison message")
 	s.wait("is FAILED (oversize) and blocks customer-")
 	s.wait("outrider skip ")
-	s.press("s", "the way to the broker takes")
+	s.press("s", "delay to the broker set")
 	s.wait("slow")
-	s.press("s", "the way to the broker is short again")
+	s.press("s", "delay to the broker removed")
 	s.press("q", "the relay was killed once, the broker stopped once")
 	<-read
 	if err := cmd.Wait(); err != nil {

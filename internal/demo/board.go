@@ -101,7 +101,7 @@ func (b *board) rows() int {
 
 // summaryLine is the board in one line.
 func summaryLine(s situation) string {
-	return fmt.Sprintf("committed %d  delivered %d  waiting %d  lost %d  order breaks %d  duplicates %d  rolled back and never sent %d  latency p50 %s p95 %s p99 %s",
+	return fmt.Sprintf("committed %d  delivered %d  waiting %d  lost %d  out of order %d  duplicates %d  rolled back and never sent %d  latency p50 %s p95 %s p99 %s",
 		s.Committed, s.Delivered, s.Waiting, s.Lost, s.Breaks, s.Duplicates, s.RolledBack-s.Ghosts,
 		millis(s.P50), millis(s.P95), millis(s.P99))
 }
@@ -134,7 +134,7 @@ func (b *board) picture(at time.Duration, s situation) string {
 	var w strings.Builder
 	relay := green + fmt.Sprintf("running, pid %d", s.relay) + plain
 	if s.relay == 0 {
-		relay = red + "dead" + plain
+		relay = red + "stopped" + plain
 	}
 	broker := green + "up" + plain
 	switch {
@@ -144,13 +144,13 @@ func (b *board) picture(at time.Duration, s situation) string {
 		broker = yellow + "slow" + plain
 	}
 	fmt.Fprintf(&w, "%soutrider demo%s   %s   %s\n\n", bold, plain, at.Round(time.Second), s.phase)
-	fmt.Fprintf(&w, "  shop      %d orders a second, one in ten rolled back; SQLite\n", s.rate)
+	fmt.Fprintf(&w, "  shop      %d orders per second, one in ten rolled back; SQLite\n", s.rate)
 	fmt.Fprintf(&w, "  relay     %s\n", relay)
 	fmt.Fprintf(&w, "  broker    %s; NATS JetStream\n\n", broker)
 	fmt.Fprintf(&w, "  committed   %9d        lost           %s\n", s.Committed, good(s.Lost))
-	fmt.Fprintf(&w, "  delivered   %9d        order breaks   %s\n", s.Delivered, good(s.Breaks))
+	fmt.Fprintf(&w, "  delivered   %9d        out of order   %s\n", s.Delivered, good(s.Breaks))
 	fmt.Fprintf(&w, "  waiting     %9d        duplicates     %9d\n", s.Waiting, s.Duplicates)
-	fmt.Fprintf(&w, "  given up    %9d        rolled back    %9d, %s\n\n", s.Skipped, s.RolledBack, neverSent(s.Ghosts))
+	fmt.Fprintf(&w, "  skipped     %9d        rolled back    %9d, %s\n\n", s.Skipped, s.RolledBack, neverSent(s.Ghosts))
 	fmt.Fprintf(&w, "  commit to consumer     p50 %s   p95 %s   p99 %s\n\n", millis(s.P50), millis(s.P95), millis(s.P99))
 	shown := latestLines
 	if n := b.rows(); n > 0 {

@@ -59,7 +59,7 @@ func (b *broker) start() error {
 	addr, ok := s.Addr().(*net.TCPAddr)
 	if !ok {
 		s.Shutdown()
-		return fmt.Errorf("the embedded broker listens on %v", s.Addr())
+		return fmt.Errorf("the embedded broker has a non-TCP address: %v", s.Addr())
 	}
 	b.srv, b.port = s, addr.Port
 	return nil

@@ -168,7 +168,7 @@ func (d *demo) openShop(ctx context.Context) (func(), error) {
 // sayHowItEnds: without a terminal there is no q.
 func (d *demo) sayHowItEnds() {
 	if d.Keys == nil && d.For == 0 {
-		d.board.say("there is no terminal to take keys: SIGINT or SIGTERM closes the shop, as --for would after a time")
+		d.board.say("no terminal is attached; stop the demo with SIGINT or SIGTERM, or limit its duration with --for")
 	}
 }
 
@@ -283,7 +283,7 @@ func (d *demo) do(a Action) {
 	case StopBroker:
 		if d.broker.up() {
 			d.stops++
-			d.board.say("the broker is stopped; events wait, and it costs them no attempts")
+			d.board.say("the broker is stopped; events wait in the outbox without using up retry attempts")
 			d.broker.stop()
 		}
 	case StartBroker:
@@ -292,20 +292,20 @@ func (d *demo) do(a Action) {
 				d.board.say("the broker cannot be started: %v", err)
 				return
 			}
-			d.board.say("the broker is back")
+			d.board.say("the broker is running again")
 		}
 	case Poison:
 		select {
 		case d.poison <- struct{}{}:
-			d.board.say("an order is committed that the broker will refuse: it is larger than %d KiB", maxPayload>>10)
+			d.board.say("enqueueing a poison message: it exceeds the broker's limit of %d KiB", maxPayload>>10)
 		default: // plenty of it already
 		}
 	case Slow:
 		d.proxy.delay.Store(int64(slowWay))
-		d.board.say("the way to the broker takes %v now, and back as well", slowWay)
+		d.board.say("network delay to the broker set to %v in each direction", slowWay)
 	case Fast:
 		d.proxy.delay.Store(0)
-		d.board.say("the way to the broker is short again")
+		d.board.say("network delay to the broker removed")
 	}
 }
 
@@ -330,12 +330,12 @@ func (d *demo) show() {
 
 // drain lets what is committed arrive: whatever was broken is mended first.
 func (d *demo) drain(ctx context.Context) {
-	d.phase = "closed; the rest is on its way"
+	d.phase = "closed; delivering the remaining events"
 	d.do(StartBroker)
 	if d.proxy.slow() {
 		d.do(Fast)
 	}
-	d.board.say("the shop is closed; on their way: %s", counted(d.report().Waiting))
+	d.board.say("the shop is closed; %s left to deliver", counted(d.report().Waiting))
 	// A person who pressed Ctrl-C still sees the end of it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.Drain)
 	defer cancel()
@@ -349,7 +349,7 @@ func (d *demo) drain(ctx context.Context) {
 	for d.report().Waiting > 0 {
 		select {
 		case <-ctx.Done():
-			d.board.say("%s did not come within %v", counted(d.report().Waiting), d.Drain)
+			d.board.say("%s not delivered within %v", counted(d.report().Waiting), d.Drain)
 			return
 		case k := <-d.Keys:
 			if d.key(k) {
@@ -365,21 +365,21 @@ func (d *demo) drain(ctx context.Context) {
 }
 
 // errLost says that a promise was broken.
-var errLost = errors.New("a promise was broken")
+var errLost = errors.New("delivery guarantee violated")
 
 // firstWithin is far more than the first event takes on any machine. What it
-// takes on one is in docs/BENCH.md.
+// takes on one is in docs/benchmarks.md.
 const firstWithin = 30 * time.Second
 
 // Verdict is nil if nothing was lost, out of order or sent though rolled back,
 // and the first event came in time, where nothing was killed or stopped.
 func (r Report) Verdict() error {
 	if r.Lost+r.Waiting+r.Breaks+r.Ghosts > 0 {
-		return fmt.Errorf("%w: %d lost, %d not delivered in time, %d out of order, %d sent though rolled back",
+		return fmt.Errorf("%w: %d lost, %d not delivered in time, %d out of order, %d sent after rollback",
 			errLost, r.Lost, r.Waiting, r.Breaks, r.Ghosts)
 	}
 	if r.First > firstWithin && r.Kills+r.Outages == 0 {
-		return fmt.Errorf("the first event was delivered %.1f s after the start, more than %.0f s", r.First.Seconds(), firstWithin.Seconds())
+		return fmt.Errorf("the first event was delivered %.1f s after the start; the limit is %.0f s", r.First.Seconds(), firstWithin.Seconds())
 	}
 	return nil
 }

@@ -187,10 +187,10 @@ func TestHowItEnds(t *testing.T) {
 
 // A relay that was asked to stop has not failed.
 func TestHowTheRelayEnded(t *testing.T) {
-	if got := ending(nil); strings.Contains(got, "nil") || !strings.Contains(got, "told the relay to stop") {
+	if got := ending(nil); strings.Contains(got, "nil") || !strings.Contains(got, "stopped after a signal") {
 		t.Errorf("asked to stop: %q", got)
 	}
-	if got := ending(errors.New("signal: killed")); got != "the relay has ended (signal: killed)" {
+	if got := ending(errors.New("signal: killed")); got != "the relay exited (signal: killed)" {
 		t.Errorf("killed: %q", got)
 	}
 }
@@ -215,7 +215,7 @@ func TestBoardFitsTheTerminal(t *testing.T) {
 }
 
 func TestBoard(t *testing.T) {
-	b := &board{live: true, latest: []string{"   2.0s  kill -9 of the relay, pid 4711", "   4.0s  the broker is stopped"}}
+	b := &board{live: true, latest: []string{"   2.0s  killed the relay (kill -9 4711)", "   4.0s  the broker is stopped"}}
 	r := Report{Committed: 1234, Delivered: 1200, Waiting: 33, Skipped: 1, Duplicates: 12, RolledBack: 137,
 		P50: 2400 * time.Microsecond, P95: 31 * time.Millisecond, P99: 1200 * time.Millisecond}
 	got := b.picture(62*time.Second, situation{Report: r, relay: 4712, broker: true, slow: true, rate: 100, phase: "open"})

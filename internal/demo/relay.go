@@ -94,7 +94,7 @@ func (r *relay) watch(cmd *exec.Cmd) {
 		close(r.done)
 		return
 	}
-	r.events("%s; it is started again%s", ending(err), r.lastWords())
+	r.events("%s; restarting it%s", ending(err), r.lastWords())
 	<-time.After(restartAfter)
 	if err := r.start(); err != nil {
 		r.events("the relay cannot be started: %v", err)
@@ -111,9 +111,9 @@ func (r *relay) watch(cmd *exec.Cmd) {
 // a terminal's processes has done its work; what is left needs another.
 func ending(err error) string {
 	if err == nil {
-		return "a signal has told the relay to stop, and it has"
+		return "the relay stopped after a signal"
 	}
-	return fmt.Sprintf("the relay has ended (%v)", err)
+	return fmt.Sprintf("the relay exited (%v)", err)
 }
 
 // lastWords are what the relay said of why it ended, if it did.
@@ -137,7 +137,7 @@ func (r *relay) kill() {
 	defer r.mu.Unlock()
 	if r.cmd != nil {
 		r.kills++
-		r.events("kill -9 of the relay, pid %d", r.cmd.Process.Pid)
+		r.events("killed the relay (kill -9 %d)", r.cmd.Process.Pid)
 		_ = r.cmd.Process.Kill() // it may have ended already
 	}
 }

@@ -38,7 +38,7 @@ func (d *demo) resolve(ctx context.Context) {
 			}
 			if _, known := seen[f.Row]; !known {
 				seen[f.Row] = time.Now()
-				d.board.say("event %s is FAILED (%s) and blocks %s; other keys go on", f.Row, f.Class, key)
+				d.board.say("event %s is FAILED (%s) and blocks %s; other keys are not affected", f.Row, f.Class, key)
 			}
 			if time.Since(seen[f.Row]) >= resolveAfter {
 				d.skip(ctx, f, key)
@@ -64,7 +64,7 @@ func (d *demo) skip(ctx context.Context, f failure, key string) {
 		return // tried again
 	}
 	d.ledger.skip(f.EventID)
-	d.board.say("outrider skip %s --db sqlite:shop.db: given up, and %s goes on (%d waited behind it)", f.Row, key, behind)
+	d.board.say("outrider skip %s --db sqlite:shop.db: event discarded, %s unblocked (%d waiting)", f.Row, key, behind)
 }
 
 // operator runs a command as a person would.

@@ -38,15 +38,15 @@ func ParseScript(s string) ([]Step, error) {
 		}
 		words := strings.Fields(part)
 		if len(words) != 2 {
-			return nil, fmt.Errorf("%q is no step, want a time and an action, such as 2s kill", strings.TrimSpace(part))
+			return nil, fmt.Errorf("invalid step %q: expected a time and an action, such as 2s kill", strings.TrimSpace(part))
 		}
 		at, err := time.ParseDuration(words[0])
 		if err != nil || at < 0 {
-			return nil, fmt.Errorf("%q is no time, want a duration such as 2s", words[0])
+			return nil, fmt.Errorf("invalid time %q: expected a duration, such as 2s", words[0])
 		}
 		a := Action(words[1])
 		if !slices.Contains(actions, a) {
-			return nil, fmt.Errorf("%q is no action, there are %s", words[1], actionNames())
+			return nil, fmt.Errorf("unknown action %q: expected one of %s", words[1], actionNames())
 		}
 		steps = append(steps, Step{at, a})
 	}
@@ -55,14 +55,14 @@ func ParseScript(s string) ([]Step, error) {
 }
 
 // ErrScript says that a script does not fit the time that the shop is open.
-var ErrScript = errors.New("the script is longer than the shop is open")
+var ErrScript = errors.New("the script is longer than the demo")
 
 // checkScript refuses steps that would never be done. open is how long the shop
 // is open, 0: until somebody closes it.
 func checkScript(open time.Duration, steps []Step) error {
 	for _, s := range steps {
 		if open > 0 && s.At >= open {
-			return fmt.Errorf("%w: %v %s comes when it has closed, after %v", ErrScript, s.At, s.Action, open)
+			return fmt.Errorf("%w: step %v %s would not run within %v; increase --for", ErrScript, s.At, s.Action, open)
 		}
 	}
 	return nil
