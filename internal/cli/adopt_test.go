@@ -41,7 +41,7 @@ func TestAdopt(t *testing.T) {
 	file := writeConfig(t, "listen: \"off\"\n"+source+"destinations: [{name: out, log: {}, from: earliest}]\n")
 	mustRun(t, "config", "validate", "-c", file)
 	mustRun(t, "migrate", "up", "-c", file)
-	if got := mustRun(t, "migrate", "status", "-c", file); !strings.Contains(got, "the newest") {
+	if got := mustRun(t, "migrate", "status", "-c", file); !strings.Contains(got, "(latest)") {
 		t.Errorf("migrate status says %s", got)
 	}
 	lines, err := os.Create(filepath.Join(t.TempDir(), "out"))

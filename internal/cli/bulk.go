@@ -18,9 +18,9 @@ import (
 
 // wide says that every FAILED event is meant.
 type wide struct {
-	All   bool   `help:"Every FAILED event, or those that --destination and --class leave. Needs --yes."`
-	Class string `placeholder:"CLASS" help:"With --all: only what failed with this class, as list shows it."`
-	Yes   bool   `help:"With --all: do it. Without, it is only said how many events are meant."`
+	All   bool   `help:"Select all FAILED events, filtered by --destination and --class. Requires --yes."`
+	Class string `placeholder:"CLASS" help:"With --all: select only this error class, as shown by list."`
+	Yes   bool   `help:"With --all: apply the change. Without --yes, the events are only counted."`
 }
 
 // deed is what is done to many events.
@@ -32,11 +32,11 @@ type deed struct {
 }
 
 var (
-	retryAll = deed{"retry", "sent again", store.Operator.Retry, func(ctx context.Context, o store.Operator) string {
+	retryAll = deed{"retry", "retried", store.Operator.Retry, func(ctx context.Context, o store.Operator) string {
 		return "due now; " + sender(ctx, o, "them")
 	}}
 	skipAll = deed{"skip", "discarded", store.Operator.Skip, func(context.Context, store.Operator) string {
-		return "discarded; their keys go on"
+		return "discarded; their keys are unblocked"
 	}}
 )
 
@@ -44,11 +44,11 @@ var (
 func (w *wide) check(t *target) error {
 	switch {
 	case !w.All && w.Class != "":
-		return usagef("--class is for --all")
+		return usagef("--class requires --all")
 	case !w.All && w.Yes:
-		return usagef("--yes is for --all")
+		return usagef("--yes requires --all")
 	case w.All && (t.ID != "" || t.Key != ""):
-		return usagef("--all means every FAILED event: leave out the ID and --key, or --all")
+		return usagef("--all cannot be used with an ID or --key")
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (b *bulk) run(a *app) error {
 	return with(a, b.selection, canOperate, func(o store.Operator) error {
 		i, ok := o.(store.Inspector)
 		if !ok {
-			return fmt.Errorf("this kind of database cannot be looked into, so %s --all does not find what has FAILED", b.name)
+			return fmt.Errorf("%s --all is unavailable: this source does not support listing events", b.name)
 		}
 		ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
@@ -165,7 +165,7 @@ func (b *bulk) ask(ctx context.Context, i store.Inspector) error {
 	if b.Destination != "" {
 		look += " --destination " + quote(b.Destination)
 	}
-	return outrider.WithHint(fmt.Errorf("%s would be %s", events, b.would), b.same()+" --yes, or look at them: "+look+b.flags())
+	return outrider.WithHint(fmt.Errorf("%s would be %s", events, b.would), b.same()+" --yes, or list them first: "+look+b.flags())
 }
 
 // same is this command once more.
@@ -184,33 +184,33 @@ func (b *bulk) same() string {
 func (b *bulk) nothing() error {
 	of := ""
 	if b.Destination != "" {
-		of = " of destination " + b.Destination
+		of = " for destination " + b.Destination
 	}
 	if b.Class == "" || len(b.classes) == 0 {
-		return outrider.WithHint(fmt.Errorf("no %s%s has FAILED", b.noun(), of), "outrider status"+b.flags())
+		return outrider.WithHint(fmt.Errorf("no FAILED %ss%s", b.noun(), of), "outrider status"+b.flags())
 	}
-	return outrider.WithHint(fmt.Errorf("no %s%s has FAILED with class %q", b.noun(), of, b.Class),
-		"there are FAILED "+b.noun()+"s of class "+strings.Join(slices.Sorted(maps.Keys(b.classes)), ", "))
+	return outrider.WithHint(fmt.Errorf("no FAILED %ss%s with class %q", b.noun(), of, b.Class),
+		"error classes of the FAILED "+b.noun()+"s: "+strings.Join(slices.Sorted(maps.Keys(b.classes)), ", "))
 }
 
 // halfWay says how far it came.
 func (b *bulk) halfWay(ctx context.Context, err error) error {
 	hint := outrider.Hint(err)
 	if ctx.Err() != nil {
-		err, hint = errors.New("it was interrupted"), ""
+		err, hint = errors.New("interrupted"), ""
 	}
 	if hint != "" {
 		hint += "; "
 	}
-	hint += "what was done stays done; the rest: " + b.same() + " --yes"
-	return outrider.WithHint(fmt.Errorf("%s, then it ended: %w", b.changed(b.done.Changed), err), hint)
+	hint += "completed batches are committed; to continue: " + b.same() + " --yes"
+	return outrider.WithHint(fmt.Errorf("stopped after changing %s: %w", b.changed(b.done.Changed), err), hint)
 }
 
 func (b *bulk) changed(n int) string { return b.count(n) }
 
 func (b *bulk) write(ctx context.Context, w io.Writer, o store.Operator) {
 	if b.done.Changed == 0 {
-		fmt.Fprintln(w, "0 "+b.noun()+"s: somebody else decided about them meanwhile")
+		fmt.Fprintln(w, "0 "+b.noun()+"s changed: another process changed them first")
 		return
 	}
 	fmt.Fprintf(w, "%s: %s\n", b.changed(b.done.Changed), b.said(ctx, o))

@@ -195,14 +195,14 @@ func testBulk(t *testing.T, dsn string) { //nolint:thelper // the body of a test
 	}
 
 	// Without --yes it is only counted.
-	said(fmt.Sprintf("error: %d FAILED events would be sent again\nhint: outrider retry --all --db ", 2*mass), "retry", "--all")
+	said(fmt.Sprintf("error: %d FAILED events would be retried\nhint: outrider retry --all --db ", 2*mass), "retry", "--all")
 	said(fmt.Sprintf("error: %d FAILED events would be discarded\nhint: outrider skip --all --class no_target --db ", lost), "skip", "--all", "--class", "no_target")
-	said("hint: there are FAILED events of class no_target, refused\n--- exit 1", "retry", "--all", "--class", "refusd", "--yes")
-	said(`no destination "order" in this database`, "retry", "--all", "--destination", "order", "--yes")
+	said("hint: error classes of the FAILED events: no_target, refused\n--- exit 1", "retry", "--all", "--class", "refusd", "--yes")
+	said(`destination "order" not found`, "retry", "--all", "--destination", "order", "--yes")
 	stand(mass, mass)
 
 	// By class, and for good.
-	said(fmt.Sprintf("%d events: discarded; their keys go on\n", lost), "skip", "--all", "--class", "no_target", "--yes")
+	said(fmt.Sprintf("%d events: discarded; their keys are unblocked\n", lost), "skip", "--all", "--class", "no_target", "--yes")
 	stand(mass, mass-lost)
 
 	// Two at once: each event is changed by one.
@@ -233,12 +233,12 @@ func testBulk(t *testing.T, dsn string) { //nolint:thelper // the body of a test
 		return nil
 	}
 	got := withMishap(t, broken, "retry", "--all", "--yes", "--db", dsn)
-	if want := fmt.Sprintf("error: %d events, then it ended: the connection is gone\nhint: what was done stays done; the rest: outrider retry --all --db ", 2*bulkRows); !strings.Contains(got, want) {
+	if want := fmt.Sprintf("error: stopped after changing %d events: the connection is gone\nhint: completed batches are committed; to continue: outrider retry --all --db ", 2*bulkRows); !strings.Contains(got, want) {
 		t.Errorf("want %q in\n%s", want, got)
 	}
 	stand(0, mass-lost-2*bulkRows)
 	said(fmt.Sprintf("%d events: due now; no relay is running", mass-lost-2*bulkRows), "retry", "--all", "--yes")
-	said("error: no event has FAILED\nhint: outrider status --db ", "retry", "--all", "--yes")
+	said("error: no FAILED events\nhint: outrider status --db ", "retry", "--all", "--yes")
 
 	// What fails anew meanwhile is met once, as is what does not.
 	anew := func(int) error {
@@ -248,7 +248,7 @@ func testBulk(t *testing.T, dsn string) { //nolint:thelper // the body of a test
 	_ = anew(0)
 	stand(mass, mass-lost)
 	got = withMishap(t, anew, "retry", "--all", "--yes", "--db", dsn)
-	if want := fmt.Sprintf("%d events: due now; no relay is running, and the next that does sends them\naudit: %d events\norders: %d events\n", 2*mass-lost, mass-lost, mass); !strings.Contains(got, want) {
+	if want := fmt.Sprintf("%d events: due now; no relay is running, start one to send them\naudit: %d events\norders: %d events\n", 2*mass-lost, mass-lost, mass); !strings.Contains(got, want) {
 		t.Errorf("want %q in\n%s", want, got)
 	}
 	stand(mass, mass-lost)

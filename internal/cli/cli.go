@@ -30,24 +30,24 @@ const (
 
 // commands is the whole command line, as kong reads it from tags.
 type commands struct {
-	Output string `short:"o" enum:"text,json" default:"text" placeholder:"text|json" help:"Form of what is printed: text or json. In json, ids are strings, durations are numbers of seconds, and an error is an object on standard error."`
+	Output string `short:"o" enum:"text,json" default:"text" placeholder:"text|json" help:"Output format: text or json. In JSON, IDs are strings, durations are in seconds, and errors are objects on standard error."`
 
-	Demo    demoCmd    `cmd:"" group:"start" help:"See it survive crashes: a shop, a relay and a broker on this machine, no servers needed."`
-	Dev     devCmd     `cmd:"" group:"start" help:"Relay one database to one destination, without a file."`
-	Run     runCmd     `cmd:"" group:"start" help:"Relay as a configuration file says."`
-	Migrate migrateCmd `cmd:"" group:"start" help:"Make, check and remove the outbox's tables."`
+	Demo    demoCmd    `cmd:"" group:"start" help:"Run a local crash-recovery demo. No servers are needed."`
+	Dev     devCmd     `cmd:"" group:"start" help:"Relay one database to one destination, without a configuration file."`
+	Run     runCmd     `cmd:"" group:"start" help:"Run the relay with a configuration file."`
+	Migrate migrateCmd `cmd:"" group:"start" help:"Create, upgrade, check or drop the outbox tables."`
 	Adopt   adoptCmd   `cmd:"" group:"start" help:"Inspect an existing outbox table and print a mapping for it."`
-	Config  configCmd  `cmd:"" group:"start" help:"Look at a configuration file."`
-	Route   routeCmd   `cmd:"" group:"start" help:"Try the routes of a configuration file."`
+	Config  configCmd  `cmd:"" group:"start" help:"Validate a configuration file."`
+	Route   routeCmd   `cmd:"" group:"start" help:"Test the routes in a configuration file."`
 
-	Status statusCmd `cmd:"" group:"look" help:"How each destination stands, the oldest waiting event first."`
-	List   listCmd   `cmd:"" group:"look" help:"List events, by state, type, key and destination."`
-	Show   showCmd   `cmd:"" group:"look" help:"Show one event: payload, attempts, why it waits."`
+	Status statusCmd `cmd:"" group:"look" help:"Show the backlog of each destination, oldest first."`
+	List   listCmd   `cmd:"" group:"look" help:"List events, filtered by state, type, key or destination."`
+	Show   showCmd   `cmd:"" group:"look" help:"Show an event's payload, delivery state and last error."`
 
-	Retry  retryCmd  `cmd:"" group:"act" help:"Send a FAILED event again, or hurry one that waits."`
-	Skip   skipCmd   `cmd:"" group:"act" help:"Discard a FAILED or waiting event and let its key go on."`
-	Retire retireCmd `cmd:"" group:"act" help:"Forget a destination that is not wanted any more."`
-	Rebase rebaseCmd `cmd:"" group:"act" help:"Go on in another database cluster, after a restore."`
+	Retry  retryCmd  `cmd:"" group:"act" help:"Retry a FAILED or waiting event now."`
+	Skip   skipCmd   `cmd:"" group:"act" help:"Discard a FAILED or waiting event and unblock its key."`
+	Retire retireCmd `cmd:"" group:"act" help:"Delete the delivery state of an unused destination."`
+	Rebase rebaseCmd `cmd:"" group:"act" help:"Resume delivery after a PostgreSQL restore or a move to another cluster."`
 
 	Version versionCmd `cmd:"" help:"Print the version."`
 
@@ -55,12 +55,12 @@ type commands struct {
 }
 
 var groups = []kong.Group{
-	{Key: "start", Title: "Start:"},
-	{Key: "look", Title: "Look:"},
-	{Key: "act", Title: "Act:"},
+	{Key: "start", Title: "Set up and run:"},
+	{Key: "look", Title: "Inspect:"},
+	{Key: "act", Title: "Operate:"},
 }
 
-const about = "A transactional outbox: events are written in your transaction and carried to a broker, at least once and in order."
+const about = "Outrider is a transactional outbox. Write events in your database transaction, and the relay delivers them at least once, in order per key."
 
 // app is what a command works with.
 type app struct {
@@ -213,15 +213,15 @@ func (a *app) usage(err error) int {
 		if p != nil && p.Context != nil && strings.HasPrefix(err.Error(), "unexpected argument ") {
 			if names := commandsOf(p.Context.Selected(), p.Context.Model.Node); names != "" {
 				err = errors.New(strings.Replace(err.Error(), "unexpected argument", "unknown command", 1))
-				hint = "there are " + names + ": " + hint
+				hint = "available commands: " + names + "; see " + hint
 			}
 		}
 		if m := noValue.FindStringSubmatch(err.Error()); m != nil {
-			err = fmt.Errorf("%s lacks its value", m[1])
+			err = fmt.Errorf("%s requires a value", m[1])
 		}
 		if dash := a.dashed(err); dash != "" {
-			err = fmt.Errorf("%s is taken for a flag, and there is none of that name", dash)
-			hint = "an argument that begins with - stands behind --, and all flags before it: " + command + " [flags] -- " + quote(dash)
+			err = fmt.Errorf("unknown flag %s", dash)
+			hint = "to pass an argument that starts with -, put it last, after --: " + command + " [flags] -- " + quote(dash)
 		}
 		err = outrider.WithHint(err, hint)
 	}
@@ -272,10 +272,10 @@ func (a *app) fail(err error, code int) int {
 	var invalid *config.Error
 	hint := runnable(outrider.Hint(err), a.flags)
 	if errors.As(err, &invalid) && hint == "" {
-		hint = "docs/CONFIG.md tells each key with its default"
+		hint = "see docs/reference/configuration.md for all keys and their defaults"
 		other := func(p config.Problem) bool { return !p.MissingVariable }
 		if !slices.ContainsFunc(invalid.Problems, other) {
-			hint = "set it where this command runs, as in NAME=value outrider ..."
+			hint = "set the variable in this command's environment, for example: NAME=value outrider ..."
 		}
 	}
 	// Drivers spread an error over lines.

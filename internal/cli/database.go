@@ -14,10 +14,10 @@ import (
 
 // selection says which database a command means.
 type selection struct {
-	DB     string `name:"db" env:"OUTRIDER_DB" placeholder:"DSN" help:"The database: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
-	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" placeholder:"FILE" help:"Or the configuration file that names it."`
-	Source string `name:"source" placeholder:"NAME" help:"Which source of the file, if it has several."`
-	Tasks  bool   `name:"tasks" help:"The tasks in the database, in the place of its events."`
+	DB     string `name:"db" env:"OUTRIDER_DB" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
+	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" placeholder:"FILE" help:"Configuration file that defines the database. Alternative to --db."`
+	Source string `name:"source" placeholder:"NAME" help:"Source to use, if the configuration file has several."`
+	Tasks  bool   `name:"tasks" help:"Operate on tasks instead of events."`
 }
 
 // flags give the same selection to another command, without a password.
@@ -123,13 +123,13 @@ func (s *selection) config(a *app) (*config.Config, error) {
 	}
 	switch {
 	case s.DB != "" && s.File != "" && !a.given["db"]:
-		return nil, usagef("OUTRIDER_DB and OUTRIDER_CONFIG are both set: choose by --db or --config")
+		return nil, usagef("OUTRIDER_DB and OUTRIDER_CONFIG are both set: select one with --db or --config")
 	case s.DB != "" && s.File != "":
-		return nil, usagef("--db and --config exclude each other")
+		return nil, usagef("--db and --config cannot be used together")
 	case s.DB != "" && s.Source != "":
-		return nil, usagef("--source is for --config")
+		return nil, usagef("--source requires --config")
 	case s.DB == "" && s.File == "":
-		return nil, usagef("which database? give --db DSN or --config FILE")
+		return nil, usagef("no database specified: use --db DSN or --config FILE")
 	}
 	var c *config.Config
 	var err error
@@ -166,11 +166,11 @@ func (s *selection) sources(a *app) ([]config.Source, error) {
 			return []config.Source{src}, nil
 		}
 	}
-	hint := "there are " + strings.Join(c.SourceNames(), ", ")
+	hint := "available sources: " + strings.Join(c.SourceNames(), ", ")
 	if near := config.Nearest(s.Source, c.SourceNames()); near != "" {
 		hint = "did you mean " + near + "?"
 	}
-	return nil, outrider.WithHint(usagef("there is no source %q in %s", s.Source, s.File), hint)
+	return nil, outrider.WithHint(usagef("source %q not found in %s", s.Source, s.File), hint)
 }
 
 // one is the source of a command that works on one.
@@ -184,7 +184,7 @@ func (s *selection) one(a *app) (config.Source, error) {
 		for _, src := range all {
 			names = append(names, src.Name)
 		}
-		return config.Source{}, usagef("%s has several sources: choose one by --source (%s)", s.File, strings.Join(names, ", "))
+		return config.Source{}, usagef("%s has several sources: select one with --source (%s)", s.File, strings.Join(names, ", "))
 	}
 	return all[0], nil
 }
@@ -199,11 +199,11 @@ type capability struct {
 }
 
 var (
-	canInspect = capability{daemon.ToLook, errors.New("this kind of database cannot be looked into")}
-	canOperate = capability{daemon.ToAct, errors.New("this kind of database cannot be operated on")}
-	canRetire  = capability{daemon.ToRetire, errors.New("this kind of database cannot retire a destination")}
-	canRebase  = capability{daemon.ToLook, outrider.WithHint(errors.New("this kind of database cannot be rebased"),
-		"rebase is for PostgreSQL alone, whose positions belong to one cluster; other databases keep it in the outbox itself, and need nothing after a restore")}
+	canInspect = capability{daemon.ToLook, errors.New("this source does not support inspection")}
+	canOperate = capability{daemon.ToAct, errors.New("this source does not support retry or skip")}
+	canRetire  = capability{daemon.ToRetire, errors.New("this source does not support retire")}
+	canRebase  = capability{daemon.ToLook, outrider.WithHint(errors.New("this source does not support rebase"),
+		"only Outrider's own tables on PostgreSQL store cluster-specific positions; other sources need no rebase after a restore")}
 )
 
 // with opens the store of the one source and calls f with what of it is asked

@@ -19,16 +19,16 @@ import (
 )
 
 type demoCmd struct {
-	For    *time.Duration `placeholder:"DURATION" help:"Close the shop after this time. Default: when q is pressed; without a terminal, when it is interrupted."`
-	Script string         `placeholder:"STEPS" help:"What happens, and when: \"2s kill, 4s stop-broker, 6s start-broker, 7s poison, 8s slow, 9s fast\"."`
-	Assert bool           `help:"Fail if anything was lost, out of order, or sent though it was rolled back, or if the first event took more than 30 s with nothing killed or stopped."`
+	For    *time.Duration `placeholder:"DURATION" help:"Stop placing orders after this time. Default: run until q is pressed or the process is interrupted."`
+	Script string         `placeholder:"STEPS" help:"Timed actions, for example \"2s kill, 4s stop-broker, 6s start-broker, 7s poison, 8s slow, 9s fast\"."`
+	Assert bool           `help:"Exit with an error if an event is lost, delivered out of order or sent after a rollback, or if the first delivery takes more than 30 s without a crash or outage."`
 	Rate   int            `default:"100" help:"Orders per second, 1 to 1000."`
 }
 
 func (*demoCmd) Help() string {
-	return "A shop places orders in a SQLite file, each in one transaction with its event. A relay, a process of its own, " +
-		"carries the events to a broker inside this program, and a consumer compares what arrives with what was committed. " +
-		"Kill the relay, stop the broker, send a poison message, and watch what is lost: nothing."
+	return "A simulated shop writes each order and its event to SQLite in one transaction. " +
+		"A relay process delivers the events to an embedded broker, and a consumer compares them with the committed orders. " +
+		"You can kill the relay, stop the broker or enqueue a poison message, and check that no event is lost."
 }
 
 type demoView struct {
@@ -46,12 +46,12 @@ func (c *demoCmd) Run(a *app) error {
 		return &usageError{fmt.Errorf("--script: %w", err)}
 	}
 	if c.Rate < 1 || c.Rate > 1000 {
-		return usagef("--rate is %d, want 1 to 1000", c.Rate)
+		return usagef("--rate must be between 1 and 1000, got %d", c.Rate)
 	}
 	var length time.Duration // 0: until somebody ends it
 	if c.For != nil {
 		if length = *c.For; length <= 0 {
-			return usagef("--for is %v, want more than 0s, or no --for", length)
+			return usagef("--for must be greater than 0s, got %v", length)
 		}
 	}
 	self, err := os.Executable()
@@ -95,12 +95,12 @@ func writeDemo(w io.Writer, v demoView) {
 	}
 	table(w,
 		[]string{"committed", fmt.Sprint(v.Committed), "lost", fmt.Sprint(lost)},
-		[]string{"delivered", fmt.Sprint(v.Delivered), "order breaks", fmt.Sprint(v.Breaks)},
-		[]string{"given up", fmt.Sprint(v.Skipped), "duplicates", fmt.Sprint(v.Duplicates)},
-		[]string{"rolled back", fmt.Sprint(v.RolledBack), "of them sent", fmt.Sprint(v.Ghosts)},
+		[]string{"delivered", fmt.Sprint(v.Delivered), "out of order", fmt.Sprint(v.Breaks)},
+		[]string{"skipped", fmt.Sprint(v.Skipped), "duplicates", fmt.Sprint(v.Duplicates)},
+		[]string{"rolled back", fmt.Sprint(v.RolledBack), "sent after rollback", fmt.Sprint(v.Ghosts)},
 	)
 	if v.Left && v.Waiting > 0 {
-		fmt.Fprintf(w, "still on their way when you left: %d\n", v.Waiting)
+		fmt.Fprintf(w, "undelivered when you quit: %d\n", v.Waiting)
 	}
 	if v.First > 0 {
 		fmt.Fprintf(w, "the first event was delivered %.1f s after the start\n", v.First)
@@ -108,7 +108,7 @@ func writeDemo(w io.Writer, v demoView) {
 	fmt.Fprintf(w, "the relay was killed %s, the broker stopped %s\n", times(v.Kills), times(v.Outages))
 	const db = "--db postgres://user@localhost:5432/app"
 	build, program := invoked(os.Args[0])
-	fmt.Fprintf(w, "\nThe same on your own database:\n%s  %[2]s migrate up %[3]s\n  %[2]s dev %[3]s --to log:\n  %[2]s status %[3]s\n", build, program, db)
+	fmt.Fprintf(w, "\nTo try Outrider on your own database:\n%s  %[2]s migrate up %[3]s\n  %[2]s dev %[3]s --to log:\n  %[2]s status %[3]s\n", build, program, db)
 }
 
 // invoked says how the program that was started as arg is called again. What go

@@ -29,7 +29,7 @@ func TestDemo(t *testing.T) {
 	if !v.OK || v.Kills != 1 || v.Outages != 2 || v.Skipped != 1 || v.Committed == 0 || v.RolledBack == 0 || v.First <= 0 || v.Delivered+v.Skipped != v.Committed {
 		t.Errorf("%+v\n%s", v, log.String())
 	}
-	for _, line := range []string{"kill -9 of the relay", "is started again", "is FAILED (oversize) and blocks customer-", "outrider skip ", "the broker is back"} {
+	for _, line := range []string{"killed the relay", "restarting it", "is FAILED (oversize) and blocks customer-", "outrider skip ", "the broker is running again"} {
 		if !strings.Contains(log.String(), line) {
 			t.Errorf("nothing was said of %q:\n%s", line, log.String())
 		}
@@ -54,7 +54,7 @@ func TestDemoLeftEarly(t *testing.T) {
 	for left, want := range map[bool]string{false: "lost           3", true: "lost           1"} {
 		var out strings.Builder
 		writeDemo(&out, demoView{Report: demo.Report{Committed: 5, Delivered: 2, Waiting: 2, Lost: 1, Left: left}})
-		if got := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(got, strings.Join(strings.Fields(want), " ")) || strings.Contains(got, "when you left: 2") != left {
+		if got := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(got, strings.Join(strings.Fields(want), " ")) || strings.Contains(got, "when you quit: 2") != left {
 			t.Errorf("left early %v: %s", left, out.String())
 		}
 	}

@@ -42,7 +42,7 @@ func TestDev(t *testing.T) {
 	if c := <-code; c != exitOK {
 		t.Errorf("exit %d", c)
 	}
-	for _, want := range []string{"has no outbox yet: making its tables", dsn + " -> log:", "outrider status --db " + dsn} {
+	for _, want := range []string{"has no outbox yet: creating the tables", dsn + " -> log:", "outrider status --db " + dsn} {
 		if !strings.Contains(errs.String(), want) {
 			t.Errorf("%q was not said:\n%s", want, errs.String())
 		}

@@ -475,11 +475,11 @@ func TestListGoesOn(t *testing.T) {
 		last, pages int
 		want, not   []string
 	}{
-		{"--limit 3", 5000, 5, []string{"\n3010 ", "\n3030 ", "more: outrider list --state pending --limit 3 --after 3030 --db"}, []string{"\n3040 ", "so far"}},
-		{"--limit 3 --after 3030", 5000, 2, []string{"\n3040 ", "\n3060 ", "--after 3060"}, []string{"\n3030 ", "so far"}},
-		{"--limit 5", 3020, 5, []string{"\n3010 ", "\n3020 "}, []string{"more:", "so far"}},
-		{"--limit 5", 2000, 3, []string{"no event matches\n"}, []string{"more:", "so far"}},
-		{"--limit 5 --type Rare", 1e9, listPages, []string{"so far only up to row 999005 was looked at: events that do not match come in between\nnext: outrider list --state pending --type Rare --limit 5 --after 999005 --db"}, []string{"no event matches"}},
+		{"--limit 3", 5000, 5, []string{"\n3010 ", "\n3030 ", "more: outrider list --state pending --limit 3 --after 3030 --db"}, []string{"\n3040 ", "search limit"}},
+		{"--limit 3 --after 3030", 5000, 2, []string{"\n3040 ", "\n3060 ", "--after 3060"}, []string{"\n3030 ", "search limit"}},
+		{"--limit 5", 3020, 5, []string{"\n3010 ", "\n3020 "}, []string{"more:", "search limit"}},
+		{"--limit 5", 2000, 3, []string{"no matching events\n"}, []string{"more:", "search limit"}},
+		{"--limit 5 --type Rare", 1e9, listPages, []string{"search limit reached at row 999005; later rows may contain matching events\nnext: outrider list --state pending --type Rare --limit 5 --after 999005 --db"}, []string{"no matching events"}},
 	} {
 		t.Run(test.args, func(t *testing.T) {
 			var asked []store.ListParams
@@ -515,13 +515,13 @@ func (*failedStore) Status(context.Context) (store.Status, error) {
 }
 
 func TestDevTellsOfEarlierRuns(t *testing.T) {
-	const dev = "going on where an earlier run stopped, wherever --to leads now; to send every event again, stop and: outrider retire dev --db sqlite:x\n"
+	const dev = "resuming from the previous run, even if --to has changed; to resend all events, stop this command and run: outrider retire dev --db sqlite:x\n"
 	cleanEnvironment(t)
 	for _, test := range []struct {
 		st   store.Store
 		want string
 	}{
-		{&failedStore{}, dev + "earlier runs left FAILED events: 3. They are not sent again by themselves, wherever --to leads now, and hold back their keys; see: outrider list --state failed --db sqlite:x\n"},
+		{&failedStore{}, dev + "FAILED events from previous runs: 3. They block their keys until you retry or skip them, even if --to has changed; see: outrider list --state failed --db sqlite:x\n"},
 		{&fakeStore{}, ""},
 		{&countStore{destinations: []store.DestinationStatus{{Name: "dev"}}}, dev},
 	} {

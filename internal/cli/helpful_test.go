@@ -71,13 +71,13 @@ func TestHintOfSeveralDestinations(t *testing.T) {
 		with       []string
 		hint, says string
 	}{
-		{"held and done", held, published, dsn, "outrider show 17", "it is done"},
-		{"held and new", held, isNew, dsn, "outrider show 17", "as soon as its turn comes"},
-		{"new and done", isNew, published, dsn, "as soon as its turn comes", "it is done"},
-		{"held and not matched", held, other, file, "outrider show 17", "match does not want it"},
-		{"skipped and not matched", gone, other, file, "it was skipped before", "match does not want it"},
-		{"skipped and done", gone, published, dsn, "it was skipped before", "it is done"},
-		{"done and not matched", published, other, file, "it is done", "match does not want it"},
+		{"held and done", held, published, dsn, "outrider show 17", "already published"},
+		{"held and new", held, isNew, dsn, "outrider show 17", "queued for delivery"},
+		{"new and done", isNew, published, dsn, "queued for delivery", "already published"},
+		{"held and not matched", held, other, file, "outrider show 17", "match setting"},
+		{"skipped and not matched", gone, other, file, "already skipped", "match setting"},
+		{"skipped and done", gone, published, dsn, "already skipped", "already published"},
+		{"done and not matched", published, other, file, "already published", "match setting"},
 	} {
 		for _, stand := range [][]store.Entry{{test.x, test.y}, {test.y, test.x}} {
 			for _, command := range []string{"retry", "skip"} {
@@ -93,10 +93,10 @@ func TestSaidAfterwards(t *testing.T) {
 	single := entries[0]
 	single.Key, single.Unordered = "", true
 	for _, x := range []expectation{
-		{"retry, a relay runs", &fakeStore{relays: true}, []string{"retry", "17", "--db", db}, []string{"1 event: due now; a relay sends it\n"}, nil},
-		{"retry, none runs", &fakeStore{}, []string{"retry", "17", "--db", db}, []string{"1 event: due now; no relay is running, and the next that does sends it\n"}, nil},
-		{"skip", &fakeStore{}, []string{"skip", "17", "--db", db}, []string{"1 event: discarded; the key goes on\n"}, nil},
-		{"skip of a key", &fakeStore{}, []string{"skip", "--key", "customer-7", "--db", db}, []string{"1 event: discarded; the key goes on\n"}, nil},
+		{"retry, a relay runs", &fakeStore{relays: true}, []string{"retry", "17", "--db", db}, []string{"1 event: due now; a relay will send it\n"}, nil},
+		{"retry, none runs", &fakeStore{}, []string{"retry", "17", "--db", db}, []string{"1 event: due now; no relay is running, start one to send it\n"}, nil},
+		{"skip", &fakeStore{}, []string{"skip", "17", "--db", db}, []string{"1 event: discarded; the key is unblocked\n"}, nil},
+		{"skip of a key", &fakeStore{}, []string{"skip", "--key", "customer-7", "--db", db}, []string{"1 event: discarded; the key is unblocked\n"}, nil},
 		{"skip of an unordered one", &fakeStore{entries: []store.Entry{single}}, []string{"skip", "17", "--db", db}, []string{"1 event: discarded\n"}, nil},
 	} {
 		x.check(t)
@@ -126,7 +126,7 @@ func TestListOffersMore(t *testing.T) {
 // A flag counts more than the environment.
 func TestFlagOverEnvironment(t *testing.T) {
 	cleanEnvironment(t)
-	const both, either = "--db and --config exclude each other", "OUTRIDER_DB and OUTRIDER_CONFIG are both set: choose by --db or --config"
+	const both, either = "--db and --config cannot be used together", "OUTRIDER_DB and OUTRIDER_CONFIG are both set: select one with --db or --config"
 	for _, test := range []struct {
 		name, db, file string
 		args           []string
@@ -152,8 +152,8 @@ func TestFlagOverEnvironment(t *testing.T) {
 func TestUnknownCommand(t *testing.T) {
 	cleanEnvironment(t)
 	for _, x := range []expectation{
-		{"foo", nil, []string{"foo"}, []string{"error: unknown command foo\n", "hint: there are demo, dev, run, migrate, ", ", rebase, version: outrider --help\n--- exit 2"}, nil},
-		{"below", nil, []string{"migrate", "foo"}, []string{"error: unknown command foo\n", "hint: there are up, status, down, doorbell, sql: outrider migrate --help\n"}, nil},
+		{"foo", nil, []string{"foo"}, []string{"error: unknown command foo\n", "hint: available commands: demo, dev, run, migrate, ", ", rebase, version; see outrider --help\n--- exit 2"}, nil},
+		{"below", nil, []string{"migrate", "foo"}, []string{"error: unknown command foo\n", "hint: available commands: up, status, down, doorbell, sql; see outrider migrate --help\n"}, nil},
 		{"near", nil, []string{"lst"}, []string{`error: unknown command lst, did you mean "list"?`}, nil},
 		{"an argument too many", nil, []string{"show", "1", "2"}, []string{"unexpected argument 2\nhint: outrider show --help"}, nil},
 	} {
@@ -169,9 +169,9 @@ func TestMigrateToVersion(t *testing.T) {
 		t.Fatal(got)
 	}
 	for _, x := range []expectation{
-		{"there already", nil, append([]string{"migrate", "down", "--to", "2"}, file...), []string{"nothing to do: the tables are at version 2 already\n", "--- exit 0"}, []string{"no tables"}},
-		{"down to none such", nil, append([]string{"migrate", "down", "--to", "5"}, file...), []string{"error: migrate down: there is no such version: 5, the newest is 2\nhint: outrider migrate down --help\n--- exit 2"}, nil},
-		{"up to none such", nil, append([]string{"migrate", "up", "--to", "99"}, file...), []string{"error: migrate up: there is no such version: 99, the newest is 2\nhint: outrider migrate up --help\n--- exit 2"}, nil},
+		{"there already", nil, append([]string{"migrate", "down", "--to", "2"}, file...), []string{"nothing to do: the tables are already at version 2\n", "--- exit 0"}, []string{"no tables"}},
+		{"down to none such", nil, append([]string{"migrate", "down", "--to", "5"}, file...), []string{"error: migrate down: unknown schema version: 5, the newest is 2\nhint: outrider migrate down --help\n--- exit 2"}, nil},
+		{"up to none such", nil, append([]string{"migrate", "up", "--to", "99"}, file...), []string{"error: migrate up: unknown schema version: 99, the newest is 2\nhint: outrider migrate up --help\n--- exit 2"}, nil},
 		{"down", nil, append([]string{"migrate", "down"}, file...), []string{"removed 0001"}, nil},
 		{"nothing there", nil, append([]string{"migrate", "down"}, file...), []string{"nothing to do: there are no tables\n"}, nil},
 	} {
@@ -204,14 +204,14 @@ func TestStatusCountsWaiting(t *testing.T) {
 	one := store.Count{N: 1}
 	for _, x := range []expectation{
 		{"two destinations", &countStore{destinations: []store.DestinationStatus{{Name: "a", Pending: one, Waiting: one, Scheduled: one}, {Name: "b", Publishing: one}, {Name: "c", Scheduled: one}}},
-			[]string{"status", "--db", db}, []string{"warning: no relay is running, and events wait to be sent: 2 to a, 1 to b; start one: outrider run"}, nil},
+			[]string{"status", "--db", db}, []string{"warning: no relay is running, and events are waiting to be sent: 2 to a, 1 to b; start one: outrider run"}, nil},
 		{"due later only", &countStore{destinations: []store.DestinationStatus{{Name: "a", Scheduled: one}}},
 			[]string{"status", "--db", db}, []string{"no relay is running\n"}, []string{"warning:"}},
 		{"one that the file does not name", &countStore{destinations: []store.DestinationStatus{{Name: "a", Pending: one}, {Name: "old", Pending: one}}},
-			[]string{"status", "-c", file}, []string{"events wait to be sent: 1 to a; start one: outrider run -c " + file,
-				"warning: 1 wait to be sent to old, which " + file + " does not name", "outrider retire old -c " + file}, []string{"1 to old"}},
+			[]string{"status", "-c", file}, []string{"events are waiting to be sent: 1 to a; start one: outrider run -c " + file,
+				"warning: backlog of 1 for destination old, which is not defined in " + file, "outrider retire old -c " + file}, []string{"1 to old"}},
 		{"nothing that the file names", &countStore{destinations: []store.DestinationStatus{{Name: "old", Pending: one}}},
-			[]string{"status", "-c", file}, []string{"warning: 1 wait to be sent to old"}, []string{"start one"}},
+			[]string{"status", "-c", file}, []string{"warning: backlog of 1 for destination old"}, []string{"start one"}},
 	} {
 		x.check(t)
 	}
@@ -253,7 +253,7 @@ destinations: [{name: orders, log: {}}]
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	got := callWithin(ctx, nil, "status", "-c", file)
-	if !strings.Contains(got, "events wait to be sent: 1 to orders\n") || !strings.Contains(got, "next: outrider rebase --dry-run -c "+file+"\n") {
+	if !strings.Contains(got, "events are waiting to be sent: 1 to orders\n") || !strings.Contains(got, "next: outrider rebase --dry-run -c "+file+"\n") {
 		t.Errorf("rebase is not what is next:\n%s", got)
 	}
 	got = callWithin(ctx, nil, "status", "-c", file, "--source", "shop")
@@ -264,15 +264,15 @@ destinations: [{name: orders, log: {}}]
 	if !strings.Contains(got, "`outrider rebase --dry-run -c "+file+"`, then run `outrider rebase -c "+file+"`") {
 		t.Errorf("the hint cannot be run as it is:\n%s", got)
 	}
-	if strings.Contains(got, "relaying") || strings.Contains(got, "started") || !strings.Contains(got, "this is another cluster") {
+	if strings.Contains(got, "relaying") || strings.Contains(got, "started") || !strings.Contains(got, "another cluster") {
 		t.Errorf("a relay that could not join says:\n%s", got)
 	}
 	for _, step := range []struct{ args, want string }{
 		{"rebase --dry-run", "orders: 1 event to be sent\ndry run: nothing was changed\nnext: outrider rebase -c "},
-		{"rebase", "rebased: relays go on from here\n"},
-		{"rebase", "error: nothing needs a rebase: the positions belong to this cluster, as it is\n"},
-		{"rebase --dry-run", "nothing was changed, and nothing needs a rebase\nnext: outrider status -c "},
-		{"rebase --force", "rebased: relays go on from here\n"},
+		{"rebase", "rebase complete"},
+		{"rebase", "error: no rebase is needed"},
+		{"rebase --dry-run", "nothing was changed, and no rebase is needed\nnext: outrider status -c "},
+		{"rebase --force", "rebase complete"},
 	} {
 		if got := callWithin(ctx, nil, append(strings.Fields(step.args), "-c", file)...); !strings.Contains(got, step.want) {
 			t.Errorf("%s: no %q in\n%s", step.args, step.want, got)

@@ -19,10 +19,10 @@ type listCmd struct {
 	selection
 	State       string `enum:"any,pending,waiting,publishing,scheduled,published,failed,discarded,excluded" default:"any" help:"Only events in this state: pending, waiting (for their next attempt), publishing, scheduled, published, failed, discarded, excluded."`
 	Type        string `placeholder:"TYPE" help:"Only events of this type."`
-	Key         string `placeholder:"KEY" help:"Only events of this key."`
-	Destination string `placeholder:"NAME" help:"Only as they stand with this destination."`
-	After       string `placeholder:"ROW" help:"Go on behind this row: the next page."`
-	Limit       int    `default:"50" help:"Events on a page, 1 to 1000."`
+	Key         string `placeholder:"KEY" help:"Only events with this key."`
+	Destination string `placeholder:"NAME" help:"Only this destination."`
+	After       string `placeholder:"ROW" help:"Start after this row ID, to get the next page."`
+	Limit       int    `default:"50" help:"Events per page, 1 to 1000."`
 }
 
 var states = map[string]store.State{
@@ -32,12 +32,14 @@ var states = map[string]store.State{
 }
 
 func (*listCmd) Help() string {
-	return "An event is listed once per destination. ATTEMPTS counts those that failed; the one that is under way or went well is not among them, and of an event that is PUBLISHED they are not kept. Events come in the order of their rows, the oldest first."
+	return "Events are listed in row order, oldest first, once per destination. " +
+		"ATTEMPTS counts failed attempts only. " +
+		"The count is not kept for PUBLISHED events."
 }
 
 func (c *listCmd) Run(a *app) error {
 	if c.Limit < 1 || c.Limit > 1000 {
-		return usagef("--limit is %d, want 1 to 1000", c.Limit)
+		return usagef("--limit must be between 1 and 1000, got %d", c.Limit)
 	}
 	return with(a, &c.selection, canInspect, func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
@@ -49,7 +51,7 @@ func (c *listCmd) Run(a *app) error {
 		note := ""
 		switch {
 		case stopped:
-			note = fmt.Sprintf("so far only up to row %s was looked at: %ss that do not match come in between", page.Next, c.noun())
+			note = fmt.Sprintf("search limit reached at row %s; later rows may contain matching %ss", page.Next, c.noun())
 		case len(page.Entries) == 0:
 			if note, err = c.nothing(ctx, i); err != nil {
 				return err
@@ -116,16 +118,16 @@ func (c *listCmd) nothing(ctx context.Context, i store.Inspector) (string, error
 		return "", err
 	}
 	if len(s.Destinations) == 0 && !c.Tasks {
-		return "no destination is known yet, so no event stands anywhere: a relay has to run once; until then single events are shown by: outrider show ID" + c.flags(), nil
+		return "no destinations are registered yet; start a relay before listing events, or show one event with: outrider show ID" + c.flags(), nil
 	}
 	if c.Destination != "" {
 		var known []string
 		for _, d := range s.Destinations {
 			known = append(known, d.Name)
 		}
-		return "no " + c.noun() + " matches", knownDestination(c.Destination, known)
+		return "no matching " + c.noun() + "s", knownDestination(c.Destination, known)
 	}
-	return "no " + c.noun() + " matches", nil
+	return "no matching " + c.noun() + "s", nil
 }
 
 func (c *listCmd) write(w io.Writer, page store.Page, note string) {
@@ -212,8 +214,8 @@ func why(e store.Entry) string {
 
 type showCmd struct {
 	selection
-	ID   string `arg:"" help:"The event's id, or its row's; one that begins with - stands behind --."`
-	Full bool   `help:"Print the payload whole, however long it is."`
+	ID   string `arg:"" help:"Event ID or row ID. Put -- before an ID that starts with a hyphen."`
+	Full bool   `help:"Print the complete payload, without truncating it."`
 }
 
 func (c *showCmd) Run(a *app) error {
@@ -250,7 +252,7 @@ func (c *showCmd) write(w io.Writer, d store.Detail) {
 	aggregate := line(r.AggregateType+" "+r.AggregateID, 200)
 	payload := fmt.Sprintf("%s, %s", line(r.ContentType, 80), plural(len(r.Payload), "byte", "bytes"))
 	if d.Gone {
-		aggregate, payload = "gone with the row", "gone with the row"
+		aggregate, payload = "(row deleted)", "(row deleted)"
 	}
 	rows := [][]string{
 		{c.noun(), r.ID}, {"row", r.Row}, {"type", line(r.Type, 200)}, {"aggregate", aggregate},
@@ -276,7 +278,7 @@ func (c *showCmd) write(w io.Writer, d store.Detail) {
 	for _, e := range d.Entries {
 		fmt.Fprintf(w, "%s: %s\n", e.Destination, standing(e))
 		if e.State == store.Failed {
-			fmt.Fprintf(w, "to give it up and let its key go on: outrider skip %s%s\n", quote(e.Row), c.only(d, e))
+			fmt.Fprintf(w, "to discard it and unblock its key: outrider skip %s%s\n", quote(e.Row), c.only(d, e))
 		}
 	}
 }
@@ -296,7 +298,7 @@ func (c *showCmd) writePayload(w io.Writer, r outrider.Record) {
 		fmt.Fprintf(w, "  %s\n", strings.ReplaceAll(printable(shown), "\n", "\n  "))
 	}
 	if cut {
-		fmt.Fprintf(w, "  … and %d more; --full prints all\n", len(*text)-len(shown))
+		fmt.Fprintf(w, "  … and %d more bytes of output; use --full to print everything\n", len(*text)-len(shown))
 	}
 }
 
@@ -314,7 +316,7 @@ func standing(e store.Entry) string {
 		s += ", after " + plural(e.Attempts, "failed attempt", "failed attempts")
 	}
 	if !e.LastFailure.IsZero() {
-		s += ", the last at " + stamp(e.LastFailure)
+		s += ", last failure at " + stamp(e.LastFailure)
 	}
 	if e.Class != "" {
 		s += "\n  " + e.Class + ": " + line(e.Message, 1000)

@@ -14,27 +14,27 @@ import (
 )
 
 type migrateCmd struct {
-	Up     migrateUpCmd     `cmd:"" help:"Make the tables, or bring them up to this version."`
-	Status migrateStatusCmd `cmd:"" help:"Which migrations are applied, and whether somebody changed the tables."`
-	Down   migrateDownCmd   `cmd:"" help:"Remove the tables. Refuses while they hold events."`
-	Bell   migrateBellCmd   `cmd:"" name:"doorbell" help:"Make or remove the trigger that wakes sleeping relays (PostgreSQL, optional)."`
-	SQL    migrateSQLCmd    `cmd:"" name:"sql" help:"Print the statements, and the INSERT that enqueues an event."`
+	Up     migrateUpCmd     `cmd:"" help:"Create the tables or upgrade them to the latest version."`
+	Status migrateStatusCmd `cmd:"" help:"Show the applied migrations and check for schema drift."`
+	Down   migrateDownCmd   `cmd:"" help:"Revert migrations. Fails if that would drop tables that contain events."`
+	Bell   migrateBellCmd   `cmd:"" name:"doorbell" help:"Enable or disable the optional LISTEN/NOTIFY trigger that wakes idle relays (PostgreSQL)."`
+	SQL    migrateSQLCmd    `cmd:"" name:"sql" help:"Print the migration SQL and the INSERT statement that enqueues an event."`
 }
 
 // schema are the options that all of them share.
 type schema struct {
 	selection
-	Dialect string `placeholder:"KIND" help:"Kind of database, if neither --db nor --config tells: postgres, mysql or sqlite."`
-	Payload string `placeholder:"bytea|json" help:"Type of the payload column on PostgreSQL: bytea, the default, takes anything; json is readable in psql. Chosen once: tables that have the other type are an error."`
-	Set     string `enum:",stream,rows,inbox,tasks" default:"" placeholder:"stream|rows|inbox|tasks" help:"Set of tables. stream: the outbox's own tables; rows: what relays keep beside a table of events that you have already; inbox: what a consumer keeps, in its own database, to handle each event once; tasks: work to be done, for package task. Default: what the source needs."`
-	To      int    `placeholder:"VERSION" help:"Stop at this version. Default: the newest, or for down none."`
+	Dialect string `placeholder:"KIND" help:"SQL dialect: postgres, mysql or sqlite. Default: detected from --db or --config."`
+	Payload string `placeholder:"bytea|json" help:"Payload column type on PostgreSQL: bytea (default) accepts any data; json is readable in psql. Must match the existing column, if there is one."`
+	Set     string `enum:",stream,rows,inbox,tasks" default:"" placeholder:"stream|rows|inbox|tasks" help:"Migration set: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database) or tasks (the task queue). Default: the set that the source uses."`
+	To      int    `placeholder:"VERSION" help:"Target version. Default: the latest version, or 0 (no tables) for down."`
 
 	absent int // exit code for a file that is not there; 0: as of any error
 }
 
 func (s *schema) options(a *app) (migrate.Options, error) {
 	if s.To < 0 {
-		return migrate.Options{}, usagef("--to is %d, want a version", s.To)
+		return migrate.Options{}, usagef("--to must not be negative, got %d", s.To)
 	}
 	o := migrate.Options{To: s.To, Set: migrate.Set(s.Set)}
 	switch s.Dialect {
@@ -46,10 +46,10 @@ func (s *schema) options(a *app) (migrate.Options, error) {
 		o.Dialect = outrider.SQLite
 	default:
 		if s.Dialect != "" {
-			return o, usagef("--dialect is %q, want postgres, mysql or sqlite", s.Dialect)
+			return o, usagef("--dialect must be postgres, mysql or sqlite, got %q", s.Dialect)
 		}
 		if s.DB == "" && s.File == "" {
-			return o, usagef("which database? give --db DSN, --config FILE or --dialect")
+			return o, usagef("no database specified: use --db DSN, --config FILE or --dialect")
 		}
 		src, err := s.one(a)
 		if err != nil {
@@ -63,9 +63,9 @@ func (s *schema) options(a *app) (migrate.Options, error) {
 	switch {
 	case s.Payload == "":
 	case s.Payload != "bytea" && s.Payload != "json":
-		return o, usagef("--payload is %q, want bytea or json", s.Payload)
+		return o, usagef("--payload must be bytea or json, got %q", s.Payload)
 	case o.Dialect != outrider.Postgres:
-		return o, usagef("--payload %s is for PostgreSQL; other databases keep any payload as it is", s.Payload)
+		return o, usagef("--payload %s requires PostgreSQL; other databases store any payload unchanged", s.Payload)
 	case s.Payload == "json":
 		o.Payload = outrider.PayloadJSON
 	default:
@@ -87,13 +87,13 @@ func (s *schema) flags() string {
 // which of its columns is what.
 func (s *schema) served(command string) string {
 	if s.Set == string(migrate.Rows) && s.File == "" {
-		return "outrider run -c FILE, with your table described under `table` of its source"
+		return "outrider run -c FILE, with your table's mapping in the source's `table` setting"
 	}
 	if s.Set == string(migrate.Inbox) {
-		return "handle messages through package inbox, or by the INSERT of: outrider migrate sql" + s.flags()
+		return "deduplicate messages with the Go package inbox, or with the INSERT printed by: outrider migrate sql" + s.flags()
 	}
 	if s.Set == string(migrate.Tasks) || s.Tasks {
-		return "add tasks through Outbox.AddTasks, or by the INSERT of: outrider migrate sql" + s.flags() + "; package task does them"
+		return "add tasks with Outbox.AddTasks, or with the INSERT printed by: outrider migrate sql" + s.flags() + "; run them with the Go package task"
 	}
 	return command
 }
@@ -104,7 +104,7 @@ func (s *schema) existing(a *app, f func(src config.Source, o migrate.Options, d
 	return s.open(a, daemon.LookDB, func(src config.Source, o migrate.Options, db migrateDB) error {
 		if src.SQLite != nil {
 			if _, err := os.Stat(string(src.SQLite.Path)); err != nil {
-				return &ended{outrider.WithHint(err, "outrider migrate up"+s.flags()+" makes it"), s.absent}
+				return &ended{outrider.WithHint(err, "create the database: outrider migrate up"+s.flags()), s.absent}
 			}
 		}
 		return f(src, o, db)
@@ -127,7 +127,7 @@ func (s *schema) open(a *app, by func(config.Source) (*sql.DB, outrider.Dialect,
 	}
 	defer db.Close() // what was asked for is done
 	if s.Dialect != "" && o.Dialect != dialect {
-		return usagef("--dialect %s, but the database is %s", s.Dialect, dialect)
+		return usagef("--dialect %s does not match the database, which is %s", s.Dialect, dialect)
 	}
 	return daemon.Explain(f(src, o, db))
 }
@@ -177,14 +177,14 @@ func (c *migrateUpCmd) Run(a *app) error {
 			next = "outrider run -c " + quote(c.File)
 		}
 		return a.print(viewSteps(steps), func(w io.Writer) {
-			writeSteps(w, "applied", steps, "nothing to do: the tables are there")
+			writeSteps(w, "applied", steps, "nothing to do: no migrations to apply")
 		}, c.served(next))
 	})
 }
 
 type migrateDownCmd struct {
 	schema
-	Force bool `help:"Remove them though they hold events."`
+	Force bool `help:"Drop the tables even if they contain events."`
 }
 
 func (c *migrateDownCmd) Run(a *app) error {
@@ -204,7 +204,7 @@ func (c *migrateDownCmd) Run(a *app) error {
 				return err
 			}
 			if s.Version > 0 {
-				none = fmt.Sprintf("nothing to do: the tables are at version %d already", s.Version)
+				none = fmt.Sprintf("nothing to do: the tables are already at version %d", s.Version)
 			}
 		}
 		return a.print(viewSteps(steps), func(w io.Writer) {
@@ -218,8 +218,7 @@ type migrateStatusCmd struct {
 }
 
 func (*migrateStatusCmd) Help() string {
-	return "Exits with 0 if a relay of this version can work with the tables, 3 if migrate up is to be run first, since they are missing or older, " +
-		"and 4 if they are newer or were changed by something else. 1 is for errors, such as a database that is away."
+	return "Exit status: 0 if this version of the relay can use the tables; 3 if they are missing or too old (run migrate up); 4 if they are too new or were modified outside migrations; 1 for other errors, such as an unreachable database."
 }
 
 // The exit codes of migrate status alone.
@@ -281,9 +280,9 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 	case s.Version == 0:
 		fmt.Fprintln(w, "there is no outbox in this database")
 	case s.Version == s.Newest:
-		fmt.Fprintf(w, "version %d, the newest\n", s.Version)
+		fmt.Fprintf(w, "version %d (latest)\n", s.Version)
 	default:
-		fmt.Fprintf(w, "version %d; this program knows %d\n", s.Version, s.Newest)
+		fmt.Fprintf(w, "version %d; the latest version in this build is %d\n", s.Version, s.Newest)
 	}
 	for _, x := range s.Steps {
 		when := "not applied"
@@ -293,13 +292,13 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 		fmt.Fprintf(w, "%04d %s: %s\n", x.Version, x.Name, when)
 	}
 	for _, d := range s.Drift {
-		fmt.Fprintf(w, "changed since: %s\n", d)
+		fmt.Fprintf(w, "schema drift: %s\n", d)
 	}
 	switch {
 	case wrong == nil && len(s.Drift) > 0:
-		fmt.Fprintln(w, "none of that does harm")
+		fmt.Fprintln(w, "these changes are compatible with the relay")
 	case errors.Is(wrong, migrate.ErrNewer), errors.Is(wrong, migrate.ErrDrift):
-		fmt.Fprintf(w, "no relay of this version starts: %v\n", wrong)
+		fmt.Fprintf(w, "this version of the relay cannot start: %v\n", wrong)
 	}
 }
 
@@ -309,7 +308,10 @@ type migrateSQLCmd struct {
 }
 
 func (c *migrateSQLCmd) Help() string {
-	return "For people who apply statements with a tool of their own: run them in one transaction, or on MySQL, which has none for tables, again if they were interrupted. No connection is made."
+	return "Use this command to apply the schema with your own migration tool. " +
+		"It does not connect to the database. " +
+		"Run the statements in one transaction. " +
+		"On MySQL, where DDL is not transactional, run them again if they are interrupted."
 }
 
 func (c *migrateSQLCmd) Run(a *app) error {
@@ -352,16 +354,16 @@ func (c *migrateSQLCmd) Run(a *app) error {
 
 type migrateBellCmd struct {
 	schema
-	State string `arg:"" optional:"" help:"on makes it, off removes it. Left out: tells whether it is there."`
+	State string `arg:"" optional:"" help:"on creates the trigger; off drops it. Omit to show the current state."`
 }
 
 func (c *migrateBellCmd) Run(a *app) error {
 	if c.State != "" && c.State != "on" && c.State != "off" {
-		return usagef("the doorbell is to be %q, want on or off", c.State)
+		return usagef("the doorbell state must be on or off, got %q", c.State)
 	}
 	return c.existing(a, func(src config.Source, _ migrate.Options, db migrateDB) error {
 		if src.Postgres == nil {
-			return usagef("the doorbell is for PostgreSQL; other databases have no notifications")
+			return usagef("the doorbell uses LISTEN/NOTIFY and requires PostgreSQL")
 		}
 		if c.State == "" {
 			return c.tell(a, db)
@@ -370,7 +372,7 @@ func (c *migrateBellCmd) Run(a *app) error {
 			return err
 		}
 		if c.State == "off" {
-			return c.say(a, "off", "", "relays poll; take `doorbell: true` out of their source's settings")
+			return c.say(a, "off", "", "remove `doorbell: true` from the source's configuration; relays now poll for events")
 		}
 		prepares, err := migrate.Prepares(a.ctx, db)
 		if err != nil {
@@ -378,9 +380,9 @@ func (c *migrateBellCmd) Run(a *app) error {
 		}
 		warning := ""
 		if prepares {
-			warning = "this server lets transactions be prepared (two-phase commit): with an event in them they fail at PREPARE TRANSACTION while a relay sleeps, so applications that do so need the doorbell off"
+			warning = "this server allows prepared transactions (two-phase commit); PREPARE TRANSACTION fails if the transaction enqueues an event while a relay is idle, so turn the doorbell off if your application uses it"
 		}
-		return c.say(a, "on", warning, "relays use it with `doorbell: true` in their source's settings")
+		return c.say(a, "on", warning, "set `doorbell: true` in the source's configuration")
 	})
 }
 

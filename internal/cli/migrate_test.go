@@ -26,9 +26,9 @@ func TestMigrateStatusCodes(t *testing.T) {
 			}
 		}
 	}
-	status("no file", "hint: outrider migrate up --db "+dsn+" makes it", exitMigrate)
+	status("no file", "hint: create the database: outrider migrate up --db "+dsn, exitMigrate)
 	mustRun(t, "migrate", "up", "--db", dsn)
-	status("current", "version 2, the newest", exitOK)
+	status("current", "version 2 (latest)", exitOK)
 	db, err := sql.Open("sqlite", file)
 	if err != nil {
 		t.Fatal(err)
@@ -41,11 +41,11 @@ func TestMigrateStatusCodes(t *testing.T) {
 		}
 	}
 	exec("create index extra on outbox_events (event_type)")
-	status("added", "none of that does harm", exitOK)
+	status("added", "compatible with the relay", exitOK)
 	exec("drop index outbox_events_key_idx")
-	status("dropped", "no relay of this version starts: the outbox's schema was changed by something else: index outbox_events_key_idx is missing", exitDrift)
+	status("dropped", "the relay cannot start: the outbox's schema was changed outside of its migrations: index outbox_events_key_idx is missing", exitDrift)
 	exec("update outbox_migrations set version = version + 7")
-	status("newer", "no relay of this version starts: the outbox's schema is newer than this program", exitDrift)
+	status("newer", "the relay cannot start: the outbox's schema is newer than this program", exitDrift)
 	exec("drop table outbox_migrations")
 	for _, table := range []string{"journal", "held_keys", "exceptions", "relays", "leases", "source", "events"} {
 		exec("drop table outbox_" + table)
@@ -65,10 +65,10 @@ func TestMigratePayload(t *testing.T) {
 			mustRun(t, append(up, "--payload", made)...)
 			mustRun(t, "migrate", "status", "--db", dsn)
 			got := call(t, nil, append(up, "--payload", other)...)
-			if !strings.Contains(got, "outbox_events.payload is of type "+made+", and "+other+" was asked for") || !strings.Contains(got, "--- exit 1") {
+			if !strings.Contains(got, "outbox_events.payload is of type "+made+", but "+other+" was requested") || !strings.Contains(got, "--- exit 1") {
 				t.Error(got)
 			}
-			if got := call(t, nil, "migrate", "status", "--db", dsn, "--payload", other); !strings.Contains(got, "and "+other+" was asked for") || !strings.Contains(got, "--- exit 4") {
+			if got := call(t, nil, "migrate", "status", "--db", dsn, "--payload", other); !strings.Contains(got, "but "+other+" was requested") || !strings.Contains(got, "--- exit 4") {
 				t.Error(got)
 			}
 		})
@@ -88,7 +88,7 @@ func TestMigrateDoorbell(t *testing.T) {
 		}
 		got = mustRun(t, "migrate", "doorbell", other, "--db", dsn)
 		// The test's server has max_prepared_transactions.
-		if warned := strings.Contains(got, "\nwarning: this server lets transactions be prepared"); warned != (other == "on") {
+		if warned := strings.Contains(got, "\nwarning: this server allows prepared transactions"); warned != (other == "on") {
 			t.Errorf("doorbell %s: %s", other, got)
 		}
 	}

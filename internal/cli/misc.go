@@ -60,7 +60,7 @@ func (versionCmd) Run(a *app) error {
 }
 
 type configCmd struct {
-	Validate validateCmd `cmd:"" help:"Tell all that is wrong with a file, and what it says if nothing is."`
+	Validate validateCmd `cmd:"" help:"Report all errors in a configuration file, or summarize it if it is valid."`
 }
 
 type validateCmd struct {
@@ -68,8 +68,9 @@ type validateCmd struct {
 }
 
 func (*validateCmd) Help() string {
-	return "Environment variables and files that it names are read, and it is seen whether those to be written can be. " +
-		"Nothing is connected to: whether databases and destinations are there, and take the log-in, the start of a relay finds out; migrate status -c FILE tells of the tables."
+	return "Also reads the environment variables and files that the configuration refers to, and checks that output files are writable. " +
+		"It does not connect to databases or destinations, so it cannot verify addresses or credentials. " +
+		"To check the tables, run outrider migrate status -c FILE."
 }
 
 type validateView struct {
@@ -121,7 +122,7 @@ func writeRoutes(w io.Writer, routes []routeView) {
 	}
 	all := func(r routeView) bool { return r.Match == "" }
 	if len(routes) > 0 && !slices.ContainsFunc(routes, all) {
-		fmt.Fprintln(w, "  an event that none of these matches is FAILED")
+		fmt.Fprintln(w, "  an event that matches no route is marked FAILED")
 	}
 }
 

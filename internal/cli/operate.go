@@ -16,24 +16,24 @@ import (
 
 // target says which event an operator means.
 type target struct {
-	ID          string `arg:"" optional:"" help:"The event's id, or its row's; one that begins with - stands behind --."`
-	Key         string `placeholder:"KEY" help:"Or the key: its FAILED head is meant. --key=KEY takes one that begins with -."`
-	Destination string `placeholder:"NAME" help:"Only with this destination; else with each where it has FAILED or waits."`
+	ID          string `arg:"" optional:"" help:"Event ID or row ID. Put -- before an ID that starts with a hyphen."`
+	Key         string `placeholder:"KEY" help:"Select the FAILED event that blocks this key, instead of an ID. Use --key=KEY if the key starts with a hyphen."`
+	Destination string `placeholder:"NAME" help:"Apply to this destination only. Default: every destination where the event is FAILED or waiting."`
 }
 
 func (t *target) store() (store.Target, error) {
 	switch {
 	case t.ID == "" && t.Key == "":
-		return store.Target{}, usagef("which event? give its ID or --key KEY, or --all for every FAILED one")
+		return store.Target{}, usagef("no event specified: give an ID, --key KEY, or --all for all FAILED events")
 	case t.ID != "" && t.Key != "":
-		return store.Target{}, usagef("which event? %s and --key %s are two: give the ID or the key", t.ID, quote(t.Key))
+		return store.Target{}, usagef("ID %s and --key %s cannot be used together", t.ID, quote(t.Key))
 	}
 	return store.Target{Destination: t.Destination, ID: t.ID, Key: t.Key}, nil
 }
 
 func (t *target) String() string {
 	if t.Key != "" {
-		return fmt.Sprintf("of key %q", t.Key)
+		return fmt.Sprintf("with key %q", t.Key)
 	}
 	return t.ID
 }
@@ -49,8 +49,9 @@ type retryCmd struct {
 }
 
 func (*retryCmd) Help() string {
-	return "With --all it is for what failed by a mistake that is mended: first without --yes, which tells how many events are meant. " +
-		"They are changed in lots of 500, each in a transaction of its own. If it ends half way, what was done stays done, and the same command goes on with the rest."
+	return "After you fix the cause of many failures, use --all to count the FAILED events, then add --yes to retry them. " +
+		"Events are updated in batches of 500, one transaction per batch. " +
+		"If the command is interrupted, run it again to process the remaining events."
 }
 
 func (c *retryCmd) Run(a *app) error {
@@ -71,8 +72,9 @@ type skipCmd struct {
 }
 
 func (*skipCmd) Help() string {
-	return "What is discarded is not sent any more, ever. --all needs --class or --destination beside it; " +
-		"without --yes it tells how many events are meant. Those that wait for their next attempt are not among them."
+	return "Skipping is permanent: a discarded event is never sent again. " +
+		"--all requires --class or --destination, and selects only FAILED events, not those waiting for a retry. " +
+		"Without --yes, --all only counts the events."
 }
 
 func (c *skipCmd) Run(a *app) error {
@@ -80,7 +82,7 @@ func (c *skipCmd) Run(a *app) error {
 		return err
 	}
 	if c.All && c.Class == "" && c.Destination == "" {
-		return usagef("skip --all discards for good: say which by --class or --destination")
+		return usagef("skip --all discards events permanently and requires --class or --destination")
 	}
 	if c.All {
 		return (&bulk{wide: &c.wide, target: &c.target, selection: &c.selection, deed: skipAll}).run(a)
@@ -101,12 +103,12 @@ func sender(ctx context.Context, o store.Operator, what string) string {
 		s, err := i.Status(ctx)
 		switch {
 		case err == nil && s.Workers:
-			return "the next worker that is free does " + what
+			return "the next available worker will run " + what
 		case err == nil && alive(s) == 0:
-			return "no relay is running, and the next that does sends " + what
+			return "no relay is running, start one to send " + what
 		}
 	}
-	return "a relay sends " + what
+	return "a relay will send " + what
 }
 
 // discarded is what skip says. An event without a key held none back.
@@ -118,7 +120,7 @@ func discarded(ctx context.Context, o store.Operator, t *target) string {
 			return "discarded"
 		}
 	}
-	return "discarded; the key goes on"
+	return "discarded; the key is unblocked"
 }
 
 func operate(a *app, s *selection, t *target, timeout time.Duration, do func(store.Operator, context.Context, store.Target) (int, error), done func(context.Context, store.Operator, *target) string) error {
@@ -153,7 +155,7 @@ func notOperated(ctx context.Context, o store.Operator, s *selection, t *target,
 		return err
 	}
 	if t.Key != "" {
-		return outrider.WithHint(fmt.Errorf("no FAILED %s holds key %q back", s.noun(), t.Key), "outrider list"+option("key", t.Key)+s.flags())
+		return outrider.WithHint(fmt.Errorf("no FAILED %s blocks key %q", s.noun(), t.Key), "outrider list"+option("key", t.Key)+s.flags())
 	}
 	events, err := i.Show(ctx, t.ID)
 	if err != nil {
@@ -164,7 +166,7 @@ func notOperated(ctx context.Context, o store.Operator, s *selection, t *target,
 	}
 	var states []string
 	var first store.Entry // that which needs somebody most
-	hint := "a " + s.processor() + " has to run once before there is anything to decide: outrider status" + s.flags()
+	hint := "start a " + s.processor() + " first, then check: outrider status" + s.flags()
 	for _, d := range events {
 		for _, e := range m.mark(d.Entries, &d.Record) {
 			if t.Destination != "" && t.Destination != e.Destination {
@@ -177,7 +179,7 @@ func notOperated(ctx context.Context, o store.Operator, s *selection, t *target,
 		}
 	}
 	if states == nil {
-		states = []string{"no destination is known yet"}
+		states = []string{"no destinations are registered yet"}
 	}
 	return outrider.WithHint(fmt.Errorf("%s %s is neither FAILED nor waiting for its next attempt (%s)", s.noun(), t.ID, strings.Join(states, "; ")), hint)
 }
@@ -203,32 +205,32 @@ func over(e store.Entry) int {
 func instead(e store.Entry, s *selection) string {
 	switch {
 	case e.State == store.Excluded && e.Reason == notMatched:
-		return "the destination's match does not want it; an event that is inserted after the match was changed is sent"
+		return "the event does not satisfy the destination's match setting; to send it, change match and enqueue it again"
 	case e.State == store.Excluded:
-		return "it is older than the destination; to send it, insert it again as a new event"
+		return "the event was written before the destination started; to send it, enqueue it as a new event"
 	case e.State == store.Published:
-		return s.choose("it is done; to send it once more, insert it again as a new event",
-			"it is done; to have it done once more, insert it again as a new task")
+		return s.choose("the event is already published; to send it again, enqueue it as a new event",
+			"the task is already complete; to run it again, add it as a new task")
 	case e.State == store.Discarded:
-		return s.choose("it was skipped before, which is final; to send it after all, insert it again as a new event",
-			"it was skipped before, which is final; to have it done after all, insert it again as a new task")
+		return s.choose("the event was already skipped, which is permanent; to send it, enqueue it as a new event",
+			"the task was already skipped, which is permanent; to run it, add it as a new task")
 	case e.State == store.InHand:
 		return "a " + s.processor() + " has claimed it; repeat the command when the attempt has ended, or start a " + s.processor() + " if none is running: outrider status" + s.flags()
 	case e.State == store.Scheduled:
-		return s.choose("it is sent when it is due; an event that has not come to its turn cannot be skipped",
-			"it is done when it is due; a task that has not come to its turn cannot be skipped")
+		return s.choose("the event will be sent at its scheduled time and cannot be retried or skipped before then",
+			"the task will run at its scheduled time and cannot be retried or skipped before then")
 	case e.BlockedBy() != "":
-		return "decide about the event that holds it back: outrider show " + quote(e.BlockedBy()) + s.flags()
+		return "retry or skip the event that blocks it: outrider show " + quote(e.BlockedBy()) + s.flags()
 	default:
-		return s.choose("it is sent as soon as its turn comes, if a relay runs: outrider status",
-			"it is done as soon as its turn comes, if a worker runs: outrider status") + s.flags()
+		return s.choose("the event is queued for delivery; check that a relay is running: outrider status",
+			"the task is queued; check that a worker is running: outrider status") + s.flags()
 	}
 }
 
 func noEvent(id string, s *selection) error {
-	return outrider.WithHint(fmt.Errorf("there is no %s %q", s.noun(), id),
-		s.choose("give the id of an event or the number of its row; outrider list",
-			"give the id of a task or the number of its row; outrider list")+s.flags()+" shows both")
+	return outrider.WithHint(fmt.Errorf("%s %q not found", s.noun(), id),
+		s.choose("use an event ID or a row ID; outrider list",
+			"use a task ID or a row ID; outrider list")+s.flags()+" shows both")
 }
 
 // checkDestination finds out whether a destination is known; "" is.
@@ -252,30 +254,32 @@ func knownDestination(name string, known []string) error {
 		return nil
 	}
 	slices.Sort(known)
-	hint := "there are " + strings.Join(known, ", ")
+	hint := "registered destinations: " + strings.Join(known, ", ")
 	if len(known) == 1 {
-		hint = "there is " + known[0]
+		hint = "registered destination: " + known[0]
 	}
 	switch near := config.Nearest(name, known); {
 	case len(known) == 0:
-		hint = "none is known yet: a relay has to run once"
+		hint = "no destinations are registered yet; start a relay first"
 	case near != "":
 		hint = "did you mean " + near + "? " + hint
 	}
-	return outrider.WithHint(fmt.Errorf("there is no destination %q in this database", name), hint)
+	return outrider.WithHint(fmt.Errorf("destination %q not found in this database", name), hint)
 }
 
 type retireCmd struct {
 	selection
-	Destination string `arg:"" help:"Its name, as in status."`
-	DryRun      bool   `help:"Only say what would be given up."`
-	Yes         bool   `help:"Give up its events that are pending or FAILED."`
+	Destination string `arg:"" help:"Destination name, as shown by status."`
+	DryRun      bool   `help:"Report the events that would be abandoned, without changing anything."`
+	Yes         bool   `help:"Retire the destination even if it has undelivered or FAILED events."`
 }
 
 func (*retireCmd) Help() string {
-	return "Take the destination out of the relays' configuration first: one that is served is refused. " +
-		"What is kept of it is removed, so that it holds back no clean-up; the events stay. If a relay names it again later, it begins anew, " +
-		"its sequences too: take another name then if consumers remember sequences."
+	return "Deletes the destination's position, delivery state and journal, so that it no longer prevents cleanup. " +
+		"The events are not deleted. " +
+		"First remove the destination from every relay's configuration: the command fails while a relay serves it.\n\n" +
+		"If you reuse the name, it is a new destination and its sequence numbers restart. " +
+		"Use a different name if consumers track sequence numbers."
 }
 
 type retireView struct {
@@ -292,8 +296,8 @@ func (c *retireCmd) Run(a *app) error {
 			return c.explain(a, r, err)
 		}
 		if given := c.given(report); given != "" && !c.Yes && !c.DryRun {
-			return outrider.WithHint(fmt.Errorf("destination %s has %s, which would be given up", c.Destination, given),
-				"outrider retire "+quote(c.Destination)+c.flags()+" --yes, or look at them: outrider list --destination "+quote(c.Destination)+c.flags())
+			return outrider.WithHint(fmt.Errorf("retiring destination %s would abandon its %s", c.Destination, given),
+				"outrider retire "+quote(c.Destination)+c.flags()+" --yes, or list them first: outrider list --destination "+quote(c.Destination)+c.flags())
 		}
 		if !c.DryRun {
 			if report, err = r.Retire(a.ctx, c.Destination, false); err != nil {
@@ -321,7 +325,7 @@ func (c *retireCmd) explain(a *app, r store.Retirer, err error) error {
 func (c *retireCmd) given(r store.RetireReport) string {
 	var parts []string
 	if r.Pending.N > 0 {
-		parts = append(parts, count(r.Pending)+" not delivered yet")
+		parts = append(parts, count(r.Pending)+" undelivered")
 	}
 	if r.Failed.N > 0 {
 		parts = append(parts, count(r.Failed)+" FAILED")
@@ -336,13 +340,13 @@ func (c *retireCmd) write(w io.Writer, r store.RetireReport) {
 	given := c.given(r)
 	switch {
 	case c.DryRun && given != "":
-		fmt.Fprintf(w, "%s would be given up with its %s\n", c.Destination, given)
+		fmt.Fprintf(w, "%s would be retired, abandoning its %s\n", c.Destination, given)
 	case c.DryRun:
-		fmt.Fprintf(w, "%s would be retired; no event is given up\n", c.Destination)
+		fmt.Fprintf(w, "%s would be retired; it has no undelivered events\n", c.Destination)
 	case given != "":
-		fmt.Fprintf(w, "%s is retired, and given up with it are its %s\n", c.Destination, given)
+		fmt.Fprintf(w, "%s was retired, abandoning its %s\n", c.Destination, given)
 	default:
-		fmt.Fprintf(w, "%s is retired; no event was given up, but where it stood and its journal are gone: under this name it would begin anew\n", c.Destination)
+		fmt.Fprintf(w, "%s was retired with no undelivered events; its position and journal were deleted, so reusing the name creates a new destination\n", c.Destination)
 	}
 	if c.DryRun {
 		fmt.Fprintln(w, "dry run: nothing was changed")
@@ -362,8 +366,8 @@ func (c *retireCmd) next(r store.RetireReport) string {
 
 type rebaseCmd struct {
 	selection
-	DryRun bool `help:"Only say what would be done."`
-	Force  bool `help:"Do it though the positions belong to this cluster and nothing needs it."`
+	DryRun bool `help:"Report the pending events, without changing anything."`
+	Force  bool `help:"Rebase even if the stored positions are valid for this cluster."`
 }
 
 type rebaseView struct {
@@ -383,8 +387,8 @@ func (c *rebaseCmd) Run(a *app) error {
 			return err
 		}
 		if !needed && !c.DryRun && !c.Force {
-			return outrider.WithHint(errors.New("nothing needs a rebase: the positions belong to this cluster, as it is"),
-				"outrider status"+c.flags()+" tells how things stand; a rebase all the same, with all relays stopped: outrider rebase --force"+c.flags())
+			return outrider.WithHint(errors.New("no rebase is needed: the stored positions are valid for this cluster"),
+				"outrider status"+c.flags()+" shows the current state; to rebase anyway, stop all relays and run: outrider rebase --force"+c.flags())
 		}
 		report, err := r.Rebase(a.ctx, c.DryRun)
 		if err != nil {
@@ -413,9 +417,9 @@ func (c *rebaseCmd) needed(a *app, r store.Rebaser) (bool, error) {
 
 func writeRebase(w io.Writer, v rebaseView) {
 	if v.From == v.To {
-		fmt.Fprintf(w, "the position belongs to this cluster (%s)\n", v.To)
+		fmt.Fprintf(w, "the stored positions belong to this cluster (%s)\n", v.To)
 	} else {
-		fmt.Fprintf(w, "the position belongs to cluster %s, this is %s\n", v.From, v.To)
+		fmt.Fprintf(w, "the stored positions belong to cluster %s; this is cluster %s\n", v.From, v.To)
 	}
 	names := make([]string, 0, len(v.Pending))
 	for name := range v.Pending {
@@ -427,13 +431,13 @@ func writeRebase(w io.Writer, v rebaseView) {
 	}
 	switch {
 	case v.Changed:
-		fmt.Fprintln(w, "rebased: relays go on from here")
+		fmt.Fprintln(w, "rebase complete: relays can be started")
 	case v.DryRun && !v.Needed:
-		fmt.Fprintln(w, "dry run: nothing was changed, and nothing needs a rebase")
+		fmt.Fprintln(w, "dry run: nothing was changed, and no rebase is needed")
 	case v.DryRun:
 		fmt.Fprintln(w, "dry run: nothing was changed")
 	default:
-		fmt.Fprintln(w, "nothing was to be changed")
+		fmt.Fprintln(w, "no changes were needed")
 	}
 }
 

@@ -54,7 +54,7 @@ destinations:
 - {name: lines, log: {}, from: earliest}
 - {name: orders, nats: {urls: [%q]}, to: shop.order, from: earliest}
 `, path, url)))
-	p.wait(t, "counts as down.*(destination=lines)")
+	p.wait(t, "destination unavailable.*(destination=lines)")
 	judge(t, consumeNATS(t, stream, count), count)
 	p.signal(t, syscall.SIGTERM)
 	if code := p.end(t); code != exitOK {

@@ -299,7 +299,7 @@ destinations:
 	// Twice, as timeout(1) does: to the process and to its group.
 	p.signal(t, syscall.SIGTERM)
 	p.signal(t, syscall.SIGTERM)
-	if code := p.end(t); code != 0 || strings.Contains(p.said(), "cutting off") {
+	if code := p.end(t); code != 0 || strings.Contains(p.said(), "canceling in-flight") {
 		t.Errorf("exit %d after SIGTERM:\n%s", code, p.said())
 	}
 }
@@ -481,7 +481,7 @@ destinations:
 	}
 	p.signal(t, syscall.SIGTERM)
 	p.wait(t, "msg=(\"stopping)")
-	p.signalUntil(t, syscall.SIGTERM, "cutting off")
+	p.signalUntil(t, syscall.SIGTERM, "canceling in-flight")
 	// By itself, within the hour of the soft limit; killed it would be -1.
 	if code := p.end(t); code != exitOK && code != exitFailed {
 		t.Errorf("exit %d:\n%s", code, p.said())

@@ -122,7 +122,7 @@ func TestRights(t *testing.T) {
 	owner, app, operator := r.as("owner"), r.as("app"), r.as("operator")
 
 	r.exec(t, "grant connect on database "+r.name+" to "+r.roles[0])
-	r.refused(t, []string{"no schema has been selected to create in", "hint: the search_path names no schema that the role may use: grant usage, create on schema public to"}, "migrate", "up", "--db", owner)
+	r.refused(t, []string{"no schema has been selected to create in", "hint: the role cannot use any schema in the search_path: grant usage, create on schema public to"}, "migrate", "up", "--db", owner)
 	r.exec(t, "grant usage on schema public to "+r.roles[0])
 	r.refused(t, []string{"permission denied for schema public", "hint: grant usage, create on schema public to"}, "migrate", "up", "--db", owner)
 	r.grant(t, ownerBlock)
@@ -246,7 +246,7 @@ sources: [{name: shop, postgres: {dsn: %q, doorbell: true}}]
 destinations: [{name: orders, log: {}}]
 `, r.as("relay")))
 	r.exec(t, "grant connect on database "+r.name+" to "+relay)
-	r.refused(t, []string{"there is one in schema public, on which it lacks USAGE", "hint: grant usage on schema public to " + relay + "; "}, "run", "-c", conf)
+	r.refused(t, []string{"it lacks USAGE on schema public", "hint: grant usage on schema public to " + relay + "; "}, "run", "-c", conf)
 	r.grant(t, relayBlock, bellBlock)
 	form := regexp.MustCompile(`(?s)grant (.*?)\s+on (.*?)\s+to `)
 	tried := 0
@@ -263,7 +263,7 @@ destinations: [{name: orders, log: {}}]
 				tried++
 				r.exec(t, fmt.Sprintf("revoke %s on %s from %s", privilege, object, relay))
 				grant := fmt.Sprintf("grant %s on %s to %s", privilege, object, relay)
-				r.refused(t, []string{"lacks rights: " + strings.ToUpper(privilege) + " on " + object + "\n", "hint: " + grant + "; "}, "run", "-c", conf)
+				r.refused(t, []string{"lacks privileges: " + strings.ToUpper(privilege) + " on " + object + "\n", "hint: " + grant + "; "}, "run", "-c", conf)
 				r.exec(t, grant)
 			}
 		}

@@ -16,24 +16,25 @@ import (
 )
 
 type routeCmd struct {
-	Test routeTestCmd `cmd:"" help:"Tell where an event would go by a configuration file."`
+	Test routeTestCmd `cmd:"" help:"Show where each destination would send an event."`
 }
 
 type routeTestCmd struct {
 	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" required:"" placeholder:"FILE" help:"The configuration file."`
 	Source string `placeholder:"NAME" help:"Only the destinations of this source."`
-	ID     string `arg:"" optional:"" help:"The id of an event, or of its row, to be looked up in the source's database. Left out: the event that the flags describe."`
+	ID     string `arg:"" optional:"" help:"Event ID or row ID to read from the source's database. Omit to describe an event with flags."`
 
-	AggregateType string            `placeholder:"TYPE" help:"Of the event, such as order."`
-	AggregateID   string            `name:"aggregate-id" placeholder:"ID" help:"Of the event, such as 42."`
-	Type          string            `placeholder:"TYPE" help:"Of the event, such as OrderPlaced."`
-	Key           string            `placeholder:"KEY" help:"Of the event. Default: its aggregate id."`
-	ContentType   string            `default:"application/json" placeholder:"TYPE" help:"Of the event."`
-	Header        map[string]string `placeholder:"NAME=VALUE" help:"A header of the event; may be given several times."`
+	AggregateType string            `placeholder:"TYPE" help:"Aggregate type, such as order."`
+	AggregateID   string            `name:"aggregate-id" placeholder:"ID" help:"Aggregate ID, such as 42."`
+	Type          string            `placeholder:"TYPE" help:"Event type, such as OrderPlaced."`
+	Key           string            `placeholder:"KEY" help:"Ordering key. Default: the aggregate ID."`
+	ContentType   string            `default:"application/json" placeholder:"TYPE" help:"Content type of the payload."`
+	Header        map[string]string `placeholder:"NAME=VALUE" help:"Event header. Can be repeated."`
 }
 
 func (*routeTestCmd) Help() string {
-	return "Nothing is sent, and no destination is asked whether the place is there. It ends with code 1 if the event would be FAILED at one of them, as none of its routes matches or its place cannot be made."
+	return "Sends nothing and does not check that the targets exist. " +
+		"Exits with status 1 if a destination would mark the event FAILED, because no route matches or the target template cannot be expanded."
 }
 
 type routedView struct {
@@ -100,9 +101,9 @@ func (c *routeTestCmd) event() (*outrider.Record, error) {
 	described := c.AggregateType+c.AggregateID+c.Type+c.Key != "" || len(c.Header) > 0
 	switch {
 	case c.ID == "" && !described:
-		return nil, usagef("which event? give its ID, or describe one by --aggregate-type, --type and such")
+		return nil, usagef("no event specified: give an ID, or describe an event with flags such as --aggregate-type and --type")
 	case c.ID != "" && described:
-		return nil, usagef("an event is looked up by its ID, or described by flags: leave one of them out")
+		return nil, usagef("an ID cannot be used with flags that describe an event")
 	}
 	key := cmp.Or(c.Key, c.AggregateID)
 	return &outrider.Record{Event: outrider.Event{AggregateType: c.AggregateType, AggregateID: c.AggregateID, Type: c.Type,
@@ -122,7 +123,7 @@ func find(a *app, src config.Source, id string, s *selection) (*outrider.Record,
 		case len(events) == 0:
 			return noEvent(id, s)
 		case events[0].Gone:
-			return errors.New("the event's row is gone, and with it what its place is made of")
+			return errors.New("cannot route the event: its row was deleted; describe the event with flags instead")
 		}
 		rec = &events[0].Record
 		return nil
@@ -153,9 +154,9 @@ func routed(d config.Destination, rec *outrider.Record) routedView {
 func (v *routedView) text() string {
 	switch {
 	case v.Reason != "":
-		return "be FAILED as no_target: " + line(v.Reason, 200)
+		return "be marked FAILED with class no_target: " + line(v.Reason, 200)
 	case v.Result == notMatched:
-		return "be passed over: it is not matched"
+		return "be excluded: not matched"
 	case v.To == "":
 		return "be written"
 	}

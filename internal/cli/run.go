@@ -17,17 +17,18 @@ import (
 )
 
 type runCmd struct {
-	File string `name:"config" short:"c" env:"OUTRIDER_CONFIG" required:"" placeholder:"FILE" help:"The configuration file; docs/CONFIG.md tells its keys."`
+	File string `name:"config" short:"c" env:"OUTRIDER_CONFIG" required:"" placeholder:"FILE" help:"Configuration file. See docs/reference/configuration.md."`
 
-	Strict bool `name:"strict" help:"End with an error if a destination cannot be used at the start, as a check in a deployment wants it; without, that is a warning, and it is tried again and again."`
+	Strict bool `name:"strict" help:"Exit with an error if a destination is unavailable at startup. By default the relay logs a warning and keeps retrying."`
 
 	// For whoever starts it as a child, so that it does not stay behind.
 	UntilEOF bool `name:"until-eof" hidden:"" help:"Stop at the end of standard input."`
 }
 
 func (c *runCmd) Help() string {
-	return "SIGTERM, SIGHUP or Ctrl-C stops softly: nothing new is taken, what was begun may end within relay.soft_timeout. " +
-		"A second signal cuts at once. Events are lost by neither."
+	return "SIGTERM, SIGHUP or Ctrl-C starts a graceful shutdown: the relay stops claiming events and waits up to relay.soft_timeout for in-flight deliveries. " +
+		"A second signal cancels them immediately. " +
+		"No events are lost in either case."
 }
 
 func (c *runCmd) Run(a *app) error {
@@ -91,10 +92,10 @@ func (a *app) relay(cfg *config.Config, strict bool, next string) error {
 				switch {
 				case first.IsZero():
 					first = time.Now()
-					log.Info("stopping; a second signal cuts off what is under way", "signal", s.String())
+					log.Info("stopping; send a second signal to cancel in-flight deliveries", "signal", s.String())
 					stop()
 				case time.Since(first) >= oneSignal:
-					log.Warn("cutting off", "signal", s.String())
+					log.Warn("canceling in-flight deliveries", "signal", s.String())
 					close(cut)
 					return
 				}
@@ -122,17 +123,18 @@ func (a *app) relay(cfg *config.Config, strict bool, next string) error {
 }
 
 type devCmd struct {
-	DB string `name:"db" env:"OUTRIDER_DB" required:"" placeholder:"DSN" help:"The database: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
-	To string `name:"to" required:"" placeholder:"URL" help:"Where events go: kafka://host:9092/topic, amqp://host:5672/exchange/routing-key, nats://host:4222/subject, redis://host:6379/stream, https://host/path, log: (standard output) or log:FILE. Places may have fields of the event, as in {aggregate_type}-events; but for streams of Redis they have to exist there, a subject in some stream."`
+	DB string `name:"db" env:"OUTRIDER_DB" required:"" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
+	To string `name:"to" required:"" placeholder:"URL" help:"Destination: kafka://host:9092/topic, amqp://host:5672/exchange/routing-key, nats://host:4222/subject, redis://host:6379/stream, https://host/path, log: (standard output) or log:FILE. The target can contain event fields, as in {aggregate_type}-events. Topics, exchanges and NATS streams must already exist; Redis streams are created."`
 }
 
 func (c *devCmd) Help() string {
-	return "Makes the tables if the database has none, then sends every event in it, oldest first, and each new one as it is committed, until Ctrl-C. " +
-		"Where it stopped it goes on the next time, under the destination name dev, also if --to is another place then: " +
-		"it says so, and outrider retire dev lets it begin with the first event again. " +
-		"If the database or the destination cannot be reached at the start it ends with an error, where run would wait for the destination. " +
-		"Its messages go to standard error; with --to log: the events go to standard output, a line of JSON each.\n\n" +
-		"For instance: outrider dev --db sqlite:shop.db --to log:"
+	return "Creates the outbox tables if they are missing, then delivers existing and new events until you press Ctrl-C. " +
+		"Exits with an error if the database or the destination is unreachable at startup.\n\n" +
+		"Progress is stored under the destination name dev, so the next run resumes from there, even with a different --to. " +
+		"To start again from the first event on PostgreSQL or SQLite, run outrider retire dev.\n\n" +
+		"Logs go to standard error. " +
+		"With --to log: each event is written to standard output as one line of JSON.\n\n" +
+		"Example: outrider dev --db sqlite:shop.db --to log:"
 }
 
 func (c *devCmd) Run(a *app) error {
@@ -165,7 +167,7 @@ func (c *devCmd) prepare(a *app, src config.Source) error {
 	if !errors.Is(err, migrate.ErrMissing) {
 		return daemon.Explain(err)
 	}
-	a.say("%s has no outbox yet: making its tables (outrider migrate sql --dialect %s shows them)",
+	a.say("%s has no outbox yet: creating the tables (to see the SQL: outrider migrate sql --dialect %s)",
 		config.RedactDSN(c.DB), dialect)
 	_, err = migrate.Up(a.ctx, db, o)
 	return daemon.Explain(err)
@@ -187,11 +189,11 @@ func (c *devCmd) tellBefore(a *app, cfg *config.Config, s *selection) error {
 			}
 			anew := ""
 			if _, ok := i.(store.Retirer); ok { // rows that carry their state say for good what was sent
-				anew = "; to send every event again, stop and: outrider retire " + d.Name + s.flags()
+				anew = "; to resend all events, stop this command and run: outrider retire " + d.Name + s.flags()
 			}
-			a.say("going on where an earlier run stopped, wherever --to leads now%s", anew)
+			a.say("resuming from the previous run, even if --to has changed%s", anew)
 			if d.Failed.N > 0 {
-				a.say("earlier runs left FAILED events: %s. They are not sent again by themselves, wherever --to leads now, and hold back their keys; see: outrider list --state failed%s", count(d.Failed), s.flags())
+				a.say("FAILED events from previous runs: %s. They block their keys until you retry or skip them, even if --to has changed; see: outrider list --state failed%s", count(d.Failed), s.flags())
 			}
 		}
 		return nil

@@ -46,7 +46,7 @@ func (c *statusCmd) Run(a *app) error {
 			forget := func(destination string) string { return "" }
 			if _, can := i.(store.Retirer); can {
 				forget = func(destination string) string {
-					return ", or forget it with: outrider retire " + quote(destination) + a.flags
+					return ", or retire it: outrider retire " + quote(destination) + a.flags
 				}
 			}
 			s.Warnings = append(s.Warnings, c.findings(s, forget, c.named(a, src.Name))...)
@@ -92,14 +92,14 @@ func writeStatus(w io.Writer, s store.Status) {
 		})
 	}
 	if len(rows) == 1 {
-		fmt.Fprintln(w, "no destination is known yet: a relay has to run once")
+		fmt.Fprintln(w, "no destinations are registered yet; start a relay first")
 	} else {
 		table(w, rows...)
 	}
 	for _, r := range s.Relays {
 		seen := "seen " + age(max(1, r.Seen)) + " ago"
 		if r.Gone {
-			seen = "gone, last " + seen
+			seen = "disconnected, last " + seen
 		}
 		fmt.Fprintf(w, "relay %s, %s\n", line(r.Name, 80), seen)
 	}
@@ -129,7 +129,7 @@ func writeTasks(w io.Writer, s store.Status) {
 		})
 	}
 	if len(rows) == 1 {
-		fmt.Fprintln(w, "no worker has looked for tasks yet; outrider list --tasks shows them")
+		fmt.Fprintln(w, "no worker has polled for tasks yet; to list the tasks: outrider list --tasks")
 		return
 	}
 	table(w, rows...)
@@ -176,9 +176,9 @@ func (c *statusCmd) start(known, dev bool) string {
 	case c.File != "":
 		return "outrider run -c " + quote(c.File)
 	case dev:
-		return "outrider dev" + c.flags() + " --to URL, the same as before"
+		return "outrider dev" + c.flags() + " --to URL (use the previous URL)"
 	case known:
-		return "outrider run -c FILE, with the destinations above, or start the program that has the relay in it"
+		return "outrider run -c FILE with these destinations, or start the application that embeds the relay"
 	default:
 		return "outrider dev" + c.flags() + " --to log:"
 	}
@@ -227,18 +227,18 @@ func leftBehind(d store.DestinationStatus) []string {
 		if l.Owner == "" || l.Held() {
 			continue
 		}
-		how := "were given up"
+		how := "lease released"
 		switch {
 		case l.Expires < 0:
-			how = "expired " + age(-l.Expires) + " ago"
+			how = "lease expired " + age(-l.Expires) + " ago"
 		case l.Expires > 0:
-			how = "whose process or connection has ended, are free in " + age(l.Expires) + " at the latest"
+			how = "relay disconnected, lease expires in " + age(l.Expires)
 		}
 		lanes[left{l.Owner, how}] += l.Count
 	}
 	var out []string
 	for l, n := range lanes {
-		out = append(out, fmt.Sprintf("%s of relay %s, %s", plural(n, "lane", "lanes"), line(l.owner, 80), l.how))
+		out = append(out, fmt.Sprintf("%s of relay %s: %s", plural(n, "lane", "lanes"), line(l.owner, 80), l.how))
 	}
 	slices.Sort(out)
 	return out
@@ -273,12 +273,12 @@ func (c *statusCmd) findings(s store.Status, forget func(string) string, named f
 			waiting = append(waiting, count(n)+" to "+d.Name)
 		}
 		if n.N > 0 && !named(d.Name) && alive(s) == 0 {
-			out = append(out, fmt.Sprintf("%s wait to be sent to %s, which %s does not name: a relay with another configuration served it; "+
-				"name it there%s", count(n), d.Name, c.File, forget(d.Name)))
+			out = append(out, fmt.Sprintf("backlog of %s for destination %s, which is not defined in %s; "+
+				"add it to that file%s", count(n), d.Name, c.File, forget(d.Name)))
 		}
 		if held, _ := lanesHeld(d); held == 0 && alive(s) > 0 {
-			out = append(out, fmt.Sprintf("no relay that runs serves destination %s: nothing is sent to it, and what it has not had cannot be cleaned up; "+
-				"name it in a relay's configuration%s", d.Name, forget(d.Name)))
+			out = append(out, fmt.Sprintf("no running relay serves destination %s, so its events are not delivered and cannot be cleaned up; "+
+				"add it to a relay's configuration%s", d.Name, forget(d.Name)))
 		}
 	}
 	if alive(s) == 0 && len(waiting) > 0 {
@@ -286,7 +286,7 @@ func (c *statusCmd) findings(s store.Status, forget func(string) string, named f
 		if !s.NeedsRebase {
 			start = "; start one: " + c.start(true, false)
 		}
-		out = append(out, "no relay is running, and events wait to be sent: "+strings.Join(waiting, ", ")+start)
+		out = append(out, "no relay is running, and events are waiting to be sent: "+strings.Join(waiting, ", ")+start)
 	}
 	return out
 }

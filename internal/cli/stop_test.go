@@ -77,7 +77,7 @@ sources: [{name: shop, sqlite: {path: %q}}]
 destinations: [{name: orders, nats: {urls: ["nats://127.0.0.1:1"]}, to: x}]
 `, path))
 	p := start(t, "run", "--strict", "-c", file)
-	if code := p.end(t); code != exitFailed || !strings.Contains(p.said(), "source shop: destination orders: nats: no server answers") {
+	if code := p.end(t); code != exitFailed || !strings.Contains(p.said(), "source shop: destination orders: nats: cannot connect to any server") {
 		t.Errorf("exit %d:\n%s", code, p.said())
 	}
 	p = start(t, "run", "-c", file)

@@ -15,7 +15,7 @@ import (
 // The commands of operators speak of tasks, too.
 func TestTasks(t *testing.T) {
 	path, db := withTasks(t)
-	if got := mustRun(t, "migrate", "status", "--tasks", "--db", "sqlite:"+path); !strings.Contains(got, "the newest") {
+	if got := mustRun(t, "migrate", "status", "--tasks", "--db", "sqlite:"+path); !strings.Contains(got, "(latest)") {
 		t.Errorf("migrate status says %s", got)
 	}
 	_, err := db.Exec(`insert into outbox_tasks (task_type, payload, status, attempts, error) values

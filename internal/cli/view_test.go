@@ -36,7 +36,7 @@ func (s goneStore) Show(ctx context.Context, id string) ([]store.Detail, error) 
 func TestShowGone(t *testing.T) {
 	cleanEnvironment(t)
 	got := call(t, goneStore{&fakeStore{}}, "show", "17", "--db", db)
-	if !strings.Contains(got, "payload    gone with the row") || strings.Contains(got, "outrider retry") || !strings.Contains(got, "outrider skip 17") {
+	if !strings.Contains(got, "payload    (row deleted)") || strings.Contains(got, "outrider retry") || !strings.Contains(got, "outrider skip 17") {
 		t.Error(got)
 	}
 }
