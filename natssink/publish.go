@@ -85,9 +85,9 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 		}
 		select {
 		case e := <-c.events:
-			c.answered(e)
+			c.answered(e) //nolint:contextcheck // c.ctx is this context
 		case why := <-c.causes:
-			c.found(why)
+			c.found(why) //nolint:contextcheck // c.ctx is this context
 		case <-ctx.Done():
 		case <-timer.C:
 			timer.Reset(c.expire())
