@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -81,8 +82,13 @@ func TestOrderOfNumericIDs(t *testing.T) {
 			{"assigned by the database", id + rest, "(1,'k','','2024-01-02'), (2,'m','','2024-01-01'), (3,'k','','2024-01-02')", "-order"},
 			{"assigned by the application", "id bigint primary key" + rest, "", "order=[created_at]"},
 			{"position in a list", id + rest + ", position int", "(1,'k','',null,2), (2,'k','',null,1)", "-order"},
-			{"contradicted by versions", id + rest + ", version int", "(1,'k','',null,2), (2,'k','',null,1)", "order=[version] -version"},
-			{"contradicted by times", id + rest, inverted, "order=[created_at]"},
+			{"contradicted by versions", id + rest + ", version int", "(1,'k','',null,2), (2,'k','',null,1)", "-order -version"},
+			{"contradicted by unique versions", id + rest + ", version int, unique (aggregate_id, version)", "(1,'k','',null,2), (2,'k','',null,1)", "order=[version] -version"},
+			{"blocks of the application", "id bigint primary key" + rest, inverted, "order=[created_at]"},
+			{"one small inversion", id + rest, invertedRows(1, "09:59:59"), "-order"},
+			{"many small inversions", id + rest, invertedRows(5, "09:59:59"), "-order"},
+			{"one large inversion", id + rest, invertedRows(1, "09:00:00"), "-order"},
+			{"many large inversions", id + rest, invertedRows(5, "09:00:00"), "order=[created_at]"},
 		})
 	}
 	checkMappings(t, "postgres", []mappingCase{
@@ -91,6 +97,91 @@ func TestOrderOfNumericIDs(t *testing.T) {
 		{"cache of another column", "id uuid primary key, seq bigint generated always as identity (cache 20)" + rest, "", "order=[created_at]"},
 		{"overlapping transactions", "id bigserial primary key" + rest + " default now()", inverted, "-order"},
 	})
+}
+
+// invertedRows returns three rows per key. The second has an earlier time than the first.
+func invertedRows(keys int, earlier string) string {
+	var rows []string
+	for key := range keys {
+		for _, at := range []string{"10:00:00", earlier, "10:00:01"} {
+			rows = append(rows, fmt.Sprintf("(%d,'k%d','','2024-01-01 %s')", len(rows)+1, key, at))
+		}
+	}
+	return strings.Join(rows, ", ")
+}
+
+func TestSchemaVersionIsNotTheOrder(t *testing.T) {
+	const (
+		rest    = " primary key, aggregate_id text, event_type text, event_version int, created_at timestamptz default clock_timestamp(), payload text, published_at timestamptz"
+		unique  = ", unique (aggregate_id, event_version)"
+		serial  = "id bigserial" + rest
+		random  = "id uuid default gen_random_uuid()" + rest
+		later   = "now() + interval '1ms'"
+		same    = "now()"
+		byTime  = "order=[created_at]"
+		version = "order=[event_version]"
+	)
+	rows := func(secondType, secondTime string) string {
+		var out []string
+		for key := range 20 {
+			out = append(out, fmt.Sprintf("(default,'k%d','Placed',2,now()), (default,'k%[1]d','%s',1,%s)", key, secondType, secondTime))
+		}
+		return strings.Join(out, ", ")
+	}
+	checkMappings(t, "postgres", []mappingCase{
+		{"serial id", serial, rows("Paid", later), "-order"},
+		{"unique but contradicted by times", serial + unique, rows("Paid", later), "-order"},
+	})
+	checkMappings(t, "postgres", []mappingCase{
+		{"random id", random, rows("Paid", later), byTime},
+		{"constant per type", random, rows("Paid", same), byTime},
+		{"contradicted by times", random, rows("Placed", later), byTime},
+		{"serial column", random + ", seq bigserial", rows("Placed", same), "order=[seq]"},
+		{"varies within a type", random, rows("Placed", same), version},
+		{"fixed life cycle with an index", random + unique, rows("Paid", same), version},
+		{"fixed life cycle with an explicit name", strings.Replace(random, "event_version", "aggregate_version", 1), rows("Paid", same), "order=[aggregate_version]"},
+	})
+}
+
+func TestFailedRowsWithRetryTime(t *testing.T) {
+	const (
+		columns = "id bigserial primary key, payload text, status text default 'PENDING', attempts int, next_attempt_at timestamptz"
+		rows    = "(1,'','SENT',0,null), (2,'','FAILED',1,now() + interval '1h'), (3,'','PENDING',0,null)"
+		dead    = ", (4,'','DEAD',5,now())"
+		want    = "pending=[PENDING,FAILED] failed=DEAD"
+	)
+	checkMappings(t, "postgres", []mappingCase{
+		{"dead row", columns, rows + dead, want},
+		{"more failed than dead rows", columns, rows + dead + ", (5,'','FAILED',2,now())", want},
+		{"dead in a constraint", columns + ", check (status in ('PENDING','SENT','FAILED','DEAD'))", rows, want},
+		{"no final status", columns, rows, "pending=PENDING failed=FAILED"},
+	})
+
+	db, dialect := open(t, "postgres")
+	table := rowstore.Table{Name: "t", ID: "id", Payload: "payload", Unordered: true,
+		Status: &rowstore.Status{Column: "status", Pending: "PENDING", Published: "SENT", Failed: "FAILED"}}
+	for _, x := range []struct {
+		rows                 string
+		proposed, configured bool
+	}{
+		{rows, true, true},
+		{rows + ", (4,'','FAILED',5,null)", true, true},
+		{rows + dead, false, true},
+		{"(1,'','FAILED',1,now() - interval '1 minute')", true, false},
+		{"(1,'','FAILED',5,'2020-01-01')", false, false},
+	} {
+		f := sign(t, db, dialect, "drop table if exists t; create table t ("+columns+"); insert into t values "+x.rows, "ambiguous-failed")
+		if (f != nil) != x.proposed || f != nil && !strings.Contains(f.Evidence, "next_attempt_at") {
+			t.Errorf("proposed mapping of %s: got %+v, want a finding: %t", x.rows, f, x.proposed)
+		}
+		r, err := Judge(t.Context(), db, dialect, table)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if slices.Contains(names(r.Finding), "ambiguous-failed") != x.configured {
+			t.Errorf("configured mapping of %s: got %v, want a finding: %t", x.rows, names(r.Finding), x.configured)
+		}
+	}
 }
 
 func TestPendingProposals(t *testing.T) {

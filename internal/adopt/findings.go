@@ -45,6 +45,7 @@ func (l *look) findings() error {
 	if err := l.findWords(); err != nil {
 		return err
 	}
+	l.findAmbiguousFailed()
 	l.findExcept()
 	l.findStuck()
 	if err := l.findJobs(); err != nil {
@@ -179,7 +180,7 @@ func (l *look) findOld() {
 // time, are far apart.
 func (l *look) findGaps() {
 	i := slices.IndexFunc(l.columns, func(c rowstore.Column) bool { return c.Name == l.Table.ID && c.Is("number") })
-	if i < 0 || l.removed || l.Table.Delivered == "delete" || !l.leads(l.Table.ID) || l.outOfOrder(l.Table.ID) != "" {
+	if i < 0 || l.removed || l.Table.Delivered == "delete" || !l.leads(l.Table.ID) || l.outOfOrder(l.Table.ID, l.counted()) != "" {
 		return
 	}
 	id := l.quote(l.Table.ID)

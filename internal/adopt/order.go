@@ -23,6 +23,7 @@ func (l *look) chooseOrder(counted []string) (column, why string) {
 	if numeric {
 		doubt = l.orderDoubt(t.ID, counted)
 	}
+	counter := slices.IndexFunc(counted, func(name string) bool { return l.orderDoubt(name, counted) == "" })
 	candidates := versionNames
 	if doubt != "" { // a name such as position is too weak to override a reliable id
 		candidates = slices.Concat(versionNames, sequenceNames)
@@ -32,7 +33,10 @@ func (l *look) chooseOrder(counted []string) (column, why string) {
 			if plain(c.Name) != name || !isNumber(c) || c.Name == t.ID || slices.Contains(counted, c.Name) {
 				continue
 			}
-			if reason := l.numbersEvents(c.Name); reason != "" && (doubt != "" || !l.increasesWithID(c.Name)) {
+			if counter >= 0 && l.uniquePerKey(c.Name) == "" {
+				continue // values alone do not override a number that the database assigns
+			}
+			if reason := l.numbersEvents(c.Name); reason != "" && !l.mayBeSchemaVersion(c.Name) && (doubt != "" || !l.increasesWithID(c.Name)) {
 				return c.Name, reason
 			}
 		}
@@ -40,13 +44,11 @@ func (l *look) chooseOrder(counted []string) (column, why string) {
 	if doubt == "" {
 		return "", ""
 	}
-	for _, name := range counted {
-		if name != t.ID && l.orderDoubt(name, counted) == "" {
-			return name, "the database increments it for each row; " + doubt
-		}
+	if counter >= 0 {
+		return counted[counter], "the database increments it for each row; " + doubt
 	}
 	sequential := func(c rowstore.Column) bool {
-		return !numeric && isNumber(c) && !slices.Contains(counted, c.Name) && l.contradictedByTime(c.Name) == ""
+		return !numeric && isNumber(c) && !slices.Contains(counted, c.Name) && l.contradictedByTime(c.Name, false) == ""
 	}
 	if c := l.find(sequential, sequenceNames...); c != nil {
 		return c.Name, doubt
@@ -59,7 +61,7 @@ func (l *look) chooseOrder(counted []string) (column, why string) {
 
 // orderDoubt returns why a numeric column may not increase in insertion order, or "".
 func (l *look) orderDoubt(column string, counted []string) string {
-	if reason := l.outOfOrder(column); reason != "" {
+	if reason := l.outOfOrder(column, counted); reason != "" {
 		return reason
 	}
 	if !slices.Contains(counted, column) {
@@ -69,8 +71,8 @@ func (l *look) orderDoubt(column string, counted []string) string {
 }
 
 // outOfOrder returns evidence that a column's values are not assigned in order, or "".
-func (l *look) outOfOrder(column string) string {
-	return cmp.Or(l.sequenceBlocks(column), l.contradictedByTime(column))
+func (l *look) outOfOrder(column string, counted []string) string {
+	return cmp.Or(l.sequenceBlocks(column), l.contradictedByTime(column, slices.Contains(counted, column)))
 }
 
 // sequenceBlocks describes a column's PostgreSQL sequence if it hands out blocks of values.
@@ -91,16 +93,32 @@ func (l *look) sequenceBlocks(column string) string {
 
 // contradictedByTime returns evidence that ordering by a column reverses events of a key, or "".
 // Concurrent writers and clock changes cause small or rare inversions, which are ignored.
-func (l *look) contradictedByTime(column string) string {
+func (l *look) contradictedByTime(column string, autoIncrement bool) string {
 	created := l.Table.CreatedAt
-	if created == "" || l.column(created).Touched {
+	if created == "" {
 		return ""
 	}
-	tolerance := 0.5 // seconds
-	if l.dialect == outrider.Postgres && now.MatchString(l.defaultOf(created)) {
+	tolerance, minInverted := 0.5, 1
+	switch {
+	case autoIncrement: // more reliable than the writers' clocks
+		tolerance, minInverted = 60, 3
+	case l.dialect == outrider.Postgres && now.MatchString(l.defaultOf(created)):
 		tolerance = 60 // the start of the transaction, not the time of the insert
 	}
-	pairs, inverted := 0, 0
+	inverted, pairs := l.timeInversions(column, tolerance)
+	if inverted < minInverted || inverted*100 <= pairs {
+		return ""
+	}
+	return fmt.Sprintf("%s contradicts the order of %s in %d of %d pairs of consecutive events", created, column, inverted, pairs)
+}
+
+// timeInversions counts the pairs of consecutive events, in the order of a column, whose creation
+// time decreases by more than tolerance seconds.
+func (l *look) timeInversions(column string, tolerance float64) (inverted, pairs int) {
+	created := l.Table.CreatedAt
+	if created == "" || l.column(created).Touched {
+		return 0, 0
+	}
 	l.eachPair(column, func(previous, next sampleRow) {
 		before, _ := previous.seconds(created)
 		if after, ok := next.seconds(created); ok && before-after > tolerance {
@@ -108,10 +126,34 @@ func (l *look) contradictedByTime(column string) string {
 		}
 		pairs++
 	})
-	if inverted*100 <= pairs {
-		return ""
+	return inverted, pairs
+}
+
+// mayBeSchemaVersion reports whether a column may differ within each key only by coincidence.
+// Events are often microseconds apart, so the share of inversions matters here, not their size.
+func (l *look) mayBeSchemaVersion(column string) bool {
+	inverted, pairs := l.timeInversions(column, 0)
+	// A fixed life cycle also makes an aggregate version constant per event type. An index or
+	// an explicit name distinguishes it from a schema version.
+	name := plain(column)
+	if l.uniquePerKey(column) != "" || name == "aggregateversion" || name == "streamversion" || slices.Contains(sequenceNames, name) {
+		return inverted*2 > pairs
 	}
-	return fmt.Sprintf("%s contradicts the order of %s in %d of %d pairs of consecutive events", created, column, inverted, pairs)
+	t := &l.Table
+	constantPerType := len(l.sampled.groupBy(t.AggregateType, t.Type, column)) == len(l.sampled.groupBy(t.AggregateType, t.Type))
+	return constantPerType || inverted*10 > pairs
+}
+
+// uniquePerKey returns the name of an index that makes a column unique within each key, or "".
+func (l *look) uniquePerKey(column string) string {
+	t := &l.Table
+	perEvent := func(name string) bool { return slices.Contains([]string{t.ID, t.EventID, t.Type, t.CreatedAt}, name) }
+	for _, x := range l.indexes {
+		if x.unique && slices.Contains(x.columns, column) && slices.Contains(x.columns, l.orderingKey()) && !slices.ContainsFunc(x.columns, perEvent) {
+			return x.name
+		}
+	}
+	return ""
 }
 
 func (l *look) increasesWithID(column string) bool {
@@ -141,13 +183,10 @@ func (l *look) numbersEvents(column string) string {
 	if key == "" || slices.ContainsFunc(l.sampled, func(r sampleRow) bool { return !r.has(column) }) {
 		return ""
 	}
-	perEvent := func(name string) bool { return slices.Contains([]string{t.ID, t.EventID, t.Type, t.CreatedAt}, name) }
-	for _, x := range l.indexes {
-		if x.unique && slices.Contains(x.columns, column) && slices.Contains(x.columns, key) && !slices.ContainsFunc(x.columns, perEvent) {
-			return "the unique index " + x.name + " shows that it numbers the events of each " + key
-		}
+	if name := l.uniquePerKey(column); name != "" {
+		return "the unique index " + name + " shows that it numbers the events of each " + key
 	}
-	if len(l.sampled.groupBy(t.AggregateType, key, column)) < len(l.sampled) || l.contradictedByTime(column) != "" {
+	if len(l.sampled.groupBy(t.AggregateType, key, column)) < len(l.sampled) || l.contradictedByTime(column, false) != "" {
 		return ""
 	}
 	// An optimistic lock also differs between rows, but only if their delivery history differs.
@@ -170,7 +209,7 @@ func (l *look) findIDOrder() {
 		evidence = l.sequenceBlocks(t.Order[0])
 	case !isNumber(l.column(t.ID)):
 	case len(t.Order) > 0: // the user has confirmed that the application's ids increase
-		evidence = l.outOfOrder(t.ID)
+		evidence = l.outOfOrder(t.ID, l.counted())
 	default:
 		evidence = l.orderDoubt(t.ID, l.counted())
 	}

@@ -3,6 +3,7 @@ package adopt
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore"
@@ -13,16 +14,22 @@ var (
 	retryValue = regexp.MustCompile(`^(?:to|will|needs?|pending|awaiting|waiting|failed|error|scheduled)?(?:for)?(?:retry|retrying|retryable|retriable|requeued?|resend|backoff)(?:pending|wait|waiting|scheduled|later|required|failure|error)?$`)
 	// stoppedValue matches status values of rows that must not be sent without a decision.
 	stoppedValue = regexp.MustCompile(`fail|err|dead|dlq|exhaust|exceed|max|gaveup|giveup|noretry|abort|invalid|broken|fatal|cancel|skip|hold|draft|review|approval`)
-	separators   = regexp.MustCompile(`[ .-]`)
+	// failureValue matches status values that some publishers retry and others treat as final.
+	failureValue = regexp.MustCompile(`^(?:send|publish|delivery)?(?:fail|failed|failure|error|errored)$`)
+	// deadValue matches status values of rows that have no attempts left.
+	deadValue  = regexp.MustCompile(`^(?:dead|deadletter|deadlettered|dlq)$`)
+	separators = regexp.MustCompile(`[ .-]`)
 )
 
-func isRetry(value string) bool {
-	return retryValue.MatchString(separators.ReplaceAllString(plain(value), ""))
-}
+func plainStatus(value string) string { return separators.ReplaceAllString(plain(value), "") }
+
+func isRetry(value string) bool   { return retryValue.MatchString(plainStatus(value)) }
+func isFailure(value string) bool { return failureValue.MatchString(plainStatus(value)) }
+func isDead(value string) bool    { return deadValue.MatchString(plainStatus(value)) }
 
 // mayBePending reports whether a status value has no known meaning that rules out sending.
 func mayBePending(value string) bool {
-	name := separators.ReplaceAllString(plain(value), "")
+	name := plainStatus(value)
 	return name != "" && stateOf(name) == "" && !stoppedValue.MatchString(name) && !slices.Contains(givenUp, name) && !slices.Contains(heldBack, name)
 }
 
@@ -36,16 +43,63 @@ func (l *look) retryValues(s *rowstore.Status, values []string) (retries []strin
 	return retries
 }
 
+// proposeRetriedFailures maps a value such as FAILED as pending if its rows wait for a retry and
+// another value marks permanent failures.
+func (l *look) proposeRetriedFailures(s *rowstore.Status, values []string) {
+	dead := slices.IndexFunc(values, isDead)
+	if dead < 0 {
+		return
+	}
+	for _, value := range values {
+		if value != s.Pending && isFailure(value) && l.retryScheduled(l.rowsWithStatus(s.Column, value)) {
+			l.Table.AlsoPending = append(l.Table.AlsoPending, value)
+			s.Failed = values[dead]
+		}
+	}
+}
+
+// findAmbiguousFailed reports rows that are mapped as permanent failures but have a retry time.
+func (l *look) findAmbiguousFailed() {
+	s := l.Table.Status
+	if s == nil || !isFailure(s.Failed) {
+		return
+	}
+	column, current := l.retryTimeColumn(), float64(time.Now().Unix())
+	waiting := l.rowsWithStatus(s.Column, s.Failed).where(func(r sampleRow) bool {
+		at, _ := r.seconds(column)
+		// With a configured mapping, a past time may be that of the relay's own last attempt.
+		return at > current+1 || !l.given && l.retryScheduled(rowSet{r})
+	})
+	if len(waiting) > 0 {
+		l.found("ambiguous-failed", "cannot determine whether "+s.Failed+" in column "+s.Column+" is final; the relay does not retry these rows, and later events can overtake them",
+			countRows(int64(len(waiting)))+" in status "+s.Failed+" with a recent or future "+column+l.among(),
+			"if your publisher retries these rows, move "+s.Failed+" from status.failed to the status.pending list; if they are final, keep the mapping")
+	}
+}
+
+// retryTimeColumn returns the column that holds the time of the next attempt, or "".
+func (l *look) retryTimeColumn() string {
+	if l.Table.NextAttempt != "" {
+		return l.Table.NextAttempt
+	}
+	for _, c := range l.columns {
+		if slices.Contains(nextAttemptNames, strings.TrimSuffix(plain(c.Name), "utc")) {
+			return c.Name
+		}
+	}
+	return ""
+}
+
 // retryScheduled reports whether all rows have been attempted and have a current retry time.
 // Abandoned rows often keep their last retry time, so an old one is no evidence.
 func (l *look) retryScheduled(rows rowSet) bool {
-	i := slices.IndexFunc(l.columns, func(c rowstore.Column) bool { return slices.Contains(nextAttemptNames, plain(c.Name)) })
-	if i < 0 || len(rows) == 0 || len(l.unattempted(rows)) > 0 {
+	column := l.retryTimeColumn()
+	if column == "" || len(rows) == 0 || len(l.unattempted(rows)) > 0 {
 		return false
 	}
 	recent := float64(time.Now().Add(-time.Hour).Unix())
 	return !slices.ContainsFunc(rows, func(r sampleRow) bool {
-		at, _ := r.seconds(l.columns[i].Name)
+		at, _ := r.seconds(column)
 		return at < recent
 	})
 }

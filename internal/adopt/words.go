@@ -55,6 +55,7 @@ func (l *look) inferWords(c *rowstore.Column, lib library, times []rowstore.Colu
 		remarks["pending"] = "the column default"
 	}
 	l.Table.AlsoPending = l.retryValues(s, there)
+	l.proposeRetriedFailures(s, there)
 	if s.Pending == "" {
 		remarks["pending"] = l.proposePending(s, there, times)
 	}
