@@ -150,6 +150,6 @@ func explainMySQL(err error) error {
 	if !mysqlDenied.MatchString(err.Error()) {
 		return err
 	}
-	return outrider.WithHint(err, "to read the status: grant select on DATABASE.* to USER; to migrate: "+
+	return outrider.WithHint(err, "to check the schema: grant select on DATABASE.* to USER; to migrate: "+
 		"grant create, drop, alter, index, select, insert, update, delete on DATABASE.* to USER")
 }

@@ -41,7 +41,7 @@ func explainRights(err error) error {
 		name, _, _ = strings.Cut(name, " ")
 		return outrider.WithHint(err, "grant connect on database "+name+" to ROLE")
 	case strings.Contains(text, "permission denied for table outbox_migrations"):
-		return outrider.WithHint(err, "to read the status: grant select on outbox_migrations to ROLE; to migrate: "+owner)
+		return outrider.WithHint(err, "grant select on outbox_migrations to ROLE (docs/guides/privileges.md lists all grants); to migrate: "+owner)
 	default:
 		return outrider.WithHint(err, owner+"; to create them: "+createGrant("public"))
 	}

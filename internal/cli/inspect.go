@@ -179,6 +179,11 @@ func (c *listCmd) next(page store.Page) string {
 	case len(page.Entries) == 0:
 		return "outrider status" + c.flags()
 	}
+	for _, e := range page.Entries {
+		if e.State == store.Failed {
+			return "outrider show " + quote(e.Row) + c.flags()
+		}
+	}
 	return "outrider show " + quote(page.Entries[0].Row) + c.flags()
 }
 

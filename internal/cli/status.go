@@ -180,7 +180,7 @@ func (c *statusCmd) start(known, dev bool) string {
 	case known:
 		return "outrider run -c FILE with these destinations, or start the application that embeds the relay"
 	default:
-		return "outrider dev" + c.flags() + " --to log:"
+		return "outrider run -c FILE (docs/tutorial.md explains the file)"
 	}
 }
 
