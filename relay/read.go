@@ -117,7 +117,7 @@ func (w *worker) startReading(kind store.Kind) {
 	p := store.ClaimParams{
 		Lease: w.lease, Kind: kind,
 		MaxRecords: got.records, MaxBytes: got.bytes, KeyShare: cfg.KeyShare,
-		MaxExceptions: cfg.MaxExceptions,
+		MaxExceptions: cfg.MaxExceptions, OrderSkip: w.dest.Order == Skip,
 	}
 	w.reading, w.dueInVain, w.dueWasRead = rd, false, kind == store.Due
 	if kind == store.Fresh {

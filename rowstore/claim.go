@@ -106,16 +106,21 @@ func (e *events) markRows(t *tx, lease int64, rows []*row, gone map[place]bool) 
 	if err != nil {
 		return nil, err
 	}
-	var unsure []place
+	var unsure, postponed []place
 	for _, r := range rows {
 		if got == nil || got[r.at] {
 			there = append(there, r.at)
 			continue
 		}
 		gone[r.at] = true
-		if _, there := got[r.at]; r.x != nil && !there {
+		if _, there := got[r.at]; r.x.inPlace() {
+			postponed = append(postponed, r.at) // only its exception makes it claimable
+		} else if r.x != nil && !there {
 			unsure = append(unsure, r.at)
 		}
+	}
+	if err := e.eachOf(t, postponed, `update {exceptions} set state = '`+waiting+`'`); err != nil {
+		return nil, err
 	}
 	// Somebody else has them, or has changed them: if they come again, then as new ones.
 	return there, e.eachOf(t, unsure, `delete from {exceptions}`)
@@ -176,7 +181,9 @@ func (l *lease) unmark(ctx context.Context) error {
 			var ids, waits []place
 			for i := range c.rows {
 				r := &c.rows[i]
-				ids = append(ids, r.at)
+				if !r.x.inPlace() {
+					ids = append(ids, r.at)
+				}
 				if r.x != nil && r.x.state == waiting {
 					waits = append(waits, r.at)
 				}

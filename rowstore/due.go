@@ -61,7 +61,7 @@ func (b *due) read(ctx context.Context) (err error) {
 	if err := b.l.st.row(ctx, []any{&b.now}, `select `+b.l.st.now); err != nil {
 		return err
 	}
-	if b.unmapped, err = b.l.st.latestUnmapped(ctx); err != nil {
+	if b.unmapped, err = b.l.st.latestUnmapped(ctx, b.p.OrderSkip); err != nil {
 		return err
 	}
 	if b.xs, err = b.l.exceptions(ctx); err != nil {
@@ -220,7 +220,8 @@ func (b *due) offer(ctx context.Context, ids []place) (full bool, err error) {
 	if len(ids) == 0 {
 		return false, nil
 	}
-	rows, err := b.l.fetch(ctx, ids, inline(b.p))
+	inPlace := slices.DeleteFunc(slices.Clone(ids), func(id place) bool { return !b.xs.rows[id].inPlace() })
+	rows, err := b.l.fetch(ctx, ids, inPlace, inline(b.p))
 	if err != nil {
 		return false, err
 	}

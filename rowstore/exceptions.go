@@ -69,21 +69,22 @@ func (x *exception) sort() int {
 
 // exceptions are those that matter for some lanes.
 type exceptions struct {
-	rows  map[place]*exception
-	heads map[string]*exception // of keys that are held back: the first in order
-	count int                   // that bound a lease
-	last  [3]place              // by sort: the last row of what is pending
+	events *events
+	rows   map[place]*exception
+	heads  map[string]*exception // of keys that are held back: the first in order
+	count  int                   // that bound a lease
+	last   [3]place              // by sort: the last row of what is pending
 }
 
-func noExceptions() *exceptions {
-	return &exceptions{rows: map[place]*exception{}, heads: map[string]*exception{}}
+func noExceptions(e *events) *exceptions {
+	return &exceptions{events: e, rows: map[place]*exception{}, heads: map[string]*exception{}}
 }
 
 const liveExceptions = `select ` + exceptionColumns + ` from {exceptions} where source = ? and live = 1`
 
 // exceptions reads those of the lease's lanes.
 func (l *lease) exceptions(ctx context.Context) (*exceptions, error) {
-	xs := noExceptions()
+	xs := noExceptions(l.st.events)
 	err := l.st.rows(ctx, func(r *sql.Rows) error {
 		x, err := scanException(r)
 		if l.Lanes.Has(x.lane) {
@@ -111,7 +112,7 @@ func (xs *exceptions) add(x *exception) {
 	if !x.holds {
 		return
 	}
-	if h := xs.heads[x.key]; h == nil || x.at < h.at {
+	if h := xs.heads[x.key]; h == nil || xs.events.precedes(x.at, h.at) {
 		xs.heads[x.key] = x
 	}
 }

@@ -129,7 +129,7 @@ func (l *lease) exclusive() bool {
 }
 
 func (b *fresh) read(ctx context.Context) (err error) {
-	if b.unmapped, err = b.l.st.latestUnmapped(ctx); err != nil {
+	if b.unmapped, err = b.l.st.latestUnmapped(ctx, b.p.OrderSkip); err != nil {
 		return err
 	}
 	if b.xs, err = b.l.exceptions(ctx); err != nil {
@@ -273,7 +273,7 @@ func (b *fresh) offer(ctx context.Context, ids []place) (some bool, err error) {
 		n, rows := len(ids), b.found
 		if rows == nil {
 			n = min(n, b.p.MaxRecords)
-			if rows, err = l.fetch(ctx, ids[:n], payloads); err != nil {
+			if rows, err = l.fetch(ctx, ids[:n], nil, payloads); err != nil {
 				return some, err
 			}
 		}

@@ -30,7 +30,7 @@ type view struct {
 	now         int64
 	destination string
 	live        *exceptions
-	unmapped    unmapped       // set by Status only
+	unmapped    *unmapped      // nil until a pending row needs it
 	hand        map[place]bool // in a claim in hand
 	orphans     []place        // sorted; read by Status only
 }
@@ -66,7 +66,7 @@ const nobodyYet = "tasks"
 
 // look reads what is needed to say how rows stand.
 func (s *Store) look(ctx context.Context) (*view, error) {
-	v := &view{s: s, sc: scanner{events: s.events}, hand: map[place]bool{}, live: noExceptions()}
+	v := &view{s: s, sc: scanner{events: s.events}, hand: map[place]bool{}, live: noExceptions(s.events)}
 	err := s.row(ctx, []any{&v.now, &v.sc.number, &v.destination}, `
 		select `+s.now+`, coalesce(max(number), 0), coalesce(max(destination), '') from {sources} where source = ?`, s.events.source)
 	if err != nil {
@@ -128,6 +128,11 @@ func (v *view) rows(ctx context.Context, query string, args ...any) ([]shown, er
 		}
 	}
 	for i := range out {
+		if says[i].state == pending && out[i].rec.Key != "" {
+			if err := v.loadUnmapped(ctx); err != nil {
+				return nil, err
+			}
+		}
 		out[i].x = xs[out[i].at]
 		out[i].entry = v.entry(&out[i].row, &says[i])
 	}
@@ -166,10 +171,10 @@ func (v *view) entry(r *row, t *told) store.Entry {
 	case state == "HELD":
 		e.Reason = "kept back by " + strings.Join(v.s.events.Except, " or ")
 	case state == "OTHER":
-		e.Reason = "its status is a word that is not mapped"
+		e.Reason = store.ReasonUnmappedStatus
 	case v.hand[r.at] || x != nil && x.state == publishing && x.slow:
 		e.State = store.InHand
-	case state == "PUBLISHING" && (x == nil || x.state != publishing):
+	case state == "PUBLISHING" && (x == nil || x.state != publishing) && !x.inPlace():
 		e.State = store.InHand
 	case x != nil && (x.state == waiting || x.state == publishing):
 		e.State, e.Reason, e.DueIn = store.Waiting, "retry", max(0, span(x.due-v.now))
@@ -181,7 +186,7 @@ func (v *view) entry(r *row, t *told) store.Entry {
 		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", span(rec.AvailableAt.UnixMicro()-v.now)
 	case v.live.blocks(rec.Key, r.at) && head.at != r.at:
 		e.State, e.Reason = store.Pending, "held behind "+idText(v.s.events.idOf(head.at))
-	case v.unmapped.blocks(rec.Key, r.at):
+	case v.unmapped != nil && v.unmapped.blocks(rec.Key, r.at):
 		e.State, e.Reason = store.Pending, "held behind "+idText(v.s.events.idOf(v.unmapped.blockers[rec.Key]))
 	default:
 		e.State, e.Reason = store.Pending, "new"

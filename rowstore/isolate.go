@@ -33,7 +33,7 @@ func (x *exception) isolated() bool {
 // block earlier rows: they may be what it conflicts with.
 func (xs *exceptions) blocks(key string, id place) bool {
 	head := xs.heads[key]
-	return head != nil && (!head.isolated() || head.at < id)
+	return head != nil && (!head.isolated() || xs.events.precedes(head.at, id))
 }
 
 // isolated returns the isolated rows in order.
@@ -115,7 +115,9 @@ func (c *claim) excludeRejected(t *tx, gone map[place]bool) {
 			t.rejected.add(r.at, r.unreadable)
 		}
 		if why := t.rejected.rows[r.at]; why != nil {
-			why.class = classClaimRejected
+			if !r.x.inPlace() { // recheckIsolated would leave it in the claimed status
+				why.class = classClaimRejected
+			}
 			gone[r.at], blocked[r.rec.Key] = true, r.rec.Key != ""
 		} else if blocked[r.rec.Key] {
 			gone[r.at] = true

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sqlitestore"
@@ -67,11 +66,7 @@ func TestRejectedCompletionIsNeverResent(t *testing.T) {
 // Each way in which a claimed row becomes pending again can violate a partial unique index.
 func TestRejectedReleaseIsIsolated(t *testing.T) {
 	onEach(t, guardedDDL, func(t *testing.T, db *database) {
-		if db.dialect == outrider.MySQL {
-			db.exec(t, `alter table guarded add pending_k varchar(20) as (case when status = 'PENDING' then k end) stored, add unique (pending_k)`)
-		} else {
-			db.exec(t, `create unique index one_pending on guarded (k) where status = 'PENDING'`)
-		}
+		db.allowOnePendingPerKey(t)
 		for _, way := range []string{"settle", "forget", "release", "crash", "expire"} {
 			t.Run(way, func(t *testing.T) {
 				db.exec(t, `delete from guarded`)
@@ -101,9 +96,6 @@ func TestRejectedReleaseIsIsolated(t *testing.T) {
 				}
 				maintainOnce(t, s)
 				o.expectDelivery("3")
-				if _, err := s.(store.Operator).Retry(t.Context(), store.Target{ID: "1"}); !errors.Is(err, store.ErrRowRejected) {
-					t.Fatalf("retry during the conflict returned %v", err)
-				}
 				expectFailed(t, s, "1:update_rejected")
 				if way == "settle" {
 					_, err := s.(store.Operator).Skip(t.Context(), store.Target{Key: "a"})

@@ -164,7 +164,7 @@ func (s *Store) ours(t *tx) (map[place]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	isolated, err := readPlaces(t, isolatedRows, s.events.source)
+	isolated, err := readPlaces(t, strandedRows, s.events.source)
 	for _, id := range slices.Concat(slow, isolated) {
 		out[id] = true
 	}

@@ -276,7 +276,8 @@ func (e *events) take(t *tx, lease int64, rows []*row) (map[place]bool, error) {
 			ids = append(ids, r.at)
 		}
 	}
-	return got, e.update(t, ids, e.claiming(lease), e.pending, nil)
+	where, args := e.claimable(inPlaceAmong(rows))
+	return got, e.update(t, ids, e.claiming(lease), where, args)
 }
 
 // lockRows locks rows that are as they were read, and tells which could be; nil: all, as is
@@ -307,10 +308,11 @@ func (e *events) lockRows(t *tx, rows []*row) (got map[place]bool, err error) {
 // locking calls f with the end of a query that locks some of these rows, until it has been
 // called for all.
 func (e *events) locking(rows []*row, f func(from string, args []any) error) error {
+	inPlace := inPlaceAmong(rows)
 	for version, ids := range e.versions(rows) {
-		where, more := e.pending, []any(nil)
+		where, more := e.claimable(inPlace)
 		if e.Version != "" {
-			where, more = where+` and `+e.version()+` = ?`, []any{version}
+			where, more = where+` and `+e.version()+` = ?`, append(more, version)
 		}
 		for chunk := range slices.Chunk(ids, most) {
 			in, args := e.in(chunk)
@@ -342,14 +344,19 @@ func (e *events) resetting() (c change) {
 	if e.Status != nil {
 		e.status(&c, e.Status.Pending)
 	}
+	e.resetAttempts(&c)
+	e.letGo(&c)
+	return c
+}
+
+// resetAttempts clears the number of attempts and the time of the next one.
+func (e *events) resetAttempts(c *change) {
 	if e.Attempts != "" {
 		c.add(e.col(e.Attempts) + ` = 0`)
 	}
 	if e.NextAttempt != "" && e.columns[e.NextAttempt].Null {
 		c.add(e.col(e.NextAttempt) + ` = null`)
 	}
-	e.letGo(&c)
-	return c
 }
 
 func (e *events) failedWord() string {

@@ -1,6 +1,7 @@
 package rowstore
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -22,7 +23,7 @@ func (s *Store) Retry(ctx context.Context, target store.Target) (int, error) {
 		return s.events.eachOf(t, t.rejected.others(ids), `
 			update {exceptions} set attempts = case when state = 'FAILED' then 0 else attempts end, waited = case when state = 'FAILED' then 0 else waited end,
 				starts = 0, together = 0, live = 1, holds = case when octet_length(event_key) > 0 then 1 else 0 end, due_at = `+t.now+`, state = 'WAITING'`)
-	})
+	}, s.retryInPlace)
 }
 
 // Skip implements store.Operator.
@@ -35,13 +36,16 @@ func (s *Store) Skip(ctx context.Context, target store.Target) (int, error) {
 			return err
 		}
 		return s.events.eachOf(t, t.rejected.others(slices.Concat(ids, stranded)), `update {exceptions} set state = 'DISCARDED', live = 0, holds = 0`)
-	})
+	}, nil)
 }
 
 // act does something to the rows meant: of an id those that have failed or wait, of a
 // key the head, if that has failed, of rows those that have failed. f receives isolated and
-// orphaned rows separately, as stranded: they may have the claimed status.
-func (s *Store) act(ctx context.Context, what string, target store.Target, f func(t *tx, ids, stranded []place) error) (int, error) {
+// orphaned rows separately, as stranded: they may have the claimed status. fallback, if not nil,
+// receives the rows that the database rejected and removes those that it handles.
+func (s *Store) act(ctx context.Context, what string, target store.Target, f func(t *tx, ids, stranded []place) error,
+	fallback func(context.Context, *rejections) error,
+) (int, error) {
 	if err := target.Check(); err != nil {
 		return 0, fmt.Errorf("rowstore: %s: %w", what, err)
 	}
@@ -64,7 +68,7 @@ func (s *Store) act(ctx context.Context, what string, target store.Target, f fun
 			ids, err = s.events.failedBefore(t, ids, named, target.ID != "")
 		}
 		if err == nil {
-			stranded, err = readPlaces(t, isolatedRows+` and `+where, append([]any{source}, args...)...)
+			stranded, err = readPlaces(t, strandedRows+` and `+where, append([]any{source}, args...)...)
 		}
 		if err == nil && target.ID != "" {
 			var orphans []place
@@ -83,8 +87,11 @@ func (s *Store) act(ctx context.Context, what string, target store.Target, f fun
 	if err != nil {
 		return 0, fmt.Errorf("rowstore: %s: %w", what, err)
 	}
+	if fallback != nil {
+		err = fallback(ctx, rejected)
+	}
 	changed := len(rejected.others(slices.Concat(ids, stranded)))
-	if err := s.events.rejectedError(rejected); err != nil {
+	if err := cmp.Or(err, s.events.rejectedError(rejected)); err != nil {
 		return changed, fmt.Errorf("rowstore: %s: %w", what, err)
 	}
 	return changed, nil

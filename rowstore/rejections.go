@@ -63,7 +63,8 @@ func (e *events) rejectedError(r *rejections) error {
 	}
 	ids := r.ids()
 	return outrider.WithHint(fmt.Errorf("table %s, %s: %w: %w", e.Name, e.rowList(ids), store.ErrRowRejected, r.rows[ids[0]].err),
-		"correct or delete the row, or change the constraint or trigger that rejects it")
+		"correct the row, wait until a conflicting row is processed, or change the constraint or trigger that rejects it; "+
+			"deleting an undelivered row loses its event or task")
 }
 
 // rowRejected reports whether the contents of a row can have caused err. Rows are isolated

@@ -210,10 +210,12 @@ func rowOf(number int64, u [16]byte) int64 {
 // looking them up one by one.
 const most = 5000
 
-// fetch reads pending rows by their places, with payloads of up to so many bytes.
-func (l *lease) fetch(ctx context.Context, ids []place, inline int) (map[place]*row, error) {
+// fetch reads pending rows by their places, with payloads of up to so many bytes. The rows
+// in inPlace may have the claimed status.
+func (l *lease) fetch(ctx context.Context, ids, inPlace []place, inline int) (map[place]*row, error) {
 	e := l.st.events
 	out := make(map[place]*row, len(ids))
+	where, more := e.claimable(inPlace)
 	for chunk := range slices.Chunk(ids, most) {
 		in, args := e.in(chunk)
 		to := l.ses.reader()
@@ -224,7 +226,7 @@ func (l *lease) fetch(ctx context.Context, ids []place, inline int) (map[place]*
 			}
 			out[w.at] = w
 			return nil
-		}, `select `+e.record+` from `+e.byID+e.once+` where `+e.those(in, e.pending), append([]any{inline}, args...)...)
+		}, `select `+e.record+` from `+e.byID+e.once+` where `+e.those(in, where), slices.Concat([]any{inline}, args, more)...)
 		if err != nil {
 			return nil, err
 		}

@@ -56,13 +56,22 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	return out, nil
 }
 
+// loadUnmapped sets v.unmapped, unless it is set.
+func (v *view) loadUnmapped(ctx context.Context) error {
+	if v.unmapped != nil {
+		return nil
+	}
+	u, err := v.s.findUnmapped(ctx)
+	v.unmapped = v.s.events.survey.effective(u)
+	return err
+}
+
 // reportUnmapped adds the unmapped rows to the view, and the warnings about them to the status.
 func (v *view) reportUnmapped(ctx context.Context, out *store.Status) error {
-	u, err := v.s.findUnmapped(ctx)
-	if err != nil {
+	if err := v.loadUnmapped(ctx); err != nil {
 		return err
 	}
-	v.unmapped = *u
+	u := v.unmapped
 	out.Warnings = append(out.Warnings, nonEmpty(u.valuesWarning(v.s.events), u.blockersWarning(v.s.events))...)
 	return nil
 }

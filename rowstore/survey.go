@@ -15,12 +15,21 @@ const repeatWarnings = time.Hour
 // survey holds the result of a relay's periodic search for unmapped rows, so that claims need no
 // query for it.
 type survey struct {
-	latest atomic.Pointer[unmapped]
+	latest    atomic.Pointer[unmapped]
+	orderSkip atomic.Bool // from the last claim; false in a process that runs no relay
 
 	mu       sync.Mutex // serializes searches and guards the rest
 	next     time.Time  // of the next search
 	logged   string     // identifies the findings that were logged last
 	loggedAt time.Time
+}
+
+// effective returns u, without its blockers under order: skip.
+func (sv *survey) effective(u *unmapped) *unmapped {
+	if u == nil || len(u.blockers) == 0 || !sv.orderSkip.Load() {
+		return u
+	}
+	return &unmapped{values: u.values, sampled: u.sampled}
 }
 
 // surveyTable searches for unmapped rows and logs new findings. The longer a search takes, the
@@ -38,6 +47,7 @@ func (s *Store) surveyTable(ctx context.Context) error {
 		return s.surveyError(err)
 	}
 	sv.latest.Store(u)
+	u = sv.effective(u)
 	sorting, err := s.sortWarning(ctx, e.AvailableAt)
 	sv.next = time.Now().Add(min(calmer*time.Since(began), seldom))
 	findings := fmt.Sprint(sorting, len(u.blockers) > 0)
@@ -61,12 +71,14 @@ func (s *Store) surveyError(err error) error {
 }
 
 // latestUnmapped returns the result of the last search. The first claim waits for one.
-func (s *Store) latestUnmapped(ctx context.Context) (*unmapped, error) {
-	if u := s.events.survey.latest.Load(); u != nil {
-		return u, nil
+func (s *Store) latestUnmapped(ctx context.Context, orderSkip bool) (*unmapped, error) {
+	sv := s.events.survey
+	sv.orderSkip.Store(orderSkip)
+	if u := sv.latest.Load(); u != nil {
+		return sv.effective(u), nil
 	}
 	err := s.surveyTable(ctx)
-	return s.events.survey.latest.Load(), err
+	return sv.effective(sv.latest.Load()), err
 }
 
 // Warnings reports conditions that need an operator, such as rows whose status the mapping does

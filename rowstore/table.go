@@ -157,7 +157,7 @@ func (t Table) native() bool { return t.prefix != "" }
 
 // Status maps the values of the delivery status column. Write SQL NULL as `"NULL"`, in quotes.
 // Rows with an unmapped value are reported, but not sent or changed. If that value clearly
-// means a retry, such as RETRY, the row blocks later events of its key.
+// means a retry, such as RETRY, the row blocks later events of its key under `order: block`.
 type Status struct {
 	// Name of the status column.
 	Column string `yaml:"column" default:"status"`

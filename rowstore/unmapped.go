@@ -29,6 +29,7 @@ var retryValue = regexp.MustCompile(`(?i)^(to|pending|awaiting|waiting|(wait|wai
 
 // unmapped describes the rows whose status the mapping does not know.
 type unmapped struct {
+	events   *events
 	values   []unmappedValue
 	sampled  bool             // only the ends of the table were searched
 	blockers map[string]place // by key, the first row that waits for a retry
@@ -43,7 +44,7 @@ type unmappedValue struct {
 // blocks reports whether a row would overtake an unmapped row that waits for a retry.
 func (u *unmapped) blocks(key string, id place) bool {
 	first, ok := u.blockers[key]
-	return ok && first < id
+	return ok && u.events.precedes(first, id)
 }
 
 // knownValues returns every status value that the mapping names.
@@ -64,7 +65,7 @@ func (e *events) mayBeUnmapped() bool {
 
 // findUnmapped searches for unmapped rows. Its cost does not grow with the table.
 func (s *Store) findUnmapped(ctx context.Context) (*unmapped, error) {
-	e, u := s.events, &unmapped{blockers: map[string]place{}}
+	e, u := s.events, &unmapped{events: s.events, blockers: map[string]place{}}
 	if !e.mayBeUnmapped() {
 		return u, nil
 	}
@@ -208,7 +209,7 @@ func (s *Store) findBlockers(ctx context.Context, ids string, blockers map[strin
 	return s.rows(ctx, func(r *sql.Rows) error {
 		var w row
 		err := to.scan(r, &w)
-		if first, ok := blockers[w.rec.Key]; w.rec.Key != "" && (!ok || w.at < first) {
+		if first, ok := blockers[w.rec.Key]; w.rec.Key != "" && (!ok || e.precedes(w.at, first)) {
 			blockers[w.rec.Key] = w.at
 		}
 		return err
@@ -241,6 +242,6 @@ func (u *unmapped) blockersWarning(e *events) string {
 		return ""
 	}
 	key := slices.Min(slices.Collect(maps.Keys(u.blockers)))
-	return fmt.Sprintf("table %s: rows with an unmapped retry status block later events of their key (keys: %d, such as %q after row %s); "+
+	return fmt.Sprintf("table %s: with order: block, rows with an unmapped retry status block later events of their key (keys: %d, such as %q after row %s); "+
 		"add the value to status.pending to send these rows, or to ignore_status to skip them", e.Name, len(u.blockers), cutTo(key, 80), idText(e.idOf(u.blockers[key])))
 }

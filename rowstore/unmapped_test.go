@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/memsink"
+	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -82,10 +83,39 @@ func TestUnmappedRetryBlocksItsKey(t *testing.T) {
 		if got := statusWarnings(t, s); !strings.Contains(got, "row 2") {
 			t.Errorf("the blocking row is not reported: %s", got)
 		}
+		expectReason(t, s, "3", "held behind 2")
 		db.exec(t, `update refunds set status = 'PENDING' where id = 2`)
 		db.until(t, "the key resumes", `select status = 'SENT' from refunds where id = 3`)
 		if got := payloads(sk); !strings.HasSuffix(got, "2 3") {
 			t.Errorf("sent %s", got)
+		}
+	})
+}
+
+// expectReason checks the reason that List and Show give for a row.
+func expectReason(t *testing.T, s store.Store, row, want string) {
+	t.Helper()
+	page, err := s.(store.Inspector).List(t.Context(), store.ListParams{})
+	noError(t, err)
+	details, err := s.(store.Inspector).Show(t.Context(), row)
+	noError(t, err)
+	for _, e := range append(page.Entries, details[0].Entries...) {
+		if e.Row == row && e.Reason != want {
+			t.Errorf("row %s has reason %q, want %q", row, e.Reason, want)
+		}
+	}
+}
+
+func TestUnmappedRetryDoesNotBlockWithOrderSkip(t *testing.T) {
+	onEach(t, refundsDDL, func(t *testing.T, db *database) {
+		db.exec(t, `insert into refunds (id, k, status, available_at) values (2, 'a', 'RETRY', null), (3, 'a', 'PENDING', null), (4, 'a', 'PENDING', 1)`)
+		table := refunds()
+		table.AvailableAt = "available_at"
+		s := db.open(t, table)
+		relays(t, s, memsink.New(memsink.Config{}), func(c *relay.Config) { c.Destinations[0].Order = relay.Skip })
+		db.until(t, "the later rows are sent", `select count(*) = 2 from refunds where status = 'SENT'`)
+		if got := statusWarnings(t, s); !strings.Contains(got, "RETRY") || strings.Contains(got, "row 2") {
+			t.Errorf("want the value reported, and no blocking row: %s", got)
 		}
 	})
 }
@@ -106,6 +136,7 @@ func (w cancelOnText) Write(line []byte) (int, error) {
 func TestUnmappedStatusIsLogged(t *testing.T) {
 	for name, run := range map[string]func(context.Context, *testing.T, *database, *slog.Logger){
 		"relay": func(ctx context.Context, t *testing.T, db *database, log *slog.Logger) {
+			t.Helper()
 			s, err := sqlitestore.OpenTable(t.Context(), sqlitestore.Config{Path: db.dsn, Logger: log}, refunds())
 			if err != nil {
 				t.Fatal(err)
@@ -115,6 +146,7 @@ func TestUnmappedStatusIsLogged(t *testing.T) {
 			<-ctx.Done()
 		},
 		"worker": func(ctx context.Context, t *testing.T, db *database, log *slog.Logger) {
+			t.Helper()
 			w, err := task.New(task.Config{Tasks: db.tasks(t, refunds(), 0), Logger: log, Do: func(context.Context, *store.Task) error { return nil }})
 			if err != nil {
 				t.Fatal(err)

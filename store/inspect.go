@@ -117,6 +117,10 @@ type DestinationStatus struct {
 	IncludeSQL string `json:"include_sql,omitempty"`
 }
 
+// ReasonUnmappedStatus is the Entry.Reason of a row whose status in an adopted
+// table corresponds to no State.
+const ReasonUnmappedStatus = "its status is a word that is not mapped"
+
 // ReasonBeforeStart is the Entry.Reason of an Excluded event.
 const ReasonBeforeStart = "written before the destination started"
 

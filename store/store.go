@@ -236,6 +236,10 @@ type ClaimParams struct {
 	// nothing would make them no fewer. It is judged anew for each claim, so
 	// that a lease goes on however they have ended.
 	MaxExceptions int
+
+	// OrderSkip reports that the destination has order: skip. A row of an adopted
+	// table that has an unmapped status then never blocks its key.
+	OrderSkip bool
 }
 
 // Claim is a number of records handed out together.

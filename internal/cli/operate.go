@@ -219,6 +219,11 @@ func instead(e store.Entry, s *selection) string {
 	case e.State == store.Scheduled:
 		return s.choose("the event will be sent at its scheduled time and cannot be retried or skipped before then",
 			"the task will run at its scheduled time and cannot be retried or skipped before then")
+	case e.Reason == store.ReasonUnmappedStatus:
+		return "a row with this status is never processed; to process it, add the value to status.pending in the mapping; " +
+			"to leave it and unblock its key, add the value to ignore_status; or change the status of this row in the table"
+	case e.State == store.Unchanged:
+		return "the row is not processed while a column in the mapping's except list is set; to process it, clear that column"
 	case e.BlockedBy() != "":
 		return "retry or skip the event that blocks it: outrider show " + quote(e.BlockedBy()) + s.flags()
 	default:

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -33,8 +35,32 @@ func TestRetryAllContinuesAfterRejectedRow(t *testing.T) {
 	if got := out.String(); code != 1 || !strings.Contains(got, "row 77") || !strings.Contains(got, "599") {
 		t.Errorf("exit code %d, want 1 with the rejected row and the number changed:\n%s", code, got)
 	}
+	if !strings.Contains(out.String(), "loses") {
+		t.Errorf("the hint does not warn against deleting the row:\n%s", &out)
+	}
 	var failed int
 	if err := db.QueryRow(`select count(*) from outbox_tasks where status = 'FAILED'`).Scan(&failed); err != nil || failed != 1 {
 		t.Errorf("%d tasks are FAILED, want 1: %v", failed, err)
+	}
+}
+
+func TestSkipOfUnsentRowNamesTheMappingKey(t *testing.T) {
+	path, db := withTasks(t)
+	_, err := db.Exec(`create table refunds (id integer primary key autoincrement, status text, paused integer);
+		insert into refunds values (1, 'RETRY', null), (2, 'PENDING', 1)`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "outrider.yaml")
+	text := "sources:\n- name: refunds\n  sqlite: {path: " + path + "}\n  table: {name: refunds, status: {column: status}, except: [paused]}\ndestinations: [{name: main, log: {}}]\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustRun(t, "migrate", "up", "-c", file)
+	for row, key := range map[string]string{"1": "ignore_status", "2": "except"} {
+		var out strings.Builder
+		if code := Run(t.Context(), []string{"skip", row, "-c", file}, strings.NewReader(""), &out, &out); code != 1 || !strings.Contains(out.String(), key) {
+			t.Errorf("skip %s: exit code %d, want 1 with %s:\n%s", row, code, key, &out)
+		}
 	}
 }
