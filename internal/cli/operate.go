@@ -283,8 +283,8 @@ func (*retireCmd) Help() string {
 	return "Deletes the destination's position, delivery state and journal, so that it no longer prevents cleanup. " +
 		"The events are not deleted. " +
 		"First remove the destination from every relay's configuration: the command fails while a relay serves it.\n\n" +
-		"If you reuse the name, it is a new destination and its sequence numbers restart. " +
-		"Use a different name if consumers track sequence numbers."
+		"If you reuse the name, it is a new destination. " +
+		"Resent events get higher sequence numbers, so consumers must detect these duplicates by event ID."
 }
 
 type retireView struct {
