@@ -1,0 +1,107 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// Retainer is a Store that can remove finished events. Package ops decides when
+// to remove them and whether to archive them first.
+//
+// An event is finished when every destination has published, discarded or excluded
+// it. A pending, claimed or FAILED event is not finished, and neither is any event
+// of a stream without destinations. A finished event expires when its period has
+// passed by the database's clock, counted from its completion time if the store
+// knows it and from its creation time otherwise.
+type Retainer interface {
+	// Segments lists expired events, examining a bounded number of rows. A page can
+	// be empty without being the last one. An unexpired event does not retain its
+	// neighbors.
+	Segments(ctx context.Context, p SegmentParams) (SegmentPage, error)
+
+	// ReadSegment calls yield for each event of a segment, using bounded memory and
+	// no long transaction. It stops at the first error.
+	ReadSegment(ctx context.Context, s Segment, yield func(Retained) error) error
+
+	// Drop removes a segment's events and their delivery state. It checks them again
+	// under lock, and returns ErrSegmentChanged unless the segment still consists of
+	// exactly the expired events that Segments found.
+	Drop(ctx context.Context, s Segment, record TxFunc) error
+
+	// ErasePayloads is like Drop for a segment listed with SegmentParams.Payloads,
+	// but it removes only the payloads. An erased event is never delivered again.
+	ErasePayloads(ctx context.Context, s Segment, record TxFunc) error
+}
+
+// Trimmer is a Store with bookkeeping that retention maintains.
+type Trimmer interface {
+	// Trim removes up to limit journal rows older than keep, and returns their
+	// number. It also creates upcoming partitions of a table partitioned by time.
+	Trim(ctx context.Context, keep time.Duration, limit int) (int64, error)
+}
+
+// LoadReporter is a Store that can report pressure on its database.
+type LoadReporter interface {
+	// ReplicationLag returns the largest lag of a replica, or 0 if it is unknown.
+	ReplicationLag(ctx context.Context) (time.Duration, error)
+}
+
+// TxFunc runs in the transaction that changes events, just before the commit. An
+// error rolls the change back. It can be called again if the transaction is
+// retried. Statements use the placeholders of the database's dialect.
+type TxFunc func(ctx context.Context, tx outrider.Execer) error
+
+// ErrSegmentChanged reports that a segment was left unchanged because its events
+// changed, or could not be locked in time. A later run can list them again.
+var ErrSegmentChanged = errors.New("the events changed or are in use")
+
+// Periods are how long finished events are kept. Zero means forever. An event
+// with different states in several destinations is kept for the longest period.
+type Periods struct {
+	Published time.Duration // also applies to excluded events
+	Discarded time.Duration
+}
+
+// SegmentParams select expired events.
+type SegmentParams struct {
+	Periods Periods
+	// After is SegmentPage.Next of the previous page, or empty for the first page.
+	After string
+	// Limit is the most events in a segment of rows. 0: MaxRows, which is also the maximum.
+	Limit int
+	// Payloads selects only events that still have a payload, as segments of rows.
+	Payloads bool
+}
+
+// SegmentPage is one step of a pass over a store.
+type SegmentPage struct {
+	Segments []Segment
+	// Next continues the pass, also in another process. It is empty at the end.
+	Next string
+	// Needed counts the examined events that are old enough but not finished.
+	Needed int64
+}
+
+// Segment is a set of expired events that are removed in one transaction: either
+// a whole partition or a list of rows.
+type Segment struct {
+	Partition string
+	Rows      []string // row IDs, if Partition is empty
+	Events    int64
+	Periods   Periods // under which the events expired
+	// Token is private to the store, which uses it to detect changes.
+	Token string
+}
+
+// Retained is a finished event with all the data that its removal would lose.
+type Retained struct {
+	Record outrider.Record
+	// States has the final state for each destination.
+	States map[string]State
+	// Columns has the other columns of an adopted table or a task, as text. A nil
+	// value is NULL. Binary values are hexadecimal with the prefix \x.
+	Columns map[string]*string
+}
