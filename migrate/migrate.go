@@ -46,6 +46,8 @@ const (
 	Inbox Set = "inbox"
 	// Tasks is a table of work to be done: see package task.
 	Tasks Set = "tasks"
+	// Ops holds cleanup jobs, their history and archived events: see package ops.
+	Ops Set = "ops"
 )
 
 // tableSet is what differs between sets.
@@ -67,6 +69,8 @@ var sets = map[Set]*tableSet{
 		"is not empty; dropping it would delete the record of handled messages", "consumers would no longer detect duplicates; stop them, then use --force", " --set inbox"},
 	Tasks: {"_tasks", "outbox_tasks", []string{"outbox_tasks"},
 		"is not empty; dropping it would delete all tasks, including unfinished ones", "wait for the workers to finish, back up the rows you need, then use --force", " --set tasks"},
+	Ops: {"_ops", "outbox_cleanup_jobs", []string{"outbox_archive_events"},
+		"is not empty; dropping it would delete archived events", "back up outbox_archives and outbox_archive_events, then use --force", " --set ops"},
 }
 
 // Options say what is to be migrated.

@@ -182,7 +182,7 @@ func TestLogicalReplicationUpgrade(t *testing.T) {
 // Inserts, updates and deletes of every table in every set are replicated.
 func TestLogicalReplicationOfEveryTable(t *testing.T) {
 	pub, sub := newNode(t, 0), newNode(t, 0)
-	for _, set := range []migrate.Set{migrate.Rows, migrate.Tasks, migrate.Inbox} {
+	for _, set := range []migrate.Set{migrate.Rows, migrate.Tasks, migrate.Inbox, migrate.Ops} {
 		pub.up(t, set, 0)
 		sub.up(t, set, 0)
 	}
