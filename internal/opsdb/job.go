@@ -1,0 +1,72 @@
+package opsdb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"time"
+)
+
+// Job is the state of a cleanup job.
+type Job struct {
+	Owner string // empty if the lease is free or has expired
+	Epoch int64
+
+	PausedAt              time.Time
+	PausedBy, PauseReason string
+
+	IdleAt, CompletedAt, VerifiedAt time.Time
+	ArchiveError                    string
+
+	Now time.Time // when the state was read
+}
+
+// Paused reports whether an operator has paused the job.
+func (j Job) Paused() bool { return !j.PausedAt.IsZero() }
+
+// Due reports whether Acquire can be expected to succeed with this interval.
+func (j Job) Due(interval time.Duration) bool {
+	return j.Owner == "" && !j.Paused() && (j.IdleAt.IsZero() || j.Now.Sub(j.IdleAt).Abs() >= interval)
+}
+
+// Job returns the state of a job, which is zero if it has never been used.
+func (d *DB) Job(ctx context.Context, job string) (Job, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var j Job
+	err := d.db.QueryRowContext(ctx, d.render(`
+		select case when expires_at > {now} then owner else '' end, epoch, paused_at, paused_by, coalesce(pause_reason, ''),
+			idle_at, completed_at, verified_at, coalesce(archive_error, ''), {now}
+		from outbox_cleanup_jobs where job = ?`), job).Scan(
+		&j.Owner, &j.Epoch, micros{&j.PausedAt}, &j.PausedBy, &j.PauseReason,
+		micros{&j.IdleAt}, micros{&j.CompletedAt}, micros{&j.VerifiedAt}, &j.ArchiveError, micros{&j.Now})
+	if errors.Is(err, sql.ErrNoRows) {
+		return Job{}, nil
+	}
+	return j, err
+}
+
+func (d *DB) createJob(ctx context.Context, tx *sql.Tx, job string) error {
+	_, err := d.exec(ctx, tx, `insert into outbox_cleanup_jobs (job) values (?) {unless job exists}`, job)
+	return err
+}
+
+// Pause makes Acquire, Lease.Renew and Lease.Save fail until Resume is called.
+func (d *DB) Pause(ctx context.Context, job, by, reason string) error {
+	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
+		if err := d.createJob(ctx, tx, job); err != nil {
+			return err
+		}
+		_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = {now}, paused_by = ?, pause_reason = ? where job = ?`,
+			storable(by, MaxName), storable(reason, maxText), job)
+		return err
+	})
+}
+
+// Resume ends a pause.
+func (d *DB) Resume(ctx context.Context, job string) error {
+	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
+		_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = 0, paused_by = '', pause_reason = null where job = ?`, job)
+		return err
+	})
+}

@@ -1,0 +1,169 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Config configures a Cleaner.
+type Config struct {
+	// DB connects to the database that is cleaned, with the same search path as
+	// the store. On SQLite, set a busy timeout. Required.
+	DB *sql.DB
+	// Dialect of the database. Required.
+	Dialect outrider.Dialect
+	// Job identifies the lease, checkpoint, history and pause state. It must be the
+	// same in all processes and differ between tables: use the table's name.
+	// Required, except for an inbox.
+	Job string
+	// Owner names this process in the history. It need not be unique. Default: host:pid.
+	Owner string
+	// LeaseTTL is how long a crashed owner blocks the job. 0: 30 s. Minimum: 1 s.
+	LeaseTTL time.Duration
+
+	Policy Policy
+	// Destinations must all be registered in the store before a run starts, because
+	// a new destination can need old events. Otherwise the error is ErrNotJoined.
+	// Leave it empty for tasks. The store must be a store.Inspector.
+	Destinations []string
+
+	// Logger receives the results of scheduled runs. Default: slog.Default().
+	Logger *slog.Logger
+	// Progress, if set, receives a run's totals after each batch, during back-off
+	// and at the end. The run waits for it to return.
+	Progress func(Run)
+}
+
+// Cleaner applies a Policy to one table. It is safe for concurrent use.
+type Cleaner struct {
+	cfg       Config
+	db        *opsdb.DB
+	store     store.Retainer // nil for an inbox
+	inboxKeep time.Duration
+	now       func() time.Time // for blackout windows
+}
+
+// NewCleaner returns a Cleaner for the events or tasks in s. It does not query the database.
+func NewCleaner(s store.Retainer, c Config) (*Cleaner, error) {
+	if s == nil {
+		return nil, errors.New("ops: the store is nil")
+	}
+	return newCleaner(s, 0, c)
+}
+
+// NewInboxCleaner returns a Cleaner that deletes the inbox entries in c.DB that are
+// older than keep. A message that arrives again after that is handled again. The
+// periods and the archive of c.Policy do not apply. c.Job defaults to "inbox_events".
+func NewInboxCleaner(keep time.Duration, c Config) (*Cleaner, error) {
+	if keep < time.Second {
+		return nil, fmt.Errorf("%w: the inbox period is %v; the minimum is 1s", ErrPolicy, keep)
+	}
+	c.Job = cmp.Or(c.Job, "inbox_events")
+	return newCleaner(nil, keep, c)
+}
+
+func newCleaner(s store.Retainer, inboxKeep time.Duration, c Config) (*Cleaner, error) {
+	c.LeaseTTL = cmp.Or(c.LeaseTTL, 30*time.Second)
+	switch {
+	case c.DB == nil:
+		return nil, errors.New("ops: Config.DB is required")
+	case c.Job == "" || len(c.Job) > opsdb.MaxName:
+		return nil, fmt.Errorf("ops: Config.Job must have 1 to %d bytes; use the table's name", opsdb.MaxName)
+	case c.LeaseTTL < time.Second:
+		return nil, fmt.Errorf("ops: Config.LeaseTTL is %v; the minimum is 1s", c.LeaseTTL)
+	}
+	if err := c.Policy.Validate(); err != nil {
+		return nil, err
+	}
+	db, err := opsdb.New(c.DB, c.Dialect)
+	if err != nil {
+		return nil, fmt.Errorf("ops: Config.Dialect: %w", err)
+	}
+	host, _ := os.Hostname()
+	c.Owner = cmp.Or(c.Owner, fmt.Sprintf("%s:%d", host, os.Getpid()))
+	c.Logger = cmp.Or(c.Logger, slog.Default()).With("job", c.Job)
+	c.Policy = c.Policy.withDefaults()
+	return &Cleaner{cfg: c, db: db, store: s, inboxKeep: inboxKeep, now: time.Now}, nil
+}
+
+func (c *Cleaner) hasPeriod() bool { return c.inboxKeep > 0 || c.cfg.Policy.hasPeriod() }
+
+// RunOptions modify a manual run.
+type RunOptions struct {
+	// DryRun counts what a run would delete and erase. It writes nothing, needs no
+	// ops tables, and ignores pauses, blackout windows and pacing.
+	DryRun bool
+	// IgnoreBlackouts permits the run during a blackout window.
+	IgnoreBlackouts bool
+}
+
+// RunOnce cleans up now, starting at the checkpoint of an unfinished run. The error
+// is nil only if the run completed. If it could not start, for example with
+// ErrBusy, ErrPaused, ErrBlackout or migrate.ErrMissing, the Run has no Outcome.
+func (c *Cleaner) RunOnce(ctx context.Context, o RunOptions) (Run, error) {
+	if !c.hasPeriod() {
+		return Run{Job: c.cfg.Job}, fmt.Errorf("%w: no retention period is set", ErrPolicy)
+	}
+	return c.execute(ctx, o, 0)
+}
+
+// Pause stops the job in all processes until Resume is called. After it returns,
+// no further event is deleted or erased. Status reports by and reason.
+func (c *Cleaner) Pause(ctx context.Context, by, reason string) error {
+	return c.explain(ctx, "pause cleanup", c.db.Pause(ctx, c.cfg.Job, by, reason))
+}
+
+// Resume ends a pause. It does nothing if the job is not paused.
+func (c *Cleaner) Resume(ctx context.Context) error {
+	return c.explain(ctx, "resume cleanup", c.db.Resume(ctx, c.cfg.Job))
+}
+
+func (c *Cleaner) checkSchema(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return migrate.Check(ctx, c.cfg.DB, migrate.Options{Dialect: c.cfg.Dialect, Set: migrate.Ops})
+}
+
+func (c *Cleaner) checkDestinations(ctx context.Context) error {
+	if c.store == nil || len(c.cfg.Destinations) == 0 {
+		return nil
+	}
+	inspector, ok := c.store.(store.Inspector)
+	if !ok {
+		return errors.New("ops: Config.Destinations requires a store.Inspector")
+	}
+	status, err := inspector.Status(ctx)
+	if err != nil {
+		return fmt.Errorf("list the destinations: %w", err)
+	}
+	for _, name := range c.cfg.Destinations {
+		if !slices.ContainsFunc(status.Destinations, func(d store.DestinationStatus) bool { return d.Name == name }) {
+			return outrider.WithHint(fmt.Errorf("%w: %q may still need old events", ErrNotJoined, name),
+				"start a relay for the destination, or remove it from the configuration")
+		}
+	}
+	return nil
+}
+
+// explain names the failed action, and reports missing tables as migrate.ErrMissing.
+func (c *Cleaner) explain(ctx context.Context, action string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if cause := c.checkSchema(ctx); errors.Is(cause, migrate.ErrMissing) {
+		err = cause
+	}
+	return fmt.Errorf("%s: %w", action, err)
+}

@@ -1,0 +1,154 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+)
+
+// finishTimeout bounds the recording of a run whose context may have ended.
+const finishTimeout = 5 * time.Second
+
+// execution is a run in progress.
+type execution struct {
+	*Cleaner
+	RunOptions
+	lease      *opsdb.Lease // nil in a dry run
+	run        opsdb.Run
+	checkpoint opsdb.Checkpoint
+	savedAt    time.Time
+	worked     time.Duration // database time since the last rest
+	backedOff  bool
+}
+
+// execute performs a run if the job has been idle for interval, which is 0 for a manual run.
+func (c *Cleaner) execute(ctx context.Context, o RunOptions, interval time.Duration) (Run, error) {
+	if err := c.checkDestinations(ctx); err != nil {
+		return Run{Job: c.cfg.Job}, err
+	}
+	e := &execution{Cleaner: c, RunOptions: o}
+	e.run = opsdb.Run{Owner: c.cfg.Owner, Manual: interval == 0, StartedAt: time.Now().UTC(), Outcome: opsdb.Running}
+	work := e.clean
+	if !o.DryRun {
+		if err := e.acquire(ctx, interval); err != nil {
+			return Run{Job: c.cfg.Job}, err
+		}
+		work = e.cleanWithLease
+	}
+	start := time.Now()
+	err := e.finish(ctx, work(ctx))
+	e.run.FinishedAt = e.run.StartedAt.Add(time.Since(start))
+	return e.report(""), err
+}
+
+func (e *execution) acquire(ctx context.Context, interval time.Duration) error {
+	if err := e.checkSchema(ctx); err != nil {
+		return err
+	}
+	if err := e.checkBlackouts(); err != nil {
+		return err
+	}
+	lease, err := e.db.Acquire(ctx, opsdb.AcquireParams{Job: e.cfg.Job, Owner: e.cfg.Owner, TTL: e.cfg.LeaseTTL, Interval: interval})
+	if errors.Is(err, opsdb.ErrRefused) {
+		return e.explainRefusal(ctx)
+	} else if err != nil {
+		return fmt.Errorf("acquire the cleanup lease: %w", err)
+	}
+	e.lease, e.checkpoint = lease, lease.Checkpoint
+	e.run.Epoch, e.run.StartedAt, e.run.Resumed = lease.Epoch, lease.StartedAt, lease.Resumed()
+	return nil
+}
+
+// explainRefusal returns the reason for an opsdb.ErrRefused.
+func (e *execution) explainRefusal(ctx context.Context) error {
+	job, err := e.db.Job(ctx, e.cfg.Job)
+	switch {
+	case err != nil:
+		return fmt.Errorf("read the cleanup status: %w", err)
+	case e.lease != nil && job.Epoch != e.lease.Epoch:
+		return outrider.WithHint(ErrLeaseLost, "to follow its progress, run: outrider cleanup history")
+	case e.lease != nil || job.Paused():
+		return outrider.WithHint(ErrPaused, "to continue, run: outrider cleanup resume")
+	}
+	return outrider.WithHint(fmt.Errorf("%w in %q", ErrBusy, cmp.Or(job.Owner, "another process")),
+		fmt.Sprintf("wait for it to finish; if that process has crashed, try again in %v", e.cfg.LeaseTTL))
+}
+
+// cleanWithLease renews the lease while it cleans, and stops when a renewal is
+// refused. Other renewal errors are harmless because every change is fenced.
+func (e *execution) cleanWithLease(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var renewals sync.WaitGroup
+	defer renewals.Wait()
+	defer cancel(nil)
+	renewals.Go(func() {
+		for sleep(ctx, e.cfg.LeaseTTL/3) == nil {
+			if err := e.lease.Renew(ctx); errors.Is(err, opsdb.ErrRefused) {
+				cancel(err)
+			}
+		}
+	})
+	if err := e.clean(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
+}
+
+// finish records the outcome of a run that ended with err, and returns the error to report.
+func (e *execution) finish(ctx context.Context, err error) error {
+	canceled := ctx.Err()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
+	defer cancel()
+	if errors.Is(err, opsdb.ErrRefused) {
+		err = e.explainRefusal(ctx)
+	}
+	outcome := outcomeOf(err)
+	if err != nil && canceled != nil {
+		outcome, err = Interrupted, canceled
+	}
+	e.run.Outcome = string(outcome)
+	if outcome == Failed || outcome == ArchiveFailed {
+		e.run.Error = err.Error()
+	}
+	if e.DryRun {
+		return err
+	}
+	// After a takeover, the new owner has already closed this run.
+	failure := e.lease.Finish(ctx, e.checkpoint, e.run.Totals, e.run.Outcome, e.run.Error)
+	if failure != nil && !errors.Is(failure, opsdb.ErrRefused) {
+		return errors.Join(err, fmt.Errorf("record the cleanup run: %w", failure))
+	}
+	return err
+}
+
+func outcomeOf(err error) Outcome {
+	switch {
+	case err == nil:
+		return Completed
+	case errors.Is(err, ErrArchive):
+		return ArchiveFailed
+	case errors.Is(err, ErrPaused):
+		return Paused
+	case errors.Is(err, ErrBlackout):
+		return Blackout
+	case errors.Is(err, ErrLeaseLost):
+		return Interrupted
+	}
+	return Failed
+}
+
+// report passes the state of the run to Config.Progress and returns it.
+func (e *execution) report(waiting string) Run {
+	r := e.describe(e.run)
+	r.DryRun, r.Waiting = e.DryRun, waiting
+	if e.cfg.Progress != nil {
+		e.cfg.Progress(r)
+	}
+	return r
+}
