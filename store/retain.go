@@ -15,7 +15,8 @@ import (
 // it. A pending, claimed or FAILED event is not finished, and neither is any event
 // of a stream without destinations. A finished event expires when its period has
 // passed by the database's clock, counted from its completion time if the store
-// knows it and from its creation time otherwise.
+// knows it and from its creation time otherwise. The streams know the time of a
+// discard, and count a delayed event from the time at which it became available.
 type Retainer interface {
 	// Segments lists expired events, examining a bounded number of rows. A page can
 	// be empty without being the last one. An unexpired event does not retain its
@@ -86,7 +87,7 @@ type SegmentPage struct {
 }
 
 // Segment is a set of expired events that are removed in one transaction: either
-// a whole partition or a list of rows.
+// a whole partition, which can be empty, or a list of rows.
 type Segment struct {
 	Partition string
 	Rows      []string // row IDs, if Partition is empty

@@ -101,6 +101,7 @@ func Run(t *testing.T, h Harness) {
 		{"Operate", operateTests},
 		{"Retire", retireTests},
 		{"Rebase", rebaseTests},
+		{"Retain", retainTests},
 		{"Concurrent", concurrentTests},
 	} {
 		t.Run(group.name, func(t *testing.T) {
