@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/doctest"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sink"
@@ -18,25 +17,13 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// deleteSQL is the statement of docs/guides/cleanup.md, for events of any age.
-func deleteSQL(t *testing.T) string {
-	t.Helper()
-	statement := doctest.SQL(t, "docs/guides/cleanup.md", "sqlite-delete")
-	age := regexp.MustCompile(`7 \* 86400`)
-	if !age.MatchString(statement) {
-		t.Fatal("the statement has no age")
-	}
-	return age.ReplaceAllString(statement, "-60")
-}
-
-// Events that nobody needs are deleted while relays run, by the statement of
-// docs/guides/cleanup.md: what is to come still arrives, in order, behind a head that
-// has failed too, and in the end none is left.
+// Retention runs alongside a relay and a writer. Every event arrives in order, also
+// behind a FAILED one, and none is left in the end.
 func TestDeletingEvents(t *testing.T) {
 	const perKey, keys = 60, 8
 	db := makeDB(t)
 	s := open(t, sqlitestore.Config{Path: db.path})
-	remove := deleteSQL(t)
+	cleaner := open(t, sqlitestore.Config{Path: db.path})
 	var mended, tries atomic.Int64
 	sk := memsink.New(memsink.Config{Decide: func(ctx context.Context, m sink.Message) sink.Result {
 		switch n := tries.Add(1); {
@@ -59,23 +46,19 @@ func TestDeletingEvents(t *testing.T) {
 	}
 	deleted := 0
 	del := func() (n int) {
-		res, err := db.Exec(remove)
-		if err != nil {
-			t.Fatal(err)
-		}
-		rows, err := res.RowsAffected()
-		if err != nil {
-			t.Fatal(err)
-		}
-		deleted += int(rows)
-		return int(rows)
+		n, _ = cleanUp(t, cleaner, store.Periods{Published: time.Microsecond})
+		deleted += n
+		return n
 	}
 	if put(0, perKey/2); del() > 0 {
 		t.Fatal("events are deleted that nobody has read")
 	}
 	cfg := relay.Config{MaxRecords: 10, KeyShare: 3}
 	r := relaying(t, s, sk, cfg)
-	put(perKey/2, perKey)
+	for n := perKey / 2; n < perKey; n++ {
+		put(n, n+1)
+		del()
+	}
 	total := perKey * (keys + 1)
 	until(t, "all but the failed ones, and what is behind one, to be deleted", func() bool {
 		del()

@@ -32,6 +32,7 @@ type drain struct {
 	to        int64   // nothing of the key is left up to here
 	page      int64   // of its successors' sequences; 0: the claim's own
 	scheduled []row
+	erased    bool // it omits erased events, so the new position must be written
 }
 
 // ids are the row ids of the claim's records.
@@ -433,7 +434,7 @@ func (b *dueBuilder) offer(ctx context.Context, q *queue, n int) (full bool, err
 		}
 	}
 	switch {
-	case len(dr.ids)+len(dr.scheduled) > 0:
+	case len(dr.ids)+len(dr.scheduled) > 0, dr.erased:
 		b.d.drains = append(b.d.drains, dr)
 	case dr.to == 0:
 		return q.x == nil, nil
@@ -511,6 +512,10 @@ func (b *dueBuilder) successors(ctx context.Context, q *queue, dr *drain, n int)
 			break
 		}
 		dr.to = r.id
+		if r.erased {
+			dr.erased = true
+			continue
+		}
 		if r.later {
 			dr.scheduled = append(dr.scheduled, *r)
 			continue

@@ -289,7 +289,7 @@ func (l *lease) unwanted(p store.ClaimParams, w *row, share map[string]int) bool
 	l.mu.Lock()
 	held := l.holds(key, w.id)
 	l.mu.Unlock()
-	if held || p.KeyShare == 0 || w.later {
+	if held || p.KeyShare == 0 || w.later || w.erased {
 		return held
 	}
 	share[key]++
@@ -379,7 +379,7 @@ func (l *lease) handOut(p store.ClaimParams, s stretch, found *found) (c *store.
 	}
 	more := found.more || len(l.redo) > 0
 	c.More = more
-	if !f.empty() || len(f.scheduled) > 0 {
+	if !f.empty() || len(f.scheduled) > 0 || f.erased {
 		l.append(f)
 		if f.empty() {
 			return nil, more, l.open[0] == f
@@ -403,6 +403,10 @@ func (l *lease) choose(p store.ClaimParams, f *fresh, found *found) {
 				k.last = max(k.last, r.id)
 				l.drains = l.drains || k.head == 0
 			}
+			continue
+		}
+		if r.erased {
+			f.erased = true
 			continue
 		}
 		if key != "" && p.KeyShare > 0 && !r.later {

@@ -50,6 +50,7 @@ type fresh struct {
 	seen      []int64    // all rows of the page, while one is to be sampled
 	scheduled []row      // rows of the page that are not due yet
 	burst     []*heldKey // keys with more than their share
+	erased    bool       // it omits erased events, so the new position must be written
 	redo      bool
 	started   bool
 	settled   bool // its page is done; slow records may still be in hand

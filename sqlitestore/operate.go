@@ -34,10 +34,10 @@ func (s *Stream) Retry(ctx context.Context, target store.Target) (int, error) {
 }
 
 // Skip implements store.Operator. Whoever holds the lease takes note that the
-// key is free.
+// key is free. due_at records the time of the discard for retention.
 func (s *Stream) Skip(ctx context.Context, target store.Target) (int, error) {
 	return s.act(ctx, "skip", target, func(t *tx, a aim) error {
-		_, err := t.exec(`update outbox_exceptions set state = 'DISCARDED', due_at = null where destination = ? and id = ?`, a.destination, a.id)
+		_, err := t.exec(`update outbox_exceptions set state = 'DISCARDED', due_at = ? where destination = ? and id = ?`, t.now, a.destination, a.id)
 		if err != nil || !a.head {
 			return err
 		}

@@ -9,18 +9,20 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // row is one event as it was read.
 type row struct {
-	id    int64
-	later bool // available_at is to come
-	size  int  // as of outrider.Record.Size
-	large bool // the payload was left out
-	skip  bool // it was read without being wanted: its key is held back
-	gone  bool // it was deleted, and this is what exceptions tell of it
-	rec   outrider.Record
+	id     int64
+	later  bool // available_at is to come
+	size   int  // as of outrider.Record.Size
+	large  bool // the payload was left out
+	erased bool // retention removed the payload, so the event is not delivered
+	skip   bool // it was read without being wanted: its key is held back
+	gone   bool // it was deleted, and this is what exceptions tell of it
+	rec    outrider.Record
 }
 
 // columns are what a record is made of; see scan. A payload beyond ?1 bytes is
@@ -78,7 +80,7 @@ func (s *scanner) fill(out *row) {
 	case int64:
 		out.size, out.large = int(v)+rec.Size(), true
 	default:
-		out.size = rec.Size()
+		out.size, out.erased = rec.Size(), expiry.Erased(rec.ContentType)
 	}
 }
 

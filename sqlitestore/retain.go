@@ -1,0 +1,147 @@
+package sqlitestore
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/expiry"
+	"github.com/outrider-dev/outrider/store"
+)
+
+var (
+	_ store.Retainer = (*Stream)(nil)
+	_ store.Trimmer  = (*Stream)(nil)
+)
+
+// segmentInline is the size above which ReadSegment reads a payload separately.
+const segmentInline = 16 << 10
+
+// Segments implements store.Retainer. It fails after a reset of the id sequence,
+// which makes undelivered events appear published.
+func (s *Stream) Segments(ctx context.Context, p store.SegmentParams) (store.SegmentPage, error) {
+	if err := s.checkSource(ctx); err != nil {
+		return store.SegmentPage{}, err
+	}
+	page, err := s.segments(ctx, p)
+	return page, retentionError("list expired events", err)
+}
+
+func (s *Stream) segments(ctx context.Context, p store.SegmentParams) (page store.SegmentPage, err error) {
+	step, err := expiry.NewStep(p)
+	if err != nil {
+		return page, err
+	}
+	v, err := s.look(ctx, "")
+	if err != nil {
+		return page, err
+	}
+	ids, err := v.candidates(ctx, step)
+	if err != nil {
+		return page, err
+	}
+	events, err := v.deliveries(ctx, ids)
+	if err != nil {
+		return page, err
+	}
+	return step.Page(ids, events, math.MaxInt64), nil
+}
+
+// ReadSegment implements store.Retainer.
+func (s *Stream) ReadSegment(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
+	const action = "read expired events"
+	ids, events, err := s.segmentEvents(ctx, seg)
+	if err != nil {
+		return retentionError(action, err)
+	}
+	rows, err := bareRows(ctx, s.database, 0, eventsSQL, segmentInline, numbers(ids))
+	if err != nil {
+		return retentionError(action, err)
+	}
+	if len(rows) != len(ids) || !expiry.AllExpired(events, len(ids), seg.Periods) {
+		return retentionError(action, store.ErrSegmentChanged)
+	}
+	for i, r := range rows {
+		found, err := s.fetchLarge(ctx, &r)
+		if err != nil {
+			return err
+		}
+		if !found {
+			return retentionError(action, store.ErrSegmentChanged)
+		}
+		if err := yield(store.Retained{Record: r.rec, States: events[i].States()}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Drop implements store.Retainer.
+func (s *Stream) Drop(ctx context.Context, seg store.Segment, record store.TxFunc) error {
+	return retentionError("delete expired events", s.changeRows(ctx, seg, false, record,
+		`delete from outbox_events where id in (select value from json_each(?))`,
+		`delete from outbox_exceptions where destination in (select destination from outbox_leases) and id in (select value from json_each(?))`))
+}
+
+// ErasePayloads implements store.Retainer.
+func (s *Stream) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
+	return retentionError("erase payloads", s.changeRows(ctx, seg, true, record, `
+		update outbox_events set payload = null, content_type = '`+expiry.ErasedPrefix+`' || content_type
+		where id in (select value from json_each(?))`))
+}
+
+// changeRows checks a segment again and runs statements on its row ids.
+func (s *Stream) changeRows(ctx context.Context, seg store.Segment, payloads bool, record store.TxFunc, statements ...string) error {
+	if err := s.checkSource(ctx); err != nil {
+		return err
+	}
+	return s.write(ctx, s.writer, func(t *tx) error {
+		// The write lock is held, so the reading connections see the current state.
+		ids, events, err := s.segmentEvents(ctx, seg)
+		if err != nil {
+			return err
+		}
+		if err := expiry.Check(seg, events, payloads); err != nil {
+			return err
+		}
+		for _, statement := range statements {
+			if _, err := t.exec(statement, numbers(ids)); err != nil {
+				return err
+			}
+		}
+		if record == nil {
+			return nil
+		}
+		return record(context.WithoutCancel(ctx), t.w.conn)
+	})
+}
+
+// Trim implements store.Trimmer. It keeps the destinations' start positions.
+func (s *Stream) Trim(ctx context.Context, keep time.Duration, limit int) (int64, error) {
+	if keep <= 0 || limit <= 0 {
+		return 0, nil
+	}
+	var n int64
+	err := s.write(ctx, s.writer, func(t *tx) (err error) {
+		n, err = t.exec(`
+			delete from outbox_journal
+			where entry in (select entry from outbox_journal where entry > 0 order by entry limit ?) and settled_at < ?`,
+			limit, t.now-keep.Microseconds())
+		return err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("sqlitestore: trim the journal: %w", err)
+	}
+	return n, nil
+}
+
+func retentionError(action string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case isBusy(err):
+		err = fmt.Errorf("%w: %w", store.ErrSegmentChanged, err)
+	}
+	return fmt.Errorf("sqlitestore: %s: %w", action, explain(err))
+}
