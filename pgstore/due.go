@@ -381,6 +381,9 @@ func (l *lease) drain(k *heldKey, rows []row, all bool) *drain {
 			dr.passed = append(dr.passed, r.id)
 			continue
 		}
+		if r.erased {
+			continue
+		}
 		if r.later {
 			dr.scheduled = append(dr.scheduled, *r)
 			continue

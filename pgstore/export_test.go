@@ -115,3 +115,6 @@ func RunAhead(s store.Session, by uint64) {
 		l.mu.Unlock()
 	}
 }
+
+// DropWait sets how long the removal of a partition waits for its lock.
+func DropWait(s *Store, d time.Duration) { s.dropWait = d }

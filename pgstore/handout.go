@@ -54,6 +54,9 @@ func (l *lease) handOut(ctx context.Context, p store.ClaimParams, pos position, 
 			}
 			continue
 		}
+		if r.erased {
+			continue
+		}
 		if r.later {
 			rec := *r.rec
 			r.rec = &rec

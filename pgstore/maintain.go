@@ -26,13 +26,15 @@ func (s *Store) tidy(ctx context.Context) error {
 	return nil
 }
 
+const trimJournalSQL = `
+	delete from outbox_journal where entry = any(array(
+		select entry from (select entry, settled_at from outbox_journal where entry > 0 order by entry limit $2) j
+		where settled_at < clock_timestamp() - $1 * interval '1 second'))`
+
 // trimJournal deletes the oldest entries that have been kept long enough, some
 // at a time: more than can be written between two rounds of maintenance.
 func (s *Store) trimJournal(ctx context.Context) error {
-	_, err := s.pool.Exec(ctx, `
-		delete from outbox_journal where entry = any(array(
-			select entry from (select entry, settled_at from outbox_journal where entry > 0 order by entry limit 50000) j
-			where settled_at < clock_timestamp() - $1 * interval '1 second'))`, s.cfg.JournalRetention.Seconds())
+	_, err := s.pool.Exec(ctx, trimJournalSQL, s.cfg.JournalRetention.Seconds(), 50_000)
 	if err != nil {
 		return Explain(fmt.Errorf("pgstore: trim the journal: %w", err))
 	}

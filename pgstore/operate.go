@@ -25,11 +25,12 @@ func (s *Store) Retry(ctx context.Context, t store.Target) (int, error) {
 }
 
 // Skip implements store.Operator. The key is freed by noting where its own
-// reading goes on; the lease's owner takes it up from there.
+// reading goes on; the lease's owner takes it up from there. due_at records the
+// time of the discard for retention.
 func (s *Store) Skip(ctx context.Context, t store.Target) (int, error) {
 	return s.act(ctx, t, `
 		with gone as (
-			update outbox_exceptions x set state = 'DISCARDED', due_at = null
+			update outbox_exceptions x set state = 'DISCARDED', due_at = clock_timestamp()
 			from `+chosen+`
 			returning x.id, x.event_key),
 		freed as (

@@ -2,87 +2,165 @@ package pgstore_test
 
 import (
 	"context"
-	"strings"
+	"errors"
+	"net/url"
 	"testing"
+	"time"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/pgstore"
+	"github.com/outrider-dev/outrider/store"
 )
 
-// What comes between the statement's two looks keeps the partition: an event of
-// a transaction that was open, and a destination.
-func TestRemovingAPartitionSeesWhatComesMeanwhile(t *testing.T) {
-	_, db := twoPartitions(t, pgstore.Config{}, 30)
-	remove := strings.Replace(removeSQL(t), "'2s'", "'60s'", 1)
-	execAll(t, db, `insert into outbox_leases (destination, lanes, base) values ('main', -1, pg_current_snapshot())`)
-	for _, c := range []struct{ held, beside, want string }{
-		{`lock table outbox_events in row exclusive mode`,
-			`insert into outbox_leases (destination, lanes, base) values ('late', -1, '3:3:')`, "late has just been added"},
-		{`insert into outbox_events (id, aggregate_type, aggregate_id, event_type, payload) values (700, 'a', 'k1', 'T', '{}')`,
-			`delete from outbox_leases where destination = 'late'`, "main has not read all of it"},
+const (
+	addUnreadDestination = `insert into outbox_leases (destination, lanes, base) values ('late', -1, '3:3:')`
+	addLateEvent         = `insert into outbox_events (id, aggregate_type, aggregate_id, event_type) values (700, 'a', 'k', 'T')`
+	lockIsAwaited        = `select exists (select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock')`
+)
+
+// A partition is dropped only if all of it has expired, both when it is listed and
+// when it is dropped. Otherwise its expired rows are deleted.
+func TestRetentionChecksPartition(t *testing.T) {
+	for name, c := range map[string]struct {
+		change string
+		rows   int
+	}{
+		"Failed":        {failWhere + `id = 5`, 29},
+		"Discarded":     {failWhere + `id = 5; update outbox_exceptions set state = 'DISCARDED'`, 29},
+		"Blocked":       {`insert into outbox_held_keys (destination, event_key, lane, base, at) values ('main', 'k3', 0, '3:3:', 0)`, 27},
+		"Recent":        {`update outbox_events set created_at = now() + '1 day' where id = 5`, 29},
+		"LateCommit":    {addLateEvent, 30},
+		"Unread":        {addUnreadDestination, 0},
+		"NoDestination": {`delete from outbox_leases`, 0},
 	} {
-		tx, err := db.Begin()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer tx.Rollback() // after the commit it is a no-op
-		if _, err := tx.Exec(c.held); err != nil {
-			t.Fatal(err)
-		}
-		if strings.HasPrefix(c.beside, "delete") {
-			execAll(t, db, c.beside)
-		}
-		answer := make(chan error, 1)
-		go func() {
-			_, err := db.Exec(remove)
-			answer <- err
-		}()
-		untilTrue(t, db, "the statement to wait for the lock", `select exists (select from pg_locks where relation = 'outbox_events'::regclass and not granted)`)
-		if strings.HasPrefix(c.beside, "insert") {
-			execAll(t, db, c.beside)
-		}
-		if err := tx.Commit(); err != nil {
-			t.Fatal(err)
-		}
-		if err := <-answer; err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("it answers %v, want %q", err, c.want)
-		}
-	}
-	if got := partitions(t, db); len(got) != 2 {
-		t.Errorf("partitions are %q", got)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, db := twoPartitions(t, pgstore.Config{}, 30)
+			periods := store.Periods{Published: time.Microsecond}
+			execAll(t, db, publishAll)
+			segments, _ := listSegments(t, s, periods)
+			execAll(t, db, c.change)
+			if err := s.Drop(t.Context(), segments[0], nil); !errors.Is(err, store.ErrSegmentChanged) {
+				t.Fatalf("drop: %v, want ErrSegmentChanged", err)
+			}
+			wantRemoval(t, s, periods, removal{events: c.rows})
+		})
 	}
 }
 
-// It takes the oldest alone, and tells the relays or does nothing. Where all of
-// it has one snapshot it would not see what came before the lock.
-func TestRemovingAPartitionHasItsConditions(t *testing.T) {
-	s, db := twoPartitions(t, pgstore.Config{}, 0)
-	execAll(t, db, `select setval('outbox_events_id_seq', 3000)`)
-	if err := s.Maintain(context.Background()); err != nil {
+// A commit during the wait for the exclusive lock keeps the partition, even if
+// the new event is already published: it is in no archive.
+func TestRetentionChecksPartitionUnderLock(t *testing.T) {
+	for _, change := range []string{addUnreadDestination, addLateEvent, addLateEvent + `; update outbox_leases set base = '4000000000:4000000000:'`} {
+		s, db := twoPartitions(t, pgstore.Config{}, 30)
+		pgstore.DropWait(s, time.Minute)
+		execAll(t, db, publishAll)
+		segments, _ := listSegments(t, s, immediately)
+		tx, err := db.BeginTx(t.Context(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := tx.Exec(`lock table outbox_events in row exclusive mode; ` + change); err != nil {
+			t.Fatal(err)
+		}
+		dropped := make(chan error, 1)
+		go func() { dropped <- s.Drop(t.Context(), segments[0], nil) }()
+		untilTrue(t, db, "the drop to wait", lockIsAwaited)
+		if err := tx.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-dropped; !errors.Is(err, store.ErrSegmentChanged) {
+			t.Errorf("%s: %v, want ErrSegmentChanged", change, err)
+		}
+	}
+}
+
+// A FAILED event retains neither its neighbors nor later partitions. The partition
+// that the sequence is in stays.
+func TestRetentionRemovesPartitionsInOrder(t *testing.T) {
+	owner, db := twoPartitions(t, pgstore.Config{}, 30)
+	maintain := func() {
+		if err := owner.Maintain(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	execAll(t, db, some(1200))
+	maintain()
+	execAll(t, db, `select setval('outbox_events_id_seq', 5000)`, some(2), publishAll, failWhere+`id = 5`)
+	maintain()
+	s := openCleaner(t, dsnOf(owner))
+	wantRemoval(t, s, immediately, removal{events: 29 + 1200 + 2, partitions: 1})
+	wantRemoval(t, s, immediately, removal{})
+	execAll(t, db, `update outbox_exceptions set state = 'DISCARDED'`)
+	wantRemoval(t, s, immediately, removal{events: 1, partitions: 1})
+	wantRemoval(t, s, immediately, removal{partitions: 1})
+	wantRemoval(t, s, immediately, removal{})
+	untilTrue(t, db, "the removal to be recorded", `select first_id = 4200 and not exists (select from outbox_exceptions) from outbox_source`)
+	maintain()
+}
+
+// After a lock timeout, the next pass deletes rows.
+func TestRetentionDuringLongTransaction(t *testing.T) {
+	s, db := twoPartitions(t, pgstore.Config{}, 30)
+	execAll(t, db, publishAll)
+	tx, err := db.BeginTx(t.Context(), nil)
+	if err != nil {
 		t.Fatal(err)
 	}
-	db.SetMaxOpenConns(1) // a transaction that fails is rolled back on it
-	remove := removeSQL(t)
-	second := strings.Replace(remove, "'outbox_events_p0'", "'outbox_events_p1600'", 1)
-	// A partition is made ahead of need: the last but one is written to.
-	if _, err := db.Exec(second); err == nil || !strings.Contains(err.Error(), "outbox_events_p1600 is the one that is written to") {
-		t.Errorf("of the one that is written to it says %v", err)
+	if _, err := tx.Exec(`select from outbox_events`); err != nil {
+		t.Fatal(err)
 	}
-	execAll(t, db, `select setval('outbox_events_id_seq', 10000)`)
-	for want, run := range map[string]string{
-		"outbox_events_p1600 is not the oldest partition": second,
-		"it has to run in READ COMMITTED":                 "begin isolation level repeatable read; " + remove + " commit",
-		"no relay has ever joined":                        "begin; delete from outbox_source; " + remove + " commit",
-	} {
-		if _, err := db.Exec(run); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("it answers %v, want %q", err, want)
+	wantRemoval(t, s, immediately, removal{})
+	wantRemoval(t, s, immediately, removal{events: 30})
+	if err := tx.Commit(); err != nil {
+		t.Fatal(err)
+	}
+	pgstore.DropWait(s, time.Minute)
+	wantRemoval(t, s, immediately, removal{partitions: 1})
+}
+
+func TestRetentionWithoutOwnershipDeletesRows(t *testing.T) {
+	owner, db := twoPartitions(t, pgstore.Config{}, 30)
+	name := testdb.DatabaseName(t, dsnOf(owner))
+	role := "keep_" + name[max(0, len(name)-20):]
+	execAll(t, db, publishAll, `create role `+role+` login`,
+		`grant select on outbox_events_id_seq, outbox_source, outbox_leases, outbox_held_keys to `+role,
+		`grant select, delete on outbox_events, outbox_exceptions, outbox_journal to `+role)
+	t.Cleanup(func() { execAll(t, db, `drop owned by `+role, `drop role `+role) })
+	u, err := url.Parse(dsnOf(owner))
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.User = url.User(role)
+	wantRemoval(t, openCleaner(t, u.String()), immediately, removal{events: 30})
+}
+
+// A new destination is registered only after a removal in progress has committed.
+func TestRetentionDelaysNewDestination(t *testing.T) {
+	s, db := twoPartitions(t, pgstore.Config{}, 3)
+	execAll(t, db, publishAll)
+	page, err := s.Segments(t.Context(), store.SegmentParams{Periods: immediately, Payloads: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	join := func(name string) error {
+		ses, err := s.Join(t.Context(), store.JoinParams{TTL: time.Hour, Grace: time.Second, Destinations: []store.Destination{{Name: name, FromEarliest: true}}})
+		if err != nil {
+			return err
 		}
-		execAll(t, db, `rollback`)
+		return ses.Leave(t.Context())
 	}
-	if got := partitions(t, db); len(got) != 3 {
-		t.Fatalf("partitions are %q", got)
+	joined := make(chan error, 1)
+	err = s.ErasePayloads(t.Context(), page.Segments[0], func(context.Context, outrider.Execer) error {
+		go func() { joined <- join("late") }()
+		untilTrue(t, db, "the new destination to wait", lockIsAwaited)
+		return join("main")
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
-	execAll(t, db, remove, second)
-	if got := partitions(t, db); len(got) != 1 {
-		t.Errorf("partitions are %q", got)
+	if err := <-joined; err != nil {
+		t.Error(err)
 	}
 }

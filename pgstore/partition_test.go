@@ -3,21 +3,17 @@ package pgstore_test
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/doctest"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
-	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -377,64 +373,6 @@ func TestPartitionsMadeAheadStopNobody(t *testing.T) {
 	}
 	if got := partitions(t, db); len(got) != 5 {
 		t.Errorf("partitions are %q", got)
-	}
-}
-
-// removeSQL is the statement of docs/guides/cleanup.md.
-func removeSQL(t testing.TB) string {
-	t.Helper()
-	return doctest.SQL(t, "docs/guides/cleanup.md", "remove-partition")
-}
-
-// The statement of docs/guides/cleanup.md takes a partition away when nobody needs
-// it, says who does, and stops no relay.
-func TestRemovingAPartition(t *testing.T) {
-	remove := removeSQL(t)
-	s, db := twoPartitions(t, pgstore.Config{}, 30)
-	refused := func(want string) {
-		t.Helper()
-		if _, err := db.Exec(remove); err == nil || !strings.Contains(err.Error(), want) {
-			t.Fatalf("it answers %v, want %q", err, want)
-		}
-	}
-	var mended atomic.Bool
-	sk := memsink.New(memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
-		if m.Key == "k3" && !mended.Load() {
-			return sink.Result{Status: sink.Reject, Class: "other", Err: errors.New("no")}
-		}
-		return memsink.Deliver
-	}})
-	_, stop := relaying(t, s, sk, relay.Config{})
-	arrive(t, sk, 27, "all but those of a key")
-	stop()
-	refused("main has events that are FAILED in or before it")
-	refused("main holds back key k3")
-	execAll(t, db, `insert into outbox_leases (destination, lanes, base) values ('late', -1, '3:3:')`)
-	refused("late has not read all of it")
-	execAll(t, db, `delete from outbox_leases where destination = 'late'`,
-		`update outbox_exceptions set state = 'WAITING', due_at = clock_timestamp()`)
-	mended.Store(true)
-	r, _ := relaying(t, s, sk, relay.Config{})
-	arrive(t, sk, 30, "once it is mended")
-	until(t, "the last of it to be settled", func() bool {
-		_, err := db.Exec(remove)
-		if err != nil && !strings.Contains(err.Error(), "not yet:") && !strings.Contains(err.Error(), "55P03") {
-			t.Fatal(err)
-		}
-		return err == nil
-	})
-	execAll(t, db, `drop table outbox_events_p0`, some(5))
-	arrive(t, sk, 35, "without the oldest partition")
-	inOrder(t, sk, 35)
-	if h := r.Health(); h.MaintainError != "" {
-		t.Errorf("it says %q", h.MaintainError)
-	}
-	var end string
-	if err := db.QueryRow(`select inhrelid::regclass::text from pg_inherits where inhparent = 'outbox_events'::regclass order by inhrelid desc limit 1`).Scan(&end); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := db.Exec(strings.Replace(remove, "outbox_events_p0", end, 1)); err == nil || !strings.Contains(err.Error(), "is the last partition") {
-		t.Errorf("of the last one it says %v", err)
 	}
 }
 

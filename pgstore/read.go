@@ -13,16 +13,18 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // row is one event as it was read.
 type row struct {
-	id    int64
-	later bool // available_at is to come
-	size  int  // as of outrider.Record.Size
-	large bool // the payload was left out
-	rec   *outrider.Record
+	id     int64
+	later  bool // available_at is to come
+	size   int  // as of outrider.Record.Size
+	large  bool // the payload was left out
+	erased bool // retention removed the payload, so the event is not delivered
+	rec    *outrider.Record
 }
 
 // batch is rows with their records side by side, so that a claim can take them
@@ -119,6 +121,7 @@ func (r *reader) scan(rows pgx.Rows, out *row) ([][]byte, error) {
 	}
 	out.size = int(binary.BigEndian.Uint32(v[12]))
 	out.large = v[13] == nil && out.size > 0
+	out.erased = v[13] == nil && !out.large && expiry.Erased(rec.ContentType)
 	out.size += max(0, len(v[2])+len(v[3])+len(v[4])+len(v[5])+len(v[6])+len(v[7])-outrider.SmallTexts)
 	if v[13] != nil {
 		rec.Payload = append(make([]byte, 0, len(v[13])), v[13]...)

@@ -170,6 +170,10 @@ func (s *Store) addDestination(ctx context.Context, d store.Destination) error {
 		if err := lockDestination(ctx, tx, d.Name); err != nil {
 			return err
 		}
+		if _, err := tx.Exec(ctx, `select pg_advisory_xact_lock_shared(`+retentionLock+`)
+			where not exists (select from outbox_leases where destination = $1)`, d.Name); err != nil {
+			return Explain(fmt.Errorf("pgstore: register destination %q: %w", d.Name, err))
+		}
 		base := `pg_current_snapshot()`
 		hi := `coalesce((select max(id) from outbox_events), 0)`
 		if d.FromEarliest {

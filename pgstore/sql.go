@@ -19,6 +19,7 @@ type statements struct {
 	key    string // a held key's successors
 	due    string // due exceptions
 	one    string // one row
+	byID   string // the rows with the ids $1, in any lane
 	unseen string // rows of a window that are not among those seen
 	given  string // the last id given out, and rows with ids beyond it, from the highest on
 	behind string // rows that a position has left behind without their ids having been there
@@ -153,6 +154,8 @@ func newStatements(payload string) statements {
 			limit 100`,
 
 		one: `select ` + cols + ` from outbox_events e where e.id = $3 and ` + inLanes,
+
+		byID: `select ` + cols + ` from ` + eventsByID,
 
 		large: `select id, payload from outbox_events where id = any($1)`,
 	}

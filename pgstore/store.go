@@ -110,6 +110,11 @@ type Store struct {
 	// oldTx is the age of transactions that are warned of.
 	oldTx time.Duration
 	reach int64 // see there
+	// dropWait is how long the removal of a partition waits for its lock.
+	dropWait time.Duration
+	// contended is the end of the last partition that could not be locked. Retention
+	// deletes rows below it, so that long transactions cannot postpone it forever.
+	contended atomic.Int64
 }
 
 var (
@@ -137,7 +142,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		setSession(pc.ConnConfig)
 		pc.PrepareConn = renewPlans
 	}
-	s := &Store{cfg: cfg, rows: make(chan []row, 4), oldTx: oldTransaction, reach: reach}
+	s := &Store{cfg: cfg, rows: make(chan []row, 4), oldTx: oldTransaction, reach: reach, dropWait: 200 * time.Millisecond}
 	pc.AfterConnect = s.sameSource
 	pool, err := pgxpool.NewWithConfig(ctx, pc)
 	if err != nil {
