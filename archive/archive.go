@@ -1,0 +1,177 @@
+// Package archive stores finished events in a directory, an S3 bucket or a table,
+// so that retention can delete them from the outbox.
+//
+// Each archive is an immutable list of events with a [Manifest]. The manifest is
+// written last, so an interrupted write leaves no archive. Events are streamed and
+// keep all their bytes. docs/reference/archive-format.md specifies the format.
+package archive
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
+)
+
+var (
+	// ErrConfig reports an invalid setting or argument.
+	ErrConfig = errors.New("invalid archive setting")
+	// ErrNotFound reports that no archive has the given name.
+	ErrNotFound = errors.New("no such archive")
+	// ErrCorrupt reports an invalid manifest, or data that differs from its manifest.
+	ErrCorrupt = outrider.WithHint(errors.New("corrupt archive"), "check the storage, and replace the archive with a backup copy")
+	// ErrNewer reports a manifest version that this build cannot read.
+	ErrNewer = outrider.WithHint(errors.New("unsupported archive version"), "upgrade Outrider to read this archive")
+)
+
+// Format is the encoding of an archive's events, and the extension of its data file.
+type Format string
+
+const (
+	JSONL   Format = "jsonl.zst" // JSON lines, compressed with Zstandard
+	Parquet Format = "parquet"   // Apache Parquet, compressed with Zstandard
+
+	tableFormat Format = "jsonl" // one uncompressed line per table row
+)
+
+// Config configures archives that are stored as files.
+type Config struct {
+	// Source separates outboxes that share a location. It is required, and has up to
+	// 128 letters, digits, '.', '-' and '_', starting with a letter or digit.
+	Source string
+	// Format applies to new archives. Default: JSONL.
+	Format Format
+}
+
+// validName matches source and archive names, which become parts of paths.
+var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
+
+// storage holds the archives of one source. A write is durable when it returns.
+// Opening a missing manifest or file returns fs.ErrNotExist.
+type storage interface {
+	writeData(ctx context.Context, m Manifest, write func(io.Writer) error) error
+	writeManifest(ctx context.Context, name string, data []byte) error
+	// openData returns an io.ReaderAt if the storage supports Parquet.
+	openData(ctx context.Context, m Manifest) (io.ReadCloser, error)
+	openManifest(ctx context.Context, name string) (io.ReadCloser, error)
+	names(ctx context.Context) ([]string, error)
+	// remove deletes the manifest and then the data, if they exist.
+	remove(ctx context.Context, m Manifest) error
+}
+
+// Events calls yield for each event of a sequence, and returns the first error.
+type Events = func(yield func(store.Retained) error) error
+
+// Archive writes and reads the archives of one source. It is safe for concurrent
+// use, also by several processes. Its constructors perform no I/O.
+type Archive struct {
+	storage storage
+	source  string
+	format  Format
+}
+
+func newArchive(s storage, c Config) (*Archive, error) {
+	if !validName.MatchString(c.Source) {
+		return nil, fmt.Errorf("%w: source is %q; expected letters, digits, '.', '-' and '_'", ErrConfig, c.Source)
+	}
+	if c.Format == "" {
+		c.Format = JSONL
+	}
+	if c.Format != JSONL && c.Format != Parquet {
+		return nil, fmt.Errorf("%w: format is %q; expected %s or %s", ErrConfig, c.Format, JSONL, Parquet)
+	}
+	return &Archive{storage: s, source: c.Source, format: c.Format}, nil
+}
+
+// Write stores events as a new archive and returns its name. It calls events once.
+// Call Verify before deleting the originals.
+func (a *Archive) Write(ctx context.Context, events Events) (string, error) {
+	now := time.Now().UTC()
+	m := Manifest{
+		Version: version, Name: now.Format("20060102T150405.000000Z-") + rand.Text()[:10],
+		Source: a.source, Format: a.format, ArchivedAt: now,
+	}
+	if err := a.write(ctx, m, events); err != nil {
+		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
+		defer cancel()
+		_ = a.storage.remove(cleanup, m) // leftovers only waste space
+		return "", fmt.Errorf("write archive %s: %w", m.Name, err)
+	}
+	return m.Name, nil
+}
+
+func (a *Archive) write(ctx context.Context, m Manifest, events Events) error {
+	file, content := newChecksum(), newSummarizer()
+	err := a.storage.writeData(ctx, m, func(w io.Writer) error {
+		return encode(io.MultiWriter(w, file), m.Format, func(yield func(store.Retained) error) error {
+			return events(content.observe(ctx, yield))
+		})
+	})
+	if err != nil {
+		return err
+	}
+	m.Bytes, m.SHA256, m.Summary = file.bytes, file.sum(), content.result()
+	data, err := json.MarshalIndent(m, "", "  ")
+	if err != nil {
+		return err
+	}
+	return a.storage.writeManifest(ctx, m.Name, append(data, '\n'))
+}
+
+func encode(w io.Writer, f Format, events Events) error {
+	switch f {
+	case Parquet:
+		return writeParquet(w, events)
+	case JSONL:
+		return writeCompressedJSON(w, events)
+	default:
+		return WriteJSON(w, events)
+	}
+}
+
+// List returns the names of the archives, oldest first.
+func (a *Archive) List(ctx context.Context) ([]string, error) {
+	names, err := a.storage.names(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list archives: %w", err)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !validName.MatchString(name) })
+	slices.Sort(names)
+	return names, nil
+}
+
+// Manifest reads the manifest of an archive without checking its data.
+func (a *Archive) Manifest(ctx context.Context, name string) (Manifest, error) {
+	m, err := a.loadManifest(ctx, name)
+	if err != nil {
+		return Manifest{}, fmt.Errorf("read manifest %q: %w", name, err)
+	}
+	return m, nil
+}
+
+func (a *Archive) loadManifest(ctx context.Context, name string) (Manifest, error) {
+	if !validName.MatchString(name) {
+		return Manifest{}, ErrNotFound
+	}
+	r, err := a.storage.openManifest(ctx, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Manifest{}, ErrNotFound
+	} else if err != nil {
+		return Manifest{}, err
+	}
+	defer r.Close() //nolint:errcheck // read-only
+	m, err := readManifest(r)
+	if err == nil && m.Name != name {
+		return Manifest{}, fmt.Errorf("%w: the manifest belongs to %s", ErrCorrupt, m.Name)
+	}
+	return m, err
+}

@@ -1,0 +1,123 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// NewDir keeps archives in the subdirectory c.Source of path. Write creates missing
+// directories. New files and directories are accessible only to their owner.
+func NewDir(path string, c Config) (*Archive, error) {
+	if path == "" {
+		return nil, fmt.Errorf("%w: the directory is required", ErrConfig)
+	}
+	return newArchive(dirStorage{filepath.Join(path, c.Source)}, c)
+}
+
+type dirStorage struct{ path string }
+
+func (d dirStorage) writeData(_ context.Context, m Manifest, write func(io.Writer) error) error {
+	return d.writeFile(m.file(), write)
+}
+
+func (d dirStorage) writeManifest(_ context.Context, name string, data []byte) error {
+	return d.writeFile(name+manifestSuffix, func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+}
+
+func (d dirStorage) writeFile(name string, write func(io.Writer) error) error {
+	err := createDir(d.path)
+	if err == nil {
+		err = writeAtomically(filepath.Join(d.path, name), write)
+	}
+	if _, ok := errors.AsType[*fs.PathError](err); ok {
+		return outrider.WithHint(err, "check the free space and permissions of "+d.path)
+	}
+	return err
+}
+
+func writeAtomically(path string, write func(io.Writer) error) error {
+	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) //nolint:errcheck // fails after the rename
+	if err = write(f); err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(path))
+}
+
+// createDir is like os.MkdirAll, but makes each new directory durable.
+func createDir(path string) error {
+	parent := filepath.Dir(path)
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || parent == path {
+		return err
+	}
+	if err := createDir(parent); err != nil {
+		return err
+	}
+	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return syncDir(parent)
+}
+
+func syncDir(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil // directories cannot be synced
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+func (d dirStorage) openData(_ context.Context, m Manifest) (io.ReadCloser, error) {
+	return os.Open(filepath.Join(d.path, m.file()))
+}
+
+func (d dirStorage) openManifest(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(filepath.Join(d.path, name+manifestSuffix))
+}
+
+func (d dirStorage) names(context.Context) ([]string, error) {
+	entries, err := os.ReadDir(d.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	var names []string
+	for _, entry := range entries {
+		if name, ok := strings.CutSuffix(entry.Name(), manifestSuffix); ok {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+func (d dirStorage) remove(_ context.Context, m Manifest) error {
+	for _, name := range []string{m.Name + manifestSuffix, m.file()} {
+		if err := os.Remove(filepath.Join(d.path, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,100 @@
+package archive
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// jsonEvent is one line. It has at most one of Payload and PayloadBase64.
+type jsonEvent struct {
+	fields
+	CreatedAt     string  `json:"created_at,omitempty"`
+	AvailableAt   string  `json:"available_at,omitempty"`
+	Payload       *string `json:"payload,omitempty"`
+	PayloadBase64 []byte  `json:"payload_base64,omitempty"`
+}
+
+func newJSONEvent(e store.Retained) (*jsonEvent, error) {
+	f, err := newFields(e)
+	if err != nil {
+		return nil, err
+	}
+	j := &jsonEvent{fields: f, CreatedAt: formatTime(e.Record.CreatedAt), AvailableAt: formatTime(e.Record.AvailableAt)}
+	if text := string(e.Record.Payload); e.Record.Payload != nil && isText(text) {
+		j.Payload = &text
+	} else {
+		j.PayloadBase64 = e.Record.Payload
+	}
+	return j, nil
+}
+
+func (j *jsonEvent) event() (store.Retained, error) {
+	created, createdErr := parseTime(j.CreatedAt)
+	available, availableErr := parseTime(j.AvailableAt)
+	if err := errors.Join(createdErr, availableErr); err != nil {
+		return store.Retained{}, err
+	}
+	if j.Payload != nil {
+		return j.retained([]byte(*j.Payload), created, available)
+	}
+	return j.retained(j.PayloadBase64, created, available)
+}
+
+// WriteJSON writes events as uncompressed JSON lines in the archive format, with
+// one call to w.Write per line.
+func WriteJSON(w io.Writer, events Events) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	return events(func(e store.Retained) error {
+		j, err := newJSONEvent(e)
+		if err != nil {
+			return err
+		}
+		return encoder.Encode(j)
+	})
+}
+
+func readJSON(r io.Reader, yield func(store.Retained) error) error {
+	decoder := json.NewDecoder(r)
+	for {
+		var j jsonEvent
+		if err := decoder.Decode(&j); err == io.EOF { //nolint:errorlint // a wrapped EOF is a broken connection
+			return nil
+		} else if err != nil {
+			return err
+		}
+		e, err := j.event()
+		if err != nil {
+			return err
+		}
+		if err := yield(e); err != nil {
+			return err
+		}
+	}
+}
+
+func writeCompressedJSON(w io.Writer, events Events) error {
+	// With a concurrency of 1, the encoder starts no goroutines and needs no Close after an error.
+	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2<<20))
+	if err != nil {
+		return err
+	}
+	if err := WriteJSON(z, events); err != nil {
+		return err
+	}
+	return z.Close()
+}
+
+func readCompressedJSON(r io.Reader, yield func(store.Retained) error) error {
+	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(32<<20))
+	if err != nil {
+		return err
+	}
+	defer z.Close()
+	return readJSON(z, yield)
+}

@@ -1,0 +1,102 @@
+package archive
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"time"
+)
+
+const (
+	version          = 1
+	manifestSuffix   = ".manifest.json"
+	maxManifestBytes = 1 << 20
+)
+
+// Manifest describes one archive.
+type Manifest struct {
+	Version    int       `json:"version"`
+	Name       string    `json:"name"`
+	Source     string    `json:"source"`
+	Format     Format    `json:"format"`
+	ArchivedAt time.Time `json:"archived_at"`
+	Bytes      int64     `json:"bytes"`  // size of the stored data
+	SHA256     string    `json:"sha256"` // of the stored data
+	Summary
+}
+
+// Summary describes the events of an archive, independently of the format.
+type Summary struct {
+	Events       int64  `json:"events"`
+	EventsSHA256 string `json:"events_sha256"`
+	Rows         Range  `json:"row_ids"`
+	IDs          Range  `json:"ids"`
+	Created      Range  `json:"created_at"` // RFC 3339
+}
+
+// Range has the least and greatest non-empty value of a field. Values are ordered
+// by length and then by bytes, which suits counters, UUIDs and timestamps.
+type Range struct {
+	Min string `json:"min"`
+	Max string `json:"max"`
+}
+
+func less(a, b string) bool { return len(a) < len(b) || len(a) == len(b) && a < b }
+
+func (r *Range) add(value string) {
+	if value == "" {
+		return
+	}
+	if r.Min == "" || less(value, r.Min) {
+		r.Min = value
+	}
+	if less(r.Max, value) {
+		r.Max = value
+	}
+}
+
+func (r Range) overlaps(o Range) bool { return !less(r.Max, o.Min) && !less(o.Max, r.Min) }
+
+// mayContain is true for an empty value, because ranges do not record those.
+func (r Range) mayContain(value string) bool { return value == "" || r.overlaps(Range{value, value}) }
+
+func (m Manifest) file() string { return m.Name + "." + string(m.Format) }
+
+var validHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
+
+func readManifest(r io.Reader) (Manifest, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxManifestBytes))
+	if err != nil {
+		return Manifest{}, err
+	}
+	// A newer version can change the type of any other field.
+	var header struct {
+		Version int `json:"version"`
+	}
+	if json.Unmarshal(data, &header) == nil && header.Version > version {
+		return Manifest{}, fmt.Errorf("%w %d: this build reads version %d", ErrNewer, header.Version, version)
+	}
+	var m Manifest
+	if err := json.Unmarshal(data, &m); err != nil {
+		return Manifest{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	for _, field := range []struct {
+		name  string
+		valid bool
+	}{
+		{"version", m.Version == version},
+		{"name", validName.MatchString(m.Name)},
+		{"source", validName.MatchString(m.Source)},
+		{"format", m.Format == JSONL || m.Format == Parquet || m.Format == tableFormat},
+		{"bytes", m.Bytes >= 0},
+		{"sha256", validHash.MatchString(m.SHA256)},
+		{"events", m.Events >= 0},
+		{"events_sha256", validHash.MatchString(m.EventsSHA256)},
+	} {
+		if !field.valid {
+			return Manifest{}, fmt.Errorf("%w: the field %s is missing or invalid", ErrCorrupt, field.name)
+		}
+	}
+	return m, nil
+}

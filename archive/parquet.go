@@ -1,0 +1,134 @@
+package archive
+
+import (
+	"errors"
+	"io"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// rowGroupBytes bounds the uncompressed data that the writer buffers.
+const rowGroupBytes = 16 << 20
+
+// parquetEvent is one row. Timestamps have microseconds, which all readers support.
+// A time that does not fit is also stored as text.
+type parquetEvent struct {
+	fields
+	CreatedAt        *int64  `parquet:"created_at,timestamp(microsecond)"`
+	CreatedAtExact   string  `parquet:"created_at_exact,optional"`
+	AvailableAt      *int64  `parquet:"available_at,timestamp(microsecond)"`
+	AvailableAtExact string  `parquet:"available_at_exact,optional"`
+	Payload          *[]byte `parquet:"payload"`
+}
+
+func toTimestamp(t time.Time) (micros *int64, exact string) {
+	switch stored := time.UnixMicro(t.UnixMicro()); {
+	case t.IsZero() || stored.Unix() != t.Unix():
+		return nil, formatTime(t)
+	case !stored.Equal(t):
+		return new(t.UnixMicro()), formatTime(t)
+	default:
+		return new(t.UnixMicro()), ""
+	}
+}
+
+func fromTimestamp(micros *int64, exact string) (time.Time, error) {
+	if micros == nil || exact != "" {
+		return parseTime(exact)
+	}
+	return time.UnixMicro(*micros).UTC(), nil
+}
+
+func newParquetEvent(e store.Retained) (parquetEvent, error) {
+	f, err := newFields(e)
+	p := parquetEvent{fields: f}
+	p.CreatedAt, p.CreatedAtExact = toTimestamp(e.Record.CreatedAt)
+	p.AvailableAt, p.AvailableAtExact = toTimestamp(e.Record.AvailableAt)
+	if e.Record.Payload != nil {
+		p.Payload = new(e.Record.Payload)
+	}
+	return p, err
+}
+
+func (p *parquetEvent) event() (store.Retained, error) {
+	created, createdErr := fromTimestamp(p.CreatedAt, p.CreatedAtExact)
+	available, availableErr := fromTimestamp(p.AvailableAt, p.AvailableAtExact)
+	if err := errors.Join(createdErr, availableErr); err != nil {
+		return store.Retained{}, err
+	}
+	var payload []byte
+	if p.Payload != nil {
+		payload = append([]byte{}, *p.Payload...)
+	}
+	return p.retained(payload, created, available)
+}
+
+func writeParquet(w io.Writer, events Events) error {
+	options := []parquet.WriterOption{parquet.Compression(&parquet.Zstd), parquet.DataPageStatistics(false)}
+	// The minimum and maximum of a column stay in memory until the footer is written.
+	for _, large := range [][]string{{"payload"}, {"headers", "key_value", "value"}, {"columns", "key_value", "value"}} {
+		options = append(options, parquet.SkipPageBounds(large...))
+	}
+	writer := parquet.NewGenericWriter[parquetEvent](w, options...)
+	row, buffered := make([]parquetEvent, 1), 0
+	err := events(func(e store.Retained) (err error) {
+		if row[0], err = newParquetEvent(e); err != nil {
+			return err
+		}
+		if _, err := writer.Write(row); err != nil {
+			return err
+		}
+		buffered += len(e.Record.Payload)
+		row[0].eachString(func(s string) { buffered += len(s) })
+		if buffered < rowGroupBytes {
+			return nil
+		}
+		buffered = 0
+		return writer.Flush()
+	})
+	if err != nil {
+		return err
+	}
+	return writer.Close()
+}
+
+func readParquet(r io.ReaderAt, size int64, yield func(store.Retained) error) error {
+	// On S3, each refill of a column's buffer is one request.
+	file, err := parquet.OpenFile(r, size, parquet.SkipPageIndex(true), parquet.ReadBufferSize(512<<10))
+	if err != nil {
+		return err
+	}
+	for _, group := range file.RowGroups() {
+		if err := readRowGroup(group, yield); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func readRowGroup(group parquet.RowGroup, yield func(store.Retained) error) error {
+	reader := parquet.NewGenericRowGroupReader[parquetEvent](group)
+	defer reader.Close() //nolint:errcheck // read-only
+	rows := make([]parquetEvent, 128)
+	for {
+		clear(rows) // otherwise the reader reuses maps that were yielded
+		n, readErr := reader.Read(rows)
+		for i := range n {
+			e, err := rows[i].event()
+			if err != nil {
+				return err
+			}
+			if err := yield(e); err != nil {
+				return err
+			}
+		}
+		if readErr == io.EOF { //nolint:errorlint // a wrapped EOF is a broken connection
+			return nil
+		} else if readErr != nil {
+			return readErr
+		}
+	}
+}

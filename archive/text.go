@@ -1,0 +1,56 @@
+package archive
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// isText reports whether JSON, Parquet and SQL text columns can all hold s.
+func isText(s string) bool { return utf8.ValidString(s) && !strings.Contains(s, "\x00") }
+
+// escape percent-encodes NUL, '%' and bytes that are not valid UTF-8.
+func escape(s string) string {
+	if isText(s) && !strings.Contains(s, "%") {
+		return s
+	}
+	var b strings.Builder
+	for s != "" {
+		r, size := utf8.DecodeRuneInString(s)
+		if r == 0 || r == '%' || r == utf8.RuneError && size == 1 {
+			fmt.Fprintf(&b, "%%%02X", s[0])
+		} else {
+			b.WriteString(s[:size])
+		}
+		s = s[size:]
+	}
+	return b.String()
+}
+
+// timeLayout has a fixed width, so that text order is time order.
+const timeLayout = "2006-01-02T15:04:05.000000000Z"
+
+func formatTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(timeLayout)
+}
+
+// parseTime reverses formatTime. Unlike time.Parse, it accepts negative years and
+// years after 9999, which databases can store.
+func parseTime(s string) (time.Time, error) {
+	if s == "" {
+		return time.Time{}, nil
+	}
+	const leapYear = "2000"
+	split := max(0, len(s)-len(timeLayout)+len(leapYear))
+	year, yearErr := strconv.Atoi(s[:split])
+	t, err := time.Parse(time.RFC3339, leapYear+s[split:])
+	if yearErr != nil || err != nil {
+		return time.Time{}, fmt.Errorf("%w: invalid time %q", ErrCorrupt, s)
+	}
+	return t.AddDate(year-t.Year(), 0, 0), nil
+}

@@ -1,0 +1,91 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Verify reads an archive back, decodes it and checks that its events equal those
+// given to Write. It returns their number. Errors include ErrNotFound, ErrCorrupt
+// and ErrNewer.
+func (a *Archive) Verify(ctx context.Context, name string) (int64, error) {
+	m, err := a.verify(ctx, name)
+	return m.Events, err
+}
+
+func (a *Archive) verify(ctx context.Context, name string) (Manifest, error) {
+	m, err := a.Manifest(ctx, name)
+	if err != nil {
+		return Manifest{}, err
+	}
+	// The checksum comes first: a damaged length field could make a decoder exhaust memory.
+	if err = a.checkData(ctx, m); err == nil {
+		err = a.read(ctx, m, func(store.Retained) error { return nil })
+	}
+	if err != nil {
+		return Manifest{}, fmt.Errorf("verify archive %s: %w", name, err)
+	}
+	return m, nil
+}
+
+func (a *Archive) checkData(ctx context.Context, m Manifest) error {
+	r, err := a.storage.openData(ctx, m)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %s is missing", ErrCorrupt, m.file())
+	} else if err != nil {
+		return err
+	}
+	defer r.Close() //nolint:errcheck // read-only
+	file := newChecksum()
+	for err == nil {
+		if err = ctx.Err(); err == nil {
+			_, err = io.CopyN(file, r, 4<<20)
+		}
+	}
+	switch {
+	case err != io.EOF: //nolint:errorlint // a wrapped EOF is a broken connection
+		return err
+	case file.bytes != m.Bytes:
+		return fmt.Errorf("%w: the data has %d bytes, expected %d", ErrCorrupt, file.bytes, m.Bytes)
+	case file.sum() != m.SHA256:
+		return fmt.Errorf("%w: the data's SHA-256 differs from the manifest", ErrCorrupt)
+	}
+	return nil
+}
+
+// read decodes an archive, and compares its events with the manifest at the end.
+func (a *Archive) read(ctx context.Context, m Manifest, yield func(store.Retained) error) error {
+	r, err := a.storage.openData(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer r.Close() //nolint:errcheck // read-only
+	content := newSummarizer()
+	if err := decode(r, m, content.observe(ctx, yield)); err != nil {
+		return err
+	}
+	if content.result() != m.Summary {
+		return fmt.Errorf("%w: the decoded events differ from the manifest", ErrCorrupt)
+	}
+	return nil
+}
+
+func decode(r io.Reader, m Manifest, yield func(store.Retained) error) error {
+	switch m.Format {
+	case Parquet:
+		file, ok := r.(io.ReaderAt)
+		if !ok {
+			return fmt.Errorf("%w: this storage cannot hold Parquet", ErrCorrupt)
+		}
+		return readParquet(file, m.Bytes, yield)
+	case JSONL:
+		return readCompressedJSON(r, yield)
+	default:
+		return readJSON(r, yield)
+	}
+}
