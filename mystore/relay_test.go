@@ -3,10 +3,10 @@ package mystore_test
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,7 +15,6 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/doctest"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/mystore"
@@ -104,7 +103,8 @@ func TestWritersNeverDeadlock(t *testing.T) {
 		}
 		cleaned := make(chan int64)
 		ctx, stop := context.WithCancel(t.Context())
-		go func() { cleaned <- clean(ctx, t, db) }()
+		retainer := db.open(t, mystore.Config{})
+		go func() { cleaned <- clean(ctx, t, retainer) }()
 		all.Wait()
 		arrive(t, sk, int(sent.Load()))
 		stop()
@@ -146,20 +146,20 @@ func order(app *sql.DB, o *outrider.Outbox, w, i int) error {
 	return tx.Commit()
 }
 
-// clean removes what is done, by the statement of docs/guides/cleanup.md for events of any
-// age, until ctx ends. Its session reads what is committed, as that says.
-func clean(ctx context.Context, t *testing.T, db *testDB) (n int64) {
+// clean removes published events of any age until ctx ends.
+func clean(ctx context.Context, t *testing.T, r store.Retainer) (n int64) {
 	t.Helper()
-	script := doctest.Statements(doctest.SQL(t, "docs/guides/cleanup.md", "mysql-delete"))
-	statement := strings.Replace(script[len(script)-1], "- 7 * 86400", "+ 60", 1)
 	for ctx.Err() == nil {
-		r, err := db.ExecContext(context.WithoutCancel(ctx), statement)
-		if err != nil {
-			t.Errorf("clean up: %v", err)
-			return n
+		page, err := r.Segments(t.Context(), store.SegmentParams{Periods: store.Periods{Published: time.Microsecond}})
+		for i := 0; i < len(page.Segments) && err == nil; i++ {
+			if err = r.Drop(t.Context(), page.Segments[i], nil); err == nil {
+				n += page.Segments[i].Events
+			}
 		}
-		rows, _ := r.RowsAffected() // the driver always knows
-		n += rows
+		if err != nil && !errors.Is(err, store.ErrSegmentChanged) {
+			t.Errorf("clean up: %v", err)
+			break
+		}
 	}
 	return n
 }

@@ -115,6 +115,8 @@ type Store struct {
 	freed   time.Time     // when rows that are stuck were looked for last
 	freeing time.Duration // and how long that took
 
+	keys atomic.Pointer[tableKeys] // cached for retention
+
 	// beside is filled by transactions that may wait for others to end, which need
 	// connections for that: they have no more than half of them, and none where there is one
 	// writer at a time.

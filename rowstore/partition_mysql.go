@@ -1,0 +1,167 @@
+package rowstore
+
+import (
+	"context"
+	"database/sql"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
+)
+
+type mysqlPartitioner struct{ *Store }
+
+// maxReorganizedRows is the most rows that are moved out of a MAXVALUE partition. Writers wait
+// while the server copies them.
+const maxReorganizedRows = 10_000
+
+// boundFormat returns the format for a partitioning expression on created_at.
+func (s mysqlPartitioner) boundFormat(expression string) (boundFormat, bool) {
+	const second, day, daysTo1970 = 1_000_000, 86_400, 719_528
+	if s.events.CreatedAt == "" {
+		return boundFormat{}, false
+	}
+	switch column := strings.ToLower(s.events.CreatedAt); strings.ToLower(strings.ReplaceAll(expression, "`", "")) {
+	case column:
+		return s.events.columnBounds(), true
+	case "unix_timestamp(" + column + ")", "floor(unix_timestamp(" + column + "))":
+		return boundFormat{unit: second}, true
+	case "to_days(" + column + ")":
+		return boundFormat{unit: day * second, epoch: daysTo1970}, true
+	}
+	return boundFormat{}, false
+}
+
+func (s mysqlPartitioner) layout(ctx context.Context) (l *partitionLayout, err error) {
+	schema, table := CutName(s.events.Name)
+	from := minBound
+	err = s.rows(ctx, func(r *sql.Rows) error {
+		var name, expression, bound string
+		var nested, supported bool
+		if err := r.Scan(&name, &expression, &bound, &nested); err != nil {
+			return err
+		}
+		if l == nil { // a partition's lower bound is lost when its predecessor is dropped
+			l = &partitionLayout{reserved: intervalSample + 1}
+		}
+		l.bounds, supported = s.boundFormat(expression)
+		switch to, valid := l.bounds.parse(bound); {
+		case !supported:
+			l.unmaintained = otherPartitionKey
+		case nested:
+			l.unmaintained = nestedPartitions
+		case !valid:
+			l.unmaintained = unknownInterval
+		case bound == "MAXVALUE":
+			l.catchAll = name
+		default:
+			l.partitions = append(l.partitions, partition{name: name, quoted: s.quote(name), from: from, to: to})
+			from = to
+		}
+		return nil
+	}, `select partition_name, partition_expression, partition_description, subpartition_name is not null from information_schema.partitions
+		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? and partition_method like 'RANGE%'
+		order by partition_ordinal_position`, schema, table)
+	return l, err
+}
+
+// alter runs f with the table locked, on a connection that is closed afterwards. It waits one
+// second for the lock, which is MySQL's minimum.
+func (s mysqlPartitioner) alter(ctx context.Context, f func(*tx) error) error {
+	c, err := s.aside.pool.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer discardConn(c) // releases the lock
+	t := &tx{db: s.aside, ctx: ctx, tx: c}
+	if err = t.control(`set session lock_wait_timeout = 1, wait_timeout = 5`); err == nil {
+		err = t.control(`lock tables ` + s.events.table + ` write`)
+	}
+	if err == nil {
+		err = f(t)
+	}
+	if err != nil && s.errs.Answered(err) {
+		return outrider.WithHint(err, "the next run tries again; the user needs ALTER, CREATE, INSERT, DROP and LOCK TABLES, and long transactions cause timeouts")
+	}
+	return err
+}
+
+// countUpTo returns a query for the number of rows in some partitions, up to its argument.
+func (s mysqlPartitioner) countUpTo(quoted ...string) string {
+	return `select count(*) from (select 1 from ` + s.events.table + ` partition (` + strings.Join(quoted, `, `) + `) limit ?) counted`
+}
+
+func (s mysqlPartitioner) create(ctx context.Context, l *partitionLayout, missing []partition) error {
+	taken := map[string]bool{strings.ToLower(l.catchAll): true}
+	for _, p := range l.partitions {
+		taken[strings.ToLower(p.name)] = true
+	}
+	var definitions []string
+	for _, p := range missing {
+		for taken[p.name] { // existing partitions may be named after their upper bound
+			p.name += "_"
+		}
+		definitions = append(definitions, `partition `+p.name+` values less than (`+l.bounds.literal(p.to)+`)`)
+	}
+	action, moved := `add partition`, 0
+	if last := s.quote(l.catchAll); l.catchAll != "" {
+		action, definitions = `reorganize partition `+last+` into`, append(definitions, `partition `+last+` values less than (maxvalue)`)
+		if err := s.row(ctx, []any{&moved}, s.countUpTo(last), maxReorganizedRows+1); err != nil {
+			return err
+		}
+	}
+	statement := `alter table ` + s.events.table + ` ` + action + ` (` + strings.Join(definitions, `, `) + `)`
+	if moved > maxReorganizedRows {
+		s.cfg.Logger.Warn("partitions not created because splitting the MAXVALUE partition would block writers; run the statement in a maintenance window",
+			"table", s.events.Name, "statement", statement)
+		return nil
+	}
+	if err := s.alter(ctx, func(t *tx) error { return t.control(statement) }); err != nil {
+		return err
+	}
+	s.cfg.Logger.Info("partitions created", "table", s.events.Name, "count", len(missing))
+	return nil
+}
+
+// droppable also requires a row in a later partition if IDs are numbers. InnoDB stores the
+// AUTO_INCREMENT counter per partition, so dropping the last one used could reset it.
+func (s mysqlPartitioner) droppable(ctx context.Context, l *partitionLayout, p partition) (bool, error) {
+	var n int
+	if err := s.row(ctx, []any{&n}, s.countUpTo(p.quoted), 1); err != nil || n > 0 {
+		return false, err
+	}
+	if s.events.id.class != integer {
+		return true, nil
+	}
+	var later []string
+	for _, o := range l.partitions {
+		if o.to.After(p.to) {
+			later = append(later, o.quoted)
+		}
+	}
+	if l.catchAll != "" {
+		later = append(later, s.quote(l.catchAll))
+	}
+	err := s.row(ctx, []any{&n}, s.countUpTo(later...), 1)
+	return n > 0, err
+}
+
+// drop runs record first and commits it last, because DDL cannot be rolled back. A crash in
+// between leaves the removal of an empty partition unrecorded.
+func (s mysqlPartitioner) drop(ctx context.Context, p partition, record store.TxFunc) error {
+	return s.once(ctx, func(recording *tx) error {
+		if err := record(ctx, recording.tx); err != nil {
+			return err
+		}
+		return s.alter(ctx, func(t *tx) error {
+			var n int
+			if err := t.row([]any{&n}, s.countUpTo(p.quoted), 1); err != nil {
+				return err
+			}
+			if n > 0 {
+				return store.ErrSegmentChanged
+			}
+			return t.control(`alter table ` + s.events.table + ` drop partition ` + p.quoted)
+		})
+	})
+}

@@ -1,0 +1,214 @@
+package rowstore
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
+)
+
+type postgresPartitioner struct{ *Store }
+
+var postgresRange = regexp.MustCompile(`^FOR VALUES FROM \((.+)\) TO \((.+)\)$`)
+
+func (s postgresPartitioner) layout(ctx context.Context) (*partitionLayout, error) {
+	e, l := s.events, &partitionLayout{reserved: 1}
+	var name string
+	var byCreation, owner bool
+	err := s.row(ctx, []any{&name, &byCreation, &owner, &l.sessionZone}, `
+		select n.nspname || '.' || c.relname,
+			p.partnatts = 1 and exists (select from pg_attribute where attrelid = c.oid and attnum = p.partattrs[0] and attname = ?),
+			pg_has_role(c.relowner, 'USAGE'), current_setting('TimeZone')
+		from pg_partitioned_table p join pg_class c on c.oid = p.partrelid join pg_namespace n on n.oid = c.relnamespace
+		where c.oid = to_regclass(?) and p.partstrat = 'r'`, e.CreatedAt, e.table)
+	if errors.Is(err, sql.ErrNoRows) {
+		return nil, nil
+	}
+	if err == nil {
+		l.unmaintained, err = s.partman(ctx, name)
+	}
+	switch {
+	case err != nil || !l.maintained():
+	case !byCreation:
+		l.unmaintained = otherPartitionKey
+	case !owner:
+		l.unmaintained = "the role is not a member of the role that owns the table"
+	default:
+		l.bounds = e.columnBounds()
+		err = s.once(ctx, func(t *tx) error { return s.readPartitions(t, l) })
+	}
+	return l, err
+}
+
+// partman returns a reason to run no DDL if pg_partman manages the table, or may do so.
+func (s postgresPartitioner) partman(ctx context.Context, table string) (reason string, err error) {
+	readable := map[string]bool{}
+	err = s.rows(ctx, func(r *sql.Rows) error {
+		var config string
+		var ok bool
+		err := r.Scan(&config, &ok)
+		readable[config] = ok
+		return err
+	}, `select c.oid::regclass::text, has_schema_privilege(c.relnamespace, 'USAGE') and has_table_privilege(c.oid, 'SELECT') and not row_security_active(c.oid)
+		from pg_class c join pg_attribute a on a.attrelid = c.oid and a.attname = 'parent_table' where c.relname = 'part_config' and c.relkind = 'r'`)
+	if err != nil {
+		return "", err
+	}
+	for config, ok := range readable {
+		if !ok {
+			return "pg_partman may manage the table, and the role cannot read " + config, nil
+		}
+		var managed bool
+		if err := s.row(ctx, []any{&managed}, `select exists (select from `+config+` where parent_table = ?)`, table); err != nil || managed {
+			return managedByPartman, err
+		}
+	}
+	return "", nil
+}
+
+func (s postgresPartitioner) readPartitions(t *tx, l *partitionLayout) error {
+	if err := t.control(`set local timezone = 'UTC'; set local datestyle = 'ISO'`); err != nil {
+		return err
+	}
+	return t.rows(func(r *sql.Rows) error {
+		var p partition
+		var bound string
+		var plain, validFrom, validTo bool
+		if err := r.Scan(&p.name, &p.quoted, &bound, &plain); err != nil {
+			return err
+		}
+		if m := postgresRange.FindStringSubmatch(bound); m != nil {
+			p.from, validFrom = l.bounds.parse(m[1])
+			p.to, validTo = l.bounds.parse(m[2])
+		}
+		switch {
+		case !plain:
+			l.unmaintained = nestedPartitions
+		case bound == "DEFAULT":
+			l.catchAll = p.name
+		case !validFrom || !validTo:
+			l.unmaintained = unknownInterval
+		default:
+			l.partitions = append(l.partitions, p)
+		}
+		return nil
+	}, `select c.relname, format('%s.%I', c.relnamespace::regnamespace, c.relname), coalesce(pg_get_expr(c.relpartbound, c.oid), ''),
+			c.relkind = 'r' and not i.inhdetachpending
+		from pg_inherits i join pg_class c on c.oid = i.inhrelid where i.inhparent = to_regclass(?)`, s.events.table)
+}
+
+// alter runs DDL. The application's statements queue behind its lock requests, so it waits only
+// briefly, and lets them run before it retries.
+func (s postgresPartitioner) alter(ctx context.Context, f func(*tx) error) error {
+	const attempts, pause = 3, 300 * time.Millisecond
+	for attempt := 1; ; attempt++ {
+		err := s.once(ctx, func(t *tx) error {
+			if err := t.control(`set local lock_timeout = '200ms'; set local statement_timeout = '2s'; set local idle_in_transaction_session_timeout = '5s'`); err != nil {
+				return err
+			}
+			return f(t)
+		})
+		if err == nil || attempt == attempts || !s.errs.InTheWay(err) {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (s postgresPartitioner) create(ctx context.Context, l *partitionLayout, missing []partition) error {
+	e := s.events
+	// Inserts need the current partition most, so past ranges come last.
+	current := max(0, slices.IndexFunc(missing, func(p partition) bool { return p.to.After(l.now) }))
+	for _, p := range slices.Concat(missing[current:], missing[:current]) {
+		from, to := l.bounds.literal(p.from), l.bounds.literal(p.to)
+		var occupied bool
+		err := s.row(ctx, []any{&occupied}, `select exists (select from `+e.table+` where `+e.col(e.CreatedAt)+` >= `+from+` and `+e.col(e.CreatedAt)+` < `+to+`)`)
+		if err != nil {
+			return err
+		}
+		if occupied { // moving rows would fire the application's triggers
+			s.cfg.Logger.Warn("partition not created because the default partition has rows in its range; they are delivered and expire as usual",
+				"table", e.Name, "default", l.catchAll, "from", from, "to", to)
+			continue
+		}
+		if err := s.alter(ctx, func(t *tx) error { return s.attach(t, l, p) }); err != nil {
+			return outrider.WithHint(fmt.Errorf("range from %s to %s: %w", from, to, err),
+				"the next run tries again; the role needs CREATE on the schema, and long transactions or a large default partition cause timeouts")
+		}
+		s.cfg.Logger.Info("partition created", "table", e.Name, "from", from, "to", to)
+	}
+	return nil
+}
+
+// attach creates a table and attaches it. Unlike CREATE TABLE PARTITION OF, this does not conflict
+// with readers and writers unless there is a default partition.
+func (s postgresPartitioner) attach(t *tx, l *partitionLayout, p partition) error {
+	parent := s.events.table
+	var schema, table, owner, tablespace string
+	var secured, fullIdentity bool
+	err := t.row([]any{&schema, &table, &owner, &tablespace, &secured, &fullIdentity}, `
+		select c.relnamespace::regnamespace::text, c.relname, c.relowner::regrole::text,
+			coalesce((select ' tablespace ' || quote_ident(spcname) from pg_tablespace where oid = c.reltablespace), ''), c.relrowsecurity,
+			latest.relreplident in ('f', 'i')
+		from pg_class c, pg_class latest where c.oid = to_regclass(?) and latest.oid = to_regclass(?)`, parent, l.partitions[len(l.partitions)-1].quoted)
+	if err != nil {
+		return err
+	}
+	const maxPrefix = 51 // the longest suffix has 12 of an identifier's 63 bytes
+	if len(table) > maxPrefix {
+		table = fmt.Sprintf("%s_%08x", strings.ToValidUTF8(table[:maxPrefix-9], ""), crc32.ChecksumIEEE([]byte(table)))
+	}
+	name := schema + `.` + s.quote(table+"_"+p.name)
+	statements := []string{
+		`create table ` + name + ` (like ` + parent + ` including all excluding indexes excluding identity)` + tablespace,
+		`alter table ` + name + ` owner to ` + owner,
+	}
+	if secured { // direct access would bypass the parent's policies
+		statements = append(statements, `alter table `+name+` enable row level security`)
+	}
+	if fullIdentity { // a published table without a replica identity rejects updates
+		statements = append(statements, `alter table `+name+` replica identity full`)
+	}
+	if l.catchAll != "" { // an insert that was already routed to the default partition would fail
+		statements = append(statements, `lock table only `+parent+` in access exclusive mode`)
+	}
+	return t.control(strings.Join(statements, `; `) + `; alter table ` + parent + ` attach partition ` + name +
+		` for values from (` + l.bounds.literal(p.from) + `) to (` + l.bounds.literal(p.to) + `)`)
+}
+
+func (s postgresPartitioner) droppable(ctx context.Context, _ *partitionLayout, p partition) (empty bool, err error) {
+	err = s.row(ctx, []any{&empty}, `select not exists (select from `+p.quoted+`)`)
+	return empty, err
+}
+
+func (s postgresPartitioner) drop(ctx context.Context, p partition, record store.TxFunc) error {
+	return s.alter(ctx, func(t *tx) error {
+		// Detaching locks both tables. With row_security off, a policy causes an error instead of hiding rows.
+		if err := t.control(`alter table ` + s.events.table + ` detach partition ` + p.quoted + `; set local row_security = off`); err != nil {
+			return err
+		}
+		var occupied bool
+		if err := t.row([]any{&occupied}, `select exists (select from `+p.quoted+`)`); err != nil {
+			return err
+		}
+		if occupied {
+			return store.ErrSegmentChanged
+		}
+		if err := t.control(`drop table ` + p.quoted + `; set local row_security to default`); err != nil {
+			return err
+		}
+		return record(ctx, t.tx)
+	})
+}

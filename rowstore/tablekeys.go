@@ -1,0 +1,131 @@
+package rowstore
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// tableKeys describes the keys that affect the deletion of rows.
+type tableKeys struct {
+	references []foreignKey
+	hint       string // makes MySQL use the index on the ID
+	reusesIDs  bool   // SQLite assigns the highest ID again after its row is deleted
+	readAt     time.Time
+}
+
+// foreignKey is a constraint that references the events table.
+type foreignKey struct {
+	name     string
+	table    string   // the referencing table, quoted
+	cascades bool     // deleting an event deletes or updates the referencing rows
+	matches  []string // a condition for each column
+}
+
+// foreignKeyQueries return a row for each column of a foreign key: its schema, table and name,
+// whether it cascades, and the referencing and referenced column.
+var foreignKeyQueries = map[outrider.Dialect]string{
+	outrider.Postgres: `
+		with recursive tree (id) as (select to_regclass(?)::oid union select inhrelid from pg_inherits join tree on inhparent = id)
+		select n.nspname, c.relname, k.conname, k.confdeltype not in ('a', 'r'), a.attname, b.attname
+		from pg_constraint k
+		join pg_class c on c.oid = k.conrelid
+		join pg_namespace n on n.oid = c.relnamespace
+		cross join unnest(k.conkey, k.confkey) u (referencing, referenced)
+		join pg_attribute a on a.attrelid = k.conrelid and a.attnum = u.referencing
+		join pg_attribute b on b.attrelid = k.confrelid and b.attnum = u.referenced
+		where k.contype = 'f' and k.confrelid in (table tree)
+			and not exists (select from pg_constraint p where p.oid = k.conparentid and p.confrelid in (table tree))`,
+	// MariaDB hides the rule from users who can only read the referencing table. It then counts as cascading.
+	outrider.MySQL: `
+		select k.table_schema, k.table_name, k.constraint_name,
+			not exists (select 1 from information_schema.referential_constraints r where r.constraint_schema = k.constraint_schema
+				and r.table_name = k.table_name and r.constraint_name = k.constraint_name and r.delete_rule in ('RESTRICT', 'NO ACTION')),
+			k.column_name, k.referenced_column_name
+		from information_schema.key_column_usage k
+		where k.referenced_table_schema = coalesce(nullif(?, ''), database()) and k.referenced_table_name = ?`,
+	outrider.SQLite: `
+		select 'main', m.name, k.id, k.on_delete not in ('RESTRICT', 'NO ACTION'), k."from",
+			coalesce(k."to", (select name from pragma_table_info(k."table") where pk = k.seq + 1))
+		from sqlite_master m, pragma_foreign_key_list(m.name) k where m.type = 'table' and k."table" = ? collate nocase`,
+}
+
+// tableKeys reads the keys. MariaDB opens every table of the server to find foreign keys, so in
+// that dialect the result is reused within a pass, for up to a minute.
+func (s *Store) tableKeys(ctx context.Context) (*tableKeys, error) {
+	if k := s.keys.Load(); k != nil && s.kind == outrider.MySQL && time.Since(k.readAt) < time.Minute {
+		return k, nil
+	}
+	e, k := s.events, &tableKeys{readAt: time.Now()}
+	schema, table := CutName(e.Name)
+	args := []any{e.table}
+	var err error
+	switch s.kind {
+	case outrider.MySQL:
+		args = []any{schema, table}
+		k.hint, err = s.idIndexHint(ctx)
+	case outrider.SQLite:
+		args = []any{table}
+		if e.id.Type == "integer" && e.id.Key {
+			err = s.row(ctx, []any{&k.reusesIDs}, `select sql not like '%autoincrement%' from sqlite_master where type = 'table' and name = ? collate nocase`, table)
+		}
+	}
+	if err == nil {
+		err = s.rows(ctx, func(r *sql.Rows) error { return k.scanReference(e, r) }, foreignKeyQueries[s.kind], args...)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the table's keys: %w", err)
+	}
+	s.keys.Store(k)
+	return k, nil
+}
+
+func (k *tableKeys) scanReference(e *events, r *sql.Rows) error {
+	var key foreignKey
+	var schema, table, referencing, referenced string
+	if err := r.Scan(&schema, &table, &key.name, &key.cascades, &referencing, &referenced); err != nil {
+		return err
+	}
+	key.table = e.quote(schema) + `.` + e.quote(table)
+	i := slices.IndexFunc(k.references, func(o foreignKey) bool { return o.table == key.table && o.name == key.name })
+	if i < 0 {
+		i, k.references = len(k.references), append(k.references, key)
+	}
+	k.references[i].matches = append(k.references[i].matches, e.table+`.`+e.col(referenced)+` = outrider_referencing.`+e.col(referencing))
+	return nil
+}
+
+// idIndexHint returns a MySQL hint for an index that starts with the ID, or "" if there is none.
+func (s *Store) idIndexHint(ctx context.Context) (hint string, err error) {
+	schema, table := CutName(s.events.Name)
+	err = s.rows(ctx, func(r *sql.Rows) error {
+		var index string
+		err := r.Scan(&index)
+		hint = ` force index (` + s.quote(index) + `)`
+		return err
+	}, `select index_name from information_schema.statistics where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?
+		and column_name = ? and seq_in_index = 1 order by index_name <> 'PRIMARY', non_unique limit 1`, schema, table, s.events.ID)
+	return hint, err
+}
+
+// protectedRows returns conditions for rows that must not be deleted. It fails if a deletion
+// would change other rows, which the archive does not contain.
+func (k *tableKeys) protectedRows(e *events) (conditions []string, err error) {
+	for _, key := range k.references {
+		if key.cascades {
+			return nil, outrider.WithHint(fmt.Errorf("deleting events could delete or update rows of %s through its foreign key %s", key.table, key.name),
+				"change the foreign key to ON DELETE RESTRICT, which keeps referenced events, or remove retention from the source")
+		}
+		conditions = append(conditions, `exists (select 1 from `+key.table+` outrider_referencing where `+strings.Join(key.matches, ` and `)+`)`)
+	}
+	// Consumers would drop a new event whose ID is derived from a reused row ID.
+	if c := e.columns[e.EventID]; k.reusesIDs && (c == nil || c == e.id || c.Null) {
+		conditions = append(conditions, e.col(e.ID)+` = (select max(`+e.col(e.ID)+`) from `+e.table+`)`)
+	}
+	return conditions, nil
+}
