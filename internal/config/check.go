@@ -165,6 +165,7 @@ func (k *checker) sources() {
 		if s.MySQL != nil {
 			k.tls(path+".mysql.tls", s.MySQL.TLS)
 		}
+		k.retention(path+".retention", s.Retention)
 	}
 }
 

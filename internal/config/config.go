@@ -163,6 +163,9 @@ type Source struct {
 	// Maps an existing table to read instead of the native outbox. `outrider adopt` generates this
 	// block. The source can then have only one destination.
 	Table *rowstore.Table `yaml:"table"`
+
+	// Deletes finished events after a period, and optionally archives them first.
+	Retention *Retention `yaml:"retention" means:"nothing is deleted"`
 }
 
 // Dialect is the kind of the source's database.

@@ -354,9 +354,9 @@ func describe(text string, err error) error {
 func (d *decoder) set(text string, v reflect.Value) error {
 	switch t := v.Type(); {
 	case t == durationType:
-		x, err := time.ParseDuration(text)
+		x, err := parseDuration(text)
 		if err != nil {
-			return errors.New("expected a duration with a unit, such as 250ms, 5s or 1h30m")
+			return errors.New("expected a duration with a unit, such as 250ms, 5s, 1h30m or 14d")
 		}
 		if x < 0 {
 			return errors.New("expected a duration that is not negative")

@@ -30,7 +30,7 @@ func TestEmptyValueNamesItsVariable(t *testing.T) {
 		{`"${EMPTY}"`, "", "path: is empty: the environment variable EMPTY has no value"},
 		{`a.db`, `relay: {grace: "${EMPTY}"}`, "grace: is empty: the environment variable EMPTY has no value"},
 		{`a.db`, `relay: {max_exceptions: "${EMPTY}"}`, "max_exceptions: is empty: the environment variable EMPTY has no value"},
-		{`a.db`, `relay: {grace: ""}`, `grace: is ""; expected a duration with a unit, such as 250ms, 5s or 1h30m`},
+		{`a.db`, `relay: {grace: ""}`, `grace: is ""; expected a duration with a unit, such as 250ms, 5s, 1h30m or 14d`},
 		{`a.db`, `relay: {max_records_in_flight: ""}`, `max_records_in_flight: is ""; expected an integer`},
 		{`a.db`, `listen: "${EMPTY:-off}"`, ""},
 	} {
