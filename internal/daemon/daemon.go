@@ -52,6 +52,8 @@ type Daemon struct {
 	address  string
 	sources  []*source
 	cleanups cleanups
+	// retention has a service for each table with a retention period.
+	retention []*retentionService
 	// announced: it was said that the relays are at work.
 	announced atomic.Bool
 }
@@ -140,6 +142,9 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 			return err
 		}
 	}
+	if err := d.addRetention(s, c, registry); err != nil {
+		return err
+	}
 	if s.store == nil {
 		return nil
 	}
@@ -165,6 +170,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 				stop()
 			}
 		})
+	}
+	for _, r := range d.retention {
+		running.Go(func() { r.run(ctx) })
 	}
 	running.Go(func() { d.watch(ctx) })
 	running.Wait()

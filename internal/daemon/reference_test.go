@@ -33,6 +33,7 @@ func TestReference(t *testing.T) {
 
 	page := metricsSection(t, "Database metrics", newDatabaseGauges("shop", nil, config.Metrics{}, nil)) +
 		metricsSection(t, "Relay metrics", relays, newRegistry("")) +
+		metricsSection(t, "Retention metrics", newRetentionMetrics("shop", "outbox_events")) +
 		metricsSection(t, "Task metrics", tasks)
 	doctest.CheckGenerated(t, "docs/reference/metrics.md", page, *update)
 }

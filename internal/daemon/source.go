@@ -45,10 +45,8 @@ func (s *source) open(ctx context.Context) error {
 	return nil
 }
 
-// openFigures opens the source once more, so that its figures have connections
-// of their own.
-func (s *source) openFigures(ctx context.Context) (figures, error) {
-	c := s.conf
+// withSmallPool returns a copy of a source with the smallest connection pool, for background work.
+func withSmallPool(c config.Source) config.Source {
 	if c.Postgres != nil {
 		pg := *c.Postgres
 		pg.MaxConns = 2
@@ -59,7 +57,13 @@ func (s *source) openFigures(ctx context.Context) (figures, error) {
 		my.MaxConns = 2
 		c.MySQL = &my
 	}
-	st, err := OpenStore(ctx, c, s.log)
+	return c
+}
+
+// openFigures opens the source once more, so that its figures have connections
+// of their own.
+func (s *source) openFigures(ctx context.Context) (figures, error) {
+	st, err := OpenStore(ctx, withSmallPool(s.conf), s.log)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,132 @@
+package daemon
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// CleanupJob is the configured retention of one table.
+type CleanupJob struct {
+	Source config.Source
+	// Table also identifies the job in the ops tables.
+	Table string
+
+	periods      store.Periods
+	payloads     time.Duration
+	inbox        time.Duration // set only for the inbox, which has no store
+	destinations []string
+}
+
+// CleanupJobs returns a job for each table of a source that has a retention period.
+func CleanupJobs(c *config.Config, src config.Source) []CleanupJob {
+	r := src.Retention
+	if r == nil {
+		return nil
+	}
+	var jobs []CleanupJob
+	if r.CoversEvents() {
+		job := CleanupJob{Source: src, Table: "outbox_events", payloads: r.Payloads,
+			periods: store.Periods{Published: r.Published, Discarded: r.Discarded}}
+		if src.Table != nil {
+			job.Table = src.Table.Name
+		}
+		// Only a stream sends delivered events again to a new destination.
+		isStream := src.Table == nil && src.MySQL == nil
+		for _, d := range c.Destinations {
+			if isStream && d.Source == src.Name {
+				job.destinations = append(job.destinations, d.Name)
+			}
+		}
+		jobs = append(jobs, job)
+	}
+	if t := r.Tasks; t != nil {
+		tasks := src
+		tasks.OfTasks()
+		jobs = append(jobs, CleanupJob{Source: tasks, Table: tasks.Table.Name, payloads: t.Payloads,
+			periods: store.Periods{Published: t.Done, Discarded: t.Discarded}})
+	}
+	if r.Inbox > 0 {
+		jobs = append(jobs, CleanupJob{Source: src, Table: "inbox_events", inbox: r.Inbox})
+	}
+	return jobs
+}
+
+// Cleaner is an ops.Cleaner that owns its connections.
+type Cleaner struct {
+	*ops.Cleaner
+	db    *sql.DB
+	store store.Store // nil for the inbox
+}
+
+// Close closes the connections.
+func (c *Cleaner) Close() {
+	if c.store != nil {
+		_ = c.store.Close() // every batch has already committed or failed
+	}
+	c.db.Close()
+}
+
+// Open connects to the job's database. Progress can be nil.
+func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(ops.Run)) (_ *Cleaner, err error) {
+	db, dialect, err := LookDB(j.Source)
+	if err != nil {
+		return nil, err
+	}
+	db.SetMaxIdleConns(1)
+	c := &Cleaner{db: db}
+	defer func() {
+		if err != nil {
+			c.Close()
+		}
+	}()
+	cfg := ops.Config{DB: db, Dialect: dialect, Job: j.Table, Destinations: j.destinations,
+		LeaseTTL: j.Source.Retention.LeaseTTL, Logger: log, Progress: progress}
+	if cfg.Policy, err = j.policy(db); err != nil {
+		return nil, err
+	}
+	if j.inbox > 0 {
+		c.Cleaner, err = ops.NewInboxCleaner(j.inbox, cfg)
+		return c, err
+	}
+	if c.store, err = OpenInspector(ctx, withSmallPool(j.Source), log); err != nil {
+		return nil, err
+	}
+	retainer, ok := c.store.(store.Retainer)
+	if !ok {
+		return nil, errors.New("the store does not support retention")
+	}
+	c.Cleaner, err = ops.NewCleaner(retainer, cfg)
+	return c, err
+}
+
+func (j CleanupJob) policy(db *sql.DB) (ops.Policy, error) {
+	r := j.Source.Retention
+	p := ops.Policy{
+		Published: j.periods.Published, Discarded: j.periods.Discarded, Payloads: j.payloads,
+		Interval: r.Every, Batch: r.BatchSize, Share: float64(r.BusyPercent) / 100,
+		MaxLatency: r.MaxLatency, MaxReplicationLag: r.MaxReplicationLag,
+	}
+	for _, b := range r.Blackouts {
+		w, err := b.Window()
+		if err != nil {
+			return p, err
+		}
+		p.Blackouts = append(p.Blackouts, w)
+	}
+	if r.Archive != nil && j.inbox == 0 {
+		a, err := OpenArchive(j.Source, r.Archive, db)
+		if err != nil {
+			return p, fmt.Errorf("open the archive: %w", err)
+		}
+		p.Archive = a
+	}
+	return p, nil
+}

@@ -1,0 +1,106 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+)
+
+// retentionService runs a cleanup job in the background. It shares no connection with the
+// relay, and its failures affect neither delivery nor readiness.
+type retentionService struct {
+	job         CleanupJob
+	source      *source
+	metrics     *retentionMetrics
+	statusEvery time.Duration // interval of the database metrics; 0 disables them
+	log         *slog.Logger
+}
+
+func (d *Daemon) addRetention(s *source, c *config.Config, registry *prometheus.Registry) error {
+	for _, job := range CleanupJobs(c, s.conf) {
+		r := &retentionService{job: job, source: s, metrics: newRetentionMetrics(s.conf.Name, job.Table), log: s.log.With("job", job.Table)}
+		if s.gauges != nil {
+			r.statusEvery = c.Metrics.DatabaseEvery
+		}
+		if err := registry.Register(r.metrics); err != nil {
+			return err
+		}
+		d.retention = append(d.retention, r)
+	}
+	return nil
+}
+
+// run returns when ctx ends.
+func (r *retentionService) run(ctx context.Context) {
+	if !r.waitForRelay(ctx) {
+		return
+	}
+	for delay := againMin; ; delay = min(2*delay, againMax) {
+		err := explain(r.serve(ctx))
+		if ctx.Err() != nil {
+			return
+		}
+		r.metrics.failures.Inc()
+		r.log.Error("cleanup cannot start and will be retried; delivery is not affected", "error", err, "hint", outrider.Hint(err), "in", delay)
+		if !sleep(ctx, delay) {
+			return
+		}
+	}
+}
+
+// waitForRelay waits until the relay has registered its destinations. An earlier run would fail.
+func (r *retentionService) waitForRelay(ctx context.Context) bool {
+	for sleep(ctx, 100*time.Millisecond) {
+		if health, _ := r.source.stands(); health.Running {
+			return true
+		}
+	}
+	return false
+}
+
+// serve runs the job until ctx ends, or returns the reason why it cannot start.
+func (r *retentionService) serve(ctx context.Context) error {
+	c, err := r.job.Open(ctx, r.source.log, r.metrics.recordProgress)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := r.readStatus(ctx, c); err != nil {
+		return err
+	}
+	var running sync.WaitGroup
+	running.Go(func() { c.Run(ctx) })
+	for r.statusEvery > 0 && sleep(ctx, r.statusEvery) {
+		if r.readStatus(ctx, c) != nil {
+			r.metrics.failures.Inc() // Run reads the same row and logs the cause
+		}
+	}
+	running.Wait()
+	return nil
+}
+
+func (r *retentionService) readStatus(ctx context.Context, c *Cleaner) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	status, err := c.Status(ctx)
+	if err == nil && r.statusEvery > 0 {
+		r.metrics.status.Store(&status)
+	}
+	return err
+}
+
+// sleep reports whether d passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
