@@ -49,6 +49,8 @@ type commands struct {
 	Retire retireCmd `cmd:"" group:"act" help:"Delete the delivery state of an unused destination."`
 	Rebase rebaseCmd `cmd:"" group:"act" help:"Resume delivery after a PostgreSQL restore or a move to another cluster."`
 
+	Cleanup cleanupCmd `cmd:"" group:"act" help:"Run, pause or review the deletion of expired events."`
+
 	Version versionCmd `cmd:"" help:"Print the version."`
 
 	ShowVersion versionFlag `name:"version" hidden:"" help:"Print the version."`

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
@@ -26,7 +27,7 @@ type schema struct {
 	selection
 	Dialect string `placeholder:"KIND" help:"SQL dialect: postgres, mysql or sqlite. Default: detected from --db or --config."`
 	Payload string `placeholder:"bytea|json" help:"Payload column type on PostgreSQL: bytea (default) accepts any data; json is readable in psql. Must match the existing column, if there is one."`
-	Set     string `enum:",stream,rows,inbox,tasks" default:"" placeholder:"stream|rows|inbox|tasks" help:"Migration set: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database) or tasks (the task queue). Default: the set that the source uses."`
+	Set     string `enum:",stream,rows,inbox,tasks,ops" default:"" placeholder:"stream|rows|inbox|tasks|ops" help:"Migration set: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue) or ops (retention). Default: the set that the source uses."`
 	To      int    `placeholder:"VERSION" help:"Target version. Default: the latest version, or 0 (no tables) for down."`
 
 	absent int // exit code for a file that is not there; 0: as of any error
@@ -86,6 +87,9 @@ func (s *schema) flags() string {
 // the one for the outbox's own. Beside a table of somebody else's, a file has to say
 // which of its columns is what.
 func (s *schema) served(command string) string {
+	if s.Set == string(migrate.Ops) && s.File == "" {
+		return "add a `retention` block to the source in your configuration file, then: outrider cleanup run --dry-run -c FILE"
+	}
 	if s.Set == string(migrate.Rows) && s.File == "" {
 		return "outrider run -c FILE, with your table's mapping in the source's `table` setting"
 	}
@@ -136,6 +140,11 @@ type stepsView struct {
 	Steps []stepView `json:"steps"`
 }
 
+type migrateUpView struct {
+	stepsView
+	OpsSteps []stepView `json:"ops_steps,omitempty"` // applied because the source has retention
+}
+
 type stepView struct {
 	Version   int      `json:"version"`
 	Name      string   `json:"name"`
@@ -163,8 +172,12 @@ type migrateUpCmd struct {
 	schema
 }
 
+func (*migrateUpCmd) Help() string {
+	return "If the source has a retention block, the ops set is also migrated, unless --set or --to is given."
+}
+
 func (c *migrateUpCmd) Run(a *app) error {
-	return c.open(a, daemon.OpenDB, func(_ config.Source, o migrate.Options, db migrateDB) error {
+	return c.open(a, daemon.OpenDB, func(src config.Source, o migrate.Options, db migrateDB) error {
 		steps, err := migrate.Up(a.ctx, db, o)
 		if errors.Is(err, migrate.ErrNoVersion) {
 			return usageOf(err)
@@ -172,12 +185,18 @@ func (c *migrateUpCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
+		var opsSteps []migrate.Step
+		if src.Retention != nil && c.Set == "" && c.To == 0 {
+			if opsSteps, err = migrate.Up(a.ctx, db, migrate.Options{Dialect: o.Dialect, Set: migrate.Ops}); err != nil {
+				return err
+			}
+		}
 		next := "outrider dev" + c.flags() + " --to log:"
 		if c.File != "" {
 			next = "outrider run -c " + quote(c.File)
 		}
-		return a.print(viewSteps(steps), func(w io.Writer) {
-			writeSteps(w, "applied", steps, "nothing to do: no migrations to apply")
+		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps}, func(w io.Writer) {
+			writeSteps(w, "applied", slices.Concat(steps, opsSteps), "nothing to do: no migrations to apply")
 		}, c.served(next))
 	})
 }
@@ -277,6 +296,8 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 	switch {
 	case s.Version == 0 && set == migrate.Inbox:
 		fmt.Fprintln(w, "there is no inbox in this database")
+	case s.Version == 0 && set == migrate.Ops:
+		fmt.Fprintln(w, "there are no retention tables in this database")
 	case s.Version == 0:
 		fmt.Fprintln(w, "there is no outbox in this database")
 	case s.Version == s.Newest:
@@ -327,7 +348,7 @@ func (c *migrateSQLCmd) Run(a *app) error {
 		return err
 	}
 	var insert, insertText string
-	if o.Set != migrate.Rows { // there it is the application's own
+	if o.Set != migrate.Rows && o.Set != migrate.Ops { // applications insert nothing into these
 		if insertText, err = migrate.TextInsert(o); err != nil {
 			return err
 		}

@@ -1,0 +1,227 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"os/user"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+type cleanupCmd struct {
+	Start   cleanupRunCmd     `cmd:"" name:"run" help:"Apply the retention periods now."`
+	History cleanupHistoryCmd `cmd:"" help:"Show recent cleanup runs and whether cleanup is paused."`
+	Pause   cleanupPauseCmd   `cmd:"" help:"Stop cleanup in all processes until it is resumed."`
+	Resume  cleanupResumeCmd  `cmd:"" help:"Allow cleanup to run again."`
+}
+
+// cleanupSelection selects cleanup jobs. It has no --db, because only the file says which
+// tables are cleaned and which destinations need their events.
+type cleanupSelection struct {
+	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" required:"" placeholder:"FILE" help:"For cleanup: the relays' configuration file."`
+	Source string `placeholder:"NAME" help:"For cleanup: only this source. Default: all sources with a retention block."`
+	Table  string `placeholder:"NAME" help:"For cleanup: only this table, such as outbox_tasks. Default: all tables with a retention period."`
+}
+
+func (s *cleanupSelection) database() *selection { return &selection{File: s.File, Source: s.Source} }
+
+// command returns a cleanup command for the same jobs.
+func (s *cleanupSelection) command(name string) string {
+	command := "outrider cleanup " + name + s.database().flags()
+	if s.Table != "" {
+		command += option("table", s.Table)
+	}
+	return command
+}
+
+func (s *cleanupSelection) jobs(a *app) ([]daemon.CleanupJob, error) {
+	sources, err := s.database().sources(a)
+	if err != nil {
+		return nil, err
+	}
+	var jobs []daemon.CleanupJob
+	var tables []string
+	for _, src := range sources {
+		for _, job := range daemon.CleanupJobs(a.config, src) {
+			tables = append(tables, job.Table)
+			if s.Table == "" || s.Table == job.Table {
+				jobs = append(jobs, job)
+			}
+		}
+	}
+	switch {
+	case len(tables) == 0:
+		return nil, outrider.WithHint(errors.New("retention is not configured"),
+			"add a block such as `retention: {published: 14d, discarded: 30d}` to the source; see docs/guides/cleanup.md")
+	case len(jobs) == 0:
+		slices.Sort(tables)
+		return nil, outrider.WithHint(usagef("table %q has no retention period", s.Table), "use one of: "+strings.Join(slices.Compact(tables), ", "))
+	}
+	return jobs, nil
+}
+
+// forEach calls action for each selected job, even after another job has failed. It returns
+// all errors, with the hint of the first that has one.
+func (s *cleanupSelection) forEach(a *app, action func(daemon.CleanupJob, *daemon.Cleaner) error) error {
+	jobs, err := s.jobs(a)
+	if err != nil {
+		return err
+	}
+	var failures []string
+	var hint string
+	for _, job := range jobs {
+		cleaner, err := job.Open(a.ctx, a.logger(config.Log{Level: "warn"}), cleanupProgress(a, job))
+		if err == nil {
+			err = action(job, cleaner)
+			cleaner.Close()
+		}
+		if err == nil {
+			continue
+		}
+		if a.ctx.Err() != nil {
+			return a.ctx.Err()
+		}
+		failures = append(failures, fmt.Sprintf("source %s, table %s: %v", job.Source.Name, job.Table, err))
+		flags := s.database().of(job.Source.Name, len(a.config.Sources) > 1).flags()
+		hint = cmp.Or(hint, runnable(outrider.Hint(daemon.Explain(err)), flags))
+	}
+	if len(failures) > 0 {
+		return outrider.WithHint(errors.New(printable(strings.Join(failures, "; "))), hint)
+	}
+	return nil
+}
+
+// cleanupProgress returns a function that reports a run's totals every two seconds.
+func cleanupProgress(a *app, job daemon.CleanupJob) func(ops.Run) {
+	last := time.Now()
+	return func(r ops.Run) {
+		if r.Outcome != ops.Running || time.Since(last) < 2*time.Second {
+			return
+		}
+		last = time.Now()
+		text := fmt.Sprintf("%d deleted, %d archived, %d erased", r.Deleted, r.Archived, r.Erased)
+		if r.DryRun {
+			text = fmt.Sprintf("%d to delete, %d to erase", r.Deleted, r.Erased)
+		}
+		if r.Waiting != "" {
+			text += "; waiting because max_" + r.Waiting + " is exceeded"
+		}
+		a.say("source %s, table %s: %s", job.Source.Name, job.Table, text)
+	}
+}
+
+// printCleanup prints the results of the jobs that have one, and returns the failure of the others.
+func printCleanup(a *app, view cleanupView, text func(io.Writer), next string, failure error) error {
+	if failure == nil {
+		return a.print(view, text, next)
+	}
+	if len(view.Jobs)+len(view.Runs) > 0 {
+		return errors.Join(failure, a.print(view, text, ""))
+	}
+	return failure
+}
+
+type cleanupRunCmd struct {
+	cleanupSelection
+	DryRun          bool `help:"Count the expired rows without changing anything."`
+	IgnoreBlackouts bool `help:"Run even during a blackout window."`
+}
+
+func (*cleanupRunCmd) Help() string {
+	return "Relays do this automatically. Progress is printed on standard error. Ctrl-C stops the run, and the next run continues it. " +
+		"The exit code is 1 if any table was not completed, for example because its cleanup is paused or already running."
+}
+
+func (c *cleanupRunCmd) Run(a *app) error {
+	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	a.ctx = ctx
+	var view cleanupView
+	err := c.forEach(a, func(job daemon.CleanupJob, cleaner *daemon.Cleaner) error {
+		run, err := cleaner.RunOnce(ctx, ops.RunOptions{DryRun: c.DryRun, IgnoreBlackouts: c.IgnoreBlackouts})
+		if run.Outcome != "" {
+			view.addRuns(a, job, run)
+		}
+		if errors.Is(err, ops.ErrBlackout) {
+			return outrider.WithHint(err, "wait for the window to end, or add --ignore-blackouts")
+		}
+		return err
+	})
+	if err != nil && ctx.Err() != nil {
+		err = outrider.WithHint(errors.New("cleanup was interrupted"), "run the same command again to continue; to keep relays from continuing, run: "+c.command("pause"))
+	}
+	if c.DryRun {
+		return printCleanup(a, view, view.writePreview, c.command("run"), err)
+	}
+	return printCleanup(a, view, view.writeRuns, c.command("history"), err)
+}
+
+type cleanupHistoryCmd struct {
+	cleanupSelection
+	Limit int `default:"10" placeholder:"N" help:"Maximum number of runs per table. Default: 10."`
+}
+
+func (c *cleanupHistoryCmd) Run(a *app) error {
+	if c.Limit < 1 {
+		return usagef("--limit is %d; expected at least 1", c.Limit)
+	}
+	view := cleanupView{Runs: []cleanupRunView{}}
+	err := c.forEach(a, func(job daemon.CleanupJob, cleaner *daemon.Cleaner) error {
+		runs, err := cleaner.History(a.ctx, c.Limit)
+		if err != nil {
+			return err
+		}
+		view.addRuns(a, job, runs...)
+		return view.addStatus(a, job, cleaner)
+	})
+	next := c.command("run --dry-run")
+	if slices.ContainsFunc(view.Jobs, func(j cleanupJobView) bool { return j.Paused }) {
+		next = c.command("resume")
+	}
+	return printCleanup(a, view, view.writeHistory, next, err)
+}
+
+type cleanupPauseCmd struct {
+	cleanupSelection
+	Reason string `placeholder:"TEXT" help:"Reason to show in cleanup history, with your operating system user name."`
+}
+
+func (c *cleanupPauseCmd) Run(a *app) error {
+	by := fmt.Sprint("uid ", os.Getuid())
+	if u, err := user.Current(); err == nil {
+		by = u.Username
+	}
+	return c.changeState(a, "resume", func(ctx context.Context, cleaner *daemon.Cleaner) error { return cleaner.Pause(ctx, by, c.Reason) })
+}
+
+type cleanupResumeCmd struct {
+	cleanupSelection
+}
+
+func (c *cleanupResumeCmd) Run(a *app) error {
+	return c.changeState(a, "history", func(ctx context.Context, cleaner *daemon.Cleaner) error { return cleaner.Resume(ctx) })
+}
+
+// changeState applies change to each job and prints the resulting states.
+func (s *cleanupSelection) changeState(a *app, next string, change func(context.Context, *daemon.Cleaner) error) error {
+	var view cleanupView
+	err := s.forEach(a, func(job daemon.CleanupJob, cleaner *daemon.Cleaner) error {
+		if err := change(a.ctx, cleaner); err != nil {
+			return err
+		}
+		return view.addStatus(a, job, cleaner)
+	})
+	return printCleanup(a, view, view.writeJobs, s.command(next), err)
+}
