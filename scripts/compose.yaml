@@ -13,6 +13,7 @@
 #   export OUTRIDER_TEST_NATS=nats://127.0.0.1:24222
 #   export OUTRIDER_TEST_RABBITMQ=amqp://guest:guest@127.0.0.1:25672/
 #   export OUTRIDER_TEST_REDIS=127.0.0.1:26379
+#   export OUTRIDER_TEST_S3=http://outrider:outrider-secret@127.0.0.1:28333
 #   make test-env
 name: outrider-tests
 
@@ -185,3 +186,13 @@ services:
       test: [CMD, redis-cli, ping]
       interval: 1s
       retries: 30
+
+  seaweedfs:
+    image: chrislusf/seaweedfs:4.18
+    command: [server, -master.telemetry=false, -volume.max=200, -s3, -s3.config=/etc/s3.json, -s3.ip.bind=0.0.0.0, -s3.port.iceberg=0]
+    volumes: ["./seaweedfs/s3.json:/etc/s3.json:ro"]
+    ports: ["127.0.0.1:28333:8333"]
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8333/status"]
+      interval: 1s
+      retries: 60
