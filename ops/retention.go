@@ -146,8 +146,16 @@ func (e *execution) scan(ctx context.Context, p pass) error {
 			return err
 		}
 		e.run.Needed += page.Needed
-		group = append(group, page.Segments...)
-		if len(group) > 0 && (page.Next == "" || countEvents(group) >= p.groupSize) {
+		for _, s := range page.Segments {
+			if group = append(group, s); countEvents(group) < p.groupSize {
+				continue
+			}
+			if err := p.process(ctx, group); err != nil {
+				return err
+			}
+			group, *p.cursor = nil, p.params.After
+		}
+		if page.Next == "" {
 			if err := p.process(ctx, group); err != nil {
 				return err
 			}
