@@ -54,6 +54,9 @@ func (s *Store) expiry(ctx context.Context, periods store.Periods, payloads bool
 		x.erasure, err = s.newErasure(ctx)
 		return x, err
 	}
+	if err := s.checkKeysVisible(ctx); err != nil {
+		return nil, err
+	}
 	protected, err := keys.protectedRows(e)
 	x.keep = append(x.keep, protected...)
 	return x, err

@@ -2,8 +2,10 @@ package rowstore_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -318,6 +320,32 @@ func TestRetentionRespectsForeignKeys(t *testing.T) {
 			db.exec(t, `drop table invoices`)
 		}
 	})
+}
+
+func TestRetentionRefusesHiddenForeignKeys(t *testing.T) {
+	for name, open := range map[string]func(testing.TB) *database{"MySQL": onMySQL, "MariaDB": onMariaDB} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db, user := open(t), "u"+rand.Text()
+			db.exec(t, keptDDL)
+			db.exec(t, `insert into kept (id) values (1)`)
+			db.exec(t, `create table invoices (event bigint, foreign key (event) references kept (id))`)
+			db.exec(t, `create user `+user+` identified by 'secret'`)
+			t.Cleanup(func() { db.exec(t, `drop user `+user) })
+			db.exec(t, `grant lock tables on * to `+user)
+			for _, table := range []string{"kept", "outbox_migrations", "outbox_row_sources", "outbox_row_exceptions",
+				"outbox_row_leases", "outbox_row_relays", "outbox_row_claims", "outbox_row_done", "outbox_row_rates"} {
+				db.exec(t, `grant select, update, delete on `+table+` to `+user)
+			}
+			u, err := url.Parse(db.dsn)
+			noError(t, err)
+			u.User = url.UserPassword(user, "secret")
+			db.dsn = u.String()
+			db.cleaner(t, keptTable()).expectRefusal(afterWeek, "foreign keys")
+			db.exec(t, `grant select, references on * to `+user)
+			db.cleaner(t, keptTable()).run(afterWeek, 1)
+		})
+	}
 }
 
 func TestRetentionPreventsIDReuseOnSQLite(t *testing.T) {

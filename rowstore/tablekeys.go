@@ -3,6 +3,7 @@ package rowstore
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -113,13 +114,37 @@ func (s *Store) idIndexHint(ctx context.Context) (hint string, err error) {
 	return hint, err
 }
 
+// checkKeysVisible requires SELECT on the database of an adopted MySQL table. The server hides the
+// foreign keys of tables on which the user has no privilege, but still cascades into them. It
+// reports a missing table as missing only to users who could read it, also through a role.
+func (s *Store) checkKeysVisible(ctx context.Context) error {
+	if s.kind != outrider.MySQL || s.builtin() {
+		return nil
+	}
+	const noSuchTable, denied = "Error 1146", "Error 1142"
+	missing := `outrider_privilege_check`
+	if schema, _ := CutName(s.events.Name); schema != "" {
+		missing = s.quote(schema) + `.` + missing
+	}
+	err := s.rows(ctx, func(*sql.Rows) error { return nil }, `select 1 from `+missing+` limit 0`)
+	switch {
+	case err != nil && strings.Contains(err.Error(), noSuchTable):
+		err = nil
+	case err != nil && strings.Contains(err.Error(), denied):
+		err = outrider.WithHint(errors.New("cannot check for cascading foreign keys without SELECT on the whole database"),
+			"grant SELECT and REFERENCES on the table's database")
+	}
+	return err
+}
+
 // protectedRows returns conditions for rows that must not be deleted. It fails if a deletion
 // would change other rows, which the archive does not contain.
 func (k *tableKeys) protectedRows(e *events) (conditions []string, err error) {
 	for _, key := range k.references {
 		if key.cascades {
 			return nil, outrider.WithHint(fmt.Errorf("deleting events could delete or update rows of %s through its foreign key %s", key.table, key.name),
-				"change the foreign key to ON DELETE RESTRICT, which keeps referenced events, or remove retention from the source")
+				"change the foreign key to ON DELETE RESTRICT, which keeps referenced events, or remove retention from the source; "+
+					"MariaDB shows the rule only to users with REFERENCES on the database")
 		}
 		conditions = append(conditions, `exists (select 1 from `+key.table+` outrider_referencing where `+strings.Join(key.matches, ` and `)+`)`)
 	}
