@@ -85,7 +85,11 @@ func runnable(hint, flags string) string {
 		for _, flag := range []string{" --", " -c ", "-"} {
 			named = named || strings.HasPrefix(rest, flag)
 		}
-		if !named {
+		switch {
+		case named:
+		case strings.Contains(hint[at[0]:at[1]], " --set "): // makes --tasks redundant
+			b.WriteString(strings.TrimSuffix(flags, " --tasks"))
+		default:
 			b.WriteString(flags)
 		}
 	}
@@ -201,8 +205,9 @@ type capability struct {
 var (
 	canInspect = capability{daemon.ToLook, errors.New("this source does not support inspection")}
 	canOperate = capability{daemon.ToAct, errors.New("this source does not support retry or skip")}
-	canRetire  = capability{daemon.ToRetire, errors.New("this source does not support retire")}
-	canRebase  = capability{daemon.ToLook, outrider.WithHint(errors.New("this source does not support rebase"),
+	canRetire  = capability{daemon.ToRetire, outrider.WithHint(errors.New("this source does not support retire"),
+		"this outbox has one destination; to rename it, see docs/guides/routing.md")}
+	canRebase = capability{daemon.ToLook, outrider.WithHint(errors.New("this source does not support rebase"),
 		"only Outrider's own tables on PostgreSQL store cluster-specific positions; other sources need no rebase after a restore")}
 )
 

@@ -191,7 +191,7 @@ func (c *migrateUpCmd) Run(a *app) error {
 				return err
 			}
 		}
-		next := "outrider dev" + c.flags() + " --to log:"
+		next := "outrider status" + c.selection.flags()
 		if c.File != "" {
 			next = "outrider run -c " + quote(c.File)
 		}
