@@ -50,6 +50,7 @@ type commands struct {
 	Rebase rebaseCmd `cmd:"" group:"act" help:"Resume delivery after a PostgreSQL restore or a move to another cluster."`
 
 	Cleanup cleanupCmd `cmd:"" group:"act" help:"Run, pause or review the deletion of expired events."`
+	Archive archiveCmd `cmd:"" group:"act" help:"List, verify and restore archived events."`
 
 	Version versionCmd `cmd:"" help:"Print the version."`
 

@@ -11,11 +11,13 @@ import (
 // an indented block continues the one before it.
 func TestManualExamplesAreValid(t *testing.T) {
 	environment := map[string]string{
-		"OUTRIDER_DB":     "postgres://app@db/shop",
-		"OUTRIDER_DSN":    "postgres://app@db/shop",
-		"MYSQL_DSN":       "mysql://app@db/shop",
-		"BROKER_PASSWORD": "example",
-		"WEBHOOK_SECRET":  "whsec_" + strings.Repeat("A", 32),
+		"OUTRIDER_DB":          "postgres://app@db/shop",
+		"OUTRIDER_DSN":         "postgres://app@db/shop",
+		"MYSQL_DSN":            "mysql://app@db/shop",
+		"BROKER_PASSWORD":      "example",
+		"S3_ACCESS_KEY_ID":     "example",
+		"S3_SECRET_ACCESS_KEY": "example",
+		"WEBHOOK_SECRET":       "whsec_" + strings.Repeat("A", 32),
 	}
 	lookup := func(name string) (string, bool) {
 		value, ok := environment[name]

@@ -1,4 +1,4 @@
 // Package clients tests the documented INSERT statements with real database
 // clients. Go and psql are part of the normal suite. The script run adds JDBC,
-// psycopg and node-postgres.
+// psycopg and node-postgres, and reads archives with DuckDB.
 package clients

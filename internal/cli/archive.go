@@ -1,0 +1,233 @@
+package cli
+
+import (
+	"bufio"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/store"
+)
+
+type archiveCmd struct {
+	List    archiveListCmd    `cmd:"" help:"List archives, oldest first."`
+	Verify  archiveVerifyCmd  `cmd:"" help:"Read archives back and check them against their manifests."`
+	Restore archiveRestoreCmd `cmd:"" help:"Copy archived events to a separate table or to standard output. Nothing is delivered."`
+}
+
+// archiveFlags select the archives of one source.
+type archiveFlags struct {
+	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" required:"" placeholder:"FILE" help:"Configuration file with retention.archive."`
+	Source string `placeholder:"NAME" help:"Source to use, if the file has several."`
+	Tasks  bool   `help:"Use the archives of tasks instead of events."`
+}
+
+// archiveSelection is a set of archives and their source's database. The pool
+// connects on first use, so files can be read while the database is down.
+type archiveSelection struct {
+	*archive.Archive
+	names   []string
+	db      *sql.DB
+	dialect outrider.Dialect
+}
+
+// with calls run with the named archives, or with all if names is empty.
+func (f *archiveFlags) with(a *app, names []string, run func(archiveSelection) error) error {
+	src, err := (&selection{File: f.File, Source: f.Source, Tasks: f.Tasks}).one(a)
+	if err != nil {
+		return err
+	}
+	if src.Retention == nil || src.Retention.Archive == nil {
+		return outrider.WithHint(fmt.Errorf("source %s has no archive", src.Name), "set retention.archive; see docs/guides/archiving.md")
+	}
+	s := archiveSelection{names: names}
+	if s.db, s.dialect, err = daemon.LookDB(src); err != nil {
+		return err
+	}
+	defer s.db.Close()
+	if s.Archive, err = daemon.OpenArchive(src, src.Retention.Archive, s.db); err != nil {
+		return err
+	}
+	if len(names) == 0 {
+		if s.names, err = s.List(a.ctx); err != nil {
+			return err
+		}
+	}
+	err = run(s)
+	if errors.Is(err, archive.ErrNotFound) {
+		return outrider.WithHint(err, "outrider archive list"+a.flags)
+	}
+	return err
+}
+
+// archiveView is the JSON form of an archive. Manifest is nil if it is unreadable.
+type archiveView struct {
+	Name string `json:"name"`
+	*archive.Manifest
+	Verified bool   `json:"verified,omitempty"`
+	Error    string `json:"error,omitempty"`
+}
+
+// report prints every archive, and then fails if any had an error.
+func (s archiveSelection) report(a *app, verify bool) error {
+	views := []archiveView{}
+	var failures []error
+	for i, name := range s.names {
+		v := archiveView{Name: name}
+		m, err := s.Manifest(a.ctx, name)
+		if err == nil {
+			v.Manifest = &m
+		}
+		if err == nil && verify {
+			if !a.json {
+				a.say("verifying %s (%d of %d)", name, i+1, len(s.names))
+			}
+			_, err = s.Verify(a.ctx, name)
+			v.Verified = err == nil
+		}
+		if a.ctx.Err() != nil {
+			return a.ctx.Err()
+		}
+		if err != nil {
+			v.Error, failures = a.redact(err.Error()), append(failures, err)
+		}
+		views = append(views, v)
+	}
+	err := a.print(map[string][]archiveView{"archives": views}, func(w io.Writer) { printArchives(w, views) }, "")
+	if len(failures) > 0 {
+		return fmt.Errorf("%d of %s failed: %w", len(failures), plural(len(views), "archive", "archives"), failures[0])
+	}
+	return err
+}
+
+func printArchives(w io.Writer, views []archiveView) {
+	if len(views) == 0 {
+		fmt.Fprintln(w, "no archives")
+		return
+	}
+	seconds := func(timestamp string) string {
+		whole, _, _ := strings.Cut(timestamp, ".")
+		return whole
+	}
+	rows := [][]string{{"NAME", "FORMAT", "EVENTS", "BYTES", "ROWS", "CREATED (UTC)", "STATUS"}}
+	for _, v := range views {
+		row := []string{line(v.Name, 128), "-", "-", "-", "-", "-"}
+		if m := v.Manifest; m != nil {
+			row = []string{m.Name, string(m.Format), strconv.FormatInt(m.Events, 10), strconv.FormatInt(m.Bytes, 10),
+				line(m.Rows.Min+".."+m.Rows.Max, 80), line(seconds(m.Created.Min)+".."+seconds(m.Created.Max), 80)}
+		}
+		status := "-"
+		if v.Verified {
+			status = "verified"
+		} else if v.Error != "" {
+			status = line(v.Error, 200)
+		}
+		rows = append(rows, append(row, status))
+	}
+	table(w, rows...)
+}
+
+// requireAny keeps a wrong path or an unmounted volume from looking like success.
+func (s archiveSelection) requireAny() error {
+	if len(s.names) > 0 {
+		return nil
+	}
+	return outrider.WithHint(errors.New("no archives found"), "check retention.archive and the source's name; cleanup writes the first archive when events expire")
+}
+
+type archiveListCmd struct{ archiveFlags }
+
+func (c *archiveListCmd) Run(a *app) error {
+	return c.with(a, nil, func(s archiveSelection) error { return s.report(a, false) })
+}
+
+type archiveVerifyCmd struct {
+	archiveFlags
+	Names []string `arg:"" optional:"" name:"name" help:"Archives to verify. Default: all."`
+}
+
+func (c *archiveVerifyCmd) Run(a *app) error {
+	return c.with(a, c.Names, func(s archiveSelection) error {
+		if err := s.requireAny(); err != nil {
+			return err
+		}
+		return s.report(a, true)
+	})
+}
+
+type archiveRestoreCmd struct {
+	archiveFlags
+	Names []string `arg:"" optional:"" name:"name" help:"Archives to restore."`
+	All   bool     `help:"Restore all archives of the source."`
+	Table string   `placeholder:"NAME" help:"Table to create or extend in the source's database. Default: JSON lines on standard output."`
+}
+
+func (c *archiveRestoreCmd) Run(a *app) error {
+	if c.All == (len(c.Names) > 0) {
+		return usagef("specify either archive names or --all")
+	}
+	return c.with(a, c.Names, func(s archiveSelection) error {
+		if err := s.requireAny(); err != nil {
+			return err
+		}
+		if !a.given["table"] {
+			return s.printEvents(a)
+		}
+		result, err := s.RestoreTable(a.ctx, s.names, s.db, s.dialect, c.Table)
+		if errors.Is(err, archive.ErrConfig) {
+			return &usageError{err}
+		} else if err != nil {
+			return err
+		}
+		return a.print(struct {
+			Table string `json:"table"`
+			archive.Restored
+		}{c.Table, result}, func(w io.Writer) { fmt.Fprintf(w, "%s: %s\n", c.Table, describeRestore(result)) }, "")
+	})
+}
+
+func (s archiveSelection) printEvents(a *app) error {
+	out := bufio.NewWriter(a.out)
+	var result archive.Restored
+	err := archive.WriteJSON(controlEscaper{out}, func(yield func(store.Retained) error) (err error) {
+		result, err = s.Restore(a.ctx, s.names, yield)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	a.say("%s", describeRestore(result))
+	return nil
+}
+
+func describeRestore(r archive.Restored) string {
+	return fmt.Sprintf("restored %s from %s, skipped %s", plural(int(r.Events), "event", "events"),
+		plural(r.Archives, "archive", "archives"), plural(int(r.Duplicates), "duplicate", "duplicates"))
+}
+
+// controlEscaper escapes DEL and the C1 controls in whole JSON lines. JSON permits
+// them, but terminals interpret them.
+type controlEscaper struct{ out *bufio.Writer }
+
+func (e controlEscaper) Write(p []byte) (n int, err error) {
+	for i, r := range string(p) {
+		if r >= 0x7f && r <= 0x9f {
+			_, err = fmt.Fprintf(e.out, `\u%04x`, r)
+		} else {
+			_, err = e.out.WriteRune(r)
+		}
+		if err != nil {
+			return i, err
+		}
+	}
+	return len(p), nil
+}
