@@ -389,6 +389,8 @@ func TestHelp(t *testing.T) {
 	for _, command := range []string{
 		"", "demo", "dev", "run", "migrate", "migrate up", "migrate status", "migrate down", "migrate sql", "migrate doorbell", "adopt", "config", "config validate", "route", "route test",
 		"status", "list", "show", "retry", "skip", "retire", "rebase", "version",
+		"cleanup", "cleanup run", "cleanup history", "cleanup pause", "cleanup resume",
+		"archive", "archive list", "archive verify", "archive restore",
 	} {
 		text := call(t, nil, append(strings.Fields(command), "--help")...)
 		got.WriteString(text)
