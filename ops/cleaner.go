@@ -44,6 +44,9 @@ type Config struct {
 	// Progress, if set, receives a run's totals after each batch, during back-off
 	// and at the end. The run waits for it to return.
 	Progress func(Run)
+	// OnError, if set, receives each error of Cleaner.Run, including those that
+	// prevent a run from starting and therefore never reach Progress.
+	OnError func(error)
 }
 
 // Cleaner applies a Policy to one table. It is safe for concurrent use.

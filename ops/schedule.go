@@ -29,6 +29,9 @@ func (c *Cleaner) Run(ctx context.Context) {
 		relayStarting := errors.Is(err, ErrNotJoined) && time.Since(start) < time.Minute
 		if err != nil && ctx.Err() == nil && !relayStarting {
 			s.logError(err)
+			if c.cfg.OnError != nil {
+				c.cfg.OnError(err)
+			}
 		}
 		if sleep(ctx, min(c.cfg.Policy.Interval, pollInterval)) != nil {
 			return
@@ -86,9 +89,9 @@ func (s *scheduler) logError(err error) {
 		return
 	}
 	s.lastError, s.lastErrorAt = err.Error(), time.Now()
-	logger := s.cfg.Logger
+	attrs := []any{"error", err}
 	if hint := outrider.Hint(err); hint != "" {
-		logger = logger.With("hint", hint)
+		attrs = append(attrs, "hint", hint)
 	}
-	logger.Error("cleanup failed", "error", err)
+	s.cfg.Logger.Error("cleanup failed", attrs...)
 }

@@ -82,7 +82,7 @@ func (s *cleanupSelection) forEach(a *app, action func(daemon.CleanupJob, *daemo
 	var failures []string
 	var hint string
 	for _, job := range jobs {
-		cleaner, err := job.Open(a.ctx, a.logger(config.Log{Level: "warn"}), cleanupProgress(a, job))
+		cleaner, err := job.Open(a.ctx, a.logger(config.Log{Level: "warn"}), cleanupProgress(a, job), nil)
 		if err == nil {
 			err = action(job, cleaner)
 			cleaner.Close()

@@ -74,8 +74,8 @@ func (c *Cleaner) Close() {
 	c.db.Close()
 }
 
-// Open connects to the job's database. Progress can be nil.
-func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(ops.Run)) (_ *Cleaner, err error) {
+// Open connects to the job's database. The callbacks are those of ops.Config and can be nil.
+func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(ops.Run), onError func(error)) (_ *Cleaner, err error) {
 	db, dialect, err := LookDB(j.Source)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 		}
 	}()
 	cfg := ops.Config{DB: db, Dialect: dialect, Job: j.Table, Destinations: j.destinations,
-		LeaseTTL: j.Source.Retention.LeaseTTL, Logger: log, Progress: progress}
+		LeaseTTL: j.Source.Retention.LeaseTTL, Logger: log, Progress: progress, OnError: onError}
 	if cfg.Policy, err = j.policy(db); err != nil {
 		return nil, err
 	}

@@ -46,9 +46,6 @@ func (m *retentionMetrics) recordProgress(r ops.Run) {
 	if r.Outcome != ops.Running {
 		m.counted = ops.Run{}
 	}
-	if r.Outcome == ops.Failed || r.Outcome == ops.ArchiveFailed {
-		m.failures.Inc()
-	}
 }
 
 // Describe implements prometheus.Collector.

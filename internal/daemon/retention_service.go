@@ -66,7 +66,7 @@ func (r *retentionService) waitForRelay(ctx context.Context) bool {
 
 // serve runs the job until ctx ends, or returns the reason why it cannot start.
 func (r *retentionService) serve(ctx context.Context) error {
-	c, err := r.job.Open(ctx, r.source.log, r.metrics.recordProgress)
+	c, err := r.job.Open(ctx, r.source.log, r.metrics.recordProgress, func(error) { r.metrics.failures.Inc() })
 	if err != nil {
 		return err
 	}
@@ -77,9 +77,7 @@ func (r *retentionService) serve(ctx context.Context) error {
 	var running sync.WaitGroup
 	running.Go(func() { c.Run(ctx) })
 	for r.statusEvery > 0 && sleep(ctx, r.statusEvery) {
-		if r.readStatus(ctx, c) != nil {
-			r.metrics.failures.Inc() // Run reads the same row and logs the cause
-		}
+		_ = r.readStatus(ctx, c) // Run reads the same row and reports the failure
 	}
 	running.Wait()
 	return nil
