@@ -240,6 +240,7 @@ func TestCleanupRefusals(t *testing.T) {
 	wantFailure(t, exitFailed, "docs/guides/cleanup.md", "cleanup", "run", "-c", r.config(t, ""))
 	file := r.config(t, `published: 1s, tasks: {done: 1d}, blackouts: [
     {from: "06:00", to: "18:00", zone: Asia/Seoul}, {from: "18:00", to: "06:00", zone: Asia/Seoul}]`)
+	wantFailure(t, exitFailed, "--set inbox", "cleanup", "run", "-c", r.config(t, "inbox: 1d"))
 	wantFailure(t, exitUsage, "outbox_tasks", "cleanup", "run", "--table", "tasks", "-c", file)
 	wantFailure(t, exitUsage, "--limit", "cleanup", "history", "--limit", "0", "-c", file)
 	wantFailure(t, exitFailed, "--ignore-blackouts", "cleanup", "run", "-c", file)

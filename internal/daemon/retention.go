@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -93,6 +94,9 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 		return nil, err
 	}
 	if j.inbox > 0 {
+		if err := migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Set: migrate.Inbox}); err != nil {
+			return nil, err
+		}
 		c.Cleaner, err = ops.NewInboxCleaner(j.inbox, cfg)
 		return c, err
 	}
