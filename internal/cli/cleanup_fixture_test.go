@@ -67,7 +67,7 @@ func newRetentionDB(t *testing.T, kind string) *retentionDB {
 		t.Cleanup(func() { r.exec(t, "drop user "+user) })
 	}
 	r.migrate(t, "stream")
-	r.grantBlock(t, "relay")
+	r.grantBlock(t, "postgres-relay", "mysql-relay")
 	return r
 }
 
@@ -113,12 +113,13 @@ func (r *retentionDB) migrate(t *testing.T, sets ...string) {
 }
 
 // grantBlock runs a SQL block of the privileges guide.
-func (r *retentionDB) grantBlock(t *testing.T, id string) {
+func (r *retentionDB) grantBlock(t *testing.T, postgresID, mysqlID string) {
 	t.Helper()
-	if r.dialect == "sqlite" {
+	id := map[string]string{"postgres": postgresID, "mysql": mysqlID}[r.dialect]
+	if id == "" {
 		return
 	}
-	for _, statement := range doctest.Statements(doctest.SQL(t, "docs/guides/privileges.md", r.dialect+"-"+id)) {
+	for _, statement := range doctest.Statements(doctest.SQL(t, "docs/guides/privileges.md", id)) {
 		r.exec(t, r.names.Replace(statement))
 	}
 }
@@ -144,7 +145,7 @@ func (r *retentionDB) grantStateTables(t *testing.T, prefix string) {
 func (r *retentionDB) allowRetention(t *testing.T) {
 	t.Helper()
 	r.migrate(t, "ops")
-	r.grantBlock(t, "retention")
+	r.grantBlock(t, "postgres-retention", "mysql-retention")
 }
 
 // config writes a file with the given keys in the retention block, or without the block.
