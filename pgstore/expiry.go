@@ -31,14 +31,15 @@ const (
 	// The due_at of a discarded event is the time of the discard.
 	deliveriesSQL = `
 		with l as materialized (select destination, lanes, base, target, at from outbox_leases),
-		     j as materialized (select destination, to_id, receipts from outbox_journal where entry < 0)
+		     j as materialized (select destination, to_id, receipts, settled_at from outbox_journal where entry < 0)
 		select e.id, e.event_id::text, e.payload is not null, l.destination,
 			case when (` + pendingOf + `) or x.state not in ('PUBLISHED', 'DISCARDED') or h.blocked then 'PENDING'
 			     when x.state = 'DISCARDED' then x.state
 			     when exists (select from j where j.destination = l.destination and ` + beforeStart + `) then 'EXCLUDED'
 			     else 'PUBLISHED' end,
 			statement_timestamp(), e.created_at,
-			greatest(e.created_at, e.available_at, x.last_failed, case when x.state = 'DISCARDED' then x.due_at end)
+			greatest(e.created_at, e.available_at, x.last_failed, case when x.state = 'DISCARDED' then x.due_at end,
+				(select max(j.settled_at) from j where j.destination = l.destination and ` + beforeStart + `))
 		from ` + eventsByID + `
 		left join l on ` + openLease + `
 		left join lateral (select * from outbox_exceptions where destination = l.destination and id = e.id limit 1) x on true

@@ -16,10 +16,12 @@ const (
 		order by e.tx_id limit 1) unread)`
 
 	// partitionNeededSQL reports whether an event with an id in [$1, $2) is unfinished,
-	// or was discarded within the period $3.
+	// was discarded within the period $3, or was excluded within the period $4.
 	partitionNeededSQL = `select not exists (select from outbox_leases)
 		or exists (select from outbox_exceptions where ` + exceptionsInRange + ` and not (state = 'DISCARDED' and $3::float8 > 0
 			and greatest(created_at, due_at, last_failed) <= statement_timestamp() - $3 * interval '1 second'))
+		or exists (select from outbox_journal where entry < 0 and to_id >= $1
+			and settled_at > statement_timestamp() - $4::float8 * interval '1 second')
 		or ` + unreadSQL + `
 		or exists (select from outbox_held_keys h cross join lateral (select from %[1]s e where ` + blockedBy + ` limit 1) blocked)`
 
@@ -73,7 +75,7 @@ func (v view) partitionSegment(ctx context.Context, part partition, oldest bool,
 }
 
 func (v view) partitionNeeded(ctx context.Context, part partition, p store.Periods) (needed bool, err error) {
-	err = v.q.QueryRow(ctx, fmt.Sprintf(partitionNeededSQL, part.name), part.from, part.to, p.Discarded.Seconds()).Scan(&needed)
+	err = v.q.QueryRow(ctx, fmt.Sprintf(partitionNeededSQL, part.name), part.from, part.to, p.Discarded.Seconds(), p.Published.Seconds()).Scan(&needed)
 	return needed, err
 }
 

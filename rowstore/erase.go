@@ -76,9 +76,6 @@ func (s *Store) ErasePayloads(ctx context.Context, segment store.Segment, record
 	return s.retentionError("erase payloads", err)
 }
 
-// erasedAt replaces excludedAt when the payload is erased, so that the row can no longer be included.
-const erasedAt = `-1`
-
 func (x *expiry) eraseRows(t *tx, rows []agedRow) error {
 	set := x.col(x.Payload) + ` = ` + x.erasure.value
 	if x.Version != "" { // an application must not write back its copy of the row
@@ -108,6 +105,5 @@ func (x *expiry) eraseRows(t *tx, rows []agedRow) error {
 		return outrider.WithHint(fmt.Errorf("payload: erasing column %s left %d rows pending or not empty, and was rolled back", x.Payload, n),
 			"check the table's triggers, "+erasureHint)
 	}
-	excluded := slices.DeleteFunc(rows, func(r agedRow) bool { return r.state != store.Excluded })
-	return x.changeNotes(t, `update {done} set done_at = `+erasedAt, agedPlaces(excluded))
+	return nil
 }

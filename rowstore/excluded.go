@@ -13,7 +13,7 @@ const excludedAt = `0`
 // excluded is the condition for those rows.
 func (e *events) excluded() string {
 	return `exists (select 1 from {done} d where d.source = ` + e.text(e.source) + ` and d.row_id = ` + e.idAsText() +
-		` and d.made_at = ` + e.made1(e.table+`.`) + ` and d.done_at in (` + excludedAt + `, ` + erasedAt + `))`
+		` and d.made_at = ` + e.made1(e.table+`.`) + ` and d.done_at = ` + excludedAt + `)`
 }
 
 // shownState is the expression for a row's state as operators see it.

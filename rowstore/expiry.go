@@ -88,7 +88,8 @@ func (x *expiry) revision() string {
 	return `0`
 }
 
-var finishedStates = map[string]store.State{"PUBLISHED": store.Published, "DISCARDED": store.Discarded, "EXCLUDED": store.Excluded}
+// finishedStates omits EXCLUDED: such a row was never sent, and the time of its exclusion is unknown.
+var finishedStates = map[string]store.State{"PUBLISHED": store.Published, "DISCARDED": store.Discarded}
 
 // aged returns the aged rows that satisfy a condition, in ID order. lock is a locking clause or "".
 func (x *expiry) aged(t *tx, where string, args []any, lock string) ([]agedRow, error) {

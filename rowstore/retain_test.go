@@ -217,12 +217,12 @@ func TestRetentionOfNotedRows(t *testing.T) {
 		noError(t, o.Commit(t.Context(), o.settlement(o.start())))
 		c.run(afterWeek, 0)
 		db.exec(t, `update outbox_row_done set done_at = case row_id when '1' then made_at when '2' then 0 else done_at end`)
-		c.run(eraseAfterWeek, 2)
-		db.exec(t, `delete from outbox_row_done where done_at = 0`) // includes excluded rows, unless they were erased
-		if got := c.run(afterWeek, 2); got[0].States["main"] != store.Published || got[1].States["main"] != store.Excluded {
-			t.Errorf("states are %v and %v", got[0].States, got[1].States)
+		c.run(eraseAfterWeek, 1)
+		if got := c.run(afterWeek, 1); got[0].States["main"] != store.Published {
+			t.Errorf("states are %v", got[0].States)
 		}
-		db.expectColumn(t, `select row_id from outbox_row_done`, "3")
+		db.expectColumn(t, `select payload from kept where id = 2`, "x") // excluded, so never sent
+		db.expectColumn(t, `select row_id from outbox_row_done where done_at > 0`, "3")
 		db.exec(t, `insert into kept (id) values (1)`) // the same ID and creation time
 		c.run(afterWeek, 0)
 		o.expectDelivery("1")

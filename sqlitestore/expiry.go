@@ -37,7 +37,9 @@ func (v *view) candidates(ctx context.Context, step expiry.Step) ([]int64, error
 // ?2. The due_at of a discarded event is the time of the discard.
 const deliveriesSQL = `
 	select e.id, coalesce(e.event_key, e.aggregate_id), coalesce(x.state, ''), h.at is not null,
-		max(e.created_at, coalesce(e.available_at, 0), coalesce(x.due_at, 0), coalesce(x.last_failed, 0))
+		max(e.created_at, coalesce(e.available_at, 0), coalesce(x.due_at, 0), coalesce(x.last_failed, 0),
+			(select coalesce(max(s.settled_at), 0) from outbox_journal s
+			 where s.entry between -9223372036854775807 and -1 and s.destination = ?2 and e.id <= s.to_id))
 	from json_each(?1) j cross join outbox_events e on e.id = j.value
 	left join outbox_exceptions x on x.destination = ?2 and x.id = e.id
 	left join outbox_held_keys h on h.destination = ?2 and h.event_key = cast(coalesce(e.event_key, e.aggregate_id) as text)

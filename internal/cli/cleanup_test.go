@@ -268,3 +268,25 @@ func TestMigrateCreatesOpsTablesForRetention(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+// An old backlog that from: now excludes must remain available for a full period.
+func TestCleanupKeepsExcluded(t *testing.T) {
+	for kind, longAgo := range map[string]string{"postgres": "'2020-01-01'", "sqlite": "1577836800000000"} {
+		t.Run(kind, func(t *testing.T) {
+			r := newRetentionDB(t, kind)
+			r.allowRetention(t)
+			enqueue(t, r.owner, 3)
+			r.exec(t, "update outbox_events set created_at = "+longAgo)
+			r.destinations = "{name: orders, log: {}}"
+			startRetentionRelay(t, r.config(t, "")).stop(t)
+
+			file := r.config(t, "published: 14d")
+			cleanupJSON(t, "run", "-c", file)
+			r.wantCount(t, "outbox_events", 3)
+
+			r.exec(t, "update outbox_journal set settled_at = "+longAgo)
+			cleanupJSON(t, "run", "-c", file)
+			r.wantCount(t, "outbox_events", 0)
+		})
+	}
+}

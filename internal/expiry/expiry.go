@@ -23,7 +23,7 @@ type Delivery struct {
 	Destination string
 	// State is Published, Excluded or Discarded, or Pending for any other state.
 	State store.State
-	// Age counts from the latest known time: creation, availability or discard.
+	// Age counts from the latest known time: creation, availability, exclusion or discard.
 	Age time.Duration
 }
 
