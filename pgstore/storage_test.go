@@ -60,7 +60,11 @@ func TestStorageIsTold(t *testing.T) {
 	run(`insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, created_at)
 		select 'd', g, 0, '', gen_random_uuid(), 'T', 'FAILED', now() from generate_series(1, 500) g`)
 	run(`delete from outbox_exceptions`)
-	until(t, "dead rows to be told", func() bool { got, _ := told(); return got.DeadRows >= 500 })
+	until(t, "dead rows to be told", func() bool {
+		run(`select 1`) // PostgreSQL 14 does not report the statistics of an idle session
+		got, _ := told()
+		return got.DeadRows >= 500
+	})
 
 	run(`drop table outbox_events_p1700`)
 	if got, warnings := told(); got.LastPartitionIDs != -1 || got.Partitions != 1 || !strings.Contains(warnings, "for values from (1700) to (maxvalue)") {
