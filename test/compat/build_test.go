@@ -2,7 +2,6 @@ package compat
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -54,15 +53,19 @@ func compile(source, name string) (build, error) {
 
 func builds(t *testing.T) (released, current build) {
 	t.Helper()
+	return mustBuild(t, buildReleased), mustBuild(t, buildCurrent)
+}
+
+func mustBuild(t *testing.T, version func() (build, error)) build {
+	t.Helper()
 	if testing.Short() {
-		t.Skip("builds two versions")
+		t.Skip("builds the program")
 	}
-	released, releasedErr := buildReleased()
-	current, currentErr := buildCurrent()
-	if err := errors.Join(releasedErr, currentErr); err != nil {
+	b, err := version()
+	if err != nil {
 		t.Fatal(err)
 	}
-	return released, current
+	return b
 }
 
 // execute returns a program's standard output. The error includes its standard error.

@@ -46,7 +46,7 @@ func TestUpgrade(t *testing.T) {
 // TestMainPath runs the same scenario with the current build only, so it also
 // works on server versions that the release does not support.
 func TestMainPath(t *testing.T) {
-	_, current := builds(t)
+	current := mustBuild(t, buildCurrent)
 	for _, database := range databases {
 		t.Run(database, func(t *testing.T) {
 			t.Parallel()
