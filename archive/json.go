@@ -63,7 +63,7 @@ func readJSON(r io.Reader, yield func(store.Retained) error) error {
 	decoder := json.NewDecoder(r)
 	for {
 		var j jsonEvent
-		if err := decoder.Decode(&j); err == io.EOF { //nolint:errorlint // a wrapped EOF is a broken connection
+		if err := decoder.Decode(&j); err == io.EOF { // a wrapped EOF is a broken connection
 			return nil
 		} else if err != nil {
 			return err

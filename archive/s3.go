@@ -119,7 +119,7 @@ func (s s3Storage) writeData(ctx context.Context, m Manifest, write func(io.Writ
 	if err := write(w); err != nil {
 		// The client would complete the upload if it received io.ErrUnexpectedEOF.
 		w.CloseWithError(errors.New("upload aborted"))
-		<-uploaded
+		<-uploaded //nolint:errcheck // the write error is the cause
 		return err
 	}
 	return errors.Join(w.Close(), <-uploaded)

@@ -13,7 +13,7 @@ func TestDurationsWithDays(t *testing.T) {
 	for text, hours := range map[string]time.Duration{"14d": 336, "1.5d": 36, "1d12h": 36, "0d1h": 1, "2h": 2, "106751d": 106751 * 24} {
 		if c, err := parse(text); err != nil {
 			t.Errorf("%s: %v", text, err)
-		} else if got := c.Destinations[0].Retry.MaxAge; got != hours*time.Hour {
+		} else if got := c.Destinations[0].Retry.MaxAge; got/time.Hour != hours || got%time.Hour != 0 {
 			t.Errorf("%s is %v", text, got)
 		}
 	}
