@@ -34,7 +34,7 @@ func newNode(t *testing.T, version int) node {
 	t.Cleanup(func() { _ = n.db.Close() })
 	n.up(t, migrate.Stream, version)
 	execAll(t, n.db, `create table orders (id serial primary key)`)
-	if n.store, err = pgstore.Open(t.Context(), pgstore.Config{DSN: n.dsn, PartitionSize: 50}); err != nil {
+	if n.store, err = pgstore.Open(t.Context(), pgstore.Config{DSN: n.dsn, PartitionSize: 1000}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = n.store.Close() })
@@ -139,6 +139,7 @@ func TestLogicalReplicationSwitchOver(t *testing.T) {
 	_, stop := relaying(t, pub.store, sk, relay.Config{})
 	pub.deliver(t, sk)
 	until(t, "a partition is added", func() bool { return pub.store.Maintain(t.Context()) == nil && len(partitions(t, pub.db)) > 1 })
+	execAll(t, pub.db, `select setval('outbox_events_id_seq', 1500)`) // in a partition that the subscriber lacks
 	pub.deliver(t, sk)
 	stop()
 	switchOver(t, pub, sub, unsubscribe)
