@@ -138,13 +138,16 @@ func classify(t *testing.T, flags []string, sites, kills int, rate float64) {
 			}
 		}
 	}()
-	deadline := time.Now().Add(10 * time.Minute)
+	fewest, progressed := sites, time.Now()
 	for killed, step := 0, sites/(kills+1); ; {
 		open := a.count(t, "open", flags)
 		if open == 0 {
 			break
 		}
-		if time.Now().After(deadline) {
+		if open < fewest {
+			fewest, progressed = open, time.Now()
+		}
+		if time.Since(progressed) > 2*time.Minute {
 			t.Fatalf("%d tasks are still open\n%s", open, instances[0].out.String())
 		}
 		if killed < kills && sites-open > step*(killed+1) {
@@ -154,7 +157,7 @@ func classify(t *testing.T, flags []string, sites, kills int, rate float64) {
 			instances[i] = start(t, args...)
 			killed++
 		}
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(time.Duration(max(20, sites/40)) * time.Millisecond) // each count scans the table
 	}
 	a.checkResults(t, flags)
 	asked.check(t, rate, len(instances))
