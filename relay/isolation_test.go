@@ -43,7 +43,7 @@ func TestMissingResponseCountsAgainstItsEventOnly(t *testing.T) {
 						r := w.start(func(c *Config) {
 							c.Destinations[0].Retry.MaxAttempts, c.Destinations[0].Breakers = 4, rules
 						})
-						for n := 2; n < 25; n++ {
+						for n := 2; n < max(25, int(5*time.Minute/interval)); n++ { // outlasts the randomized backoff
 							time.Sleep(interval)
 							w.add("good")
 							w.wait(n, 1500*time.Millisecond)
