@@ -151,8 +151,8 @@ func Up(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 
 // Down takes back migrations down to Options.To and returns them, newest first.
 // It refuses with ErrPending while the tables hold events, delivered or not,
-// unless Options.Force is set. On MySQL nothing keeps new ones out between the look
-// and the removal: stop first whoever inserts. Going back to a version that this
+// unless Options.Force is set. MySQL does not block inserts between the check
+// and the removal, so stop all writers first. Going back to a version that this
 // program runs on removes no events and is not refused.
 func Down(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 	m, err := newMigrator(o)

@@ -142,7 +142,7 @@ func (e *events) agree(said, status string) bool {
 	return true
 }
 
-// ours are the rows that relays have in hand, or had when they died, or have isolated.
+// ours returns the rows that relays, including crashed ones, have claimed or isolated.
 func (s *Store) ours(t *tx) (map[place]bool, error) {
 	out := map[place]bool{}
 	// In this order: what takes long goes from the one to the other.

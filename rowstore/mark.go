@@ -256,9 +256,9 @@ func (e *events) claiming(lease int64) change {
 	return c
 }
 
-// take marks rows as in hand, and tells which of them are; nil: all. Others may have been
-// quicker, or have changed them since they were read. What is behind such a row waits for
-// it, if it is of the same key: it is there with false.
+// take marks rows as claimed and reports which ones it marked; nil means all. Another writer may
+// have claimed or changed a row since it was read. Later rows of the same key must wait for
+// that row, and are reported as false.
 func (e *events) take(t *tx, lease int64, rows []*row) (map[place]bool, error) {
 	got, err := e.lockRows(t, rows)
 	if err != nil {

@@ -188,11 +188,11 @@ func (c *devCmd) tellBefore(a *app, cfg *config.Config, s *selection) error {
 			if d.Name != cfg.Destinations[0].Name {
 				continue
 			}
-			anew := ""
+			resendHint := ""
 			if _, ok := i.(store.Retirer); ok { // rows that carry their state say for good what was sent
-				anew = "; to resend all events, stop this command and run: outrider retire " + d.Name + s.flags()
+				resendHint = "; to resend all events, stop this command and run: outrider retire " + d.Name + s.flags()
 			}
-			a.say("resuming from the previous run, even if --to has changed%s", anew)
+			a.say("resuming from the previous run, even if --to has changed%s", resendHint)
 			if d.Failed.N > 0 {
 				a.say("FAILED events from previous runs: %s. They block their keys until you retry or skip them, even if --to has changed; see: outrider list --state failed%s", count(d.Failed), s.flags())
 			}
