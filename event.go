@@ -105,6 +105,10 @@ type Record struct {
 	// for a destination that was down or for a relay, is not in it. 0 for a
 	// first attempt.
 	Waited time.Duration
+
+	// Target is the topic, subject or URL to which an operator has rerouted the
+	// event. If it is empty, the destination's routes apply.
+	Target string
 }
 
 // SmallTexts is what a record's texts and headers may take up without counting

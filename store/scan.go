@@ -1,0 +1,104 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// Scanner is a Store that can page through events at a bounded cost per call.
+type Scanner interface {
+	// Scan returns one page in the store's row order. It examines a bounded number
+	// of rows, so a page can be short or empty without being the last one. Finding
+	// unfinished events does not get slower as published events accumulate.
+	Scan(ctx context.Context, p ScanParams) (ScanPage, error)
+}
+
+// ScanParams select events. All conditions must hold; a zero value is no condition.
+type ScanParams struct {
+	Destination string
+	// States are alternatives. Pending does not include Waiting or Scheduled.
+	States []State
+	Key    string
+	// Rows are at most MaxRows row IDs. Unknown and malformed IDs match nothing.
+	Rows []string
+	// FromRow and ToRow are inclusive bounds of the row ID.
+	FromRow, ToRow string
+	// Since (inclusive) and Until (exclusive) bound the creation time.
+	Since, Until time.Time
+
+	// After is ScanPage.Next or Scanned.Cursor from a scan with the same conditions.
+	After      string
+	Descending bool
+	// Limit is the most rows in a page. 0: 50. Maximum: MaxRows. A row has one
+	// result for each destination, and a page never splits them.
+	Limit int
+	// Content selects how much of each event is read.
+	Content Content
+}
+
+// Content is the part of an event that a scan reads in addition to its Entry.
+type Content uint8
+
+// The values of Content.
+const (
+	EntryOnly   Content = iota
+	WithHeaders         // the record without its payload
+	WithPayload         // the whole record; a page ends after about 16 MiB
+)
+
+// ScanPage is one page of a scan.
+type ScanPage struct {
+	Events []Scanned
+	// Next continues the scan, also in another process. It is empty at the end.
+	Next string
+	// Now is the time by the database's clock.
+	Now time.Time
+}
+
+// Scanned is the state of one event for one destination.
+type Scanned struct {
+	Entry
+	// Cursor continues the scan after this event's row.
+	Cursor string
+	// Record is nil for EntryOnly, and if the event's row was deleted.
+	Record *outrider.Record
+	// Erased reports that the row or its payload was removed, so that the event
+	// cannot be delivered again.
+	Erased bool
+}
+
+// FailureCounter is a Store that can count FAILED events in the database.
+type FailureCounter interface {
+	// CountFailures groups FAILED events by destination, event type, error class and
+	// message, with each run of digits in the message treated as equal. It returns
+	// the limit largest groups. An empty destination selects all destinations.
+	CountFailures(ctx context.Context, destination string, limit int) ([]FailureCount, error)
+}
+
+// FailureCount is a group of FAILED events.
+type FailureCount struct {
+	Destination, Type, Class string
+	// Message and Row are examples from the group.
+	Message, Row string
+	Count        Count
+	// First and Last bound the times of the events' last failures.
+	First, Last time.Time
+}
+
+// Historian is a Store that records settled batches.
+type Historian interface {
+	// History returns the recorded batches that can have contained a row, oldest first.
+	History(ctx context.Context, row string) ([]SettledBatch, error)
+}
+
+// SettledBatch is the record of one settled claim.
+type SettledBatch struct {
+	Destination, Relay string
+	Kind               Kind
+	FromRow, ToRow     string
+	Records, Published int
+	Receipts           []string
+	SettledAt          time.Time
+}
