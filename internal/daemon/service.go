@@ -1,0 +1,49 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// Service is an ops.Service that owns its connections.
+type Service struct{ *ops.Service }
+
+// Close closes the connections.
+func (s *Service) Close() {
+	_ = s.Config().Store.Close() // every change has already committed or failed
+	s.Config().DB.Close()
+}
+
+// OpenService connects to the table of a source of c.
+func OpenService(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger) (_ *Service, err error) {
+	cfg := ops.ServiceConfig{Source: src.Name, Tasks: src.Table == &rowstore.OutboxTasks, Logger: log}
+	if src.Table != nil {
+		cfg.Table = src.Table.Name
+	}
+	if cfg.Store, err = OpenInspector(ctx, src, log); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err == nil {
+			return
+		}
+		_ = cfg.Store.Close() // err is the error to report
+		if cfg.DB != nil {
+			cfg.DB.Close()
+		}
+	}()
+	if cfg.DB, cfg.Dialect, err = LookDB(src); err != nil {
+		return nil, err
+	}
+	cfg.DB.SetMaxIdleConns(1)
+
+	service, err := ops.NewService(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Service{service}, nil
+}

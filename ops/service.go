@@ -1,0 +1,108 @@
+package ops
+
+import (
+	"cmp"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ServiceConfig describes one table of events or tasks.
+type ServiceConfig struct {
+	// Store is the table's store. The caller closes it. Required.
+	Store store.Store
+
+	// DB connects to the store's database, with the same search path. On SQLite,
+	// set a busy timeout. The caller closes it. Required.
+	DB *sql.DB
+
+	// Dialect of the database. Required.
+	Dialect outrider.Dialect
+
+	// Table identifies the table in the ops tables, and must be the same in all
+	// processes. Default: "outbox_events", or "outbox_tasks" if Tasks is set.
+	Table string
+
+	// Tasks reports that the table contains tasks.
+	Tasks bool
+
+	// Source is the display name of the database. Default: "default".
+	Source string
+
+	// Logger receives the errors of background work. Default: slog.Default().
+	Logger *slog.Logger
+}
+
+// Service is everything that an operator can do with one table. The command line
+// and the admin API both use it. It is safe for concurrent use.
+type Service struct {
+	*Queries
+
+	*Operations
+
+	*AuditLog
+
+	cfg ServiceConfig
+}
+
+// NewService returns a Service. It does not query the database. Queries work
+// without the tables of migrate.Ops; changes require them.
+func NewService(c ServiceConfig) (*Service, error) {
+	if c.Store == nil || c.DB == nil {
+		return nil, errors.New("ops: ServiceConfig.Store and DB are required")
+	}
+	db, err := opsdb.New(c.DB, c.Dialect)
+	if err != nil {
+		return nil, fmt.Errorf("ops: ServiceConfig.Dialect: %w", err)
+	}
+	if c.Tasks {
+		c.Table = cmp.Or(c.Table, "outbox_tasks")
+	}
+	c.Table = cmp.Or(c.Table, "outbox_events")
+	c.Source = cmp.Or(c.Source, "default")
+	c.Logger = cmp.Or(c.Logger, slog.Default())
+
+	s := &Service{cfg: c}
+	s.Queries = &Queries{cfg: c, db: db}
+
+	s.AuditLog = &AuditLog{cfg: c, db: db}
+
+	s.Operations = &Operations{cfg: c, db: db, queries: s.Queries, audit: s.AuditLog}
+	return s, nil
+}
+
+// Config returns the configuration, with defaults filled in.
+func (s *Service) Config() ServiceConfig { return s.cfg }
+
+// Actor identifies who requests a change.
+type Actor struct {
+	// Name is the principal. An approver's name must differ from the requester's.
+	Name string `json:"name"`
+	// Origin is where the request came from, such as a host or client address.
+	Origin string `json:"origin,omitempty"`
+}
+
+// Kinds of errors of a Service, for errors.Is. Most carry a hint (outrider.Hint).
+var (
+	ErrInvalid     = errors.New("invalid request")
+	ErrNotFound    = errors.New("not found")
+	ErrRefused     = errors.New("refused by policy")
+	ErrConflict    = errors.New("conflicts with the current state")
+	ErrNoOpsTables = errors.New("the ops tables are missing or out of date")
+)
+
+// kindError matches one of the kinds of errors without repeating its text.
+type kindError struct{ kind, err error }
+
+func (e kindError) Error() string   { return e.err.Error() }
+func (e kindError) Unwrap() []error { return []error{e.kind, e.err} }
+
+// errorf is fmt.Errorf for an error of the given kind.
+func errorf(kind error, format string, args ...any) error {
+	return kindError{kind, fmt.Errorf(format, args...)}
+}
