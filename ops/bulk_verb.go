@@ -1,0 +1,47 @@
+package ops
+
+import (
+	"strings"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ParseVerb returns the verb with this name in any case, or ErrInvalid.
+func ParseVerb(name string) (Verb, error) {
+	v := fold(Verb(name))
+	if v.action() == 0 {
+		return "", errorf(ErrInvalid, "the verb is %q; expected redrive, discard, restore, replay, edit or reroute", name)
+	}
+	return v, nil
+}
+
+// fold normalizes a name or token that a user has typed.
+func fold[S ~string](s S) S { return S(strings.ToLower(strings.Trim(string(s), " \t\r\n\"'\ufeff"))) }
+
+func (v Verb) action() store.Action {
+	switch v {
+	case VerbRedrive, VerbEdit, VerbReroute:
+		return store.Redrive
+	case VerbDiscard:
+		return store.Discard
+	case VerbRestore:
+		return store.Restore
+	case VerbReplay:
+		return store.Replay
+	}
+	return 0
+}
+
+// states returns the states of the events that the verb accepts.
+func (v Verb) states() []store.State {
+	switch v {
+	case VerbRestore:
+		return []store.State{store.Discarded}
+	case VerbReplay:
+		return []store.State{store.Published, store.Excluded}
+	}
+	return []store.State{store.Failed}
+}
+
+// delivers reports whether the verb makes events due, so that outcomes arrive later.
+func (v Verb) delivers() bool { return v != VerbDiscard && v != VerbRestore }
