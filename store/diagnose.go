@@ -1,0 +1,50 @@
+package store
+
+import "context"
+
+// Diagnoser is a Store that can check its own tables for package ops.
+type Diagnoser interface {
+	// Diagnose changes nothing and reads a bounded number of rows. If a check fails,
+	// it returns the results of the others together with the error.
+	Diagnose(ctx context.Context) (Diagnosis, error)
+}
+
+// Diagnosis is the result of Diagnoser.Diagnose.
+type Diagnosis struct {
+	Findings []Finding
+	// LargestRow is the row ID of the largest payload in a sample of DiagnosisSample
+	// recent or pending rows, and LargestBytes is its size.
+	LargestRow   string
+	LargestBytes int64
+}
+
+// DiagnosisSample is the most rows that a Diagnoser measures.
+const DiagnosisSample = 1000
+
+// Finding is a condition that needs an operator.
+type Finding struct {
+	// Code identifies the condition and determines its severity. See docs/reference/doctor.md.
+	Code string
+	// Message describes the condition. An entry of Status.Warnings that contains it is
+	// not reported separately.
+	Message string
+	Fix     string
+}
+
+// PartitionLister is a Store whose table can be partitioned by range.
+type PartitionLister interface {
+	// ListPartitions returns the partitions in order, or none if the table has none.
+	ListPartitions(ctx context.Context) ([]Partition, error)
+}
+
+// Partition is one range of a table.
+type Partition struct {
+	Name string `json:"name"`
+	// From is inclusive and To is exclusive. They are row IDs or RFC 3339 times, and
+	// empty where the range is unbounded.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Rows and Bytes are the database's estimates, or 0 if it has none.
+	Rows  int64 `json:"rows"`
+	Bytes int64 `json:"bytes"`
+}
