@@ -1,0 +1,2 @@
+drop table outbox_audit_head;
+drop table outbox_audit;
