@@ -1,9 +1,123 @@
 package ops
 
-import "github.com/outrider-dev/outrider/internal/opsdb"
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
 
-// AuditLog records and lists the changes that operators make.
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+// AuditLog records and lists the changes that operators make. All tables of a
+// database share one log, in which each entry's hash covers all earlier entries.
 type AuditLog struct {
 	cfg ServiceConfig
 	db  *opsdb.DB
+
+	readyAt atomic.Pointer[time.Time] // when the ops tables were last found up to date
+}
+
+// AuditRecord describes a change. Only Action is required.
+type AuditRecord struct {
+	// Action is a command such as "retry", or a subject and step such as "redrive.start".
+	Action  string `json:"action"`
+	Outcome string `json:"outcome,omitempty"`
+	Reason  string `json:"reason,omitempty"`
+	Ticket  string `json:"ticket,omitempty"`
+	// Operation and Token identify a bulk operation and its preview.
+	Operation   string `json:"operation,omitempty"`
+	Token       string `json:"token,omitempty"`
+	Filter      string `json:"filter,omitempty"`
+	Destination string `json:"destination,omitempty"`
+	// Count is the number of affected events.
+	Count int64 `json:"count"`
+	// FirstRow and LastRow are the bounds of their row IDs.
+	FirstRow string `json:"first_row,omitempty"`
+	LastRow  string `json:"last_row,omitempty"`
+	// Oldest and Newest are the bounds of their creation times.
+	Oldest time.Time `json:"oldest,omitzero"`
+	Newest time.Time `json:"newest,omitzero"`
+	// Detail is free text. It must not contain payloads or secrets.
+	Detail string `json:"detail,omitempty"`
+}
+
+// readyTTL is how long a successful check of the ops tables is reused.
+const readyTTL = time.Minute
+
+// Ready returns ErrNoOpsTables unless all migrations of migrate.Ops are applied.
+// It caches success, so it can be called for each request. Do not call it inside
+// a transaction, because it may need a connection.
+func (l *AuditLog) Ready(ctx context.Context) error {
+	return l.requireMigrations(ctx, func(migrate.Step) bool { return true })
+}
+
+// writable is Ready for the log's own tables, so that changes are still audited
+// while a later migration is pending.
+func (l *AuditLog) writable(ctx context.Context) error {
+	return l.requireMigrations(ctx, func(s migrate.Step) bool { return s.Name == "audit" })
+}
+
+func (l *AuditLog) requireMigrations(ctx context.Context, needed func(migrate.Step) bool) error {
+	now := time.Now()
+	if at := l.readyAt.Load(); at != nil && now.Sub(*at) < readyTTL {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	state, err := migrate.Status(ctx, l.cfg.DB, migrate.Options{Dialect: l.cfg.Dialect, Set: migrate.Ops})
+	if err != nil {
+		return fmt.Errorf("check the ops tables: %w", err)
+	}
+	if slices.ContainsFunc(state.Steps, func(s migrate.Step) bool { return s.Version > state.Version && needed(s) }) {
+		return outrider.WithHint(ErrNoOpsTables, "run: outrider migrate up --set ops")
+	}
+	if state.Version >= state.Newest {
+		l.readyAt.Store(&now)
+	}
+	return nil
+}
+
+// Append adds an entry in the transaction tx, so that it commits with the change.
+// Call it last: other appends wait until tx ends. On PostgreSQL, tx should be READ
+// COMMITTED. On SQLite, it must also have the QueryRowContext method of *sql.Tx.
+func (l *AuditLog) Append(ctx context.Context, tx outrider.Execer, by Actor, r AuditRecord) error {
+	if strings.TrimSpace(by.Name) == "" || r.Action == "" {
+		return errorf(ErrInvalid, "an audit entry requires an actor and an action")
+	}
+	r.Oldest, r.Newest = auditTime(r.Oldest), auditTime(r.Newest)
+	details, err := json.Marshal(r)
+	if err == nil {
+		err = l.db.AppendAudit(ctx, tx, opsdb.AuditRow{
+			Table: l.cfg.Table, Actor: by.Name, Origin: by.Origin,
+			Action: r.Action, Operation: r.Operation, Destination: r.Destination, Details: string(details),
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("write the audit log: %w", err)
+	}
+	return nil
+}
+
+// auditTime omits a time that JSON cannot represent, such as PostgreSQL's infinity.
+func auditTime(t time.Time) time.Time {
+	if t = t.UTC(); t.Year() < 0 || t.Year() > 9999 {
+		return time.Time{}
+	}
+	return t
+}
+
+// Record adds an entry in a separate transaction. Prefer Append for a change to
+// the same database.
+func (l *AuditLog) Record(ctx context.Context, by Actor, r AuditRecord) error {
+	if err := l.writable(ctx); err != nil {
+		return err
+	}
+	return l.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error { return l.Append(ctx, tx, by, r) })
 }
