@@ -125,12 +125,26 @@ func (c *Cleaner) RunOnce(ctx context.Context, o RunOptions) (Run, error) {
 // Pause stops the job in all processes until Resume is called. After it returns,
 // no further event is deleted or erased. Status reports by and reason.
 func (c *Cleaner) Pause(ctx context.Context, by, reason string) error {
-	return c.explain(ctx, "pause cleanup", c.db.Pause(ctx, c.cfg.Job, by, reason))
+	return c.PauseAs(ctx, Actor{Name: cmp.Or(by, c.cfg.Owner)}, reason)
 }
 
-// Resume ends a pause. It does nothing if the job is not paused.
+// PauseAs is Pause with the full identity for the audit log.
+func (c *Cleaner) PauseAs(ctx context.Context, by Actor, reason string) error {
+	return c.explain(ctx, "pause cleanup", c.auditLog().setCleanupPaused(ctx, c.cfg.Job, true, by, reason))
+}
+
+// Resume ends a pause, if there is one. The audit log records Config.Owner as the actor.
 func (c *Cleaner) Resume(ctx context.Context) error {
-	return c.explain(ctx, "resume cleanup", c.db.Resume(ctx, c.cfg.Job))
+	return c.ResumeAs(ctx, Actor{Name: c.cfg.Owner}, "")
+}
+
+// ResumeAs is Resume with an identity and a reason for the audit log.
+func (c *Cleaner) ResumeAs(ctx context.Context, by Actor, reason string) error {
+	return c.explain(ctx, "resume cleanup", c.auditLog().setCleanupPaused(ctx, c.cfg.Job, false, by, reason))
+}
+
+func (c *Cleaner) auditLog() *AuditLog {
+	return &AuditLog{cfg: ServiceConfig{DB: c.cfg.DB, Dialect: c.cfg.Dialect, Table: c.cfg.Job}, db: c.db}
 }
 
 func (c *Cleaner) checkSchema(ctx context.Context) error {

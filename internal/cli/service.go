@@ -12,7 +12,12 @@ func withService[T any](a *app, s *selection, need capability, f func(T) error) 
 	if err != nil {
 		return err
 	}
-	service, err := daemon.OpenService(a.ctx, a.config, src, a.logger(config.Log{Level: "warn"}))
+	log := a.logger(config.Log{Level: "warn"})
+	st, err := a.open(a.ctx, src, log)
+	if err != nil {
+		return err
+	}
+	service, err := daemon.NewService(a.config, src, st, log)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // Service is an ops.Service that owns its connections.
@@ -19,13 +20,19 @@ func (s *Service) Close() {
 }
 
 // OpenService connects to the table of a source of c.
-func OpenService(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger) (_ *Service, err error) {
-	cfg := ops.ServiceConfig{Source: src.Name, Tasks: src.Table == &rowstore.OutboxTasks, Logger: log}
+func OpenService(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger) (*Service, error) {
+	st, err := OpenInspector(ctx, src, log)
+	if err != nil {
+		return nil, err
+	}
+	return NewService(c, src, st, log)
+}
+
+// NewService is OpenService for an open store. It takes ownership of st, even if it fails.
+func NewService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (_ *Service, err error) {
+	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Tasks: src.Table == &rowstore.OutboxTasks, Logger: log}
 	if src.Table != nil {
 		cfg.Table = src.Table.Name
-	}
-	if cfg.Store, err = OpenInspector(ctx, src, log); err != nil {
-		return nil, err
 	}
 	defer func() {
 		if err == nil {

@@ -52,21 +52,17 @@ func (d *DB) createJob(ctx context.Context, tx *sql.Tx, job string) error {
 }
 
 // Pause makes Acquire, Lease.Renew and Lease.Save fail until Resume is called.
-func (d *DB) Pause(ctx context.Context, job, by, reason string) error {
-	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		if err := d.createJob(ctx, tx, job); err != nil {
-			return err
-		}
-		_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = {now}, paused_by = ?, pause_reason = ? where job = ?`,
-			storable(by, MaxName), storable(reason, maxText), job)
+func (d *DB) Pause(ctx context.Context, tx *sql.Tx, job, by, reason string) error {
+	if err := d.createJob(ctx, tx, job); err != nil {
 		return err
-	})
+	}
+	_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = {now}, paused_by = ?, pause_reason = ? where job = ?`,
+		storable(by, MaxName), storable(reason, maxText), job)
+	return err
 }
 
 // Resume ends a pause.
-func (d *DB) Resume(ctx context.Context, job string) error {
-	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = 0, paused_by = '', pause_reason = null where job = ?`, job)
-		return err
-	})
+func (d *DB) Resume(ctx context.Context, tx *sql.Tx, job string) error {
+	_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = 0, paused_by = '', pause_reason = null where job = ?`, job)
+	return err
 }

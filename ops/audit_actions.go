@@ -1,0 +1,96 @@
+package ops
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Outcomes in the audit log.
+const (
+	auditStarted = "started"
+	auditDone    = "done"
+	auditFailed  = "failed"
+)
+
+const maxAuditReason = 2000 // bytes
+
+func checkAuditReason(reason string) error {
+	if len(reason) > maxAuditReason {
+		return errorf(ErrInvalid, "the reason has %d bytes; the maximum is %d", len(reason), maxAuditReason)
+	}
+	return nil
+}
+
+// enabled reports whether the log exists, for changes that also work without it.
+func (l *AuditLog) enabled(ctx context.Context) (bool, error) {
+	err := l.writable(ctx)
+	if errors.Is(err, ErrNoOpsTables) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// auditedStore returns the store if its changes can be audited, and otherwise nil.
+func (l *AuditLog) auditedStore(ctx context.Context) (store.Applier, error) {
+	applier, ok := l.cfg.Store.(store.Applier)
+	if !ok {
+		return nil, nil
+	}
+	if enabled, err := l.enabled(ctx); !enabled {
+		return nil, err
+	}
+	return applier, nil
+}
+
+// Audited runs a change whose transaction the caller cannot join, such as
+// store.Retirer.Retire. It records r before the change, and again with the outcome,
+// so that a crash cannot hide the attempt. Without the ops tables, it only calls change.
+func (l *AuditLog) Audited(ctx context.Context, by Actor, r AuditRecord, change func() error) error {
+	if err := checkAuditReason(r.Reason); err != nil {
+		return err
+	}
+	audited, err := l.auditedStore(ctx)
+	if err != nil {
+		return err
+	}
+	if audited == nil {
+		return change()
+	}
+	r.Outcome = auditStarted
+	if err := l.Record(ctx, by, r); err != nil {
+		return err
+	}
+	if err := change(); err != nil {
+		r.Outcome = auditFailed
+		return errors.Join(err, l.Record(context.WithoutCancel(ctx), by, r))
+	}
+	r.Outcome = auditDone
+	if err := l.Record(context.WithoutCancel(ctx), by, r); err != nil {
+		return fmt.Errorf("%s succeeded, but its outcome was not recorded: %w", r.Action, err)
+	}
+	return nil
+}
+
+// setCleanupPaused pauses or resumes a cleanup job, and records that if the log exists.
+func (l *AuditLog) setCleanupPaused(ctx context.Context, job string, paused bool, by Actor, reason string) error {
+	enabled, err := l.enabled(ctx)
+	if err != nil {
+		return err
+	}
+	r := AuditRecord{Action: "cleanup.resume", Outcome: auditDone, Reason: reason, Detail: "job " + job}
+	return l.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) (err error) {
+		if paused {
+			r.Action, err = "cleanup.pause", l.db.Pause(ctx, tx, job, by.Name, reason)
+		} else {
+			err = l.db.Resume(ctx, tx, job)
+		}
+		if err != nil || !enabled {
+			return err
+		}
+		return l.Append(ctx, tx, by, r)
+	})
+}
