@@ -1,0 +1,93 @@
+package access
+
+import (
+	"net/http"
+	"net/netip"
+	"time"
+)
+
+// Config selects the authentication methods, which can be combined. With none,
+// only loopback clients are served, as the principal "local" with the Admin role.
+type Config struct {
+	// Tokens are accepted as bearer tokens and on the sign-in page.
+	Tokens []Credential
+	// Users sign in with a password, or use HTTP basic authentication.
+	Users []Credential
+	// OIDC enables single sign-on.
+	OIDC *OIDC
+	// Proxy accepts the user that an authenticating proxy names. It requires TrustedProxies.
+	Proxy *Proxy
+	// Grants give roles to the users of OIDC and Proxy. A user without a grant is refused.
+	Grants []Grant
+	// Authenticate identifies a request by the application's own sign-in. If it
+	// returns false, the other methods are tried.
+	Authenticate func(*http.Request) (Principal, bool)
+
+	// TrustedProxies may set X-Forwarded-For, X-Forwarded-Proto and the headers of Proxy.
+	TrustedProxies []netip.Prefix
+	// Hosts are the accepted names in the Host header, in addition to IP addresses and
+	// "localhost". Default: none with Proxy or without authentication, and otherwise all.
+	Hosts []string
+	// SessionTTL is the lifetime of a browser session. Default: 8 hours.
+	SessionTTL time.Duration
+}
+
+// Enabled reports whether any authentication method is configured.
+func (c Config) Enabled() bool {
+	return len(c.Tokens)+len(c.Users) > 0 || c.OIDC != nil || c.Proxy != nil || c.Authenticate != nil
+}
+
+// Credential is the token or password of a principal.
+type Credential struct {
+	Principal
+	// Hash is the result of HashToken or HashPassword.
+	Hash string
+}
+
+// OIDC configures an OpenID Connect provider, which is contacted on first use.
+type OIDC struct {
+	// Issuer is the provider's URL. It must use HTTPS unless it is on loopback. Required.
+	Issuer string
+	// ClientID is required. ClientSecret is empty for a public client.
+	ClientID, ClientSecret string
+	// RedirectURL is the console's external URL followed by /login/callback. Required.
+	RedirectURL string
+	// Audience is required of bearer JWTs. Default: ClientID.
+	Audience string
+	// Scopes are requested in addition to "openid". Default: "email" and "profile".
+	Scopes []string
+	// NameClaim contains the principal's name. Default: "email".
+	NameClaim string
+	// GroupsClaim contains the groups. Dots select a nested claim. Default: "groups".
+	GroupsClaim string
+}
+
+// Proxy names the headers that an authenticating proxy sets. The proxy must remove
+// them from the requests of its clients.
+type Proxy struct {
+	// UserHeader contains the principal's name. Required.
+	UserHeader string
+	// GroupsHeader contains comma-separated groups. Default: no groups.
+	GroupsHeader string
+}
+
+// Grant gives a role to one user or one group. A user receives the highest role of
+// all matching grants, and the payload permission if any of them has it.
+type Grant struct {
+	// User is a name, compared without regard to case, or "*" for all users.
+	User     string
+	Group    string
+	Role     Role
+	Payloads bool
+}
+
+// Masking hides values from all principals, including those who may view payloads.
+// Names are compared without regard to case.
+type Masking struct {
+	// Fields are names or dotted paths in JSON payloads, such as "password" or
+	// "card.number". They match at any depth and through arrays. If any is set,
+	// payloads that are not JSON are hidden.
+	Fields []string
+	// Headers are event headers. Authorization and Cookie are always masked.
+	Headers []string
+}

@@ -1,0 +1,157 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/admin/access"
+)
+
+const providerTimeout = 10 * time.Second
+
+// provider is an OIDC provider. It is discovered on first use, so that its outage
+// does not prevent the relay from starting.
+type provider struct {
+	cfg        access.OIDC
+	client     *http.Client
+	discovered atomic.Pointer[oidc.Provider]
+}
+
+func newProvider(c access.OIDC) *provider {
+	c.Audience = cmp.Or(c.Audience, c.ClientID)
+	c.NameClaim = cmp.Or(c.NameClaim, "email")
+	c.GroupsClaim = cmp.Or(c.GroupsClaim, "groups")
+	if c.Scopes == nil {
+		c.Scopes = []string{"email", "profile"}
+	}
+	if !slices.Contains(c.Scopes, oidc.ScopeOpenID) {
+		c.Scopes = append([]string{oidc.ScopeOpenID}, c.Scopes...)
+	}
+	return &provider{cfg: c, client: &http.Client{Timeout: providerTimeout}}
+}
+
+func (p *provider) discover(ctx context.Context) (*oidc.Provider, error) {
+	if found := p.discovered.Load(); found != nil {
+		return found, nil
+	}
+	found, err := oidc.NewProvider(oidc.ClientContext(ctx, p.client), p.cfg.Issuer)
+	if err != nil {
+		return nil, outrider.WithHint(fmt.Errorf("the identity provider is unavailable: %w", err), "check admin.oidc.issuer")
+	}
+	p.discovered.Store(found)
+	return found, nil
+}
+
+func (p *provider) oauth(issuer *oidc.Provider) *oauth2.Config {
+	return &oauth2.Config{
+		ClientID: p.cfg.ClientID, ClientSecret: p.cfg.ClientSecret, RedirectURL: p.cfg.RedirectURL,
+		Scopes: p.cfg.Scopes, Endpoint: issuer.Endpoint(),
+	}
+}
+
+func (p *provider) authorizationURL(ctx context.Context, f flow) (string, error) {
+	issuer, err := p.discover(ctx)
+	if err != nil {
+		return "", err
+	}
+	return p.oauth(issuer).AuthCodeURL(f.state, oidc.Nonce(f.nonce), oauth2.S256ChallengeOption(f.verifier)), nil
+}
+
+// redeem exchanges an authorization code for the user's identity.
+func (p *provider) redeem(ctx context.Context, f flow, code string) (externalUser, error) {
+	issuer, err := p.discover(ctx)
+	if err != nil {
+		return externalUser{}, err
+	}
+	ctx = oidc.ClientContext(ctx, p.client)
+	tokens, err := p.oauth(issuer).Exchange(ctx, code, oauth2.VerifierOption(f.verifier))
+	if err != nil {
+		return externalUser{}, unauthorized("the identity provider did not accept the sign-in: " + err.Error())
+	}
+	raw, _ := tokens.Extra("id_token").(string)
+	id, c, err := verify(ctx, issuer, p.cfg.ClientID, raw)
+	if err != nil {
+		return externalUser{}, err
+	}
+	if id.Nonce != f.nonce {
+		return externalUser{}, unauthorized("the ID token belongs to another sign-in")
+	}
+	// Some providers return the claims of the requested scopes only from UserInfo.
+	if (c.values(p.cfg.NameClaim) == nil || c.values(p.cfg.GroupsClaim) == nil) && issuer.UserInfoEndpoint() != "" {
+		info, err := issuer.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
+		if err != nil {
+			return externalUser{}, fmt.Errorf("read the user's claims: %w", err)
+		}
+		if info.Subject != id.Subject || info.Claims(&c) != nil {
+			return externalUser{}, unauthorized("the UserInfo response does not match the ID token")
+		}
+	}
+	return p.user(c)
+}
+
+func (p *provider) verifyBearer(ctx context.Context, raw string) (externalUser, error) {
+	issuer, err := p.discover(ctx)
+	if err != nil {
+		return externalUser{}, err
+	}
+	_, c, err := verify(ctx, issuer, p.cfg.Audience, raw)
+	if err != nil {
+		return externalUser{}, err
+	}
+	return p.user(c)
+}
+
+func verify(ctx context.Context, issuer *oidc.Provider, audience, raw string) (*oidc.IDToken, claims, error) {
+	var c claims
+	token, err := issuer.Verifier(&oidc.Config{ClientID: audience}).Verify(ctx, raw)
+	if err == nil {
+		err = token.Claims(&c)
+	}
+	if err != nil {
+		return nil, nil, unauthorized("the token is not valid: " + err.Error())
+	}
+	return token, c, nil
+}
+
+// user does not fall back to another claim: with two names, a person could approve
+// their own operation.
+func (p *provider) user(c claims) (externalUser, error) {
+	names := c.values(p.cfg.NameClaim)
+	if len(names) != 1 || !access.ValidName(names[0]) {
+		return externalUser{}, unauthorized(fmt.Sprintf("the token has no usable %q claim; check admin.oidc.name_claim and scopes", p.cfg.NameClaim))
+	}
+	if p.cfg.NameClaim == "email" && strings.Trim(string(c["email_verified"]), `"`) == "false" {
+		return externalUser{}, unauthorized("the email address is not verified")
+	}
+	return externalUser{names[0], c.values(p.cfg.GroupsClaim)}, nil
+}
+
+type claims map[string]json.RawMessage
+
+// values returns a claim that is a string or an array of strings, and otherwise nil.
+func (c claims) values(name string) []string {
+	var list []string
+	if json.Unmarshal(c[name], &list) == nil {
+		return list
+	}
+	var single string
+	if json.Unmarshal(c[name], &single) == nil {
+		return []string{single}
+	}
+	var nested claims
+	if outer, inner, ok := strings.Cut(name, "."); ok && json.Unmarshal(c[outer], &nested) == nil {
+		return nested.values(inner)
+	}
+	return nil
+}

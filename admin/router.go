@@ -1,0 +1,170 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/admin/internal/auth"
+	"github.com/outrider-dev/outrider/admin/internal/web"
+)
+
+const (
+	maxURL         = 16 << 10
+	requestTimeout = time.Minute
+	streamTimeout  = 5 * time.Minute
+
+	contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+)
+
+// router applies the checks that all routes share.
+type router struct {
+	site    *web.Site
+	auth    *auth.Authenticator
+	pages   web.Pages
+	prefix  string
+	routes  []web.Route
+	mux     http.ServeMux
+	origins http.CrossOriginProtection
+}
+
+func newRouter(site *web.Site, a *auth.Authenticator, pages web.Pages, prefix string) *router {
+	return &router{site: site, auth: a, pages: pages, prefix: cleanPrefix(prefix)}
+}
+
+// register installs the route table. A route without a role is an error.
+func (rt *router) register(routes []web.Route) error {
+	for _, route := range routes {
+		if !route.Role.Valid() && route.Role != web.Public {
+			return fmt.Errorf("admin: route %s has no role", route.Pattern)
+		}
+		rt.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) { rt.serve(w, r, route) })
+	}
+	rt.routes = routes
+	return nil
+}
+
+func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+
+	caller := rt.auth.Connection(r)
+	prefix, rest := splitPrefix(r, rt.prefix)
+	caller.Prefix = prefix
+	r = r.WithContext(web.WithCaller(r.Context(), caller))
+	r.URL = rest
+	if err := cmp.Or(rt.auth.CheckHost(r), checkURL(r.URL), rt.checkOrigin(r), rt.checkRoute(w, r)); err != nil {
+		rt.fail(w, r, err)
+		return
+	}
+	rt.mux.ServeHTTP(w, r)
+}
+
+func checkURL(u *url.URL) error {
+	if len(u.Path)+len(u.RawQuery) > maxURL {
+		return web.NewProblem(http.StatusRequestURITooLong, fmt.Sprintf("the URL exceeds %d bytes", maxURL), "use a shorter filter")
+	}
+	// net/http drops malformed parameters, which would widen a filter.
+	query, err := url.QueryUnescape(u.RawQuery)
+	if text := u.Path + query; err != nil || strings.Contains(u.RawQuery, ";") || !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
+		return web.NewProblem(http.StatusBadRequest, "the URL is malformed", "use percent-encoded UTF-8 without NUL; write % as %25 and ; as %3B")
+	}
+	return nil
+}
+
+func (rt *router) checkOrigin(r *http.Request) error {
+	if err := rt.origins.Check(r); err != nil {
+		return web.NewProblem(http.StatusForbidden, "cross-origin requests cannot make changes", "behind a proxy, forward the original Host header")
+	}
+	return nil
+}
+
+// checkRoute replaces the plain-text errors of http.ServeMux.
+func (rt *router) checkRoute(w http.ResponseWriter, r *http.Request) error {
+	matches := func(method string) bool {
+		_, pattern := rt.mux.Handler(&http.Request{Method: method, URL: r.URL})
+		return pattern != "" && isClean(r.URL.EscapedPath())
+	}
+	if matches(r.Method) {
+		return nil
+	}
+	var allowed []string
+	for _, method := range []string{http.MethodGet, http.MethodPost} {
+		if matches(method) {
+			allowed = append(allowed, method)
+		}
+	}
+	if allowed == nil {
+		return web.NewProblem(http.StatusNotFound, "there is nothing at this address", "")
+	}
+	w.Header().Set("Allow", strings.Join(allowed, ", "))
+	return web.NewProblem(http.StatusMethodNotAllowed, "this address does not accept "+r.Method, "use "+strings.Join(allowed, " or "))
+}
+
+func (rt *router) serve(w http.ResponseWriter, r *http.Request, route web.Route) {
+	timeout, limit := requestTimeout, cmp.Or(route.MaxBody, web.MaxBody)
+	if route.Stream {
+		timeout = streamTimeout
+	}
+	caller, err := rt.authorize(r, route.Role)
+	ctx, cancel := context.WithTimeout(web.WithCaller(r.Context(), caller), timeout)
+	defer cancel()
+	r = r.WithContext(ctx)
+	if err == nil && r.ContentLength > limit {
+		err = web.TooLarge()
+	}
+	if err != nil {
+		rt.fail(w, r, err)
+		return
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, limit)
+	if r.Method == http.MethodPost && route.Role != web.Public {
+		defer rt.site.Cache.Clear()
+	}
+	route.Handler(w, r)
+}
+
+// authorize returns what is known about the caller, even with an error.
+func (rt *router) authorize(r *http.Request, role access.Role) (web.Caller, error) {
+	if role == web.Public {
+		return web.CallerOf(r.Context()), nil
+	}
+	caller, err := rt.auth.Authenticate(r)
+	if err != nil {
+		return web.CallerOf(r.Context()), err
+	}
+	if !caller.Can(role) {
+		return caller, web.NewProblem(http.StatusForbidden,
+			fmt.Sprintf("this action requires the %s role; %s has the %s role", role, caller.Name, caller.Role), "ask an administrator for that role")
+	}
+	return caller, nil
+}
+
+func (rt *router) fail(w http.ResponseWriter, r *http.Request, err error) {
+	p := rt.site.Problem(err)
+	auth.Challenge(w, p.Status)
+	navigation := strings.Contains(r.Header.Get("Accept"), "text/html")
+	switch {
+	case strings.HasPrefix(r.URL.Path, "/api/"):
+		p.Write(w)
+	case p.Status == http.StatusUnauthorized && navigation && rt.auth.HasLogin():
+		target := web.CallerOf(r.Context()).Prefix + "/login"
+		if r.Method == http.MethodGet {
+			target += "?next=" + url.QueryEscape(r.URL.RequestURI())
+		}
+		http.Redirect(w, r, target, http.StatusSeeOther)
+	default:
+		rt.pages.Error(w, r, p)
+	}
+}
