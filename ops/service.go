@@ -34,6 +34,10 @@ type ServiceConfig struct {
 	// Source is the display name of the database. Default: "default".
 	Source string
 
+	// SLAs limit the age of undelivered events. A destination without any has those
+	// that its relays recorded last, or DefaultMaxAge.
+	SLAs []SLA
+
 	// Logger receives the errors of background work. Default: slog.Default().
 	Logger *slog.Logger
 }
@@ -46,6 +50,8 @@ type Service struct {
 	*Operations
 
 	*AuditLog
+
+	*Monitor
 
 	cfg ServiceConfig
 }
@@ -73,6 +79,10 @@ func NewService(c ServiceConfig) (*Service, error) {
 	s.AuditLog = &AuditLog{cfg: c, db: db}
 
 	s.Operations = &Operations{cfg: c, db: db, queries: s.Queries, audit: s.AuditLog}
+	s.Monitor = &Monitor{cfg: c, db: db, audit: s.AuditLog}
+	if s.slas, err = indexSLAs(c.SLAs); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 

@@ -1,0 +1,114 @@
+// Package timeseries defines the samples that relays store, and combines the
+// samples of several relays into steps of equal length.
+package timeseries
+
+import "time"
+
+// Sample is what one relay measured during an interval. Its JSON form is stored.
+type Sample struct {
+	Recorder int64         `json:"-"`
+	End      time.Time     `json:"-"`
+	Span     time.Duration `json:"span"`
+	// TTL is the time after End by which a running relay writes its next sample.
+	// It is 0 in the last sample of a relay.
+	TTL          time.Duration          `json:"ttl,omitempty"`
+	Destinations map[string]Measurement `json:"destinations"`
+}
+
+// Measurement is the part of a Sample that concerns one destination.
+type Measurement struct {
+	Published int64     `json:"published,omitempty"`
+	Failed    int64     `json:"failed,omitempty"`
+	Retried   int64     `json:"retried,omitempty"`
+	Latency   Histogram `json:"latency,omitempty"`
+
+	// Backlog is nil if the database did not report it.
+	Backlog *Backlog `json:"backlog,omitempty"`
+	// Growth is the change of the backlog, or nil if it is unknown.
+	Growth *int64 `json:"growth,omitempty"`
+
+	Breaker Breaker `json:"breaker,omitzero"`
+	// SLAs has the configured maximum age by event type, and under "" for all others.
+	SLAs map[string]time.Duration `json:"slas,omitempty"`
+}
+
+// Backlog describes the undelivered events. All relays observe the same backlog.
+type Backlog struct {
+	Events int64         `json:"events,omitempty"`
+	Oldest time.Duration `json:"oldest,omitempty"`
+}
+
+// Breaker is a relay's circuit breaker. The zero value is a closed one.
+type Breaker struct {
+	State string        `json:"state,omitempty"`
+	Down  time.Duration `json:"down,omitempty"`
+	Error string        `json:"error,omitempty"`
+}
+
+// Start returns the start of the interval.
+func (s Sample) Start() time.Time { return s.End.Add(-s.Span) }
+
+// Idle reports whether there was nothing to deliver and nothing wrong.
+func (s Sample) Idle() bool {
+	for _, m := range s.Destinations {
+		if m.Published+m.Failed+m.Retried > 0 || m.Breaker.State != "" || m.Backlog == nil || m.Backlog.Events > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Append extends s by the relay's next sample. It keeps the peak of the backlog.
+func (s *Sample) Append(next Sample) {
+	if s.Destinations == nil {
+		s.Destinations = map[string]Measurement{}
+	}
+	s.Recorder, s.End, s.TTL = next.Recorder, next.End, next.TTL
+	s.Span += next.Span
+	for name, n := range next.Destinations {
+		m, known := s.Destinations[name]
+		m.addCounts(n)
+		m.Latency.Add(n.Latency)
+		m.Backlog = peak(m.Backlog, n.Backlog)
+		m.Breaker, m.SLAs = n.Breaker, n.SLAs
+		if !known || n.Growth == nil {
+			m.Growth = n.Growth
+		} else if m.Growth != nil {
+			m.Growth = new(*m.Growth + *n.Growth)
+		}
+		s.Destinations[name] = m
+	}
+}
+
+func (m *Measurement) addCounts(other Measurement) {
+	m.Published += other.Published
+	m.Failed += other.Failed
+	m.Retried += other.Retried
+}
+
+func peak(a, b *Backlog) *Backlog {
+	switch {
+	case a == nil:
+		return b
+	case b == nil:
+		return a
+	}
+	return &Backlog{Events: max(a.Events, b.Events), Oldest: max(a.Oldest, b.Oldest)}
+}
+
+// Live returns the latest sample of each relay that is still running at now.
+func Live(samples []Sample, now time.Time) []Sample {
+	latest := map[int64]Sample{}
+	for _, s := range samples {
+		if s.End.After(latest[s.Recorder].End) {
+			latest[s.Recorder] = s
+		}
+	}
+	var live []Sample
+	for _, s := range latest {
+		if s.TTL > 0 && now.Before(s.End.Add(s.TTL)) {
+			live = append(live, s)
+		}
+	}
+	return live
+}

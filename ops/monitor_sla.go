@@ -1,0 +1,132 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// maxSLAPages bounds the search of a backlog for the oldest event of each type.
+const maxSLAPages = 10
+
+// slaLimits has a destination's maximum age by event type, and under "" for all other types.
+type slaLimits map[string]time.Duration
+
+func indexSLAs(slas []SLA) (map[string]slaLimits, error) {
+	index := map[string]slaLimits{}
+	for i, s := range slas {
+		switch {
+		case s.Destination == "" || s.MaxAge <= 0:
+			return nil, fmt.Errorf("ops: ServiceConfig.SLAs[%d] requires a Destination and a positive MaxAge", i)
+		case index[s.Destination][s.Type] != 0:
+			return nil, fmt.Errorf("ops: ServiceConfig.SLAs[%d] repeats destination %q and type %q", i, s.Destination, s.Type)
+		case index[s.Destination] == nil:
+			index[s.Destination] = slaLimits{}
+		}
+		index[s.Destination][s.Type] = s.MaxAge
+	}
+	return index, nil
+}
+
+// SLA compares the age of undelivered events with their SLAs. It works without
+// the ops tables.
+func (m *Monitor) SLA(ctx context.Context) (SLAReport, error) {
+	status, err := m.inspectStore(ctx)
+	if err != nil {
+		return SLAReport{}, err
+	}
+	return m.SLAOf(ctx, status)
+}
+
+// SLAOf is like SLA, for a caller that has already read the store's status.
+func (m *Monitor) SLAOf(ctx context.Context, status store.Status) (SLAReport, error) {
+	report := SLAReport{Ages: []SLAAge{}}
+	limits := m.effectiveSLAs(ctx)
+	for _, d := range status.Destinations {
+		ages, err := m.slaAges(ctx, d, limits[d.Name])
+		if err != nil {
+			return SLAReport{}, fmt.Errorf("find the oldest events of destination %s: %w", d.Name, err)
+		}
+		report.Ages = append(report.Ages, ages...)
+	}
+	report.Breached = slices.ContainsFunc(report.Ages, func(a SLAAge) bool { return a.Breached })
+	return report, nil
+}
+
+func (m *Monitor) inspectStore(ctx context.Context) (store.Status, error) {
+	inspector, ok := m.cfg.Store.(store.Inspector)
+	if !ok {
+		return store.Status{}, errors.New("the store does not report its status")
+	}
+	return inspector.Status(ctx)
+}
+
+// effectiveSLAs completes the configured SLAs with those that relays recorded last.
+func (m *Monitor) effectiveSLAs(ctx context.Context) map[string]slaLimits {
+	samples, err := m.latestSamples(ctx)
+	if err != nil { // a role that can only read events still gets a report
+		m.cfg.Logger.Debug("cannot read the SLAs that relays recorded", "error", err)
+	}
+	limits := map[string]slaLimits{}
+	for _, s := range slices.Backward(samples) {
+		for name, measured := range s.Destinations {
+			limits[name] = measured.SLAs
+		}
+	}
+	maps.Copy(limits, m.slas)
+	return limits
+}
+
+func (m *Monitor) slaAges(ctx context.Context, d store.DestinationStatus, configured slaLimits) ([]SLAAge, error) {
+	limits := slaLimits{"": DefaultMaxAge}
+	maps.Copy(limits, configured)
+	oldest, unexamined, err := m.oldestByType(ctx, d, limits)
+	if err != nil {
+		return nil, err
+	}
+	var ages []SLAAge
+	for _, eventType := range slices.Sorted(maps.Keys(limits)) {
+		age := min(d.OldestPending, cmp.Or(oldest[eventType], unexamined))
+		ages = append(ages, SLAAge{
+			Destination: d.Name, Type: eventType, MaxAgeSeconds: limits[eventType].Seconds(), AgeSeconds: age.Seconds(),
+			Breached: age > limits[eventType], Default: configured[eventType] == 0, Estimate: oldest[eventType] == 0 && age > 0,
+		})
+	}
+	return ages, nil
+}
+
+// oldestByType returns the highest age for each key of limits. If it stops before
+// the end of the backlog, unexamined bounds the age of the remaining events.
+func (m *Monitor) oldestByType(ctx context.Context, d store.DestinationStatus, limits slaLimits) (oldest map[string]time.Duration, unexamined time.Duration, err error) {
+	scanner, ok := m.cfg.Store.(store.Scanner)
+	if !ok || len(limits) == 1 || d.OldestPending <= 0 {
+		return map[string]time.Duration{"": d.OldestPending}, d.OldestPending, nil
+	}
+	oldest, unexamined = map[string]time.Duration{}, d.OldestPending
+	p := store.ScanParams{Destination: d.Name, States: []store.State{store.Pending, store.InHand, store.Waiting}, Limit: store.MaxRows}
+	for range maxSLAPages {
+		page, err := scanner.Scan(ctx, p)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, e := range page.Events {
+			if limits[e.Type] == 0 {
+				e.Type = ""
+			}
+			if !e.CreatedAt.IsZero() {
+				unexamined = max(0, page.Now.Sub(e.CreatedAt))
+				oldest[e.Type] = max(oldest[e.Type], unexamined)
+			}
+		}
+		if p.After = page.Next; p.After == "" || len(oldest) == len(limits) {
+			return oldest, 0, nil
+		}
+	}
+	return oldest, unexamined, nil
+}
