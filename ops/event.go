@@ -1,0 +1,84 @@
+package ops
+
+import (
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Event is the delivery state of one event or task for one destination.
+type Event struct {
+	Destination   string `json:"destination"`
+	Row           string `json:"row"`
+	EventID       string `json:"event_id"`
+	Type          string `json:"type"`
+	AggregateType string `json:"aggregate_type"`
+	AggregateID   string `json:"aggregate_id"`
+	Key           string `json:"key"`
+	Unordered     bool   `json:"unordered,omitempty"`
+	// State is PENDING, WAITING (for a retry), SCHEDULED, PUBLISHING, PUBLISHED,
+	// FAILED, DISCARDED or EXCLUDED. It is UNKNOWN for a row of an adopted table
+	// that the mapping assigns to no state.
+	State  string `json:"state"`
+	Reason string `json:"reason,omitempty"`
+	// BlockedBy is the row that blocks this event's key.
+	BlockedBy string `json:"blocked_by,omitempty"`
+	// Attempts counts failed attempts. Class and Message describe the last one.
+	Attempts     int       `json:"attempts"`
+	Class        string    `json:"class,omitempty"`
+	Message      string    `json:"message,omitempty"`
+	CreatedAt    time.Time `json:"created_at"`
+	LastFailure  time.Time `json:"last_failure,omitzero"`
+	DueInSeconds float64   `json:"due_in_seconds,omitempty"`
+}
+
+func newEvent(e store.Entry) Event {
+	return Event{
+		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
+		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
+		State: strings.ToUpper(filter.StateName(e.State)), Reason: e.Reason, BlockedBy: blockingRow(e),
+		Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		CreatedAt: jsonTime(e.CreatedAt), LastFailure: jsonTime(e.LastFailure), DueInSeconds: e.DueIn.Seconds(),
+	}
+}
+
+// Entry converts e to the store's representation.
+func (e Event) Entry() store.Entry {
+	state, _ := filter.ParseState(e.State)
+	return store.Entry{
+		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
+		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
+		State: state, Reason: e.Reason, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		CreatedAt: e.CreatedAt, LastFailure: e.LastFailure, DueIn: secondsToDuration(e.DueInSeconds),
+	}
+}
+
+// blockingRow is Entry.BlockedBy for row IDs of any type.
+func blockingRow(e store.Entry) string {
+	if row, ok := strings.CutPrefix(e.Reason, "held behind "); ok && e.State == store.Pending && !strings.Contains(row, " ") {
+		return row
+	}
+	return ""
+}
+
+// jsonTime returns t in UTC, limited to the years that RFC 3339 can represent.
+func jsonTime(t time.Time) time.Time {
+	switch t = t.UTC(); {
+	case t.Year() > 9999:
+		return time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+	case t.Year() < 1:
+		return time.Time{}
+	}
+	return t
+}
+
+func secondsToDuration(s float64) time.Duration {
+	const longest = 9e9 // seconds that fit in a time.Duration
+	return time.Duration(min(max(s, -longest), longest) * float64(time.Second)).Round(time.Microsecond)
+}
+
+// FilterTerm returns the filter term that selects exactly the given value of a
+// field, quoted if necessary. Join terms with spaces.
+func FilterTerm(field, value string) string { return filter.Term(field, value) }

@@ -1,0 +1,63 @@
+package ops
+
+import (
+	"slices"
+
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+)
+
+func adviceFor(class string) Advice {
+	switch sink.Class(class) {
+	case sink.ClassInvalid:
+		return Advice{"data", "The content was rejected, and will be rejected again. Fix the payload or the receiver's schema before you redrive."}
+	case sink.ClassOversize:
+		return Advice{"data", "The message is too large. Raise the destination's limit or edit the payload before you redrive."}
+	case sink.ClassWorkerDied:
+		return Advice{"data", "Processes crashed while handling this content. Fix the crash before you redrive."}
+	case sink.ClassAuth:
+		return Advice{"environment", "Access was denied. Repair the credentials or permissions, then redrive."}
+	case sink.ClassNoTarget:
+		return Advice{"environment", "The topic, queue or URL does not exist. Create it or correct the route, then redrive."}
+	case sink.ClassUnreachable, sink.ClassTimeout, sink.ClassThrottled, sink.ClassStopped, sink.ClassHeld:
+		return Advice{"transient", "Delivery was interrupted. Redrive when the destination is healthy."}
+	case sink.ClassExpired:
+		return Advice{"transient", "Retries reached their maximum age. Redrive if the content is still relevant."}
+	}
+	return Advice{"unknown", "Read the error. Fix bad data or repair the environment first; after a temporary fault, just redrive."}
+}
+
+// resendFor assesses a resend. Only the last error is stored, so a rejection is
+// evidence of non-delivery only if there was no earlier attempt or operation.
+func resendFor(e store.Entry, erased, resent, task bool) Resend {
+	r := Resend{KeepsID: true}
+	rejected := slices.Contains([]sink.Class{sink.ClassInvalid, sink.ClassOversize, sink.ClassAuth, sink.ClassNoTarget}, sink.Class(e.Class))
+	unsent := e.State == store.Excluded || e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled)
+	switch {
+	case e.State == store.Published:
+		r.Verdict, r.Delivered, r.Text = "duplicates", "yes", "It was confirmed, so a replay is a duplicate."
+	case unsent && !resent:
+		r.Verdict, r.Delivered, r.Text = "safe", "no", "No attempt is recorded."
+	case rejected && e.Attempts <= 1 && e.State != store.InHand && !resent:
+		r.Verdict, r.Delivered, r.Text = "safe", "no", "Its only recorded attempt was rejected."
+	default:
+		r.Verdict, r.Delivered, r.Text = "may_duplicate", "maybe", "An attempt may have taken effect without being confirmed."
+	}
+	switch {
+	case erased:
+		r.Verdict = "impossible"
+		r.Text += " Its row or payload was removed, so it can be sent again only from an archive."
+	case awaitsDelivery(e.State):
+		r.Verdict = "unnecessary"
+		r.Text += " It is still queued."
+	case task:
+		r.Text += " It keeps its ID; the handler must use that as its idempotency key."
+	default:
+		r.Text += " It keeps its event ID; consumers must drop duplicates by the id header, for example with the inbox."
+	}
+	return r
+}
+
+func awaitsDelivery(s store.State) bool {
+	return s == store.Pending || s == store.Waiting || s == store.Scheduled || s == store.InHand
+}

@@ -1,0 +1,109 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const maxNeighbors = 50
+
+// Event returns the events with an ID, or ErrNotFound.
+func (q *Queries) Event(ctx context.Context, r EventRequest) (EventDetails, error) {
+	if r.Neighbors < 0 || r.Neighbors > maxNeighbors {
+		return EventDetails{}, errorf(ErrInvalid, "neighbors must be between 0 and %d, got %d", maxNeighbors, r.Neighbors)
+	}
+	details, err := q.details(ctx, DiagnosisRequest{ID: r.ID})
+	if err != nil {
+		return EventDetails{}, err
+	}
+	var out EventDetails
+	for _, d := range details {
+		e := newEventDetail(d, r)
+		if r.Neighbors > 0 && e.Key != "" && !e.Unordered {
+			if e.Before, err = q.neighbors(ctx, e.Row, store.ScanParams{Key: e.Key, ToRow: e.Row, Descending: true}, r.Neighbors); err != nil {
+				return EventDetails{}, err
+			}
+			reverseRows(e.Before)
+			if e.After, err = q.neighbors(ctx, e.Row, store.ScanParams{Key: e.Key, FromRow: e.Row}, r.Neighbors); err != nil {
+				return EventDetails{}, err
+			}
+		}
+		out.Events = append(out.Events, e)
+	}
+	return out, nil
+}
+
+// neighbors reads only one page, because a table need not have an index on the key.
+func (q *Queries) neighbors(ctx context.Context, row string, p store.ScanParams, n int) ([]Event, error) {
+	p.Limit = n + 1
+	page, err := q.scan(ctx, p)
+	events := searchResult{events: page.Events}.list()
+	return slices.DeleteFunc(events, func(e Event) bool { return e.Row == row || e.Key != p.Key }), err
+}
+
+func newEventDetail(d store.Detail, request EventRequest) EventDetail {
+	r, limit := d.Record, PreviewBytes
+	if request.Full {
+		limit = 0
+	}
+	return EventDetail{
+		Row: r.Row, ID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
+		Key: r.Key, Unordered: r.Unordered, Lane: r.Lane, ContentType: r.ContentType, Traceparent: r.Traceparent,
+		CreatedAt: jsonTime(r.CreatedAt), AvailableAt: jsonTime(r.AvailableAt), Deleted: d.Gone,
+		Headers: request.Mask.MaskHeaders(r.Headers), Payload: request.Mask.Preview(r.Payload, limit),
+		Destinations: convertAll(d.Entries, newEvent),
+	}
+}
+
+// Detail converts e to the store's representation, with the visible part of the payload.
+func (e EventDetail) Detail() store.Detail {
+	event := outrider.Event{
+		ID: e.ID, Type: e.Type, AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
+		ContentType: e.ContentType, Headers: e.Headers, Traceparent: e.Traceparent, AvailableAt: e.AvailableAt,
+		Payload: append([]byte(e.Payload.Text), e.Payload.Binary...),
+	}
+	if e.Payload.Hidden {
+		event.Payload = []byte(maskedValue)
+	}
+	return store.Detail{
+		Record:  outrider.Record{Event: event, Row: e.Row, Lane: e.Lane, CreatedAt: e.CreatedAt},
+		Entries: convertAll(e.Destinations, Event.Entry), Gone: e.Deleted,
+	}
+}
+
+// lookUp returns the events with an ID, if any.
+func (q *Queries) lookUp(ctx context.Context, id string) ([]store.Detail, error) {
+	inspector, err := q.inspector()
+	if err != nil || id == "" || !filter.Storable(id) {
+		return nil, err
+	}
+	return inspector.Show(ctx, id)
+}
+
+// details returns at least one event, with the entries of the requested destination.
+func (q *Queries) details(ctx context.Context, r DiagnosisRequest) ([]store.Detail, error) {
+	details, err := q.lookUp(ctx, strings.TrimSpace(r.ID))
+	if err != nil {
+		return nil, err
+	}
+	if len(details) == 0 {
+		return nil, outrider.WithHint(errorf(ErrNotFound, "no %s has the ID or row ID %.80q", q.noun(), r.ID),
+			"its transaction may be open or rolled back, or retention may have removed it")
+	}
+	for i := range details {
+		d := &details[i]
+		d.Entries = slices.DeleteFunc(d.Entries, func(e store.Entry) bool { return r.Destination != "" && e.Destination != r.Destination })
+		for j := 0; j < len(d.Entries) && !d.Gone; j++ {
+			q.markUnmatched(&d.Entries[j], &d.Record)
+		}
+	}
+	if len(details[0].Entries) == 0 {
+		err = q.checkDestination(ctx, r.Destination)
+	}
+	return details, err
+}

@@ -1,0 +1,48 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// BlockedKeys lists the keys on which at least one event waits for an earlier one.
+func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (BlockedKeyList, error) {
+	limit, err := resultLimit(r.Limit)
+	if err != nil {
+		return BlockedKeyList{}, err
+	}
+	if err := q.checkDestination(ctx, r.Destination); err != nil {
+		return BlockedKeyList{}, err
+	}
+	behind := map[entryKey]int64{}
+	s := search{queries: q, params: store.ScanParams{Destination: r.Destination, States: []store.State{store.Pending}, Limit: store.MaxRows}}
+	err = s.visitFor(ctx, pageSearchTime, func(e *store.Entry) {
+		if head := blockingRow(*e); head != "" {
+			behind[entryKey{head, e.Destination}]++
+		}
+	})
+	if err != nil {
+		return BlockedKeyList{}, err
+	}
+	keys := slices.SortedFunc(maps.Keys(behind), func(a, b entryKey) int {
+		return cmp.Or(cmp.Compare(behind[b], behind[a]), filter.CompareRows(a.row, b.row), strings.Compare(a.destination, b.destination))
+	})
+	out := BlockedKeyList{Keys: []BlockedKey{}, Partial: !s.done || len(keys) > limit}
+	keys = keys[:min(len(keys), limit)]
+	heads, err := q.entriesOf(ctx, convertAll(keys, func(k entryKey) string { return k.row }))
+	for _, k := range keys {
+		if head, ok := heads[k]; ok {
+			out.Keys = append(out.Keys, BlockedKey{
+				Head: newEvent(head), Behind: store.Count{N: behind[k], Estimate: !s.done},
+				Where: "state:pending " + filter.Term("destination", head.Destination) + " " + filter.Term("key", head.Key),
+			})
+		}
+	}
+	return out, err
+}

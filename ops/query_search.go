@@ -1,0 +1,215 @@
+package ops
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// reasonNotMatched is the reason of an event that its destination's match rejects.
+const reasonNotMatched = "not matched"
+
+// search is a scan in progress. The store applies the conditions that it
+// supports, and the filter decides on the rows that it returns.
+type search struct {
+	queries *Queries
+	filter  filter.Filter
+	params  store.ScanParams
+	now     time.Time
+	done    bool
+}
+
+func (q *Queries) newSearch(ctx context.Context, f filter.Filter, content store.Content) (*search, error) {
+	s := &search{queries: q, filter: f, done: len(f.States()) == 0}
+	var err error
+	if f.NeedsClock() {
+		if s.now, err = q.databaseTime(ctx); err != nil {
+			return nil, err
+		}
+	}
+	s.params = f.Params(s.now)
+	s.params.Limit, s.params.Content = store.MaxRows, max(s.params.Content, content)
+	ids, onlyRows := f.IDs()
+	if ids == nil {
+		return s, nil
+	}
+	if !onlyRows {
+		if ids, err = q.resolveIDs(ctx, ids); err != nil {
+			return nil, err
+		}
+	}
+	if len(ids) <= store.MaxRows { // event IDs need not be unique
+		s.params.Rows = ids
+	}
+	s.done = s.done || len(ids) == 0
+	return s, nil
+}
+
+// next returns the matches in the store's next page.
+func (s *search) next(ctx context.Context) ([]store.Scanned, error) {
+	page, err := s.queries.scan(ctx, s.params)
+	if err != nil {
+		return nil, err
+	}
+	s.params.After, s.done = page.Next, page.Next == ""
+	return slices.DeleteFunc(page.Events, func(e store.Scanned) bool {
+		var headers map[string]string
+		if e.Record != nil {
+			headers = e.Record.Headers
+		}
+		return !s.filter.Match(&e.Entry, headers, s.now)
+	}), nil
+}
+
+// yieldAll reports whether it reached the end of the search.
+func (s *search) yieldAll(ctx context.Context, yield func(store.Scanned, error) bool) bool {
+	for !s.done {
+		events, err := s.next(ctx)
+		if err != nil {
+			yield(store.Scanned{}, err)
+			return false
+		}
+		for _, e := range events {
+			if !yield(e, nil) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// visitFor visits matches until the search is done or the time is up.
+func (s *search) visitFor(ctx context.Context, limit time.Duration, visit func(*store.Entry)) error {
+	for start := time.Now(); !s.done && time.Since(start) < limit; {
+		events, err := s.next(ctx)
+		if err != nil {
+			return err
+		}
+		for i := range events {
+			visit(&events[i].Entry)
+		}
+	}
+	return nil
+}
+
+// matches yields all matches of f in row order. An error ends the sequence.
+func (q *Queries) matches(ctx context.Context, f filter.Filter, content store.Content) iter.Seq2[store.Scanned, error] {
+	return func(yield func(store.Scanned, error) bool) {
+		s, err := q.newSearch(ctx, f, content)
+		if err != nil {
+			yield(store.Scanned{}, err)
+			return
+		}
+		s.yieldAll(ctx, yield)
+	}
+}
+
+// matchesIDs is like matches, but only for the given row IDs and event IDs.
+func (q *Queries) matchesIDs(ctx context.Context, f filter.Filter, ids []string, content store.Content) iter.Seq2[store.Scanned, error] {
+	return func(yield func(store.Scanned, error) bool) {
+		var rows []string
+		start, err := q.newSearch(ctx, f, content)
+		if err == nil {
+			rows, err = q.resolveIDs(ctx, ids)
+		}
+		if err != nil {
+			yield(store.Scanned{}, err)
+			return
+		}
+		for chunk := range slices.Chunk(rows, store.MaxRows) {
+			s := *start
+			s.params.Rows = chunk
+			if !s.yieldAll(ctx, yield) {
+				return
+			}
+		}
+	}
+}
+
+// resolveIDs returns the sorted IDs of the rows that ids identify. An ID is
+// looked up as an event ID only if no row has it.
+func (q *Queries) resolveIDs(ctx context.Context, ids []string) ([]string, error) {
+	var rows []string
+	for chunk := range slices.Chunk(ids, store.MaxRows) {
+		entries, err := q.entriesOf(ctx, chunk)
+		if err != nil {
+			return nil, err
+		}
+		isRow := map[string]bool{}
+		for key := range entries {
+			isRow[key.row] = true
+		}
+		for _, id := range chunk {
+			if isRow[id] {
+				rows = append(rows, id)
+				continue
+			}
+			details, err := q.lookUp(ctx, id)
+			if err != nil {
+				return nil, err
+			}
+			rows = append(rows, convertAll(details, func(d store.Detail) string { return d.Record.Row })...)
+		}
+	}
+	slices.SortFunc(rows, filter.CompareRows)
+	return slices.Compact(rows), nil
+}
+
+type entryKey struct{ row, destination string }
+
+// entriesOf reads the state of at most store.MaxRows rows.
+func (q *Queries) entriesOf(ctx context.Context, rows []string) (map[entryKey]store.Entry, error) {
+	entries := map[entryKey]store.Entry{}
+	s := search{queries: q, params: store.ScanParams{Rows: rows, Limit: store.MaxRows}, done: len(rows) == 0}
+	for !s.done {
+		events, err := s.next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range events {
+			entries[entryKey{e.Row, e.Destination}] = e.Entry
+		}
+	}
+	return entries, nil
+}
+
+func (q *Queries) databaseTime(ctx context.Context) (time.Time, error) {
+	page, err := q.scan(ctx, store.ScanParams{Limit: 1})
+	return page.Now, err
+}
+
+// scan reads one page and applies ServiceConfig.Matches. The page can contain
+// both published and excluded events if either state was requested.
+func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
+	scanner, ok := q.cfg.Store.(store.Scanner)
+	if !ok {
+		return store.ScanPage{}, errorf(ErrInvalid, "source %s does not support searching", q.cfg.Source)
+	}
+	if len(q.cfg.Matches) > 0 {
+		if slices.Contains(p.States, store.Excluded) && !slices.Contains(p.States, store.Published) {
+			p.States = append(slices.Clone(p.States), store.Published)
+		}
+		if len(p.States) == 0 || slices.Contains(p.States, store.Published) {
+			p.Content = max(p.Content, store.WithHeaders)
+		}
+	}
+	page, err := scanner.Scan(ctx, p)
+	for i := range page.Events {
+		q.markUnmatched(&page.Events[i].Entry, page.Events[i].Record)
+	}
+	return page, err
+}
+
+// markUnmatched corrects the state of an event that a relay skipped, which stores
+// record as published.
+func (q *Queries) markUnmatched(e *store.Entry, r *outrider.Record) {
+	match := q.cfg.Matches[e.Destination]
+	if match != nil && r != nil && e.State == store.Published && e.Reason == "" && !match(r) {
+		e.State, e.Reason = store.Excluded, reasonNotMatched
+	}
+}

@@ -1,0 +1,128 @@
+package ops
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// StatusRequest has no options.
+type StatusRequest struct{}
+
+// SourceStatus is the state of one table. store.Status documents its fields.
+type SourceStatus struct {
+	Source                   string              `json:"source"`
+	Table                    string              `json:"table"`
+	Tasks                    bool                `json:"tasks,omitempty"`
+	Destinations             []DestinationStatus `json:"destinations"`
+	Relays                   []RelayStatus       `json:"relays"`
+	Storage                  store.Storage       `json:"storage"`
+	OldestTransactionSeconds float64             `json:"oldest_transaction_seconds"`
+	NeedsRebase              bool                `json:"needs_rebase,omitempty"`
+	Warnings                 []string            `json:"warnings,omitempty"`
+}
+
+// DestinationStatus is the backlog of a destination; see store.DestinationStatus.
+type DestinationStatus struct {
+	Name                 string           `json:"name"`
+	OldestPendingSeconds float64          `json:"oldest_pending_seconds"`
+	OldestBlockedSeconds float64          `json:"oldest_blocked_seconds"`
+	OldestFailedSeconds  float64          `json:"oldest_failed_seconds"`
+	Pending              store.Count      `json:"pending"`
+	Publishing           store.Count      `json:"publishing"`
+	Stuck                store.Count      `json:"stuck"`
+	Waiting              store.Count      `json:"waiting"`
+	Scheduled            store.Count      `json:"scheduled"`
+	Failed               store.Count      `json:"failed"`
+	FailedByType         map[string]int64 `json:"failed_by_type,omitempty"`
+	BlockedKeys          store.Count      `json:"blocked_keys"`
+	Excluded             store.Count      `json:"excluded"`
+	IncludeSQL           string           `json:"include_sql,omitempty"`
+	Leases               []LeaseStatus    `json:"leases"`
+}
+
+// LeaseStatus is the ownership of a set of lanes; see store.LeaseStatus.
+type LeaseStatus struct {
+	ID             string  `json:"id"`
+	Lanes          int     `json:"lanes"`
+	Owner          string  `json:"owner,omitempty"`
+	Epoch          string  `json:"epoch"`
+	ExpiresSeconds float64 `json:"expires_seconds"`
+	Held           bool    `json:"held"`
+	Gone           bool    `json:"gone,omitempty"`
+}
+
+// RelayStatus is a registered relay. Gone reports that it is disconnected.
+type RelayStatus struct {
+	Name        string  `json:"name"`
+	SeenSeconds float64 `json:"seen_seconds"`
+	Gone        bool    `json:"gone,omitempty"`
+}
+
+// Status returns the backlog of each destination, oldest first.
+func (q *Queries) Status(ctx context.Context, _ StatusRequest) (SourceStatus, error) {
+	s, err := q.storeStatus(ctx)
+	if err != nil {
+		return SourceStatus{}, err
+	}
+	return SourceStatus{
+		Source: q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings,
+		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(),
+		Destinations: convertAll(s.Destinations, newDestinationStatus),
+		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {
+			return RelayStatus{Name: r.Name, SeenSeconds: r.Seen.Seconds(), Gone: r.Gone}
+		}),
+	}, nil
+}
+
+func (q *Queries) storeStatus(ctx context.Context) (store.Status, error) {
+	i, err := q.inspector()
+	if err != nil {
+		return store.Status{}, err
+	}
+	return i.Status(ctx)
+}
+
+func newDestinationStatus(d store.DestinationStatus) DestinationStatus {
+	return DestinationStatus{
+		Name: d.Name, OldestPendingSeconds: d.OldestPending.Seconds(),
+		OldestBlockedSeconds: d.OldestBlocked.Seconds(), OldestFailedSeconds: d.OldestFailed.Seconds(),
+		Pending: d.Pending, Publishing: d.Publishing, Stuck: d.Stuck, Waiting: d.Waiting, Scheduled: d.Scheduled,
+		Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys, Excluded: d.Excluded, IncludeSQL: d.IncludeSQL,
+		Leases: convertAll(d.Leases, func(l store.LeaseStatus) LeaseStatus {
+			return LeaseStatus{
+				ID: strconv.FormatInt(l.ID, 10), Lanes: l.Count, Owner: l.Owner, Epoch: strconv.FormatInt(l.Epoch, 10),
+				ExpiresSeconds: l.Expires.Seconds(), Held: l.Held(), Gone: l.Gone,
+			}
+		}),
+	}
+}
+
+// StoreStatus converts s to the store's representation, without the leases' lane sets.
+func (s SourceStatus) StoreStatus() store.Status {
+	return store.Status{
+		Workers: s.Tasks, Storage: s.Storage, Warnings: s.Warnings, NeedsRebase: s.NeedsRebase,
+		OldestTransaction: secondsToDuration(s.OldestTransactionSeconds),
+		Destinations:      convertAll(s.Destinations, DestinationStatus.storeStatus),
+		Relays: convertAll(s.Relays, func(r RelayStatus) store.RelayStatus {
+			return store.RelayStatus{Name: r.Name, Seen: secondsToDuration(r.SeenSeconds), Gone: r.Gone}
+		}),
+	}
+}
+
+func (d DestinationStatus) storeStatus() store.DestinationStatus {
+	return store.DestinationStatus{
+		Name: d.Name, OldestPending: secondsToDuration(d.OldestPendingSeconds),
+		OldestBlocked: secondsToDuration(d.OldestBlockedSeconds), OldestFailed: secondsToDuration(d.OldestFailedSeconds),
+		Pending: d.Pending, Publishing: d.Publishing, Stuck: d.Stuck, Waiting: d.Waiting, Scheduled: d.Scheduled,
+		Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys, Excluded: d.Excluded, IncludeSQL: d.IncludeSQL,
+		Leases: convertAll(d.Leases, func(l LeaseStatus) store.LeaseStatus {
+			id, _ := strconv.ParseInt(l.ID, 10, 64) // formatted by newDestinationStatus
+			epoch, _ := strconv.ParseInt(l.Epoch, 10, 64)
+			return store.LeaseStatus{
+				ID: id, Count: l.Lanes, Owner: l.Owner, Epoch: epoch, Expires: secondsToDuration(l.ExpiresSeconds), Gone: l.Gone,
+			}
+		}),
+	}
+}
