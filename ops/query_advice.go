@@ -2,13 +2,28 @@ package ops
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
-func adviceFor(class string) Advice {
-	switch sink.Class(class) {
+// refinedClass distinguishes the HTTP responses that share the class "refused".
+func refinedClass(e *store.Entry) sink.Class {
+	status, isHTTP := strings.CutPrefix(e.Message, "the endpoint returned ")
+	if isHTTP && sink.Class(e.Class) == sink.ClassRefused {
+		switch code := status[:min(len(status), 3)]; {
+		case code == "400" || code == "415" || code == "422":
+			return sink.ClassInvalid
+		case code == "408" || strings.HasPrefix(code, "5"):
+			return sink.ClassUnreachable
+		}
+	}
+	return sink.Class(e.Class)
+}
+
+func adviceFor(e *store.Entry) Advice {
+	switch refinedClass(e) {
 	case sink.ClassInvalid:
 		return Advice{"data", "The content was rejected, and will be rejected again. Fix the payload or the receiver's schema before you redrive."}
 	case sink.ClassOversize:
@@ -20,7 +35,7 @@ func adviceFor(class string) Advice {
 	case sink.ClassNoTarget:
 		return Advice{"environment", "The topic, queue or URL does not exist. Create it or correct the route, then redrive."}
 	case sink.ClassUnreachable, sink.ClassTimeout, sink.ClassThrottled, sink.ClassStopped, sink.ClassHeld:
-		return Advice{"transient", "Delivery was interrupted. Redrive when the destination is healthy."}
+		return Advice{"transient", "The fault is probably temporary. Redrive when the destination is healthy."}
 	case sink.ClassExpired:
 		return Advice{"transient", "Retries reached their maximum age. Redrive if the content is still relevant."}
 	}
@@ -31,7 +46,7 @@ func adviceFor(class string) Advice {
 // evidence of non-delivery only if there was no earlier attempt or operation.
 func resendFor(e store.Entry, erased, resent, task bool) Resend {
 	r := Resend{KeepsID: true}
-	rejected := slices.Contains([]sink.Class{sink.ClassInvalid, sink.ClassOversize, sink.ClassAuth, sink.ClassNoTarget}, sink.Class(e.Class))
+	rejected := slices.Contains([]sink.Class{sink.ClassInvalid, sink.ClassOversize, sink.ClassAuth}, refinedClass(&e))
 	unsent := e.State == store.Excluded || e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled)
 	switch {
 	case e.State == store.Published:

@@ -124,7 +124,7 @@ func (g *failureGrouper) add(e *store.Entry, n int64, first, last time.Time) {
 	g.total.N += n
 	next := FailureGroup{
 		Destination: e.Destination, Type: e.Type, AggregateType: e.AggregateType, AggregateID: e.AggregateID,
-		Class: e.Class, Cause: filter.Cause(e.Message), Row: e.Row, Message: e.Message, Advice: adviceFor(e.Class),
+		Class: e.Class, Cause: filter.Cause(e.Message), Row: e.Row, Message: e.Message, Advice: adviceFor(e),
 		Count: store.Count{N: n}, FirstSeen: jsonTime(first), LastSeen: jsonTime(last),
 	}
 	var labels []string
@@ -161,7 +161,7 @@ func (g *FailureGroup) merge(other *FailureGroup) {
 	g.Class, g.Cause = common(g.Class, other.Class), common(g.Cause, other.Cause)
 	g.Count.N += other.Count.N
 	if g.Advice != other.Advice {
-		g.Advice = Advice{"mixed", "These failures have different error classes. Group them by cause before you redrive them."}
+		g.Advice = Advice{"mixed", "These failures need different remedies. Group them by cause before you redrive them."}
 	}
 	if g.FirstSeen.IsZero() || !other.FirstSeen.IsZero() && other.FirstSeen.Before(g.FirstSeen) {
 		g.FirstSeen = other.FirstSeen

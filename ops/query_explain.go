@@ -1,0 +1,168 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Explain reports why an event is in its state, and whether it is safe to send
+// it again. It returns ErrNotFound for an unknown ID.
+func (q *Queries) Explain(ctx context.Context, r DiagnosisRequest) (Explanations, error) {
+	details, err := q.details(ctx, r)
+	if err != nil {
+		return Explanations{}, err
+	}
+	x := explainer{queries: q}
+	var out Explanations
+	for _, d := range details {
+		if len(d.Entries) == 0 { // no destination is registered yet
+			rec := &d.Record
+			d.Entries = []store.Entry{{
+				Row: rec.Row, EventID: rec.ID, Type: rec.Type, AggregateType: rec.AggregateType, AggregateID: rec.AggregateID,
+				Key: rec.Key, Unordered: rec.Unordered, CreatedAt: rec.CreatedAt, State: store.Pending,
+			}}
+		}
+		for _, e := range d.Entries {
+			explanation, err := x.explain(ctx, e, d.Record.Lane)
+			if err != nil {
+				return Explanations{}, err
+			}
+			out.Explanations = append(out.Explanations, explanation)
+		}
+	}
+	return out, nil
+}
+
+// explainer reads the status at most once, and only for undelivered events.
+type explainer struct {
+	queries *Queries
+	status  *store.Status
+}
+
+func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out Explanation, err error) {
+	out.Event = newEvent(e)
+	if out.Resend, err = x.resend(ctx, e); err != nil {
+		return out, err
+	}
+	if awaitsDelivery(e.State) {
+		if out.Reasons, err = x.obstacles(ctx, e.Destination, lane); err != nil {
+			return out, err
+		}
+	}
+	reason, failing := stateReason(e), e
+	if row := blockingRow(e); row != "" {
+		heads, err := x.queries.entriesOf(ctx, []string{row})
+		if err != nil {
+			return out, err
+		}
+		if head, ok := heads[entryKey{row, e.Destination}]; ok {
+			out.Head, failing = new(newEvent(head)), head
+			reason.Text = fmt.Sprintf("It waits for row %s on key %q, which is %s.%s", row, e.Key, out.Head.State, lastErrorText(head))
+		}
+	}
+	if failing.State == store.Failed {
+		out.Advice = adviceFor(&failing)
+	}
+	if reason.Code != "queued" || len(out.Reasons) == 0 {
+		out.Reasons = append(out.Reasons, reason)
+	}
+	return out, nil
+}
+
+func (x *explainer) resend(ctx context.Context, e store.Entry) (Resend, error) {
+	q := x.queries
+	page, err := q.scan(ctx, store.ScanParams{Rows: []string{e.Row}, Destination: e.Destination, Content: store.WithHeaders})
+	if err != nil {
+		return Resend{}, err
+	}
+	erased := slices.ContainsFunc(page.Events, func(s store.Scanned) bool { return s.Erased })
+	return resendFor(e, erased, false, q.cfg.Tasks), nil
+}
+
+// obstacles returns the reasons that stop all deliveries in a lane.
+func (x *explainer) obstacles(ctx context.Context, destination string, lane int) ([]StateReason, error) {
+	if x.status == nil {
+		s, err := x.queries.storeStatus(ctx)
+		if err != nil {
+			return nil, err
+		}
+		x.status = &s
+	}
+	var reasons []StateReason
+	if r := relayReason(x.status, destination, lane); r.Code != "" {
+		reasons = append(reasons, r)
+	}
+	return reasons, nil
+}
+
+func relayReason(s *store.Status, destination string, lane int) StateReason {
+	serves := func(d store.DestinationStatus) bool {
+		return d.Name == destination && slices.ContainsFunc(d.Leases, func(l store.LeaseStatus) bool { return l.Held() && l.Lanes.Has(lane) })
+	}
+	switch {
+	case s.Workers && len(s.Destinations) == 0:
+		return StateReason{"no_worker", "No worker has polled for tasks yet. Start a worker."}
+	case s.Workers:
+		return StateReason{}
+	case s.NeedsRebase:
+		return StateReason{"needs_rebase", "The database was restored or moved. Relays cannot start until it is rebased."}
+	case !slices.ContainsFunc(s.Relays, func(r store.RelayStatus) bool { return !r.Gone }):
+		return StateReason{"no_relay", "No relay is running. Start a relay."}
+	case !slices.ContainsFunc(s.Destinations, serves):
+		return StateReason{"no_lease", fmt.Sprintf("No running relay holds lane %d of destination %s. "+
+			"Unless a takeover is in progress, add the destination to a relay's configuration.", lane, destination)}
+	}
+	return StateReason{}
+}
+
+func stateReason(e store.Entry) StateReason {
+	due := "now"
+	if e.DueIn > 0 {
+		due = "in " + max(e.DueIn.Round(time.Second), time.Second).String()
+	}
+	switch e.State {
+	case store.Published:
+		return StateReason{"published", "It was processed successfully."}
+	case store.Failed:
+		return StateReason{"failed", "It will not be retried automatically." + lastErrorText(e)}
+	case store.Discarded:
+		return StateReason{"discarded", "An operator discarded it." + lastErrorText(e)}
+	case store.Excluded:
+		return StateReason{"excluded", "It is not sent to this destination: " + e.Reason + "."}
+	case store.InHand:
+		return StateReason{"publishing", "It is claimed, and its outcome is not recorded yet." + lastErrorText(e)}
+	case store.Waiting:
+		return StateReason{"retry", "Its next attempt is due " + due + "." + lastErrorText(e)}
+	case store.Scheduled:
+		return StateReason{"scheduled", "It was enqueued with a delay, and is due " + due + "."}
+	case store.Pending:
+		if strings.HasPrefix(e.Reason, "held behind ") {
+			return StateReason{"blocked", fmt.Sprintf("It waits for earlier events on key %q.", e.Key)}
+		}
+		return StateReason{"queued", "It is due, and waits to be claimed. If this persists, check the backlog and the destination's health."}
+	}
+	return StateReason{"unmapped", "The table mapping does not select it for delivery: " + e.Reason + "."}
+}
+
+func lastErrorText(e store.Entry) string {
+	if e.Class == "" && e.Message == "" {
+		return ""
+	}
+	text := " Last error"
+	if !e.LastFailure.IsZero() {
+		text += " at " + e.LastFailure.UTC().Format(time.RFC3339)
+	}
+	return text + ": " + classAndMessage(e.Class, e.Message)
+}
+
+func classAndMessage(class, message string) string {
+	if class == "" || message == "" {
+		return class + message
+	}
+	return class + ": " + message
+}

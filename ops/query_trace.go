@@ -1,0 +1,102 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Trace returns the recorded history of an event, or ErrNotFound.
+func (q *Queries) Trace(ctx context.Context, r DiagnosisRequest) (Traces, error) {
+	details, err := q.details(ctx, r)
+	if err != nil {
+		return Traces{}, err
+	}
+	var out Traces
+	for _, d := range details {
+		t := EventTrace{Row: d.Record.Row, EventID: d.Record.ID, Type: d.Record.Type, Traceparent: d.Record.Traceparent}
+		for _, e := range d.Entries {
+			t.addAttempt(e)
+		}
+		if err := q.traceBatches(ctx, &t); err != nil {
+			return Traces{}, err
+		}
+		t.finish(d, r.Destination)
+		out.Traces = append(out.Traces, t)
+	}
+	return out, nil
+}
+
+func (t *EventTrace) addNote(note string) {
+	if !slices.Contains(t.Notes, note) {
+		t.Notes = append(t.Notes, note)
+	}
+}
+
+// addAttempt adds the last failure of e, unless an operation has recorded it already.
+func (t *EventTrace) addAttempt(e store.Entry) {
+	if e.Class == "" && e.Message == "" {
+		return
+	}
+	step := TraceStep{
+		At: jsonTime(e.LastFailure), Kind: "attempt", Destination: e.Destination, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		Text: "failed: " + classAndMessage(e.Class, e.Message),
+	}
+	if slices.ContainsFunc(t.Steps, func(s TraceStep) bool {
+		return s.Kind == step.Kind && s.Destination == step.Destination && s.At.Equal(step.At) && s.Message == step.Message
+	}) {
+		return
+	}
+	if e.Attempts > 0 {
+		step.Text = fmt.Sprintf("attempt %d %s", e.Attempts, step.Text)
+	}
+	if e.Attempts > 1 {
+		t.addNote("Only the last error of each series of attempts is stored.")
+	}
+	t.Steps = append(t.Steps, step)
+}
+
+func (q *Queries) traceBatches(ctx context.Context, t *EventTrace) error {
+	historian, ok := q.cfg.Store.(store.Historian)
+	if !ok {
+		t.addNote("This source does not record batches or receipts.")
+		return nil
+	}
+	batches, err := historian.History(ctx, t.Row)
+	for _, b := range batches {
+		t.Steps = append(t.Steps, TraceStep{
+			At: jsonTime(b.SettledAt), Kind: "batch", Destination: b.Destination, Relay: b.Relay, Receipts: b.Receipts,
+			Text: fmt.Sprintf("relay %s settled rows %s..%s: %d of %d published", b.Relay, b.FromRow, b.ToRow, b.Published, b.Records),
+		})
+		if b.Records > 1 {
+			t.addNote("Batches are found by their range of rows, and their receipts can belong to other events.")
+		}
+	}
+	return err
+}
+
+// finish sorts the steps, and puts them between the enqueue and the current states.
+func (t *EventTrace) finish(d store.Detail, destination string) {
+	var timed, untimed []TraceStep
+	for _, s := range t.Steps {
+		switch {
+		case destination != "" && s.Destination != destination:
+		case s.At.IsZero():
+			untimed = append(untimed, s)
+		default:
+			timed = append(timed, s)
+		}
+	}
+	slices.SortStableFunc(timed, func(a, b TraceStep) int { return a.At.Compare(b.At) })
+	enqueued := TraceStep{At: jsonTime(d.Record.CreatedAt), Kind: "enqueued", Text: "written as row " + t.Row}
+	t.Steps = slices.Concat([]TraceStep{enqueued}, timed, untimed)
+	for _, e := range d.Entries {
+		text := newEvent(e).State
+		if e.Reason != "" {
+			text += " (" + e.Reason + ")"
+		}
+		t.Steps = append(t.Steps, TraceStep{Kind: "state", Destination: e.Destination, Text: text})
+	}
+}
