@@ -38,6 +38,10 @@ type ServiceConfig struct {
 	// that its relays recorded last, or DefaultMaxAge.
 	SLAs []SLA
 
+	// Matches has the relay.Destination.Match of each destination that has one. Without
+	// it, unmatched events are reported as PUBLISHED instead of EXCLUDED.
+	Matches map[string]func(*outrider.Record) bool
+
 	// Logger receives the errors of background work. Default: slog.Default().
 	Logger *slog.Logger
 }

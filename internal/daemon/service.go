@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -31,6 +32,9 @@ func OpenService(ctx context.Context, c *config.Config, src config.Source, log *
 // NewService is OpenService for an open store. It takes ownership of st, even if it fails.
 func NewService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (_ *Service, err error) {
 	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Tasks: src.Table == &rowstore.OutboxTasks, Logger: log}
+	if c != nil && !cfg.Tasks {
+		cfg.Matches = destinationMatches(c, src.Name)
+	}
 	if src.Table != nil {
 		cfg.Table = src.Table.Name
 	}
@@ -53,4 +57,14 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 		return nil, err
 	}
 	return &Service{service}, nil
+}
+
+func destinationMatches(c *config.Config, source string) map[string]func(*outrider.Record) bool {
+	matches := map[string]func(*outrider.Record) bool{}
+	for _, d := range c.Destinations {
+		if d.Source == source && d.Match.String() != "" {
+			matches[d.Name] = d.Match.Match
+		}
+	}
+	return matches
 }
