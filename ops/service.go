@@ -31,6 +31,19 @@ type ServiceConfig struct {
 	// Tasks reports that the table contains tasks.
 	Tasks bool
 
+	// Retention is the policy of the table's Cleaner, which the Service only reports.
+	// nil: unknown. The zero Policy means that nothing is deleted.
+	Retention *Policy
+
+	// ArchiveCatalog lists the table's archives. nil: there are none.
+	ArchiveCatalog ArchiveCatalog
+
+	// Doctor adds destinations and checks to Diagnose and TestPublish.
+	Doctor DoctorConfig
+
+	// Redact removes secrets from findings and cleanup errors. Default: no change.
+	Redact func(string) string
+
 	// Source is the display name of the database. Default: "default".
 	Source string
 
@@ -51,6 +64,10 @@ type ServiceConfig struct {
 type Service struct {
 	*Queries
 
+	*Doctor
+
+	*Retention
+
 	*Operations
 
 	*AuditLog
@@ -70,14 +87,10 @@ func NewService(c ServiceConfig) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ops: ServiceConfig.Dialect: %w", err)
 	}
-	if c.Tasks {
-		c.Table = cmp.Or(c.Table, "outbox_tasks")
-	}
-	c.Table = cmp.Or(c.Table, "outbox_events")
-	c.Source = cmp.Or(c.Source, "default")
-	c.Logger = cmp.Or(c.Logger, slog.Default())
+	c = c.withDefaults()
 
-	s := &Service{cfg: c}
+	s := &Service{cfg: c, Retention: &Retention{cfg: c, db: db}}
+	s.Doctor = &Doctor{cfg: c, service: s}
 	s.Queries = &Queries{cfg: c, db: db}
 
 	s.AuditLog = &AuditLog{cfg: c, db: db}
@@ -88,6 +101,19 @@ func NewService(c ServiceConfig) (*Service, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+func (c ServiceConfig) withDefaults() ServiceConfig {
+	if c.Tasks {
+		c.Table = cmp.Or(c.Table, "outbox_tasks")
+	}
+	c.Table = cmp.Or(c.Table, "outbox_events")
+	c.Source = cmp.Or(c.Source, "default")
+	c.Logger = cmp.Or(c.Logger, slog.Default())
+	if c.Redact == nil {
+		c.Redact = func(text string) string { return text }
+	}
+	return c
 }
 
 // Config returns the configuration, with defaults filled in.

@@ -105,3 +105,17 @@ func checkBlackouts(windows []Window, t time.Time) error {
 	}
 	return nil
 }
+
+// String returns a description such as "Mon,Tue 09:00-18:00 UTC".
+func (w Window) String() string {
+	var days []string
+	for i := range time.Weekday(7) {
+		if day := (time.Monday + i) % 7; w.days[day] {
+			days = append(days, day.String()[:3])
+		}
+	}
+	if len(days) == 7 {
+		days = []string{"daily"}
+	}
+	return fmt.Sprintf("%s %02d:%02d-%02d:%02d %s", strings.Join(days, ","), w.from/60, w.from%60, w.to/60, w.to%60, w.zone)
+}

@@ -24,6 +24,7 @@ type statements struct {
 	given  string // the last id given out, and rows with ids beyond it, from the highest on
 	behind string // rows that a position has left behind without their ids having been there
 	large  string // payloads left out of the above for their size
+	size   string // expression for the bytes of e.payload
 }
 
 // columns are what a record is made of; see scan. A payload beyond the limit
@@ -45,6 +46,7 @@ func newStatements(payload string) statements {
 	}
 	cols := fmt.Sprintf(columns, size)
 	return statements{
+		size: size,
 		// A row that was written with the id of a transaction yet to come, as
 		// one copied from elsewhere may be, would be new at every look.
 		fresh: `select ` + cols + ` from (

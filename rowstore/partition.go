@@ -41,6 +41,16 @@ func (s *Store) partitionLayout(ctx context.Context) (*partitionLayout, error) {
 	if err != nil || !l.maintained() {
 		return l, err
 	}
+	zones, err := s.readPartitionClock(ctx, l)
+	if err != nil {
+		return nil, err
+	}
+	l.inferInterval(zones)
+	return l, nil
+}
+
+// readPartitionClock sets l.now, and returns the time zones that the bounds can be aligned to.
+func (s *Store) readPartitionClock(ctx context.Context, l *partitionLayout) ([]string, error) {
 	e, now := s.events, s.now
 	zones := []string{e.Zone, l.sessionZone, "UTC"}
 	if c := e.columns[e.CreatedAt]; c.class == naives { // calculate in wall clock time
@@ -53,8 +63,7 @@ func (s *Store) partitionLayout(ctx context.Context) (*partitionLayout, error) {
 		return nil, err
 	}
 	l.now = time.UnixMicro(micros)
-	l.inferInterval(zones)
-	return l, nil
+	return zones, nil
 }
 
 // Trim implements store.Trimmer. There is no journal, so it only creates the partitions that a

@@ -25,8 +25,8 @@ const DiagnosisSample = 1000
 type Finding struct {
 	// Code identifies the condition and determines its severity. See docs/reference/doctor.md.
 	Code string
-	// Message describes the condition. An entry of Status.Warnings that contains it is
-	// not reported separately.
+	// Message describes the condition. The findings must cover Status.Warnings, except for
+	// conditions of the server, which package ops checks itself.
 	Message string
 	Fix     string
 }

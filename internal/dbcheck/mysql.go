@@ -1,0 +1,44 @@
+package dbcheck
+
+import (
+	"context"
+	"fmt"
+	"strings"
+)
+
+const mysqlClock = `select timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`
+
+func (s Server) mysqlRules(ctx context.Context) []Rule {
+	status, isolation := "performance_schema.global_status", "@@global.transaction_isolation"
+	if version, _ := s.Version(ctx); strings.HasPrefix(version, "MariaDB") { // after an error, the rules report it
+		status, isolation = "information_schema.global_status", "@@global.tx_isolation"
+	}
+	return []Rule{
+		{"read-only", `select 'the server is read-only, so delivery cannot be recorded', 'connect to the primary, or turn off read_only'
+			from dual where concat(@@global.read_only) not in ('0', 'OFF')`},
+		{"binlog-format", `select 'binlog_format is STATEMENT, which rejects the relay''s READ COMMITTED transactions', 'set binlog_format = ROW'
+			from dual where @@log_bin and @@binlog_format = 'STATEMENT'`},
+		{"async-commit", `select 'InnoDB does not flush its log at commit, so a crash can lose committed events', 'set innodb_flush_log_at_trx_commit = 1'
+			from dual where @@innodb_flush_log_at_trx_commit in (0, 2)`},
+		{"isolation-level", `select 'the default isolation level is SERIALIZABLE, so other sessions that read the outbox can block the relay',
+			'use READ COMMITTED or REPEATABLE READ in sessions that read the outbox' from dual where ` + isolation + ` = 'SERIALIZABLE'`},
+		{"connections-low", fmt.Sprintf(`select concat(variable_value, ' of ', @@max_connections, ' connections are in use'),
+			'raise max_connections, or reduce the clients'' pools'
+			from %s where variable_name = 'Threads_connected' and variable_value > %f * @@max_connections`, status, s.Limits.ConnectionShare)},
+		// trx_started is in the server's time zone, whatever the session's is.
+		{"old-transaction", fmt.Sprintf(`select concat('the transaction of connection ', id, ' has been open for ', age, ' seconds and prevents purge'),
+			concat('end the transaction, or its connection: kill ', id)
+			from (select trx_mysql_thread_id as id, timestampdiff(second, trx_started, convert_tz(utc_timestamp(), '+00:00', 'SYSTEM')) as age
+			      from information_schema.innodb_trx) t
+			where id <> 0 and age >= %f order by age desc limit 1`, s.Limits.TransactionAge.Seconds())},
+	}
+}
+
+// MySQLTable returns the rules for a table. Their arguments are its schema, which can be
+// empty, and its name.
+func MySQLTable() []Rule {
+	return []Rule{{"table-not-durable", `select concat('the table uses the engine ', engine, ', so events are not committed or rolled back with their transaction'),
+		'convert the table with ALTER TABLE ... ENGINE = InnoDB'
+		from information_schema.tables join information_schema.engines using (engine)
+		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? and transactions <> 'YES'`}}
+}

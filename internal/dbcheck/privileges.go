@@ -1,0 +1,52 @@
+package dbcheck
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Writes lists the privileges that a role needs on one of Outrider's own tables.
+type Writes struct {
+	Table      string
+	Column     string   // any column that can be written
+	Privileges []string // insert, update or delete
+}
+
+// CheckWrites finds missing privileges with EXPLAIN, which checks them without writing,
+// however they were granted. query runs a statement and discards its rows.
+func CheckWrites(needed []Writes, query func(string) error) ([]store.Finding, error) {
+	statements := map[string]string{
+		"insert": `explain insert into %[1]s (%[2]s) select %[2]s from %[1]s where 1 = 0`,
+		"update": `explain update %[1]s set %[2]s = %[2]s where 1 = 0`,
+		"delete": `explain delete from %[1]s where %[2]s is null and 1 = 0`,
+	}
+	var missing []string
+	for _, w := range needed {
+		var denied []string
+		for _, privilege := range w.Privileges {
+			// Other errors, such as a column without a default, occur after the privilege check.
+			if isDenied(query(fmt.Sprintf(statements[privilege], w.Table, w.Column))) {
+				denied = append(denied, privilege)
+			}
+		}
+		if len(denied) > 0 {
+			missing = append(missing, strings.Join(denied, ", ")+" on "+w.Table)
+		}
+	}
+	if len(missing) == 0 {
+		return nil, query(`select 1`) // a lost connection proves nothing
+	}
+	return []store.Finding{{Code: "privileges-missing", Message: "the role lacks privileges: " + strings.Join(missing, "; "),
+		Fix: "grant " + strings.Join(missing, " to ROLE; grant ") + " to ROLE; see docs/guides/privileges.md"}}, nil
+}
+
+func isDenied(err error) bool {
+	var postgres interface{ SQLState() string }
+	if errors.As(err, &postgres) {
+		return postgres.SQLState() == "42501"
+	}
+	return err != nil && strings.Contains(err.Error(), "denied")
+}

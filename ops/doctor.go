@@ -1,0 +1,164 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	doctorCheckTimeout = 20 * time.Second
+	doctorTimeout      = 50 * time.Second
+)
+
+// DoctorConfig gives a Doctor what it cannot learn from the database.
+type DoctorConfig struct {
+	// Destinations are those that relays should serve.
+	Destinations []DoctorDestination
+	// RelayRole reports that the connections are those of a relay or worker, so that
+	// missing write privileges and a transaction pooler are faults.
+	RelayRole bool
+	// Checks run after the built-in checks.
+	Checks []Check
+}
+
+// Check is one step of a diagnosis.
+type Check struct {
+	Name string
+	// Run must not change anything. A finding without a severity gets that of its code,
+	// or SeverityWarning if the code is unknown. An error is reported as "check-failed".
+	Run func(context.Context) ([]Finding, error)
+}
+
+// Doctor searches for faults and risks in a table, its database and its destinations.
+// It is part of a Service.
+type Doctor struct {
+	cfg     ServiceConfig
+	service *Service // nil if the store is unavailable
+}
+
+// NewDoctor returns a Doctor for a table whose store cannot be opened. It checks the
+// destinations, c.Doctor.Checks and, unless c.DB is nil, the database server.
+func NewDoctor(c ServiceConfig) *Doctor { return &Doctor{cfg: c.withDefaults()} }
+
+// Diagnose runs all checks, within a minute. It changes no event and sends no message.
+// A check that fails becomes a finding, so the only errors are ErrInvalid and that of ctx.
+func (d *Doctor) Diagnose(ctx context.Context, req DoctorRequest) (DoctorReport, error) {
+	ignored, err := parseFindingCodes(req.Ignore)
+	if err != nil {
+		return DoctorReport{}, err
+	}
+	report := DoctorReport{Source: d.cfg.Source, Table: d.cfg.Table, Status: SeverityOK, Findings: []Finding{}, Checked: []string{}}
+	var results []checkResult
+	report.Database, results = d.runChecks(ctx)
+	for _, result := range results {
+		if result.completed {
+			report.Checked = append(report.Checked, result.name)
+		}
+		for _, f := range result.findings {
+			if !slices.Contains(ignored, f.Code) {
+				f.Message, f.Fix = d.cfg.Redact(f.Message), d.cfg.Redact(f.Fix)
+				report.Add(f)
+			}
+		}
+	}
+	return report, ctx.Err()
+}
+
+// runChecks checks the destinations concurrently, but sends the database one query at a time.
+func (d *Doctor) runChecks(ctx context.Context) (version string, results []checkResult) {
+	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
+	defer cancel()
+	destinations := make([]checkResult, len(d.cfg.Doctor.Destinations))
+	var wg sync.WaitGroup
+	for i, dest := range d.cfg.Doctor.Destinations {
+		wg.Go(func() { destinations[i] = Check{"destination " + dest.Name, dest.check}.result(ctx) })
+	}
+	version, checks := d.databaseChecks(ctx)
+	for _, check := range checks {
+		results = append(results, check.result(ctx))
+	}
+	wg.Wait()
+	return version, append(results, destinations...)
+}
+
+// databaseChecks connects, and returns the checks that can run.
+func (d *Doctor) databaseChecks(ctx context.Context) (version string, checks []Check) {
+	if d.cfg.DB == nil {
+		return "", d.cfg.Doctor.Checks
+	}
+	ctx, cancel := context.WithTimeout(ctx, doctorCheckTimeout)
+	defer cancel()
+	server := dbcheck.Server{DB: d.cfg.DB, Dialect: d.cfg.Dialect, Limits: serverLimits}
+	version, err := server.Version(ctx)
+	if err != nil {
+		return "", []Check{FailedCheck("connection", "database-unreachable", err)}
+	}
+	checks = []Check{{"server", func(ctx context.Context) ([]Finding, error) {
+		found, err := server.Check(ctx)
+		return storeFindings(found), err
+	}}}
+	if d.service != nil {
+		checks = append(checks, Check{"table", d.checkTable}, Check{"delivery", d.checkDelivery}, Check{"retention", d.checkRetention})
+	}
+	return version, append(checks, d.cfg.Doctor.Checks...)
+}
+
+type checkResult struct {
+	name      string
+	findings  []Finding
+	completed bool
+}
+
+func (c Check) result(ctx context.Context) checkResult {
+	ctx, cancel := context.WithTimeout(ctx, doctorCheckTimeout)
+	defer cancel()
+	findings, err := c.Run(ctx)
+	if err != nil {
+		findings = append(findings, ErrorFinding("check-failed", wrap("the "+c.Name+" check is incomplete", err)))
+	}
+	return checkResult{c.Name, findings, err == nil}
+}
+
+// FailedCheck returns a Check that reports an error that is already known.
+func FailedCheck(name, code string, err error) Check {
+	return Check{name, func(context.Context) ([]Finding, error) { return []Finding{ErrorFinding(code, err)}, nil }}
+}
+
+// ErrorFinding describes an error. The fix is its hint (outrider.Hint).
+func ErrorFinding(code string, err error) Finding {
+	return Finding{Code: code, Message: err.Error(), Fix: outrider.Hint(err)}
+}
+
+func storeFindings(found []store.Finding) (findings []Finding) {
+	for _, f := range found {
+		findings = append(findings, Finding{Code: f.Code, Message: f.Message, Fix: f.Fix})
+	}
+	return findings
+}
+
+// Add inserts a finding in order of severity and updates the status.
+func (r *DoctorReport) Add(f Finding) {
+	f.Severity = cmp.Or(f.Severity, FindingSeverity(f.Code), SeverityWarning)
+	f.Message = strings.Join(strings.Fields(f.Message), " ")
+	f.Fix = cmp.Or(f.Fix, "see "+f.Code+" in docs/reference/doctor.md")
+	r.Findings = append(r.Findings, f)
+	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return b.Severity.Compare(a.Severity) })
+	if worst := r.Findings[0].Severity; worst != SeverityInfo {
+		r.Status = worst
+	}
+}
+
+// Compare returns a positive number if s is more severe than other, a negative number
+// if it is less severe, and otherwise 0.
+func (s Severity) Compare(other Severity) int {
+	order := []Severity{SeverityOK, SeverityInfo, SeverityWarning, SeverityCritical}
+	return slices.Index(order, s) - slices.Index(order, other)
+}

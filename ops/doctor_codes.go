@@ -1,0 +1,64 @@
+package ops
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbcheck"
+)
+
+var serverLimits = dbcheck.Limits{
+	ClockSkew:       2 * time.Second,
+	TransactionAge:  5 * time.Minute,
+	ConnectionShare: 0.9,
+	LogBytes:        1 << 30,
+}
+
+// findingCodes lists the built-in codes. A test compares it with docs/reference/doctor.md.
+var findingCodes = map[Severity][]string{
+	SeverityCritical: {
+		"config-invalid", "database-unreachable", "store-unavailable", "privileges-missing", "transaction-pooler",
+		"schema-missing", "schema-incompatible", "schema-drift", "read-only", "binlog-format", "table-not-durable",
+		"position-invalid", "partition-missing", "failed-rows-deleted",
+		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
+		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs",
+	},
+	SeverityWarning: {
+		"check-failed", "clock-skew", "fsync-off", "async-commit", "old-transaction", "connections-low", "slot-lag", "wal-large",
+		"schema-outdated", "ops-tables-missing", "replica-identity", "doorbell-missing", "doorbell-queue-full",
+		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "partitions-low", "payload-oversize",
+		"unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded",
+		"relay-stopped", "destination-unserved", "destination-paused",
+		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
+		"archive-failed", "archive-unavailable",
+		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
+		"adopted-not-except", "adopted-no-payload", "adopted-large-object",
+	},
+	SeverityInfo: {
+		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored",
+		"adopted-no-attempts", "adopted-ties", "adopted-external-cleanup",
+	},
+}
+
+// FindingSeverity returns the severity of a built-in code, or "" for any other.
+func FindingSeverity(code string) Severity {
+	for severity, codes := range findingCodes {
+		if slices.Contains(codes, code) {
+			return severity
+		}
+	}
+	return ""
+}
+
+func parseFindingCodes(texts []string) (codes []string, err error) {
+	for _, text := range texts {
+		code := strings.ReplaceAll(strings.ToLower(strings.TrimSpace(text)), "_", "-")
+		if code != "" && FindingSeverity(code) == "" {
+			return nil, outrider.WithHint(errorf(ErrInvalid, "unknown finding code %q", text), "see docs/reference/doctor.md for all codes")
+		}
+		codes = append(codes, code)
+	}
+	return codes, nil
+}

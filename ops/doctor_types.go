@@ -1,0 +1,63 @@
+package ops
+
+// Severity ranks findings.
+type Severity string
+
+// The severities, in ascending order.
+const (
+	SeverityOK       Severity = "ok"       // only as DoctorReport.Status
+	SeverityInfo     Severity = "info"     // advice that does not affect the status
+	SeverityWarning  Severity = "warning"  // needs attention
+	SeverityCritical Severity = "critical" // events are not written or delivered, or can be lost
+)
+
+// Finding is a condition that needs an operator. See docs/reference/doctor.md.
+type Finding struct {
+	Code        string   `json:"code"`
+	Severity    Severity `json:"severity"`
+	Destination string   `json:"destination,omitempty"`
+	Message     string   `json:"message"`
+	Fix         string   `json:"fix"`
+}
+
+// DoctorRequest modifies Doctor.Diagnose.
+type DoctorRequest struct {
+	// Ignore lists the codes of findings to leave out.
+	Ignore []string `json:"ignore,omitempty"`
+}
+
+// DoctorReport is the result of Doctor.Diagnose.
+type DoctorReport struct {
+	Source string `json:"source"`
+	Table  string `json:"table"`
+	// Database is the product and its version, or empty if it is unreachable.
+	Database string `json:"database,omitempty"`
+	// Status is the highest severity of the findings: ok, warning or critical.
+	Status Severity `json:"status"`
+	// Findings has the most severe first.
+	Findings []Finding `json:"findings"`
+	// Checked names the checks that were completed.
+	Checked []string `json:"checked"`
+}
+
+// TestPublishRequest describes a test message. Consumers of the target receive it.
+type TestPublishRequest struct {
+	Destination string `json:"destination"`
+	// Type and AggregateType select the route and fill in its template. They default
+	// to "outrider.test" and "outrider".
+	Type          string `json:"type,omitempty"`
+	AggregateType string `json:"aggregate_type,omitempty"`
+}
+
+// TestPublishResult is a destination's response to a test message.
+type TestPublishResult struct {
+	Destination     string  `json:"destination"`
+	EventID         string  `json:"event_id"`
+	Target          string  `json:"target,omitempty"`
+	Delivered       bool    `json:"delivered"`
+	Receipt         string  `json:"receipt,omitempty"`
+	DurationSeconds float64 `json:"duration_seconds"`
+	ErrorClass      string  `json:"error_class,omitempty"`
+	Error           string  `json:"error,omitempty"`
+	Fix             string  `json:"fix,omitempty"`
+}

@@ -1,0 +1,207 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ArchiveCatalog lists the archives of one table.
+type ArchiveCatalog interface {
+	// List returns the names in ascending order, which is oldest first.
+	List(ctx context.Context) ([]string, error)
+	// Describe reads an archive's manifest.
+	Describe(ctx context.Context, name string) (ArchiveInfo, error)
+}
+
+// Retention shows and controls the cleanup jobs that Cleaners run, in any process.
+// It is part of a Service.
+type Retention struct {
+	cfg ServiceConfig
+	db  *opsdb.DB
+}
+
+// NewRetention returns only the Retention of a Service. c.Store can be nil, as for a
+// database that has only an inbox.
+func NewRetention(c ServiceConfig) (*Retention, error) {
+	if c.DB == nil {
+		return nil, errors.New("ops: ServiceConfig.DB is required")
+	}
+	db, err := opsdb.New(c.DB, c.Dialect)
+	if err != nil {
+		return nil, fmt.Errorf("ops: ServiceConfig.Dialect: %w", err)
+	}
+	return &Retention{cfg: c.withDefaults(), db: db}, nil
+}
+
+// RetentionStatus returns the table's policy, job and partitions. It needs no ops tables.
+func (r *Retention) RetentionStatus(ctx context.Context, _ RetentionRequest) (RetentionStatus, error) {
+	status := RetentionStatus{Policy: describePolicy(r.cfg.Retention), Partitions: []store.Partition{}}
+	switch job, err := r.cleanupJob(ctx, r.cfg.Table); {
+	case err == nil:
+		status.Job = &job
+		if status.Tables, err = r.db.JobNames(ctx); err != nil {
+			return status, wrap("list the cleanup jobs", err)
+		}
+	case !errors.Is(err, ErrNoOpsTables):
+		return status, err
+	}
+	lister, ok := r.cfg.Store.(store.PartitionLister)
+	if !ok {
+		return status, nil
+	}
+	partitions, err := lister.ListPartitions(ctx)
+	status.Partitions = append(status.Partitions, partitions...)
+	return status, wrap("list the partitions", err)
+}
+
+// CleanupHistory returns a job and its latest runs.
+func (r *Retention) CleanupHistory(ctx context.Context, req CleanupHistoryRequest) (CleanupHistory, error) {
+	history := CleanupHistory{Runs: []CleanupRun{}}
+	if req.Limit < 0 {
+		return history, errorf(ErrInvalid, "limit is %d; it must be positive", req.Limit)
+	}
+	table, err := r.cleanupTable(ctx, req.Table)
+	if err != nil {
+		return history, err
+	}
+	runs, err := r.cleaner(table).History(ctx, min(cmp.Or(req.Limit, 10), opsdb.MaxRuns))
+	if err != nil {
+		return history, cleanupError(err)
+	}
+	for _, run := range runs {
+		run.Error = r.cfg.Redact(run.Error)
+		history.Runs = append(history.Runs, run.Report(r.cfg.Source))
+	}
+	history.Job, err = r.cleanupJob(ctx, table)
+	return history, err
+}
+
+// PauseCleanup stops a job in all processes. After it returns, nothing more is deleted.
+func (r *Retention) PauseCleanup(ctx context.Context, actor Actor, req CleanupRequest) (CleanupJob, error) {
+	return r.changeCleanup(ctx, req, func(c *Cleaner) error { return c.PauseAs(ctx, actor, req.Reason) })
+}
+
+// ResumeCleanup ends a pause. It does nothing if the job is not paused.
+func (r *Retention) ResumeCleanup(ctx context.Context, actor Actor, req CleanupRequest) (CleanupJob, error) {
+	return r.changeCleanup(ctx, req, func(c *Cleaner) error { return c.ResumeAs(ctx, actor, req.Reason) })
+}
+
+func (r *Retention) changeCleanup(ctx context.Context, req CleanupRequest, change func(*Cleaner) error) (CleanupJob, error) {
+	table, err := r.cleanupTable(ctx, req.Table)
+	if err != nil {
+		return CleanupJob{}, err
+	}
+	if err := change(r.cleaner(table)); err != nil {
+		return CleanupJob{}, cleanupError(err)
+	}
+	return r.cleanupJob(ctx, table)
+}
+
+// cleanupTable refuses an unknown name, so that a misspelled pause does not appear to succeed.
+func (r *Retention) cleanupTable(ctx context.Context, table string) (string, error) {
+	table = cmp.Or(table, r.cfg.Table)
+	known, err := r.db.JobNames(ctx)
+	switch {
+	case err != nil:
+		return "", cleanupError(r.cleaner(table).explain(ctx, "list the cleanup jobs", err))
+	case slices.Contains(known, table), table == r.cfg.Table, table == "outbox_tasks", table == "inbox_events":
+		return table, nil
+	}
+	return "", outrider.WithHint(errorf(ErrNotFound, "table %q has no cleanup job", table),
+		"use one of: "+cmp.Or(strings.Join(known, ", "), r.cfg.Table))
+}
+
+// cleaner returns a Cleaner without a policy, which can control a job but not run it.
+func (r *Retention) cleaner(table string) *Cleaner {
+	return &Cleaner{cfg: Config{DB: r.cfg.DB, Dialect: r.cfg.Dialect, Job: table, Logger: r.cfg.Logger}, db: r.db}
+}
+
+func (r *Retention) cleanupJob(ctx context.Context, table string) (CleanupJob, error) {
+	s, err := r.cleaner(table).Status(ctx)
+	return CleanupJob{
+		Source: r.cfg.Source, Table: table, Owner: s.Owner,
+		Paused: s.Paused, PausedAt: s.PausedAt, PausedBy: s.PausedBy, PauseReason: s.PauseReason,
+		LastCompletedAt: s.LastCompletedAt, LastVerifiedAt: s.LastVerifiedAt, ArchiveError: r.cfg.Redact(s.ArchiveError),
+	}, cleanupError(err)
+}
+
+func cleanupError(err error) error {
+	if errors.Is(err, migrate.ErrMissing) {
+		return kindError{ErrNoOpsTables, err}
+	}
+	return err
+}
+
+// Archives lists archives without verifying their data.
+func (r *Retention) Archives(ctx context.Context, req ArchivesRequest) (ArchivePage, error) {
+	catalog := r.cfg.ArchiveCatalog
+	page := ArchivePage{Configured: catalog != nil, Archives: []ArchiveInfo{}}
+	if req.Limit < 0 || req.Limit > store.MaxRows {
+		return page, errorf(ErrInvalid, "limit is %d; it must be between 1 and %d", req.Limit, store.MaxRows)
+	}
+	if catalog == nil {
+		return page, nil
+	}
+	names, err := catalog.List(ctx)
+	if err != nil {
+		return page, err
+	}
+	page.Total = len(names)
+	if req.Before != "" {
+		end, _ := slices.BinarySearch(names, req.Before)
+		names = names[:end]
+	}
+	if older := len(names) - cmp.Or(req.Limit, 20); older > 0 {
+		names, page.Next = names[older:], names[older]
+	}
+	for _, name := range slices.Backward(names) {
+		info, err := catalog.Describe(ctx, name)
+		if err != nil {
+			info = ArchiveInfo{Name: name, Error: r.cfg.Redact(err.Error())}
+		}
+		page.Archives = append(page.Archives, info)
+	}
+	return page, ctx.Err()
+}
+
+// Report returns the JSON form of a run in the named source.
+func (r Run) Report(source string) CleanupRun {
+	run := CleanupRun{
+		Source: source, Table: r.Job, Owner: r.Owner, Manual: r.Manual, DryRun: r.DryRun, Resumed: r.Resumed,
+		StartedAt: r.StartedAt.UTC(), FinishedAt: r.FinishedAt.UTC(), Outcome: r.Outcome, Error: r.Error,
+		Deleted: r.Deleted, Partitions: r.Partitions, Archived: r.Archived, Erased: r.Erased,
+		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive,
+	}
+	if r.ID != 0 {
+		run.ID = strconv.FormatInt(r.ID, 10)
+	}
+	return run
+}
+
+func describePolicy(policy *Policy) *RetentionPolicy {
+	if policy == nil || !policy.hasPeriod() {
+		return nil
+	}
+	p := policy.withDefaults()
+	described := &RetentionPolicy{
+		PublishedSeconds: p.Published.Seconds(), DiscardedSeconds: p.Discarded.Seconds(), PayloadsSeconds: p.Payloads.Seconds(),
+		IntervalSeconds: p.Interval.Seconds(), BatchSize: p.Batch, BusyPercent: int(math.Round(100 * p.Share)),
+		Blackouts: []string{}, InBlackout: checkBlackouts(p.Blackouts, time.Now()) != nil, Archived: p.Archive != nil,
+	}
+	for _, w := range p.Blackouts {
+		described.Blackouts = append(described.Blackouts, w.String())
+	}
+	return described
+}

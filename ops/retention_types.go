@@ -1,0 +1,135 @@
+package ops
+
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// CleanupRequest selects a cleanup job of the Service's database.
+type CleanupRequest struct {
+	// Table names the job, such as "inbox_events". Default: the Service's table.
+	Table string `json:"table,omitempty"`
+	// Reason is recorded by PauseCleanup and ResumeCleanup.
+	Reason string `json:"reason,omitempty"`
+}
+
+// CleanupHistoryRequest selects the runs of a cleanup job.
+type CleanupHistoryRequest struct {
+	// Table is as in CleanupRequest.
+	Table string `json:"table,omitempty"`
+	// Limit is the most runs to return. Default: 10. The last 1,000 are kept.
+	Limit int `json:"limit,omitempty"`
+}
+
+// CleanupHistory is a job and its latest runs, newest first.
+type CleanupHistory struct {
+	Job  CleanupJob   `json:"job"`
+	Runs []CleanupRun `json:"runs"`
+}
+
+// CleanupJob is the JSON form of a job's Status.
+type CleanupJob struct {
+	Source          string    `json:"source"`
+	Table           string    `json:"table"`
+	Paused          bool      `json:"paused"`
+	PausedAt        time.Time `json:"paused_at,omitzero"`
+	PausedBy        string    `json:"paused_by,omitempty"`
+	PauseReason     string    `json:"pause_reason,omitempty"`
+	Owner           string    `json:"owner,omitempty"`
+	LastCompletedAt time.Time `json:"last_completed_at,omitzero"`
+	LastVerifiedAt  time.Time `json:"last_verified_at,omitzero"`
+	ArchiveError    string    `json:"archive_error,omitempty"`
+}
+
+// CleanupRun is the JSON form of a Run.
+type CleanupRun struct {
+	Source      string    `json:"source"`
+	Table       string    `json:"table"`
+	ID          string    `json:"id,omitempty"`
+	Owner       string    `json:"owner"`
+	Manual      bool      `json:"manual"`
+	DryRun      bool      `json:"dry_run"`
+	Resumed     bool      `json:"resumed"`
+	StartedAt   time.Time `json:"started_at"`
+	FinishedAt  time.Time `json:"finished_at,omitzero"`
+	Outcome     Outcome   `json:"outcome"`
+	Error       string    `json:"error,omitempty"`
+	Deleted     int64     `json:"deleted"`
+	Partitions  int64     `json:"partitions"`
+	Archived    int64     `json:"archived"`
+	Erased      int64     `json:"erased"`
+	Trimmed     int64     `json:"trimmed"`
+	Needed      int64     `json:"needed"`
+	Skipped     int64     `json:"skipped"`
+	LastArchive string    `json:"last_archive,omitempty"`
+}
+
+// RetentionRequest is the request of Retention.RetentionStatus. It has no options.
+type RetentionRequest struct{}
+
+// RetentionStatus describes how a table is cleaned up.
+type RetentionStatus struct {
+	// Policy is nil if none is configured, or if this process has no configuration.
+	Policy *RetentionPolicy `json:"policy,omitempty"`
+	// Job is nil if the ops tables are missing.
+	Job        *CleanupJob       `json:"job,omitempty"`
+	Partitions []store.Partition `json:"partitions"`
+	// Tables names all cleanup jobs of the database that have been run or paused.
+	Tables []string `json:"tables,omitempty"`
+}
+
+// RetentionPolicy is the JSON form of a Policy. A period of 0 means forever.
+type RetentionPolicy struct {
+	PublishedSeconds float64 `json:"published_seconds"`
+	DiscardedSeconds float64 `json:"discarded_seconds"`
+	PayloadsSeconds  float64 `json:"payloads_seconds"`
+	IntervalSeconds  float64 `json:"interval_seconds"`
+	BatchSize        int     `json:"batch_size"`
+	BusyPercent      int     `json:"busy_percent"`
+	// Blackouts have the form "Mon,Tue 09:00-18:00 UTC".
+	Blackouts  []string `json:"blackouts"`
+	InBlackout bool     `json:"in_blackout"`
+	// Archived reports whether events are archived before they are deleted.
+	Archived bool `json:"archived"`
+}
+
+// ArchivesRequest selects a page of archives.
+type ArchivesRequest struct {
+	// Before is ArchivePage.Next of the previous page.
+	Before string `json:"before,omitempty"`
+	// Limit is the page size. Default: 20. Maximum: 1,000.
+	Limit int `json:"limit,omitempty"`
+}
+
+// ArchivePage lists archives, newest first.
+type ArchivePage struct {
+	// Configured is false if the Service has no archive.
+	Configured bool          `json:"configured"`
+	Archives   []ArchiveInfo `json:"archives"`
+	Total      int           `json:"total"`
+	Next       string        `json:"next,omitempty"`
+}
+
+// ArchiveInfo is an archive's manifest. If that is unreadable, only Name and Error are set.
+type ArchiveInfo struct {
+	Name         string       `json:"name"`
+	Version      int          `json:"version,omitempty"`
+	Source       string       `json:"source,omitempty"`
+	Format       string       `json:"format,omitempty"`
+	ArchivedAt   time.Time    `json:"archived_at,omitzero"`
+	Bytes        int64        `json:"bytes"`
+	SHA256       string       `json:"sha256,omitempty"`
+	Events       int64        `json:"events"`
+	EventsSHA256 string       `json:"events_sha256,omitempty"`
+	Rows         ArchiveRange `json:"row_ids,omitzero"`
+	IDs          ArchiveRange `json:"ids,omitzero"`
+	Created      ArchiveRange `json:"created_at,omitzero"`
+	Error        string       `json:"error,omitempty"`
+}
+
+// ArchiveRange has the least and the greatest value of a field in an archive.
+type ArchiveRange struct {
+	Min string `json:"min"`
+	Max string `json:"max"`
+}
