@@ -12,8 +12,8 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// maxSLAPages bounds the search of a backlog for the oldest event of each type.
-const maxSLAPages = 10
+// maxBacklogPages bounds the search of a backlog for the oldest event of each type.
+const maxBacklogPages = 10
 
 // slaLimits has a destination's maximum age by event type, and under "" for all other types.
 type slaLimits map[string]time.Duration
@@ -110,7 +110,7 @@ func (m *Monitor) oldestByType(ctx context.Context, d store.DestinationStatus, l
 	}
 	oldest, unexamined = map[string]time.Duration{}, d.OldestPending
 	p := store.ScanParams{Destination: d.Name, States: []store.State{store.Pending, store.InHand, store.Waiting}, Limit: store.MaxRows}
-	for range maxSLAPages {
+	for range maxBacklogPages {
 		page, err := scanner.Scan(ctx, p)
 		if err != nil {
 			return nil, 0, err

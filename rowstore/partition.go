@@ -51,15 +51,13 @@ func (s *Store) partitionLayout(ctx context.Context) (*partitionLayout, error) {
 
 // readPartitionClock sets l.now, and returns the time zones that the bounds can be aligned to.
 func (s *Store) readPartitionClock(ctx context.Context, l *partitionLayout) ([]string, error) {
-	e, now := s.events, s.now
+	e := s.events
 	zones := []string{e.Zone, l.sessionZone, "UTC"}
-	if c := e.columns[e.CreatedAt]; c.class == naives { // calculate in wall clock time
-		utc := *e
-		utc.zone = zone{utc: true, name: e.text("UTC")}
-		now, zones = utc.microsOf(c, e.at(c.Name, `0`)), []string{"UTC"}
+	if e.columns[e.CreatedAt].class == naives { // calculate in wall clock time
+		zones = []string{"UTC"}
 	}
 	var micros int64
-	if err := s.row(ctx, []any{&micros}, `select `+now); err != nil {
+	if err := s.row(ctx, []any{&micros}, `select `+s.partitionNow()); err != nil {
 		return nil, err
 	}
 	l.now = time.UnixMicro(micros)

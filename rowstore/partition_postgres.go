@@ -1,6 +1,7 @@
 package rowstore
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -41,9 +42,11 @@ func (s postgresPartitioner) layout(ctx context.Context) (*partitionLayout, erro
 		l.unmaintained = otherPartitionKey
 	case !owner:
 		l.unmaintained = "the role is not a member of the role that owns the table"
-	default:
+	}
+	if reason := l.unmaintained; err == nil && byCreation { // PartitionsEnd needs them in any case
 		l.bounds = e.columnBounds()
 		err = s.once(ctx, func(t *tx) error { return s.readPartitions(t, l) })
+		l.unmaintained = cmp.Or(reason, l.unmaintained)
 	}
 	return l, err
 }
