@@ -34,6 +34,7 @@ func (c *Config) check(known []Problem) []Problem {
 	k.relay()
 	k.sources()
 	k.destinations()
+	k.monitoring()
 	return k.problems
 }
 

@@ -31,6 +31,9 @@ type Config struct {
 	// Prometheus metrics.
 	Metrics Metrics `yaml:"metrics"`
 
+	// OpenTelemetry spans.
+	Tracing *Tracing `yaml:"tracing" means:"no spans"`
+
 	// Logging to standard error.
 	Log Log `yaml:"log"`
 
@@ -58,6 +61,10 @@ type Metrics struct {
 	// Interval between queries for database metrics, such as pending and failed events. The
 	// queries use separate connections and are independent of scrapes.
 	DatabaseEvery time.Duration `yaml:"database_every" default:"15s" special:"off: no database metrics" min:"1s" max:"1h"`
+
+	// Interval between the samples that each relay stores for the console's charts. Nothing is
+	// stored without the ops tables.
+	SampleEvery time.Duration `yaml:"sample_every" default:"15s" special:"off: no samples" min:"1s" max:"5m"`
 }
 
 // Log configures the relay's log output.
@@ -163,6 +170,9 @@ type Source struct {
 	// Maps an existing table to read instead of the native outbox. `outrider adopt` generates this
 	// block. The source can then have only one destination.
 	Table *rowstore.Table `yaml:"table"`
+
+	// Writes an event at intervals, to test the whole delivery path.
+	Heartbeat *Heartbeat `yaml:"heartbeat" means:"no heartbeat events"`
 
 	// Deletes finished events after a period, and optionally archives them first.
 	Retention *Retention `yaml:"retention" means:"nothing is deleted"`
@@ -299,6 +309,9 @@ type Destination struct {
 	// destination's connection settings and the syntax of `to`. The copy has the same ID, and
 	// `dead_letter_*` headers that describe the error. The original stays in the outbox.
 	DeadLetter *route.Template `yaml:"dead_letter" means:"none"`
+
+	// Longest time that an event should wait for delivery.
+	SLA *SLA `yaml:"sla" means:"5m for all event types"`
 
 	// Retry policy for failed deliveries.
 	Retry Retry `yaml:"retry"`
