@@ -43,6 +43,8 @@ type DestinationHealth struct {
 	LastSuccess time.Duration `json:"last_success_ns"`
 	// Breakers are those of Destination.Breakers that are open.
 	Breakers []BreakerHealth `json:"breakers,omitempty"`
+	// Paused is set by Relay.SetPaused.
+	Paused bool `json:"paused,omitempty"`
 }
 
 // BreakerHealth is a breaker of some events that is open.

@@ -24,7 +24,7 @@ type reading struct {
 func (w *worker) read() {
 	now := w.relay.now()
 	w.poll(now)
-	if w.draining || w.reading != nil || w.exclusive() || !w.relay.keeper.fresh() {
+	if w.claimsSuspended() || w.reading != nil || w.exclusive() || !w.relay.keeper.fresh() {
 		return
 	}
 	// Due events first: there is one claim of them at most, and while it is in

@@ -140,6 +140,7 @@ type destination struct {
 	serving     atomic.Int64 // relays that do, this one included
 	held        atomic.Int64 // events in hand
 	calling     atomic.Int64 // calls of the sink
+	paused      atomic.Bool
 	hung        hungCalls
 	circuits    []*circuit
 	letters     letters
@@ -168,7 +169,7 @@ func (d *destination) each(f func(*worker)) {
 }
 
 func (d *destination) health() DestinationHealth {
-	h := DestinationHealth{Name: d.Name, InFlight: int(d.held.Load()), LastSuccess: -1}
+	h := DestinationHealth{Name: d.Name, InFlight: int(d.held.Load()), LastSuccess: -1, Paused: d.paused.Load()}
 	d.each(func(w *worker) {
 		h.Leases++
 		h.Lanes += int(w.lanes.Load())

@@ -103,7 +103,7 @@ func (w *worker) send() {
 
 // maySend reports whether another call may begin.
 func (w *worker) maySend() bool {
-	if w.pub.Err() != nil || w.away.Load() || len(w.calls) >= asideMost || !w.relay.keeper.fresh() {
+	if w.pub.Err() != nil || w.away.Load() || w.dest.paused.Load() || len(w.calls) >= asideMost || !w.relay.keeper.fresh() {
 		return false
 	}
 	if w.dest.leftAlone() {
@@ -325,8 +325,8 @@ func (w *worker) put(c *call, k *work, i int) bool {
 		w.tellEvent(rec, EventOutcome{Outcome: Skipped})
 		return false
 	}
-	to := ""
-	if f := w.dest.To; f != nil {
+	to := rec.Target
+	if f := w.dest.To; f != nil && to == "" {
 		var err error
 		if to, err = f(rec); err != nil {
 			w.passed++

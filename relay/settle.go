@@ -111,7 +111,7 @@ func (c *commit) settleFirst(k *work) {
 
 // addStarts gathers the claims that may be started beside what is in hand.
 func (w *worker) addStarts(c *commit) {
-	if w.draining && !w.recall.on || !w.relay.keeper.fresh() {
+	if w.claimsSuspended() && !w.recall.on || !w.relay.keeper.fresh() {
 		w.standAside()
 		return
 	}

@@ -256,6 +256,7 @@ func (w *worker) step() {
 	w.collect()
 	w.setAside()
 	w.giveUp()
+	w.releaseIfPaused()
 	w.yieldGate()
 	w.send()
 	w.read()
@@ -303,7 +304,7 @@ func (w *worker) obey() {
 
 // settled tells the manager that nothing is in hand, if it wants to know.
 func (w *worker) settled() {
-	if w.draining {
+	if w.claimsSuspended() {
 		w.forgetUnstarted()
 	}
 	empty := len(w.fresh) == 0 && w.due == nil && len(w.aside) == 0 && len(w.calls) == 0 &&

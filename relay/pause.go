@@ -1,0 +1,41 @@
+package relay
+
+import "slices"
+
+// SetPaused pauses the named destinations in this relay and resumes all others. It
+// ignores unknown names, and can be called at any time, also before Run.
+//
+// A paused destination keeps its leases. Publish calls in progress finish, and the
+// other claimed events return to the store without using an attempt. To pause a
+// destination in all relays, see package ops.
+func (r *Relay) SetPaused(destinations []string) {
+	for _, d := range r.dests {
+		paused := slices.Contains(destinations, d.Name)
+		if d.paused.Swap(paused) == paused {
+			continue
+		}
+		if paused {
+			r.log.Info("destination paused", "destination", d.Name)
+		} else {
+			r.log.Info("destination resumed", "destination", d.Name)
+		}
+		d.each((*worker).wake)
+	}
+}
+
+// claimsSuspended reports whether the worker must neither read nor start claims.
+func (w *worker) claimsSuspended() bool { return w.draining || w.dest.paused.Load() }
+
+// releaseIfPaused returns the unsent events of a paused destination to the store,
+// so that they do not appear as PUBLISHING or delay a lease transfer.
+func (w *worker) releaseIfPaused() {
+	if !w.dest.paused.Load() || w.recall.on || len(w.calls) > 0 {
+		return
+	}
+	w.endEarly()
+	for _, k := range w.inHand() {
+		if k.stage == started {
+			w.endAll(k)
+		}
+	}
+}
