@@ -21,6 +21,8 @@ type runCmd struct {
 
 	Strict bool `name:"strict" help:"Exit with an error if a destination is unavailable at startup. By default the relay logs a warning and keeps retrying."`
 
+	Watch bool `name:"watch" help:"Reload the configuration file when it changes. An invalid file is logged and ignored."`
+
 	// For whoever starts it as a child, so that it does not stay behind.
 	UntilEOF bool `name:"until-eof" hidden:"" help:"Stop at the end of standard input."`
 }
@@ -32,6 +34,10 @@ func (c *runCmd) Help() string {
 }
 
 func (c *runCmd) Run(a *app) error {
+	from := &configFile{path: c.File}
+	if c.Watch {
+		from.watcher = newFileWatcher(c.File)
+	}
 	cfg, err := config.Load(c.File)
 	if err != nil {
 		return err
@@ -55,7 +61,7 @@ func (c *runCmd) Run(a *app) error {
 	} else {
 		a.file = s
 	}
-	err = a.relay(cfg, c.Strict, "outrider status"+s.flags())
+	err = a.relay(cfg, from, c.Strict, "outrider status"+s.flags())
 	var failed *daemon.SourceError
 	if a.flags == "" && errors.As(err, &failed) {
 		a.flags = s.of(failed.Source, true).flags()
@@ -67,8 +73,9 @@ func (c *runCmd) Run(a *app) error {
 // send theirs to the process and to its group.
 const oneSignal = 250 * time.Millisecond
 
-// relay runs a daemon until a signal or the end of the context.
-func (a *app) relay(cfg *config.Config, strict bool, next string) error {
+// relay runs a daemon until a signal or the end of the context. from is nil if
+// the configuration has no file.
+func (a *app) relay(cfg *config.Config, from *configFile, strict bool, next string) error {
 	log := a.logger(cfg.Log)
 	ctx, stop := context.WithCancel(a.ctx)
 	defer stop()
@@ -104,7 +111,8 @@ func (a *app) relay(cfg *config.Config, strict bool, next string) error {
 			}
 		}
 	}()
-	d, err := daemon.New(ctx, daemon.Options{Config: cfg, Logger: log, Stdout: a.out, Version: version(), Next: next, Strict: strict})
+	options := daemon.Options{Config: cfg, Logger: log, Stdout: a.out, Version: version(), Next: next, Strict: strict}
+	d, err := daemon.NewSupervisor(ctx, options, from.loader(a, options))
 	if err != nil {
 		if ctx.Err() != nil && a.ctx.Err() == nil {
 			log.Info("stopped while starting")
@@ -119,6 +127,9 @@ func (a *app) relay(cfg *config.Config, strict bool, next string) error {
 		case <-over:
 		}
 	}()
+	if from != nil && from.watcher != nil {
+		go from.watcher.run(ctx, func() { _ = d.Reload(ctx) }) // Reload logs its errors
+	}
 	return d.Run(ctx)
 }
 
@@ -153,7 +164,7 @@ func (c *devCmd) Run(a *app) error {
 	if err := c.tellBefore(a, cfg, &s); err != nil {
 		return err
 	}
-	return a.relay(cfg, true, "outrider status"+s.flags())
+	return a.relay(cfg, nil, true, "outrider status"+s.flags())
 }
 
 // prepare makes the tables in a database that has none.

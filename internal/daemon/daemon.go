@@ -41,6 +41,12 @@ type Options struct {
 	// Strict makes a destination that cannot be used as its server stands an
 	// error of New. By default it is a warning: the relay tries again.
 	Strict bool
+
+	// Reload replaces the daemon with one for the current configuration file. A
+	// Supervisor sets it.
+	Reload func(context.Context) error
+
+	endpoints *endpoints // shared with the previous daemon
 }
 
 // Daemon is a relay process: a relay per source, and the HTTP endpoint.
@@ -56,6 +62,9 @@ type Daemon struct {
 	retention []*retentionService
 	// announced: it was said that the relays are at work.
 	announced atomic.Bool
+
+	endpoints   *endpoints
+	activations []func()
 }
 
 // closeTimeout bounds the clean-ups, over the relays' own budgets.
@@ -68,6 +77,9 @@ const closeTimeout = 10 * time.Second
 // again.
 func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	d := &Daemon{log: o.Logger, version: o.Version, next: o.Next, redact: o.Config.Redact}
+	if d.endpoints = o.endpoints; d.endpoints == nil {
+		d.endpoints = newEndpoints()
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, d.close(ctx))

@@ -3,11 +3,8 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -90,6 +87,9 @@ func (d *Daemon) sourceReadiness(name string, h relay.Health, failure error) Sou
 		if x.Circuit == relay.CircuitOpen.String() {
 			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("destination %s has been down for %.1f s: %s", x.Name, x.Down.Seconds(), x.Error)))
 		}
+		if x.Paused {
+			r.Notes = append(r.Notes, "destination "+x.Name+" is paused")
+		}
 		for _, b := range x.Breakers {
 			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("destination %s: circuit breaker %s has been open for %.1f s: %s", x.Name, b.Name, b.Down.Seconds(), b.Error)))
 		}
@@ -138,31 +138,10 @@ func answer(w http.ResponseWriter, code int, v any) {
 
 // listen opens the endpoint, so that a port in use is an error at the start.
 func (d *Daemon) listen(ctx context.Context, address string, gatherer prometheus.Gatherer) error {
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", address)
+	var err error
+	d.address, err = d.serve(ctx, endpoint{name: "the HTTP endpoint", address: address, handler: d.handler(gatherer)})
 	if err != nil {
 		return outrider.WithHint(fmt.Errorf("cannot start the HTTP endpoint: %w", err), "set listen to another address (port 0 selects a free port), or disable the endpoint with listen: off")
 	}
-	d.address = l.Addr().String()
-	server := &http.Server{
-		Handler:           d.handler(gatherer),
-		ReadHeaderTimeout: 5 * time.Second,
-		WriteTimeout:      30 * time.Second,
-		IdleTimeout:       time.Minute,
-		MaxHeaderBytes:    16 << 10,
-	}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	d.cleanups.add("the HTTP endpoint", func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		if err := server.Shutdown(ctx); err != nil {
-			_ = server.Close() // who still reads is cut off
-		}
-		if err := <-served; !errors.Is(err, http.ErrServerClosed) {
-			return err
-		}
-		return nil
-	})
 	return nil
 }

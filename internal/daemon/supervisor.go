@@ -1,0 +1,181 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// reloadTimeout is how long a new configuration can take to start.
+const reloadTimeout = 25 * time.Second
+
+var errStopping = errors.New("the daemon is stopping")
+
+// Supervisor runs a Daemon and replaces it when the configuration is reloaded. A
+// reload works like a rolling deployment within the process: the new daemon joins
+// its sources, and only then does the old one stop gracefully.
+type Supervisor struct {
+	load      func() (Options, error)
+	endpoints *endpoints
+	first     *Daemon
+	reloads   chan chan<- error
+	stopped   chan struct{}
+	cut       chan struct{}
+	cutOnce   sync.Once
+	running   sync.WaitGroup
+}
+
+// generation is a running Daemon.
+type generation struct {
+	*Daemon
+	stop context.CancelFunc
+	done chan struct{}
+	err  error // valid when done is closed
+}
+
+// NewSupervisor opens the first daemon, as New does. load returns the options for
+// each reload; if it is nil, the daemon offers no reload.
+func NewSupervisor(ctx context.Context, o Options, load func() (Options, error)) (_ *Supervisor, err error) {
+	s := &Supervisor{load: load, endpoints: newEndpoints(),
+		reloads: make(chan chan<- error), stopped: make(chan struct{}), cut: make(chan struct{})}
+	if s.first, err = s.open(ctx, o); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Supervisor) open(ctx context.Context, o Options) (*Daemon, error) {
+	o.endpoints = s.endpoints
+	if s.load != nil {
+		o.Reload = s.Reload
+	}
+	return New(ctx, o)
+}
+
+// Run is Daemon.Run for whichever daemon is current. Call it once.
+func (s *Supervisor) Run(ctx context.Context) error {
+	defer s.running.Wait()
+	defer close(s.stopped)
+	current := s.start(ctx, s.first)
+	for {
+		select {
+		case <-current.done:
+			return current.err
+		case result := <-s.reloads:
+			next, err := s.startSuccessor(ctx, current)
+			if err != nil {
+				current.log.Error("reload failed; the previous configuration stays in use", "error", err, "hint", outrider.Hint(err))
+			} else {
+				next.activateEndpoints()
+				s.retire(current)
+				current = next
+				current.log.Info("configuration reloaded")
+			}
+			result <- err
+		}
+	}
+}
+
+// Reload loads the configuration and switches to it. If the configuration is invalid
+// or cannot start, the previous one keeps running.
+func (s *Supervisor) Reload(ctx context.Context) error {
+	result := make(chan error, 1)
+	select {
+	case s.reloads <- result:
+		return <-result
+	case <-s.stopped:
+		return errStopping
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Cut cancels in-flight deliveries during shutdown.
+func (s *Supervisor) Cut() { s.cutOnce.Do(func() { close(s.cut) }) }
+
+func (s *Supervisor) start(ctx context.Context, d *Daemon) *generation {
+	g := &generation{Daemon: d, done: make(chan struct{})}
+	ctx, g.stop = context.WithCancel(ctx)
+	s.running.Go(func() {
+		defer close(g.done)
+		defer g.stop()
+		g.err = d.Run(ctx)
+	})
+	s.running.Go(func() {
+		select {
+		case <-s.cut:
+			d.Cut()
+		case <-g.done:
+		}
+	})
+	return g
+}
+
+// retire stops a daemon in the background, because it may be serving the request
+// that asked for the reload.
+func (s *Supervisor) retire(g *generation) {
+	g.stop()
+	s.running.Go(func() {
+		if <-g.done; g.err != nil {
+			g.log.Warn("the previous configuration did not stop cleanly", "error", g.err)
+		}
+	})
+}
+
+// startSuccessor starts a daemon with the new configuration and waits until it works.
+func (s *Supervisor) startSuccessor(ctx context.Context, current *generation) (*generation, error) {
+	o, err := s.load()
+	if err != nil {
+		return nil, err
+	}
+	starting, cancel := context.WithTimeout(ctx, reloadTimeout)
+	defer cancel()
+	d, err := s.open(starting, o)
+	if err == nil {
+		next := s.start(ctx, d)
+		if err = next.awaitJoined(starting, current.Daemon); err == nil {
+			return next, nil
+		}
+		next.stop()
+		<-next.done
+	}
+	// The running daemon does not know the new configuration's secrets.
+	return nil, outrider.WithHint(errors.New(o.Config.Redact(err.Error())), o.Config.Redact(outrider.Hint(err)))
+}
+
+// awaitJoined waits until each source has started or failed. A failure is an error
+// unless the source is also failing in the previous daemon.
+func (g *generation) awaitJoined(ctx context.Context, previous *Daemon) error {
+	poll := time.NewTicker(watchEvery)
+	defer poll.Stop()
+	for !g.announced.Load() {
+		select {
+		case <-poll.C:
+		case <-g.done:
+			if g.err == nil {
+				return errStopping
+			}
+			return g.err
+		case <-ctx.Done():
+			return fmt.Errorf("the new configuration did not start: %w", ctx.Err())
+		}
+	}
+	for _, s := range g.sources {
+		if _, failure := s.stands(); failure != nil && !previous.sourceFails(s.conf.Name) {
+			return failure
+		}
+	}
+	return nil
+}
+
+func (d *Daemon) sourceFails(name string) bool {
+	return slices.ContainsFunc(d.sources, func(s *source) bool {
+		_, failure := s.stands()
+		return s.conf.Name == name && failure != nil
+	})
+}
