@@ -49,8 +49,8 @@ func (d *due) ids() []int64 {
 type single struct {
 	row
 	together int
-	again    bool // it may have been sent before
-	missing  bool // its event's row is gone
+	again    bool   // it may have been sent before
+	failure  string // why it cannot be sent and becomes FAILED
 }
 
 const maxDrains = 64 // held keys in one Due claim
@@ -141,6 +141,9 @@ func (l *lease) readSingles(ctx context.Context, p store.ClaimParams) (found []s
 	if err := l.ses.st.readEvents(ctx, &b); err != nil {
 		return nil, false, fmt.Errorf("pgstore: read due events of lease %d: %w", l.ID, err)
 	}
+	if err := l.applyOverrides(ctx, out); err != nil {
+		return nil, false, err
+	}
 	rows := make([]row, len(out))
 	for i := range out {
 		rows[i] = out[i].row
@@ -168,7 +171,9 @@ func (l *lease) singles(res pgx.Rows, limit int) (out []single, more bool, err e
 		n := func(i int) int64 { return number(v[i]) }
 		s.rec.Attempts, s.rec.Starts, s.together = int(n(0)), int(n(1)), int(n(2))
 		s.rec.Waited = time.Duration(n(3)) * time.Microsecond
-		s.missing = s.id == 0
+		if s.id == 0 {
+			s.failure = "the event row was deleted, or its partition was dropped"
+		}
 		s.id, s.again = n(4), v[5][0] == 1
 		s.rec.Sequence.Pos = s.id
 		if s.together > 0 {
@@ -251,7 +256,7 @@ func (l *lease) readDrains(ctx context.Context, p store.ClaimParams, d *due, sin
 	heads := map[int64]bool{}
 	for i := range singles {
 		bytes -= singles[i].size
-		heads[singles[i].id] = !singles[i].missing // that is going to be FAILED, and goes on holding its key
+		heads[singles[i].id] = singles[i].failure == "" // that is going to be FAILED, and goes on holding its key
 	}
 	if bytes <= 0 {
 		return nil
@@ -381,7 +386,7 @@ func (l *lease) drain(k *heldKey, rows []row, all bool) *drain {
 			dr.passed = append(dr.passed, r.id)
 			continue
 		}
-		if r.erased {
+		if r.omitted() {
 			continue
 		}
 		if r.later {
@@ -403,7 +408,7 @@ func (d *due) pick(singles []single) {
 	c := d.claim
 	for i := range singles {
 		s := &singles[i]
-		if s.missing {
+		if s.failure != "" {
 			continue
 		}
 		c.Records = append(c.Records, *s.rec)
@@ -431,10 +436,10 @@ func (d *due) pick(singles []single) {
 // begin marks the claim's records as in hand. Called with writing held.
 func (d *due) begin(ctx context.Context, singles []single) error {
 	l, c := d.l, d.claim
-	ids, gone := []int64{}, []int64{}
+	ids, failures := []int64{}, map[string][]int64{}
 	for _, s := range singles {
-		if s.missing {
-			gone = append(gone, s.id)
+		if s.failure != "" {
+			failures[s.failure] = append(failures[s.failure], s.id)
 			continue
 		}
 		ids = append(ids, s.id)
@@ -459,11 +464,10 @@ func (d *due) begin(ctx context.Context, singles []single) error {
 				marked, err = pgx.CollectRows(r, pgx.RowTo[int64])
 				return err
 			})
-		if len(gone) > 0 {
+		for message, failed := range failures {
 			b.Queue(`
-				update outbox_exceptions x set state = 'FAILED', class = 'other', last_failed = clock_timestamp(),
-					message = 'the event row was deleted, or its partition was dropped'
-				from `+named, l.ID, l.Epoch, l.writes+1, l.Destination, gone)
+				update outbox_exceptions x set state = 'FAILED', class = 'other', last_failed = clock_timestamp(), message = $6
+				from `+named, l.ID, l.Epoch, l.writes+1, l.Destination, failed, message)
 		}
 		for _, dr := range d.drains {
 			k := l.held[dr.key]
@@ -475,8 +479,8 @@ func (d *due) begin(ctx context.Context, singles []single) error {
 	what := &written{apply: func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		for _, id := range gone {
-			delete(l.waiting, id)
+		for _, s := range singles {
+			delete(l.waiting, s.id)
 		}
 		for i, id := range ids {
 			l.waiting[id] = c.Records[i].Lane

@@ -31,8 +31,8 @@ const (
 	// The due_at of a discarded event is the time of the discard.
 	deliveriesSQL = `
 		with l as materialized (select destination, lanes, base, target, at from outbox_leases),
-		     j as materialized (select destination, to_id, receipts, settled_at from outbox_journal where entry < 0)
-		select e.id, e.event_id::text, e.payload is not null, l.destination,
+		     ` + starts + `
+		select e.id, e.event_id::text, e.payload is not null, e.content_type, l.destination,
 			case when (` + pendingOf + `) or x.state not in ('PUBLISHED', 'DISCARDED') or h.blocked then 'PENDING'
 			     when x.state = 'DISCARDED' then x.state
 			     when exists (select from j where j.destination = l.destination and ` + beforeStart + `) then 'EXCLUDED'
@@ -69,16 +69,19 @@ func (v view) deliveries(ctx context.Context, ids []int64) ([]expiry.Event, erro
 	events := make([]expiry.Event, 0, len(ids))
 	var e expiry.Event
 	var destination *string
-	var state string
+	var contentType, state string
 	var now, created, latest time.Time
-	_, err = pgx.ForEachRow(rows, []any{&e.Row, &e.ID, &e.HasPayload, &destination, &state, &now, &created, &latest}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&e.Row, &e.ID, &e.HasPayload, &contentType, &destination, &state, &now, &created, &latest}, func() error {
 		if len(events) == 0 || events[len(events)-1].Row != e.Row {
 			e.Age = now.Sub(created)
 			events = append(events, e)
 		}
 		if destination != nil {
+			if state == "PUBLISHED" && expiry.MarkerOf(contentType).Excludes(*destination) {
+				state = "EXCLUDED"
+			}
 			current := &events[len(events)-1]
-			current.Deliveries = append(current.Deliveries, expiry.Delivery{Destination: *destination, State: stateOf(state, ""), Age: now.Sub(latest)})
+			current.Deliveries = append(current.Deliveries, expiry.Delivery{Destination: *destination, State: stateOf(state), Age: now.Sub(latest)})
 		}
 		return nil
 	})

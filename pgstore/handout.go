@@ -54,7 +54,7 @@ func (l *lease) handOut(ctx context.Context, p store.ClaimParams, pos position, 
 			}
 			continue
 		}
-		if r.erased {
+		if r.omitted() {
 			continue
 		}
 		if r.later {

@@ -230,6 +230,7 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 		return d, err
 	}
 	d.Pending = capped(max(0, pending-inHand) + heldPending)
+	d.Pending.Estimate = d.Pending.Estimate || held > countCap
 	d.Waiting, d.Scheduled, d.Failed, d.BlockedKeys = capped(waiting), capped(scheduled), capped(failed), capped(blocked)
 	d.Publishing = capped(publishing + min(inHand, countCap+1))
 	d.Stuck = capped(stuckApart + min(stuckInHand, countCap+1))
@@ -239,6 +240,9 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	return d, err
 }
 
+// beforeSuccessors is an id below all events that a lease has left to the blocked key h.
+const beforeSuccessors = `case when h.target is null then coalesce(h.low, 9223372036854775807) - 1 else least(h.at, h.low - 1) end`
+
 // heldPending counts successors of held keys that their leases have passed, up
 // to a cap, and gives the age of the oldest.
 func (v view) heldPending(ctx context.Context, name string) (int64, *float64, error) {
@@ -246,18 +250,18 @@ func (v view) heldPending(ctx context.Context, name string) (int64, *float64, er
 	var oldest *float64
 	err := v.q.QueryRow(ctx, `
 		select count(*), extract(epoch from clock_timestamp() - min(created_at))::float8 from (
-			select h.head, p.created_at from outbox_held_keys h
+			select h.head, p.created_at from (select * from outbox_held_keys where destination = $1 limit $2) h
 			join outbox_leases l on l.destination = h.destination and ((l.lanes >> h.lane::int) & 1) = 1
 			cross join lateral (
 				select e.id, e.created_at from outbox_events e
 				where coalesce(e.event_key, e.aggregate_id) = h.event_key and e.event_key is distinct from ''
-				  and e.id > case when h.target is null then coalesce(h.low, 9223372036854775807) - 1 else least(h.at, coalesce(h.low, h.at + 1) - 1) end
+				  and e.id > `+beforeSuccessors+`
 				  and not pg_visible_in_snapshot(e.tx_id, h.base)
 				  and not (h.target is not null and e.id <= h.at and pg_visible_in_snapshot(e.tx_id, h.target))
 				  and not (`+pendingOf+`)
 				  and not exists (select from outbox_exceptions x where x.destination = h.destination and x.id = e.id)
 				order by coalesce(e.event_key, e.aggregate_id), e.id limit $2) p
-			where h.destination = $1 limit $2) x`, name, countCap+1).Scan(&n, &oldest)
+			limit $2) x`, name, countCap+1).Scan(&n, &oldest)
 	return n, oldest, err
 }
 
@@ -267,13 +271,6 @@ func capped(n int64) store.Count {
 	}
 	return store.Count{N: n}
 }
-
-const entriesSQL = `
-	select destination, id, event_id::text, event_type, aggregate_type, aggregate_id, event_key, ` + shownState + `, reason,
-		attempts, class, message, created_at, last_failed,
-		greatest(coalesce(extract(epoch from due_at - clock_timestamp())::float8, 0), 0)
-	from outbox_state s where id = any($1) and ($2 = '' or destination = $2)
-	order by id, destination`
 
 // List implements store.Inspector. FAILED, waiting and such are found through
 // the exceptions; the others by walking the table from AfterRow on, a bounded
@@ -332,7 +329,9 @@ func (v view) listIDs(ctx context.Context, p store.ListParams, after int64) ([]i
 			cross join lateral (
 				select id from outbox_exceptions
 				where destination = l.destination and state = $1 and id > $5
-				  and ($3 = '' or event_key = $3) and ($4 = '' or event_type = $4)
+				  and ($3 = '' or event_key = $3 or event_key = '' and $3 = (
+					select coalesce(e.event_key, e.aggregate_id) from outbox_events e where e.id = outbox_exceptions.id))
+				  and ($4 = '' or event_type = $4)
 				order by id limit $6) x
 			order by x.id limit $6`, []any{state, p.Destination, p.Key, p.Type, after, p.Limit}
 	} else if p.Key != "" {
@@ -396,62 +395,6 @@ func nextOf(ids []int64, limit int) string {
 		return ""
 	}
 	return itoa(ids[len(ids)-1])
-}
-
-// entries says how rows stand with each destination, without those that the
-// parameters leave out.
-func (v view) entries(ctx context.Context, ids []int64, p store.ListParams) ([]store.Entry, error) {
-	rows, err := v.q.Query(ctx, entriesSQL, ids, p.Destination)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []store.Entry{}
-	for rows.Next() {
-		var e store.Entry
-		var id int64
-		var state string
-		var failed *time.Time
-		var due float64
-		if err := rows.Scan(&e.Destination, &id, &e.EventID, &e.Type, &e.AggregateType, &e.AggregateID, &e.Key, &state,
-			&e.Reason, &e.Attempts, &e.Class, &e.Message, &e.CreatedAt, &failed, &due); err != nil {
-			return nil, err
-		}
-		e.Row, e.Unordered = itoa(id), e.Key == ""
-		if failed != nil {
-			e.LastFailure = *failed
-		}
-		e.DueIn = time.Duration(due * float64(time.Second))
-		e.State = stateOf(state, e.Reason)
-		if e.State == store.Excluded {
-			e.Reason = store.ReasonBeforeStart
-		}
-		if (p.State == store.Unchanged || p.State == e.State) && (p.Type == "" || p.Type == e.Type) {
-			out = append(out, e)
-		}
-	}
-	return out, rows.Err()
-}
-
-// stateOf turns the view's words into a state.
-func stateOf(word, reason string) store.State {
-	switch {
-	case word == "PENDING" && reason == "retry":
-		return store.Waiting
-	case word == "PENDING" && reason == "due later":
-		return store.Scheduled
-	case word == "PUBLISHING":
-		return store.InHand
-	case word == "FAILED":
-		return store.Failed
-	case word == "DISCARDED":
-		return store.Discarded
-	case word == "EXCLUDED":
-		return store.Excluded
-	case word == "PUBLISHED":
-		return store.Published
-	}
-	return store.Pending
 }
 
 // Show implements store.Inspector.

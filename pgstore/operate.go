@@ -15,28 +15,34 @@ var _ store.Operator = (*Store)(nil)
 const chosen = `(select unnest($2::bigint[]) as n order by 1) ids
 	where x.destination = $1 and x.id = ids.n and coalesce(x.state = any($3), false)`
 
-// Retry implements store.Operator.
-func (s *Store) Retry(ctx context.Context, t store.Target) (int, error) {
-	return s.act(ctx, t, `
+const (
+	redriveSQL = `
 		update outbox_exceptions x set state = 'WAITING', due_at = clock_timestamp(), starts = 0,
 			attempts = case when state = 'FAILED' then 0 else attempts end,
 			waited = case when state = 'FAILED' then 0 else waited end
-		from `+chosen)
+		from ` + chosen + ` returning x.id`
+
+	discardSQL = `
+		with gone as (
+			update outbox_exceptions x set state = 'DISCARDED', due_at = clock_timestamp()
+			from ` + chosen + `
+			returning x.id, x.event_key),
+		freed as (
+			update outbox_held_keys h set head = null, at = gone.id, freed = true from gone
+			where h.destination = $1 and h.event_key = gone.event_key and h.head = gone.id)
+		select id from gone`
+)
+
+// Retry implements store.Operator.
+func (s *Store) Retry(ctx context.Context, t store.Target) (int, error) {
+	return s.act(ctx, t, redriveSQL)
 }
 
 // Skip implements store.Operator. The key is freed by noting where its own
 // reading goes on; the lease's owner takes it up from there. due_at records the
 // time of the discard for retention.
 func (s *Store) Skip(ctx context.Context, t store.Target) (int, error) {
-	return s.act(ctx, t, `
-		with gone as (
-			update outbox_exceptions x set state = 'DISCARDED', due_at = clock_timestamp()
-			from `+chosen+`
-			returning x.id, x.event_key),
-		freed as (
-			update outbox_held_keys h set head = null, at = gone.id, freed = true from gone
-			where h.destination = $1 and h.event_key = gone.event_key and h.head = gone.id)
-		select id from gone`)
+	return s.act(ctx, t, discardSQL)
 }
 
 // actRows finds those of several rows that have failed. It locks them in one

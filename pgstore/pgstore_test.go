@@ -43,6 +43,12 @@ func TestStore(t *testing.T) {
 				return transaction{tx, outbox}
 			},
 			Kill: func(_ testing.TB, ses store.Session) { pgstore.Kill(ses) },
+			MigrateOps: func(t testing.TB) {
+				t.Helper()
+				if _, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Ops}); err != nil {
+					t.Fatal(err)
+				}
+			},
 			SetNextID: func(t testing.TB, id int64) {
 				t.Helper()
 				if _, err := db.Exec(`select setval('outbox_events_id_seq', $1, false)`, id); err != nil {

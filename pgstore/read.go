@@ -24,8 +24,12 @@ type row struct {
 	size   int  // as of outrider.Record.Size
 	large  bool // the payload was left out
 	erased bool // retention removed the payload, so the event is not delivered
+	marker *expiry.Marker
 	rec    *outrider.Record
 }
+
+// omitted reports whether a lease or a blocked key advances past the row without sending it.
+func (r *row) omitted() bool { return r.erased || r.marker.Reinserted() }
 
 // batch is rows with their records side by side, so that a claim can take them
 // over as they are: copying them cost a drain a tenth of its time.
@@ -114,6 +118,7 @@ func (r *reader) scan(rows pgx.Rows, out *row) ([][]byte, error) {
 	rec.ContentType = r.word(v[6])
 	store.DecodeHeaders(v[7], rec)
 	rec.CreatedAt = pgTime(v[8])
+	out.marker = expiry.Unmark(rec)
 	rec.Lane = int(binary.BigEndian.Uint16(v[9]))
 	out.later = v[10][0] == 1
 	if v[11] != nil {

@@ -21,7 +21,7 @@ var (
 )
 
 // retentionLock is the advisory lock that orders the removal of events and the
-// registration of a destination, which might need them.
+// changes that make them needed again: a new destination, a restore or a replay.
 const retentionLock = `hashtextextended('outrider retention of ' || 'outbox_events'::regclass::oid, 0)`
 
 const (
@@ -32,7 +32,10 @@ const (
 
 	deleteRowsSQL = `delete from outbox_events where id = any($1)`
 
-	erasePayloadsSQL = `update outbox_events set payload = null, content_type = '` + expiry.ErasedPrefix + `' || content_type where id = any($1)`
+	erasePayloadsSQL = `
+		update outbox_events set payload = null, content_type = '` + expiry.ErasedPrefix + `' || content_type || '` + expiry.AudienceSuffix + `' ||
+			(select string_agg(distinct encode(convert_to(destination, 'UTF8'), 'hex'), ',') from outbox_leases)
+		where id = any($1)`
 )
 
 // Segments implements store.Retainer. It fails on a restored database until a
@@ -122,7 +125,7 @@ func (s *Store) changeEvents(ctx context.Context, record store.TxFunc, change fu
 }
 
 // changeRows checks a segment again and runs statements on its row ids. It needs
-// no row locks: only a new destination makes a finished event unfinished.
+// no row locks: whatever makes a finished event unfinished takes retentionLock.
 func (v view) changeRows(ctx context.Context, seg store.Segment, payloads bool, statements ...string) error {
 	ids, err := expiry.Rows(seg)
 	if err != nil {
@@ -143,7 +146,7 @@ func (v view) changeRows(ctx context.Context, seg store.Segment, payloads bool, 
 			return err
 		}
 	}
-	return nil
+	return overrideTable.Delete(ctx, overrideConn(v.q), seg.Rows)
 }
 
 // Trim implements store.Trimmer. It keeps the destinations' start positions.

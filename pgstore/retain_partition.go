@@ -122,6 +122,9 @@ func (v view) removePartition(ctx context.Context, seg store.Segment) error {
 	if _, err := v.q.Exec(ctx, `delete from outbox_exceptions where `+exceptionsInRange, part.from, part.to); err != nil {
 		return err
 	}
+	if err := overrideTable.DeleteRange(ctx, overrideConn(v.q), part.firstID(), part.to-1); err != nil {
+		return err
+	}
 	remove := `truncate `
 	if oldest {
 		remove = `drop table `

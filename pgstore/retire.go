@@ -70,7 +70,7 @@ func retire(ctx context.Context, tx pgx.Tx, destination string, dry bool) error 
 			return err
 		}
 	}
-	return nil
+	return overrideTable.DeleteDestination(ctx, overrideConn(tx), destination)
 }
 
 // missing is the error of an Acquire that finds nothing free: that there is

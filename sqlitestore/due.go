@@ -396,7 +396,10 @@ func (b *dueBuilder) readEvents(ctx context.Context) error {
 		byID[w.id].event = w
 		return true, nil
 	}, eventsSQL, inline(b.p), string(doc))
-	return err
+	if err != nil {
+		return err
+	}
+	return b.applyOverrides(ctx, ids)
 }
 
 // offer puts up to n records of a queue into the claim. full: not even the
@@ -420,7 +423,8 @@ func (b *dueBuilder) offer(ctx context.Context, q *queue, n int) (full bool, err
 		}
 		r := q.event.rec
 		r.Attempts, r.Starts = x.attempts, x.starts
-		if x.page != 0 || q.k == nil || !b.l.owes(q.k) {
+		replayed := x.key != r.Key
+		if !replayed && (x.page != 0 || q.k == nil || !b.l.owes(q.k)) {
 			r.Sequence = outrider.Sequence{Page: x.page, Pos: x.id}
 		}
 		r.Waited = time.Duration(x.waited) * time.Microsecond
@@ -512,7 +516,7 @@ func (b *dueBuilder) successors(ctx context.Context, q *queue, dr *drain, n int)
 			break
 		}
 		dr.to = r.id
-		if r.erased {
+		if r.omitted() {
 			dr.erased = true
 			continue
 		}

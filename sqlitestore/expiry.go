@@ -36,7 +36,7 @@ func (v *view) candidates(ctx context.Context, step expiry.Step) ([]int64, error
 // deliveriesSQL reads the exception and the blocked key of events in destination
 // ?2. The due_at of a discarded event is the time of the discard.
 const deliveriesSQL = `
-	select e.id, coalesce(e.event_key, e.aggregate_id), coalesce(x.state, ''), h.at is not null,
+	select e.id, coalesce(e.event_key, e.aggregate_id), e.content_type, coalesce(x.state, ''), h.at is not null,
 		max(e.created_at, coalesce(e.available_at, 0), coalesce(x.due_at, 0), coalesce(x.last_failed, 0),
 			(select coalesce(max(s.settled_at), 0) from outbox_journal s
 			 where s.entry between -9223372036854775807 and -1 and s.destination = ?2 and e.id <= s.to_id))
@@ -53,16 +53,16 @@ func (v *view) deliveries(ctx context.Context, ids []int64) ([]expiry.Event, err
 		dest := v.dests[name]
 		err := v.s.query(ctx, func(r *sql.Rows) (bool, error) {
 			var id, latest int64
-			var key, exception string
+			var key, contentType, exception string
 			var blocked bool
-			err := r.Scan(&id, &key, &exception, &blocked, &latest)
+			err := r.Scan(&id, &key, &contentType, &exception, &blocked, &latest)
 			d := expiry.Delivery{Destination: name, State: store.Published, Age: expiry.Since(latest, v.now)}
 			switch {
 			case blocked, id > dest.lease(laneOf(id, key)).base, exception != "" && exception != "DISCARDED":
 				d.State = store.Pending
 			case exception == "DISCARDED":
 				d.State = store.Discarded
-			case id <= dest.start:
+			case dest.start.excludes(id), expiry.MarkerOf(contentType).Excludes(name):
 				d.State = store.Excluded
 			}
 			byRow[id] = append(byRow[id], d)

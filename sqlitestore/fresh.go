@@ -289,7 +289,7 @@ func (l *lease) unwanted(p store.ClaimParams, w *row, share map[string]int) bool
 	l.mu.Lock()
 	held := l.holds(key, w.id)
 	l.mu.Unlock()
-	if held || p.KeyShare == 0 || w.later || w.erased {
+	if held || p.KeyShare == 0 || w.later || w.omitted() {
 		return held
 	}
 	share[key]++
@@ -405,7 +405,7 @@ func (l *lease) choose(p store.ClaimParams, f *fresh, found *found) {
 			}
 			continue
 		}
-		if r.erased {
+		if r.omitted() {
 			f.erased = true
 			continue
 		}

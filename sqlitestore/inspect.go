@@ -44,7 +44,7 @@ type view struct {
 
 type viewDest struct {
 	name   string
-	start  int64         // the last excluded id
+	start  startPosition
 	unheld store.LaneSet // in hand there is stuck
 	leases []store.LeaseStatus
 	lanes  [outrider.Lanes]*viewLease
@@ -64,9 +64,9 @@ func (s *Stream) look(ctx context.Context, destination string) (*view, error) {
 	}
 	err = s.query(ctx, func(r *sql.Rows) (bool, error) {
 		var name, owner, doc string
-		var id, lanes, lock, epoch, expires, start int64
+		var id, lanes, lock, epoch, expires int64
 		l := &viewLease{}
-		if err := r.Scan(&name, &id, &lanes, &owner, &lock, &epoch, &expires, &l.base, &doc, &start); err != nil {
+		if err := r.Scan(&name, &id, &lanes, &owner, &lock, &epoch, &expires, &l.base, &doc); err != nil {
 			return false, err
 		}
 		if err := json.Unmarshal([]byte(doc), &l.hand); err != nil {
@@ -74,7 +74,7 @@ func (s *Stream) look(ctx context.Context, destination string) (*view, error) {
 		}
 		d := v.dests[name]
 		if d == nil {
-			d = &viewDest{name: name, start: start}
+			d = &viewDest{name: name}
 			v.dests[name] = d
 			v.names = append(v.names, name)
 		}
@@ -86,12 +86,15 @@ func (s *Stream) look(ctx context.Context, destination string) (*view, error) {
 			}
 		}
 		return true, nil
-	}, `select destination, lease, lanes, coalesce(owner, ''), coalesce(owner_lock, 0), epoch, coalesce(expires_at, 0), base, open, `+startOfLease+`
+	}, `select destination, lease, lanes, coalesce(owner, ''), coalesce(owner_lock, 0), epoch, coalesce(expires_at, 0), base, open
 		from outbox_leases where ?1 = '' or destination = ?1 order by destination, lease`, destination)
+	if err != nil {
+		return nil, err
+	}
 	for _, d := range v.dests {
 		d.unheld = store.Unheld(d.leases)
 	}
-	return v, err
+	return v, v.readStarts(ctx)
 }
 
 // lease is that of a lane.
@@ -173,7 +176,7 @@ func (v *view) entry(d *viewDest, r *row, st standing) store.Entry {
 	e := store.Entry{
 		Destination: d.name, Row: rec.Row, EventID: rec.ID, Type: rec.Type,
 		AggregateType: rec.AggregateType, AggregateID: rec.AggregateID,
-		Key: rec.Key, Unordered: rec.Unordered, CreatedAt: rec.CreatedAt,
+		Key: rec.Key, Unordered: rec.Unordered, CreatedAt: r.created,
 	}
 	if x := st.exception; x != nil {
 		v.exceptional(&e, r, x, st.held)
@@ -211,7 +214,12 @@ func (v *view) exceptional(e *store.Entry, r *row, x *viewException, h *viewHeld
 // place is the state of a row that is no exception: by where its lease stands,
 // and its key if that is held back.
 func (v *view) place(d *viewDest, r *row, h *viewHeld) (store.State, string) {
-	if r.id <= d.start {
+	state, reason := d.stateByPosition(r, h)
+	return r.marker.State(d.name, state, reason)
+}
+
+func (d *viewDest) stateByPosition(r *row, h *viewHeld) (store.State, string) {
+	if d.start.excludes(r.id) {
 		return store.Excluded, store.ReasonBeforeStart
 	}
 	l := d.lease(r.rec.Lane)
@@ -251,6 +259,9 @@ func (v *view) entries(ctx context.Context, rows []row) ([][]store.Entry, error)
 		for i := range rows {
 			if rows[i].gone && st[i].exception == nil {
 				continue // nobody knows
+			}
+			if rows[i].marker.Hides(name) {
+				continue
 			}
 			out[i] = append(out[i], v.entry(v.dests[name], &rows[i], st[i]))
 		}

@@ -19,32 +19,36 @@ type aim struct {
 
 // Retry implements store.Operator.
 func (s *Stream) Retry(ctx context.Context, target store.Target) (int, error) {
-	return s.act(ctx, "retry", target, func(t *tx, a aim) error {
-		if a.state == "WAITING" {
-			_, err := t.exec(`update outbox_exceptions set due_at = ? where destination = ? and id = ?`, t.now, a.destination, a.id)
-			return err
-		}
-		// One whose key has gone on comes at the place where it is sent now.
-		_, err := t.exec(`
+	return s.act(ctx, "retry", target, redrive)
+}
+
+func redrive(t *tx, a aim) error {
+	if a.state == "WAITING" {
+		_, err := t.exec(`update outbox_exceptions set due_at = ? where destination = ? and id = ?`, t.now, a.destination, a.id)
+		return err
+	}
+	// One whose key has gone on comes at the place where it is sent now.
+	_, err := t.exec(`
 			update outbox_exceptions set state = 'WAITING', due_at = ?, attempts = 0, starts = 0, together = 0, waited = 0,
 				page = case when ? then page else 0 end
 			where destination = ? and id = ?`, t.now, a.head, a.destination, a.id)
-		return err
-	})
+	return err
 }
 
 // Skip implements store.Operator. Whoever holds the lease takes note that the
 // key is free. due_at records the time of the discard for retention.
 func (s *Stream) Skip(ctx context.Context, target store.Target) (int, error) {
-	return s.act(ctx, "skip", target, func(t *tx, a aim) error {
-		_, err := t.exec(`update outbox_exceptions set state = 'DISCARDED', due_at = ? where destination = ? and id = ?`, t.now, a.destination, a.id)
-		if err != nil || !a.head {
-			return err
-		}
-		_, err = t.exec(`update outbox_held_keys set head = null, at = max(at, ?1), freed = ?1 where destination = ?2 and event_key = ?3`,
-			a.id, a.destination, a.key)
+	return s.act(ctx, "skip", target, discard)
+}
+
+func discard(t *tx, a aim) error {
+	_, err := t.exec(`update outbox_exceptions set state = 'DISCARDED', due_at = ? where destination = ? and id = ?`, t.now, a.destination, a.id)
+	if err != nil || !a.head {
 		return err
-	})
+	}
+	_, err = t.exec(`update outbox_held_keys set head = null, at = max(at, ?1), freed = ?1 where destination = ?2 and event_key = ?3`,
+		a.id, a.destination, a.key)
+	return err
 }
 
 // act does something to each exception meant that has failed or waits.
@@ -54,29 +58,33 @@ func (s *Stream) act(ctx context.Context, what string, target store.Target, f fu
 	}
 	n := 0
 	err := s.write(ctx, s.writer, func(t *tx) error {
-		n = 0
 		aims, err := aims(t, target)
 		if err != nil {
 			return err
 		}
-		for _, a := range aims {
-			var head int64
-			err := t.row([]any{&head}, `select coalesce(head, 0) from outbox_held_keys where destination = ? and event_key = ?`, a.destination, a.key)
-			if err != nil && !errors.Is(err, sql.ErrNoRows) {
-				return err
-			}
-			a.head = a.key != "" && head == a.id
-			if err := f(t, a); err != nil {
-				return err
-			}
-			n++
-		}
-		return nil
+		n = len(aims)
+		return changeEach(t, aims, f)
 	})
 	if err != nil {
 		return 0, fmt.Errorf("sqlitestore: %s: %w", what, err)
 	}
 	return n, nil
+}
+
+// changeEach calls change for each aim, after checking whether it blocks its key.
+func changeEach(t *tx, aims []aim, change func(*tx, aim) error) error {
+	for _, a := range aims {
+		var head int64
+		err := t.row([]any{&head}, `select coalesce(head, 0) from outbox_held_keys where destination = ? and event_key = ?`, a.destination, a.key)
+		if err != nil && !errors.Is(err, sql.ErrNoRows) {
+			return err
+		}
+		a.head = a.key != "" && head == a.id
+		if err := change(t, a); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // aims finds the exceptions that a target means: of an id those that have
@@ -101,6 +109,10 @@ func aims(t *tx, target store.Target) ([]aim, error) {
 			where x.state = 'FAILED'`
 		args[0] = numbers(target.RowIDs())
 	}
+	return readAims(t, query, args...)
+}
+
+func readAims(t *tx, query string, args ...any) ([]aim, error) {
 	var out []aim
 	err := t.rows(func(r *sql.Rows) error {
 		var a aim

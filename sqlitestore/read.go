@@ -23,7 +23,13 @@ type row struct {
 	skip   bool // it was read without being wanted: its key is held back
 	gone   bool // it was deleted, and this is what exceptions tell of it
 	rec    outrider.Record
+
+	marker  *expiry.Marker
+	created time.Time // of the row; a reinserted record has its original time
 }
+
+// omitted reports whether a lease or a blocked key advances past the row without sending it.
+func (r *row) omitted() bool { return r.erased || r.marker.Reinserted() }
 
 // columns are what a record is made of; see scan. A payload beyond ?1 bytes is
 // left out and fetched by itself, so that a page's memory has a bound that does
@@ -69,6 +75,8 @@ func (s *scanner) fill(out *row) {
 	rec.Lane = laneOf(out.id, rec.Key)
 	store.DecodeHeaders(s.headers, rec)
 	rec.CreatedAt = time.UnixMicro(s.created).UTC()
+	out.created = rec.CreatedAt
+	out.marker = expiry.Unmark(rec)
 	if s.available.Valid {
 		rec.AvailableAt = time.UnixMicro(s.available.Int64).UTC()
 		out.later = s.available.Int64 > s.now

@@ -87,7 +87,8 @@ func (s *Stream) Drop(ctx context.Context, seg store.Segment, record store.TxFun
 // ErasePayloads implements store.Retainer.
 func (s *Stream) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	return retentionError("erase payloads", s.changeRows(ctx, seg, true, record, `
-		update outbox_events set payload = null, content_type = '`+expiry.ErasedPrefix+`' || content_type
+		update outbox_events set payload = null, content_type = '`+expiry.ErasedPrefix+`' || content_type || '`+expiry.AudienceSuffix+`' ||
+			(select group_concat(lower(hex(destination))) from (select distinct destination from outbox_leases))
 		where id in (select value from json_each(?))`))
 }
 
@@ -110,8 +111,8 @@ func (s *Stream) changeRows(ctx context.Context, seg store.Segment, payloads boo
 				return err
 			}
 		}
-		if record == nil {
-			return nil
+		if err := overrideTable.Delete(context.WithoutCancel(ctx), t.overrideConn(), seg.Rows); err != nil || record == nil {
+			return err
 		}
 		return record(context.WithoutCancel(ctx), t.w.conn)
 	})

@@ -66,7 +66,7 @@ func retire(t *tx, destination string, dry bool) error {
 			return err
 		}
 	}
-	return nil
+	return overrideTable.DeleteDestination(t.ctx, t.overrideConn(), destination)
 }
 
 // missing is the error of an Acquire that finds nothing free: that there is

@@ -25,7 +25,13 @@ func TestStream(t *testing.T) {
 				Begin:      db.begin,
 				Kill:       func(_ testing.TB, s store.Session) { sqlitestore.Kill(s) },
 				LoseAnswer: func(_ testing.TB, s store.Session) { sqlitestore.LoseAnswer(s) },
-				SetNextID:  db.setNextID,
+				MigrateOps: func(t testing.TB) {
+					t.Helper()
+					if _, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: outrider.SQLite, Set: migrate.Ops}); err != nil {
+						t.Fatal(err)
+					}
+				},
+				SetNextID: db.setNextID,
 			}
 		},
 	})

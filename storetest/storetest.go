@@ -63,6 +63,10 @@ type Outbox struct {
 	// LoseAnswer lets the next Commit or Acquire of a session take effect and
 	// return an error. nil: tests of lost answers are left out.
 	LoseAnswer func(t testing.TB, s store.Session)
+
+	// MigrateOps applies the migration set migrate.Ops. nil: tests of overrides
+	// are skipped.
+	MigrateOps func(t testing.TB)
 }
 
 // Tx is an application's transaction.
@@ -102,6 +106,8 @@ func Run(t *testing.T, h Harness) {
 		{"Retire", retireTests},
 		{"Rebase", rebaseTests},
 		{"Retain", retainTests},
+		{"Scan", scanTests},
+		{"Apply", applyTests},
 		{"Concurrent", concurrentTests},
 	} {
 		t.Run(group.name, func(t *testing.T) {

@@ -1,0 +1,130 @@
+package pgstore
+
+import (
+	"context"
+	"database/sql"
+	"math"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outrider-dev/outrider/internal/expiry"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// entriesSQL computes the states of the rows $1 for destination $2, or for all. It
+// follows the view outbox_state, but is independent of the schema version and of
+// statistics. The content type is null if the event's row was deleted.
+const entriesSQL = `
+	with l as materialized (select * from outbox_leases where $2 = '' or destination = $2), ` + starts + `
+	select d.destination, ids.n, coalesce(e.event_id, x.event_id)::text, coalesce(e.event_type, x.event_type),
+		coalesce(e.aggregate_type, ''), coalesce(e.aggregate_id, ''), coalesce(e.event_key, e.aggregate_id, x.event_key),
+		coalesce(x.attempts, 0), coalesce(x.class, ''), coalesce(x.message, ''), coalesce(e.created_at, x.created_at), x.last_failed,
+		greatest(extract(epoch from coalesce(x.due_at, e.available_at) - clock_timestamp())::float8, 0),
+		e.content_type, coalesce(x.state, ''), h.head, coalesce(` + pendingOf + `, false),
+		exists (select from json_array_elements(l.open->'open') p
+			where e.id > (p->>'from')::bigint and e.id <= (p->>'to')::bigint and pg_visible_in_snapshot(e.tx_id, (p->>'snap')::pg_snapshot)),
+		exists (select from j where j.destination = d.destination and ` + beforeStart + `)
+	from unnest($1::bigint[]) as ids(n)
+	left join lateral (select * from outbox_events where id = ids.n limit 1) e on true
+	cross join (select distinct destination from l) d
+	left join l on l.destination = d.destination and ` + openLease + `
+	left join lateral (select * from outbox_exceptions where destination = d.destination and id = ids.n limit 1) x on true
+	left join lateral (select coalesce(head, 0) as head from outbox_held_keys h where h.destination = d.destination and ` + blockedBy + ` limit 1) h on true
+	where e.id is not null or x.id is not null
+	order by ids.n, d.destination`
+
+// entryRow is a row of entriesSQL.
+type entryRow struct {
+	store.Entry
+	id                           int64
+	contentType                  *string
+	stored                       string // the state of its delivery state row, if any
+	head                         *int64 // not nil if the event waits in a blocked key; 0 if that is catching up
+	unread, claimed, beforeStart bool
+}
+
+func (r *entryRow) state() (store.State, string) {
+	switch {
+	case r.stored == "WAITING":
+		return store.Waiting, "retry"
+	case r.stored == "SCHEDULED":
+		return store.Scheduled, "due later"
+	case r.stored == "PUBLISHED", r.stored == "" && r.head == nil && !r.unread:
+		if r.beforeStart {
+			return store.Excluded, store.ReasonBeforeStart
+		}
+		return store.Published, ""
+	case r.stored != "":
+		return stateOf(r.stored), ""
+	case r.head != nil && *r.head == 0:
+		return store.Pending, "held behind earlier ones of its key"
+	case r.head != nil:
+		return store.Pending, "held behind " + itoa(*r.head)
+	case r.claimed:
+		return store.InHand, ""
+	case r.DueIn > 0:
+		return store.Scheduled, "due later"
+	}
+	return store.Pending, "new"
+}
+
+// eachEntry calls yield in the order of row ids and destinations.
+func (v view) eachEntry(ctx context.Context, ids []int64, destination string, yield func(entryRow)) error {
+	rows, err := v.q.Query(ctx, entriesSQL, ids, destination)
+	if err != nil {
+		return err
+	}
+	var r entryRow
+	var failed sql.NullTime
+	var due float64
+	_, err = pgx.ForEachRow(rows, []any{
+		&r.Destination, &r.id, &r.EventID, &r.Type, &r.AggregateType, &r.AggregateID, &r.Key, &r.Attempts, &r.Class, &r.Message,
+		&r.CreatedAt, &failed, &due, &r.contentType, &r.stored, &r.head, &r.unread, &r.claimed, &r.beforeStart,
+	}, func() error {
+		r.Row, r.Unordered, r.LastFailure = itoa(r.id), r.Key == "", failed.Time
+		r.DueIn = time.Duration(min(due, maxDueSeconds) * float64(time.Second))
+		r.State, r.Reason = r.state()
+		if r.contentType != nil && (r.stored == "" || r.stored == "PUBLISHED") {
+			marker := expiry.MarkerOf(*r.contentType)
+			if marker.Hides(r.Destination) {
+				return nil
+			}
+			r.State, r.Reason = marker.State(r.Destination, r.State, r.Reason)
+		}
+		yield(r)
+		return nil
+	})
+	return err
+}
+
+// maxDueSeconds is the longest delay that a time.Duration holds.
+const maxDueSeconds = float64(math.MaxInt64 / time.Second)
+
+// entries returns the entries of some rows that match p.
+func (v view) entries(ctx context.Context, ids []int64, p store.ListParams) ([]store.Entry, error) {
+	out := []store.Entry{}
+	err := v.eachEntry(ctx, ids, p.Destination, func(r entryRow) {
+		if (p.State == store.Unchanged || p.State == r.State) && (p.Type == "" || p.Type == r.Type) {
+			out = append(out, r.Entry)
+		}
+	})
+	return out, err
+}
+
+// stateOf parses the name of a state.
+func stateOf(name string) store.State {
+	switch name {
+	case "PUBLISHING":
+		return store.InHand
+	case "FAILED":
+		return store.Failed
+	case "DISCARDED":
+		return store.Discarded
+	case "EXCLUDED":
+		return store.Excluded
+	case "PUBLISHED":
+		return store.Published
+	}
+	return store.Pending
+}

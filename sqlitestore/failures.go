@@ -1,0 +1,39 @@
+package sqlitestore
+
+import (
+	"context"
+	"database/sql"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/streamscan"
+	"github.com/outrider-dev/outrider/store"
+)
+
+var _ store.FailureCounter = (*Stream)(nil)
+
+const failuresSQL = `
+	select event_type, class, message, id, coalesce(last_failed, created_at)
+	from outbox_exceptions where destination = ? and state = 'FAILED'`
+
+// CountFailures implements store.FailureCounter. The counts are exact.
+func (s *Stream) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
+	groups := streamscan.Failures{}
+	err := s.diagnose(ctx, "count failures", destination, func(ctx context.Context, source scanSource) error {
+		for _, name := range source.names {
+			c := store.FailureCount{Destination: name, Count: store.Count{N: 1}}
+			var failed int64
+			err := s.query(ctx, func(r *sql.Rows) (bool, error) {
+				err := r.Scan(&c.Type, &c.Class, &c.Message, &c.Row, &failed)
+				c.First = time.UnixMicro(failed).UTC()
+				c.Last = c.First
+				groups.Add(c)
+				return true, err
+			}, failuresSQL, name)
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return groups.Largest(limit), err
+}
