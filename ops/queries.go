@@ -52,8 +52,7 @@ func (q *Queries) checkDestination(ctx context.Context, name string) error {
 func parseFilter(text string) (filter.Filter, error) {
 	f, err := filter.Parse(text)
 	if err != nil {
-		return f, outrider.WithHint(errorf(ErrInvalid, "%w", err),
-			`example: state:failed type:Order* error:"timed out" since:2h; see docs/reference/filters.md`)
+		return f, outrider.WithHint(errorf(ErrInvalid, "%w", err), filter.Hint)
 	}
 	return f, nil
 }

@@ -16,6 +16,9 @@ const (
 	MaxValues = 1000 // per term
 )
 
+// Hint is the advice to show with a SyntaxError.
+const Hint = `example: state:failed type:Order* error:"timed out" since:2h; see docs/reference/filters.md`
+
 var fields = []string{
 	"state", "type", "key", "aggregate", "aggregate_type", "aggregate_id", "destination",
 	"class", "error", "cause", "id", "row", "since", "until", "created", "failed",

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/outrider-dev/outrider/ops"
+)
+
+type failuresCmd struct {
+	selection
+	Where string   `placeholder:"FILTER" help:"Only events that match this filter, such as 'type:Order* since:2h'."`
+	By    []string `default:"cause" placeholder:"FIELD" help:"Group by one or more of: cause (the default), class, type, aggregate, aggregate_type, destination."`
+	Limit int      `default:"20" help:"Groups to print, 1 to 1000."`
+}
+
+func (*failuresCmd) Help() string {
+	return "A cause is an error class and a message in which numbers and IDs are replaced by #. " +
+		"Each group has a filter that selects it in list, redrive and discard."
+}
+
+func (c *failuresCmd) Run(a *app) error {
+	if err := checkPageLimit(c.Limit); err != nil {
+		return err
+	}
+	if _, err := parseWhere(c.Where); err != nil {
+		return err
+	}
+	r, err := runQuery(a, &c.selection, queries.Failures, ops.FailuresRequest{Where: c.Where, By: strings.Join(c.By, ","), Limit: c.Limit})
+	if err != nil {
+		return err
+	}
+	return a.print(r, func(w io.Writer) { c.write(w, r) }, c.next(r))
+}
+
+func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {
+	if len(r.Groups) == 0 {
+		fmt.Fprintf(w, "no FAILED %ss found\n", c.noun())
+	} else {
+		writeFailureGroups(w, r)
+		fmt.Fprintln(w)
+	}
+	for i, g := range r.Groups {
+		table(w,
+			[]string{strconv.Itoa(i + 1), "example", line("row "+g.Row+": "+g.Message, 300)},
+			[]string{"", "advice", g.Advice.Text},
+			[]string{"", "select", "--where " + quote(g.Where)})
+	}
+	if r.Omitted > 0 {
+		fmt.Fprintf(w, "%s FAILED in total; %s omitted by --limit\n", count(r.Total), plural(r.Omitted, "group", "groups"))
+	}
+	if r.Total.Estimate {
+		fmt.Fprintln(w, "search limit reached; counts are lower bounds. Narrow the search with an id or created range.")
+	}
+}
+
+func writeFailureGroups(w io.Writer, r ops.FailureReport) {
+	rows := [][]string{{"#", "FAILED", "FIRST SEEN", "LAST SEEN", "TREND", "CATEGORY", strings.ToUpper(strings.Join(r.By, ": "))}}
+	for i, g := range r.Groups {
+		rows = append(rows, []string{
+			strconv.Itoa(i + 1), count(g.Count), stamp(g.FirstSeen), stamp(g.LastSeen), g.Trend, g.Advice.Category, line(g.Label, 100),
+		})
+	}
+	table(w, rows...)
+}
+
+func (c *failuresCmd) next(r ops.FailureReport) string {
+	if len(r.Groups) == 0 {
+		return "outrider status" + c.flags()
+	}
+	largest := r.Groups[0]
+	switch largest.Advice.Category {
+	case "mixed":
+		return "outrider failures" + option("where", largest.Where) + c.flags()
+	case "data":
+		return c.rowCommand("show", largest.Row)
+	}
+	return c.redriveCommand(largest.Where)
+}

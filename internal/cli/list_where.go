@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// search is list with --where or --reverse. Its output has the same format.
+func (c *listCmd) search(a *app) error {
+	f, err := parseWhere(c.Where)
+	if err != nil {
+		return err
+	}
+	c.Where = f.String()
+	found, err := runQuery(a, &c.selection, queries.Events, c.request())
+	if err != nil {
+		return err
+	}
+	page, view := store.Page{Next: found.Next}, listView{Entries: []entryView{}, After: found.Next}
+	for _, e := range found.Events {
+		page.Entries, view.Entries = append(page.Entries, e.Entry()), append(view.Entries, viewEntry(e.Entry()))
+	}
+	switch {
+	case found.Partial:
+		view.Note = fmt.Sprintf("search limit reached; the remaining rows may contain matching %ss", c.noun())
+	case len(found.Events) == 0:
+		view.Note = "no matching " + c.noun() + "s"
+	}
+	return a.print(view, func(w io.Writer) { c.write(w, page, view.Note) }, c.next(page))
+}
+
+// request adds the other flags to the filter.
+func (c *listCmd) request() ops.EventsRequest {
+	r := ops.EventsRequest{Where: c.Where, Cursor: c.After, Descending: c.Reverse, Limit: c.Limit}
+	add := func(field, value string) {
+		if value != "" {
+			r.Where += " " + ops.FilterTerm(field, value)
+		}
+	}
+	add("type", c.Type)
+	add("key", c.Key)
+	add("destination", c.Destination)
+	if c.State != "any" {
+		add("state", c.State)
+	}
+	if row, err := strconv.ParseInt(c.After, 10, 64); err == nil { // a row ID instead of a cursor
+		bound := fmt.Sprintf("%d..", row)
+		if c.Reverse {
+			bound = fmt.Sprintf("..%d", row)
+		}
+		r.Where, r.Cursor = fmt.Sprintf("%s row:%s !row:%d", r.Where, bound, row), ""
+	}
+	return r
+}

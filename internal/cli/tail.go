@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/follow"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+type tailCmd struct {
+	selection
+	refreshing
+	Where  string        `placeholder:"FILTER" help:"Only events that match this filter."`
+	Lines  int           `short:"n" default:"10" help:"Existing events to print first, 0 to 1000."`
+	Window time.Duration `default:"10m" help:"How long to wait for a transaction that commits late."`
+}
+
+func (*tailCmd) Help() string {
+	return "Each event is printed once per destination, in the state in which it was first seen. " +
+		"With -o json, each line is one object. Messages about rows that can be missed go to standard error."
+}
+
+func (c *tailCmd) Run(a *app) error {
+	if c.Lines < 0 || c.Lines > store.MaxRows {
+		return usagef("--lines must be between 0 and %d, got %d", store.MaxRows, c.Lines)
+	}
+	if c.Window < 2*c.Interval {
+		return usagef("--window must be at least twice --interval, got %s", c.Window)
+	}
+	where, err := parseWhere(c.Where)
+	if err != nil {
+		return err
+	}
+	next := "outrider status" + c.flags()
+	err = withService(a, &c.selection, canInspect, func(q queries) error {
+		return c.repeat(a, follow.New(follow.Config{
+			Source: q, Where: where, Last: c.Lines, Window: c.Window,
+			Notify: func(text string) { a.say("note: %s", text) },
+			Emit: func(e ops.Event) error {
+				next = c.rowCommand("explain", e.Row)
+				return outputError(printTailEvent(a, e))
+			},
+		}).Poll)
+	})
+	if err == nil {
+		a.say("next: %s", next)
+	}
+	return err
+}
+
+func printTailEvent(a *app, e ops.Event) error {
+	if a.json {
+		return json.NewEncoder(a.out).Encode(e)
+	}
+	text := fmt.Sprintf("%s  %s  %-10s  %s  %s  %s  %s", stamp(e.CreatedAt), line(e.Row, 80), e.State,
+		line(cmp.Or(e.Destination, "-"), 80), line(e.Type, 40), keyText(e.Key, e.Unordered), line(why(e.Entry()), 200))
+	_, err := fmt.Fprintln(a.out, strings.TrimSpace(text))
+	return err
+}

@@ -1,0 +1,142 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// topFailureInterval limits how often top groups failures, which reads all of them.
+const topFailureInterval = 10 * time.Second
+
+type topCmd struct {
+	selection
+	refreshing
+}
+
+func (*topCmd) Help() string {
+	return "On a terminal, the screen is redrawn until you press Ctrl-C. " +
+		"Otherwise each update is appended; with -o json, as one object per line."
+}
+
+// topFrame is one update of top.
+type topFrame struct {
+	At       time.Time         `json:"at"`
+	Status   ops.SourceStatus  `json:"status"`
+	Failures ops.FailureReport `json:"failures"`
+	// Growth is the change of each backlog since the last update, where both counts are exact.
+	Growth map[string]float64 `json:"backlog_change_per_second,omitempty"`
+	Next   string             `json:"next"`
+
+	failuresAt time.Time
+}
+
+func (c *topCmd) Run(a *app) error {
+	return withService(a, &c.selection, canInspect, func(q queries) error {
+		var frame topFrame
+		return c.repeat(a, func(ctx context.Context) error {
+			if err := frame.update(ctx, q); err != nil {
+				return err
+			}
+			frame.Next = "outrider status" + c.flags()
+			if frame.Failures.Total.N > 0 {
+				frame.Next = "outrider failures" + c.flags()
+			}
+			return outputError(c.draw(a, &frame))
+		})
+	})
+}
+
+func (f *topFrame) update(ctx context.Context, q queries) error {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	status, err := q.Status(ctx, ops.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	f.Growth = backlogGrowth(f.Status, status, now.Sub(f.At))
+	f.At, f.Status = now.UTC(), status
+	if now.Sub(f.failuresAt) < topFailureInterval {
+		return nil
+	}
+	if f.Failures, err = q.Failures(ctx, ops.FailuresRequest{Limit: 5}); err == nil {
+		f.failuresAt = time.Now()
+	}
+	return err
+}
+
+func backlogGrowth(before, after ops.SourceStatus, elapsed time.Duration) map[string]float64 {
+	growth, earlier := map[string]float64{}, exactBacklogs(before)
+	for name, n := range exactBacklogs(after) {
+		if was, ok := earlier[name]; ok && elapsed > 0 {
+			growth[name] = float64(n-was) / elapsed.Seconds()
+		}
+	}
+	return growth
+}
+
+func exactBacklogs(s ops.SourceStatus) map[string]int64 {
+	backlogs := map[string]int64{}
+	for _, d := range s.Destinations {
+		if !d.Pending.Estimate && !d.Publishing.Estimate && !d.Waiting.Estimate {
+			backlogs[d.Name] = d.Pending.N + d.Publishing.N + d.Waiting.N
+		}
+	}
+	return backlogs
+}
+
+func (f *topFrame) text() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s  source %s, table %s\n", stamp(f.At), f.Status.Source, f.Status.Table)
+	writeStatus(&b, f.Status.StoreStatus())
+	for _, d := range f.Status.Destinations {
+		if rate := f.Growth[d.Name]; rate != 0 {
+			fmt.Fprintf(&b, "%s: backlog %+.1f/s\n", d.Name, rate)
+		}
+	}
+	if len(f.Failures.Groups) > 0 {
+		fmt.Fprintln(&b)
+		writeFailureGroups(&b, f.Failures)
+	}
+	fmt.Fprintf(&b, "next: %s\n", f.Next)
+	return printable(b.String())
+}
+
+func (c *topCmd) draw(a *app, f *topFrame) error {
+	if a.json {
+		return json.NewEncoder(a.out).Encode(f)
+	}
+	text := f.text()
+	if !c.Once {
+		text = screenUpdate(a.out, text)
+	}
+	_, err := io.WriteString(a.out, text)
+	return err
+}
+
+// screenUpdate makes text replace the content of a terminal, or follow earlier output.
+func screenUpdate(out io.Writer, text string) string {
+	file, ok := out.(*os.File)
+	if !ok || os.Getenv("TERM") == "dumb" {
+		return text + "\n"
+	}
+	_, height, err := term.GetSize(int(file.Fd()))
+	if err != nil {
+		return text + "\n"
+	}
+	lines := strings.SplitAfter(text, "\n")
+	if height > 1 {
+		lines = lines[:min(len(lines), height-1)]
+	}
+	const clearScreen = "\x1b[H\x1b[J"
+	return clearScreen + strings.Join(lines, "")
+}
