@@ -44,6 +44,12 @@ type commands struct {
 	List   listCmd   `cmd:"" group:"look" help:"List events, filtered by state, type, key or destination."`
 	Show   showCmd   `cmd:"" group:"look" help:"Show an event's payload, delivery state and last error."`
 
+	Failures failuresCmd `cmd:"" group:"look" help:"Group FAILED events by cause, with advice."`
+	Explain  explainCmd  `cmd:"" group:"look" help:"Explain why an event waits, and whether resending it is safe."`
+	Trace    traceCmd    `cmd:"" group:"look" help:"Show an event's attempts, receipts and redrives."`
+	Top      topCmd      `cmd:"" group:"look" help:"Watch backlogs, relays and failures."`
+	Tail     tailCmd     `cmd:"" group:"look" help:"Print events as they are committed."`
+
 	Retry  retryCmd  `cmd:"" group:"act" help:"Retry a FAILED or waiting event now."`
 	Skip   skipCmd   `cmd:"" group:"act" help:"Discard a FAILED or waiting event and unblock its key."`
 	Retire retireCmd `cmd:"" group:"act" help:"Delete the delivery state of an unused destination."`

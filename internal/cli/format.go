@@ -14,7 +14,7 @@ import (
 func table(w io.Writer, rows ...[]string) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, r := range rows {
-		fmt.Fprintln(t, strings.Join(r, "\t"))
+		fmt.Fprintln(t, printable(strings.Join(r, "\t")))
 	}
 	_ = t.Flush() // into memory: see app.print
 }

@@ -21,7 +21,9 @@ type listCmd struct {
 	Type        string `placeholder:"TYPE" help:"Only events of this type."`
 	Key         string `placeholder:"KEY" help:"Only events with this key."`
 	Destination string `placeholder:"NAME" help:"Only this destination."`
-	After       string `placeholder:"ROW" help:"Start after this row ID, to get the next page."`
+	Where       string `placeholder:"FILTER" help:"Only events that match this filter, such as 'type:Order* since:2h id:100..200'."`
+	Reverse     bool   `help:"List the highest row ID first."`
+	After       string `placeholder:"ROW" help:"Start after this row ID or cursor, to get the next page."`
 	Limit       int    `default:"50" help:"Events per page, 1 to 1000."`
 }
 
@@ -38,8 +40,11 @@ func (*listCmd) Help() string {
 }
 
 func (c *listCmd) Run(a *app) error {
-	if c.Limit < 1 || c.Limit > 1000 {
-		return usagef("--limit must be between 1 and 1000, got %d", c.Limit)
+	if err := checkPageLimit(c.Limit); err != nil {
+		return err
+	}
+	if strings.TrimSpace(c.Where) != "" || c.Reverse {
+		return c.search(a)
 	}
 	return with(a, &c.selection, canInspect, func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
@@ -166,6 +171,10 @@ func (c *listCmd) same() string {
 	add("type", c.Type)
 	add("key", c.Key)
 	add("destination", c.Destination)
+	add("where", c.Where)
+	if c.Reverse {
+		b.WriteString(" --reverse")
+	}
 	if c.Limit != 50 {
 		add("limit", strconv.Itoa(c.Limit))
 	}
@@ -181,10 +190,10 @@ func (c *listCmd) next(page store.Page) string {
 	}
 	for _, e := range page.Entries {
 		if e.State == store.Failed {
-			return "outrider show " + quote(e.Row) + c.flags()
+			return c.rowCommand("show", e.Row)
 		}
 	}
-	return "outrider show " + quote(page.Entries[0].Row) + c.flags()
+	return c.rowCommand("show", page.Entries[0].Row)
 }
 
 func keyText(key string, unordered bool) string {
