@@ -69,8 +69,8 @@ var sets = map[Set]*tableSet{
 		"is not empty; dropping it would delete the record of handled messages", "consumers would no longer detect duplicates; stop them, then use --force", " --set inbox"},
 	Tasks: {"_tasks", "outbox_tasks", []string{"outbox_tasks"},
 		"is not empty; dropping it would delete all tasks, including unfinished ones", "wait for the workers to finish, back up the rows you need, then use --force", " --set tasks"},
-	Ops: {"_ops", "outbox_cleanup_jobs", []string{"outbox_archive_events"},
-		"is not empty; dropping it would delete archived events", "back up outbox_archives and outbox_archive_events, then use --force", " --set ops"},
+	Ops: {"_ops", "outbox_cleanup_jobs", []string{"outbox_archive_events", "outbox_audit"},
+		"is not empty; dropping it would delete archived events or audit entries", "back up outbox_archives, outbox_archive_events and outbox_audit, then use --force", " --set ops"},
 }
 
 // Options say what is to be migrated.
@@ -153,7 +153,7 @@ func Up(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 // It refuses with ErrPending while the tables hold events, delivered or not,
 // unless Options.Force is set. MySQL does not block inserts between the check
 // and the removal, so stop all writers first. Going back to a version that this
-// program runs on removes no events and is not refused.
+// program runs on removes no events, and is refused only if it drops audit entries.
 func Down(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 	m, err := newMigrator(o)
 	if err != nil {
@@ -278,7 +278,7 @@ func (m *migrator) compare(s *state) error {
 func (m *migrator) checkDrift(s *state) error {
 	var found []difference
 	for _, d := range s.drift {
-		if !d.harmless {
+		if !d.harmless && !m.hiddenByPrivileges(s, d) {
 			found = append(found, d)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -233,10 +234,13 @@ func (m *migrator) unrecord(ctx context.Context, c *sql.Conn, version int) error
 }
 
 func (m *migrator) refusePending(ctx context.Context, c *sql.Conn) error {
-	if m.Force || m.To >= m.required() {
+	if m.Force {
 		return nil
 	}
 	for _, table := range m.set.kept {
+		if m.To >= m.required() && slices.Contains(m.files[m.To-1].tables, table) {
+			continue
+		}
 		if err := m.refuseRows(ctx, c, table); err != nil {
 			return err
 		}

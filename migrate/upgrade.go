@@ -24,11 +24,20 @@ var (
 
 // required is the oldest version that this program runs on.
 func (m *migrator) required() int {
+	if m.Set == Ops {
+		return 1 // each later version adds tables for a feature that checks for them
+	}
 	v := len(m.files)
 	for v > 1 && optionalLine.MatchString(m.files[v-1].up) {
 		v--
 	}
 	return v
+}
+
+// hiddenByPrivileges reports a difference in an optional ops table on MySQL, whose
+// catalog omits the tables on which the user has no privilege.
+func (m *migrator) hiddenByPrivileges(s *state, d difference) bool {
+	return m.Set == Ops && m.Dialect == outrider.MySQL && !strings.Contains(s.applied[0].fingerprint, d.what+"\t")
 }
 
 // changes reports whether the migration defines an object. One that lists no

@@ -52,10 +52,18 @@ var (
 	ToLook = all(rights("select", "outbox_migrations", "outbox_events", "outbox_source", "outbox_leases", "outbox_relays",
 		"outbox_exceptions", "outbox_held_keys", "outbox_journal", idSequence))
 	// ToAct is for retry and skip as well.
-	ToAct = all(ToLook, rights("update", "outbox_exceptions", "outbox_held_keys"))
+	ToAct = all(ToLook, rights("update", "outbox_exceptions", "outbox_held_keys"), toAudit)
 	// ToRetire is for retire.
-	ToRetire = all(ToLook, rights("update", "outbox_leases"),
+	ToRetire = all(ToLook, toAudit, rights("update", "outbox_leases"),
 		rights("delete", "outbox_leases", "outbox_exceptions", "outbox_held_keys", "outbox_journal"))
+	// ToReadAudit is for audit list and audit verify.
+	ToReadAudit = all(ToLook, rights("select", "outbox_audit", "outbox_audit_head"))
+	// ToOperate is for bulk operations.
+	ToOperate = all(ToAct, rights("insert", "outbox_exceptions"), rights("insert update", "outbox_operation_policies"),
+		rights("select insert update delete", "outbox_operations", "outbox_operation_items", "outbox_operation_scopes", "outbox_overrides"))
+	// toAudit is for every change, once the ops tables exist.
+	toAudit = all(rights("select insert", "outbox_audit"), rights("select insert update", "outbox_audit_head"),
+		rights("select", "outbox_operation_policies"))
 	// toRelay is for a relay.
 	toRelay = all(ToLook, rights("insert update", "outbox_source"), rights("insert delete", "outbox_journal"),
 		rights("select insert", "outbox_server"),
