@@ -11,8 +11,7 @@ import (
 
 var _ store.FailureCounter = (*Store)(nil)
 
-// failuresSQL leaves the grouping to the client, which masks numbers faster than
-// the server's string functions.
+// failuresSQL leaves the grouping to the client, which avoids a regular expression and a sort.
 const failuresSQL = `
 	select event_type, class, message, id::text, coalesce(last_failed, created_at)
 	from outbox_exceptions where destination = $1 and state = 'FAILED'`

@@ -18,6 +18,7 @@ var applyTests = []test{
 	{"Replay", testReplay},
 	{"ReplayBlockedKey", testReplayBlockedKey},
 	{"ReplayExcluded", testReplayExcluded},
+	{"ReplayAfterRebase", testReplayAfterRebase},
 	{"Erased", testApplyErased},
 	{"BeforeDrop", testReplayBeforeDrop},
 	{"DuringDrop", testReplayDuringDrop},

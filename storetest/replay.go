@@ -54,6 +54,17 @@ func testReplayExcluded(b *bench) {
 	}
 }
 
+// A rebase can put a finished event in front of its lease. It is still replayed once.
+func testReplayAfterRebase(b *bench) {
+	rebaser, h := b.rebaser(), b.startLate()
+	b.until("the outbox is rebased", func() bool { _, err := rebaser.Rebase(b.ctx, false); return err == nil })
+	m, e := b.to("second", both(false)...), slices.Concat(h[store.Excluded], h[store.Published])
+	b.apply(m.action(store.Replay, e...), e...)
+	m.drain(len(e), nil)
+	m.idle()
+	b.wantHistory(history{store.Published: e})
+}
+
 func testReplayBeforeDrop(b *bench) {
 	r, m := b.retention(), b.owner()
 	e := m.publishNew(event("a"))

@@ -92,6 +92,7 @@ func (s *scan) plan(ctx context.Context, r Lookup) ([]Lookup, error) {
 		last, err = s.source.LastExcluded(ctx)
 		r.To = min(r.To, last)
 	case unread:
+		r.NotPending = !s.wants(store.Pending)
 		add(Blocked, "")
 		r, err = s.narrowToUnread(ctx, r)
 	default:

@@ -42,6 +42,7 @@ type Lookup struct {
 	Index                   Index
 	Destination, State, Key string
 	From, To                int64 // inclusive
+	NotPending              bool  // the scan does not select store.Pending
 	Descending              bool
 	Limit                   int
 }
