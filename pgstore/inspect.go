@@ -167,6 +167,28 @@ func (v view) leaseStatus(ctx context.Context) (map[string][]store.LeaseStatus, 
 	return out, err
 }
 
+// unreadStatusSQL counts the events that the leases have not settled. With an equality on
+// tx_id, the planner can choose a join that reads all events.
+const unreadStatusSQL = `
+	with fresh as (
+		select p.created_at from outbox_leases l cross join lateral (
+			(select e.id, e.created_at from outbox_events e
+			 where e.tx_id >= pg_snapshot_xmax(l.base) and ` + openLease + ` and ` + pendingOf + `
+			   and (e.available_at is null or e.available_at <= clock_timestamp())
+			 order by e.tx_id, e.id limit $2)
+			union all
+			(select e.id, e.created_at from pg_snapshot_xip(l.base) x(t) cross join lateral
+				(select e.id, e.created_at from outbox_events e
+				 where e.tx_id >= x.t and e.tx_id <= x.t and ` + openLease + ` and ` + pendingOf + `
+				 order by e.tx_id, e.id limit $2) e
+			 limit $2)) p
+		where l.destination = $1 limit $2)
+	select (select count(*) from fresh),
+	       (select extract(epoch from clock_timestamp() - min(created_at))::float8 from fresh),
+	       coalesce((select sum((p->>'n')::bigint) from outbox_leases l, json_array_elements(l.open->'open') p where l.destination = $1), 0),
+	       coalesce((select sum((p->>'n')::bigint) from outbox_leases l, json_array_elements(l.open->'open') p
+			where l.destination = $1 and l.lanes & $3::bigint <> 0), 0)`
+
 // destinationStatus counts up to a cap, from the oldest on, and by index alone.
 // What is in hand in the lanes unheld is stuck.
 func (v view) destinationStatus(ctx context.Context, name string, unheld store.LaneSet) (store.DestinationStatus, error) {
@@ -180,23 +202,7 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	var pending, waiting, scheduled, publishing, failed, blocked, held int64
 	var inHand, stuckInHand, stuckApart int64
 	var oldest, oldestWaiting, oldestFailed, oldestBlocked *float64
-	err := v.q.QueryRow(ctx, `
-		with fresh as (
-			select p.created_at from outbox_leases l cross join lateral (
-				(select e.id, e.created_at from outbox_events e
-				 where e.tx_id >= pg_snapshot_xmax(l.base) and `+openLease+` and `+pendingOf+`
-				   and (e.available_at is null or e.available_at <= clock_timestamp())
-				 order by e.tx_id, e.id limit $2)
-				union all
-				(select e.id, e.created_at from pg_snapshot_xip(l.base) x(t) cross join lateral
-					(select * from outbox_events where tx_id = x.t) e
-				 where `+openLease+` and `+pendingOf+` limit $2)) p
-			where l.destination = $1 limit $2)
-		select (select count(*) from fresh),
-		       (select extract(epoch from clock_timestamp() - min(created_at))::float8 from fresh),
-		       coalesce((select sum((p->>'n')::bigint) from outbox_leases l, json_array_elements(l.open->'open') p where l.destination = $1), 0),
-		       coalesce((select sum((p->>'n')::bigint) from outbox_leases l, json_array_elements(l.open->'open') p
-				where l.destination = $1 and l.lanes & $3::bigint <> 0), 0)`,
+	err := v.q.QueryRow(ctx, unreadStatusSQL,
 		name, countCap+1, int64(unheld)).Scan(&pending, &oldest, &inHand, &stuckInHand)
 	if err != nil {
 		return d, err
@@ -217,7 +223,7 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 				where destination = $1 and state = 'FAILED' order by id limit 1),
 			(select extract(epoch from clock_timestamp() - min(x.created_at))::float8
 				from (select * from outbox_held_keys where destination = $1 and head is not null limit $2) h
-				join outbox_exceptions x on x.destination = h.destination and x.id = h.head)`,
+				cross join lateral (select created_at from outbox_exceptions where destination = $1 and id = h.head limit 1) x)`,
 		name, countCap+1, int64(unheld)).Scan(&waiting, &scheduled, &publishing, &stuckApart, &d.FailedByType, &blocked, &held, &oldestWaiting, &oldestFailed, &oldestBlocked)
 	if err != nil {
 		return d, err
@@ -241,27 +247,31 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 }
 
 // beforeSuccessors is an id below all events that a lease has left to the blocked key h.
-const beforeSuccessors = `case when h.target is null then coalesce(h.low, 9223372036854775807) - 1 else least(h.at, h.low - 1) end`
+const beforeSuccessors = `case when h.target is null then coalesce(h.low, 9223372036854775807) - 1
+	else least(case when h.head - 1 = h.at then h.head else h.at end, h.low - 1) end`
+
+// blockedStatusSQL counts up to $2 events in up to $2 blocked keys.
+const blockedStatusSQL = `
+	select count(*), extract(epoch from clock_timestamp() - min(created_at))::float8 from (
+		select h.head, p.created_at from (select * from outbox_held_keys where destination = $1 limit $2) h
+		join outbox_leases l on l.destination = h.destination and ((l.lanes >> h.lane::int) & 1) = 1
+		cross join lateral (
+			select e.id, e.created_at from outbox_events e
+			where coalesce(e.event_key, e.aggregate_id) = any(array[h.event_key]) and e.event_key is distinct from ''
+			  and e.id > ` + beforeSuccessors + `
+			  and not pg_visible_in_snapshot(e.tx_id, h.base)
+			  and not (h.target is not null and e.id <= h.at and pg_visible_in_snapshot(e.tx_id, h.target))
+			  and not (` + pendingOf + `)
+			  and not exists (select from outbox_exceptions x where x.destination = h.destination and x.id = e.id offset 0)
+			order by coalesce(e.event_key, e.aggregate_id), e.id limit $2) p
+		limit $2) x`
 
 // heldPending counts successors of held keys that their leases have passed, up
 // to a cap, and gives the age of the oldest.
 func (v view) heldPending(ctx context.Context, name string) (int64, *float64, error) {
 	var n int64
 	var oldest *float64
-	err := v.q.QueryRow(ctx, `
-		select count(*), extract(epoch from clock_timestamp() - min(created_at))::float8 from (
-			select h.head, p.created_at from (select * from outbox_held_keys where destination = $1 limit $2) h
-			join outbox_leases l on l.destination = h.destination and ((l.lanes >> h.lane::int) & 1) = 1
-			cross join lateral (
-				select e.id, e.created_at from outbox_events e
-				where coalesce(e.event_key, e.aggregate_id) = h.event_key and e.event_key is distinct from ''
-				  and e.id > `+beforeSuccessors+`
-				  and not pg_visible_in_snapshot(e.tx_id, h.base)
-				  and not (h.target is not null and e.id <= h.at and pg_visible_in_snapshot(e.tx_id, h.target))
-				  and not (`+pendingOf+`)
-				  and not exists (select from outbox_exceptions x where x.destination = h.destination and x.id = e.id)
-				order by coalesce(e.event_key, e.aggregate_id), e.id limit $2) p
-			limit $2) x`, name, countCap+1).Scan(&n, &oldest)
+	err := v.q.QueryRow(ctx, blockedStatusSQL, name, countCap+1).Scan(&n, &oldest)
 	return n, oldest, err
 }
 
@@ -464,7 +474,7 @@ func (v view) find(ctx context.Context, id string) ([]int64, error) {
 		return nil, nil // neither a UUID nor a number: nothing has that id
 	}
 	rows, err := v.q.Query(ctx, `
-		with e as materialized (select id from outbox_events where `+where+` order by id limit 100)
+		with e as materialized (select id from outbox_events where `+where+` order by id + 0 limit 100)
 		select id from e
 		union
 		select id from (select distinct destination from outbox_leases) l join outbox_exceptions using (destination)

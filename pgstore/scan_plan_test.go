@@ -72,6 +72,8 @@ func TestScanPlans(t *testing.T) {
 			}
 		}
 		for sql, args := range map[string]string{
+			unreadStatusSQL:  `'d', 10001, 0`,
+			blockedStatusSQL: `'d', 10`,
 			entriesSQL:       `'{1,15000,29000}', ''`,
 			firstUnreadSQL:   `'{d}', 10000`,
 			excludedBoundSQL: `'{d}'`,

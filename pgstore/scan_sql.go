@@ -44,9 +44,8 @@ func blockedSQL(condition string) string {
 	return `
 		with keys as materialized (
 			select h.* from (
-				select h.event_key, greatest($1::bigint - 1, ` + beforeSuccessors + `) as after, h.head
-				from outbox_held_keys h where h.destination = $4 ` + condition + `) k
-			cross join lateral (select k.event_key, case when k.head - 1 = k.after then k.head else k.after end as after) h
+				select h.event_key, greatest($1::bigint - 1, ` + beforeSuccessors + `) as after
+				from outbox_held_keys h where h.destination = $4 ` + condition + `) h
 			cross join lateral (` + successors + ` limit 1) e
 			order by e.id {order} limit $3)
 		select e.id, null::timestamptz from keys h cross join lateral (` + successors + ` limit $3) e
