@@ -2,6 +2,9 @@ package ops
 
 import (
 	"cmp"
+	"context"
+	"database/sql"
+	"encoding/json"
 	"math"
 	"slices"
 	"time"
@@ -9,7 +12,7 @@ import (
 
 // Limits of bulk operations.
 const (
-	MaxOperationEvents = 10_000_000
+	MaxOperationEvents = 1_000_000
 	MaxOperationIDs    = 100_000
 	MaxEditedPayload   = 1 << 20 // bytes
 
@@ -69,6 +72,7 @@ func (p OperationPolicy) NeedsApproval(verb Verb, events int64) bool {
 }
 
 func (p OperationPolicy) withDefaults() OperationPolicy {
+	p.ApprovalVerbs = slices.Compact(slices.Sorted(slices.Values(convertAll(p.ApprovalVerbs, fold))))
 	p.Rate = cmp.Or(p.Rate, 100)
 	p.Canary = cmp.Or(p.Canary, 100)
 	p.MaxFailureShare = cmp.Or(p.MaxFailureShare, 0.1)
@@ -91,4 +95,53 @@ func checkFailureShare(share float64) error {
 		return errorf(ErrInvalid, "the maximum failure share is %v; expected 0 to 1, such as 0.1 for 10%%", share)
 	}
 	return nil
+}
+
+// OperationPolicy returns the policy in effect, with its defaults: ServiceConfig.Policy
+// if it is set, and otherwise the stored one. Stored approval rules always apply, so
+// a missing or outdated configuration cannot bypass them. Only Runner.Run relaxes them.
+func (o *Operations) OperationPolicy(ctx context.Context) (OperationPolicy, error) {
+	if err := o.audit.Ready(ctx); err != nil {
+		return OperationPolicy{}, err
+	}
+	var stored OperationPolicy
+	text, err := o.db.OperationPolicy(ctx, o.cfg.Table)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &stored)
+	}
+	if err != nil || o.cfg.Policy == nil {
+		return stored.withDefaults(), wrap("read the stored policy", err)
+	}
+	p := *o.cfg.Policy
+	p.ApprovalVerbs = slices.Concat(p.ApprovalVerbs, stored.ApprovalVerbs)
+	if n := stored.ApprovalAbove; n > 0 {
+		p.ApprovalAbove = min(n, cmp.Or(p.ApprovalAbove, n))
+	}
+	return p.withDefaults(), nil
+}
+
+// adoptPolicy returns the policy in effect, and stores it if one is configured.
+func (o *Operations) adoptPolicy(ctx context.Context, actor Actor) (OperationPolicy, error) {
+	p, err := o.OperationPolicy(ctx)
+	if err != nil || o.cfg.Policy == nil {
+		return p, err
+	}
+	return p, o.storePolicy(ctx, actor, p)
+}
+
+// storePolicy replaces the stored policy if it differs, and audits the change.
+func (o *Operations) storePolicy(ctx context.Context, actor Actor, p OperationPolicy) error {
+	text, err := json.Marshal(p.withDefaults())
+	if err != nil {
+		return err
+	}
+	if stored, err := o.db.OperationPolicy(ctx, o.cfg.Table); err != nil || stored == string(text) {
+		return wrap("read the stored policy", err)
+	}
+	return wrap("store the policy", o.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
+		if err := o.db.SetOperationPolicy(ctx, tx, o.cfg.Table, string(text)); err != nil {
+			return err
+		}
+		return o.audit.Append(ctx, tx, actor, AuditRecord{Action: "policy.set", Outcome: "done", Reason: "configuration", Detail: string(text)})
+	}))
 }

@@ -43,7 +43,8 @@ type PreviewRequest struct {
 	Destination string `json:"destination,omitempty"`
 	// IDs are event IDs or row IDs.
 	IDs []string `json:"ids,omitempty"`
-	// All is required if nothing but the state and destination limits the selection.
+	// All is required if there is no Where, IDs or Archives. A replay also requires
+	// it if Where tests only the state and destination.
 	All bool `json:"all,omitempty"`
 	// FromArchive replays archived events to Destination. Archives names the
 	// archives to read, and implies FromArchive. Default: all archives.
@@ -76,9 +77,10 @@ type Preview struct {
 
 // Selection summarizes a frozen set. An event counts once for each destination.
 type Selection struct {
-	Where    string   `json:"where,omitempty"`
-	Target   string   `json:"target,omitempty"`
-	Archives []string `json:"archives,omitempty"`
+	Where       string   `json:"where,omitempty"`
+	Target      string   `json:"target,omitempty"`
+	FromArchive bool     `json:"from_archive,omitempty"`
+	Archives    []string `json:"archives,omitempty"`
 	// PayloadSHA256 identifies the new payload of an edit.
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
 
@@ -220,6 +222,7 @@ type OperationItem struct {
 	AttemptsBefore int       `json:"attempts_before"`
 	ClassBefore    string    `json:"class_before,omitempty"`
 	ErrorBefore    string    `json:"error_before,omitempty"`
+	FailedAt       time.Time `json:"failed_at,omitzero"` // the time of ErrorBefore
 	AppliedAt      time.Time `json:"applied_at,omitzero"`
 }
 

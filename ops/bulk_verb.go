@@ -16,7 +16,9 @@ func ParseVerb(name string) (Verb, error) {
 }
 
 // fold normalizes a name or token that a user has typed.
-func fold[S ~string](s S) S { return S(strings.ToLower(strings.Trim(string(s), " \t\r\n\"'\ufeff"))) }
+func fold[S ~string](s S) S { return S(strings.ToLower(trimInput(string(s)))) }
+
+func trimInput(s string) string { return strings.Trim(s, " \t\r\n\"'\ufeff") }
 
 func (v Verb) action() store.Action {
 	switch v {

@@ -25,6 +25,8 @@ type execution struct {
 	savedAt    time.Time
 	worked     time.Duration // database time since the last rest
 	backedOff  bool
+
+	noOperations bool // the tables of bulk operations do not exist
 }
 
 // execute performs a run if the job has been idle for interval, which is 0 for a manual run.

@@ -145,8 +145,12 @@ func (e *execution) scan(ctx context.Context, p pass) error {
 		if err != nil {
 			return err
 		}
-		e.run.Needed += page.Needed
-		for _, s := range page.Segments {
+		free, err := e.withoutHeldRows(ctx, page.Segments)
+		if err != nil {
+			return err
+		}
+		e.run.Needed += page.Needed + countEvents(page.Segments) - countEvents(free)
+		for _, s := range free {
 			if group = append(group, s); countEvents(group) < p.groupSize {
 				continue
 			}
@@ -232,7 +236,12 @@ func (e *execution) commit(ctx context.Context, change segmentChange, s store.Se
 	}
 	var err error
 	for ; attempts > 0 && !e.DryRun; attempts-- {
-		err = e.step(ctx, func() error { return change(ctx, s, record) })
+		err = e.step(ctx, func() error {
+			if err := e.checkNotHeld(ctx, s); err != nil {
+				return err
+			}
+			return change(ctx, s, record)
+		})
 		if !errors.Is(err, store.ErrSegmentChanged) {
 			break
 		}

@@ -55,6 +55,13 @@ type ServiceConfig struct {
 	// it, unmatched events are reported as PUBLISHED instead of EXCLUDED.
 	Matches map[string]func(*outrider.Record) bool
 
+	// Policy governs bulk operations, and is stored in the database. If it is nil,
+	// the stored policy applies. See Operations.OperationPolicy.
+	Policy *OperationPolicy
+
+	// Archive, if set, permits the replay of archived events.
+	Archive ArchiveReader
+
 	// Logger receives the errors of background work. Default: slog.Default().
 	Logger *slog.Logger
 }
@@ -90,6 +97,11 @@ func NewService(c ServiceConfig) (*Service, error) {
 		return nil, fmt.Errorf("ops: ServiceConfig.Dialect: %w", err)
 	}
 	c = c.withDefaults()
+	if c.Policy != nil {
+		if err := c.Policy.Validate(); err != nil {
+			return nil, fmt.Errorf("ops: ServiceConfig.Policy: %w", err)
+		}
+	}
 
 	s := &Service{cfg: c, Retention: &Retention{cfg: c, db: db}}
 	s.Doctor = &Doctor{cfg: c, service: s}

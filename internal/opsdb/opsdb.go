@@ -57,10 +57,14 @@ func New(db *sql.DB, d outrider.Dialect) (*DB, error) {
 // render translates the {fragments} and ? placeholders of a statement.
 func (d *DB) render(query string) string {
 	query = fragments[d.dialect].Replace(query)
-	for n := 1; d.dialect == outrider.Postgres && strings.Contains(query, "?"); n++ {
-		query = strings.Replace(query, "?", "$"+strconv.Itoa(n), 1)
+	if d.dialect != outrider.Postgres {
+		return query
 	}
-	return query
+	parts := strings.Split(query, "?")
+	for n := 1; n < len(parts); n++ {
+		parts[n] = "$" + strconv.Itoa(n) + parts[n]
+	}
+	return strings.Join(parts, "")
 }
 
 // exec returns the number of affected rows.

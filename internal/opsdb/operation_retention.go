@@ -1,0 +1,83 @@
+package opsdb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"slices"
+
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+// needsFinishedEvents matches the operations whose events retention could remove.
+const needsFinishedEvents = `o.verb in ('replay', 'restore') and o.state in ('awaiting_approval', 'canary', 'running', 'paused')`
+
+// HoldsRows reports whether an unfinished operation selects finished events.
+func (d *DB) HoldsRows(ctx context.Context, source string) (bool, error) {
+	ids, err := selectRows(ctx, d, oneColumn[string], `select id from outbox_operations o where source = ? and `+needsFinishedEvents, source)
+	return len(ids) > 0, err
+}
+
+// HeldRows returns those of rows that such an operation has yet to change.
+func (d *DB) HeldRows(ctx context.Context, source string, rows []string) ([]string, error) {
+	args := []any{source}
+	query := `select row_id from outbox_operation_items i where i.state = 'queued'
+		and ? = (select source from outbox_operations o where o.id = i.operation and ` + needsFinishedEvents + `)
+		and row_id in ` + inList(&args, rows)
+	return selectRows(ctx, d, oneColumn[string], query, args...)
+}
+
+// TrimOperations deletes expired previews, and the items and payloads of operations
+// whose history period has passed.
+func (d *DB) TrimOperations(ctx context.Context, source string) error {
+	ids, err := selectRows(ctx, d, oneColumn[string], `select id from outbox_operations where source = ? and trim_at between 1 and {now}`, source)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		var due bool // checked under the lock, because a start may have been in progress
+		err := d.UpdateOperation(ctx, source, id, func(_ context.Context, _ *sql.Tx, o *Operation) error {
+			due = !o.TrimAt.IsZero() && !o.TrimAt.After(o.Now)
+			return nil
+		})
+		if err == nil && due {
+			err = d.TrimOperation(ctx, id)
+		}
+		if err != nil && !errors.Is(err, sql.ErrNoRows) {
+			return err
+		}
+	}
+	return nil
+}
+
+// TrimOperation deletes the items and payload of an operation in small batches, and
+// the operation itself if it never started.
+func (d *DB) TrimOperation(ctx context.Context, id string) error {
+	for after := ""; ; {
+		keys, err := selectRows(ctx, d, oneColumn[string],
+			`select sort_key from outbox_operation_items where operation = ? and sort_key > ? order by sort_key limit 1000`, id, after)
+		if err != nil {
+			return err
+		}
+		if len(keys) == 0 {
+			break
+		}
+		after = keys[len(keys)-1]
+		if err := d.execAlone(ctx, `delete from outbox_operation_items where operation = ? and sort_key between ? and ?`, id, keys[0], after); err != nil {
+			return err
+		}
+	}
+	if err := d.execAlone(ctx, `delete from outbox_operations where id = ? and started_at = 0`, id); err != nil {
+		return err
+	}
+	return d.execAlone(ctx, `update outbox_operations set payload = null, trim_at = 0 where id = ?`, id)
+}
+
+// LacksOperations reports whether the migration that creates the tables of operations
+// is known to be pending.
+func (d *DB) LacksOperations(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	state, err := migrate.Status(ctx, d.db, migrate.Options{Dialect: d.dialect, Set: migrate.Ops})
+	return err == nil && slices.ContainsFunc(state.Steps, func(s migrate.Step) bool { return s.Name == "operations" && s.Version > state.Version })
+}

@@ -1,0 +1,183 @@
+package ops
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ArchiveReader reads archived events for a replay. Package archive implements it.
+type ArchiveReader interface {
+	// ReadEvents verifies the named archives, or all if there are no names, and calls
+	// yield once for each distinct event, in any order. It can omit events that were
+	// created before since or after until. A zero time is no bound.
+	ReadEvents(ctx context.Context, names []string, since, until time.Time, yield func(store.Retained) error) error
+}
+
+// readArchives copies the matching events into their items, so that a Runner needs
+// no access to the archive.
+func (s *selector) readArchives(ctx context.Context) error {
+	if s.ops.cfg.Archive == nil {
+		return outrider.WithHint(errorf(ErrInvalid, "%s has no archive", s.ops.cfg.Table), "use a configuration that sets retention.archive")
+	}
+	now, err := s.ops.queries.databaseTime(ctx)
+	if err != nil {
+		return wrap("read the database's time", err)
+	}
+	bounds := s.filter.Params(now)
+	destination, err := s.ops.replayDestination(ctx, bounds.Destination)
+	if err != nil {
+		return err
+	}
+	err = s.ops.cfg.Archive.ReadEvents(ctx, s.request.Archives, bounds.Since, bounds.Until, func(r store.Retained) error {
+		e := archivedEntry(r, destination)
+		s.ops.queries.markUnmatched(&e.Entry, e.Record)
+		if !s.filter.Match(&e.Entry, r.Record.Headers, now) || !s.markListed(e.Entry) {
+			return nil
+		}
+		archived, err := encodeArchived(r)
+		if err != nil {
+			return err
+		}
+		return s.add(ctx, selectedEvent{e, archived})
+	})
+	s.countUnmatchedIDs()
+	return err
+}
+
+// replayDestination checks a destination's name, which is optional if there is only one.
+func (o *Operations) replayDestination(ctx context.Context, name string) (string, error) {
+	s, ok := o.cfg.Store.(interface {
+		store.Inspector
+		store.Reinserter
+	})
+	if !ok {
+		return "", errNoBulkSupport
+	}
+	status, err := s.Status(ctx)
+	if err != nil {
+		return "", wrap("list the destinations", err)
+	}
+	names := convertAll(status.Destinations, func(d store.DestinationStatus) string { return d.Name })
+	if name == "" && len(names) == 1 {
+		return names[0], nil
+	}
+	if !slices.Contains(names, name) {
+		return "", outrider.WithHint(errorf(ErrInvalid, "a replay from the archive needs one of the destinations %q", names), "name one (--destination)")
+	}
+	return name, nil
+}
+
+// archivedEntry treats an event as excluded for a destination that was added later.
+// An archive does not distinguish an erased payload from a NULL one.
+func archivedEntry(e store.Retained, destination string) store.Scanned {
+	r := &e.Record
+	return store.Scanned{Record: r, Erased: r.Payload == nil, Entry: store.Entry{
+		Destination: destination, Row: r.Row, EventID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
+		Key: r.Key, Unordered: r.Unordered, State: cmp.Or(e.States[destination], store.Excluded), CreatedAt: r.CreatedAt,
+	}}
+}
+
+// archivedEvent is a store.Retained without nil pointers, which gob cannot encode.
+// JSON would alter text that is not valid UTF-8.
+type archivedEvent struct {
+	Record      outrider.Record
+	States      map[string]uint8
+	Columns     map[string]string
+	NullColumns []string
+}
+
+func encodeArchived(r store.Retained) ([]byte, error) {
+	e := archivedEvent{Record: r.Record, States: map[string]uint8{}, Columns: map[string]string{}}
+	for name, state := range r.States {
+		e.States[name] = uint8(state)
+	}
+	for name, value := range r.Columns {
+		if value == nil {
+			e.NullColumns = append(e.NullColumns, name)
+		} else {
+			e.Columns[name] = *value
+		}
+	}
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(e)
+	return b.Bytes(), wrap("encode an archived event", err)
+}
+
+func decodeArchived(data []byte) (store.Retained, error) {
+	var e archivedEvent
+	err := gob.NewDecoder(bytes.NewReader(data)).Decode(&e)
+	r := store.Retained{Record: e.Record, States: map[string]store.State{}, Columns: map[string]*string{}}
+	if r.Record.Payload == nil {
+		r.Record.Payload = []byte{} // it was empty, because a nil payload is not eligible
+	}
+	for name, state := range e.States {
+		r.States[name] = store.State(state)
+	}
+	for name, value := range e.Columns {
+		r.Columns[name] = &value
+	}
+	for _, name := range e.NullColumns {
+		r.Columns[name] = nil
+	}
+	return r, wrap("decode an archived event", err)
+}
+
+// reinsert stores archived events as pending, and changes their items in the same transaction.
+func (r *operationRun) reinsert(ctx context.Context, batch []opsdb.Item, overrides map[string]store.Override) error {
+	reinserter, ok := r.ops.cfg.Store.(store.Reinserter)
+	if !ok {
+		return errNoBulkSupport
+	}
+	encoded, err := r.ops.db.ArchivedEvents(ctx, batch)
+	if err != nil {
+		return wrap("read archived events", err)
+	}
+	events := make([]store.Retained, len(encoded))
+	for n, data := range encoded {
+		if events[n], err = decodeArchived(data); err != nil {
+			return err
+		}
+	}
+	var changes opsdb.ItemChanges
+	_, err = reinserter.Reinsert(ctx, batch[0].Destination, events, overrides, func(ctx context.Context, tx outrider.Execer, rows []string) (err error) {
+		changes, err = r.saveReinserted(ctx, tx, batch, rows)
+		return err
+	})
+	if err == nil {
+		r.committed(changes)
+	}
+	return wrap("insert archived events", err)
+}
+
+func (r *operationRun) saveReinserted(ctx context.Context, tx outrider.Execer, batch []opsdb.Item, rows []string) (opsdb.ItemChanges, error) {
+	changes := opsdb.ItemChanges{}
+	var moved []opsdb.Item
+	for n, i := range batch {
+		if rows[n] == "" {
+			changes.Add(i, opsdb.ItemSkipped, "the event is in the table; replay it from there")
+			continue
+		}
+		if i.Row != rows[n] {
+			i.Row = rows[n]
+			moved = append(moved, i)
+		}
+		changes.Add(i, opsdb.ItemReleased, "")
+	}
+	if err := r.ops.db.SaveItems(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes); err != nil {
+		return nil, err
+	}
+	for _, i := range moved {
+		if err := r.ops.db.SetItemRow(ctx, tx, i); err != nil {
+			return nil, err
+		}
+	}
+	return changes, nil
+}

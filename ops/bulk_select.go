@@ -1,0 +1,191 @@
+package ops
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// selector stores the eligible events of a preview as items, a batch at a time.
+type selector struct {
+	ops     *Operations
+	id      string
+	request PreviewRequest
+	filter  filter.Filter
+	policy  OperationPolicy
+
+	listed     map[string]bool // for each requested ID, whether an event matched it
+	batch      []selectedEvent
+	batchBytes int
+	summary    selectionSummary
+}
+
+type selectedEvent struct {
+	store.Scanned
+	archived []byte
+}
+
+func newSelector(o *Operations, id string, r PreviewRequest, f filter.Filter, p OperationPolicy) *selector {
+	s := &selector{ops: o, id: id, request: r, filter: f, policy: p, listed: map[string]bool{}}
+	for _, id := range r.IDs {
+		s.listed[fold(id)] = false
+	}
+	return s
+}
+
+func (s *selector) readTable(ctx context.Context) error {
+	content := store.EntryOnly
+	if s.request.Verb == VerbEdit {
+		content = store.WithHeaders // includes the content type
+	}
+	events := s.ops.queries.matches(ctx, s.filter, content)
+	if len(s.request.IDs) > 0 {
+		events = s.ops.queries.matchesIDs(ctx, s.filter, s.request.IDs, content)
+	}
+	for e, err := range events {
+		if err != nil {
+			return wrap("select events", err)
+		}
+		s.markListed(e.Entry)
+		if err := s.add(ctx, selectedEvent{Scanned: e}); err != nil {
+			return err
+		}
+	}
+	s.countUnmatchedIDs()
+	return nil
+}
+
+// markListed reports whether the request lists an event, or has no list.
+func (s *selector) markListed(e store.Entry) bool {
+	found := len(s.listed) == 0
+	for _, id := range []string{fold(e.Row), fold(e.EventID)} {
+		if _, ok := s.listed[id]; ok {
+			s.listed[id], found = true, true
+		}
+	}
+	return found
+}
+
+func (s *selector) countUnmatchedIDs() {
+	for _, matched := range s.listed {
+		if !matched {
+			s.summary.ineligible.add("no matching event has the listed ID")
+		}
+	}
+}
+
+func (s *selector) add(ctx context.Context, e selectedEvent) error {
+	if reason := ineligibility(s.request.Verb, e.Scanned); reason != "" {
+		s.summary.ineligible.add(reason)
+		return nil
+	}
+	if s.request.Verb == VerbEdit {
+		if err := s.checkEdit(e.Scanned); err != nil {
+			return err
+		}
+	}
+	s.batch, s.batchBytes = append(s.batch, e), s.batchBytes+len(e.archived)
+	if len(s.batch) < store.MaxRows && s.batchBytes < maxArchivedBatch {
+		return nil
+	}
+	return s.flush(ctx)
+}
+
+// ineligibility returns why a verb cannot change an event, or "".
+func ineligibility(verb Verb, e store.Scanned) string {
+	switch {
+	case !slices.Contains(verb.states(), e.State):
+		return "the event is " + e.State.String()
+	case e.Erased && verb != VerbDiscard:
+		return "the payload is not stored"
+	case e.Reason == reasonNotMatched:
+		return "the destination's match rejects the event"
+	case len(e.Row) > opsdb.MaxName:
+		return fmt.Sprintf("the row ID is longer than %d bytes", opsdb.MaxName)
+	}
+	return ""
+}
+
+func (s *selector) checkEdit(e store.Scanned) error {
+	if len(s.batch) > 0 && s.batch[0].Row != e.Row {
+		return outrider.WithHint(errorf(ErrInvalid, "edit changes one event, but several are selected"), "select the event by its ID")
+	}
+	if e.Record == nil {
+		return nil
+	}
+	mediaType, _, _ := strings.Cut(e.Record.ContentType, ";")
+	if mediaType = fold(mediaType); mediaType == "application/json" || strings.HasSuffix(mediaType, "+json") {
+		if err := json.Unmarshal(s.request.Payload, new(json.RawMessage)); err != nil {
+			return errorf(ErrInvalid, "the event's content type is %s, but the new payload is not valid JSON: %w", mediaType, err)
+		}
+	}
+	return nil
+}
+
+// flush stores the batch, except for the events that have reached the replay limit.
+func (s *selector) flush(ctx context.Context) error {
+	last, err := s.ops.lastReleases(ctx, convertAll(s.batch, func(e selectedEvent) string { return e.EventID }))
+	if err != nil {
+		return err
+	}
+	var items []opsdb.Item
+	for _, e := range s.batch {
+		item := s.newItem(e, last)
+		if limit := s.policy.MaxReplays; limit > 0 && item.ReplayCount > limit {
+			s.summary.ineligible.add(fmt.Sprintf("quarantined: the replay limit of %d is reached", limit))
+			continue
+		}
+		items = append(items, item)
+		s.summary.add(e.Scanned)
+	}
+	if s.summary.Events > MaxOperationEvents {
+		return outrider.WithHint(errorf(ErrInvalid, "more than %d events are selected", MaxOperationEvents), "split the selection into ID or time ranges")
+	}
+	s.batch, s.batchBytes = nil, 0
+	return wrap("store the selection", s.ops.db.InsertItems(ctx, items))
+}
+
+func (s *selector) newItem(e selectedEvent, last lastReleases) opsdb.Item {
+	i := opsdb.Item{
+		Operation: s.id, SortKey: itemSortKey(e.Entry, s.summary.Events), Destination: e.Destination, Row: e.Row,
+		EventID: opsdb.ItemEventID(e.EventID), KeyHash: orderingKeyHash(e.Entry),
+		Attempts: e.Attempts, FailedAt: e.LastFailure, Class: e.Class, Error: e.Message, Archived: e.archived,
+	}
+	if s.request.Verb.delivers() {
+		i.ReplayCount, i.Edit = last.of(i).ReplayCount+1, last.of(i).Edit
+	}
+	if s.request.Verb == VerbEdit {
+		i.Edit = s.id
+	}
+	return i
+}
+
+// itemSortKey orders items oldest first, whatever the order in which they are read:
+// by row ID if it is a number, and otherwise by creation time.
+func itemSortKey(e store.Entry, ordinal int64) string {
+	position, err := strconv.ParseInt(e.Row, 10, 64)
+	if err != nil {
+		position = e.CreatedAt.UnixMicro()
+	}
+	return fmt.Sprintf("%019d%07d", max(position, 0), ordinal)
+}
+
+// orderingKeyHash is 0 only for an unordered event. Keys can be long, and can contain
+// personal data.
+func orderingKeyHash(e store.Entry) int64 {
+	if e.Unordered || e.Key == "" {
+		return 0
+	}
+	h := fnv.New64a()
+	h.Write([]byte(e.Key))
+	return int64(h.Sum64() | 1<<62)
+}

@@ -1,0 +1,45 @@
+package ops
+
+import (
+	"context"
+	"slices"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// withoutHeldRows removes the events that an unfinished replay or restore needs.
+// The rows of a partition are not known here, so any such operation holds all of it.
+func (e *execution) withoutHeldRows(ctx context.Context, segments []store.Segment) ([]store.Segment, error) {
+	if e.noOperations || len(segments) == 0 {
+		return segments, nil
+	}
+	holds, err := e.db.HoldsRows(ctx, e.cfg.Job)
+	if e.noOperations = err != nil && e.db.LacksOperations(ctx); e.noOperations {
+		return segments, nil
+	}
+	if err != nil || !holds {
+		return segments, wrap("check for unfinished operations", err)
+	}
+	var free []store.Segment
+	for _, s := range segments {
+		held, err := e.db.HeldRows(ctx, e.cfg.Job, s.Rows)
+		if err != nil {
+			return nil, wrap("check for unfinished operations", err)
+		}
+		s.Rows = slices.DeleteFunc(slices.Clone(s.Rows), func(row string) bool { return slices.Contains(held, row) })
+		if s.Events = int64(len(s.Rows)); s.Events > 0 {
+			free = append(free, s)
+		}
+	}
+	return free, nil
+}
+
+// checkNotHeld returns store.ErrSegmentChanged if an operation has started to need
+// a segment since it was listed.
+func (e *execution) checkNotHeld(ctx context.Context, s store.Segment) error {
+	free, err := e.withoutHeldRows(ctx, []store.Segment{s})
+	if err == nil && countEvents(free) != s.Events {
+		return store.ErrSegmentChanged
+	}
+	return err
+}

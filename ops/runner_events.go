@@ -1,0 +1,166 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Headers of the events that an operation delivers.
+const (
+	// HeaderReplayCount is the number of operations that have released the event.
+	HeaderReplayCount = "replay_count"
+	// HeaderReplayID is the operation's ID. With the event ID, it identifies the delivery.
+	HeaderReplayID = "replay_id"
+)
+
+// observe records the outcomes of released events.
+func (r *operationRun) observe(ctx context.Context) error {
+	for _, q := range r.queues {
+		released := slices.SortedFunc(maps.Values(q.released), func(a, b opsdb.Item) int { return cmp.Compare(a.SortKey, b.SortKey) })
+		for items := range slices.Chunk(released, store.MaxRows) {
+			entries, err := r.ops.currentEntries(ctx, items)
+			if err != nil {
+				return err
+			}
+			if changes := r.outcomes(q, items, entries); len(changes) > 0 {
+				if err := r.save(ctx, changes); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map[string]store.Entry) opsdb.ItemChanges {
+	changes := opsdb.ItemChanges{}
+	var unfinished store.Entry
+	for _, i := range items {
+		switch e, found := entries[i.Row]; {
+		case !found || e.State == store.Published: // some tables delete an event on delivery
+			changes.Add(i, opsdb.ItemSucceeded, "")
+			r.recent.add(false, "")
+		case e.State == store.Failed || e.State == store.Discarded || e.State == store.Excluded:
+			message := cmp.Or(e.Message, "the event is "+e.State.String())
+			changes.Add(i, opsdb.ItemFailed, message)
+			r.recent.add(true, message)
+		case e.State == store.InHand && r.ops.cfg.Tasks:
+			q.progressAt = time.Now() // a task can run for longer than the stall timeout
+		case unfinished.Row == "":
+			unfinished = e
+		}
+	}
+	if e := unfinished; e.Row != "" {
+		q.waitingFor = fmt.Sprintf("row %s is %s: %s", e.Row, e.State, cmp.Or(e.Message, e.Reason, "no error"))
+	}
+	return changes
+}
+
+// release applies the verb to at most limit events of a destination.
+func (r *operationRun) release(ctx context.Context, q *releaseQueue, limit int) error {
+	if !q.loaded && len(q.queued) < lookahead {
+		items, err := r.ops.db.Items(ctx, opsdb.ItemFilter{Operation: r.id, Destination: q.destination, State: opsdb.ItemQueued, After: q.cursor}, store.MaxRows)
+		if err != nil {
+			return wrap("read items", err)
+		}
+		if q.queued, q.loaded = append(q.queued, items...), len(items) < store.MaxRows; !q.loaded {
+			q.cursor = items[len(items)-1].SortKey
+		}
+	}
+	batch, skipped := q.take(limit, r.op.verb().delivers(), time.Now())
+	if err := r.settleUnchanged(ctx, skipped, opsdb.ItemSkipped, "an earlier event of its key failed"); err != nil || len(batch) == 0 {
+		return err
+	}
+	overrides, err := r.overrides(ctx, batch)
+	if err != nil {
+		return err
+	}
+	if r.op.FromArchive {
+		return r.reinsert(ctx, batch, overrides)
+	}
+	return r.apply(ctx, batch, overrides)
+}
+
+func (r *operationRun) overrides(ctx context.Context, batch []opsdb.Item) (map[string]store.Override, error) {
+	if !r.op.verb().delivers() {
+		return nil, nil
+	}
+	overrides := make(map[string]store.Override, len(batch))
+	for _, i := range batch {
+		o := store.Override{Target: r.op.Target, Headers: map[string]string{HeaderReplayCount: strconv.Itoa(i.ReplayCount), HeaderReplayID: r.id}}
+		if i.Edit != "" {
+			var err error
+			if o.Payload, err = r.ops.db.OperationPayload(ctx, i.Edit); err != nil {
+				return nil, wrap("read the edited payload", err)
+			}
+		}
+		overrides[i.Row] = o
+	}
+	return overrides, nil
+}
+
+// apply changes events and their items in one transaction.
+func (r *operationRun) apply(ctx context.Context, batch []opsdb.Item, overrides map[string]store.Override) error {
+	applier, ok := r.ops.cfg.Store.(store.Applier)
+	if !ok {
+		return errNoBulkSupport
+	}
+	p := store.ApplyParams{Action: r.op.verb().action(), Destination: batch[0].Destination, Rows: itemRows(batch), Overrides: overrides}
+	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
+		changes, _ := r.applied(batch, changed)
+		return r.ops.db.SaveItems(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)
+	})
+	if err != nil && !errors.Is(err, store.ErrRowRejected) {
+		return wrap(r.op.Verb+" events", err)
+	}
+	changes, unchanged := r.applied(batch, changed)
+	r.committed(changes)
+	if err != nil {
+		for range unchanged {
+			r.recent.add(true, err.Error())
+		}
+		return r.settleUnchanged(ctx, unchanged, opsdb.ItemFailed, err.Error())
+	}
+	return r.settleUnchanged(ctx, unchanged, opsdb.ItemSkipped, "the event changed after the operation started")
+}
+
+// applied splits a batch by whether the store changed the rows.
+func (r *operationRun) applied(batch []opsdb.Item, changed []string) (changes opsdb.ItemChanges, unchanged []opsdb.Item) {
+	state := opsdb.ItemSucceeded
+	if r.op.verb().delivers() {
+		state = opsdb.ItemReleased
+	}
+	changes, changed = opsdb.ItemChanges{}, slices.Sorted(slices.Values(changed))
+	for _, i := range batch {
+		if _, found := slices.BinarySearch(changed, i.Row); found {
+			changes.Add(i, state, "")
+		} else {
+			unchanged = append(unchanged, i)
+		}
+	}
+	return changes, unchanged
+}
+
+// settleUnchanged gives a final state to items whose events were not changed.
+func (r *operationRun) settleUnchanged(ctx context.Context, items []opsdb.Item, state, detail string) error {
+	for chunk := range slices.Chunk(items, store.MaxRows) {
+		changes := opsdb.ItemChanges{}
+		for _, i := range chunk {
+			changes.Add(i, state, detail)
+		}
+		if err := r.save(ctx, changes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
