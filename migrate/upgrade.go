@@ -37,7 +37,12 @@ func (m *migrator) required() int {
 // hiddenByPrivileges reports a difference in an optional ops table on MySQL, whose
 // catalog omits the tables on which the user has no privilege.
 func (m *migrator) hiddenByPrivileges(s *state, d difference) bool {
-	return m.Set == Ops && m.Dialect == outrider.MySQL && !strings.Contains(s.applied[0].fingerprint, d.what+"\t")
+	if m.Set != Ops || m.Dialect != outrider.MySQL {
+		return false
+	}
+	_, first := parseFingerprint(s.applied[0].fingerprint)
+	_, required := first[d.what]
+	return !required
 }
 
 // changes reports whether the migration defines an object. One that lists no

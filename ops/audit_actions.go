@@ -16,15 +16,6 @@ const (
 	auditFailed  = "failed"
 )
 
-const maxAuditReason = 2000 // bytes
-
-func checkAuditReason(reason string) error {
-	if len(reason) > maxAuditReason {
-		return errorf(ErrInvalid, "the reason has %d bytes; the maximum is %d", len(reason), maxAuditReason)
-	}
-	return nil
-}
-
 // enabled reports whether the log exists, for changes that also work without it.
 func (l *AuditLog) enabled(ctx context.Context) (bool, error) {
 	err := l.writable(ctx)
@@ -50,7 +41,7 @@ func (l *AuditLog) auditedStore(ctx context.Context) (store.Applier, error) {
 // store.Retirer.Retire. It records r before the change, and again with the outcome,
 // so that a crash cannot hide the attempt. Without the ops tables, it only calls change.
 func (l *AuditLog) Audited(ctx context.Context, by Actor, r AuditRecord, change func() error) error {
-	if err := checkAuditReason(r.Reason); err != nil {
+	if err := checkRequester(by, r.Reason); err != nil {
 		return err
 	}
 	audited, err := l.auditedStore(ctx)

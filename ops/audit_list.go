@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/internal/opsdb"
 )
 
@@ -87,25 +88,22 @@ func (r AuditRequest) parse(now time.Time) (f opsdb.AuditFilter, err error) {
 			return f, errorf(ErrInvalid, "cursor %q is not the ID of an audit entry", r.Cursor)
 		}
 	}
-	if f.Since, err = auditBound("since", r.Since, now); err != nil {
-		return f, err
+	period, err := filter.Parse(auditBound("since", r.Since) + " " + auditBound("until", r.Until))
+	if err != nil {
+		return f, outrider.WithHint(errorf(ErrInvalid, "since %q or until %q is not a time", r.Since, r.Until),
+			"use an age such as 2h or 7d, a date, or a time such as 2026-01-31T09:00:00Z")
 	}
-	f.Until, err = auditBound("until", r.Until, now)
-	return f, err
+	bounds := period.Params(now)
+	f.Since, f.Until = bounds.Since, bounds.Until
+	return f, nil
 }
 
-func auditBound(name, text string, now time.Time) (time.Time, error) {
-	if text = strings.TrimSpace(text); text == "" {
-		return time.Time{}, nil
+// auditBound returns a filter term, so that times have the same syntax as for events.
+func auditBound(field, value string) string {
+	if value = strings.TrimSpace(value); value == "" {
+		return ""
 	}
-	if age, err := time.ParseDuration(text); err == nil {
-		return now.Add(-age), nil
-	}
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return t, outrider.WithHint(errorf(ErrInvalid, "%s: %q is not a time", name, text), "use an age such as 2h, or a time such as 2026-01-31T09:00:00Z")
-	}
-	return t, nil
+	return filter.Term(field, value)
 }
 
 func auditEntry(r opsdb.AuditRow) AuditEntry {

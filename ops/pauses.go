@@ -71,7 +71,7 @@ func (p *Pauses) ResumeDestination(ctx context.Context, by Actor, r PauseRequest
 
 // change validates a request, and commits write together with its audit entry.
 func (p *Pauses) change(ctx context.Context, by Actor, action string, r PauseRequest, write func(context.Context, *sql.Tx) (bool, error)) (changed bool, err error) {
-	if err := checkAuditReason(r.Reason); err != nil {
+	if err := checkRequester(by, r.Reason); err != nil {
 		return false, err
 	}
 	if err := p.audit.Ready(ctx); err != nil {

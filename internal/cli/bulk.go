@@ -13,14 +13,16 @@ import (
 	"syscall"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // wide says that every FAILED event is meant.
 type wide struct {
-	All   bool   `help:"Select all FAILED events, filtered by --destination and --class. Requires --yes."`
-	Class string `placeholder:"CLASS" help:"With --all: select only this error class, as shown by list."`
-	Yes   bool   `help:"With --all: apply the change. Without --yes, the events are only counted."`
+	All       bool   `help:"Select all FAILED events, filtered by --destination and --class. Requires --yes."`
+	Class     string `placeholder:"CLASS" help:"With --all: select only this error class, as shown by list."`
+	Yes       bool   `help:"With --all: apply the change. Without --yes, the events are only counted."`
+	Previewed string `placeholder:"TOKEN" help:"With --all: change only the events that an earlier run counted. That run prints the token."`
 }
 
 // deed is what is done to many events.
@@ -47,17 +49,16 @@ func (w *wide) check(t *target) error {
 		return usagef("--class requires --all")
 	case !w.All && w.Yes:
 		return usagef("--yes requires --all")
+	case !w.All && w.Previewed != "":
+		return usagef("--previewed requires --all")
 	case w.All && (t.ID != "" || t.Key != ""):
 		return usagef("--all cannot be used with an ID or --key")
 	}
 	return nil
 }
 
-// Bounds of what is done at once and of what is counted before.
-const (
-	bulkRows  = 500
-	bulkCount = 10000
-)
+// bulkRows is the number of events in one transaction.
+const bulkRows = 500
 
 type operatedAll struct {
 	Changed      int            `json:"changed"`
@@ -73,99 +74,88 @@ type bulk struct {
 	*selection
 	deed
 
-	found   int             // FAILED events that are meant
+	found   failedSet
 	classes map[string]bool // of all that have FAILED
 	done    operatedAll
 }
 
 func (b *bulk) run(a *app) error {
-	return with(a, b.selection, canOperate, func(o store.Operator) error {
-		i, ok := o.(store.Inspector)
-		if !ok {
-			return fmt.Errorf("%s --all is unavailable: this source does not support listing events", b.name)
-		}
+	return withOperator(a, b.selection, b.Reason, func(o *serviceOperator) error {
 		ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		if err := checkDestination(ctx, i, b.Destination); err != nil {
+		if err := checkDestination(ctx, o, b.Destination); err != nil {
 			return err
 		}
 		b.classes, b.done.Destinations = map[string]bool{}, map[string]int{}
-		if !b.Yes {
-			return b.ask(ctx, i)
-		}
-		var rejected []error
-		err := b.each(ctx, i, func(destination string, rows []string) (bool, error) {
-			n, err := b.do(o, ctx, store.Target{Destination: destination, Rows: rows})
-			b.done.Changed += n
-			b.done.Destinations[destination] += n
-			if errors.Is(err, store.ErrRowRejected) {
-				rejected, err = append(rejected, err), nil
-			}
-			return true, err
-		})
-		switch {
-		case err != nil && b.done.Changed > 0:
-			return b.halfWay(ctx, err)
+		switch err := b.freeze(ctx, o); {
 		case err != nil:
 			return err
-		case len(rejected) > 0:
-			return outrider.WithHint(fmt.Errorf("%s changed; the rest remain FAILED: %w", b.changed(b.done.Changed), errors.Join(rejected...)), outrider.Hint(rejected[0]))
-		case b.found == 0:
+		case len(b.found) == 0:
 			return b.nothing()
+		case !b.Yes:
+			return b.ask()
+		}
+		o.total = len(b.found)
+		if err := b.apply(ctx, o); err != nil {
+			return err
 		}
 		return a.print(b.done, func(w io.Writer) { b.write(ctx, w, o) }, "outrider status"+b.flags())
 	})
 }
 
-// each hands on what is meant, page by page and destination by destination,
-// until f has enough. A page goes on behind the last row that was seen, so that
-// it is the same whether events stop being FAILED meanwhile or not, and one
-// that fails anew is not met again.
-func (b *bulk) each(ctx context.Context, i store.Inspector, f func(destination string, rows []string) (bool, error)) error {
-	p := store.ListParams{Destination: b.Destination, State: store.Failed, Limit: bulkRows}
-	for {
+// freeze lists the selection before anything changes. Skipping an event releases
+// the next one of its key, which can fail too and must not be skipped with it.
+func (b *bulk) freeze(ctx context.Context, i store.Inspector) error {
+	p := store.ListParams{Destination: b.Destination, State: store.Failed, Limit: store.MaxRows}
+	for more := true; more; more = p.AfterRow != "" {
 		page, err := i.List(ctx, p)
 		if err != nil {
 			return err
 		}
-		meant := map[string][]string{}
 		for _, e := range page.Entries {
 			b.classes[e.Class] = true
 			if b.Class == "" || b.Class == e.Class {
-				meant[e.Destination] = append(meant[e.Destination], e.Row)
-				b.found++
+				b.found = append(b.found, failedRow{e.Destination, e.Row})
 			}
-		}
-		for _, name := range slices.Sorted(maps.Keys(meant)) {
-			if more, err := f(name, meant[name]); err != nil || !more {
-				return err
-			}
-		}
-		if page.Next == "" {
-			return nil
 		}
 		p.AfterRow = page.Next
 	}
+	if b.Previewed == "" {
+		return nil
+	}
+	if b.found = b.found.previewed(b.Previewed); b.found == nil {
+		return outrider.WithHint(fmt.Errorf("%w: the FAILED %ss have changed since they were counted", ops.ErrRefused, b.noun()), "count them again: "+b.same())
+	}
+	return nil
 }
 
-// ask says how many events are meant, and changes nothing.
-func (b *bulk) ask(ctx context.Context, i store.Inspector) error {
-	err := b.each(ctx, i, func(string, []string) (bool, error) { return b.found < bulkCount, nil })
-	if err != nil {
-		return err
+func (b *bulk) apply(ctx context.Context, o store.Operator) error {
+	var rejected []error
+	for _, batch := range b.found.batches() {
+		n, err := b.do(o, ctx, batch)
+		b.done.Changed += n
+		b.done.Destinations[batch.Destination] += n
+		switch {
+		case errors.Is(err, store.ErrRowRejected):
+			rejected = append(rejected, err)
+		case err != nil && b.done.Changed > 0:
+			return b.halfWay(ctx, err)
+		case err != nil:
+			return err
+		}
 	}
-	if b.found == 0 {
-		return b.nothing()
+	if len(rejected) > 0 {
+		return outrider.WithHint(fmt.Errorf("%s changed; the rest remain FAILED: %w", b.changed(b.done.Changed), errors.Join(rejected...)), outrider.Hint(rejected[0]))
 	}
-	events := plural(b.found, "FAILED "+b.noun(), "FAILED "+b.noun()+"s")
-	if b.found >= bulkCount {
-		events = "at least " + events
-	}
-	look := "outrider list --state failed"
-	if b.Destination != "" {
-		look += " --destination " + quote(b.Destination)
-	}
-	return outrider.WithHint(fmt.Errorf("%s would be %s", events, b.would), b.same()+" --yes, or list them first: "+look+b.flags())
+	return nil
+}
+
+// ask reports the size of the selection and the command that changes exactly that selection.
+func (b *bulk) ask() error {
+	events := plural(len(b.found), "FAILED "+b.noun(), "FAILED "+b.noun()+"s")
+	list := "outrider list --state failed" + optionIfSet("destination", b.Destination) + b.flags()
+	return outrider.WithHint(fmt.Errorf("%s would be %s", events, b.would),
+		b.same()+" --yes --previewed "+b.found.token()+", or list them first: "+list)
 }
 
 // same is this command once more.
@@ -177,7 +167,7 @@ func (b *bulk) same() string {
 	if b.Class != "" {
 		s += " --class " + quote(b.Class)
 	}
-	return s + b.flags()
+	return s + optionIfSet("reason", b.Reason) + b.flags()
 }
 
 // nothing says that none is meant. A class may be mistyped.

@@ -146,6 +146,7 @@ func (r *retentionDB) allowRetention(t *testing.T) {
 	t.Helper()
 	r.migrate(t, "ops")
 	r.grantBlock(t, "postgres-retention", "mysql-retention")
+	r.grantBlock(t, "postgres-audit", "mysql-audit")
 }
 
 // config writes a file with the given keys in the retention block, or without the block.

@@ -55,6 +55,13 @@ type commands struct {
 	Retire retireCmd `cmd:"" group:"act" help:"Delete the delivery state of an unused destination."`
 	Rebase rebaseCmd `cmd:"" group:"act" help:"Resume delivery after a PostgreSQL restore or a move to another cluster."`
 
+	Redrive redriveCmd `cmd:"" group:"act" help:"Send FAILED events again, with a preview, canary and rate limit."`
+	Discard discardCmd `cmd:"" group:"act" help:"Discard a previewed set of FAILED events and unblock their keys."`
+	Restore restoreCmd `cmd:"" group:"act" help:"Make discarded events FAILED again, so that they can be redriven."`
+	Replay  replayCmd  `cmd:"" group:"act" help:"Send published, excluded or archived events."`
+	Ops     opsCmd     `cmd:"" group:"act" help:"List, approve, pause, resume and cancel bulk operations."`
+	Audit   auditCmd   `cmd:"" group:"act" help:"List and verify the record of operators' changes."`
+
 	Cleanup cleanupCmd `cmd:"" group:"act" help:"Run, pause or review the deletion of expired events."`
 	Archive archiveCmd `cmd:"" group:"act" help:"List, verify and restore archived events."`
 

@@ -173,7 +173,7 @@ type migrateUpCmd struct {
 }
 
 func (*migrateUpCmd) Help() string {
-	return "If the source has a retention block, the ops set is also migrated, unless --set or --to is given."
+	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given."
 }
 
 func (c *migrateUpCmd) Run(a *app) error {
@@ -186,7 +186,7 @@ func (c *migrateUpCmd) Run(a *app) error {
 			return err
 		}
 		var opsSteps []migrate.Step
-		if src.Retention != nil && c.Set == "" && c.To == 0 {
+		if (src.Retention != nil || src.Operations != nil) && c.Set == "" && c.To == 0 {
 			if opsSteps, err = migrate.Up(a.ctx, db, migrate.Options{Dialect: o.Dialect, Set: migrate.Ops}); err != nil {
 				return err
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -19,6 +20,7 @@ type target struct {
 	ID          string `arg:"" optional:"" help:"Event ID or row ID. Put -- before an ID that starts with a hyphen."`
 	Key         string `placeholder:"KEY" help:"Select the FAILED event that blocks this key, instead of an ID. Use --key=KEY if the key starts with a hyphen."`
 	Destination string `placeholder:"NAME" help:"Apply to this destination only. Default: every destination where the event is FAILED or waiting."`
+	auditReason
 }
 
 func (t *target) store() (store.Target, error) {
@@ -72,7 +74,7 @@ type skipCmd struct {
 }
 
 func (*skipCmd) Help() string {
-	return "Skipping is permanent: a discarded event is never sent again. " +
+	return "A discarded event is not sent again unless you restore and redrive it. " +
 		"--all requires --class or --destination, and selects only FAILED events, not those waiting for a retry. " +
 		"Without --yes, --all only counts the events."
 }
@@ -82,7 +84,7 @@ func (c *skipCmd) Run(a *app) error {
 		return err
 	}
 	if c.All && c.Class == "" && c.Destination == "" {
-		return usagef("skip --all discards events permanently and requires --class or --destination")
+		return usagef("skip --all requires --class or --destination")
 	}
 	if c.All {
 		return (&bulk{wide: &c.wide, target: &c.target, selection: &c.selection, deed: skipAll}).run(a)
@@ -128,7 +130,7 @@ func operate(a *app, s *selection, t *target, timeout time.Duration, do func(sto
 	if err != nil {
 		return err
 	}
-	return with(a, s, canOperate, func(o store.Operator) error {
+	return withOperator(a, s, t.Reason, func(o *serviceOperator) error {
 		ctx, cancel := context.WithTimeout(a.ctx, timeout)
 		defer cancel()
 		n, err := do(o, ctx, what)
@@ -207,13 +209,12 @@ func instead(e store.Entry, s *selection) string {
 	case e.State == store.Excluded && e.Reason == notMatched:
 		return "the event does not satisfy the destination's match setting; to send it, change match and enqueue it again"
 	case e.State == store.Excluded:
-		return "the event was written before the destination started; to send it, enqueue it as a new event"
+		return "the event was written before the destination started; to send it: " + previewOf("replay", e, s)
 	case e.State == store.Published:
-		return s.choose("the event is already published; to send it again, enqueue it as a new event",
+		return s.choose("the event is already published; to send it again: "+previewOf("replay", e, s),
 			"the task is already complete; to run it again, add it as a new task")
 	case e.State == store.Discarded:
-		return s.choose("the event was already skipped, which is permanent; to send it, enqueue it as a new event",
-			"the task was already skipped, which is permanent; to run it, add it as a new task")
+		return "the " + s.noun() + " was already skipped; to make it FAILED again: " + previewOf("restore", e, s)
 	case e.State == store.InHand:
 		return "a " + s.processor() + " has claimed it; repeat the command when the attempt has ended, or start a " + s.processor() + " if none is running: outrider status" + s.flags()
 	case e.State == store.Scheduled:
@@ -230,6 +231,11 @@ func instead(e store.Entry, s *selection) string {
 		return s.choose("the event is queued for delivery; check that a relay is running: outrider status",
 			"the task is queued; check that a worker is running: outrider status") + s.flags()
 	}
+}
+
+// previewOf returns the command that previews an operation on one entry.
+func previewOf(command string, e store.Entry, s *selection) string {
+	return "outrider " + command + optionIfSet("where", ops.FilterTerm("id", e.Row)) + s.choose(option("destination", e.Destination), "") + " --dry-run" + s.flags()
 }
 
 func noEvent(id string, s *selection) error {
@@ -277,6 +283,7 @@ type retireCmd struct {
 	Destination string `arg:"" help:"Destination name, as shown by status."`
 	DryRun      bool   `help:"Report the events that would be abandoned, without changing anything."`
 	Yes         bool   `help:"Retire the destination even if it has undelivered or FAILED events."`
+	auditReason
 }
 
 func (*retireCmd) Help() string {
@@ -295,7 +302,7 @@ type retireView struct {
 }
 
 func (c *retireCmd) Run(a *app) error {
-	return with(a, &c.selection, canRetire, func(r store.Retirer) error {
+	return withAuditLog(a, &c.selection, canRetire, func(r store.Retirer, log *ops.AuditLog) error {
 		report, err := r.Retire(a.ctx, c.Destination, true)
 		if err != nil {
 			return c.explain(a, r, err)
@@ -305,7 +312,12 @@ func (c *retireCmd) Run(a *app) error {
 				"outrider retire "+quote(c.Destination)+c.flags()+" --yes, or list them first: outrider list --destination "+quote(c.Destination)+c.flags())
 		}
 		if !c.DryRun {
-			if report, err = r.Retire(a.ctx, c.Destination, false); err != nil {
+			record := ops.AuditRecord{Action: "retire", Reason: c.Reason, Destination: c.Destination, Count: report.Pending.N + report.Failed.N}
+			err := log.Audited(a.ctx, a.actor(), record, func() (err error) {
+				report, err = r.Retire(a.ctx, c.Destination, false)
+				return err
+			})
+			if err != nil {
 				return c.explain(a, r, err)
 			}
 		}
@@ -373,6 +385,7 @@ type rebaseCmd struct {
 	selection
 	DryRun bool `help:"Report the pending events, without changing anything."`
 	Force  bool `help:"Rebase even if the stored positions are valid for this cluster."`
+	auditReason
 }
 
 type rebaseView struct {
@@ -386,7 +399,7 @@ type rebaseView struct {
 }
 
 func (c *rebaseCmd) Run(a *app) error {
-	return with(a, &c.selection, canRebase, func(r store.Rebaser) error {
+	return withAuditLog(a, &c.selection, canRebase, func(r store.Rebaser, log *ops.AuditLog) error {
 		needed, err := c.needed(a, r)
 		if err != nil {
 			return err
@@ -395,13 +408,24 @@ func (c *rebaseCmd) Run(a *app) error {
 			return outrider.WithHint(errors.New("no rebase is needed: the stored positions are valid for this cluster"),
 				"outrider status"+c.flags()+" shows the current state; to rebase anyway, stop all relays and run: outrider rebase --force"+c.flags())
 		}
-		report, err := r.Rebase(a.ctx, c.DryRun)
+		report, err := c.rebase(a, r, log)
 		if err != nil {
 			return err
 		}
 		view := rebaseView{report.From, report.To, report.Pending, report.Changed, c.DryRun, needed}
 		return a.print(view, func(w io.Writer) { writeRebase(w, view) }, c.next(view))
 	})
+}
+
+func (c *rebaseCmd) rebase(a *app, r store.Rebaser, log *ops.AuditLog) (report store.RebaseReport, err error) {
+	if c.DryRun {
+		return r.Rebase(a.ctx, true)
+	}
+	err = log.Audited(a.ctx, a.actor(), ops.AuditRecord{Action: "rebase", Reason: c.Reason}, func() (err error) {
+		report, err = r.Rebase(a.ctx, false)
+		return err
+	})
+	return report, err
 }
 
 // needed asks whether relays would refuse to start: also in its own cluster, if

@@ -167,6 +167,7 @@ func (k *checker) sources() {
 			k.tls(path+".mysql.tls", s.MySQL.TLS)
 		}
 		k.retention(path+".retention", s.Retention)
+		k.operations(path+".operations", s.Operations)
 	}
 }
 

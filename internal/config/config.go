@@ -176,6 +176,9 @@ type Source struct {
 
 	// Deletes finished events after a period, and optionally archives them first.
 	Retention *Retention `yaml:"retention" means:"nothing is deleted"`
+
+	// Approval policy and defaults of bulk operations such as `redrive`.
+	Operations *Operations `yaml:"operations" means:"the policy saved in the database, or the defaults"`
 }
 
 // Dialect is the kind of the source's database.

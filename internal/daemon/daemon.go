@@ -60,6 +60,8 @@ type Daemon struct {
 	cleanups cleanups
 	// retention has a service for each table with a retention period.
 	retention []*retentionService
+	// operations has a function for each source that runs its bulk operations.
+	operations []func(context.Context)
 	// announced: it was said that the relays are at work.
 	announced atomic.Bool
 
@@ -154,6 +156,7 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 			return err
 		}
 	}
+	d.operations = append(d.operations, func(ctx context.Context) { RunOperations(ctx, c, s.conf, s.log) })
 	if err := d.addRetention(s, c, registry); err != nil {
 		return err
 	}
@@ -182,6 +185,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 				stop()
 			}
 		})
+	}
+	for _, run := range d.operations {
+		running.Go(func() { run(ctx) })
 	}
 	for _, r := range d.retention {
 		running.Go(func() { r.run(ctx) })

@@ -51,6 +51,12 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 		return nil, err
 	}
 	cfg.DB.SetMaxIdleConns(1)
+	cfg.Policy = src.Operations.Policy()
+	if r := src.Retention; r != nil && r.Archive != nil {
+		if cfg.Archive, err = OpenArchive(src, r.Archive, cfg.DB); err != nil {
+			return nil, err
+		}
+	}
 
 	service, err := ops.NewService(cfg)
 	if err != nil {

@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+const (
+	operationPoll          = 500 * time.Millisecond
+	operationProgressEvery = 2 * time.Second
+)
+
+// detachFlag is part of the commands that make an operation runnable.
+type detachFlag struct {
+	Detach bool `help:"Do not wait for the result. A daemon or ops resume must then run the operation."`
+}
+
+// await prints the operation when it has stopped, and returns the exit code of its state.
+func (d detachFlag) await(a *app, sel *selection, s operationService, op ops.Operation) (err error) {
+	if op.State.Runnable() && !d.Detach {
+		if op, err = (operationWait{a, sel, s, op}).run(); err != nil {
+			return err
+		}
+	}
+	if err := printOperation(a, sel, op); err != nil {
+		return err
+	}
+	switch {
+	case op.State == ops.OperationAwaitingApproval:
+		return &ended{code: exitAwaitingApproval}
+	case op.State.Runnable() || op.Progress.Succeeded == op.Events:
+		return nil
+	default:
+		return &ended{code: exitPartial}
+	}
+}
+
+// operationWait follows one operation until it is no longer runnable.
+type operationWait struct {
+	app       *app
+	selection *selection
+	service   operationService
+	op        ops.Operation // its state at the start
+}
+
+func (w operationWait) run() (ops.Operation, error) {
+	ctx, restoreSignals := signal.NotifyContext(w.app.ctx, os.Interrupt, syscall.SIGTERM)
+	defer restoreSignals()
+	w.app.say("operation %s: %s of %s; Ctrl-C pauses it", w.op.ID, w.op.Verb, w.selection.count(int(w.op.Events)))
+	stop := whileWaiting(w.reporter(ctx))
+	op, err := w.execute(ctx)
+	stop()
+	if err != nil && ctx.Err() != nil {
+		restoreSignals() // a second signal ends the process
+		return w.pause(context.WithoutCancel(ctx))
+	}
+	if err != nil && outrider.Hint(err) == "" {
+		err = outrider.WithHint(err, "progress is saved; to continue, run: outrider ops resume "+w.op.ID+w.selection.flags())
+	}
+	return op, err
+}
+
+// execute competes with the daemons for the operation, so that it also runs without one.
+func (w operationWait) execute(ctx context.Context) (ops.Operation, error) {
+	local, ok := w.service.(*ops.Service)
+	if !ok {
+		return w.poll(ctx)
+	}
+	var settings ops.RunnerConfig
+	for _, src := range w.app.config.Sources {
+		if src.Name == local.Config().Source {
+			settings = src.Operations.Runner()
+		}
+	}
+	runner, err := ops.NewRunner(local, settings)
+	if err != nil {
+		return w.op, err
+	}
+	return runner.RunOperation(ctx, w.op.ID)
+}
+
+func (w operationWait) poll(ctx context.Context) (ops.Operation, error) {
+	for {
+		op, err := w.service.GetOperation(ctx, ops.OperationRequest{ID: w.op.ID})
+		if err != nil || !op.State.Runnable() {
+			return op, err
+		}
+		select {
+		case <-ctx.Done():
+			return op, ctx.Err()
+		case <-time.After(operationPoll):
+		}
+	}
+}
+
+// pause keeps a daemon from continuing an operation that the user has interrupted.
+func (w operationWait) pause(ctx context.Context) (ops.Operation, error) {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	request := ops.OperationRequest{ID: w.op.ID, Reason: "the command was interrupted"}
+	if op, err := w.service.GetOperation(ctx, request); err == nil && !op.State.Runnable() {
+		return op, nil
+	}
+	op, err := w.service.PauseOperation(ctx, w.app.actor(), request)
+	if err != nil {
+		return op, outrider.WithHint(fmt.Errorf("interrupted, but the operation may still be running: %w", err),
+			"outrider ops pause "+w.op.ID+w.selection.flags())
+	}
+	return op, nil
+}
+
+// reporter returns a function that prints the progress, or explains once why there is none.
+func (w operationWait) reporter(ctx context.Context) func() {
+	last, explained := w.op.Progress, false
+	return func() {
+		op, err := w.service.GetOperation(ctx, ops.OperationRequest{ID: w.op.ID})
+		switch {
+		case err != nil || !op.State.Runnable(): // execute reports both
+		case op.Progress != last:
+			last, explained = op.Progress, false
+			w.app.say("%s: %s", op.State, operationProgress(op))
+		case !explained:
+			explained = true
+			w.app.say("%s", w.waitingFor(op))
+		}
+	}
+}
+
+func (w operationWait) waitingFor(op ops.Operation) string {
+	switch {
+	case op.Runner == "":
+		return "waiting for a daemon to run the operation"
+	case op.Progress.Released > 0:
+		return fmt.Sprintf("waiting for a %s to process %s; the operation pauses after operations.stall_timeout; check that one is running: outrider status%s",
+			w.selection.processor(), w.selection.count(int(op.Progress.Released)), w.selection.flags())
+	default:
+		return fmt.Sprintf("waiting for the rate limit or for runner %s, which is replaced if its lease expires", line(op.Runner, 80))
+	}
+}
+
+// whileWaiting calls report periodically until stop returns.
+func whileWaiting(report func()) (stop func()) {
+	done := make(chan struct{})
+	var reporting sync.WaitGroup
+	reporting.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(operationProgressEvery):
+				report()
+			}
+		}
+	})
+	return func() {
+		close(done)
+		reporting.Wait()
+	}
+}

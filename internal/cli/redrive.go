@@ -1,0 +1,155 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+const operationHelp = "Preview with --dry-run, then start with --token and --reason. Only the previewed events are changed. " +
+	"The command waits for the result; Ctrl-C pauses the operation. " +
+	"Exit codes: 0 done, 1 error, 2 usage, 3 partial, 4 refused by policy, 5 awaiting approval."
+
+type redriveCmd struct {
+	operationFlags
+	PayloadFile string `placeholder:"FILE" help:"Send this payload instead, for exactly one event; - is standard input. The original is kept."`
+	Reroute     string `placeholder:"TARGET" help:"Send to this topic, subject or routing key of the same destination."`
+}
+
+func (c *redriveCmd) Run(a *app) (err error) {
+	r := ops.PreviewRequest{Verb: ops.VerbRedrive}
+	switch {
+	case c.Token != "": // start refuses the flags of a preview
+	case a.given["payload-file"] && a.given["reroute"]:
+		return usagef("--payload-file and --reroute cannot be used together")
+	case a.given["reroute"]:
+		r.Verb, r.Target = ops.VerbReroute, c.Reroute
+	case a.given["payload-file"]:
+		r.Verb = ops.VerbEdit
+		if r.Payload, err = readFlagFile(a, "payload-file", c.PayloadFile, ops.MaxEditedPayload); err != nil {
+			return err
+		}
+	}
+	return c.run(a, r)
+}
+
+type discardCmd struct{ operationFlags }
+
+func (c *discardCmd) Run(a *app) error { return c.run(a, ops.PreviewRequest{Verb: ops.VerbDiscard}) }
+
+type restoreCmd struct{ operationFlags }
+
+func (c *restoreCmd) Run(a *app) error { return c.run(a, ops.PreviewRequest{Verb: ops.VerbRestore}) }
+
+type replayCmd struct {
+	operationFlags
+	FromArchive bool     `help:"Select from the archives of retention.archive instead of the table."`
+	Archive     []string `placeholder:"NAME" help:"Read only these archives. Implies --from-archive."`
+}
+
+func (c *replayCmd) Run(a *app) error {
+	return c.run(a, ops.PreviewRequest{Verb: ops.VerbReplay, FromArchive: c.FromArchive, Archives: c.Archive})
+}
+
+// operationFlags are common to the commands that preview and start an operation.
+type operationFlags struct {
+	selection
+	Where       []string `sep:"none" placeholder:"FILTER" help:"Select the events that match a filter, such as 'type:Order* error:timeout since:2h'."`
+	Destination string   `placeholder:"NAME" help:"Select the events of this destination."`
+	IDsFile     string   `name:"ids-file" placeholder:"FILE" help:"Select the event IDs or row IDs in a file, one per line; - is standard input."`
+	All         bool     `help:"Select every eligible event, without a filter."`
+	DryRun      bool     `help:"Preview the selection and print its token."`
+
+	Token             string    `placeholder:"TOKEN" help:"Start the operation of this preview."`
+	Reason            string    `placeholder:"TEXT" help:"Reason for the audit log. Required with --token."`
+	Ticket            string    `placeholder:"TEXT" help:"Incident or change reference for the audit log."`
+	Rate              eventRate `placeholder:"N/s" help:"Maximum rate for each destination, such as 50/s or 600/m. Default: operations.rate."`
+	Canary            int       `placeholder:"N" help:"Check the outcome of the first N events before releasing others; 0 disables this. Default: operations.canary."`
+	MaxFailurePercent int       `placeholder:"N" help:"Pause when a larger percentage fails; 100 disables this. Default: operations.max_failure_percent."`
+	detachFlag
+}
+
+func (*operationFlags) Help() string { return operationHelp }
+
+func (c *operationFlags) run(a *app, r ops.PreviewRequest) error {
+	switch {
+	case c.Canary < 0:
+		return usagef("--canary is %d; expected at least 0", c.Canary)
+	case a.given["max-failure-percent"] && (c.MaxFailurePercent < 1 || c.MaxFailurePercent > 100):
+		return usagef("--max-failure-percent is %d; expected 1 to 100", c.MaxFailurePercent)
+	case c.Token != "":
+		return c.start(a, r.Verb)
+	case c.DryRun:
+		return c.preview(a, r)
+	default:
+		return outrider.WithHint(usagef("%s requires --dry-run or --token", commandOf(r.Verb)),
+			"add --dry-run to preview the selection; it prints the command that starts the operation")
+	}
+}
+
+func (c *operationFlags) preview(a *app, r ops.PreviewRequest) (err error) {
+	r.Where, r.Destination, r.All, r.Rate = strings.Join(c.Where, " "), c.Destination, c.All, float64(c.Rate)
+	if a.given["ids-file"] {
+		if r.IDs, err = readIDsFile(a, c.IDsFile); err != nil {
+			return err
+		}
+	}
+	return withOperations(a, &c.selection, func(s operationService) error {
+		stop := whileWaiting(func() { a.say("selecting %ss for the preview", c.noun()) })
+		p, err := s.Preview(a.ctx, a.actor(), r)
+		stop()
+		if err != nil {
+			return err
+		}
+		return a.print(p, func(w io.Writer) { writeOperationPreview(w, p) }, c.afterPreview(a, p))
+	})
+}
+
+// afterPreview returns the next command, with the start options that were already given.
+func (c *operationFlags) afterPreview(a *app, p ops.Preview) string {
+	switch {
+	case p.Token == "":
+		return "outrider status" + c.flags()
+	case len(p.Conflicts) > 0:
+		return "outrider ops show " + p.Conflicts[0] + c.flags()
+	}
+	next := fmt.Sprintf("outrider %s --token %s%s", commandOf(p.Verb), p.Token, c.flags())
+	if a.given["canary"] {
+		next += fmt.Sprint(" --canary ", c.Canary)
+	}
+	if a.given["max-failure-percent"] {
+		next += fmt.Sprint(" --max-failure-percent ", c.MaxFailurePercent)
+	}
+	return next + optionIfSet("ticket", c.Ticket) + optionIfSet("reason", cmp.Or(c.Reason, "TEXT"))
+}
+
+func (c *operationFlags) start(a *app, command ops.Verb) error {
+	for _, flag := range []string{"dry-run", "where", "destination", "ids-file", "all", "payload-file", "reroute", "from-archive", "archive"} {
+		if a.given[flag] {
+			return usagef("--%s cannot be used with --token, which starts the operation as it was previewed", flag)
+		}
+	}
+	if strings.TrimSpace(c.Reason) == "" {
+		return usagef("--token requires --reason")
+	}
+	r := ops.StartRequest{Token: c.Token, Verb: command, Reason: c.Reason, Ticket: c.Ticket,
+		Rate: float64(c.Rate), Canary: c.Canary, MaxFailureShare: float64(c.MaxFailurePercent) / 100}
+	if a.given["canary"] && c.Canary == 0 {
+		r.Canary = -1
+	}
+	return withOperations(a, &c.selection, func(s operationService) error {
+		// StartOperation reports an unknown token, or one of another command.
+		if previewed, err := s.GetOperation(a.ctx, ops.OperationRequest{ID: c.Token}); err == nil && commandOf(previewed.Verb) == command {
+			r.Verb = previewed.Verb
+		}
+		op, err := s.StartOperation(a.ctx, a.actor(), r)
+		if err != nil {
+			return err
+		}
+		return c.await(a, &c.selection, s, op)
+	})
+}

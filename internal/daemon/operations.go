@@ -1,0 +1,86 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// operationsRecheck is the interval between checks for tables that do not exist yet.
+const operationsRecheck = 10 * time.Second
+
+// RunOperations executes the bulk operations on a source's events and tasks until
+// ctx ends. It shares no connection with the relay, and keeps none open for a table
+// until the required migrations are applied.
+func RunOperations(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger) {
+	events := operationService{c, withSmallPool(src), []migrate.Set{migrate.Ops}, log}
+	tasks := operationService{c, withSmallPool(src), []migrate.Set{migrate.Ops, migrate.Tasks}, log.With("table", "outbox_tasks")}
+	tasks.source.OfTasks()
+	var running sync.WaitGroup
+	running.Go(func() { events.run(ctx) })
+	running.Go(func() { tasks.run(ctx) })
+	running.Wait()
+}
+
+// operationService runs the operations of one table.
+type operationService struct {
+	config   *config.Config
+	source   config.Source
+	requires []migrate.Set
+	log      *slog.Logger
+}
+
+func (s operationService) run(ctx context.Context) {
+	reported := ""
+	for again := true; again; again = sleep(ctx, operationsRecheck) {
+		if !s.migrated(ctx) {
+			continue
+		}
+		if err := s.serve(ctx); err != nil && ctx.Err() == nil && err.Error() != reported {
+			reported = err.Error()
+			s.log.Warn("this process cannot run bulk operations; delivery is not affected", "error", err, "hint", outrider.Hint(err))
+		}
+	}
+}
+
+// migrated is also false if the database is unavailable, which the relay reports.
+func (s operationService) migrated(ctx context.Context) bool {
+	db, dialect, err := LookDB(s.source)
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for _, set := range s.requires {
+		state, err := migrate.Status(ctx, db, migrate.Options{Dialect: dialect, Set: set})
+		if err != nil || state.Version < state.Newest {
+			return false
+		}
+	}
+	return true
+}
+
+// serve runs operations until ctx ends, or returns the reason why it cannot start.
+func (s operationService) serve(ctx context.Context) error {
+	service, err := OpenService(ctx, s.config, s.source, s.log)
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	if _, err := service.ListOperations(ctx, ops.ListOperationsRequest{Limit: 1}); err != nil {
+		return ExplainRights(ctx, s.source, ToOperate, err)
+	}
+	runner, err := ops.NewRunner(service.Service, s.source.Operations.Runner())
+	if err != nil {
+		return err
+	}
+	runner.Run(ctx)
+	return nil
+}

@@ -1,0 +1,244 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ChangeRequest selects events for Retry or Skip. Set one of ID, Key and Rows.
+type ChangeRequest struct {
+	// ID is the event ID or row ID of a FAILED or waiting event.
+	ID string `json:"id,omitempty"`
+	// Key selects the FAILED event that blocks this key.
+	Key string `json:"key,omitempty"`
+	// Rows are the row IDs of at most store.MaxRows FAILED events.
+	Rows []string `json:"rows,omitempty"`
+	// Destination limits the change to one destination. Default: all.
+	Destination string `json:"destination,omitempty"`
+	// Reason is recorded in the audit log. It is optional.
+	Reason string `json:"reason,omitempty"`
+	// Total is the size of the whole selection if Rows is one batch of it. The
+	// approval threshold applies to the total.
+	Total int `json:"total,omitempty"`
+}
+
+// ChangeResult is the result of Retry or Skip.
+type ChangeResult struct {
+	// Changed counts an event once for each destination. It can be positive with an error.
+	Changed int `json:"changed"`
+	// Audited is false if the ops tables are absent or the store is not a store.Applier.
+	Audited bool `json:"audited"`
+}
+
+// Retry makes events due now, like store.Operator.Retry. Each destination's change
+// commits with an audit entry. It also works without the ops tables. The error is
+// ErrRefused if a redrive of the same events would require approval.
+func (s *Service) Retry(ctx context.Context, by Actor, r ChangeRequest) (ChangeResult, error) {
+	return directChange{s, by, r, "retry", VerbRedrive, store.Operator.Retry}.run(ctx)
+}
+
+// Skip discards events, like store.Operator.Skip. It is audited like Retry. The
+// error is ErrRefused if a discard of the same events would require approval.
+func (s *Service) Skip(ctx context.Context, by Actor, r ChangeRequest) (ChangeResult, error) {
+	return directChange{s, by, r, "skip", VerbDiscard, store.Operator.Skip}.run(ctx)
+}
+
+// directChange is one call of Retry or Skip.
+type directChange struct {
+	service *Service
+	by      Actor
+	ChangeRequest
+
+	action    string
+	verb      Verb // the equivalent bulk operation
+	unaudited func(store.Operator, context.Context, store.Target) (int, error)
+}
+
+func (c directChange) target() store.Target {
+	return store.Target{Destination: c.Destination, ID: c.ID, Key: c.Key, Rows: c.Rows}
+}
+
+func (c directChange) run(ctx context.Context) (ChangeResult, error) {
+	if err := errors.Join(c.target().Check(), checkRequester(c.by, c.Reason)); err != nil {
+		return ChangeResult{}, errorf(ErrInvalid, "%w", err)
+	}
+	applier, err := c.service.auditedStore(ctx)
+	if err != nil {
+		return ChangeResult{}, err
+	}
+	if applier == nil {
+		return c.runUnaudited(ctx)
+	}
+	entries, err := c.candidates(ctx)
+	if err != nil {
+		return ChangeResult{}, err
+	}
+	policy, err := c.service.OperationPolicy(ctx)
+	if errors.Is(err, ErrNoOpsTables) {
+		policy, err = c.configuredPolicy(), nil
+	}
+	if err == nil && len(entries) > 0 {
+		err = c.permit(policy, len(entries))
+	}
+	if err != nil {
+		return ChangeResult{}, err
+	}
+	changed, err := c.apply(ctx, applier, entries)
+	return ChangeResult{Changed: changed, Audited: true}, err
+}
+
+func (c directChange) runUnaudited(ctx context.Context) (ChangeResult, error) {
+	operator, ok := c.service.cfg.Store.(store.Operator)
+	if !ok {
+		return ChangeResult{}, errorf(ErrInvalid, "this source does not support retry or skip")
+	}
+	if err := c.permit(c.configuredPolicy(), len(c.Rows)); err != nil {
+		return ChangeResult{}, err
+	}
+	changed, err := c.unaudited(operator, ctx, c.target())
+	return ChangeResult{Changed: changed}, err
+}
+
+func (c directChange) configuredPolicy() OperationPolicy {
+	if p := c.service.cfg.Policy; p != nil {
+		return *p
+	}
+	return OperationPolicy{}
+}
+
+func (c directChange) permit(p OperationPolicy, events int) error {
+	if !p.NeedsApproval(c.verb, int64(max(1, events, c.Total))) {
+		return nil
+	}
+	return outrider.WithHint(errorf(ErrRefused, "%s is refused: the policy requires approval to %s this selection", c.action, c.verb),
+		fmt.Sprintf("request it as an operation: outrider %s --where FILTER --dry-run", c.verb))
+}
+
+// keyBlocker is a store that can tell the FAILED event that blocks a key from one
+// that was passed over or restored.
+type keyBlocker interface {
+	BlocksKey(ctx context.Context, e store.Entry) (bool, error)
+}
+
+// candidates resolves the request. Apply checks the states again under its locks.
+func (c directChange) candidates(ctx context.Context) ([]store.Entry, error) {
+	if c.ID != "" {
+		return c.unfinishedByID(ctx)
+	}
+	failed, err := c.scanFailed(ctx)
+	if err != nil || c.Key == "" {
+		return failed, err
+	}
+	blocker, ok := c.service.cfg.Store.(keyBlocker)
+	if !ok {
+		return nil, errorf(ErrInvalid, "this source cannot find the event that blocks a key; specify its ID")
+	}
+	var heads []store.Entry
+	for _, e := range failed {
+		blocks, err := blocker.BlocksKey(ctx, e)
+		if err != nil {
+			return nil, err
+		}
+		if blocks {
+			heads = append(heads, e)
+		}
+	}
+	return heads, nil
+}
+
+func (c directChange) unfinishedByID(ctx context.Context) ([]store.Entry, error) {
+	inspector, ok := c.service.cfg.Store.(store.Inspector)
+	if !ok {
+		return nil, errorf(ErrInvalid, "this source does not support inspection")
+	}
+	events, err := inspector.Show(ctx, c.ID)
+	var entries []store.Entry
+	for _, d := range events {
+		entries = append(entries, d.Entries...)
+	}
+	return slices.DeleteFunc(entries, func(e store.Entry) bool {
+		finished := e.State == store.Published || e.State == store.Discarded || e.State == store.Excluded
+		return finished || c.Destination != "" && c.Destination != e.Destination
+	}), err
+}
+
+func (c directChange) scanFailed(ctx context.Context) ([]store.Entry, error) {
+	scanner, ok := c.service.cfg.Store.(store.Scanner)
+	if !ok {
+		return nil, errorf(ErrInvalid, "this source does not support scanning")
+	}
+	p := store.ScanParams{Destination: c.Destination, States: []store.State{store.Failed}, Key: c.Key, Rows: c.Rows, Limit: store.MaxRows}
+	var entries []store.Entry
+	// An empty list selects nothing, but a scan would treat it as no condition.
+	for more := c.Key != "" || len(c.Rows) > 0; more; more = p.After != "" {
+		page, err := scanner.Scan(ctx, p)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page.Events {
+			entries = append(entries, e.Entry)
+		}
+		p.After = page.Next
+	}
+	return entries, nil
+}
+
+// apply uses one transaction for each destination.
+func (c directChange) apply(ctx context.Context, applier store.Applier, entries []store.Entry) (total int, _ error) {
+	rows := map[string][]string{}
+	for _, e := range entries {
+		rows[e.Destination] = append(rows[e.Destination], e.Row)
+	}
+	for _, destination := range slices.Sorted(maps.Keys(rows)) {
+		p := store.ApplyParams{Action: c.verb.action(), Destination: destination, Rows: rows[destination], Named: c.ID != ""}
+		changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
+			if len(changed) == 0 {
+				return nil
+			}
+			return c.service.Append(ctx, tx, c.by, c.describe(destination, entries, changed))
+		})
+		if total += len(changed); err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
+// describe summarizes the changed entries, which are in row order.
+func (c directChange) describe(destination string, entries []store.Entry, changed []string) AuditRecord {
+	r := AuditRecord{Action: c.action, Outcome: auditDone, Reason: c.Reason, Destination: destination,
+		Count: int64(len(changed)), Detail: "rows " + strings.Join(changed, ",")}
+	switch {
+	case c.ID != "":
+		r.Filter = FilterTerm("id", c.ID)
+	case c.Key != "":
+		r.Filter = FilterTerm("key", c.Key)
+	}
+	for _, e := range entries {
+		if e.Destination == destination && slices.Contains(changed, e.Row) {
+			r.include(e)
+		}
+	}
+	return r
+}
+
+// include extends the bounds by an event that follows the earlier ones in row order.
+func (r *AuditRecord) include(e store.Entry) {
+	if r.FirstRow == "" {
+		r.FirstRow = e.Row
+	}
+	r.LastRow = e.Row
+	if r.Oldest.IsZero() || e.CreatedAt.Before(r.Oldest) {
+		r.Oldest = e.CreatedAt
+	}
+	if e.CreatedAt.After(r.Newest) {
+		r.Newest = e.CreatedAt
+	}
+}
