@@ -41,6 +41,11 @@ func TestStore(t *testing.T) {
 						Kill:       func(_ testing.TB, s store.Session) { s.(interface{ Kill() }).Kill() },                          //nolint:errcheck // it has it
 						LoseAnswer: func(_ testing.TB, s store.Session) { s.(interface{ LoseAnswer(lose bool) }).LoseAnswer(true) }, //nolint:errcheck // as above
 						SetNextID:  db.setNextID,
+						MigrateOps: func(t testing.TB) {
+							if _, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: outrider.MySQL, Set: migrate.Ops}); err != nil {
+								t.Fatal(err)
+							}
+						},
 					}
 				},
 			})

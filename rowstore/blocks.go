@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -22,6 +21,5 @@ func (s *Store) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("rowstore: find the event that blocks a key: %w", s.explain(err))
 	}
-	_, _, rows, err := s.meant(ctx, store.Target{Rows: []string{e.Row}})
-	return slices.Contains(rows, place(head)), err
+	return idText(s.events.idOf(place(head))) == e.Row, nil
 }

@@ -109,7 +109,7 @@ func (p *plan) end(e outcome) {
 			return // as if it had never been read
 		}
 	}
-	x := &exception{at: r.at, key: r.rec.Key, lane: r.rec.Lane, attempts: r.rec.Attempts}
+	x := r.newException()
 	if r.x != nil {
 		*x = *r.x
 		x.slow = false

@@ -97,7 +97,7 @@ func (s *Store) diagnoseRows(ctx context.Context) (findings []store.Finding, err
 		return nil, err
 	}
 	var unmapped store.Status
-	if err := errors.Join(v.reportUnmapped(ctx, &unmapped), v.findOrphans(ctx)); err != nil {
+	if err := errors.Join(v.reportUnmapped(ctx, &unmapped), v.findOrphans(ctx), v.loadLive(ctx, isIsolated)); err != nil {
 		return nil, err
 	}
 	add("unmapped-status", unmapped.Warnings...)

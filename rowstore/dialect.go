@@ -151,3 +151,15 @@ func (d *dialect) bigint() string {
 	}
 	return `bigint`
 }
+
+// liveIndex is the index of {exceptions} on source and live.
+const liveIndex = `{exceptions_live_idx}`
+
+// exceptionsBy returns {exceptions} with an index hint for MySQL, which otherwise tends to read
+// all rows of the source.
+func (d *dialect) exceptionsBy(index string) string {
+	if d.kind == outrider.MySQL {
+		return `{exceptions} force index (` + index + `)`
+	}
+	return `{exceptions}`
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	streams "github.com/outrider-dev/outrider/internal/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -15,6 +16,7 @@ import (
 type erasure struct {
 	value   string // replaces the payload
 	present string // condition: the row has a payload
+	labeled bool   // the content type records the erasure, as in the streams
 }
 
 const erasureHint = "make the column nullable, or turn off payload erasure for this source"
@@ -44,13 +46,13 @@ func (s *Store) newErasure(ctx context.Context) (*erasure, error) {
 	case e.readsLargeObjects(c.Name):
 		return refuse("refers to large objects, which other rows may share", turnOff)
 	case c.Null && sized:
-		return &erasure{`null`, `octet_length(` + col + `) > 0`}, nil
+		return &erasure{`null`, `octet_length(` + col + `) > 0`, s.builtin()}, nil
 	case c.Null:
-		return &erasure{`null`, col + ` is not null`}, nil
+		return &erasure{`null`, col + ` is not null`, s.builtin()}, nil
 	case sized:
-		return &erasure{`''`, `octet_length(` + col + `) > 0`}, nil
+		return &erasure{`''`, `octet_length(` + col + `) > 0`, s.builtin()}, nil
 	case json:
-		return &erasure{`'{}'`, `concat(` + col + `, '') <> '{}'`}, nil
+		return &erasure{`'{}'`, `concat(` + col + `, '') <> '{}'`, s.builtin()}, nil
 	}
 	return refuse("is NOT NULL and type "+c.Type+" has no empty value", erasureHint)
 }
@@ -78,6 +80,9 @@ func (s *Store) ErasePayloads(ctx context.Context, segment store.Segment, record
 
 func (x *expiry) eraseRows(t *tx, rows []agedRow) error {
 	set := x.col(x.Payload) + ` = ` + x.erasure.value
+	if col := x.col(x.ContentType); x.erasure.labeled { // 255 characters fit every built-in table
+		set += `, ` + col + ` = substr(concat(` + x.text(streams.ErasedPrefix) + `, ` + col + `), 1, 255)`
+	}
 	if x.Version != "" { // an application must not write back its copy of the row
 		set += `, ` + x.col(x.Version) + ` = ` + x.next(x.Version, `0`)
 	}
@@ -105,5 +110,43 @@ func (x *expiry) eraseRows(t *tx, rows []agedRow) error {
 		return outrider.WithHint(fmt.Errorf("payload: erasing column %s left %d rows pending or not empty, and was rolled back", x.Payload, n),
 			"check the table's triggers, "+erasureHint)
 	}
-	return nil
+	return x.deleteOverrides(t, agedPlaces(rows))
+}
+
+// possibleErasure is newErasure, but returns nil if the mapping does not allow erasure.
+func (s *Store) possibleErasure(ctx context.Context) (*erasure, error) {
+	x, err := s.newErasure(ctx)
+	if outrider.Hint(err) != "" { // only refusals have a hint
+		err = nil
+	}
+	return x, err
+}
+
+// erasedCondition selects the erased among finished rows. An adopted table has no record of an
+// erasure, so every payload that has the erased value counts.
+func (s *Store) erasedCondition(ctx context.Context) (string, error) {
+	e := s.events
+	switch x, err := s.possibleErasure(ctx); {
+	case x == nil:
+		return `1 = 0`, err
+	case x.labeled:
+		return e.col(e.Payload) + ` is null and ` + e.col(e.ContentType) + ` like ` + e.text(streams.ErasedPrefix+"%"), nil
+	case x.value == `null`:
+		return e.col(e.Payload) + ` is null`, nil
+	default:
+		return `not (` + x.present + `)`, nil
+	}
+}
+
+// applied is erasedCondition for an archived event. x may be nil.
+func (x *erasure) applied(rec *outrider.Record) bool {
+	switch {
+	case x == nil:
+		return false
+	case x.labeled:
+		return len(rec.Payload) == 0 && streams.Erased(rec.ContentType)
+	case x.value == `null`:
+		return rec.Payload == nil
+	}
+	return string(rec.Payload) == strings.Trim(x.value, `'`)
 }

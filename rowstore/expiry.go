@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"database/sql"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,11 +24,10 @@ type expiry struct {
 
 // agedRow is a row that is older than the shortest period.
 type agedRow struct {
-	at        place
-	state     store.State // Unchanged: it is still needed
-	expired   bool
-	exception bool   // it has a row in {exceptions}
-	revision  string // changes if the row is replaced or completed again
+	at       place
+	state    store.State // Unchanged: it is still needed
+	expired  bool
+	revision string // changes if the row is replaced or completed again
 }
 
 // builtin reports whether a migration created the table.
@@ -101,60 +99,46 @@ func (x *expiry) aged(t *tx, where string, args []any, lock string) ([]agedRow, 
 		old += ` and ` + x.erasure.present
 	}
 	var rows []agedRow
-	var ages []int64
+	var times []int64
+	var now int64
 	p := x.placeDest()
 	err := t.rows(func(r *sql.Rows) error {
 		var state, created, revision string
-		var finished, now int64
+		var finished int64
 		err := r.Scan(append(p.dest(), &state, &finished, &now, &created, &revision)...)
 		rows = append(rows, agedRow{at: p.place(), state: finishedStates[state], revision: fmt.Sprintln(state, finished, created, revision)})
-		ages = append(ages, now-finished)
+		times = append(times, finished)
 		return err
 	}, `select `+strings.Join([]string{x.places(), state, x.finishedAt(), x.now, x.made1(""), x.revision()}, `, `)+
 		` from `+x.from+` where `+x.those(where, old)+` order by `+x.table+`.`+x.col(x.ID)+lock, args...)
 	if err != nil {
 		return nil, err
 	}
-	exceptions, err := x.exceptionStates(t, agedPlaces(rows))
+	exceptions, err := readExceptions(t, x.source, agedPlaces(rows), ``)
 	if err != nil {
 		return nil, err
 	}
 	for i := range rows {
-		rows[i].classify(exceptions[rows[i].at], span(ages[i]), x.periods)
+		exception := exceptions[rows[i].at]
+		if exception != nil && x.Delivered == byMark && x.PublishedAt == "" { // only due_at has the time of a discard
+			times[i] = max(times[i], exception.due)
+		}
+		rows[i].classify(exception, span(now-times[i]), x.periods)
 	}
 	return rows, nil
 }
 
 // classify applies the row's state in {exceptions}, if it has one, and the periods.
-func (r *agedRow) classify(exception string, age time.Duration, periods store.Periods) {
-	r.exception = exception != ""
-	if r.state == store.Unchanged || r.exception && exception != discarded {
+func (r *agedRow) classify(x *exception, age time.Duration, periods store.Periods) {
+	if r.state == store.Unchanged || x != nil && x.state != discarded {
 		r.state = store.Unchanged
 		return
 	}
 	period := periods.Published
-	if r.exception || r.state == store.Discarded {
+	if x != nil || r.state == store.Discarded {
 		r.state, period = store.Discarded, periods.Discarded
 	}
 	r.expired = period > 0 && age >= period
-}
-
-func (e *events) exceptionStates(t *tx, ids []place) (map[place]string, error) {
-	states := map[place]string{}
-	for chunk := range slices.Chunk(ids, most) {
-		in, args := e.rowIDs(chunk)
-		err := t.rows(func(r *sql.Rows) error {
-			var at []byte
-			var state string
-			err := r.Scan(&at, &state)
-			states[place(at)] = state
-			return err
-		}, `select row_id, state from {exceptions} where source = ? and `+in, append([]any{e.source}, args...)...)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return states, nil
 }
 
 func agedPlaces(rows []agedRow) []place {

@@ -1,7 +1,6 @@
 package rowstore
 
 import (
-	"context"
 	"database/sql"
 	"slices"
 	"strings"
@@ -40,38 +39,24 @@ func (e *events) claimable(inPlace []place) (where string, args []any) {
 	return `(` + e.open + ` or ` + e.hand + ` and ` + in + `)` + except, args
 }
 
-// retryInPlace schedules the rejected rows that block their key, and removes them from rejected.
-func (s *Store) retryInPlace(ctx context.Context, rejected *rejections) error {
-	e := s.events
-	if len(rejected.rows) == 0 || !e.marks() {
-		return nil
+// retryInPlace schedules those of some rejected rows that block their key, and returns them.
+func (e *events) retryInPlace(t *tx, rejected []place) ([]place, error) {
+	if len(rejected) == 0 || !e.marks() {
+		return nil, nil
 	}
-	var ids []place
-	_, err := s.writeRows(ctx, func(t *tx) (err error) {
-		if ids, err = e.lockForRetryInPlace(t, rejected.ids()); err != nil || len(ids) == 0 {
-			return err
-		}
-		var c change
-		e.status(&c, e.Status.Publishing)
-		e.resetAttempts(&c)
-		if err := e.update(t, ids, c, e.unfinished(), nil); err != nil {
-			return err
-		}
-		ids = t.rejected.others(ids)
-		err = e.eachOf(t, ids, `update {exceptions} set state = ?, class = ?, attempts = 0, waited = 0, starts = 0, together = 0, due_at = `+t.now,
-			waiting, classUpdateRejected)
-		if err == nil {
-			_, err = t.exec(`update {sources} set changes = changes + 1 where source = ?`, e.source)
-		}
-		return err
-	})
+	ids, err := e.lockForRetryInPlace(t, rejected)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, id := range ids {
-		delete(rejected.rows, id)
+	var c change
+	e.status(&c, e.Status.Publishing)
+	e.resetAttempts(&c)
+	if err := e.update(t, ids, c, e.unfinished(), nil); err != nil {
+		return nil, err
 	}
-	return nil
+	ids = t.rejected.others(ids)
+	return ids, e.eachOf(t, ids, `update {exceptions} set state = ?, class = ?, attempts = 0, waited = 0, starts = 0, together = 0, due_at = `+t.now,
+		waiting, classUpdateRejected)
 }
 
 // lockForRetryInPlace returns those of some rows that can be retried in place. Only a relay

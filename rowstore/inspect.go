@@ -29,7 +29,7 @@ type view struct {
 	sc          scanner
 	now         int64
 	destination string
-	live        *exceptions
+	live        *exceptions    // only those that loadLive has read
 	unmapped    *unmapped      // nil until a pending row needs it
 	hand        map[place]bool // in a claim in hand
 	orphans     []place        // sorted; read by Status only
@@ -75,14 +75,6 @@ func (s *Store) look(ctx context.Context) (*view, error) {
 	if v.destination == "" && s.events.native() {
 		v.destination = nobodyYet
 	}
-	err = s.rows(ctx, func(r *sql.Rows) error {
-		x, err := scanException(r)
-		v.live.add(x)
-		return err
-	}, liveExceptions, s.events.source)
-	if err != nil {
-		return nil, err
-	}
 	return v, s.rows(ctx, func(r *sql.Rows) error {
 		var doc []byte
 		if err := r.Scan(&doc); err != nil {
@@ -96,43 +88,69 @@ func (s *Store) look(ctx context.Context) (*view, error) {
 	}, `select c.row_ids from {leases} l join {claims} c on c.lease = l.lease where l.source = ? and c.started = 1`, s.events.source)
 }
 
+// loadLive adds the live exceptions that satisfy a condition to the view.
+func (v *view) loadLive(ctx context.Context, where string, args ...any) error {
+	return v.s.rows(ctx, func(r *sql.Rows) error {
+		x, err := scanException(r)
+		v.live.add(x)
+		return err
+	}, `select `+exceptionColumns+` from `+v.s.exceptionsBy(liveIndex)+` where source = ? and live = 1 and `+where, append([]any{v.s.events.source}, args...)...)
+}
+
+// loadBlockers reads what can block the pending rows of some keys.
+func (v *view) loadBlockers(ctx context.Context, keys map[string]bool) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	var values []any
+	for key := range keys {
+		values = append(values, []byte(key))
+	}
+	where, args := `1 = 1`, []any(nil)
+	if len(values) <= walkStep { // beyond that, comparing costs more than reading all
+		where, args = v.s.list(`event_key`, `bytea`, values)
+	}
+	if err := v.loadLive(ctx, `holds = 1 and `+where, args...); err != nil {
+		return err
+	}
+	return v.loadUnmapped(ctx)
+}
+
 // rows reads rows with how they stand. The query has the columns of a record, and those of
 // told behind them.
 func (v *view) rows(ctx context.Context, query string, args ...any) ([]shown, error) {
 	var out []shown
 	var says []told
+	var t told
+	to := v.sc.reader(&t.state, &t.why, &t.result)
 	err := v.s.rows(ctx, func(r *sql.Rows) error {
 		var w shown
-		var t told
-		err := v.sc.scan(r, &w.row, &t.state, &t.why, &t.result)
+		err := to.scan(r, &w.row)
 		out, says = append(out, w), append(says, t)
 		return err
 	}, query, args...)
 	if err != nil || len(out) == 0 {
 		return nil, err
 	}
-	ids := make([]place, len(out))
+	ids, keys := make([]place, len(out)), map[string]bool{}
 	for i := range out {
 		ids[i] = out[i].at
-	}
-	xs := map[place]*exception{}
-	for chunk := range slices.Chunk(ids, most) {
-		in, list := v.s.rowIDs(chunk)
-		err = v.s.rows(ctx, func(r *sql.Rows) error {
-			x, err := scanException(r)
-			xs[x.at] = x
-			return err
-		}, `select `+exceptionColumns+` from {exceptions} where source = ? and `+in, slices.Concat([]any{v.s.events.source}, list)...)
-		if err != nil {
-			return nil, err
+		if says[i].state == pending && out[i].rec.Key != "" {
+			keys[out[i].rec.Key] = true
 		}
+	}
+	var xs map[place]*exception
+	err = v.s.reading(ctx, func(t *tx) (err error) {
+		xs, err = readExceptions(t, v.s.events.source, ids, ``)
+		return err
+	})
+	if err == nil {
+		err = v.loadBlockers(ctx, keys)
+	}
+	if err != nil {
+		return nil, err
 	}
 	for i := range out {
-		if says[i].state == pending && out[i].rec.Key != "" {
-			if err := v.loadUnmapped(ctx); err != nil {
-				return nil, err
-			}
-		}
 		out[i].x = xs[out[i].at]
 		out[i].entry = v.entry(&out[i].row, &says[i])
 	}
@@ -153,7 +171,8 @@ func (v *view) entry(r *row, t *told) store.Entry {
 		if x.last != 0 {
 			e.LastFailure = time.UnixMicro(x.last).UTC()
 		}
-	} else if state != "PUBLISHED" {
+	}
+	if x == nil && state != published || x != nil && x.state == discarded && x.last == 0 {
 		e.Class, e.Message = t.reason()
 	}
 	if e.Attempts > 0 && v.s.events.AttemptsCount == "claims" && (state == "PUBLISHED" || state == "PUBLISHING") {
@@ -199,113 +218,32 @@ func (v *view) entry(r *row, t *told) store.Entry {
 func (s *Store) List(ctx context.Context, p store.ListParams) (store.Page, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	var after any
-	if p.AfterRow != "" {
-		var ok bool
-		if after, ok = s.events.parseID(p.AfterRow); !ok {
-			return store.Page{}, outrider.WithHint(fmt.Errorf("rowstore: list: %q is not a row id", p.AfterRow), "use the last row id of the previous page")
-		}
+	if _, ok := s.events.parseID(p.AfterRow); !ok && p.AfterRow != "" {
+		return store.Page{}, outrider.WithHint(fmt.Errorf("rowstore: list: %q is not a row id", p.AfterRow), "use the last row id of the previous page")
 	}
-	v, err := s.look(ctx)
-	if err == nil && p.Destination != "" && p.Destination != v.destination {
-		return store.Page{Entries: []store.Entry{}}, nil
-	}
-	var page store.Page
-	if err == nil {
-		page, err = v.walk(ctx, p, after)
-	}
+	page, err := s.listPage(ctx, p)
 	if err != nil {
 		return store.Page{}, fmt.Errorf("rowstore: list: %w", s.explain(err))
 	}
 	return page, nil
 }
 
-// walk pages through rows until it has what was asked for, or has seen enough.
-func (v *view) walk(ctx context.Context, p store.ListParams, after any) (store.Page, error) {
-	e := v.s.events
-	limit := min(max(p.Limit, 0), 1000)
-	if limit == 0 {
-		limit = 50
+func (s *Store) listPage(ctx context.Context, p store.ListParams) (store.Page, error) {
+	scan := store.ScanParams{Destination: p.Destination, Key: p.Key, After: p.AfterRow, Limit: p.Limit}
+	if p.State != store.Unchanged {
+		scan.States = []store.State{p.State}
 	}
-	out := store.Page{Entries: []store.Entry{}}
-	for walked := 0; walked < walkLimit; walked += walkStep {
-		table, where, args := v.where(p)
-		if after != nil {
-			where, args = where+` and `+e.col(e.ID)+` > ?`, append(args, after)
-		}
-		rows, err := v.rows(ctx, `select `+e.bare+`, `+e.told()+` from `+table+` where `+where+` order by `+e.table+`.`+e.col(e.ID)+` limit ?`, append(args, walkStep)...)
-		if err != nil {
-			return out, err
-		}
-		for i := range rows {
-			after = e.idOf(rows[i].at)
-			if !selects(p, &rows[i].entry) {
-				continue
-			}
-			if len(out.Entries) >= limit {
-				out.Next = out.Entries[len(out.Entries)-1].Row
-				return out, nil
-			}
-			out.Entries = append(out.Entries, rows[i].entry)
-		}
-		if len(rows) < walkStep {
-			return out, nil
-		}
+	q, err := s.newSearch(ctx, scan)
+	if err != nil {
+		return store.Page{}, err
 	}
-	out.Next = idText(after)
-	return out, nil
-}
-
-// where says which rows a list looks at: the few that may be in the state asked for,
-// or all.
-func (v *view) where(p store.ListParams) (table, where string, args []any) {
-	e := v.s.events
-	switch {
-	case p.Key != "" && e.Key != "":
-		return e.table, `(` + e.col(e.Key) + ` = ? or ` + e.col(e.Key) + ` is null and ` + e.col(e.AggregateID) + ` = ?)`, []any{p.Key, p.Key}
-	case p.Key != "" && e.columns[e.AggregateID].class == texts:
-		return e.table, e.col(e.AggregateID) + ` = ?`, []any{p.Key}
-	case p.State == store.Failed && e.says(e.failedWord()):
-		if ids := v.live.isolated(); len(ids) > 0 {
-			in, args := e.in(ids[:min(len(ids), walkLimit)])
-			return e.table, `(` + e.is(e.Status.Failed) + ` or ` + in + `)`, args
-		}
-		return e.scan, e.is(e.Status.Failed), nil
-	case p.State == store.Failed: // what the table has no word for is known beside it
-		return v.those(func(x *exception) bool { return x.state == failed })
-	case p.State == store.Waiting && e.native():
-		return e.scan, e.pending + ` and ` + e.col(e.NextAttempt) + ` is not null`, nil
-	case p.State == store.Waiting, p.State == store.InHand && !e.marks():
-		return v.those(func(x *exception) bool { return x.state != failed })
-	case p.State == store.InHand:
-		return e.scan, e.hand, nil
-	case p.State == store.Pending, p.State == store.Scheduled:
-		return e.scan, e.pending, nil
+	q.eventType = p.Type
+	rows, err := q.page(ctx, walkLimit/walkStep)
+	page := store.Page{Entries: make([]store.Entry, len(rows)), Next: idText(q.after)}
+	for i := range rows {
+		page.Entries[i] = rows[i].entry
 	}
-	return e.byID, `1 = 1`, nil
-}
-
-// those are some of the rows of which more is said beside the table, and those in hand.
-func (v *view) those(wanted func(*exception) bool) (table, where string, args []any) {
-	e, ids := v.s.events, []place(nil)
-	for id, x := range v.live.rows {
-		if wanted(x) && !v.hand[id] {
-			ids = append(ids, id)
-		}
-	}
-	for id := range v.hand {
-		ids = append(ids, id)
-	}
-	if len(ids) == 0 {
-		return e.table, `1 = 0`, nil
-	}
-	slices.Sort(ids)
-	in, args := e.in(ids[:min(len(ids), most)])
-	return e.byID, in, args
-}
-
-func selects(p store.ListParams, e *store.Entry) bool {
-	return (p.State == store.Unchanged || p.State == e.State) && (p.Key == "" || p.Key == e.Key || e.Unordered && p.Key == e.AggregateID) && (p.Type == "" || p.Type == e.Type)
+	return page, err
 }
 
 // Show implements store.Inspector.

@@ -20,7 +20,10 @@ const (
 )
 
 // isolatedRows selects the isolated rows of the source that is its argument.
-const isolatedRows = `select row_id from {exceptions} where source = ? and live = 1 and state = '` + failed + `'
+const isolatedRows = `select row_id from {exceptions} where source = ? and live = 1 and ` + isIsolated
+
+// isIsolated is the condition that a live exception is that of an isolated row.
+const isIsolated = `state = '` + failed + `'
 	and class in ('` + classClaimRejected + `', '` + classUpdateRejected + `', '` + classCompletionRejected + `')`
 
 // isolated reports whether x describes an isolated row. x may be nil.

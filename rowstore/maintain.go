@@ -34,6 +34,9 @@ func (s *Store) Maintain(ctx context.Context) error {
 	if err := s.recheckIsolated(ctx, maintainStep); err != nil {
 		return fmt.Errorf("rowstore: recheck isolated rows: %w", err)
 	}
+	if err := s.sweepOverrides(ctx); err != nil {
+		return fmt.Errorf("rowstore: remove the overrides of deleted rows: %w", err)
+	}
 	return nil
 }
 
@@ -132,6 +135,8 @@ const roundedBy = 1_500_000
 // agree reports whether what is said of a row goes with its status.
 func (e *events) agree(said, status string) bool {
 	switch {
+	case said == discarded && !e.hasDiscardedStatus(): // only the exception records the discard
+		return status == published
 	case status == store.Published.String():
 		return false
 	case said == failed && e.says(e.failedWord()):

@@ -180,10 +180,7 @@ func (e *events) publish(t *tx, lease int64, rows []*row) error {
 	}
 	// Whatever somebody has changed since in other columns: it would be sent again, behind others
 	// of its key.
-	ids := make([]place, len(rows))
-	for i, r := range rows {
-		ids[i] = r.at
-	}
+	ids := placesOfRows(rows)
 	where, args := e.held(lease)
 	if e.Delivered == byDelete {
 		return e.done(t, ids, where, args)
@@ -356,6 +353,8 @@ func (e *events) resetAttempts(c *change) {
 	}
 	if e.NextAttempt != "" && e.columns[e.NextAttempt].Null {
 		c.add(e.col(e.NextAttempt) + ` = null`)
+	} else if e.NextAttempt != "" {
+		c.add(e.col(e.NextAttempt) + ` = ` + e.at(e.NextAttempt, `0`))
 	}
 }
 

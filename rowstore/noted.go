@@ -47,6 +47,18 @@ func (e *events) noteRows(t *tx, rows []*row) error {
 	return nil
 }
 
+// noteIDs is the condition for some rows of {done}.
+func (e *events) noteIDs(ids []place) (string, []any) {
+	notes := make([]any, len(ids))
+	for i, id := range ids {
+		notes[i] = idText(e.idOf(id))
+		if b, ok := e.idOf(id).([]byte); ok {
+			notes[i] = hex.EncodeToString(b)
+		}
+	}
+	return e.list(`row_id`, `text`, notes)
+}
+
 // noteAll records all existing rows as excluded.
 func (e *events) noteAll(t *tx) error {
 	_, err := t.exec(`insert into {done} (source, row_id, done_at, made_at) select ?, `+e.idAsText()+`, `+excludedAt+`, `+e.made1("")+` from `+e.table+` where `+e.open+

@@ -1,7 +1,6 @@
 package rowstore
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -12,89 +11,28 @@ import (
 
 // Retry implements store.Operator.
 func (s *Store) Retry(ctx context.Context, target store.Target) (int, error) {
-	return s.act(ctx, "retry", target, func(t *tx, ids, stranded []place) error {
-		if err := s.events.restore(t, stranded); err != nil {
-			return err
-		}
-		if err := s.events.revive(t, ids); err != nil {
-			return err
-		}
-		// Those that have failed begin anew, the others are hurried.
-		return s.events.eachOf(t, t.rejected.others(ids), `
-			update {exceptions} set attempts = case when state = 'FAILED' then 0 else attempts end, waited = case when state = 'FAILED' then 0 else waited end,
-				starts = 0, together = 0, live = 1, holds = case when octet_length(event_key) > 0 then 1 else 0 end, due_at = `+t.now+`, state = 'WAITING'`)
-	}, s.retryInPlace)
+	return s.act(ctx, "retry", store.Redrive, target)
 }
 
 // Skip implements store.Operator.
 func (s *Store) Skip(ctx context.Context, target store.Target) (int, error) {
-	return s.act(ctx, "skip", target, func(t *tx, ids, stranded []place) error {
-		if err := s.events.finish(t, stranded, true, s.events.unfinished()); err != nil {
-			return err
-		}
-		if err := s.events.discard(t, ids); err != nil {
-			return err
-		}
-		return s.events.eachOf(t, t.rejected.others(slices.Concat(ids, stranded)), `update {exceptions} set state = 'DISCARDED', live = 0, holds = 0`)
-	}, nil)
+	return s.act(ctx, "skip", store.Discard, target)
 }
 
-// act does something to the rows meant: of an id those that have failed or wait, of a
-// key the head, if that has failed, of rows those that have failed. f receives isolated and
-// orphaned rows separately, as stranded: they may have the claimed status. fallback, if not nil,
-// receives the rows that the database rejected and removes those that it handles.
-func (s *Store) act(ctx context.Context, what string, target store.Target, f func(t *tx, ids, stranded []place) error,
-	fallback func(context.Context, *rejections) error,
-) (int, error) {
+// act performs an action on the rows of a target, and returns the number of changed rows.
+func (s *Store) act(ctx context.Context, what string, action store.Action, target store.Target) (int, error) {
 	if err := target.Check(); err != nil {
 		return 0, fmt.Errorf("rowstore: %s: %w", what, err)
 	}
-	var ids, stranded []place
-	where, args, named, err := s.meant(ctx, target)
-	if err != nil || where == "" {
-		return 0, err
+	op := &operation{st: s, ApplyParams: store.ApplyParams{Action: action, Destination: target.Destination, Rows: target.Rows, Named: target.ID != ""}}
+	if err := op.findTarget(ctx, target); err != nil {
+		return 0, fmt.Errorf("rowstore: find %s: %w", target.ID, s.explain(err))
 	}
-	source := s.events.source
-	rejected, err := s.writeRows(ctx, func(t *tx) error {
-		ids, stranded = nil, nil
-		if target.Destination != "" {
-			var mine int
-			if err := t.row([]any{&mine}, `select count(*) from {sources} where source = ? and destination = ?`, source, target.Destination); err != nil || mine == 0 && !(s.events.native() && target.Destination == nobodyYet) {
-				return err
-			}
-		}
-		ids, err = readPlaces(t, `select row_id from {exceptions} where source = ? and `+where+` order by row_id`+t.lock, append([]any{source}, args...)...)
-		if err == nil {
-			ids, err = s.events.failedBefore(t, ids, named, target.ID != "")
-		}
-		if err == nil {
-			stranded, err = readPlaces(t, strandedRows+` and `+where, append([]any{source}, args...)...)
-		}
-		if err == nil && target.ID != "" {
-			var orphans []place
-			orphans, err = s.orphansAmong(t, named, t.lock)
-			stranded = append(stranded, orphans...)
-		}
-		if ids = without(ids, stranded); err != nil || len(ids)+len(stranded) == 0 {
-			return err
-		}
-		if err := f(t, ids, stranded); err != nil {
-			return err
-		}
-		_, err = t.exec(`update {sources} set changes = changes + 1 where source = ?`, source)
-		return err
-	})
+	changed, err := op.run(ctx)
 	if err != nil {
-		return 0, fmt.Errorf("rowstore: %s: %w", what, err)
+		err = fmt.Errorf("rowstore: %s: %w", what, err)
 	}
-	if fallback != nil {
-		err = fallback(ctx, rejected)
-	}
-	changed := len(rejected.others(slices.Concat(ids, stranded)))
-	if err := cmp.Or(err, s.events.rejectedError(rejected)); err != nil {
-		return changed, fmt.Errorf("rowstore: %s: %w", what, err)
-	}
-	return changed, nil
+	return len(changed), err
 }
 
 // failedBefore adds those of some rows that another publisher has given up: of them only the
@@ -139,38 +77,20 @@ func readPlaces(t *tx, query string, args ...any) (ids []place, err error) {
 	return ids, err
 }
 
-// meant is the condition for the exceptions that a target means; "": there are none. ids are
-// the rows that it names, if it does.
-func (s *Store) meant(ctx context.Context, target store.Target) (where string, args []any, ids []place, err error) {
-	e := s.events
-	if target.Key != "" {
-		// The first that holds the key back, if it has failed.
-		return `state = 'FAILED' and row_id = (select * from (select row_id from {exceptions}
-			where source = ? and live = 1 and holds = 1 and event_key = ? order by row_id limit 1) head)`, []any{e.source, []byte(target.Key)}, nil, nil
+// findTarget selects the rows of a target.
+func (op *operation) findTarget(ctx context.Context, target store.Target) error {
+	switch {
+	case target.Key != "": // the first row that blocks the key, if it has failed
+		op.where = `state = 'FAILED' and row_id = (select * from (select row_id from {exceptions}
+			where source = ? and live = 1 and holds = 1 and event_key = ? order by row_id limit 1) head)`
+		op.args = []any{op.st.events.source, []byte(target.Key)}
+		return nil
+	case target.Rows != nil:
+		return op.findRows(ctx)
 	}
-	state := `state = 'FAILED'`
-	if target.Rows != nil {
-		var values []any
-		for _, text := range target.Rows {
-			if id, ok := e.parseID(text); ok {
-				values = append(values, id)
-			}
-		}
-		if len(values) > 0 {
-			ids, err = s.placesOf(ctx, values)
-		}
-	} else {
-		state = `state in ('FAILED', 'WAITING')`
-		ids, err = s.named(ctx, target.ID)
-	}
-	if err != nil {
-		return "", nil, nil, fmt.Errorf("rowstore: find %s: %w", target.ID, s.explain(err))
-	}
-	if len(ids) == 0 {
-		return "", nil, nil, nil
-	}
-	in, args := e.rowIDs(ids)
-	return state + ` and ` + in, args, ids, nil
+	ids, err := op.st.named(ctx, target.ID)
+	op.selectRows(ids)
+	return err
 }
 
 // placesOf are the places of rows by their ids.

@@ -130,8 +130,11 @@ func uuidText(b []byte) string {
 }
 
 // parseID reads an id that people give. false: it is none of this table.
-func (e *events) parseID(text string) (any, bool) {
-	switch e.id.class {
+func (e *events) parseID(text string) (any, bool) { return e.parseAs(e.id, text) }
+
+// parseAs converts a text to a query argument of a column's type.
+func (e *events) parseAs(c *Column, text string) (any, bool) {
+	switch c.class {
 	case integer:
 		return e.parseNumber(text)
 	case binaries:

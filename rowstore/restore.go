@@ -44,6 +44,9 @@ func (s *Store) recheckIsolated(ctx context.Context, limit int) error {
 func (e *events) probeClaim(t *tx, ids []place) error {
 	for _, id := range t.rejected.others(ids) {
 		r, err := e.reread(t, id)
+		if err == nil {
+			err = e.applyOverrides(t, &r)
+		}
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -234,7 +235,19 @@ func (x *expiry) deleteRows(t *tx, rows []agedRow) error {
 	if err := x.changeNotes(t, notes, ids); err != nil {
 		return err
 	}
-	return x.eachOf(t, agedPlaces(slices.DeleteFunc(rows, func(r agedRow) bool { return !r.exception })), `delete from {exceptions}`)
+	return x.deleteState(t, ids)
+}
+
+// deleteState removes the exceptions and overrides of deleted rows.
+func (e *events) deleteState(t *tx, ids []place) error {
+	xs, err := readExceptions(t, e.source, ids, ``)
+	if err != nil {
+		return err
+	}
+	if err := e.eachOf(t, slices.Sorted(maps.Keys(xs)), `delete from {exceptions}`); err != nil {
+		return err
+	}
+	return e.deleteOverrides(t, ids)
 }
 
 // checkAffected fails unless a statement affected exactly the locked rows. The primary key of a
@@ -253,14 +266,7 @@ func (x *expiry) changeNotes(t *tx, statement string, ids []place) error {
 	if x.Delivered != byNote || len(ids) == 0 {
 		return nil
 	}
-	notes := make([]any, len(ids))
-	for i, id := range ids {
-		notes[i] = idText(x.idOf(id))
-		if b, ok := x.idOf(id).([]byte); ok {
-			notes[i] = hex.EncodeToString(b)
-		}
-	}
-	in, args := x.list(`row_id`, `text`, notes)
+	in, args := x.noteIDs(ids)
 	n, err := t.exec(statement+` where source = ? and `+in, append([]any{x.source}, args...)...)
 	if err == nil && n != int64(len(ids)) {
 		return store.ErrSegmentChanged

@@ -24,7 +24,8 @@ type row struct {
 	version int64 // of the row, where it has one; or made1, where that is noted
 	due     int64 // of the next try, as the table says; 0: nothing
 
-	unreadable error // names a cell that could not be converted; the row must not be sent
+	storedID   string // the value of the event ID column
+	unreadable error  // names a cell that could not be converted; the row must not be sent
 }
 
 // scanner reads rows; number is the outbox's.
@@ -78,7 +79,7 @@ func (c *reader) scan(rows *sql.Rows, out *row) error {
 	}
 	c.attempts = min(max(c.attempts, 0), math.MaxInt32-2) // callers add to it and store 32 bits
 	rec := &out.rec
-	out.at, out.due = c.at.place(), c.next.Int64
+	out.at, out.due, out.storedID = c.at.place(), c.next.Int64, c.eventID.String
 	id := c.idOf(out.at)
 	rec.Row = idText(id)
 	rec.ID = c.scanner.eventID(c.eventID, id)
@@ -215,10 +216,11 @@ const most = 5000
 func (l *lease) fetch(ctx context.Context, ids, inPlace []place, inline int) (map[place]*row, error) {
 	e := l.st.events
 	out := make(map[place]*row, len(ids))
+	var lastFlag []byte
 	where, more := e.claimable(inPlace)
 	for chunk := range slices.Chunk(ids, most) {
 		in, args := e.in(chunk)
-		to := l.ses.reader()
+		to := l.ses.reader(&lastFlag)
 		err := l.st.rows(ctx, func(r *sql.Rows) error {
 			w := &row{}
 			if err := to.scan(r, w); err != nil {
@@ -226,12 +228,12 @@ func (l *lease) fetch(ctx context.Context, ids, inPlace []place, inline int) (ma
 			}
 			out[w.at] = w
 			return nil
-		}, `select `+e.record+` from `+e.byID+e.once+` where `+e.those(in, where), slices.Concat([]any{inline}, args, more)...)
+		}, `select `+e.record+`, `+e.lastFlag()+` from `+e.byID+e.once+` where `+e.those(in, where), slices.Concat([]any{inline}, args, more)...)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return out, nil
+	return out, l.st.checkFlagged(ctx, out, place(lastFlag))
 }
 
 // everything is a payload's size that none is beyond.

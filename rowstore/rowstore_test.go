@@ -91,6 +91,13 @@ func migrated(t testing.TB, db *database) *database {
 	return db
 }
 
+func (db *database) migrateOps(t testing.TB) {
+	t.Helper()
+	if _, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Ops}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (db *database) exec(t testing.TB, query string, args ...any) {
 	t.Helper()
 	if _, err := db.ExecContext(context.Background(), query, args...); err != nil {
@@ -253,7 +260,7 @@ func TestStore(t *testing.T) {
 					db := make(t)
 					db.exec(t, shopDDL[db.dialect])
 					return &storetest.Outbox{
-						Store: db.open(t, shop), Begin: db.begin,
+						Store: db.open(t, shop), Begin: db.begin, MigrateOps: db.migrateOps,
 						Kill:       func(_ testing.TB, s store.Session) { s.(interface{ Kill() }).Kill() },                          //nolint:errcheck // it has it
 						LoseAnswer: func(_ testing.TB, s store.Session) { s.(interface{ LoseAnswer(lose bool) }).LoseAnswer(true) }, //nolint:errcheck // as above
 					}

@@ -23,6 +23,9 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	out.Workers = s.events.native()
 	v, err := s.look(ctx)
 	if err == nil {
+		err = v.loadLive(ctx, isIsolated)
+	}
+	if err == nil {
 		err = v.reportUnmapped(ctx, &out)
 	}
 	if err == nil {

@@ -112,6 +112,7 @@ type Store struct {
 	more   atomic.Bool // than the last claim could hold
 
 	noted   string        // how far notes of delivered rows have been looked at
+	swept   place         // the last flag that sweepOverrides checked
 	freed   time.Time     // when rows that are stuck were looked for last
 	freeing time.Duration // and how long that took
 

@@ -114,6 +114,8 @@ func (s *Store) idIndexHint(ctx context.Context) (hint string, err error) {
 	return hint, err
 }
 
+const mysqlNoSuchTable, mysqlTableDenied = "Error 1146", "Error 1142"
+
 // checkKeysVisible requires SELECT on the database of an adopted MySQL table. The server hides the
 // foreign keys of tables on which the user has no privilege, but still cascades into them. It
 // reports a missing table as missing only to users who could read it, also through a role.
@@ -121,16 +123,15 @@ func (s *Store) checkKeysVisible(ctx context.Context) error {
 	if s.kind != outrider.MySQL || s.builtin() {
 		return nil
 	}
-	const noSuchTable, denied = "Error 1146", "Error 1142"
 	missing := `outrider_privilege_check`
 	if schema, _ := CutName(s.events.Name); schema != "" {
 		missing = s.quote(schema) + `.` + missing
 	}
 	err := s.rows(ctx, func(*sql.Rows) error { return nil }, `select 1 from `+missing+` limit 0`)
 	switch {
-	case err != nil && strings.Contains(err.Error(), noSuchTable):
+	case err != nil && strings.Contains(err.Error(), mysqlNoSuchTable):
 		err = nil
-	case err != nil && strings.Contains(err.Error(), denied):
+	case err != nil && strings.Contains(err.Error(), mysqlTableDenied):
 		err = outrider.WithHint(errors.New("cannot check for cascading foreign keys without SELECT on the whole database"),
 			"grant SELECT and REFERENCES on the table's database")
 	}

@@ -206,7 +206,7 @@ func (q *Tasks) first(t *tx, column, order, where string, args ...any) (id place
 func (q *Tasks) take(t *tx, id place, again bool) (*hold, error) {
 	h := &hold{}
 	in, list := q.in([]place{id})
-	if err := t.rows(func(r *sql.Rows) error { return q.scan(r, &h.row) }, `select `+q.record+` from `+q.byID+q.once+` where `+in, append([]any{everything}, list...)...); err != nil {
+	if err := q.readTask(t, id, &h.row); err != nil {
 		return nil, err
 	}
 	if err := h.row.unreadable; err != nil {
@@ -239,6 +239,18 @@ func (q *Tasks) take(t *tx, id place, again bool) (*hold, error) {
 	err := t.row([]any{&fence}, `select `+q.fence()+` from `+q.byID+` where `+in, list...)
 	h.fence = fence
 	return h, err
+}
+
+// readTask reads a task and applies its override.
+func (q *Tasks) readTask(t *tx, id place, task *row) error {
+	var lastFlag []byte
+	in, args := q.in([]place{id})
+	err := t.rows(func(r *sql.Rows) error { return q.scan(r, task, &lastFlag) },
+		`select `+q.record+`, `+q.lastFlag()+` from `+q.byID+q.once+` where `+in, append([]any{everything}, args...)...)
+	if err != nil || id > place(lastFlag) {
+		return err
+	}
+	return q.applyOverrides(t, task)
 }
 
 // fence is what no two holds of a row have in common.
@@ -448,7 +460,10 @@ func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
 		if n = len(ids); err != nil || n == 0 {
 			return err
 		}
-		return q.done(t, ids, `1 = 1`, nil)
+		if err := q.done(t, ids, `1 = 1`, nil); err != nil {
+			return err
+		}
+		return q.deleteState(t, t.rejected.others(ids))
 	})
 	if n -= len(rejected.rows); err == nil && n <= 0 {
 		err = q.rejectedError(rejected)

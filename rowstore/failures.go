@@ -1,0 +1,83 @@
+package rowstore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+var _ store.FailureCounter = (*Store)(nil)
+
+// CountFailures implements store.FailureCounter. Of more than 10,000 FAILED events it counts the
+// first and the last 5,000, and marks the counts as estimates: they are lower bounds.
+func (s *Store) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	rows, capped, err := s.sampleFailures(ctx, destination)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: count failures: %w", s.explain(err))
+	}
+	groups := groupFailures(rows, capped)
+	slices.SortStableFunc(groups, func(a, b store.FailureCount) int { return cmp.Compare(b.Count.N, a.Count.N) })
+	if limit > 0 && len(groups) > limit {
+		groups = groups[:limit]
+	}
+	return groups, nil
+}
+
+// sampleFailures reads from both ends, so that a backlog of old failures does not hide a new cause.
+func (s *Store) sampleFailures(ctx context.Context, destination string) (rows []shown, capped bool, err error) {
+	const half = countCap / 2
+	q, err := s.newSearch(ctx, store.ScanParams{Destination: destination, States: []store.State{store.Failed}})
+	if err != nil {
+		return nil, false, err
+	}
+	if rows, err = q.next(ctx, half); err != nil || q.after == nil {
+		return rows, false, err
+	}
+	// The bound is inclusive, so the last row is read again. One more row shows that some are omitted.
+	q.from, q.after, q.Descending = q.after, nil, true
+	newest, err := q.next(ctx, half+2)
+	repeated := idText(q.from)
+	newest = slices.DeleteFunc(newest, func(r shown) bool { return r.rec.Row == repeated })
+	return append(rows, newest[:min(len(newest), half)]...), q.after != nil, err
+}
+
+func groupFailures(rows []shown, capped bool) (groups []store.FailureCount) {
+	type cause struct{ eventType, class, pattern string }
+	index := map[cause]int{}
+	for i := range rows {
+		e := &rows[i].entry
+		key := cause{e.Type, e.Class, collapseDigits(e.Message)}
+		if _, ok := index[key]; !ok {
+			index[key] = len(groups)
+			groups = append(groups, store.FailureCount{Destination: e.Destination, Type: e.Type, Class: e.Class,
+				Message: e.Message, Row: e.Row, Count: store.Count{Estimate: capped}})
+		}
+		g := &groups[index[key]]
+		g.Count.N++
+		if at := e.LastFailure; !at.IsZero() && (g.First.IsZero() || at.Before(g.First)) {
+			g.First = at
+		}
+		if e.LastFailure.After(g.Last) {
+			g.Last = e.LastFailure
+		}
+	}
+	return groups
+}
+
+// collapseDigits replaces each run of digits with one zero.
+func collapseDigits(text string) string {
+	out := make([]byte, 0, len(text))
+	for _, c := range []byte(text) {
+		if c < '0' || c > '9' {
+			out = append(out, c)
+		} else if len(out) == 0 || out[len(out)-1] != '0' {
+			out = append(out, '0')
+		}
+	}
+	return string(out)
+}
