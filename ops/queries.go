@@ -14,8 +14,9 @@ import (
 
 // Queries finds events and explains their state.
 type Queries struct {
-	cfg ServiceConfig
-	db  *opsdb.DB
+	cfg     ServiceConfig
+	db      *opsdb.DB
+	service *Service
 }
 
 func (q *Queries) inspector() (store.Inspector, error) {

@@ -35,13 +35,22 @@ func (q *Queries) Explain(ctx context.Context, r DiagnosisRequest) (Explanations
 			out.Explanations = append(out.Explanations, explanation)
 		}
 	}
-	return out, nil
+	out.Notes = x.notes
+	return out, ctx.Err()
 }
 
 // explainer reads the status at most once, and only for undelivered events.
 type explainer struct {
 	queries *Queries
 	status  *store.Status
+	notes   []string
+}
+
+// noteUnread records an error of the ops tables, to which a role need not have access.
+func (x *explainer) noteUnread(what string, err error) {
+	if note := fmt.Sprintf("%s could not be read: %v", what, err); err != nil && !slices.Contains(x.notes, note) {
+		x.notes = append(x.notes, note)
+	}
 }
 
 func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out Explanation, err error) {
@@ -81,7 +90,12 @@ func (x *explainer) resend(ctx context.Context, e store.Entry) (Resend, error) {
 		return Resend{}, err
 	}
 	erased := slices.ContainsFunc(page.Events, func(s store.Scanned) bool { return s.Erased })
-	return resendFor(e, erased, false, q.cfg.Tasks), nil
+	operations, err := eventOperations(ctx, q.db, q.cfg.Table, e.EventID)
+	x.noteUnread("Operations", err)
+	resent := err != nil || slices.ContainsFunc(operations, func(o EventOperation) bool {
+		return o.Destination == e.Destination && o.ReplayCount > 0
+	})
+	return resendFor(e, erased, resent, q.cfg.Tasks), nil
 }
 
 // obstacles returns the reasons that stop all deliveries in a lane.
@@ -97,7 +111,27 @@ func (x *explainer) obstacles(ctx context.Context, destination string, lane int)
 	if r := relayReason(x.status, destination, lane); r.Code != "" {
 		reasons = append(reasons, r)
 	}
-	return reasons, nil
+	return append(reasons, x.destinationReasons(ctx, destination)...), nil
+}
+
+func (x *explainer) destinationReasons(ctx context.Context, destination string) []StateReason {
+	var reasons []StateReason
+	pauses, err := x.queries.service.PausedDestinations(ctx)
+	x.noteUnread("Pauses", err)
+	for _, p := range pauses {
+		if p.Destination == destination {
+			reasons = append(reasons, StateReason{"paused", strings.TrimSuffix("The destination was paused by "+p.By+": "+p.Reason, ": ")})
+		}
+	}
+	breakers, err := x.queries.service.Breakers(ctx)
+	x.noteUnread("Circuit breakers", err)
+	for _, b := range breakers.Destinations {
+		if b.Destination == destination && b.Open > 0 {
+			reasons = append(reasons, StateReason{"breaker_open", fmt.Sprintf(
+				"The destination is unavailable to %d of %d relays. Delivery resumes when it recovers. Error: %s", b.Open, b.Relays, b.Error)})
+		}
+	}
+	return reasons
 }
 
 func relayReason(s *store.Status, destination string, lane int) StateReason {

@@ -1,9 +1,11 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -54,7 +56,7 @@ func (q *Queries) newSearch(ctx context.Context, f filter.Filter, content store.
 func (s *search) next(ctx context.Context) ([]store.Scanned, error) {
 	page, err := s.queries.scan(ctx, s.params)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(s.checkRange(ctx), err)
 	}
 	s.params.After, s.done = page.Next, page.Next == ""
 	return slices.DeleteFunc(page.Events, func(e store.Scanned) bool {
@@ -64,6 +66,32 @@ func (s *search) next(ctx context.Context) ([]store.Scanned, error) {
 		}
 		return !s.filter.Match(&e.Entry, headers, s.now)
 	}), nil
+}
+
+// checkRange returns ErrInvalid if a bound has another type than the table's row IDs.
+func (s *search) checkRange(ctx context.Context) error {
+	if s.params.FromRow+s.params.ToRow == "" {
+		return nil
+	}
+	sample, _ := s.queries.scan(ctx, store.ScanParams{Limit: 1}) // the caller has an error to report
+	for _, e := range sample.Events {
+		for _, bound := range []string{s.params.FromRow, s.params.ToRow} {
+			if bound != "" && rowIDType(bound) != rowIDType(e.Row) {
+				return outrider.WithHint(errorf(ErrInvalid, "%q is not a row ID", bound), "an ID range takes row IDs, such as "+strconv.Quote(e.Row))
+			}
+		}
+	}
+	return nil
+}
+
+func rowIDType(row string) string {
+	if _, err := strconv.ParseInt(row, 10, 64); err == nil {
+		return "integer"
+	}
+	if _, err := outrider.ParseID(row); err == nil {
+		return "uuid"
+	}
+	return "text"
 }
 
 // yieldAll reports whether it reached the end of the search.

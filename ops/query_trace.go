@@ -17,16 +17,20 @@ func (q *Queries) Trace(ctx context.Context, r DiagnosisRequest) (Traces, error)
 	var out Traces
 	for _, d := range details {
 		t := EventTrace{Row: d.Record.Row, EventID: d.Record.ID, Type: d.Record.Type, Traceparent: d.Record.Traceparent}
+		// A role that can read events need not have access to the other tables.
+		if err := q.traceOperations(ctx, &t); err != nil {
+			t.addNote("Operations could not be read: " + err.Error())
+		}
 		for _, e := range d.Entries {
 			t.addAttempt(e)
 		}
 		if err := q.traceBatches(ctx, &t); err != nil {
-			return Traces{}, err
+			t.addNote("Batches could not be read: " + err.Error())
 		}
 		t.finish(d, r.Destination)
 		out.Traces = append(out.Traces, t)
 	}
-	return out, nil
+	return out, ctx.Err()
 }
 
 func (t *EventTrace) addNote(note string) {
@@ -56,6 +60,27 @@ func (t *EventTrace) addAttempt(e store.Entry) {
 		t.addNote("Only the last error of each series of attempts is stored.")
 	}
 	t.Steps = append(t.Steps, step)
+}
+
+func (q *Queries) traceOperations(ctx context.Context, t *EventTrace) error {
+	operations, err := eventOperations(ctx, q.db, q.cfg.Table, t.EventID)
+	for _, o := range operations {
+		t.addAttempt(store.Entry{
+			Destination: o.Destination, Attempts: o.AttemptsBefore, Class: o.ClassBefore, Message: o.ErrorBefore, LastFailure: o.FailedAt,
+		})
+		text := fmt.Sprintf("%s %s by %s", o.Verb, o.Operation, o.RequestedBy)
+		if o.Target != "" {
+			text += " to " + o.Target
+		}
+		if o.ApprovedBy != "" {
+			text += ", approved by " + o.ApprovedBy
+		}
+		t.Steps = append(t.Steps, TraceStep{
+			At: o.AppliedAt, Kind: "operation", Destination: o.Destination, Operation: o.Operation, Actor: o.RequestedBy,
+			Text: fmt.Sprintf("%s (%s): %s", text, o.State, o.Reason),
+		})
+	}
+	return err
 }
 
 func (q *Queries) traceBatches(ctx context.Context, t *EventTrace) error {

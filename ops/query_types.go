@@ -172,6 +172,8 @@ type DiagnosisRequest struct {
 // Explanations has one Explanation for each row and destination.
 type Explanations struct {
 	Explanations []Explanation `json:"explanations"`
+	// Notes state what could not be checked.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Explanation describes why an event is in its state.
@@ -188,7 +190,7 @@ type Explanation struct {
 
 // StateReason is one reason for the state of an event.
 type StateReason struct {
-	// Code is published, failed, discarded, excluded, unmapped, needs_rebase, paused,
+	// Code is published, failed, discarded, excluded, unmapped, needs_rebase, paused, breaker_open,
 	// no_relay, no_worker, no_lease, blocked, retry, scheduled, publishing or queued.
 	Code string `json:"code"`
 	Text string `json:"text"`

@@ -38,6 +38,7 @@ func (c *explainCmd) Run(a *app) error {
 			}
 			writeExplanation(w, x)
 		}
+		writeDiagnosisNotes(w, r.Notes)
 	}, c.next(r))
 }
 

@@ -36,7 +36,11 @@ func writeTrace(w io.Writer, t ops.EventTrace) {
 		rows = append(rows, []string{stamp(s.At), line(cmp.Or(s.Destination, "-"), 80), s.Kind, line(s.Text, 1000)})
 	}
 	table(w, rows...)
-	for _, note := range t.Notes {
-		fmt.Fprintln(w, "note:", note)
+	writeDiagnosisNotes(w, t.Notes)
+}
+
+func writeDiagnosisNotes(w io.Writer, notes []string) {
+	for _, note := range notes {
+		fmt.Fprintln(w, "note:", line(note, 500))
 	}
 }
