@@ -20,6 +20,13 @@ func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (Blocke
 	if err := q.checkDestination(ctx, r.Destination); err != nil {
 		return BlockedKeyList{}, err
 	}
+	status, err := q.storeStatus(ctx)
+	if err != nil {
+		return BlockedKeyList{}, err
+	}
+	if !slices.ContainsFunc(status.Destinations, func(d store.DestinationStatus) bool { return d.BlockedKeys != store.Count{} }) {
+		return BlockedKeyList{Keys: []BlockedKey{}}, nil // without reading the backlog
+	}
 	behind := map[entryKey]int64{}
 	s := search{queries: q, params: store.ScanParams{Destination: r.Destination, States: []store.State{store.Pending}, Limit: store.MaxRows}}
 	err = s.visitFor(ctx, pageSearchTime, func(e *store.Entry) {

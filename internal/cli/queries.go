@@ -33,10 +33,7 @@ func runQuery[Request, Result any](
 		result, err = method(q, ctx, r)
 		return err
 	})
-	if errors.Is(err, ops.ErrInvalid) {
-		err = &ended{err, exitUsage}
-	}
-	return result, err
+	return result, exitFor(err)
 }
 
 // parseWhere checks a filter before any connection is made.
@@ -90,7 +87,7 @@ func (r *refreshing) repeat(a *app, poll func(context.Context) error) error {
 		switch err := poll(ctx); {
 		case ctx.Err() != nil:
 		case errors.Is(err, ops.ErrInvalid):
-			return &ended{err, exitUsage}
+			return exitFor(err)
 		case r.Once, first && err != nil, errors.As(err, new(*ended)):
 			return err
 		case err != nil:
