@@ -105,7 +105,7 @@ func NewService(c ServiceConfig) (*Service, error) {
 
 	s := &Service{cfg: c, Retention: &Retention{cfg: c, db: db}}
 	s.Doctor = &Doctor{cfg: c, service: s}
-	s.Queries = &Queries{cfg: c, db: db}
+	s.Queries = &Queries{cfg: c, db: db, service: s}
 
 	s.AuditLog = &AuditLog{cfg: c, db: db}
 
