@@ -61,7 +61,12 @@ func (l *AuditLog) Ready(ctx context.Context) error {
 // writable is Ready for the log's own tables, so that changes are still audited
 // while a later migration is pending.
 func (l *AuditLog) writable(ctx context.Context) error {
-	return l.requireMigrations(ctx, func(s migrate.Step) bool { return s.Name == "audit" })
+	return l.requireMigration(ctx, "audit")
+}
+
+// requireMigration is Ready for one migration of migrate.Ops.
+func (l *AuditLog) requireMigration(ctx context.Context, name string) error {
+	return l.requireMigrations(ctx, func(s migrate.Step) bool { return s.Name == name })
 }
 
 func (l *AuditLog) requireMigrations(ctx context.Context, needed func(migrate.Step) bool) error {

@@ -64,3 +64,16 @@ func TestSkipOnlyPreviewed(t *testing.T) {
 		t.Fatalf("%d events are still FAILED, want 2", got)
 	}
 }
+
+func TestPolicyAppliesBeforeMigration(t *testing.T) {
+	r := newRedriveDB(t, newRetentionDB(t, "sqlite"))
+	r.fail(1)
+	direct := r.on
+	r.configure("approval: {verbs: [discard]}", "")
+	r.token("discard", "--all")
+	r.on = direct
+	r.run(exitOK, "migrate", "down", "--set", "ops", "--to", "5")
+	r.run(exitRefused, "skip", "1")
+	r.run(exitOK, "retry", "1")
+	r.wantCount(t, "outbox_audit where action = 'retry'", 1)
+}
