@@ -60,18 +60,22 @@ type recall struct {
 // recallMost bounds the claims in which others were before what is looked for.
 const recallMost = 100
 
+// mustRecall reports whether there are late acknowledgments, and time to settle them.
+func (w *worker) mustRecall() bool {
+	for _, e := range w.early {
+		if e.delivered {
+			return !w.givingUp && w.pub.Err() == nil
+		}
+	}
+	return false
+}
+
 // recalls reads the next claim for that, and reports whether it does. Called with nothing
 // in hand.
 func (w *worker) recalls() bool {
-	n := 0
-	for _, e := range w.early {
-		if e.delivered {
-			n++
-		}
-	}
 	r := &w.recall
 	switch {
-	case n == 0 || w.givingUp || w.pub.Err() != nil:
+	case !w.mustRecall():
 		return false
 	case !r.on:
 		*r = recall{on: true, kind: store.Due, left: 4}

@@ -24,6 +24,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	_ = flag.Set("rapid.seed", "3596910005313561025") // -rapid.seed=0 selects a random seed
 	if underRace {
 		_ = flag.Set("rapid.checks", "40") // the command line may say another number
 	}

@@ -24,9 +24,9 @@ func (w *worker) giveUp() {
 		w.endCall(c)
 	}
 	w.calls = nil
-	last := -1
+	last, settleAll := -1, w.laterClaimPossible()
 	for i, k := range w.fresh {
-		if k.stage >= started && k.known() {
+		if k.stage >= started && (settleAll || k.known()) {
 			last = i
 		}
 	}
@@ -53,6 +53,13 @@ func (w *worker) giveUp() {
 	for _, k := range w.aside {
 		w.endAside(k)
 	}
+}
+
+// laterClaimPossible reports whether a stopping worker can still settle another
+// claim: one that is being started, or one that reconciles late acknowledgments.
+// Earlier claims must then be settled too, or the later one would overtake them.
+func (w *worker) laterClaimPossible() bool {
+	return w.commit != nil && len(w.commit.starts) > 0 || w.recall.on || w.mustRecall()
 }
 
 // nothingMoves reports whether the only thing to be waited for is the
