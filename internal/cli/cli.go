@@ -62,6 +62,9 @@ type commands struct {
 	Ops     opsCmd     `cmd:"" group:"act" help:"List, approve, pause, resume and cancel bulk operations."`
 	Audit   auditCmd   `cmd:"" group:"act" help:"List and verify the record of operators' changes."`
 
+	Pause  pauseCmd  `cmd:"" group:"act" help:"Stop delivery to a destination in all relays."`
+	Resume resumeCmd `cmd:"" group:"act" help:"Resume delivery to a paused destination."`
+
 	Cleanup cleanupCmd `cmd:"" group:"act" help:"Run, pause or review the deletion of expired events."`
 	Archive archiveCmd `cmd:"" group:"act" help:"List, verify and restore archived events."`
 

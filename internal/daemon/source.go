@@ -130,7 +130,7 @@ func (s *source) serve(ctx context.Context) error {
 			return err
 		}
 	}
-	err := s.relay.Load().Run(ctx)
+	err := s.runRelay(ctx, s.relay.Load())
 	if err == nil {
 		return nil
 	}
