@@ -57,6 +57,7 @@ type Daemon struct {
 	redact   func(string) string
 	address  string
 	sources  []*source
+	monitors []*monitor
 	cleanups cleanups
 	// retention has a service for each table with a retention period.
 	retention []*retentionService
@@ -92,6 +93,9 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	}
 	sinks, err := d.openSinks(ctx, o)
 	if err != nil {
+		return nil, err
+	}
+	if err := d.traceSinks(ctx, o.Config, sinks); err != nil {
 		return nil, err
 	}
 	registry := newRegistry(o.Version)
@@ -157,6 +161,9 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 		}
 	}
 	d.operations = append(d.operations, func(ctx context.Context) { RunOperations(ctx, c, s.conf, s.log) })
+	if err := d.addMonitor(s, c, registry); err != nil {
+		return err
+	}
 	if err := d.addRetention(s, c, registry); err != nil {
 		return err
 	}
@@ -188,6 +195,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	for _, run := range d.operations {
 		running.Go(func() { run(ctx) })
+	}
+	for _, m := range d.monitors {
+		running.Go(func() { m.run(ctx) })
 	}
 	for _, r := range d.retention {
 		running.Go(func() { r.run(ctx) })

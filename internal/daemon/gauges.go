@@ -53,6 +53,9 @@ type databaseGauges struct {
 	oldestTransaction, stuck                          *prometheus.Desc
 	tableBytes, deadTuples, partitions, lastPartition *prometheus.Desc
 
+	// collected passes each status to serviceGauges, unless they are behind.
+	collected chan store.Status
+
 	mu     sync.Mutex
 	status store.Status
 	at     time.Time // when it was asked; zero: never
@@ -67,7 +70,7 @@ type figures interface {
 
 func newDatabaseGauges(source string, open func(context.Context) (figures, error), m config.Metrics, log *slog.Logger) *databaseGauges {
 	g := &databaseGauges{
-		open: open, every: m.DatabaseEvery, log: log,
+		open: open, every: m.DatabaseEvery, log: log, collected: make(chan store.Status, 1),
 		source: prometheus.Labels{"source": source},
 	}
 	for _, t := range m.EventTypes {
@@ -127,15 +130,26 @@ func (g *databaseGauges) ask(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, g.every)
 	defer cancel()
 	s, err := g.figures(limited)
+	if err != nil {
+		if ctx.Err() == nil {
+			g.countError(err)
+		}
+		return
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch {
-	case err == nil:
-		g.status, g.at = s, time.Now()
-	case ctx.Err() == nil:
-		g.errors++
-		g.log.Debug("cannot collect database metrics", "error", err)
+	g.status, g.at = s, time.Now()
+	select {
+	case g.collected <- s:
+	default:
 	}
+}
+
+func (g *databaseGauges) countError(err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.errors++
+	g.log.Debug("cannot collect database metrics", "error", err)
 }
 
 // figures opens the database if it is not open, and asks it.

@@ -38,7 +38,7 @@ func (d *Daemon) addRetention(s *source, c *config.Config, registry *prometheus.
 
 // run returns when ctx ends.
 func (r *retentionService) run(ctx context.Context) {
-	if !r.waitForRelay(ctx) {
+	if !r.source.waitForRelay(ctx) {
 		return
 	}
 	for delay := againMin; ; delay = min(2*delay, againMax) {
@@ -54,10 +54,10 @@ func (r *retentionService) run(ctx context.Context) {
 	}
 }
 
-// waitForRelay waits until the relay has registered its destinations. An earlier run would fail.
-func (r *retentionService) waitForRelay(ctx context.Context) bool {
+// waitForRelay waits until the relay has registered its destinations.
+func (s *source) waitForRelay(ctx context.Context) bool {
 	for sleep(ctx, 100*time.Millisecond) {
-		if health, _ := r.source.stands(); health.Running {
+		if health, _ := s.stands(); health.Running {
 			return true
 		}
 	}

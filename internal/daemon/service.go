@@ -34,6 +34,7 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Tasks: src.Table == &rowstore.OutboxTasks, Logger: log}
 	if c != nil && !cfg.Tasks {
 		cfg.Matches = destinationMatches(c, src.Name)
+		cfg.SLAs = destinationSLAs(c, src.Name)
 	}
 	if src.Table != nil {
 		cfg.Table = src.Table.Name

@@ -1,0 +1,138 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	"go.opentelemetry.io/otel/sdk/resource"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"golang.org/x/time/rate"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/relayotel"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+const (
+	// spanQueueSize holds the spans of several full claims. Further spans are dropped.
+	spanQueueSize = 16384
+	// spanFlushTimeout bounds how long an unavailable receiver can delay a shutdown.
+	spanFlushTimeout = 3 * time.Second
+)
+
+// traceSinks replaces the sinks with ones that record spans, if tracing is configured.
+func (d *Daemon) traceSinks(ctx context.Context, c *config.Config, sinks map[string]sink.Sink) error {
+	if c.Tracing == nil {
+		return nil
+	}
+	provider, err := d.newTracerProvider(ctx, c.Tracing)
+	if err != nil {
+		return outrider.WithHint(fmt.Errorf("tracing: %w", err), "correct the tracing block of the configuration")
+	}
+	for _, dest := range c.Destinations {
+		cfg := relayotel.Config{TracerProvider: provider, Source: dest.Source}
+		if c.Tracing.MessagingConventions {
+			cfg.MessagingSystem = messagingSystem(dest)
+		}
+		for _, cfg.Destination = range []string{dest.Name, deadLetters(dest).Name} {
+			if s := sinks[cfg.Destination]; s != nil {
+				sinks[cfg.Destination] = relayotel.Wrap(s, cfg)
+			}
+		}
+	}
+	return nil
+}
+
+func (d *Daemon) newTracerProvider(ctx context.Context, t *config.Tracing) (*sdktrace.TracerProvider, error) {
+	exporter, err := newSpanExporter(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	logged := &loggingExporter{SpanExporter: exporter, log: d.log, redact: d.redact, warn: rate.Sometimes{Interval: time.Minute}}
+	provider := sdktrace.NewTracerProvider(
+		sdktrace.WithBatcher(logged, sdktrace.WithMaxQueueSize(spanQueueSize), sdktrace.WithBatchTimeout(time.Second)),
+		sdktrace.WithSampler(relayotel.LinkSampler(sdktrace.TraceIDRatioBased(float64(t.SamplePercent)/100))),
+		sdktrace.WithResource(resource.NewSchemaless(
+			attribute.String("service.name", t.ServiceName), attribute.String("service.version", d.version))))
+	d.cleanups.add("tracing", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, spanFlushTimeout)
+		defer cancel()
+		logged.report(provider.Shutdown(ctx))
+		_ = exporter.Shutdown(ctx) // cancels an export that outlasted the timeout, which has been reported
+		return nil
+	})
+	return provider, nil
+}
+
+func newSpanExporter(ctx context.Context, t *config.Tracing) (sdktrace.SpanExporter, error) {
+	endpoint, err := url.Parse(t.Endpoint)
+	if err != nil {
+		return nil, err
+	}
+	if endpoint.Path == "" || endpoint.Path == "/" {
+		endpoint.Path = "/v1/traces"
+	}
+	options := []otlptracehttp.Option{otlptracehttp.WithEndpointURL(endpoint.String())}
+	if len(t.Headers) > 0 {
+		headers := map[string]string{}
+		for _, h := range t.Headers {
+			headers[h.Name] = h.Value.Reveal()
+		}
+		options = append(options, otlptracehttp.WithHeaders(headers))
+	}
+	if t.TLS != nil {
+		tlsConfig, err := encryption(t.TLS).Config()
+		if err != nil {
+			return nil, err
+		}
+		options = append(options, otlptracehttp.WithTLSClientConfig(tlsConfig))
+	}
+	return otlptracehttp.New(ctx, options...)
+}
+
+func messagingSystem(d config.Destination) string {
+	switch {
+	case d.Kafka != nil:
+		return "kafka"
+	case d.RabbitMQ != nil:
+		return "rabbitmq"
+	case d.NATS != nil:
+		return "nats"
+	case d.Redis != nil:
+		return "redis"
+	case d.HTTP != nil:
+		return "http"
+	default:
+		return "log"
+	}
+}
+
+// loggingExporter logs export errors, which the SDK would print without redaction.
+type loggingExporter struct {
+	sdktrace.SpanExporter
+	log    *slog.Logger
+	redact func(string) string
+	warn   rate.Sometimes
+}
+
+// ExportSpans implements sdktrace.SpanExporter.
+func (e *loggingExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+	e.report(e.SpanExporter.ExportSpans(ctx, spans))
+	return nil
+}
+
+func (e *loggingExporter) report(err error) {
+	if err == nil {
+		return
+	}
+	e.warn.Do(func() {
+		e.log.Warn("cannot export spans; delivery is not affected", "error", fmt.Sprintf("%.500s", e.redact(err.Error())),
+			"hint", "check that tracing.endpoint is an OTLP/HTTP receiver, usually on port 4318")
+	})
+}
