@@ -51,9 +51,16 @@ func (c *statusCmd) Run(a *app) error {
 			}
 			s.Warnings = append(s.Warnings, c.findings(s, forget, c.named(a, src.Name))...)
 			s.Warnings = append(s.Warnings, c.excludedWarnings(a, src.Name, s)...)
+			monitored, err := viewMonitor(ctx, a, src, i, s)
+			if err != nil {
+				s.Warnings = append(s.Warnings, "SLAs, breakers or pauses may be missing: "+err.Error())
+			}
+			s.Warnings = append(s.Warnings, monitored.pauseWarnings(a.flags)...)
 			all = append(all, s)
 			shown = append(shown, src)
-			view.Sources = append(view.Sources, viewStatus(src.Name, s))
+			v := viewStatus(src.Name, s)
+			v.monitorView = monitored
+			view.Sources = append(view.Sources, v)
 			return nil
 		})
 		if err != nil && len(sources) > 1 {
@@ -72,6 +79,7 @@ func (c *statusCmd) Run(a *app) error {
 				fmt.Fprintf(w, "source %s\n", shown[i].Name)
 			}
 			writeStatus(w, s)
+			view.Sources[i].write(w)
 		}
 	}, c.next(shown, all))
 	return errors.Join(append(failed, err)...)

@@ -21,6 +21,7 @@ type sourceView struct {
 	Destinations []destinationView `json:"destinations"`
 	Relays       []relayView       `json:"relays"`
 	Warnings     []string          `json:"warnings,omitempty"`
+	monitorView
 }
 
 type destinationView struct {

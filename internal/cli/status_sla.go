@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// monitorView is the part of a source's status that the store does not provide.
+type monitorView struct {
+	SLA      []ops.SLAAge           `json:"sla,omitempty"`
+	Breakers []ops.BreakerState     `json:"breakers,omitempty"`
+	Pauses   []ops.DestinationPause `json:"pauses,omitempty"`
+}
+
+type monitor interface {
+	SLA(context.Context) (ops.SLAReport, error)
+	Breakers(context.Context) (ops.BreakerReport, error)
+	PausedDestinations(context.Context) ([]ops.DestinationPause, error)
+}
+
+// localMonitor reuses a status that the command has already read.
+type localMonitor struct {
+	*ops.Service
+	status store.Status
+}
+
+func (m localMonitor) SLA(ctx context.Context) (ops.SLAReport, error) { return m.SLAOf(ctx, m.status) }
+
+// viewMonitor returns an empty view for a store that cannot be searched by age.
+func viewMonitor(ctx context.Context, a *app, src config.Source, i store.Inspector, s store.Status) (monitorView, error) {
+	switch source := i.(type) {
+	case monitor:
+		return readMonitor(ctx, source)
+	case interface {
+		store.Store
+		store.Scanner
+	}:
+		service, err := daemon.NewService(a.config, src, source, a.logger(config.Log{Level: "warn"}))
+		if err != nil {
+			return monitorView{}, err
+		}
+		defer service.Config().DB.Close() // the caller closes the store
+		return readMonitor(ctx, localMonitor{service.Service, s})
+	}
+	return monitorView{}, nil
+}
+
+func readMonitor(ctx context.Context, m monitor) (monitorView, error) {
+	report, slaErr := m.SLA(ctx)
+	breakers, breakersErr := m.Breakers(ctx)
+	pauses, pausesErr := m.PausedDestinations(ctx)
+	return monitorView{report.Ages, breakers.Destinations, pauses}, errors.Join(slaErr, breakersErr, pausesErr)
+}
+
+func (v monitorView) pauseWarnings(flags string) (warnings []string) {
+	for _, p := range v.Pauses {
+		warnings = append(warnings, fmt.Sprintf("destination %s was paused by %s (%s); resume it: outrider resume %s%s",
+			p.Destination, line(p.By, 80), line(p.Reason, 200), quote(p.Destination), flags))
+	}
+	return warnings
+}
+
+// write omits closed breakers, and the default SLA unless it is breached.
+func (v monitorView) write(w io.Writer) {
+	duration := func(seconds float64) string { return age(time.Duration(seconds * float64(time.Second))) }
+	for _, s := range v.SLA {
+		if s.Default && !s.Breached {
+			continue
+		}
+		subject, verdict, oldest := line(s.Destination, 80), "met", "no event is waiting"
+		if s.Type != "" {
+			subject += ", type " + line(s.Type, 80)
+		}
+		if s.Breached {
+			verdict = "BREACHED"
+		}
+		if s.Estimate {
+			oldest = "oldest event at most " + duration(s.AgeSeconds)
+		} else if s.AgeSeconds > 0 {
+			oldest = "oldest event " + duration(s.AgeSeconds)
+		}
+		fmt.Fprintf(w, "%s: SLA of %s %s; %s\n", subject, duration(s.MaxAgeSeconds), verdict, oldest)
+	}
+	for _, b := range v.Breakers {
+		if b.Open > 0 {
+			fmt.Fprintf(w, "%s: circuit breaker open for %s in %d of %s: %s\n",
+				line(b.Destination, 80), duration(b.DownSeconds), b.Open, plural(b.Relays, "relay", "relays"), line(b.Error, 300))
+		}
+	}
+}
