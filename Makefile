@@ -20,6 +20,7 @@ help: ## list the targets
 .PHONY: test
 test: fmt-check ## run lint, compatibility checks and all tests on real servers
 	@$(MAKE) --no-print-directory -j2 servers compile
+	@scripts/need promtool:prometheus
 	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-clients)
 	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory test-env
 
