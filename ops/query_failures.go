@@ -65,9 +65,13 @@ func (q *Queries) countFailures(ctx context.Context, g *failureGrouper, destinat
 	if err != nil || len(counts) >= store.MaxRows {
 		return false, err
 	}
+	sampled := slices.ContainsFunc(counts, func(c store.FailureCount) bool { return c.Count.Estimate })
+	if sampled && !g.filter.Only("state", "destination") {
+		return false, nil // the sample can lack every match
+	}
+	g.total.Estimate = sampled
 	for _, c := range counts {
 		e := store.Entry{State: store.Failed, Destination: c.Destination, Type: c.Type, Class: c.Class, Message: c.Message, Row: c.Row}
-		g.total.Estimate = g.total.Estimate || c.Count.Estimate
 		if g.filter.Match(&e, nil, time.Time{}) {
 			g.add(&e, c.Count.N, c.First, c.Last)
 		}

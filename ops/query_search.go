@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"strconv"
@@ -227,6 +228,9 @@ func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage,
 		}
 	}
 	page, err := scanner.Scan(ctx, p)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return page, errorf(ErrInvalid, "%w", err)
+	}
 	for i := range page.Events {
 		q.markUnmatched(&page.Events[i].Entry, page.Events[i].Record)
 	}
