@@ -68,7 +68,7 @@ func newBulk(f *fixture, table string) *bulkFixture {
 	case "outbox_tasks":
 		b.events = f.openTasks().(bulkStore)
 	case "adopted":
-		b.events = b.adopt()
+		b.events = b.adopt().(bulkStore)
 	default:
 		b.events = f.store.(bulkStore)
 	}
@@ -87,7 +87,7 @@ func newSQLiteBulk(t *testing.T) *bulkFixture {
 	return newBulk(open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db")), "outbox_events")
 }
 
-func (b *bulkFixture) adopt() (s *rowstore.Store) {
+func (b *bulkFixture) adopt() (s store.Store) {
 	b.migrate(migrate.Rows)
 	id := map[outrider.Dialect]string{outrider.Postgres: "bigserial", outrider.MySQL: "bigint auto_increment", outrider.SQLite: "integer"}
 	b.exec(`create table adopted (id ` + id[b.dialect] + ` primary key, aggregate_type text, aggregate_id varchar(50), event_type text,
