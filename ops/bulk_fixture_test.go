@@ -62,7 +62,7 @@ type bulkDelivery struct {
 }
 
 // newBulk prepares the table outbox_events, outbox_tasks or adopted.
-func newBulk(f *fixture, table string) *bulkFixture {
+func newBulk(f *fixture, table string, more ...relay.Destination) *bulkFixture {
 	b := &bulkFixture{fixture: f, table: table}
 	switch table {
 	case "outbox_tasks":
@@ -76,15 +76,15 @@ func newBulk(f *fixture, table string) *bulkFixture {
 	if table == "outbox_tasks" {
 		b.startWorker()
 	} else {
-		b.startRelay("main", relay.Skip)
+		b.startRelay(append(more, relay.Destination{Name: "main", Order: relay.Skip}))
 	}
 	return b
 }
 
-func newSQLiteBulk(t *testing.T) *bulkFixture {
+func newSQLiteBulk(t *testing.T, more ...relay.Destination) *bulkFixture {
 	t.Helper()
 	t.Parallel()
-	return newBulk(open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db")), "outbox_events")
+	return newBulk(open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db")), "outbox_events", more...)
 }
 
 func (b *bulkFixture) adopt() (s store.Store) {
@@ -107,16 +107,19 @@ func (b *bulkFixture) adopt() (s store.Store) {
 	return s
 }
 
-func (b *bulkFixture) startRelay(destination string, order relay.Order) {
+func (b *bulkFixture) startRelay(destinations []relay.Destination) {
 	b.sink = memsink.New(memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 		if err := b.receive(m.Record, m.To); err != nil {
 			return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: err}
 		}
 		return memsink.Deliver
 	}})
+	for i := range destinations {
+		destinations[i].Sink, destinations[i].FromEarliest = b.sink, true
+	}
 	const poll = 20 * time.Millisecond
 	r, err := relay.New(relay.Config{Store: b.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,
-		Destinations: []relay.Destination{{Name: destination, Sink: b.sink, FromEarliest: true, Order: order}}})
+		Destinations: destinations})
 	b.check(err)
 	b.background(func(ctx context.Context) { _ = r.Run(ctx) })
 }

@@ -171,9 +171,9 @@ func TestBulkReplayHoldsRowsAndReadsArchives(t *testing.T) {
 
 		op := b.start(ops.PreviewRequest{Verb: ops.VerbReplay, IDs: []string{"3", "4"}}, ops.StartRequest{})
 		cleaner := f.cleaner(f.store, ops.Config{Policy: ops.Policy{Archive: archives}})
-		equal(f, "deleted during the operation", f.run(cleaner, nil).Deleted, 6)
+		equal(f, "deleted during the operation", f.run(cleaner, nil).Deleted, 8-batch)
 		b.must(b.service.CancelOperation(f.Context(), bulkRequester, op))
-		equal(f, "deleted afterward", f.run(cleaner, nil).Deleted, 2)
+		equal(f, "deleted afterward", f.run(cleaner, nil).Deleted, batch)
 
 		equal(f, "older events", b.preview(ops.PreviewRequest{Verb: ops.VerbReplay, FromArchive: true, Where: "until:1h"}).Events, 0)
 		request := ops.PreviewRequest{Verb: ops.VerbReplay, FromArchive: true, Where: "key:k0 since:1h"}

@@ -2,13 +2,13 @@ package ops
 
 import (
 	"context"
-	"slices"
 
 	"github.com/outrider-dev/outrider/store"
 )
 
-// withoutHeldRows removes the events that an unfinished replay or restore needs.
-// The rows of a partition are not known here, so any such operation holds all of it.
+// withoutHeldRows removes the segments with events that an unfinished replay or restore
+// needs. A store accepts only whole segments. The rows of a partition are not known
+// here, so any such operation holds it.
 func (e *execution) withoutHeldRows(ctx context.Context, segments []store.Segment) ([]store.Segment, error) {
 	if e.noOperations || len(segments) == 0 {
 		return segments, nil
@@ -26,8 +26,7 @@ func (e *execution) withoutHeldRows(ctx context.Context, segments []store.Segmen
 		if err != nil {
 			return nil, wrap("check for unfinished operations", err)
 		}
-		s.Rows = slices.DeleteFunc(slices.Clone(s.Rows), func(row string) bool { return slices.Contains(held, row) })
-		if s.Events = int64(len(s.Rows)); s.Events > 0 {
+		if len(held) == 0 && s.Partition == "" {
 			free = append(free, s)
 		}
 	}
@@ -38,7 +37,7 @@ func (e *execution) withoutHeldRows(ctx context.Context, segments []store.Segmen
 // a segment since it was listed.
 func (e *execution) checkNotHeld(ctx context.Context, s store.Segment) error {
 	free, err := e.withoutHeldRows(ctx, []store.Segment{s})
-	if err == nil && countEvents(free) != s.Events {
+	if err == nil && len(free) == 0 {
 		return store.ErrSegmentChanged
 	}
 	return err

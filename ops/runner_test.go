@@ -147,9 +147,8 @@ func TestRunnerSkipsSuccessorsOfFailedEvent(t *testing.T) {
 }
 
 func TestRunnerServesSeveralDestinations(t *testing.T) {
-	b := newSQLiteBulk(t)
+	b := newSQLiteBulk(t, relay.Destination{Name: "blocking", Order: relay.Block})
 	b.reject(anyPayload)
-	b.startRelay("blocking", relay.Block)
 	b.add(6, 2)
 	b.await(store.Failed, 6+2)
 	b.reject(nil)
