@@ -125,7 +125,11 @@ func (b *bulkFixture) startRelay(destinations []relay.Destination) {
 }
 
 func (b *bulkFixture) startWorker() {
-	w, err := task.New(task.Config{Tasks: b.events.(store.Tasks), Logger: slog.New(slog.DiscardHandler), Poll: 20 * time.Millisecond,
+	tasks, err := b.events.(interface {
+		Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
+	}).Tasks(b.Context(), "tasks", time.Minute)
+	b.check(err)
+	w, err := task.New(task.Config{Tasks: tasks, Logger: slog.New(slog.DiscardHandler), Poll: 20 * time.Millisecond,
 		Do: func(_ context.Context, t *store.Task) error {
 			if err := b.receive(t.Record, t.Target); err != nil {
 				return task.Reject(err)
