@@ -1,5 +1,6 @@
 // Package ops operates an outbox. A Cleaner applies a retention Policy to events,
-// tasks or an inbox: it erases payloads, archives and deletes in small batches.
+// tasks or an inbox: it erases payloads, archives and deletes in small batches. A
+// Service inspects a table and starts bulk operations, which a Runner performs.
 //
 // Any number of processes can run a Cleaner for the same job. They coordinate
 // through the tables of the migration set migrate.Ops, which must be in the
