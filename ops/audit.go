@@ -76,7 +76,7 @@ func (l *AuditLog) requireMigrations(ctx context.Context, needed func(migrate.St
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	state, err := migrate.Status(ctx, l.cfg.DB, migrate.Options{Dialect: l.cfg.Dialect, Set: migrate.Ops})
+	state, err := migrate.Versions(ctx, l.cfg.DB, migrate.Options{Dialect: l.cfg.Dialect, Set: migrate.Ops})
 	if err != nil {
 		return fmt.Errorf("check the ops tables: %w", err)
 	}

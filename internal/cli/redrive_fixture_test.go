@@ -35,7 +35,9 @@ type redriveDB struct {
 
 func onRedriveDatabases(t *testing.T, test func(*testing.T, *redriveDB)) {
 	t.Helper()
-	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) { test(t, newRedriveDB(t, r)) })
+	for _, kind := range []string{"postgres", "mysql", "sqlite"} {
+		t.Run(kind, func(t *testing.T) { test(t, newRedriveDB(t, newRetentionDB(t, kind))) })
+	}
 }
 
 func newRedriveDB(t *testing.T, base *retentionDB) *redriveDB {

@@ -59,7 +59,7 @@ func (s operationService) migrated(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for _, set := range s.requires {
-		state, err := migrate.Status(ctx, db, migrate.Options{Dialect: dialect, Set: set})
+		state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: dialect, Set: set})
 		if err != nil || state.Version < state.Newest {
 			return false
 		}

@@ -1,0 +1,21 @@
+package migrate
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+)
+
+// Versions is Status without State.Drift. It does not inspect the tables, so it is
+// cheap enough to poll.
+func Versions(ctx context.Context, db *sql.DB, o Options) (State, error) {
+	m, err := newMigrator(o)
+	if err != nil {
+		return State{}, err
+	}
+	s, err := m.history(ctx, db)
+	if err != nil {
+		return State{}, m.explain(fmt.Errorf("read the applied migrations: %w", err))
+	}
+	return State{Version: s.version(), Newest: len(m.files), Steps: m.steps(s)}, nil
+}
