@@ -11,9 +11,9 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"sync/atomic"
 
 	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/admin/internal/api"
 	"github.com/outrider-dev/outrider/admin/internal/auth"
 	"github.com/outrider-dev/outrider/admin/internal/console"
 	"github.com/outrider-dev/outrider/admin/internal/web"
@@ -32,12 +32,16 @@ type Config struct {
 	// Access selects the authentication methods. Default: loopback clients only.
 	Access access.Config
 
-	// Masking hides payload fields and headers from all principals.
-	Masking access.Masking
+	// Mask hides payload fields and headers even from principals who may view payloads.
+	Mask ops.Mask
 
 	// Reload reloads the process's configuration. If it fails, the previous
 	// configuration must remain in use. Default: reloading is refused.
 	Reload func(context.Context) error
+
+	// Previous is the handler that this one replaces, if any. Its browser sessions stay
+	// valid if Access is unchanged and has no Authenticate function.
+	Previous *Handler
 
 	// Redact removes secrets from error messages. Default: messages are unchanged.
 	Redact func(string) string
@@ -67,47 +71,38 @@ func SourceOf(s *ops.Service) Source {
 }
 
 // Handler serves the console at / and the API at /api/v1. It needs no closing.
-type Handler struct{ router atomic.Pointer[router] }
+type Handler struct{ router *router }
 
 // New returns a Handler, or an error if c is invalid. It performs no I/O.
 func New(c Config) (*Handler, error) {
-	h := &Handler{}
-	if err := h.Update(c); err != nil {
-		return nil, err
-	}
-	return h, nil
-}
-
-// Update applies c to new requests. An invalid configuration changes nothing. All
-// browser sessions end if Access has changed or has an Authenticate function.
-func (h *Handler) Update(c Config) error {
 	site, err := c.site()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	authenticator := auth.New(c.Access, site.Logger)
-	if previous := h.router.Load(); previous != nil && previous.auth.Uses(c.Access) {
-		authenticator = previous.auth
+	r := &router{site: site, auth: auth.New(c.Access, site.Logger), pages: console.New(site), prefix: cleanPrefix(c.Prefix)}
+	if c.Previous != nil && c.Previous.router.auth.Uses(c.Access) {
+		r.auth = c.Previous.router.auth
 	}
-	r := newRouter(site, authenticator, console.New(site), c.Prefix)
-	if err := r.register(slices.Concat(r.pages.Routes(), authenticator.Routes(site, r.pages))); err != nil {
-		return err
+	if err := r.register(slices.Concat(api.Routes(site), r.pages.Routes(), r.auth.Routes(site, r.pages))); err != nil {
+		return nil, err
 	}
-	h.router.Store(r)
-	return nil
+	return &Handler{r}, nil
 }
 
 // ServeHTTP implements http.Handler.
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.router.Load().ServeHTTP(w, r) }
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.router.ServeHTTP(w, r) }
 
 func (c Config) site() (*web.Site, error) {
 	if problems := c.Access.Check(); len(problems) > 0 {
 		return nil, fmt.Errorf("admin: Config.Access: %w", problems[0])
 	}
+	if err := c.Mask.Validate(); err != nil {
+		return nil, fmt.Errorf("admin: Config.Mask: %w", err)
+	}
 	if len(c.Sources) == 0 {
 		return nil, errors.New("admin: Config.Sources is empty")
 	}
-	site := &web.Site{Masking: c.Masking, Version: c.Version, Logger: cmp.Or(c.Logger, slog.Default()), Redact: c.Redact, OnReload: c.Reload}
+	site := &web.Site{Mask: c.Mask, Version: c.Version, Logger: cmp.Or(c.Logger, slog.Default()), Redact: c.Redact, OnReload: c.Reload}
 	if site.Redact == nil {
 		site.Redact = func(s string) string { return s }
 	}

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	maxURL         = 16 << 10
+	maxURL         = 8 << 10
 	requestTimeout = time.Minute
-	streamTimeout  = 5 * time.Minute
+	longTimeout    = 5 * time.Minute // for streams and changes
 
 	contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
 		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -35,10 +35,6 @@ type router struct {
 	origins http.CrossOriginProtection
 }
 
-func newRouter(site *web.Site, a *auth.Authenticator, pages web.Pages, prefix string) *router {
-	return &router{site: site, auth: a, pages: pages, prefix: cleanPrefix(prefix)}
-}
-
 // register installs the route table. A route without a role is an error.
 func (rt *router) register(routes []web.Route) error {
 	for _, route := range routes {
@@ -52,6 +48,7 @@ func (rt *router) register(routes []web.Route) error {
 }
 
 func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	setDeadlines(w, requestTimeout)
 	h := w.Header()
 	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -61,7 +58,7 @@ func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	caller := rt.auth.Connection(r)
 	prefix, rest := splitPrefix(r, rt.prefix)
-	caller.Prefix = prefix
+	caller.Prefix, caller.NoCache = prefix, r.Header.Get("Cache-Control") == "no-cache"
 	r = r.WithContext(web.WithCaller(r.Context(), caller))
 	r.URL = rest
 	if err := cmp.Or(rt.auth.CheckHost(r), checkURL(r.URL), rt.checkOrigin(r), rt.checkRoute(w, r)); err != nil {
@@ -114,8 +111,9 @@ func (rt *router) checkRoute(w http.ResponseWriter, r *http.Request) error {
 
 func (rt *router) serve(w http.ResponseWriter, r *http.Request, route web.Route) {
 	timeout, limit := requestTimeout, cmp.Or(route.MaxBody, web.MaxBody)
-	if route.Stream {
-		timeout = streamTimeout
+	change := r.Method == http.MethodPost && route.Role != web.Public
+	if route.Stream || change {
+		timeout = longTimeout
 	}
 	caller, err := rt.authorize(r, route.Role)
 	ctx, cancel := context.WithTimeout(web.WithCaller(r.Context(), caller), timeout)
@@ -129,10 +127,17 @@ func (rt *router) serve(w http.ResponseWriter, r *http.Request, route web.Route)
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
-	if r.Method == http.MethodPost && route.Role != web.Public {
+	setDeadlines(w, timeout)
+	if change {
 		defer rt.site.Cache.Clear()
 	}
 	route.Handler(w, r)
+}
+
+// setDeadlines replaces the server's timeouts, and leaves time to report that a request timed out.
+func setDeadlines(w http.ResponseWriter, timeout time.Duration) {
+	controller, deadline := http.NewResponseController(w), time.Now().Add(timeout+5*time.Second)
+	_, _ = controller.SetReadDeadline(deadline), controller.SetWriteDeadline(deadline) // not all servers support them
 }
 
 // authorize returns what is known about the caller, even with an error.

@@ -49,7 +49,7 @@ func (c Config) Check() []ConfigError {
 		k.role(path, g.Role)
 	}
 	for i, network := range c.TrustedProxies {
-		k.require(network.Bits() > 0, fmt.Sprintf("trusted_proxies[%d]", i), "expected the proxy's address or network, not all addresses")
+		k.require(network.Bits() > 0, fmt.Sprintf("trusted_proxies[%d]", i), "expected an IP address, or a CIDR network other than /0")
 	}
 	k.require(len(c.Hosts) == 0 || c.Enabled(), "hosts", "requires authentication; set tokens, users, oidc or proxy")
 	for i, host := range c.Hosts {

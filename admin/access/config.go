@@ -80,14 +80,3 @@ type Grant struct {
 	Role     Role
 	Payloads bool
 }
-
-// Masking hides values from all principals, including those who may view payloads.
-// Names are compared without regard to case.
-type Masking struct {
-	// Fields are names or dotted paths in JSON payloads, such as "password" or
-	// "card.number". They match at any depth and through arrays. If any is set,
-	// payloads that are not JSON are hidden.
-	Fields []string
-	// Headers are event headers. Authorization and Cookie are always masked.
-	Headers []string
-}

@@ -1,4 +1,4 @@
-// Package access describes who may use the admin API and the console, and what they may see.
+// Package access describes who may use the admin API and the console.
 package access
 
 import "slices"

@@ -16,31 +16,43 @@ const ProblemType = "application/problem+json"
 
 // Problem is an error in the format of RFC 9457.
 type Problem struct {
-	Status int    `json:"status"`
-	Title  string `json:"title"`
-	Detail string `json:"detail"`
-	Code   string `json:"code,omitempty" doc:"Stable name of the kind of error."`
-	Hint   string `json:"hint,omitempty" doc:"How to fix the error."`
+	Status  int    `json:"status"`
+	Title   string `json:"title"`
+	Detail  string `json:"detail"`
+	Code    string `json:"code,omitempty" doc:"Stable name of the kind of error."`
+	Hint    string `json:"hint,omitempty" doc:"How to fix the error."`
+	Changed int    `json:"changed,omitempty" doc:"Events that a retry or skip changed before it failed."`
 }
 
-// errorKinds maps errors to responses and back. The first match applies.
+// ErrUnauthenticated is the kind of a Problem with the status 401.
+var ErrUnauthenticated = errors.New("not authenticated")
+
+// errorKinds maps errors to responses and back. The last entry that matches an error
+// applies, and the first entry of a status is its default.
 var errorKinds = []struct {
 	err    error
 	code   string
 	status int
 }{
-	{ops.ErrNoOpsTables, "no_ops_tables", http.StatusConflict},
 	{ops.ErrInvalid, "invalid", http.StatusBadRequest},
-	{ops.ErrNotFound, "not_found", http.StatusNotFound},
+	{ErrUnauthenticated, "unauthenticated", http.StatusUnauthorized},
 	{ops.ErrRefused, "refused", http.StatusForbidden},
+	{ops.ErrNotFound, "not_found", http.StatusNotFound},
 	{ops.ErrConflict, "conflict", http.StatusConflict},
-	{store.ErrUnknownDestination, "unknown_destination", http.StatusNotFound},
-	{errors.ErrUnsupported, "unsupported", http.StatusConflict},
+	{ops.ErrNoOpsTables, "no_ops_tables", http.StatusConflict},
+	{store.ErrRowRejected, "row_rejected", http.StatusConflict},
 }
 
-// NewProblem returns a Problem with the standard title of status.
+// NewProblem returns a Problem with the standard title and code of status.
 func NewProblem(status int, detail, hint string) *Problem {
-	return &Problem{Status: status, Title: http.StatusText(status), Detail: detail, Hint: hint}
+	p := &Problem{Status: status, Title: http.StatusText(status), Detail: detail, Hint: hint}
+	for _, kind := range errorKinds {
+		if kind.status == status {
+			p.Code = kind.code
+			break
+		}
+	}
+	return p
 }
 
 func (p *Problem) Error() string { return p.Detail }
@@ -52,22 +64,8 @@ func (p *Problem) Unwrap() error {
 			return kind.err
 		}
 	}
-	switch p.Status {
-	case http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong:
-		return ops.ErrInvalid
-	case http.StatusForbidden:
-		return ops.ErrRefused
-	case http.StatusNotFound:
-		return ops.ErrNotFound
-	}
 	return nil
 }
-
-// GetStatus implements huma.StatusError.
-func (p *Problem) GetStatus() int { return p.Status }
-
-// ContentType implements huma.ContentTypeFilter.
-func (*Problem) ContentType(string) string { return ProblemType }
 
 // Write sends the problem as JSON.
 func (p *Problem) Write(w http.ResponseWriter) {
@@ -100,7 +98,6 @@ func classify(err error) Problem {
 	for _, kind := range errorKinds {
 		if errors.Is(err, kind.err) {
 			status, code = kind.status, kind.code
-			break
 		}
 	}
 	return Problem{Status: status, Title: http.StatusText(status), Detail: err.Error(), Code: code, Hint: outrider.Hint(err)}

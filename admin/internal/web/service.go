@@ -1,10 +1,119 @@
 package web
 
-import "github.com/outrider-dev/outrider/ops"
+import (
+	"bytes"
+	"context"
+	"net/http"
 
-// Service is an ops.Service as the caller in the context may see it. It overrides
-// the methods that return or accept payloads, so handlers need not mask anything.
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// Service is an ops.Service as the caller in the context may use it. It overrides the
+// methods that can reveal payloads or headers, so handlers need not mask anything. It
+// also refuses changes that cannot be audited.
 type Service struct {
 	*ops.Service
 	site *Site
+}
+
+func (s *Service) mask(ctx context.Context) ops.Mask {
+	if !CallerOf(ctx).Payloads {
+		return ops.Mask{All: true}
+	}
+	return s.site.Mask
+}
+
+func (s *Service) requirePayloads(ctx context.Context) error {
+	if s.mask(ctx).All {
+		return NewProblem(http.StatusForbidden, "this action requires permission to view payloads", "ask an administrator to set payloads: true for you")
+	}
+	return nil
+}
+
+// Event masks the payload and headers.
+func (s *Service) Event(ctx context.Context, r ops.EventRequest) (ops.EventDetails, error) {
+	r.Mask = s.mask(ctx)
+	return s.Service.Event(ctx, r)
+}
+
+// Events refuses a filter on a masked header.
+func (s *Service) Events(ctx context.Context, r ops.EventsRequest) (ops.EventPage, error) {
+	if err := s.mask(ctx).CheckFilter(r.Where); err != nil {
+		return ops.EventPage{}, err
+	}
+	return s.Service.Events(ctx, r)
+}
+
+// Failures refuses a filter on a masked header.
+func (s *Service) Failures(ctx context.Context, r ops.FailuresRequest) (ops.FailureReport, error) {
+	if err := s.mask(ctx).CheckFilter(r.Where); err != nil {
+		return ops.FailureReport{}, err
+	}
+	return s.Service.Failures(ctx, r)
+}
+
+// Preview checks the filter and an edit. Without the payload permission, samples have no field names.
+func (s *Service) Preview(ctx context.Context, by ops.Actor, r ops.PreviewRequest) (ops.Preview, error) {
+	mask := s.mask(ctx)
+	err := mask.CheckFilter(r.Where)
+	if err == nil && (r.Verb == ops.VerbEdit || r.Payload != nil) {
+		err = s.checkEdit(ctx, r.Payload)
+	}
+	if err != nil {
+		return ops.Preview{}, err
+	}
+	preview, err := s.Service.Preview(ctx, by, r)
+	if mask.All {
+		for i := range preview.Samples {
+			preview.Samples[i].Payload = ""
+		}
+	}
+	return preview, err
+}
+
+// checkEdit keeps an edited copy of a masked payload from replacing the real values.
+func (s *Service) checkEdit(ctx context.Context, payload []byte) error {
+	if len(s.site.Mask.Fields) > 0 && bytes.Contains(payload, []byte("[masked]")) {
+		return NewProblem(http.StatusBadRequest, "the new payload contains [masked], which would be delivered as it is", "replace each [masked] with the real value")
+	}
+	return s.requirePayloads(ctx)
+}
+
+// OperationPayload requires the payload permission, and masks the result.
+func (s *Service) OperationPayload(ctx context.Context, r ops.OperationRequest) (ops.EditedPayload, error) {
+	if err := s.requirePayloads(ctx); err != nil {
+		return ops.EditedPayload{}, err
+	}
+	edit, err := s.Service.OperationPayload(ctx, r)
+	visible := s.mask(ctx).Preview(edit.Payload, 0)
+	if visible.Hidden {
+		return ops.EditedPayload{}, NewProblem(http.StatusForbidden, "the payload is hidden because it is not JSON and masking rules apply", "")
+	}
+	return ops.EditedPayload{Payload: append([]byte(visible.Text), visible.Binary...)}, err
+}
+
+// Retry requires the ops tables.
+func (s *Service) Retry(ctx context.Context, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
+	if err := s.Ready(ctx); err != nil {
+		return ops.ChangeResult{}, err
+	}
+	return s.Service.Retry(ctx, by, r)
+}
+
+// Skip requires the ops tables.
+func (s *Service) Skip(ctx context.Context, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
+	if err := s.Ready(ctx); err != nil {
+		return ops.ChangeResult{}, err
+	}
+	return s.Service.Skip(ctx, by, r)
+}
+
+// TestPublish requires the ops tables, and removes secrets from the destination's error.
+func (s *Service) TestPublish(ctx context.Context, by ops.Actor, r ops.TestPublishRequest) (ops.TestPublishResult, error) {
+	if err := s.Ready(ctx); err != nil {
+		return ops.TestPublishResult{}, err
+	}
+	result, err := s.Service.TestPublish(ctx, by, r)
+	result.Error = s.site.Redact(result.Error)
+	return result, err
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -22,7 +21,7 @@ type Source struct {
 // Site is the state that all requests share.
 type Site struct {
 	Sources []Source
-	Masking access.Masking
+	Mask    ops.Mask
 	Version string
 	Logger  *slog.Logger
 	// Redact removes secrets from an error message.
@@ -78,17 +77,4 @@ func (s *Site) source(name string, tasks bool) (Source, error) {
 		table = "task"
 	}
 	return Source{}, NewProblem(http.StatusNotFound, fmt.Sprintf("source %s has no %s table", name, table), "")
-}
-
-// Reload reloads the configuration on behalf of the caller.
-func (s *Site) Reload(ctx context.Context) error {
-	if s.OnReload == nil {
-		return NewProblem(http.StatusConflict, "this server cannot reload its configuration", "send the request to the admin address of a relay")
-	}
-	caller := CallerOf(ctx)
-	s.Logger.InfoContext(ctx, "reload requested", "principal", caller.Name, "address", caller.Address)
-	if err := s.OnReload(ctx); err != nil {
-		return NewProblem(http.StatusConflict, "the configuration was not reloaded: "+err.Error(), "the previous configuration is still in use; correct the file and reload again")
-	}
-	return nil
 }

@@ -71,13 +71,15 @@ const (
 // Caller describes the sender of a request. Principal and Method are zero on public routes.
 type Caller struct {
 	access.Principal
-	Method Method `json:"method"`
+	Method Method
 	// Address is the client's IP address.
-	Address string `json:"address"`
+	Address string
 	// Prefix is where the handler is mounted: empty, or a path such as "/outbox".
-	Prefix string `json:"-"`
+	Prefix string
 	// Secure reports that the client uses HTTPS.
-	Secure bool `json:"-"`
+	Secure bool
+	// NoCache reports that the client asks for fresh results. Only the API honors it.
+	NoCache bool
 }
 
 // Actor returns the caller's identity for the audit log.

@@ -1,0 +1,78 @@
+package api
+
+import (
+	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/admin/internal/web"
+)
+
+type service = *web.Service
+
+// Events and tasks.
+var (
+	Events      = get("listEvents", "/events", "List the events that match a filter", service.Events)
+	Rows        = get("listRows", "/rows", "List events by exact values", service.Rows)
+	Event       = get("getEvent", "/events/{id}", "Get an event by event ID or row ID", service.Event)
+	Explain     = get("explainEvent", "/events/{id}/explanation", "Explain the state of an event", service.Explain)
+	Trace       = get("traceEvent", "/events/{id}/trace", "Get the history of an event", service.Trace)
+	Failures    = get("listFailures", "/failures", "Group FAILED events", cached(service.Failures))
+	BlockedKeys = get("listBlockedKeys", "/blocked-keys", "List blocked keys", cached(service.BlockedKeys))
+	Retry       = post(access.Operator, "retry", "/retry", "Retry FAILED or waiting events now", service.Retry)
+	Skip        = post(access.Operator, "skip", "/skip", "Discard FAILED or waiting events", service.Skip)
+)
+
+// Monitoring and destinations.
+var (
+	SLA               = get("getSLA", "/sla", "Compare the oldest events with their SLA", cached(withoutRequest(service.SLA)))
+	Series            = get("getSeries", "/series", "Get age, throughput and latency over time", cached(service.Series))
+	Diagnose          = get("diagnose", "/doctor", "Run the doctor's checks", cached(service.Diagnose))
+	Breakers          = get("listBreakers", "/destinations/breakers", "List circuit breakers", cached(withoutRequest(service.Breakers)))
+	Pauses            = get("listPauses", "/destinations/pauses", "List paused destinations", withoutRequest(service.PausedDestinations))
+	PauseDestination  = post(access.Operator, "pauseDestination", "/destinations/{destination}/pause", "Pause delivery in all relays", service.PauseDestination)
+	ResumeDestination = post(access.Operator, "resumeDestination", "/destinations/{destination}/resume", "Resume delivery", service.ResumeDestination)
+	TestPublish       = post(access.Operator, "testPublish", "/destinations/{destination}/test", "Publish a test message", service.TestPublish)
+)
+
+// Bulk operations.
+var (
+	OperationPolicy  = get("getPolicy", "/policy", "Get the policy for operations", withoutRequest(service.OperationPolicy))
+	ListOperations   = get("listOperations", "/operations", "List operations", service.ListOperations)
+	GetOperation     = get("getOperation", "/operations/{id}", "Get an operation and its progress", service.GetOperation)
+	OperationItems   = get("listOperationItems", "/operations/{id}/items", "List the events of an operation", service.OperationItems)
+	OperationPayload = get("getOperationPayload", "/operations/{id}/payload", "Get the new payload of an edit", service.OperationPayload)
+	Preview          = post(access.Operator, "preview", "/previews", "Select the events of an operation", service.Preview).withUpload()
+	StartOperation   = post(access.Operator, "startOperation", "/operations", "Start a previewed operation", service.StartOperation)
+	ApproveOperation = post(access.Approver, "approveOperation", "/operations/{id}/approve", "Approve an operation", service.ApproveOperation)
+	PauseOperation   = post(access.Operator, "pauseOperation", "/operations/{id}/pause", "Pause an operation", service.PauseOperation)
+	ResumeOperation  = post(access.Operator, "resumeOperation", "/operations/{id}/resume", "Resume an operation", service.ResumeOperation)
+	CancelOperation  = post(access.Operator, "cancelOperation", "/operations/{id}/cancel", "Cancel an operation", service.CancelOperation)
+)
+
+// Retention and the audit log.
+var (
+	RetentionStatus = get("getRetention", "/retention", "Get the retention policy and partitions", service.RetentionStatus)
+	CleanupHistory  = get("listCleanupRuns", "/retention/runs", "List cleanup runs", service.CleanupHistory)
+	Archives        = get("listArchives", "/retention/archives", "List archives", service.Archives)
+	PauseCleanup    = post(access.Admin, "pauseCleanup", "/retention/pause", "Pause cleanup", service.PauseCleanup)
+	ResumeCleanup   = post(access.Admin, "resumeCleanup", "/retention/resume", "Resume cleanup", service.ResumeCleanup)
+	ListAudit       = get("listAudit", "/audit", "List audit entries", service.ListAudit)
+	VerifyAudit     = get("verifyAudit", "/audit/verification", "Verify the audit log's hash chain", service.VerifyAudit)
+)
+
+// Routes returns the API's part of the route table.
+func Routes(site *web.Site) []web.Route {
+	doc := newDocument()
+	routes := []web.Route{{Pattern: "GET " + Root + "/openapi.json", Role: access.Viewer, Handler: doc.serve}}
+	for _, e := range []endpoint{
+		Info, Status, Reload,
+		Events, Rows, Event, Explain, Trace, Failures, BlockedKeys, Retry, Skip,
+		Events.forTasks("listTasks", "/tasks", "List the tasks that match a filter"),
+		Event.forTasks("getTask", "/tasks/{id}", "Get a task by task ID or row ID"),
+		SLA, Series, Diagnose, Breakers, Pauses, PauseDestination, ResumeDestination, TestPublish,
+		OperationPolicy, ListOperations, GetOperation, OperationItems, OperationPayload,
+		Preview, StartOperation, ApproveOperation, PauseOperation, ResumeOperation, CancelOperation,
+		RetentionStatus, CleanupHistory, Archives, PauseCleanup, ResumeCleanup, ListAudit, VerifyAudit,
+	} {
+		routes = append(routes, e.route(site, doc))
+	}
+	return routes
+}

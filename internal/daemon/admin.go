@@ -1,0 +1,96 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"path"
+	"sync"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/admin"
+	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/internal/config"
+)
+
+// ConsoleURL returns the address of the console, or "" if admin is not configured.
+func (d *Daemon) ConsoleURL() string { return d.consoleURL }
+
+// serveAdmin starts the admin API and the console if they are configured. They have
+// their own database connections, so they cannot exhaust those of the relays.
+func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
+	c := o.Config.Admin
+	if c == nil {
+		d.activations = append(d.activations, func() { d.endpoints.admin.Store(nil) })
+		return nil
+	}
+	secure, err := adminTLS(c.TLS)
+	if err != nil {
+		return err
+	}
+	handler, err := admin.New(admin.Config{
+		Sources: d.adminSources(ctx, o.Config), Prefix: c.Prefix, Access: c.Access(), Mask: c.Mask.Rules(),
+		Reload: o.Reload, Previous: d.endpoints.admin.Load(), Redact: o.Config.Redact, Version: o.Version, Logger: d.log,
+	})
+	if err != nil {
+		return err
+	}
+	requests := newDrainer(handler)
+	address, err := d.serve(ctx, endpoint{name: "the admin endpoint", address: c.Listen, tls: secure, handler: requests})
+	d.cleanups.add("admin requests", requests.drain)
+	if err != nil {
+		return outrider.WithHint(fmt.Errorf("cannot start the console: %w", err),
+			"set admin.listen, or --listen of outrider console, to another address (port 0 selects a free port)")
+	}
+	d.endpoints.admin.CompareAndSwap(nil, handler)
+	d.activations = append(d.activations, func() { d.endpoints.admin.Store(handler) })
+	d.announceConsole(c, address)
+	return nil
+}
+
+func (d *Daemon) announceConsole(c *config.Admin, address string) {
+	scheme := "http://"
+	if c.TLS != nil {
+		scheme = "https://"
+	} else if host, _, _ := net.SplitHostPort(address); !access.IsLoopback(host) && len(c.TrustedProxies) == 0 {
+		d.log.Warn("the console accepts credentials without encryption", "hint", "set admin.tls, or terminate TLS in a proxy and set admin.trusted_proxies")
+	}
+	d.consoleURL = scheme + path.Join(address, c.Prefix)
+	d.log.Info("serving the console", "url", d.consoleURL)
+}
+
+func adminTLS(c *config.AdminTLS) (*tls.Config, error) {
+	if c == nil {
+		return nil, nil
+	}
+	cert, err := tls.LoadX509KeyPair(string(c.CertFile), string(c.KeyFile))
+	if err != nil {
+		return nil, outrider.WithHint(fmt.Errorf("admin.tls: %w", err), "set cert_file and key_file to a PEM certificate and its unencrypted key")
+	}
+	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}, nil
+}
+
+// ServeConsole serves o.Config.Admin and runs bulk operations until ctx ends. It
+// delivers no events. ready is called with the console's address.
+func ServeConsole(ctx context.Context, o Options, ready func(url string) error) (err error) {
+	d := &Daemon{log: o.Logger, endpoints: newEndpoints()}
+	defer func() { err = errors.Join(err, d.close(ctx)) }()
+	if err := checkConsoleSources(ctx, o); err != nil {
+		return err
+	}
+	if err := d.serveAdmin(ctx, o); err != nil {
+		return err
+	}
+	if err := ready(d.consoleURL); err != nil {
+		return err
+	}
+	var running sync.WaitGroup
+	for _, src := range o.Config.Sources {
+		running.Go(func() { RunOperations(ctx, o.Config, src, o.Logger.With("source", src.Name)) })
+	}
+	<-ctx.Done()
+	running.Wait()
+	return nil
+}

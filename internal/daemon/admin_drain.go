@@ -1,0 +1,53 @@
+package daemon
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// drainTimeout is how long requests can continue after their daemon has stopped.
+const drainTimeout = 5 * time.Second
+
+// drainer ends a handler's requests before their database connections are closed.
+type drainer struct {
+	next              http.Handler
+	active            atomic.Int64
+	draining, drained chan struct{}
+}
+
+func newDrainer(next http.Handler) *drainer {
+	return &drainer{next: next, draining: make(chan struct{}), drained: make(chan struct{})}
+}
+
+func (d *drainer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	d.active.Add(1)
+	defer d.active.Add(-1)
+	end := d.drained
+	if strings.Contains(r.Header.Get("Accept"), "text/event-stream") {
+		end = d.draining // a stream does not finish by itself, and the browser reconnects
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	go func() {
+		select {
+		case <-end:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	d.next.ServeHTTP(w, r.WithContext(ctx))
+}
+
+func (d *drainer) drain(ctx context.Context) error {
+	close(d.draining)
+	defer close(d.drained)
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	for d.active.Load() > 0 && ctx.Err() == nil {
+		sleep(ctx, watchEvery)
+	}
+	return nil
+}
