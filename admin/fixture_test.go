@@ -111,7 +111,9 @@ func listen(t *testing.T, h http.Handler) string {
 	return server.URL
 }
 
-func clientOf(url, token string) *Client { return must(NewClient(ClientConfig{URL: url, Token: token})) }
+func clientOf(url, token string) *Client {
+	return must(NewClient(ClientConfig{URL: url, Token: token}))
+}
 
 // request is passed to a handler without a network. By default, it is a local GET of /api/v1/info.
 type request struct {

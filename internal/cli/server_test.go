@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/faults"
+	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testtls"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+const consoleAnnouncement = `msg="serving the console" url=(\S+)`
+
+// adminConfig returns a configuration of a migrated database, with the given admin settings.
+func adminConfig(t *testing.T, failures int, settings string) (dsn, text string) {
+	t.Helper()
+	cleanEnvironment(t)
+	path := filepath.Join(t.TempDir(), "shop.db")
+	massFailure(t, "sqlite:"+path, failures)
+	mustRun(t, "migrate", "up", "--set", "ops", "--db", "sqlite:"+path)
+	return "sqlite:" + path, fmt.Sprintf(`listen: off
+sources: [{name: shop, sqlite: {path: %q}}]
+destinations: [{name: orders, log: {}}]
+admin: {listen: "127.0.0.1:0", %s}
+`, path, settings)
+}
+
+func adminToken(t *testing.T) (credential credentialView, settings string) {
+	t.Helper()
+	runInto(t, &credential, "access", "token", "oncall")
+	t.Setenv("OUTRIDER_TOKEN", credential.Token)
+	return credential, fmt.Sprintf("tokens: [{name: oncall, role: admin, hash: %q}]", credential.Hash)
+}
+
+func TestServer(t *testing.T) {
+	credential, settings := adminToken(t)
+	dsn, text := adminConfig(t, 5, settings+", prefix: /outbox")
+	console := start(t, "console", "-c", writeConfig(t, text))
+	server := console.wait(t, consoleAnnouncement)
+	t.Setenv("OUTRIDER_SERVER", server)
+
+	for _, command := range []string{"list", "list --state failed --limit 2", "list --where key:key-1", "show 1", "failures"} {
+		args := strings.Fields(command)
+		local := strings.ReplaceAll(mustRun(t, append(args, "--db", dsn)...), " --db "+dsn, "")
+		if remote := mustRun(t, args...); remote != local {
+			t.Errorf("%s through the server:\n%s\ndirectly:\n%s", command, remote, local)
+		}
+	}
+	var preview ops.Preview
+	runInto(t, &preview, "discard", "--where", "id:3", "--dry-run")
+	for _, step := range [][2]string{
+		{"status", "orders"}, {"explain 1", "FAILED"}, {"trace 1", "enqueued"}, {"top --once", "orders"}, {"access whoami", "oncall"},
+		{"retry 1", "due now"}, {"skip 2", "discarded"}, {"discard --reason test --token " + preview.Token, "done"},
+		{"retry --all --yes", "due now"}, {"pause orders --reason test", "paused"}, {"resume orders", "orders"},
+		{"ops list", "oncall"}, {"audit list", "oncall"},
+	} {
+		if out := mustRun(t, strings.Fields(step[0])...); !strings.Contains(out, step[1]) {
+			t.Errorf("%s: want %q in:\n%s", step[0], step[1], out)
+		}
+	}
+	wantFailure(t, exitFailed, `event "99" not found`, "show", "99")
+	wantFailure(t, exitFailed, `source "other" not found`, "show", "1", "--source", "other")
+	wantFailure(t, exitFailed, "task table not found", "list", "--tasks")
+	wantFailure(t, exitUsage, "exactly one", "list", "--server", server, "--db", dsn)
+	wantFailure(t, exitUsage, "requires a database connection", "migrate", "up", "--server", server)
+	t.Setenv("OUTRIDER_TOKEN", "")
+	wantFailure(t, exitFailed, "OUTRIDER_TOKEN", "status")
+	mustRun(t, "status", "--token-file", writeConfig(t, "\uFEFF"+credential.Token+"\r\n"))
+
+	console.signal(t, syscall.SIGTERM)
+	if code := console.end(t); code != exitOK || strings.Contains(console.said(), credential.Token) {
+		t.Errorf("exit %d:\n%s", code, console.said())
+	}
+}
+
+func TestServerReload(t *testing.T) {
+	_, settings := adminToken(t)
+	_, text := adminConfig(t, 1, settings)
+	file := writeConfig(t, text)
+	t.Setenv("OUTRIDER_SERVER", start(t, "run", "-c", file).wait(t, consoleAnnouncement))
+	setRole := func(role string) {
+		if err := os.WriteFile(file, []byte(strings.Replace(text, "role: admin", "role: "+role, 1)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setRole("owner")
+	wantFailure(t, exitFailed, "admin.tokens[0].role", "reload")
+	setRole("viewer")
+	mustRun(t, "reload")
+	wantFailure(t, 4, "requires the admin role", "reload")
+	if out := mustRun(t, "audit", "list"); strings.Count(out, "config.reload") != 2 {
+		t.Errorf("want two reloads in:\n%s", out)
+	}
+}
+
+func TestConsoleTLS(t *testing.T) {
+	authority := testtls.NewAuthority(t)
+	cert, key := authority.Issue("localhost")
+	_, text := adminConfig(t, 1, fmt.Sprintf("tls: {cert_file: %q, key_file: %q}", cert, key))
+	server := start(t, "console", "-c", writeConfig(t, text)).wait(t, consoleAnnouncement)
+	wantFailure(t, exitFailed, "certificate", "status", "--server", server)
+
+	roots := x509.NewCertPool()
+	if pem, err := os.ReadFile(authority.File); err != nil || !roots.AppendCertsFromPEM(pem) {
+		t.Fatal("cannot load the CA:", err)
+	}
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+	resp, err := client.Get(server + "/api/v1/status")
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatal(resp, err)
+	}
+	resp.Body.Close()
+}
+
+func TestConsoleOutage(t *testing.T) {
+	dsn, err := url.Parse(testdb.Postgres(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustRun(t, "migrate", "up", "--db", dsn.String())
+	proxy := faults.NewProxy(t, dsn.Host)
+	dsn.Host = proxy.Addr()
+	proxy.SetDown(true)
+	server := start(t, "console", "--db", dsn.String(), "--listen", "127.0.0.1:0").wait(t, consoleAnnouncement)
+	for _, want := range []int{503, 200, 503, 200} {
+		proxy.SetDown(want == 503)
+		until(t, fmt.Sprint("status ", want), func() bool {
+			status, _ := get(t, server+"/api/v1/events")
+			return status == want
+		})
+	}
+}
