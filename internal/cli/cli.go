@@ -35,6 +35,8 @@ type commands struct {
 	Demo    demoCmd    `cmd:"" group:"start" help:"Run a local crash-recovery demo. No servers are needed."`
 	Dev     devCmd     `cmd:"" group:"start" help:"Relay one database to one destination, without a configuration file."`
 	Run     runCmd     `cmd:"" group:"start" help:"Run the relay with a configuration file."`
+	Console consoleCmd `cmd:"" group:"start" help:"Serve the web console and the admin API."`
+	Access  accessCmd  `cmd:"" group:"start" help:"Create and check credentials for the console."`
 	Migrate migrateCmd `cmd:"" group:"start" help:"Create, upgrade, check or drop the outbox tables."`
 	Adopt   adoptCmd   `cmd:"" group:"start" help:"Inspect an existing outbox table and print a mapping for it."`
 	Config  configCmd  `cmd:"" group:"start" help:"Validate a configuration file."`
@@ -52,6 +54,7 @@ type commands struct {
 
 	Retry  retryCmd  `cmd:"" group:"act" help:"Retry a FAILED or waiting event now."`
 	Skip   skipCmd   `cmd:"" group:"act" help:"Discard a FAILED or waiting event and unblock its key."`
+	Reload reloadCmd `cmd:"" group:"act" help:"Make a relay reload its configuration file."`
 	Retire retireCmd `cmd:"" group:"act" help:"Delete the delivery state of an unused destination."`
 	Rebase rebaseCmd `cmd:"" group:"act" help:"Resume delivery after a PostgreSQL restore or a move to another cluster."`
 
@@ -171,6 +174,7 @@ func newParser(c *commands, a *app) (*kong.Kong, error) {
 		kong.Description(about),
 		kong.Writers(a.out, a.err),
 		kong.Bind(a),
+		kong.PostBuild(hideServerFlags),
 		kong.Exit(func(code int) { panic(exit(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100, NoExpandSubcommands: true}),
 		kong.ExplicitGroups(groups),

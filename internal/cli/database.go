@@ -18,19 +18,22 @@ type selection struct {
 	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" placeholder:"FILE" help:"Configuration file that defines the database. Alternative to --db."`
 	Source string `name:"source" placeholder:"NAME" help:"Source to use, if the configuration file has several."`
 	Tasks  bool   `name:"tasks" help:"Operate on tasks instead of events."`
+	serverFlags
 }
 
 // flags give the same selection to another command, without a password.
 func (s *selection) flags() string {
 	var b strings.Builder
 	db, file := os.Getenv("OUTRIDER_DB"), os.Getenv("OUTRIDER_CONFIG")
-	// With both in the environment, a flag has to say which is meant.
-	if s.DB != "" && (s.DB != db || file != "") {
+	server := os.Getenv("OUTRIDER_SERVER")
+	// With several in the environment, a flag has to say which is meant.
+	if s.DB != "" && (s.DB != db || file+server != "") {
 		b.WriteString(" --db " + quote(config.RedactDSN(s.DB)))
 	}
-	if s.File != "" && (s.File != file || db != "") {
+	if s.File != "" && (s.File != file || db+server != "") {
 		b.WriteString(" -c " + quote(s.File))
 	}
+	b.WriteString(s.options())
 	if s.Source != "" {
 		b.WriteString(" --source " + quote(s.Source))
 	}
@@ -86,7 +89,7 @@ func runnable(hint, flags string) string {
 			named = named || strings.HasPrefix(rest, flag)
 		}
 		switch {
-		case named:
+		case named, strings.HasPrefix(flags, " --server") && databaseOnly(hint[at[0]:at[1]]):
 		case strings.Contains(hint[at[0]:at[1]], " --set "): // makes --tasks redundant
 			b.WriteString(strings.TrimSuffix(flags, " --tasks"))
 		default:
@@ -117,6 +120,9 @@ func option(name, value string) string {
 
 // config is the file, or one made up for --db.
 func (s *selection) config(a *app) (*config.Config, error) {
+	if s.remote(a) || a.given["server"] {
+		return nil, usagef("this command requires a database connection: use --db or --config instead of --server")
+	}
 	if s.DB != "" && s.File != "" && a.given["db"] != a.given["config"] {
 		// One was given, the other is the environment's: what was given counts.
 		if a.given["db"] {
@@ -214,6 +220,9 @@ var (
 // with opens the store of the one source and calls f with what of it is asked
 // for.
 func with[T any](a *app, s *selection, need capability, f func(T) error) error {
+	if s.remote(a) {
+		return withServer(a, s, need, f)
+	}
 	src, err := s.one(a)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 
+	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -42,7 +43,8 @@ func inspectorOf(service changeService) (store.Inspector, bool) {
 		inspector, ok := local.Config().Store.(store.Inspector)
 		return inspector, ok
 	}
-	return nil, false
+	client, ok := service.(*admin.Client)
+	return remoteInspector{client}, ok
 }
 
 func (o *serviceOperator) Retry(ctx context.Context, t store.Target) (int, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/store"
 )
 
 const maxTokenFile = 16 << 10
@@ -139,6 +140,14 @@ func (s *selection) namedSources(a *app) ([]config.Source, error) {
 		sources = append(sources, config.Source{Name: name})
 	}
 	return sources, err
+}
+
+// inspect calls f with one of namedSources.
+func (s *selection) inspect(a *app, src config.Source, f func(store.Inspector) error) error {
+	if s.remote(a) {
+		return withServer(a, s, canInspect, f)
+	}
+	return withSource(a, src, canInspect, f)
 }
 
 type reloadCmd struct{ serverFlags }

@@ -11,10 +11,10 @@ import (
 )
 
 // remoteInspector is a store.Inspector for a table on an admin server.
-type remoteInspector struct{ client *admin.Client }
+type remoteInspector struct{ *admin.Client }
 
 func (i remoteInspector) Status(ctx context.Context) (store.Status, error) {
-	status, err := i.client.Status(ctx, ops.StatusRequest{})
+	status, err := i.Client.Status(ctx, ops.StatusRequest{})
 	return status.StoreStatus(), err
 }
 
@@ -23,7 +23,7 @@ func (i remoteInspector) List(ctx context.Context, p store.ListParams) (store.Pa
 	if p.State != store.Unchanged {
 		r.State = filter.StateName(p.State)
 	}
-	rows, err := i.client.Rows(ctx, r)
+	rows, err := i.Rows(ctx, r)
 	page := store.Page{Next: rows.Next}
 	for _, e := range rows.Events {
 		page.Entries = append(page.Entries, e.Entry())
@@ -32,7 +32,7 @@ func (i remoteInspector) List(ctx context.Context, p store.ListParams) (store.Pa
 }
 
 func (i remoteInspector) Show(ctx context.Context, id string) ([]store.Detail, error) {
-	found, err := i.client.Event(ctx, ops.EventRequest{ID: id, Full: true})
+	found, err := i.Event(ctx, ops.EventRequest{ID: id, Full: true})
 	if errors.Is(err, ops.ErrNotFound) {
 		_, err = i.Status(ctx) // a missing source is an error, but a missing event is not
 	}

@@ -8,6 +8,9 @@ import (
 // withService calls f with the ops.Service of the selected source. T is an
 // interface with the methods that the command uses.
 func withService[T any](a *app, s *selection, need capability, f func(T) error) error {
+	if s.remote(a) {
+		return withServer(a, s, need, f)
+	}
 	src, err := s.one(a)
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ type statusCmd struct {
 }
 
 func (c *statusCmd) Run(a *app) error {
-	sources, err := c.sources(a)
+	sources, err := c.namedSources(a)
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (c *statusCmd) Run(a *app) error {
 	var failed []error // of sources that say nothing; the others do
 	for _, src := range sources {
 		a.flags = c.of(src.Name, len(sources) > 1).flags()
-		err := withSource(a, src, canInspect, func(i store.Inspector) error {
+		err := c.of(src.Name, len(sources) > 1).inspect(a, src, func(i store.Inspector) error {
 			s, err := i.Status(ctx)
 			if err != nil {
 				return err

@@ -31,6 +31,7 @@ func (c *Config) check(known []Problem) []Problem {
 		k.broken = append(k.broken, p.Path)
 	}
 	k.listen()
+	k.admin()
 	k.relay()
 	k.sources()
 	k.destinations()

@@ -28,6 +28,9 @@ type Config struct {
 	// Allows a non-loopback `listen` address. Restrict access with a firewall or proxy.
 	AllowRemote bool `yaml:"allow_remote" default:"false"`
 
+	// The admin API and the web console, on their own address.
+	Admin *Admin `yaml:"admin"`
+
 	// Prometheus metrics.
 	Metrics Metrics `yaml:"metrics"`
 

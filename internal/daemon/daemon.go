@@ -68,6 +68,7 @@ type Daemon struct {
 
 	endpoints   *endpoints
 	activations []func()
+	consoleURL  string
 }
 
 // closeTimeout bounds the clean-ups, over the relays' own budgets.
@@ -108,6 +109,9 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 		if err := d.listen(ctx, o.Config.Listen, registry); err != nil {
 			return nil, err
 		}
+	}
+	if err := d.serveAdmin(ctx, o); err != nil {
+		return nil, err
 	}
 	return d, nil
 }

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -11,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/outrider-dev/outrider/admin"
 )
 
 // endpoint is an HTTP handler and the address at which a Daemon serves it.
@@ -24,17 +25,15 @@ type endpoint struct {
 // endpoints are the HTTP servers of a process. The daemons before and after a reload
 // share a server if its address is unchanged, so no connection is dropped.
 type endpoints struct {
-	// secret is key material that stays the same across reloads.
-	secret [32]byte
+	// admin is the handler in use, whose browser sessions its successor takes over.
+	admin atomic.Pointer[admin.Handler]
 
 	mu      sync.Mutex
 	servers map[[2]string]*httpServer // by name and configured address
 }
 
 func newEndpoints() *endpoints {
-	e := &endpoints{servers: map[[2]string]*httpServer{}}
-	rand.Read(e.secret[:])
-	return e
+	return &endpoints{servers: map[[2]string]*httpServer{}}
 }
 
 // serve starts an endpoint and returns its actual address. If the previous daemon
