@@ -21,7 +21,7 @@ help: ## list the targets
 test: fmt-check ## run lint, compatibility checks and all tests on real servers
 	@$(MAKE) --no-print-directory -j2 servers compile
 	@scripts/need promtool:prometheus
-	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-clients)
+	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-oidc test-clients)
 	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory test-env
 
 # While the servers are fetched there is time for it.
@@ -36,6 +36,14 @@ test-env: ## run all tests on the servers named in the environment (scripts/comp
 .PHONY: test-matrix
 test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6 (needs micromamba): make test-matrix VERSIONS=mysql=9.6
 	@scripts/matrix $(VERSIONS)
+
+.PHONY: test-oidc
+test-oidc: ## test single sign-on against oidc-provider
+	@CGO_ENABLED=0 scripts/test-admin oidc
+
+.PHONY: test-api
+test-api: ## test the admin API against its OpenAPI document with Schemathesis: make test-api EXAMPLES=200
+	@CGO_ENABLED=0 scripts/test-admin api
 
 .PHONY: test-clients
 test-clients: servers ## run the documented INSERT from JDBC, psycopg and node-postgres
@@ -113,7 +121,7 @@ bench: servers ## run the benchmarks (all of them take over an hour): make bench
 lint: fmt-check ## check formatting, and run golangci-lint and ShellCheck
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
-	shellcheck scripts/certs scripts/matrix scripts/servers test/clients/run
+	shellcheck scripts/test-admin scripts/certs scripts/matrix scripts/servers test/clients/run
 
 .PHONY: fmt
 fmt: ## format all Go files
