@@ -23,8 +23,10 @@ type DoctorConfig struct {
 	// Destinations are those that relays should serve.
 	Destinations []DoctorDestination
 	// RelayRole reports that the connections are those of a relay or worker, so that
-	// missing write privileges and a transaction pooler are faults.
+	// missing write privileges are a fault.
 	RelayRole bool
+	// DeletesDelivered reports that rows are deleted on delivery, and need no retention.
+	DeletesDelivered bool
 	// Checks run after the built-in checks.
 	Checks []Check
 }
@@ -121,6 +123,9 @@ func (c Check) result(ctx context.Context) checkResult {
 	ctx, cancel := context.WithTimeout(ctx, doctorCheckTimeout)
 	defer cancel()
 	findings, err := c.Run(ctx)
+	if dbcheck.IsDenied(err) && outrider.Hint(err) == "" {
+		err = outrider.WithHint(err, "grant this role SELECT on the table; see docs/guides/privileges.md")
+	}
 	if err != nil {
 		findings = append(findings, ErrorFinding("check-failed", wrap("the "+c.Name+" check is incomplete", err)))
 	}

@@ -49,7 +49,7 @@ func (d *Doctor) checkDelivery(ctx context.Context) ([]Finding, error) {
 	for _, dest := range status.Destinations {
 		findings = append(findings, d.backlogFindings(dest)...)
 	}
-	for _, check := range []func(context.Context) ([]Finding, error){d.checkAges, d.checkBreakers} {
+	for _, check := range []func(context.Context) ([]Finding, error){d.checkAges, d.checkBreakers, d.checkPauses} {
 		found, failure := check(ctx)
 		findings, err = append(findings, found...), errors.Join(err, failure)
 	}
@@ -131,7 +131,7 @@ func lateFinding(age SLAAge) Finding {
 		what += " of type " + age.Type
 	}
 	return Finding{Code: "sla-exceeded", Destination: age.Destination,
-		Message: fmt.Sprintf("%s has waited %v; the limit is %v", what, time.Duration(age.AgeSeconds)*time.Second, time.Duration(age.MaxAgeSeconds*float64(time.Second))),
+		Message: fmt.Sprintf("%s has waited %v; the limit is %v", what, secondsToDuration(age.AgeSeconds).Round(time.Second), secondsToDuration(age.MaxAgeSeconds)),
 		Fix:     "resolve the other findings, or add relays or workers; to see what is waiting: outrider list --state pending"}
 }
 
@@ -143,6 +143,15 @@ func (d *Doctor) checkBreakers(ctx context.Context) (findings []Finding, _ error
 				Message: fmt.Sprintf("%d of %d relays cannot deliver: %s", b.Open, b.Relays, b.Error),
 				Fix:     "restore the destination or the relays' connection to it; delivery resumes automatically"})
 		}
+	}
+	return findings, err
+}
+
+func (d *Doctor) checkPauses(ctx context.Context) (findings []Finding, _ error) {
+	pauses, err := d.service.PausedDestinations(ctx)
+	for _, p := range pauses {
+		findings = append(findings, Finding{Code: "destination-paused", Destination: p.Destination,
+			Message: "delivery is paused: " + p.Reason, Fix: "end the pause with outrider resume"})
 	}
 	return findings, err
 }

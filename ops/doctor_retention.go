@@ -22,7 +22,7 @@ const (
 func (d *Doctor) checkRetention(ctx context.Context) ([]Finding, error) {
 	policy := d.cfg.Retention
 	if policy != nil && !policy.hasPeriod() {
-		return []Finding{d.retentionUnset("no retention period is set")}, nil
+		return d.retentionUnset("no retention period is set"), nil
 	}
 	history, err := d.service.CleanupHistory(ctx, CleanupHistoryRequest{Limit: 100})
 	if err != nil && !errors.Is(err, ErrNoOpsTables) {
@@ -31,12 +31,12 @@ func (d *Doctor) checkRetention(ctx context.Context) ([]Finding, error) {
 	findings := cleanupFindings(history, cmp.Or(policy, &Policy{Interval: longestCleanupInterval}).withDefaults())
 	if policy == nil {
 		if len(history.Runs) == 0 {
-			findings = append(findings, d.retentionUnset("cleanup has never run"))
+			findings = append(findings, d.retentionUnset("cleanup has never run")...)
 		}
 		return findings, nil
 	}
 	if policy.Published == 0 {
-		findings = append(findings, d.retentionUnset("no retention period is set for completed rows"))
+		findings = append(findings, d.retentionUnset("no retention period is set for completed rows")...)
 	}
 	if _, err := d.service.Archives(ctx, ArchivesRequest{Limit: 1}); err != nil {
 		findings = append(findings, Finding{Code: "archive-unavailable", Message: err.Error(),
@@ -49,13 +49,16 @@ func (d *Doctor) checkRetention(ctx context.Context) ([]Finding, error) {
 	return append(findings, cleanupLoadFindings(policy.withDefaults(), day)...), err
 }
 
-func (d *Doctor) retentionUnset(cause string) Finding {
+func (d *Doctor) retentionUnset(cause string) []Finding {
+	if d.cfg.Doctor.DeletesDelivered {
+		return nil
+	}
 	block := "{published: 7d, discarded: 30d}"
 	if d.cfg.Tasks {
 		block = "{tasks: {done: 7d, discarded: 30d}}"
 	}
-	return Finding{Code: "retention-unset", Message: cause + ", so the table grows without limit",
-		Fix: "add `retention: " + block + "` to the source; see docs/guides/cleanup.md"}
+	return []Finding{{Code: "retention-unset", Message: cause + ", so the table grows without limit",
+		Fix: "add `retention: " + block + "` to the source; see docs/guides/cleanup.md"}}
 }
 
 func cleanupFindings(h CleanupHistory, p Policy) []Finding {

@@ -12,19 +12,14 @@ import (
 
 var _ store.PartitionLister = (*Store)(nil)
 
-// observedLayout is partitionLayout with the partitions of a table that another role or
-// pg_partman maintains.
+// observedLayout is partitionLayout with the partitions sorted, whoever maintains them.
 func (s *Store) observedLayout(ctx context.Context) (*partitionLayout, error) {
 	l, err := s.partitionLayout(ctx)
 	if err != nil || l == nil {
 		return nil, err
 	}
-	if s.kind == outrider.Postgres && len(l.partitions) == 0 && l.unmaintained != otherPartitionKey && s.events.CreatedAt != "" {
-		l.bounds = s.events.columnBounds()
-		err = s.once(ctx, func(t *tx) error { return postgresPartitioner{s}.readPartitions(t, l) })
-	}
 	slices.SortFunc(l.partitions, func(a, b partition) int { return a.from.Compare(b.from) })
-	return l, err
+	return l, nil
 }
 
 // ListPartitions implements store.PartitionLister for ranges of Table.CreatedAt.

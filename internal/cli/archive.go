@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -66,12 +67,10 @@ func (f *archiveFlags) with(a *app, names []string, run func(archiveSelection) e
 	return err
 }
 
-// archiveView is the JSON form of an archive. Manifest is nil if it is unreadable.
+// archiveView is the JSON form of an archive.
 type archiveView struct {
-	Name string `json:"name"`
-	*archive.Manifest
-	Verified bool   `json:"verified,omitempty"`
-	Error    string `json:"error,omitempty"`
+	ops.ArchiveInfo
+	Verified bool `json:"verified,omitempty"`
 }
 
 // report prints every archive, and then fails if any had an error.
@@ -79,11 +78,8 @@ func (s archiveSelection) report(a *app, verify bool) error {
 	views := []archiveView{}
 	var failures []error
 	for i, name := range s.names {
-		v := archiveView{Name: name}
-		m, err := s.Manifest(a.ctx, name)
-		if err == nil {
-			v.Manifest = &m
-		}
+		info, err := daemon.DescribeArchive(a.ctx, s.Archive, name)
+		v := archiveView{ArchiveInfo: info}
 		if err == nil && verify {
 			if !a.json {
 				a.say("verifying %s (%d of %d)", name, i+1, len(s.names))
@@ -99,6 +95,10 @@ func (s archiveSelection) report(a *app, verify bool) error {
 		}
 		views = append(views, v)
 	}
+	return reportArchives(a, views, failures)
+}
+
+func reportArchives(a *app, views []archiveView, failures []error) error {
 	err := a.print(map[string][]archiveView{"archives": views}, func(w io.Writer) { printArchives(w, views) }, "")
 	if len(failures) > 0 {
 		return fmt.Errorf("%d of %s failed: %w", len(failures), plural(len(views), "archive", "archives"), failures[0])
@@ -118,8 +118,8 @@ func printArchives(w io.Writer, views []archiveView) {
 	rows := [][]string{{"NAME", "FORMAT", "EVENTS", "BYTES", "ROWS", "CREATED (UTC)", "STATUS"}}
 	for _, v := range views {
 		row := []string{line(v.Name, 128), "-", "-", "-", "-", "-"}
-		if m := v.Manifest; m != nil {
-			row = []string{m.Name, string(m.Format), strconv.FormatInt(m.Events, 10), strconv.FormatInt(m.Bytes, 10),
+		if m := v.ArchiveInfo; m.Version != 0 {
+			row = []string{m.Name, m.Format, strconv.FormatInt(m.Events, 10), strconv.FormatInt(m.Bytes, 10),
 				line(m.Rows.Min+".."+m.Rows.Max, 80), line(seconds(m.Created.Min)+".."+seconds(m.Created.Max), 80)}
 		}
 		status := "-"
@@ -139,12 +139,6 @@ func (s archiveSelection) requireAny() error {
 		return nil
 	}
 	return outrider.WithHint(errors.New("no archives found"), "check retention.archive and the source's name; cleanup writes the first archive when events expire")
-}
-
-type archiveListCmd struct{ archiveFlags }
-
-func (c *archiveListCmd) Run(a *app) error {
-	return c.with(a, nil, func(s archiveSelection) error { return s.report(a, false) })
 }
 
 type archiveVerifyCmd struct {

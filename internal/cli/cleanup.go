@@ -2,13 +2,11 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
-	"os/user"
 	"slices"
 	"strings"
 	"syscall"
@@ -39,18 +37,18 @@ func (s *cleanupSelection) database() *selection { return &selection{File: s.Fil
 
 // command returns a cleanup command for the same jobs.
 func (s *cleanupSelection) command(name string) string {
-	command := "outrider cleanup " + name + s.database().flags()
-	if s.Table != "" {
-		command += option("table", s.Table)
+	return cleanupCommand(name, s.database(), s.Table)
+}
+
+func cleanupCommand(name string, s *selection, table string) string {
+	command := "outrider cleanup " + name + s.flags()
+	if table != "" {
+		command += option("table", table)
 	}
 	return command
 }
 
-func (s *cleanupSelection) jobs(a *app) ([]daemon.CleanupJob, error) {
-	sources, err := s.database().sources(a)
-	if err != nil {
-		return nil, err
-	}
+func (s *cleanupSelection) jobs(a *app, sources []config.Source) ([]daemon.CleanupJob, error) {
 	var jobs []daemon.CleanupJob
 	var tables []string
 	for _, src := range sources {
@@ -74,19 +72,15 @@ func (s *cleanupSelection) jobs(a *app) ([]daemon.CleanupJob, error) {
 
 // forEach calls action for each selected job, even after another job has failed. It returns
 // all errors, with the hint of the first that has one.
-func (s *cleanupSelection) forEach(a *app, action func(daemon.CleanupJob, *daemon.Cleaner) error) error {
-	jobs, err := s.jobs(a)
+func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(daemon.CleanupJob) error) error {
+	jobs, err := s.jobs(a, sources)
 	if err != nil {
 		return err
 	}
 	var failures []string
 	var hint string
 	for _, job := range jobs {
-		cleaner, err := job.Open(a.ctx, a.logger(config.Log{Level: "warn"}), cleanupProgress(a, job), nil)
-		if err == nil {
-			err = action(job, cleaner)
-			cleaner.Close()
-		}
+		err := action(job)
 		if err == nil {
 			continue
 		}
@@ -148,11 +142,21 @@ func (c *cleanupRunCmd) Run(a *app) error {
 	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	a.ctx = ctx
+	sources, err := c.database().sources(a)
+	if err != nil {
+		return err
+	}
 	var view cleanupView
-	err := c.forEach(a, func(job daemon.CleanupJob, cleaner *daemon.Cleaner) error {
+	err = c.forEach(a, sources, func(job daemon.CleanupJob) error {
+		cleaner, err := job.Open(ctx, a.logger(config.Log{Level: "warn"}), cleanupProgress(a, job), nil)
+		if err != nil {
+			return err
+		}
+		defer cleaner.Close()
 		run, err := cleaner.RunOnce(ctx, ops.RunOptions{DryRun: c.DryRun, IgnoreBlackouts: c.IgnoreBlackouts})
 		if run.Outcome != "" {
-			view.addRuns(a, job, run)
+			run.Error = a.redact(run.Error)
+			view.Runs = append(view.Runs, run.Report(job.Source.Name))
 		}
 		if errors.Is(err, ops.ErrBlackout) {
 			return outrider.WithHint(err, "wait for the window to end, or add --ignore-blackouts")
@@ -166,62 +170,4 @@ func (c *cleanupRunCmd) Run(a *app) error {
 		return printCleanup(a, view, view.writePreview, c.command("run"), err)
 	}
 	return printCleanup(a, view, view.writeRuns, c.command("history"), err)
-}
-
-type cleanupHistoryCmd struct {
-	cleanupSelection
-	Limit int `default:"10" placeholder:"N" help:"Maximum number of runs per table. Default: 10."`
-}
-
-func (c *cleanupHistoryCmd) Run(a *app) error {
-	if c.Limit < 1 {
-		return usagef("--limit is %d; expected at least 1", c.Limit)
-	}
-	view := cleanupView{Runs: []cleanupRunView{}}
-	err := c.forEach(a, func(job daemon.CleanupJob, cleaner *daemon.Cleaner) error {
-		runs, err := cleaner.History(a.ctx, c.Limit)
-		if err != nil {
-			return err
-		}
-		view.addRuns(a, job, runs...)
-		return view.addStatus(a, job, cleaner)
-	})
-	next := c.command("run --dry-run")
-	if slices.ContainsFunc(view.Jobs, func(j cleanupJobView) bool { return j.Paused }) {
-		next = c.command("resume")
-	}
-	return printCleanup(a, view, view.writeHistory, next, err)
-}
-
-type cleanupPauseCmd struct {
-	cleanupSelection
-	Reason string `placeholder:"TEXT" help:"Reason to show in cleanup history, with your operating system user name."`
-}
-
-func (c *cleanupPauseCmd) Run(a *app) error {
-	by := fmt.Sprint("uid ", os.Getuid())
-	if u, err := user.Current(); err == nil {
-		by = u.Username
-	}
-	return c.changeState(a, "resume", func(ctx context.Context, cleaner *daemon.Cleaner) error { return cleaner.Pause(ctx, by, c.Reason) })
-}
-
-type cleanupResumeCmd struct {
-	cleanupSelection
-}
-
-func (c *cleanupResumeCmd) Run(a *app) error {
-	return c.changeState(a, "history", func(ctx context.Context, cleaner *daemon.Cleaner) error { return cleaner.Resume(ctx) })
-}
-
-// changeState applies change to each job and prints the resulting states.
-func (s *cleanupSelection) changeState(a *app, next string, change func(context.Context, *daemon.Cleaner) error) error {
-	var view cleanupView
-	err := s.forEach(a, func(job daemon.CleanupJob, cleaner *daemon.Cleaner) error {
-		if err := change(a.ctx, cleaner); err != nil {
-			return err
-		}
-		return view.addStatus(a, job, cleaner)
-	})
-	return printCleanup(a, view, view.writeJobs, s.command(next), err)
 }

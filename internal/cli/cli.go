@@ -33,16 +33,18 @@ type commands struct {
 	Output string `short:"o" enum:"text,json" default:"text" placeholder:"text|json" help:"Output format: text or json. In JSON, IDs are strings, durations are in seconds, and errors are objects on standard error."`
 
 	Demo    demoCmd    `cmd:"" group:"start" help:"Run a local crash-recovery demo. No servers are needed."`
+	Init    initCmd    `cmd:"" group:"start" help:"Create a configuration file."`
 	Dev     devCmd     `cmd:"" group:"start" help:"Relay one database to one destination, without a configuration file."`
 	Run     runCmd     `cmd:"" group:"start" help:"Run the relay with a configuration file."`
 	Console consoleCmd `cmd:"" group:"start" help:"Serve the web console and the admin API."`
 	Access  accessCmd  `cmd:"" group:"start" help:"Create and check credentials for the console."`
 	Migrate migrateCmd `cmd:"" group:"start" help:"Create, upgrade, check or drop the outbox tables."`
 	Adopt   adoptCmd   `cmd:"" group:"start" help:"Inspect an existing outbox table and print a mapping for it."`
-	Config  configCmd  `cmd:"" group:"start" help:"Validate a configuration file."`
+	Config  configCmd  `cmd:"" group:"start" help:"Validate or explain a configuration file."`
 	Route   routeCmd   `cmd:"" group:"start" help:"Test the routes in a configuration file."`
 
 	Status statusCmd `cmd:"" group:"look" help:"Show the backlog of each destination, oldest first."`
+	Doctor doctorCmd `cmd:"" group:"look" help:"Check the database, destinations and configuration, and suggest fixes."`
 	List   listCmd   `cmd:"" group:"look" help:"List events, filtered by state, type, key or destination."`
 	Show   showCmd   `cmd:"" group:"look" help:"Show an event's payload, delivery state and last error."`
 

@@ -60,7 +60,8 @@ func (versionCmd) Run(a *app) error {
 }
 
 type configCmd struct {
-	Validate validateCmd `cmd:"" help:"Report all errors in a configuration file, or summarize it if it is valid."`
+	Validate validateCmd      `cmd:"" help:"Report all errors in a configuration file, or summarize it if it is valid."`
+	Explain  configExplainCmd `cmd:"" help:"Show each value and its origin: a line of the file, the environment or the default."`
 }
 
 type validateCmd struct {

@@ -22,6 +22,15 @@ const maxFile = 256 << 10
 // Load reads a file. The error is an *Error with all that is wrong, or says why
 // the file can't be read.
 func Load(file string) (*Config, error) {
+	data, err := Read(file)
+	if err != nil {
+		return nil, err
+	}
+	return Parse(file, data, os.LookupEnv)
+}
+
+// Read returns the contents of a file, up to one byte more than Parse accepts.
+func Read(file string) ([]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, outrider.WithHint(err, "check the path, or copy the example in docs/reference/configuration.md; outrider dev runs without a file")
@@ -31,12 +40,12 @@ func Load(file string) (*Config, error) {
 	if err != nil {
 		return nil, outrider.WithHint(err, "pass the path of a readable YAML file, not a directory")
 	}
-	return Parse(file, data, os.LookupEnv)
+	return data, nil
 }
 
 // Parse reads what a file holds; lookup gives environment variables.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, error) {
-	d := &decoder{file: file, dir: filepath.Dir(file), lookup: lookup, at: map[string]position{}}
+	d := newDecoder(file, lookup)
 	c := &Config{file: file, at: d.at}
 	if len(data) > maxFile {
 		return nil, &Error{File: file, Problems: []Problem{{Line: 1, Message: fmt.Sprintf("the file exceeds the limit of %d bytes", maxFile)}}}
@@ -65,6 +74,10 @@ type decoder struct {
 	problems  []Problem
 	secrets   []Secret
 	at        map[string]position
+}
+
+func newDecoder(file string, lookup func(string) (string, bool)) *decoder {
+	return &decoder{file: file, dir: filepath.Dir(file), lookup: lookup, at: map[string]position{}}
 }
 
 func (d *decoder) fail(at position, path, format string, args ...any) {

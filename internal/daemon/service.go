@@ -59,6 +59,8 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 		}
 	}
 
+	configureDiagnosis(&cfg, c, src)
+
 	service, err := ops.NewService(cfg)
 	if err != nil {
 		return nil, err

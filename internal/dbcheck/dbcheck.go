@@ -89,7 +89,7 @@ func (s Server) Check(ctx context.Context) ([]store.Finding, error) {
 	}
 	findings, err := Apply(rules, func(query string, message, fix *string) error {
 		err := s.DB.QueryRowContext(ctx, query).Scan(message, fix)
-		if isDenied(err) { // monitoring privileges are optional
+		if IsDenied(err) { // monitoring privileges are optional
 			return sql.ErrNoRows
 		}
 		return err

@@ -28,7 +28,7 @@ func CheckWrites(needed []Writes, query func(string) error) ([]store.Finding, er
 		var denied []string
 		for _, privilege := range w.Privileges {
 			// Other errors, such as a column without a default, occur after the privilege check.
-			if isDenied(query(fmt.Sprintf(statements[privilege], w.Table, w.Column))) {
+			if IsDenied(query(fmt.Sprintf(statements[privilege], w.Table, w.Column))) {
 				denied = append(denied, privilege)
 			}
 		}
@@ -43,7 +43,8 @@ func CheckWrites(needed []Writes, query func(string) error) ([]store.Finding, er
 		Fix: "grant " + strings.Join(missing, " to ROLE; grant ") + " to ROLE; see docs/guides/privileges.md"}}, nil
 }
 
-func isDenied(err error) bool {
+// IsDenied reports whether PostgreSQL or MySQL refused a statement for lack of a privilege.
+func IsDenied(err error) bool {
 	var postgres interface{ SQLState() string }
 	if errors.As(err, &postgres) {
 		return postgres.SQLState() == "42501"

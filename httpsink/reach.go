@@ -1,0 +1,55 @@
+package httpsink
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// constantOrigin matches the scheme and authority of a template, if no field can change them.
+var constantOrigin = regexp.MustCompile(`(?i)^https?://[^/?#{}]+([/?#]|$)`)
+
+// Reach connects to each host that does not depend on the event, and verifies its
+// certificate. It sends no request, and Config.Allow applies as it does to Publish.
+func (s *Sink) Reach(ctx context.Context) error {
+	reached := map[string]bool{"": true}
+	for _, rule := range s.cfg.URLs {
+		origin := constantOrigin.FindString(rule.To.String())
+		u, err := url.Parse(origin)
+		if err != nil || reached[origin] {
+			continue
+		}
+		reached[origin] = true
+		if err := s.connect(ctx, u); err != nil {
+			return fmt.Errorf("httpsink: connect to %s: %w", u.Host, err)
+		}
+	}
+	return nil
+}
+
+func (s *Sink) connect(ctx context.Context, u *url.URL) error {
+	conn, err := s.transport.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)))
+	if errors.Is(err, errForbidden) {
+		return outrider.WithHint(err, "if the address is intended, add its network to http.allow")
+	} else if err != nil {
+		return err
+	}
+	defer conn.Close() //nolint:errcheck // no request was sent
+	if u.Scheme != "https" {
+		return nil
+	}
+	config, err := s.cfg.TLS.Config()
+	if err != nil {
+		return err
+	}
+	config = cmp.Or(config, &tls.Config{})
+	config.ServerName = cmp.Or(config.ServerName, u.Hostname())
+	return outrider.WithHint(tls.Client(conn, config).HandshakeContext(ctx), "check the server's certificate and the tls settings")
+}

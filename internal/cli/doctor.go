@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+type doctorCmd struct {
+	selection
+	Format            string   `enum:",text,json,nagios" default:"" placeholder:"text|json|nagios" help:"Report format. Default: that of --output."`
+	Ignore            []string `placeholder:"CODE" help:"Findings to leave out. See docs/reference/doctor.md."`
+	Strict            bool     `help:"Exit with 1 for warnings too."`
+	TestPublish       []string `placeholder:"DESTINATION" help:"Send one test message to each of these destinations. Their consumers receive it."`
+	TestType          string   `placeholder:"TYPE" help:"Event type of the test message. Default: outrider.test."`
+	TestAggregateType string   `placeholder:"TYPE" help:"Aggregate type of the test message. Default: outrider."`
+}
+
+func (*doctorCmd) Help() string {
+	return "With the relay's configuration file, it also checks the destinations, the retention policy and the relay's privileges. " +
+		"It changes no events, and sends nothing without --test-publish. The exit code is 1 if a finding is critical. " +
+		"With --format nagios, it is 0 (OK), 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN)."
+}
+
+type doctorService interface {
+	Diagnose(context.Context, ops.DoctorRequest) (ops.DoctorReport, error)
+	TestPublish(context.Context, ops.Actor, ops.TestPublishRequest) (ops.TestPublishResult, error)
+}
+
+func (c *doctorCmd) Run(a *app) error {
+	if c.Format != "" {
+		a.json = c.Format == "json"
+	}
+	view := doctorView{Status: ops.SeverityOK}
+	err := c.diagnose(a, &view)
+	if c.Format == "nagios" {
+		return view.printNagios(a, err)
+	}
+	if errors.Is(err, ops.ErrInvalid) {
+		return usageOf(err)
+	} else if err != nil {
+		return err
+	}
+	if err := a.print(view, view.write, ""); err != nil {
+		return err
+	}
+	if view.Status == ops.SeverityCritical || c.Strict && view.Status == ops.SeverityWarning {
+		return &ended{code: exitFailed}
+	}
+	return nil
+}
+
+func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
+	if len(c.TestPublish) == 0 && c.TestType+c.TestAggregateType != "" {
+		return usagef("--test-type and --test-aggregate-type require --test-publish")
+	}
+	if c.remote(a) {
+		return withService(a, &c.selection, canInspect, func(d doctorService) error { return c.examine(a, d, c.TestPublish, view) })
+	}
+	sources, err := c.sources(a)
+	if errors.As(err, new(*config.Error)) {
+		report := ops.DoctorReport{Checked: []string{"configuration"}}
+		report.Add(daemon.ConfigFinding(err))
+		view.add(report, "")
+		return nil
+	} else if err != nil {
+		return err
+	}
+	tests, err := c.testsBySource(a, sources)
+	if err != nil {
+		return err
+	}
+	for _, src := range sources {
+		a.flags = c.of(src.Name, len(sources) > 1).flags()
+		err := daemon.WithDoctor(a.ctx, a.config, src, a.logger(config.Log{Level: "error"}), func(d *ops.Doctor) error {
+			return c.examine(a, d, tests[src.Name], view)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// testsBySource checks all names of --test-publish before anything is sent.
+func (c *doctorCmd) testsBySource(a *app, sources []config.Source) (map[string][]string, error) {
+	tests := map[string][]string{}
+	for _, name := range c.TestPublish {
+		i := slices.IndexFunc(a.config.Destinations, func(d config.Destination) bool {
+			return d.Name == name && slices.ContainsFunc(sources, func(s config.Source) bool { return s.Name == d.Source })
+		})
+		if i < 0 || c.Tasks {
+			return nil, outrider.WithHint(usagef("--test-publish: %q is not a destination of the selected sources", name),
+				"use --config and the name of a destination in that file")
+		}
+		source := a.config.Destinations[i].Source
+		tests[source] = append(tests[source], name)
+	}
+	return tests, nil
+}
+
+func (c *doctorCmd) examine(a *app, d doctorService, tests []string, view *doctorView) error {
+	report, err := d.Diagnose(a.ctx, ops.DoctorRequest{Ignore: c.Ignore})
+	if err != nil {
+		return err
+	}
+	for _, name := range tests {
+		result, err := d.TestPublish(a.ctx, a.actor(), ops.TestPublishRequest{Destination: name, Type: c.TestType, AggregateType: c.TestAggregateType})
+		if err != nil {
+			result = ops.TestPublishResult{Destination: name, Error: a.redact(err.Error()), Fix: outrider.Hint(err)}
+		}
+		if !result.Delivered {
+			report.Add(ops.Finding{Code: "test-publish-failed", Destination: name, Message: "the test message was not confirmed: " + result.Error, Fix: result.Fix})
+		}
+		view.Tests = append(view.Tests, result)
+	}
+	view.add(report, a.flags)
+	return nil
+}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+func serviceOfFile(t *testing.T, file string) *daemon.Service {
+	t.Helper()
+	c, err := config.Load(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := daemon.OpenService(t.Context(), c, c.Sources[0], slog.Default())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	return s
+}
+
+func TestRetentionReport(t *testing.T) {
+	r := newRetentionDB(t, "postgres")
+	file := r.config(t, `published: 1h, ARCHIVE, blackouts: [{days: [sat-sun], from: "09:00", to: "18:00", zone: UTC}]`)
+	s := serviceOfFile(t, file)
+	status, err := s.RetentionStatus(t.Context(), ops.RetentionRequest{})
+	if err != nil || status.Job != nil || status.Partitions[0].Bytes == 0 ||
+		status.Policy.PublishedSeconds != 3600 || status.Policy.Blackouts[0] != "Sat,Sun 09:00-18:00 UTC" {
+		t.Errorf("%+v, %+v, %v", status, status.Policy, err)
+	}
+	var want, got []string
+	for i := range 3 {
+		want = append(want, archivePayload(t, file, []byte{byte(i)}))
+	}
+	for req, more := (ops.ArchivesRequest{Limit: 2}), true; more; {
+		page, err := s.Archives(t.Context(), req)
+		if err != nil || page.Total != 3 || page.Archives[0].Events != 1 {
+			t.Fatalf("%+v, %v", page, err)
+		}
+		for _, a := range page.Archives {
+			got = slices.Insert(got, 0, a.Name)
+		}
+		req.Before, more = page.Next, page.Next != ""
+	}
+	if slices.Sort(want); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+
+	r.allowRetention(t)
+	r.publish(t, 1)
+	r.exec(t, r.names.Replace("revoke delete on outbox_events from shop_relay"))
+	file = r.config(t, "published: 1s")
+	wantFailure(t, exitFailed, "denied", "cleanup", "run", "-c", file)
+	wantFindings(t, "cleanup-failed", "--db", r.owner)
+}
+
+func TestDoctorHeadroom(t *testing.T) {
+	r := newRetentionDB(t, "mysql")
+	r.migrate(t, "rows")
+	end := time.Now().UTC().Add(2 * time.Hour)
+	r.exec(t, `create table timed (id bigint, payload text, status varchar(20), created_at datetime, primary key (id, created_at))
+		partition by range columns (created_at) (partition p1 values less than ('`+end.Format(time.DateTime)+`'))`)
+	file := r.ownerConfig(t, "table: {name: timed, payload: payload, created_at: created_at, status: {}}")
+	wantFindings(t, "partitions-low partitions-unmanaged", "-c", file)
+	status, err := serviceOfFile(t, file).RetentionStatus(t.Context(), ops.RetentionRequest{})
+	if p := status.Partitions; err != nil || status.Policy != nil || len(p) != 1 || p[0].To != end.Format(time.RFC3339) {
+		t.Errorf("%+v, %v", status, err)
+	}
+}
+
+func TestDoctorOutage(t *testing.T) {
+	r := newRetentionDB(t, "sqlite")
+	r.migrate(t, "ops")
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer server.Close()
+	enqueue(t, r.owner, 20)
+	file := writeConfig(t, fmt.Sprintf(`
+listen: 127.0.0.1:0
+metrics: {sample_every: 1s}
+sources: [{name: shop, sqlite: {path: %q}}]
+destinations:
+- {name: hook, http: {allow: [127.0.0.1/32]}, to: %q, from: earliest, breaker: {unknowns: 1}}
+- {name: late, log: {}}`, strings.TrimPrefix(r.owner, "sqlite:"), server.URL))
+	defer startRetentionRelay(t, file).stop(t)
+	until(t, "the breaker is reported", func() bool { return strings.Contains(fmt.Sprint(doctorFindings(t, "--db", r.owner)), "breaker-open") })
+	mustRun(t, "pause", "late", "--reason", "maintenance", "-c", file)
+	wantFindings(t, "events-excluded destination-paused", "-c", file)
+}

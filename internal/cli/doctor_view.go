@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// doctorView is the output of doctor.
+type doctorView struct {
+	Status  ops.Severity            `json:"status"`
+	Sources []ops.DoctorReport      `json:"sources"`
+	Tests   []ops.TestPublishResult `json:"test_publishes,omitempty"`
+}
+
+var (
+	finalQuery         = regexp.MustCompile(`outrider (failures|list --state \w+)$`)
+	finalOnDestination = regexp.MustCompile(`outrider (resume|retire)$`)
+)
+
+// add completes the commands in a report's fixes with the flags that select its source.
+func (v *doctorView) add(report ops.DoctorReport, flags string) {
+	for i := range report.Findings {
+		switch f := &report.Findings[i]; {
+		case finalQuery.MatchString(f.Fix):
+			f.Fix += flags
+		case finalOnDestination.MatchString(f.Fix):
+			f.Fix += " " + quote(f.Destination) + flags
+		default:
+			f.Fix = runnable(f.Fix, flags)
+		}
+	}
+	v.Sources = append(v.Sources, report)
+	if report.Status.Compare(v.Status) > 0 {
+		v.Status = report.Status
+	}
+}
+
+func (v *doctorView) count(severity ops.Severity) (n int) {
+	for _, report := range v.Sources {
+		for _, f := range report.Findings {
+			if f.Severity == severity {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func (v *doctorView) summary() string {
+	if v.Status == ops.SeverityOK {
+		return "no problems found"
+	}
+	return fmt.Sprintf("%d critical, %s", v.count(ops.SeverityCritical), plural(v.count(ops.SeverityWarning), "warning", "warnings"))
+}
+
+func (v *doctorView) write(w io.Writer) {
+	for _, report := range v.Sources {
+		if report.Source != "" {
+			fmt.Fprintln(w, line(fmt.Sprintf("source %s, table %s (%s)", report.Source, report.Table, cmp.Or(report.Database, "not connected")), 300))
+		}
+		fmt.Fprintf(w, "checked: %s\n\n", line(strings.Join(report.Checked, ", "), 1000))
+		for _, f := range report.Findings {
+			fmt.Fprintf(w, "%s\n  %s\n  fix: %s\n\n", findingTitle(f), line(f.Message, 2000), line(f.Fix, 4000))
+		}
+	}
+	for _, test := range v.Tests {
+		if test.Delivered {
+			fmt.Fprintln(w, line(fmt.Sprintf("test message %s was delivered to %s %s", test.EventID, test.Destination, test.Target), 1000))
+		}
+	}
+	fmt.Fprintln(w, v.summary())
+}
+
+func findingTitle(f ops.Finding) string {
+	title := strings.ToUpper(string(f.Severity)) + " " + f.Code
+	if f.Destination != "" {
+		title += ", destination " + f.Destination
+	}
+	return line(title, 300)
+}
+
+// printNagios prints a status line with performance data, and then a line for each finding.
+// failure is the error that prevented the diagnosis, if any.
+func (v *doctorView) printNagios(a *app, failure error) error {
+	const exitUnknown = 3
+	text := func(s string) string { return strings.ReplaceAll(line(s, 1000), "|", "/") } // | starts performance data
+	if failure != nil {
+		fmt.Fprintln(a.out, "OUTRIDER UNKNOWN -", text(a.redact(failure.Error())))
+		return &ended{code: exitUnknown}
+	}
+	var codes []string
+	var details strings.Builder
+	for _, report := range v.Sources {
+		for _, f := range report.Findings {
+			if f.Severity == v.Status && !slices.Contains(codes, f.Code) {
+				codes = append(codes, f.Code)
+			}
+			fmt.Fprintln(&details, text(fmt.Sprintf("%s %s: %s; fix: %s", report.Source, findingTitle(f), f.Message, f.Fix)))
+		}
+	}
+	fmt.Fprintf(a.out, "OUTRIDER %s - %s | critical=%d warning=%d\n%s", strings.ToUpper(string(v.Status)),
+		text(cmp.Or(strings.Join(codes, ", "), v.summary())), v.count(ops.SeverityCritical), v.count(ops.SeverityWarning), &details)
+	return &ended{code: slices.Index([]ops.Severity{ops.SeverityOK, ops.SeverityWarning, ops.SeverityCritical}, v.Status)}
+}

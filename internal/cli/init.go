@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+)
+
+type initCmd struct {
+	File        string `name:"config" short:"c" default:"outrider.yaml" placeholder:"FILE" help:"File to create. Default: outrider.yaml."`
+	DB          string `name:"db" env:"OUTRIDER_DB" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
+	To          string `placeholder:"URL" help:"Destination, as for outrider dev, such as kafka://host:9092/topic. Default: log: (standard output)."`
+	Source      string `default:"main" placeholder:"NAME" help:"Name of the new source. Default: main."`
+	Destination string `default:"events" placeholder:"NAME" help:"Name of the new destination. Default: events."`
+}
+
+func (*initCmd) Help() string {
+	return "Asks for the addresses that are missing. It connects to nothing and never overwrites a file. " +
+		"Passwords are replaced with references to environment variables. Published events are kept for 7 days, and discarded events for 30."
+}
+
+type initView struct {
+	File      string            `json:"file"`
+	Variables []config.Variable `json:"variables"`
+	Steps     []string          `json:"steps"`
+}
+
+func (c *initCmd) Run(a *app) error {
+	if _, err := os.Lstat(c.File); err == nil { // before any question is asked
+		return explainCreation(c.File, fs.ErrExist)
+	}
+	if err := c.complete(a); err != nil {
+		return err
+	}
+	a.redact = redactArguments([]string{c.DB, c.To, c.File})
+	text, variables, err := config.Starter(config.StarterOptions{File: c.File, DB: c.DB, To: c.To, Source: c.Source, Destination: c.Destination})
+	if err != nil {
+		return usageOf(err)
+	}
+	if err := createNewFile(c.File, text); err != nil {
+		return explainCreation(c.File, err)
+	}
+	view := initView{File: c.File, Variables: variables}
+	for _, command := range []string{"migrate up", "doctor", "run"} {
+		view.Steps = append(view.Steps, "outrider "+command+" -c "+quote(c.File))
+	}
+	return a.print(view, view.write, "")
+}
+
+// complete asks for missing addresses. With a database address, it asks only on a terminal.
+func (c *initCmd) complete(a *app) error {
+	input, isFile := a.in.(*os.File)
+	prompting := !a.json && (c.DB == "" || isFile && term.IsTerminal(int(input.Fd())))
+	answers := bufio.NewScanner(a.in)
+	ask := func(value *string, question string) {
+		if *value == "" && prompting {
+			fmt.Fprint(a.err, question+"\n> ")
+			if prompting = answers.Scan(); !prompting {
+				fmt.Fprintln(a.err)
+			}
+			*value = answers.Text()
+		}
+		*value = trimAnswer(*value)
+	}
+	ask(&c.DB, "Database (postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:file.db)")
+	if c.DB == "" {
+		return usagef("no database specified: use --db DSN")
+	}
+	ask(&c.To, "Destination (kafka://host:9092/topic, or an amqp, nats, redis or https URL; Enter for standard output)")
+	c.To = cmp.Or(c.To, "log:")
+	return answers.Err()
+}
+
+// trimAnswer removes the white space and quotes around a pasted value.
+func trimAnswer(s string) string {
+	s = strings.Trim(s, " \t\r\n\ufeff")
+	if n := len(s); n >= 2 && s[0] == s[n-1] && (s[0] == '"' || s[0] == '\'') {
+		return s[1 : n-1]
+	}
+	return s
+}
+
+func createNewFile(name string, text []byte) error {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(name))
+	}
+	return nil
+}
+
+func explainCreation(file string, err error) error {
+	if errors.Is(err, fs.ErrExist) {
+		return outrider.WithHint(fmt.Errorf("%q already exists and was not changed", file), "choose another name with -c FILE")
+	}
+	return outrider.WithHint(err, "check that the directory exists and is writable")
+}
+
+func (v initView) write(w io.Writer) {
+	fmt.Fprintf(w, "created %s\npublished events are deleted after 7 days, and discarded events after 30\n\nnext steps:\n", printable(v.File))
+	for _, variable := range v.Variables {
+		fmt.Fprintf(w, "  export %s=...  # %s\n", variable.Name, variable.Purpose)
+	}
+	for _, step := range v.Steps {
+		fmt.Fprintln(w, " ", printable(step))
+	}
+}

@@ -1,0 +1,163 @@
+package config
+
+import (
+	"bytes"
+	_ "embed" // the template
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"path/filepath"
+	"strconv"
+	"strings"
+	texttemplate "text/template"
+)
+
+//go:embed starter.yaml.tmpl
+var starterTemplate string
+
+// StarterOptions describe a first configuration.
+type StarterOptions struct {
+	File                string // where it will be written
+	DB, To              string // as for Adhoc; both are required
+	Source, Destination string // names
+}
+
+// Variable is an environment variable that holds a secret left out of a file.
+type Variable struct {
+	Name    string `json:"name"`
+	Purpose string `json:"purpose"`
+	value   Secret
+}
+
+// Starter returns a valid, commented configuration and the variables that it refers to.
+func Starter(o StarterOptions) ([]byte, []Variable, error) {
+	c, err := Adhoc(o.DB, o.To)
+	if err != nil {
+		return nil, nil, err
+	}
+	s := &starter{Source: &c.Sources[0], Destination: &c.Destinations[0], variables: []Variable{}}
+	if err := s.adapt(o); err != nil {
+		return nil, nil, err
+	}
+	text, err := s.render()
+	if err != nil {
+		return nil, nil, err
+	}
+	_, err = Parse(o.File, text, s.lookup)
+	if invalid := (*Error)(nil); errors.As(err, &invalid) { // its line numbers refer to no file
+		err = fmt.Errorf("%s: %s", invalid.Problems[0].Path, invalid.Problems[0].Message)
+	}
+	return text, s.variables, err
+}
+
+// starter is the data of the template.
+type starter struct {
+	Source      *Source
+	Destination *Destination
+	variables   []Variable
+}
+
+// adapt turns the settings for one command into those for a file.
+func (s *starter) adapt(o StarterOptions) (err error) {
+	s.Source.Name, s.Destination.Name = o.Source, o.Destination
+	if h := s.Destination.HTTP; h != nil {
+		h.Allow = networksOf(literals(*s.Destination.To))
+	}
+	if lite := s.Source.SQLite; lite != nil {
+		lite.Path, err = pathFrom(o.File, lite.Path)
+	}
+	if log := s.Destination.Log; log != nil && log.File != "" && err == nil {
+		log.File, err = pathFrom(o.File, log.File)
+	}
+	return err
+}
+
+// pathFrom returns a path that means in file what path means in the working directory.
+func pathFrom(file string, path Path) (Path, error) {
+	if filepath.Dir(file) == "." {
+		return path, nil
+	}
+	absolute, err := filepath.Abs(string(path))
+	return Path(absolute), err
+}
+
+// networksOf returns the entries of http.allow for a loopback or private address in a URL.
+func networksOf(target string) []string {
+	u, err := url.Parse(target)
+	if err != nil {
+		return nil
+	}
+	if strings.EqualFold(u.Hostname(), "localhost") {
+		return []string{"127.0.0.1/32", "::1/128"}
+	}
+	if ip, err := netip.ParseAddr(u.Hostname()); err == nil && (ip.IsLoopback() || ip.IsPrivate()) {
+		return []string{netip.PrefixFrom(ip, ip.BitLen()).String()}
+	}
+	return nil
+}
+
+func (s *starter) render() ([]byte, error) {
+	t, err := texttemplate.New("starter").Funcs(texttemplate.FuncMap{
+		"text": yamlText[string], "path": yamlText[Path], "list": yamlList,
+		"password": func(p Secret) string {
+			return "{env: " + s.variable("OUTRIDER_BROKER_PASSWORD", "the destination's password", p) + "}"
+		},
+	}).Parse(starterTemplate)
+	if err != nil {
+		return nil, err
+	}
+	var text bytes.Buffer
+	err = t.Execute(&text, s)
+	return text.Bytes(), err
+}
+
+// DSN returns the value of the key dsn.
+func (s *starter) DSN() string {
+	var dsn Secret
+	if s.Source.MySQL != nil {
+		dsn = s.Source.MySQL.DSN
+	} else {
+		dsn = s.Source.Postgres.DSN
+	}
+	if text := dsn.Reveal(); RedactDSN(text) == text && len(dsnSecrets(text)) == 1 {
+		return yamlText(text)
+	}
+	return "{env: " + s.variable("OUTRIDER_DB", "the database address, with its password", dsn) + "}"
+}
+
+// Target returns the value of the key to.
+func (s *starter) Target() string {
+	target := s.Destination.To.String()
+	if s.Destination.HTTP == nil || RedactDSN(target) == target {
+		return yamlText(target)
+	}
+	return `"${` + s.variable("OUTRIDER_WEBHOOK_URL", "the webhook URL, with its credentials", NewSecret(target)) + `}"`
+}
+
+func (s *starter) variable(name, purpose string, value Secret) string {
+	s.variables = append(s.variables, Variable{name, purpose, value})
+	return name
+}
+
+func (s *starter) lookup(name string) (string, bool) {
+	for _, v := range s.variables {
+		if v.Name == name {
+			return v.value.Reveal(), true
+		}
+	}
+	return "", false
+}
+
+// yamlText quotes a value, so that neither YAML nor interpolation changes it.
+func yamlText[T ~string](value T) string {
+	return strconv.Quote(strings.ReplaceAll(string(value), "${", "$${"))
+}
+
+func yamlList(values []string) string {
+	quoted := make([]string, len(values))
+	for i, value := range values {
+		quoted[i] = yamlText(value)
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}

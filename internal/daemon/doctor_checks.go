@@ -1,0 +1,191 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/pgstore"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// sourceChecks compare a source's configuration with its database and this host.
+type sourceChecks struct {
+	config *config.Config
+	source config.Source
+	db     *sql.DB // nil if it is unreachable
+}
+
+// hasFile is false for --db, which says nothing about the relays.
+func (s sourceChecks) hasFile() bool { return len(s.config.Destinations) > 0 }
+
+// isRelay reports whether relays use this connection and table. Workers have their own DSN.
+func (s sourceChecks) isRelay() bool { return s.hasFile() && s.source.Table != &rowstore.OutboxTasks }
+
+func (s sourceChecks) isPostgresStream() bool {
+	return s.source.Postgres != nil && s.source.Table == nil
+}
+
+func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
+	add := func(applies bool, name string, run func(context.Context) ([]ops.Finding, error)) {
+		if applies {
+			checks = append(checks, ops.Check{Name: name, Run: run})
+		}
+	}
+	add(s.isRelay(), "configuration", s.configuration)
+	if s.db == nil {
+		return checks
+	}
+	add(true, "schema", s.schema)
+	add(s.isPostgresStream() || s.isRelay() && s.source.SQLite == nil, "privileges", s.privileges)
+	add(s.source.Postgres != nil, "pooler", s.pooler)
+	add(s.isPostgresStream() && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
+	add(storeOpen && s.isRelay() && s.source.Table != nil, "mapping", s.mapping)
+	return checks
+}
+
+func (s sourceChecks) configuration(context.Context) (findings []ops.Finding, _ error) {
+	if err := s.config.CheckHost(CheckDSN); err != nil {
+		findings = append(findings, ConfigFinding(err))
+	}
+	if s.config.Listen == config.Off || s.config.Metrics.DatabaseEvery < 0 {
+		findings = append(findings, ops.Finding{Code: "age-unmonitored",
+			Message: "the age of the oldest pending event is not exported, so Prometheus cannot alert on it",
+			Fix:     "enable listen and metrics.database_every, or have your monitoring run outrider doctor --format nagios"})
+	}
+	return findings, nil
+}
+
+// ConfigFinding describes an error in a configuration file.
+func ConfigFinding(err error) ops.Finding {
+	return ops.Finding{Code: "config-invalid", Message: err.Error(),
+		Fix: cmp.Or(outrider.Hint(err), "correct the configuration, or the variables and files that it refers to; see docs/reference/configuration.md")}
+}
+
+func (s sourceChecks) schema(ctx context.Context) ([]ops.Finding, error) {
+	if s.isPostgresStream() && checkRights(ctx, s.db, rights("select", "outbox_migrations")) != nil {
+		return nil, errors.New("the role cannot read outbox_migrations")
+	}
+	findings, err := s.schemaOf(ctx, TableSet(s.source))
+	if err != nil {
+		return nil, err
+	}
+	optional, err := s.schemaOf(ctx, migrate.Ops)
+	for _, f := range optional {
+		if f.Code == "schema-missing" {
+			f.Code, f.Message = "ops-tables-missing", "the ops tables are missing or not readable, so retention, redrive and the audit log are unavailable"
+		}
+		f.Severity = ops.SeverityWarning // delivery does not need these tables
+		findings = append(findings, f)
+	}
+	return findings, err
+}
+
+func (s sourceChecks) schemaOf(ctx context.Context, set migrate.Set) ([]ops.Finding, error) {
+	options := migrate.Options{Dialect: s.source.Dialect(), Set: set}
+	if err := migrate.Check(ctx, s.db, options); schemaCode(err) != "" {
+		return []ops.Finding{ops.ErrorFinding(schemaCode(err), err)}, nil
+	} else if err != nil {
+		return nil, err
+	}
+	state, err := migrate.Status(ctx, s.db, options)
+	if err != nil || state.Version == state.Newest {
+		return nil, err
+	}
+	fix := "upgrade all relays, then run: outrider migrate up"
+	if set != migrate.Stream {
+		fix += " --set " + string(set)
+	}
+	return []ops.Finding{{Code: "schema-outdated", Fix: fix,
+		Message: fmt.Sprintf("migration set %s is at version %d; the latest is %d", set, state.Version, state.Newest)}}, nil
+}
+
+// streamRights returns an error with a hint if privileges on the PostgreSQL stream are missing.
+func (s sourceChecks) streamRights(ctx context.Context) error {
+	switch {
+	case !s.isPostgresStream():
+		return nil
+	case !s.isRelay():
+		return checkRights(ctx, s.db, ToLook)
+	case s.source.Postgres.Doorbell:
+		return checkRights(ctx, s.db, all(toRelay, rights("update", bellSequence)))
+	}
+	return checkRights(ctx, s.db, toRelay)
+}
+
+func (s sourceChecks) privileges(ctx context.Context) (findings []ops.Finding, _ error) {
+	if err := s.streamRights(ctx); outrider.Hint(err) != "" {
+		findings = append(findings, ops.ErrorFinding("privileges-missing", err))
+	} else if err != nil {
+		return nil, err
+	}
+	if s.source.Retention == nil {
+		return findings, nil
+	}
+	// Without these, a cleanup run cannot even record its failure.
+	missing, err := dbcheck.CheckWrites([]dbcheck.Writes{
+		{Table: "outbox_cleanup_jobs", Column: "job", Privileges: []string{"insert", "update"}},
+		{Table: "outbox_cleanup_runs", Column: "job", Privileges: []string{"insert", "update", "delete"}},
+	}, func(query string) error {
+		_, err := s.db.ExecContext(ctx, query)
+		return err
+	})
+	for _, f := range missing {
+		findings = append(findings, ops.Finding{Code: f.Code, Severity: ops.SeverityWarning, Message: "cleanup cannot run; " + f.Message, Fix: f.Fix})
+	}
+	return findings, err
+}
+
+func (s sourceChecks) pooler(ctx context.Context) ([]ops.Finding, error) {
+	err := pgstore.CheckPooler(ctx, s.source.Postgres.DSN.Reveal())
+	if !errors.Is(err, pgstore.ErrTransactionPooler) {
+		return nil, err
+	}
+	f := ops.ErrorFinding("transaction-pooler", err)
+	if !s.isRelay() {
+		f.Severity = ops.SeverityInfo
+	}
+	return []ops.Finding{f}, nil
+}
+
+func (s sourceChecks) doorbell(ctx context.Context) ([]ops.Finding, error) {
+	if on, err := migrate.HasDoorbell(ctx, s.db); err != nil || on {
+		return nil, err
+	}
+	return []ops.Finding{{Code: "doorbell-missing", Fix: "as the tables' owner, run: outrider migrate doorbell on",
+		Message: "doorbell is set, but its trigger is missing or disabled, so idle relays are not woken"}}, nil
+}
+
+// mapping reports the danger signs of outrider adopt that have a code. The others are
+// advice on table design, or are covered by another check.
+func (s sourceChecks) mapping(ctx context.Context) (findings []ops.Finding, _ error) {
+	report, err := adopt.Judge(ctx, s.db, s.source.Dialect(), *s.source.Table)
+	if err != nil {
+		return nil, err
+	}
+	for _, sign := range report.Finding {
+		f := ops.Finding{Code: "adopted-" + sign.Name, Message: sign.What + " (" + sign.Evidence + ")", Fix: sign.Fix}
+		switch {
+		case sign.Name == "no-index":
+			f.Code = "index-missing"
+		case sign.Name == "not-seen":
+			err = errors.New(sign.Evidence)
+		case sign.Name == "no-attempts":
+			f.Fix = "to see attempts in the table itself, add an integer column and map it as attempts"
+		case sign.Name == "deletes" && sign.Fix == "":
+			f.Code, f.Fix = "adopted-external-cleanup", "review the statement, or replace it with retention"
+		}
+		if ops.FindingSeverity(f.Code) != "" {
+			findings = append(findings, f)
+		}
+	}
+	return findings, err
+}
