@@ -24,6 +24,7 @@ type CleanupJob struct {
 	payloads     time.Duration
 	inbox        time.Duration // set only for the inbox, which has no store
 	destinations []string
+	sameNamed    []config.Source // other sources that may map the table
 }
 
 // CleanupJobs returns a job for each table of a source that has a retention period.
@@ -34,7 +35,7 @@ func CleanupJobs(c *config.Config, src config.Source) []CleanupJob {
 	}
 	var jobs []CleanupJob
 	if r.CoversEvents() {
-		job := CleanupJob{Source: src, Table: "outbox_events", payloads: r.Payloads,
+		job := CleanupJob{Source: src, Table: "outbox_events", payloads: r.Payloads, sameNamed: sameNamedSources(c, src),
 			periods: store.Periods{Published: r.Published, Discarded: r.Discarded}}
 		if src.Table != nil {
 			job.Table = src.Table.Name
@@ -77,6 +78,9 @@ func (c *Cleaner) Close() {
 
 // Open connects to the job's database. The callbacks are those of ops.Config and can be nil.
 func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(ops.Run), onError func(error)) (_ *Cleaner, err error) {
+	if err := j.checkUnshared(ctx); err != nil {
+		return nil, err
+	}
 	db, dialect, err := LookDB(j.Source)
 	if err != nil {
 		return nil, err
