@@ -1,0 +1,57 @@
+package mystore_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/mystore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// The rows that diagnosis reads depend neither on the history nor on the number of failures.
+func TestDiagnosisPlans(t *testing.T) {
+	onEach(t, func(t *testing.T, db *testDB) {
+		db.exec(t, `insert into outbox_sources (source, destination, number) values ('outbox_events', 'main', 1)`)
+		s, ctx := db.open(t, mystore.Config{MaxConns: 1}), t.Context()
+		scan := func(p store.ScanParams) func() error {
+			return func() error { _, err := s.Scan(ctx, p); return err }
+		}
+		failed := []store.State{store.Failed}
+		calls := map[string]func() error{
+			"status":        func() error { _, err := s.Status(ctx); return err },
+			"show":          func() error { _, err := s.Show(ctx, "10500"); return err },
+			"first page":    scan(store.ScanParams{}),
+			"failed":        scan(store.ScanParams{States: failed}),
+			"newest failed": scan(store.ScanParams{States: failed, Descending: true}),
+			"later page":    scan(store.ScanParams{States: failed, After: "15000"}),
+			"failures": func() error {
+				groups, err := s.CountFailures(ctx, "", 10)
+				if len(groups) != 1 || groups[0].Count != (store.Count{N: 10_000, Estimate: true}) {
+					t.Errorf("failures are %+v", groups)
+				}
+				return err
+			},
+		}
+		previous := map[string]int64{}
+		for range 2 {
+			db.fill(t, "PUBLISHED", 10_000)
+			db.fill(t, "FAILED", 11_000)
+			db.exec(t, `insert ignore into outbox_exceptions (source, row_id, event_key, lane, state, live, holds, message)
+				select 'outbox_events', unhex(hex(id | 1 << 63)), order_key, 0, 'FAILED', 0, 0, concat('order ', id) from outbox_events where state = 'FAILED'`)
+			db.exec(t, `analyze table outbox_events, outbox_exceptions`)
+			for name, call := range calls {
+				began := time.Now()
+				read := mystore.RowsRead(t, s, func() {
+					if err := call(); err != nil {
+						t.Fatal(err)
+					}
+				})
+				t.Logf("%s: %d rows read in %v", name, read, time.Since(began))
+				if before, ok := previous[name]; ok && read > before+1000 {
+					t.Errorf("%s read %d rows, and %d at half the size", name, read, before)
+				}
+				previous[name] = read
+			}
+		}
+	})
+}
