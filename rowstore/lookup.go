@@ -50,7 +50,8 @@ func (e *events) among(t *tx, ids []place, where string) (found []place, err err
 // readExceptions returns the exceptions of some rows. lock is a locking clause or "".
 func readExceptions(t *tx, source string, ids []place, lock string) (map[place]*exception, error) {
 	xs := map[place]*exception{}
-	for chunk := range slices.Chunk(ids, most) {
+	const maxList = 999 // MariaDB converts a longer list to a join, which reads all rows of the source
+	for chunk := range slices.Chunk(ids, maxList) {
 		in, args := t.rowIDs(chunk)
 		err := t.rows(func(r *sql.Rows) error {
 			x, err := scanException(r)
