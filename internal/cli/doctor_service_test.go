@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -95,4 +96,24 @@ destinations:
 	until(t, "the breaker is reported", func() bool { return strings.Contains(fmt.Sprint(doctorFindings(t, "--db", r.owner)), "breaker-open") })
 	mustRun(t, "pause", "late", "--reason", "maintenance", "-c", file)
 	wantFindings(t, "events-excluded destination-paused", "-c", file)
+}
+
+func TestDoctorByServer(t *testing.T) {
+	r := newRetentionDB(t, "sqlite")
+	r.migrate(t, "ops")
+	address := fmt.Sprint("127.0.0.1:", testdb.FreePort(t))
+	file := r.ownerConfig(t, fmt.Sprintf("retention: {published: 7d, archive: {dir: archive}}\nadmin: {listen: %q}", address))
+	name := archivePayload(t, file, []byte("{}"))
+	defer startRetentionRelay(t, file).stop(t)
+	server := "--server=http://" + address
+	until(t, "the archive is listed", func() bool {
+		_, out, _ := runWithInput(t, "", "archive", "list", server)
+		return strings.Contains(out, name)
+	})
+	mustRun(t, "cleanup", "pause", "--reason", "maintenance", server)
+	wantFindings(t, "cleanup-paused -test-publish-failed", "--test-publish", "orders", "--test-type", "OrderPlaced", server)
+	mustRun(t, "cleanup", "resume", server)
+	if jobs := cleanupJSON(t, "history", server).Jobs; len(jobs) != 1 || jobs[0].Paused {
+		t.Errorf("%+v", jobs)
+	}
 }
