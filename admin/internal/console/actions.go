@@ -1,0 +1,105 @@
+package console
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// actions returns the changes that need no preview.
+func actions() []action {
+	type service = *web.Service
+	return []action{{
+		Name: "retry", Title: "Retry now", Role: access.Operator, Reason: true, command: "retry", back: "/event",
+		Effect: "It is sent again at once, with the same ID. If it succeeds, its key is unblocked.",
+		done:   "The retry is queued.", run: changeEvent(service.Retry),
+	}, {
+		Name: "skip", Title: "Skip", Role: access.Operator, Reason: true, Danger: true, command: "skip", back: "/event",
+		Effect: "It is discarded, and the rest of its key is delivered without it. You can restore it later.",
+		done:   "Skipped. The key is no longer blocked by this row.", run: changeEvent(service.Skip),
+	}, {
+		Name: "pause", Title: "Pause delivery", Role: access.Operator, Reason: true, Danger: true, command: "pause", back: "/destinations",
+		Effect: "All relays stop sending to this destination. Its events wait in the database until you resume it.",
+		done:   "Delivery is paused.", run: call(service.PauseDestination, pauseRequest),
+	}, {
+		Name: "resume", Title: "Resume delivery", Role: access.Operator, Reason: true, command: "resume", back: "/destinations",
+		Effect: "All relays continue to send to this destination, starting with its backlog.",
+		done:   "Delivery has resumed.", run: call(service.ResumeDestination, pauseRequest),
+	}, {
+		Name: "test", Title: "Publish a test message", Role: access.Operator, command: "doctor --test-publish", back: "/destinations",
+		Effect: "One real message of type outrider.test is sent. The destination's consumers receive it.",
+		done:   "The destination acknowledged the test message.", run: testPublish,
+	}, {
+		Name: "pause-operation", Title: "Pause operation", Role: access.Operator, Reason: true, command: "ops pause",
+		Effect: "No more events are released until you resume it.", run: changeOperation(service.PauseOperation),
+	}, {
+		Name: "resume-operation", Title: "Resume operation", Role: access.Operator, Reason: true, Rate: true, command: "ops resume",
+		Effect: "It continues from its checkpoint.", run: changeOperation(service.ResumeOperation),
+	}, {
+		Name: "cancel", Title: "Cancel operation", Role: access.Operator, Reason: true, Danger: true, command: "ops cancel",
+		Effect: "The remaining events stay unchanged. Changes that were already made are not undone.", run: changeOperation(service.CancelOperation),
+	}, {
+		Name: "approve", Title: "Approve operation", Role: access.Approver, Reason: true, command: "ops approve",
+		Effect: "It starts at once, and changes only the previewed events.", run: changeOperation(service.ApproveOperation),
+	}, {
+		Name: "pause-cleanup", Title: "Pause cleanup", Role: access.Admin, Reason: true, Danger: true, command: "cleanup pause", back: "/retention",
+		Effect: "Nothing is deleted or archived, so the table grows until you resume cleanup.",
+		done:   "Cleanup is paused.", run: call(service.PauseCleanup, cleanupRequest),
+	}, {
+		Name: "resume-cleanup", Title: "Resume cleanup", Role: access.Admin, Reason: true, command: "cleanup resume", back: "/retention",
+		Effect: "The next run deletes the rows that have expired.",
+		done:   "Cleanup has resumed.", run: call(service.ResumeCleanup, cleanupRequest),
+	}, {
+		Name: "reload", Title: "Reload configuration", Role: access.Admin, global: true, command: "reload", back: "/relays",
+		Effect: "The relay that serves this console reads its file again. If the file is invalid, the current configuration stays in use.",
+		done:   "The configuration was reloaded.", run: func(ctx context.Context, v *view) error { return v.Site.Reload(ctx) },
+	}}
+}
+
+// method is a method of the service that makes a change.
+type method[Request, Result any] = func(*web.Service, context.Context, ops.Actor, Request) (Result, error)
+
+func call[Request, Result any](m method[Request, Result], request func(*view) Request) effect {
+	return func(ctx context.Context, v *view) error {
+		_, err := m(v.service, ctx, v.Caller.Actor(), request(v))
+		return err
+	}
+}
+
+func pauseRequest(v *view) ops.PauseRequest {
+	return ops.PauseRequest{Destination: v.Param("subject"), Reason: v.Param("reason")}
+}
+
+func cleanupRequest(v *view) ops.CleanupRequest { return ops.CleanupRequest{Reason: v.Param("reason")} }
+
+func changeEvent(m method[ops.ChangeRequest, ops.ChangeResult]) effect {
+	return func(ctx context.Context, v *view) error {
+		request := ops.ChangeRequest{ID: v.Param("subject"), Destination: v.Param("destination"), Reason: v.Param("reason")}
+		result, err := m(v.service, ctx, v.Caller.Actor(), request)
+		if err == nil && result.Changed == 0 {
+			return web.NewProblem(http.StatusConflict, "nothing changed, because the row is not FAILED or waiting", "go back to see its current state")
+		}
+		return err
+	}
+}
+
+func changeOperation(m method[ops.OperationRequest, ops.Operation]) effect {
+	return func(ctx context.Context, v *view) error {
+		perSecond, err := v.number("rate")
+		if err == nil {
+			_, err = m(v.service, ctx, v.Caller.Actor(), ops.OperationRequest{ID: v.Param("subject"), Reason: v.Param("reason"), Rate: perSecond})
+		}
+		return err
+	}
+}
+
+func testPublish(ctx context.Context, v *view) error {
+	result, err := v.service.TestPublish(ctx, v.Caller.Actor(), ops.TestPublishRequest{Destination: v.Param("subject")})
+	if err == nil && !result.Delivered {
+		return web.NewProblem(http.StatusFailedDependency, "the test message was not delivered: "+result.Error, result.Fix)
+	}
+	return err
+}

@@ -1,0 +1,97 @@
+// Keyboard shortcuts, equivalent commands and protection from double clicks.
+
+const ROW = "main tbody tr, main article";
+
+/**
+ * @param {string} selector
+ * @param {ParentNode | null} scope
+ * @returns {HTMLElement | null}
+ */
+function find(selector, scope = document) {
+  return scope?.querySelector(selector) ?? null;
+}
+
+/** @returns {Element | null} */
+function currentRow() {
+  return document.activeElement?.closest(ROW) ?? null;
+}
+
+/** @param {1 | -1} step */
+function moveFocus(step) {
+  const rows = [...document.querySelectorAll(ROW)].filter((row) => find("a", row));
+  const index = rows.findIndex((row) => row === currentRow());
+  find("a", rows[Math.max(0, index + step)] ?? null)?.focus();
+}
+
+function search() {
+  const field = find("[type=search]");
+  if (field) field.focus();
+  else find("#menu a:nth-of-type(2)")?.click(); // the Events page
+}
+
+/** @type {Record<string, (() => void) | undefined>} */
+const shortcuts = {
+  "/": search,
+  "?": () => find("#shortcuts")?.togglePopover(),
+  j: () => moveFocus(1),
+  k: () => moveFocus(-1),
+  p: () => find("#live")?.click(),
+  x: () => find("[type=checkbox]", currentRow())?.click(),
+};
+
+document.addEventListener("keydown", (event) => {
+  const { target, key } = event;
+  if (!(target instanceof HTMLElement) || event.ctrlKey || event.metaKey || event.altKey) return;
+  if (key === "Escape") target.blur();
+  const shortcut = shortcuts[key];
+  if (!shortcut || target.matches("input:not([type=checkbox]), select, textarea")) return;
+  event.preventDefault();
+  shortcut();
+});
+
+/**
+ * Adds the fields of a form to its equivalent command.
+ * @param {HTMLFormElement} form
+ */
+function updateCommand(form) {
+  const code = find("[data-command]", form);
+  if (!code) return;
+  const flags = [...form.querySelectorAll("input")]
+    .filter((input) => "flag" in input.dataset && (input.value || input.required))
+    .map((input) => ` --${input.name}='${input.value.replaceAll("'", "'\\''")}'`);
+  code.textContent = code.dataset.command + flags.join("");
+}
+
+for (const form of document.forms) {
+  updateCommand(form);
+  form.addEventListener("input", () => updateCommand(form));
+}
+
+document.addEventListener("click", async ({ target }) => {
+  if (!(target instanceof Element) || !target.matches("[data-copy]")) return;
+  const code = find("code", target.parentElement);
+  if (!code) return;
+  try {
+    await navigator.clipboard.writeText(code.textContent ?? "");
+    target.textContent = "Copied";
+    setTimeout(() => (target.textContent = "Copy"), 1500);
+  } catch {
+    getSelection()?.selectAllChildren(code); // the clipboard requires HTTPS or localhost
+  }
+});
+
+document.addEventListener("submit", (event) => {
+  const form = event.target;
+  if (!(form instanceof HTMLFormElement) || form.method !== "post") return;
+  if (form.ariaBusy) event.preventDefault();
+  form.ariaBusy = "true";
+});
+
+// The Back button can restore a page with a submitted form.
+addEventListener("pageshow", () => {
+  for (const form of document.forms) form.ariaBusy = null;
+});
+
+// On a phone, the menu scrolls sideways.
+const menu = find("#menu");
+menu?.scrollTo({ left: (find("[aria-current=true]", menu)?.offsetLeft ?? 0) - menu.clientWidth / 3 });

@@ -1,0 +1,79 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/admin/internal/web"
+)
+
+// action is a change with a confirmation page. The parameter "subject" names the
+// row, destination or operation that it applies to.
+type action struct {
+	Name, Title, Effect string
+	Role                access.Role
+	Reason, Rate        bool // the form has this field
+	Danger              bool
+
+	global  bool   // it concerns the process, not a source
+	command string // the equivalent subcommand
+	back    string // the page to return to; empty for the operation's page
+	done    string // the notice on that page
+	run     effect
+}
+
+type effect func(context.Context, *view) error
+
+var confirmPage = page{Title: "Confirm", template: "confirm", offline: true, load: func(ctx context.Context, v *view) error {
+	a, ok := findAction(v.id)
+	if !ok {
+		return web.NewProblem(http.StatusNotFound, "there is no such action", "")
+	}
+	v.page = a.page()
+	return v.load(ctx, v)
+}}
+
+func findAction(name string) (action, bool) {
+	for _, a := range actions() {
+		if a.Name == name {
+			return a, true
+		}
+	}
+	return action{}, false
+}
+
+func (a action) page() page {
+	self := func(context.Context, *view) (action, error) { return a, nil }
+	return page{Title: a.Title, Section: cmp.Or(a.back, "/operations"), template: "confirm", offline: a.global, load: from(self)}
+}
+
+func (a action) perform(ctx context.Context, v *view) (string, error) {
+	return a.Back(v, "done", a.Name), a.run(ctx, v)
+}
+
+// Back returns the address of the page that shows the subject.
+func (a action) Back(v *view, pairs ...string) string {
+	switch a.back {
+	case "":
+		return v.OperationURL(v.Param("subject"))
+	case "/event":
+		pairs = append(pairs, "id", v.Param("subject"))
+	}
+	return v.URL(a.back, pairs...)
+}
+
+// Command returns the equivalent command line.
+func (a action) Command(v *view) string {
+	if a.global {
+		return "outrider " + a.command
+	}
+	return v.Command(a.command, "", v.Param("subject"), "--destination", v.Param("destination"))
+}
+
+// Notice describes the action that led to this page, if any.
+func (v *view) Notice() string {
+	a, _ := findAction(v.Param("done"))
+	return a.done
+}

@@ -1,0 +1,90 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// totals are the counts of all destinations.
+type totals struct{ Pending, Waiting, Failed, BlockedKeys store.Count }
+
+func sumDestinations(destinations []ops.DestinationStatus) (t totals) {
+	add := func(sum *store.Count, c store.Count) { sum.N, sum.Estimate = sum.N+c.N, sum.Estimate || c.Estimate }
+	for _, d := range destinations {
+		add(&t.Pending, d.Pending)
+		add(&t.Waiting, d.Waiting)
+		add(&t.Failed, d.Failed)
+		add(&t.BlockedKeys, d.BlockedKeys)
+	}
+	return t
+}
+
+// destination joins the reports about one destination.
+type destination struct {
+	ops.DestinationStatus
+	SLA     ops.SLAAge // the one that is most exceeded, or closest to it
+	Breaker ops.BreakerState
+	Pause   *ops.DestinationPause
+	Recent  ops.SeriesPoint
+}
+
+// State summarizes the destination in a badge.
+func (d destination) State() string {
+	switch {
+	case d.Pause != nil:
+		return "paused"
+	case d.Breaker.Open > 0:
+		return "unavailable"
+	case d.SLA.Breached:
+		return "late"
+	}
+	return "on_time"
+}
+
+func slaUsed(a ops.SLAAge) float64 { return a.AgeSeconds / cmp.Or(a.MaxAgeSeconds, 1) }
+
+func loadStatus(ctx context.Context, v *view) (ops.SourceStatus, error) {
+	return web.Cached(ctx, v.service, v.service.Status, ops.StatusRequest{})
+}
+
+// loadDestinations sorts by name, so that rows do not move during live updates.
+func loadDestinations(ctx context.Context, v *view) ([]destination, error) {
+	s := v.service
+	status, statusErr := loadStatus(ctx, v)
+	sla, slaErr := web.CachedFunc(ctx, s, "sla", s.SLA)
+	breakers, breakersErr := web.CachedFunc(ctx, s, "breakers", s.Breakers)
+	pauses, pausesErr := web.CachedFunc(ctx, s, "pauses", s.PausedDestinations)
+	var all []destination
+	for _, backlog := range status.Destinations {
+		d := destination{DestinationStatus: backlog}
+		for _, age := range sla.Ages {
+			if age.Destination == d.Name && (d.SLA.Destination == "" || slaUsed(age) > slaUsed(d.SLA)) {
+				d.SLA = age
+			}
+		}
+		if i := slices.IndexFunc(breakers.Destinations, func(b ops.BreakerState) bool { return b.Destination == d.Name }); i >= 0 {
+			d.Breaker = breakers.Destinations[i]
+		}
+		if i := slices.IndexFunc(pauses, func(p ops.DestinationPause) bool { return p.Destination == d.Name }); i >= 0 {
+			d.Pause = &pauses[i]
+		}
+		all = append(all, d)
+	}
+	slices.SortFunc(all, func(a, b destination) int { return cmp.Compare(a.Name, b.Name) })
+	return all, cmp.Or(statusErr, slaErr, withoutOpsTables(breakersErr), withoutOpsTables(pausesErr))
+}
+
+func loadDestinationRates(ctx context.Context, v *view) ([]destination, error) {
+	all, err := loadDestinations(ctx, v)
+	for i := 0; i < len(all) && err == nil; i++ {
+		var series ops.Series
+		series, err = readSeries(ctx, v, all[i].Name, "5m")
+		all[i].Recent = series.Total
+	}
+	return all, err
+}

@@ -1,0 +1,104 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+type eventList struct {
+	ops.EventPage
+	// Verbs apply to at least one of the listed events.
+	Verbs []ops.Verb
+}
+
+// verbsFor returns the operations to offer for an event in a state.
+func verbsFor(state string) []ops.Verb {
+	switch state {
+	case "FAILED":
+		return []ops.Verb{ops.VerbRedrive, ops.VerbDiscard}
+	case "DISCARDED":
+		return []ops.Verb{ops.VerbRestore}
+	case "PUBLISHED", "EXCLUDED":
+		return []ops.Verb{ops.VerbReplay}
+	}
+	return nil
+}
+
+// searchFilter combines the search box and the state tab. A single word is an ID.
+func searchFilter(v *view) string {
+	where := v.Param("where")
+	if where != "" && !strings.ContainsAny(where, ": ") {
+		where = ops.FilterTerm("id", strings.Trim(where, `"'#`))
+	}
+	if state := v.Param("state"); state != "" {
+		where += " " + ops.FilterTerm("state", state)
+	}
+	return where
+}
+
+func loadEvents(ctx context.Context, v *view) (eventList, error) {
+	request := ops.EventsRequest{Where: searchFilter(v), Cursor: v.Param("cursor"), Descending: v.Param("order") != "oldest"}
+	found, err := web.Cached(ctx, v.service, v.service.Events, request)
+	v.Live = !found.Partial // do not repeat an expensive search
+	var verbs []ops.Verb
+	for _, e := range found.Events {
+		verbs = append(verbs, verbsFor(e.State)...)
+	}
+	slices.Sort(verbs)
+	return eventList{found, slices.Compact(verbs)}, err
+}
+
+// event is a row with its diagnosis.
+type event struct {
+	ops.EventDetail
+	Deliveries []delivery
+	Trace      ops.EventTrace
+	Notes      []string
+	SameKey    []ops.Event
+}
+
+// delivery is the state of an event for one destination.
+type delivery struct {
+	ops.Explanation
+	Verbs []ops.Verb
+}
+
+func loadEvent(ctx context.Context, v *view) ([]event, error) {
+	s, id := v.service, v.Params.Get("id")
+	v.Title, v.Section = sentence(v.Noun())+" "+clip(id), "/"+v.Noun()+"s"
+	details, err := web.Cached(ctx, s, s.Event, ops.EventRequest{ID: id, Neighbors: 2})
+	if err != nil {
+		return nil, err
+	}
+	explained, explainErr := web.Cached(ctx, s, s.Explain, ops.DiagnosisRequest{ID: id})
+	traced, traceErr := web.Cached(ctx, s, s.Trace, ops.DiagnosisRequest{ID: id})
+	var events []event
+	for _, detail := range details.Events {
+		e := event{EventDetail: detail, SameKey: slices.Concat(detail.Before, detail.Destinations, detail.After)}
+		for _, x := range explained.Explanations {
+			if x.Event.Row == e.Row {
+				e.Deliveries = append(e.Deliveries, delivery{x, verbsFor(x.Event.State)})
+			}
+		}
+		if i := slices.IndexFunc(traced.Traces, func(t ops.EventTrace) bool { return t.Row == e.Row }); i >= 0 {
+			e.Trace = traced.Traces[i]
+		}
+		e.Notes = slices.Concat(explained.Notes, e.Trace.Notes)
+		v.Live = v.Live && !e.Payload.Truncated // do not read a large payload repeatedly
+		events = append(events, e)
+	}
+	return events, cmp.Or(explainErr, traceErr)
+}
+
+func loadFailures(ctx context.Context, v *view) (ops.FailureReport, error) {
+	return web.Cached(ctx, v.service, v.service.Failures, ops.FailuresRequest{Where: searchFilter(v), By: v.Param("by")})
+}
+
+func loadKeys(ctx context.Context, v *view) (ops.BlockedKeyList, error) {
+	return web.Cached(ctx, v.service, v.service.BlockedKeys, ops.BlockedKeysRequest{Destination: v.Param("destination")})
+}

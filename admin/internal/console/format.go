@@ -1,0 +1,154 @@
+package console
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	clipLength   = 200 // characters of a value in a list
+	hexDumpBytes = 1024
+	unmeasured   = "–"
+)
+
+func formatters() template.FuncMap {
+	return template.FuncMap{
+		"ago": ago, "clip": clip, "count": count, "duration": duration, "label": label, "payload": payloadText,
+		"plural": plural, "sentence": sentence, "tone": tone, "number": humanize.Comma, "term": ops.FilterTerm,
+		"bytes":     func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
+		"int64":     func(n int) int64 { return int64(n) },
+		"list":      func(items ...string) []string { return items },
+		"percent":   func(share float64) string { return decimal(share*100) + "%" },
+		"processed": func(op ops.Operation) int64 { return op.Events - op.Progress.Remaining() },
+		"latency":   func(seconds *float64) string { return measured(seconds, duration) },
+		"rate":      func(perSecond *float64) string { return measured(perSecond, rate) },
+		"utc":       func(t time.Time) string { return t.UTC().Format(time.DateTime + " MST") },
+	}
+}
+
+func measured(value *float64, format func(float64) string) string {
+	if value == nil {
+		return unmeasured
+	}
+	return format(*value)
+}
+
+func decimal(n float64) string {
+	switch {
+	case n >= 100:
+		return humanize.Comma(int64(math.Round(n)))
+	case n >= 1:
+		return fmt.Sprint(math.Round(n*10) / 10)
+	}
+	return fmt.Sprint(math.Round(n*1000) / 1000)
+}
+
+func rate(perSecond float64) string { return decimal(perSecond) + "/s" }
+
+func count(c store.Count) string {
+	if c.Estimate {
+		return humanize.Comma(c.N) + "+"
+	}
+	return humanize.Comma(c.N)
+}
+
+func plural(n int64, noun string) string { return counted(store.Count{N: n}, noun) }
+
+func counted(c store.Count, noun string) string {
+	if c.N != 1 || c.Estimate {
+		noun += "s"
+	}
+	return count(c) + " " + noun
+}
+
+// duration formats seconds with at most two units.
+func duration(seconds float64) string {
+	units := func(major int64, majorUnit string, minor int64, minorUnit string) string {
+		return strings.TrimSuffix(fmt.Sprintf("%d%s %d%s", major, majorUnit, minor, minorUnit), " 0"+minorUnit)
+	}
+	switch s := int64(seconds); {
+	case seconds <= 0:
+		return "0s"
+	case s < 1:
+		return decimal(seconds*1000) + "ms"
+	case s < 10:
+		return decimal(seconds) + "s"
+	case s < 60:
+		return fmt.Sprintf("%ds", s)
+	case s < 3600:
+		return units(s/60, "m", s%60, "s")
+	case s < 86400:
+		return units(s/3600, "h", s/60%60, "m")
+	default:
+		return units(s/86400, "d", s/3600%24, "h")
+	}
+}
+
+func ago(t time.Time) string {
+	seconds := math.Trunc(time.Since(t).Seconds())
+	text, _, _ := strings.Cut(duration(math.Abs(seconds)), " ")
+	switch {
+	case seconds < 0:
+		return "in " + text
+	case seconds == 0:
+		return "just now"
+	}
+	return text + " ago"
+}
+
+func clip(text string) string {
+	if short := fmt.Sprintf("%.*s", clipLength, text); len(short) < len(text) {
+		return short + "…"
+	}
+	return text
+}
+
+// label turns an identifier such as "awaiting_approval" into words.
+func label(name string) string { return sentence(strings.ReplaceAll(strings.ToLower(name), "_", " ")) }
+
+func sentence(text string) string {
+	if text == "" || text[0] < 'a' || text[0] > 'z' {
+		return text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}
+
+// tone returns the CSS class that colors a state.
+func tone(state string) string {
+	switch strings.ToLower(state) {
+	case "published", "done", "succeeded", "completed", "ok", "on_time", "closed", "active", "held", "safe", "allowed":
+		return "good"
+	case "failed", "archive_failed", "critical", "late", "open", "unavailable", "disconnected", "new", "ongoing":
+		return "bad"
+	case "waiting", "blocked", "paused", "awaiting_approval", "warning", "ramping", "partial", "unowned", "may_duplicate", "duplicates":
+		return "warn"
+	case "pending", "publishing", "running", "canary", "released", "info":
+		return "info"
+	}
+	return "neutral"
+}
+
+// payloadText indents JSON without reformatting its numbers, and dumps binary data.
+func payloadText(p ops.Payload) string {
+	if len(p.Binary) > 0 {
+		return hex.Dump(p.Binary[:min(len(p.Binary), hexDumpBytes)])
+	}
+	const maxContainers = 1000 // indentation grows with the square of the depth
+	var indented bytes.Buffer
+	if strings.Count(p.Text, "[")+strings.Count(p.Text, "{") > maxContainers ||
+		json.Indent(&indented, []byte(p.Text), "", "  ") != nil || indented.Len() > 2*ops.PreviewBytes {
+		return p.Text
+	}
+	return indented.String()
+}

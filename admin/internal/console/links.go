@@ -1,0 +1,108 @@
+package console
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/shell"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// URL returns the address of a page for the current table. Parameters are pairs of
+// name and value; an empty value removes the parameter.
+func (v *view) URL(path string, pairs ...string) string {
+	params := url.Values{}
+	if len(v.Site.SourceNames()) > 1 {
+		params.Set("source", v.Source)
+	}
+	if v.Tasks && path != "/tasks" {
+		params.Set("tasks", "1")
+	}
+	return v.address(path, params, pairs)
+}
+
+// Here returns the address of this page with some parameters changed, from its first row.
+func (v *view) Here(pairs ...string) string {
+	return v.address(v.Path, maps.Clone(v.Params), append([]string{"cursor", "", "done", "", "verify", ""}, pairs...))
+}
+
+func (v *view) address(path string, params url.Values, pairs []string) string {
+	for pair := range slices.Chunk(pairs, 2) {
+		if params.Set(pair[0], pair[1]); pair[1] == "" {
+			params.Del(pair[0])
+		}
+	}
+	return strings.TrimSuffix(v.Caller.Prefix+path+"?"+params.Encode(), "?")
+}
+
+// List returns the address of the events or tasks that match all filter terms.
+func (v *view) List(terms ...string) string {
+	return v.URL("/"+v.Noun()+"s", "where", strings.TrimSpace(strings.Join(terms, " ")))
+}
+
+// OperationURL returns the address of an operation.
+func (v *view) OperationURL(id string) string { return v.URL(operationPath(id)) }
+
+func operationPath(id string) string { return "/operations/" + url.PathEscape(id) }
+
+// Command returns a command line for the current table. Arguments are pairs of flag
+// and value. The flag "" is a positional argument, and empty values are omitted.
+func (v *view) Command(command string, pairs ...string) string {
+	if len(v.Site.SourceNames()) > 1 {
+		pairs = append(pairs, "--source", v.Source)
+	}
+	words, last := []string{"outrider", command}, []string(nil)
+	for pair := range slices.Chunk(pairs, 2) {
+		switch flag, value := pair[0], pair[1]; {
+		case value == "":
+		case flag != "":
+			words = append(words, flag+"="+shell.Quote(value))
+		case strings.HasPrefix(value, "-"):
+			last = []string{"--", shell.Quote(value)}
+		default:
+			words = append(words, shell.Quote(value))
+		}
+	}
+	if v.Tasks && strings.HasPrefix(command, "cleanup") {
+		words = append(words, "--table=outbox_tasks")
+	} else if v.Tasks {
+		words = append(words, "--tasks")
+	}
+	return strings.Join(append(words, last...), " ")
+}
+
+// menuItem is an entry of the sidebar. A Group starts a new group.
+type menuItem struct {
+	Group, Label, Icon, Path, URL string
+	Count                         store.Count
+}
+
+// Menu returns the entries of the sidebar.
+func (v *view) Menu() []menuItem {
+	items := []menuItem{
+		{Label: "Overview", Icon: "pulse", Path: "/"},
+		{Label: "Events", Icon: "list", Path: "/events"},
+		{Label: "Tasks", Icon: "task", Path: "/tasks"},
+		{Group: "Recover", Label: "Failures", Icon: "alert", Path: "/failures", Count: v.Totals.Failed},
+		{Label: "Blocked keys", Icon: "lock", Path: "/keys", Count: v.Totals.BlockedKeys},
+		{Label: "Operations", Icon: "redo", Path: "/operations", Count: store.Count{N: int64(len(v.Unfinished))}},
+		{Group: "System", Label: "Destinations", Icon: "send", Path: "/destinations"},
+		{Label: "Relays", Icon: "server", Path: "/relays"},
+		{Label: "Retention", Icon: "archive", Path: "/retention"},
+		{Label: "Doctor", Icon: "cross", Path: "/doctor"},
+		{Label: "Audit log", Icon: "shield", Path: "/audit"},
+	}
+	for i, item := range items {
+		if items[i].URL = v.URL(item.Path); item.Path == "/" || item.Path == "/events" {
+			items[i].URL = v.URL(item.Path, "tasks", "")
+		}
+	}
+	return items
+}
+
+// SwitchesTable reports whether the page exists for both events and tasks.
+func (v *view) SwitchesTable() bool {
+	return v.HasTasks && v.Path == v.Section && !slices.Contains([]string{"events", "audit", "permissions", previewTemplate}, v.template)
+}

@@ -1,0 +1,109 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+const (
+	chartPoints = 60
+	// otherSourceTimeout keeps an unreachable database from delaying the overview of another.
+	otherSourceTimeout = 2 * time.Second
+)
+
+type overview struct {
+	Verdict      verdict
+	Sources      []sourceState
+	Destinations []destination
+	Oldest       ops.SLAAge
+	Failures     ops.FailureReport
+	Window       string
+	Total        ops.SeriesPoint
+	Charts       []chart
+}
+
+type sourceState struct{ Name, State string }
+
+func loadOverview(ctx context.Context, v *view) (overview, error) {
+	status, statusErr := loadStatus(ctx, v)
+	destinations, destinationsErr := loadDestinations(ctx, v)
+	failures, failuresErr := web.Cached(ctx, v.service, v.service.Failures, ops.FailuresRequest{Limit: 4})
+	window := v.Param("window")
+	if window == "" {
+		window = defaultWindow(ctx, v)
+	}
+	series, seriesErr := readSeries(ctx, v, v.Param("destination"), window)
+	o := overview{
+		Verdict: newVerdict(status, destinations, v.Noun()), Sources: sourceStates(ctx, v.Site), Destinations: destinations,
+		Failures: failures, Window: window, Total: series.Total, Charts: charts(series),
+	}
+	for _, d := range destinations {
+		if d.SLA.AgeSeconds >= o.Oldest.AgeSeconds {
+			o.Oldest = d.SLA
+		}
+	}
+	return o, cmp.Or(statusErr, destinationsErr, failuresErr, seriesErr)
+}
+
+func readSeries(ctx context.Context, v *view, destination, window string) (ops.Series, error) {
+	length, err := time.ParseDuration(window)
+	if err != nil {
+		return ops.Series{}, badRequest("the window is not a duration", "use a value between 1m and 24h")
+	}
+	request := ops.SeriesRequest{Destination: destination, WindowSeconds: length.Seconds(), Points: chartPoints}
+	series, err := web.Cached(ctx, v.service, v.service.Series, request)
+	return series, withoutOpsTables(err)
+}
+
+// defaultWindow is an hour, or less if the relays have only just started to record.
+func defaultWindow(ctx context.Context, v *view) string {
+	hour, _ := readSeries(ctx, v, v.Param("destination"), "1h") // the caller's own read reports the error
+	first := slices.IndexFunc(hour.Points, func(p point) bool { return p.Published != nil })
+	switch minutes := float64(len(hour.Points)-first) * hour.StepSeconds / 60; {
+	case first < 0 || minutes <= 3:
+		return "1m"
+	case minutes <= 15:
+		return "15m"
+	}
+	return "1h"
+}
+
+// sourceStates reports which sources are late, if there are several.
+func sourceStates(ctx context.Context, site *web.Site) []sourceState {
+	names := site.SourceNames()
+	if len(names) == 1 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, otherSourceTimeout)
+	defer cancel()
+	states := make([]sourceState, len(names))
+	var all sync.WaitGroup
+	for i, name := range names {
+		all.Go(func() { states[i] = sourceState{name, lateness(ctx, site, name)} })
+	}
+	all.Wait()
+	return states
+}
+
+func lateness(ctx context.Context, site *web.Site, source string) string {
+	var sla ops.SLAReport
+	s, err := openSource(ctx, site, source, false)
+	if err == nil {
+		sla, err = web.CachedFunc(ctx, s, "sla", s.SLA)
+	}
+	switch {
+	case err != nil:
+		return "unavailable"
+	case sla.Breached:
+		return "late"
+	case len(sla.Ages) == 0:
+		return "no_destinations"
+	}
+	return "on_time"
+}

@@ -1,0 +1,127 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/outrider-dev/outrider/ops"
+)
+
+const previewTemplate = "preview"
+
+// An operation is composed, previewed and then started with the preview's token.
+var (
+	composePage = page{Title: "New operation", Section: "/operations", template: "compose", load: from(loadDraft)}
+	previewPage = page{Title: "Preview", Section: "/operations", template: previewTemplate, load: from(loadPreview)}
+)
+
+type draft struct {
+	Verb, Payload string
+	Destinations  []ops.DestinationStatus
+}
+
+func loadDraft(ctx context.Context, v *view) (draft, error) {
+	verb, err := ops.ParseVerb(cmp.Or(v.Param("verb"), string(ops.VerbRedrive)))
+	status, statusErr := loadStatus(ctx, v)
+	d := draft{string(verb), v.Params.Get("payload"), status.Destinations}
+	if verb != ops.VerbEdit || v.Param("id") == "" {
+		return d, cmp.Or(err, statusErr)
+	}
+	details, err := v.service.Event(ctx, ops.EventRequest{ID: v.Param("id")})
+	for _, e := range details.Events {
+		if e.Row == v.Param("id") && !e.Payload.Truncated {
+			d.Payload = e.Payload.Text
+		}
+	}
+	return d, err
+}
+
+type confirmation struct {
+	ops.Preview
+	Policy  ops.OperationPolicy
+	Payload *ops.Payload // of an edit
+}
+
+// Subcommand returns the command that starts the operation.
+func (c confirmation) Subcommand() string {
+	if c.Verb == ops.VerbEdit || c.Verb == ops.VerbReroute {
+		return string(ops.VerbRedrive)
+	}
+	return string(c.Verb)
+}
+
+func newConfirmation(ctx context.Context, v *view, p ops.Preview) (confirmation, error) {
+	policy, err := v.service.OperationPolicy(ctx)
+	p.NeedsApproval = policy.NeedsApproval(p.Verb, p.Events)
+	return confirmation{p, policy, editedPayload(ctx, v, p.Verb, p.Token)}, err
+}
+
+// loadPreview restores a preview after a start that failed.
+func loadPreview(ctx context.Context, v *view) (confirmation, error) {
+	op, err := v.service.GetOperation(ctx, ops.OperationRequest{ID: v.Param("token")})
+	if err != nil {
+		return confirmation{}, err
+	}
+	return newConfirmation(ctx, v, ops.Preview{Token: op.ID, Verb: op.Verb, Selection: op.Selection, Rate: op.Rate})
+}
+
+func preview(ctx context.Context, v *view) (string, error) {
+	if err := narrowToChecked(v); err != nil {
+		return "", err
+	}
+	request := ops.PreviewRequest{
+		Verb: ops.Verb(v.Param("verb")), Where: v.Param("where"), Destination: v.Param("destination"), Target: v.Param("target"),
+		All: v.Param("all") != "", FromArchive: v.Param("from_archive") != "", Archives: strings.Fields(v.Param("archive")),
+	}
+	// Browsers submit the line breaks of a text area as CRLF.
+	if payload := cmp.Or(v.Params.Get("file"), strings.ReplaceAll(v.Params.Get("payload"), "\r\n", "\n")); payload != "" {
+		request.Payload = []byte(payload)
+	}
+	p, err := v.service.Preview(ctx, v.Caller.Actor(), request)
+	if err != nil {
+		return "", err
+	}
+	c, err := newConfirmation(ctx, v, p)
+	if err == nil {
+		v.page, v.Data = previewPage, c
+	}
+	return "", err
+}
+
+// narrowToChecked replaces the filter with the checked rows, if there are any.
+// Each check box is named "row:" and its destination.
+func narrowToChecked(v *view) error {
+	var rows, destinations []string
+	for name, values := range v.Params {
+		if destination, ok := strings.CutPrefix(name, "row:"); ok {
+			destinations = append(destinations, destination)
+			for _, row := range values {
+				rows = append(rows, strings.TrimPrefix(ops.FilterTerm("row", row), "row:"))
+			}
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	v.Params.Set("where", "row:"+strings.Join(rows, ","))
+	if len(destinations) > 1 {
+		return badRequest("the selected rows belong to several destinations", "choose one destination, or preview these rows for all destinations")
+	}
+	v.Params.Set("destination", destinations[0])
+	return nil
+}
+
+func start(ctx context.Context, v *view) (string, error) {
+	perSecond, rateErr := v.number("rate")
+	canary, canaryErr := v.number("canary")
+	percent, percentErr := v.number("max-failure-percent")
+	if err := cmp.Or(rateErr, canaryErr, percentErr); err != nil {
+		return "", err
+	}
+	op, err := v.service.StartOperation(ctx, v.Caller.Actor(), ops.StartRequest{
+		Token: v.Param("token"), Reason: v.Param("reason"), Ticket: v.Param("ticket"),
+		Rate: perSecond, Canary: int(canary), MaxFailureShare: percent / 100,
+	})
+	return v.OperationURL(op.ID), err
+}

@@ -1,0 +1,120 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// view is the state of one request, and the value that templates receive.
+type view struct {
+	page
+	Site   *web.Site
+	Caller web.Caller
+	Path   string
+	Params url.Values // of the URL and the form
+	id     string     // the {id} of the route
+
+	Source   string
+	Tasks    bool // the page concerns the task table
+	HasTasks bool // the source has a task table
+	ReadOnly bool // the ops tables are missing
+	service  *web.Service
+
+	Totals     totals
+	Unfinished []ops.Operation
+
+	Problem *web.Problem
+	Data    any // what the page's loader returned; nil if it failed
+}
+
+func newView(site *web.Site, r *http.Request, p page) *view {
+	params := r.URL.Query()
+	return &view{
+		page: p, Site: site, Caller: web.CallerOf(r.Context()), Path: r.URL.Path, Params: params, id: r.PathValue("id"),
+		Source: cmp.Or(params.Get("source"), site.SourceNames()[0]), Tasks: params.Get("tasks") == "1" || p.Section == "/tasks",
+	}
+}
+
+// connect opens the source and reads what the sidebar shows.
+func (v *view) connect(ctx context.Context) (err error) {
+	if v.service, err = openSource(ctx, v.Site, v.Source, v.Tasks); err != nil {
+		return err
+	}
+	v.Tasks = v.service.Config().Tasks
+	status, err := loadStatus(ctx, v)
+	if err != nil {
+		return err
+	}
+	v.Totals = sumDestinations(status.Destinations)
+	v.HasTasks, _ = web.CachedFunc(ctx, v.service, "has tasks", func(ctx context.Context) (bool, error) {
+		_, err := v.Site.Service(ctx, v.Source, true)
+		return err == nil, err
+	})
+	unfinished, err := web.Cached(ctx, v.service, v.service.ListOperations, ops.ListOperationsRequest{Unfinished: true})
+	v.Unfinished, v.ReadOnly = unfinished.Operations, errors.Is(err, ops.ErrNoOpsTables)
+	return withoutOpsTables(err)
+}
+
+// openSource falls back to the tasks of a source that has no event table.
+func openSource(ctx context.Context, site *web.Site, name string, tasks bool) (*web.Service, error) {
+	service, err := site.Service(ctx, name, tasks)
+	if errors.Is(err, ops.ErrNotFound) && !tasks {
+		if other, otherErr := site.Service(ctx, name, true); otherErr == nil {
+			return other, nil
+		}
+	}
+	return service, err
+}
+
+// withoutOpsTables ignores the error that a read-only source returns for optional data.
+func withoutOpsTables(err error) error {
+	if errors.Is(err, ops.ErrNoOpsTables) {
+		return nil
+	}
+	return err
+}
+
+// report shows an error. A page for an optional table that is absent explains how to create it.
+func (v *view) report(err error) {
+	switch {
+	case err == nil:
+	case v.Section == "/tasks" && v.service == nil && errors.Is(err, ops.ErrNotFound):
+		v.template, v.Data = "setup", "tasks"
+	case v.Path == v.Section && v.template != previewTemplate && errors.Is(err, ops.ErrNoOpsTables):
+		v.template, v.Data = "setup", "ops"
+	default:
+		v.Problem = v.Site.Problem(err)
+	}
+}
+
+// With returns a copy of the view with other data, for a nested template.
+func (v *view) With(data any) *view {
+	nested := *v
+	nested.Data = data
+	return &nested
+}
+
+// Param returns a parameter without surrounding white space.
+func (v *view) Param(name string) string { return strings.TrimSpace(v.Params.Get(name)) }
+
+// Can reports whether to offer the actions of a role.
+func (v *view) Can(role access.Role) bool { return !v.ReadOnly && v.Caller.Can(role) }
+
+// Noun returns "event" or "task".
+func (v *view) Noun() string {
+	if v.Tasks {
+		return "task"
+	}
+	return "event"
+}
+
+// Loaded reports whether there is data, which can be an empty list.
+func (v *view) Loaded() bool { return v.Data != nil }
