@@ -302,7 +302,7 @@ func (v view) list(ctx context.Context, p store.ListParams) (store.Page, error) 
 	if p.AfterRow != "" {
 		var err error
 		if after, err = strconv.ParseInt(p.AfterRow, 10, 64); err != nil {
-			return store.Page{}, outrider.WithHint(fmt.Errorf("pgstore: list: %q is not a row id", p.AfterRow), "use the last row id of the previous page")
+			return store.Page{}, outrider.WithHint(fmt.Errorf("pgstore: list: %q is %w", p.AfterRow, store.ErrNotRowID), "use the last row id of the previous page")
 		}
 	}
 	ids, next, err := v.listIDs(ctx, p, after)

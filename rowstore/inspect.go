@@ -219,7 +219,7 @@ func (s *Store) List(ctx context.Context, p store.ListParams) (store.Page, error
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	if _, ok := s.events.parseID(p.AfterRow); !ok && p.AfterRow != "" {
-		return store.Page{}, outrider.WithHint(fmt.Errorf("rowstore: list: %q is not a row id", p.AfterRow), "use the last row id of the previous page")
+		return store.Page{}, outrider.WithHint(fmt.Errorf("rowstore: list: %q is %w", p.AfterRow, store.ErrNotRowID), "use the last row id of the previous page")
 	}
 	page, err := s.listPage(ctx, p)
 	if err != nil {

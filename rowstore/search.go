@@ -54,7 +54,7 @@ func (q *search) parse() error {
 		if id, ok := q.e.parseID(text); ok {
 			*bounds[i] = id
 		} else if text != "" {
-			return outrider.WithHint(fmt.Errorf("%q is not a row ID of table %s", text, q.e.Name), "use a row ID that outrider list prints")
+			return outrider.WithHint(fmt.Errorf("%q is %w of table %s", text, store.ErrNotRowID, q.e.Name), "use a row ID that outrider list prints")
 		}
 	}
 	if q.After != "" { // SQLite compares a UUID as it is spelled

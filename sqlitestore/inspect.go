@@ -315,7 +315,7 @@ func afterRow(text string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, outrider.WithHint(fmt.Errorf("sqlitestore: list: %q is not a row id", text), "use the last row id of the previous page")
+		return 0, outrider.WithHint(fmt.Errorf("sqlitestore: list: %q is %w", text, store.ErrNotRowID), "use the last row id of the previous page")
 	}
 	return n, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/faults"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/internal/testtls"
+	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -26,6 +27,10 @@ func adminConfig(t *testing.T, failures int, settings string) (dsn, text string)
 	cleanEnvironment(t)
 	path := filepath.Join(t.TempDir(), "shop.db")
 	massFailure(t, "sqlite:"+path, failures)
+	relayOver(t, "sqlite:"+path, refusing, false, func(_, _ *memsink.Sink) bool {
+		counts := failed(t, "sqlite:"+path)
+		return counts["orders"]+counts["audit"] == 2*int64(failures)
+	})
 	mustRun(t, "migrate", "up", "--set", "ops", "--db", "sqlite:"+path)
 	return "sqlite:" + path, fmt.Sprintf(`listen: off
 sources: [{name: shop, sqlite: {path: %q}}]
@@ -61,7 +66,7 @@ func TestServer(t *testing.T) {
 		{"status", "orders"}, {"explain 1", "FAILED"}, {"trace 1", "enqueued"}, {"top --once", "orders"}, {"access whoami", "oncall"},
 		{"retry 1", "due now"}, {"skip 2", "discarded"}, {"discard --reason test --token " + preview.Token, "done"},
 		{"retry --all --yes", "due now"}, {"pause orders --reason test", "paused"}, {"resume orders", "orders"},
-		{"ops list", "oncall"}, {"audit list", "oncall"},
+		{"ops list", "oncall"}, {"audit list", "oncall"}, {"cleanup pause", "oncall"}, {"cleanup history", "paused"},
 	} {
 		if out := mustRun(t, strings.Fields(step[0])...); !strings.Contains(out, step[1]) {
 			t.Errorf("%s: want %q in:\n%s", step[0], step[1], out)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -63,7 +64,7 @@ func checkConsoleSources(ctx context.Context, o Options) error {
 			case err == nil:
 				s.Close()
 				return nil
-			case isUnreachable(err):
+			case isUnreachable(err), errors.Is(err, io.ErrUnexpectedEOF): // as from a proxy without a backend
 				o.Logger.Warn("the database is unavailable and will be retried", "source", src.Name, "error", err, "hint", outrider.Hint(err))
 				return nil
 			case first == nil:

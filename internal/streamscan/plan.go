@@ -34,7 +34,7 @@ func bounds(p store.ScanParams) (Lookup, error) {
 		}
 		var err error
 		if *id, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return l, outrider.WithHint(fmt.Errorf("%q is not a row id", text), "use a whole number, such as the last row id of the previous page")
+			return l, outrider.WithHint(fmt.Errorf("%q is %w", text, store.ErrNotRowID), "use a whole number, such as the last row id of the previous page")
 		}
 	}
 	l.From = max(l.From, 1)

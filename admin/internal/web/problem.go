@@ -35,6 +35,7 @@ var errorKinds = []struct {
 	status int
 }{
 	{ops.ErrInvalid, "invalid", http.StatusBadRequest},
+	{store.ErrNotRowID, "invalid", http.StatusBadRequest},
 	{ErrUnauthenticated, "unauthenticated", http.StatusUnauthorized},
 	{ops.ErrRefused, "refused", http.StatusForbidden},
 	{ops.ErrNotFound, "not_found", http.StatusNotFound},
