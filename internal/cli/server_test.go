@@ -21,6 +21,14 @@ import (
 
 const consoleAnnouncement = `msg="serving the console" url=(\S+)`
 
+// startServer runs a command until the test ends, and returns its console's address.
+func startServer(t *testing.T, args ...string) string {
+	t.Helper()
+	p := start(t, args...)
+	t.Cleanup(func() { _ = p.cmd.Wait() }) // killed by the test's context
+	return p.wait(t, consoleAnnouncement)
+}
+
 // adminConfig returns a configuration of a migrated database, with the given admin settings.
 func adminConfig(t *testing.T, failures int, settings string) (dsn, text string) {
 	t.Helper()
@@ -91,7 +99,7 @@ func TestServerReload(t *testing.T) {
 	_, settings := adminToken(t)
 	_, text := adminConfig(t, 1, settings)
 	file := writeConfig(t, text)
-	t.Setenv("OUTRIDER_SERVER", start(t, "run", "-c", file).wait(t, consoleAnnouncement))
+	t.Setenv("OUTRIDER_SERVER", startServer(t, "run", "-c", file))
 	setRole := func(role string) {
 		if err := os.WriteFile(file, []byte(strings.Replace(text, "role: admin", "role: "+role, 1)), 0o600); err != nil {
 			t.Fatal(err)
@@ -111,7 +119,7 @@ func TestConsoleTLS(t *testing.T) {
 	authority := testtls.NewAuthority(t)
 	cert, key := authority.Issue("localhost")
 	_, text := adminConfig(t, 1, fmt.Sprintf("tls: {cert_file: %q, key_file: %q}", cert, key))
-	server := start(t, "console", "-c", writeConfig(t, text)).wait(t, consoleAnnouncement)
+	server := startServer(t, "console", "-c", writeConfig(t, text))
 	wantFailure(t, exitFailed, "certificate", "status", "--server", server)
 
 	roots := x509.NewCertPool()
@@ -135,7 +143,7 @@ func TestConsoleOutage(t *testing.T) {
 	proxy := faults.NewProxy(t, dsn.Host)
 	dsn.Host = proxy.Addr()
 	proxy.SetDown(true)
-	server := start(t, "console", "--db", dsn.String(), "--listen", "127.0.0.1:0").wait(t, consoleAnnouncement)
+	server := startServer(t, "console", "--db", dsn.String(), "--listen", "127.0.0.1:0")
 	for _, want := range []int{503, 200, 503, 200} {
 		proxy.SetDown(want == 503)
 		until(t, fmt.Sprint("status ", want), func() bool {
