@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/inbox"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/doctest"
 	"github.com/outrider-dev/outrider/relay"
@@ -31,10 +32,12 @@ func TestReference(t *testing.T) {
 	hooks.Settle("orders", 1, 0)
 	tasks.Ended(&store.Task{Record: &outrider.Record{}}, store.Outcome{}, 0)
 
-	page := metricsSection(t, "Database metrics", newDatabaseGauges("shop", nil, config.Metrics{}, nil)) +
-		metricsSection(t, "Relay metrics", relays, newRegistry("")) +
+	gauges, heartbeat := newDatabaseGauges("shop", nil, config.Metrics{}, nil), newHeartbeat("shop", 0)
+	page := metricsSection(t, "Database metrics", gauges, newServiceGauges(gauges)) +
+		metricsSection(t, "Relay metrics", relays, heartbeat.delivered, heartbeat.interval, newRegistry("")) +
 		metricsSection(t, "Retention metrics", newRetentionMetrics("shop", "outbox_events")) +
-		metricsSection(t, "Task metrics", tasks)
+		metricsSection(t, "Task metrics", tasks) +
+		metricsSection(t, "Inbox metrics", relayprom.NewInbox(&inbox.Inbox{}, "billing"))
 	doctest.CheckGenerated(t, "docs/reference/metrics.md", page, *update)
 }
 

@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// The relay's role has only the documented privileges, and status has no configuration file.
+func TestSLA(t *testing.T) {
+	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
+		r.migrate(t, "ops")
+		r.grantBlock(t, "postgres-samples", "mysql-samples")
+		// The first event has no route, and blocks the second.
+		r.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload)
+			values ('order', '1', 'Unknown', '{}'), ('order', '1', 'Paid', '{}')`)
+		source := fmt.Sprintf("%s: {dsn: %q}", r.dialect, r.relay)
+		if path, ok := strings.CutPrefix(r.relay, "sqlite:"); ok {
+			source = fmt.Sprintf("sqlite: {path: %q}", path)
+		}
+		start(t, "run", "-c", writeConfig(t, `
+listen: off
+metrics: {sample_every: 1s}
+sources: [{name: shop, `+source+`}]
+destinations:
+  - {name: orders, log: {}, from: earliest, routes: [{match: "type:Paid", to: x}],
+     sla: {max_age: 1h, event_types: [{type: Paid, max_age: 1s}]}}`))
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+			out := mustRun(t, "status", "--db", r.owner)
+			if strings.Contains(out, "orders, type Paid: SLA of 1s BREACHED") && strings.Contains(out, "met; no event is waiting") {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("status does not show the SLAs:\n%s", out)
+			}
+		}
+		mustRun(t, "pause", "orders", "--reason", "broker upgrade", "--db", r.owner)
+		if out := mustRun(t, "status", "--db", r.owner); !strings.Contains(out, "(broker upgrade); resume it: outrider resume orders") {
+			t.Errorf("status does not show the pause:\n%s", out)
+		}
+		if out := mustRun(t, "status", "--db", r.owner, "-o", "json"); !strings.Contains(out, `"max_age_seconds": 3600`) {
+			t.Errorf("the JSON output has no SLA:\n%s", out)
+		}
+	})
+}
