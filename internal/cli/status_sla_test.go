@@ -19,13 +19,14 @@ func TestSLA(t *testing.T) {
 		if path, ok := strings.CutPrefix(r.relay, "sqlite:"); ok {
 			source = fmt.Sprintf("sqlite: {path: %q}", path)
 		}
-		start(t, "run", "-c", writeConfig(t, `
-listen: off
+		relay := startRetentionRelay(t, writeConfig(t, `
+listen: 127.0.0.1:0
 metrics: {sample_every: 1s}
 sources: [{name: shop, `+source+`}]
 destinations:
   - {name: orders, log: {}, from: earliest, routes: [{match: "type:Paid", to: x}],
      sla: {max_age: 1h, event_types: [{type: Paid, max_age: 1s}]}}`))
+		defer relay.stop(t)
 		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 			out := mustRun(t, "status", "--db", r.owner)
 			if strings.Contains(out, "orders, type Paid: SLA of 1s BREACHED") && strings.Contains(out, "met; no event is waiting") {
