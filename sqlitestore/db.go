@@ -74,6 +74,7 @@ func openDatabase(ctx context.Context, cfg Config) (_ *database, err error) {
 	db.renewer = &writer{pool: open("&_pragma=synchronous(full)", 1)}
 	db.reader = &reader{busy: cfg.BusyTimeout, pool: open("&_pragma=query_only(1)", cfg.MaxReaders)}
 	db.aside = &reader{busy: cfg.BusyTimeout, pool: open("&_pragma=query_only(1)", 2)}
+	db.aside.pool.SetMaxOpenConns(0) // each relay's watch holds a connection, and must not starve renewals
 	defer func() {
 		if err != nil {
 			_ = db.close()
