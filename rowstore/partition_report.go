@@ -12,7 +12,7 @@ import (
 
 var _ store.PartitionLister = (*Store)(nil)
 
-// observedLayout is partitionLayout with the partitions sorted, whoever maintains them.
+// observedLayout is partitionLayout with the partitions sorted, even if another tool maintains them.
 func (s *Store) observedLayout(ctx context.Context) (*partitionLayout, error) {
 	l, err := s.partitionLayout(ctx)
 	if err != nil || l == nil {
