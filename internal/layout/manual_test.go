@@ -131,9 +131,10 @@ func TestTablesAreDocumented(t *testing.T) {
 
 func TestNamedMetricsExist(t *testing.T) {
 	reference := doctest.Read(t, "docs/reference/metrics.md").Text
+	jsonField := regexp.MustCompile(`"\w+":`)
 	metric := regexp.MustCompile(`\boutrider_[a-z_]+\b`)
 	for _, page := range doctest.Pages(t) {
-		for _, name := range metric.FindAllString(page.Text, -1) {
+		for _, name := range metric.FindAllString(jsonField.ReplaceAllString(page.Text, ""), -1) {
 			if !strings.Contains(reference, "\n| `"+name+"` |") {
 				t.Errorf("%s names the metric %s, which does not exist", page.Path, name)
 			}
