@@ -41,7 +41,7 @@ func (s *Sink) connect(ctx context.Context, u *url.URL) error {
 	} else if err != nil {
 		return err
 	}
-	defer conn.Close() //nolint:errcheck // no request was sent
+	defer conn.Close()
 	if u.Scheme != "https" {
 		return nil
 	}

@@ -125,9 +125,13 @@ func (b *bulkFixture) startRelay(destinations []relay.Destination) {
 }
 
 func (b *bulkFixture) startWorker() {
-	tasks, err := b.events.(interface {
+	opener, ok := b.events.(interface {
 		Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
-	}).Tasks(b.Context(), "tasks", time.Minute)
+	})
+	if !ok {
+		b.Fatalf("%T has no tasks", b.events)
+	}
+	tasks, err := opener.Tasks(b.Context(), "tasks", time.Minute)
 	b.check(err)
 	w, err := task.New(task.Config{Tasks: tasks, Logger: slog.New(slog.DiscardHandler), Poll: 20 * time.Millisecond,
 		Do: func(_ context.Context, t *store.Task) error {

@@ -150,11 +150,7 @@ func (c *Cleaner) auditLog() *AuditLog {
 func (c *Cleaner) checkSchema(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	err := migrate.Check(ctx, c.cfg.DB, migrate.Options{Dialect: c.cfg.Dialect, Set: migrate.Ops})
-	if errors.Is(err, migrate.ErrOlder) {
-		return nil // cleanup needs only the first migration
-	}
-	return err
+	return migrate.Check(ctx, c.cfg.DB, migrate.Options{Dialect: c.cfg.Dialect, Set: migrate.Ops})
 }
 
 func (c *Cleaner) checkDestinations(ctx context.Context) error {

@@ -95,7 +95,7 @@ func (x *explainer) resend(ctx context.Context, e store.Entry) (Resend, error) {
 	resent := err != nil || slices.ContainsFunc(operations, func(o EventOperation) bool {
 		return o.Destination == e.Destination && o.ReplayCount > 0
 	})
-	return resendFor(e, erased, resent, q.cfg.Tasks), nil
+	return resendFor(e, erased, resent, q.cfg.Tasks), nil //nolint:nilerr // reported as a note; assume an earlier resend
 }
 
 // obstacles returns the reasons that stop all deliveries in a lane.

@@ -55,7 +55,11 @@ func newManualRelay(t *testing.T, s store.Store) manualRelay {
 	t.Helper()
 	session, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
 	noError(t, err)
-	t.Cleanup(session.(interface{ Kill() }).Kill)
+	killable, ok := session.(interface{ Kill() })
+	if !ok {
+		t.Fatalf("%T has no method Kill", session)
+	}
+	t.Cleanup(killable.Kill)
 	leases, err := session.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})
 	noError(t, err)
 	return manualRelay{rowOperator{s, t, "main"}, session, leases[0]}
