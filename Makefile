@@ -118,18 +118,29 @@ bench: servers ## run the benchmarks (all of them take over an hour): make bench
 		$(GO) run ./bench -pairs $(or $(PAIRS),5) $(if $(JSON),-json $(JSON)) $(ARGS) $(SCENARIOS)
 
 .PHONY: lint
-lint: fmt-check ## check formatting, and run golangci-lint and ShellCheck
+lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, ESLint and tsc
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
 	shellcheck scripts/test-admin scripts/certs scripts/matrix scripts/servers test/clients/run
 
+.PHONY: lint-js
+lint-js: node_modules
+	npm run --silent lint
+
+node_modules: package-lock.json
+	@scripts/need npm:npm
+	npm ci --loglevel=error --no-audit --no-fund --ignore-scripts
+	@touch $@
+
+GO_SOURCES = $(filter-out node_modules/,$(wildcard *.go */))
+
 .PHONY: fmt
 fmt: ## format all Go files
-	gofmt -w .
+	gofmt -w $(GO_SOURCES)
 
 .PHONY: fmt-check
 fmt-check:
-	@files=$$(gofmt -l .); if [ -n "$$files" ]; then echo "not formatted (make fmt):" $$files >&2; exit 1; fi
+	@files=$$(gofmt -l $(GO_SOURCES)); if [ -n "$$files" ]; then echo "not formatted (make fmt):" $$files >&2; exit 1; fi
 
 .PHONY: servers
 servers: ## install and start the test servers

@@ -1,0 +1,14 @@
+import js from "@eslint/js";
+import globals from "globals";
+
+const assets = "admin/internal/console/assets/*.js";
+
+/** @type {import("eslint").Linter.Config[]} */
+export default [
+  { ignores: [".servers/", "dist/", "**/.venv/"] },
+  js.configs.recommended,
+  { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
+  { ignores: [assets], languageOptions: { globals: globals.node } },
+  // Browser tests contain functions that run in the page.
+  { files: [assets, "test/browser/*.mjs"], languageOptions: { globals: globals.browser } },
+];
