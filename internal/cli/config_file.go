@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"context"
-	"os"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
@@ -47,7 +46,7 @@ type fileWatcher struct {
 
 // newFileWatcher must be called before the file is loaded, so that no change is missed.
 func newFileWatcher(path string) *fileWatcher {
-	content, _ := os.ReadFile(path) // loading the file reports the error
+	content, _ := config.Read(path) // loading the file reports the error
 	return &fileWatcher{path: path, applied: content}
 }
 
@@ -63,7 +62,7 @@ func (w *fileWatcher) run(ctx context.Context, changed func()) {
 			return
 		case <-poll.C:
 		}
-		content, err := os.ReadFile(w.path)
+		content, err := config.Read(w.path)
 		if err != nil {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dburl"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -34,16 +35,17 @@ const Dev = "dev"
 func Adhoc(db, to string) (*Config, error) {
 	c := defaults[Config]()
 	c.Listen = Off
-	s, err := adhocSource(db)
+	native := dburl.Translate(db, dburl.Options{})
+	s, err := adhocSource(native)
 	if err != nil {
 		return nil, err
 	}
 	c.Sources = []Source{s}
 	// The DSN itself may be shown without its password.
-	for _, secret := range dsnSecrets(db)[1:] {
+	for _, secret := range dsnSecrets(native)[1:] {
 		c.secrets = append(c.secrets, NewSecret(secret))
 	}
-	c.maskURLs(db, to)
+	c.maskURLs(db, native, to)
 	if to == "" {
 		return &c, nil
 	}

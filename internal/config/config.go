@@ -19,7 +19,7 @@ import (
 // The tags of a field: yaml is its key; default what it is when left out, in
 // the file's own spelling; means says so in words where it is computed; min and
 // max bound it; enum lists the values; special gives words that stand for a
-// value; needed says that there is no default.
+// value; needed says that there is no default; items:"host:port" marks a list of addresses.
 type Config struct {
 	// Address of the HTTP endpoint for /healthz, /readyz and /metrics. It has no authentication,
 	// so a non-loopback address requires `allow_remote`. Port 0 selects a free port.
@@ -354,7 +354,7 @@ type Route struct {
 // Kafka configures the connection and the producer.
 type Kafka struct {
 	// List of bootstrap brokers, each as `host:port`.
-	Brokers []string `yaml:"brokers" needed:"true"`
+	Brokers []string `yaml:"brokers" needed:"true" items:"host:port"`
 
 	// Client ID reported to the brokers.
 	ClientID string `yaml:"client_id" default:"outrider"`
@@ -523,7 +523,7 @@ type RabbitMQ struct {
 // Sentinel.
 type Redis struct {
 	// List of `host:port` addresses: the server, some cluster nodes, or the sentinels.
-	Addresses []string `yaml:"addresses" needed:"true"`
+	Addresses []string `yaml:"addresses" needed:"true" items:"host:port"`
 
 	// Connects to a Redis Cluster. Several addresses without `master` imply this.
 	Cluster bool `yaml:"cluster" default:"false"`

@@ -4,44 +4,14 @@ import (
 	"encoding"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"reflect"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/route"
 )
-
-// maxFile is how large a configuration may be.
-const maxFile = 256 << 10
-
-// Load reads a file. The error is an *Error with all that is wrong, or says why
-// the file can't be read.
-func Load(file string) (*Config, error) {
-	data, err := Read(file)
-	if err != nil {
-		return nil, err
-	}
-	return Parse(file, data, os.LookupEnv)
-}
-
-// Read returns the contents of a file, up to one byte more than Parse accepts.
-func Read(file string) ([]byte, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, outrider.WithHint(err, "check the path, or copy the example in docs/reference/configuration.md; outrider dev runs without a file")
-	}
-	defer f.Close() //nolint:errcheck // it was only read
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err != nil {
-		return nil, outrider.WithHint(err, "pass the path of a readable YAML file, not a directory")
-	}
-	return data, nil
-}
 
 // Parse reads what a file holds; lookup gives environment variables.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, error) {
@@ -58,7 +28,9 @@ func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Confi
 		d.fail(root.position, "", "the file must be a YAML map with the keys sources and destinations")
 		return nil, &Error{File: file, Problems: d.problems}
 	}
+	root.dropExtensions()
 	d.structure(root, reflect.ValueOf(c).Elem(), "")
+	d.translateURLs(c.Sources)
 	c.secrets = d.secrets
 	c.maskURLs(d.values(root)...)
 	d.problems = append(d.problems, c.check(d.problems)...)
@@ -196,7 +168,7 @@ func (d *decoder) field(n *node, v reflect.Value, tag reflect.StructTag, path st
 			d.markMissingVariable(isVariable)
 			return
 		}
-		d.scalar(&node{position: n.position, text: text}, v, tag, path)
+		d.scalar(&node{position: n.position, text: canonical(text, tag)}, v, tag, path)
 	}
 }
 
@@ -229,22 +201,6 @@ func (d *decoder) wrongKind(n *node, path string, want kind) {
 		hint = `; write it as [...] or with - before each line`
 	}
 	d.fail(n.position, path, "is %v; expected %v%s", n.kind, want, hint)
-}
-
-func (d *decoder) list(n *node, v reflect.Value, tag reflect.StructTag, path string) {
-	if n.kind != sequence {
-		d.wrongKind(n, path, sequence)
-		return
-	}
-	if len(n.items) == 0 && tag.Get("needed") != "" {
-		d.fail(n.position, path, "is empty")
-	}
-	v.Set(reflect.MakeSlice(v.Type(), len(n.items), len(n.items)))
-	for i, item := range n.items {
-		at := fmt.Sprintf("%s[%d]", path, i)
-		d.at[at] = item.position
-		d.field(item, v.Index(i), "", at)
-	}
 }
 
 // secret is a text, {env: NAME} or {file: PATH}.
@@ -391,16 +347,17 @@ func (d *decoder) set(text string, v reflect.Value) error {
 	case t.Kind() == reflect.String:
 		v.SetString(text)
 	case t.Kind() == reflect.Int:
-		x, err := strconv.Atoi(text)
+		x, err := parseInteger(text)
 		if err != nil {
-			return errors.New("expected an integer")
+			return err
 		}
 		v.SetInt(int64(x))
 	case t.Kind() == reflect.Bool:
-		if text != "true" && text != "false" {
-			return errors.New("expected true or false")
+		x, err := parseBool(text)
+		if err != nil {
+			return err
 		}
-		v.SetBool(text == "true")
+		v.SetBool(x)
 	}
 	return nil
 }

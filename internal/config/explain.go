@@ -77,6 +77,8 @@ func (e *explainer) walk(n *node, t reflect.Type, tag reflect.StructTag, key str
 		for i, item := range n.items {
 			e.walk(item, t, "", fmt.Sprintf("%s[%d]", key, i))
 		}
+	case t.Kind() == reflect.Slice: // written as a single value
+		e.walk(n, t.Elem(), tag, key)
 	default:
 		e.settings = append(e.settings, e.given(n, t, key))
 	}

@@ -23,9 +23,13 @@ func TestManualExamplesAreValid(t *testing.T) {
 		value, ok := environment[name]
 		return value, ok
 	}
+	checkSchema := editorCheck(t)
 	for _, page := range doctest.Pages(t) {
 		var example string
 		for _, b := range page.Blocks("yaml") {
+			if b.ID == "helm-values" { // tested by test/deploy/helm
+				continue
+			}
 			if !strings.HasPrefix(b.Code, " ") {
 				example = ""
 			}
@@ -41,6 +45,9 @@ func TestManualExamplesAreValid(t *testing.T) {
 			if err != nil {
 				t.Errorf("%s: %v\n%s", page.Path, err, file)
 				continue
+			}
+			if err := checkSchema(file); err != nil {
+				t.Errorf("%s: %v", page.Path, err)
 			}
 			for _, d := range c.Destinations {
 				if d.From != "earliest" {

@@ -15,8 +15,8 @@ import (
 // position is where something stands in the file, from 1.
 type position struct{ line, column int }
 
-// node is the part of YAML that a configuration needs: no anchors, tags or
-// merges, which hide where a value comes from.
+// node is the part of YAML that a configuration needs: aliases and merge keys
+// are expanded, and there are no tags.
 type node struct {
 	position
 	kind    kind
@@ -55,6 +55,7 @@ func parse(data []byte) (n *node, err *Problem) {
 			n, err = nil, &Problem{Line: 1, Message: "invalid YAML"}
 		}
 	}()
+	data = plainText(data)
 	file, perr := parser.ParseBytes(data, 0)
 	if perr != nil {
 		return nil, unquoted(data, syntaxProblem(perr))
@@ -62,7 +63,7 @@ func parse(data []byte) (n *node, err *Problem) {
 	var body ast.Node
 	for _, doc := range file.Docs {
 		switch {
-		case doc.Body == nil:
+		case doc.Body == nil, doc.Body.Type() == ast.DirectiveType:
 		case body != nil:
 			return nil, problemAt(doc.Body, "the file contains more than one YAML document; merge them")
 		default:
@@ -72,7 +73,8 @@ func parse(data []byte) (n *node, err *Problem) {
 	if body == nil {
 		return &node{kind: null, position: position{1, 1}}, nil
 	}
-	return convert(body, 0)
+	c := converter{anchors: map[string]*node{}}
+	return c.convert(body, 0)
 }
 
 func syntaxProblem(err error) *Problem {
@@ -126,7 +128,7 @@ func positionOf(t *token.Token) position {
 	return position{t.Position.Line, t.Position.Column}
 }
 
-func convert(n ast.Node, depth int) (*node, *Problem) {
+func (c *converter) convert(n ast.Node, depth int) (*node, *Problem) {
 	if depth > maxDepth {
 		return nil, problemAt(n, "the YAML is nested too deeply")
 	}
@@ -141,20 +143,22 @@ func convert(n ast.Node, depth int) (*node, *Problem) {
 	case *ast.NullNode:
 		out.kind = null
 	case *ast.MappingNode:
-		return out, out.addEntries(n.Values, depth)
+		return out, c.addEntries(out, n.Values, depth)
 	case *ast.MappingValueNode:
-		return out, out.addEntries([]*ast.MappingValueNode{n}, depth)
+		return out, c.addEntries(out, []*ast.MappingValueNode{n}, depth)
 	case *ast.SequenceNode:
 		out.kind = sequence
 		for _, v := range n.Values {
-			item, err := convert(v, depth+1)
+			item, err := c.convert(v, depth+1)
 			if err != nil {
 				return nil, err
 			}
 			out.items = append(out.items, item)
 		}
-	case *ast.AnchorNode, *ast.AliasNode:
-		return nil, problemAt(n, "anchors and aliases are not supported; repeat the value, or use ${NAME}")
+	case *ast.AnchorNode:
+		return c.anchor(n, depth)
+	case *ast.AliasNode:
+		return c.alias(n)
 	case *ast.TagNode:
 		return nil, problemAt(n, "tags such as %s are not supported", n.Start.Value)
 	default:
@@ -164,19 +168,28 @@ func convert(n ast.Node, depth int) (*node, *Problem) {
 }
 
 // addEntries takes a map's keys. The library has refused a key that stands twice.
-func (out *node) addEntries(values []*ast.MappingValueNode, depth int) *Problem {
+func (c *converter) addEntries(out *node, values []*ast.MappingValueNode, depth int) *Problem {
 	out.kind = mapping
+	var merged []entry
 	for i, v := range values {
-		key, ok := v.Key.(*ast.StringNode)
 		at := positionOf(v.Key.GetToken())
-		if !ok {
-			return problemAt(v.Key, "a key must be a plain string")
-		}
 		if i == 0 {
 			// The token of a map is the colon behind its first key.
 			out.position = at
 		}
-		value, err := convert(v.Value, depth+1)
+		if v.Key.IsMergeKey() {
+			entries, err := c.mergedEntries(v, depth)
+			if err != nil {
+				return err
+			}
+			merged = append(merged, entries...)
+			continue
+		}
+		key, ok := v.Key.(*ast.StringNode)
+		if !ok {
+			return problemAt(v.Key, "a key must be a plain string")
+		}
+		value, err := c.convert(v.Value, depth+1)
 		if err != nil {
 			return err
 		}
@@ -185,5 +198,6 @@ func (out *node) addEntries(values []*ast.MappingValueNode, depth int) *Problem 
 		}
 		out.entries = append(out.entries, entry{at, key.Value, value})
 	}
+	out.inherit(merged)
 	return nil
 }

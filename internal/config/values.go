@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"log/slog"
-	"math"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -53,7 +52,7 @@ func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 // Path is a file's name. In the file it is relative to the file's own folder.
 type Path string
 
-// Size is a number of bytes, written with KiB, MiB or GiB behind it or as such.
+// Size is a number of bytes, written with an optional unit such as MB or MiB.
 type Size int
 
 // String is the size as it is written in the file.
@@ -70,23 +69,6 @@ var units = []struct {
 	name  string
 	bytes int
 }{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
-
-func parseSize(s string) (Size, error) {
-	scale, digits := 1, s
-	for _, u := range units {
-		if d, ok := strings.CutSuffix(s, u.name); ok {
-			scale, digits = u.bytes, strings.TrimSpace(d)
-		}
-	}
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || n < 0 {
-		return 0, fmt.Errorf("expected a size, such as 65536, 64KiB or 16MiB")
-	}
-	if n > math.MaxInt64/int64(scale) {
-		return 0, fmt.Errorf("the size is too large")
-	}
-	return Size(n * int64(scale)), nil
-}
 
 var passwordPair = regexp.MustCompile(`(?i)\bpassword\s*=\s*('(?:[^'\\]|\\.)*'|[^\s'&]+)`)
 

@@ -1,0 +1,52 @@
+package config
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"os"
+	"unicode/utf16"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// maxFile is how large a configuration may be.
+const maxFile = 256 << 10
+
+// Load reads a file. The error is an *Error with all that is wrong, or says why
+// the file can't be read.
+func Load(file string) (*Config, error) {
+	data, err := Read(file)
+	if err != nil {
+		return nil, err
+	}
+	return Parse(file, data, os.LookupEnv)
+}
+
+// Read returns the contents of a file, up to one byte more than Parse accepts.
+func Read(file string) ([]byte, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, outrider.WithHint(err, "check the path, or copy the example in docs/reference/configuration.md; outrider dev runs without a file")
+	}
+	defer f.Close() //nolint:errcheck // it was only read
+	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	if err != nil {
+		return nil, outrider.WithHint(err, "pass the path of a readable YAML file, not a directory")
+	}
+	return data, nil
+}
+
+// plainText removes what Windows tools add: a byte order mark, UTF-16 and carriage returns.
+func plainText(data []byte) []byte {
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if len(data) >= 2 && len(data)%2 == 0 && order.Uint16(data) == 0xfeff {
+			codes := make([]uint16, len(data)/2)
+			for i := range codes {
+				codes[i] = order.Uint16(data[2*i:])
+			}
+			data = []byte(string(utf16.Decode(codes)))
+		}
+	}
+	return bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))
+}

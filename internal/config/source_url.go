@@ -1,0 +1,36 @@
+package config
+
+import (
+	"fmt"
+
+	"github.com/outrider-dev/outrider/internal/dburl"
+)
+
+// translateURLs replaces the JDBC and SQLAlchemy URLs of the sources with native ones.
+func (d *decoder) translateURLs(sources []Source) {
+	for i, s := range sources {
+		if s.Postgres != nil {
+			d.translateURL(&s.Postgres.DSN, dburl.Options{})
+		}
+		if s.MySQL == nil {
+			continue
+		}
+		table := fmt.Sprintf("sources[%d].table", i)
+		_, hasZone := d.at[table+".zone"]
+		if zone := dburl.LocalZone(s.MySQL.DSN.Reveal()); zone != "" && s.Table != nil && !hasZone {
+			d.fail(d.at[table], table+".zone", "is required because the JDBC URL names the time zone %s; set the zone of the times in the table", zone)
+		}
+		d.translateURL(&s.MySQL.DSN, dburl.Options{SeparateTLS: s.MySQL.TLS != nil})
+	}
+}
+
+func (d *decoder) translateURL(dsn *Secret, o dburl.Options) {
+	native := dburl.Translate(dsn.Reveal(), o)
+	if native == dsn.Reveal() {
+		return
+	}
+	dsn.value = &native
+	for _, text := range dsnSecrets(native) {
+		d.secrets = append(d.secrets, NewSecret(text))
+	}
+}

@@ -1,0 +1,44 @@
+package dburl
+
+import "strings"
+
+const postgresTuning = `adaptiveFetch assumeMinServerVersion autosave binaryTransfer cancelSignalTimeout characterEncoding
+	charSet cleanupSavepoints defaultRowFetchSize escapeSyntaxCallMode hostRecheckSeconds loadBalanceHosts loggerFile
+	loggerLevel loginTimeout logServerErrorDetail logUnclosedConnections preferQueryMode preparedStatementCacheQueries
+	preparedStatementCacheSizeMiB prepareThreshold reWriteBatchedInserts serverTimezone socketTimeout stringtype
+	tcpKeepAlive tcpNoDelay useUnicode prepared_statement_cache_size async_fallback`
+
+func (u *foreignURL) translatePostgres() {
+	u.drop(postgresTuning)
+	u.setDefault("search_path", u.take("currentSchema"))
+	u.setDefault("application_name", u.take("ApplicationName"))
+	u.setDefault("connect_timeout", u.take("connectTimeout"))
+	u.setDefault("channel_binding", u.take("channelBinding"))
+	if u.take("targetServerType") != "" {
+		u.setDefault("target_session_attrs", "primary") // no other server can run an outbox
+	}
+	u.setDefault("sslmode", u.postgresSSLMode())
+}
+
+// postgresSSLMode removes the parameter ssl and returns the equivalent sslmode.
+func (u *foreignURL) postgresSSLMode() string {
+	enabled := "verify-full"
+	switch u.parameters.Get("sslfactory") {
+	case "org.postgresql.ssl.NonValidatingFactory":
+		enabled = "require"
+		u.take("sslfactory")
+	case "org.postgresql.ssl.DefaultJavaSSLFactory":
+		u.take("sslfactory")
+	}
+	if !u.parameters.Has("ssl") {
+		return ""
+	}
+	switch ssl := strings.ToLower(u.take("ssl")); ssl {
+	case "", "true":
+		return enabled
+	case "false":
+		return ""
+	default: // asyncpg takes the values of sslmode
+		return ssl
+	}
+}
