@@ -245,8 +245,7 @@ func (m *migrator) check(s *state) error {
 			"to restart the migration, run: "+m.command("up"))
 	} else if v == 0 {
 		return outrider.WithHint(fmt.Errorf("%w: table %s exists but is not recorded in outbox_migrations", ErrMissing, m.set.first),
-			"check that this user has the SELECT privilege on outbox_migrations; if these are Outrider's tables, run the statements on outbox_migrations that "+m.command("sql")+
-				" prints; if the table belongs to another application, use a separate schema (on SQLite, a separate file) for the outbox")
+			m.unrecordedHint())
 	} else if v < m.required() {
 		return outrider.WithHint(fmt.Errorf("%w: found version %d, but version %d is required", ErrOlder, v, m.required()),
 			"run: "+m.command("up"))

@@ -52,6 +52,7 @@ type applied struct {
 // state is what is known of a database.
 type state struct {
 	recorded bool // outbox_migrations exists
+	foreign  bool // see hasForeignEvents
 	tables   int  // how many tables of the newest version exist
 	applied  []applied
 	drift    []difference // from the newest applied version's tables
@@ -121,7 +122,11 @@ func (m *migrator) history(ctx context.Context, q querier) (*state, error) {
 		a.at = time.UnixMicro(micros).UTC()
 		s.applied = append(s.applied, a)
 	}
-	return s, rows.Err()
+	if err := rows.Err(); err != nil || s.version() > 0 {
+		return s, err
+	}
+	s.foreign, err = m.hasForeignEvents(ctx, q)
+	return s, err
 }
 
 // up applies the next migration up to last; nil: there is none.
@@ -174,7 +179,7 @@ func (m *migrator) exec(ctx context.Context, c *sql.Conn, text string) error {
 // to its end. On MySQL its statements stay, so each of them has to bear being run
 // again; what tells that they are ours is the table that Up makes first.
 func (m *migrator) interrupted(s *state) bool {
-	return m.Dialect == outrider.MySQL && s.recorded && s.version() == 0
+	return m.Dialect == outrider.MySQL && s.recorded && s.version() == 0 && !s.foreign
 }
 
 // refuseUnknown: tables that something else made are not built upon.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
@@ -272,7 +273,10 @@ func (c *migrateStatusCmd) Run(a *app) error {
 		case wrong == nil:
 			view.State, code, next = "ok", exitOK, c.served("outrider status"+c.selection.flags())
 		case errors.Is(wrong, migrate.ErrMissing) && s.Version == 0:
-			view.State, code, next = "missing", exitMigrate, "outrider migrate up"+c.flags()
+			view.State, code = "missing", exitMigrate
+			if strings.Contains(next, "outrider migrate up") { // otherwise an existing table prevents it
+				next = "outrider migrate up" + c.flags()
+			}
 		case errors.Is(wrong, migrate.ErrOlder):
 			view.State, code, next = "older", exitMigrate, "outrider migrate up"+c.flags()
 		case errors.Is(wrong, migrate.ErrNewer):
