@@ -73,6 +73,9 @@ type commands struct {
 	Cleanup cleanupCmd `cmd:"" group:"act" help:"Run, pause or review the deletion of expired events."`
 	Archive archiveCmd `cmd:"" group:"act" help:"List, verify and restore archived events."`
 
+	Completion completionCmd `cmd:"" help:"Print a completion script for bash, zsh or fish."`
+	Complete   completeCmd   `cmd:"" name:"__complete" hidden:""`
+
 	Version versionCmd `cmd:"" help:"Print the version."`
 
 	ShowVersion versionFlag `name:"version" hidden:"" help:"Print the version."`

@@ -62,6 +62,7 @@ func (versionCmd) Run(a *app) error {
 type configCmd struct {
 	Validate validateCmd      `cmd:"" help:"Report all errors in a configuration file, or summarize it if it is valid."`
 	Explain  configExplainCmd `cmd:"" help:"Show each value and its origin: a line of the file, the environment or the default."`
+	Schema   configSchemaCmd  `cmd:"" help:"Print the JSON Schema of the configuration file, for editors."`
 }
 
 type validateCmd struct {

@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/outrider-dev/outrider/internal/completion"
+)
+
+type completionCmd struct {
+	Shell string `arg:"" enum:"bash,zsh,fish" help:"One of bash, zsh and fish."`
+}
+
+func (*completionCmd) Help() string {
+	return "In bash and zsh, load it with `eval \"$(outrider completion SHELL)\"`. In fish, pipe it to `source`."
+}
+
+func (c *completionCmd) Run(a *app) error {
+	script, err := completion.Script(c.Shell)
+	if err != nil {
+		return err
+	}
+	_, err = a.out.Write(script)
+	return err
+}
+
+// completeCmd prints the candidates for the completion scripts.
+type completeCmd struct {
+	Words []string `arg:"" optional:"" sep:"none"`
+}
+
+func (c *completeCmd) Run(a *app, k *kong.Context) error {
+	for _, candidate := range completion.Candidates(k.Model.Node, c.Words) {
+		fmt.Fprintf(a.out, "%s\t%s\n", candidate.Word, candidate.Help)
+	}
+	return nil
+}

@@ -1,0 +1,18 @@
+package cli
+
+import (
+	"io"
+
+	"github.com/outrider-dev/outrider/internal/config"
+)
+
+type configSchemaCmd struct{}
+
+func (configSchemaCmd) Help() string {
+	return "Save the output as outrider.schema.json, and begin the configuration file with `# yaml-language-server: $schema=outrider.schema.json`."
+}
+
+func (configSchemaCmd) Run(a *app) error {
+	_, err := io.WriteString(a.out, config.JSONSchema)
+	return err
+}
