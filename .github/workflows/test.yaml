@@ -1,0 +1,60 @@
+name: test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  make:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test, test-helm test-packages]
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    # The test servers are installed from Debian 12 packages.
+    container:
+      image: golang:1.26-bookworm
+      options: --init --shm-size=1g
+    env:
+      OUTRIDER_SERVERS_DIR: /var/tmp/outrider-servers
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the compatibility tests build the first release
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: make ${{ matrix.target }}
+
+  image:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    defaults:
+      run:
+        working-directory: deploy/compose
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: docker compose up --build --detach
+      - run: docker compose exec -T postgres psql -U shop -v ON_ERROR_STOP=1 < order.sql
+      - run: >-
+          docker compose exec -T kafka /opt/kafka/bin/kafka-console-consumer.sh --bootstrap-server kafka:19092
+          --topic order-events --from-beginning --max-messages 1 --timeout-ms 60000 | grep 1001
+      - if: failure()
+        run: docker compose logs

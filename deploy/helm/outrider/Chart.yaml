@@ -1,0 +1,6 @@
+apiVersion: v2
+name: outrider
+description: Transactional outbox relay for PostgreSQL and MySQL
+type: application
+version: 0.1.0
+kubeVersion: ">=1.27.0-0"
