@@ -51,6 +51,18 @@ test-clients: servers ## run the documented INSERT from JDBC, psycopg and node-p
 	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/clients/run -vet=off
 
+.PHONY: dist
+dist: ## build archives, deb and rpm packages in dist/ (needs GoReleaser): make dist LINUX_AMD64_ONLY=1
+	goreleaser release --snapshot --clean --timeout 2h --config deploy/goreleaser.yaml
+
+.PHONY: test-packages
+test-packages: ## build, install, test and remove the deb (needs root and micromamba)
+	@test/deploy/packages
+
+.PHONY: test-helm
+test-helm: ## install and upgrade the Helm chart on a temporary kube-apiserver (needs micromamba)
+	@[ -n "$$OUTRIDER_TEST_POSTGRES" ] || { scripts/servers up postgres && eval "$$(scripts/servers env postgres)"; } && test/deploy/helm
+
 # SQLite is C that was translated to Go, in one package. Tests that use it take three times the processor's time when
 # the race detector watches that package, too; what is ours, and the driver, it watches all the same. No other package
 # may be left out: one with atomics or generic code would hide from it what orders the others' memory.
@@ -121,6 +133,7 @@ bench: servers ## run the benchmarks (all of them take over an hour): make bench
 lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, ESLint and tsc
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
+	shellcheck -x test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
 	shellcheck scripts/test-admin scripts/certs scripts/matrix scripts/servers test/clients/run
 
 .PHONY: lint-js
