@@ -9,7 +9,6 @@ builds:
     env: [CGO_ENABLED=0]
     flags: [-trimpath]
     ldflags: [-s -w]
-    mod_timestamp: "{{ .CommitTimestamp }}"
     targets: [linux_amd64_v1]
   - <<: *build
     id: other-platforms
@@ -57,9 +56,9 @@ nfpms:
 checksum:
   name_template: checksums.txt
 
-# The timestamp makes package managers treat a later commit as an upgrade.
+# The timestamp makes package managers treat a later build as an upgrade.
 snapshot:
-  version_template: "{{ incpatch .Version }}-dev.{{ .CommitTimestamp }}"
+  version_template: "{{ incpatch .Version }}-dev.{{ .Timestamp }}"
 
 changelog:
   disable: true
