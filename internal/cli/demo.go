@@ -28,7 +28,8 @@ type demoCmd struct {
 func (*demoCmd) Help() string {
 	return "A simulated shop writes each order and its event to SQLite in one transaction. " +
 		"A relay process delivers the events to an embedded broker, and a consumer compares them with the committed orders. " +
-		"You can kill the relay, stop the broker or enqueue a poison message, and check that no event is lost."
+		"You can kill the relay, stop the broker or enqueue a poison message, and check that no event is lost. " +
+		"The demo prints the address of a web console, in which you can resolve the failures of a second destination."
 }
 
 type demoView struct {
@@ -68,7 +69,7 @@ func (c *demoCmd) Run(a *app) error {
 	}
 	report, err := demo.Run(ctx, demo.Config{
 		Command: func(ctx context.Context, args ...string) *exec.Cmd { return exec.CommandContext(ctx, self, args...) },
-		Out:     out, Live: live, Height: a.height, Keys: keys, Rate: c.Rate, For: length, Script: script,
+		Out:     out, Live: live, Height: a.height, Keys: keys, Rate: c.Rate, For: length, Script: script, Version: version(),
 	})
 	restore()
 	if errors.Is(err, demo.ErrScript) {

@@ -17,17 +17,18 @@ type board struct {
 	live   bool
 	height func() int
 
-	mu     sync.Mutex
-	begun  time.Time
-	latest []string
-	last   string
+	mu      sync.Mutex
+	begun   time.Time
+	latest  []string
+	last    string
+	console string // its URL
 }
 
 // latestLines is how many events the picture shows where there is room, and
 // otherLines how many lines it has beside.
 const (
 	latestLines = 8
-	otherLines  = 15
+	otherLines  = 16
 )
 
 // situation is what the board shows beside the report.
@@ -52,6 +53,16 @@ func (b *board) say(format string, args ...any) {
 	b.latest = append(b.latest, text)
 	if len(b.latest) > latestLines {
 		b.latest = b.latest[1:]
+	}
+}
+
+// showConsole prints the console's address, or adds it to the picture.
+func (b *board) showConsole(url string) {
+	b.mu.Lock()
+	b.console = url
+	b.mu.Unlock()
+	if !b.live {
+		b.say("console: %s", url)
 	}
 }
 
@@ -146,7 +157,8 @@ func (b *board) picture(at time.Duration, s situation) string {
 	fmt.Fprintf(&w, "%soutrider demo%s   %s   %s\n\n", bold, plain, at.Round(time.Second), s.phase)
 	fmt.Fprintf(&w, "  shop      %d orders per second, one in ten rolled back; SQLite\n", s.rate)
 	fmt.Fprintf(&w, "  relay     %s\n", relay)
-	fmt.Fprintf(&w, "  broker    %s; NATS JetStream\n\n", broker)
+	fmt.Fprintf(&w, "  broker    %s; NATS JetStream\n", broker)
+	fmt.Fprintf(&w, "  console   %s%s%s\n\n", bold, b.console, plain)
 	fmt.Fprintf(&w, "  committed   %9d        lost           %s\n", s.Committed, good(s.Lost))
 	fmt.Fprintf(&w, "  delivered   %9d        out of order   %s\n", s.Delivered, good(s.Breaks))
 	fmt.Fprintf(&w, "  waiting     %9d        duplicates     %9d\n", s.Waiting, s.Duplicates)

@@ -100,7 +100,7 @@ func newConsumer(ctx context.Context, address string, l *ledger) (*consumer, err
 	js, err := jetstream.New(nc)
 	if err == nil {
 		s, err = js.CreateStream(ctx, jetstream.StreamConfig{
-			Name: stream, Subjects: []string{subject}, AllowDirect: true,
+			Name: stream, Subjects: []string{"shop.*"}, AllowDirect: true,
 			// The stream drops what it has seen within this window. It is as
 			// short as can be, so that duplicates reach the consumer and are
 			// counted.

@@ -47,6 +47,9 @@ type Config struct {
 	// Drain is how long the rest may take to arrive, after the shop has
 	// closed. 0: 60 s.
 	Drain time.Duration
+
+	// Version is the program version that the console shows.
+	Version string
 }
 
 // demo is a running demonstration.
@@ -58,6 +61,8 @@ type demo struct {
 	broker   *broker
 	proxy    *proxy
 	relay    *relay
+	billing  *billing
+	service  *daemon.Service
 	database string
 	dir      string
 	stops    int
@@ -124,7 +129,11 @@ func (d *demo) run(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	defer closeShop()
-	if d.relay, err = newRelay(d.dir, d.database, d.proxy.address(), d.Command, d.board.say); err != nil {
+	if d.billing, err = startBilling(carry); err != nil {
+		return Report{}, fmt.Errorf("billing: %w", err)
+	}
+	defer d.billing.stop()
+	if d.relay, err = newRelay(d.dir, d.configuration(keepPublished), d.Command, d.board.say); err != nil {
 		return Report{}, err
 	}
 	if err := d.relay.start(); err != nil { //nolint:contextcheck // the relay is stopped by its input, not killed
@@ -134,6 +143,11 @@ func (d *demo) run(ctx context.Context) (Report, error) {
 	d.board.open()
 	defer d.board.close()
 	d.sayHowItEnds()
+	stopConsole, err := d.startConsole(carry)
+	if err != nil {
+		return Report{}, fmt.Errorf("console: %w", err)
+	}
+	defer stopConsole()
 	if err := d.open(ctx); err != nil {
 		return d.report(), err
 	}
@@ -154,9 +168,11 @@ func (d *demo) openShop(ctx context.Context) (func(), error) {
 	// SQLite has one writer anyway.
 	db.SetMaxOpenConns(1)
 	closeShop := func() { _ = db.Close() }
-	if _, err := migrate.Up(ctx, db, migrate.Options{Dialect: dialect}); err != nil {
-		closeShop()
-		return nil, fmt.Errorf("shop: %w", err)
+	for _, set := range []migrate.Set{migrate.Stream, migrate.Tasks, migrate.Ops} {
+		if _, err := migrate.Up(ctx, db, migrate.Options{Dialect: dialect, Set: set}); err != nil {
+			closeShop()
+			return nil, fmt.Errorf("shop: %w", err)
+		}
 	}
 	if d.shop, err = newShop(ctx, db, d.ledger); err != nil {
 		closeShop()
@@ -339,6 +355,7 @@ func (d *demo) drain(ctx context.Context) {
 	// A person who pressed Ctrl-C still sees the end of it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.Drain)
 	defer cancel()
+	d.resumeBroker(ctx)
 	resolved := make(chan struct{})
 	go func() { d.resolve(ctx); close(resolved) }()
 	defer func() { cancel(); <-resolved }()

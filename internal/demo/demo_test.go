@@ -198,7 +198,7 @@ func TestHowTheRelayEnded(t *testing.T) {
 // On a terminal with few lines there are fewer events, and never more lines than
 // it has: else it scrolls.
 func TestBoardFitsTheTerminal(t *testing.T) {
-	for height, events := range map[int]int{0: latestLines, 24: latestLines, 20: 5, otherLines: 0, 8: 0} {
+	for height, events := range map[int]int{0: latestLines, 24: latestLines, 20: 4, otherLines: 0, 8: 0} {
 		var out strings.Builder
 		b := &board{out: &out, live: true, height: func() int { return height }}
 		for i := range 2 * latestLines {
@@ -215,7 +215,7 @@ func TestBoardFitsTheTerminal(t *testing.T) {
 }
 
 func TestBoard(t *testing.T) {
-	b := &board{live: true, latest: []string{"   2.0s  killed the relay (kill -9 4711)", "   4.0s  the broker is stopped"}}
+	b := &board{live: true, console: "http://127.0.0.1:40123", latest: []string{"   2.0s  killed the relay (kill -9 4711)", "   4.0s  the broker is stopped"}}
 	r := Report{Committed: 1234, Delivered: 1200, Waiting: 33, Skipped: 1, Duplicates: 12, RolledBack: 137,
 		P50: 2400 * time.Microsecond, P95: 31 * time.Millisecond, P99: 1200 * time.Millisecond}
 	got := b.picture(62*time.Second, situation{Report: r, relay: 4712, broker: true, slow: true, rate: 100, phase: "open"})

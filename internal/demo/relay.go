@@ -40,21 +40,38 @@ const restartAfter = 300 * time.Millisecond
 // demonstration is.
 const relayFile = `listen: "off"
 relay: {lease_ttl: 2s, grace: 500ms}
+metrics: {sample_every: 1s}
 sources:
   - name: shop
     sqlite: {path: %q}
+    operations: {approval: {above: 20}}
+    retention: {published: %v, tasks: {done: 5m}, every: 1m, archive: {dir: archive}}
 destinations:
   - name: broker
     nats: {urls: [%q], ack_timeout: 2s}
-    to: %q
+    to: "shop.{aggregate_type}"
+    sla: {max_age: 30s}
     from: earliest
     breaker: {base: 100ms, cap: 500ms}
+  - name: billing
+    http: {allow: [127.0.0.1/32]}
+    to: %q
+    sla: {max_age: 30s}
+    from: earliest
+    retry: {immediate: 0, base: 100ms}
 `
 
-func newRelay(dir, database, address string, command command, events func(string, ...any)) (*relay, error) {
+// keepPublished is the relay's retention period.
+const keepPublished = 5 * time.Minute
+
+// configuration returns relayFile with a retention period for published events.
+func (d *demo) configuration(keep time.Duration) []byte {
+	return fmt.Appendf(nil, relayFile, d.database, keep, "nats://"+d.proxy.address(), d.billing.url)
+}
+
+func newRelay(dir string, configuration []byte, command command, events func(string, ...any)) (*relay, error) {
 	file := filepath.Join(dir, "outrider.yaml")
-	text := fmt.Sprintf(relayFile, database, "nats://"+address, subject)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(file, configuration, 0o600); err != nil {
 		return nil, err
 	}
 	log, err := os.Create(filepath.Join(dir, "relay.log"))

@@ -31,6 +31,7 @@ func (d *demo) resolve(ctx context.Context) {
 		if len(poisoned) == 0 {
 			continue
 		}
+		d.recordDiscards(ctx)
 		for _, f := range d.failures(ctx) {
 			key, ok := poisoned[f.EventID]
 			if !ok {

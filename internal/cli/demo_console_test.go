@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// startDemo returns the address of a demo's console. The demo must end without losses.
+func startDemo(t *testing.T) string {
+	t.Helper()
+	t.Setenv(asProgram, "1")
+	ctx, stop := context.WithTimeout(t.Context(), 5*time.Minute)
+	output, out := io.Pipe()
+	code, address, log := make(chan int, 1), make(chan string, 1), make(chan string, 1)
+	go func() {
+		defer out.Close()
+		code <- Run(ctx, []string{"demo", "--assert", "--rate", "10"}, strings.NewReader(""), out, out)
+	}()
+	go func() {
+		defer close(address)
+		var all strings.Builder
+		for lines := bufio.NewScanner(io.TeeReader(output, &all)); lines.Scan(); {
+			if _, after, ok := strings.Cut(lines.Text(), "  console: "); ok {
+				address <- after
+			}
+		}
+		log <- all.String()
+	}()
+	t.Cleanup(func() {
+		stop()
+		if code := <-code; code != 0 || t.Failed() {
+			t.Errorf("exit %d:\n%s", code, <-log)
+		}
+	})
+	return <-address
+}
+
+func TestDemoConsole(t *testing.T) {
+	console := startDemo(t)
+	defer http.DefaultClient.CloseIdleConnections()
+	read := func(response *http.Response, err error) string {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		body, err := io.ReadAll(response.Body)
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %v\n%s", response.Status, err, body)
+		}
+		return string(body)
+	}
+	await := func(path, pattern string) (match string) {
+		t.Helper()
+		t.Logf("waiting for %s on %s", pattern, path)
+		for tick := time.Tick(250 * time.Millisecond); match == ""; <-tick {
+			match = regexp.MustCompile(pattern).FindString(read(http.Get(console + path)))
+		}
+		return match
+	}
+	await("/failures", "tax rates are missing")
+	await("/keys", "account-17")
+	await("/tasks?state=failed", "CheckAddress")
+	await("/retention", "from_archive")
+	await("/", "Throughput over time")
+	id := await("/operations?state=awaiting_approval", `op-\w{16}`)
+	read(http.PostForm(console+"/actions/approve", url.Values{"subject": {id}}))
+	await("/operations/"+id, `Succeeded <b class="good">`)
+
+	// Neither a test message nor a pause may count as a violation when the demo ends.
+	read(http.PostForm(console+"/actions/test", url.Values{"subject": {"broker"}}))
+	read(http.PostForm(console+"/actions/pause", url.Values{"subject": {"broker"}}))
+	await("/api/v1/events?limit=10&where=destination:broker+state:pending", "next_cursor")
+}

@@ -1,0 +1,72 @@
+package demo
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// silent keeps log lines from overwriting the board.
+var silent = slog.New(slog.DiscardHandler)
+
+// startConsole serves the web console, and starts the activity that it shows. The
+// console runs in this process, so it stays available when the relay is killed.
+func (d *demo) startConsole(ctx context.Context) (stop func(), err error) {
+	cfg, err := config.Load(d.relay.file) //nolint:contextcheck // it only reads files
+	if err != nil {
+		return nil, err
+	}
+	if err := cfg.EnableAdmin("127.0.0.1:0"); err != nil { //nolint:contextcheck // the port is numeric
+		return nil, err
+	}
+	if d.service, err = daemon.OpenService(ctx, cfg, cfg.Sources[0], silent); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	start := func(name string, run func(context.Context) error) {
+		running.Go(func() {
+			if err := run(ctx); err != nil && ctx.Err() == nil {
+				d.board.say("%s failed: %v", name, err)
+			}
+		})
+	}
+	start("the console", func(ctx context.Context) error {
+		return daemon.ServeConsole(ctx, daemon.Options{Config: cfg, Logger: silent, Version: d.Version}, func(url string) error {
+			d.board.showConsole(url)
+			return nil
+		})
+	})
+	start("the billing incident", d.stageIncident)
+	start("archiving", d.archiveFirstOrders)
+	start("enqueueing tasks", d.shop.enqueueTasks)
+	start("the task worker", func(ctx context.Context) error { return runWorker(ctx, cfg.Sources[0]) })
+	return func() {
+		cancel()
+		running.Wait()
+		d.service.Close()
+	}, nil
+}
+
+// resumeBroker ends a pause from the console, which would hold back the last orders.
+func (d *demo) resumeBroker(ctx context.Context) {
+	result, err := d.service.ResumeDestination(ctx, automation, ops.PauseRequest{Destination: "broker", Reason: "The demo is ending"})
+	if err == nil && result.Changed { // it fails if the relay has not registered the destination yet
+		d.board.say("resumed delivery to the broker, which was paused in the console")
+	}
+}
+
+// recordDiscards keeps a poison message that was discarded in the console from counting as lost.
+func (d *demo) recordDiscards(ctx context.Context) {
+	discarded, err := d.service.Events(ctx, ops.EventsRequest{Where: "state:discarded destination:broker", Descending: true})
+	if err != nil {
+		return // the caller polls
+	}
+	for _, e := range discarded.Events {
+		d.ledger.skip(e.EventID)
+	}
+}
