@@ -102,8 +102,8 @@ func TestSamplesSetEveryField(t *testing.T) {
 	e := samples()[0]
 	for _, v := range []reflect.Value{reflect.ValueOf(e), reflect.ValueOf(e.Record), reflect.ValueOf(e.Record.Event)} {
 		for field, value := range v.Fields() {
-			// Another sample sets Unordered, and a Record has no Delay.
-			if value.IsZero() && field.Name != "Unordered" && field.Name != "Delay" {
+			// Another sample sets Unordered, and a Record has no Delay. Target belongs to one rerouted delivery.
+			if value.IsZero() && field.Name != "Unordered" && field.Name != "Delay" && field.Name != "Target" {
 				t.Errorf("%s is not archived", field.Name)
 			}
 		}

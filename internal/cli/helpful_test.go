@@ -152,7 +152,7 @@ func TestFlagOverEnvironment(t *testing.T) {
 func TestUnknownCommand(t *testing.T) {
 	cleanEnvironment(t)
 	for _, x := range []expectation{
-		{"foo", nil, []string{"foo"}, []string{"error: unknown command foo\n", "hint: available commands: demo, dev, run, migrate, ", ", version; see outrider --help\n--- exit 2"}, nil},
+		{"far", nil, []string{"nonsense"}, []string{"error: unknown command nonsense\n", "hint: available commands: demo, init, dev, run, ", "; see outrider --help\n--- exit 2"}, nil},
 		{"below", nil, []string{"migrate", "foo"}, []string{"error: unknown command foo\n", "hint: available commands: up, status, down, doorbell, sql; see outrider migrate --help\n"}, nil},
 		{"near", nil, []string{"lst"}, []string{`error: unknown command lst, did you mean "list"?`}, nil},
 		{"an argument too many", nil, []string{"show", "1", "2"}, []string{"unexpected argument 2\nhint: outrider show --help"}, nil},
