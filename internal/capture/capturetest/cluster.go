@@ -1,0 +1,101 @@
+// Package capturetest runs private PostgreSQL servers. Replication slots belong to a whole
+// server, so tests of them cannot share one with other tests.
+package capturetest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+// Cluster is a server on a loopback port. It is removed when the test ends.
+type Cluster struct {
+	t         testing.TB
+	bin, data string
+	port      int
+}
+
+// NewCluster starts a server with additional lines of postgresql.conf. The programs come from
+// OUTRIDER_TEST_POSTGRES_BIN, or from the newest Debian package.
+func NewCluster(t testing.TB, settings ...string) *Cluster {
+	t.Helper()
+	c := allocate(t)
+	c.run("initdb", "-U", "postgres", "--auth=trust", "--encoding=UTF8", "--locale=C", "--no-sync")
+	c.start(append([]string{"listen_addresses = '127.0.0.1'", "unix_socket_directories = ''", "wal_level = logical",
+		"fsync = off", "wal_writer_delay = 10ms", "max_replication_slots = 30"}, settings...))
+	return c
+}
+
+func allocate(t testing.TB) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, bin: os.Getenv("OUTRIDER_TEST_POSTGRES_BIN"), port: testdb.FreePort(t)}
+	installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid
+	if c.bin == "" && len(installed) > 0 {
+		c.bin = filepath.Dir(installed[len(installed)-1])
+	}
+	if testing.Short() || c.bin == "" && os.Getenv("CI")+os.Getenv("OUTRIDER_TEST_REQUIRE") == "" {
+		t.Skip("this test starts a PostgreSQL server")
+	}
+	dir, err := os.MkdirTemp("", "outrider-capture-") //nolint:usetesting // the server's user cannot enter t.TempDir
+	Check(t, err)
+	Check(t, os.Chmod(dir, 0o777|os.ModeSticky))
+	c.data = filepath.Join(dir, "data")
+	t.Cleanup(func() {
+		if _, err := os.Stat(filepath.Join(c.data, "postmaster.pid")); err == nil {
+			c.Control("stop", "-m", "immediate")
+		}
+		Check(t, os.RemoveAll(dir))
+	})
+	return c
+}
+
+func (c *Cluster) start(settings []string) {
+	c.t.Helper()
+	file := filepath.Join(c.data, "postgresql.conf")
+	text, err := os.ReadFile(file)
+	Check(c.t, err)
+	Check(c.t, os.WriteFile(file, fmt.Appendf(text, "port = %d\n%s\n", c.port, strings.Join(settings, "\n")), 0o600))
+	c.Control("start")
+}
+
+func (c *Cluster) run(program string, args ...string) {
+	c.t.Helper()
+	args = append([]string{filepath.Join(c.bin, program), "-D", c.data}, args...)
+	if os.Getuid() == 0 {
+		args = append([]string{"setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"}, args...)
+	}
+	cmd := exec.CommandContext(context.WithoutCancel(c.t.Context()), args[0], args[1:]...)
+	cmd.Dir = filepath.Dir(c.data)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		c.t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+}
+
+// Control runs pg_ctl and waits for it.
+func (c *Cluster) Control(args ...string) {
+	c.t.Helper()
+	c.run("pg_ctl", append([]string{"-l", c.data + ".log", "-t", "180"}, args...)...)
+}
+
+// Standby starts a replica that streams through a physical slot named standby.
+func (c *Cluster) Standby(settings ...string) *Cluster {
+	c.t.Helper()
+	standby := allocate(c.t)
+	standby.run("pg_basebackup", "-d", c.DSN("postgres"), "--write-recovery-conf", "--create-slot", "--slot=standby", "--checkpoint=fast", "--no-sync")
+	standby.start(settings)
+	return standby
+}
+
+// Address returns host:port.
+func (c *Cluster) Address() string { return fmt.Sprint("127.0.0.1:", c.port) }
+
+// DSN connects as the superuser.
+func (c *Cluster) DSN(database string) string {
+	return "postgres://postgres@" + c.Address() + "/" + database + "?sslmode=disable"
+}

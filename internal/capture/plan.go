@@ -1,0 +1,204 @@
+package capture
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// Kind is how the values of a column are converted.
+type Kind int
+
+// The kinds. Any type that is not listed is used in its text form.
+const (
+	Text Kind = iota
+	Bytes
+	Boolean
+	integer
+	instant
+	localTime
+	largeObject
+)
+
+var postgresKinds = map[string]Kind{"bytea": Bytes, "bool": Boolean, "int2": integer, "int4": integer, "int8": integer,
+	"timestamptz": instant, "timestamp": localTime, "oid": largeObject}
+
+var mysqlKinds = map[string]Kind{"binary": Bytes, "varbinary(16)": Bytes, "tinyblob": Bytes, "blob": Bytes, "mediumblob": Bytes,
+	"longblob": Bytes, "bit": Bytes, "int": integer, "bigint": integer, "timestamp": instant, "datetime": localTime}
+
+// Column describes a column of the captured table.
+type Column struct {
+	Kind      Kind
+	generated bool
+}
+
+// Plan is a Spec that has been checked against a database, with all defaults filled in.
+type Plan struct {
+	Spec
+	DB       DB
+	Columns  map[string]Column
+	Location *time.Location
+	// Namespace is hashed with a row ID that is not a UUID. It is empty before installation.
+	Namespace string
+
+	outboxSchema string
+	defaultName  string // of slots, publications and triggers; unique within the server
+}
+
+// PlanFor checks a spec against the table and against what is installed; status is nil if
+// nothing is. It requires the migration sets stream and capture.
+func (db DB) PlanFor(ctx context.Context, spec Spec, status *Status) (p *Plan, err error) {
+	spec.Mapping = spec.withDefaults()
+	p = &Plan{Spec: spec, DB: db, Columns: map[string]Column{}}
+	if p.Location, err = p.location(); err != nil {
+		return nil, err
+	}
+	for _, step := range []func(context.Context) error{p.readColumns, p.readOutbox, p.readNamespace} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.bind(status.Stored()); err != nil {
+		return nil, err
+	}
+	return p, p.checkColumns()
+}
+
+// QuotedTable is the captured table's name for SQL.
+func (p *Plan) QuotedTable() string { return p.DB.Quote(p.Schema, p.Table) }
+
+func (p *Plan) own(object string) string { return p.DB.Quote(p.outboxSchema, object) }
+
+const postgresColumns = `
+	select n.nspname, a.attname, a.attgenerated <> '',
+		(with recursive chain as (select typname, typbasetype from pg_type where oid = a.atttypid
+			union all select t.typname, t.typbasetype from pg_type t join chain on t.oid = chain.typbasetype)
+		 select typname from chain where typbasetype = 0)
+	from pg_class c join pg_namespace n on n.oid = c.relnamespace join pg_attribute a on a.attrelid = c.oid
+	where c.oid = to_regclass($1) and c.relkind in ('r', 'p') and a.attnum > 0 and not a.attisdropped`
+
+const mysqlColumns = `
+	select table_schema, column_name, false, if(data_type = 'varbinary', column_type, data_type)
+	from information_schema.columns where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?`
+
+func (p *Plan) readColumns(ctx context.Context) error {
+	query, args, kinds := postgresColumns, []any{p.QuotedTable()}, postgresKinds
+	if p.DB.Dialect == outrider.MySQL {
+		query, args, kinds = mysqlColumns, []any{p.Schema, p.Table}, mysqlKinds
+	}
+	rows, err := p.DB.QueryContext(ctx, query, args...)
+	if err != nil {
+		return fmt.Errorf("inspect table %s: %w", p.QuotedTable(), err)
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var name, dataType string
+		var generated bool
+		if err := rows.Scan(&p.Schema, &name, &generated, &dataType); err != nil {
+			return err
+		}
+		p.Columns[name] = Column{kinds[dataType], generated}
+	}
+	if err := rows.Err(); err != nil || len(p.Columns) > 0 {
+		return err
+	}
+	return outrider.WithHint(fmt.Errorf("table %s does not exist or is not accessible", p.QuotedTable()),
+		"check table.name, including its case and schema; views cannot be captured")
+}
+
+func (p *Plan) readOutbox(ctx context.Context) error {
+	var database string
+	var binaryPayload bool
+	err := p.DB.QueryRowContext(ctx, p.DB.choose(`
+		select current_database(), n.nspname, a.atttypid = 'bytea'::regtype
+		from pg_class c join pg_namespace n on n.oid = c.relnamespace join pg_attribute a on a.attrelid = c.oid
+		where c.oid = 'outbox_events'::regclass and a.attname = 'payload'`,
+		`select database(), database(), true`)).Scan(&database, &p.outboxSchema, &binaryPayload)
+	switch {
+	case err != nil:
+		return fmt.Errorf("inspect outbox_events: %w", err)
+	case p.Schema == p.outboxSchema && p.Table == "outbox_events":
+		return outrider.WithHint(errors.New("the outbox cannot capture its own table outbox_events"),
+			"if your table has the same name in another schema, add that schema to table.name")
+	case !binaryPayload:
+		return outrider.WithHint(errors.New("capture requires an outbox whose payload column is bytea, but this one is json"), hintSeparateOutbox)
+	}
+	p.defaultName = namePrefix + digest(p.DB.Quote(database, p.outboxSchema))
+	return nil
+}
+
+// namePrefix starts the names of the objects that capture creates by default.
+const namePrefix = "outrider_"
+
+const hintSeparateOutbox = "give this source its own outbox: name another schema (search_path) or MySQL database in its DSN"
+
+var defaultNameForm = regexp.MustCompile("^" + namePrefix + "[0-9a-f]{12}$")
+
+// IsDefaultName reports whether capture chose an object's name, so that no other program uses the object.
+func IsDefaultName(name string) bool { return defaultNameForm.MatchString(name) }
+
+func (p *Plan) readNamespace(ctx context.Context) error {
+	err := p.DB.QueryRowContext(ctx, `select namespace from outbox_capture_namespaces where table_name = `+p.DB.literal(p.QuotedTable())).Scan(&p.Namespace)
+	if err != nil && !errors.Is(err, sql.ErrNoRows) {
+		return p.DB.SuggestGrants(ctx, fmt.Errorf("read outbox_capture_namespaces: %w", err), "SELECT ON "+p.own("outbox_capture_namespaces"))
+	}
+	return nil
+}
+
+func (p *Plan) ensureNamespace(ctx context.Context) error {
+	if p.Namespace != "" {
+		return nil
+	}
+	p.Namespace = rand.Text()
+	_, err := p.DB.ExecContext(ctx, `insert into outbox_capture_namespaces (table_name, namespace) values `+p.DB.choose(`($1, $2)`, `(?, ?)`),
+		p.QuotedTable(), p.Namespace)
+	return err
+}
+
+func (p *Plan) checkColumns() error {
+	sent := p.FieldColumns()
+	for _, h := range p.HeaderColumns {
+		sent = append(sent, h.Column)
+	}
+	for i, name := range slices.Concat(sent, p.Order) {
+		c, ok := p.Columns[name]
+		isTime := c.Kind == integer || c.Kind == instant || c.Kind == localTime
+		switch {
+		case !ok:
+			return outrider.WithHint(fmt.Errorf("table %s has no column %q", p.QuotedTable(), name),
+				"map one of its columns: "+strings.Join(slices.Sorted(maps.Keys(p.Columns)), ", "))
+		case c.generated && p.Mode == Log && i < len(sent):
+			return outrider.WithHint(fmt.Errorf("column %q is generated, so logical replication omits it", name), "map another column, or use capture: trigger")
+		case c.Kind == largeObject && (name == p.Payload || name == p.Headers):
+			return outrider.WithHint(fmt.Errorf("column %q refers to large objects, which cannot be captured", name), "remove capture, so that the relay polls the table")
+		case c.Kind == Bytes && name == p.Headers:
+			return outrider.WithHint(fmt.Errorf("column %q is binary, so it cannot be captured as headers", name), "map a text or JSON column")
+		case !isTime && (name == p.CreatedAt || name == p.AvailableAt):
+			return outrider.WithHint(fmt.Errorf("column %q does not contain times", name), "map a timestamp or integer column")
+		}
+	}
+	return nil
+}
+
+// bind fills in the names of the slot and publication. s is nil before installation.
+func (p *Plan) bind(s *State) error {
+	if s == nil {
+		if p.Mode == Log {
+			p.Slot, p.Publication = cmp.Or(p.Slot, p.defaultName), cmp.Or(p.Publication, p.defaultName)
+		}
+		return nil
+	}
+	err := s.conflict(p.Spec)
+	p.Slot, p.Publication = s.Object, s.Publication
+	return err
+}

@@ -1,0 +1,97 @@
+package capture
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture/header"
+)
+
+// postgresLockTimeout limits how long the application's writes queue behind a change of the trigger.
+const postgresLockTimeout = `set local lock_timeout = '5s'`
+
+const hintTableBusy = "a long transaction is using the table; run the command again when it has ended"
+
+type postgresTrigger struct{}
+
+// Attach blocks writers until the rows are copied, so that those precede all new events.
+func (postgresTrigger) Attach(ctx context.Context, p *Plan, previous *State, rows Backfill) (int64, error) {
+	tx, err := p.DB.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+	if err != nil {
+		return 0, err
+	}
+	defer tx.Rollback()
+	name, function := p.defaultName, p.own("outbox_capture_row")+"()"
+	if previous != nil {
+		name = previous.Object
+	}
+	var owner string
+	if err := tx.QueryRowContext(ctx, `select relowner::regrole::text from pg_class where oid = to_regclass($1)`, p.QuotedTable()).Scan(&owner); err != nil {
+		return 0, err
+	}
+	err = execAll(ctx, tx, postgresLockTimeout,
+		// Without this privilege, the trigger would reject the application's rows.
+		"insert into outbox_events ("+EventColumns+") select "+EventColumns+" from outbox_events where false",
+		p.postgresFunction(function),
+		"revoke all on function "+function+" from public",
+		"grant execute on function "+function+" to "+owner, // required to add partitions
+		fmt.Sprintf("create or replace trigger %s after insert on %s for each row execute function %s", p.DB.Quote(name), p.QuotedTable(), function))
+	if err != nil {
+		return 0, p.DB.SuggestGrants(ctx, explainBusy(fmt.Errorf("create the capture trigger: %w", err)),
+			"TRIGGER, SELECT ON "+p.QuotedTable(), "SELECT, INSERT ON "+p.own("outbox_events"), "CREATE ON SCHEMA "+p.own(""))
+	}
+	copied, err := p.CopyRows(ctx, tx, rows)
+	if err != nil {
+		return 0, err
+	}
+	if err := p.Save(ctx, tx, name, 0); err != nil {
+		return 0, err
+	}
+	return copied, tx.Commit()
+}
+
+// postgresFunction runs with its owner's privileges, so the application needs none on the
+// outbox. The exception block handles dropped and retyped columns. It writes nothing,
+// and therefore uses no subtransaction ID.
+func (p *Plan) postgresFunction(name string) string {
+	variables := "e." + strings.ReplaceAll(EventColumns, ", ", ", e.")
+	body := fmt.Sprintf(`
+declare
+	e %[1]s;
+begin
+	begin
+		select %[2]s into %[3]s from (select %[4]s offset 0) f;
+	exception when data_exception or syntax_error_or_access_rule_violation then
+		select gen_random_uuid(), '', '', '', null, convert_to(to_json(new)::text, 'UTF8'), 'application/json',
+			json_build_object('%[5]s', sqlerrm), null, clock_timestamp() into %[3]s;
+	end;
+	insert into %[1]s (%[6]s) values (%[3]s);
+	return null;
+end`, p.own("outbox_events"), p.eventValues("null"), variables, p.fieldList(), header.Error, EventColumns)
+	settings := "set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan"
+	for _, s := range OutputSettings {
+		settings += fmt.Sprintf(" set %s = '%s'", s[0], s[1])
+	}
+	return fmt.Sprintf("create or replace function %s returns trigger language plpgsql security definer %s as %s", name, settings, p.DB.literal(body))
+}
+
+func (postgresTrigger) Detach(ctx context.Context, db DB, _ *State) error {
+	return explainBusy(execAll(ctx, db, postgresLockTimeout+`; drop function if exists outbox_capture_row() cascade`))
+}
+
+func explainBusy(err error) error {
+	if SQLState(err) == "55P03" || isMySQLError(err, mysqlLockTimeout) {
+		return outrider.WithHint(err, hintTableBusy)
+	}
+	return err
+}
+
+// postgresTriggerFires also requires the trigger to be enabled on every partition.
+func (db DB) postgresTriggerFires(ctx context.Context, s *State) (fires bool, err error) {
+	err = db.QueryRowContext(ctx, `select coalesce(bool_or(tgrelid = to_regclass($1)) and bool_and(tgenabled in ('O', 'A')), false)
+		from pg_trigger where tgname = $2`, db.Quote(s.Schema, s.Table), s.Object).Scan(&fires)
+	return fires, err
+}

@@ -1,0 +1,139 @@
+package pgcdc
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/capture/header"
+	"github.com/outrider-dev/outrider/store"
+)
+
+type column struct {
+	name string
+	kind capture.Kind
+}
+
+// layout applies the mapping to rows with a given list of columns. It must produce the
+// same events as the SQL in package capture.
+type layout struct {
+	plan    *capture.Plan
+	columns []column
+	missing string // a mapped column that the rows lack
+
+	id, eventID, aggregateType, aggregateID, eventType, key source
+	contentType, payload, headers, createdAt, availableAt   source
+	headerColumns                                           []source
+}
+
+func newLayout(p *capture.Plan, columns []column) *layout {
+	find := func(name string) source {
+		if constant, ok := strings.CutPrefix(name, "="); ok {
+			return source{index: -1, constant: []byte(constant)}
+		}
+		i := slices.IndexFunc(columns, func(c column) bool { return c.name == name })
+		if i < 0 || name == "" {
+			return source{index: -1}
+		}
+		return source{index: i, kind: columns[i].kind}
+	}
+	l := &layout{
+		plan: p, columns: columns, id: find(p.ID), eventID: find(p.EventID), aggregateType: find(p.AggregateType),
+		aggregateID: find(p.AggregateID), eventType: find(p.Type), key: find(p.Key), contentType: find(p.ContentType),
+		payload: find(p.Payload), headers: find(p.Headers), createdAt: find(p.CreatedAt), availableAt: find(p.AvailableAt),
+	}
+	if p.Unordered {
+		l.key = find("=")
+	}
+	for _, h := range p.HeaderColumns { // may be absent from rows that precede ADD COLUMN
+		l.headerColumns = append(l.headerColumns, find(h.Column))
+	}
+	for _, name := range p.FieldColumns() {
+		if find(name).index < 0 {
+			l.missing = name
+		}
+	}
+	return l
+}
+
+// mapRow fills in e. If a mapped column is missing, the payload is the whole row.
+func (l *layout) mapRow(e *event, row [][]byte) {
+	l.mapValues(e, row)
+	if l.missing == "" {
+		return
+	}
+	raw := map[string]string{}
+	for i, value := range row {
+		if value != nil {
+			raw[l.columns[i].name] = string(value)
+		}
+	}
+	e.payload, _ = json.Marshal(raw) // strings always encode
+	e.contentType = defaultContentType
+	e.fail(fmt.Sprintf("the row has no column %q", l.missing))
+}
+
+func (l *layout) mapValues(e *event, row [][]byte) {
+	e.aggregateType, e.aggregateID, e.eventType = l.aggregateType.text(row), l.aggregateID.text(row), l.eventType.text(row)
+	e.key, e.payload = l.key.text(row), l.payload.content(row)
+	e.contentType = coalesce(l.contentType.text(row), defaultContentType)
+	l.mapHeaders(e, row)
+	l.mapID(e, coalesce(l.eventID.text(row), l.id.text(row)))
+	if key := coalesce(e.key, e.aggregateID); key == nil {
+		e.headers[header.NullKey] = "true"
+	} else if len(key) > capture.MaxKeyBytes {
+		e.key, e.headers[header.LongKey] = []byte{}, string(key)
+		e.fail(capture.ProblemLongKey)
+	}
+	created, createdOK := parseTime(l.createdAt.text(row), l.plan)
+	available, availableOK := parseTime(l.availableAt.text(row), l.plan)
+	e.createdAt, e.availableAt = cmp.Or(created, e.createdAt), available
+	if !createdOK || !availableOK {
+		e.fail(capture.ProblemTime)
+	}
+}
+
+func (l *layout) mapHeaders(e *event, row [][]byte) {
+	if object := l.headers.text(row); object != nil {
+		var rec outrider.Record
+		store.DecodeHeaders(object, &rec)
+		maps.Copy(e.headers, rec.Headers)
+		if rec.Traceparent != "" {
+			e.headers["traceparent"] = rec.Traceparent
+		}
+	}
+	for i, s := range l.headerColumns {
+		if value := s.text(row); value != nil {
+			e.headers[l.plan.HeaderColumns[i].Header] = string(value)
+		}
+	}
+}
+
+func (l *layout) mapID(e *event, id []byte) {
+	switch {
+	case id == nil:
+		e.setRandomID()
+		e.fail(capture.ProblemNoID)
+	case !parseUUID(&e.id, id):
+		sum := sha256.Sum256(append([]byte(l.plan.Namespace), id...))
+		copy(e.id[:], sum[:])
+		e.setIDVersion()
+		e.headers[header.SourceID] = string(id)
+	case bytes.ContainsAny(id, "ABCDEF"):
+		e.headers[header.SourceID] = string(id)
+	}
+}
+
+func coalesce(value, fallback []byte) []byte {
+	if value == nil {
+		return fallback
+	}
+	return value
+}

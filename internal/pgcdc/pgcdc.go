@@ -1,0 +1,95 @@
+// Package pgcdc copies inserts and logical decoding messages from the PostgreSQL
+// write-ahead log into the native outbox. See docs/internals/capture.md.
+package pgcdc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture"
+)
+
+const (
+	defaultTimeout = 30 * time.Second
+	// ioTimeout bounds each statement, and the silence on a replication connection.
+	ioTimeout = 2 * time.Minute
+)
+
+// Config configures Run.
+type Config struct {
+	// DB must use the pgx driver. Required.
+	DB capture.DB
+	// Spec must match what capture.Admin installed. Required.
+	Spec capture.Spec
+	// Owner is the relay's name in the status.
+	Owner string
+	// Interval separates idle checkpoints, confirmations and attempts to take over. Default: 1 s.
+	Interval time.Duration
+	// Timeout is when the server takes the slot from a relay that does not respond. Default: 30 s.
+	Timeout time.Duration
+	// Captured is called after each commit with the number of events, and how many of them were unmappable.
+	Captured func(events, unmappable int)
+	// Logger defaults to slog.Default().
+	Logger *slog.Logger
+}
+
+// Run captures until ctx ends. While another relay holds the slot, it stands by.
+// It logs errors and retries, so that it resumes by itself after a repair.
+func Run(ctx context.Context, c Config) {
+	c.Interval, c.Timeout = cmp.Or(c.Interval, time.Second), cmp.Or(c.Timeout, defaultTimeout)
+	c.Logger = cmp.Or(c.Logger, slog.Default())
+	var lastError string
+	var loggedAt time.Time
+	for again := true; again; again = sleep(ctx, c.Interval) {
+		err := captureIfFree(ctx, c)
+		if err == nil || ctx.Err() != nil || capture.SQLState(err) == codeInUse {
+			continue
+		}
+		if err.Error() != lastError || time.Since(loggedAt) > time.Minute {
+			lastError, loggedAt = err.Error(), time.Now()
+			c.Logger.Error("cannot capture; events that were already captured are still delivered", "error", err, "hint", outrider.Hint(err))
+		}
+	}
+}
+
+func captureIfFree(ctx context.Context, c Config) error {
+	setup, cancel := context.WithTimeout(ctx, ioTimeout)
+	defer cancel()
+	status, err := checkIntact(setup, c.DB)
+	if err = cmp.Or(err, status.CheckSpec(c.Spec)); err != nil || status.Slot.Active {
+		return err
+	}
+	s := &session{Config: c, state: status.State}
+	defer s.close(ctx)
+	if err := s.open(setup, status); err != nil {
+		return err
+	}
+	c.Logger.Info("capturing", "table", s.state.Table, "slot", s.state.Object)
+	return s.run(ctx)
+}
+
+// checkIntact records a loss, so that recreating the slot or publication by hand cannot hide the gap.
+func checkIntact(ctx context.Context, db capture.DB) (*capture.Status, error) {
+	status, err := db.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err = status.Err(); errors.Is(err, capture.ErrLost) && status.Mode == capture.Log && status.Lost == "" {
+		err = errors.Join(err, db.MarkLost(ctx, status.Stored(), status.Problem))
+	}
+	return status, err
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

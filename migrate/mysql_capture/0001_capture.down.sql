@@ -1,0 +1,2 @@
+drop table if exists outbox_capture_namespaces;
+drop table if exists outbox_capture;
