@@ -48,6 +48,8 @@ const (
 	Tasks Set = "tasks"
 	// Ops holds cleanup jobs, their history and archived events: see package ops.
 	Ops Set = "ops"
+	// Capture holds the state of log and trigger capture. It does not exist for SQLite.
+	Capture Set = "capture"
 )
 
 // tableSet is what differs between sets.
@@ -71,6 +73,8 @@ var sets = map[Set]*tableSet{
 		"is not empty; dropping it would delete all tasks, including unfinished ones", "wait for the workers to finish, back up the rows you need, then use --force", " --set tasks"},
 	Ops: {"_ops", "outbox_cleanup_jobs", []string{"outbox_archive_events", "outbox_audit"},
 		"is not empty; dropping it would delete archived events or audit entries", "back up outbox_archives, outbox_archive_events and outbox_audit, then use --force", " --set ops"},
+	Capture: {"_capture", "outbox_capture", []string{"outbox_capture"},
+		"is not empty; dropping it would leave a replication slot or trigger behind", "first run: outrider capture remove", " --set capture"},
 }
 
 // Options say what is to be migrated.

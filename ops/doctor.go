@@ -109,6 +109,7 @@ func (d *Doctor) databaseChecks(ctx context.Context) (version string, checks []C
 	}}}
 	if d.service != nil {
 		checks = append(checks, Check{"table", d.checkTable}, Check{"delivery", d.checkDelivery}, Check{"retention", d.checkRetention})
+		checks = append(checks, d.captureChecks(ctx)...)
 	}
 	return version, append(checks, d.cfg.Doctor.Checks...)
 }

@@ -24,6 +24,7 @@ var findingCodes = map[Severity][]string{
 		"position-invalid", "partition-missing", "failed-rows-deleted",
 		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
 		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs",
+		"capture-missing", "capture-unavailable", "capture-mismatch", "capture-inactive", "capture-lost",
 	},
 	SeverityWarning: {
 		"check-failed", "clock-skew", "fsync-off", "async-commit", "old-transaction", "connections-low", "slot-lag", "wal-large",
@@ -33,12 +34,14 @@ var findingCodes = map[Severity][]string{
 		"relay-stopped", "destination-unserved", "destination-paused",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"archive-failed", "archive-unavailable",
+		"capture-lag", "capture-no-failover", "capture-synchronous",
 		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object",
 	},
 	SeverityInfo: {
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored",
 		"adopted-no-attempts", "adopted-ties", "adopted-external-cleanup",
+		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide",
 	},
 }
 

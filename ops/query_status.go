@@ -21,6 +21,7 @@ type SourceStatus struct {
 	OldestTransactionSeconds float64             `json:"oldest_transaction_seconds"`
 	NeedsRebase              bool                `json:"needs_rebase,omitempty"`
 	Warnings                 []string            `json:"warnings,omitempty"`
+	Capture                  *CaptureStatus      `json:"capture,omitempty"`
 }
 
 // DestinationStatus is the backlog of a destination; see store.DestinationStatus.
@@ -66,9 +67,13 @@ func (q *Queries) Status(ctx context.Context, _ StatusRequest) (SourceStatus, er
 	if err != nil {
 		return SourceStatus{}, err
 	}
+	captured, err := q.Capture(ctx)
+	if err != nil {
+		s.Warnings = append(s.Warnings, "cannot read the state of capture: "+q.cfg.Redact(err.Error()))
+	}
 	return SourceStatus{
 		Source: q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings,
-		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(),
+		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(), Capture: captured,
 		Destinations: convertAll(s.Destinations, newDestinationStatus),
 		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {
 			return RelayStatus{Name: r.Name, SeenSeconds: r.Seen.Seconds(), Gone: r.Gone}

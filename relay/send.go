@@ -2,6 +2,7 @@ package relay
 
 import (
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -317,6 +319,11 @@ func (w *worker) put(c *call, k *work, i int) bool {
 		// were only sent with one that hangs, or their keys would wait for ever.
 		w.passed++
 		w.end1(k, i, w.waiting(k, i, w.dest.PublishTimeout, sink.ClassTimeout, errHung))
+		return false
+	}
+	if problem := rec.Headers[header.Error]; problem != "" { // before Match, which would skip it unnoticed
+		w.passed++
+		w.fail(k, i, sink.ClassInvalid, errors.New("capture could not map this event: "+problem))
 		return false
 	}
 	if m := w.dest.Match; m != nil && !m(rec) {

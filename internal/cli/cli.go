@@ -70,6 +70,7 @@ type commands struct {
 	Pause  pauseCmd  `cmd:"" group:"act" help:"Stop delivery to a destination in all relays."`
 	Resume resumeCmd `cmd:"" group:"act" help:"Resume delivery to a paused destination."`
 
+	Capture captureCmd `cmd:"" group:"act" help:"Resync or remove change data capture."`
 	Cleanup cleanupCmd `cmd:"" group:"act" help:"Run, pause or review the deletion of expired events."`
 	Archive archiveCmd `cmd:"" group:"act" help:"List, verify and restore archived events."`
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/migrate"
@@ -28,7 +29,7 @@ type schema struct {
 	selection
 	Dialect string `placeholder:"KIND" help:"SQL dialect: postgres, mysql or sqlite. Default: detected from --db or --config."`
 	Payload string `placeholder:"bytea|json" help:"Payload column type on PostgreSQL: bytea (default) accepts any data; json is readable in psql. Must match the existing column, if there is one."`
-	Set     string `enum:",stream,rows,inbox,tasks,ops" default:"" placeholder:"stream|rows|inbox|tasks|ops" help:"Migration set: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue) or ops (retention). Default: the set that the source uses."`
+	Set     string `enum:",stream,rows,inbox,tasks,ops,capture" default:"" placeholder:"stream|rows|inbox|tasks|ops|capture" help:"Migration set: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue), ops (retention) or capture (the state of change data capture). Default: the set that the source uses."`
 	To      int    `placeholder:"VERSION" help:"Target version. Default: the latest version, or 0 (no tables) for down."`
 
 	absent int // exit code for a file that is not there; 0: as of any error
@@ -143,7 +144,8 @@ type stepsView struct {
 
 type migrateUpView struct {
 	stepsView
-	OpsSteps []stepView `json:"ops_steps,omitempty"` // applied because the source has retention
+	OpsSteps []stepView      `json:"ops_steps,omitempty"` // applied because the source has retention
+	Capture  *capture.Result `json:"capture,omitempty"`
 }
 
 type stepView struct {
@@ -174,7 +176,8 @@ type migrateUpCmd struct {
 }
 
 func (*migrateUpCmd) Help() string {
-	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given."
+	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given. " +
+		"If it has capture, the slot or trigger is also created, and existing rows are copied."
 }
 
 func (c *migrateUpCmd) Run(a *app) error {
@@ -192,12 +195,21 @@ func (c *migrateUpCmd) Run(a *app) error {
 				return err
 			}
 		}
+		captured, err := c.installCapture(a, src, db)
+		if err != nil {
+			return err
+		}
 		next := "outrider status" + c.selection.flags()
 		if c.File != "" {
 			next = "outrider run -c " + quote(c.File)
 		}
-		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps}, func(w io.Writer) {
-			writeSteps(w, "applied", slices.Concat(steps, opsSteps), "nothing to do: no migrations to apply")
+		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured}, func(w io.Writer) {
+			none := "nothing to do: no migrations to apply"
+			if captured != nil && captured.Changed {
+				none = "the outbox tables are up to date"
+			}
+			writeSteps(w, "applied", slices.Concat(steps, opsSteps), none)
+			writeCaptureInstall(w, src, captured)
 		}, c.served(next))
 	})
 }
@@ -209,6 +221,9 @@ type migrateDownCmd struct {
 
 func (c *migrateDownCmd) Run(a *app) error {
 	return c.existing(a, func(_ config.Source, o migrate.Options, db migrateDB) error {
+		if err := refuseDropWhileCapturing(a, o, db); err != nil {
+			return err
+		}
 		o.Force = c.Force
 		steps, err := migrate.Down(a.ctx, db, o)
 		if errors.Is(err, migrate.ErrNoVersion) {
@@ -302,6 +317,8 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 		fmt.Fprintln(w, "there is no inbox in this database")
 	case s.Version == 0 && set == migrate.Ops:
 		fmt.Fprintln(w, "there are no retention tables in this database")
+	case s.Version == 0 && set == migrate.Capture:
+		fmt.Fprintln(w, "there are no capture tables in this database")
 	case s.Version == 0:
 		fmt.Fprintln(w, "there is no outbox in this database")
 	case s.Version == s.Newest:
@@ -352,7 +369,7 @@ func (c *migrateSQLCmd) Run(a *app) error {
 		return err
 	}
 	var insert, insertText string
-	if o.Set != migrate.Rows && o.Set != migrate.Ops { // applications insert nothing into these
+	if o.Set != migrate.Rows && o.Set != migrate.Ops && o.Set != migrate.Capture { // applications insert nothing into these
 		if insertText, err = migrate.TextInsert(o); err != nil {
 			return err
 		}

@@ -29,7 +29,7 @@ type serverFlags struct {
 // databaseOnly reports whether a command needs its own database connection.
 func databaseOnly(fullPath string) bool {
 	words := strings.Fields(fullPath)
-	return len(words) > 1 && slices.Contains([]string{"migrate", "adopt", "retire", "rebase"}, words[1])
+	return len(words) > 1 && slices.Contains([]string{"migrate", "adopt", "retire", "rebase", "capture"}, words[1])
 }
 
 // hideServerFlags omits serverFlags from the help of the commands that refuse them.

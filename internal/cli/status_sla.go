@@ -18,12 +18,14 @@ type monitorView struct {
 	SLA      []ops.SLAAge           `json:"sla,omitempty"`
 	Breakers []ops.BreakerState     `json:"breakers,omitempty"`
 	Pauses   []ops.DestinationPause `json:"pauses,omitempty"`
+	Capture  *ops.CaptureStatus     `json:"capture,omitempty"`
 }
 
 type monitor interface {
 	SLA(context.Context) (ops.SLAReport, error)
 	Breakers(context.Context) (ops.BreakerReport, error)
 	PausedDestinations(context.Context) ([]ops.DestinationPause, error)
+	Capture(context.Context) (*ops.CaptureStatus, error)
 }
 
 // localMonitor reuses a status that the command has already read.
@@ -57,7 +59,8 @@ func readMonitor(ctx context.Context, m monitor) (monitorView, error) {
 	report, slaErr := m.SLA(ctx)
 	breakers, breakersErr := m.Breakers(ctx)
 	pauses, pausesErr := m.PausedDestinations(ctx)
-	return monitorView{report.Ages, breakers.Destinations, pauses}, errors.Join(slaErr, breakersErr, pausesErr)
+	captured, captureErr := m.Capture(ctx)
+	return monitorView{report.Ages, breakers.Destinations, pauses, captured}, errors.Join(slaErr, breakersErr, pausesErr, captureErr)
 }
 
 func (v monitorView) pauseWarnings(flags string) (warnings []string) {
@@ -70,6 +73,7 @@ func (v monitorView) pauseWarnings(flags string) (warnings []string) {
 
 // write omits closed breakers, and the default SLA unless it is breached.
 func (v monitorView) write(w io.Writer) {
+	writeCapture(w, v.Capture)
 	duration := func(seconds float64) string { return age(time.Duration(seconds * float64(time.Second))) }
 	for _, s := range v.SLA {
 		if s.Default && !s.Breached {

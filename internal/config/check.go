@@ -35,6 +35,8 @@ func (c *Config) check(known []Problem) []Problem {
 	k.relay()
 	k.sources()
 	k.destinations()
+	k.captures()
+	k.startCapturedAtEarliest()
 	k.monitoring()
 	return k.problems
 }

@@ -171,8 +171,18 @@ type Source struct {
 	SQLite *SQLite `yaml:"sqlite"`
 
 	// Maps an existing table to read instead of the native outbox. `outrider adopt` generates this
-	// block. The source can then have only one destination.
+	// block. Without `capture`, the source can then have only one destination.
 	Table *rowstore.Table `yaml:"table"`
+
+	// Copies the rows inserted into `table` to the native outbox, instead of polling the table.
+	// `log` uses PostgreSQL's logical replication. `trigger` also works on MySQL and MariaDB.
+	Capture string `yaml:"capture" means:"the table is polled" enum:"log|trigger"`
+
+	// Starting point, replication slot and logical messages of `capture`.
+	CaptureOptions *CaptureOptions `yaml:"capture_options"`
+
+	// Captured is the mapping of a source with Capture. Its Table is nil, because the relay reads the native outbox.
+	Captured *rowstore.Table
 
 	// Writes an event at intervals, to test the whole delivery path.
 	Heartbeat *Heartbeat `yaml:"heartbeat" means:"no heartbeat events"`
@@ -303,7 +313,7 @@ type Destination struct {
 	// Starting point of a new destination. `earliest` sends all stored events. `now` does not send
 	// events written before the first start, and shows them as EXCLUDED. It has no effect after
 	// the first start, or on tables that record delivery in their rows (the MySQL outbox, and
-	// adopted tables unless `delivered` is `note`).
+	// adopted tables unless `delivered` is `note`). With `capture`, the default is `earliest`.
 	From string `yaml:"from" default:"now" enum:"earliest|now"`
 
 	// What happens to later events of a key when an event becomes FAILED. With `block`, they wait
@@ -575,4 +585,4 @@ type LogSink struct {
 }
 
 // OfTasks has the source mean the outbox's tasks, in the place of its events.
-func (s *Source) OfTasks() { s.Table = &rowstore.OutboxTasks }
+func (s *Source) OfTasks() { s.Table, s.Captured = &rowstore.OutboxTasks, nil }

@@ -58,6 +58,7 @@ type Daemon struct {
 	address  string
 	sources  []*source
 	monitors []*monitor
+	captures []*captureService
 	cleanups cleanups
 	// retention has a service for each table with a retention period.
 	retention []*retentionService
@@ -168,6 +169,9 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 	if err := d.addMonitor(s, c, registry); err != nil {
 		return err
 	}
+	if err := d.addCapture(s, c, registry); err != nil {
+		return err
+	}
 	if err := d.addRetention(s, c, registry); err != nil {
 		return err
 	}
@@ -199,6 +203,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	for _, run := range d.operations {
 		running.Go(func() { run(ctx) })
+	}
+	for _, c := range d.captures {
+		running.Go(func() { c.run(ctx) })
 	}
 	for _, m := range d.monitors {
 		running.Go(func() { m.run(ctx) })

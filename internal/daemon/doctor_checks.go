@@ -49,6 +49,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(s.source.Postgres != nil, "pooler", s.pooler)
 	add(s.isPostgresStream() && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
 	add(storeOpen && s.isRelay() && s.source.Table != nil, "mapping", s.mapping)
+	add(s.source.Captured != nil, "capture setup", s.captureSetup)
 	return checks
 }
 

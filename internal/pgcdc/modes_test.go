@@ -96,12 +96,14 @@ func (f *fixture) captureTwice(insert string, want ...outrider.Event) []outrider
 			sum := fmt.Sprintf("%x", sha256.Sum256([]byte(f.Text(`select namespace from outbox_capture_namespaces`)+w.Headers[header.SourceID])))
 			w.ID = sum[:12] + "8" + sum[13:16] + "8" + sum[17:32]
 		}
-		if diff := cmp.Diff(w, e.Event); diff != "" {
+		if diff := cmp.Diff(w, e.Event, cmp.Comparer(samePayload)); diff != "" {
 			f.t.Errorf("event %d (-want +got):\n%s", i, diff)
 		}
 	}
 	return got
 }
+
+func samePayload(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
 
 const (
 	someUUID = "0a1b2c3d-0000-4000-8000-00000000000f"

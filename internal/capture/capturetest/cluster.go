@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/testdb"
@@ -19,6 +20,7 @@ type Cluster struct {
 	t         testing.TB
 	bin, data string
 	port      int
+	server    *exec.Cmd
 }
 
 // NewCluster starts a server with additional lines of postgresql.conf. The programs come from
@@ -47,9 +49,7 @@ func allocate(t testing.TB) *Cluster {
 	Check(t, os.Chmod(dir, 0o777|os.ModeSticky))
 	c.data = filepath.Join(dir, "data")
 	t.Cleanup(func() {
-		if _, err := os.Stat(filepath.Join(c.data, "postmaster.pid")); err == nil {
-			c.Control("stop", "-m", "immediate")
-		}
+		c.Stop(Crash)
 		Check(t, os.RemoveAll(dir))
 	})
 	return c
@@ -61,26 +61,56 @@ func (c *Cluster) start(settings []string) {
 	text, err := os.ReadFile(file)
 	Check(c.t, err)
 	Check(c.t, os.WriteFile(file, fmt.Appendf(text, "port = %d\n%s\n", c.port, strings.Join(settings, "\n")), 0o600))
-	c.Control("start")
+	c.Start()
+}
+
+// command uses setpriv, where it exists, so that the program also ends if the test panics.
+func (c *Cluster) command(program string, args ...string) *exec.Cmd {
+	args = append([]string{filepath.Join(c.bin, program), "-D", c.data}, args...)
+	if setpriv, err := exec.LookPath("setpriv"); err == nil {
+		if os.Getuid() == 0 {
+			args = append([]string{"--reuid=postgres", "--regid=postgres", "--clear-groups"}, args...)
+		}
+		args = append([]string{setpriv, "--pdeathsig=QUIT"}, args...)
+	}
+	cmd := exec.CommandContext(context.WithoutCancel(c.t.Context()), args[0], args[1:]...)
+	cmd.Dir = filepath.Dir(c.data)
+	return cmd
 }
 
 func (c *Cluster) run(program string, args ...string) {
 	c.t.Helper()
-	args = append([]string{filepath.Join(c.bin, program), "-D", c.data}, args...)
-	if os.Getuid() == 0 {
-		args = append([]string{"setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"}, args...)
-	}
-	cmd := exec.CommandContext(context.WithoutCancel(c.t.Context()), args[0], args[1:]...)
-	cmd.Dir = filepath.Dir(c.data)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		c.t.Fatalf("%s: %v\n%s", cmd, err, out)
+	if out, err := c.command(program, args...).CombinedOutput(); err != nil {
+		c.t.Fatalf("%s: %v\n%s", program, err, out)
 	}
 }
 
-// Control runs pg_ctl and waits for it.
-func (c *Cluster) Control(args ...string) {
+// Start starts a stopped server, and waits until it accepts connections.
+func (c *Cluster) Start() {
 	c.t.Helper()
-	c.run("pg_ctl", append([]string{"-l", c.data + ".log", "-t", "180"}, args...)...)
+	c.server = c.command("postgres", "--log_min_messages=fatal")
+	c.server.Stderr = c.t.Output()
+	Check(c.t, c.server.Start())
+	Await(c.t, "PostgreSQL to start", func() bool {
+		status, err := os.ReadFile(filepath.Join(c.data, "postmaster.pid"))
+		return err == nil && strings.Contains(string(status), "\nready")
+	})
+}
+
+// Signals for Stop.
+const (
+	Shutdown = syscall.SIGINT
+	Crash    = syscall.SIGQUIT // loses unwritten WAL, and requires recovery
+)
+
+// Stop waits until the server has ended.
+func (c *Cluster) Stop(how syscall.Signal) {
+	c.t.Helper()
+	if server := c.server; server != nil {
+		c.server = nil
+		Check(c.t, server.Process.Signal(how))
+		Check(c.t, server.Wait())
+	}
 }
 
 // Standby starts a replica that streams through a physical slot named standby.

@@ -1,0 +1,171 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+type captureCmd struct {
+	Resync captureResyncCmd `cmd:"" help:"Resume capture after its slot or trigger was lost."`
+	Remove captureRemoveCmd `cmd:"" help:"Stop capture, and drop its slot or trigger."`
+}
+
+// captureFlags are shared by the capture commands.
+type captureFlags struct {
+	selection
+	Yes bool `help:"Make the change. Without this flag, the command only describes it."`
+	auditReason
+}
+
+// captureTarget is the database on which a capture command works.
+type captureTarget struct {
+	capture.Admin
+	status *capture.Status
+	audit  *ops.AuditLog
+}
+
+var canCapture = capability{daemon.ToLook, errors.New("the capture commands require --db or --config")}
+
+func (c *captureFlags) withTarget(a *app, f func(captureTarget) error) error {
+	return exitFor(withService(a, &c.selection, canCapture, func(s *ops.Service) (err error) {
+		t := captureTarget{Admin: daemon.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog}
+		if t.status, err = t.DB.Status(a.ctx); err != nil {
+			return err
+		}
+		return f(t)
+	}))
+}
+
+type captureResyncCmd struct {
+	captureFlags
+	Since  string `xor:"rows" placeholder:"TIME" help:"Copy only the rows created since this time or age, such as 2026-01-02T15:04Z or 6h. Requires table.created_at."`
+	NoCopy bool   `xor:"rows" help:"Copy no rows, and accept the gap."`
+}
+
+func (*captureResyncCmd) Help() string {
+	return "Creates a new slot or trigger, copies the table's rows that have no event in the outbox, and records the gap in the audit log. " +
+		"Messages and deleted rows from the gap cannot be recovered. Running relays resume by themselves."
+}
+
+type captureResyncView struct {
+	Problem  string   `json:"problem"`
+	GapStart *instant `json:"gap_start,omitempty"`
+	Rows     int64    `json:"rows"`
+	Resynced bool     `json:"resynced"`
+}
+
+func (c *captureResyncCmd) Run(a *app) error {
+	src, err := c.one(a)
+	since, validTime := filter.ParseTime(c.Since, time.Now())
+	switch {
+	case err != nil:
+		return err
+	case src.Captured == nil:
+		return usagef("resync needs the table mapping: use --config with a source that has capture")
+	case !validTime:
+		return usagef("--since must be a time such as 2026-01-02T15:04Z or an age such as 6h, got %q", c.Since)
+	case c.Yes && strings.TrimSpace(c.Reason) == "":
+		return usagef("--reason is required with --yes")
+	}
+	spec, rows := daemon.CaptureSpec(src), capture.Backfill{Skip: c.NoCopy, Since: since}
+	return c.withTarget(a, func(t captureTarget) error {
+		plan, err := t.DB.PlanResync(a.ctx, spec, t.status, rows)
+		if err != nil {
+			return err
+		}
+		view := captureResyncView{Problem: t.status.Problem, GapStart: timeOrNil(t.status.CapturedUntil), Resynced: c.Yes}
+		if view.Rows, err = plan.CountMissing(a.ctx, rows); err != nil {
+			return err
+		}
+		if !c.Yes {
+			return a.print(view, func(w io.Writer) { writeResyncPreview(w, t.status, view.Rows) },
+				"outrider capture resync"+c.flags()+c.rowFlags()+" --yes --reason TEXT")
+		}
+		if view.Rows, err = c.resync(a, t, spec, rows, view.Rows); err != nil {
+			return err
+		}
+		return a.print(view, func(w io.Writer) {
+			fmt.Fprintf(w, "capture was resynced; copied %s\n", plural(int(view.Rows), "row", "rows"))
+		}, "outrider status"+c.flags())
+	})
+}
+
+func (c *captureResyncCmd) resync(a *app, t captureTarget, spec capture.Spec, rows capture.Backfill, expected int64) (copied int64, err error) {
+	if err := t.audit.Ready(a.ctx); err != nil {
+		return 0, err
+	}
+	record := ops.AuditRecord{Action: "capture.resync", Reason: c.Reason, Count: expected, Filter: strings.TrimSpace(c.rowFlags()), Detail: describeGap(t.status)}
+	err = t.audit.Audited(a.ctx, a.actor(), record, func() error {
+		result, err := t.Resync(a.ctx, spec, rows)
+		copied = result.Copied
+		return err
+	})
+	return copied, err
+}
+
+func (c *captureResyncCmd) rowFlags() string {
+	switch {
+	case c.NoCopy:
+		return " --no-copy"
+	case c.Since != "":
+		return option("since", c.Since)
+	}
+	return ""
+}
+
+func describeGap(s *capture.Status) string {
+	if s.CapturedUntil.IsZero() {
+		return s.Problem
+	}
+	return s.Problem + "; the last checkpoint was at " + stamp(s.CapturedUntil)
+}
+
+func writeResyncPreview(w io.Writer, s *capture.Status, rows int64) {
+	fmt.Fprintln(w, printable(describeGap(s)))
+	fmt.Fprintf(w, "a resync would copy %s without an event in the outbox; messages and deleted rows cannot be recovered\n", plural(int(rows), "row", "rows"))
+	if rows > 0 {
+		fmt.Fprintln(w, "this includes rows whose events were cleaned up or that precede capture; --since omits older rows")
+	}
+}
+
+type captureRemoveCmd struct{ captureFlags }
+
+func (*captureRemoveCmd) Help() string {
+	return "Events that were already captured are still delivered. Changes that are still in the slot are discarded, " +
+		"so stop the writers and let capture catch up first. A publication that you named is kept."
+}
+
+func (c *captureRemoveCmd) Run(a *app) error {
+	return c.withTarget(a, func(t captureTarget) error {
+		view := struct {
+			Installed bool `json:"installed"`
+			Removed   bool `json:"removed"`
+		}{t.status != nil, t.status != nil && c.Yes}
+		report := func(text, next string) error {
+			return a.print(view, func(w io.Writer) { fmt.Fprintln(w, printable(text)) }, next)
+		}
+		if t.status == nil {
+			return report("nothing to do: capture is not installed, or this role cannot read outbox_capture", "outrider status"+c.flags())
+		}
+		object := fmt.Sprintf("trigger %s of table %s", t.status.Object, t.status.Table)
+		if t.status.Mode == capture.Log {
+			object = fmt.Sprintf("slot %s of table %s, with any changes after %s", t.status.Object, t.status.Table, stamp(t.status.CapturedUntil))
+		}
+		if !c.Yes {
+			return report("would drop "+object, "outrider capture remove"+c.flags()+" --yes")
+		}
+		record := ops.AuditRecord{Action: "capture.remove", Reason: c.Reason, Detail: object}
+		if err := t.audit.Audited(a.ctx, a.actor(), record, func() error { return t.Remove(a.ctx) }); err != nil {
+			return err
+		}
+		return report("dropped "+object, "remove capture and table from the source's configuration")
+	})
+}

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+// installCapture returns nil if the command does not concern capture.
+func (c *migrateUpCmd) installCapture(a *app, src config.Source, db migrateDB) (*capture.Result, error) {
+	if src.Captured == nil || c.Set != "" || c.To != 0 {
+		return nil, nil
+	}
+	for _, set := range []migrate.Set{migrate.Capture, migrate.Ops} { // a resync requires the audit log
+		if _, err := migrate.Up(a.ctx, db, migrate.Options{Dialect: src.Dialect(), Set: set}); err != nil {
+			return nil, err
+		}
+	}
+	result, err := daemon.CaptureAdmin(db, src.Dialect()).Install(a.ctx, daemon.CaptureSpec(src))
+	return &result, err
+}
+
+func writeCaptureInstall(w io.Writer, src config.Source, r *capture.Result) {
+	if r != nil && r.Changed {
+		fmt.Fprintf(w, "installed %s capture of %s; copied %s\n", src.Capture, printable(src.Captured.Name), plural(int(r.Copied), "existing row", "existing rows"))
+	}
+}
+
+// refuseDropWhileCapturing protects the application: without these tables, a trigger
+// would reject its rows and a slot would fill its disk.
+func refuseDropWhileCapturing(a *app, o migrate.Options, db migrateDB) error {
+	if o.To != 0 || o.Set != "" && o.Set != migrate.Stream && o.Set != migrate.Capture {
+		return nil
+	}
+	if state, err := (capture.DB{DB: db, Dialect: o.Dialect}).State(a.ctx); state == nil {
+		return err
+	}
+	return outrider.WithHint(errors.New("these tables are in use by capture"), "first run: outrider capture remove")
+}

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/outrider-dev/outrider/ops"
+)
+
+func (i remoteInspector) Capture(ctx context.Context) (*ops.CaptureStatus, error) {
+	status, err := i.Client.Status(ctx, ops.StatusRequest{})
+	return status.Capture, err
+}
+
+func writeCapture(w io.Writer, c *ops.CaptureStatus) {
+	if c == nil {
+		return
+	}
+	fmt.Fprintf(w, "%s capture of %s: %s", c.Mode, printable(c.Table), c.State)
+	if s := c.Slot; s != nil {
+		if c.State == "active" {
+			fmt.Fprintf(w, " in relay %s", line(s.Owner, 80))
+		}
+		fmt.Fprintf(w, "; lag %s (%s), slot %s retains %s of WAL", age(time.Duration(s.LagSeconds*float64(time.Second))),
+			humanize.IBytes(uint64(s.LagBytes)), printable(s.Name), humanize.IBytes(uint64(s.RetainedWALBytes)))
+	}
+	fmt.Fprintln(w)
+}
+
+func (v monitorView) captureWarnings(configured bool, flags string) []string {
+	switch {
+	case v.Capture == nil && configured:
+		return []string{"capture is not installed, or this role cannot read outbox_capture; run: outrider migrate up" + flags}
+	case v.Capture != nil && v.Capture.Problem != nil:
+		return []string{v.Capture.Problem.Message + "; " + runnable(v.Capture.Problem.Fix, flags)}
+	}
+	return nil
+}

@@ -1,0 +1,36 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func parseCaptured(source string) (*Config, error) {
+	text := "sources: [{name: shop, " + source + "}]\ndestinations: [{name: a, log: {}}, {name: b, log: {}, from: now}]"
+	return Parse("outrider.yaml", []byte(text), func(string) (string, bool) { return "", false })
+}
+
+func TestCapture(t *testing.T) {
+	const postgres, table = `postgres: {dsn: "postgres://db/shop"}, `, "table: {name: app}, "
+	c, err := parseCaptured(postgres + table + "capture: log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s := c.Sources[0]; s.Table != nil || s.Captured.Name != "app" || c.Destinations[0].From != "earliest" || c.Destinations[1].From != "now" {
+		t.Errorf("configuration = %+v", c)
+	}
+	for source, want := range map[string]string{
+		postgres + "capture: log":                                         "requires a table mapping",
+		postgres + table + "capture_options: {start: now}":                "has no effect",
+		postgres + table + "capture: log, capture_options: {start: slot}": "requires the keys",
+		postgres + table + "capture: log, capture_options: {slot: A-B}":   "lowercase",
+		postgres + table + "capture: trigger, capture_options: {slot: a}": "require capture: log",
+		postgres + "capture: log, table: {name: app, delivered: note}":    "table.delivered",
+		table + "sqlite: {path: app.db}, capture: trigger":                "SQLite",
+		table + `mysql: {dsn: "mysql://user@db/shop"}, capture: log`:      "use trigger",
+	} {
+		if _, err := parseCaptured(source); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error = %v, want %q", source, err, want)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/pgcdc"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// CaptureSpec converts the configuration of a source that has capture.
+func CaptureSpec(src config.Source) capture.Spec {
+	t := src.Captured
+	spec := capture.Spec{Mode: capture.Mode(src.Capture), Mapping: capture.Mapping{
+		ID: t.ID, EventID: t.EventID, AggregateType: t.AggregateType, AggregateID: t.AggregateID, Type: t.Type, Key: t.Key,
+		Payload: t.Payload, ContentType: t.ContentType, Headers: t.Headers, CreatedAt: t.CreatedAt, AvailableAt: t.AvailableAt,
+		Zone: t.Zone, Unit: t.Unit, Unordered: t.Unordered, Order: t.Order,
+	}}
+	spec.Schema, spec.Table = rowstore.CutName(t.Name)
+	for _, h := range t.HeaderColumns {
+		name, column, _ := strings.Cut(h, "=")
+		spec.HeaderColumns = append(spec.HeaderColumns, capture.HeaderColumn{Header: name, Column: cmp.Or(column, name)})
+	}
+	if o := src.CaptureOptions; o != nil {
+		spec.Start, spec.Slot, spec.Publication, spec.MessagePrefixes = capture.Start(o.Start), o.Slot, o.Publication, o.MessagePrefixes
+	}
+	return spec
+}
+
+// captureService runs a source's log capture, and observes either mode. It is
+// independent of the relay, so neither stops when the other does.
+type captureService struct {
+	config   pgcdc.Config
+	metrics  *captureMetrics
+	interval time.Duration // between readings of the status
+}
+
+func (d *Daemon) addCapture(s *source, c *config.Config, registry *prometheus.Registry) error {
+	if s.conf.Captured == nil {
+		return nil
+	}
+	db, dialect, err := LookDB(s.conf)
+	if err != nil {
+		return err
+	}
+	db.SetMaxIdleConns(1)
+	db.SetConnMaxLifetime(time.Minute) // new replication connections copy the credentials of a pooled one
+	d.cleanups.add("capture "+s.conf.Name, func(context.Context) error { return db.Close() })
+	host, _ := os.Hostname() // empty if it is unknown
+	service := &captureService{metrics: newCaptureMetrics(s.conf.Name), interval: cmp.Or(max(c.Metrics.DatabaseEvery, 0), time.Minute)}
+	service.config = pgcdc.Config{
+		DB: capture.DB{DB: db, Dialect: dialect}, Spec: CaptureSpec(s.conf), Logger: s.log, Captured: service.metrics.count,
+		Owner: cmp.Or(c.Relay.Name, fmt.Sprintf("%s/%d", host, os.Getpid())), Timeout: max(2*c.Relay.LeaseTTL, 5*time.Second),
+	}
+	d.captures = append(d.captures, service)
+	return registry.Register(service.metrics)
+}
+
+func (s *captureService) run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	if s.config.Spec.Mode == capture.Log {
+		running.Go(func() { pgcdc.Run(ctx, s.config) })
+	}
+	reported := ""
+	for again := true; again; again = sleep(ctx, s.interval) {
+		switch err := s.observe(ctx); {
+		case err == nil:
+			reported = ""
+		case ctx.Err() == nil && err.Error() != reported:
+			reported = err.Error()
+			s.config.Logger.Error("capture needs attention", "error", err, "hint", outrider.Hint(err))
+		}
+	}
+}
+
+// observe updates the gauges. It returns the problems of a trigger; log capture reports its own.
+func (s *captureService) observe(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	status, err := s.config.DB.Status(ctx)
+	s.metrics.status.Store(status)
+	if s.config.Spec.Mode == capture.Log {
+		return nil
+	}
+	return cmp.Or(err, status.Err(), status.CheckSpec(s.config.Spec))
+}

@@ -1,0 +1,48 @@
+package daemon
+
+import (
+	"context"
+	"database/sql"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/pgcdc"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// CaptureAdmin returns an Admin for both modes. db must come from OpenDB or LookDB.
+func CaptureAdmin(db *sql.DB, dialect outrider.Dialect) capture.Admin {
+	return capture.Admin{DB: capture.DB{DB: db, Dialect: dialect}, Log: pgcdc.Mechanism{}}
+}
+
+// captureSetup compares the configuration with the installation. Package ops reports its health.
+func (s sourceChecks) captureSetup(ctx context.Context) (findings []ops.Finding, _ error) {
+	db, spec := capture.DB{DB: s.db, Dialect: s.source.Dialect()}, CaptureSpec(s.source)
+	report := func(code string, err error) bool {
+		if err != nil {
+			findings = append(findings, ops.ErrorFinding(code, err))
+		}
+		return err != nil
+	}
+	if spec.Mode == capture.Log {
+		report("capture-unavailable", pgcdc.CheckServer(ctx, db))
+	}
+	status, err := db.Status(ctx)
+	if err != nil || status == nil && report("capture-missing", status.Err()) {
+		return findings, err
+	}
+	if report("capture-mismatch", status.CheckSpec(spec)) || spec.Mode != capture.Log || report("privileges-missing", pgcdc.CheckPrivileges(ctx, db)) {
+		return findings, nil
+	}
+	report("schema-incompatible", migrate.Check(ctx, s.db, migrate.Options{Dialect: db.Dialect, Set: migrate.Capture}))
+	plan, err := db.PlanFor(ctx, spec, status)
+	if report("capture-mismatch", err) {
+		return findings, nil
+	}
+	risks, err := pgcdc.Diagnose(ctx, plan, status.Slot)
+	for _, f := range risks {
+		findings = append(findings, ops.Finding{Code: f.Code, Message: f.Message, Fix: f.Fix})
+	}
+	return findings, err
+}

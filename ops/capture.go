@@ -1,0 +1,95 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/outrider-dev/outrider/internal/capture"
+)
+
+// captureLagLimit is the lag at which capture is reported as late.
+const captureLagLimit = time.Minute
+
+// CaptureStatus describes the copying of another table's inserts into the outbox.
+type CaptureStatus struct {
+	// Mode is "log" or "trigger".
+	Mode  string `json:"mode"`
+	Table string `json:"table"`
+	// State is "active", "inactive" (no relay reads the slot), "lost" (a resync is
+	// required) or "incomplete" (the installation has not finished).
+	State string `json:"state"`
+	// Problem is set if events are not being captured on time.
+	Problem *Finding `json:"problem,omitempty"`
+	// Slot is set for the mode "log".
+	Slot *CaptureSlot `json:"slot,omitempty"`
+}
+
+// CaptureSlot is the position of log capture.
+type CaptureSlot struct {
+	Name string `json:"name"`
+	// Owner is the relay that acquired the slot last.
+	Owner string `json:"owner,omitempty"`
+	// CapturedUntil is a time before which all committed events have been captured.
+	CapturedUntil time.Time `json:"captured_until,omitzero"`
+	// LagSeconds is the age of CapturedUntil. Without traffic, it is 1 to 3 seconds.
+	LagSeconds float64 `json:"lag_seconds"`
+	// LagBytes is the WAL after the checkpoint, including that of other tables.
+	LagBytes         int64 `json:"lag_bytes"`
+	RetainedWALBytes int64 `json:"retained_wal_bytes"`
+	// WALHeadroomBytes can be written before the server may invalidate the slot. nil: unlimited.
+	WALHeadroomBytes *int64 `json:"wal_headroom_bytes,omitempty"`
+}
+
+// Capture returns nil unless the outbox captures a table and the role can read outbox_capture.
+func (q *Queries) Capture(ctx context.Context) (*CaptureStatus, error) {
+	if q.cfg.Table != "outbox_events" {
+		return nil, nil
+	}
+	s, err := capture.DB{DB: q.cfg.DB, Dialect: q.cfg.Dialect}.Status(ctx)
+	if s == nil {
+		return nil, err
+	}
+	status := &CaptureStatus{Mode: string(s.Mode), Table: s.Schema + "." + s.Table, State: string(s.Health)}
+	if f := captureProblem(s); f.Code != "" {
+		f.Severity = FindingSeverity(f.Code)
+		status.Problem = &f
+	}
+	if s.Mode == capture.Log {
+		status.Slot = &CaptureSlot{Name: s.Object, Owner: s.Owner, CapturedUntil: s.CapturedUntil, LagSeconds: s.Lag.Seconds(),
+			LagBytes: s.LagBytes, RetainedWALBytes: s.Slot.RetainedBytes, WALHeadroomBytes: s.Slot.HeadroomBytes}
+	}
+	return status, nil
+}
+
+func captureProblem(s *capture.Status) Finding {
+	lag := fmt.Sprintf("capture is %v behind, and slot %s retains %s of WAL", s.Lag.Round(time.Second), s.Object, humanize.IBytes(uint64(s.Slot.RetainedBytes)))
+	switch {
+	case s.Health == capture.Lost:
+		return ErrorFinding("capture-lost", s.Err())
+	case s.Health == capture.Incomplete:
+		return ErrorFinding("capture-missing", s.Err())
+	case s.Health == capture.Inactive:
+		return Finding{Code: "capture-inactive", Message: "no relay is capturing; " + lag,
+			Fix: "start a relay that has capture: log, and check its log; if capture is no longer needed, run: outrider capture remove"}
+	case s.Lag > captureLagLimit:
+		return Finding{Code: "capture-lag", Message: lag, Fix: "look for a large transaction or a stopped standby; see docs/runbook/capture-behind.md"}
+	}
+	return Finding{}
+}
+
+// captureChecks returns no check for an outbox without capture.
+func (d *Doctor) captureChecks(ctx context.Context) []Check {
+	status, err := d.service.Capture(ctx)
+	if status == nil && err == nil {
+		return nil
+	}
+	return []Check{{"capture", func(context.Context) ([]Finding, error) {
+		if err != nil || status.Problem == nil {
+			return nil, err
+		}
+		return []Finding{*status.Problem}, nil
+	}}}
+}
