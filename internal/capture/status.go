@@ -48,7 +48,7 @@ func (s *Status) Stored() *State {
 func (s *Status) Err() error {
 	switch {
 	case s == nil:
-		return outrider.WithHint(ErrNotInstalled, "run outrider migrate up with the configuration file; if you already did, grant this role SELECT on outbox_capture")
+		return outrider.WithHint(ErrNotInstalled, "run: outrider migrate up; if you already did, grant this role SELECT on outbox_capture")
 	case s.Health == Incomplete:
 		return outrider.WithHint(fmt.Errorf("%w: the existing rows have not been copied", ErrNotInstalled), "unless it is still running, repeat: outrider migrate up")
 	case s.Health == Lost:

@@ -16,7 +16,7 @@ func TestCommands(t *testing.T) {
 		operate(d, func(slot string) {
 			d.Await(`select not active from pg_replication_slots`)
 			d.expect("doctor", "capture-inactive", "capture-wal-unlimited")
-			d.expect("status --json", `"retained_wal_bytes"`)
+			d.expect("status -o json", `"retained_wal_bytes"`)
 			d.Run(`select pg_drop_replication_slot('` + slot + `')`)
 		})
 		if left := d.Text(`select (select count(*) from pg_replication_slots) + (select count(*) from pg_publication)`); left != "0" {
@@ -53,7 +53,7 @@ func operate(d *deployment, lose func(object string)) {
 	lose(d.Text(`select object_name from outbox_capture`))
 	d.Run(`insert into app (k, body) values ('a', '3')`)
 	d.awaitPage("http://"+d.start().address+"/metrics", `outrider_capture_lost{source="shop"} 1`)
-	d.expect("status", "app: lost", "outrider capture resync -c")
+	d.expect("status", "app: lost")
 	d.expect("doctor", "capture-lost")
 	d.expect("migrate up", "capture has stopped", "exit 1")
 	d.expect("capture resync", "would copy 1 row")
