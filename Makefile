@@ -37,6 +37,10 @@ test-env: ## run all tests on the servers named in the environment (scripts/comp
 test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6 (needs micromamba): make test-matrix VERSIONS=mysql=9.6
 	@scripts/matrix $(VERSIONS)
 
+.PHONY: test-capture
+test-capture: ## run the long capture tests on PostgreSQL 18 (needs micromamba)
+	@scripts/test-capture $(ARGS)
+
 .PHONY: test-oidc
 test-oidc: ## test single sign-on against oidc-provider
 	@CGO_ENABLED=0 scripts/test-admin oidc
