@@ -58,7 +58,7 @@ func parse(data []byte) (n *node, err *Problem) {
 	data = plainText(data)
 	file, perr := parser.ParseBytes(data, 0)
 	if perr != nil {
-		return nil, unquoted(data, syntaxProblem(perr))
+		return nil, explainSyntax(data, syntaxProblem(perr))
 	}
 	var body ast.Node
 	for _, doc := range file.Docs {
@@ -92,12 +92,14 @@ func syntaxProblem(err error) *Problem {
 // template is a value that YAML takes for a map with something behind it.
 var template = regexp.MustCompile(`([A-Za-z_][\w-]*):\s+(\{[^\s{}"',]*\}[^\s,\]"']+)`)
 
-// unquoted says what to do where a syntax error comes from a template without
-// quotes; what the library says of it helps nobody.
-func unquoted(data []byte, p *Problem) *Problem {
+// explainSyntax adds the fix to a syntax error caused by an unusual space or an unquoted template.
+func explainSyntax(data []byte, p *Problem) *Problem {
 	lines := strings.Split(string(data), "\n")
 	if p.Line > len(lines) {
 		return p
+	}
+	if strings.ContainsAny(lines[p.Line-1], "\u00a0\u3000") {
+		p.Message += "; replace the non-breaking or full-width space in this line with an ordinary one"
 	}
 	m := template.FindStringSubmatch(lines[p.Line-1])
 	if m == nil {
