@@ -43,6 +43,8 @@ func newShop(ctx context.Context, db *sql.DB, l *ledger) (*shop, error) {
 		return nil, err
 	}
 	for _, ddl := range []string{
+		// The database is temporary. Without an fsync per order, the relay waits less for the write lock.
+		"pragma synchronous = normal",
 		"create table customers (id text primary key, orders integer not null)",
 		"create table orders (id integer primary key, customer text not null, n integer not null, total text not null)",
 	} {
