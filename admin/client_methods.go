@@ -171,3 +171,13 @@ func (c *Client) ListAudit(ctx context.Context, r ops.AuditRequest) (ops.AuditPa
 func (c *Client) VerifyAudit(ctx context.Context, r ops.VerifyAuditRequest) (ops.AuditVerification, error) {
 	return api.VerifyAudit.Call(ctx, c.remote, r)
 }
+
+// FailureNotes calls [ops.AuditLog.FailureNotes].
+func (c *Client) FailureNotes(ctx context.Context) ([]ops.FailureNote, error) {
+	return api.FailureNotes.Call(ctx, c.remote, api.None{})
+}
+
+// SetFailureNote calls [ops.AuditLog.SetFailureNote].
+func (c *Client) SetFailureNote(ctx context.Context, _ ops.Actor, r ops.NoteRequest) (ops.FailureNote, error) {
+	return api.SetFailureNote.Call(ctx, c.remote, r)
+}

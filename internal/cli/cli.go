@@ -67,6 +67,8 @@ type commands struct {
 	Ops     opsCmd     `cmd:"" group:"act" help:"List, approve, pause, resume and cancel bulk operations."`
 	Audit   auditCmd   `cmd:"" group:"act" help:"List and verify the record of operators' changes."`
 
+	Note noteCmd `cmd:"" group:"act" help:"Set the note that the console shows on a failure group."`
+
 	Pause  pauseCmd  `cmd:"" group:"act" help:"Stop delivery to a destination in all relays."`
 	Resume resumeCmd `cmd:"" group:"act" help:"Resume delivery to a paused destination."`
 

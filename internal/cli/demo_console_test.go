@@ -66,6 +66,11 @@ func TestDemoConsole(t *testing.T) {
 		return match
 	}
 	await("/failures", "tax rates are missing")
+	note := []string{"note", "billing", "--text", "vendor notified", "--server", console}
+	if code := Run(t.Context(), note, strings.NewReader(""), t.Output(), t.Output()); code != 0 {
+		t.Fatalf("outrider note: exit %d", code)
+	}
+	await("/failures?by=destination", "vendor notified")
 	await("/keys", "account-17")
 	await("/tasks?state=failed", "CheckAddress")
 	await("/retention", "from_archive")

@@ -20,6 +20,12 @@ var (
 	Skip        = post(access.Operator, "skip", "/skip", "Discard FAILED or waiting events", service.Skip)
 )
 
+// Notes on failure groups.
+var (
+	FailureNotes   = get("listFailureNotes", "/failures/notes", "List the notes on failure groups", withoutRequest(service.FailureNotes))
+	SetFailureNote = post(access.Operator, "setFailureNote", "/failures/notes", "Set or remove the note on a failure group", service.SetFailureNote)
+)
+
 // Monitoring and destinations.
 var (
 	SLA               = get("getSLA", "/sla", "Compare the oldest events with their SLA", cached(withoutRequest(service.SLA)))
@@ -64,7 +70,7 @@ func Routes(site *web.Site) []web.Route {
 	routes := []web.Route{{Pattern: "GET " + Root + "/openapi.json", Role: access.Viewer, Handler: doc.serve}}
 	for _, e := range []endpoint{
 		Info, Status, Reload,
-		Events, Rows, Event, Explain, Trace, Failures, BlockedKeys, Retry, Skip,
+		Events, Rows, Event, Explain, Trace, Failures, FailureNotes, SetFailureNote, BlockedKeys, Retry, Skip,
 		Events.forTasks("listTasks", "/tasks", "List the tasks that match a filter"),
 		Event.forTasks("getTask", "/tasks/{id}", "Get a task by task ID or row ID"),
 		SLA, Series, Diagnose, Breakers, Pauses, PauseDestination, ResumeDestination, TestPublish,

@@ -21,6 +21,10 @@ func actions() []action {
 		Effect: "It is discarded, and the rest of its key is delivered without it. You can restore it later.",
 		done:   "Skipped. The key is no longer blocked by this row.", run: changeEvent(service.Skip),
 	}, {
+		Name: "note", Title: "Save note", Role: access.Operator, Note: true, command: "note", back: "/failures",
+		Effect: "All users see the note on this group, also if the failure recurs. An empty note removes it.",
+		done:   "The note was saved.", run: call(service.SetFailureNote, noteRequest),
+	}, {
 		Name: "pause", Title: "Pause delivery", Role: access.Operator, Reason: true, Danger: true, command: "pause", back: "/destinations",
 		Effect: "All relays stop sending to this destination. Its events wait in the database until you resume it.",
 		done:   "Delivery is paused.", run: call(service.PauseDestination, pauseRequest),

@@ -14,7 +14,7 @@ import (
 type action struct {
 	Name, Title, Effect string
 	Role                access.Role
-	Reason, Rate        bool // the form has this field
+	Reason, Rate, Note  bool // the form has this field
 	Danger              bool
 
 	global  bool   // it concerns the process, not a source
@@ -58,6 +58,8 @@ func (a action) Back(v *view, pairs ...string) string {
 	switch a.back {
 	case "":
 		return v.OperationURL(v.Param("subject"))
+	case "/failures":
+		pairs = append(pairs, "by", v.Param("by"))
 	case "/event":
 		pairs = append(pairs, "id", v.Param("subject"))
 	}

@@ -11,12 +11,13 @@ import (
 )
 
 // totals are the counts of all destinations.
-type totals struct{ Pending, Waiting, Failed, BlockedKeys store.Count }
+type totals struct{ Pending, Publishing, Waiting, Failed, BlockedKeys store.Count }
 
 func sumDestinations(destinations []ops.DestinationStatus) (t totals) {
 	add := func(sum *store.Count, c store.Count) { sum.N, sum.Estimate = sum.N+c.N, sum.Estimate || c.Estimate }
 	for _, d := range destinations {
 		add(&t.Pending, d.Pending)
+		add(&t.Publishing, d.Publishing)
 		add(&t.Waiting, d.Waiting)
 		add(&t.Failed, d.Failed)
 		add(&t.BlockedKeys, d.BlockedKeys)

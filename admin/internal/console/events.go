@@ -95,10 +95,6 @@ func loadEvent(ctx context.Context, v *view) ([]event, error) {
 	return events, cmp.Or(explainErr, traceErr)
 }
 
-func loadFailures(ctx context.Context, v *view) (ops.FailureReport, error) {
-	return web.Cached(ctx, v.service, v.service.Failures, ops.FailuresRequest{Where: searchFilter(v), By: v.Param("by")})
-}
-
 func loadKeys(ctx context.Context, v *view) (ops.BlockedKeyList, error) {
 	return web.Cached(ctx, v.service, v.service.BlockedKeys, ops.BlockedKeysRequest{Destination: v.Param("destination")})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"html/template"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,7 @@ const (
 func formatters() template.FuncMap {
 	return template.FuncMap{
 		"ago": ago, "clip": clip, "count": count, "duration": duration, "label": label, "payload": payloadText,
-		"plural": plural, "sentence": sentence, "tone": tone, "number": humanize.Comma, "term": ops.FilterTerm,
+		"plural": plural, "receipts": receipts, "sentence": sentence, "tone": tone, "number": humanize.Comma, "term": ops.FilterTerm,
 		"bytes":     func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
 		"int64":     func(n int) int64 { return int64(n) },
 		"list":      func(items ...string) []string { return items },
@@ -112,6 +113,11 @@ func clip(text string) string {
 		return short + "…"
 	}
 	return text
+}
+
+// receipts lists the distinct receipts of a batch. A webhook returns one for each message.
+func receipts(all []string) string {
+	return clip(strings.Join(slices.Compact(slices.Sorted(slices.Values(all))), ", "))
 }
 
 // label turns an identifier such as "awaiting_approval" into words.

@@ -95,7 +95,7 @@ func (v *view) Menu() []menuItem {
 		{Label: "Audit log", Icon: "shield", Path: "/audit"},
 	}
 	for i, item := range items {
-		if items[i].URL = v.URL(item.Path); item.Path == "/" || item.Path == "/events" {
+		if items[i].URL = v.URL(item.Path); slices.Contains([]string{"/", "/events", "/relays"}, item.Path) {
 			items[i].URL = v.URL(item.Path, "tasks", "")
 		}
 	}
@@ -104,5 +104,5 @@ func (v *view) Menu() []menuItem {
 
 // SwitchesTable reports whether the page exists for both events and tasks.
 func (v *view) SwitchesTable() bool {
-	return v.HasTasks && v.Path == v.Section && !slices.Contains([]string{"events", "audit", "permissions", previewTemplate}, v.template)
+	return v.HasTasks && v.Path == v.Section && !slices.Contains([]string{"events", "relays", "audit", "permissions", previewTemplate}, v.template)
 }

@@ -22,7 +22,7 @@ type overview struct {
 	Sources      []sourceState
 	Destinations []destination
 	Oldest       ops.SLAAge
-	Failures     ops.FailureReport
+	Failures     failureReport
 	Window       string
 	Total        ops.SeriesPoint
 	Charts       []chart
@@ -41,7 +41,10 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 	series, seriesErr := readSeries(ctx, v, v.Param("destination"), window)
 	o := overview{
 		Verdict: newVerdict(status, destinations, v.Noun()), Sources: sourceStates(ctx, v.Site), Destinations: destinations,
-		Failures: failures, Window: window, Total: series.Total, Charts: charts(series),
+		Failures: failureReport{FailureReport: failures}, Window: window, Total: series.Total, Charts: charts(series),
+	}
+	if v.Tasks && series.Total.Published == nil {
+		o.Charts = nil // only relays record samples
 	}
 	for _, d := range destinations {
 		if d.SLA.AgeSeconds >= o.Oldest.AgeSeconds {

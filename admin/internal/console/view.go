@@ -116,5 +116,25 @@ func (v *view) Noun() string {
 	return "event"
 }
 
+// StateName returns the name to show for the state of a row. Tasks run and complete.
+func (v *view) StateName(state string) string {
+	switch {
+	case v.Tasks && strings.EqualFold(state, "publishing"):
+		return "running"
+	case v.Tasks && strings.EqualFold(state, "published"):
+		return "completed"
+	}
+	return state
+}
+
+// States returns the states by which the rows can be filtered.
+func (v *view) States() []string {
+	states := []string{"pending", "waiting", "scheduled", "publishing", "published", "failed", "discarded"}
+	if v.Tasks {
+		return states
+	}
+	return append(states, "excluded")
+}
+
 // Loaded reports whether there is data, which can be an empty list.
 func (v *view) Loaded() bool { return v.Data != nil }

@@ -25,8 +25,9 @@ function moveFocus(step) {
 
 function search() {
   const field = find("[type=search]");
+  const events = find("#menu a:nth-of-type(2)")?.getAttribute("href");
   if (field) field.focus();
-  else find("#menu a:nth-of-type(2)")?.click(); // the Events page
+  else if (events) location.assign(`${events}#search`);
 }
 
 /** @type {Record<string, (() => void) | undefined>} */

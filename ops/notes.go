@@ -1,0 +1,55 @@
+package ops
+
+import (
+	"context"
+	"strings"
+	"time"
+)
+
+const (
+	noteAction   = "note"
+	maxNoteBytes = 2000
+)
+
+// NoteRequest replaces the note of a failure group.
+type NoteRequest struct {
+	// Group is the FailureGroup.Label.
+	Group string `json:"group"`
+	// Text has at most 2,000 bytes. Empty text removes the note.
+	Text string `json:"text,omitempty"`
+}
+
+// FailureNote is an operator's remark on a failure group. It outlasts the group's
+// events, so it is shown again if the failure recurs.
+type FailureNote struct {
+	Group string    `json:"group"`
+	Text  string    `json:"text"`
+	By    string    `json:"by"`
+	At    time.Time `json:"at,omitzero"`
+}
+
+// SetFailureNote records a note as an audit entry. The result has no time.
+func (l *AuditLog) SetFailureNote(ctx context.Context, by Actor, r NoteRequest) (FailureNote, error) {
+	note := FailureNote{Group: strings.TrimSpace(r.Group), Text: strings.TrimSpace(r.Text), By: by.Name}
+	if note.Group == "" {
+		return FailureNote{}, errorf(ErrInvalid, "a note requires the label of a failure group")
+	}
+	if max(len(note.Group), len(note.Text)) > maxNoteBytes {
+		return FailureNote{}, errorf(ErrInvalid, "a note and its group can each have at most %d bytes", maxNoteBytes)
+	}
+	return note, l.Record(ctx, by, AuditRecord{Action: noteAction, Outcome: auditDone, Reason: note.Text, Detail: note.Group})
+}
+
+// FailureNotes returns the current note of each group, newest first. It reads the
+// table's latest 1,000 changes to notes.
+func (l *AuditLog) FailureNotes(ctx context.Context) ([]FailureNote, error) {
+	page, err := l.ListAudit(ctx, AuditRequest{Action: noteAction, Table: l.cfg.Table, Limit: maxAuditPage})
+	notes, seen := []FailureNote{}, map[string]bool{}
+	for _, e := range page.Entries {
+		if !seen[e.Detail] && e.Reason != "" {
+			notes = append(notes, FailureNote{Group: e.Detail, Text: e.Reason, By: e.Actor.Name, At: e.At})
+		}
+		seen[e.Detail] = true
+	}
+	return notes, err
+}
