@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/faults"
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+// TestBrowser runs each file in test/browser against an outbox of its own.
+func TestBrowser(t *testing.T) {
+	if os.Getenv("OUTRIDER_TEST_BROWSER") == "" {
+		t.Skip("run make test-browser")
+	}
+	for name, prefix := range map[string]string{"pages": "", "flows": "/tools/outbox", "input": "/outbox"} {
+		t.Run(name, func(t *testing.T) {
+			dsn := must(url.Parse(testdb.Postgres(t)))
+			database := faults.NewProxy(t, dsn.Host)
+			dsn.Host = database.Addr()
+			outbox := newLiveOutbox(t, outrider.Postgres, dsn.String())
+			console := http.StripPrefix(prefix, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()}))
+
+			cmd := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "../test/browser/"+name+".test.mjs")
+			cmd.Env = append(os.Environ(), "CONSOLE_URL="+listen(t, console)+prefix, "CONTROL_URL="+listen(t, controls(outbox, database)))
+			cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+			if err := cmd.Run(); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
+// controls lets a browser test act as the application, the destination and the network.
+func controls(o *liveOutbox, database *faults.Proxy) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/destination/{state}", func(_ http.ResponseWriter, r *http.Request) { o.repaired.Store(r.PathValue("state") == "repaired") })
+	mux.HandleFunc("/database/{state}", func(_ http.ResponseWriter, r *http.Request) {
+		database.SetDown(r.PathValue("state") == "down")
+		database.Cut()
+	})
+	mux.HandleFunc("/delivered", func(w http.ResponseWriter, _ *http.Request) {
+		for _, m := range o.sink.Messages() {
+			fmt.Fprintln(w, m.Key)
+		}
+	})
+	mux.HandleFunc("/events", func(w http.ResponseWriter, r *http.Request) {
+		var events []outrider.Event
+		err := json.NewDecoder(r.Body).Decode(&events)
+		if err == nil {
+			err = o.add(r.Context(), events...)
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	})
+	return mux
+}

@@ -1,0 +1,123 @@
+package admin
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/memsink"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/mystore"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/pgstore"
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/sqlitestore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const fixturePoll = 200 * time.Millisecond
+
+// liveOutbox has a relay and an operation runner. Its destination "orders" rejects
+// events with the header "error" until it is repaired. An operation on more than two
+// events requires approval.
+type liveOutbox struct {
+	events, tasks *ops.Service
+	sink          *memsink.Sink
+	repaired      atomic.Bool
+}
+
+func eachDatabase(t *testing.T, test func(*testing.T, *liveOutbox)) {
+	t.Helper()
+	for name, d := range map[string]struct {
+		dialect outrider.Dialect
+		create  func(testing.TB) string
+	}{
+		"postgres": {outrider.Postgres, testdb.Postgres},
+		"mysql":    {outrider.MySQL, testdb.MySQL},
+		"sqlite":   {outrider.SQLite, func(t testing.TB) string { return filepath.Join(t.TempDir(), "shop.db") }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, newLiveOutbox(t, d.dialect, d.create(t)))
+		})
+	}
+}
+
+func openTables(t *testing.T, dialect outrider.Dialect, dsn string) (db *sql.DB, events, tasks store.Store) {
+	t.Helper()
+	ctx := t.Context()
+	migrated := func(driver, dsn string) *sql.DB {
+		db := must(sql.Open(driver, dsn))
+		for _, set := range []migrate.Set{migrate.Stream, migrate.Tasks, migrate.Ops} {
+			must(migrate.Up(ctx, db, migrate.Options{Dialect: dialect, Set: set}))
+		}
+		return db
+	}
+	switch dialect {
+	case outrider.Postgres:
+		c := pgstore.Config{DSN: dsn, IdlePoll: fixturePoll, Logger: quiet}
+		return migrated("pgx", dsn), must(pgstore.Open(ctx, c)), must(pgstore.OpenTable(ctx, c, rowstore.OutboxTasks))
+	case outrider.MySQL:
+		c := mystore.Config{DSN: dsn, IdlePoll: fixturePoll, Logger: quiet}
+		return migrated("mysql", testdb.MySQLDriverDSN(t, dsn)), must(mystore.Open(ctx, c)), must(mystore.OpenTable(ctx, c, rowstore.OutboxTasks))
+	}
+	c := sqlitestore.Config{Path: dsn, IdlePoll: fixturePoll, Logger: quiet}
+	db = migrated("sqlite", dsn+"?_pragma=busy_timeout(30000)&_pragma=journal_mode(wal)&_txlock=immediate")
+	return db, must(sqlitestore.OpenStream(ctx, c)), must(sqlitestore.OpenTable(ctx, c, rowstore.OutboxTasks))
+}
+
+func newLiveOutbox(t *testing.T, dialect outrider.Dialect, dsn string) *liveOutbox {
+	t.Helper()
+	db, events, tasks := openTables(t, dialect, dsn)
+	var running sync.WaitGroup
+	t.Cleanup(func() {
+		running.Wait()
+		events.Close()
+		tasks.Close()
+		db.Close()
+	})
+	o := &liveOutbox{}
+	o.sink = memsink.New(memsink.Config{Decide: o.decide})
+	o.tasks = must(ops.NewService(ops.ServiceConfig{Store: tasks, Tasks: true, DB: db, Dialect: dialect, Logger: quiet}))
+	o.events = must(ops.NewService(ops.ServiceConfig{
+		Store: events, DB: db, Dialect: dialect, Logger: quiet, Policy: &ops.OperationPolicy{ApprovalAbove: 2},
+		Doctor: ops.DoctorConfig{Destinations: []ops.DoctorDestination{{Name: "orders", Open: func() (sink.Sink, error) { return o.sink, nil }}}},
+	}))
+	recorder := must(ops.NewRecorder(o.events, ops.RecorderConfig{Interval: 2 * time.Second}))
+	r := must(relay.New(relay.Config{Store: events, Logger: quiet, Hooks: recorder.Hooks(relay.Hooks{}),
+		Destinations: []relay.Destination{{Name: "orders", Sink: o.sink, FromEarliest: true}}}))
+	running.Go(func() { recorder.Run(t.Context(), r.Health) })
+	running.Go(func() { must(ops.NewRunner(o.events, ops.RunnerConfig{Poll: fixturePoll})).Run(t.Context()) })
+	running.Go(func() {
+		if err := r.Run(t.Context()); err != nil {
+			t.Log("relay:", err) // a test can end during a database outage
+		}
+	})
+	return o
+}
+
+func (o *liveOutbox) decide(_ context.Context, m sink.Message) sink.Result {
+	if message := m.Headers["error"]; message != "" && !o.repaired.Load() {
+		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New(message)}
+	}
+	return memsink.Deliver
+}
+
+func (o *liveOutbox) sources() []Source { return []Source{SourceOf(o.events), SourceOf(o.tasks)} }
+
+// add commits events and one task.
+func (o *liveOutbox) add(ctx context.Context, events ...outrider.Event) error {
+	c := o.events.Config()
+	outbox, tx := must(outrider.New(outrider.Config{Dialect: c.Dialect, MaxPayload: 10 << 20})), must(c.DB.BeginTx(ctx, nil))
+	_, err := outbox.AddTasks(ctx, tx, outrider.Task{Type: "SendReceipt", Payload: []byte("{}")})
+	return errors.Join(err, outbox.Add(ctx, tx, events...), tx.Commit())
+}

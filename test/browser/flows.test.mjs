@@ -1,0 +1,81 @@
+// Operators' tasks, in a console that is mounted under a prefix.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { base, button, control, enqueue, follow, list, newPage, see, signIn, visit } from "./fixture.mjs";
+
+const error = "the topic is full";
+await enqueue({ key: "a", error }, { key: "b", error }, { key: "c", error }, { key: "other", error: "access denied" });
+const page = await signIn(await newPage(), "approver");
+
+test("a redrive takes three clicks and a second user, and changes only the previewed rows", async () => {
+  await follow(page, "Failures 4");
+  await follow(page, "Redrive", page.getByRole("article").filter({ hasText: error }));
+  await page.locator("[name=reason]:focus").fill("it's fixed");
+  assert.match(await page.locator("[data-command]").innerText(), /outrider redrive --token=op-\w+ --reason='it'\\''s fixed'/);
+  await enqueue({ key: "late", error });
+  await button(page, "Request approval").dblclick();
+  await see(page, "Awaiting approval");
+  assert.equal((await list("operations")).length, 1, "a double click starts one operation");
+  assert.equal(await button(page, "Approve").count(), 0, "the requester cannot approve");
+
+  await control("/destination/repaired");
+  const second = await signIn(await newPage(), "admin");
+  await second.goto(page.url());
+  assert.equal(await control("/delivered"), "");
+  await follow(second, "Approve");
+  await second.close();
+
+  await see(page, "Succeeded 3"); // without a reload
+  assert.deepEqual((await control("/delivered")).trim().split("\n").sort(), ["a", "b", "c"]);
+});
+
+test("the keyboard searches, moves and selects", async () => {
+  await visit(page, "/relays");
+  await page.keyboard.press("?");
+  await page.getByText("Next or previous row").waitFor();
+  await page.keyboard.press("Escape");
+  await page.keyboard.press("/");
+  await page.locator("[type=search]:focus").waitFor();
+  await page.keyboard.type("state:failed\n");
+  await page.waitForURL(/\/events\?where=state%3Afailed/);
+  await page.keyboard.type("jjkx");
+  assert.match(await page.locator("tr:has(:checked)").innerText(), /late/);
+  await follow(page, "Discard");
+  await see(page, "Discard 1 event");
+});
+
+test("live updates can be paused", async () => {
+  await visit(page, "/events");
+  await enqueue({ key: "first-update" });
+  await see(page, "first-update");
+  await Promise.all([page.waitForEvent("requestfailed"), page.keyboard.press("p")]); // the stream closes
+  await enqueue({ key: "second-update" });
+  await button(page, "Paused").click();
+  await see(page, "second-update");
+});
+
+test("a lost connection is reported", async () => {
+  await page.route(`${base}/keys`, (route) => (route.request().isNavigationRequest() ? route.continue() : route.abort()));
+  await visit(page, "/keys");
+  await see(page, "this page is out of date");
+  await page.unrouteAll();
+  await button(page, "Live").waitFor();
+});
+
+test("the theme is remembered", async () => {
+  await button(page, "Switch theme").click();
+  await page.reload();
+  assert.equal(await page.evaluate(() => getComputedStyle(document.body).colorScheme), "dark");
+});
+
+test("a viewer without JavaScript can page through events, but sees no payloads or actions", async () => {
+  await enqueue(...Array.from({ length: 50 }, (_, i) => ({ key: `filler-${i}` })));
+  const viewer = await signIn(await newPage({ javaScriptEnabled: false }), "viewer");
+  for (const name of ["Events", "Next", "#4"]) await follow(viewer, name);
+  await see(viewer, "The payload is hidden");
+  assert.equal(await viewer.getByRole("button").count(), 0);
+  await visit(viewer, "/permissions");
+  await follow(viewer, "Sign out");
+  await visit(viewer, "/events");
+  await see(viewer, "Access token");
+});
