@@ -21,7 +21,7 @@ help: ## list the targets
 test: fmt-check ## run lint, compatibility checks and all tests on real servers
 	@$(MAKE) --no-print-directory -j2 servers compile
 	@scripts/need promtool:prometheus
-	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-oidc test-clients)
+	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-browser test-oidc test-clients)
 	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory test-env
 
 # While the servers are fetched there is time for it.
@@ -40,6 +40,20 @@ test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6 (needs micromamba):
 .PHONY: test-capture
 test-capture: ## run the long capture tests on PostgreSQL 18 (needs micromamba)
 	@scripts/test-capture $(ARGS)
+
+.PHONY: test-browser
+test-browser: servers chromium ## test the console in Chromium: make test-browser SCREENSHOTS=/tmp/pages
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 OUTRIDER_TEST_BROWSER=1 OUTRIDER_TEST_REQUIRE=1 \
+		$(GO) test -count=1 -vet=off -timeout=$(TIMEOUT) -v -run '^TestBrowser$$' ./admin
+
+.PHONY: screenshot
+screenshot: chromium ## run the demo for a minute, and save the README's picture of the console
+	CGO_ENABLED=0 $(GO) build -o bin/outrider ./cmd/outrider
+	node test/browser/screenshot.mjs bin/outrider docs/images/console.png
+
+.PHONY: chromium
+chromium: node_modules
+	@scripts/need "$${CHROMIUM:-chromium}:chromium"
 
 .PHONY: test-oidc
 test-oidc: ## test single sign-on against oidc-provider
