@@ -45,10 +45,15 @@ type shown struct {
 type told struct {
 	state       string
 	why, result sql.NullString
+	attemptEnd  sql.NullInt64 // of a task that is not running, in Unix microseconds
 }
 
 func (e *events) told() string {
-	return e.shownState() + `, ` + e.text1(e.Error) + `, ` + e.text1(e.Result)
+	attemptEnd := `null`
+	if e.native() {
+		attemptEnd = e.micros(e.columns[e.ClaimedAt])
+	}
+	return e.shownState() + `, ` + e.text1(e.Error) + `, ` + e.text1(e.Result) + `, ` + attemptEnd
 }
 
 // reason takes an error as it was written down apart: "refused: no such site". What others have
@@ -122,7 +127,7 @@ func (v *view) rows(ctx context.Context, query string, args ...any) ([]shown, er
 	var out []shown
 	var says []told
 	var t told
-	to := v.sc.reader(&t.state, &t.why, &t.result)
+	to := v.sc.reader(&t.state, &t.why, &t.result, &t.attemptEnd)
 	err := v.s.rows(ctx, func(r *sql.Rows) error {
 		var w shown
 		err := to.scan(r, &w.row)
@@ -174,6 +179,9 @@ func (v *view) entry(r *row, t *told) store.Entry {
 	}
 	if x == nil && state != published || x != nil && x.state == discarded && x.last == 0 {
 		e.Class, e.Message = t.reason()
+	}
+	if x == nil && state == "FAILED" && t.attemptEnd.Valid {
+		e.LastFailure = time.UnixMicro(t.attemptEnd.Int64).UTC()
 	}
 	if e.Attempts > 0 && v.s.events.AttemptsCount == "claims" && (state == "PUBLISHED" || state == "PUBLISHING") {
 		e.Attempts-- // the one that went well, or is under way
