@@ -33,6 +33,9 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 	if err := cmp.Or(checkRequester(actor), r.normalize()); err != nil {
 		return Preview{}, err
 	}
+	if r.Verb == VerbReroute && o.cfg.Tasks {
+		return Preview{}, errorf(ErrInvalid, "tasks have no target and cannot be rerouted; redrive them instead")
+	}
 	f, err := r.filter()
 	if err != nil {
 		return Preview{}, err
