@@ -60,6 +60,7 @@ type databaseGauges struct {
 	status store.Status
 	at     time.Time // when it was asked; zero: never
 	errors int
+	warned time.Time // when an error was last logged as a warning
 }
 
 // figures is what is asked for them.
@@ -145,11 +146,17 @@ func (g *databaseGauges) ask(ctx context.Context) {
 	}
 }
 
+const collectorWarningEvery = 10 * time.Minute
+
 func (g *databaseGauges) countError(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.errors++
-	g.log.Debug("cannot collect database metrics", "error", err)
+	log := g.log.Debug
+	if time.Since(g.warned) >= collectorWarningEvery {
+		log, g.warned = g.log.Warn, time.Now()
+	}
+	log("cannot collect database metrics", "error", err)
 }
 
 // figures opens the database if it is not open, and asks it.
