@@ -81,7 +81,7 @@ func (c *statusCmd) Run(a *app) error {
 			writeStatus(w, s)
 			view.Sources[i].write(w)
 		}
-	}, c.next(shown, all))
+	}, c.next(shown, all, view))
 	return errors.Join(append(failed, err)...)
 }
 
@@ -152,8 +152,8 @@ func since(c store.Count, oldest time.Duration) string {
 }
 
 // next is what helps most: a restored database first, where no relay starts, then
-// what failed, then what is not running.
-func (c *statusCmd) next(sources []config.Source, all []store.Status) string {
+// what failed, then what is not running, then whatever else delays delivery.
+func (c *statusCmd) next(sources []config.Source, all []store.Status, view statusView) string {
 	flags := func(i int) string { return c.of(sources[i].Name, len(sources) > 1).flags() }
 	for i, s := range all {
 		if s.NeedsRebase {
@@ -172,6 +172,11 @@ func (c *statusCmd) next(sources []config.Source, all []store.Status) string {
 	}
 	if !running {
 		return c.start(known, known && dev)
+	}
+	for i, s := range all {
+		if command := commandForDelay(s, view.Sources[i].monitorView); command != "" {
+			return command + flags(i)
+		}
 	}
 	return "outrider list" + flags(0)
 }

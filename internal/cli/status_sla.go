@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
@@ -69,6 +70,21 @@ func (v monitorView) pauseWarnings(flags string) (warnings []string) {
 			p.Destination, line(p.By, 80), line(p.Reason, 200), quote(p.Destination), flags))
 	}
 	return warnings
+}
+
+// commandForDelay returns the command that ends or investigates a delay, or "" if there is no delay.
+func commandForDelay(s store.Status, v monitorView) string {
+	switch {
+	case slices.ContainsFunc(v.Breakers, func(b ops.BreakerState) bool { return b.Open > 0 }):
+		return "outrider doctor"
+	case len(v.Pauses) > 0:
+		return "outrider resume " + quote(printable(v.Pauses[0].Destination))
+	case slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.Stuck.N > 0 }):
+		return "outrider list --state publishing"
+	case slices.ContainsFunc(v.SLA, func(a ops.SLAAge) bool { return a.Breached }):
+		return "outrider doctor"
+	}
+	return ""
 }
 
 // write omits closed breakers, and the default SLA unless it is breached.
