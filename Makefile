@@ -110,6 +110,11 @@ fuzz: ## run each fuzz test: make fuzz EACH=10m
 		$(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $(or $(EACH),1m) "$$package" || exit 1; done
 
 # The short form is part of the tests. OUTRIDER_CRASH_SEED repeats a run, as far as processes let it.
+.PHONY: drills
+drills: servers ## run the runbook's drills on every kind of table
+	@eval "$$(scripts/servers env)" && OUTRIDER_DRILLS=all OUTRIDER_TEST_REQUIRE=1 \
+		$(GO) test -count=1 -timeout=1h -parallel=8 $(ARGS) ./test/drills
+
 .PHONY: crash
 crash: servers ## run the long crash tests, which kill and pause relays and servers
 	@scripts/need strace:strace

@@ -98,6 +98,9 @@ func TestDocumentedInsert(t *testing.T) {
 func TestIndexListsEveryPage(t *testing.T) {
 	index := doctest.Read(t, "docs/README.md").Text
 	for page := range files(t, isDocument) {
+		if path.Dir(page) == "docs/runbook" && path.Base(page) != "README.md" {
+			continue // test/monitoring checks the runbook's own index
+		}
 		if name, ok := strings.CutPrefix(page, "docs/"); ok && name != "README.md" && !strings.Contains(index, "]("+name+")") {
 			t.Errorf("docs/README.md has no link to %s", name)
 		}

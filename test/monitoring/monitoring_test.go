@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,17 +34,45 @@ func promtool(t *testing.T, args ...string) {
 
 func TestAlerts(t *testing.T) {
 	tests := doctest.Read(t, ruleTestsFile).Text
-	runbookLink := regexp.MustCompile(`runbook_url: \S+/docs/runbook/[a-z-]+\.md\n`)
 	for _, rule := range strings.Split(doctest.Read(t, rulesFile).Text, "- alert: ")[1:] {
 		name, _, _ := strings.Cut(rule, "\n")
 		if !strings.Contains(tests, "alertname: "+name+"\n") {
 			t.Errorf("%s has no test", name)
 		}
-		if !runbookLink.MatchString(rule) {
-			t.Errorf("%s has no link to the runbook", name)
-		}
 	}
 	promtool(t, "test", "rules", ruleTestsFile)
+}
+
+// Each alert links to a page that names it, and a page names only the alerts that link to it.
+func TestRunbookLinks(t *testing.T) {
+	link, alertName := regexp.MustCompile(`runbook_url: \S+/(docs/runbook/[a-z-]+\.md)\n`), regexp.MustCompile(`\bOutrider[A-Z]\w+`)
+	pageOf := map[string]string{}
+	for _, rule := range strings.Split(doctest.Read(t, rulesFile).Text, "- alert: ")[1:] {
+		name, _, _ := strings.Cut(rule, "\n")
+		match := link.FindStringSubmatch(rule)
+		if match == nil {
+			t.Fatalf("%s has no link to the runbook", name)
+		}
+		pageOf[name] = match[1]
+		if !slices.Contains(doctest.Read(t, match[1]).Spans(), name) {
+			t.Errorf("%s does not name %s", match[1], name)
+		}
+	}
+	index := doctest.Read(t, "docs/runbook/README.md")
+	for _, page := range doctest.Pages(t) {
+		file, inRunbook := strings.CutPrefix(page.Path, "docs/runbook/")
+		if !inRunbook || page.Path == index.Path {
+			continue
+		}
+		if !strings.Contains(index.Text, "]("+file+")") {
+			t.Errorf("%s has no link to %s", index.Path, file)
+		}
+		for _, name := range alertName.FindAllString(page.Text, -1) {
+			if pageOf[name] != page.Path {
+				t.Errorf("%s names %s, which does not link to it", page.Path, name)
+			}
+		}
+	}
 }
 
 func TestDashboardQueriesParse(t *testing.T) {

@@ -1,0 +1,81 @@
+package drills
+
+import "slices"
+
+func relayDown(d *drill) {
+	d.enqueue(placed, "a")
+	d.startDelivery()
+	d.wantDelivered("1")
+	d.relay.kill()
+	d.enqueue(shipped, "a", "a", "b")
+	d.awaitOutput("status", "no relay is running")
+
+	d.step().prints("no relay is running", "3 to orders", "next: outrider run")
+	d.start(d.nextCommand())
+	d.wantDelivered("1 2 3", "4")
+	d.step().prints("64 of 64").omits("no relay is running")
+}
+
+func destinationPaused(d *drill) {
+	d.startDelivery()
+	d.awaitOutput("status", "64 of 64")
+	d.relay.stop()
+	d.run("outrider pause orders --reason upgrade")
+	d.enqueue(placed, "a", "a")
+	d.startDelivery()
+	d.awaitOutput("status", "64 of 64")
+
+	d.step().prints(`paused by oncall \(upgrade\)`, "next: outrider resume orders")
+	d.wantPayloads(d.receiver.accepted())
+	d.step()
+	d.wantDelivered("1 2")
+}
+
+func relayBehind(d *drill) {
+	const backlog = 300 // more than the first relay can send before the test times out
+	d.destination = d.receiver.destination(1) + ", sla: {max_age: 1s}"
+	d.enqueue(placed, numbers(backlog)...)
+	d.startDelivery()
+	d.awaitOutput("status", "(?s)64 of 64.*BREACHED")
+
+	d.step().prints("SLA of 1.*s BREACHED", "next: outrider doctor")
+	d.step().prints(`max_per_second\W+1\s`)
+	d.destination = d.receiver.destination(0) + ", sla: {max_age: 1s}"
+	d.writeConfig()
+	d.start(d.nextCommand())
+	d.relay.stop()
+	d.awaitOutput("status", "met; no event is waiting")
+	d.wantPayloads(slices.Compact(sorted(d.receiver.accepted())), numbers(backlog)...) // the shutdown can interrupt a request
+}
+
+// duplicates has the receiver get one copy because of a crash, and another from a replay.
+func duplicates(d *drill) {
+	d.receiver.respond(noResponse, "1")
+	d.enqueue(placed, "a")
+	d.startDelivery()
+	d.until("the event is in flight", func() bool { return len(d.receiver.accepted()) == 1 })
+	d.relay.kill()
+	d.receiver.repair()
+	d.startDelivery()
+	d.awaitState("published", 1)
+	d.run("outrider replay --where key:a --dry-run").captures("TOKEN", `token: (\S+)`)
+	d.run("outrider replay --token TOKEN --reason backfill")
+	id := d.receiver.attempts()[0].id
+	d.wantPayloads(d.receiver.payloads(func(m message) bool { return m.id == id }), "1", "1", "1")
+
+	d.values["KEY"], d.values["EVENT_ID"] = "a", id
+	d.step().prints(`^1 .*PUBLISHED`).omits(`^2 `)
+	d.step().prints("operation +replay .* by oncall.*backfill")
+}
+
+func stuckPublishing(d *drill) {
+	d.enqueue(placed, "a", "b")
+	d.exec("update shop_outbox set status = 'SENDING' where id = 1")
+	d.startDelivery()
+	d.wantDelivered("2")
+
+	d.step().prints("warning: .*claim", "next: outrider list --state publishing")
+	d.step().captures("ROW", `^(\d+) .*PUBLISHING`)
+	d.step()
+	d.wantDelivered("1", "2")
+}

@@ -1,0 +1,124 @@
+package drills
+
+import (
+	"context"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/cli"
+	"github.com/outrider-dev/outrider/internal/doctest"
+)
+
+// TestMain acts as the command if the binary is started through a link named outrider.
+func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == "outrider" {
+		os.Exit(cli.Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	}
+	os.Exit(m.Run())
+}
+
+// Lists of tables, each as DATABASE-KIND.
+const (
+	native  = "postgres-native mysql-native sqlite-native "
+	adopted = "postgres-adopted mysql-adopted sqlite-adopted "
+	tasks   = "postgres-tasks mysql-tasks sqlite-tasks "
+	events  = native + adopted
+)
+
+type scenario struct {
+	name      string
+	procedure string // PAGE#ID of a sh block
+	run       func(*drill)
+	usual     string // tables of a default run
+	extended  string // tables that OUTRIDER_DRILLS=all adds
+}
+
+var scenarios = []scenario{
+	{"RelayDown", "relay-down#restart", relayDown, "postgres-native", events},
+	{"BrokerDown", "destination-down#outage", brokerDown, "mysql-native", events},
+	{"Paused", "destination-down#paused", destinationPaused, "sqlite-adopted", events},
+	{"RelayBehind", "relay-behind#capacity", relayBehind, "sqlite-native", events},
+	{"Duplicates", "duplicates#cause", duplicates, "postgres-native", events},
+	{"StuckPublishing", "stuck-publishing#release", stuckPublishing, "postgres-adopted", adopted},
+	{"PoisonDiscarded", "poison-message#discard", poisonDiscarded, "sqlite-native", events + tasks},
+	{"PoisonEdited", "poison-message#edit", poisonEdited, "postgres-adopted sqlite-tasks", events + tasks},
+	{"KeyBlocked", "key-blocked#retry", keyBlocked, "mysql-native", events},
+	{"PermissionMissing", "missing-permission-or-topic#repair", permissionMissing, "sqlite-adopted", events},
+	{"TopicMissing", "missing-permission-or-topic#repair", topicMissing, "postgres-native", ""},
+	{"Reroute", "missing-permission-or-topic#reroute", topicRenamed, "postgres-native sqlite-native mysql-adopted", events},
+	{"SchemaRedriven", "wrong-schema#redrive", schemaRedriven, "postgres-adopted " + tasks, events},
+	{"SchemaDiscarded", "wrong-schema#discard", schemaDiscarded, "sqlite-adopted", events + tasks},
+	{"Replay", "replay-range#table", replayFromTable, "postgres-adopted sqlite-native", events},
+	{"ReplayArchive", "replay-range#archive", replayFromArchive, "sqlite-native", events},
+	{"WrongRedrive", "wrong-redrive#cancel", wrongRedrive, "sqlite-native", events + tasks},
+	{"RedrivePaused", "wrong-redrive#resume", redrivePaused, "sqlite-adopted", events + tasks},
+	{"RedriveKilled", "wrong-redrive#resume", redriveKilled, "postgres-tasks", tasks},
+	{"RetentionUnset", "table-too-big#configure", retentionUnset, "mysql-native", events},
+	{"CleanupPaused", "table-too-big#resume", cleanupPaused, "sqlite-adopted", events},
+	{"ArchiveFailing", "archive-failing#repair", archiveFailing, "sqlite-native", events},
+	{"TimePartition", "partition-missing#time", timePartitionMissing, "postgres-adopted", ""},
+	{"IDPartition", "partition-missing#attach", partitionDetached, "postgres-native", ""},
+	{"OldTransaction", "old-transaction#end", oldTransaction, "postgres-native", "postgres-adopted"},
+	{"ClockSkew", "clock-skew#synchronize", clockSkew, "postgres-native", "postgres-adopted"},
+	{"MetricsStale", "metrics-stale#repair", metricsStale, "postgres-native", ""},
+}
+
+func (s scenario) tables() []string {
+	tables := strings.Fields(s.usual)
+	if os.Getenv("OUTRIDER_DRILLS") == "all" {
+		tables = append(tables, strings.Fields(s.extended)...)
+	}
+	slices.Sort(tables)
+	return slices.Compact(tables)
+}
+
+// readProcedures returns the commands of each sh block in the runbook, by PAGE#ID.
+func readProcedures(t *testing.T) map[string][]string {
+	t.Helper()
+	procedures := map[string][]string{}
+	for _, page := range doctest.Pages(t) {
+		if path.Dir(page.Path) != "docs/runbook" {
+			continue
+		}
+		for _, block := range page.Blocks("sh") {
+			name := strings.TrimSuffix(path.Base(page.Path), ".md") + "#" + block.ID
+			for line := range strings.Lines(block.Code) {
+				if command, _, _ := strings.Cut(line, "#"); command != "" {
+					procedures[name] = append(procedures[name], strings.TrimSpace(command))
+				}
+			}
+		}
+	}
+	return procedures
+}
+
+func TestProceduresAreShortAndDrilled(t *testing.T) {
+	for name, commands := range readProcedures(t) {
+		if len(commands) > 3 {
+			t.Errorf("%s has %d commands, want at most 3", name, len(commands))
+		}
+		if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.procedure == name }) {
+			t.Errorf("%s has no drill", name)
+		}
+	}
+}
+
+func TestDrill(t *testing.T) {
+	procedures := readProcedures(t)
+	for _, s := range scenarios {
+		for _, table := range s.tables() {
+			t.Run(s.name+"/"+table, func(t *testing.T) {
+				t.Parallel()
+				d := newDrill(t, table, procedures[s.procedure])
+				s.run(d)
+				if len(d.remaining) > 0 {
+					t.Errorf("the drill did not run %q", d.remaining)
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package drills
+
+import "net/http"
+
+// failFirstEvent makes event 1 FAILED. Events 2 and 3 have the same key, and event 4 has another.
+func failFirstEvent(d *drill, status int) {
+	d.receiver.respond(status, "1")
+	d.enqueue(placed, "a", "a", "a", "b")
+	d.startDelivery()
+	d.awaitState("failed", 1)
+	if d.kind != "tasks" {
+		d.wantDelivered("4")
+	}
+}
+
+func poisonDiscarded(d *drill) {
+	failFirstEvent(d, http.StatusUnprocessableEntity)
+
+	d.step().captures("ROW", `example +row (\d+)`)
+	d.step().prints("rejected by the receiver")
+	d.step()
+	d.wantDelivered("2 3", "4")
+	d.awaitState("discarded", 1)
+	d.run("outrider audit list").prints("skip by oncall", "malformed payload")
+}
+
+func poisonEdited(d *drill) {
+	failFirstEvent(d, http.StatusUnprocessableEntity)
+
+	d.values["ROW"] = "1"
+	d.step().prints("rejected by the receiver")
+	d.writeFile("fixed.json", "100")
+	d.stepsWithToken().prints("1 of 1 succeeded")
+	d.wantDelivered("100 2 3", "4")
+	d.wantRows("payload = '1'", 1)
+}
+
+func keyBlocked(d *drill) {
+	failFirstEvent(d, http.StatusInternalServerError)
+
+	d.step().captures("ROW", `^(\d+) .*held behind`)
+	d.step().prints("rejected by the receiver").captures("BLOCKING_ROW", `waits for row (\d+)`)
+	d.receiver.repair()
+	d.step()
+	d.wantDelivered("1 2 3", "4")
+}
+
+func permissionMissing(d *drill) {
+	failFirstEvent(d, http.StatusForbidden)
+
+	d.step().prints("auth", "Access was denied", "next: outrider redrive")
+	d.receiver.repair()
+	d.stepsWithToken().prints("1 of 1 succeeded")
+	d.wantDelivered("1 2 3", "4")
+}
+
+// failOneType makes events 1 and 2 FAILED, with 3 behind 1. Event 4 is an unrelated
+// failure, which a procedure must not change.
+func failOneType(d *drill) {
+	d.receiver.respond(http.StatusUnprocessableEntity, "1", "2", "4")
+	d.enqueue(shipped, "a", "b")
+	d.enqueue(placed, "a", "c")
+	d.startDelivery()
+	d.awaitState("failed", 3)
+}
+
+func schemaRedriven(d *drill) {
+	failOneType(d)
+
+	d.step().captures("TYPE", `^1 +2 .* new .* (Order\w+)`) // the trend needs the times of the failures
+	d.receiver.repair()
+	d.stepsWithToken().prints("2 of 2 succeeded")
+	d.wantDelivered("1 3", "2")
+	d.awaitState("failed", 1)
+}
+
+func schemaDiscarded(d *drill) {
+	failOneType(d)
+
+	d.values["TYPE"] = shipped
+	d.stepsWithToken().prints("2 of 2 succeeded")
+	d.wantDelivered("3")
+	d.awaitState("discarded", 2)
+	d.awaitState("failed", 1)
+}
