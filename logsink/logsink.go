@@ -124,7 +124,7 @@ type line struct {
 	ContentType   string            `json:"content_type"`
 	Sequence      string            `json:"sequence,omitempty"`
 	Traceparent   string            `json:"traceparent,omitempty"`
-	CreatedAt     string            `json:"created_at"`
+	CreatedAt     string            `json:"created_at,omitempty"`
 	Headers       map[string]string `json:"headers,omitempty"`
 	Redelivery    bool              `json:"redelivery,omitempty"`
 	Payload       json.RawMessage   `json:"payload,omitempty"`
@@ -143,8 +143,10 @@ func (s *Sink) write(m *sink.Message) sink.Result {
 	l := line{
 		To: to, ID: m.ID, Type: m.Type, AggregateType: m.AggregateType, AggregateID: m.AggregateID,
 		Key: m.Key, ContentType: m.ContentType, Traceparent: m.Traceparent,
-		CreatedAt: m.CreatedAt.UTC().Format("2006-01-02T15:04:05.000000Z07:00"),
-		Headers:   m.Headers, Redelivery: m.Redelivery,
+		Headers: m.Headers, Redelivery: m.Redelivery,
+	}
+	if !m.CreatedAt.IsZero() {
+		l.CreatedAt = m.CreatedAt.UTC().Format("2006-01-02T15:04:05.000000Z07:00")
 	}
 	if !m.Sequence.IsZero() {
 		l.Sequence = m.Sequence.String()

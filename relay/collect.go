@@ -188,7 +188,11 @@ func (w *worker) tellDelivered(c *call, fresh []int) {
 	tell := func(j int) {
 		if c.results[j].Status == sink.Delivered {
 			rec := c.k.rec(int(c.at[j]))
-			f(w.dest.Name, rec, EventOutcome{Outcome: Published, Latency: at.Sub(rec.CreatedAt)})
+			o := EventOutcome{Outcome: Published}
+			if !rec.CreatedAt.IsZero() {
+				o.Latency = at.Sub(rec.CreatedAt)
+			}
+			f(w.dest.Name, rec, o)
 		}
 	}
 	if fresh == nil {

@@ -222,7 +222,9 @@ func (m *Metrics) event(dest string, rec *outrider.Record, o relay.EventOutcome)
 	c.(prometheus.Counter).Inc() //nolint:errcheck // nothing else is stored
 	switch o.Outcome {
 	case relay.Published:
-		d.latency.Observe(max(0, o.Latency.Seconds()))
+		if o.Latency != 0 || !rec.CreatedAt.IsZero() { // otherwise it is unknown
+			d.latency.Observe(max(0, o.Latency.Seconds()))
+		}
 	case relay.Retried, relay.Failed:
 		m.errors.WithLabelValues(dest, string(o.Class)).Inc()
 	}

@@ -30,7 +30,9 @@ func CloudEvent(m *Message, source string, f func(name, value string)) {
 	f("source", source)
 	f("type", m.Type)
 	f("subject", m.AggregateType+"/"+m.AggregateID)
-	f("time", m.CreatedAt.UTC().Format(createdAt))
+	if !m.CreatedAt.IsZero() {
+		f("time", m.CreatedAt.UTC().Format(createdAt))
+	}
 	if m.ContentType != "" {
 		f("datacontenttype", m.ContentType)
 	}

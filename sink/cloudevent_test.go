@@ -48,3 +48,14 @@ func quoted(s string) string {
 	b, _ := json.Marshal(s) //nolint:errchkjson // a text
 	return string(b)
 }
+
+func TestUnknownCreationTimeIsOmitted(t *testing.T) {
+	m := &sink.Message{Record: &outrider.Record{}}
+	check := func(name, value string) {
+		if name == "created_at" || name == "time" {
+			t.Errorf("%s is %s", name, value)
+		}
+	}
+	sink.Headers(m, check)
+	sink.CloudEvent(m, "/shop", check)
+}

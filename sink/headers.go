@@ -25,7 +25,7 @@ const createdAt = "2006-01-02T15:04:05.000000Z"
 //	aggregate_type  Event.AggregateType
 //	aggregate_id    Event.AggregateID
 //	content_type    Event.ContentType
-//	created_at      Record.CreatedAt, RFC 3339 in UTC with six digits of a second
+//	created_at      Record.CreatedAt, RFC 3339 in UTC with six digits of a second, if it is known
 //	traceparent     Event.Traceparent, if there is one
 //	sequence        Record.Sequence, if the store keeps one
 //
@@ -39,7 +39,9 @@ func Headers(m *Message, f func(name, value string)) {
 	f("aggregate_type", m.AggregateType)
 	f("aggregate_id", m.AggregateID)
 	f("content_type", m.ContentType)
-	f("created_at", m.CreatedAt.UTC().Format(createdAt))
+	if !m.CreatedAt.IsZero() {
+		f("created_at", m.CreatedAt.UTC().Format(createdAt))
+	}
 	if m.Traceparent != "" {
 		f("traceparent", m.Traceparent)
 	}
