@@ -217,7 +217,7 @@ func Check(ctx context.Context, db *sql.DB, o Options) error {
 	if err != nil {
 		return m.explain(fmt.Errorf("check the outbox's schema: %w", err))
 	}
-	return m.check(s)
+	return m.explainHidden(ctx, db, s, m.check(s))
 }
 
 // steps merges what is known with what was applied.
