@@ -32,6 +32,11 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 		err = v.findOrphans(ctx)
 		out.Warnings = slices.Concat(out.Warnings, v.isolationWarnings(), v.orphanWarnings())
 	}
+	if err == nil {
+		var future string
+		future, err = s.futureWarning(ctx)
+		out.Warnings = append(out.Warnings, nonEmpty(future)...)
+	}
 	if err == nil && v.destination != "" && !(out.Workers && v.sc.number == 0) {
 		var d store.DestinationStatus
 		if d, err = v.sum(ctx); err == nil {

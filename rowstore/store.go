@@ -87,7 +87,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("rowstore: Config.BusyPoll and IdlePoll cannot be negative")
 	}
 	if c.Prefix == "" {
-		c.Prefix = cmp.Or(c.Table.prefix, "outbox_row_")
+		c.Prefix = cmp.Or(c.Table.prefix, adoptedPrefix)
 	}
 	if c.BusyPoll == 0 {
 		c.BusyPoll = 2 * time.Millisecond

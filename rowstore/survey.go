@@ -2,6 +2,7 @@ package rowstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -49,18 +50,19 @@ func (s *Store) surveyTable(ctx context.Context) error {
 	sv.latest.Store(u)
 	u = sv.effective(u)
 	sorting, err := s.sortWarning(ctx, e.AvailableAt)
+	future, futureErr := s.futureWarning(ctx)
 	sv.next = time.Now().Add(min(calmer*time.Since(began), seldom))
-	findings := fmt.Sprint(sorting, len(u.blockers) > 0)
+	findings := fmt.Sprint(sorting, future != "", len(u.blockers) > 0)
 	for _, v := range u.values {
 		findings += v.where
 	}
 	if findings != sv.logged || time.Since(sv.loggedAt) > repeatWarnings {
 		sv.logged, sv.loggedAt = findings, began
-		for _, w := range nonEmpty(u.valuesWarning(e), u.blockersWarning(e), sorting) {
+		for _, w := range nonEmpty(u.valuesWarning(e), u.blockersWarning(e), sorting, future) {
 			s.cfg.Logger.Warn("adopted table needs attention", "table", e.Name, "detail", w)
 		}
 	}
-	return s.surveyError(err)
+	return s.surveyError(errors.Join(err, futureErr))
 }
 
 func (s *Store) surveyError(err error) error {
@@ -89,7 +91,8 @@ func (q *Tasks) Warnings(ctx context.Context) ([]string, error) {
 		return nil, q.st.surveyError(err)
 	}
 	sorting, err := q.st.sortWarning(ctx, q.since)
-	return nonEmpty(u.valuesWarning(q.events), sorting), q.st.surveyError(err)
+	future, futureErr := q.st.futureWarning(ctx)
+	return nonEmpty(u.valuesWarning(q.events), sorting, future), q.st.surveyError(errors.Join(err, futureErr))
 }
 
 func nonEmpty(list ...string) []string {
