@@ -18,6 +18,7 @@ import (
 // Report is what was found out about a table.
 type Report struct {
 	Table   rowstore.Table
+	Target  Target
 	Lines   []Line   // of the mapping, in order, with what speaks for each
 	Preset  string   // the library whose table it is; "": none that is known
 	Tasks   bool     // its rows ask for work, and have nothing to send: they are not for a relay
@@ -47,22 +48,23 @@ type Finding struct {
 
 // look is what is known of a table while it is looked at.
 type look struct {
-	ctx     context.Context
-	db      *sql.DB
-	dialect outrider.Dialect
-	name    string
-	schema  string // an expression, for MySQL
-	bare    string // the name without its schema
-	table   string // quoted
-	kind    string // table, partitioned or view
-	columns []rowstore.Column
-	indexes []index
-	slow    int  // queries that were ended
-	removed bool // something removes rows
-	given   bool // the mapping was, and not worked out
-	used    map[string]bool
-	keepers []keeper
-	sampled rowSet
+	ctx      context.Context
+	db       *sql.DB
+	dialect  outrider.Dialect
+	name     string
+	schema   string // an expression, for MySQL
+	bare     string // the name without its schema
+	table    string // quoted
+	kind     string // table, partitioned or view
+	columns  []rowstore.Column
+	indexes  []index
+	slow     int  // queries that were ended
+	removed  bool // something removes rows
+	given    bool // the mapping was, and not worked out
+	used     map[string]bool
+	keepers  []keeper
+	sampled  rowSet
+	counters []string // columns that count attempts, mapped or not
 	// ambiguous is set if the user must choose the column that marks delivery.
 	ambiguous bool
 	// failedGuessed says that no row shows a word for failures: another column may tell of them.
@@ -73,14 +75,24 @@ type look struct {
 // Look reads a table's definition and a bounded sample of its rows. An error says that it
 // is not there, or that nothing in it could be events.
 func Look(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table string) (*Report, error) {
+	return inspect(ctx, db, dialect, table, false)
+}
+
+// LookTasks is Look for a table whose rows are known to be tasks.
+func LookTasks(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table string) (*Report, error) {
+	return inspect(ctx, db, dialect, table, true)
+}
+
+func inspect(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table string, tasks bool) (*Report, error) {
 	l, err := newLook(ctx, db, dialect, table)
 	if err != nil {
 		return nil, err
 	}
+	l.Tasks = tasks
 	if err := l.infer(); err != nil {
 		return nil, fmt.Errorf("inspect table %s: %w", table, err)
 	}
-	if l.Table.Payload == "" && l.Table.Type == "" && l.Table.Status == nil {
+	if !l.HasMessages() && l.Table.Status == nil {
 		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s: no payload, event type or status column was recognized", table), "check the table name, or write the mapping manually; see docs/guides/adopting.md")
 	}
 	return l.report()
@@ -140,6 +152,11 @@ func newLook(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table st
 		l.schema = l.text(schema)
 	}
 	l.Table.Name = table
+	for _, c := range columns {
+		if isNumber(c) && attemptsRole.names(c.Name) {
+			l.counters = append(l.counters, c.Name)
+		}
+	}
 	if err := errors.Join(l.readKind(), l.readIndexes()); err != nil {
 		return nil, fmt.Errorf("inspect table %s: %w", table, err)
 	}
@@ -199,15 +216,4 @@ func (l *look) isTime(c rowstore.Column) bool {
 
 func isID(c rowstore.Column) bool {
 	return c.Is("text") || c.Is("uuid") || c.Is("bytes")
-}
-
-// take finds a column for one line of the mapping.
-func (l *look) take(to *string, key, why string, serves func(rowstore.Column) bool, names ...string) *rowstore.Column {
-	c := l.find(serves, names...)
-	if c == nil {
-		return nil
-	}
-	*to = c.Name
-	l.note(key, c.Name, why)
-	return c
 }

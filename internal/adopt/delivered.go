@@ -1,50 +1,80 @@
 package adopt
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// What people call the column that tells of an event's way. Each part of a name has to be about
-// that: payment_status and order_completed_at are the application's own, and nobody else's to write.
-const (
-	around = `(?:is|was|has|been|to|date|time|event|message|msg|outbox|row|record|broker|kafka|rabbit|rabbitmq|nats|mq|bus|queue|stream)*`
-	after  = `(?:sent|done|handled|delivered|processed|published|relayed|forwarded|completed|exported|dispatched|transmitted)`
-	doing  = `(?:send|handl|deliver|process|publish|publication|relay|forward|export|dispatch|transmission)(?:ing|y|e)?`
-)
+// findDelivered returns the candidates for the delivery status and for the time of delivery.
+func (l *look) findDelivered() (statuses, times []rowstore.Column) {
+	times = l.pickAll(sentTimeRole, l.asDeliveryTime)
+	notTime := ofType(func(c rowstore.Column) bool { return !c.Is("time") && !isJSON(c) })
+	statuses = slices.Concat(l.pickAll(statusRole, notTime), l.pickAll(sentFlagRole, notTime),
+		l.pickAll(pendingFlagRole, ofType(func(c rowstore.Column) bool { return c.Is("truth") })))
+	if len(statuses)+len(times) == 0 {
+		statuses = l.pickAll(statusRole, l.asUnnamedStatus)
+	}
+	return statuses, times
+}
 
-var (
-	stateForm = regexp.MustCompile(`^` + around + `(?:` + doing + `)?(?:status|state|phase)$`)
-	afterForm = regexp.MustCompile(`^` + around + after + around + `(?:at|on|ts|timestamp|utc|flag)*$`)
-	// timeForm tells a time from a truth where both are numbers.
-	timeForm = regexp.MustCompile(`^(?:date|time)|(?:at|on|ts|date|time|timestamp|utc)$`)
-)
+// asUnnamedStatus accepts a column of any name if its default, values and index all fit a status.
+// SENT is not enough, because it also describes invoices and parcels.
+func (l *look) asUnnamedStatus(c rowstore.Column) int {
+	if !isText(c) || !l.indexed(c) || stateOf(l.defaultWord(c.Name)) != "pending" {
+		return contradicts
+	}
+	values := slices.Concat(c.Words, l.valuesOf(c.Name))
+	if slices.ContainsFunc(values, func(value string) bool { return stateOf(value) == "" }) ||
+		!slices.ContainsFunc(values, func(value string) bool { return strings.Contains(plain(value), "publish") }) {
+		return contradicts
+	}
+	return proves
+}
 
-// findDelivered finds the state of an event, and the time when it was delivered.
-func (l *look) findDelivered() (status, at *rowstore.Column) {
-	noTime := func(c rowstore.Column) bool { return !c.Is("time") }
-	status = l.find(noTime, "status", "state", "statusname", "eventstatus", "published", "processed", "sent", "ispublished", "isprocessed", "issent")
-	at = l.find(l.isTime, "publishedat", "sentat", "processedat", "dispatched", "dispatchedat", "completiondate", "deliveredat", "completedat", "finishedat",
-		"processedon", "publishedon", "finalizedat")
-	if status == nil {
-		status = l.first(func(c rowstore.Column) bool { return noTime(c) && stateForm.MatchString(plain(c.Name)) })
+// askForHiddenState refuses to treat a table as insert-only while a column may record delivery.
+func (l *look) askForHiddenState() {
+	t := &l.Table
+	if t.Status != nil || t.PublishedAt != "" || l.ambiguous {
+		return
 	}
-	if status == nil {
-		status = l.first(func(c rowstore.Column) bool {
-			name := plain(c.Name)
-			return afterForm.MatchString(name) && (c.Is("truth") || c.Is("number") && !timeForm.MatchString(name))
-		})
+	columns := l.unused()
+	if sentTimeRole.nameScore(t.AvailableAt) > 0 {
+		columns = append(columns, l.column(t.AvailableAt))
 	}
-	if at == nil {
-		at = l.first(func(c rowstore.Column) bool {
-			name := plain(c.Name)
-			return afterForm.MatchString(name) && l.isTime(c) && (c.Is("time") || timeForm.MatchString(name))
-		})
+	columns = slices.DeleteFunc(columns, func(c rowstore.Column) bool { return !l.mayHoldState(c) })
+	if len(columns) == 0 {
+		return
 	}
-	return status, at
+	doubt := alternatives(columns) + " may record delivery"
+	if columns[0].Is("time") {
+		l.Lines = append(l.Lines, l.askForMarker("published_at", doubt))
+		return
+	}
+	l.Lines = append(l.Lines, Line{Key: "status"}, l.askForMarker("  column", doubt))
+	l.ask("  pending", "the status of events that are waiting to be sent")
+	l.ask("  published", "the status of delivered events")
+}
+
+func (l *look) mayHoldState(c rowstore.Column) bool {
+	tokens := tokenize(c.Name, vocabulary)
+	has := func(names ...string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(tokens, name) })
+	}
+	switch {
+	case isJSON(c), has("other", "version", "until", "attempt", "attempted", "retry", "lock", "error"):
+		return false
+	case c.Is("time"), l.isTime(c) && has("time"):
+		return c.Null && !c.Touched && !has("create", "occur") && !now.MatchString(l.defaultOf(c.Name))
+	case c.Is("truth"), has("status", "sent", "pending", "is"), l.inPredicate(c) && !has("id", "key"):
+		return true
+	case has("id", "key", "type", "name", "action", "partition"):
+		return false
+	}
+	values := slices.Concat(c.Words, l.valuesOf(c.Name))
+	fewCodes := len(values) >= 2 && len(values) <= 5 && (l.leads(c.Name) || l.defaultWord(c.Name) != "" || values[0] == "0" || c.Length == 1)
+	return fewCodes || slices.ContainsFunc(append(values[:min(len(values), 20)], l.defaultWord(c.Name)), func(value string) bool { return stateOf(value) != "" })
 }
 
 // findHistory tells of rows that may have been delivered, where nothing says so. Once a relay
@@ -69,6 +99,9 @@ func (l *look) leftOut() []string {
 	names := slices.Concat(named(&l.Table), l.Table.Except)
 	if l.Table.Status != nil {
 		names = append(names, l.Table.Status.Column)
+	}
+	for _, header := range l.Table.HeaderColumns {
+		names = append(names, header[strings.IndexByte(header, '=')+1:])
 	}
 	var out []string
 	for _, c := range l.columns {

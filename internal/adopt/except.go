@@ -38,7 +38,7 @@ func (l *look) findKeepers() {
 		case stop != "failed":
 			add("the row is not sent unless this is NULL", stop+"at", stop+"on")
 		case s == nil || s.Failed == "" || l.failedGuessed:
-			add("marks a permanent failure; remove this line if it is also set before a retry", "failedat", "failedon")
+			add("marks a permanent failure; remove this line if it is also set before a retry", "failedat", "failedon", "failedtime", "faileddate")
 		}
 	}
 	if s != nil && s.Publishing != "" {

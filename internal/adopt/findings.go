@@ -46,6 +46,7 @@ func (l *look) findings() error {
 		return err
 	}
 	l.findAmbiguousFailed()
+	l.findAbandoned()
 	l.findExcept()
 	l.findStuck()
 	if err := l.findJobs(); err != nil {

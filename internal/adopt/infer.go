@@ -17,35 +17,35 @@ func (l *look) infer() error {
 	if err := l.readSample(); err != nil {
 		return err
 	}
-	l.take(&t.EventID, "event_id", "consumers use it to detect duplicates", isID, "eventid", "messageid", "eventuuid", "uuid", "uid", "guid", "messageuuid")
-	created := l.find(l.isTime, "createdat", "createdon", "creationtime", "created", "occurredat", "occurredon", "publicationdate", "senttime", "enqueuetime",
-		"insertedat", "createtime", "added", "timestamp", "createddate")
+	l.inferEventID()
 	orderLine, counted := len(l.Lines), l.counted()
 	for _, name := range counted {
 		l.used[name] = true
 	}
-	l.take(&t.AggregateType, "aggregate_type", "type of the entity that the event describes", isText, "aggregatetype", "entitytype", "aggregatename", "destination", "topic", "listenerid", "queue", "queuename")
-	l.take(&t.AggregateID, "aggregate_id", "id of the entity; the default ordering key", nil, "aggregateid", "entityid", "partitionkey", "outboxid", "aggregateuuid")
-	l.take(&t.Type, "type", "event type", isText, "eventtype", "messagetype", "recordtype", "type", "eventname", "kind", "name", "jobclass", "classname")
-	l.take(&t.Key, "key", "events with the same key are delivered in order", nil, "eventkey", "messagekey", "recordkey", "routingkey", "orderingkey", "key")
-	l.take(&t.Payload, "payload", "message body", nil, "payload", "body", "data", "eventdata", "content", "message", "serializedevent", "eventpayload", "value", "args", "arguments", "handler", "invocation", "serializedparams")
-	l.take(&t.ContentType, "content_type", "", isText, "contenttype", "mediatype")
-	l.take(&t.Headers, "headers", "JSON object of message headers", isText, "headers", "headerbag", "metadata", "properties")
-	if created != nil {
-		t.CreatedAt = created.Name
-		l.note("created_at", created.Name, "")
-	}
+	l.inferTarget()
+	l.inferSubject()
+	l.inferPayload()
+	l.take(&t.ContentType, "content_type", "", contentTypeRole, ofType(isText))
+	l.take(&t.Headers, "headers", "JSON object of message headers", headersRole, ofType(isText))
+	l.inferCreationTime()
 	lib := known(l.columns)
 	l.Preset = lib.name
 	l.inferState(lib)
 	l.inferThing()
-	l.inferPayload()
+	if t.AggregateID == "" && t.Key == "" {
+		t.Key = l.Target.RoutingKey
+		l.note("key", t.Key, "events with the same key are delivered in order")
+	}
+	l.inferRemainingPayload()
+	l.inferBinaryContent()
 	l.inferLargeObjects()
 	if column, why := l.chooseOrder(counted); column != "" {
 		t.Order = []string{column}
 		l.Lines = slices.Insert(l.Lines, orderLine, Line{Key: "order", Value: flowList(column), Why: why, list: true})
 	}
-	l.takeWritten(&t.Version, "version", "optimistic lock; the relay increments it with each update", isNumber, "version", "lockversion", "rowversion", "optlock")
+	l.takeWritten(&t.Version, "version", "optimistic lock; the relay increments it with each update", versionRole, func(c rowstore.Column) bool {
+		return isNumber(c) && !strings.HasPrefix(plain(c.Name), "event") && !strings.HasPrefix(plain(c.Name), "message")
+	})
 	if t.AggregateID == "" && t.Key == "" {
 		why := "events may be delivered in any order: no ordering key was recognized" + l.maybeKeys()
 		t.Unordered = true
@@ -55,6 +55,27 @@ func (l *look) infer() error {
 	}
 	l.inferTimes()
 	return nil
+}
+
+func (l *look) inferEventID() {
+	const why = "consumers use it to detect duplicates"
+	t := &l.Table
+	l.take(&t.EventID, "event_id", why, eventIDRole, l.asEventID)
+	if t.EventID == "" && isNumber(l.column(t.ID)) {
+		l.take(&t.EventID, "event_id", why, idempotencyRole, ofType(func(c rowstore.Column) bool { return c.Unique && isID(c) }))
+	}
+}
+
+func (l *look) inferCreationTime() {
+	t := &l.Table
+	if l.take(&t.CreatedAt, "created_at", "", createdRole, l.asCreationTime); t.CreatedAt != "" {
+		return
+	}
+	// Some libraries regard an event as sent once the application has stored it.
+	if c := l.find(func(c rowstore.Column) bool { return l.isTime(c) && (!c.Null || known(l.columns).name != "") }, "publicationdate", "senttime"); c != nil {
+		t.CreatedAt = c.Name
+		l.note("created_at", c.Name, "")
+	}
 }
 
 func (l *look) inferID() {
@@ -106,9 +127,6 @@ func (l *look) counted() []string {
 	return names
 }
 
-// claimants are columns that say who has a row in hand.
-var claimants = []string{"lockedby", "claimedby", "owner", "instanceid", "processedby", "attemptedby"}
-
 // inferState finds what tells of an event's state. lib is the library whose table it is.
 func (l *look) inferState(lib library) {
 	t := &l.Table
@@ -116,24 +134,25 @@ func (l *look) inferState(lib library) {
 		l.used[c.Name] = l.used[c.Name] || c.Generated // what follows is written to
 	}
 	l.inferMarker(lib)
-	attempts := l.takeWritten(&t.Attempts, "attempts", "the relay writes the attempt count", isNumber, attemptNames...)
+	attempts := l.takeWritten(&t.Attempts, "attempts", "the relay writes the attempt count", attemptsRole, isNumber)
 	if attempts != nil && t.Status != nil && t.Status.Publishing != "" && strings.Contains(plain(attempts.Name), "attempt") {
 		t.AttemptsCount = "claims"
 		l.note("attempts_count", "claims", "assumes that every attempt is counted; use failures if only failed attempts are")
 	}
-	l.takeWritten(&t.Error, "error", "the relay writes the last delivery error", isText, errorNames...)
-	retryTimes := nextAttemptNames
-	if attempts != nil { // without retries, run_at is the application's schedule
-		retryTimes = append(slices.Clone(retryTimes), "runat")
+	l.takeWritten(&t.Error, "error", "the relay writes the last delivery error", errorRole, isText)
+	const retry = "the relay writes the time of the next retry"
+	if l.takeWritten(&t.NextAttempt, "next_attempt", retry, nextAttemptRole, l.isTime) == nil && attempts != nil {
+		l.takeWritten(&t.NextAttempt, "next_attempt", retry, availableRole, func(c rowstore.Column) bool {
+			return l.isTime(c) && plain(c.Name) == "runat" || l.isRetryTime(c)
+		})
 	}
-	l.takeWritten(&t.NextAttempt, "next_attempt", "the relay writes the time of the next retry", l.isTime, retryTimes...)
-	l.take(&t.AvailableAt, "available_at", "earliest delivery time", l.isTime, "availableat", "availablefrom", "scheduledat", "scheduledfor", "scheduledtime", "sendat", "sendafter", "notbefore", "visibleat", "visibleafter",
-		"deliverat", "deliverafter", "publishat", "publishafter", "processafter", "executeat", "executeafter", "runafter", "startafter", "dueat", "delayeduntil", "lockeduntil", "leaseexpiresat", "enqueuetime", "runat")
+	l.take(&t.AvailableAt, "available_at", "earliest delivery time", availableRole, l.asSchedule)
 	if t.Status != nil && t.Status.Publishing != "" {
-		l.takeWritten(&t.ClaimedBy, "claimed_by", "the relay writes its lease id when it claims a row", isText, claimants...)
-		l.takeWritten(&t.ClaimedAt, "claimed_at", "the relay writes the claim time", l.isTime, "lockedat", "claimedat", "attemptedat", "processingat", "startedat")
+		l.takeWritten(&t.ClaimedBy, "claimed_by", "the relay writes its lease id when it claims a row", claimedByRole, isText)
+		l.takeWritten(&t.ClaimedAt, "claimed_at", "the relay writes the claim time", claimedAtRole, l.isTime)
 	}
 	l.inferExcept()
+	l.askForHiddenState()
 	if t.Status == nil && t.PublishedAt == "" && !l.ambiguous {
 		t.Delivered = "note"
 		l.note("delivered", "note", "no column records delivery, so the relay stores delivered ids in its own table; use delete to remove delivered rows instead")

@@ -16,15 +16,7 @@ var publishName = regexp.MustCompile(`outbox|publi|relay|sent|send|processed`)
 // cannot be omitted, because delivered rows would be sent again. If the evidence is ambiguous,
 // the line is left empty, which makes the configuration invalid until the user completes it.
 func (l *look) inferMarker(lib library) {
-	var statuses, times []rowstore.Column
-	for status, at := l.findDelivered(); status != nil || at != nil; status, at = l.findDelivered() {
-		if status != nil {
-			statuses = append(statuses, *status)
-		}
-		if at != nil {
-			times = append(times, *at)
-		}
-	}
+	statuses, times := l.findDelivered()
 	if len(statuses) == 0 {
 		l.inferTimeMarker(times)
 		return
@@ -79,7 +71,7 @@ func (l *look) askForMarker(key, doubt string) Line {
 	l.ambiguous = true
 	l.found("ambiguous-state", "cannot determine which column marks an event as delivered", doubt,
 		"set status.column or published_at to the column that your publisher updates; if it updates none, remove both status and published_at")
-	return Line{Key: key, Why: "required: " + doubt}
+	return Line{Key: key, Why: required + doubt}
 }
 
 // statusDoubt returns why the first candidate may be the status of the aggregate, or "".

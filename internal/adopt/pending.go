@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ var (
 	// failureValue matches status values that some publishers retry and others treat as final.
 	failureValue = regexp.MustCompile(`^(?:send|publish|delivery)?(?:fail|failed|failure|error|errored)$`)
 	// deadValue matches status values of rows that have no attempts left.
-	deadValue  = regexp.MustCompile(`^(?:dead|deadletter|deadlettered|dlq)$`)
+	deadValue  = regexp.MustCompile(`^(?:dead|deadletter|deadlettered|dlq|permanent(?:ly)?fail(?:ed|ure)|failedpermanent(?:ly)?)$`)
 	separators = regexp.MustCompile(`[ .-]`)
 )
 
@@ -36,7 +37,7 @@ func mayBePending(value string) bool {
 // retryValues returns the status values, other than s.Pending, whose rows wait for a retry.
 func (l *look) retryValues(s *rowstore.Status, values []string) (retries []string) {
 	for _, value := range values {
-		if value != s.Pending && (isRetry(value) || mayBePending(value) && l.retryScheduled(l.rowsWithStatus(s.Column, value))) {
+		if !slices.Contains([]string{s.Pending, s.Publishing, s.Published, s.Failed}, value) && (isRetry(value) || mayBePending(value) && l.retryScheduled(l.rowsWithStatus(s.Column, value))) {
 			retries = append(retries, value)
 		}
 	}
@@ -44,18 +45,49 @@ func (l *look) retryValues(s *rowstore.Status, values []string) (retries []strin
 }
 
 // proposeRetriedFailures maps a value such as FAILED as pending if its rows wait for a retry and
-// another value marks permanent failures.
+// another value marks permanent failures, or if the index of pending rows includes it.
 func (l *look) proposeRetriedFailures(s *rowstore.Status, values []string) {
-	dead := slices.IndexFunc(values, isDead)
-	if dead < 0 {
-		return
+	dead := ""
+	if i := slices.IndexFunc(values, isDead); i >= 0 {
+		dead = values[i]
 	}
 	for _, value := range values {
-		if value != s.Pending && isFailure(value) && l.retryScheduled(l.rowsWithStatus(s.Column, value)) {
+		if value == s.Pending || !isFailure(value) {
+			continue
+		}
+		rows := l.rowsWithStatus(s.Column, value)
+		polled := slices.ContainsFunc(l.indexes, func(x index) bool {
+			return !x.unique && strings.Contains(x.where, l.text(s.Pending)) && strings.Contains(x.where, l.text(value)) && takes(x.where, s.Column, value)
+		})
+		if polled || dead != "" && (l.retryScheduled(rows) || l.fewerAttempts(rows, l.rowsWithStatus(s.Column, dead))) {
 			l.Table.AlsoPending = append(l.Table.AlsoPending, value)
-			s.Failed = values[dead]
+			s.Failed = dead
 		}
 	}
+}
+
+// fewerAttempts reports whether every row has fewer attempts than all of the others.
+func (l *look) fewerAttempts(rows, others rowSet) bool {
+	if len(rows) == 0 || len(others) == 0 || len(l.counters) == 0 {
+		return false
+	}
+	_, most := rows.bounds(l.counters[0])
+	limit, _ := others.bounds(l.counters[0])
+	return most < limit
+}
+
+// mayHaveAttemptsLeft returns the failed rows that have fewer attempts than their limit, than
+// another row, or than publishers usually allow.
+func (l *look) mayHaveAttemptsLeft(failed rowSet) rowSet {
+	const usualLimit = 3
+	attempts, limit := l.Table.Attempts, l.attemptLimit()
+	if attempts == "" || len(failed) == 0 {
+		return nil
+	}
+	_, most := l.sampled.bounds(attempts)
+	return failed.where(func(r sampleRow) bool {
+		return r.integer(attempts) > 0 && r.integer(attempts) < cmp.Or(r.integer(limit), max(most, usualLimit))
+	})
 }
 
 // findAmbiguousFailed reports rows that are mapped as permanent failures but have a retry time.
@@ -70,9 +102,13 @@ func (l *look) findAmbiguousFailed() {
 		// With a configured mapping, a past time may be that of the relay's own last attempt.
 		return at > current+1 || !l.given && l.retryScheduled(rowSet{r})
 	})
+	sign := " with a recent or future " + column
+	if len(waiting) == 0 && !l.given {
+		waiting, sign = l.mayHaveAttemptsLeft(l.rowsWithStatus(s.Column, s.Failed)), " with a low "+l.Table.Attempts
+	}
 	if len(waiting) > 0 {
 		l.found("ambiguous-failed", "cannot determine whether "+s.Failed+" in column "+s.Column+" is final; the relay does not retry these rows, and later events can overtake them",
-			countRows(int64(len(waiting)))+" in status "+s.Failed+" with a recent or future "+column+l.among(),
+			countRows(int64(len(waiting)))+" in status "+s.Failed+sign+l.among(),
 			"if your publisher retries these rows, move "+s.Failed+" from status.failed to the status.pending list; if they are final, keep the mapping")
 	}
 }
@@ -82,12 +118,7 @@ func (l *look) retryTimeColumn() string {
 	if l.Table.NextAttempt != "" {
 		return l.Table.NextAttempt
 	}
-	for _, c := range l.columns {
-		if slices.Contains(nextAttemptNames, strings.TrimSuffix(plain(c.Name), "utc")) {
-			return c.Name
-		}
-	}
-	return ""
+	return l.columnFor(nextAttemptRole)
 }
 
 // retryScheduled reports whether all rows have been attempted and have a current retry time.
@@ -108,7 +139,7 @@ func (l *look) retryScheduled(rows rowSet) bool {
 // for the pending line. It sets s.Pending only if the rows with that value look like a backlog.
 func (l *look) proposePending(s *rowstore.Status, values []string, times []rowstore.Column) string {
 	remaining := slices.DeleteFunc(slices.Clone(values), func(value string) bool {
-		return !mayBePending(value) || slices.Contains(l.Table.AlsoPending, value)
+		return value == s.Published || !mayBePending(value) || slices.Contains(l.Table.AlsoPending, value)
 	})
 	if s.Published == "" || len(remaining) != 1 {
 		return ""

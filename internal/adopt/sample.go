@@ -131,6 +131,8 @@ func (l *look) readSample() error {
 func (l *look) sampleTerm(c rowstore.Column) string {
 	name := l.quote(c.Name)
 	switch {
+	case c.Is("truth") && l.dialect == outrider.MySQL: // TINYINT(1) also holds other numbers
+		return "case " + name + " + 0 when 0 then 'false' when 1 then 'true' else concat(" + name + " + 0) end"
 	case c.Is("truth"):
 		return "case when " + name + " then 'true' when not " + name + " then 'false' end"
 	case isJSON(c): // converting a document to text would read all of it
@@ -159,10 +161,6 @@ func (l *look) column(name string) rowstore.Column {
 	return rowstore.Column{}
 }
 
-func (l *look) hasColumn(plainNames ...string) bool {
-	return slices.ContainsFunc(l.columns, func(c rowstore.Column) bool { return slices.Contains(plainNames, plain(c.Name)) })
-}
-
 func (l *look) rowsWithStatus(column, value string) rowSet {
 	return l.sampled.where(func(r sampleRow) bool { return r.status(column) == value })
 }
@@ -183,10 +181,8 @@ func (l *look) pendingRows() rowSet {
 
 // unattempted returns the rows that record no delivery attempt.
 func (l *look) unattempted(rows rowSet) rowSet {
-	for _, c := range l.columns {
-		if slices.Contains(attemptNames, plain(c.Name)) {
-			rows = rows.where(func(r sampleRow) bool { return r.integer(c.Name) == 0 })
-		}
+	for _, name := range l.counters {
+		rows = rows.where(func(r sampleRow) bool { return r.integer(name) == 0 })
 	}
 	return rows
 }

@@ -34,6 +34,11 @@ func (l *look) inferThing() {
 		}
 	}
 	why := "the only column that refers to another entity"
+	if named := prefer(found, func(c rowstore.Column) bool {
+		return strings.HasPrefix(plain(l.bare), strings.TrimSuffix(plain(c.Name), "id"))
+	}); len(found) > 1 && len(named) == 1 {
+		found, why = named, "refers to the entity that the table is named after"
+	}
 	if len(found) > 1 {
 		why = "the only unique column that refers to another entity"
 		found = slices.DeleteFunc(found, func(c rowstore.Column) bool { return !c.Unique })
@@ -68,22 +73,6 @@ func (l *look) maybeKeys() string {
 	return "; if " + strings.Join(names, " or ") + " groups related events, replace this line with key: COLUMN" + order
 }
 
-// inferPayload takes for what is sent the one column for large things that nothing else is.
-func (l *look) inferPayload() {
-	t := &l.Table
-	large := func(c rowstore.Column) bool {
-		kind := strings.ToLower(c.Type)
-		return !l.used[c.Name] && !strings.HasSuffix(kind, "[]") && !outcome.MatchString(c.Name) && (strings.HasPrefix(kind, "json") || strings.HasSuffix(kind, "blob") || strings.HasSuffix(kind, "text") || kind == "bytea" || kind == "oid" || kind == "lo")
-	}
-	i := slices.IndexFunc(l.columns, large)
-	if t.Payload != "" || t.Status == nil && t.PublishedAt == "" || i < 0 || slices.ContainsFunc(l.columns[i+1:], large) {
-		return
-	}
-	t.Payload = l.columns[i].Name
-	l.used[t.Payload] = true
-	l.note("payload", t.Payload, "assumed: the only remaining text, JSON or binary column")
-}
-
 // findTasks looks for rows that ask for work rather than have something to send.
 func (l *look) findTasks() {
 	t := &l.Table
@@ -92,7 +81,7 @@ func (l *look) findTasks() {
 			"columns: "+l.names(), "adopt this table only if the consumer runs the jobs")
 		return
 	}
-	if t.Payload != "" || t.Type != "" {
+	if l.HasMessages() || l.Tasks {
 		return
 	}
 	const what = "a relay would send empty messages and mark the rows as delivered"
@@ -100,7 +89,7 @@ func (l *look) findTasks() {
 		l.found("no-payload", "no payload column was recognized; "+what, "columns: "+l.names(), "set payload to the column that holds the message; if the rows are tasks, see docs/guides/tasks.md")
 		return
 	}
-	fix := "process them with the Go package task; see docs/guides/tasks.md and examples/adopted/websites"
+	fix := "process them with a workers section or the Go package task, not with a destination; see docs/guides/tasks.md"
 	if t.Status.Failed == "" || t.ClaimedAt == "" {
 		fix += "; the mapping must include status.failed and claimed_at"
 	}
@@ -110,7 +99,7 @@ func (l *look) findTasks() {
 // holdsTasks reports whether rows are claimed and retried but have no message to send.
 func (l *look) holdsTasks() bool {
 	t := &l.Table
-	return t.Payload == "" && t.Type == "" && t.Status != nil && t.Status.Publishing != "" && t.Attempts != ""
+	return !l.HasMessages() && t.Status != nil && t.Status.Publishing != "" && t.Attempts != ""
 }
 
 // taskNotes are notes for package task.

@@ -15,9 +15,13 @@ import (
 func (l *look) inferTimes() {
 	t := &l.Table
 	if names := l.times("naive"); len(names) > 0 {
-		var why string
-		t.Zone, why = l.zone(names)
-		l.note("zone", t.Zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why)
+		zone, why, usable := l.zone(names)
+		t.Zone, why = zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why
+		if usable {
+			l.note("zone", zone, why)
+		} else {
+			l.ask("zone", why)
+		}
 	}
 	if names := l.times("number"); len(names) > 0 {
 		t.Unit = l.unitOf(names[0])
@@ -36,7 +40,7 @@ func (l *look) findZone() {
 		}
 	}
 	if names := l.times("naive"); l.given && len(names) > 0 {
-		if zone, why := l.zone(names); l.east(zone) != l.east(l.Table.Zone) {
+		if zone, why, usable := l.zone(names); l.east(zone) > l.east(l.Table.Zone) || usable && l.east(zone) != l.east(l.Table.Zone) {
 			l.found("no-zone", what+"; the mapping uses "+l.Table.Zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why, "if the application writes times in "+zone+", set zone to that value")
 		}
 	}
@@ -69,7 +73,8 @@ func (l *look) unitOf(column string) string {
 
 // zone works out that of times which have none: the database gives them its own, unless an
 // application does, as the newest of them shows. In a busy table that is of this moment.
-func (l *look) zone(names []string) (zone, why string) {
+// If usable is false, zone is only a lower bound.
+func (l *look) zone(names []string) (zone, why string, usable bool) {
 	zone, why = l.serverZone()
 	if i := slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(plain(name), "utc") }); i >= 0 {
 		zone, why = "UTC", "the name "+names[i]+" indicates UTC"
@@ -88,15 +93,18 @@ func (l *look) zone(names []string) (zone, why string) {
 	fits := func(east int64) bool { return east-ahead >= -slack && east-ahead <= busy }
 	switch east := l.east(zone); {
 	case newest == "":
-		return zone, why + "; no row confirms that the application uses it"
+		return zone, why + "; no row confirms that the application uses it", true
 	case fits(east):
-		return zone, why + ", and the newest " + newest + " matches it"
+		return zone, why + ", and the newest " + newest + " matches it", true
 	case fits(0):
-		return "UTC", "the newest " + newest + " matches the current time in UTC, although " + why
+		return "UTC", "the newest " + newest + " matches the current time in UTC, although " + why, true
 	case ahead > east+slack: // no time is to come, and zones differ by quarters of an hour
-		return offset(int64(math.Ceil(float64(ahead-slack)/busy)) * busy), why + ", but the newest " + newest + " would be in the future in " + zone + "; this offset is only a lower bound, so replace it with the application's time zone"
+		bound := int64(math.Ceil(float64(ahead-slack)/busy)) * busy
+		justWritten := bound%1800 == 0 && bound-ahead <= 3*slack // in a zone that is in common use
+		return offset(bound), why + ", but the newest " + newest + " would be in the future in " + zone + "; " + offset(bound) +
+			" is only a lower bound for the offset, so enter the application's time zone", justWritten
 	}
-	return zone, why + "; no row is recent enough to confirm that the application uses it"
+	return zone, why + "; no row is recent enough to confirm that the application uses it", true
 }
 
 // serverZone is the one that the database gives to a time, and how that is known.

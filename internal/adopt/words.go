@@ -12,12 +12,12 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// words are what teams call the states.
+// words are the usual values of each state, in order of preference.
 var words = map[string][]string{
-	"pending":    {"pending", "new", "ready", "created", "scheduled", "unpublished", "waiting", "available", "init", "initial", "queued", "notpublished", "published_false"},
-	"publishing": {"publishing", "processing", "inprogress", "sending", "locked", "running", "claimed", "inflight"},
-	"published":  {"published", "completed", "done", "sent", "succeeded", "success", "processed", "delivered", "finished"},
-	"failed":     {"failed", "error", "dead", "deadletter", "discarded"},
+	"pending":    {"pending", "new"},
+	"publishing": {"publishing", "sending", "locked"},
+	"published":  {"published", "done"},
+	"failed":     {"failed", "error", "dead"},
 }
 
 // inferWords finds the table's words: they are the library's, or among those of the type, of
@@ -45,7 +45,10 @@ func (l *look) inferWords(c *rowstore.Column, lib library, times []rowstore.Colu
 		there = append(there, `"NULL"`) // as the mapping has it
 	}
 	if c.Is("truth") || c.Is("number") {
-		l.inferTruth(c, first, there, times)
+		l.inferCodes(c, first, there, times)
+		return
+	}
+	if l.inferFlag(c, first, there, times) {
 		return
 	}
 	s := &rowstore.Status{Column: c.Name}
@@ -53,6 +56,9 @@ func (l *look) inferWords(c *rowstore.Column, lib library, times []rowstore.Colu
 	remarks := map[string]string{}
 	if s.Pending != "" && !slices.Contains(there, s.Pending) {
 		remarks["pending"] = "the column default"
+	}
+	if s.Published == "" {
+		l.decode(s, times, remarks)
 	}
 	l.Table.AlsoPending = l.retryValues(s, there)
 	l.proposeRetriedFailures(s, there)
@@ -68,6 +74,9 @@ func (l *look) inferWords(c *rowstore.Column, lib library, times []rowstore.Colu
 		if s.Failed == "" {
 			why += "; add failed if the application has a status for permanent failures"
 		}
+	}
+	if n := len(l.rowsWithStatus(c.Name, s.Failed)); n > 0 && isFailure(s.Failed) {
+		remarks["failed"] = countRows(int64(n)) + " will not be sent; if your publisher retries this value, move it to the pending list"
 	}
 	l.state(s, why, remarks)
 }
@@ -90,7 +99,7 @@ func (l *look) guessWords(s *rowstore.Status, length int, there []string, remark
 	if !slices.ContainsFunc(there, strange) {
 		guess(&s.Pending, "pending")
 		guess(&s.Published, "published")
-		if l.failsByStatus() {
+		if l.failsByStatus() && !slices.ContainsFunc(l.Table.AlsoPending, isFailure) {
 			guess(&s.Failed, "failed")
 			l.failedGuessed = remarks["failed"] != ""
 		}
@@ -112,7 +121,7 @@ func (l *look) failsByStatus() bool {
 func (l *look) takesInHand(s *rowstore.Status, empty bool) bool {
 	return slices.ContainsFunc(l.columns, func(c rowstore.Column) bool {
 		name := plain(c.Name)
-		return slices.Contains(claimants, name) && l.recordsClaim(c, s) || empty && (name == "lockedat" || name == "claimedat")
+		return claimedByRole.names(c.Name) && l.recordsClaim(c, s) || empty && (name == "lockedat" || name == "claimedat")
 	})
 }
 
@@ -150,16 +159,6 @@ func place(s *rowstore.Status, first string, there []string) {
 	}
 }
 
-// stateOf is what a word says of an event; "": nobody knows.
-func stateOf(word string) string {
-	for state, names := range words {
-		if slices.Contains(names, strings.ReplaceAll(plain(word), " ", "")) {
-			return state
-		}
-	}
-	return ""
-}
-
 // defaultWord is the word that a column has in a new row; "": none.
 func (l *look) defaultWord(column string) string {
 	value := l.defaultOf(column)
@@ -177,42 +176,6 @@ var (
 	numberForm = regexp.MustCompile(`^-?\d+$`)
 	bareForm   = regexp.MustCompile(`^[\w -]+$`)
 )
-
-// inferTruth takes a state that is no text for whether an event was delivered. Numbers can mean
-// more: where there are others than 0 and 1, none is taken that no row has.
-func (l *look) inferTruth(c *rowstore.Column, first string, there []string, times []rowstore.Column) {
-	s := &rowstore.Status{Column: c.Name, Pending: "0", Published: "1"}
-	why := "a flag that marks delivered rows"
-	if c.Is("truth") {
-		s.Pending, s.Published = "false", "true"
-		remarks := map[string]string{}
-		if slices.Contains(there, `"NULL"`) {
-			s.Pending, why = "", why+"; some rows are NULL and none is false"
-			remarks["pending"] = l.proposePending(s, []string{`"NULL"`}, times)
-		}
-		l.state(s, why, remarks)
-		return
-	}
-	if first != "" && !slices.Contains(there, first) {
-		there = append(there, first)
-	}
-	if !slices.ContainsFunc(there, func(w string) bool { return w != "0" && w != "1" }) && first != "1" {
-		l.state(s, why, nil)
-		return
-	}
-	why = "values found: " + strings.Join(there, ", ") + "; verify their meaning, and add publishing and failed if the application uses them"
-	remarks := map[string]string{"pending": "assumed", "published": "assumed"}
-	switch {
-	case first != "":
-		s.Pending, remarks["pending"] = first, "the column default"
-	case !slices.Contains(there, "0"):
-		s.Pending, remarks["pending"] = "", ""
-	}
-	if s.Pending != "0" || !slices.Contains(there, "1") {
-		s.Published, remarks["published"] = "", ""
-	}
-	l.state(s, why, remarks)
-}
 
 // state puts the status into the mapping, with remarks on single words. Without a word for what is
 // to be sent, and for what was delivered, there is no relay: if nothing tells them, their lines are
@@ -243,11 +206,19 @@ func (l *look) state(s *rowstore.Status, why string, remarks map[string]string) 
 
 // sampleWords are what a column holds, most frequent first.
 func (l *look) sampleWords(column string) []string {
-	words, err := l.list(`select w from ` + l.sample(l.quote(column)+" as w") + ` where w is not null group by w order by count(*) desc, w limit 20`)
+	words, err := l.list(`select w from ` + l.sample(l.readable(column)+" as w") + ` where w is not null group by w order by count(*) desc, w limit 20`)
 	if err != nil {
 		return nil
 	}
 	return words
+}
+
+// readable quotes a column, and converts MySQL's BIT(1) from a byte to a number.
+func (l *look) readable(column string) string {
+	if c := l.column(column); c.Is("truth") && l.dialect == outrider.MySQL {
+		return l.quote(column) + " + 0"
+	}
+	return l.quote(column)
 }
 
 // unset reports whether a column is NULL in some rows.
@@ -308,7 +279,7 @@ func (l *look) findWords() error {
 
 // word is the status as a text, and NULL as the word that it is.
 func (l *look) word() string {
-	c := l.quote(l.Table.Status.Column)
+	c := l.readable(l.Table.Status.Column)
 	switch l.dialect {
 	case outrider.Postgres:
 		c += "::text"

@@ -112,11 +112,11 @@ func TestNumbersOfStates(t *testing.T) {
 			checkWords(t, kind, []wordsCase{
 				{"status int", "", "0 1 "},
 				{"status int", "1", "0 1 "},
-				{"status int", "0 1 2", "0 1 "},
+				{"status int", "0 1 2", "0 - "},
 				{"status int", "-1 1 2", "- - "},
 				{"status int", "0 2", "0 - "},
 				{"status int", "NULL 1", "- - "},
-				{"status int default 0", "-1 1 2", "0 1 "},
+				{"status int default 0", "-1 1 2", "0 - "},
 				{"status int default 1", "-1 1 2", "1 - "},
 				{"status int default 1", "", "1 - "},
 			})

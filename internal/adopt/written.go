@@ -2,33 +2,27 @@ package adopt
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// Names that make a column a candidate for a role that the relay writes.
-var (
-	attemptNames     = []string{"retrycount", "failurecount", "attemptcount", "attempts", "retries", "tries", "numberofattempts", "retryno", "attempt", "completionattempts", "executionscount", "errorcount"}
-	errorNames       = []string{"lasterror", "lasterrormessage", "errormessage", "error", "failurereason", "exception"}
-	nextAttemptNames = []string{"nextretryat", "nextattemptat", "nextattempttime", "retryat", "nextattempt", "nextretry"}
-)
-
 // takeWritten maps the first candidate for a role that the relay writes, unless the column may
 // hold application data. Omitting such a role is safe: the relay uses its own tables instead.
-func (l *look) takeWritten(to *string, role, why string, serves func(rowstore.Column) bool, names ...string) *rowstore.Column {
-	for c := l.find(serves, names...); c != nil; c = l.find(serves, names...) {
-		reason := l.applicationData(role, *c)
+func (l *look) takeWritten(to *string, key, why string, r role, fits func(rowstore.Column) bool) *rowstore.Column {
+	for c := l.pick(r, ofType(fits)); c != nil; c = l.pick(r, ofType(fits)) {
+		reason := l.applicationData(key, *c)
 		if reason == "" {
-			reason = l.missingEvidence(role, *c)
+			reason = l.missingEvidence(key, *c)
 		}
 		if reason == "" {
 			*to = c.Name
-			l.note(role, c.Name, why)
+			l.note(key, c.Name, why)
 			return c
 		}
-		l.omit(role, c.Name, reason)
+		l.omit(key, c.Name, reason)
 	}
 	return nil
 }
@@ -76,7 +70,7 @@ func (l *look) missingEvidence(role string, c rowstore.Column) string {
 		}
 	case "attempts":
 		pending := l.pendingRows()
-		if len(pending) > 0 && l.sampled.countSet(c.Name) == len(l.sampled) && !l.hasColumn(slices.Concat(errorNames, nextAttemptNames)...) {
+		if len(pending) > 0 && l.sampled.countSet(c.Name) == len(l.sampled) && l.columnFor(errorRole)+l.columnFor(nextAttemptRole) == "" {
 			return "it is 0 in no row, and no other column records failures"
 		}
 	case "error":
@@ -98,6 +92,8 @@ func (l *look) missingEvidence(role string, c rowstore.Column) string {
 	return ""
 }
 
+var claimName = regexp.MustCompile(`lock|lease|claim|attempted|processing`)
+
 // recordsClaim reports whether a column holds the owner or the time of a publisher's claim.
 func (l *look) recordsClaim(c rowstore.Column, s *rowstore.Status) bool {
 	name := plain(c.Name)
@@ -107,7 +103,7 @@ func (l *look) recordsClaim(c rowstore.Column, s *rowstore.Status) bool {
 		return true
 	case pending.countSet(c.Name) > 0:
 		return false
-	case slices.Contains([]string{"owner", "instanceid", "processedby", "startedat"}, name): // also common in application data
+	case !claimName.MatchString(name): // also common in application data
 		claimed := slices.Concat(l.rowsWithStatus(s.Column, s.Publishing), l.rowsWithStatus(s.Column, s.Published))
 		return s.Publishing != "" && len(pending) > 0 && claimed.countSet(c.Name) > 0
 	}
