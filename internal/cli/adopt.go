@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"database/sql"
 	"errors"
 	"fmt"
 	"io"
@@ -15,14 +16,18 @@ import (
 
 type adoptCmd struct {
 	selection
-	Table string `required:"" placeholder:"TABLE" help:"The existing outbox table. Use SCHEMA.TABLE for a table in another schema."`
-	Check bool   `help:"Print only the findings, and exit with status 1 if there are any. Checks the table's mapping in FILE if there is one."`
+	Table   string `required:"" placeholder:"TABLE" help:"The existing outbox table. Use SCHEMA.TABLE for a table in another schema."`
+	Check   bool   `help:"Print only the findings, and exit with status 1 if there are any. Checks the table's mapping in FILE if there is one."`
+	To      string `placeholder:"URL" help:"Print a complete configuration for this destination, such as kafka://host:9092/topic. Omit the topic if the table has a topic column. For tasks, the application's HTTP endpoint."`
+	Preview bool   `help:"Count the rows that would be sent, left alone or not recognized, and show the first messages. Uses the table's mapping in FILE if there is one."`
+	Limit   int    `default:"5" placeholder:"N" help:"Number of messages that --preview shows, up to 100. Default: 5."`
 }
 
 // adoptView is the report as JSON.
 type adoptView struct {
 	Library  string          `json:"library,omitempty"`
 	Mapping  []mappingView   `json:"mapping,omitempty"`
+	Config   string          `json:"config,omitempty"`
 	Notes    []string        `json:"notes,omitempty"`
 	Rows     int64           `json:"rows_seen,omitempty"`
 	Findings []adopt.Finding `json:"findings"`
@@ -35,6 +40,12 @@ type mappingView struct {
 }
 
 func (c *adoptCmd) Run(a *app) error {
+	switch {
+	case c.Check && (c.Preview || c.To != ""):
+		return usagef("--check cannot be used with --preview or --to")
+	case c.Limit < 0 || c.Limit > 100:
+		return usagef("--limit must be between 0 and 100")
+	}
 	src, err := c.one(a)
 	if err != nil {
 		return err
@@ -48,78 +59,64 @@ func (c *adoptCmd) Run(a *app) error {
 		return outrider.WithHint(errors.New("cannot adopt outbox_events: it is Outrider's own table and needs no mapping"),
 			"outrider dev"+c.flags()+" --to URL, or outrider run -c FILE")
 	}
-	var r *adopt.Report
-	if c.Check && src.Table != nil && adopt.Same(a.ctx, db, dialect, src.Table.Name, c.Table) {
-		r, err = adopt.Judge(a.ctx, db, dialect, *src.Table)
-	} else {
-		r, err = adopt.Look(a.ctx, db, dialect, c.Table)
-	}
+	r, err := c.inspect(a, db, src)
 	if err != nil {
 		return daemon.Explain(err)
 	}
-	view := adoptView{Library: r.Preset, Rows: r.Rows, Findings: r.Finding}
-	if view.Findings == nil {
-		view.Findings = []adopt.Finding{}
+	section, err := c.section(r)
+	if err != nil {
+		return err
 	}
-	next := "outrider migrate up --set rows" + c.flags() + " (creates the relay's tables); then add a destination with from: earliest; see docs/guides/adopting.md"
-	if r.Tasks {
-		next = "outrider migrate up --set rows" + c.flags() + " (creates the worker's tables); then write a worker; see docs/guides/tasks.md"
+	if c.Preview {
+		return c.preview(a, db, src, r, section)
 	}
-	if c.Check {
-		next = ""
-	} else {
-		view.Notes = r.Notes
+	return c.print(a, src, r, section)
+}
+
+func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source) (*adopt.Report, error) {
+	switch dialect := src.Dialect(); {
+	case (c.Check || c.Preview) && src.Table != nil && adopt.Same(a.ctx, db, dialect, src.Table.Name, c.Table):
+		return adopt.Judge(a.ctx, db, dialect, *src.Table)
+	case c.Tasks:
+		return adopt.LookTasks(a.ctx, db, dialect, c.Table)
+	default:
+		return adopt.Look(a.ctx, db, dialect, c.Table)
+	}
+}
+
+func (c *adoptCmd) next(r *adopt.Report) string {
+	const start = "outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
+	switch {
+	case c.Check:
+		return ""
+	case len(r.Questions()) > 0, r.Tasks && c.To == "":
+		return "save this output as FILE and complete the lines marked as required; " + start
+	case c.To != "":
+		return "save this output as FILE and stop your publisher; " + start
+	}
+	return "outrider migrate up --set rows" + c.flags() + " (creates the relay's tables); then add a destination with from: earliest; see docs/guides/adopting.md"
+}
+
+func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section config.Section) (err error) {
+	view := adoptView{Library: r.Preset, Rows: r.Rows, Findings: append([]adopt.Finding{}, r.Finding...)}
+	if !c.Check {
+		var text strings.Builder
+		writeAdopted(&text, src, r, section)
+		view.Notes, view.Config = r.Notes, text.String()
 		for _, x := range r.Lines {
 			view.Mapping = append(view.Mapping, mappingView{x.Key, x.Value, x.Why})
 		}
 	}
 	if a.json {
-		err = a.print(view, nil, next)
-	} else { // what comes next is a comment: the output is a part of a file
-		if !c.Check {
-			writeSource(a.out, src, r)
-		}
-		err = writeFindings(a.out, r, next)
+		err = a.print(view, nil, c.next(r))
+	} else { // the findings are comments, because the output is a configuration file
+		fmt.Fprint(a.out, view.Config)
+		err = writeFindings(a.out, r, c.next(r))
 	}
 	if err == nil && c.Check && len(r.Finding) > 0 {
 		return &ended{nil, exitFailed}
 	}
 	return err
-}
-
-// writeSource writes the part of a configuration that serves the table. Where there is nothing
-// to send it is all comments: a relay would mark all rows as delivered.
-func writeSource(w io.Writer, src config.Source, r *adopt.Report) {
-	if r.Preset != "" {
-		fmt.Fprintf(w, "# The columns match the schema of %s.\n", r.Preset)
-	}
-	if r.Table.Payload == "" && r.Table.Type == "" {
-		if r.Tasks {
-			fmt.Fprintln(w, "# This table holds tasks. Do not run a relay on it: the tasks would be marked as done without being run.")
-			fmt.Fprintln(w, "# Write a worker with the Go package task, and pass it this mapping as a rowstore.Table.")
-		} else {
-			fmt.Fprintln(w, "# No payload column was recognized. Set payload, uncomment the mapping and add it to a source.")
-		}
-		fmt.Fprintln(w, "# This mapping was inferred from the table's definition and rows. Review every line before using it.")
-		r.WriteMapping(w, "# ")
-		writeNotes(w, r.Notes)
-		return
-	}
-	fmt.Fprintln(w, "# This mapping was inferred from the table's definition and rows. Review every line before using it.")
-	fmt.Fprintf(w, "sources:\n  - name: adopted\n    %s:\n", src.Dialect())
-	if src.SQLite != nil {
-		fmt.Fprintf(w, "      path: %q\n", src.SQLite.Path)
-	} else {
-		fmt.Fprintln(w, "      dsn: {env: OUTRIDER_DSN}")
-	}
-	r.WriteMapping(w, "    ")
-	writeNotes(w, r.Notes)
-}
-
-func writeNotes(w io.Writer, notes []string) {
-	for _, note := range notes {
-		fmt.Fprintln(w, "# "+adopt.Comment(note))
-	}
 }
 
 func writeFindings(w io.Writer, r *adopt.Report, next string) error {

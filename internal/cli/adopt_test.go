@@ -85,31 +85,6 @@ func TestAdopt(t *testing.T) {
 	}
 }
 
-// Of a queue of tasks no source is written: a relay would mark each as done, with nothing sent.
-func TestAdoptTasks(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "shop.db")
-	db, err := sql.Open("sqlite", path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	if _, err := db.Exec(`create table site_tasks (id integer primary key, site_id text not null unique, status text not null check (status in ('PENDING', 'PROCESSING', 'COMPLETED', 'FAILED')),
-		attempt_count integer not null, attempted_at timestamp, last_error_message text, created_at timestamp not null, version integer not null)`); err != nil {
-		t.Fatal(err)
-	}
-	out := mustRun(t, "adopt", "--db", "sqlite:"+path, "--table", "site_tasks")
-	for line := range strings.Lines(out) {
-		if !strings.HasPrefix(line, "#") {
-			t.Errorf("it is no comment: %s", line)
-		}
-	}
-	for _, want := range []string{"package task", "examples/adopted/websites", "docs/guides/tasks.md", "aggregate_id: site_id"} {
-		if !strings.Contains(out, want) {
-			t.Errorf("nothing of %s in\n%s", want, out)
-		}
-	}
-}
-
 // With a configuration that has the table, --check is of the mapping that is there.
 func TestAdoptCheckOfFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "shop.db")

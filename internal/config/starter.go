@@ -40,7 +40,7 @@ func Starter(o StarterOptions) ([]byte, []Variable, error) {
 	if err := s.adapt(o); err != nil {
 		return nil, nil, err
 	}
-	text, err := s.render()
+	text, err := s.render("starter")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -97,7 +97,7 @@ func networksOf(target string) []string {
 	return nil
 }
 
-func (s *starter) render() ([]byte, error) {
+func (s *starter) render(name string) ([]byte, error) {
 	t, err := texttemplate.New("starter").Funcs(texttemplate.FuncMap{
 		"text": yamlText[string], "path": yamlText[Path], "list": yamlList,
 		"password": func(p Secret) string {
@@ -108,7 +108,7 @@ func (s *starter) render() ([]byte, error) {
 		return nil, err
 	}
 	var text bytes.Buffer
-	err = t.Execute(&text, s)
+	err = t.ExecuteTemplate(&text, name, s)
 	return text.Bytes(), err
 }
 

@@ -33,6 +33,8 @@ func (d *decoder) table(n *node, path string) *rowstore.Table {
 	d.requireValue(child(status, "published"), join(path, "status.published"), "the status value of delivered rows")
 	d.requireValue(child(status, "column"), join(path, "status.column"), "the column that holds a row's delivery status")
 	d.requireValue(child(n, "published_at"), join(path, "published_at"), "the column that is set when a row is delivered")
+	d.requireValue(child(n, "payload"), join(path, "payload"), "the column that holds the message body")
+	d.requireValue(child(n, "zone"), join(path, "zone"), "the time zone in which the application writes timestamps, such as Asia/Seoul or +09:00")
 	d.structure(n, reflect.ValueOf(t).Elem(), path)
 	return t
 }

@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/config"
+)
+
+const adoptedSource = "adopted"
+
+// section returns what follows the source: a worker for tasks, or the destination of --to.
+func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) {
+	switch {
+	case r.Tasks:
+		section, err = config.WorkerSection(adoptedSource, c.To)
+	case c.To != "":
+		to := r.Target.Complete(c.To)
+		section, err = config.DestinationSection(to)
+		if template := r.Target.Template(); template != "" && section.Destination.To != nil && !strings.Contains(to, "{header.") {
+			r.Finding = append(r.Finding, adopt.Finding{Name: "target-ignored", What: "each row names its target, but the destination does not use it",
+				Evidence: "header_columns: " + strings.Join(r.Table.HeaderColumns, ", "), Fix: "to send each row to its own target, use " + template + " in to"})
+		}
+	}
+	if err != nil {
+		return section, usageOf(err)
+	}
+	return section, nil
+}
+
+// writeAdopted writes the configuration for a table. If the rows are neither messages nor tasks,
+// it is all comments, because a relay would mark every row as delivered.
+func writeAdopted(w io.Writer, src config.Source, r *adopt.Report, section config.Section) {
+	if r.Preset != "" {
+		fmt.Fprintf(w, "# The columns match the schema of %s.\n", r.Preset)
+	}
+	fmt.Fprintln(w, "# This mapping was inferred from the table's definition and rows. Review every line before using it.")
+	if r.Tasks || r.HasMessages() {
+		fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n      %s\n", adoptedSource, src.Dialect(), adoptedAddress(src, section.Text != ""))
+		r.WriteMapping(w, "    ")
+		fmt.Fprint(w, section.Text)
+	} else {
+		fmt.Fprintln(w, "# No payload column was recognized. Set payload, uncomment the mapping and add it to a source.")
+		r.WriteMapping(w, "# ")
+	}
+	for _, v := range section.Variables {
+		fmt.Fprintf(w, "# Set the environment variable %s to %s.\n", v.Name, v.Purpose)
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintln(w, "# "+adopt.Comment(note))
+	}
+}
+
+// adoptedAddress returns the key that locates the database. A complete configuration contains the
+// DSN itself, unless that has a secret.
+func adoptedAddress(src config.Source, complete bool) string {
+	if src.SQLite != nil {
+		return fmt.Sprintf("path: %q", src.SQLite.Path)
+	}
+	if dsn, ok := config.PublicDSN(src); ok && complete {
+		return "dsn: " + dsn
+	}
+	return "dsn: {env: OUTRIDER_DSN} # set this variable to the database address"
+}

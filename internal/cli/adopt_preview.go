@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"cmp"
+	"database/sql"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+type adoptPreview struct {
+	Send         int64 `json:"send"`
+	Due          int64 `json:"due"`
+	Later        int64 `json:"later"`
+	LeftAlone    int64 `json:"left_alone"`
+	Delivered    int64 `json:"delivered"`
+	Failed       int64 `json:"failed"`
+	Excluded     int64 `json:"excluded"`
+	Claimed      int64 `json:"claimed"`
+	Unrecognized int64 `json:"unrecognized"`
+
+	Messages []previewMessage `json:"messages"`
+	Notes    []string         `json:"notes,omitempty"`
+	Findings []adopt.Finding  `json:"findings"`
+}
+
+type previewMessage struct {
+	Row           string            `json:"row"`
+	ID            string            `json:"id,omitempty"`
+	Topic         string            `json:"topic"`
+	Key           string            `json:"key"`
+	Type          string            `json:"type"`
+	Headers       map[string]string `json:"headers,omitempty"`
+	Payload       *string           `json:"payload,omitempty"`
+	PayloadBase64 []byte            `json:"payload_base64,omitempty"`
+	// Problem says why the row would not be sent.
+	Problem string `json:"problem,omitempty"`
+}
+
+func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Report, section config.Section) error {
+	if questions := r.Questions(); len(questions) > 0 {
+		return outrider.WithHint(fmt.Errorf("cannot preview an incomplete mapping: %s is %s", strings.TrimSpace(questions[0].Key), line(questions[0].Why, 500)),
+			"run adopt without --preview, complete the file, and preview it with -c FILE")
+	}
+	d, err := c.previewDestination(a, src, r, section)
+	if err != nil {
+		return err
+	}
+	p, err := rowstore.PreviewTable(a.ctx, db, src.Dialect(), r.Table, c.Limit)
+	if err != nil {
+		return daemon.Explain(err)
+	}
+	view := adoptPreview{
+		Send: p.Due + p.Later, Due: p.Due, Later: p.Later, Claimed: p.Claimed, Unrecognized: p.Unrecognized,
+		LeftAlone: p.Delivered + p.Failed + p.Excluded, Delivered: p.Delivered, Failed: p.Failed, Excluded: p.Excluded,
+		Messages: []previewMessage{}, Findings: append([]adopt.Finding{}, r.Finding...),
+	}
+	for _, row := range p.First {
+		view.Messages = append(view.Messages, viewPreviewRow(row, d))
+	}
+	if src.Table = &r.Table; src.UsesFrom() && d.From == "now" {
+		view.Notes = append(view.Notes, "The counts assume from: earliest. With from: now, rows that exist at the first start are not sent.")
+	}
+	if d.Match.String() != "" {
+		view.Notes = append(view.Notes, "The counts include rows that the destination's match excludes.")
+	}
+	if err := a.print(view, view.write, ""); err != nil || a.json {
+		return err
+	}
+	return writeFindings(a.out, r, "")
+}
+
+// previewDestination returns that of --to, that of a configured mapping, or one for the rows' own targets.
+func (c *adoptCmd) previewDestination(a *app, src config.Source, r *adopt.Report, section config.Section) (config.Destination, error) {
+	if section.Destination.To != nil {
+		return section.Destination, nil
+	}
+	if i := slices.IndexFunc(a.config.Destinations, func(d config.Destination) bool { return d.Source == src.Name }); i >= 0 && r.Configured() {
+		return a.config.Destinations[i], nil
+	}
+	d := config.Destination{Log: &config.LogSink{}}
+	if r.Target.Template() == "" {
+		return d, nil
+	}
+	to, err := route.ParseTemplate(r.Target.Template())
+	d.To = &to
+	return d, err
+}
+
+func viewPreviewRow(row rowstore.PreviewRow, d config.Destination) previewMessage {
+	rec := row.Record
+	target := routed(d, &rec)
+	m := previewMessage{Row: rec.Row, ID: rec.ID, Topic: target.To, Key: rec.Key, Type: rec.Type, Headers: rec.Headers}
+	if !row.Large {
+		m.Payload, m.PayloadBase64 = viewPayload(rec)
+	}
+	switch {
+	case row.Err != nil:
+		m.Problem = "would be marked FAILED: " + row.Err.Error()
+	case target.Reason != "", target.Result == notMatched:
+		m.Problem = "would " + target.text()
+	}
+	return m
+}
+
+func (m previewMessage) summary() string {
+	switch {
+	case m.Problem != "":
+		return "(" + line(m.Problem, 300) + ")"
+	case m.Payload != nil:
+		return line(*m.Payload, 100)
+	case m.PayloadBase64 != nil:
+		return fmt.Sprintf("(%d bytes, not text)", len(m.PayloadBase64))
+	}
+	return "(over 1 MiB)"
+}
+
+func (v adoptPreview) write(w io.Writer) {
+	counts := [][]string{
+		{"will be sent", fmt.Sprintf("%d (%d now, %d when due)", v.Send, v.Due, v.Later)},
+		{"left alone", fmt.Sprintf("%d (%d delivered, %d failed, %d excluded)", v.LeftAlone, v.Delivered, v.Failed, v.Excluded)},
+		{"unrecognized", fmt.Sprint(v.Unrecognized)},
+	}
+	if v.Claimed > 0 {
+		counts = append(counts, []string{"claimed", fmt.Sprintf("%d (sent only if claimed_at is older than stuck_after)", v.Claimed)})
+	}
+	table(w, counts...)
+	if len(v.Messages) > 0 {
+		rows := [][]string{{"ROW", "TOPIC", "KEY", "TYPE", "PAYLOAD"}}
+		for _, m := range v.Messages {
+			rows = append(rows, []string{line(m.Row, 80), cmp.Or(line(m.Topic, 80), "-"), keyText(m.Key, m.Key == ""), cmp.Or(line(m.Type, 40), "-"), m.summary()})
+		}
+		fmt.Fprintln(w)
+		table(w, rows...)
+	}
+	fmt.Fprintf(w, "\n%s\n", strings.Join(append([]string{"Nothing was written or sent."}, v.Notes...), "\n"))
+}

@@ -1,0 +1,66 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Section is a part of a configuration that adopt writes after the source.
+type Section struct {
+	Text        string
+	Variables   []Variable  // the secrets that Text refers to
+	Destination Destination // zero for a worker
+}
+
+// DestinationSection returns the destinations section for a URL, as for Adhoc.
+func DestinationSection(to string) (Section, error) {
+	s, err := sectionStarter(to)
+	if err != nil {
+		return Section{}, err
+	}
+	text, err := s.render("destinations")
+	return Section{string(text) + "\n", s.variables, *s.Destination}, err
+}
+
+// WorkerSection returns the workers section for an HTTP endpoint. If to is "", the URL is left empty.
+func WorkerSection(source, to string) (Section, error) {
+	var section Section
+	url, allow := "# required: the endpoint that runs one task, such as http://127.0.0.1:8080/tasks", networksOf("http://localhost")
+	if to != "" {
+		if !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") {
+			return section, fmt.Errorf("the table holds tasks, so %q must be the HTTP endpoint that runs them", RedactDSN(to))
+		}
+		s, err := sectionStarter(to)
+		if err != nil {
+			return section, err
+		}
+		url, allow = s.Target(), s.Destination.HTTP.Allow
+		section.Variables = s.variables
+	}
+	section.Text = fmt.Sprintf(`workers:
+  - name: tasks
+    source: %s
+    url: %s
+    # Non-public networks that the worker may connect to, such as 10.0.0.0/8.
+    http: {allow: %s}
+    # The delay between the end of one task and the start of the next.
+    every: 1s
+`, source, url, yamlList(allow))
+	return section, nil
+}
+
+func sectionStarter(to string) (*starter, error) {
+	c, err := Adhoc("sqlite:unused", to) // only the destination is written
+	if err != nil {
+		return nil, err
+	}
+	s := &starter{Source: &c.Sources[0], Destination: &c.Destinations[0]}
+	return s, s.adapt(StarterOptions{Destination: "events"})
+}
+
+// PublicDSN returns the DSN of a PostgreSQL or MySQL source as YAML, unless it contains a secret.
+func PublicDSN(source Source) (yaml string, ok bool) {
+	s := &starter{Source: &source}
+	yaml = s.DSN()
+	return yaml, len(s.variables) == 0
+}
