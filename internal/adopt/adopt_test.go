@@ -101,8 +101,10 @@ func judge(t *testing.T, dialect outrider.Dialect, db *sql.DB, r *Report) []stri
 		t.Fatal(err)
 	}
 	out := names(again.Finding)
-	if i := slices.Index(names(r.Finding), "no-zone"); i >= 0 {
-		out = slices.Insert(out, i, "no-zone")
+	for _, inferredOnly := range []string{"no-key", "no-zone"} {
+		if i := slices.Index(names(r.Finding), inferredOnly); i >= 0 {
+			out = slices.Insert(out, i, inferredOnly)
+		}
 	}
 	return out
 }

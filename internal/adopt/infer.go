@@ -26,7 +26,7 @@ func (l *look) infer() error {
 	l.inferSubject()
 	l.inferPayload()
 	l.take(&t.ContentType, "content_type", "", contentTypeRole, ofType(isText))
-	l.take(&t.Headers, "headers", "JSON object of message headers", headersRole, ofType(isText))
+	l.take(&t.Headers, "headers", "JSON object of message headers", headersRole, l.asHeaders)
 	l.inferCreationTime()
 	lib := known(l.columns)
 	l.Preset = lib.name
@@ -52,6 +52,7 @@ func (l *look) infer() error {
 		t.Order = nil
 		l.Lines = slices.DeleteFunc(l.Lines, func(x Line) bool { return x.Key == "order" })
 		l.note("unordered", "true", why)
+		l.findNoKey()
 	}
 	l.inferTimes()
 	return nil

@@ -26,11 +26,20 @@ func (l *look) asPayload(c rowstore.Column) int {
 
 // inferPayload maps the message body, or asks for it if several columns are equally likely.
 func (l *look) inferPayload() {
-	if columns := l.best(payloadRole, l.asPayload); len(columns) > 1 {
+	switch columns := l.best(payloadRole, l.asPayload); {
+	case len(columns) > 1:
 		l.ask("payload", alternatives(columns)+" could hold the message body")
-		return
+	case len(columns) == 1 && l.neverWritten(columns[0]) && !l.Tasks:
+		l.ask("payload", columns[0].Name+" is NULL in every row, so the messages would be empty")
+	default:
+		l.take(&l.Table.Payload, "payload", "message body", payloadRole, l.asPayload)
 	}
-	l.take(&l.Table.Payload, "payload", "message body", payloadRole, l.asPayload)
+}
+
+// neverWritten reports whether a column is NULL in all rows. A few such rows may be tombstones.
+func (l *look) neverWritten(c rowstore.Column) bool {
+	const minRows = 5
+	return c.Null && len(l.sampled) >= minRows && len(l.rowsWithStatus(c.Name, "NULL")) == len(l.sampled)
 }
 
 // inferRemainingPayload runs after the other roles are assigned, if no payload was recognized.

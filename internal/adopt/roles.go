@@ -114,6 +114,13 @@ func (l *look) asTopic(c rowstore.Column) int {
 	return 0
 }
 
+func (l *look) asHeaders(c rowstore.Column) int {
+	if isText(c) || c.Is("bytes") && l.holdsDocuments(c) {
+		return 0
+	}
+	return contradicts
+}
+
 func (l *look) asCreationTime(c rowstore.Column) int {
 	switch {
 	case !l.isTime(c):

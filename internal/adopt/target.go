@@ -88,6 +88,14 @@ func (l *look) inferSubject() {
 	l.take(&t.Key, "key", "events with the same key are delivered in order", keyRole, l.asKey)
 }
 
+// findNoKey reports an inferred mapping without a key. In a configured one, that is the user's choice.
+func (l *look) findNoKey() {
+	if l.HasMessages() && !l.Tasks {
+		l.found("no-key", "messages are sent without a key and in any order", "no column was recognized as the ordering key",
+			"if your publisher sets a key, replace unordered with key: COLUMN; for a field of the payload, add a generated column")
+	}
+}
+
 // asKey rejects a unique key if there is an aggregate, whose events it would leave unordered.
 func (l *look) asKey(c rowstore.Column) int {
 	if !isScalar(c) || c.Unique && l.Table.AggregateID != "" {

@@ -1,0 +1,130 @@
+package adopt
+
+import (
+	"cmp"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+var expectation = regexp.MustCompile(`(?m)^-- (\w+): (.*)\n`)
+
+// Each file restates the outbox table of a public application, with synthetic rows. Its header
+// credits the source and gives the publisher's behavior, model-labelled from the application's code:
+// the rows that it sends, how it marks them, and the type, key, topic and origin header of row 15.
+// Where a mapping cannot be inferred, "differs" lists the differences and "reports" the question or
+// finding that adopt must give instead.
+func TestApplications(t *testing.T) {
+	for _, kind := range []string{"postgres", "mysql"} {
+		files, err := filepath.Glob("testdata/applications/" + kind + "/*.sql")
+		if err != nil || len(files) == 0 {
+			t.Fatalf("no tables for %s: %v", kind, err)
+		}
+		db, dialect := open(t, kind)
+		createSeed(t, db)
+		for _, file := range files {
+			t.Run(strings.TrimSuffix(filepath.Base(file), ".sql"), func(t *testing.T) { checkApplication(t, db, dialect, file) })
+		}
+	}
+}
+
+func execScript(t *testing.T, db *sql.DB, script string) {
+	t.Helper()
+	for statement := range strings.SplitSeq(strings.TrimSpace(script), ";\n") {
+		if _, err := db.Exec(statement); err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+}
+
+// createSeed creates 15 recent rows, of which the first 12 were sent.
+func createSeed(t *testing.T, db *sql.DB) {
+	t.Helper()
+	var rows []string
+	for i := 1; i <= 15; i++ {
+		created := time.Now().UTC().Add(time.Duration(i-20) * time.Second).Format(time.DateTime)
+		rows = append(rows, fmt.Sprintf(`(%d, '{"n":%[1]d}', '%s', null)`, i, created))
+	}
+	execScript(t, db, "create table seed (i int, body text, created timestamp null, sent timestamp null);\n"+
+		"insert into seed values "+strings.Join(rows, ", ")+";\nupdate seed set sent = created + interval '1' second where i <= 12")
+}
+
+func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file string) {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]string{}
+	for _, match := range expectation.FindAllStringSubmatch(string(text), -1) {
+		want[match[1]] = match[2]
+	}
+	execScript(t, db, "drop table if exists "+(&look{dialect: dialect}).quote(want["table"])+";\n"+expectation.ReplaceAllString(string(text), ""))
+	r, err := Look(t.Context(), db, dialect, want["table"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	var mapping strings.Builder
+	r.WriteMapping(&mapping, "")
+	reports := names(r.Finding)
+	for _, question := range r.Questions() {
+		reports = append(reports, strings.TrimSpace(question.Key))
+	}
+	t.Log(&mapping, reports)
+	for report := range strings.FieldsSeq(want["reports"]) {
+		if !slices.Contains(reports, report) {
+			t.Errorf("%s is not reported", report)
+		}
+	}
+	if incomplete := len(r.Questions()) > 0; incomplete != (want["differs"] == "incomplete") {
+		t.Fatalf("the mapping is incomplete: %t", incomplete)
+	} else if incomplete {
+		return
+	}
+	for aspect, got := range behavior(t, db, dialect, r) {
+		if want[aspect] != "" && (got != want[aspect]) != strings.Contains(want["differs"], aspect) {
+			t.Errorf("%s: got %q; the application has %q", aspect, got, want[aspect])
+		}
+	}
+}
+
+// behavior describes what the relay would do, in the terms of a file's header.
+func behavior(t *testing.T, db *sql.DB, dialect outrider.Dialect, r *Report) map[string]string {
+	t.Helper()
+	p, err := rowstore.PreviewTable(t.Context(), db, dialect, r.Table, 100)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sent []string
+	var last outrider.Record
+	for _, row := range p.First {
+		var payload struct{ N int }
+		if err := json.Unmarshal(row.Record.Payload, &payload); err != nil {
+			t.Errorf("row %s: %v", row.Record.Row, err)
+		}
+		if sent = append(sent, fmt.Sprint(payload.N)); payload.N == 15 {
+			last = row.Record
+		}
+	}
+	if r.Table.Unordered {
+		slices.Sort(sent)
+	}
+	marks := cmp.Or(r.Table.PublishedAt, "nothing")
+	if s := r.Table.Status; s != nil {
+		marks = s.Column + "=" + s.Published
+	}
+	return map[string]string{
+		"sends": strings.Join(sent, " "), "marks": marks, "type": last.Type, "key": last.Key,
+		"topic": cmp.Or(last.Headers["topic"], last.Headers["routing_key"]), "origin": last.Headers["origin"],
+	}
+}
