@@ -22,7 +22,7 @@ func TestAdoptPreview(t *testing.T) {
 			file := writeConfig(t, mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", "kafka://127.0.0.1:9092"))
 			for _, source := range []string{"--db=" + a.dsn, "--config=" + file} {
 				var p adoptPreview
-				if err := json.Unmarshal([]byte(mustRun(t, "adopt", source, "--table", a.table, "--preview", "--json")), &p); err != nil {
+				if err := json.Unmarshal([]byte(mustRun(t, "adopt", source, "--table", a.table, "--preview", "--output=json")), &p); err != nil {
 					t.Fatal(err)
 				}
 				if p.Send != 3 || p.Later != 1 || p.LeftAlone != 2 || p.Unrecognized != 1 || len(p.Messages) != 2 {
