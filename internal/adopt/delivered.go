@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -75,6 +76,18 @@ func (l *look) mayHoldState(c rowstore.Column) bool {
 	values := slices.Concat(c.Words, l.valuesOf(c.Name))
 	fewCodes := len(values) >= 2 && len(values) <= 5 && (l.leads(c.Name) || l.defaultWord(c.Name) != "" || values[0] == "0" || c.Length == 1)
 	return fewCodes || slices.ContainsFunc(append(values[:min(len(values), 20)], l.defaultWord(c.Name)), func(value string) bool { return stateOf(value) != "" })
+}
+
+// insertOnlyAdvice returns the alternatives to polling a table that does not record delivery.
+func (l *look) insertOnlyAdvice() string {
+	if l.dialect == outrider.SQLite || l.Table.LargeObjects == "read" || len(l.Table.Except) > 0 { // capture supports none of these
+		return "set delivered: delete, or keep the table small"
+	}
+	mode := "capture: trigger"
+	if l.dialect == outrider.Postgres {
+		mode = "capture: log (or trigger, without a replication slot)"
+	}
+	return "if the table is insert-only, add " + mode + " to the source and remove delivered (see docs/guides/capture.md); if your publisher deletes sent rows, set delivered: delete"
 }
 
 // findHistory tells of rows that may have been delivered, where nothing says so. Once a relay

@@ -36,7 +36,7 @@ func (l *look) findings() error {
 	l.findTwins()
 	l.findAgain()
 	if t.Status == nil && t.PublishedAt == "" && t.Delivered != "delete" && !l.ambiguous {
-		l.found("no-state", "no column records delivery, so every poll scans all rows", "columns: "+l.names(), "set delivered: delete, or keep the table small")
+		l.found("no-state", "no column records delivery, so every poll scans all rows", "columns: "+l.names(), l.insertOnlyAdvice())
 	}
 	l.findHistory(rows)
 	if t.Attempts == "" {

@@ -51,6 +51,7 @@ func TestSigns(t *testing.T) {
 		{"cleaned up by a trigger", "sqlite", claims + `insert into t values (1, '', 'PUBLISHED', '2020-01-01'); create trigger tidy after insert on t begin delete from t where status = 'PUBLISHED'; end`, "no-retention", "", ""},
 		{"no index on a partitioned table", "postgres", `create table t (id bigint, payload text, status text, created_at timestamptz, primary key (id, created_at)) partition by range (created_at)`, "no-index", "t_pkey", `create index "t_pending"`},
 		{"nor on a view", "postgres", `create table r (id bigint primary key, payload text, status text); create view t as select * from r`, "no-index", "", ""},
+		{"insert-only", "mysql", `create table t (id int primary key, payload text)`, "no-state", "payload", "capture: trigger"},
 		{"a view", "postgres", `create table r (id bigint primary key, payload text, status text); create view t as select * from r`, "view", "t is a view", ""},
 		{"ties of a transaction", "postgres", `create table t (id uuid primary key, aggregate_id text, payload text, created_at timestamptz default now())`, "ties", "now() by default, which is the same for all rows of a transaction", ""},
 		{"none by the clock", "postgres", `create table t (id uuid primary key, aggregate_id text, payload text, created_at timestamptz default clock_timestamp())`, "ties", "", ""},

@@ -74,6 +74,11 @@ func (c *adoptCmd) Run(a *app) error {
 }
 
 func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source) (*adopt.Report, error) {
+	if src.Captured != nil {
+		table := *src.Captured
+		table.Delivered = "delete" // like capture, this treats every row as an event and needs no state
+		src.Table = &table
+	}
 	switch dialect := src.Dialect(); {
 	case (c.Check || c.Preview) && src.Table != nil && adopt.Same(a.ctx, db, dialect, src.Table.Name, c.Table):
 		return adopt.Judge(a.ctx, db, dialect, *src.Table)

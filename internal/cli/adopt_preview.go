@@ -69,6 +69,9 @@ func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Repor
 	if src.Table = &r.Table; src.UsesFrom() && d.From == "now" {
 		view.Notes = append(view.Notes, "The counts assume from: earliest. With from: now, rows that exist at the first start are not sent.")
 	}
+	if src.Captured != nil {
+		view.Notes = append(view.Notes, "The counts describe the initial snapshot. Once capture is installed, use outrider status.")
+	}
 	if d.Match.String() != "" {
 		view.Notes = append(view.Notes, "The counts include rows that the destination's match excludes.")
 	}
