@@ -222,7 +222,8 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 			(select extract(epoch from clock_timestamp() - created_at)::float8 from outbox_exceptions
 				where destination = $1 and state = 'FAILED' order by id limit 1),
 			(select extract(epoch from clock_timestamp() - min(x.created_at))::float8
-				from (select * from outbox_held_keys where destination = $1 and head is not null limit $2) h
+				from (select head from (select head from outbox_held_keys where destination = $1 and head is not null limit $2) keys
+					order by head limit 100) h
 				cross join lateral (select created_at from outbox_exceptions where destination = $1 and id = h.head limit 1) x)`,
 		name, countCap+1, int64(unheld)).Scan(&waiting, &scheduled, &publishing, &stuckApart, &d.FailedByType, &blocked, &held, &oldestWaiting, &oldestFailed, &oldestBlocked)
 	if err != nil {
@@ -338,11 +339,11 @@ func (v view) listIDs(ctx context.Context, p store.ListParams, after int64) ([]i
 			select distinct x.id from (select distinct destination from outbox_leases where $2 = '' or destination = $2) l
 			cross join lateral (
 				select id from outbox_exceptions
-				where destination = l.destination and state = $1 and id > $5
+				where destination = l.destination and state between $1 and $1 and id > $5
 				  and ($3 = '' or event_key = $3 or event_key = '' and $3 = (
 					select coalesce(e.event_key, e.aggregate_id) from outbox_events e where e.id = outbox_exceptions.id))
 				  and ($4 = '' or event_type = $4)
-				order by id limit $6) x
+				order by state, id limit $6) x
 			order by x.id limit $6`, []any{state, p.Destination, p.Key, p.Type, after, p.Limit}
 	} else if p.Key != "" {
 		sql, args = `

@@ -1,16 +1,11 @@
 package pgstore
 
 import (
-	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/streamscan"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // historySQL writes one published event per second since 1970. The last %[2]d of the
@@ -31,6 +26,9 @@ const historySQL = `
 
 const analyzeSQL = `analyze outbox_events, outbox_leases, outbox_exceptions, outbox_held_keys, outbox_journal`
 
+// deepenSQL gives the index on states more levels than the primary key, as in a large table.
+const deepenSQL = `alter index outbox_exceptions_state_idx set (fillfactor = 10); reindex index outbox_exceptions_state_idx`
+
 // The cost of a lookup or a change does not depend on the number of retained or FAILED
 // events, with or without statistics.
 func TestScanPlans(t *testing.T) {
@@ -46,7 +44,7 @@ func TestScanPlans(t *testing.T) {
 			t.Errorf("%s\nwith %s touches %d pages:\n%s", sql, args, pages, plan)
 		}
 	}
-	for _, prepare := range []string{fmt.Sprintf(historySQL, 30_000, failed), analyzeSQL} {
+	for _, prepare := range []string{fmt.Sprintf(historySQL, 30_000, failed), analyzeSQL, deepenSQL} {
 		if _, err := conn.Exec(t.Context(), prepare); err != nil {
 			t.Fatal(err)
 		}
@@ -89,41 +87,36 @@ func TestScanPlans(t *testing.T) {
 	}
 }
 
-// BenchmarkDiagnosis measures the queries of operators. One percent of the events are FAILED.
-func BenchmarkDiagnosis(b *testing.B) {
-	for _, events := range []int{100_000, 1_000_000, 10_000_000} {
-		b.Run(strconv.Itoa(events), func(b *testing.B) {
-			s := openStore(b)
-			if _, err := s.pool.Exec(b.Context(), fmt.Sprintf(historySQL, events, events/100)+";"+analyzeSQL); err != nil {
-				b.Fatal(err)
-			}
-			calls := diagnosisCalls(b.Context(), s, int64(events/2))
-			for _, name := range slices.Sorted(maps.Keys(calls)) {
-				b.Run(name, func(b *testing.B) {
-					for b.Loop() {
-						if err := calls[name](); err != nil {
-							b.Fatal(err)
-						}
-					}
-				})
-			}
-		})
+// A page of blocked events needs probes only for the oldest keys, and includes the
+// events of a later key that precede theirs.
+func TestBlockedPageProbesOldestKeys(t *testing.T) {
+	const failed = 2000
+	conn, err := openStore(t).pool.Acquire(t.Context())
+	if err != nil {
+		t.Fatal(err)
 	}
-}
-
-func diagnosisCalls(ctx context.Context, s *Store, middle int64) map[string]func() error {
-	scan := func(p store.ScanParams) func() error {
-		return func() error { _, err := s.Scan(ctx, p); return err }
+	defer conn.Release()
+	const successors = `;
+		insert into outbox_events (tx_id, id, aggregate_type, aggregate_id, event_type)
+		select '3', case when head < 10 then 3000 + head else head + 1 end, 'order', event_key, 'Paid'
+		from outbox_held_keys where head % 2 = 1 and head not between 20 and 30
+		on conflict (id) do update set aggregate_id = excluded.aggregate_id`
+	if _, err := conn.Exec(t.Context(), fmt.Sprintf(historySQL, failed, failed)+successors); err != nil {
+		t.Fatal(err)
 	}
-	return map[string]func() error{
-		"status":       func() error { _, err := s.Status(ctx); return err },
-		"show":         func() error { _, err := s.Show(ctx, itoa(middle)); return err },
-		"show-unknown": func() error { _, err := s.Show(ctx, "00000000-0000-7000-8000-000000000000"); return err },
-		"history":      func() error { _, err := s.History(ctx, itoa(middle)); return err },
-		"failures":     func() error { _, err := s.CountFailures(ctx, "", 20); return err },
-		"newest":       scan(store.ScanParams{Descending: true}),
-		"since":        scan(store.ScanParams{Since: time.Unix(middle, 0)}),
-		"failed":       scan(store.ScanParams{States: []store.State{store.Failed}}),
-		"pending":      scan(store.ScanParams{States: []store.State{store.Pending}}),
+	if _, err := conn.Exec(t.Context(), `delete from outbox_held_keys where head % 2 = 0`); err != nil {
+		t.Fatal(err)
+	}
+	l := streamscan.Lookup{Index: streamscan.Blocked, Destination: "d", From: 1, To: 10_000}
+	sql, _ := lookupSQL(l)
+	if plan, pages := explain(t, conn.Conn(), l.Ordered(sql), `1, 10000, 20, 'd'`); pages > failed/2 {
+		t.Errorf("the first page touches %d pages:\n%s", pages, plan)
+	}
+	want := []int64{12, 14, 16, 18, 20, 32, 34, 36, 38, 40, 42, 44}
+	for l.Limit = 1; l.Limit <= len(want); l.Limit++ {
+		got, err := scanSource{view: view{q: conn}}.Candidates(t.Context(), l)
+		if err != nil || !slices.EqualFunc(got, want[:l.Limit], func(c streamscan.Candidate, id int64) bool { return c.ID == id }) {
+			t.Errorf("limit %d: got %v, error %v", l.Limit, got, err)
+		}
 	}
 }

@@ -17,9 +17,9 @@ func lookupSQL(l streamscan.Lookup) (query string, args []any) {
 	case l.Index == streamscan.States:
 		return statesSQL, []any{l.Destination, l.State, l.Key}
 	case l.Index == streamscan.Blocked && l.Key != "":
-		return blockedSQL(`and h.event_key = $5`), []any{l.Destination, l.Key}
+		return blockedSQL(`and h.event_key = $5`, l.Descending), []any{l.Destination, l.Key}
 	case l.Index == streamscan.Blocked:
-		return blockedSQL(``), []any{l.Destination}
+		return blockedSQL(``, l.Descending), []any{l.Destination}
 	case l.Key != "":
 		return `
 			select id, created_at from outbox_events where coalesce(event_key, aggregate_id) = any(array[$4]) and id between $1 and $2
@@ -29,24 +29,34 @@ func lookupSQL(l streamscan.Lookup) (query string, args []any) {
 }
 
 // statesSQL allows for the row of a replay, which has neither the event's key nor its time.
+// The state is a range: with an equality, the planner reads the whole primary key for an
+// absent state if the statistics show only one.
 const statesSQL = `
 	select id, coalesce(case when event_key = '' then (select e.created_at from outbox_events e where e.id = x.id) end, created_at)
 	from outbox_exceptions x
-	where destination = $4 and state = $5 and id between $1 and $2 and ($6 = '' or event_key in ($6, ''))
-	order by id {order} limit $3`
+	where destination = $4 and state between $5 and $5 and id between $1 and $2 and ($6 = '' or event_key in ($6, ''))
+	order by state {order}, id {order} limit $3`
 
 // blockedSQL probes each blocked key once, and reads on only in the keys that come first.
-func blockedSQL(condition string) string {
+// In ascending order, a full page from the oldest keys rules out the keys that start later.
+func blockedSQL(condition string, descending bool) string {
 	const successors = `
 		select e.id from outbox_events e
 		where coalesce(e.event_key, e.aggregate_id) = any(array[h.event_key]) and e.id > h.after and e.id <= $2
 		order by coalesce(e.event_key, e.aggregate_id) {order}, e.id {order}`
+	pageEnd := `$2`
+	if !descending {
+		pageEnd = `coalesce((
+			select e.id from (select * from blocked order by after limit 2 * $3::bigint) h
+			cross join lateral (` + successors + ` limit 1) e order by e.id offset $3 limit 1), $2)`
+	}
 	return `
-		with keys as materialized (
-			select h.* from (
-				select h.event_key, greatest($1::bigint - 1, ` + beforeSuccessors + `) as after
-				from outbox_held_keys h where h.destination = $4 ` + condition + `) h
-			cross join lateral (` + successors + ` limit 1) e
+		with blocked as materialized (
+			select h.event_key, greatest($1::bigint - 1, ` + beforeSuccessors + `) as after
+			from outbox_held_keys h where h.destination = $4 ` + condition + `),
+		keys as materialized (
+			select h.* from blocked h cross join lateral (` + successors + ` limit 1) e
+			where h.after < ` + pageEnd + `
 			order by e.id {order} limit $3)
 		select e.id, null::timestamptz from keys h cross join lateral (` + successors + ` limit $3) e
 		order by e.id {order} limit $3`
