@@ -1,6 +1,7 @@
 package mystore_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -24,6 +25,7 @@ func TestDiagnosisPlans(t *testing.T) {
 			"failed":        scan(store.ScanParams{States: failed}),
 			"newest failed": scan(store.ScanParams{States: failed, Descending: true}),
 			"later page":    scan(store.ScanParams{States: failed, After: "15000"}),
+			"since":         scan(store.ScanParams{Since: time.Now().Add(time.Hour)}),
 			"failures": func() error {
 				groups, err := s.CountFailures(ctx, "", 10)
 				if len(groups) != 1 || groups[0].Count != (store.Count{N: 10_000, Estimate: true}) {
@@ -51,6 +53,34 @@ func TestDiagnosisPlans(t *testing.T) {
 					t.Errorf("%s read %d rows, and %d at half the size", name, read, before)
 				}
 				previous[name] = read
+			}
+		}
+	})
+}
+
+// A time range in the middle of the table is complete in one page, which is the last.
+func TestScanNarrowsTimeRange(t *testing.T) {
+	onEach(t, func(t *testing.T, db *testDB) {
+		const start, gap = 1_700_000_000, 100_000
+		for i := 1; i <= 9; i++ {
+			db.exec(t, fmt.Sprintf(`insert into outbox_events (id, aggregate_type, aggregate_id, event_type, created_at)
+				values (%d, 'a', 'k', 'T', from_unixtime(%d))`, i*gap, start+i))
+		}
+		s := db.open(t, mystore.Config{})
+		for want, p := range map[string]store.ScanParams{
+			"[400000 500000 600000]": {},
+			"[600000 500000 400000]": {Descending: true, FromRow: "1", ToRow: "900000"},
+			"[500000]":               {FromRow: "500000", ToRow: "500000"},
+			"[600000]":               {After: "500000"},
+		} {
+			p.Since, p.Until = time.Unix(start+4, 0), time.Unix(start+7, 0)
+			page, err := s.Scan(t.Context(), p)
+			var rows []string
+			for _, e := range page.Events {
+				rows = append(rows, e.Row)
+			}
+			if err != nil || fmt.Sprint(rows) != want || page.Next != "" {
+				t.Errorf("got %v, next %q, error %v; want %s", rows, page.Next, err, want)
 			}
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/streamscan"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -51,7 +52,7 @@ func groupFailures(rows []shown, capped bool) (groups []store.FailureCount) {
 	index := map[cause]int{}
 	for i := range rows {
 		e := &rows[i].entry
-		key := cause{e.Type, e.Class, collapseDigits(e.Message)}
+		key := cause{e.Type, e.Class, streamscan.MaskNumbers(e.Message)}
 		if _, ok := index[key]; !ok {
 			index[key] = len(groups)
 			groups = append(groups, store.FailureCount{Destination: e.Destination, Type: e.Type, Class: e.Class,
@@ -67,17 +68,4 @@ func groupFailures(rows []shown, capped bool) (groups []store.FailureCount) {
 		}
 	}
 	return groups
-}
-
-// collapseDigits replaces each run of digits with one zero.
-func collapseDigits(text string) string {
-	out := make([]byte, 0, len(text))
-	for _, c := range []byte(text) {
-		if c < '0' || c > '9' {
-			out = append(out, c)
-		} else if len(out) == 0 || out[len(out)-1] != '0' {
-			out = append(out, '0')
-		}
-	}
-	return string(out)
 }

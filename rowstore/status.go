@@ -129,7 +129,11 @@ func (v *view) sum(ctx context.Context) (store.DestinationStatus, error) {
 	if e.marks() {
 		looks = append(looks, look{e.hand, &d.Publishing})
 	}
-	if e.says(e.failedWord()) {
+	if v.s.builtin() {
+		if err := v.countFailed(ctx, &d); err != nil {
+			return d, err
+		}
+	} else if e.says(e.failedWord()) {
 		looks = append(looks, look{e.is(e.Status.Failed), &d.Failed})
 	}
 	unheld, blocked := store.Unheld(d.Leases), map[string]bool{}
@@ -147,6 +151,25 @@ func (v *view) sum(ctx context.Context) (store.DestinationStatus, error) {
 	}
 	d.BlockedKeys.N = int64(len(blocked))
 	return d, nil
+}
+
+// countFailed counts the FAILED rows of a table whose status column alone identifies them.
+func (v *view) countFailed(ctx context.Context, d *store.DestinationStatus) error {
+	e := v.s.events
+	var eventType sql.NullString
+	var created sql.NullInt64
+	return v.s.rows(ctx, func(r *sql.Rows) error {
+		if d.Failed.Estimate = d.Failed.N >= countCap; d.Failed.Estimate {
+			return nil
+		}
+		err := r.Scan(&eventType, &created)
+		d.Failed.N++
+		d.FailedByType[eventType.String]++
+		if created.Valid {
+			d.OldestFailed = max(d.OldestFailed, span(v.now-created.Int64))
+		}
+		return err
+	}, `select `+e.text1(e.Type)+`, `+e.micros(e.columns[e.CreatedAt])+` from `+e.scan+` where `+e.is(e.Status.Failed)+` limit ?`, countCap+1)
 }
 
 // count adds a row to the sum.

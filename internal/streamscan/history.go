@@ -64,7 +64,7 @@ func journalCenters(ctx context.Context, source Source, row Row) ([]int64, error
 	}
 	var centers []int64
 	for _, t := range slices.DeleteFunc(times, time.Time.IsZero) {
-		center, _, err := bisect(ctx, source, Journal, t.UnixMicro())
+		center, _, err := bisect(ctx, source.Candidates, Journal, t.UnixMicro())
 		if err != nil {
 			return nil, err
 		}

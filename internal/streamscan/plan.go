@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
@@ -123,17 +124,25 @@ func (s *scan) narrowToUnread(ctx context.Context, r Lookup) (Lookup, error) {
 	return s.narrowToPeriod(ctx, r)
 }
 
-// narrowToPeriod converts the time range to IDs, because creation times have no index.
 func (s *scan) narrowToPeriod(ctx context.Context, r Lookup) (Lookup, error) {
-	if !s.Since.IsZero() {
-		before, _, err := bisect(ctx, s.source, Events, s.Since.UnixMicro())
+	return NarrowToPeriod(ctx, s.source.Candidates, r, s.Since, s.Until)
+}
+
+// ReadIndex is the type of Source.Candidates.
+type ReadIndex func(context.Context, Lookup) ([]Candidate, error)
+
+// NarrowToPeriod converts a time range to IDs, because creation times have no index.
+// A zero time is no bound.
+func NarrowToPeriod(ctx context.Context, read ReadIndex, r Lookup, since, until time.Time) (Lookup, error) {
+	if !since.IsZero() {
+		before, _, err := bisect(ctx, read, Events, since.UnixMicro())
 		if err != nil {
 			return r, err
 		}
 		r.From = max(r.From, before-disorder)
 	}
-	if !s.Until.IsZero() {
-		_, after, err := bisect(ctx, s.source, Events, s.Until.UnixMicro())
+	if !until.IsZero() {
+		_, after, err := bisect(ctx, read, Events, until.UnixMicro())
 		if err != nil {
 			return r, err
 		}
@@ -144,17 +153,17 @@ func (s *scan) narrowToPeriod(ctx context.Context, r Lookup) (Lookup, error) {
 
 // bisect returns two nearby IDs between which an index reaches a time. Each probe
 // takes the majority of several rows, so that a backdated row does not mislead it.
-func bisect(ctx context.Context, source Source, index Index, micros int64) (before, after int64, err error) {
+func bisect(ctx context.Context, read ReadIndex, index Index, micros int64) (before, after int64, err error) {
 	const precision, sample = 500, 9
-	last, err := source.Candidates(ctx, Lookup{Index: index, From: 1, To: math.MaxInt64, Descending: true, Limit: 1})
+	last, err := read(ctx, Lookup{Index: index, From: 1, To: math.MaxInt64, Descending: true, Limit: 1})
 	if err != nil || len(last) == 0 {
 		return 0, 0, err
 	}
 	for after = last[0].ID; after-before > precision; {
 		middle := before + (after-before)/2
-		rows, err := source.Candidates(ctx, Lookup{Index: index, From: middle, To: min(middle, math.MaxInt64-precision) + precision, Limit: sample})
+		rows, err := read(ctx, Lookup{Index: index, From: middle, To: min(middle, math.MaxInt64-precision) + precision, Limit: sample})
 		if err == nil && len(rows) == 0 { // a gap in the IDs, which a sample must not span
-			rows, err = source.Candidates(ctx, Lookup{Index: index, From: middle, To: math.MaxInt64, Limit: 1})
+			rows, err = read(ctx, Lookup{Index: index, From: middle, To: math.MaxInt64, Limit: 1})
 		}
 		if err != nil {
 			return 0, 0, err
