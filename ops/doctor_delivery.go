@@ -49,7 +49,8 @@ func (d *Doctor) checkDelivery(ctx context.Context) ([]Finding, error) {
 	for _, dest := range status.Destinations {
 		findings = append(findings, d.backlogFindings(dest)...)
 	}
-	for _, check := range []func(context.Context) ([]Finding, error){d.checkAges, d.checkBreakers, d.checkPauses} {
+	checkAges := func(ctx context.Context) ([]Finding, error) { return d.checkAges(ctx, status) }
+	for _, check := range []func(context.Context) ([]Finding, error){checkAges, d.checkBreakers, d.checkPauses} {
 		found, failure := check(ctx)
 		findings, err = append(findings, found...), errors.Join(err, failure)
 	}
@@ -110,8 +111,8 @@ func (d *Doctor) backlogFindings(s store.DestinationStatus) (findings []Finding)
 	return findings
 }
 
-func (d *Doctor) checkAges(ctx context.Context) (findings []Finding, _ error) {
-	report, err := d.service.SLA(ctx)
+func (d *Doctor) checkAges(ctx context.Context, status store.Status) (findings []Finding, _ error) {
+	report, err := d.service.SLAOf(ctx, status)
 	for _, age := range report.Ages {
 		if age.Breached {
 			findings = append(findings, lateFinding(age))

@@ -57,7 +57,12 @@ func loadStatus(ctx context.Context, v *view) (ops.SourceStatus, error) {
 func loadDestinations(ctx context.Context, v *view) ([]destination, error) {
 	s := v.service
 	status, statusErr := loadStatus(ctx, v)
-	sla, slaErr := web.CachedFunc(ctx, s, "sla", s.SLA)
+	sla, slaErr := web.CachedFunc(ctx, s, "sla", func(ctx context.Context) (ops.SLAReport, error) {
+		if statusErr != nil { // it can be this request's cancellation, which must not be cached
+			return s.SLA(ctx)
+		}
+		return s.SLAOf(ctx, status.StoreStatus())
+	})
 	breakers, breakersErr := web.CachedFunc(ctx, s, "breakers", s.Breakers)
 	pauses, pausesErr := web.CachedFunc(ctx, s, "pauses", s.PausedDestinations)
 	var all []destination
