@@ -1,11 +1,15 @@
 package archive
 
 import (
+	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
+	"math"
 
 	"github.com/klauspost/compress/zstd"
+	fastjson "github.com/segmentio/encoding/json"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -60,13 +64,12 @@ func WriteJSON(w io.Writer, events Events) error {
 }
 
 func readJSON(r io.Reader, yield func(store.Retained) error) error {
-	decoder := json.NewDecoder(r)
-	for {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, 64<<10), math.MaxInt)
+	for lines.Scan() {
 		var j jsonEvent
-		if err := decoder.Decode(&j); err == io.EOF { // a wrapped EOF is a broken connection
-			return nil
-		} else if err != nil {
-			return err
+		if err := fastjson.Unmarshal(lines.Bytes(), &j); err != nil {
+			return cmp.Or(lines.Err(), err) // a read error truncates the last line
 		}
 		e, err := j.event()
 		if err != nil {
@@ -76,11 +79,12 @@ func readJSON(r io.Reader, yield func(store.Retained) error) error {
 			return err
 		}
 	}
+	return lines.Err()
 }
 
 func writeCompressedJSON(w io.Writer, events Events) error {
 	// With a concurrency of 1, the encoder starts no goroutines and needs no Close after an error.
-	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2<<20))
+	z, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2<<20))
 	if err != nil {
 		return err
 	}

@@ -19,15 +19,15 @@ func newSegment(events []Event, p store.SegmentParams) store.Segment {
 // token identifies events and their states. It includes the purpose, so that a
 // segment listed for erasure cannot be dropped.
 func token(events []Event, payloads bool) string {
-	h := sha256.New()
-	fmt.Fprintln(h, payloads)
+	b := strconv.AppendBool(make([]byte, 0, 64*len(events)), payloads)
 	for _, e := range events {
-		fmt.Fprintln(h, e.Row, e.ID, e.HasPayload)
+		b = strconv.AppendInt(append(b, '\n'), e.Row, 10)
+		b = append(strconv.AppendBool(b, e.HasPayload), e.ID...)
 		for _, d := range e.Deliveries {
-			fmt.Fprintln(h, d.Destination, d.State)
+			b = append(append(b, 0, byte(d.State)), d.Destination...)
 		}
 	}
-	return fmt.Sprintf("%x", h.Sum(nil))
+	return fmt.Sprintf("%x", sha256.Sum256(b))
 }
 
 // Rows returns the row IDs of a segment.
