@@ -1,0 +1,41 @@
+package main
+
+import (
+	"crypto/rand"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+// Each scenario checks its own results, such as the number of archived events.
+func TestScenarios(t *testing.T) {
+	for name, requireServer := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			requireServer(t)
+			var out strings.Builder
+			args := "-events 2000 -pairs 1 -window 50ms -limit 5s -db " + name + " -prefix t_bench_" + strings.ToLower(rand.Text())
+			if err := run(t.Context(), strings.Fields(args), &out); err != nil {
+				t.Fatalf("%v\n%s", err, &out)
+			}
+			for _, figure := range []string{"failures (ms)", "first load", "50 consoles", "archive vs. export", "commit p99", "live p99"} {
+				if !strings.Contains(out.String(), figure) {
+					t.Errorf("%q is missing:\n%s", figure, &out)
+				}
+			}
+			if strings.Contains(out.String(), "NaN") || strings.Contains(out.String(), "Inf") {
+				t.Errorf("a figure has no samples:\n%s", &out)
+			}
+		})
+	}
+}
+
+func TestInvalidArguments(t *testing.T) {
+	for args, want := range map[string]string{"-events 5": "multiple of", "-db oracle": "unknown server", "speed": "unknown scenario"} {
+		if err := run(t.Context(), strings.Fields(args), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", args, err, want)
+		}
+	}
+}
