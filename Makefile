@@ -20,7 +20,7 @@ help: ## list the targets
 .PHONY: test
 test: fmt-check ## run lint, compatibility checks and all tests on real servers
 	@$(MAKE) --no-print-directory -j2 servers compile
-	@scripts/need promtool:prometheus
+	@scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core
 	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-browser test-oidc test-clients)
 	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory test-env
 
@@ -151,6 +151,11 @@ bench: servers ## run the benchmarks (all of them take over an hour): make bench
 	@eval "$$(scripts/servers env)" && fsync() { psql "$$OUTRIDER_TEST_POSTGRES" -qXAt -c "alter system $$1 fsync $$2" -c 'select pg_reload_conf()' >/dev/null; } && \
 		trap "fsync reset" EXIT && fsync set "= on" && \
 		$(GO) run ./bench -pairs $(or $(PAIRS),5) $(if $(JSON),-json $(JSON)) $(ARGS) $(SCENARIOS)
+
+.PHONY: bench-ops
+bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and redrive: make bench-ops ARGS='-db mysql queries'
+	@scripts/need zstd:zstd mariadb:mariadb-client-core
+	@eval "$$(scripts/servers env)" && $(GO) run ./bench/operations $(ARGS)
 
 .PHONY: lint
 lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, ESLint and tsc
