@@ -93,7 +93,7 @@ func (p *Pauses) change(ctx context.Context, by Actor, action string, r PauseReq
 func (p *Pauses) requireDestination(ctx context.Context, name string) error {
 	known, err := pausedNames(ctx, p.db, p.cfg.Table)
 	inspector, ok := p.cfg.Store.(store.Inspector)
-	if err != nil || !ok || slices.Contains(known, name) {
+	if err != nil || !ok || slices.Contains(known, name) || slices.Contains(p.cfg.Workers, name) {
 		return err
 	}
 	status, err := inspector.Status(ctx)

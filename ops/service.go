@@ -31,6 +31,9 @@ type ServiceConfig struct {
 	// Tasks reports that the table contains tasks.
 	Tasks bool
 
+	// Workers names the table's workers that can be paused individually.
+	Workers []string
+
 	// Retention is the policy of the table's Cleaner, which the Service only reports.
 	// nil: unknown. The zero Policy means that nothing is deleted.
 	Retention *Policy

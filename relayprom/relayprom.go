@@ -64,8 +64,8 @@ type Config struct {
 
 // Metrics is what a relay's hooks write to, and a prometheus.Collector.
 type Metrics struct {
-	types map[string]string
-	relay atomic.Pointer[relay.Relay]
+	types  map[string]string
+	health atomic.Pointer[func() relay.Health]
 
 	events, errors, fenced, expired, faults, letters, storeErrors, wakeups, sweeps, found *prometheus.CounterVec
 	latency, publish, batch, claim, claimed, settle                                       *prometheus.HistogramVec
@@ -152,10 +152,13 @@ func New(cfg Config) *Metrics {
 }
 
 // Watch has the gauges show a relay's health. Without it there are none.
-func (m *Metrics) Watch(r *relay.Relay) {
-	m.relay.Store(r)
+func (m *Metrics) Watch(r *relay.Relay) { m.WatchHealth(r.Health) }
+
+// WatchHealth is like Watch for any source of health snapshots.
+func (m *Metrics) WatchHealth(health func() relay.Health) {
+	m.health.Store(&health)
 	// What has not happened yet counts 0: a rate needs a first value.
-	for _, d := range r.Health().Destinations {
+	for _, d := range health().Destinations {
 		for _, c := range []*prometheus.CounterVec{m.fenced, m.expired, m.faults} {
 			c.WithLabelValues(d.Name)
 		}
@@ -268,12 +271,12 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, by ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, by...)
 	}
-	r := m.relay.Load()
-	if r == nil { // none yet
+	health := m.health.Load()
+	if health == nil { // none yet
 		gauge(m.ready, 0)
 		return
 	}
-	h := r.Health()
+	h := (*health)()
 	gauge(m.relays, float64(h.Relays))
 	gauge(m.ready, oneIf(h.Ready()))
 	for _, d := range h.Destinations {

@@ -131,7 +131,7 @@ func (op *operation) change(t *tx) ([]place, error) {
 
 // serves reports whether the table is delivered to a destination. "" matches any.
 func (e *events) serves(t *tx, destination string) (bool, error) {
-	if destination == "" || e.native() && destination == nobodyYet {
+	if destination == "" || e.hasWorkers() && destination == nobodyYet {
 		return true, nil
 	}
 	var n int

@@ -77,7 +77,7 @@ func (s *Store) look(ctx context.Context) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.destination == "" && s.events.native() {
+	if v.destination == "" && s.events.hasWorkers() {
 		v.destination = nobodyYet
 	}
 	return v, s.rows(ctx, func(r *sql.Rows) error {

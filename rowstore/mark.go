@@ -330,6 +330,11 @@ func (e *events) revive(t *tx, ids []place) error {
 			return err
 		}
 	}
+	if e.Workers {
+		if err := e.update(t, ids, e.resetting(), e.pending, nil); err != nil {
+			return err
+		}
+	}
 	if !e.says(e.failedWord()) {
 		return nil
 	}

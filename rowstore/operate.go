@@ -42,7 +42,7 @@ func (e *events) failedBefore(t *tx, ids, named []place, one bool) ([]place, err
 		return ids, nil
 	}
 	where := e.is(e.Status.Failed)
-	if one && e.native() {
+	if one && e.hasWorkers() {
 		where = `(` + where + ` or ` + e.pending + `)`
 	}
 	known := map[place]bool{}

@@ -69,7 +69,7 @@ func (v *view) findOrphans(ctx context.Context) error {
 // claimed_at, an orphan cannot be distinguished from another publisher's current work.
 func (v *view) stuck(id place, laneUnheld bool) bool {
 	_, orphan := slices.BinarySearch(v.orphans, id)
-	return orphan && v.s.events.ClaimedAt != "" || laneUnheld && !v.s.events.native()
+	return orphan && v.s.events.ClaimedAt != "" || laneUnheld && !v.s.events.hasWorkers()
 }
 
 // orphanWarnings reports orphaned rows in Status.

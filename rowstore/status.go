@@ -20,7 +20,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	if err != nil {
 		return out, fmt.Errorf("rowstore: status: %w", s.explain(err))
 	}
-	out.Workers = s.events.native()
+	out.Workers = s.events.hasWorkers()
 	v, err := s.look(ctx)
 	if err == nil {
 		err = v.loadLive(ctx, isIsolated)

@@ -132,6 +132,10 @@ type Table struct {
 	// `note` leaves the row unchanged and stores its ID in `outbox_row_done`.
 	Delivered string `yaml:"delivered" means:"mark if status or published_at is mapped, otherwise note" enum:"mark|delete|note"`
 
+	// Workers declares that task workers process the rows, so Status does not expect a relay.
+	// Without NextAttempt, a delay beyond the retry delay is then stored by advancing ClaimedAt.
+	Workers bool
+
 	prefix string // of the tables beside it, where they were made for it alone
 }
 

@@ -435,7 +435,11 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 	if q.AttemptsCount == "claims" {
 		c.add(q.col(q.Attempts)+` = ?`, q.fitAttempts(o.Attempts))
 	}
-	c.add(q.col(q.ClaimedAt) + ` = ` + q.at(q.ClaimedAt, `0`))
+	var extra time.Duration
+	if q.Workers && q.NextAttempt == "" && o.State == store.Waiting {
+		extra = max(0, o.Due-q.rest)
+	}
+	c.add(q.col(q.ClaimedAt)+` = `+q.at(q.ClaimedAt, `?`), ceilMicros(extra))
 	return q.update(t, h.ids(), c, where, args)
 }
 

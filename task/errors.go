@@ -59,16 +59,21 @@ func Send(s sink.Sink, to string) Handler {
 		case r = <-result:
 		default:
 		}
-		if r.Status == sink.Delivered {
-			return nil
-		}
-		err := r.Err
-		if err == nil {
-			err = errNoReason
-		}
-		free := r.Status == sink.NotSent || r.Class == sink.ClassThrottled
-		return &failure{err: err, class: cmp.Or(r.Class, sink.ClassOther), final: r.Status == sink.Reject, free: free, after: r.RetryAfter}
+		return ErrorOf(r)
 	}
+}
+
+// ErrorOf converts a sink's result to what a Handler returns. It is nil if the task was delivered.
+func ErrorOf(r sink.Result) error {
+	if r.Status == sink.Delivered {
+		return nil
+	}
+	err := r.Err
+	if err == nil {
+		err = errNoReason
+	}
+	free := r.Status == sink.NotSent || r.Class == sink.ClassThrottled
+	return &failure{err: err, class: cmp.Or(r.Class, sink.ClassOther), final: r.Status == sink.Reject, free: free, after: r.RetryAfter}
 }
 
 // ResultOf is what an error of a Handler means where events are handled, as package tasksink

@@ -20,6 +20,8 @@ type selection struct {
 	Source string `name:"source" placeholder:"NAME" help:"Source to use, if the configuration file has several."`
 	Tasks  bool   `name:"tasks" help:"Operate on tasks instead of events."`
 	serverFlags
+
+	tasksOnly bool // the selected source has only tasks, so --tasks is implied
 }
 
 // flags give the same selection to another command, without a password.
@@ -44,9 +46,9 @@ func (s *selection) flags() string {
 	return b.String()
 }
 
-// choose returns the text for tasks if --tasks is set, and otherwise the text for events.
+// choose returns the text for tasks if tasks are selected, and otherwise the text for events.
 func (s *selection) choose(events, tasks string) string {
-	if s.Tasks {
+	if s.Tasks || s.tasksOnly {
 		return tasks
 	}
 	return events
@@ -68,6 +70,13 @@ func (s *selection) of(source string, several bool) *selection {
 		out.Source = source
 	}
 	return &out
+}
+
+// ofTable is like of, for one of the results of config.Config.WithTaskTables.
+func (s *selection) ofTable(src config.Source, all []config.Source) *selection {
+	out := s.of(src.Name, all[0].Name != all[len(all)-1].Name)
+	out.Tasks = out.Tasks || src.Secondary()
+	return out
 }
 
 // bare are commands as other packages name them: they do not know how the
@@ -189,6 +198,7 @@ func (s *selection) one(a *app) (config.Source, error) {
 		}
 		return config.Source{}, usagef("%s has several sources: select one with --source (%s)", s.File, strings.Join(names, ", "))
 	}
+	s.tasksOnly = all[0].TasksOnly()
 	return all[0], nil
 }
 

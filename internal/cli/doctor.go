@@ -75,10 +75,10 @@ func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
 	if err != nil {
 		return err
 	}
-	for _, src := range sources {
-		a.flags = c.of(src.Name, len(sources) > 1).flags()
+	for _, src := range a.config.WithTaskTables(sources...) {
+		a.flags = c.ofTable(src, sources).flags()
 		err := daemon.WithDoctor(a.ctx, a.config, src, a.logger(config.Log{Level: "error"}), func(d *ops.Doctor) error {
-			return c.examine(a, d, tests[src.Name], view)
+			return c.examine(a, d, tests[src.Label()], view)
 		})
 		if err != nil {
 			return err

@@ -122,7 +122,7 @@ func (c *listCmd) nothing(ctx context.Context, i store.Inspector) (string, error
 	if err != nil {
 		return "", err
 	}
-	if len(s.Destinations) == 0 && !c.Tasks {
+	if len(s.Destinations) == 0 && !s.Workers {
 		return "no destinations are registered yet; start a relay before listing events, or show one event with: outrider show ID" + c.flags(), nil
 	}
 	if c.Destination != "" {

@@ -99,9 +99,14 @@ func (s *schema) served(command string) string {
 		return "deduplicate messages with the Go package inbox, or with the INSERT printed by: outrider migrate sql" + s.flags()
 	}
 	if s.Set == string(migrate.Tasks) || s.Tasks {
-		return "add tasks with Outbox.AddTasks, or with the INSERT printed by: outrider migrate sql" + s.flags() + "; run them with the Go package task"
+		return "add tasks with Outbox.AddTasks, or with the INSERT printed by: outrider migrate sql" + s.flags() + "; run them with `workers` in a configuration file, or the Go package task"
 	}
 	return command
+}
+
+// alsoTasks reports whether the command covers the tasks set in addition to the source's outbox.
+func (s *schema) alsoTasks(a *app, src config.Source) bool {
+	return s.Set == "" && s.To == 0 && len(a.config.WithTaskTables(src)) > 1
 }
 
 // existing is open for what makes no sense on a file that is not there: SQLite
@@ -144,8 +149,9 @@ type stepsView struct {
 
 type migrateUpView struct {
 	stepsView
-	OpsSteps []stepView      `json:"ops_steps,omitempty"` // applied because the source has retention
-	Capture  *capture.Result `json:"capture,omitempty"`
+	OpsSteps  []stepView      `json:"ops_steps,omitempty"` // applied because the source has retention
+	Capture   *capture.Result `json:"capture,omitempty"`
+	TaskSteps []stepView      `json:"task_steps,omitempty"` // applied because it has destinations and workers
 }
 
 type stepView struct {
@@ -177,6 +183,7 @@ type migrateUpCmd struct {
 
 func (*migrateUpCmd) Help() string {
 	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given. " +
+		"The same applies to the tasks set if it has destinations and workers. " +
 		"If it has capture, the slot or trigger is also created, and existing rows are copied."
 }
 
@@ -189,7 +196,12 @@ func (c *migrateUpCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		var opsSteps []migrate.Step
+		var taskSteps, opsSteps []migrate.Step
+		if c.alsoTasks(a, src) {
+			if taskSteps, err = migrate.Up(a.ctx, db, migrate.Options{Dialect: o.Dialect, Set: migrate.Tasks, Payload: o.Payload}); err != nil {
+				return err
+			}
+		}
 		if (src.Retention != nil || src.Operations != nil) && c.Set == "" && c.To == 0 {
 			if opsSteps, err = migrate.Up(a.ctx, db, migrate.Options{Dialect: o.Dialect, Set: migrate.Ops}); err != nil {
 				return err
@@ -203,12 +215,12 @@ func (c *migrateUpCmd) Run(a *app) error {
 		if c.File != "" {
 			next = "outrider run -c " + quote(c.File)
 		}
-		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured}, func(w io.Writer) {
+		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured, viewSteps(taskSteps).Steps}, func(w io.Writer) {
 			none := "nothing to do: no migrations to apply"
 			if captured != nil && captured.Changed {
 				none = "the outbox tables are up to date"
 			}
-			writeSteps(w, "applied", slices.Concat(steps, opsSteps), none)
+			writeSteps(w, "applied", slices.Concat(steps, taskSteps, opsSteps), none)
 			writeCaptureInstall(w, src, captured)
 		}, c.served(next))
 	})
@@ -274,7 +286,11 @@ type migrateStatusView struct {
 
 func (c *migrateStatusCmd) Run(a *app) error {
 	c.absent = exitMigrate
-	return c.existing(a, func(_ config.Source, o migrate.Options, db migrateDB) error {
+	return c.existing(a, func(src config.Source, o migrate.Options, db migrateDB) error {
+		tasks := migrate.Options{Dialect: o.Dialect, Set: migrate.Tasks}
+		if c.alsoTasks(a, src) && migrate.Check(a.ctx, db, o) == nil && migrate.Check(a.ctx, db, tasks) != nil {
+			o = tasks // report the set that needs attention
+		}
 		s, err := migrate.Status(a.ctx, db, o)
 		if err != nil {
 			return err
@@ -315,6 +331,8 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 	switch {
 	case s.Version == 0 && set == migrate.Inbox:
 		fmt.Fprintln(w, "there is no inbox in this database")
+	case s.Version == 0 && set == migrate.Tasks:
+		fmt.Fprintln(w, "there is no task table in this database")
 	case s.Version == 0 && set == migrate.Ops:
 		fmt.Fprintln(w, "there are no retention tables in this database")
 	case s.Version == 0 && set == migrate.Capture:

@@ -87,6 +87,7 @@ type sourcePlaces struct {
 	Name         string      `json:"name"`
 	Kind         string      `json:"kind"`
 	Destinations []placeView `json:"destinations"`
+	Workers      []placeView `json:"workers,omitempty"`
 }
 
 type placeView struct {
@@ -134,6 +135,9 @@ func (c *validateCmd) Run(a *app) error {
 		a.redact = cfg.Redact
 		err = cfg.CheckHost(daemon.CheckDSN)
 	}
+	if err == nil {
+		err = daemon.CheckWorkers(cfg)
+	}
 	var invalid *config.Error
 	if errors.As(err, &invalid) && a.json {
 		if perr := a.print(validateView{Problems: invalid.Problems}, nil, ""); perr != nil {
@@ -145,7 +149,10 @@ func (c *validateCmd) Run(a *app) error {
 	}
 	view := validateView{OK: true, Listen: cfg.Listen, Warnings: fromWarnings(cfg)}
 	for _, s := range cfg.Sources {
-		sp := sourcePlaces{Name: s.Name, Kind: s.Dialect().String()}
+		sp := sourcePlaces{Name: s.Name, Kind: s.Dialect().String(), Destinations: []placeView{}}
+		for _, w := range cfg.WorkersOf(s.Name) {
+			sp.Workers = append(sp.Workers, viewPlace(w.Endpoint()))
+		}
 		for _, d := range cfg.Destinations {
 			if d.Source == s.Name {
 				sp.Destinations = append(sp.Destinations, viewPlace(d))
@@ -163,6 +170,9 @@ func (c *validateCmd) Run(a *app) error {
 				}
 				fmt.Fprintf(w, "%s (%s) -> %s: %s, %s\n", s.Name, s.Kind, d.Name, d.Place, match)
 				writeRoutes(w, d.Routes)
+			}
+			for _, worker := range s.Workers {
+				fmt.Fprintf(w, "%s (%s) -> worker %s: %s\n", s.Name, s.Kind, worker.Name, worker.Place)
 			}
 		}
 		for _, warning := range view.Warnings {

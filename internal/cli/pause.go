@@ -20,7 +20,7 @@ var canPause = capability{daemon.ToPause, errors.New("this source does not suppo
 // pauseFlags are the arguments of pause and resume.
 type pauseFlags struct {
 	selection
-	Destination string `arg:"" help:"Name of the destination."`
+	Destination string `arg:"" help:"Name of the destination or worker."`
 	Reason      string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
@@ -41,13 +41,28 @@ func (c *resumeCmd) Run(a *app) error {
 }
 
 func (c *pauseFlags) change(a *app, method func(pauseService, context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error), next string) error {
+	kind := c.selectWorker(a)
 	return exitFor(withService(a, &c.selection, canPause, func(s pauseService) error {
 		r, err := method(s, a.ctx, a.actor(), ops.PauseRequest{Destination: c.Destination, Reason: c.Reason})
 		if err != nil {
 			return err
 		}
-		return a.print(r, func(w io.Writer) { fmt.Fprintln(w, "destination", printable(r.Destination), pauseOutcome(r)) }, next+c.flags())
+		return a.print(r, func(w io.Writer) { fmt.Fprintln(w, kind, printable(r.Destination), pauseOutcome(r)) }, next+c.flags())
 	}))
+}
+
+// selectWorker selects the task table if the name is that of a configured worker. It returns
+// what the name refers to.
+func (c *pauseFlags) selectWorker(a *app) (kind string) {
+	if src, err := c.one(a); err == nil { // withService reports the error, or uses the server
+		for _, w := range a.config.WorkersOf(src.Name) {
+			if w.Name == c.Destination {
+				c.Tasks = !src.TasksOnly()
+				return "worker"
+			}
+		}
+	}
+	return "destination"
 }
 
 func pauseOutcome(r ops.PauseResult) string {

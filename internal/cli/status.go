@@ -23,6 +23,9 @@ func (c *statusCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+	if !c.remote(a) {
+		sources = a.config.WithTaskTables(sources...)
+	}
 	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 	defer cancel()
 	var view statusView
@@ -30,8 +33,8 @@ func (c *statusCmd) Run(a *app) error {
 	var shown []config.Source
 	var failed []error // of sources that say nothing; the others do
 	for _, src := range sources {
-		a.flags = c.of(src.Name, len(sources) > 1).flags()
-		err := c.of(src.Name, len(sources) > 1).inspect(a, src, func(i store.Inspector) error {
+		a.flags = c.ofTable(src, sources).flags()
+		err := c.ofTable(src, sources).inspect(a, src, func(i store.Inspector) error {
 			s, err := i.Status(ctx)
 			if err != nil {
 				return err
@@ -58,7 +61,7 @@ func (c *statusCmd) Run(a *app) error {
 			s.Warnings = append(s.Warnings, monitored.pauseWarnings(a.flags)...)
 			all = append(all, s)
 			shown = append(shown, src)
-			v := viewStatus(src.Name, s)
+			v := viewStatus(src.Label(), s)
 			v.monitorView = monitored
 			view.Sources = append(view.Sources, v)
 			return nil
@@ -76,7 +79,7 @@ func (c *statusCmd) Run(a *app) error {
 	err = a.print(view, func(w io.Writer) {
 		for i, s := range all {
 			if len(sources) > 1 {
-				fmt.Fprintf(w, "source %s\n", shown[i].Name)
+				fmt.Fprintf(w, "source %s\n", shown[i].Label())
 			}
 			writeStatus(w, s)
 			view.Sources[i].write(w)
@@ -154,7 +157,7 @@ func since(c store.Count, oldest time.Duration) string {
 // next is what helps most: a restored database first, where no relay starts, then
 // what failed, then what is not running, then whatever else delays delivery.
 func (c *statusCmd) next(sources []config.Source, all []store.Status, view statusView) string {
-	flags := func(i int) string { return c.of(sources[i].Name, len(sources) > 1).flags() }
+	flags := func(i int) string { return c.ofTable(sources[i], sources).flags() }
 	for i, s := range all {
 		if s.NeedsRebase {
 			return "outrider rebase --dry-run" + flags(i)

@@ -229,11 +229,8 @@ func (k *checker) destinations() {
 			k.http(path+".http", d.HTTP)
 		}
 	}
-	for i, s := range k.Sources {
-		if !used[s.Name] && nameForm.MatchString(s.Name) && k.sound("sources", "destinations") {
-			k.bad(fmt.Sprintf("sources[%d].name", i), "no destination uses this source; set source: %q in a destination, or remove the source", s.Name)
-		}
-	}
+	k.workers(seen)
+	k.sourceUses(used)
 }
 
 func (k *checker) source(path string, d *Destination) {

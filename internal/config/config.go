@@ -46,8 +46,11 @@ type Config struct {
 	// Databases to read events from. At least one is required.
 	Sources []Source `yaml:"sources" needed:"true"`
 
-	// Systems to deliver events to. Each source needs at least one.
-	Destinations []Destination `yaml:"destinations" needed:"true"`
+	// Systems to deliver events to. Each source needs a destination, a worker or `retention.tasks`.
+	Destinations []Destination `yaml:"destinations"`
+
+	// Workers that run tasks by calling the application over HTTP.
+	Workers []Worker `yaml:"workers"`
 
 	file    string
 	secrets []Secret
@@ -192,6 +195,8 @@ type Source struct {
 
 	// Approval policy and defaults of bulk operations such as `redrive`.
 	Operations *Operations `yaml:"operations" means:"the policy saved in the database, or the defaults"`
+
+	tasksOnly, secondary bool
 }
 
 // Dialect is the kind of the source's database.
@@ -583,6 +588,3 @@ type LogSink struct {
 	// File to append to.
 	File Path `yaml:"file" means:"standard output"`
 }
-
-// OfTasks has the source mean the outbox's tasks, in the place of its events.
-func (s *Source) OfTasks() { s.Table, s.Captured = &rowstore.OutboxTasks, nil }

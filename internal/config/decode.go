@@ -186,6 +186,8 @@ func adviceForNoValue(path string, tag reflect.StructTag) string {
 	switch {
 	case statusRows[key] != "":
 		return "set it to the value that the table's status column has for " + statusRows[key]
+	case strings.HasPrefix(path, "workers[") && strings.HasSuffix(path, ".url"):
+		return "enter the URL of the application's endpoint that runs a task"
 	case tag.Get("needed") != "":
 		return "a value is required"
 	}

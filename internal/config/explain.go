@@ -75,10 +75,10 @@ func (e *explainer) walk(n *node, t reflect.Type, tag reflect.StructTag, key str
 			t = t.Elem()
 		}
 		for i, item := range n.items {
-			e.walk(item, t, "", fmt.Sprintf("%s[%d]", key, i))
+			e.walk(expandShorthand(item, t), t, "", fmt.Sprintf("%s[%d]", key, i))
 		}
 	case t.Kind() == reflect.Slice: // written as a single value
-		e.walk(n, t.Elem(), tag, key)
+		e.walk(expandShorthand(n, t.Elem()), t.Elem(), tag, key)
 	default:
 		e.settings = append(e.settings, e.given(n, t, key))
 	}

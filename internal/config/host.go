@@ -46,6 +46,9 @@ func (c *Config) CheckHost(dsn func(Source) error) error {
 			k.readable(path+".nats.creds_file", d.NATS.CredsFile)
 		}
 	}
+	for i, w := range c.Workers {
+		k.tlsFiles(fmt.Sprintf("workers[%d].http.tls", i), w.HTTP.TLS)
+	}
 	if len(k.problems) == 0 {
 		return nil
 	}

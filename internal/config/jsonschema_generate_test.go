@@ -157,6 +157,9 @@ func (g *jsonSchemaGenerator) forms(t reflect.Type, tag reflect.StructTag) []jso
 		return []jsonSchema{number, definition("digits")}
 	case blockType(t) != nil:
 		g.definitions[t.Name()] = g.block(t)
+		if t == taskTypeType {
+			return []jsonSchema{definition(t.Name()), definition("text")}
+		}
 		return []jsonSchema{definition(t.Name())}
 	}
 	return []jsonSchema{definition(cmp.Or(named[t], "text"))}

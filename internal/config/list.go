@@ -33,12 +33,12 @@ func (d *decoder) list(n *node, v reflect.Value, tag reflect.StructTag, path str
 	for i, item := range items {
 		at := fmt.Sprintf("%s[%d]", path, i)
 		d.at[at] = item.position
-		d.field(item, v.Index(i), "", at)
+		d.field(expandShorthand(item, element), v.Index(i), "", at)
 	}
 }
 
 func isSplittable(element reflect.Type) bool {
-	return element.Kind() == reflect.String || element.Kind() == reflect.Int
+	return element.Kind() == reflect.String || element.Kind() == reflect.Int || element == taskTypeType
 }
 
 // isAddressList reports whether the items are host:port pairs. These cannot contain a comma,

@@ -22,7 +22,8 @@ type Retention struct {
 	// `discarded`. If it is set, events are archived without their payloads.
 	Payloads time.Duration `yaml:"payloads" means:"as long as the event" min:"1s"`
 
-	// Periods for the table `outbox_tasks` in the same database.
+	// Periods for the table `outbox_tasks` in the same database, or for the source's `table` if
+	// workers use it.
 	Tasks *TaskRetention `yaml:"tasks" means:"tasks are kept"`
 
 	// How long to keep entries of the table `inbox_events` in the same database. A message that

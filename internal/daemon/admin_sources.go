@@ -43,7 +43,7 @@ func openAdminService(ctx context.Context, c *config.Config, src config.Source, 
 		src.OfTasks()
 	}
 	s, err := OpenService(ctx, c, src, log.With("source", src.Name))
-	if tasks && errors.Is(err, migrate.ErrMissing) {
+	if tasks && !src.TasksOnly() && errors.Is(err, migrate.ErrMissing) {
 		return nil, outrider.WithHint(fmt.Errorf("task table %w in source %s", ops.ErrNotFound, src.Name), "to use tasks, run: outrider migrate up --set tasks")
 	} else if err != nil {
 		return nil, err

@@ -97,6 +97,9 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := d.openWorkers(ctx, o, sinks); err != nil {
+		return nil, err
+	}
 	if err := d.traceSinks(ctx, o.Config, sinks); err != nil {
 		return nil, err
 	}
@@ -119,10 +122,11 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 
 // openSources opens the sources side by side. It is an error if none can be.
 func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
-	errs := make([]error, len(c.Sources))
+	tables := c.WithTaskTables(c.Sources...)
+	errs := make([]error, len(tables))
 	var wg sync.WaitGroup
-	for i, conf := range c.Sources {
-		s := &source{conf: conf, log: d.log.With("source", conf.Name)}
+	for i, conf := range tables {
+		s := &source{conf: conf, log: d.log.With("source", conf.Label())}
 		d.sources = append(d.sources, s)
 		d.cleanups.add("source "+conf.Name, s.close)
 		wg.Go(func() { errs[i] = s.open(ctx) })
@@ -145,11 +149,11 @@ func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
 func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink, registry *prometheus.Registry) error {
 	s.engine = relayConfig(c.Relay, s.log)
 	for _, dest := range c.Destinations {
-		if dest.Source == s.conf.Name {
+		if dest.Source == s.conf.Name && !s.conf.IsTasks() {
 			s.engine.Destinations = append(s.engine.Destinations, relayDestination(dest, sinks))
 		}
 	}
-	s.metrics = relayprom.New(relayprom.Config{Source: s.conf.Name, EventTypes: c.Metrics.EventTypes})
+	s.metrics = relayprom.New(relayprom.Config{Source: s.conf.Label(), EventTypes: c.Metrics.EventTypes})
 	s.engine.Hooks = s.metrics.Hooks()
 	claimed := s.engine.Hooks.Claim
 	s.engine.Hooks.Claim = func(destination string, events int, took time.Duration) {
@@ -160,20 +164,25 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 		return err
 	}
 	if c.Listen != config.Off && c.Metrics.DatabaseEvery > 0 {
-		s.gauges = newDatabaseGauges(s.conf.Name, s.openFigures, c.Metrics, s.log)
+		s.gauges = newDatabaseGauges(s.conf.Label(), s.openFigures, c.Metrics, s.log)
 		if err := registry.Register(s.gauges); err != nil {
 			return err
 		}
 	}
-	d.operations = append(d.operations, func(ctx context.Context) { RunOperations(ctx, c, s.conf, s.log) })
 	if err := d.addMonitor(s, c, registry); err != nil {
 		return err
 	}
 	if err := d.addCapture(s, c, registry); err != nil {
 		return err
 	}
-	if err := d.addRetention(s, c, registry); err != nil {
-		return err
+	if !s.conf.Secondary() { // these cover both tables of a source
+		d.operations = append(d.operations, func(ctx context.Context) { RunOperations(ctx, c, s.conf, s.log) })
+		if err := d.addRetention(s, c, registry); err != nil {
+			return err
+		}
+	}
+	if s.conf.IsTasks() {
+		return s.connectWorkers(c, sinks, registry)
 	}
 	if s.store == nil {
 		return nil
@@ -275,6 +284,9 @@ func (d *Daemon) Cut() {
 	for _, s := range d.sources {
 		if r := s.relay.Load(); r != nil {
 			r.Cut()
+		}
+		if p := s.workers.pool.Load(); p != nil {
+			p.Cut()
 		}
 	}
 }

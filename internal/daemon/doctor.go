@@ -14,7 +14,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
-	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -23,7 +22,7 @@ import (
 func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger, use func(*ops.Doctor) error) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	cfg := ops.ServiceConfig{Source: src.Name, Table: tableName(src), Tasks: src.Table == &rowstore.OutboxTasks, Logger: log}
+	cfg := ops.ServiceConfig{Source: src.Name, Table: tableName(src), Tasks: src.IsTasks(), Logger: log}
 	db, dialect, err := LookDB(src)
 	if err == nil {
 		defer db.Close()
@@ -79,6 +78,9 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	checks := sourceChecks{config: c, source: src, db: cfg.DB}
 	cfg.Redact, cfg.Doctor.RelayRole = c.Redact, checks.isRelay()
 	cfg.Doctor.Checks = checks.list(cfg.Store != nil)
+	if cfg.Tasks {
+		cfg.Doctor.Checks = append(cfg.Doctor.Checks, workerChecks(c.WorkersOf(src.Name))...)
+	}
 	if checks.hasFile() && cfg.DB != nil {
 		describeRetention(cfg, c, src)
 	}

@@ -25,10 +25,12 @@ type sourceChecks struct {
 }
 
 // hasFile is false for --db, which says nothing about the relays.
-func (s sourceChecks) hasFile() bool { return len(s.config.Destinations) > 0 }
+func (s sourceChecks) hasFile() bool { return len(s.config.Destinations) > 0 || s.source.TasksOnly() }
 
-// isRelay reports whether relays use this connection and table. Workers have their own DSN.
-func (s sourceChecks) isRelay() bool { return s.hasFile() && s.source.Table != &rowstore.OutboxTasks }
+// isRelay reports whether the daemon uses this connection and table. Go workers have their own DSN.
+func (s sourceChecks) isRelay() bool {
+	return s.hasFile() && (!s.source.IsTasks() || len(s.config.WorkersOf(s.source.Name)) > 0)
+}
 
 func (s sourceChecks) isPostgresStream() bool {
 	return s.source.Postgres != nil && s.source.Table == nil
@@ -40,7 +42,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 			checks = append(checks, ops.Check{Name: name, Run: run})
 		}
 	}
-	add(s.isRelay(), "configuration", s.configuration)
+	add(s.isRelay() && !s.source.Secondary(), "configuration", s.configuration)
 	if s.db == nil {
 		return checks
 	}
@@ -48,7 +50,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(s.isPostgresStream() || s.isRelay() && s.source.SQLite == nil, "privileges", s.privileges)
 	add(s.source.Postgres != nil, "pooler", s.pooler)
 	add(s.isPostgresStream() && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
-	add(storeOpen && s.isRelay() && s.source.Table != nil, "mapping", s.mapping)
+	add(storeOpen && s.isRelay() && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
 	add(s.source.Captured != nil, "capture setup", s.captureSetup)
 	return checks
 }

@@ -304,6 +304,14 @@ func newRedis(c config.Redis, d config.Destination, log *slog.Logger) (sink.Sink
 }
 
 func newHTTP(c config.HTTP, d config.Destination) (sink.Sink, error) {
+	cfg, err := httpConfig(c, d)
+	if err != nil {
+		return nil, err
+	}
+	return orNil(httpsink.New(cfg))
+}
+
+func httpConfig(c config.HTTP, d config.Destination) (httpsink.Config, error) {
 	cfg := httpsink.Config{
 		URLs: Routes(d), Format: httpsink.Format(c.Format), Source: c.Source, Headers: map[string]string{},
 		Timeout: c.Timeout, MaxPerHost: c.MaxPerHost, MaxPerSecond: c.MaxPerSecond, MaxInFlight: c.MaxInFlight, TLS: encryption(c.TLS),
@@ -318,11 +326,11 @@ func newHTTP(c config.HTTP, d config.Destination) (sink.Sink, error) {
 	for _, a := range c.Allow {
 		p, err := netip.ParsePrefix(a)
 		if err != nil {
-			return nil, err
+			return cfg, err
 		}
 		cfg.Allow = append(cfg.Allow, p)
 	}
-	return orNil(httpsink.New(cfg))
+	return cfg, nil
 }
 
 // orNil has a sink that could not be made be none, and not one that is nil.

@@ -48,7 +48,7 @@ func (d *Daemon) Ready() Readiness {
 	out := Readiness{Ready: true}
 	for _, s := range d.sources {
 		h, failure := s.stands()
-		r := d.sourceReadiness(s.conf.Name, h, failure)
+		r := d.sourceReadiness(s.conf.Label(), h, failure)
 		out.Ready = out.Ready && r.Ready
 		out.Sources = append(out.Sources, r)
 	}

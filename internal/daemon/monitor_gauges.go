@@ -109,12 +109,18 @@ func (g *serviceGauges) addPauses(ctx context.Context, s *gaugeSnapshot, service
 	if err != nil {
 		return err
 	}
+	names := slices.Clone(service.Config().Workers)
 	for _, d := range status.Destinations {
+		if !slices.Contains(names, d.Name) {
+			names = append(names, d.Name)
+		}
+	}
+	for _, name := range names {
 		value := 0.0
-		if slices.ContainsFunc(pauses, func(p ops.DestinationPause) bool { return p.Destination == d.Name }) {
+		if slices.ContainsFunc(pauses, func(p ops.DestinationPause) bool { return p.Destination == name }) {
 			value = 1
 		}
-		s.add(g.paused, value, d.Name)
+		s.add(g.paused, value, name)
 	}
 	return nil
 }

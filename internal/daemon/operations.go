@@ -24,7 +24,9 @@ func RunOperations(ctx context.Context, c *config.Config, src config.Source, log
 	tasks.source.OfTasks()
 	var running sync.WaitGroup
 	running.Go(func() { events.run(ctx) })
-	running.Go(func() { tasks.run(ctx) })
+	if !src.TasksOnly() { // otherwise both have the same table
+		running.Go(func() { tasks.run(ctx) })
+	}
 	running.Wait()
 }
 

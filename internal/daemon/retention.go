@@ -52,7 +52,7 @@ func CleanupJobs(c *config.Config, src config.Source) []CleanupJob {
 	if t := r.Tasks; t != nil {
 		tasks := src
 		tasks.OfTasks()
-		jobs = append(jobs, CleanupJob{Source: tasks, Table: tasks.Table.Name, payloads: t.Payloads,
+		jobs = append(jobs, CleanupJob{Source: tasks, Table: tasks.Table.Name, payloads: t.Payloads, sameNamed: sameNamedSources(c, tasks),
 			periods: store.Periods{Published: t.Done, Discarded: t.Discarded}})
 	}
 	if r.Inbox > 0 {

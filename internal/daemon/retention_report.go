@@ -36,7 +36,7 @@ func WithRetention(c *config.Config, src config.Source, use func(*ops.Retention)
 func describeRetention(cfg *ops.ServiceConfig, c *config.Config, src config.Source) {
 	cfg.Retention = &ops.Policy{}
 	for _, job := range CleanupJobs(c, src) { // after OfTasks, the later job has the periods of tasks
-		if job.Table == tableName(src) && (!cfg.Tasks || src.Retention.Tasks != nil) {
+		if job.Table == tableName(src) && (!cfg.Tasks || src.TasksOnly() || src.Retention.Tasks != nil) {
 			*cfg.Retention, _ = job.policy(cfg.DB) // the catalog reports an archive that cannot be opened
 		}
 	}

@@ -26,7 +26,7 @@ func sameNamedSources(c *config.Config, src config.Source) (others []config.Sour
 	for _, other := range c.Sources {
 		_, name := eventTable(other)
 		mapped := src.Table != nil || other.Table != nil
-		if mapped && other.Name != src.Name && other.Dialect() == src.Dialect() && strings.EqualFold(name, table) {
+		if mapped && src.Table != &rowstore.OutboxTasks && other.Name != src.Name && other.Dialect() == src.Dialect() && strings.EqualFold(name, table) {
 			others = append(others, other)
 		}
 	}

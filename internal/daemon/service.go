@@ -7,7 +7,6 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/ops"
-	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -31,10 +30,12 @@ func OpenService(ctx context.Context, c *config.Config, src config.Source, log *
 
 // NewService is OpenService for an open store. It takes ownership of st, even if it fails.
 func NewService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (_ *Service, err error) {
-	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Tasks: src.Table == &rowstore.OutboxTasks, Logger: log}
+	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Tasks: src.IsTasks(), Logger: log}
 	if c != nil && !cfg.Tasks {
 		cfg.Matches = destinationMatches(c, src.Name)
 		cfg.SLAs = destinationSLAs(c, src.Name)
+	} else if c != nil {
+		describeWorkers(&cfg, c.WorkersOf(src.Name))
 	}
 	if src.Table != nil {
 		cfg.Table = src.Table.Name

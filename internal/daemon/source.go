@@ -28,6 +28,7 @@ type source struct {
 	metrics *relayprom.Metrics
 	gauges  *databaseGauges // nil: none
 	engine  relay.Config    // all but the store
+	workers sourceWorkers
 
 	store store.Store // nil: not open
 	relay atomic.Pointer[relay.Relay]
@@ -125,6 +126,9 @@ func (s *source) serve(ctx context.Context) error {
 			return err
 		}
 	}
+	if s.conf.IsTasks() {
+		return s.runWorkers(ctx)
+	}
 	if s.relay.Load() == nil {
 		if err := s.prepare(); err != nil {
 			return err
@@ -166,6 +170,8 @@ func (s *source) failed(err error) error {
 func (s *source) stands() (h relay.Health, failure error) {
 	if r := s.relay.Load(); r != nil {
 		h = r.Health()
+	} else if p := s.workers.pool.Load(); p != nil {
+		h = p.Health()
 	}
 	if err := s.failure.Load(); err != nil && !h.Running {
 		failure = *err

@@ -166,7 +166,7 @@ func (g *generation) awaitJoined(ctx context.Context, previous *Daemon) error {
 		}
 	}
 	for _, s := range g.sources {
-		if _, failure := s.stands(); failure != nil && !previous.sourceFails(s.conf.Name) {
+		if _, failure := s.stands(); failure != nil && !previous.sourceFails(s.conf.Label()) {
 			return failure
 		}
 	}
@@ -176,6 +176,6 @@ func (g *generation) awaitJoined(ctx context.Context, previous *Daemon) error {
 func (d *Daemon) sourceFails(name string) bool {
 	return slices.ContainsFunc(d.sources, func(s *source) bool {
 		_, failure := s.stands()
-		return s.conf.Name == name && failure != nil
+		return s.conf.Label() == name && failure != nil
 	})
 }

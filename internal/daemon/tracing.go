@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"slices"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -35,7 +36,11 @@ func (d *Daemon) traceSinks(ctx context.Context, c *config.Config, sinks map[str
 	if err != nil {
 		return outrider.WithHint(fmt.Errorf("tracing: %w", err), "correct the tracing block of the configuration")
 	}
-	for _, dest := range c.Destinations {
+	targets := slices.Clone(c.Destinations)
+	for _, w := range c.Workers {
+		targets = append(targets, w.Endpoint())
+	}
+	for _, dest := range targets {
 		cfg := relayotel.Config{TracerProvider: provider, Source: dest.Source}
 		if c.Tracing.MessagingConventions {
 			cfg.MessagingSystem = messagingSystem(dest)

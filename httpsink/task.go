@@ -1,0 +1,213 @@
+package httpsink
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+const (
+	maxTaskResponse = 1 << 20
+	// taskIdleTimeout is below the keep-alive timeouts of common application servers. A request
+	// on a connection that the server is closing would cost an attempt.
+	taskIdleTimeout = 1500 * time.Millisecond
+	// probeWait is how long Probe waits for a TCP proxy to drop the connection.
+	probeWait = 100 * time.Millisecond
+)
+
+// TaskConfig sets up a TaskSink.
+type TaskConfig struct {
+	// Config describes the requests. The worker limits their rate and concurrency, so MaxPerSecond
+	// and MaxInFlight are ignored, and MaxPerHost limits only idle connections.
+	Config
+
+	// Timeouts overrides Config.Timeout by task type.
+	Timeouts map[string]time.Duration
+
+	// Unavailable lists the statuses which mean that the application is down. Default if nil:
+	// 502, 503 and 504.
+	Unavailable []int
+}
+
+// TaskSink sends tasks to an application's endpoint, for example through task.Send. It differs
+// from Sink as follows:
+//
+//   - Requests also have the headers Idempotency-Key, Outrider-Attempt and Outrider-Row.
+//   - Fields in a URL are percent-encoded.
+//   - An empty JSON payload is sent as {}.
+//   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
+//     is the receipt.
+//   - A status in TaskConfig.Unavailable and a forbidden address are NotSent, which uses no
+//     attempt. 409 is Retry, and 410 affects only its own task.
+type TaskSink struct {
+	webhook     *Sink
+	timeouts    map[string]time.Duration
+	unavailable []int
+}
+
+// NewTaskSink returns a TaskSink. It does not connect.
+func NewTaskSink(c TaskConfig) (*TaskSink, error) {
+	webhook, err := New(c.Config)
+	if err != nil {
+		return nil, err
+	}
+	for i, rule := range webhook.cfg.URLs {
+		webhook.cfg.URLs[i].To = rule.To.Escaped(func(v string) string { return strings.ReplaceAll(url.QueryEscape(v), "+", "%20") })
+	}
+	webhook.transport.IdleConnTimeout = taskIdleTimeout
+	if c.Unavailable == nil {
+		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+	}
+	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable)}, nil
+}
+
+// Capabilities implements sink.Sink.
+func (s *TaskSink) Capabilities() sink.Capabilities { return sink.Capabilities{} }
+
+// Close implements sink.Sink.
+func (s *TaskSink) Close(ctx context.Context) error { return s.webhook.Close(ctx) }
+
+// Check implements sink.Checker with Sink.Reach.
+func (s *TaskSink) Check(ctx context.Context) error { return s.webhook.Reach(ctx) }
+
+// Probe checks that each fixed host accepts a connection and keeps it open, which a TCP proxy
+// without a backend does not. It sends nothing.
+func (s *TaskSink) Probe(ctx context.Context) error {
+	for _, rule := range s.webhook.cfg.URLs {
+		u, err := parseURL(constantOrigin.FindString(rule.To.String()))
+		if err != nil {
+			continue
+		}
+		conn, err := s.webhook.transport.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)))
+		if err != nil {
+			return err
+		}
+		if err = conn.SetReadDeadline(time.Now().Add(probeWait)); err == nil {
+			_, err = conn.Read(make([]byte, 1))
+		}
+		conn.Close()
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			return fmt.Errorf("%s closed a new connection: %w", u.Host, err)
+		}
+	}
+	return nil
+}
+
+// Publish implements sink.Sink. It sends the messages of one batch sequentially.
+func (s *TaskSink) Publish(ctx context.Context, b sink.Batch) {
+	for i, m := range b.Messages {
+		if b.MaySend() {
+			b.Report(i, s.call(ctx, m))
+		} else {
+			b.Report(i, sink.LeaseExpired())
+		}
+	}
+}
+
+func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
+	limited, cancel := context.WithTimeout(ctx, cmp.Or(s.timeouts[m.Type], s.webhook.cfg.Timeout))
+	defer cancel()
+	var connected atomic.Bool
+	req, err := s.request(httptrace.WithClientTrace(limited, &httptrace.ClientTrace{
+		GetConn: func(string) { connected.Store(false) }, // called again if an idle connection was unusable
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	}), m)
+	if err != nil {
+		return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
+	}
+	resp, err := s.webhook.transport.RoundTrip(req)
+	if errors.Is(err, errForbidden) {
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: outrider.WithHint(err, "if you trust this address, add its network to http.allow")}
+	}
+	if err != nil {
+		r := failed(ctx, err, connected.Load())
+		// The error can quote a malformed response, which may contain secrets.
+		r.Err = outrider.WithHint(fmt.Errorf("%.1000s", s.webhook.mask(r.Err.Error())), outrider.Hint(r.Err))
+		return r
+	}
+	defer resp.Body.Close() //nolint:errcheck // it was only read
+	if resp.StatusCode/100 == 2 && s.webhook.accepts(resp) {
+		return s.readSuccess(resp)
+	}
+	return s.classify(resp)
+}
+
+func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request, err error) {
+	if m.To == "" {
+		if m.To, err = s.webhook.cfg.URLs.To(m.Record); err != nil {
+			return nil, err
+		}
+	}
+	u, err := parseURL(m.To)
+	if err != nil {
+		return nil, err
+	}
+	if len(m.Payload) == 0 && m.ContentType == "application/json" { // JSON middleware rejects an empty body
+		m.Record = new(*m.Record)
+		m.Payload = []byte("{}")
+	}
+	req, err := s.webhook.request(ctx, &m, u)
+	if err != nil {
+		return nil, err
+	}
+	// net/http silently repeats a request that has one of these headers in its canonical spelling.
+	// That would run a task several times in one attempt, so they are sent in lower case.
+	if values := req.Header.Values("X-Idempotency-Key"); values != nil {
+		setLowercase(req.Header, "x-idempotency-key", values...)
+	}
+	setLowercase(req.Header, "idempotency-key", m.ID)
+	setLowercase(req.Header, "outrider-attempt", strconv.Itoa(m.Attempts))
+	setLowercase(req.Header, "outrider-row", escape(m.Row))
+	return req, nil
+}
+
+// setLowercase replaces every spelling of a header.
+func setLowercase(h http.Header, name string, values ...string) {
+	maps.DeleteFunc(h, func(other string, _ []string) bool { return strings.EqualFold(other, name) })
+	h[name] = values
+}
+
+// readSuccess requires the whole body, because a server can send its status before it commits.
+func (s *TaskSink) readSuccess(resp *http.Response) sink.Result {
+	r := sink.Result{Status: sink.Unknown, Class: sink.ClassRefused}
+	switch n, err := io.Copy(io.Discard, io.LimitReader(resp.Body, maxTaskResponse+1)); {
+	case errors.Is(err, context.DeadlineExceeded):
+		r.Class, r.Err = sink.ClassTimeout, fmt.Errorf("the response did not end in time: %w", err)
+	case err != nil:
+		r.Err = fmt.Errorf("%w: %.1000s", errMalformed, s.webhook.mask(err.Error()))
+	case n > maxTaskResponse:
+		r.Err = errors.New("the response is longer than 1 MiB")
+	default:
+		result := strings.ToValidUTF8(resp.Header.Get("Outrider-Result"), "?")
+		return sink.Result{Status: sink.Delivered, Receipt: fmt.Sprintf("%.1000s", result)}
+	}
+	return r
+}
+
+func (s *TaskSink) classify(resp *http.Response) sink.Result {
+	r := s.webhook.verdict(resp)
+	r.RetryAfter = retryAfter(resp.Header.Get("Retry-After"), s.webhook.now())
+	switch code := resp.StatusCode; {
+	case slices.Contains(s.unavailable, code):
+		r.Status, r.Class = sink.NotSent, sink.ClassUnreachable
+	case code == http.StatusConflict, code == http.StatusServiceUnavailable:
+		r.Status, r.Class = sink.Retry, sink.ClassRefused
+	}
+	return r
+}

@@ -1,0 +1,184 @@
+package config
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// Worker runs tasks by sending each one to an HTTP endpoint of the application.
+type Worker struct {
+	// Name of the worker in logs and commands. It must differ from the names of destinations. Up
+	// to 63 lowercase letters, digits, `-` and `_`.
+	Name string `yaml:"name" needed:"true"`
+
+	// Name of the source. The worker reads the source's `table`, or `outbox_tasks` if it has none.
+	Source string `yaml:"source" means:"the only source"`
+
+	// URL that receives a POST request for each attempt. The path can contain fields, as in
+	// `"https://app.example.com/tasks/{type}"`.
+	URL route.Template `yaml:"url" needed:"true"`
+
+	// Signatures, headers and permitted networks.
+	HTTP WorkerHTTP `yaml:"http"`
+
+	// Task types to run, as names (`[Classify, SendMail]`) or as blocks with their own limits.
+	// Required if the source has several workers.
+	Types []TaskType `yaml:"types" means:"all types"`
+
+	// Maximum number of tasks that each instance runs at once.
+	Concurrency int `yaml:"concurrency" default:"1" min:"1" max:"10000"`
+
+	// Fixed delay between the end of a task and the start of the next, in each concurrency slot.
+	// A backlog does not shorten it.
+	Every time.Duration `yaml:"every" means:"no delay" max:"24h"`
+
+	// Maximum rate at which tasks start across all instances, such as `5/s`, `100/m` or `1000/h`.
+	// A plain number is per second.
+	Rate Rate `yaml:"rate" means:"no limit"`
+
+	// Maximum rate for each instance, with the syntax of `rate`.
+	InstanceRate Rate `yaml:"instance_rate" means:"no limit"`
+
+	// Timeout for one attempt, from connecting to the end of the response.
+	Timeout time.Duration `yaml:"timeout" default:"30s" min:"10ms" max:"24h"`
+
+	// Delay after a failed attempt.
+	RetryDelay time.Duration `yaml:"retry_delay" default:"30s" min:"10ms" max:"7d"`
+
+	// Number of attempts after which a task is marked FAILED.
+	MaxAttempts int `yaml:"max_attempts" default:"5" min:"1" max:"1000000"`
+
+	// Longest time that a task should wait to be completed. `event_types` lists task types.
+	SLA *SLA `yaml:"sla" means:"5m for all task types"`
+
+	// Polling interval while no task is due.
+	Poll time.Duration `yaml:"poll" default:"250ms" min:"1ms" max:"1h"`
+}
+
+// TaskType selects a type of task and overrides the worker's limits for it.
+type TaskType struct {
+	// Exact name of the task type.
+	Name string `yaml:"name" needed:"true"`
+
+	// Types with a higher priority run first. Types with the same priority take turns.
+	Priority int `yaml:"priority" default:"0"`
+
+	// Maximum number of tasks of this type that each instance runs at once.
+	Concurrency int `yaml:"concurrency" means:"the worker's" min:"1" max:"10000"`
+
+	// Maximum rate of this type across all instances. The worker's `rate` also applies.
+	Rate Rate `yaml:"rate" means:"no limit"`
+
+	// Timeout for one attempt.
+	Timeout time.Duration `yaml:"timeout" means:"the worker's" min:"10ms" max:"24h"`
+
+	// Number of attempts after which a task is marked FAILED.
+	MaxAttempts int `yaml:"max_attempts" means:"the worker's" min:"1" max:"1000000"`
+}
+
+// WorkerHTTP configures a worker's requests.
+type WorkerHTTP struct {
+	// List of signing keys, as in a destination's `http.secrets`. Secret; prefer `{env: NAME}` or
+	// `{file: PATH}`.
+	Secrets []Secret `yaml:"secrets" means:"requests are not signed"`
+
+	// Headers added to every request, such as Authorization.
+	Headers []Header `yaml:"headers" means:"none"`
+
+	// List of non-public networks that the worker may connect to, such as
+	// `[10.0.0.0/8, 127.0.0.1/32]`.
+	Allow []string `yaml:"allow" means:"public addresses only"`
+
+	// Status codes that complete a task, such as `[200, 204]`.
+	Success []int `yaml:"success" means:"200 to 299"`
+
+	// Status codes which mean that the application is down. They use no attempt.
+	Unavailable []int `yaml:"unavailable" means:"502, 503 and 504"`
+
+	// Content type required of a successful response, such as `application/json`. This prevents a
+	// login page from completing a task. Status 204 is exempt.
+	AnswerType string `yaml:"answer_type" means:"any"`
+
+	// TLS settings for an `https://` URL.
+	TLS *TLS `yaml:"tls" means:"system CAs"`
+}
+
+// Rate is a number of tasks per second. Zero means no limit.
+type Rate float64
+
+var rateUnits = map[string]time.Duration{"s": time.Second, "sec": time.Second, "second": time.Second,
+	"m": time.Minute, "min": time.Minute, "minute": time.Minute, "h": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour}
+
+// UnmarshalText parses a number with an optional unit, such as 0.5 or 100/m.
+func (r *Rate) UnmarshalText(text []byte) error {
+	number, unit, hasUnit := strings.Cut(string(text), "/")
+	period := time.Second
+	if hasUnit {
+		period = rateUnits[strings.TrimSpace(unit)]
+	}
+	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	if rate := n / period.Seconds(); err == nil && rate >= 1.0/86400 && rate <= 1e6 {
+		*r = Rate(rate)
+		return nil
+	}
+	return errors.New("expected a rate from 1/d to 1000000/s, such as 5/s, 100/m or 1000/h")
+}
+
+// Endpoint describes the worker's endpoint as a webhook destination.
+func (w Worker) Endpoint() Destination {
+	h := w.HTTP
+	return Destination{Name: w.Name, Source: w.Source, To: &w.URL, HTTP: &HTTP{
+		Secrets: h.Secrets, Headers: h.Headers, Allow: h.Allow, Success: h.Success, AnswerType: h.AnswerType, TLS: h.TLS,
+		Timeout: w.Timeout, MaxPerHost: w.Concurrency,
+	}}
+}
+
+// WorkersOf returns the workers of a source.
+func (c *Config) WorkersOf(source string) []Worker {
+	return slices.DeleteFunc(slices.Clone(c.Workers), func(w Worker) bool { return w.Source != source })
+}
+
+// WithTaskTables returns sources, and after each one that has both destinations and workers,
+// a copy that selects its tasks.
+func (c *Config) WithTaskTables(sources ...Source) []Source {
+	var tables []Source
+	for _, s := range sources {
+		tables = append(tables, s)
+		if !s.IsTasks() && len(c.WorkersOf(s.Name)) > 0 {
+			s.OfTasks()
+			s.Heartbeat, s.secondary = nil, true
+			tables = append(tables, s)
+		}
+	}
+	return tables
+}
+
+// OfTasks selects the source's tasks instead of its events.
+func (s *Source) OfTasks() {
+	if !s.tasksOnly {
+		s.Table, s.Captured = &rowstore.OutboxTasks, nil
+	}
+}
+
+// IsTasks reports whether the selected table contains tasks.
+func (s *Source) IsTasks() bool { return s.tasksOnly || s.Table == &rowstore.OutboxTasks }
+
+// TasksOnly reports whether the source has tasks and no destinations. Table is then its task table.
+func (s *Source) TasksOnly() bool { return s.tasksOnly }
+
+// Secondary reports whether s is a copy that WithTaskTables added.
+func (s *Source) Secondary() bool { return s.secondary }
+
+// Label distinguishes the results of WithTaskTables in metrics and reports.
+func (s *Source) Label() string {
+	if s.secondary {
+		return s.Name + ".tasks" // source names contain no dots
+	}
+	return s.Name
+}

@@ -1,0 +1,92 @@
+package worker
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	// maxRotation is the number of task types from which one query covers all of them.
+	maxRotation = 100
+	// rotationAge is how soon a new type gets its turn while others have a backlog.
+	rotationAge = 250 * time.Millisecond
+)
+
+// claims decides whether a worker may claim a task, and which. The scheduler calls Take from
+// one goroutine.
+type claims struct {
+	*rowstore.Tasks
+	breaker *breaker
+	// rateName separates this worker's shared rate from those of the table's other workers.
+	rateName string
+
+	paused  atomic.Bool
+	failing atomic.Pointer[fault]
+
+	types    []string // sorted
+	listedAt time.Time
+	lastType string
+}
+
+// Take implements store.Tasks.
+func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, wait time.Duration, err error) {
+	defer func() {
+		if err == nil {
+			c.failing.Store(nil)
+		} else {
+			c.failing.Store(c.failing.Load().updated(err))
+		}
+	}()
+	if c.paused.Load() {
+		return nil, 0, nil
+	}
+	if wait = c.breaker.wait(ctx); wait > 0 {
+		return nil, wait, nil
+	}
+	if len(p.Rates) > 0 && p.Rates[0].Name == "" {
+		p.Rates = slices.Clone(p.Rates)
+		p.Rates[0].Name = c.rateName
+	}
+	if p.Type == "" && c.Set() == rowstore.OutboxTasks.Set() {
+		t, wait, err = c.takeInRotation(ctx, p)
+	} else {
+		t, wait, err = c.Tasks.Take(ctx, p)
+	}
+	if t != nil {
+		c.breaker.claimed()
+	}
+	return t, wait, err
+}
+
+// takeInRotation claims from each type in turn. outbox_tasks is indexed by type, so a claim
+// without one would sort the whole backlog.
+func (c *claims) takeInRotation(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+	if len(c.types) == 0 || time.Since(c.listedAt) > rotationAge {
+		types, err := c.Types(ctx, maxRotation)
+		if err != nil {
+			return nil, 0, err
+		}
+		if slices.Sort(types); len(types) == maxRotation {
+			types = []string{""}
+		}
+		c.types, c.listedAt = types, time.Now()
+	}
+	for len(c.types) > 0 {
+		i := max(0, slices.IndexFunc(c.types, func(name string) bool { return name > c.lastType }))
+		p.Type = c.types[i]
+		t, wait, err := c.Tasks.Take(ctx, p)
+		if t == nil && wait > 0 { // rate-limited, so the type keeps its turn
+			return nil, wait, err
+		}
+		if c.lastType = p.Type; t != nil || err != nil {
+			return t, wait, err
+		}
+		c.types = slices.Delete(c.types, i, i+1)
+	}
+	return nil, 0, nil
+}

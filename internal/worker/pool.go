@@ -1,0 +1,161 @@
+// Package worker runs the configured HTTP workers of one task table. Package task schedules the
+// tasks; this package adds pauses, outage handling and health reporting.
+package worker
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// SharedQueue is the name under which several workers register their table.
+const SharedQueue = "tasks"
+
+// Endpoint is a worker's configuration and its connection to the application.
+type Endpoint struct {
+	config.Worker
+	Sink sink.Sink
+	// Probe checks that the application accepts connections.
+	Probe func(context.Context) error
+}
+
+// Table is a rowstore.Store, or a driver that embeds one.
+type Table interface {
+	RegisteredName(context.Context) (string, error)
+	Tasks(ctx context.Context, name string, retryDelay time.Duration) (*rowstore.Tasks, error)
+}
+
+// Config sets up a Pool.
+type Config struct {
+	Endpoints []Endpoint
+	// Relay supplies the shutdown timeouts.
+	Relay config.Relay
+	// Ended is called after each recorded attempt.
+	Ended  func(queue string, t *store.Task, o store.Outcome, took time.Duration)
+	Logger *slog.Logger
+}
+
+// Pool runs the workers of one table. Operators see the table as one destination, the queue.
+type Pool struct {
+	cfg     Config
+	queue   string
+	workers []*worker
+
+	canceled context.Context // ends when requests must be abandoned
+	cancel   context.CancelFunc
+
+	running     atomic.Bool
+	inFlight    atomic.Int64
+	completed   atomic.Uint64
+	lastSuccess atomic.Pointer[time.Time]
+}
+
+// New registers the queue in the database. A queue keeps its first name, so workers can be
+// added and renamed, and can share the table with Go programs.
+func New(ctx context.Context, table Table, c Config) (*Pool, error) {
+	queue, err := table.RegisteredName(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(c.Endpoints) == 1 {
+		queue = cmp.Or(queue, c.Endpoints[0].Name)
+	}
+	p := &Pool{cfg: c, queue: cmp.Or(queue, SharedQueue)}
+	for _, e := range c.Endpoints {
+		tasks, err := table.Tasks(ctx, p.queue, e.RetryDelay)
+		if err != nil {
+			return nil, err
+		}
+		w, err := newWorker(p, e, tasks)
+		if err != nil {
+			return nil, err
+		}
+		p.workers = append(p.workers, w)
+	}
+	p.canceled, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	return p, nil
+}
+
+// Run runs tasks until ctx ends, and then waits for those in flight. Call it once.
+func (p *Pool) Run(ctx context.Context) {
+	p.running.Store(true)
+	defer p.running.Store(false)
+	defer p.Cut()
+	var running sync.WaitGroup
+	for _, w := range p.workers {
+		running.Go(func() { w.scheduler.Run(ctx) })
+	}
+	<-ctx.Done()
+	defer time.AfterFunc(p.cfg.Relay.SoftTimeout, p.Cut).Stop()
+	done := make(chan struct{})
+	go func() {
+		running.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return
+	case <-p.canceled.Done():
+	}
+	select {
+	case <-done:
+	case <-time.After(p.cfg.Relay.SettleTimeout):
+		p.cfg.Logger.Warn("stopping with unrecorded task outcomes; these tasks run again when their claims expire")
+	}
+}
+
+// Cut cancels the requests in flight during shutdown. They use no attempt.
+func (p *Pool) Cut() { p.cancel() }
+
+// SetPaused pauses the named workers and resumes the others. The queue's name means all
+// workers, unless one of them has that name.
+func (p *Pool) SetPaused(names []string) {
+	all := slices.Contains(names, p.queue) && !slices.ContainsFunc(p.workers, func(w *worker) bool { return w.Name == p.queue })
+	for _, w := range p.workers {
+		w.setPaused(all || slices.Contains(names, w.Name))
+	}
+}
+
+func (p *Pool) ended(t *store.Task, o store.Outcome, took time.Duration) {
+	if o.State == store.Published {
+		p.completed.Add(1)
+		p.lastSuccess.Store(new(time.Now()))
+	}
+	p.cfg.Ended(p.queue, t, o, took)
+}
+
+// unreadyAfter is how long claims can fail before the pool is not ready.
+const unreadyAfter = time.Second
+
+// Health describes the pool as a relay with one destination.
+func (p *Pool) Health() relay.Health {
+	h := relay.Health{Running: p.running.Load()}
+	d := relay.DestinationHealth{Name: p.queue, Circuit: relay.CircuitClosed.String(), Paused: len(p.workers) > 0,
+		InFlight: int(p.inFlight.Load()), Delivered: p.completed.Load(), LastSuccess: -1}
+	if at := p.lastSuccess.Load(); at != nil {
+		d.LastSuccess = time.Since(*at)
+	}
+	for _, w := range p.workers {
+		d.Paused = d.Paused && w.claims.paused.Load()
+		if f := w.claims.breaker.outage(); f != nil {
+			d.Circuit, d.Down, d.Error = relay.CircuitOpen.String(), time.Since(f.since), "worker "+w.Name+": "+f.err.Error()
+		}
+		if f := w.claims.failing.Load(); f != nil {
+			h.StoreError, h.StoreHint, h.StoreFailing = f.err.Error(), outrider.Hint(f.err), time.Since(f.since)
+			h.Stuck = h.Stuck || h.StoreFailing > unreadyAfter
+		}
+	}
+	h.Destinations = []relay.DestinationHealth{d}
+	return h
+}
