@@ -49,6 +49,10 @@ type Config struct {
 	// MaxHeaderBytes bounds the names and values of an event's headers
 	// together. Default: 16 KiB. -1: no limit.
 	MaxHeaderBytes int
+
+	// Validator checks each event in Add before anything is written. The error of
+	// Add wraps both its error and an *EventError. Tasks are not checked. Default: none.
+	Validator Validator
 }
 
 // largestKey is what MaxKey may be, and on MySQL MaxType.

@@ -88,6 +88,9 @@ func (o *Outbox) Add(ctx context.Context, tx Execer, events ...Event) error {
 			return WithHint(&EventError{Index: i, Field: r.field, Problem: r.problem}, r.hint)
 		}
 	}
+	if err := o.validateEvents(ctx, events); err != nil {
+		return err
+	}
 	rows := make([]row, len(events))
 	for i := range events {
 		rows[i] = newRow(&events[i])

@@ -37,7 +37,7 @@ func isClass(c sink.Class) bool {
 	switch c {
 	case sink.ClassNone, sink.ClassUnreachable, sink.ClassTimeout, sink.ClassThrottled, sink.ClassAuth,
 		sink.ClassNoTarget, sink.ClassOversize, sink.ClassInvalid, sink.ClassRefused, sink.ClassHeld,
-		sink.ClassWorkerDied, sink.ClassExpired, sink.ClassStopped, sink.ClassOther:
+		sink.ClassWorkerDied, sink.ClassExpired, sink.ClassStopped, sink.ClassSchema, sink.ClassOther:
 		return true
 	}
 	return false

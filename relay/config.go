@@ -145,6 +145,15 @@ type Destination struct {
 	// goroutines.
 	To func(*outrider.Record) (string, error)
 
+	// Validate checks an event after Match and To, and returns the record to send:
+	// r, or a copy with an encoded payload. An error makes the event FAILED with
+	// class schema. If the error has a method RetryAfter() time.Duration, the event
+	// and its key wait for that time instead. Neither counts as an attempt.
+	//
+	// It is called from several goroutines and must return promptly, because the
+	// lease's other events wait for it. See schema.Delivery. nil: no validation.
+	Validate func(r *outrider.Record, to string) (*outrider.Record, error)
+
 	// FromEarliest makes a new destination begin with the oldest event kept
 	// instead of the next one.
 	FromEarliest bool

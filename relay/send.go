@@ -341,6 +341,13 @@ func (w *worker) put(c *call, k *work, i int) bool {
 			return false
 		}
 	}
+	if validate := w.dest.Validate; validate != nil {
+		var err error
+		if rec, err = validate(rec, to); err != nil {
+			w.refuse(k, i, err)
+			return false
+		}
+	}
 	if w.putOffByCircuit(k, i) {
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"mime"
+	"net/url"
 	"strings"
 	"unicode/utf8"
 )
@@ -17,6 +18,7 @@ import (
 //	subject          Event.AggregateType, a slash, Event.AggregateID
 //	time             Record.CreatedAt, as in Headers
 //	datacontenttype  Event.ContentType, if there is one
+//	dataschema       the header dataschema, or a URN made of Event.Type and Event.SchemaVersion
 //	partitionkey     Event.Key, if there is one
 //	traceparent      Event.Traceparent, if there is one
 //	sequence         Record.Sequence, if the store keeps one
@@ -36,6 +38,9 @@ func CloudEvent(m *Message, source string, f func(name, value string)) {
 	if m.ContentType != "" {
 		f("datacontenttype", m.ContentType)
 	}
+	if uri := dataSchema(m); uri != "" {
+		f("dataschema", uri)
+	}
 	if m.Key != "" {
 		f("partitionkey", m.Key)
 	}
@@ -53,6 +58,19 @@ func CloudEvent(m *Message, source string, f func(name, value string)) {
 			f(name, value)
 		}
 	}
+}
+
+// dataSchema returns an absolute URI that identifies the payload's schema, or "".
+func dataSchema(m *Message) string {
+	if own := m.Headers["dataschema"]; own != "" {
+		if u, err := url.Parse(own); err == nil && u.IsAbs() {
+			return u.String()
+		}
+	}
+	if version := m.SchemaVersion(); version != "" {
+		return "urn:outrider:schema:" + url.PathEscape(m.Type) + "/" + url.PathEscape(version)
+	}
+	return ""
 }
 
 // attributes are names that no extension may have.

@@ -173,6 +173,7 @@ const (
 	ClassNoTarget    Class = "no_target"   // topic, stream, exchange or route does not exist
 	ClassOversize    Class = "oversize"    // larger than the destination takes
 	ClassInvalid     Class = "invalid"     // the destination cannot take this message as it is
+	ClassSchema      Class = "schema"      // the payload violates its schema, or the schema is unavailable
 	ClassRefused     Class = "refused"     // any other definite no
 	ClassHeld        Class = "held"        // behind an earlier message of its key
 	ClassWorkerDied  Class = "worker_died" // processes died with it alone in hand

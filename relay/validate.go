@@ -1,0 +1,22 @@
+package relay
+
+import (
+	"errors"
+	"time"
+
+	"github.com/outrider-dev/outrider/sink"
+)
+
+// minValidationDelay prevents a busy loop between the worker and the store.
+const minValidationDelay = 100 * time.Millisecond
+
+// refuse records an error of Destination.Validate. It counts no attempt.
+func (w *worker) refuse(k *work, i int, err error) {
+	w.passed++
+	var temporary interface{ RetryAfter() time.Duration }
+	if errors.As(err, &temporary) {
+		w.end1(k, i, w.waiting(k, i, max(temporary.RetryAfter(), minValidationDelay), sink.ClassSchema, err))
+		return
+	}
+	w.fail(k, i, sink.ClassSchema, err)
+}
