@@ -234,3 +234,37 @@ groups:
         annotations:
           summary: Some database metrics of source {{ $labels.source }} cannot be collected.
           runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/metrics-stale.md
+
+      - alert: OutriderCaptureLost
+        expr: max by (source) (outrider_capture_lost) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Capture of source {{ $labels.source }} has stopped and needs a resync.
+          runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-lost.md
+
+      - alert: OutriderCaptureInactive
+        expr: max by (source) (outrider_capture_active) == 0 unless max by (source) (outrider_capture_lost) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The table of source {{ $labels.source }} is not being captured.
+          runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md
+
+      - alert: OutriderCaptureLag
+        expr: max by (source) (outrider_capture_lag_seconds) > 60 and max by (source) (outrider_capture_active) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Capture of source {{ $labels.source }} is more than a minute behind.
+          runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md
+
+      - alert: OutriderCaptureRetainedWAL
+        expr: |
+          max by (source) (outrider_capture_retained_wal_bytes) > 5 * 2^30
+          or max by (source) (outrider_capture_retained_wal_bytes > outrider_capture_wal_headroom_bytes)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The replication slot of source {{ $labels.source }} retains too much WAL.
+          runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md

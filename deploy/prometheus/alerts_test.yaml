@@ -348,3 +348,66 @@ tests:
             exp_annotations:
               summary: Some database metrics of source shop cannot be collected.
               runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/metrics-stale.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'outrider_capture_lost{source="shop"}', values: 1x10}
+      - {series: 'outrider_capture_lost{source="healthy"}', values: 0x10}
+    alert_rule_test:
+      - alertname: OutriderCaptureLost
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, source: shop}
+            exp_annotations:
+              summary: Capture of source shop has stopped and needs a resync.
+              runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-lost.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'outrider_capture_active{source="shop"}', values: 0x10}
+      - {series: 'outrider_capture_active{source="healthy"}', values: 1x10}
+      - {series: 'outrider_capture_active{source="lost"}', values: 0x10}
+      - {series: 'outrider_capture_lost{source="lost"}', values: 1x10}
+    alert_rule_test:
+      - alertname: OutriderCaptureInactive
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, source: shop}
+            exp_annotations:
+              summary: The table of source shop is not being captured.
+              runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'outrider_capture_lag_seconds{source="shop"}', values: 90x10}
+      - {series: 'outrider_capture_active{source="shop"}', values: 1x10}
+      - {series: 'outrider_capture_lag_seconds{source="healthy"}', values: 2x10}
+      - {series: 'outrider_capture_active{source="healthy"}', values: 1x10}
+    alert_rule_test:
+      - alertname: OutriderCaptureLag
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, source: shop}
+            exp_annotations:
+              summary: Capture of source shop is more than a minute behind.
+              runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'outrider_capture_retained_wal_bytes{source="shop"}', values: 6000000000x10}
+      - {series: 'outrider_capture_retained_wal_bytes{source="limited"}', values: 600x10}
+      - {series: 'outrider_capture_wal_headroom_bytes{source="limited"}', values: 400x10}
+      - {series: 'outrider_capture_retained_wal_bytes{source="healthy"}', values: 100x10}
+      - {series: 'outrider_capture_wal_headroom_bytes{source="healthy"}', values: 900x10}
+    alert_rule_test:
+      - alertname: OutriderCaptureRetainedWAL
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, source: shop}
+            exp_annotations:
+              summary: The replication slot of source shop retains too much WAL.
+              runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md
+          - exp_labels: {severity: warning, source: limited}
+            exp_annotations:
+              summary: The replication slot of source limited retains too much WAL.
+              runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md

@@ -17,6 +17,7 @@ func TestCommands(t *testing.T) {
 			d.Await(`select not active from pg_replication_slots`)
 			d.expect("doctor", "capture-inactive", "capture-wal-unlimited")
 			d.expect("status -o json", `"retained_wal_bytes"`)
+			d.awaitPage(d.console()+"/relays", "Retained WAL")
 			d.Run(`select pg_drop_replication_slot('` + slot + `')`)
 		})
 		if left := d.Text(`select (select count(*) from pg_replication_slots) + (select count(*) from pg_publication)`); left != "0" {
@@ -55,6 +56,7 @@ func operate(d *deployment, lose func(object string)) {
 	d.awaitPage("http://"+d.start().address+"/metrics", `outrider_capture_lost{source="shop"} 1`)
 	d.expect("status", "app: lost")
 	d.expect("doctor", "capture-lost")
+	d.awaitPage(d.console(), "Capture has stopped")
 	d.expect("migrate up", "capture has stopped", "exit 1")
 	d.expect("capture resync", "would copy 1 row")
 	d.expect("capture resync --since 1h", "created_at is not mapped")

@@ -8,7 +8,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,9 +18,13 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/cli"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/ops"
 )
 
 // relayVariable makes the test binary act as the relay of that name.
@@ -128,16 +134,41 @@ func (d *deployment) capturing(except *relay) (r *relay) {
 	return r
 }
 
+func (d *deployment) awaitReady() {
+	d.t.Helper()
+	for _, r := range d.relays {
+		if r.ProcessState == nil {
+			d.awaitPage("http://"+r.address+"/readyz", "")
+		}
+	}
+}
+
+// console serves the web console and the admin API, and returns their URL.
+func (d *deployment) console() string {
+	d.t.Helper()
+	c, err := config.Load(d.path("outrider.yaml"))
+	check(d.t, err)
+	service, err := daemon.OpenService(d.t.Context(), c, c.Sources[0], slog.New(slog.DiscardHandler))
+	check(d.t, err)
+	d.t.Cleanup(service.Close)
+	open := func(context.Context) (*ops.Service, error) { return service.Service, nil }
+	handler, err := admin.New(admin.Config{Sources: []admin.Source{{Name: "shop", Open: open}}})
+	check(d.t, err)
+	server := httptest.NewServer(handler)
+	d.t.Cleanup(server.Close)
+	return server.URL
+}
+
 func (d *deployment) awaitPage(url, text string) {
 	d.t.Helper()
-	capturetest.Await(d.t, text, func() bool {
+	capturetest.Await(d.t, url+" "+text, func() bool {
 		response, err := http.Get(url)
 		if err != nil {
 			return false
 		}
 		defer response.Body.Close()
 		body, err := io.ReadAll(response.Body)
-		return err == nil && bytes.Contains(body, []byte(text))
+		return err == nil && response.StatusCode == http.StatusOK && bytes.Contains(body, []byte(text))
 	})
 }
 

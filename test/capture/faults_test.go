@@ -74,9 +74,9 @@ func TestKillsAndRestarts(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	restarts := map[int]syscall.Signal{1: capturetest.Crash, 2: capturetest.Shutdown, 15: capturetest.Crash}
 	for kill := range size(3, 30) {
-		standby := d.start()
+		d.start()
 		if how, ok := restarts[kill]; ok {
-			d.awaitPage("http://"+standby.address+"/metrics", `outrider_capture_active{source="shop"} 1`)
+			d.awaitReady() // a relay that is still starting exits if the database is down
 			d.awaitProgress(1)
 			cluster.Stop(how)
 			cluster.Start()

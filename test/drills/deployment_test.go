@@ -97,6 +97,8 @@ func (d *drill) writeConfig() {
 	}
 	if d.kind == "adopted" {
 		source += "\n  " + adoptedMapping
+	} else if d.kind == "captured" {
+		source += "\n  " + capturedMapping
 	}
 	if d.retention != "" {
 		source += "\n  retention: {busy_percent: 100, max_latency: unlimited, max_replication_lag: unlimited, " + d.retention + "}"

@@ -64,6 +64,8 @@ var scenarios = []scenario{
 	{"IDPartition", "partition-missing#attach", partitionDetached, "postgres-native", ""},
 	{"OldTransaction", "old-transaction#end", oldTransaction, "postgres-native", "postgres-adopted"},
 	{"ClockSkew", "clock-skew#synchronize", clockSkew, "postgres-native", "postgres-adopted"},
+	{"CaptureLost", "capture-lost#resync", captureLost, "postgres-adopted", "mysql-adopted"},
+	{"CaptureMissing", "capture-behind#resume", captureMissing, "postgres-adopted", "mysql-adopted"},
 	{"MetricsStale", "metrics-stale#repair", metricsStale, "postgres-native", ""},
 }
 

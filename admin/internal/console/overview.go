@@ -96,14 +96,18 @@ func sourceStates(ctx context.Context, site *web.Site) []sourceState {
 
 func lateness(ctx context.Context, site *web.Site, source string) string {
 	var sla ops.SLAReport
+	var capture *ops.CaptureStatus
 	s, err := openSource(ctx, site, source, false)
 	if err == nil {
 		sla, err = web.CachedFunc(ctx, s, "sla", s.SLA)
 	}
+	if err == nil {
+		capture, err = web.CachedFunc(ctx, s, "capture", s.Capture)
+	}
 	switch {
 	case err != nil:
 		return "unavailable"
-	case sla.Breached:
+	case sla.Breached, capture != nil && capture.Problem != nil:
 		return "late"
 	case len(sla.Ages) == 0:
 		return "no_destinations"

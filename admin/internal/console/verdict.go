@@ -18,6 +18,9 @@ type verdict struct {
 type fix struct{ Label, Path string }
 
 func newVerdict(status ops.SourceStatus, destinations []destination, noun string) verdict {
+	if c := status.Capture; c != nil && c.Problem != nil { // uncaptured events are in no destination's backlog
+		return verdict{"bad", sentence(c.Problem.Message + "."), fix{"Check capture", "/relays"}}
+	}
 	if len(destinations) == 0 {
 		return verdict{"info", "Nothing is being delivered, because no relay has registered a destination yet.", fix{"Check the setup", "/doctor"}}
 	}
