@@ -165,8 +165,9 @@ func TestDependenciesAreExplained(t *testing.T) {
 	for _, m := range dependency.FindAllStringSubmatch(documents(t)["docs/internals/dependencies.md"], -1) {
 		explained = append(explained, m[1])
 	}
-	for _, m := range requirements(t) {
-		direct := slices.ContainsFunc(imported, func(p string) bool { return moduleOf(t, p) == m })
+	modules := requirements(t)
+	for _, m := range modules {
+		direct := slices.ContainsFunc(imported, func(p string) bool { return moduleOf(modules, p) == m })
 		if has := slices.Contains(explained, m); direct != has {
 			t.Errorf("%s: imported: %v, has a line in docs/internals/dependencies.md: %v", m, direct, has)
 		}
@@ -208,9 +209,8 @@ func requirements(t *testing.T) []string {
 }
 
 // moduleOf is the requirement that a package belongs to: the longest that fits.
-func moduleOf(t *testing.T, pkg string) (best string) {
-	t.Helper()
-	for _, m := range requirements(t) {
+func moduleOf(modules []string, pkg string) (best string) {
+	for _, m := range modules {
 		if (pkg == m || strings.HasPrefix(pkg, m+"/")) && len(m) > len(best) {
 			best = m
 		}
