@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+func TestAdoptTasksLacksOnlyTheURL(t *testing.T) {
+	a := newAdoption(t, "mysql", "website_category_classification_outbox", "select 1")
+	testdb.Script(t, a.db, "../../examples/adopted/websites/mysql.sql")
+	a.exec(t, "insert into "+a.table+` (id, website_id, status, attempt_count, created_at, version) values ('0123456789abcdef', 'fedcba9876543210', 'PENDING', 0, now(), 0)`)
+	t.Setenv("OUTRIDER_DSN", a.dsn)
+	var calls atomic.Int32
+	endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
+	defer endpoint.Close()
+	mustRun(t, "config", "validate", "-c", writeConfig(t, mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", endpoint.URL)))
+
+	text := "listen: \"off\"\n" + mustRun(t, "adopt", "--db", a.dsn, "--table", a.table)
+	var problem strings.Builder
+	if Run(t.Context(), []string{"config", "validate", "-c", writeConfig(t, text)}, strings.NewReader(""), io.Discard, &problem) == exitOK || !strings.Contains(problem.String(), "workers[0].url") {
+		t.Errorf("without a URL: %s", &problem)
+	}
+	file := writeConfig(t, strings.Replace(text, "url:", "url: "+endpoint.URL, 1))
+	mustRun(t, "migrate", "up", "-c", file)
+	p := start(t, "run", "-c", file)
+	until(t, "the task is completed", func() bool { return a.value(t, "select status from "+a.table) == "COMPLETED" })
+	p.signal(t, syscall.SIGTERM)
+	if code := p.end(t); code != exitOK || calls.Load() != 1 {
+		t.Errorf("exit %d after %d calls:\n%s", code, calls.Load(), p.said())
+	}
+}
