@@ -18,13 +18,14 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/secret"
 )
 
 // partBytes is the upload buffer. S3 allows 10,000 parts, or 156 GiB per archive.
 const partBytes = 16 << 20
 
 // S3Config locates an existing bucket. Credentials are never taken from the
-// environment or a metadata service. All fields except Prefix and Timeout are required.
+// environment or a metadata service. All fields except Prefix, Timeout and the sources are required.
 type S3Config struct {
 	Endpoint        string // https://host[:port] or http://host[:port]
 	Region          string
@@ -32,6 +33,8 @@ type S3Config struct {
 	Prefix          string // directory in the bucket
 	AccessKeyID     string
 	SecretAccessKey string
+	// AccessKeyIDSource and SecretAccessKeySource, if set, replace the two values for each request.
+	AccessKeyIDSource, SecretAccessKeySource secret.Source
 	// Timeout limits how long a connection can transfer no data. Default: 1 minute.
 	Timeout time.Duration
 }
@@ -42,7 +45,7 @@ func NewS3(s S3Config, c Config) (*Archive, error) {
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || u.RequestURI() != "/" {
 		return nil, fmt.Errorf("%w: the S3 endpoint must be https://host[:port] or http://host[:port]", ErrConfig)
 	}
-	if s.Region == "" || s.Bucket == "" || s.AccessKeyID == "" || s.SecretAccessKey == "" {
+	if s.Region == "" || s.Bucket == "" || s.AccessKeyID == "" && s.AccessKeyIDSource == nil || s.SecretAccessKey == "" && s.SecretAccessKeySource == nil {
 		return nil, fmt.Errorf("%w: S3 requires a region, a bucket, an access key ID and a secret access key", ErrConfig)
 	}
 	transport, err := minio.DefaultTransport(u.Scheme == "https")
@@ -59,7 +62,7 @@ func NewS3(s S3Config, c Config) (*Archive, error) {
 		return timeoutConn{conn, dialer.Timeout}, nil
 	}
 	client, err := minio.New(u.Host, &minio.Options{
-		Creds:  credentials.NewStaticV4(s.AccessKeyID, s.SecretAccessKey, ""),
+		Creds:  credentials.New(s3Keys{s}),
 		Region: s.Region, Secure: u.Scheme == "https", Transport: transport, MaxRetries: 4,
 	})
 	if err != nil {
@@ -68,6 +71,23 @@ func NewS3(s S3Config, c Config) (*Archive, error) {
 	client.SetS3EnableDualstack(false) // it would replace the configured host on AWS
 	return newArchive(s3Storage{client, s.Bucket, path.Join("/", s.Prefix, c.Source)[1:] + "/"}, c)
 }
+
+// s3Keys is a credentials.Provider that never caches.
+type s3Keys struct{ config S3Config }
+
+func (k s3Keys) Retrieve() (credentials.Value, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(k.config.Timeout, time.Minute))
+	defer cancel()
+	id, idErr := secret.Resolve(ctx, k.config.AccessKeyIDSource, k.config.AccessKeyID)
+	key, keyErr := secret.Resolve(ctx, k.config.SecretAccessKeySource, k.config.SecretAccessKey)
+	return credentials.Value{AccessKeyID: id, SecretAccessKey: key, SignerType: credentials.SignatureV4}, errors.Join(idErr, keyErr)
+}
+
+func (k s3Keys) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return k.Retrieve()
+}
+
+func (s3Keys) IsExpired() bool { return true }
 
 // timeoutConn fails a stalled transfer without limiting the duration of a large one.
 type timeoutConn struct {

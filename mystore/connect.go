@@ -84,13 +84,7 @@ const connectTimeout = 10 * time.Second
 // whatever the server's defaults are: in UTC, strict, of READ COMMITTED, since the
 // locks of gaps that MySQL else takes deadlock with inserts. It connects to nothing
 // yet.
-func OpenDB(dsn string) (*sql.DB, error) {
-	c, err := ParseDSN(dsn)
-	if err != nil {
-		return nil, err
-	}
-	return openDB(c)
-}
+func OpenDB(dsn string) (*sql.DB, error) { return OpenRotatingDB(dsn, nil) }
 
 func openDB(c *mysql.Config) (*sql.DB, error) {
 	if c.Timeout == 0 {
@@ -144,8 +138,8 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 const answerTimeout = 30 * time.Second
 
 // connect makes a pool of the store's own; conns is its bound, 0 for none.
-func connect(dsn string, conns int) (*sql.DB, error) {
-	c, err := ParseDSN(dsn)
+func connect(cfg Config, conns int) (*sql.DB, error) {
+	c, err := parseRotating(cfg.DSN, cfg.DSNSource)
 	if err != nil {
 		return nil, err
 	}

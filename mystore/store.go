@@ -14,12 +14,18 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/secret"
 )
 
 // Config sets up a Store.
 type Config struct {
 	// DSN is a URL: mysql://user:password@host:3306/database. See ParseDSN. Needed.
 	DSN string
+
+	// DSNSource, if set, provides the current DSN for each new connection. Only its user,
+	// password and TLS settings are used, and only if it names the same server and database
+	// as DSN. Certificate files are read for each connection even without a DSNSource.
+	DSNSource secret.Source
 
 	// MaxConns bounds the connections for claims, commits and people. Two more are
 	// there for renewals and for looking whether something was committed.
@@ -91,11 +97,11 @@ func open(ctx context.Context, cfg Config, set migrate.Set, rc rowstore.Config) 
 	if err != nil {
 		return nil, err
 	}
-	pool, err := connect(cfg.DSN, cfg.MaxConns)
+	pool, err := connect(cfg, cfg.MaxConns)
 	if err != nil {
 		return nil, err
 	}
-	aside, err := connect(cfg.DSN, 0)
+	aside, err := connect(cfg, 0)
 	if err != nil {
 		return nil, errors.Join(err, pool.Close())
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -18,7 +19,9 @@ var (
 )
 
 // CheckPooler returns ErrTransactionPooler if dsn leads to a transaction pooler.
-func CheckPooler(ctx context.Context, dsn string) error { return checkPooler(ctx, dsn) }
+func CheckPooler(ctx context.Context, dsn string) error {
+	return checkPooler(ctx, dsn, pglogin.New(dsn, nil))
+}
 
 // Diagnose implements store.Diagnoser.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, failures error) {

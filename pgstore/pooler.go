@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 )
 
 // ErrTransactionPooler reports that the DSN of a relay or task worker leads to a
@@ -17,7 +18,7 @@ var ErrTransactionPooler = outrider.WithHint(errors.New("pgstore: the DSN points
 
 // checkPooler fails unless two connections each keep a server process of their
 // own. It changes no session state, and must run before anything that does.
-func checkPooler(ctx context.Context, dsn string) error {
+func checkPooler(ctx context.Context, dsn string, login *pglogin.Login) error {
 	cfg, err := pgx.ParseConfig(dsn)
 	if err != nil {
 		return ErrDSN
@@ -26,7 +27,7 @@ func checkPooler(ctx context.Context, dsn string) error {
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec
 	var conns [2]*pgx.Conn
 	for i := range conns {
-		c, err := pgx.ConnectConfig(ctx, cfg)
+		c, err := login.Connect(ctx, cfg)
 		if err != nil {
 			return connectError(err)
 		}

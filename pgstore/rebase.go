@@ -28,9 +28,7 @@ var _ store.Rebaser = (*Store)(nil)
 func (s *Store) Rebase(ctx context.Context, dry bool) (store.RebaseReport, error) {
 	r := store.RebaseReport{Pending: map[string]int64{}}
 	err := s.inTx(ctx, func(tx pgx.Tx) error {
-		// transaction_timeout exists from PostgreSQL 17.
-		if _, err := tx.Exec(ctx, `set local statement_timeout = 0;
-			select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout';
+		if _, err := tx.Exec(ctx, liftTransactionTimeout+`set local statement_timeout = 0;
 			lock table outbox_leases in exclusive mode;
 			lock table outbox_events in share row exclusive mode`); err != nil {
 			return err

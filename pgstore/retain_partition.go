@@ -88,7 +88,7 @@ type partitionContent struct {
 }
 
 func (v view) scanPartition(ctx context.Context, part partition, p store.Periods) (c partitionContent, err error) {
-	if _, err := v.q.Exec(ctx, `set local statement_timeout = '15min'`); err != nil {
+	if _, err := v.q.Exec(ctx, liftTransactionTimeout+`set local statement_timeout = '15min'`); err != nil {
 		return c, err
 	}
 	err = v.q.QueryRow(ctx, `

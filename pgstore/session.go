@@ -241,7 +241,7 @@ func (ses *session) connect(ctx context.Context) error {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	setSession(cfg)
-	conn, err := pgx.ConnectConfig(ctx, cfg)
+	conn, err := ses.st.login.Connect(ctx, cfg)
 	if err != nil {
 		return connectError(err)
 	}

@@ -119,7 +119,7 @@ func splitLast(ctx context.Context, conn *pgxpool.Conn, last *partition, border 
 			fmt.Sprintf(gently+`
 				alter table %[1]s drop constraint if exists %[2]s;
 				alter table %[1]s add constraint %[2]s check (id < %[3]d) not valid; commit`, last.name, splitCheck, border),
-			fmt.Sprintf(`begin; set local statement_timeout = 0; alter table %s validate constraint %s; commit`, last.name, splitCheck))
+			fmt.Sprintf(`begin; `+liftTransactionTimeout+`set local statement_timeout = 0; alter table %s validate constraint %s; commit`, last.name, splitCheck))
 	}
 	for _, sql := range steps {
 		if _, err := conn.Exec(ctx, sql); err != nil {

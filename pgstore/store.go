@@ -24,6 +24,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pglogin"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -32,6 +34,11 @@ type Config struct {
 	// DSN of the database, directly, not through a transaction pooler: the
 	// relay needs session locks. See Inspect. Needed.
 	DSN string
+
+	// DSNSource, if set, provides the current DSN for each new connection. Only its user,
+	// password and TLS settings are used, and only if it names the same server and database
+	// as DSN. Certificate files are read for each connection even without a DSNSource.
+	DSNSource secret.Source
 
 	// Inspect opens the store for people alone, as store.Inspector, Operator,
 	// Retirer and Rebaser; Join is refused. It needs nothing of a session, so a
@@ -99,10 +106,11 @@ func (c Config) validate() error {
 
 // Store is an outbox in a PostgreSQL database.
 type Store struct {
-	cfg  Config
-	pool *pgxpool.Pool
-	sql  statements
-	rows chan []row // spare ones, see takeBatch
+	cfg   Config
+	login *pglogin.Login
+	pool  *pgxpool.Pool
+	sql   statements
+	rows  chan []row // spare ones, see takeBatch
 	// parts is what partitions there were when none was missing.
 	parts partitionsKnown
 	// joined: a relay has, so the positions belong to the cluster that there was.
@@ -143,7 +151,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		pc.PrepareConn = renewPlans
 	}
 	s := &Store{cfg: cfg, rows: make(chan []row, 4), oldTx: oldTransaction, reach: reach, dropWait: 200 * time.Millisecond}
-	pc.AfterConnect = s.sameSource
+	s.login = pglogin.New(cfg.DSN, cfg.DSNSource)
+	pc.BeforeConnect, pc.AfterConnect = s.login.Refresh, s.sameSource
 	pool, err := pgxpool.NewWithConfig(ctx, pc)
 	if err != nil {
 		return nil, fmt.Errorf("pgstore: %w", err)
@@ -173,6 +182,9 @@ const settings = `
 	set idle_in_transaction_session_timeout = '60s';
 	set idle_session_timeout = 0;
 	set standard_conforming_strings = on`
+
+// liftTransactionTimeout exempts the current transaction from a limit that exists from PostgreSQL 17.
+const liftTransactionTimeout = `select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout'; `
 
 // planAge is how old the plans of a connection become. They are made for tables of the size that
 // those had then, and nobody tells of one that has grown but for who analyses it.
@@ -244,7 +256,7 @@ func (s *Store) probe(ctx context.Context) error {
 	}
 	// First of all: through a pooler, the settings of this store's sessions
 	// would become those of others.
-	if err := checkPooler(ctx, s.cfg.DSN); err != nil {
+	if err := checkPooler(ctx, s.cfg.DSN, s.login); err != nil {
 		return err
 	}
 	return s.probeBy(ctx, s.pool)

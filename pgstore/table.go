@@ -9,15 +9,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // OpenTable opens an outbox in a table that somebody else has made, beside which there
-// are the tables of the set migrate.Rows. Of cfg it uses DSN, Inspect, MaxConns, BusyPoll,
+// are the tables of the set migrate.Rows. Of cfg it uses DSN, DSNSource, Inspect, MaxConns, BusyPoll,
 // IdlePoll and Logger. Without Inspect it refuses a transaction pooler.
 func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Store, error) {
 	if err := cfg.validate(); err != nil {
@@ -29,7 +29,8 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 		return nil, ErrDSN
 	}
 	nameSession(conn)
-	if err := checkTableSchema(ctx, *conn, t); err != nil {
+	login := pglogin.New(cfg.DSN, cfg.DSNSource)
+	if err := checkTableSchema(ctx, login, *conn, t); err != nil {
 		return nil, Explain(fmt.Errorf("pgstore: %w", err))
 	}
 	var inspectSetup string
@@ -38,7 +39,7 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 		// Statements are unnamed, and described inside their transaction.
 		conn.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
 	} else {
-		if err := checkPooler(ctx, cfg.DSN); err != nil {
+		if err := checkPooler(ctx, cfg.DSN, login); err != nil {
 			return nil, err
 		}
 		conn.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error {
@@ -46,7 +47,7 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 			return err
 		}
 	}
-	pool, aside := openPool(conn, cfg.MaxConns), openPool(conn, 0)
+	pool, aside := openPool(login, conn, cfg.MaxConns), openPool(login, conn, 0)
 	s, err := rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: aside, Errors: serverErrors{}, Table: t,
 		InspectSetup: inspectSetup, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
 	if err != nil {
@@ -57,9 +58,9 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 
 // checkTableSchema checks the tables that hold the delivery state of t. It uses no
 // session state, so it is safe behind a transaction pooler.
-func checkTableSchema(ctx context.Context, conn pgx.ConnConfig, t rowstore.Table) error {
+func checkTableSchema(ctx context.Context, login *pglogin.Login, conn pgx.ConnConfig, t rowstore.Table) error {
 	conn.DefaultQueryExecMode = pgx.QueryExecModeExec
-	db := stdlib.OpenDB(conn)
+	db := login.OpenDB(conn)
 	defer db.Close()
 	return migrate.Check(ctx, db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Set(t.Set())})
 }
@@ -85,8 +86,8 @@ func localRowSettings() string {
 }
 
 // openPool makes a pool of connections; conns is its bound, 0 for none.
-func openPool(c *pgx.ConnConfig, conns int) *sql.DB {
-	pool := stdlib.OpenDB(*c)
+func openPool(login *pglogin.Login, c *pgx.ConnConfig, conns int) *sql.DB {
+	pool := login.OpenDB(*c)
 	pool.SetMaxOpenConns(conns)
 	pool.SetMaxIdleConns(max(2, conns))
 	return pool

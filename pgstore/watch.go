@@ -101,7 +101,7 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 		return err
 	}
 	setSession(cfg)
-	conn, err := pgx.ConnectConfig(ctx, cfg)
+	conn, err := s.login.Connect(ctx, cfg)
 	if err != nil {
 		return err
 	}
