@@ -80,7 +80,10 @@ func (m *migrator) read(ctx context.Context, q querier) (*state, error) {
 	}
 	var now string
 	tables := m.files[s.version()-1].tables
-	if err := q.QueryRowContext(ctx, "select "+m.fingerprintSQL(tables)).Scan(&now); err != nil {
+	if err := q.QueryRowContext(ctx, m.fingerprintPrefix()+"select "+m.fingerprintSQL(tables)).Scan(&now); err != nil {
+		return nil, err
+	}
+	if err := checkFingerprints(s.applied, now); err != nil {
 		return nil, err
 	}
 	if s.drift = m.drift(s.applied, now); len(s.drift) == 0 {
