@@ -16,6 +16,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -53,6 +54,11 @@ type Config struct {
 	// Headers go with each request, such as Authorization.
 	Headers map[string]string
 
+	// SecretSources and HeaderSources add signing keys and headers whose values change.
+	// They are called for each request. While one fails or is invalid, nothing is sent.
+	SecretSources []secret.Source
+	HeaderSources map[string]secret.Source
+
 	// Success are the statuses that say that a message has arrived. Default: 200 to 299.
 	Success []int
 
@@ -88,7 +94,7 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.URLs, c.Secrets, c.Allow, c.Headers = slices.Clone(c.URLs), slices.Clone(c.Secrets), slices.Clone(c.Allow), maps.Clone(c.Headers)
-	c.Success = slices.Clone(c.Success)
+	c.Success, c.SecretSources, c.HeaderSources = slices.Clone(c.Success), slices.Clone(c.SecretSources), maps.Clone(c.HeaderSources)
 	if c.Format == "" {
 		c.Format = Webhook
 	}

@@ -46,6 +46,9 @@ func (s *Sink) deliver(ctx context.Context, m *sink.Message, maySend func() bool
 	if s.isGone(to, false) {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassNoTarget, Err: errGone}
 	}
+	if err := s.refreshCredentials(ctx); err != nil {
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
+	}
 	h := s.host(u.Host)
 	leave, refused := h.enter(ctx)
 	if leave == nil {
@@ -109,6 +112,16 @@ func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.
 		}
 		h[name] = append(h[name], value) // HTTP takes names that differ by case for one
 	}
+	if s.cfg.Format != Webhook {
+		if m.Type == "" {
+			return nil, sink.ErrCloudEventType
+		}
+		sink.TraceHeaders(m, func(name, value string) {
+			if checkHeader(name, value) == nil { // the attribute can carry any value
+				add(name, value)
+			}
+		})
+	}
 	switch s.cfg.Format {
 	case CloudEvent:
 		sink.CloudEvent(m, s.cfg.Source, func(name, value string) {
@@ -128,15 +141,16 @@ func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.
 	if kind != "" {
 		add("content-type", kind)
 	}
-	for name, value := range s.cfg.Headers {
+	credentials := s.credentials.Load()
+	for name, value := range credentials.headers {
 		maps.DeleteFunc(h, func(other string, _ []string) bool { return strings.EqualFold(other, name) }) // an event does not speak for the sink
 		add(name, value)
 	}
 	now := strconv.FormatInt(s.now().Unix(), 10)
 	add("webhook-id", m.ID)
 	add("webhook-timestamp", now)
-	if len(s.signers) > 0 {
-		add("webhook-signature", sign(s.signers, m.ID, now, body))
+	if len(credentials.signers) > 0 {
+		add("webhook-signature", sign(credentials.signers, m.ID, now, body))
 	}
 	if err != nil {
 		return nil, err
@@ -278,8 +292,10 @@ func valuesOf(headers map[string]string) *regexp.Regexp {
 
 // mask removes secrets from response text that will be stored or logged.
 func (s *Sink) mask(text string) string {
-	if s.own != nil { // the endpoint may echo the request's headers
-		text = s.own.ReplaceAllString(text, "***")
+	for _, echo := range s.credentials.Load().echoes {
+		if echo != nil {
+			text = echo.ReplaceAllString(text, "***")
+		}
 	}
 	return secretForm.ReplaceAllString(text, "$1***")
 }

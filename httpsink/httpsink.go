@@ -60,19 +60,20 @@ import (
 	"net/http"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 // Sink is a sink.Sink to HTTP endpoints.
 type Sink struct {
-	cfg       Config
-	signers   []signer
-	transport *http.Transport
-	now       func() time.Time
-	several   bool           // hosts, by the rules there are
-	own       *regexp.Regexp // finds the values of the headers that requests are given; nil: there are none
+	cfg         Config
+	credentials atomic.Pointer[credentials]
+	transport   *http.Transport
+	now         func() time.Time
+	several     bool // hosts, by the rules there are
 
 	mu        sync.Mutex
 	hosts     map[string]*host
@@ -95,13 +96,14 @@ func New(cfg Config) (*Sink, error) {
 	if cfg.dial != nil {
 		t.DialContext = cfg.dial
 	}
-	if t.TLSClientConfig, err = cfg.TLS.Config(); err != nil {
+	files, err := tlsfiles.Load(cfg.TLS)
+	if err != nil {
 		return nil, fmt.Errorf("httpsink: config: %w", err)
 	}
-	return &Sink{
-		cfg: cfg, signers: signers, now: time.Now, hosts: map[string]*host{}, several: severalHosts(cfg.URLs), own: valuesOf(cfg.Headers), gone: map[string]time.Time{},
-		transport: t,
-	}, nil
+	files.Install(t)
+	s := &Sink{cfg: cfg, transport: t, now: time.Now, hosts: map[string]*host{}, several: severalHosts(cfg.URLs), gone: map[string]time.Time{}}
+	s.credentials.Store(&credentials{keys: cfg.Secrets, signers: signers, headers: cfg.Headers, echoes: [2]*regexp.Regexp{valuesOf(cfg.Headers)}})
+	return s, nil
 }
 
 // Capabilities implements sink.Sink.

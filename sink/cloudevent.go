@@ -3,6 +3,7 @@ package sink
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"mime"
 	"net/url"
 	"strings"
@@ -16,7 +17,7 @@ import (
 //	source           source, a URI that says who sends
 //	type             Event.Type
 //	subject          Event.AggregateType, a slash, Event.AggregateID
-//	time             Record.CreatedAt, as in Headers
+//	time             Record.CreatedAt, as in Headers, if it is known
 //	datacontenttype  Event.ContentType, if there is one
 //	dataschema       the header dataschema, or a URN made of Event.Type and Event.SchemaVersion
 //	partitionkey     Event.Key, if there is one
@@ -71,6 +72,21 @@ func dataSchema(m *Message) string {
 		return "urn:outrider:schema:" + url.PathEscape(m.Type) + "/" + url.PathEscape(version)
 	}
 	return ""
+}
+
+// ErrCloudEventType is the reason for rejecting an event without a type in a CloudEvents format.
+var ErrCloudEventType = errors.New("the event has no type, which CloudEvents requires")
+
+// TraceHeaders calls f with the event's W3C headers traceparent and tracestate, if any.
+// CloudEvents carry them in addition to the attributes of the same names.
+func TraceHeaders(m *Message, f func(name, value string)) {
+	if m.Traceparent == "" {
+		return
+	}
+	f("traceparent", m.Traceparent)
+	if state := m.Headers["tracestate"]; state != "" {
+		f("tracestate", state)
+	}
 }
 
 // attributes are names that no extension may have.

@@ -59,3 +59,14 @@ func TestUnknownCreationTimeIsOmitted(t *testing.T) {
 	sink.Headers(m, check)
 	sink.CloudEvent(m, "/shop", check)
 }
+
+func TestCloudEventOptionalAttributes(t *testing.T) {
+	for schema, want := range map[string]string{"urn:shop:order:1": "urn:shop:order:1", "not a URI": ""} {
+		m := sink.Message{Record: &outrider.Record{Event: outrider.Event{Headers: map[string]string{"dataschema": schema}}}}
+		got := map[string]string{}
+		sink.CloudEvent(&m, "/s", func(name, value string) { got[name] = value })
+		if _, hasTime := got["time"]; hasTime || got["dataschema"] != want {
+			t.Errorf("%s: %v", schema, got)
+		}
+	}
+}
