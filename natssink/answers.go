@@ -19,7 +19,7 @@ import (
 const (
 	hintStream = "create a stream that captures the subject, or correct the routing rule"
 	hintOther  = "add the subject to the configured stream, or set stream to the one that captures it"
-	hintReach  = "check the server addresses and that JetStream is enabled"
+	hintReach  = "check the server addresses, that JetStream is enabled, and whether the servers require tls_first"
 	hintAuth   = "check the user and password, token, NKey or credentials file"
 	hintRights = "allow the user to publish to the subject"
 	hintInbox  = "allow the user to subscribe to _INBOX.>, or set inbox_prefix to a permitted prefix"
@@ -146,6 +146,9 @@ func (s *Sink) notSent(err error) sink.Result {
 
 // unreachable says why there is no connection.
 func (s *Sink) unreachable(err error) sink.Result {
+	if failure := s.credentialErr.Load(); failure != nil {
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(*failure, hintAuth)}
+	}
 	if down := s.down.Load(); down != nil {
 		err = *down
 	} else if last := s.conn().LastError(); last != nil {
@@ -199,7 +202,7 @@ func (s *Sink) whyNobody(ctx context.Context, subject string) sink.Result {
 
 // Check implements sink.Checker: a server answers and takes the login, it runs
 // JetStream for this account, and streams listen to the subjects of rules that
-// do not depend on the event. It sends nothing.
+// do not depend on the event. It sends nothing, and skips requests that the user may not send.
 func (s *Sink) Check(ctx context.Context) error {
 	if !s.conn().IsConnected() { // New has tried in vain: no longer than another try
 		var cancel context.CancelFunc
@@ -213,19 +216,34 @@ func (s *Sink) Check(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("nats: %w", err)
 	}
-	if _, err := js.AccountInfo(ctx); err != nil {
+	err = s.optional.run(ctx, accountInfoSubject, func(ctx context.Context) error {
+		_, err := js.AccountInfo(ctx)
+		return err
+	})
+	if denied := s.deaf.Load(); denied != nil {
+		return outrider.WithHint(*denied, hintInbox)
+	}
+	if err != nil {
 		return outrider.WithHint(fmt.Errorf("nats: JetStream: %w", err), hintReach)
 	}
 	var errs []error
 	for _, subject := range s.cfg.Subjects.Constants() {
-		switch name, err := js.StreamNameBySubject(ctx, subject); {
-		case err != nil:
-			errs = append(errs, outrider.WithHint(fmt.Errorf("nats: subject %q: %w", subject, err), hintStream))
-		case s.cfg.Stream != "" && name != s.cfg.Stream:
-			errs = append(errs, outrider.WithHint(fmt.Errorf("nats: subject %q belongs to stream %s, not to the configured stream %s", subject, name, s.cfg.Stream), hintOther))
-		}
+		errs = append(errs, s.optional.run(ctx, streamNamesSubject, func(ctx context.Context) error {
+			return s.checkStream(ctx, js, subject)
+		}))
 	}
 	return errors.Join(errs...)
+}
+
+// checkStream verifies that the expected stream captures subject.
+func (s *Sink) checkStream(ctx context.Context, js jetstream.JetStream, subject string) error {
+	switch name, err := js.StreamNameBySubject(ctx, subject); {
+	case err != nil:
+		return outrider.WithHint(fmt.Errorf("nats: subject %q: %w", subject, err), hintStream)
+	case s.cfg.Stream != "" && name != s.cfg.Stream:
+		return outrider.WithHint(fmt.Errorf("nats: subject %q belongs to stream %s, not to the configured stream %s", subject, name, s.cfg.Stream), hintOther)
+	}
+	return nil
 }
 
 var (

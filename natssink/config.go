@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +14,9 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
 	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -56,6 +57,9 @@ type Config struct {
 	NKeyFile       string
 	CredsFile      string
 
+	// PasswordSource and TokenSource, if set, replace Password and Token.
+	PasswordSource, TokenSource secret.Source
+
 	// InboxPrefix begins the subjects on which acknowledgements come, where the user may
 	// subscribe to no others: without dot or wildcard at its end. Default _INBOX.
 	InboxPrefix string
@@ -63,6 +67,9 @@ type Config struct {
 	// TLS is how connections are encrypted. nil: as the server asks for,
 	// with the host's authorities.
 	TLS *sink.TLS
+
+	// TLSFirst starts TLS before the server's greeting, for servers with handshake_first.
+	TLSFirst bool
 
 	// Logger is told, at level Debug, if no server answers at first: Check and
 	// what is published say so too. And, as a warning, of what a stream drops
@@ -112,7 +119,7 @@ func (c Config) validate() error {
 		bad("MaxInFlight is %d; expected at least 1", c.MaxInFlight)
 	}
 	ways := 0
-	for _, given := range []bool{c.User != "", c.Token != "", c.NKeyFile != "", c.CredsFile != ""} {
+	for _, given := range []bool{c.User != "", c.Token != "" || c.TokenSource != nil, c.NKeyFile != "", c.CredsFile != ""} {
 		if given {
 			ways++
 		}
@@ -123,7 +130,7 @@ func (c Config) validate() error {
 	if p := c.InboxPrefix; strings.HasSuffix(p, ".") || strings.ContainsAny(p, " *>") {
 		bad("InboxPrefix is %q; expected a subject prefix such as _INBOX_relay", p)
 	}
-	if c.Password != "" && c.User == "" {
+	if (c.Password != "" || c.PasswordSource != nil) && c.User == "" {
 		bad("Password requires User")
 	}
 	for _, subject := range c.Subjects.Constants() {
@@ -147,7 +154,7 @@ func (d dialer) Dial(network, address string) (net.Conn, error) {
 	return d(ctx, network, address)
 }
 
-// options are the client library's, all but the handlers.
+// options are the client library's, all but the handlers and the login.
 func (c Config) options() ([]nats.Option, error) {
 	opts := []nats.Option{
 		nats.Name(c.Name),
@@ -166,29 +173,15 @@ func (c Config) options() ([]nats.Option, error) {
 	if c.InboxPrefix != "" {
 		opts = append(opts, nats.CustomInboxPrefix(c.InboxPrefix))
 	}
-	switch {
-	case c.User != "":
-		opts = append(opts, nats.UserInfo(c.User, c.Password))
-	case c.Token != "":
-		opts = append(opts, nats.Token(c.Token))
-	case c.NKeyFile != "":
-		opt, err := nats.NkeyOptionFromSeed(c.NKeyFile)
-		if err != nil {
-			return nil, fmt.Errorf("natssink: config: NKeyFile: %w", err)
-		}
-		opts = append(opts, opt)
-	case c.CredsFile != "":
-		if _, err := os.Stat(c.CredsFile); err != nil {
-			return nil, fmt.Errorf("natssink: config: CredsFile: %w", err)
-		}
-		opts = append(opts, nats.UserCredentials(c.CredsFile))
+	if c.TLSFirst {
+		opts = append(opts, nats.TLSHandshakeFirst())
 	}
 	if c.TLS != nil {
-		tc, err := c.TLS.Config()
+		tc, err := tlsfiles.Load(c.TLS)
 		if err != nil {
 			return nil, fmt.Errorf("natssink: config: %w", err)
 		}
-		opts = append(opts, nats.Secure(tc))
+		opts = append(opts, encryption(tc))
 	}
 	return opts, nil
 }

@@ -83,7 +83,9 @@ type Sink struct {
 	deaf  atomic.Pointer[error] // why no acknowledgement can come
 	blind atomic.Bool           // the user may not ask which streams there are
 
-	lookupDenied atomic.Bool // the user may not read a stream's state or messages
+	lookupDenied  atomic.Bool           // the user may not read a stream's state or messages
+	credentialErr atomic.Pointer[error] // why the last login had no password or token
+	optional      optionalRequests
 
 	mu      sync.Mutex
 	inbox   string           // the prefix of replies, with its dot
@@ -108,7 +110,7 @@ func New(cfg Config) (*Sink, error) {
 		return nil, err
 	}
 	s := &Sink{cfg: cfg, pending: map[string]*sent{}, ended: make(chan struct{})}
-	s.opts = append(opts,
+	s.opts = append(opts, s.login,
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) { s.disconnected(err) }),
 		nats.ConnectHandler(func(*nats.Conn) { s.down.Store(nil) }),
 		nats.ReconnectHandler(func(*nats.Conn) {
@@ -259,8 +261,11 @@ func (s *Sink) asyncError(err error) {
 		return
 	}
 	subject = strings.TrimSuffix(subject, "\"")
-	if subject == "$JS.API.STREAM.NAMES" || subject == "$JS.API.INFO" {
+	if subject == streamNamesSubject {
 		s.blind.Store(true)
+	}
+	if subject == streamNamesSubject || subject == accountInfoSubject {
+		s.optional.deny(subject)
 		return
 	}
 	if strings.HasPrefix(subject, "$JS.API.") {

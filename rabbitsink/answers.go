@@ -8,6 +8,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -16,7 +17,7 @@ const (
 	hintBinding  = "bind a queue to the exchange for this routing key, or correct the routing rule"
 	hintReach    = "check the server addresses and whether the servers require TLS (amqps://)"
 	hintAuth     = "check the user, password and virtual host"
-	hintRights   = "grant the user permission to write to the exchange and to check that it exists (passive declare)"
+	hintRights   = "grant the user permission to write to the exchange"
 	hintBlocked  = "free memory or disk space on the server, or raise its limits"
 )
 
@@ -42,6 +43,9 @@ func unroutable(r *amqp.Return) sink.Result {
 func notSent(ctx context.Context, err error) sink.Result {
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped}
+	}
+	if errors.Is(err, secret.ErrUnavailable) {
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
 	}
 	var e *amqp.Error
 	if errors.As(err, &e) {

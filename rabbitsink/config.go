@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -25,6 +26,9 @@ type Config struct {
 
 	// User and Password log in. Default: what the URL says, or guest.
 	User, Password string
+
+	// PasswordSource, if set, replaces Password.
+	PasswordSource secret.Source
 
 	// Places make the place of a message that comes without one: EXCHANGE/ROUTING_KEY,
 	// or /QUEUE for the default exchange. Check looks up those that do not depend on the
@@ -83,7 +87,7 @@ func (c Config) validate() error {
 	if c.MaxInFlight < 1 {
 		bad("MaxInFlight is %d; expected at least 1", c.MaxInFlight)
 	}
-	if c.Password != "" && c.User == "" {
+	if (c.Password != "" || c.PasswordSource != nil) && c.User == "" {
 		bad("Password requires User")
 	}
 	for _, to := range c.Places.Constants() {

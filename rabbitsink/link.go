@@ -102,20 +102,37 @@ func (l *link) ask(ctx context.Context, what string, f func() (any, error)) (any
 
 var errSilent = errors.New("the server is not responding")
 
-func (l *link) open(exchange string) (*channel, error) {
+// channelFor opens a channel after checking, if the user may, that exchange exists.
+func (l *link) channelFor(exchange string) (*amqp.Channel, error) {
 	c, err := l.conn.Channel()
+	if err != nil || exchange == "" { // the default exchange always exists
+		return c, err
+	}
+	// A passive declaration ignores the kind.
+	if err = c.ExchangeDeclarePassive(exchange, amqp.ExchangeTopic, true, false, false, false, nil); err == nil {
+		return c, nil
+	}
+	_ = c.Close()
+	if isRefused(err) {
+		return l.conn.Channel()
+	}
+	return nil, err
+}
+
+// isRefused reports a missing permission. From RabbitMQ 4.2.6, a passive declaration can
+// require one that publishing does not.
+func isRefused(err error) bool {
+	var e *amqp.Error
+	return errors.As(err, &e) && e.Code == amqp.AccessRefused
+}
+
+func (l *link) open(exchange string) (*channel, error) {
+	c, err := l.channelFor(exchange)
 	if err != nil {
 		return nil, err
 	}
 	ch := &channel{s: l.s, ch: c, way: map[uint64]*sent{}}
 	closes := c.NotifyClose(make(chan *amqp.Error, 1))
-	if exchange != "" { // the default one is always there
-		// The kind counts for nothing: it is looked up, not made.
-		if err := c.ExchangeDeclarePassive(exchange, amqp.ExchangeTopic, true, false, false, false, nil); err != nil {
-			_ = c.Close()
-			return nil, err
-		}
-	}
 	if err := c.Confirm(false); err != nil {
 		_ = c.Close()
 		return nil, err
@@ -150,6 +167,9 @@ func (l *link) queue(ctx context.Context, name string) error {
 		defer c.Close() //nolint:errcheck // the answer may have ended it
 		return c.QueueDeclarePassive(name, true, false, false, false, nil)
 	})
+	if isRefused(err) {
+		return nil
+	}
 	return err
 }
 

@@ -46,7 +46,6 @@ package rabbitsink
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -56,13 +55,15 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 // Sink is a sink.Sink to RabbitMQ.
 type Sink struct {
 	cfg     Config
-	tls     *tls.Config
+	tls     *tlsfiles.Loader
 	dialing singleflight.Group
 
 	limits
@@ -81,7 +82,7 @@ func New(cfg Config) (*Sink, error) {
 	}
 	s := &Sink{cfg: cfg}
 	var err error
-	if s.tls, err = cfg.TLS.Config(); err != nil {
+	if s.tls, err = tlsfiles.Load(cfg.TLS); err != nil {
 		return nil, fmt.Errorf("rabbitsink: config: %w", err)
 	}
 	return s, nil
@@ -166,11 +167,15 @@ func (s *Sink) dial(url string) (*link, error) {
 		},
 	}
 	cfg.Properties.SetClientConnectionName(s.cfg.Name)
-	if s.tls != nil {
-		cfg.TLSClientConfig = s.tls.Clone()
-	}
+	cfg.TLSClientConfig = s.tls.Current()
 	if s.cfg.User != "" {
-		cfg.SASL = []amqp.Authentication{&amqp.PlainAuth{Username: s.cfg.User, Password: s.cfg.Password}}
+		ctx, cancel := context.WithTimeout(context.Background(), handshake)
+		defer cancel()
+		password, err := secret.Resolve(ctx, s.cfg.PasswordSource, s.cfg.Password)
+		if err != nil {
+			return nil, err
+		}
+		cfg.SASL = []amqp.Authentication{&amqp.PlainAuth{Username: s.cfg.User, Password: password}}
 	}
 	conn, err := amqp.DialConfig(url, cfg)
 	if err != nil {

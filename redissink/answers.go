@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -17,6 +18,7 @@ const (
 	hintReach  = "check the server addresses and whether the servers require TLS"
 	hintAuth   = "check the user and password"
 	hintRights = "grant the user permission to run XADD on the stream"
+	hintSetup  = "grant the user permission to run the command named in the error"
 	hintMemory = "free memory on the server or raise maxmemory; events wait in the outbox until then"
 	hintType   = "the Redis key exists but is not a stream; use a different stream name"
 	hintEvict  = "set maxmemory-policy to noeviction or a volatile-* policy; allkeys-* policies can evict entire streams, including unread entries"
@@ -47,6 +49,18 @@ func verdict(ctx context.Context, err error) sink.Result {
 	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("connection lost before the response: %w", err)}
 }
 
+// setupFailure classifies an error that occurred before a message was written.
+func setupFailure(err error) sink.Result {
+	class, hint := sink.ClassUnreachable, hintReach
+	switch {
+	case redis.IsAuthError(err), errors.Is(err, secret.ErrUnavailable):
+		class, hint = sink.ClassAuth, hintAuth
+	case redis.IsPermissionError(err):
+		class, hint = sink.ClassAuth, hintSetup
+	}
+	return sink.Result{Status: sink.NotSent, Class: class, Err: outrider.WithHint(err, hint)}
+}
+
 // refusal sorts what a server has answered.
 func refusal(err error) sink.Result {
 	switch {
@@ -70,10 +84,15 @@ func refusal(err error) sink.Result {
 // Check implements sink.Checker: a server answers and takes the login, and does not delete
 // streams for want of memory. It sends nothing.
 func (s *Sink) Check(ctx context.Context) error {
-	if err := s.client.Ping(ctx).Err(); err != nil {
-		return fmt.Errorf("redis: %w", verdict(ctx, err).Err)
+	client, err := s.connector.current(ctx)
+	if err == nil {
+		err = client.Ping(ctx).Err()
 	}
-	info, err := s.client.Info(ctx, "memory").Result()
+	if err != nil {
+		s.connector.failed.Store(true)
+		return fmt.Errorf("redis: %w", setupFailure(err).Err)
+	}
+	info, err := client.Info(ctx, "memory").Result()
 	if err != nil {
 		return nil // the user may not ask, which is no fault
 	}

@@ -1,8 +1,11 @@
 package redissink
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -24,12 +27,14 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 			if !ok {
 				break
 			}
-			args, err := s.entry(&b.Messages[i])
+			// A copy: the client may hold it for longer than the call lasts.
+			body := &payload{data: bytes.Clone(b.Messages[i].Payload)}
+			args, err := s.entry(&b.Messages[i], body)
 			if err != nil {
 				q.Done(i, sink.Result{Status: sink.Reject, Class: sink.ClassNoTarget, Err: err})
 				continue
 			}
-			w.is, w.entries = append(w.is, i), append(w.entries, args)
+			w.is, w.entries, w.bodies = append(w.is, i), append(w.entries, args), append(w.bodies, body)
 		}
 		results := s.send(ctx, &w)
 		for n, i := range w.is {
@@ -42,10 +47,24 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 type wave struct {
 	is      []int
 	entries []*redis.XAddArgs
+	bodies  []*payload
+}
+
+// payload records whether the client has begun to write it. The client's errors do not
+// distinguish a failed connection setup from a failed command.
+type payload struct {
+	data    []byte
+	written atomic.Bool
+}
+
+// MarshalBinary implements encoding.BinaryMarshaler.
+func (p *payload) MarshalBinary() ([]byte, error) {
+	p.written.Store(true)
+	return p.data, nil
 }
 
 // entry is a message as Redis gets it.
-func (s *Sink) entry(m *sink.Message) (*redis.XAddArgs, error) {
+func (s *Sink) entry(m *sink.Message, body *payload) (*redis.XAddArgs, error) {
 	stream := m.To
 	if stream == "" {
 		var err error
@@ -66,8 +85,7 @@ func (s *Sink) entry(m *sink.Message) (*redis.XAddArgs, error) {
 	if m.Key != "" {
 		values = append(values, "key", m.Key)
 	}
-	// A copy: the client may hold it for longer than the call lasts.
-	values = append(values, "payload", string(m.Payload))
+	values = append(values, "payload", body)
 	return &redis.XAddArgs{Stream: stream, MaxLen: s.cfg.MaxLen, Approx: s.cfg.MaxLen > 0, Values: values}, nil
 }
 
@@ -77,7 +95,11 @@ func (s *Sink) send(ctx context.Context, w *wave) []sink.Result {
 	if len(w.is) == 0 {
 		return out
 	}
-	pipe := s.client.Pipeline()
+	client, err := s.connector.current(ctx)
+	if err != nil {
+		return slices.Repeat([]sink.Result{setupFailure(err)}, len(out))
+	}
+	pipe := client.Pipeline()
 	added := make([]*redis.StringCmd, len(w.entries))
 	for n, e := range w.entries {
 		added[n] = pipe.XAdd(ctx, e)
@@ -88,7 +110,9 @@ func (s *Sink) send(ctx context.Context, w *wave) []sink.Result {
 	}
 	done := make(chan struct{})
 	go func() {
-		_, _ = pipe.Exec(ctx) // each command has its own
+		if _, err := pipe.Exec(ctx); err != nil { // each command has its own error
+			s.connector.failed.Store(true)
+		}
 		close(done)
 	}()
 	select {
@@ -108,6 +132,8 @@ func (s *Sink) send(ctx context.Context, w *wave) []sink.Result {
 	for n, cmd := range added {
 		id, err := cmd.Result()
 		switch {
+		case err != nil && ctx.Err() == nil && !w.bodies[n].written.Load():
+			out[n] = setupFailure(err)
 		case err != nil:
 			out[n] = verdict(ctx, err)
 		case few != nil:

@@ -42,7 +42,6 @@ package redissink
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -54,7 +53,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
 	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -74,13 +75,16 @@ type Config struct {
 	// Database is the number of the one to use. A cluster has 0 alone.
 	Database int
 
-	// Name is shown by the server for this client. Default "outrider".
+	// Name is shown by the server for this client, if it permits CLIENT SETNAME. Default "outrider".
 	Name string
 
 	// User and Password log in to the server, SentinelUser and SentinelPassword to the
 	// sentinels.
 	User, Password                 string
 	SentinelUser, SentinelPassword string
+
+	// PasswordSource and SentinelPasswordSource, if set, replace the passwords above.
+	PasswordSource, SentinelPasswordSource secret.Source
 
 	// Streams make the name of the stream of a message that comes without one.
 	Streams route.Rules
@@ -153,7 +157,7 @@ func (c Config) validate() error {
 	if c.MaxInFlight < 1 {
 		bad("MaxInFlight is %d; expected at least 1", c.MaxInFlight)
 	}
-	if c.User != "" && c.Password == "" || c.SentinelUser != "" && c.SentinelPassword == "" {
+	if c.User != "" && c.Password == "" && c.PasswordSource == nil || c.SentinelUser != "" && c.SentinelPassword == "" && c.SentinelPasswordSource == nil {
 		bad("a user is set without a password")
 	}
 	if len(errs) > 0 {
@@ -164,8 +168,8 @@ func (c Config) validate() error {
 
 // Sink is a sink.Sink to Redis Streams.
 type Sink struct {
-	cfg    Config
-	client redis.UniversalClient
+	cfg       Config
+	connector *connector
 }
 
 // New makes a Sink. It connects when there is something to send, or to check.
@@ -174,43 +178,11 @@ func New(cfg Config) (*Sink, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	encryption, err := cfg.TLS.Config()
+	encryption, err := tlsfiles.Load(cfg.TLS)
 	if err != nil {
 		return nil, fmt.Errorf("redissink: config: %w", err)
 	}
-	opts := &redis.UniversalOptions{
-		Addrs: cfg.Addresses, IsClusterMode: cfg.Cluster, MasterName: cfg.Master, DB: cfg.Database, ClientName: cfg.Name,
-		Username: cfg.User, Password: cfg.Password, SentinelUsername: cfg.SentinelUser, SentinelPassword: cfg.SentinelPassword,
-		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
-			c, err := cfg.dial(ctx, network, address)
-			if err == nil && encryption != nil { // the client does so only where it dials by itself
-				c, err = encrypt(ctx, c, encryption, address)
-			}
-			if err != nil {
-				return nil, dialError{err}
-			}
-			return c, nil
-		},
-		MaxRetries: -1, DialerRetries: 1, // the relay tries again
-		ReadTimeout: cfg.Timeout, WriteTimeout: cfg.Timeout, ContextTimeoutEnabled: true,
-	}
-	return &Sink{cfg: cfg, client: redis.NewUniversalClient(opts)}, nil
-}
-
-// encrypt is a connection under TLS with the server of an address.
-func encrypt(ctx context.Context, c net.Conn, t *tls.Config, address string) (net.Conn, error) {
-	if t.ServerName == "" {
-		t = t.Clone()
-		t.ServerName, _, _ = net.SplitHostPort(address)
-	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	secure := tls.Client(c, t)
-	if err := secure.HandshakeContext(ctx); err != nil {
-		_ = c.Close()
-		return nil, err
-	}
-	return secure, nil
+	return &Sink{cfg: cfg, connector: &connector{cfg: cfg, tls: encryption}}, nil
 }
 
 // dialTimeout bounds a connection, and then what it takes to encrypt it.
@@ -226,7 +198,7 @@ func (s *Sink) Capabilities() sink.Capabilities { return sink.Capabilities{Order
 
 // Close implements sink.Sink.
 func (s *Sink) Close(context.Context) error {
-	if err := s.client.Close(); err != nil {
+	if err := s.connector.close(); err != nil {
 		return fmt.Errorf("redissink: close: %w", err)
 	}
 	return nil
