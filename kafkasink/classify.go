@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -38,6 +39,8 @@ type verdict struct {
 // the caller knows that.
 func judge(err error) verdict {
 	switch {
+	case errors.Is(err, secret.ErrUnavailable):
+		return verdict{status: sink.NotSent, class: sink.ClassAuth, renew: true, hint: hintCredentials}
 	case errors.Is(err, kerr.UnknownTopicOrPartition): // it may be made at any time, as by a deploy that comes second
 		return verdict{status: sink.Retry, class: sink.ClassNoTarget, hint: hintTopic}
 	case errors.Is(err, kerr.InvalidTopicException):
@@ -80,7 +83,8 @@ const (
 	hintTopic       = "create the topic or correct the routing rule; the relay does not create topics"
 	hintClock       = "check the clocks of this host and the brokers, and the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
 	hintTopicAuth   = "grant the user the Write and Describe ACL operations on the topic"
-	hintAuth        = "check the SASL mechanism, user and password, and the IdempotentWrite ACL operation on the cluster"
+	hintAuth        = "check the SASL mechanism and credentials, and the IdempotentWrite ACL operation on the cluster"
+	hintCredentials = "check the source of the SASL credentials; for AWS_MSK_IAM with custom host names, also set AWS_REGION"
 	hintUnreachable = "check the broker addresses, that their advertised listeners are reachable from this host, and whether they require TLS or SASL"
 )
 

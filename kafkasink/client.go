@@ -2,7 +2,6 @@ package kafkasink
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
 )
 
 // client is one producer with what has to be known about it. It is replaced
@@ -63,7 +64,7 @@ type place struct {
 
 var errFenced = errors.New("the Kafka client was restarted")
 
-func newClient(cfg Config, tc *tls.Config, limit func(topic string) int, onFence func(*client)) (*client, error) {
+func newClient(cfg Config, tc *tlsfiles.Loader, limit func(topic string) int, onFence func(*client)) (*client, error) {
 	c := &client{
 		logger: cfg.Logger, limit: limit, onFence: onFence,
 		warm: map[string]bool{}, failingIn: map[place]bool{},
@@ -78,7 +79,7 @@ func newClient(cfg Config, tc *tls.Config, limit func(topic string) int, onFence
 				return nil, err
 			}
 			if tc != nil {
-				if conn, err = encrypt(ctx, conn, tc, address); err != nil {
+				if conn, err = tc.Handshake(ctx, conn, address); err != nil {
 					return nil, err
 				}
 			}
@@ -97,25 +98,6 @@ func (c *client) batchLimit(topic string) int {
 	}
 	n, _ := c.limits.LoadOrStore(topic, c.limit(topic))
 	return n.(int) //nolint:errcheck // only ints are stored
-}
-
-// encrypt makes a TLS connection of a plain one.
-func encrypt(ctx context.Context, conn net.Conn, tc *tls.Config, address string) (net.Conn, error) {
-	if tc.ServerName == "" && !tc.InsecureSkipVerify {
-		tc = tc.Clone()
-		host, _, err := net.SplitHostPort(address)
-		if err != nil {
-			_ = conn.Close()
-			return nil, err
-		}
-		tc.ServerName = host
-	}
-	enc := tls.Client(conn, tc)
-	if err := enc.HandshakeContext(ctx); err != nil {
-		_ = conn.Close()
-		return nil, err
-	}
-	return enc, nil
 }
 
 // fencedConn is a connection that stops writing when its client is fenced.

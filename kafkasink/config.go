@@ -17,8 +17,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/route"
@@ -52,8 +50,8 @@ type Config struct {
 
 	// MaxMessageBytes is the largest record, with its key and headers and the
 	// overhead of its batch, before compression. Default 0: what the topic's
-	// max.message.bytes and segment.bytes allow, or 1,000,012 where they may
-	// not be read; those two hold in any case.
+	// max.message.bytes and segment.bytes allow; those two hold in any case.
+	// If they cannot be read, the broker decides.
 	MaxMessageBytes int
 
 	// TopicRefresh is how old what is known of a topic may become before it
@@ -128,15 +126,6 @@ type TopicSettings struct {
 
 	// As in Config.
 	Format, Timestamp, Partitioner string
-}
-
-// SASL is a login.
-type SASL struct {
-	// Mechanism is PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. Needed.
-	Mechanism string
-
-	// User and Password are needed.
-	User, Password string
 }
 
 func (c Config) withDefaults() Config {
@@ -229,15 +218,8 @@ func (c Config) validate() error {
 	if c.MaxMessageBytes != 0 && (c.MaxMessageBytes < 512 || c.MaxMessageBytes > 1<<30) {
 		bad("MaxMessageBytes", "is %d; expected 0 or 512 to 1073741824", c.MaxMessageBytes)
 	}
-	if s := c.SASL; s != nil {
-		switch s.Mechanism {
-		case "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512":
-		default:
-			bad("SASL.Mechanism", "is %q; expected PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512", s.Mechanism)
-		}
-		if s.User == "" || s.Password == "" {
-			bad("SASL", "requires User and Password")
-		}
+	if c.SASL != nil {
+		errs = append(errs, c.SASL.validate())
 	}
 	for _, name := range c.Topics.Constants() {
 		if err := checkName(name); err != nil {
@@ -316,15 +298,8 @@ func (c Config) options() []kgo.Opt {
 			return min(time.Second, 25*time.Millisecond<<min(try, 10))
 		}),
 	}
-	if s := c.SASL; s != nil {
-		switch s.Mechanism {
-		case "PLAIN":
-			opts = append(opts, kgo.SASL(plain.Auth{User: s.User, Pass: s.Password}.AsMechanism()))
-		case "SCRAM-SHA-256":
-			opts = append(opts, kgo.SASL(scram.Auth{User: s.User, Pass: s.Password}.AsSha256Mechanism()))
-		case "SCRAM-SHA-512":
-			opts = append(opts, kgo.SASL(scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism()))
-		}
+	if c.SASL != nil {
+		opts = append(opts, kgo.SASL(c.SASL.mechanism()))
 	}
 	return opts
 }

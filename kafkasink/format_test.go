@@ -109,3 +109,19 @@ func TestPerTopic(t *testing.T) {
 		t.Errorf("the partitions are %d and %d, want another for the second", a.Partition, b.Partition)
 	}
 }
+
+func TestCloudEventsCarryTraceHeadersAndNeedAType(t *testing.T) {
+	_, brokers := fake(t)
+	for _, format := range []string{"cloudevents", "cloudevents-json"} {
+		topic := newTopic(t, brokers, 1, nil)
+		s := closeLater(t, open(t, Config{Brokers: brokers, Format: format}))
+		m := message(topic, "1", "k")
+		m.Traceparent, m.Headers = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", map[string]string{"tracestate": "a=b"}
+		wantDelivered(t, publish(s, m))
+		if h := headersOf(read(t, brokers, topic, 1)[0]); h["traceparent"] != m.Traceparent || h["tracestate"] != "a=b" {
+			t.Errorf("%s: %v", format, h)
+		}
+		m.Type = ""
+		want(t, format, publish(s, m)[0], sink.Reject, sink.ClassInvalid)
+	}
+}

@@ -96,6 +96,9 @@ func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone,
 	case !sl.call.b.MaySend():
 		s.refuse(sl, sink.LeaseExpired())
 		return false, false
+	case sl.message().Type == "" && s.cfg.of(topic).Format != "headers":
+		s.refuse(sl, sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: sink.ErrCloudEventType})
+		return false, false
 	case size > ti.limit && !slices.Contains(sl.call.lookedUp, topic):
 		// A rejection is final, so it must not rest on a cached limit.
 		s.lookup(sl.call, []string{topic}, places)
@@ -104,11 +107,13 @@ func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone,
 		s.refuse(sl, sink.Result{Status: sink.Reject, Class: sink.ClassOversize,
 			Err: fmt.Errorf("message size of %d bytes (including key, headers and batch overhead) exceeds the limit of %d for topic %q", size, ti.limit, topic)})
 		return false, false
+	case size > ti.batch: // only the broker knows whether it fits
+		return true, true
 	case size > has: // the limit was raised after this client had asked for it
 		cl.renew.Store(true)
 		s.refuse(sl, sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: errFenced})
 		return false, false
-	case has > ti.limit:
+	case has > ti.batch:
 		cl.renew.Store(true)
 	}
 	return alone, true
@@ -303,7 +308,7 @@ func (s *Sink) holds(cl *client, p place) bool {
 // waits for the answer.
 func (s *Sink) sendAlone(c *call, sl *slot, solo *client) *client {
 	// What was handed over before may be of the same key.
-	for limit := time.Now().Add(s.cfg.DeliveryTimeout); c.inClient.Load() > 0 && c.ctx.Err() == nil; {
+	for limit := time.Now().Add(s.cfg.DeliveryTimeout); s.hasInFlight() && c.ctx.Err() == nil; {
 		if time.Now().After(limit) { // others wait for the turn
 			s.refuse(sl, sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: errLate})
 			return solo
@@ -322,7 +327,7 @@ func (s *Sink) sendAlone(c *call, sl *slot, solo *client) *client {
 	}
 	if solo == nil {
 		var err error
-		if solo, err = s.newClient(); err != nil {
+		if solo, err = s.newClient(func(string) int { return requestLimit }); err != nil {
 			s.refuse(sl, sink.Result{Status: sink.NotSent, Class: sink.ClassOther, Err: err})
 			return nil
 		}
@@ -350,6 +355,18 @@ func (s *Sink) sendAlone(c *call, sl *slot, solo *client) *client {
 	solo.stop()
 	<-done
 	return nil
+}
+
+// hasInFlight reports whether any call awaits an acknowledgment.
+func (s *Sink) hasInFlight() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.active {
+		if c.inClient.Load() > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *Sink) notAlone(id string) {

@@ -2,18 +2,18 @@ package kafkasink
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"sync"
 	"sync/atomic"
 
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 // Sink is a sink.Sink to one Kafka cluster.
 type Sink struct {
 	cfg    Config
-	tls    *tls.Config
+	tls    *tlsfiles.Loader
 	topics *topics
 
 	// turn is held by the call that hands its messages over: calls are
@@ -58,7 +58,7 @@ func New(cfg Config) (*Sink, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	tc, err := cfg.TLS.Config()
+	tc, err := tlsfiles.Load(cfg.TLS)
 	if err != nil {
 		return nil, fmt.Errorf("kafkasink: config: %w", err)
 	}
@@ -72,14 +72,14 @@ func New(cfg Config) (*Sink, error) {
 		alone:  map[string]struct{}{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	if s.client, err = s.newClient(); err != nil {
+	if s.client, err = s.newClient(s.topics.limit); err != nil {
 		return nil, fmt.Errorf("kafkasink: %w", err)
 	}
 	return s, nil
 }
 
-func (s *Sink) newClient() (*client, error) {
-	return newClient(s.cfg, s.tls, s.topics.limit, func(c *client) {
+func (s *Sink) newClient(batchLimit func(topic string) int) (*client, error) {
+	return newClient(s.cfg, s.tls, batchLimit, func(c *client) {
 		s.wg.Go(func() { s.replace(c) })
 	})
 }
@@ -122,7 +122,7 @@ func (s *Sink) replace(old *client) {
 		s.mu.Unlock()
 		return
 	}
-	fresh, err := s.newClient()
+	fresh, err := s.newClient(s.topics.limit)
 	if err != nil { // the same options were good before
 		s.mu.Unlock()
 		s.cfg.Logger.Error("cannot restart the Kafka client", "err", err)

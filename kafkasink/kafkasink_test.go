@@ -257,19 +257,6 @@ func TestLimitIsRaised(t *testing.T) {
 	until(t, "the new limit", func() bool { return publish(s, m)[0].Status == sink.Delivered })
 }
 
-// Where topic configurations may not be read, Kafka's default limit stands in.
-func TestConfigurationMayNotBeRead(t *testing.T) {
-	cluster, brokers := fake(t)
-	topic := newTopic(t, brokers, 1, nil)
-	cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeConfigs}, Err: kerr.TopicAuthorizationFailed, Count: -1})
-	s := closeLater(t, open(t, Config{Brokers: brokers}))
-	m := message(topic, "1", "k")
-	m.Payload = make([]byte, unreadLimit)
-	rs := publish(s, m, message(topic, "2", "other"))
-	want(t, "over the assumed limit", rs[0], sink.Reject, sink.ClassOversize)
-	want(t, "a small one", rs[1], sink.Delivered, sink.ClassNone)
-}
-
 // A missing topic is answered at once, is not made, does not hold up another,
 // and is found once somebody has made it.
 func TestMissingTopic(t *testing.T) {

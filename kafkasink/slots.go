@@ -149,6 +149,7 @@ func (s *Sink) headers(format string, m *sink.Message, f func(name, value string
 	switch {
 	case format == "headers":
 		sink.Headers(m, f)
+		return
 	case format == "cloudevents-json" && !s.isTombstone(m):
 		f("content-type", sink.CloudEventsJSON)
 	default: // a tombstone has no value that could tell of the event
@@ -160,6 +161,7 @@ func (s *Sink) headers(format string, m *sink.Message, f func(name, value string
 			}
 		})
 	}
+	sink.TraceHeaders(m, f)
 }
 
 // keep appends s and gives the part of the array that holds it.

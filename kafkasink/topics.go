@@ -18,9 +18,12 @@ import (
 )
 
 const (
-	// unreadLimit is Kafka's default max.message.bytes, for topics whose
-	// configuration may not be read.
+	// unreadLimit is the batch size for topics whose configuration cannot be read.
+	// It is within Kafka's default max.message.bytes.
 	unreadLimit = 1000012
+
+	// requestLimit is the largest request that the client writes.
+	requestLimit = 100 << 20
 
 	// A topic that is not there is looked up again after a second: it may be
 	// made at any time, and its events must not flood the brokers until then.
@@ -36,7 +39,8 @@ const (
 
 // topicInfo is what is known of a topic.
 type topicInfo struct {
-	limit  int          // bytes of the largest batch, with its overhead
+	limit  int          // larger records are rejected; in bytes, with the batch overhead
+	batch  int          // larger records are sent individually; equals limit if that was read
 	refuse *sink.Result // why nothing can be sent to it, nil if it can
 	until  time.Time    // when to look again
 }
@@ -44,7 +48,8 @@ type topicInfo struct {
 // topics remembers topics, so that a missing one never gets into the producer,
 // where it would wait, and records are measured before they are sent.
 type topics struct {
-	cfg Config
+	cfg    Config
+	warned sync.Once // of an unreadable limit
 
 	mu    sync.Mutex
 	known map[string]*topicInfo
@@ -56,7 +61,7 @@ func (t *topics) limit(name string) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if ti := t.known[name]; ti != nil && ti.refuse == nil {
-		return ti.limit
+		return ti.batch
 	}
 	return t.cap(unreadLimit)
 }
@@ -155,7 +160,7 @@ func (t *topics) metadata(ctx context.Context, kc *kgo.Client, names []string, f
 			continue
 		}
 		name := *rt.Topic
-		ti := &topicInfo{limit: t.cap(unreadLimit), until: time.Now().Add(t.cfg.TopicRefresh)}
+		ti := &topicInfo{limit: t.cap(requestLimit), batch: t.limit(name), until: time.Now().Add(t.cfg.TopicRefresh)}
 		if err := kerr.ErrorForCode(rt.ErrorCode); err != nil {
 			r := judge(err).result(fmt.Errorf("topic %q: %w", name, err), false)
 			if kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
@@ -176,19 +181,21 @@ func (t *topics) metadata(ctx context.Context, kc *kgo.Client, names []string, f
 	return again, nil
 }
 
-// limits reads how large a batch each topic takes. Where that may not be read,
-// the assumption stands.
+// limits reads how large a batch each topic takes. If that cannot be read, batches
+// keep their last size and the broker decides on larger records.
 func (t *topics) limits(ctx context.Context, kc *kgo.Client, names []string, found map[string]*topicInfo) {
 	if len(names) == 0 {
 		return
 	}
 	configs, err := kadm.NewClient(kc).DescribeTopicConfigs(ctx, names...)
 	if err != nil {
+		t.warnIfDenied(err)
 		return
 	}
 	for _, rc := range configs {
 		ti := found[rc.Name]
 		if ti == nil || rc.Err != nil {
+			t.warnIfDenied(rc.Err)
 			continue
 		}
 		limit := 0
@@ -201,9 +208,19 @@ func (t *topics) limits(ctx context.Context, kc *kgo.Client, names []string, fou
 			}
 		}
 		if limit > 0 {
-			ti.limit = t.cap(limit)
+			ti.limit, ti.batch = t.cap(limit), t.cap(limit)
 		}
 	}
+}
+
+func (t *topics) warnIfDenied(err error) {
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return
+	}
+	t.warned.Do(func() {
+		t.cfg.Logger.Warn("cannot read the size limit of a Kafka topic; large events are sent one at a time",
+			"error", err, "hint", "grant the user the DescribeConfigs ACL operation on its topics")
+	})
 }
 
 // checkName applies Kafka's rules to a topic's name, so that one made of an
