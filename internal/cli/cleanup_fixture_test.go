@@ -112,19 +112,19 @@ func (r *retentionDB) migrate(t *testing.T, sets ...string) {
 	}
 }
 
-// grantBlock runs a SQL block of the privileges guide.
+// grantBlock runs a file of testdata/grants.
 func (r *retentionDB) grantBlock(t *testing.T, postgresID, mysqlID string) {
 	t.Helper()
 	id := map[string]string{"postgres": postgresID, "mysql": mysqlID}[r.dialect]
 	if id == "" {
 		return
 	}
-	for _, statement := range doctest.Statements(doctest.SQL(t, "docs/guides/privileges.md", id)) {
+	for _, statement := range doctest.Statements(fixedGrants(t, id)) {
 		r.exec(t, r.names.Replace(statement))
 	}
 }
 
-// grant gives the relay privileges that the guide lists in prose.
+// grant gives the relay privileges on individual tables.
 func (r *retentionDB) grant(t *testing.T, privileges string, tables ...string) {
 	t.Helper()
 	if r.dialect == "sqlite" {

@@ -13,7 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/mystore"
 )
 
-// With exactly the grants of docs/guides/privileges.md, each user of a MySQL does what it is
+// With exactly the grants of testdata/grants, each user of a MySQL does what it is
 // for.
 func TestRightsOnMySQL(t *testing.T) {
 	cleanEnvironment(t)
@@ -51,7 +51,7 @@ func rightsOnMySQL(t *testing.T, dsn string) {
 	mustRun(t, "migrate", "up", "--db", dsn)
 	for role, id := range map[string]string{"app": "mysql-app", "relay": "mysql-relay", "operator": "mysql-operator"} {
 		names := strings.NewReplacer("shop.", name+".", "shop_"+role, role+name[len(name)-12:])
-		for _, grant := range doctest.Statements(doctest.SQL(t, "docs/guides/privileges.md", id)) {
+		for _, grant := range doctest.Statements(fixedGrants(t, id)) {
 			exec(names.Replace(grant))
 		}
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"embed"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,7 +20,7 @@ import (
 )
 
 // rightsDB is a database in which PUBLIC may do nothing, with a role of its own
-// for each of those that docs/guides/privileges.md speaks of.
+// for each of those in testdata/grants.
 type rightsDB struct {
 	*pgx.Conn // as a superuser
 	dsn, name string
@@ -64,10 +65,24 @@ func (r *rightsDB) exec(t *testing.T, sql string) {
 	}
 }
 
+// fixedGrants reads a block of the grants that existing deployments have. They must remain
+// sufficient, whatever migrate grants prints.
+func fixedGrants(t *testing.T, id string) string {
+	t.Helper()
+	data, err := grantFiles.ReadFile("testdata/grants/" + id + ".sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+//go:embed testdata/grants
+var grantFiles embed.FS
+
 // statements are those of a block, with the names of this database.
 func (r *rightsDB) statements(t *testing.T, id string) []string {
 	t.Helper()
-	block := doctest.SQL(t, "docs/guides/privileges.md", id)
+	block := fixedGrants(t, id)
 	for i, name := range documentRoles {
 		block = strings.ReplaceAll(block, name, r.roles[i])
 	}

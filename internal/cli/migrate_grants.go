@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/grants"
+)
+
+type migrateGrantsCmd struct {
+	selection
+	Role   []string `placeholder:"ROLE[=USER]" help:"Roles to print: owner, app, relay, operator, viewer, worker or consumer. USER defaults to outrider_ROLE; on MySQL it can be NAME@HOST. Default: all roles that apply."`
+	With   []string `enum:"ops,tasks,inbox,retention,insert,doorbell,partitions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, inbox, retention, insert, doorbell or partitions."`
+	Schema string   `placeholder:"NAME" help:"PostgreSQL schema of the tables. Default: the first in the DSN's search_path, or public."`
+}
+
+func (*migrateGrantsCmd) Help() string {
+	return "This command does not connect to the database, and the users must already exist. " +
+		"As an administrator, run the owner's statements before migrate up, and the others after it."
+}
+
+type grantsView struct {
+	Features []grants.Feature `json:"features"`
+	Roles    []roleGrantsView `json:"roles"`
+}
+
+type roleGrantsView struct {
+	Role       grants.Role `json:"role"`
+	User       string      `json:"user"`
+	Statements []string    `json:"statements"`
+}
+
+func (c *migrateGrantsCmd) Run(a *app) error {
+	d, err := c.deployment(a)
+	if err != nil {
+		return err
+	}
+	view := grantsView{Features: slices.Sorted(maps.Keys(d.Features))}
+	for _, role := range grants.Roles() {
+		_, selected := d.Users[role]
+		unused := role == grants.Worker && !d.Features[grants.Tasks] || role == grants.Consumer && !d.Features[grants.Inbox]
+		if selected || len(d.Users) == 0 && !unused {
+			view.Roles = append(view.Roles, roleGrantsView{role, d.User(role), d.Statements(role)})
+		}
+	}
+	return a.print(view, view.write, "")
+}
+
+func (v grantsView) write(w io.Writer) {
+	fmt.Fprintf(w, "-- Grants for %v. Add features with --with.\n", v.Features)
+	for _, r := range v.Roles {
+		fmt.Fprintf(w, "\n-- %s\n", r.Role)
+		for _, statement := range r.Statements {
+			fmt.Fprintf(w, "%s;\n", statement)
+		}
+	}
+}
+
+func (c *migrateGrantsCmd) deployment(a *app) (d grants.Deployment, err error) {
+	src, err := c.one(a)
+	switch {
+	case err != nil:
+		return d, err
+	case src.SQLite != nil:
+		return d, usagef("SQLite has no grants; give each process write access to the file and its directory")
+	case src.Postgres == nil && (c.Schema != "" || slices.Contains(c.With, string(grants.Doorbell))):
+		return d, usagef("--schema and --with doorbell require PostgreSQL")
+	}
+	if d, err = daemon.Deployment(a.config, src); err != nil {
+		return d, err
+	}
+	d.Schema = cmp.Or(c.Schema, d.Schema, "public")
+	maps.DeleteFunc(d.Features, func(_ grants.Feature, used bool) bool { return !used })
+	for _, feature := range c.With {
+		d.Features[grants.Feature(feature)] = true
+	}
+	if d.Users, err = c.users(); err != nil {
+		return d, err
+	}
+	if _, named := d.Users[grants.Owner]; src.Postgres != nil && d.Features[grants.Partitions] && d.Users[grants.Relay] != "" && !named {
+		return d, usagef("--with partitions makes the relay a member of the owner role; name it with --role owner=USER")
+	}
+	return d, nil
+}
+
+func (c *migrateGrantsCmd) users() (map[grants.Role]string, error) {
+	users := map[grants.Role]string{}
+	for _, argument := range c.Role {
+		name, user, named := strings.Cut(argument, "=")
+		role := grants.Role(name)
+		switch _, repeated := users[role]; {
+		case !slices.Contains(grants.Roles(), role):
+			return nil, usagef("unknown role %q; expected ROLE or ROLE=USER, where ROLE is one of %v", name, grants.Roles())
+		case named && user == "":
+			return nil, usagef("--role %s has no user name", argument)
+		case repeated:
+			return nil, usagef("--role %s is given twice; run the command once for each user", role)
+		}
+		users[role] = user
+	}
+	return users, nil
+}

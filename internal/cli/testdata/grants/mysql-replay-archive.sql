@@ -1,0 +1,1 @@
+grant insert on shop.outbox_events to shop_relay;

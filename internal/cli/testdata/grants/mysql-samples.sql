@@ -1,0 +1,1 @@
+grant select, insert, delete on shop.outbox_samples to shop_relay;

@@ -1,0 +1,1 @@
+grant update on sequence outbox_doorbell to shop_relay;

@@ -1,0 +1,1 @@
+grant shop_owner to shop_relay;

@@ -1,0 +1,1 @@
+grant update on outbox_exceptions, outbox_held_keys to shop_operator;

@@ -1,0 +1,1 @@
+grant select, insert, delete on outbox_samples to shop_relay;

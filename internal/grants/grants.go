@@ -1,0 +1,84 @@
+// Package grants lists the database privileges that each role of a deployment needs.
+package grants
+
+import (
+	"cmp"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// Role is the purpose of a database user.
+type Role string
+
+// The roles.
+const (
+	Owner    Role = "owner"    // runs migrations
+	App      Role = "app"      // enqueues events and tasks
+	Relay    Role = "relay"    // runs outrider run
+	Operator Role = "operator" // inspects and changes delivery state
+	Viewer   Role = "viewer"   // inspects
+	Worker   Role = "worker"   // processes outbox_tasks
+	Consumer Role = "consumer" // deduplicates with the inbox
+)
+
+// Roles lists all roles.
+func Roles() []Role { return []Role{Owner, App, Relay, Operator, Viewer, Worker, Consumer} }
+
+// Feature is an optional set of tables, or a function that needs more privileges.
+type Feature string
+
+// The features.
+const (
+	Outbox     Feature = "outbox" // the native outbox or an adopted table
+	Ops        Feature = "ops"
+	Tasks      Feature = "tasks"
+	Inbox      Feature = "inbox"
+	Retention  Feature = "retention" // implies Ops
+	Insert     Feature = "insert"    // Outrider itself adds events
+	Doorbell   Feature = "doorbell"
+	Partitions Feature = "partitions"
+)
+
+// Deployment describes one PostgreSQL or MySQL database.
+type Deployment struct {
+	Dialect  outrider.Dialect
+	Database string
+	Schema   string          // of Outrider's tables on PostgreSQL
+	Table    *rowstore.Table // nil for the native outbox
+	Features map[Feature]bool
+	Users    map[Role]string // default: outrider_ROLE; on MySQL, NAME or NAME@HOST
+}
+
+// User returns the name of the database user that has role.
+func (d Deployment) User(role Role) string { return cmp.Or(d.Users[role], "outrider_"+string(role)) }
+
+// Statements returns the GRANT statements for role, without semicolons.
+func (d Deployment) Statements(role Role) []string {
+	p := &plan{Deployment: d, privileges: map[string][]string{}}
+	if p.postgres() {
+		p.onDatabase("connect")
+		p.add("usage", "schema "+p.quote(p.Schema))
+	}
+	switch role {
+	case Owner:
+		p.owner()
+	case App:
+		p.app()
+	case Viewer:
+		p.viewer()
+	case Operator:
+		p.operator()
+	case Relay:
+		p.relay()
+	case Worker:
+		p.worker()
+	case Consumer:
+		p.onTables("select, insert, delete", "inbox_events")
+	}
+	statements := p.statements(d.User(role))
+	if role == Relay && p.postgres() && d.Features[Partitions] && d.User(Owner) != d.User(Relay) {
+		statements = append(statements, "grant "+p.quote(d.User(Owner))+" to "+p.quote(d.User(Relay)))
+	}
+	return statements
+}

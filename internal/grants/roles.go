@@ -1,0 +1,179 @@
+package grants
+
+const readWrite = "select, insert, update, delete"
+
+// opsWrites lists each ops table with the privileges of roles that change delivery state.
+var opsWrites = []struct{ table, privileges string }{
+	{"outbox_audit", "insert"},
+	{"outbox_audit_head", "insert, update"},
+	{"outbox_operation_policies", "insert, update"},
+	{"outbox_operations", readWrite},
+	{"outbox_operation_items", readWrite},
+	{"outbox_operation_scopes", readWrite},
+	{"outbox_overrides", readWrite},
+	{"outbox_pauses", "insert, delete"},
+	{"outbox_cleanup_jobs", "insert, update"},
+	{"outbox_cleanup_runs", readWrite},
+	{"outbox_samples", "select"},
+	{"outbox_archives", "select"},
+	{"outbox_archive_events", "select"},
+}
+
+func rowStateTables(prefix string) []string {
+	tables := []string{"sources", "leases", "relays", "claims", "exceptions", "done", "rates"}
+	for i := range tables {
+		tables[i] = prefix + tables[i]
+	}
+	return tables
+}
+
+// stream reports whether the deployment has the native PostgreSQL outbox.
+func (p *plan) stream() bool { return p.Features[Outbox] && p.Table == nil && p.postgres() }
+
+func (p *plan) hasOps() bool { return p.Features[Ops] || p.Features[Retention] }
+
+// stateTables lists the tables in which relays keep the delivery state of events.
+func (p *plan) stateTables() []string {
+	switch {
+	case !p.Features[Outbox]:
+		return nil
+	case p.Table != nil:
+		return rowStateTables("outbox_row_")
+	case p.postgres():
+		return []string{"outbox_leases", "outbox_relays", "outbox_exceptions", "outbox_held_keys"}
+	default:
+		return []string{"outbox_sources", "outbox_leases", "outbox_relays", "outbox_claims", "outbox_exceptions"}
+	}
+}
+
+func (p *plan) owner() {
+	if p.postgres() {
+		p.onDatabase("temporary")
+		p.add("create", "schema "+p.namespace())
+	} else {
+		p.onDatabase("create, drop, alter, index, " + readWrite)
+	}
+}
+
+func (p *plan) app() {
+	p.onEvents("insert")
+	if p.stream() {
+		p.onSequence("usage", "outbox_events_id_seq")
+	}
+	if p.Features[Tasks] {
+		p.onTables("insert", "outbox_tasks")
+		if !p.postgres() { // a duplicate task increments this column
+			p.onTables("select (asked), update (asked)", "outbox_tasks")
+		}
+	}
+}
+
+func (p *plan) viewer() {
+	p.onTables("select", "outbox_migrations")
+	p.onEvents("select")
+	p.onTables("select", p.stateTables()...)
+	if p.stream() {
+		p.onTables("select", "outbox_source", "outbox_journal", "outbox_server", "outbox_state")
+		p.onSequence("select", "outbox_events_id_seq")
+	}
+	if p.Features[Tasks] {
+		p.onTables("select", append(rowStateTables("outbox_task_"), "outbox_tasks")...)
+	}
+	if p.Features[Inbox] {
+		p.onTables("select", "inbox_events")
+	}
+	if p.hasOps() {
+		for _, t := range opsWrites {
+			p.onTables("select", t.table)
+		}
+	}
+}
+
+func (p *plan) operator() {
+	p.viewer()
+	p.changeEvents()
+	if p.Features[Tasks] {
+		p.worker()
+	}
+	if p.hasOps() {
+		for _, t := range opsWrites {
+			p.onTables(t.privileges, t.table)
+		}
+	}
+	if p.Features[Retention] {
+		p.retention()
+	}
+	if p.Features[Insert] {
+		p.app()
+	}
+}
+
+func (p *plan) changeEvents() {
+	p.onTables(readWrite, p.stateTables()...)
+	if p.stream() {
+		p.onTables("insert, update", "outbox_source")
+		p.onTables("insert, delete", "outbox_journal")
+		return
+	}
+	p.lockingReads()
+	p.onEvents("update")
+	if p.Table != nil && p.Table.Delivered == "delete" {
+		p.onEvents("delete")
+	}
+}
+
+func (p *plan) lockingReads() {
+	if p.postgres() {
+		return
+	}
+	p.onDatabase("lock tables")
+	if p.Table != nil {
+		namespace, _ := p.adopted()
+		p.add("lock tables", namespace+".*")
+	}
+}
+
+func (p *plan) retention() {
+	p.onEvents("delete")
+	p.onTables("insert, delete", "outbox_archives", "outbox_archive_events")
+	if p.stream() {
+		p.onEvents("update (payload), update (content_type)")
+	}
+	if p.Table != nil && !p.postgres() { // otherwise the catalog hides foreign keys to the table
+		namespace, _ := p.adopted()
+		p.add("select, references", namespace+".*")
+	}
+	if p.Features[Inbox] {
+		p.onTables("delete", "inbox_events")
+	}
+}
+
+// relay includes operator, because relays run bulk operations and serve the admin API.
+func (p *plan) relay() {
+	p.operator()
+	if p.hasOps() {
+		p.onTables("insert, delete", "outbox_samples")
+	}
+	if p.Features[Partitions] && p.Table != nil && !p.postgres() {
+		p.onEvents("alter, create, insert, drop")
+	}
+	if !p.stream() {
+		return
+	}
+	p.onTables("insert", "outbox_server")
+	p.onDatabase("temporary") // with TRUNCATE, for compacting the state tables
+	p.onTables("truncate", p.stateTables()...)
+	if p.Features[Doorbell] {
+		p.onSequence("update", "outbox_doorbell")
+	}
+}
+
+func (p *plan) worker() {
+	p.lockingReads()
+	p.onTables("select", "outbox_migrations")
+	p.onTables("select, update, delete", "outbox_tasks")
+	p.onTables(readWrite, rowStateTables("outbox_task_")...)
+	if p.hasOps() {
+		p.onTables("select", "outbox_overrides", "outbox_pauses")
+	}
+}
