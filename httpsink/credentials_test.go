@@ -64,3 +64,22 @@ func TestCertificateRotation(t *testing.T) {
 		renew()
 	}
 }
+
+func TestTaskRequestsUseCurrentCredentials(t *testing.T) {
+	var header faults.Secret
+	r := newReceiver(t)
+	s, err := NewTaskSink(TaskConfig{Config: Config{Allow: loopback, HeaderSources: map[string]secret.Source{"X-Access": &header}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close(t.Context())
+	m := message(r.URL+"/task", "{}")
+	if result := s.call(t.Context(), m); result.Status != sink.NotSent {
+		t.Fatalf("without credentials: %+v", result)
+	}
+	header.Set("current")
+	s.call(t.Context(), m)
+	if h := r.read(t, m.To, 1)[0].Headers; h["x-access"] != "current" {
+		t.Errorf("headers %v", h)
+	}
+}

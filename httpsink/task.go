@@ -121,6 +121,9 @@ func (s *TaskSink) Publish(ctx context.Context, b sink.Batch) {
 }
 
 func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
+	if err := s.webhook.refreshCredentials(ctx); err != nil {
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
+	}
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(s.timeouts[m.Type], s.webhook.cfg.Timeout))
 	defer cancel()
 	var connected atomic.Bool

@@ -213,6 +213,7 @@ func (k *checker) destinations() {
 			{"redis", d.Redis != nil}, {"http", d.HTTP != nil}, {"log", d.Log != nil}})
 		k.routes(path, d)
 		k.retry(path, d)
+		k.cloudEvents(path, d)
 		if d.Kafka != nil {
 			k.kafka(path+".kafka", d.Kafka)
 		}
@@ -311,6 +312,7 @@ func (k *checker) delays(path string, base, limit time.Duration) {
 
 func (k *checker) kafka(path string, c *Kafka) {
 	k.addresses(path+".brokers", c.Brokers, "set them under sasl in a configuration file")
+	k.sasl(path+".sasl", c)
 	k.tls(path+".tls", c.TLS)
 }
 

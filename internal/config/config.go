@@ -455,18 +455,6 @@ type KafkaTopics struct {
 	Partitioner string `yaml:"partitioner" means:"kafka.partitioner" enum:"java|fnv|crc32"`
 }
 
-// SASL configures authentication to Kafka.
-type SASL struct {
-	// SASL mechanism.
-	Mechanism string `yaml:"mechanism" needed:"true" enum:"PLAIN|SCRAM-SHA-256|SCRAM-SHA-512"`
-
-	// User name.
-	User string `yaml:"user" needed:"true"`
-
-	// Password. Secret; prefer `{env: NAME}` or `{file: PATH}`.
-	Password Secret `yaml:"password" needed:"true"`
-}
-
 // NATS configures delivery to JetStream. A stream for the target subjects must already exist.
 // Use at most one authentication method: `user` and `password`, `token`, `nkey_file` or
 // `creds_file`.
@@ -502,6 +490,9 @@ type NATS struct {
 	// Enables TLS and verifies the server's certificate and host name. `tls: {}` uses the system's
 	// CA certificates.
 	TLS *TLS `yaml:"tls" means:"TLS if the URL or server requires it"`
+
+	// Starts TLS before the server's greeting, for servers with `handshake_first`.
+	TLSFirst bool `yaml:"tls_first" default:"false"`
 
 	// Maximum time to wait for a message to be acknowledged.
 	AckTimeout time.Duration `yaml:"ack_timeout" default:"5s" min:"10ms" max:"1h"`

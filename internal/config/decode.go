@@ -234,7 +234,7 @@ func (d *decoder) secret(n *node, v reflect.Value, path string) {
 	for _, s := range dsnSecrets(text) {
 		d.secrets = append(d.secrets, NewSecret(s))
 	}
-	v.Set(reflect.ValueOf(NewSecret(text)))
+	v.Set(reflect.ValueOf(d.newSecret(n, text)))
 }
 
 // isPlain: a number, a duration, a size or a switch, which an empty text is not.

@@ -34,6 +34,9 @@ func (c *Config) CheckHost(dsn func(Source) error) error {
 			k.writable(path+".log.file", string(d.Log.File))
 		case d.Kafka != nil:
 			k.tlsFiles(path+".kafka.tls", d.Kafka.TLS)
+			if s := d.Kafka.SASL; s != nil && s.OAuth != nil {
+				k.tlsFiles(path+".kafka.sasl.oauth.tls", s.OAuth.TLS)
+			}
 		case d.RabbitMQ != nil:
 			k.tlsFiles(path+".rabbitmq.tls", d.RabbitMQ.TLS)
 		case d.Redis != nil:

@@ -25,6 +25,9 @@ func (d *decoder) translateURLs(sources []Source) {
 }
 
 func (d *decoder) translateURL(dsn *Secret, o dburl.Options) {
+	if dsn.file != nil {
+		dsn.file.convert = func(text string) string { return dburl.Translate(text, o) }
+	}
 	native := dburl.Translate(dsn.Reveal(), o)
 	if native == dsn.Reveal() {
 		return

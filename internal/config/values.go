@@ -16,12 +16,15 @@ const Redacted = "[redacted]"
 
 // Secret is a text that no output shows, whatever it is printed with. It is
 // behind a pointer because fmt calls no methods on what is in unexported fields.
-type Secret struct{ value *string }
+type Secret struct {
+	value *string
+	file  *secretFile // nil unless it was given as {file: PATH}
+}
 
 // NewSecret makes one.
-func NewSecret(value string) Secret { return Secret{&value} }
+func NewSecret(value string) Secret { return Secret{value: &value} }
 
-// Reveal is the text itself, for the driver that needs it.
+// Reveal returns the text as it was loaded. Long-lived connections also need Source.
 func (s Secret) Reveal() string {
 	if s.value == nil {
 		return ""
@@ -93,8 +96,10 @@ func dsnSecrets(dsn string) []string {
 func (c *Config) Redact(s string) string {
 	for _, secret := range c.secrets {
 		// Shorter ones would hit words that have nothing to do with them.
-		if text := secret.Reveal(); len(text) >= 3 {
-			s = strings.ReplaceAll(s, text, Redacted)
+		for _, text := range secret.sensitive() {
+			if len(text) >= 3 {
+				s = strings.ReplaceAll(s, text, Redacted)
+			}
 		}
 	}
 	if c.urls != nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
+	"github.com/outrider-dev/outrider/sink"
 )
 
 // ConsoleURL returns the address of the console, or "" if admin is not configured.
@@ -65,11 +67,16 @@ func adminTLS(c *config.AdminTLS) (*tls.Config, error) {
 	if c == nil {
 		return nil, nil
 	}
-	cert, err := tls.LoadX509KeyPair(string(c.CertFile), string(c.KeyFile))
+	files, err := tlsfiles.Load(&sink.TLS{CertFile: string(c.CertFile), KeyFile: string(c.KeyFile)})
+	if err == nil && c.CertFile == "" {
+		err = errors.New("cert_file is empty")
+	}
 	if err != nil {
 		return nil, outrider.WithHint(fmt.Errorf("admin.tls: %w", err), "set cert_file and key_file to a PEM certificate and its unencrypted key")
 	}
-	return &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}, nil
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return &files.Current().Certificates[0], nil
+	}}, nil
 }
 
 // ServeConsole serves o.Config.Admin and runs bulk operations until ctx ends. It

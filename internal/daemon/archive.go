@@ -25,6 +25,7 @@ func OpenArchive(src config.Source, c *config.Archive, db *sql.DB) (*archive.Arc
 		return archive.NewS3(archive.S3Config{
 			Endpoint: c.S3.Endpoint, Region: c.S3.Region, Bucket: c.S3.Bucket, Prefix: c.S3.Prefix,
 			AccessKeyID: c.S3.AccessKeyID.Reveal(), SecretAccessKey: c.S3.SecretAccessKey.Reveal(),
+			AccessKeyIDSource: c.S3.AccessKeyID.Source(), SecretAccessKeySource: c.S3.SecretAccessKey.Source(),
 		}, files)
 	default:
 		return archive.NewDir(string(c.Dir), files)

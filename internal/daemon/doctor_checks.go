@@ -148,7 +148,7 @@ func (s sourceChecks) privileges(ctx context.Context) (findings []ops.Finding, _
 }
 
 func (s sourceChecks) pooler(ctx context.Context) ([]ops.Finding, error) {
-	err := pgstore.CheckPooler(ctx, s.source.Postgres.DSN.Reveal())
+	err := pgstore.CheckPooler(ctx, s.source.Postgres.DSN.Current(ctx))
 	if !errors.Is(err, pgstore.ErrTransactionPooler) {
 		return nil, err
 	}

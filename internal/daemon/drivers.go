@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
 	_ "modernc.org/sqlite" // database/sql's "sqlite"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/kafkasink"
 	"github.com/outrider-dev/outrider/logsink"
@@ -84,14 +84,14 @@ func openTable(ctx context.Context, s config.Source, log *slog.Logger, inspect b
 	switch {
 	case s.Postgres != nil:
 		c := s.Postgres
-		st, err := pgstore.OpenTable(ctx, pgstore.Config{DSN: c.DSN.Reveal(), Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}, *s.Table)
+		st, err := pgstore.OpenTable(ctx, pgstore.Config{DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}, *s.Table)
 		if err != nil {
 			return nil, err // not st, whose nil would be none
 		}
 		return st, nil
 	case s.MySQL != nil:
 		c := s.MySQL
-		st, err := mystore.OpenTable(ctx, mystore.Config{DSN: c.EffectiveDSN(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}, *s.Table)
+		st, err := mystore.OpenTable(ctx, mystore.Config{DSN: c.EffectiveDSN(), DSNSource: c.DSNSource(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}, *s.Table)
 		if err != nil {
 			return nil, err // as above
 		}
@@ -116,7 +116,7 @@ func TableSet(s config.Source) migrate.Set {
 
 func openPostgres(ctx context.Context, c config.Postgres, log *slog.Logger, inspect bool) (store.Store, error) {
 	st, err := pgstore.Open(ctx, pgstore.Config{
-		DSN: c.DSN.Reveal(), Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll,
+		DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll,
 		Doorbell: c.Doorbell, PartitionSize: int64(c.PartitionSize), Logger: log,
 	})
 	if err != nil {
@@ -127,7 +127,7 @@ func openPostgres(ctx context.Context, c config.Postgres, log *slog.Logger, insp
 
 func openMySQL(ctx context.Context, c config.MySQL, log *slog.Logger) (store.Store, error) {
 	st, err := mystore.Open(ctx, mystore.Config{
-		DSN: c.EffectiveDSN(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log,
+		DSN: c.EffectiveDSN(), DSNSource: c.DSNSource(), MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log,
 	})
 	if err != nil {
 		return nil, err // not st, whose nil would be none
@@ -193,7 +193,7 @@ func openDB(s config.Source, sqlite string) (*sql.DB, outrider.Dialect, error) {
 		}
 		return db, outrider.SQLite, nil
 	case s.MySQL != nil:
-		db, err := mystore.OpenDB(s.MySQL.EffectiveDSN())
+		db, err := mystore.OpenRotatingDB(s.MySQL.EffectiveDSN(), s.MySQL.DSNSource())
 		if err != nil {
 			return nil, 0, explain(err)
 		}
@@ -215,7 +215,7 @@ func openDB(s config.Source, sqlite string) (*sql.DB, outrider.Dialect, error) {
 	}
 	// No statement is prepared, so that a transaction pooler may stand between.
 	c.DefaultQueryExecMode = pgx.QueryExecModeExec
-	return stdlib.OpenDB(*c), outrider.Postgres, nil
+	return pglogin.New(s.Postgres.DSN.Reveal(), s.Postgres.DSN.Source()).OpenDB(*c), outrider.Postgres, nil
 }
 
 // CheckDSN reads a source's DSN as the driver does, and connects to nothing.
@@ -267,8 +267,9 @@ func newKafka(c config.Kafka, d config.Destination, log *slog.Logger) (sink.Sink
 	for _, t := range c.PerTopic {
 		cfg.PerTopic = append(cfg.PerTopic, kafkasink.TopicSettings{Topics: t.Topics, Format: t.Format, Timestamp: t.Timestamp, Partitioner: t.Partitioner})
 	}
-	if l := c.SASL; l != nil {
-		cfg.SASL = &kafkasink.SASL{Mechanism: l.Mechanism, User: l.User, Password: l.Password.Reveal()}
+	var err error
+	if cfg.SASL, err = kafkaLogin(c.SASL); err != nil {
+		return nil, err
 	}
 	return orNil(kafkasink.New(cfg))
 }
@@ -286,7 +287,8 @@ func encryption(t *config.TLS) *sink.TLS {
 
 func newRabbitMQ(c config.RabbitMQ, d config.Destination) (sink.Sink, error) {
 	return orNil(rabbitsink.New(rabbitsink.Config{
-		URLs: c.URLs, Name: c.Name, User: c.User, Password: c.Password.Reveal(), Places: Routes(d),
+		URLs: c.URLs, Name: c.Name, User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source(),
+		Places:         Routes(d),
 		ConfirmTimeout: c.ConfirmTimeout, MaxInFlight: c.MaxInFlight, TLS: encryption(c.TLS),
 	}))
 }
@@ -298,7 +300,8 @@ func newRedis(c config.Redis, d config.Destination, log *slog.Logger) (sink.Sink
 	}
 	return orNil(redissink.New(redissink.Config{
 		Addresses: c.Addresses, Cluster: c.Cluster, Master: c.Master, Database: c.Database, Name: c.Name,
-		User: c.User, Password: c.Password.Reveal(), SentinelUser: c.SentinelUser, SentinelPassword: c.SentinelPassword.Reveal(),
+		User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source(),
+		SentinelUser: c.SentinelUser, SentinelPassword: c.SentinelPassword.Reveal(), SentinelPasswordSource: c.SentinelPassword.Source(),
 		Streams: Routes(d), MaxLen: int64(c.MaxLen), Replicas: c.Replicas, Timeout: c.Timeout, MaxInFlight: c.MaxInFlight, TLS: encryption(c.TLS),
 	}))
 }
@@ -330,7 +333,8 @@ func httpConfig(c config.HTTP, d config.Destination) (httpsink.Config, error) {
 		}
 		cfg.Allow = append(cfg.Allow, p)
 	}
-	return cfg, nil
+	err := followHTTPSecrets(&cfg, c)
+	return cfg, err
 }
 
 // orNil has a sink that could not be made be none, and not one that is nil.
@@ -344,7 +348,8 @@ func orNil[S sink.Sink](s S, err error) (sink.Sink, error) {
 func newNATS(c config.NATS, d config.Destination, log *slog.Logger) (sink.Sink, error) {
 	return orNil(natssink.New(natssink.Config{
 		URLs: c.URLs, Name: c.Name, Destination: d.Name, Subjects: Routes(d), Stream: c.Stream, AckTimeout: c.AckTimeout, MaxInFlight: c.MaxInFlight,
-		User: c.User, Password: c.Password.Reveal(), Token: c.Token.Reveal(),
+		User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source(),
+		Token: c.Token.Reveal(), TokenSource: c.Token.Source(), TLSFirst: c.TLSFirst,
 		NKeyFile: string(c.NKeyFile), CredsFile: string(c.CredsFile), InboxPrefix: c.InboxPrefix, TLS: encryption(c.TLS), Logger: log,
 	}))
 }

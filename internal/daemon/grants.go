@@ -18,7 +18,7 @@ func Deployment(c *config.Config, s config.Source) (grants.Deployment, error) {
 	r, onlyTasks := s.Retention, s.Table == &rowstore.OutboxTasks
 	d := grants.Deployment{Dialect: s.Dialect(), Features: map[grants.Feature]bool{
 		grants.Outbox:    !onlyTasks,
-		grants.Tasks:     onlyTasks || r != nil && r.Tasks != nil,
+		grants.Tasks:     onlyTasks || r != nil && r.Tasks != nil || !s.TasksOnly() && len(c.WorkersOf(s.Name)) > 0,
 		grants.Ops:       r != nil || s.Operations != nil,
 		grants.Retention: r != nil,
 		grants.Inbox:     r != nil && r.Inbox > 0,
