@@ -91,7 +91,8 @@ func explainBusy(err error) error {
 
 // postgresTriggerFires also requires the trigger to be enabled on every partition.
 func (db DB) postgresTriggerFires(ctx context.Context, s *State) (fires bool, err error) {
-	err = db.QueryRowContext(ctx, `select coalesce(bool_or(tgrelid = to_regclass($1)) and bool_and(tgenabled in ('O', 'A')), false)
-		from pg_trigger where tgname = $2`, db.Quote(s.Schema, s.Table), s.Object).Scan(&fires)
+	err = db.QueryRowContext(ctx, `select coalesce(bool_or(n.nspname = $1 and c.relname = $2) and bool_and(tgenabled in ('O', 'A')), false)
+		from pg_trigger join pg_class c on c.oid = tgrelid join pg_namespace n on n.oid = c.relnamespace
+		where tgname = $3`, s.Schema, s.Table, s.Object).Scan(&fires)
 	return fires, err
 }

@@ -59,6 +59,7 @@ func (c *statusCmd) Run(a *app) error {
 				s.Warnings = append(s.Warnings, "SLAs, breakers or pauses may be missing: "+err.Error())
 			}
 			s.Warnings = append(s.Warnings, monitored.pauseWarnings(a.flags)...)
+			s.Warnings = append(s.Warnings, monitored.captureWarnings(src.Captured != nil, a.flags)...)
 			all = append(all, s)
 			shown = append(shown, src)
 			v := viewStatus(src.Label(), s)
@@ -161,6 +162,9 @@ func (c *statusCmd) next(sources []config.Source, all []store.Status, view statu
 	for i, s := range all {
 		if s.NeedsRebase {
 			return "outrider rebase --dry-run" + flags(i)
+		}
+		if c := view.Sources[i].Capture; c != nil && c.State == "lost" {
+			return "outrider capture resync" + flags(i)
 		}
 	}
 	running, known, dev := true, false, true

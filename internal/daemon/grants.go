@@ -17,13 +17,15 @@ import (
 func Deployment(c *config.Config, s config.Source) (grants.Deployment, error) {
 	r, onlyTasks := s.Retention, s.Table == &rowstore.OutboxTasks
 	d := grants.Deployment{Dialect: s.Dialect(), Features: map[grants.Feature]bool{
-		grants.Outbox:    !onlyTasks,
-		grants.Tasks:     onlyTasks || r != nil && r.Tasks != nil || !s.TasksOnly() && len(c.WorkersOf(s.Name)) > 0,
-		grants.Ops:       r != nil || s.Operations != nil,
-		grants.Retention: r != nil,
-		grants.Inbox:     r != nil && r.Inbox > 0,
-		grants.Insert:    s.Heartbeat != nil,
-		grants.Doorbell:  s.Postgres != nil && s.Postgres.Doorbell,
+		grants.Outbox:     !onlyTasks,
+		grants.Tasks:      onlyTasks || r != nil && r.Tasks != nil || !s.TasksOnly() && len(c.WorkersOf(s.Name)) > 0,
+		grants.Ops:        r != nil || s.Operations != nil || s.Captured != nil,
+		grants.Retention:  r != nil,
+		grants.Inbox:      r != nil && r.Inbox > 0,
+		grants.Insert:     s.Heartbeat != nil,
+		grants.Doorbell:   s.Postgres != nil && s.Postgres.Doorbell,
+		grants.Capture:    s.Captured != nil,
+		grants.LogCapture: s.Captured != nil && s.Capture == "log",
 	}}
 	if !onlyTasks {
 		d.Table = s.Table

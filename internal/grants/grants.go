@@ -38,6 +38,8 @@ const (
 	Insert     Feature = "insert"    // Outrider itself adds events
 	Doorbell   Feature = "doorbell"
 	Partitions Feature = "partitions"
+	Capture    Feature = "capture"
+	LogCapture Feature = "log-capture" // in addition to Capture
 )
 
 // Deployment describes one PostgreSQL or MySQL database.

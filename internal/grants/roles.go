@@ -69,6 +69,9 @@ func (p *plan) app() {
 }
 
 func (p *plan) viewer() {
+	if p.Features[Capture] {
+		p.onTables("select", "outbox_capture", "outbox_capture_namespaces")
+	}
 	p.onTables("select", "outbox_migrations")
 	p.onEvents("select")
 	p.onTables("select", p.stateTables()...)
@@ -161,6 +164,11 @@ func (p *plan) relay() {
 		return
 	}
 	p.onTables("insert", "outbox_server")
+	if p.Features[LogCapture] {
+		p.onEvents("insert")
+		p.onSequence("usage", "outbox_events_id_seq")
+		p.onTables("update", "outbox_capture")
+	}
 	p.onDatabase("temporary") // with TRUNCATE, for compacting the state tables
 	p.onTables("truncate", p.stateTables()...)
 	if p.Features[Doorbell] {

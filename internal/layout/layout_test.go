@@ -101,7 +101,7 @@ func TestImportDirection(t *testing.T) {
 
 func TestOneClientFamilyPerPackage(t *testing.T) {
 	for name, p := range packages(t) {
-		if isFree(name) || slices.Contains([]string{"internal/daemon", "internal/demo", "internal/cli", "cmd/outrider", "internal/testdb"}, name) {
+		if isFree(name) || slices.Contains([]string{"internal/daemon", "internal/demo", "internal/cli", "cmd/outrider", "internal/testdb", "internal/capture/capturetest"}, name) {
 			continue
 		}
 		var found []string

@@ -25,7 +25,7 @@ func Diagnose(ctx context.Context, p *capture.Plan, slot capture.Slot) (findings
 	}
 	add(unlimited, "capture-wal-unlimited", "while no relay runs, slot "+p.Slot+" retains WAL until the disk is full",
 		"alert on retained WAL, or set max_slot_wal_keep_size; a slot that exceeds it is lost")
-	add(hasStandby && !(slot.Failover && waitsForStandby), "capture-no-failover", "the server has a standby, but slot "+p.Slot+" may not survive its promotion",
+	add(hasStandby && (!slot.Failover || !waitsForStandby), "capture-no-failover", "the server has a standby, but slot "+p.Slot+" may not survive its promotion",
 		"on PostgreSQL 17 or later, set synchronized_standby_slots here and sync_replication_slots on the standby; otherwise use capture: trigger")
 	add(anySynchronous, "capture-synchronous", "synchronous_standby_names contains *, so commits can wait for the relay as if it were a standby",
 		"list the standbys by name in synchronous_standby_names")

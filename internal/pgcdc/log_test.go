@@ -198,9 +198,9 @@ func privileges(f *fixture) {
 func BenchmarkCapture(b *testing.B) {
 	f := onPostgres(b, capturetest.NewCluster(b, "fsync = on", "wal_writer_delay = 200ms"), capture.Log)
 	f.install()
-	f.Run(fmt.Sprintf(`do $$ begin for first in 1..%d by 100 loop
+	f.Run(fmt.Sprintf(`do $$ begin for low in 1..%d by 100 loop
 		set local synchronous_commit = off;
-		insert into app select gen_random_uuid(), n %% 1000, repeat('x', 250) from generate_series(first, least(first + 99, %[1]d)) n;
+		insert into app select gen_random_uuid(), n %% 1000, repeat('x', 250) from generate_series(low, least(low + 99, %[1]d)) n;
 		commit;
 	end loop; end $$`, b.N), `checkpoint`)
 	b.ResetTimer()

@@ -2,6 +2,7 @@ package pgcdc_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ func TestModes(t *testing.T) {
 	for name, test := range map[string]func(*fixture){
 		"lifecycle": lifecycle, "values": values, "types": columnTypes, "schema change": schemaChange,
 		"resync": resync, "install under load": installUnderLoad, "refusals": refusals, "partitions": partitions,
+		"other schema": otherSchema,
 	} {
 		t.Run(name+"/log", func(t *testing.T) { test(onPostgres(t, cluster, capture.Log)) })
 		t.Run(name+"/trigger", func(t *testing.T) { test(onPostgres(t, cluster, capture.Trigger)) })
@@ -234,6 +236,15 @@ func refusals(f *fixture) {
 		change()
 		f.wantRefusal(want)
 	}
+}
+
+func otherSchema(f *fixture) {
+	f.spec.Schema, f.spec.Table = "App "+rand.Text(), "outbox_events"
+	schema := f.admin.DB.Quote(f.spec.Schema)
+	f.Run("create schema "+schema, "create table "+schema+".outbox_events (id int, k text, body text)")
+	f.t.Cleanup(func() { _, err := f.Exec("drop schema " + schema + f.choose(" cascade", "")); check(f.t, err) })
+	f.captureTwice("insert into "+schema+".outbox_events values (1, 'k', null)", outrider.Event{Key: "k", Headers: headers{header.SourceID: "1"}})
+	check(f.t, f.status().Err())
 }
 
 func partitions(f *fixture) {

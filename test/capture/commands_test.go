@@ -54,7 +54,7 @@ func operate(d *deployment, lose func(object string)) {
 	lose(d.Text(`select object_name from outbox_capture`))
 	d.Run(`insert into app (k, body) values ('a', '3')`)
 	d.awaitPage("http://"+d.start().address+"/metrics", `outrider_capture_lost{source="shop"} 1`)
-	d.expect("status", "app: lost")
+	d.expect("status", "app: lost", "warning: capture has stopped", "next: outrider capture resync -c")
 	d.expect("doctor", "capture-lost")
 	d.awaitPage(d.console(), "Capture has stopped")
 	d.expect("migrate up", "capture has stopped", "exit 1")
@@ -70,4 +70,19 @@ func operate(d *deployment, lose func(object string)) {
 	d.expect("audit list", "capture.resync", "failover", "capture.remove")
 	d.expect("migrate down --set capture", "exit 0")
 	d.Run(`insert into app (k, body) values ('a', '5')`)
+}
+
+func TestPrintedGrants(t *testing.T) {
+	dsn := capturetest.NewCluster(t).DSN("postgres")
+	d := deploy(t, dsn, "log")
+	d.expect("migrate up", "exit 0")
+	d.Run(`create role outrider_relay login replication`, `insert into app (k, body) values ('a', '1')`)
+	for line := range strings.Lines(d.output("migrate grants")) {
+		if strings.HasPrefix(line, "grant ") && strings.Contains(line, "outrider_relay") {
+			d.Run(line)
+		}
+	}
+	d.configure(strings.Replace(dsn, "postgres@", "outrider_relay@", 1), "log")
+	d.start()
+	d.awaitDelivery(1)
 }

@@ -70,15 +70,19 @@ destinations:
 func deploy(t *testing.T, dsn, mode string) *deployment {
 	t.Helper()
 	d := &deployment{t: t, dir: t.TempDir(), relays: map[string]*relay{}}
-	kind, _, _ := strings.Cut(dsn, ":")
-	if kind == "mysql" {
+	if strings.HasPrefix(dsn, "mysql:") {
 		d.DB = capturetest.Open(t, "mysql", testdb.MySQLDriverDSN(t, dsn))
 	} else {
 		d.DB = capturetest.Open(t, "pgx", dsn)
 	}
-	check(t, os.WriteFile(d.path("outrider.yaml"), fmt.Appendf(nil, configuration, kind, dsn, mode), 0o600))
+	d.configure(dsn, mode)
 	d.Run(`create table app (id serial primary key, k text, body text)`)
 	return d
+}
+
+func (d *deployment) configure(dsn, mode string) {
+	kind, _, _ := strings.Cut(dsn, ":")
+	check(d.t, os.WriteFile(d.path("outrider.yaml"), fmt.Appendf(nil, configuration, kind, dsn, mode), 0o600))
 }
 
 func (d *deployment) path(name string) string { return filepath.Join(d.dir, name) }

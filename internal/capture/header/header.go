@@ -11,5 +11,5 @@ const (
 	LongKey = "source_key"
 	// Error is why the row or message could not be mapped. Unless it is empty, the
 	// relay marks the event FAILED instead of sending it.
-	Error = "outrider_capture_error"
+	Error = "outrider-capture-error"
 )
