@@ -144,6 +144,10 @@ func selectRows[T any](ctx context.Context, d *DB, columns func(*T) []any, query
 	if err != nil {
 		return nil, err
 	}
+	return collectRows(rows, columns)
+}
+
+func collectRows[T any](rows *sql.Rows, columns func(*T) []any) ([]T, error) {
 	defer rows.Close()
 	var all []T
 	for rows.Next() {

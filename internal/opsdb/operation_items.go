@@ -98,6 +98,11 @@ type ItemFilter struct{ Operation, Destination, State, After string }
 
 // Items returns items in the order of their sort keys.
 func (d *DB) Items(ctx context.Context, f ItemFilter, limit int) ([]Item, error) {
+	query, args := f.query(limit)
+	return selectPage(ctx, d, (*Item).columns, query, args...)
+}
+
+func (f ItemFilter) query(limit int) (string, []any) {
 	where, args := `operation = ? and sort_key > ?`, []any{f.Operation, f.After}
 	if f.Destination != "" {
 		where, args = where+` and destination = ?`, append(args, f.Destination)
@@ -105,7 +110,7 @@ func (d *DB) Items(ctx context.Context, f ItemFilter, limit int) ([]Item, error)
 	if f.State != "" {
 		where, args = where+` and state = ?`, append(args, f.State)
 	}
-	return selectRows(ctx, d, (*Item).columns, selectItem+where+` order by sort_key limit ?`, append(args, limit)...)
+	return selectItem + where + ` order by sort_key limit ?`, append(args, limit)
 }
 
 // AppliedItems returns the items that changed the given events, oldest first. Its
