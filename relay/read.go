@@ -205,7 +205,7 @@ func (w *worker) schedule(rd *reading) {
 	again := c.More || c.Waits && w.settles != rd.known
 	if rd.kind == store.Due {
 		w.wantDue = w.wantDue || again
-		next := cfg.DuePoll
+		next := w.duePoll(c, now)
 		if c.NextDue > 0 {
 			next = min(next, c.NextDue)
 		}
@@ -227,6 +227,20 @@ func (w *worker) schedule(rd *reading) {
 		w.pollAfter = min(2*w.pollAfter, cfg.PollMax)
 	}
 	w.pollAt = now + w.pollAfter
+}
+
+// duePoll returns the delay of the next Due claim. It is shorter while claims find records,
+// so that a redrive arrives in small batches instead of bursts that delay new events.
+func (w *worker) duePoll(c *store.Claim, now time.Duration) time.Duration {
+	const speedup = 10
+	interval := w.relay.cfg.DuePoll
+	if len(c.Records) > 0 {
+		w.duePollsFastUntil = now + interval
+	}
+	if now < w.duePollsFastUntil {
+		return interval / speedup
+	}
+	return interval
 }
 
 // dueBy has due events looked for at a time, or earlier.

@@ -61,6 +61,7 @@ type worker struct {
 	// and whether the last claim was of due ones.
 	tight, dueWasRead bool
 	suspects          bool          // more may come of what was in hand at a death
+	duePollsFastUntil time.Duration // see duePoll
 	pollAfter         time.Duration // delay of the next poll
 	pollAt            time.Duration // 0: none
 	dueAt             time.Duration
