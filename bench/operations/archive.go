@@ -43,6 +43,9 @@ func (b *bench) archive(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // temporary
+	if _, err := d.export(ctx, dir); err != nil { // warms the caches
+		return err
+	}
 	memoryErr := resetPeakMemory()
 	var rates pairs
 	var shares []float64

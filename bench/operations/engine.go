@@ -30,6 +30,7 @@ type engine struct {
 	dropOptions    string
 	openDB         func(dsn string) (*sql.DB, error)
 	openStore      func(ctx context.Context, dsn string) (eventStore, error)
+	fillRejected   func(*database, context.Context) error
 	// unblock publishes the blocked events outside a range of row IDs.
 	unblock []string
 	// export writes all events to its standard output.
@@ -50,8 +51,9 @@ var silent = slog.New(slog.DiscardHandler)
 var engines = map[string]engine{
 	"postgres": {
 		name: "postgres", variable: testdb.EnvPostgres, dialect: outrider.Postgres, dropOptions: " with (force)",
-		unblock: []string{"delete from outbox_held_keys where head not between {range}", "vacuum analyze outbox_held_keys"},
-		openDB:  func(dsn string) (*sql.DB, error) { return sql.Open("pgx", dsn) },
+		fillRejected: (*database).rejectByRelay,
+		unblock:      []string{"delete from outbox_held_keys where head not between {range}", "vacuum analyze outbox_held_keys"},
+		openDB:       func(dsn string) (*sql.DB, error) { return sql.Open("pgx", dsn) },
 		openStore: func(ctx context.Context, dsn string) (eventStore, error) {
 			return pgstore.Open(ctx, pgstore.Config{DSN: dsn, Logger: silent})
 		},
@@ -61,6 +63,7 @@ var engines = map[string]engine{
 	},
 	"mysql": {
 		name: "mysql", variable: testdb.EnvMySQL, dialect: outrider.MySQL, openDB: mystore.OpenDB,
+		fillRejected: (*database).rejectBySQL,
 		unblock: []string{
 			"update outbox_exceptions set live = 0, holds = 0 where live = 1 and conv(hex(right(row_id, 7)), 16, 10) not between {range}",
 			"update outbox_events set state = 'PUBLISHED' where state = 'PENDING' and aggregate_id like 'order-%' and id not between {range}",

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,25 +17,6 @@ const (
 	liveRate        = 200 // events per second
 	baselineWindows = 3   // before the redrive, and again after it
 )
-
-// rejected returns a database in which a relay has marked every event FAILED.
-func (b *bench) rejected(ctx context.Context) (*database, error) {
-	return b.open(ctx, "redrive", b.events/10, func(d *database, ctx context.Context) error {
-		if err := d.enqueue(ctx, d.events); err != nil {
-			return err
-		}
-		reject := func(sink.Message) sink.Result {
-			return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: errors.New("invalid order")}
-		}
-		return d.withRelay(ctx, reject, func(ctx context.Context) error {
-			return waitFor(ctx, func() (done bool, err error) {
-				var failed int
-				err = d.db.QueryRowContext(ctx, "select count(*) from outbox_exceptions where state = 'FAILED'").Scan(&failed)
-				return failed == d.events, err
-			})
-		})
-	})
-}
 
 // receiver counts redriven events, and times live ones from the start of their transactions.
 type receiver struct {

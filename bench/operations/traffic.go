@@ -38,11 +38,13 @@ func (d *database) commit(ctx context.Context, events ...outrider.Event) error {
 	return tx.Commit()
 }
 
+func backlogKey(i int) string { return "new-" + strconv.Itoa(i) }
+
 // enqueue adds n events with distinct keys.
 func (d *database) enqueue(ctx context.Context, n int) error {
 	events := make([]outrider.Event, n)
 	for i := range events {
-		events[i] = newEvent("new-" + strconv.Itoa(i))
+		events[i] = newEvent(backlogKey(i))
 	}
 	for chunk := range slices.Chunk(events, 1000) {
 		if err := d.commit(ctx, chunk...); err != nil {
