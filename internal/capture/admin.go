@@ -53,7 +53,7 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 		}
 		previous, rows := status.Stored(), Backfill{Skip: spec.Start == FromNow}
 		if previous != nil && !previous.incomplete() {
-			if err := status.Err(); err != nil || !previous.outdated(spec) {
+			if err := status.Err(); err != nil || p.Mode == Log || previous.mapping == p.fingerprint() {
 				return err
 			}
 			rows.Skip = true
@@ -111,6 +111,7 @@ func (db DB) PlanResync(ctx context.Context, spec Spec, status *Status, rows Bac
 	if err != nil {
 		return nil, err
 	}
+	p.resync = true
 	return p, p.checkBackfill(rows)
 }
 

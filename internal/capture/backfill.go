@@ -23,12 +23,29 @@ func (p *Plan) missingRows(rows Backfill) (from, order string) {
 		keys = append(keys, fmt.Sprint("f_order_", i))
 		list += ", " + p.column(name) + " as " + keys[i]
 	}
-	from = fmt.Sprintf(` from (select %s from %s as new%s) f where not exists (select 1 from outbox_events as copied where copied.event_id = %s)`,
-		list, p.QuotedTable(), p.DB.choose(" offset 0", ""), p.eventID())
+	from = fmt.Sprintf(` from (select %s from %s as new%s) f where not exists (select 1 from outbox_events as copied where %s)`,
+		list, p.QuotedTable(), p.DB.choose(" offset 0", ""), p.isCopy())
 	if !rows.Since.IsZero() {
 		from += fmt.Sprintf(" and (f_created is null or f_created >= %d)", rows.Since.UnixMicro())
 	}
 	return from, strings.Join(keys, ", ")
+}
+
+// isCopy is the condition that the event "copied" came from the row. A resync also
+// compares their content, because a replaced table may have restarted its sequence.
+func (p *Plan) isCopy() string {
+	sameID := "copied.event_id = " + p.eventID()
+	if !p.resync {
+		return sameID
+	}
+	content := func(columns ...string) string {
+		for i, c := range columns {
+			columns[i] = p.apply(c, `coalesce(@, '')`, `coalesce(cast(@ as binary), '')`)
+		}
+		return strings.Join(columns, ", ")
+	}
+	return fmt.Sprintf("%s and (%s or (%s) = (%s))", sameID, p.isUUID("lower(f_id)"),
+		content("copied.aggregate_id", "copied.event_type", "copied.payload"), content("f_aggregate_id", "f_type", "f_payload"))
 }
 
 // sortColumns prefers the creation time to an ID that may be random.
@@ -75,8 +92,15 @@ func (p *Plan) CopyRows(ctx context.Context, tx Execer, rows Backfill) (int64, e
 	from, order := p.missingRows(rows)
 	result, err := tx.ExecContext(ctx, "insert into outbox_events ("+EventColumns+") select "+p.eventValues("null")+from+" order by "+order)
 	if err != nil {
-		return 0, p.DB.SuggestGrants(ctx, fmt.Errorf("copy the rows of %s: %w", p.QuotedTable(), err),
-			"SELECT ON "+p.QuotedTable(), "SELECT, INSERT ON "+p.own("outbox_events"))
+		return 0, p.explainCopyError(ctx, fmt.Errorf("copy the rows of %s: %w", p.QuotedTable(), err))
 	}
 	return result.RowsAffected()
+}
+
+func (p *Plan) explainCopyError(ctx context.Context, err error) error {
+	var restricted bool
+	if SQLState(err) == "42501" && p.DB.QueryRowContext(ctx, `select row_security_active($1::text)`, p.QuotedTable()).Scan(&restricted) == nil && restricted {
+		return outrider.WithHint(err, "the table has row-level security; run this command as a role with BYPASSRLS")
+	}
+	return p.DB.SuggestGrants(ctx, err, "SELECT ON "+p.QuotedTable(), "SELECT, INSERT ON "+p.own("outbox_events"))
 }

@@ -13,10 +13,10 @@ import (
 // implements the same rules in Go.
 
 // field is a named expression over the row "new".
-type field struct{ name, mysqlType, expression string }
+type field struct{ name, sqlType, expression string }
 
 func (p *Plan) fields() []field {
-	const text, micros = "longtext character set utf8mb4 collate utf8mb4_bin", "decimal(40)"
+	text, micros := p.DB.choose("text", "longtext character set utf8mb4 collate utf8mb4_bin"), p.DB.choose("numeric", "decimal(40)")
 	id, key := p.text(p.ID), p.text(p.Key)
 	if p.EventID != "" {
 		id = "coalesce(" + p.text(p.EventID) + ", " + id + ")"
@@ -31,8 +31,8 @@ func (p *Plan) fields() []field {
 		{"f_type", text, p.text(p.Type)},
 		{"f_key", text, key},
 		{"f_content_type", text, p.text(p.ContentType)},
-		{"f_payload", "longblob", p.payload()},
-		{"f_headers", text, p.headerObject()},
+		{"f_payload", p.DB.choose("bytea", "longblob"), p.payload()},
+		{"f_headers", p.DB.choose("jsonb", text), p.headerObject()},
 		{"f_created", micros, p.micros(p.CreatedAt)},
 		{"f_available", micros, p.micros(p.AvailableAt)},
 	}
@@ -83,9 +83,11 @@ func (p *Plan) payload() string {
 	case p.Payload == "":
 		return p.DB.choose("null::bytea", "null")
 	case p.Columns[p.Payload].Kind == Bytes:
-		return p.column(p.Payload)
+		// If the column becomes text, byteasend fails, whereas an assignment would interpret backslashes.
+		return p.apply(p.column(p.Payload), `byteasend(@)`, `@`)
 	case p.DB.Dialect == outrider.Postgres:
-		return "convert_to(" + p.text(p.Payload) + ", 'UTF8')"
+		// The column can become bytea while a trigger is installed.
+		return fmt.Sprintf(`case when pg_typeof(%s) = 'bytea'::regtype then (%s)::bytea else convert_to(%[2]s, 'UTF8') end`, p.column(p.Payload), p.text(p.Payload))
 	}
 	// VARBINARY counts as text elsewhere, but need not be valid UTF-8.
 	return fmt.Sprintf(`if(charset(%[1]s) = 'binary', cast(%[1]s as binary), cast(%[2]s as binary))`, p.column(p.Payload), p.text(p.Payload))

@@ -51,6 +51,7 @@ type Plan struct {
 	// Namespace is hashed with a row ID that is not a UUID. It is empty before installation.
 	Namespace string
 
+	resync       bool
 	outboxSchema string
 	defaultName  string // of slots, publications and triggers; unique within the server
 }

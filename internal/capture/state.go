@@ -106,7 +106,7 @@ func (db DB) State(ctx context.Context) (*State, error) {
 
 // Save records that the plan is in effect through a slot or trigger, and fences any capturing relay.
 func (p *Plan) Save(ctx context.Context, on Execer, object string, lsn int64) error {
-	args := []any{string(p.Mode), p.Schema, p.Table, object, p.digest()}
+	args := []any{string(p.Mode), p.Schema, p.Table, object, p.fingerprint()}
 	if p.DB.Dialect == outrider.MySQL {
 		_, err := on.ExecContext(ctx, `replace into outbox_capture (mode, table_schema, table_name, object_name, mapping) values (?, ?, ?, ?, ?)`, args...)
 		return err
@@ -143,5 +143,8 @@ func (s *State) conflict(spec Spec) error {
 
 // outdated reports whether the installed trigger has another mapping.
 func (s *State) outdated(spec Spec) bool {
-	return s.Mode == Trigger && s.mapping != spec.withDefaults().digest()
+	return s.Mode == Trigger && !strings.HasPrefix(s.mapping, spec.withDefaults().digest())
 }
+
+// fingerprint is the digest of the mapping, followed by that of its SQL, which depends on the column types.
+func (p *Plan) fingerprint() string { return p.digest() + digest(p.fieldList()) }

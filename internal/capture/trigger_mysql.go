@@ -80,7 +80,7 @@ func (p *Plan) mysqlTriggers(ctx context.Context, previous *State) ([]string, er
 func (p *Plan) mysqlDefinition(name string) string {
 	var declarations, assignments strings.Builder
 	for _, f := range p.fields() {
-		fmt.Fprintf(&declarations, "declare %s %s;\n", f.name, f.mysqlType)
+		fmt.Fprintf(&declarations, "declare %s %s;\n", f.name, f.sqlType)
 		fmt.Fprintf(&assignments, "set %s = %s;\n", f.name, f.expression)
 	}
 	return fmt.Sprintf(`create trigger %s after insert on %s for each row begin

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/capture/header"
 )
 
 // postgresLockTimeout limits how long the application's writes queue behind a change of the trigger.
@@ -64,18 +63,41 @@ declare
 begin
 	begin
 		select %[2]s into %[3]s from (select %[4]s offset 0) f;
-	exception when data_exception or syntax_error_or_access_rule_violation then
-		select gen_random_uuid(), '', '', '', null, convert_to(to_json(new)::text, 'UTF8'), 'application/json',
-			json_build_object('%[5]s', sqlerrm), null, clock_timestamp() into %[3]s;
+	exception when `+postgresMappingErrors+` then
+		%[5]s
 	end;
 	insert into %[1]s (%[6]s) values (%[3]s);
 	return null;
-end`, p.own("outbox_events"), p.eventValues("null"), variables, p.fieldList(), header.Error, EventColumns)
+end`, p.own("outbox_events"), p.eventValues("null"), variables, p.fieldList(), p.postgresFallback(variables), EventColumns)
 	settings := "set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan"
 	for _, s := range OutputSettings {
 		settings += fmt.Sprintf(" set %s = '%s'", s[0], s[1])
 	}
 	return fmt.Sprintf("create or replace function %s returns trigger language plpgsql security definer %s as %s", name, settings, p.DB.literal(body))
+}
+
+const postgresMappingErrors = "data_exception or syntax_error_or_access_rule_violation"
+
+// postgresFallback reads each field separately, so that the key survives another column's removal.
+// It uses EXECUTE, because a session keeps the plans that it made before ALTER COLUMN TYPE.
+func (p *Plan) postgresFallback(variables string) string {
+	var declarations, assignments strings.Builder
+	for _, f := range p.fields() {
+		fmt.Fprintf(&declarations, "%s %s;\n", f.name, f.sqlType)
+		fmt.Fprintf(&assignments, "begin execute %s into %s using new; exception when %s then failure := sqlerrm; end;\n",
+			p.DB.literal("select "+f.expression+" from (select ($1).*) as new"), f.name, postgresMappingErrors)
+	}
+	return fmt.Sprintf(`declare
+		failure text;
+		%s
+	begin
+		%s
+		if failure is not null then
+			f_payload := convert_to(to_json(new)::text, 'UTF8');
+			f_content_type := 'application/json';
+		end if;
+		select %s into %s;
+	end;`, &declarations, &assignments, p.eventValues("failure"), variables)
 }
 
 func (postgresTrigger) Detach(ctx context.Context, db DB, _ *State) error {

@@ -9,15 +9,17 @@ import (
 
 // Diagnose reports server settings that put an installed log capture at risk.
 func Diagnose(ctx context.Context, p *capture.Plan, slot capture.Slot) (findings []store.Finding, err error) {
-	var unlimited, hasStandby, waitsForStandby, anySynchronous, anyoneEmits, publishesOutbox bool
+	var unlimited, hasStandby, waitsForStandby, anySynchronous, anyoneEmits, publishesOutbox, filtered bool
 	err = p.DB.QueryRowContext(ctx, `select current_setting('max_slot_wal_keep_size') = '-1',
 		exists (select from pg_replication_slots where slot_type = 'physical')
 			or exists (select from pg_stat_replication r join pg_stat_activity a using (pid) where a.datid is null),
 		coalesce(current_setting('synchronized_standby_slots', true), '') <> '',
 		current_setting('synchronous_standby_names') like '%*%',
 		exists (select from pg_proc where proname = 'pg_logical_emit_message' and has_function_privilege('public', oid, 'execute')),
-		exists (select from pg_publication_tables where pubname = $1 and tablename = 'outbox_leases')`, p.Publication).
-		Scan(&unlimited, &hasStandby, &waitsForStandby, &anySynchronous, &anyoneEmits, &publishesOutbox)
+		exists (select from pg_publication_tables where pubname = $1 and tablename = 'outbox_leases'),
+		exists (select from pg_publication_tables t where pubname = $1 and schemaname = $2 and tablename = $3
+			and to_jsonb(t)->>'rowfilter' is not null)`, p.Publication, p.Schema, p.Table).
+		Scan(&unlimited, &hasStandby, &waitsForStandby, &anySynchronous, &anyoneEmits, &publishesOutbox, &filtered)
 	add := func(applies bool, code, message, fix string) {
 		if applies {
 			findings = append(findings, store.Finding{Code: code, Message: message, Fix: fix})
@@ -33,5 +35,7 @@ func Diagnose(ctx context.Context, p *capture.Plan, slot capture.Slot) (findings
 		"revoke EXECUTE on both pg_logical_emit_message functions from PUBLIC, and grant it to the application's role")
 	add(publishesOutbox, "capture-publication-wide", "publication "+p.Publication+" includes the outbox's own tables, so each event is decoded twice",
 		"if capture is too slow, use a publication that has only the captured table")
+	add(filtered, "capture-publication-filter", "publication "+p.Publication+" has a row filter, so some inserts are not captured",
+		"unless that is intended, remove the WHERE clause with ALTER PUBLICATION")
 	return findings, err
 }

@@ -16,7 +16,7 @@ func TestLog(t *testing.T) {
 	cluster := capturetest.NewCluster(t, "max_slot_wal_keep_size = 64MB")
 	for name, test := range map[string]func(*fixture){
 		"messages": messages, "commit order": commitOrder, "existing slot": existingSlot, "idle": idleOutbox,
-		"failed write": failedWrite, "fence": fence, "losses": losses, "privileges": privileges,
+		"failed write": failedWrite, "fence": fence, "losses": losses, "privileges": privileges, "row filter": rowFilter,
 	} {
 		t.Run(name, func(t *testing.T) { test(onPostgres(t, cluster, capture.Log)) })
 	}
@@ -37,7 +37,7 @@ func messages(f *fixture) {
 	f.run()
 	f.Run(`select pg_logical_emit_message(false, 'outbox', '{"id": 1}'), pg_logical_emit_message(true, 'other', '{"id": 1}')`,
 		`begin; select pg_logical_emit_message(true, 'outbox', '{"id": 1}'); rollback`)
-	bad := []string{"text", "\xff\x00", "null", "[]", `{"k":"no ID"}`, `{"id":1,"k":"\u0000"}`}
+	bad := []string{"text", "\xff\x00", "null", "[]", `{"k":"no ID","body":1}`, `{"id":1,"k":"\u0000","body":1}`, `{"id":1,"Body":"misspelled"}`}
 	for _, content := range append(bad, `{"id": "\u0000", "body": {"a":  1.50}}`, `{"id": 7, "k": "k", "body": "a\"b"}`) {
 		f.Run(fmt.Sprintf(`select pg_logical_emit_message(true, 'outbox', '\x%x'::bytea)`, content))
 	}

@@ -3,12 +3,13 @@ package pgcdc
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider/internal/capture"
 )
 
-// mapMessage treats a JSON object as a row, in which absent members are NULL.
+// mapMessage treats a JSON object as a row, in which absent members other than the payload are NULL.
 // If the message is unmappable, the payload is its whole content.
 func mapMessage(e *event, p *capture.Plan, content []byte) {
 	var members map[string]json.RawMessage
@@ -28,6 +29,9 @@ func mapMessage(e *event, p *capture.Plan, content []byte) {
 			*text = []byte{}
 			e.fail("a text field of the message contains a NUL character")
 		}
+	}
+	if p.Payload != "" && members[p.Payload] == nil && !e.unmappable { // a misspelled name would lose the only copy
+		e.fail(fmt.Sprintf("the message has no member %q", p.Payload))
 	}
 	if e.unmappable {
 		e.payload, e.contentType = content, defaultContentType

@@ -28,7 +28,7 @@ func TestModes(t *testing.T) {
 	for name, test := range map[string]func(*fixture){
 		"lifecycle": lifecycle, "values": values, "types": columnTypes, "schema change": schemaChange,
 		"resync": resync, "install under load": installUnderLoad, "refusals": refusals, "partitions": partitions,
-		"other schema": otherSchema,
+		"other schema": otherSchema, "retyped columns": retypedColumns, "renamed payload": renamedPayload, "reused IDs": reusedIDs,
 	} {
 		t.Run(name+"/log", func(t *testing.T) { test(onPostgres(t, cluster, capture.Log)) })
 		t.Run(name+"/trigger", func(t *testing.T) { test(onPostgres(t, cluster, capture.Trigger)) })
