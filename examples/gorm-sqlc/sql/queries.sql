@@ -1,0 +1,2 @@
+-- name: CreateOrder :one
+insert into orders (customer) values ($1) returning *;

@@ -1,0 +1,24 @@
+sources:
+  - name: shop
+    postgres:
+      dsn: {env: OUTRIDER_DB}
+    table:
+      name: order_outbox
+      event_id: event_id
+      aggregate_type: aggregate_type
+      aggregate_id: aggregate_id # also the key: an order's events stay in order
+      type: event_type
+      payload: payload
+      created_at: created_at
+      published_at: published_at
+      status: {failed: FAILED} # and PENDING, PUBLISHED
+      attempts: retry_count
+      next_attempt: next_retry_at
+
+destinations:
+  - name: orders
+    kafka:
+      brokers: ["${KAFKA_BROKER:-127.0.0.1:9092}"]
+    to: "${TOPIC:-order-events}"
+    from: earliest
+    retry: {immediate: 3, base: 1s, cap: 5m, max_attempts: 10}

@@ -1,0 +1,177 @@
+package examples
+
+import (
+	"database/sql"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	_ "github.com/go-sql-driver/mysql"
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+// deployment is an application, its database and its Outrider configuration.
+type deployment struct {
+	testing.TB
+	tools   string // contains the binary and the Python environment
+	dir     string // of the application
+	address string // of the application
+	config  string
+	dsn     string
+	db      *sql.DB
+	env     []string
+}
+
+// deploy uses the application in dir, and its outrider.yaml.
+func deploy(t testing.TB, dir string, database func(testing.TB) string) *deployment {
+	t.Helper()
+	d := &deployment{TB: t, tools: os.Getenv("OUTRIDER_TEST_EXAMPLES"), dir: dir}
+	if d.tools == "" {
+		t.Skip("run by make test-examples")
+	}
+	d.dsn = database(t)
+	driver, dsn := "pgx", d.dsn
+	if strings.HasPrefix(dsn, "mysql:") {
+		driver, dsn = "mysql", testdb.MySQLDriverDSN(t, dsn)
+	}
+	var err error
+	d.db, err = sql.Open(driver, dsn)
+	d.must(err)
+	t.Cleanup(func() { d.db.Close() })
+
+	text, err := os.ReadFile(filepath.Join(dir, "outrider.yaml"))
+	d.must(err)
+	file, port := filepath.Join(t.TempDir(), "outrider.yaml"), testdb.FreePort(t)
+	d.must(os.WriteFile(file, append(text, "listen: 127.0.0.1:0\n"...), 0o600))
+	d.address = fmt.Sprint("127.0.0.1:", port)
+	d.env = []string{"OUTRIDER_DB=" + d.dsn, fmt.Sprint("PORT=", port), "WEBHOOK_SECRET=whsec_" + strings.Repeat("c2Vj", 8)}
+	d.config = file
+	return d
+}
+
+func (d *deployment) must(err error) {
+	d.Helper()
+	if err != nil {
+		d.Fatal(err)
+	}
+}
+
+// process is a running program. Its output is logged if the test fails.
+type process struct {
+	*exec.Cmd
+	exited chan struct{}
+}
+
+func (p process) kill() {
+	_ = p.Process.Kill() // fails if it has exited
+	<-p.exited
+}
+
+func (d *deployment) start(program string, args ...string) process {
+	d.Helper()
+	var output strings.Builder
+	p := process{exec.Command(program, args...), make(chan struct{})}
+	p.Dir, p.Env, p.Stdout, p.Stderr = d.dir, append(os.Environ(), d.env...), &output, &output
+	d.must(p.Start())
+	go func() {
+		_ = p.Wait() // recorded in ProcessState
+		close(p.exited)
+	}()
+	d.Cleanup(func() {
+		if p.kill(); d.Failed() {
+			d.Logf("%s:\n%s", p, output.String())
+		}
+	})
+	return p
+}
+
+func (d *deployment) outrider(args ...string) process {
+	return d.start(filepath.Join(d.tools, "outrider"), append(args, "-c", d.config)...)
+}
+
+func (d *deployment) migrate(args ...string) {
+	d.Helper()
+	p := d.outrider(append([]string{"migrate", "up"}, args...)...)
+	if <-p.exited; !p.ProcessState.Success() {
+		d.Fatal("the migration failed")
+	}
+}
+
+// startApplication returns when the application accepts connections.
+func (d *deployment) startApplication(program string, args ...string) process {
+	d.Helper()
+	p := d.start(program, args...)
+	d.until("the application listens", func() bool {
+		select {
+		case <-p.exited:
+			d.Fatal("the application exited")
+		default:
+		}
+		conn, err := net.Dial("tcp", d.address)
+		return err == nil && conn.Close() == nil
+	})
+	return p
+}
+
+func (d *deployment) post(want int, path, body string, headers ...string) {
+	d.Helper()
+	req, err := http.NewRequest(http.MethodPost, "http://"+d.address+path, strings.NewReader(body))
+	d.must(err)
+	req.Close = true
+	for i := 0; i < len(headers); i += 2 {
+		req.Header.Set(headers[i], headers[i+1])
+	}
+	resp, err := http.DefaultClient.Do(req)
+	d.must(err)
+	if resp.Body.Close(); resp.StatusCode != want {
+		d.Fatalf("POST %s: status %d, want %d", path, resp.StatusCode, want)
+	}
+}
+
+func (d *deployment) requiresSignature(path string) {
+	d.Helper()
+	d.post(http.StatusUnauthorized, path, "{}")
+	d.post(http.StatusUnauthorized, path, "{}", "webhook-id", "1", "webhook-timestamp", fmt.Sprint(time.Now().Unix()),
+		"webhook-signature", "v1,"+strings.Repeat("A", 43)+"=")
+}
+
+func (d *deployment) until(what string, condition func() bool) {
+	d.Helper()
+	for deadline := time.Now().Add(8 * time.Minute); !condition(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			d.Fatalf("timed out: %s", what)
+		}
+	}
+}
+
+func (d *deployment) exec(statement string) {
+	d.Helper()
+	_, err := d.db.Exec(statement)
+	d.must(err)
+}
+
+func (d *deployment) count(from string) (n int) {
+	d.Helper()
+	d.must(d.db.QueryRow("select count(*) from " + from).Scan(&n))
+	return n
+}
+
+func (d *deployment) await(atLeast int, from string) {
+	d.Helper()
+	d.until(from, func() bool { return d.count(from) >= atLeast })
+}
+
+func (d *deployment) expect(want int, from string) {
+	d.Helper()
+	if got := d.count(from); got != want {
+		d.Errorf("%s: %d rows, want %d", from, got, want)
+	}
+}

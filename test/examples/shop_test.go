@@ -1,0 +1,42 @@
+package examples
+
+import (
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+func TestNode(t *testing.T) {
+	deploy(t, "../../examples/node", testdb.Postgres).checkShop("node", "app.mjs")
+}
+
+func TestPython(t *testing.T) {
+	d := deploy(t, "../../examples/python", testdb.Postgres)
+	d.checkShop(filepath.Join(d.tools, "venv/bin/python"), "app.py")
+}
+
+// checkShop verifies that each order gets one receipt and one invoice, despite a crash and duplicates.
+func (d *deployment) checkShop(interpreter, script string) {
+	const orders = 10
+	d.migrate()
+	d.migrate("--set", "inbox")
+	app := d.startApplication(interpreter, script)
+	d.requiresSignature("/tasks/receipt")
+	d.requiresSignature("/events")
+	for range orders {
+		d.post(http.StatusNoContent, "/orders", `김 "O'\n"`)
+	}
+	killWriter := d.blockWrites("insert", "documents")
+	d.outrider("run")
+	killWriter(app)
+	d.startApplication(interpreter, script)
+	d.await(orders, "outbox_tasks where status = 'DONE'")
+
+	d.exec("update outbox_tasks set status = 'PENDING'")
+	d.await(orders, "outbox_tasks where status = 'DONE'")
+	d.await(2*orders, "(select distinct kind, order_id from documents) d")
+	d.expect(2*orders, "documents")
+	d.expect(2*orders, `documents where customer = '김 "O''\n"'`)
+}
