@@ -21,7 +21,7 @@ help: ## list the targets
 test: fmt-check ## run lint, compatibility checks and all tests on real servers
 	@$(MAKE) --no-print-directory -j2 servers compile
 	@scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core
-	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-browser test-oidc test-clients)
+	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-browser test-oidc test-clients test-spring)
 	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory test-env
 
 # While the servers are fetched there is time for it.
@@ -64,10 +64,30 @@ test-api: ## test the admin API against its OpenAPI document with Schemathesis: 
 	@CGO_ENABLED=0 scripts/test-admin api
 
 .PHONY: test-clients
-test-clients: servers ## run the documented INSERT from JDBC, psycopg and node-postgres
-	@scripts/need javac:openjdk-17-jdk-headless mvn:maven npm:npm
-	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
+test-clients: servers jdk-and-python ## run the documented INSERT from JDBC, psycopg and node-postgres
+	@scripts/need npm:npm
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/clients/run -vet=off
+
+.PHONY: test-examples
+test-examples: example-tools ## lint the Spring, Node.js and Python examples, test them with crashes, and test GORM and sqlc
+	@eval "$$(scripts/servers env)" && export CGO_ENABLED=0 && test/examples/run -v $(ARGS) && \
+		OUTRIDER_TEST_REQUIRE=1 $(GO) test -C examples/gorm-sqlc -mod=mod -count=1 .
+
+.PHONY: test-spring
+test-spring: example-tools
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run SpringWebsites
+
+.PHONY: bench-workers
+bench-workers: example-tools ## measure the throughput and the shared rate of HTTP workers
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -benchtime $(or $(PAIRS),5)x
+
+.PHONY: example-tools
+example-tools: servers node_modules jdk-and-python
+
+.PHONY: jdk-and-python
+jdk-and-python:
+	@scripts/need javac:openjdk-17-jdk-headless mvn:maven
+	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
 
 .PHONY: dist
 dist: ## build archives, deb and rpm packages in dist/ (needs GoReleaser): make dist LINUX_AMD64_ONLY=1
@@ -162,7 +182,7 @@ lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, 
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
 	shellcheck -x test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
-	shellcheck scripts/test-admin scripts/certs scripts/matrix scripts/servers test/clients/run
+	shellcheck scripts/test-admin scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
 
 .PHONY: lint-js
 lint-js: node_modules
