@@ -55,6 +55,12 @@ screenshot: chromium ## run the demo for a minute, and save the README's picture
 chromium: node_modules
 	@scripts/need "$${CHROMIUM:-chromium}:chromium"
 
+.PHONY: test-registry
+test-registry: servers ## test the wire format with Apicurio and Confluent's Python client
+	@scripts/need java:openjdk-17-jdk-headless mvn:maven curl:curl
+	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/schemas/run $(ARGS)
+
 .PHONY: test-oidc
 test-oidc: ## test single sign-on against oidc-provider
 	@CGO_ENABLED=0 scripts/test-admin oidc
@@ -181,7 +187,7 @@ bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and r
 lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, ESLint and tsc
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
-	shellcheck -x test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
+	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
 	shellcheck scripts/test-admin scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
 
 .PHONY: lint-js

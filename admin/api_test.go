@@ -102,7 +102,7 @@ func TestReadOnlyWithoutOpsTables(t *testing.T) {
 	} {
 		request{line: "POST /api/v1/" + path, body: body}.want(t, h, http.StatusConflict, "no_ops_tables")
 	}
-	for _, path := range []string{"status", "events", "events/1", "events/1/trace", "failures", "blocked-keys", "sla", "doctor", "retention"} {
+	for _, path := range []string{"status", "events", "events/1", "events/1/trace", "failures", "blocked-keys", "schema-versions", "sla", "doctor", "retention"} {
 		request{line: "GET /api/v1/" + path}.want(t, h, http.StatusOK, "")
 	}
 }

@@ -37,6 +37,11 @@ func (c *Client) Failures(ctx context.Context, r ops.FailuresRequest) (ops.Failu
 	return api.Failures.Call(ctx, c.remote, r)
 }
 
+// SchemaVersions calls [ops.Queries.SchemaVersions].
+func (c *Client) SchemaVersions(ctx context.Context, r ops.SchemaVersionsRequest) (ops.SchemaVersionList, error) {
+	return api.SchemaVersions.Call(ctx, c.remote, r)
+}
+
 // BlockedKeys calls [ops.Queries.BlockedKeys].
 func (c *Client) BlockedKeys(ctx context.Context, r ops.BlockedKeysRequest) (ops.BlockedKeyList, error) {
 	return api.BlockedKeys.Call(ctx, c.remote, r)

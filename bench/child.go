@@ -34,6 +34,7 @@ type childSpec struct {
 	Ignore   string // but for those of this key
 	Apart    bool   // the key ignored goes nowhere
 	Doorbell bool
+	Validate bool // against orderSchema
 	Team     bool // the table is a team's
 	Profile  string
 }

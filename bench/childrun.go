@@ -265,6 +265,9 @@ func runRelay(ctx context.Context, spec childSpec, m *meter) error {
 	if spec.Acks {
 		d.Sink = watching{sk, m}
 	}
+	if spec.Validate {
+		d.Validate = orderValidation().Validate
+	}
 	if spec.Apart {
 		d.Match = func(r *outrider.Record) bool { return r.Key != spec.Ignore }
 	}

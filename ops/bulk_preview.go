@@ -50,6 +50,9 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 	o.trimOperations(ctx) // in case no Runner does
 
 	s := newSelector(o, newOperationID(), r, f, policy)
+	if s.validation, err = o.newPreviewValidation(r); err != nil {
+		return Preview{}, err
+	}
 	draft := opsdb.Operation{ID: s.id, Source: o.cfg.Table, Verb: string(r.Verb), State: string(operationDraft)}
 	if err := o.db.CreateOperation(ctx, draft, r.Payload, draftLifetime); err != nil {
 		return Preview{}, wrap("store the preview", err)

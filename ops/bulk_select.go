@@ -27,6 +27,7 @@ type selector struct {
 	batch      []selectedEvent
 	batchBytes int
 	summary    selectionSummary
+	validation *previewValidation // nil unless requested
 }
 
 type selectedEvent struct {
@@ -46,6 +47,8 @@ func (s *selector) readTable(ctx context.Context) error {
 	content := store.EntryOnly
 	if s.request.Verb == VerbEdit {
 		content = store.WithHeaders // includes the content type
+	} else if s.request.Validate {
+		content = store.WithPayload
 	}
 	events := s.ops.queries.matches(ctx, s.filter, content)
 	if len(s.request.IDs) > 0 {
@@ -94,6 +97,9 @@ func (s *selector) add(ctx context.Context, e selectedEvent) error {
 		}
 	}
 	s.batch, s.batchBytes = append(s.batch, e), s.batchBytes+len(e.archived)
+	if e.archived == nil && e.Record != nil {
+		s.batchBytes += len(e.Record.Payload)
+	}
 	if len(s.batch) < store.MaxRows && s.batchBytes < maxArchivedBatch {
 		return nil
 	}
@@ -131,7 +137,7 @@ func (s *selector) checkEdit(e store.Scanned) error {
 	return nil
 }
 
-// flush stores the batch, except for the events that have reached the replay limit.
+// flush stores the batch, except for the events that have reached the replay limit or fail validation.
 func (s *selector) flush(ctx context.Context) error {
 	last, err := s.ops.lastReleases(ctx, convertAll(s.batch, func(e selectedEvent) string { return e.EventID }))
 	if err != nil {
@@ -142,6 +148,12 @@ func (s *selector) flush(ctx context.Context) error {
 		item := s.newItem(e, last)
 		if limit := s.policy.MaxReplays; limit > 0 && item.ReplayCount > limit {
 			s.summary.ineligible.add(fmt.Sprintf("quarantined: the replay limit of %d is reached", limit))
+			continue
+		}
+		if reason, err := s.violation(ctx, e, item); err != nil {
+			return err
+		} else if reason != "" {
+			s.summary.ineligible.addBounded(reason)
 			continue
 		}
 		items = append(items, item)

@@ -54,6 +54,8 @@ type PreviewRequest struct {
 	Payload []byte `json:"payload,omitempty"`
 	// Target is the new topic, subject or routing key for VerbReroute.
 	Target string `json:"target,omitempty"`
+	// Validate makes the events that do not pass schema validation ineligible.
+	Validate bool `json:"validate,omitempty"`
 	// Rate is the default for StartRequest.Rate, and the basis of the estimate.
 	Rate float64 `json:"rate,omitempty"`
 }

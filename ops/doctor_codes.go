@@ -33,7 +33,7 @@ var findingCodes = map[Severity][]string{
 		"unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded",
 		"relay-stopped", "destination-unserved", "destination-paused",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
-		"archive-failed", "archive-unavailable",
+		"archive-failed", "archive-unavailable", "event-schemas-unavailable",
 		"capture-lag", "capture-no-failover", "capture-synchronous", "capture-publication-filter",
 		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object",

@@ -70,6 +70,9 @@ func (m Mask) MaskHeaders(headers map[string]string) map[string]string {
 }
 
 func (m Mask) hidesHeader(name string) bool {
+	if name == outrider.SchemaVersionHeader { // metadata, like the type; errors also show it
+		return false
+	}
 	return m.All || slices.ContainsFunc(m.Headers, func(rule string) bool { return maskPattern(rule).Match(strings.ToLower(name)) })
 }
 

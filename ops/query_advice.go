@@ -26,6 +26,8 @@ func adviceFor(e *store.Entry) Advice {
 	switch refinedClass(e) {
 	case sink.ClassInvalid:
 		return Advice{"data", "The content was rejected, and will be rejected again. Fix the payload or the receiver's schema before you redrive."}
+	case sink.ClassSchema:
+		return schemaAdvice(e.State)
 	case sink.ClassOversize:
 		return Advice{"data", "The message is too large. Raise the destination's limit or edit the payload before you redrive."}
 	case sink.ClassWorkerDied:
@@ -42,12 +44,19 @@ func adviceFor(e *store.Entry) Advice {
 	return Advice{"unknown", "Read the error. Fix bad data or repair the environment first; after a temporary fault, just redrive."}
 }
 
+func schemaAdvice(state store.State) Advice {
+	if awaitsDelivery(state) {
+		return Advice{"environment", "The schema is unavailable. Deploy it or restore the registry; delivery then resumes."}
+	}
+	return Advice{"data", "The payload violates its schema. Edit the payload or correct the schema, then redrive with validation."}
+}
+
 // resendFor assesses a resend. Only the last error is stored, so a rejection is
 // evidence of non-delivery only if there was no earlier attempt or operation.
 func resendFor(e store.Entry, erased, resent, task bool) Resend {
 	r := Resend{KeepsID: true}
 	rejected := slices.Contains([]sink.Class{sink.ClassInvalid, sink.ClassOversize, sink.ClassAuth}, refinedClass(&e))
-	unsent := e.State == store.Excluded || e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled)
+	unsent := e.State == store.Excluded || e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled || sink.Class(e.Class) == sink.ClassSchema)
 	switch {
 	case e.State == store.Published:
 		r.Verdict, r.Delivered, r.Text = "duplicates", "yes", "It was confirmed, so a replay is a duplicate."

@@ -62,6 +62,9 @@ type ServiceConfig struct {
 	// the stored policy applies. See Operations.OperationPolicy.
 	Policy *OperationPolicy
 
+	// NewValidator is called for each preview that sets Validate. nil: such previews are refused.
+	NewValidator func() (ValidateFunc, error)
+
 	// Archive, if set, permits the replay of archived events.
 	Archive ArchiveReader
 

@@ -42,6 +42,7 @@ type commands struct {
 	Adopt   adoptCmd   `cmd:"" group:"start" help:"Inspect an existing outbox table and print a mapping for it."`
 	Config  configCmd  `cmd:"" group:"start" help:"Validate or explain a configuration file."`
 	Route   routeCmd   `cmd:"" group:"start" help:"Test the routes in a configuration file."`
+	Schema  schemaCmd  `cmd:"" group:"start" help:"Check and test event schemas, and list the versions in use."`
 
 	Status statusCmd `cmd:"" group:"look" help:"Show the backlog of each destination, oldest first."`
 	Doctor doctorCmd `cmd:"" group:"look" help:"Check the database, destinations and configuration, and suggest fixes."`

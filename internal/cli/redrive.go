@@ -18,10 +18,11 @@ type redriveCmd struct {
 	operationFlags
 	PayloadFile string `placeholder:"FILE" help:"Send this payload instead, for exactly one event; - is standard input. The original is kept."`
 	Reroute     string `placeholder:"TARGET" help:"Send to this topic, subject or routing key of the same destination."`
+	Validate    bool   `help:"Exclude the events that do not pass schema validation from the preview."`
 }
 
 func (c *redriveCmd) Run(a *app) (err error) {
-	r := ops.PreviewRequest{Verb: ops.VerbRedrive}
+	r := ops.PreviewRequest{Verb: ops.VerbRedrive, Validate: c.Validate}
 	switch {
 	case c.Token != "": // start refuses the flags of a preview
 	case a.given["payload-file"] && a.given["reroute"]:
@@ -49,10 +50,11 @@ type replayCmd struct {
 	operationFlags
 	FromArchive bool     `help:"Select from the archives of retention.archive instead of the table."`
 	Archive     []string `placeholder:"NAME" help:"Read only these archives. Implies --from-archive."`
+	Validate    bool     `help:"Exclude the events that do not pass schema validation from the preview."`
 }
 
 func (c *replayCmd) Run(a *app) error {
-	return c.run(a, ops.PreviewRequest{Verb: ops.VerbReplay, FromArchive: c.FromArchive, Archives: c.Archive})
+	return c.run(a, ops.PreviewRequest{Verb: ops.VerbReplay, FromArchive: c.FromArchive, Archives: c.Archive, Validate: c.Validate})
 }
 
 // operationFlags are common to the commands that preview and start an operation.
@@ -128,7 +130,7 @@ func (c *operationFlags) afterPreview(a *app, p ops.Preview) string {
 }
 
 func (c *operationFlags) start(a *app, command ops.Verb) error {
-	for _, flag := range []string{"dry-run", "where", "destination", "ids-file", "all", "payload-file", "reroute", "from-archive", "archive"} {
+	for _, flag := range []string{"dry-run", "where", "destination", "ids-file", "all", "payload-file", "reroute", "from-archive", "archive", "validate"} {
 		if a.given[flag] {
 			return usagef("--%s cannot be used with --token, which starts the operation as it was previewed", flag)
 		}

@@ -36,6 +36,7 @@ func (c *Config) check(known []Problem) []Problem {
 	k.sources()
 	k.destinations()
 	k.captures()
+	k.schemas()
 	k.startCapturedAtEarliest()
 	k.monitoring()
 	return k.problems

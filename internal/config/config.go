@@ -187,6 +187,9 @@ type Source struct {
 	// Captured is the mapping of a source with Capture. Its Table is nil, because the relay reads the native outbox.
 	Captured *rowstore.Table
 
+	// Schemas of the events, for `validate`, `wire_format` and previews.
+	Schemas *Schemas `yaml:"schemas" means:"none"`
+
 	// Writes an event at intervals, to test the whole delivery path.
 	Heartbeat *Heartbeat `yaml:"heartbeat" means:"no heartbeat events"`
 
@@ -330,6 +333,13 @@ type Destination struct {
 	// destination's connection settings and the syntax of `to`. The copy has the same ID, and
 	// `dead_letter_*` headers that describe the error. The original stays in the outbox.
 	DeadLetter *route.Template `yaml:"dead_letter" means:"none"`
+
+	// Checks events against the source's `schemas`. `warn` logs problems. With `enforce`, an invalid
+	// event becomes FAILED, and an event whose schema is unavailable waits.
+	Validate string `yaml:"validate" means:"off, or enforce with wire_format" enum:"off|warn|enforce"`
+
+	// Encodes Kafka values for consumers that use the schema registry.
+	WireFormat *WireFormat `yaml:"wire_format" means:"payloads are sent unchanged"`
 
 	// Longest time that an event should wait for delivery.
 	SLA *SLA `yaml:"sla" means:"5m for all event types"`

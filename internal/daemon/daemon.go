@@ -172,6 +172,9 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 	if err := d.addMonitor(s, c, registry); err != nil {
 		return err
 	}
+	if err := s.addValidation(c, registry); err != nil {
+		return err
+	}
 	if err := d.addCapture(s, c, registry); err != nil {
 		return err
 	}

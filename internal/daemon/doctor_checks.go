@@ -43,6 +43,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 		}
 	}
 	add(s.isRelay() && !s.source.Secondary(), "configuration", s.configuration)
+	add(s.isRelay() && s.source.Schemas != nil, "event schemas", s.eventSchemas)
 	if s.db == nil {
 		return checks
 	}

@@ -34,7 +34,7 @@ func TestReference(t *testing.T) {
 
 	gauges, heartbeat := newDatabaseGauges("shop", nil, config.Metrics{}, nil), newHeartbeat("shop", 0)
 	page := metricsSection(t, "Database metrics", gauges, newServiceGauges(gauges)) +
-		metricsSection(t, "Relay metrics", relays, heartbeat.delivered, heartbeat.interval, newRegistry("")) +
+		metricsSection(t, "Relay metrics", relays, heartbeat.delivered, heartbeat.interval, newSchemaErrors("shop"), newRegistry("")) +
 		metricsSection(t, "Capture metrics", newCaptureMetrics("shop")) +
 		metricsSection(t, "Retention metrics", newRetentionMetrics("shop", "outbox_events")) +
 		metricsSection(t, "Task metrics", tasks) +

@@ -34,6 +34,7 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 	if c != nil && !cfg.Tasks {
 		cfg.Matches = destinationMatches(c, src.Name)
 		cfg.SLAs = destinationSLAs(c, src.Name)
+		cfg.NewValidator = previewValidator(c, src)
 	} else if c != nil {
 		describeWorkers(&cfg, c.WorkersOf(src.Name))
 	}

@@ -29,6 +29,7 @@ var (
 // Monitoring and destinations.
 var (
 	SLA               = get("getSLA", "/sla", "Compare the oldest events with their SLA", cached(withoutRequest(service.SLA)))
+	SchemaVersions    = get("listSchemaVersions", "/schema-versions", "List schema versions in use and their failures", cached(service.SchemaVersions))
 	Series            = get("getSeries", "/series", "Get age, throughput and latency over time", cached(service.Series))
 	Diagnose          = get("diagnose", "/doctor", "Run the doctor's checks", cached(service.Diagnose))
 	Breakers          = get("listBreakers", "/destinations/breakers", "List circuit breakers", cached(withoutRequest(service.Breakers)))
@@ -70,7 +71,7 @@ func Routes(site *web.Site) []web.Route {
 	routes := []web.Route{{Pattern: "GET " + Root + "/openapi.json", Role: access.Viewer, Handler: doc.serve}}
 	for _, e := range []endpoint{
 		Info, Status, Reload,
-		Events, Rows, Event, Explain, Trace, Failures, FailureNotes, SetFailureNote, BlockedKeys, Retry, Skip,
+		Events, Rows, Event, Explain, Trace, Failures, FailureNotes, SetFailureNote, BlockedKeys, SchemaVersions, Retry, Skip,
 		Events.forTasks("listTasks", "/tasks", "List the tasks that match a filter"),
 		Event.forTasks("getTask", "/tasks/{id}", "Get a task by task ID or row ID"),
 		SLA, Series, Diagnose, Breakers, Pauses, PauseDestination, ResumeDestination, TestPublish,

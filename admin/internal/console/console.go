@@ -61,6 +61,7 @@ func (c *console) Routes() []web.Route {
 		"/event":           {Title: "Event", Section: "/events", template: "event", Live: true, load: from(loadEvent)},
 		"/failures":        {Title: "Failures", Section: "/failures", template: "failures", Live: true, load: from(loadFailures)},
 		"/keys":            {Title: "Blocked keys", Section: "/keys", template: "keys", Live: true, load: from(loadKeys)},
+		"/schemas":         {Title: "Schemas", Section: "/schemas", template: "schemas", load: from(loadSchemas)},
 		"/operations":      {Title: "Operations", Section: "/operations", template: "operations", Live: true, load: from(loadOperations)},
 		"/operations/{id}": {Title: "Operation", Section: "/operations", template: "operation", Live: true, load: from(loadOperation)},
 		"/destinations":    {Title: "Destinations", Section: "/destinations", template: "destinations", Live: true, load: from(loadDestinationRates)},

@@ -90,6 +90,7 @@ func (v *view) Menu() []menuItem {
 		{Label: "Operations", Icon: "redo", Path: "/operations", Count: store.Count{N: int64(len(v.Unfinished))}},
 		{Group: "System", Label: "Destinations", Icon: "send", Path: "/destinations"},
 		{Label: "Relays", Icon: "server", Path: "/relays"},
+		{Label: "Schemas", Icon: "check", Path: "/schemas"},
 		{Label: "Retention", Icon: "archive", Path: "/retention"},
 		{Label: "Doctor", Icon: "cross", Path: "/doctor"},
 		{Label: "Audit log", Icon: "shield", Path: "/audit"},

@@ -73,6 +73,7 @@ func preview(ctx context.Context, v *view) (string, error) {
 	request := ops.PreviewRequest{
 		Verb: ops.Verb(v.Param("verb")), Where: v.Param("where"), Destination: v.Param("destination"), Target: v.Param("target"),
 		All: v.Param("all") != "", FromArchive: v.Param("from_archive") != "", Archives: strings.Fields(v.Param("archive")),
+		Validate: v.Param("validate") != "",
 	}
 	// Browsers submit the line breaks of a text area as CRLF.
 	if payload := cmp.Or(v.Params.Get("file"), strings.ReplaceAll(v.Params.Get("payload"), "\r\n", "\n")); payload != "" {

@@ -52,6 +52,14 @@ func (s *Service) Failures(ctx context.Context, r ops.FailuresRequest) (ops.Fail
 	return s.Service.Failures(ctx, r)
 }
 
+// SchemaVersions refuses a filter on a masked header.
+func (s *Service) SchemaVersions(ctx context.Context, r ops.SchemaVersionsRequest) (ops.SchemaVersionList, error) {
+	if err := s.mask(ctx).CheckFilter(r.Where); err != nil {
+		return ops.SchemaVersionList{}, err
+	}
+	return s.Service.SchemaVersions(ctx, r)
+}
+
 // Preview checks the filter and an edit. Without the payload permission, samples have no field names.
 func (s *Service) Preview(ctx context.Context, by ops.Actor, r ops.PreviewRequest) (ops.Preview, error) {
 	mask := s.mask(ctx)

@@ -1,0 +1,122 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/ops"
+	eventschema "github.com/outrider-dev/outrider/schema"
+)
+
+type schemaCmd struct {
+	Check    schemaCheckCmd    `cmd:"" help:"Check that the versions in a schema directory are compatible."`
+	Test     schemaTestCmd     `cmd:"" help:"Validate recent stored events against a proposed schema."`
+	Versions schemaVersionsCmd `cmd:"" help:"Show the schema versions in use, and their failures."`
+}
+
+type schemaDirFlags struct {
+	RemoteReferences []string `placeholder:"URL" help:"Allow JSON Schema references under these base URLs to be fetched."`
+}
+
+func (f schemaDirFlags) open(path string) (eventschema.Dir, error) {
+	_, err := os.ReadDir(path)
+	return eventschema.Dir{FS: os.DirFS(path), RemoteReferences: f.RemoteReferences},
+		outrider.WithHint(err, "name a directory that contains TYPE/VERSION.json, .avsc or .proto")
+}
+
+type schemaCheckCmd struct {
+	Dir            string `arg:"" help:"Directory with files named TYPE/VERSION.json, .avsc or .proto."`
+	Compatibility  string `enum:"backward,forward,full" default:"backward" placeholder:"MODE" help:"backward (the default): a new version reads old events. forward: the reverse. full: both."`
+	Transitive     bool   `help:"Compare each version with all earlier ones, not only the previous one."`
+	AllowUndecided bool   `help:"Exit with 0 if the only findings are changes that cannot be analyzed."`
+	schemaDirFlags
+}
+
+func (*schemaCheckCmd) Help() string {
+	return "Exit codes: 0 compatible, 1 incompatible or invalid, 2 usage, 3 undecided."
+}
+
+type schemaCheckResult struct {
+	Verdict  string                `json:"verdict"`
+	Schemas  int                   `json:"schemas"`
+	Findings []eventschema.Finding `json:"findings"`
+}
+
+func (c *schemaCheckCmd) Run(a *app) error {
+	dir, err := c.open(c.Dir)
+	if err != nil {
+		return err
+	}
+	schemas, err := dir.LoadAll(a.ctx)
+	if err != nil {
+		return outrider.WithHint(err, "correct the file; see docs/guides/schemas.md")
+	}
+	if len(schemas) == 0 {
+		return outrider.WithHint(fmt.Errorf("%s contains no schemas", c.Dir), "expected files such as OrderPlaced/1.json below this directory")
+	}
+	r := schemaCheckResult{Schemas: len(schemas), Findings: eventschema.CompareAll(schemas, eventschema.Compatibility(c.Compatibility), c.Transitive)}
+	r.Verdict, err = c.verdict(r.Findings)
+	return cmp.Or(a.print(r, r.write, ""), err)
+}
+
+func (c *schemaCheckCmd) verdict(findings []eventschema.Finding) (string, error) {
+	switch {
+	case len(findings) == 0:
+		return "compatible", nil
+	case slices.ContainsFunc(findings, func(f eventschema.Finding) bool { return !f.Undecided }):
+		return "incompatible", outrider.WithHint(fmt.Errorf("a version breaks %s compatibility", c.Compatibility), "revise the change, or publish it as a new event type")
+	case c.AllowUndecided:
+		return "undecided", nil
+	}
+	return "undecided", &ended{outrider.WithHint(errors.New("cannot decide whether the versions are compatible"),
+		"review the change, and then pass --allow-undecided"), exitPartial}
+}
+
+func (r schemaCheckResult) write(w io.Writer) {
+	for _, f := range r.Findings {
+		verdict := "breaks"
+		if f.Undecided {
+			verdict = "cannot decide"
+		}
+		fmt.Fprintf(w, "%s: %s %s compatibility (writer %s, reader %s)\n  %s: %s\n",
+			line(f.Type, 255), verdict, f.Direction, f.Writer, f.Reader, line(cmp.Or(f.Path, "payload"), 300), line(f.Problem, 500))
+	}
+	fmt.Fprintf(w, "%s checked: %s\n", plural(r.Schemas, "schema", "schemas"), r.Verdict)
+}
+
+type schemaVersionsCmd struct {
+	selection
+	Where string `placeholder:"FILTER" help:"Only events that match this filter, such as 'type:Order* since:2h'."`
+}
+
+func (c *schemaVersionsCmd) Run(a *app) error {
+	type lister interface {
+		SchemaVersions(context.Context, ops.SchemaVersionsRequest) (ops.SchemaVersionList, error)
+	}
+	return exitFor(withService(a, &c.selection, canInspect, func(s lister) error {
+		list, err := s.SchemaVersions(a.ctx, ops.SchemaVersionsRequest{Where: c.Where})
+		if err != nil {
+			return err
+		}
+		return a.print(list, func(w io.Writer) { writeSchemaVersions(w, list) }, "")
+	}))
+}
+
+func writeSchemaVersions(w io.Writer, list ops.SchemaVersionList) {
+	rows := [][]string{{"TYPE", "VERSION", "RECENT", "FAILED", "INVALID", "WAITING", "LAST SEEN", "SCHEMA ERROR"}}
+	for _, v := range list.Versions {
+		rows = append(rows, []string{line(v.Type, 60), line(cmp.Or(v.Version, "none"), 20), fmt.Sprint(v.Events),
+			fmt.Sprint(v.Failed), fmt.Sprint(v.Invalid), fmt.Sprint(v.Waiting), stamp(v.LastSeen), line(v.Error, 120)})
+	}
+	table(w, rows...)
+	fmt.Fprintf(w, "RECENT covers the newest %s\n", plural(int(list.Sampled), "event", "events"))
+	if list.Partial {
+		fmt.Fprintln(w, "search limit reached; counts are lower bounds")
+	}
+}

@@ -1,0 +1,109 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/schema"
+)
+
+// sourceSchemas are the schemas of one source.
+type sourceSchemas struct {
+	config   *config.Schemas
+	dir      *schema.Dir      // optional
+	registry *schema.Registry // optional
+	catalog  *schema.Catalog
+}
+
+// openSchemas makes no connection.
+func openSchemas(c *config.Schemas) (_ *sourceSchemas, err error) {
+	s := &sourceSchemas{config: c}
+	if c.Registry != nil {
+		if s.registry, err = newSchemaRegistry(c.Registry); err != nil {
+			return nil, fmt.Errorf("schemas.registry: %w", err)
+		}
+	}
+	var source schema.Source = s.registry
+	if c.Dir != "" {
+		if _, err := os.ReadDir(string(c.Dir)); err != nil {
+			return nil, outrider.WithHint(fmt.Errorf("schemas.dir: %w", err), "create the directory on this host, or correct the path")
+		}
+		s.dir = &schema.Dir{FS: os.DirFS(string(c.Dir)), RemoteReferences: c.RemoteReferences}
+		source = s.dir
+	}
+	s.catalog = schema.NewCatalog(source, schema.Options{DefaultVersion: c.DefaultVersion, RequireVersion: c.RequireVersion})
+	return s, nil
+}
+
+func newSchemaRegistry(c *config.SchemaRegistry) (_ *schema.Registry, err error) {
+	cfg := schema.RegistryConfig{URL: c.URL, User: c.User, Password: c.Password.Reveal(), Token: c.Token.Reveal(), Timeout: c.Timeout, Subject: c.Subject}
+	if c.TLS != nil {
+		if cfg.TLS, err = encryption(c.TLS).Config(); err != nil {
+			return nil, err
+		}
+	}
+	return schema.NewRegistry(cfg)
+}
+
+func (s *sourceSchemas) delivery(d *config.Destination) schema.Delivery {
+	delivery := schema.Delivery{Catalog: s.catalog}
+	if d.WireFormat != nil {
+		delivery.Encoder = schema.NewEncoder(s.registry, schema.EncoderConfig(*d.WireFormat))
+	}
+	return delivery
+}
+
+// exempts reports whether an event has no schema, or no payload at the destination.
+func (s *sourceSchemas) exempts(d *config.Destination, r *outrider.Record) bool {
+	return r.Type == heartbeatType || !s.config.Match.Match(r) || d.Kafka != nil && d.Kafka.Tombstones != nil && d.Kafka.Tombstones.Match(r)
+}
+
+// previewValidator returns ops.ServiceConfig.NewValidator. Each preview loads the current
+// schemas, and commands that do not validate work on hosts that lack them.
+func previewValidator(c *config.Config, src config.Source) func() (ops.ValidateFunc, error) {
+	if src.Schemas == nil {
+		return nil
+	}
+	return func() (ops.ValidateFunc, error) {
+		s, err := openSchemas(src.Schemas)
+		if err != nil {
+			return nil, err
+		}
+		return func(ctx context.Context, destination string, r *outrider.Record) error {
+			d := &config.Destination{}
+			if i := slices.IndexFunc(c.Destinations, func(d config.Destination) bool { return d.Name == destination }); i >= 0 {
+				d = &c.Destinations[i]
+			}
+			if s.exempts(d, r) {
+				return nil
+			}
+			return s.delivery(d).Preview(ctx, r.Event)
+		}, nil
+	}
+}
+
+func (s sourceChecks) eventSchemas(ctx context.Context) (findings []ops.Finding, _ error) {
+	report := func(err error, fix string) bool {
+		if err != nil {
+			findings = append(findings, ops.Finding{Code: "event-schemas-unavailable", Message: err.Error(), Fix: fix})
+		}
+		return err != nil
+	}
+	schemas, err := openSchemas(s.source.Schemas)
+	if report(err, "correct the path in the source's schemas block") {
+		return findings, nil
+	}
+	if schemas.dir != nil {
+		_, err := schemas.dir.LoadAll(ctx)
+		report(err, "correct the file; relays load it without a restart")
+	}
+	if schemas.registry != nil {
+		report(schemas.registry.Check(ctx), "check the registry's URL and credentials, and that it is running")
+	}
+	return findings, nil
+}
