@@ -41,6 +41,14 @@ test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6 (needs micromamba):
 test-capture: ## run the long capture tests on PostgreSQL 18 (needs micromamba)
 	@scripts/test-capture $(ARGS)
 
+.PHONY: test-debezium
+test-debezium: ## compare records with Debezium on Kafka Connect, and switch over under load
+	@scripts/test-debezium $(ARGS)
+
+.PHONY: bench-debezium
+bench-debezium: ## compare speed and memory with Debezium on Kafka Connect
+	@scripts/test-debezium -run '^$$' -bench . -benchtime 1x $(ARGS)
+
 .PHONY: test-browser
 test-browser: servers chromium ## test the console in Chromium: make test-browser SCREENSHOTS=/tmp/pages
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 OUTRIDER_TEST_BROWSER=1 OUTRIDER_TEST_REQUIRE=1 \
@@ -188,7 +196,7 @@ lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, 
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
 	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
-	shellcheck scripts/test-admin scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
+	shellcheck scripts/test-admin scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
 
 .PHONY: lint-js
 lint-js: node_modules

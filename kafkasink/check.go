@@ -40,6 +40,10 @@ func (s *Sink) Check(ctx context.Context) error {
 	var errs []error
 	var there []string
 	for name, ti := range found {
+		if c := s.cfg.CreateTopics; c != nil && !c.ByBroker && ti.missing() {
+			s.topics.forget(name) // the first message creates it
+			continue
+		}
 		if ti.refuse != nil {
 			errs = append(errs, fmt.Errorf("kafka: %w", ti.refuse.Err))
 			continue

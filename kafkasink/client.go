@@ -47,6 +47,8 @@ type client struct {
 	// buffers their records at a time of its own. Only read and written by
 	// the call that hands over.
 	warm map[string]bool
+	// partitions is the number that each topic had when it became warm.
+	partitions map[string]int
 
 	// failing are partitions whose buffered records have been or are about
 	// to be failed by the library while the callbacks are still to come.
@@ -67,7 +69,7 @@ var errFenced = errors.New("the Kafka client was restarted")
 func newClient(cfg Config, tc *tlsfiles.Loader, limit func(topic string) int, onFence func(*client)) (*client, error) {
 	c := &client{
 		logger: cfg.Logger, limit: limit, onFence: onFence,
-		warm: map[string]bool{}, failingIn: map[place]bool{},
+		warm: map[string]bool{}, partitions: map[string]int{}, failingIn: map[place]bool{},
 	}
 	opts := append(cfg.options(),
 		kgo.WithHooks(c),

@@ -101,6 +101,12 @@ type Config struct {
 	// empty is none by itself.
 	Tombstones *route.Match
 
+	// Encoder, if not nil, builds the records of all topics instead of Format.
+	Encoder Encoder
+
+	// CreateTopics, if not nil, creates a missing topic when a message needs it.
+	CreateTopics *TopicCreation
+
 	// PerTopic are settings for some topics. The first that matches counts, and what it
 	// leaves out is as above.
 	PerTopic []TopicSettings
@@ -255,7 +261,11 @@ type perTopic struct{ *Config }
 
 // ForTopic implements kgo.Partitioner.
 func (p perTopic) ForTopic(topic string) kgo.TopicPartitioner {
-	return partitioners[p.of(topic).Partitioner]().ForTopic(topic)
+	byKey := partitioners[p.of(topic).Partitioner]().ForTopic(topic)
+	if p.Encoder != nil {
+		return pinning{byKey}
+	}
+	return byKey
 }
 
 // partitioners all send records without a key to one partition per batch.

@@ -19,7 +19,11 @@ func (s *Sink) handOver(c *call) {
 	c.client = cl
 	c.writes, c.answers, c.lost = cl.writes.Load(), cl.answers.Load(), cl.lost.Load()
 	places := s.destinations(c)
-	c.layOut()
+	if s.cfg.Encoder != nil {
+		c.encode()
+	} else {
+		c.layOut()
+	}
 	var solo *client
 	for i := range c.slots {
 		sl := &c.slots[i]
@@ -32,6 +36,7 @@ func (s *Sink) handOver(c *call) {
 			c.inClient.Add(1)
 			cl.kc.Produce(context.Background(), &sl.rec, c.promise)
 			if !cl.warm[sl.rec.Topic] {
+				cl.partitions[sl.rec.Topic] = places[sl.rec.Topic].partitions
 				s.warmUp(c, cl, sl)
 			}
 		}
@@ -98,6 +103,8 @@ func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone,
 		return false, false
 	case sl.message().Type == "" && s.cfg.of(topic).Format != "headers":
 		s.refuse(sl, sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: sink.ErrCloudEventType})
+		return false, false
+	case s.refuseEncoded(sl, ti):
 		return false, false
 	case size > ti.limit && !slices.Contains(sl.call.lookedUp, topic):
 		// A rejection is final, so it must not rest on a cached limit.
@@ -189,7 +196,7 @@ func (s *Sink) destinations(c *call) map[string]*topicInfo {
 // as what kept it from answering says.
 func (s *Sink) lookup(c *call, names []string, places map[string]*topicInfo) {
 	c.lookedUp = append(c.lookedUp, names...)
-	found, err := s.topics.lookup(c.ctx, c.client.kc, names...)
+	found, err := s.topics.lookupOrCreate(c.ctx, c.client.kc, names...)
 	if err == nil {
 		s.topics.put(found)
 		for name, ti := range found {

@@ -29,6 +29,10 @@ type slot struct {
 	partition atomic.Int32 // -1 until it is known
 	alone     *client      // the client of its own that it was sent with
 	id        string       // the event's, which outlives the call
+	key       string       // the event's, which an Encoder may send in another form
+	invalid   error        // why the Encoder failed
+	pinned    bool         // the Encoder chose the partition pin
+	pin       int
 }
 
 // Deadline implements context.Context.
@@ -46,8 +50,8 @@ func (*slot) Value(any) any { return nil }
 // late is what waits while the message is cut off and still with the client: its key, or
 // of one without the event itself, so that each try does not leave another copy.
 func (sl *slot) late() string {
-	if sl.rec.Key != nil {
-		return string(sl.rec.Key)
+	if sl.key != "" {
+		return sl.key
 	}
 	return "\x00" + sl.id
 }
@@ -111,7 +115,7 @@ func (c *call) layOut() {
 	for i := range c.slots {
 		sl := &c.slots[i]
 		m, set := sl.message(), c.s.cfg.of(sl.rec.Topic)
-		sl.id = m.ID
+		sl.id, sl.key = m.ID, m.Key
 		if m.Key != "" {
 			sl.rec.Key, a = keep(a, m.Key)
 		}

@@ -43,6 +43,8 @@ type topicInfo struct {
 	batch  int          // larger records are sent individually; equals limit if that was read
 	refuse *sink.Result // why nothing can be sent to it, nil if it can
 	until  time.Time    // when to look again
+
+	partitions int
 }
 
 // topics remembers topics, so that a missing one never gets into the producer,
@@ -160,7 +162,7 @@ func (t *topics) metadata(ctx context.Context, kc *kgo.Client, names []string, f
 			continue
 		}
 		name := *rt.Topic
-		ti := &topicInfo{limit: t.cap(requestLimit), batch: t.limit(name), until: time.Now().Add(t.cfg.TopicRefresh)}
+		ti := &topicInfo{limit: t.cap(requestLimit), batch: t.limit(name), until: time.Now().Add(t.cfg.TopicRefresh), partitions: len(rt.Partitions)}
 		if err := kerr.ErrorForCode(rt.ErrorCode); err != nil {
 			r := judge(err).result(fmt.Errorf("topic %q: %w", name, err), false)
 			if kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicOrPartition) {

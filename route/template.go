@@ -16,6 +16,7 @@ type Template struct {
 	text     string
 	constant string // the whole name, if parts is empty
 	parts    []part
+	rewrite  *rewrite
 }
 
 // part is a literal, or a field with its filters.
@@ -126,7 +127,7 @@ func (t Template) Expand(rec *outrider.Record) (string, error) {
 		b.WriteString(v)
 	}
 	b.WriteString(t.constant)
-	return b.String(), nil
+	return t.rewrite.apply(b.String()), nil
 }
 
 // String is the text that the Template was made from.

@@ -40,6 +40,7 @@ type commands struct {
 	Access  accessCmd  `cmd:"" group:"start" help:"Create and check credentials for the console."`
 	Migrate migrateCmd `cmd:"" group:"start" help:"Create, upgrade, check or drop the outbox tables."`
 	Adopt   adoptCmd   `cmd:"" group:"start" help:"Inspect an existing outbox table and print a mapping for it."`
+	Import  importCmd  `cmd:"" group:"start" help:"Convert the configuration of another program."`
 	Config  configCmd  `cmd:"" group:"start" help:"Validate or explain a configuration file."`
 	Route   routeCmd   `cmd:"" group:"start" help:"Test the routes in a configuration file."`
 	Schema  schemaCmd  `cmd:"" group:"start" help:"Check and test event schemas, and list the versions in use."`

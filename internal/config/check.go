@@ -217,6 +217,7 @@ func (k *checker) destinations() {
 		k.cloudEvents(path, d)
 		if d.Kafka != nil {
 			k.kafka(path+".kafka", d.Kafka)
+			k.debezium(path+".kafka.debezium", d)
 		}
 		if d.RabbitMQ != nil {
 			k.rabbitmq(path+".rabbitmq", d.RabbitMQ)
@@ -314,6 +315,7 @@ func (k *checker) delays(path string, base, limit time.Duration) {
 func (k *checker) kafka(path string, c *Kafka) {
 	k.addresses(path+".brokers", c.Brokers, "set them under sasl in a configuration file")
 	k.sasl(path+".sasl", c)
+	k.topicCreation(path+".create_topics", c.CreateTopics)
 	k.tls(path+".tls", c.TLS)
 }
 

@@ -421,6 +421,13 @@ type Kafka struct {
 	// null value and deletes its key from a compacted topic. The syntax is that of `match`.
 	Tombstones *route.Match `yaml:"tombstones" means:"none"`
 
+	// Sends the records that Debezium's outbox event router would send, instead of `format`.
+	// `outrider import debezium` generates this block.
+	Debezium *Debezium `yaml:"debezium" means:"format applies"`
+
+	// Creates a missing topic when an event needs it.
+	CreateTopics *TopicCreation `yaml:"create_topics" means:"topics must exist"`
+
 	// Overrides for specific topics. The first matching entry applies.
 	PerTopic []KafkaTopics `yaml:"per_topic" means:"none"`
 

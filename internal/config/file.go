@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"os"
 	"unicode/utf16"
@@ -35,6 +36,15 @@ func Read(file string) ([]byte, error) {
 		return nil, outrider.WithHint(err, "pass the path of a readable YAML file, not a directory")
 	}
 	return data, nil
+}
+
+// ReadText returns another program's configuration file, without what Windows tools add.
+func ReadText(r io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxFile+1))
+	if len(data) > maxFile {
+		return nil, fmt.Errorf("the file exceeds %d bytes", maxFile)
+	}
+	return plainText(data), err
 }
 
 // plainText removes what Windows tools add: a byte order mark, UTF-16 and carriage returns.

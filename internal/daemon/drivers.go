@@ -264,6 +264,9 @@ func newKafka(c config.Kafka, d config.Destination, log *slog.Logger) (sink.Sink
 		TopicRefresh: c.TopicRefresh, Partitioner: c.Partitioner, Timestamp: c.Timestamp,
 		Format: c.Format, Source: c.Source, Tombstones: c.Tombstones, TLS: encryption(c.TLS), Logger: log,
 	}
+	if err := applyConnectSettings(&cfg, c); err != nil {
+		return nil, err
+	}
 	for _, t := range c.PerTopic {
 		cfg.PerTopic = append(cfg.PerTopic, kafkasink.TopicSettings{Topics: t.Topics, Format: t.Format, Timestamp: t.Timestamp, Partitioner: t.Partitioner})
 	}

@@ -74,6 +74,7 @@ func deadLetters(d config.Destination) config.Destination {
 	d.Name, d.To, d.Routes = d.Name+".dead", d.DeadLetter, nil
 	if d.Kafka != nil {
 		k := *d.Kafka
+		k.Debezium = nil // that format would drop the dead_letter_* headers
 		k.Tombstones = nil
 		d.Kafka = &k
 	}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/debezium/connector"
+)
+
+type importCmd struct {
+	Debezium importDebeziumCmd `cmd:"" help:"Print a configuration that replaces a Debezium outbox connector."`
+}
+
+type importDebeziumCmd struct {
+	File    string  `arg:"" help:"The connector's JSON or properties, or - for standard input."`
+	DB      string  `name:"db" env:"OUTRIDER_DB" placeholder:"DSN" help:"PostgreSQL database from which to read the column types. Without it, they are assumed."`
+	Worker  string  `placeholder:"FILE" help:"Properties of the Kafka Connect worker, for its brokers, converters and producer settings."`
+	Brokers string  `placeholder:"HOST:PORT,..." help:"Kafka brokers. Default: those of the worker."`
+	Table   string  `placeholder:"SCHEMA.TABLE" help:"The outbox table, if table.include.list does not name exactly one."`
+	Start   *string `enum:"slot,now,snapshot" placeholder:"slot|now|snapshot" help:"Continue the connector's slot, or create a slot without or with the existing rows. Default: slot."`
+}
+
+func (*importDebeziumCmd) Help() string {
+	return "The configuration produces the same topics, partitions, keys, values and headers. Unsupported options are refused by name. " +
+		"The command changes nothing, and replaces passwords with references to environment variables."
+}
+
+func (c *importDebeziumCmd) Run(a *app) error {
+	settings, err := readProperties(c.File, a.in)
+	if err != nil {
+		return err
+	}
+	options := connector.Options{Brokers: c.Brokers, Table: c.Table}
+	if c.Start != nil {
+		options.Start = *c.Start
+	}
+	if c.Worker != "" {
+		if options.Worker, err = readProperties(c.Worker, a.in); err != nil {
+			return err
+		}
+	}
+	if c.DB != "" {
+		src, err := (&selection{DB: c.DB}).one(a)
+		if err != nil {
+			return err
+		}
+		if src.Postgres == nil {
+			return usagef("--db must be the connector's PostgreSQL database")
+		}
+		if options.DB, _, err = daemon.LookDB(src); err != nil {
+			return err
+		}
+		defer options.DB.Close() // nothing was written
+	}
+	result, err := connector.Convert(a.ctx, settings, options)
+	if err != nil {
+		return daemon.Explain(err)
+	}
+	return a.print(result, func(w io.Writer) {
+		fmt.Fprint(w, result.YAML)
+		writeImportNotes(a.err, result)
+	}, "")
+}
+
+func readProperties(name string, input io.Reader) (settings connector.Properties, _ error) {
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close() //nolint:errcheck // it was only read
+		input = file
+	}
+	data, err := config.ReadText(input)
+	if err == nil {
+		settings, err = connector.Parse(data)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return settings, nil
+}
+
+func writeImportNotes(w io.Writer, r *connector.Result) {
+	if len(r.Ignored) > 0 {
+		fmt.Fprintf(w, "ignored, with no effect on the records: %q\n", strings.Join(r.Ignored, ", "))
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(w, "warning:", warning)
+	}
+	for _, v := range r.Variables {
+		fmt.Fprintf(w, "set %s to %s\n", v.Name, v.Purpose)
+	}
+}

@@ -1,0 +1,161 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Debezium describes the records of Debezium's outbox event router.
+type Debezium struct {
+	// Encoding of the key. `json` is Kafka Connect's JsonConverter without schemas, and
+	// `json-with-schema` is its default form. `bytes` sends a binary column unchanged.
+	KeyConverter string `yaml:"key_converter" default:"json-with-schema" enum:"string|json|json-with-schema|bytes"`
+
+	// Encoding of the value, as for `key_converter`.
+	ValueConverter string `yaml:"value_converter" default:"json-with-schema" enum:"string|json|json-with-schema|bytes"`
+
+	// Type of the key column.
+	Key DebeziumColumn `yaml:"key"`
+
+	// Type of the payload column.
+	Payload DebeziumColumn `yaml:"payload"`
+
+	// Additional columns, in the order in which they are sent.
+	Fields []DebeziumField `yaml:"fields" means:"none"`
+
+	// Parses a JSON payload and encodes it as a structure. This rounds decimal numbers to double precision.
+	Expand *DebeziumExpansion `yaml:"expand" means:"the payload is a string"`
+
+	// Sends a null value if the payload is NULL or blank.
+	TombstoneOnEmpty bool `yaml:"tombstone_on_empty" default:"false"`
+
+	// The connector's `topic.prefix`, for the `__debezium.context.*` headers.
+	LogicalName string `yaml:"logical_name" means:"these headers are not sent"`
+
+	// Start of the envelope's schema name. The aggregate type and `Value` follow it.
+	SchemaPrefix string `yaml:"schema_prefix" default:"outbox"`
+
+	// Event header that holds the version of the envelope's schema.
+	VersionFrom string `yaml:"version_from" means:"no version"`
+
+	// Regular expression (RE2). If it matches the whole result of `to`, the topic is `topic_replacement`.
+	TopicRegex string `yaml:"topic_regex" means:"none"`
+
+	// Topic for a match of `topic_regex`. `$1` or `$${1}` stands for the first group.
+	TopicReplacement string `yaml:"topic_replacement" means:"none"`
+}
+
+// DebeziumColumn holds the properties of a column that affect its encoding.
+type DebeziumColumn struct {
+	// Type of the column.
+	Type string `yaml:"type" default:"string" enum:"string|json|uuid|enum|bytes|boolean|int16|int32|int64|double|date|timestamp|timestamptz"`
+
+	// Whether the column accepts NULL.
+	Optional bool `yaml:"optional" default:"false"`
+
+	// The column's default, as PostgreSQL prints the value. It appears in schemas and replaces NULL.
+	Default *Literal `yaml:"default" means:"none"`
+
+	// Fractional digits of a timestamp.
+	Precision int `yaml:"precision" default:"6" min:"0" max:"6"`
+
+	// Labels of an enum, separated by commas.
+	Labels string `yaml:"labels" means:"none"`
+}
+
+// Literal is text for which the empty string differs from an omitted key.
+type Literal string
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (l *Literal) UnmarshalText(text []byte) error {
+	*l = Literal(text)
+	return nil
+}
+
+// YAML quotes the text for a configuration file.
+func (l Literal) YAML() string { return yamlText(l) }
+
+// DebeziumField is an entry of table.fields.additional.placement.
+type DebeziumField struct {
+	// Event header that holds the value; see `table.header_columns`.
+	From string `yaml:"from" needed:"true"`
+
+	// Where the value goes. With `envelope`, the record's value is an object that also has the member `payload`.
+	Place string `yaml:"place" default:"header" enum:"header|envelope|partition"`
+
+	// Name of the record's header or the envelope's member.
+	Name string `yaml:"name" means:"the value of from"`
+
+	// Type of the column.
+	Column DebeziumColumn `yaml:"column"`
+}
+
+// DebeziumExpansion corresponds to table.expand.json.payload.
+type DebeziumExpansion struct {
+	// Name of the inferred schema. Debezium uses the name of the payload column.
+	Name string `yaml:"name" default:"payload"`
+
+	// Keeps members that are null.
+	KeepNulls bool `yaml:"keep_nulls" default:"false"`
+
+	// Keeps members that are empty arrays.
+	KeepEmptyArrays bool `yaml:"keep_empty_arrays" default:"false"`
+}
+
+// TopicCreation describes new Kafka topics.
+type TopicCreation struct {
+	// Leaves creation to the broker's `auto.create.topics.enable`, as Kafka Connect does by default.
+	ByBroker bool `yaml:"by_broker" default:"false"`
+
+	// Number of partitions.
+	Partitions int `yaml:"partitions" means:"the broker's default" min:"1" max:"1000000"`
+
+	// Number of replicas.
+	ReplicationFactor int `yaml:"replication_factor" means:"the broker's default" min:"1" max:"1000"`
+
+	// Topic settings, each as `name=value`.
+	Configs []string `yaml:"configs" means:"the broker's defaults"`
+}
+
+func (k *checker) topicCreation(path string, c *TopicCreation) {
+	if c == nil || !k.sound(path) {
+		return
+	}
+	if c.ByBroker && c.Partitions+c.ReplicationFactor+len(c.Configs) > 0 {
+		k.bad(path+".by_broker", "uses the broker's defaults; remove it or the other keys")
+	}
+	for i, setting := range c.Configs {
+		if strings.IndexByte(setting, '=') < 1 {
+			k.bad(fmt.Sprintf("%s.configs[%d]", path, i), "is %q; expected name=value", setting)
+		}
+	}
+}
+
+// HasEnvelope reports whether the value wraps the payload.
+func (c *Debezium) HasEnvelope() bool {
+	return slices.ContainsFunc(c.Fields, func(f DebeziumField) bool { return f.Place == "envelope" })
+}
+
+// debezium checks the format, and applies its topic_regex to the destination's target.
+func (k *checker) debezium(path string, d *Destination) {
+	switch c := d.Kafka.Debezium; {
+	case c == nil || !k.sound(path):
+	case d.Kafka.Format != "headers" || slices.ContainsFunc(d.Kafka.PerTopic, func(t KafkaTopics) bool { return t.Format != "" }):
+		k.bad(path, "cannot be combined with format; remove one of them")
+	case c.KeyConverter != "json" && c.KeyConverter != "json-with-schema" && (c.KeyConverter == "bytes") != (c.Key.Type == "bytes"):
+		k.bad(path+".key_converter", "is %s, which cannot encode a key of type %s", c.KeyConverter, c.Key.Type)
+	case c.ValueConverter != "json" && c.ValueConverter != "json-with-schema" && (c.ValueConverter == "bytes") != (c.Payload.Type == "bytes"):
+		k.bad(path+".value_converter", "is %s, which cannot encode a payload of type %s", c.ValueConverter, c.Payload.Type)
+	case c.ValueConverter == "bytes" && c.HasEnvelope():
+		k.bad(path+".value_converter", "is bytes, which cannot encode an envelope")
+	case c.TopicRegex == "" && c.TopicReplacement == "":
+	case c.TopicRegex == "" || c.TopicReplacement == "" || d.To == nil:
+		k.bad(path, "topic_regex, topic_replacement and the destination's key \"to\" must be set together")
+	default:
+		var err error
+		if *d.To, err = d.To.Rewritten(c.TopicRegex, c.TopicReplacement); err != nil {
+			k.bad(path+".topic_regex", "%v", err)
+		}
+	}
+}
