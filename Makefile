@@ -143,12 +143,12 @@ fuzz: ## run each fuzz test: make fuzz EACH=10m
 	@grep -ro --include='*_test.go' 'func Fuzz[A-Za-z]*' . | sed 's|/[^/]*:func | |' | sort | while read -r package name; do \
 		$(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $(or $(EACH),1m) "$$package" || exit 1; done
 
-# The short form is part of the tests. OUTRIDER_CRASH_SEED repeats a run, as far as processes let it.
 .PHONY: drills
 drills: servers ## run the runbook's drills on every kind of table
 	@eval "$$(scripts/servers env)" && OUTRIDER_DRILLS=all OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -parallel=8 $(ARGS) ./test/drills
 
+# The short form is part of the tests. OUTRIDER_CRASH_SEED repeats a run, as far as processes let it.
 .PHONY: crash
 crash: servers ## run the long crash tests, which kill and pause relays and servers
 	@scripts/need strace:strace
@@ -196,7 +196,7 @@ lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, 
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
 	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
-	shellcheck scripts/test-admin scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
+	shellcheck scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
 
 .PHONY: lint-js
 lint-js: node_modules

@@ -153,7 +153,7 @@ func TestUnknownCommand(t *testing.T) {
 	cleanEnvironment(t)
 	for _, x := range []expectation{
 		{"far", nil, []string{"nonsense"}, []string{"error: unknown command nonsense\n", "hint: available commands: demo, init, dev, run, ", "; see outrider --help\n--- exit 2"}, nil},
-		{"below", nil, []string{"migrate", "foo"}, []string{"error: unknown command foo\n", "hint: available commands: up, status, down, doorbell, sql; see outrider migrate --help\n"}, nil},
+		{"below", nil, []string{"migrate", "foo"}, []string{"error: unknown command foo\n", "hint: available commands: up, status, down, ", "; see outrider migrate --help\n"}, nil},
 		{"near", nil, []string{"lst"}, []string{`error: unknown command lst, did you mean "list"?`}, nil},
 		{"an argument too many", nil, []string{"show", "1", "2"}, []string{"unexpected argument 2\nhint: outrider show --help"}, nil},
 	} {

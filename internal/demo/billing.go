@@ -43,7 +43,7 @@ func startBilling(ctx context.Context) (*billing, error) {
 
 func (b *billing) stop() {
 	_ = b.server.Close() // no request needs to finish
-	<-b.served
+	<-b.served           //nolint:errcheck // http.ErrServerClosed
 }
 
 func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {

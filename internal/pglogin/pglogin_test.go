@@ -27,9 +27,10 @@ func serveLogin(conn net.Conn, encryption *tls.Config) {
 	}
 	backend.Send(&pgproto3.AuthenticationCleartextPassword{})
 	_ = backend.Flush()
-	if message, err := backend.Receive(); err == nil {
+	message, _ := backend.Receive()
+	if login, ok := message.(*pgproto3.PasswordMessage); ok {
 		backend.Send(&pgproto3.AuthenticationOk{})
-		backend.Send(&pgproto3.ParameterStatus{Name: "password", Value: message.(*pgproto3.PasswordMessage).Password})
+		backend.Send(&pgproto3.ParameterStatus{Name: "password", Value: login.Password})
 		backend.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 		_ = backend.Flush()
 	}
