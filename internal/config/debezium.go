@@ -143,6 +143,8 @@ func (k *checker) debezium(path string, d *Destination) {
 	case c == nil || !k.sound(path):
 	case d.Kafka.Format != "headers" || slices.ContainsFunc(d.Kafka.PerTopic, func(t KafkaTopics) bool { return t.Format != "" }):
 		k.bad(path, "cannot be combined with format; remove one of them")
+	case d.WireFormat != nil && c.ValueConverter != "bytes":
+		k.bad(path+".value_converter", "must be bytes with wire_format, which has already encoded the value")
 	case c.KeyConverter != "json" && c.KeyConverter != "json-with-schema" && (c.KeyConverter == "bytes") != (c.Key.Type == "bytes"):
 		k.bad(path+".key_converter", "is %s, which cannot encode a key of type %s", c.KeyConverter, c.Key.Type)
 	case c.ValueConverter != "json" && c.ValueConverter != "json-with-schema" && (c.ValueConverter == "bytes") != (c.Payload.Type == "bytes"):

@@ -32,6 +32,14 @@ func TestDebezium(t *testing.T) {
 			s.compare(t, s.records(t, cluster, func(p *pipeline) { p.startRelay() }), want)
 		})
 	}
+	t.Run("columns", func(t *testing.T) {
+		p := newPipeline(t, cluster, "")
+		command := []string{"import", "debezium", "-", "--db", p.dsn}
+		p.refused(`table "public.outbox" does not exist`, baseSettings, command...)
+		p.Run(`create table outbox (id uuid, aggregatetype text, aggregateid numeric)`)
+		p.refused(`table.field.event.key: column "aggregateid" (numeric)`, baseSettings, command...)
+		p.refused(`has no column "payload"`, "\ufeff"+strings.ReplaceAll(baseSettings, "\n", "\r\n"), command...)
+	})
 	if worker != nil {
 		t.Run("switch-over", func(t *testing.T) {
 			t.Parallel()

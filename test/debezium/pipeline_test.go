@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -80,6 +81,15 @@ func (p *pipeline) outrider(input string, args ...string) string {
 		p.t.Fatalf("outrider %s: exit %d\n%s%s", args, code, &out, &messages)
 	}
 	return out.String()
+}
+
+// refused requires a command to fail with a message.
+func (p *pipeline) refused(message, input string, args ...string) {
+	p.t.Helper()
+	var messages strings.Builder
+	if code := cli.Run(p.t.Context(), args, strings.NewReader(input), io.Discard, &messages); code == 0 || !strings.Contains(messages.String(), message) {
+		p.t.Errorf("outrider %s: exit %d, want a failure with %q\n%s", args, code, message, &messages)
+	}
 }
 
 // convert imports a connector, and returns the name of the configuration file.

@@ -29,6 +29,7 @@ func testSwitchOver(t *testing.T, cluster *capturetest.Cluster, worker *connect)
 	seen.awaitSender(1)
 
 	file := p.convert(worker.call(t, http.MethodGet, p.name, ""))
+	p.refused("slot", "", "migrate", "up", "-c", file)
 	worker.stop(p)
 	relay := p.run(file)
 	seen.awaitSender(2)
