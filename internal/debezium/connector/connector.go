@@ -66,7 +66,7 @@ func Convert(ctx context.Context, connector Properties, o Options) (*Result, err
 	c.producer()
 	c.result.Ignored = append(c.result.Ignored, c.finish()...)
 	if len(c.problems) > 0 {
-		return nil, errors.New("cannot import the connector:\n  " + strings.Join(c.problems, "\n  "))
+		return nil, errors.New("cannot import the connector: " + strings.Join(c.problems, ". "))
 	}
 	return c.render()
 }
