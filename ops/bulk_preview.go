@@ -158,13 +158,27 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 		sum := sha256.Sum256(r.Payload)
 		p.PayloadSHA256 = hex.EncodeToString(sum[:])
 	}
-	p.EstimatedSeconds = float64(p.ByDestination[0].Events) / p.Rate
 	p.NeedsApproval = s.policy.NeedsApproval(r.Verb, p.Events)
 	if p.Keys, err = s.ops.db.CountItemKeys(ctx, s.id); err != nil {
 		return p, wrap("count keys", err)
 	}
+	if p.EstimatedSeconds, err = s.estimateSeconds(ctx, p); err != nil {
+		return p, err
+	}
 	p.Samples, err = s.samples(ctx)
 	return p, err
+}
+
+// estimateSeconds accounts for the rate and for the key with the most events. These are
+// released one at a time, and each waits for the relay's next poll.
+func (s *selector) estimateSeconds(ctx context.Context, p Preview) (float64, error) {
+	const defaultDuePoll = 500 * time.Millisecond
+	seconds := float64(p.ByDestination[0].Events) / p.Rate
+	if !p.Verb.delivers() || p.Keys == 0 || p.Keys == p.Events {
+		return seconds, nil
+	}
+	most, err := s.ops.db.MaxItemsPerKey(ctx, s.id)
+	return max(seconds, float64(most-1)*defaultDuePoll.Seconds()), wrap("count events per key", err)
 }
 
 func (s *selector) samples(ctx context.Context) ([]PreviewSample, error) {

@@ -133,7 +133,7 @@ func readOperation(ctx context.Context, db *opsdb.DB, table, id string) (*stored
 
 func unknownOperation(table, id string) error {
 	return outrider.WithHint(errorf(ErrNotFound, "%s has no operation or token %.40q", table, id),
-		"preview again if the token has expired; to find an operation, run: outrider ops list")
+		"use the same --source and --tasks as for the preview, or preview again if the token has expired; to find an operation, run: outrider ops list")
 }
 
 // transition describes a change of state for the audit log.

@@ -32,7 +32,11 @@ func (r *operationRun) observe(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if changes := r.outcomes(q, items, entries); len(changes) > 0 {
+			blockers, err := r.ops.queries.entriesOf(ctx, blockingRows(entries))
+			if err != nil {
+				return wrap("read the blocking events", err)
+			}
+			if changes := r.outcomes(q, items, entries, blockers); len(changes) > 0 {
 				if err := r.save(ctx, changes); err != nil {
 					return err
 				}
@@ -42,7 +46,16 @@ func (r *operationRun) observe(ctx context.Context) error {
 	return nil
 }
 
-func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map[string]store.Entry) opsdb.ItemChanges {
+func blockingRows(entries map[string]store.Entry) (rows []string) {
+	for _, e := range entries {
+		if row := blockingRow(e); row != "" {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map[string]store.Entry, blockers map[entryKey]store.Entry) opsdb.ItemChanges {
 	changes := opsdb.ItemChanges{}
 	var unfinished store.Entry
 	for _, i := range items {
@@ -52,6 +65,11 @@ func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map
 			r.recent.add(false, "")
 		case e.State == store.Failed || e.State == store.Discarded || e.State == store.Excluded:
 			message := cmp.Or(e.Message, "the event is "+e.State.String())
+			changes.Add(i, opsdb.ItemFailed, message)
+			r.recent.add(true, message)
+		case blockers[entryKey{blockingRow(e), e.Destination}].State == store.Failed:
+			// Waiting would stall this operation, which excludes the one that could unblock the key.
+			message := fmt.Sprintf("FAILED row %s blocks the key; the event is sent after that row is retried or skipped", blockingRow(e))
 			changes.Add(i, opsdb.ItemFailed, message)
 			r.recent.add(true, message)
 		case e.State == store.InHand && r.ops.cfg.Tasks:

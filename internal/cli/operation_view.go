@@ -67,7 +67,7 @@ func writeOperationPreview(w io.Writer, p ops.Preview) {
 		fmt.Fprintln(w, "nothing is eligible, so there is no token")
 		return
 	}
-	f.add("duration", fmt.Sprintf("about %s at %g/s", age(time.Duration(p.EstimatedSeconds*float64(time.Second))), p.Rate))
+	f.add("duration", fmt.Sprintf("about %s at up to %g/s", age(time.Duration(p.EstimatedSeconds*float64(time.Second))), p.Rate))
 	if p.NeedsApproval {
 		f.add("approval", "required from a second person")
 	}

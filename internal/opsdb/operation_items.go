@@ -127,6 +127,12 @@ func (d *DB) CountItemKeys(ctx context.Context, id string) (int64, error) {
 	return onlyRow(selectRows(ctx, d, oneColumn[int64], `select count(distinct key_hash) from outbox_operation_items where operation = ? and key_hash <> 0`, id))
 }
 
+// MaxItemsPerKey returns the largest number of items that share a destination and an ordering key.
+func (d *DB) MaxItemsPerKey(ctx context.Context, id string) (int64, error) {
+	return onlyRow(selectRows(ctx, d, oneColumn[int64], `select coalesce(max(n), 0) from (select count(*) as n
+		from outbox_operation_items where operation = ? and key_hash <> 0 group by destination, key_hash) k`, id))
+}
+
 // ArchivedEvents returns Item.Archived of sorted items of one operation.
 func (d *DB) ArchivedEvents(ctx context.Context, items []Item) ([][]byte, error) {
 	var args []any

@@ -1,0 +1,70 @@
+package ops_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// newBlockingBulk is like newBulk, but a FAILED event blocks its key.
+func newBlockingBulk(f *fixture, table string, s store.Store) *bulkFixture {
+	b := &bulkFixture{fixture: f, table: table, events: s.(bulkStore)}
+	b.service = b.newService(ops.ServiceConfig{})
+	b.startRelay([]relay.Destination{{Name: "main"}})
+	return b
+}
+
+func TestReplayOntoBlockedKeyFinishes(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := newBlockingBulk(f, "adopted", (&bulkFixture{fixture: f}).adopt())
+		b.add(2, 2)
+		b.await(store.Published, 2)
+		b.drain(2)
+		b.addFailed(1, 1)
+
+		b.runTo(b.start(replayAll, ops.StartRequest{}).ID, ops.OperationDone, ops.OperationProgress{Succeeded: 1, Failed: 1})
+		equal(f, "event of the other key", b.drain(1)[0].payload, "2")
+		b.perform(redriveAll, 1)
+		b.await(store.Published, 3)
+		b.drain(2)
+	})
+}
+
+func TestKeyIsBlockedOnlyIfAnEventWaits(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := newBlockingBulk(f, "outbox_events", f.store)
+		status := func() store.DestinationStatus {
+			s, err := b.events.Status(f.Context())
+			f.check(err)
+			return s.Destinations[0]
+		}
+		b.addFailed(3, 3)
+		equal(f, "blocked keys", status().BlockedKeys.N, 0)
+		equal(f, "oldest blocked", status().OldestBlocked, 0)
+		b.add(2, 1)
+		f.until("one key is blocked", func() bool {
+			s := status()
+			return s.BlockedKeys.N == 1 && s.OldestBlocked > 0
+		})
+	})
+}
+
+func TestEstimateAccountsForKeys(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := newBulk(f, "outbox_events")
+		b.addFailed(10, 2)
+		equal(f, "redrive", b.preview(redriveAll).EstimatedSeconds, 2)
+		equal(f, "discard", b.preview(ops.PreviewRequest{Verb: ops.VerbDiscard, All: true}).EstimatedSeconds, 0.1)
+	})
+}
+
+func TestUnknownOperationSuggestsTasks(t *testing.T) {
+	_, err := newSQLiteBulk(t).service.GetOperation(t.Context(), ops.OperationRequest{ID: "op-aaaaaaaaaaaaaaaa"})
+	if hint := outrider.Hint(err); !strings.Contains(hint, "--tasks") {
+		t.Errorf("error %v has the hint %q", err, hint)
+	}
+}
