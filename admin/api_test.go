@@ -71,8 +71,13 @@ func TestPayloadPermission(t *testing.T) {
 		wantKind(t, err, ops.ErrRefused)
 	}
 
+	reroute := ops.PreviewRequest{Verb: ops.VerbReroute, IDs: []string{"1"}, Target: "other"}
+	must(permitted.Preview(ctx, ops.Actor{}, reroute))
+	_, err := other.Preview(ctx, ops.Actor{}, reroute)
+	wantKind(t, err, ops.ErrRefused)
+
 	edit := ops.PreviewRequest{Verb: ops.VerbEdit, IDs: []string{"1"}, Payload: []byte(e.Payload.Text)}
-	_, err := permitted.Preview(ctx, ops.Actor{}, edit)
+	_, err = permitted.Preview(ctx, ops.Actor{}, edit)
 	wantKind(t, err, ops.ErrInvalid)
 	edit.Payload = []byte(`{"card":"4242"}`)
 	_, err = other.Preview(ctx, ops.Actor{}, edit)

@@ -64,8 +64,8 @@ func loadPermissions(_ context.Context, v *view) ([]permission, error) {
 	all := []permission{
 		{"View pages", "viewer", true},
 		{"View payloads and headers", "payload permission", v.Caller.Payloads},
-		{"Redrive, reroute, discard, restore and replay", "operator", v.Caller.Can("operator")},
-		{"Edit a payload", "operator and payload permission", v.Caller.Can("operator") && v.Caller.Payloads},
+		{"Redrive, discard, restore and replay", "operator", v.Caller.Can("operator")},
+		{"Edit a payload or reroute", "operator and payload permission", v.Caller.Can("operator") && v.Caller.Payloads},
 	}
 	for _, a := range actions() {
 		all = append(all, permission{a.Title, string(a.Role), v.Caller.Can(a.Role)})

@@ -60,12 +60,15 @@ func (s *Service) SchemaVersions(ctx context.Context, r ops.SchemaVersionsReques
 	return s.Service.SchemaVersions(ctx, r)
 }
 
-// Preview checks the filter and an edit. Without the payload permission, samples have no field names.
+// Preview checks the filter, an edit and a reroute. Without the payload permission, samples have no field names.
 func (s *Service) Preview(ctx context.Context, by ops.Actor, r ops.PreviewRequest) (ops.Preview, error) {
 	mask := s.mask(ctx)
 	err := mask.CheckFilter(r.Where)
 	if err == nil && (r.Verb == ops.VerbEdit || r.Payload != nil) {
 		err = s.checkEdit(ctx, r.Payload)
+	}
+	if err == nil && r.Target != "" { // the caller may be able to read the new target
+		err = s.requirePayloads(ctx)
 	}
 	if err != nil {
 		return ops.Preview{}, err
