@@ -111,6 +111,24 @@ func TestPartitionsAreCreatedAndDropped(t *testing.T) {
 	})
 }
 
+func TestReinsertIntoDroppedPartitions(t *testing.T) {
+	onPartitioning(t, func(t *testing.T, db *database) {
+		for _, columnType := range strings.Fields(db.byDialect("timestamptz timestamp bigint", "datetime", "")) {
+			m := newMonthly(t, db, columnType, "")
+			noError(t, m.trim())
+			m.insert("PUBLISHED", -8, -8, -6)
+			m.insert("PENDING", 0)
+			archived := m.run(afterWeek, 3)
+			m.expectPartitions("m_", "")
+			for destination := range archived[0].States {
+				_, err := m.Retainer.(store.Reinserter).Reinsert(t.Context(), destination, archived, nil, nil)
+				noError(t, err)
+			}
+			db.expectColumn(t, `select count(*) from monthly where status = 'PENDING'`, "4")
+		}
+	})
+}
+
 func TestPartitionDropRechecksAndYields(t *testing.T) {
 	onPartitioning(t, func(t *testing.T, db *database) {
 		m := newMonthly(t, db, "bigint", "")

@@ -19,6 +19,9 @@ var _ store.Reinserter = (*Store)(nil)
 func (s *Store) Reinsert(ctx context.Context, destination string, events []store.Retained, overrides map[string]store.Override, record store.ApplyFunc) (rows []string, err error) {
 	r, err := s.newReinserter(ctx, destination, len(events))
 	if err == nil {
+		err = s.recreatePartitions(ctx, events)
+	}
+	if err == nil {
 		err = s.write(ctx, func(t *tx) (err error) {
 			if rows, err = r.insertAll(t, events, overrides); err != nil || record == nil {
 				return err
