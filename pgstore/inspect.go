@@ -232,16 +232,19 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	for _, n := range d.FailedByType {
 		failed += n
 	}
-	heldPending, oldestHeld, err := v.heldPending(ctx, name)
+	behind, err := v.heldPending(ctx, name)
 	if err != nil {
 		return d, err
 	}
-	d.Pending = capped(max(0, pending-inHand) + heldPending)
+	if behind.events <= countCap && held <= countCap { // otherwise any key with a head may have successors
+		blocked, oldestBlocked = behind.keys, behind.oldestHead
+	}
+	d.Pending = capped(max(0, pending-inHand) + behind.events)
 	d.Pending.Estimate = d.Pending.Estimate || held > countCap
 	d.Waiting, d.Scheduled, d.Failed, d.BlockedKeys = capped(waiting), capped(scheduled), capped(failed), capped(blocked)
 	d.Publishing = capped(publishing + min(inHand, countCap+1))
 	d.Stuck = capped(stuckApart + min(stuckInHand, countCap+1))
-	d.OldestPending = max(age(oldest), age(oldestWaiting), age(oldestHeld))
+	d.OldestPending = max(age(oldest), age(oldestWaiting), age(behind.oldest))
 	d.OldestFailed, d.OldestBlocked = age(oldestFailed), age(oldestBlocked)
 	d.Excluded, err = v.countExcluded(ctx, name)
 	return d, err
@@ -253,7 +256,9 @@ const beforeSuccessors = `case when h.target is null then coalesce(h.low, 922337
 
 // blockedStatusSQL counts up to $2 events in up to $2 blocked keys.
 const blockedStatusSQL = `
-	select count(*), extract(epoch from clock_timestamp() - min(created_at))::float8 from (
+	select count(*), extract(epoch from clock_timestamp() - min(created_at))::float8, count(distinct head),
+		(select extract(epoch from clock_timestamp() - created_at)::float8 from outbox_exceptions where destination = $1 and id = min(x.head))
+	from (
 		select h.head, p.created_at from (select * from outbox_held_keys where destination = $1 limit $2) h
 		join outbox_leases l on l.destination = h.destination and ((l.lanes >> h.lane::int) & 1) = 1
 		cross join lateral (
@@ -267,13 +272,17 @@ const blockedStatusSQL = `
 			order by coalesce(e.event_key, e.aggregate_id), e.id limit $2) p
 		limit $2) x`
 
+// heldBacklog describes the events that wait in held keys. Ages are in seconds.
+type heldBacklog struct {
+	events, keys       int64
+	oldest, oldestHead *float64
+}
+
 // heldPending counts successors of held keys that their leases have passed, up
 // to a cap, and gives the age of the oldest.
-func (v view) heldPending(ctx context.Context, name string) (int64, *float64, error) {
-	var n int64
-	var oldest *float64
-	err := v.q.QueryRow(ctx, blockedStatusSQL, name, countCap+1).Scan(&n, &oldest)
-	return n, oldest, err
+func (v view) heldPending(ctx context.Context, name string) (b heldBacklog, err error) {
+	err = v.q.QueryRow(ctx, blockedStatusSQL, name, countCap+1).Scan(&b.events, &b.oldest, &b.keys, &b.oldestHead)
+	return b, err
 }
 
 func capped(n int64) store.Count {

@@ -74,7 +74,7 @@ func TestDoctorNative(t *testing.T) {
 			}
 		}
 		const insert = "insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values "
-		r.exec(t, insert+"('order', '1', 'Unroutable', '{}')")
+		r.exec(t, insert+"('order', '1', 'Unroutable', '{}'), ('order', '1', 'OrderPlaced', '{}')")
 		until(t, "the event fails", func() bool { return r.count(t, "outbox_exceptions where state = 'FAILED'") == 1 })
 		r.destinations = `{name: other, log: {}}`
 		wantFindings(t, "failed-events destination-unserved", "-c", r.ownerConfig(t, ""))
