@@ -159,7 +159,7 @@ func (a *app) run(args []string) (code int) {
 	a.given = map[string]bool{}
 	for _, p := range k.Path {
 		if p.Flag != nil && !p.Resolved {
-			a.given[p.Flag.Name] = true
+			a.recordFlag(p.Flag)
 		}
 	}
 	if err := k.Run(a); err != nil {
@@ -176,6 +176,15 @@ func (a *app) run(args []string) (code int) {
 		return a.fail(err, exitFailed)
 	}
 	return exitOK
+}
+
+// recordFlag notes a flag of the command line. Repeating one is not an error, because
+// scripts override their defaults that way.
+func (a *app) recordFlag(f *kong.Flag) {
+	if a.given[f.Name] && !f.IsCumulative() && !f.IsBool() && !a.json {
+		fmt.Fprintf(a.err, "warning: --%s is repeated; only its last value is used\n", f.Name)
+	}
+	a.given[f.Name] = true
 }
 
 func newParser(c *commands, a *app) (*kong.Kong, error) {
