@@ -31,8 +31,12 @@ func TestBulkVerbs(t *testing.T) {
 				f.check(err)
 				equal(f, "stored payload", string(original[0].Record.Payload), "1")
 
-				b.perform(ops.PreviewRequest{Verb: ops.VerbReroute, Where: "id:2", Target: "other"}, 1)
-				equal(f, "target", b.drain(1)[0].to, "other")
+				second := ops.PreviewRequest{Verb: ops.VerbReroute, Where: "id:2", Target: "other"}
+				if table == "outbox_tasks" { // tasks have no target
+					second.Verb, second.Target = ops.VerbRedrive, ""
+				}
+				b.perform(second, 1)
+				equal(f, "target", b.drain(1)[0].to, second.Target)
 				op := b.perform(ops.PreviewRequest{Verb: ops.VerbRedrive, Where: "type:Pl* error:schema"}, 4)
 				equal(f, "range", op.FromRow+".."+op.ToRow, "3..6")
 				equal(f, "replay ID", b.drain(4)[0].headers[ops.HeaderReplayID], op.ID)
