@@ -158,6 +158,9 @@ func (c *captureRemoveCmd) Run(a *app) error {
 		object := fmt.Sprintf("trigger %s of table %s", t.status.Object, t.status.Table)
 		if t.status.Mode == capture.Log {
 			object = fmt.Sprintf("slot %s of table %s, with any changes after %s", t.status.Object, t.status.Table, stamp(t.status.CapturedUntil))
+			if !t.status.Slot.Exists || t.status.Slot.Foreign {
+				object = fmt.Sprintf("the capture state of table %s, which has no slot in this database", t.status.Table)
+			}
 		}
 		if !c.Yes {
 			return report("would drop "+object, "outrider capture remove"+c.flags()+" --yes")

@@ -56,6 +56,9 @@ func operate(d *deployment, lose func(object string)) {
 	d.awaitPage("http://"+d.start().address+"/metrics", `outrider_capture_lost{source="shop"} 1`)
 	d.expect("status", "app: lost", "warning: capture has stopped", "next: outrider capture resync -c")
 	d.expect("doctor", "capture-lost")
+	if d.Text(`select mode from outbox_capture`) == "log" {
+		d.expect("capture remove", "has no slot in this database")
+	}
 	d.awaitPage(d.console(), "Capture has stopped")
 	d.expect("migrate up", "capture has stopped", "exit 1")
 	d.expect("capture resync", "would copy 1 row")
