@@ -122,5 +122,7 @@ func (c *comparison) avro(writer, reader *avroCodec) {
 		c.breaks("/"+strings.ReplaceAll(path, ".", "/"), "%s (writer: %s, reader: %s)", conflict.Detail, conflict.WriterType, conflict.ReaderType)
 	} else if err != nil {
 		c.undecided("", "%v", err)
+	} else {
+		avroComparison{c, map[[2]*avroType]bool{}}.compare("", writer.root, reader.root)
 	}
 }

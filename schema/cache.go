@@ -22,7 +22,8 @@ const (
 	waitPeriod = time.Second
 )
 
-var errLoading = errors.New("it is being loaded")
+// ErrLoading is the cause of an UnavailableError until the first load has ended.
+var ErrLoading = errors.New("it is being loaded")
 
 // cache loads values in the background. After a value has been loaded once, it
 // remains usable while refreshes fail.
@@ -83,7 +84,7 @@ func (c *cache[K, V]) peek(ctx context.Context, key K) cacheEntry[V] {
 	defer c.mu.Unlock()
 	e, known := c.entries[key]
 	if !known {
-		if e.err = errLoading; !c.makeRoom() {
+		if e.err = ErrLoading; !c.makeRoom() {
 			return e
 		}
 	}

@@ -54,6 +54,8 @@ func TestAvroCompatibility(t *testing.T) {
 	testChanges(t, ".avsc", `{"type":"record","name":"R","namespace":"shop","fields":[@]}`, []change{
 		{``, `{"name":"f","type":"int"}`, "/f", ""},
 		{``, `{"name":"f","type":"int","default":0}`, "", ""},
+		{`{"name":"f","type":["null","R",{"type":"long","logicalType":"timestamp-millis"}]}`,
+			`{"name":"f","type":["null","R",{"type":"long","logicalType":"timestamp-micros"}]}`, "/f", "/f"},
 		{`{"name":"f","type":"int"}`, `{"name":"f","type":"long"}`, "", "/f"},
 	})
 }

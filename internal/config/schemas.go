@@ -140,6 +140,8 @@ func (k *checker) validation(path string, d Destination, s *Schemas) {
 		}
 	case d.Kafka == nil:
 		k.bad(wire, "requires a kafka destination")
+	case d.Kafka.Debezium != nil:
+		k.bad(wire, "cannot be used with kafka.debezium, which has its own encoding")
 	case s == nil || s.Registry == nil:
 		k.bad(wire, "requires schemas.registry in the source")
 	case d.Validate != "" && d.Validate != "enforce":

@@ -60,7 +60,16 @@ func (s *sourceSchemas) delivery(d *config.Destination) schema.Delivery {
 
 // exempts reports whether an event has no schema, or no payload at the destination.
 func (s *sourceSchemas) exempts(d *config.Destination, r *outrider.Record) bool {
-	return r.Type == heartbeatType || !s.config.Match.Match(r) || d.Kafka != nil && d.Kafka.Tombstones != nil && d.Kafka.Tombstones.Match(r)
+	return r.Type == heartbeatType || !s.config.Match.Match(r) || d.Kafka != nil && isTombstone(d.Kafka, r)
+}
+
+func isTombstone(k *config.Kafka, r *outrider.Record) bool {
+	if d := k.Debezium; d != nil && d.TombstoneOnEmpty {
+		if r.Payload == nil || d.Payload.Type != "bytes" && !slices.ContainsFunc(r.Payload, func(c byte) bool { return c > ' ' }) {
+			return true
+		}
+	}
+	return k.Tombstones != nil && k.Tombstones.Match(r)
 }
 
 // previewValidator returns ops.ServiceConfig.NewValidator. Each preview loads the current

@@ -85,7 +85,7 @@ func (v *deliveryValidator) validate(r *outrider.Record, to string) (*outrider.R
 		warn("event did not pass schema validation and is delivered anyway")
 		return r, nil
 	}
-	if waits { // the relay logs FAILED events
+	if waits && !errors.Is(err, schema.ErrLoading) { // the relay logs FAILED events
 		warn("event waits for its schema; this uses no attempts")
 	}
 	return nil, err

@@ -93,6 +93,7 @@ func TestConfigurationErrors(t *testing.T) {
 		{", schemas: {dir: schemas}", kafka + ", wire_format: {}", "requires schemas.registry"},
 		{", schemas: {" + registry + "}", "log: {}, wire_format: {}", "requires a kafka destination"},
 		{", schemas: {" + registry + "}", kafka + ", wire_format: {}, validate: warn", "must be enforce"},
+		{", schemas: {" + registry + "}", `to: t, wire_format: {}, kafka: {brokers: ["kafka.invalid:9092"], debezium: {}}`, "its own encoding"},
 		{", schemas: {dir: schemas, " + registry + "}", kafka + `, wire_format: {subject: "{record}"}`, "unknown placeholder"},
 	} {
 		d.write("outrider.yaml", "sources: [{name: shop, "+sqlite+c[0]+"}]\ndestinations: [{name: out, "+c[1]+"}]\n")

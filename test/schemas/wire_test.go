@@ -78,6 +78,17 @@ func TestWireFormatAfterRegistryOutage(t *testing.T) {
 	}
 }
 
+func TestDebeziumTombstoneIsNotValidated(t *testing.T) {
+	topic, client := newTopic(t)
+	d := deploy(t, sqlite+", schemas: {dir: schemas}",
+		fmt.Sprintf("validate: enforce, to: %s, kafka: {brokers: [%q], debezium: {tombstone_on_empty: true}}", topic, testdb.Kafka(t)))
+	d.add("a", "JSONOrder", "1", " ")
+	d.start()
+	if r := consume(t, client); r.Value != nil {
+		t.Errorf("got %q, want a tombstone", r.Value)
+	}
+}
+
 func TestConfluentClient(t *testing.T) {
 	registry, python := os.Getenv("OUTRIDER_TEST_REGISTRY"), os.Getenv("OUTRIDER_TEST_REGISTRY_PYTHON")
 	if registry == "" {
