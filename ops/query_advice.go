@@ -57,10 +57,11 @@ func resendFor(e store.Entry, erased, resent, task bool) Resend {
 	r := Resend{KeepsID: true}
 	rejected := slices.Contains([]sink.Class{sink.ClassInvalid, sink.ClassOversize, sink.ClassAuth}, refinedClass(&e))
 	unsent := e.State == store.Excluded || e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled || sink.Class(e.Class) == sink.ClassSchema)
+	deferred := e.Class == "deferred" // a deferral uses no attempt, although the handler may have run
 	switch {
 	case e.State == store.Published:
 		r.Verdict, r.Delivered, r.Text = "duplicates", "yes", "It was confirmed, so a replay is a duplicate."
-	case unsent && !resent:
+	case unsent && !resent && !deferred:
 		r.Verdict, r.Delivered, r.Text = "safe", "no", "No attempt is recorded."
 	case rejected && e.Attempts <= 1 && e.State != store.InHand && !resent:
 		r.Verdict, r.Delivered, r.Text = "safe", "no", "Its only recorded attempt was rejected."

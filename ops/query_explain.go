@@ -173,7 +173,7 @@ func stateReason(e store.Entry) StateReason {
 	case store.Waiting:
 		return StateReason{"retry", "Its next attempt is due " + due + "." + lastErrorText(e)}
 	case store.Scheduled:
-		return StateReason{"scheduled", "It was enqueued with a delay, and is due " + due + "."}
+		return StateReason{"scheduled", "It was delayed, and is due " + due + "."}
 	case store.Pending:
 		if strings.HasPrefix(e.Reason, "held behind ") {
 			return StateReason{"blocked", fmt.Sprintf("It waits for earlier events on key %q.", e.Key)}

@@ -205,7 +205,7 @@ func (v *view) entry(r *row, t *told) store.Entry {
 		e.State = store.InHand
 	case x != nil && (x.state == waiting || x.state == publishing):
 		e.State, e.Reason, e.DueIn = store.Waiting, "retry", max(0, span(x.due-v.now))
-	case r.due > v.now && rec.Attempts == 0:
+	case r.due > v.now && rec.Attempts == 0 && e.Class != ClassDeferred:
 		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", span(r.due-v.now)
 	case r.due > v.now:
 		e.State, e.Reason, e.DueIn = store.Waiting, "retry", span(r.due-v.now)

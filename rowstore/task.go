@@ -36,6 +36,10 @@ type Tasks struct {
 
 var _ store.Tasks = (*Tasks)(nil)
 
+// ClassDeferred is the class of an outcome that postpones a task because its handler is busy or
+// unavailable. It is recorded like a failure, but its delay can be shorter than the retry delay.
+const ClassDeferred = "deferred"
+
 // Tasks hands out the table's rows for a destination. rest is how long a task that has
 // failed is left alone, at least.
 func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duration) (*Tasks, error) {
@@ -424,11 +428,14 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 	default:
 		return fmt.Errorf("%v is not a valid task outcome", o.State)
 	}
-	if o.Class == "" { // it has not failed: its handler wants to see it later
+	switch o.Class {
+	case "": // it has not failed: its handler wants to see it later
 		if q.NextAttempt != "" {
 			c.add(q.col(q.NextAttempt)+` = `+q.at(q.NextAttempt, `?`), ceilMicros(o.Due))
 		}
-	} else {
+	case ClassDeferred:
+		q.failure(&c, &o)
+	default:
 		o.Due = max(o.Due, q.rest)
 		q.failure(&c, &o)
 	}

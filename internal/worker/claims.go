@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -61,6 +62,18 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		c.breaker.claimed()
 	}
 	return t, wait, err
+}
+
+// End implements store.Tasks. It records why a task was deferred, so that the task counts as
+// waiting instead of scheduled.
+func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error {
+	if o.State == store.Waiting && o.Class == "" {
+		o.Class = rowstore.ClassDeferred
+		if _, cause, ok := strings.Cut(o.Message, ": "); ok { // see deferral
+			o.Message = cause
+		}
+	}
+	return c.Tasks.End(ctx, t, o)
 }
 
 // takeInRotation claims from each type in turn. outbox_tasks is indexed by type, so a claim

@@ -44,7 +44,8 @@ func afterStatus200(next http.HandlerFunc) http.HandlerFunc {
 func TestResponses(t *testing.T) {
 	const (
 		retried  = `status = 'PENDING' and attempts = 1 and error is not null`
-		deferred = `status = 'PENDING' and attempts = 0 and available_at - claimed_at between %[1]d * 1e6 - 5e5 and %[1]d * 1e6 + 5e5`
+		deferred = `status = 'PENDING' and attempts = 0 and error like 'deferred: the endpoint returned %%'
+			and available_at - claimed_at between %[1]d * 1e6 - 5e5 and %[1]d * 1e6 + 5e5`
 	)
 	for name, test := range map[string]struct {
 		handler http.HandlerFunc
