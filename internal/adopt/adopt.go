@@ -25,6 +25,8 @@ type Report struct {
 	Notes   []string // what is kept beside the table, and what keeps two from sending an event
 	Rows    int64    // of a large table, how many of its rows were looked at; 0: all
 	Finding []Finding
+
+	zoneAssumed bool // no row confirms Table.Zone
 }
 
 // Line is one of the mapping.
@@ -95,6 +97,9 @@ func inspect(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table st
 	if !l.HasMessages() && l.Table.Status == nil {
 		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s: no payload, event type or status column was recognized", table), "check the table name, or write the mapping manually; see docs/guides/adopting.md")
 	}
+	if tasks && l.Table.Status == nil && !l.ambiguous {
+		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s for a worker: no status column was recognized", table), "omit --tasks to send the rows to an http destination")
+	}
 	return l.report()
 }
 
@@ -107,7 +112,7 @@ func Judge(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore
 	if err := rowstore.Check(ctx, db, dialect, t); err != nil {
 		return nil, err
 	}
-	l.Table, l.given = t, true
+	l.Table, l.Tasks, l.given = t, t.Workers, true
 	for _, name := range named(&t) {
 		l.used[name] = true
 	}

@@ -41,7 +41,7 @@ func (l *look) findKeepers() {
 			add("marks a permanent failure; remove this line if it is also set before a retry", "failedat", "failedon", "failedtime", "faileddate")
 		}
 	}
-	if s != nil && s.Publishing != "" {
+	if l.marksClaims() {
 		return
 	}
 	n := len(l.keepers)

@@ -54,6 +54,7 @@ func (l *look) infer() error {
 		l.note("unordered", "true", why)
 		l.findNoKey()
 	}
+	l.askForTaskState()
 	l.inferTimes()
 	return nil
 }
@@ -135,8 +136,9 @@ func (l *look) inferState(lib library) {
 		l.used[c.Name] = l.used[c.Name] || c.Generated // what follows is written to
 	}
 	l.inferMarker(lib)
+	l.askForRunningStatus(lib)
 	attempts := l.takeWritten(&t.Attempts, "attempts", "the relay writes the attempt count", attemptsRole, isNumber)
-	if attempts != nil && t.Status != nil && t.Status.Publishing != "" && strings.Contains(plain(attempts.Name), "attempt") {
+	if attempts != nil && l.marksClaims() && strings.Contains(plain(attempts.Name), "attempt") {
 		t.AttemptsCount = "claims"
 		l.note("attempts_count", "claims", "assumes that every attempt is counted; use failures if only failed attempts are")
 	}
@@ -148,7 +150,7 @@ func (l *look) inferState(lib library) {
 		})
 	}
 	l.take(&t.AvailableAt, "available_at", "earliest delivery time", availableRole, l.asSchedule)
-	if t.Status != nil && t.Status.Publishing != "" {
+	if l.marksClaims() {
 		l.takeWritten(&t.ClaimedBy, "claimed_by", "the relay writes its lease id when it claims a row", claimedByRole, isText)
 		l.takeWritten(&t.ClaimedAt, "claimed_at", "the relay writes the claim time", claimedAtRole, l.isTime)
 	}

@@ -98,8 +98,7 @@ func (l *look) findTasks() {
 
 // holdsTasks reports whether rows are claimed and retried but have no message to send.
 func (l *look) holdsTasks() bool {
-	t := &l.Table
-	return !l.HasMessages() && t.Status != nil && t.Status.Publishing != "" && t.Attempts != ""
+	return !l.HasMessages() && l.marksClaims() && l.Table.Attempts != ""
 }
 
 // taskNotes are notes for package task.

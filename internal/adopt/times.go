@@ -29,6 +29,19 @@ func (l *look) inferTimes() {
 	}
 }
 
+// ConsiderClientZone adjusts an inferred mapping to the time zone that a JDBC URL names, if any.
+// A configuration with such a URL must set zone.
+func (r *Report) ConsiderClientZone(zone string) {
+	i := slices.IndexFunc(r.Lines, func(x Line) bool { return x.Key == "zone" })
+	switch {
+	case zone == "" || r.Configured():
+	case i < 0:
+		r.Lines = append(r.Lines, Line{Key: "zone", Value: "UTC", Why: "the JDBC URL names " + zone + ", but no mapped column stores a local time"})
+	case r.zoneAssumed && r.Table.Zone != zone:
+		r.Lines[i] = Line{Key: "zone", Why: required + "the JDBC URL names " + zone + "; " + r.Lines[i].Why}
+	}
+}
+
 // findZone tells of times without zone: where the mapping is given, if it has another one than
 // they seem to be in.
 func (l *look) findZone() {
@@ -93,6 +106,7 @@ func (l *look) zone(names []string) (zone, why string, usable bool) {
 	fits := func(east int64) bool { return east-ahead >= -slack && east-ahead <= busy }
 	switch east := l.east(zone); {
 	case newest == "":
+		l.zoneAssumed = true
 		return zone, why + "; no row confirms that the application uses it", true
 	case fits(east):
 		return zone, why + ", and the newest " + newest + " matches it", true
@@ -104,6 +118,7 @@ func (l *look) zone(names []string) (zone, why string, usable bool) {
 		return offset(bound), why + ", but the newest " + newest + " would be in the future in " + zone + "; " + offset(bound) +
 			" is only a lower bound for the offset, so enter the application's time zone", justWritten
 	}
+	l.zoneAssumed = true
 	return zone, why + "; no row is recent enough to confirm that the application uses it", true
 }
 

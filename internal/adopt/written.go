@@ -105,7 +105,7 @@ func (l *look) recordsClaim(c rowstore.Column, s *rowstore.Status) bool {
 		return false
 	case !claimName.MatchString(name): // also common in application data
 		claimed := slices.Concat(l.rowsWithStatus(s.Column, s.Publishing), l.rowsWithStatus(s.Column, s.Published))
-		return s.Publishing != "" && len(pending) > 0 && claimed.countSet(c.Name) > 0
+		return (s.Publishing != "" || l.marksClaims()) && len(pending) > 0 && claimed.countSet(c.Name) > 0
 	}
 	return c.Null
 }

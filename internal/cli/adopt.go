@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/dburl"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -63,6 +64,9 @@ func (c *adoptCmd) Run(a *app) error {
 	if err != nil {
 		return daemon.Explain(err)
 	}
+	if src.MySQL != nil {
+		r.ConsiderClientZone(dburl.LocalZone(c.DB))
+	}
 	section, err := c.section(r)
 	if err != nil {
 		return err
@@ -106,7 +110,7 @@ func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section con
 	view := adoptView{Library: r.Preset, Rows: r.Rows, Findings: append([]adopt.Finding{}, r.Finding...)}
 	if !c.Check {
 		var text strings.Builder
-		writeAdopted(&text, src, r, section)
+		c.writeAdopted(&text, src, r, section)
 		view.Notes, view.Config = r.Notes, text.String()
 		for _, x := range r.Lines {
 			view.Mapping = append(view.Mapping, mappingView{x.Key, x.Value, x.Why})

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/adopt"
@@ -32,13 +33,13 @@ func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) 
 
 // writeAdopted writes the configuration for a table. If the rows are neither messages nor tasks,
 // it is all comments, because a relay would mark every row as delivered.
-func writeAdopted(w io.Writer, src config.Source, r *adopt.Report, section config.Section) {
+func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report, section config.Section) {
 	if r.Preset != "" {
 		fmt.Fprintf(w, "# The columns match the schema of %s.\n", r.Preset)
 	}
 	fmt.Fprintln(w, "# This mapping was inferred from the table's definition and rows. Review every line before using it.")
 	if r.Tasks || r.HasMessages() {
-		fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n      %s\n", adoptedSource, src.Dialect(), adoptedAddress(src, section.Text != ""))
+		fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n      %s\n", adoptedSource, src.Dialect(), c.adoptedAddress(src, section.Text != ""))
 		r.WriteMapping(w, "    ")
 		fmt.Fprint(w, section.Text)
 	} else {
@@ -55,12 +56,15 @@ func writeAdopted(w io.Writer, src config.Source, r *adopt.Report, section confi
 
 // adoptedAddress returns the key that locates the database. A complete configuration contains the
 // DSN itself, unless that has a secret.
-func adoptedAddress(src config.Source, complete bool) string {
+func (c *adoptCmd) adoptedAddress(src config.Source, complete bool) string {
 	if src.SQLite != nil {
 		return fmt.Sprintf("path: %q", src.SQLite.Path)
 	}
 	if dsn, ok := config.PublicDSN(src); ok && complete {
 		return "dsn: " + dsn
+	}
+	if c.DB != "" && c.DB == os.Getenv("OUTRIDER_DB") && os.Getenv("OUTRIDER_DSN") == "" {
+		return "dsn: {env: OUTRIDER_DB}"
 	}
 	return "dsn: {env: OUTRIDER_DSN} # set this variable to the database address"
 }

@@ -28,6 +28,9 @@ func TestAdoptTasksLacksOnlyTheURL(t *testing.T) {
 		t.Errorf("without a URL: %s", &problem)
 	}
 	file := writeConfig(t, strings.Replace(text, "url:", "url: "+endpoint.URL, 1))
+	if out := mustRun(t, "adopt", "--preview", "-c", file, "--table", a.table); strings.Contains(out, "# tasks:") {
+		t.Errorf("the preview recommends a worker, although there is one:\n%s", out)
+	}
 	mustRun(t, "migrate", "up", "-c", file)
 	p := start(t, "run", "-c", file)
 	until(t, "the task is completed", func() bool { return a.value(t, "select status from "+a.table) == "COMPLETED" })

@@ -1,0 +1,26 @@
+package cli
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestAdoptWithTheApplicationsURL(t *testing.T) {
+	a := newAdoption(t, "mysql", "t", "create table t (id int primary key, payload text, status varchar(20), created_at timestamp null)")
+	address, _, _ := strings.Cut(a.dsn, "?")
+	t.Setenv("OUTRIDER_DB", "jdbc:"+address+"?serverTimezone=Asia/Seoul")
+	t.Setenv("OUTRIDER_DSN", "")
+	adopt := func() string { return mustRun(t, "adopt", "--table", a.table) }
+
+	mustRun(t, "config", "validate", "-c", writeConfig(t, adopt()+"destinations: [{name: d, log: {}, from: earliest}]\n"))
+
+	a.exec(t, "alter table t modify created_at datetime")
+	if text := adopt(); !regexp.MustCompile(`zone: +# required: .*Asia/Seoul`).MatchString(text) {
+		t.Errorf("no row shows the zone, but it is not asked for:\n%s", text)
+	}
+	a.exec(t, "insert into t values (1, '{}', 'PENDING', utc_timestamp())")
+	if text := adopt(); !strings.Contains(text, "zone: UTC") {
+		t.Errorf("the zone of a new row is not used:\n%s", text)
+	}
+}
