@@ -36,9 +36,10 @@ func TestURLsOfOtherClientsReachTheSameDatabase(t *testing.T) {
 		jdbc := "://" + u.Host + u.Path + "?" + url.Values{"user": {u.User.Username()}, "password": {password}}.Encode()
 		rest := strings.TrimPrefix(dsn, u.Scheme)
 		for _, other := range map[string][]string{
-			"postgres": {"jdbc:postgresql" + jdbc + "&currentSchema=public&reWriteBatchedInserts=true&targetServerType=primary", "postgresql+psycopg2" + rest},
-			"mysql":    {"jdbc:mysql" + jdbc + "&serverTimezone=Asia/Seoul&characterEncoding=UTF-8&allowPublicKeyRetrieval=true", "mysql+pymysql" + rest},
-			"sqlite":   {"jdbc:" + dsn},
+			"postgres": {"jdbc:postgresql" + jdbc + "&currentSchema=public&reWriteBatchedInserts=true&targetServerType=primary", "postgresql+psycopg2" + rest,
+				"postgresql" + rest + "&schema=public&connection_limit=5"},
+			"mysql":  {"jdbc:mysql" + jdbc + "&serverTimezone=Asia/Seoul&characterEncoding=UTF-8&allowPublicKeyRetrieval=true", "mysql+pymysql" + rest},
+			"sqlite": {"jdbc:" + dsn},
 		}[dialect] {
 			mustRun(t, "status", "--db", other) // fails in a database without the tables
 			if dialect != "sqlite" {

@@ -139,6 +139,7 @@ func TestProblems(t *testing.T) {
 		{"database of a cluster", minimal("  redis: {addresses: ['r:1', 'r:2'], database: 3}\n  to: a\n"), "f:6: destinations[0].redis.database: is 3; Redis Cluster supports only database 0"},
 		{"endpoint", minimal("  http: {}\n  to: /hooks\n"), `f:7: destinations[0].to: invalid target "/hooks": expected an HTTP URL`},
 		{"login in an endpoint", minimal("  http: {}\n  to: 'https://me:you@h/x'\n"), "must not contain credentials"},
+		{"headers as a map", minimal("  http: {headers: {Authorization: x}}\n  to: 'http://h/x'\n"), "f:6: destinations[0].http.headers: is a map; expected a list; write it as [{name: NAME, value: VALUE}]"},
 		{"allowed address", minimal("  http: {allow: [127.0.0.1]}\n  to: 'http://h/x'\n"), `f:6: destinations[0].http.allow[0]: is "127.0.0.1"; expected a CIDR range such as 10.0.0.0/8`},
 		{"remote", "listen: ':9477'\n" + minimal(kafka+"  to: a\n"), "f:1: listen: :9477 is not a loopback address"},
 		{"remote by name", "listen: 'example.org:9477'\n" + minimal(kafka+"  to: a\n"), "f:1: listen: example.org:9477 is not a loopback address"},

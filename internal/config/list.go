@@ -22,6 +22,9 @@ func (d *decoder) list(n *node, v reflect.Value, tag reflect.StructTag, path str
 		items = d.split(n, tag, path)
 	case n.kind != null && element == secretType:
 		items = []*node{n}
+	case n.kind == mapping && element == reflect.TypeFor[Header]():
+		d.fail(n.position, path, "is a map; expected a list; write it as [{name: NAME, value: VALUE}]")
+		return
 	default:
 		d.wrongKind(n, path, sequence)
 		return

@@ -1,4 +1,4 @@
-// Package dburl translates the database URLs of JDBC, SQLAlchemy and Rails to those of the stores.
+// Package dburl translates the database URLs of JDBC, SQLAlchemy, Prisma and Rails to those of the stores.
 //
 // Parameters that only tune the other client are dropped. Unknown parameters are kept, so
 // that the driver or the server refuses them by name.
@@ -32,6 +32,7 @@ func Translate(dsn string, o Options) string {
 	} else {
 		u.translateMySQL(o)
 	}
+	u.drop(prismaTuning)
 	u.moveLogin()
 	return u.String()
 }
@@ -46,9 +47,14 @@ type foreignURL struct {
 
 var urlForm = regexp.MustCompile(`(?is)^(jdbc:)?(postgres(?:ql)?|mysql|mariadb)(2|\+\w+)?://([^?]*)\??(.*)$`)
 
+const prismaTuning = "connection_limit pool_timeout socket_timeout statement_cache_size pgbouncer"
+
+// prismaParameter identifies the query of a Prisma URL, whose scheme is the native one.
+var prismaParameter = regexp.MustCompile(`(^|&)(schema|` + strings.ReplaceAll(prismaTuning, " ", "|") + `)=`)
+
 func parse(dsn string) (*foreignURL, bool) {
 	m := urlForm.FindStringSubmatch(dsn)
-	if m == nil || m[1] == "" && m[3] == "" {
+	if m == nil || m[1] == "" && m[3] == "" && !prismaParameter.MatchString(m[5]) {
 		return nil, false
 	}
 	u := &foreignURL{jdbc: m[1] != "", scheme: strings.ToLower(m[2]), location: m[4], parameters: url.Values{}}

@@ -25,6 +25,8 @@ func TestTranslate(t *testing.T) {
 		{"jdbc:" + my + "?ssl-ca=ca.pem", my + "?ssl-ca=ca.pem"},
 		{"jdbc:mariadb://h/shop?user=app&password=a+b&useSsl=true", "mariadb://app:a+b@h/shop?ssl-mode=VERIFY_IDENTITY"},
 		{"mysql+pymysql://h/shop?charset=utf8mb4&unix_socket=/s", my + "?socket=%2Fs"},
+		{pg + "?schema=Sales&connection_limit=5&sslmode=require", pg + "?search_path=%22Sales%22&sslmode=require"},
+		{my + "?pool_timeout=3&sslaccept=strict", my + "?sslaccept=strict"},
 		{"mysql2://h/shop?pool=5", my},
 		{"jdbc:sqlite:data/shop.db?journal_mode=WAL", "sqlite:data/shop.db"},
 	} {

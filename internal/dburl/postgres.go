@@ -11,6 +11,9 @@ const postgresTuning = `adaptiveFetch assumeMinServerVersion autosave binaryTran
 func (u *foreignURL) translatePostgres() {
 	u.drop(postgresTuning)
 	u.setDefault("search_path", u.take("currentSchema"))
+	if schema := u.take("schema"); schema != "" { // one case-sensitive name
+		u.setDefault("search_path", `"`+strings.ReplaceAll(schema, `"`, `""`)+`"`)
+	}
 	u.setDefault("application_name", u.take("ApplicationName"))
 	u.setDefault("connect_timeout", u.take("connectTimeout"))
 	u.setDefault("channel_binding", u.take("channelBinding"))
