@@ -3,7 +3,7 @@
 GO ?= go
 # What to test, and more flags for go test: make test PKG=./store/... ARGS='-run Claim -v'
 # They begin in this order, and what takes longest, and waits most, is not to be left for the end.
-PKG ?= ./test/chaos ./pgstore ./rowstore ./test/compat ./sqlitestore ./relay ./...
+PKG ?= ./test/chaos ./internal/cli ./pgstore ./rowstore ./test/compat ./sqlitestore ./relay ./...
 ARGS ?=
 # Of one package's tests. A test that hangs must end well before the whole run is given up.
 TIMEOUT ?= 30m
