@@ -42,7 +42,7 @@ func (b *bench) archive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // temporary
+	defer os.RemoveAll(dir)                       //nolint:errcheck // temporary
 	if _, err := d.export(ctx, dir); err != nil { // warms the caches
 		return err
 	}
