@@ -68,7 +68,7 @@ func Convert(ctx context.Context, connector Properties, o Options) (*Result, err
 	if len(c.problems) > 0 {
 		return nil, errors.New("cannot import the connector: " + strings.Join(c.problems, ". "))
 	}
-	return c.render()
+	return c.render() //nolint:contextcheck // validation makes no network request
 }
 
 func (c *conversion) warn(format string, args ...any) {
