@@ -45,7 +45,7 @@ func (p *Plan) isCopy() string {
 		return strings.Join(columns, ", ")
 	}
 	return fmt.Sprintf("%s and (%s or (%s) = (%s))", sameID, p.isUUID("lower(f_id)"),
-		content("copied.aggregate_id", "copied.event_type", "copied.payload"), content("f_aggregate_id", "f_type", "f_payload"))
+		content("copied.aggregate_id", "copied.event_type", "copied.payload"), content(p.truncated("f_aggregate_id"), p.truncated("f_type"), "f_payload"))
 }
 
 // sortColumns prefers the creation time to an ID that may be random.

@@ -21,7 +21,7 @@ var keyTooLong = fmt.Sprintf("octet_length(%s) > %d", effectiveKey, MaxKeyBytes)
 func (p *Plan) eventValues(failure string) string {
 	const timestamp = `timestamptz 'epoch' + (trunc(@) || ' microseconds')::interval`
 	required := func(name, fallback string) string {
-		return p.apply("coalesce("+name+", '"+fallback+"')", `@`, `left(@, 2048)`)
+		return p.truncated("coalesce(" + name + ", '" + fallback + "')")
 	}
 	return strings.Join([]string{
 		p.eventID(),
@@ -50,6 +50,9 @@ func (p *Plan) isUUID(text string) string {
 	return p.apply(text, `translate(@, '123456789abcdef', '000000000000000') = '00000000-0000-0000-0000-000000000000'`,
 		`(octet_length(@) = 36 and @ regexp '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$')`)
 }
+
+// truncated shortens a text expression to fit MySQL's columns.
+func (p *Plan) truncated(text string) string { return p.apply(text, `@`, `left(@, 2048)`) }
 
 // eventID is the row's ID if that is a UUID, and otherwise a version 8 UUID made from its hash.
 func (p *Plan) eventID() string {
