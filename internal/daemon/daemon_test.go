@@ -75,7 +75,7 @@ func TestRelayConfigIsWhole(t *testing.T) {
 		}
 	}
 	given(rc, "Store", "Destinations", "Hooks", "Gate")
-	given(rd, "Sink")
+	given(rd, "Sink", "Validate")
 	given(rd.Retry)
 	given(rd.Breaker)
 	for _, test := range []struct {

@@ -31,7 +31,7 @@ func TestUnusableDestinations(t *testing.T) {
 	for what, c := range map[string]struct{ to, want, hint string }{
 		"no broker":      {"kafka: {brokers: ['127.0.0.1:1']}, to: x", "connection refused", "broker addresses"},
 		"no topic":       {fmt.Sprintf("kafka: {brokers: [%q]}, to: daemon-no-such-topic", kafka), `topic "daemon-no-such-topic"`, "topic"},
-		"wrong password": {kafkaSASL(t, "wrong-secret"), "SASL", "user"},
+		"wrong password": {kafkaSASL(t, "wrong-secret"), "SASL", "credentials"},
 		"no NATS server": {"nats: {urls: ['nats://127.0.0.1:1']}, to: x", "connection refused", "server"},
 		"no stream":      {fmt.Sprintf("nats: {urls: [%q]}, to: daemon.no.such.subject", nats), "daemon.no.such.subject", "stream"},
 	} {
