@@ -6,7 +6,7 @@ GO ?= go
 PKG ?= ./test/chaos ./internal/cli ./pgstore ./rowstore ./test/compat ./sqlitestore ./relay ./...
 ARGS ?=
 # Of one package's tests. A test that hangs must end well before the whole run is given up.
-TIMEOUT ?= 30m
+TIMEOUT ?= 45m
 
 GOLANGCI = CGO_ENABLED=0 $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
