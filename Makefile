@@ -61,7 +61,7 @@ screenshot: chromium ## run the demo for a minute, and save the README's picture
 
 .PHONY: chromium
 chromium: node_modules
-	@scripts/need "$${CHROMIUM:-chromium}:chromium"
+	@scripts/need "$${CHROMIUM:-chromium}:chromium" '/usr/share/fonts/*/inter:fonts-inter'
 
 .PHONY: test-registry
 test-registry: servers ## test the wire format with Apicurio and Confluent's Python client
