@@ -80,7 +80,7 @@ func judge(err error) verdict {
 }
 
 const (
-	hintTopic       = "create the topic or correct the routing rule; the relay does not create topics"
+	hintTopic       = "create the topic or correct the routing rule; the relay creates topics only with create_topics"
 	hintClock       = "check the clocks of this host and the brokers, and the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
 	hintTopicAuth   = "grant the user the Write and Describe ACL operations on the topic"
 	hintAuth        = "check the SASL mechanism and credentials, and the IdempotentWrite ACL operation on the cluster"

@@ -44,7 +44,7 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 		Failures: failureReport{FailureReport: failures}, Window: window, Total: series.Total, Charts: charts(series),
 	}
 	if v.Tasks && series.Total.Published == nil {
-		o.Charts = nil // only relays record samples
+		o.Charts = nil // no worker has recorded samples
 	}
 	for _, d := range destinations {
 		if d.SLA.AgeSeconds >= o.Oldest.AgeSeconds {
