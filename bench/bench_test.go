@@ -31,6 +31,9 @@ func TestScenarios(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			r, err := compare(t.Context(), e, s, 1)
+			if errors.Is(err, errRemoteServer) && os.Getenv("CI") == "" {
+				t.Skip(err)
+			}
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -41,6 +41,7 @@ const (
 	roleBareMySQL    = "bare mysql"
 	roleBareTeam     = "bare team's table"
 	roleBareClient   = "bare client"
+	rolePollingLoop  = "polling loop"
 )
 
 var roles = map[string]func(context.Context, childSpec, *meter) error{
@@ -52,6 +53,7 @@ var roles = map[string]func(context.Context, childSpec, *meter) error{
 	roleBareMySQL:    runBareMySQL,
 	roleBareTeam:     runBareTeam,
 	roleBareClient:   runBareClient,
+	rolePollingLoop:  runPollingLoop,
 }
 
 // childMain is what a child does instead of main.

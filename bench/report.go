@@ -21,6 +21,8 @@ const (
 	p99        quantity = "p99 ms"
 	longest    quantity = "max ms"
 	cpuSeconds quantity = "CPU s" // of the relay or the bare loop
+	serverCPU  quantity = "database CPU s"
+	totalCPU   quantity = "total CPU s" // of both
 	peakMiB    quantity = "peak MiB"
 	offered    quantity = "committed per s"
 
@@ -30,7 +32,7 @@ const (
 )
 
 // order in which they are shown.
-var quantities = []quantity{perSecond, p50, p95, p99, longest, waitKilled, waitOthers, offered, cpuSeconds, peakMiB}
+var quantities = []quantity{perSecond, p50, p95, p99, longest, waitKilled, waitOthers, offered, cpuSeconds, serverCPU, totalCPU, peakMiB}
 
 func (q quantity) unit() string { return string(q)[strings.LastIndex(string(q), " ")+1:] }
 
@@ -41,7 +43,7 @@ func (q quantity) text(v float64) string {
 		return fmt.Sprintf("%.0f", v)
 	case q == peakMiB:
 		return fmt.Sprintf("%.0f", v)
-	case q == waitKilled || q == waitOthers:
+	case q == waitKilled || q == waitOthers || q == cpuSeconds || q == serverCPU || q == totalCPU:
 		return fmt.Sprintf("%.2f", v)
 	default:
 		return fmt.Sprintf("%.1f", v)

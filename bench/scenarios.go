@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -51,7 +52,7 @@ func nowhere(*env) string       { return "" }
 // for that is beyond it.
 const noStall = 0.25
 
-var scenarios = []scenario{
+var scenarios = slices.Concat([]scenario{
 	{"kafka", "drain to Kafka", needsPostgres | needsKafka,
 		side{"outrider", drainKafka(1)}, side{"bare loop", bareKafka},
 		[]figure{{perSecond, ratio, atLeast(1.5)}}},
@@ -160,4 +161,4 @@ var scenarios = []scenario{
 	{"mariadb-busy", "the same on MariaDB", needsMariaDB,
 		side{"relay running", rowsWriters(roleRelay, busy, emptyMySQL(mariadb))}, side{"none", rowsWriters("", busy, emptyMySQL(mariadb))},
 		[]figure{{perSecond, ratio, atLeast(0.9)}}},
-}
+}, steadyScenarios(), []scenario{insertScenario})
