@@ -213,7 +213,7 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 			p.passOver(f, k, id)
 			continue
 		}
-		if o.State == store.Failed && o.Free {
+		if o.State == store.Scheduled || o.State == store.Failed && o.Free {
 			p.except(rec, id, o)
 			continue
 		}
@@ -281,11 +281,13 @@ func (p *plan) except(rec *outrider.Record, id int64, o *store.Outcome) {
 	e := exception{rec: rec, attempts: o.Attempts, waited: o.Waited, class: o.Class, message: store.CutText(o.Message)}
 	switch o.State {
 	case store.Waiting:
-		e.state, e.due, e.failure = "WAITING", o.Due, o.Class != ""
+		e.state, e.due, e.failure = "WAITING", o.Due, true
 	case store.Failed:
 		e.state, e.failure = "FAILED", true
 	case store.InHand:
 		e.state, e.attempts, e.waited = "PUBLISHING", rec.Attempts, rec.Waited
+	case store.Scheduled:
+		e.state, e.attempts, e.waited, e.at = "SCHEDULED", rec.Attempts, rec.Waited, rec.AvailableAt
 	default: // Pending: not sent
 		e.state, e.attempts, e.waited = "WAITING", rec.Attempts, rec.Waited
 	}
@@ -314,7 +316,7 @@ func (p *plan) later(s *store.Settlement, ids []int64) {
 
 // end gives an exception in hand its outcome, and its key its way.
 func (p *plan) end(rec *outrider.Record, id int64, o *store.Outcome) {
-	done := o.State == store.Published || o.State == store.Failed && o.Free
+	done := o.State == store.Published || o.State == store.Scheduled || o.State == store.Failed && o.Free
 	if o.State == store.Published {
 		delete(p.put, id)
 		p.drop = append(p.drop, id)
@@ -378,7 +380,7 @@ func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) int {
 			k.at = id
 			continue
 		}
-		if o.State == store.Failed && o.Free {
+		if o.State == store.Scheduled || o.State == store.Failed && o.Free {
 			p.except(rec, id, o)
 			k.at = id
 			continue

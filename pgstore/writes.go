@@ -161,7 +161,7 @@ func (p *plan) putExceptions(b *pgx.Batch) {
 	keys, events, types, states := make([]string, 0, n), make([]string, 0, n), make([]string, 0, n), make([]string, 0, n)
 	classes, messages := make([]string, 0, n), make([]string, 0, n)
 	dues, waited := make([]int64, 0, n), make([]int64, 0, n)
-	ats := make([]*time.Time, 0, n)
+	ats, starts := make([]*time.Time, 0, n), make([]int32, 0, n)
 	created, failures := make([]time.Time, 0, n), make([]bool, 0, n)
 	for id, e := range p.put {
 		ids, lanes, attempts = append(ids, id), append(lanes, int32(e.rec.Lane)), append(attempts, int32(e.attempts))
@@ -172,19 +172,19 @@ func (p *plan) putExceptions(b *pgx.Batch) {
 		if !e.at.IsZero() {
 			at = &e.at
 		}
-		ats = append(ats, at)
+		ats, starts = append(ats, at), append(starts, int32(e.rec.Starts))
 		created, failures = append(created, e.rec.CreatedAt), append(failures, e.failure)
 	}
 	b.Queue(`
 		insert into outbox_exceptions as x (destination, id, lane, event_key, event_id, event_type, state, due_at,
-			attempts, class, message, created_at, waited, last_failed)
+			attempts, class, message, created_at, waited, starts, last_failed)
 		select $17, r.id, r.lane, r.key, r.event::uuid, r.type, r.state,
 			coalesce(r.at, clock_timestamp() + r.due * interval '1 microsecond'),
 			r.attempts, r.class, r.message, r.created,
-			r.waited, case when r.failure then clock_timestamp() end
+			r.waited, r.starts, case when r.failure then clock_timestamp() end
 		from unnest($4::bigint[], $5::int[], $6::text[], $7::text[], $8::text[], $9::text[], $10::timestamptz[],
-			$11::bigint[], $12::int[], $13::text[], $14::text[], $15::timestamptz[], $16::bool[], $18::bigint[])
-			as r(id, lane, key, event, type, state, at, due, attempts, class, message, created, failure, waited)
+			$11::bigint[], $12::int[], $13::text[], $14::text[], $15::timestamptz[], $16::bool[], $18::bigint[], $19::int[])
+			as r(id, lane, key, event, type, state, at, due, attempts, class, message, created, failure, waited, starts)
 		where `+fenced+`
 		on conflict (destination, id) do update set state = excluded.state, due_at = excluded.due_at,
 			attempts = excluded.attempts, waited = excluded.waited, together = 0, alone = false,
@@ -192,7 +192,7 @@ func (p *plan) putExceptions(b *pgx.Batch) {
 			message = case when excluded.last_failed is null then x.message else excluded.message end,
 			last_failed = coalesce(excluded.last_failed, x.last_failed)`,
 		l.ID, l.Epoch, l.writes+1, ids, lanes, keys, events, types, states, ats, dues, attempts,
-		classes, messages, created, failures, l.Destination, waited)
+		classes, messages, created, failures, l.Destination, waited, starts)
 }
 
 func (p *plan) putKeys(b *pgx.Batch) {

@@ -218,7 +218,7 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 			p.apart(f, id, o)
 		case p.heldBefore(f, rec.Key, id):
 			p.behind(f, rec.Key, id, o)
-		case o.State == store.Failed && o.Free:
+		case o.State == store.Scheduled, o.State == store.Failed && o.Free:
 			p.except(rec, id, o)
 		default:
 			p.hold(f, rec, id, o)
@@ -294,6 +294,7 @@ func (p *plan) except(rec *outrider.Record, id int64, o *store.Outcome) {
 		e.state, e.attempts, e.waited = "PUBLISHING", rec.Attempts, rec.Waited
 	case store.Scheduled:
 		e.state, e.attempts, e.waited, e.at = "SCHEDULED", rec.Attempts, rec.Waited, rec.AvailableAt
+		e.page = 0 // later events of its key overtake it, so it needs a new sequence
 	default: // Pending: not sent
 		e.state, e.attempts, e.waited = "WAITING", rec.Attempts, rec.Waited
 	}

@@ -94,6 +94,7 @@ func Run(t *testing.T, h Harness) {
 	}{
 		{"Deliver", deliverTests},
 		{"Settle", settleTests},
+		{"Outcome", outcomeTests},
 		{"Claim", claimTests},
 		{"Lease", leaseTests},
 		{"Move", moveTests},
