@@ -32,13 +32,19 @@ func (ses *session) Commit(ctx context.Context, p store.CommitParams) (err error
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
+	ambiguous := l.unsure != nil
 	if err := l.resolve(ctx); err != nil {
 		return err
 	}
 	if l.last != nil && store.SameCommit(l.last.params, p) {
 		return nil
 	}
-	return l.commit(ctx, p, p)
+	l.last = nil
+	err = l.commit(ctx, p, p)
+	if err == nil && ambiguous {
+		l.did(&written{params: p})
+	}
+	return err
 }
 
 // commit writes with the lease's writing lock held. asked is what it may be repeated

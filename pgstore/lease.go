@@ -249,7 +249,6 @@ func (l *lease) write(ctx context.Context, what *written, first func(*pgx.Batch)
 	}
 	l.wrote(l.writes + 1)
 	l.unsure = nil
-	l.did(what)
 	what.apply()
 	return nil
 }

@@ -10,6 +10,7 @@ var outcomeTests = []test{
 	{"ScheduledHeadUnblocksKey", testScheduledOutcomeOfHead},
 	{"FailureWithoutClass", testFailureWithoutClass},
 	{"RetryKeepsCrashCount", testRetryKeepsCrashCount},
+	{"ReusedParameters", testReusedParameters},
 }
 
 var scheduled = store.Outcome{State: store.Scheduled}
@@ -87,4 +88,23 @@ func testRetryKeepsCrashCount(b *bench) {
 	if got := m.nextDue().Records[0].Starts; got != 1 {
 		b.t.Errorf("%d crashes count after the attempt, want 1", got)
 	}
+}
+
+// A caller may reuse the slices of an acknowledged commit. The next commit is not mistaken for a repetition.
+func testReusedParameters(b *bench) {
+	m := b.owner()
+	e := events("a", "a")
+	b.put(e...)
+	c := m.hand()
+	settle := []store.Settlement{settlement(c, inHand, pending)}
+	if err := m.commit(settle); err != nil {
+		b.t.Fatal(err)
+	}
+	m.deliver(c, 0)
+	copy(settle[0].Outcomes, []store.Outcome{published, unchanged})
+	if err := m.commit(settle); err != nil {
+		b.t.Fatal(err)
+	}
+	wantIDs(b.t, "after the slow event", m.drain(1, nil), e[1])
+	m.idle()
 }
