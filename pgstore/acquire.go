@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -36,7 +37,10 @@ func (ses *session) Acquire(ctx context.Context, p store.AcquireParams) (_ []sto
 	if err != nil {
 		return nil, err
 	}
-	known, epochs := ses.leases.epochs()
+	known, epochs := []int64{}, []int64{}
+	for id, epoch := range ses.leases.Epochs() {
+		known, epochs = append(known, id), append(epochs, epoch)
+	}
 	var taken []*lease
 	err = ses.st.inTx(ctx, func(tx pgx.Tx) error {
 		taken = nil
@@ -79,10 +83,8 @@ func (ses *session) Acquire(ctx context.Context, p store.AcquireParams) (_ []sto
 		return nil, fmt.Errorf("pgstore: acquire leases of %q: %w", p.Destination, err)
 	}
 	out := make([]store.Lease, len(taken))
-	ses.leases.Lock()
-	defer ses.leases.Unlock()
 	for i, l := range taken {
-		ses.leases.m[l.ID] = l
+		ses.leases.Put(l.Lease, l)
 		out[i] = l.Lease
 	}
 	return out, nil
@@ -142,7 +144,7 @@ func (ses *session) take(ctx context.Context, tx pgx.Tx, f freeLease, own int64)
 	var base string
 	var target *string
 	var doc []byte
-	var lanes int64
+	var lanes, writes int64
 	err := tx.QueryRow(ctx, `
 		update outbox_leases set owner = $2, owner_lock = $3, epoch = epoch + 1, writes = writes + 1,
 			expires_at = clock_timestamp() + $4 * interval '1 microsecond', page = greatest(page, (extract(epoch from clock_timestamp()) * 1000000)::bigint)
@@ -150,12 +152,12 @@ func (ses *session) take(ctx context.Context, tx pgx.Tx, f freeLease, own int64)
 		returning lease, destination, lanes, epoch, writes, base::text, target::text, at, top, hi, page, open,
 			(select run from outbox_server)`,
 		f.id, ses.params.Relay, own, ses.params.TTL.Microseconds()).
-		Scan(&l.ID, &l.Destination, &lanes, &l.Epoch, &l.writes, &base, &target,
+		Scan(&l.ID, &l.Destination, &lanes, &l.Epoch, &writes, &base, &target,
 			&l.done.at, &l.done.top, &l.done.hi, &l.done.page, &doc, &l.run)
 	if err != nil {
 		return nil, err
 	}
-	l.wrote(l.writes)
+	l.writes.SetCount(writes)
 	l.Lanes = store.LaneSet(lanes)
 	if l.done.base, err = parseSnapshot(base); err != nil {
 		return nil, err
@@ -214,7 +216,7 @@ func free(ctx context.Context, tx pgx.Tx, id int64, clean bool) error {
 	if err := json.Unmarshal(doc, &h); err != nil {
 		return fmt.Errorf("lease %d: decode unsettled claims: %w", id, err)
 	}
-	doc, err := json.Marshal(h.died(clean))
+	doc, err := json.Marshal(storekit.Requeue(h, clean))
 	if err != nil {
 		return err
 	}
@@ -241,7 +243,7 @@ func recoverExceptions(ctx context.Context, tx pgx.Tx, destination string, lanes
 		update outbox_exceptions set state = 'WAITING', due_at = least(due_at, clock_timestamp()),
 			starts = starts + alone::int, together = $3, alone = false
 		where destination = $1 and (($2::bigint >> lane::int) & 1) = 1 and state = 'PUBLISHING'`,
-		destination, lanes, pieces(n))
+		destination, lanes, storekit.RecoveryBatchSize(n))
 	if err != nil {
 		return err
 	}
@@ -249,7 +251,7 @@ func recoverExceptions(ctx context.Context, tx pgx.Tx, destination string, lanes
 		update outbox_held_keys set suspects = in_hand, in_hand = 0,
 			starts = starts + alone::int, together = $3, alone = false
 		where destination = $1 and (($2::bigint >> lane::int) & 1) = 1 and in_hand > 0`,
-		destination, lanes, pieces(n))
+		destination, lanes, storekit.RecoveryBatchSize(n))
 	return err
 }
 
@@ -323,7 +325,7 @@ func collectLaned(rows pgx.Rows) (laned, error) {
 // Release implements store.Session.
 func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.LaneSet) (_ store.Lease, err error) {
 	defer ses.st.explain(&err)
-	l := ses.lease(sl)
+	l := ses.leases.Get(sl)
 	if l == nil {
 		return store.Lease{}, store.ErrFenced
 	}
@@ -337,14 +339,14 @@ func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.Lane
 	if give == 0 {
 		return l.Lease, nil
 	}
-	l.move(&written{apply: func() { l.keep(rest) }})
+	l.move(&storekit.Write{Apply: func() { l.keep(rest) }})
 	err = ses.st.inTx(ctx, func(tx pgx.Tx) error {
 		if err := lockDestination(ctx, tx, l.Destination); err != nil {
 			return err
 		}
 		tag, err := tx.Exec(ctx, `
 			update outbox_leases set writes = writes + 1
-			where lease = $1 and epoch = $2 and owner_lock is not null and writes = $3`, l.ID, l.Epoch, l.writes)
+			where lease = $1 and epoch = $2 and owner_lock is not null and writes = $3`, l.ID, l.Epoch, l.writes.Count())
 		if err != nil {
 			return err
 		}
@@ -364,7 +366,7 @@ func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.Lane
 		return sl, fmt.Errorf("pgstore: release lanes of lease %d: %w", l.ID, err)
 	}
 	if rest == 0 {
-		ses.leases.drop(sl)
+		ses.leases.Drop(sl)
 		return store.Lease{}, nil
 	}
 	return l.Lease, nil
@@ -386,13 +388,4 @@ func giveBack(ctx context.Context, tx pgx.Tx, id int64, destination string, lane
 		where destination = $1 and (($2::bigint >> lane::int) & 1) = 1 and in_hand > 0`,
 		destination, mask(lanes))
 	return err
-}
-
-// lease finds the session's own state of a lease, nil if it is not held.
-func (ses *session) lease(sl store.Lease) *lease {
-	l := ses.leases.get(sl.ID)
-	if l == nil || l.Epoch != sl.Epoch {
-		return nil
-	}
-	return l
 }

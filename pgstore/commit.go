@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -26,25 +26,19 @@ func serverSaid(err error) bool {
 // Commit implements store.Session.
 func (ses *session) Commit(ctx context.Context, p store.CommitParams) (err error) {
 	defer ses.st.explain(&err)
-	l := ses.lease(p.Lease)
+	l := ses.leases.Get(p.Lease)
 	if l == nil {
 		return store.ErrFenced
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	ambiguous := l.unsure != nil
 	if err := l.resolve(ctx); err != nil {
 		return err
 	}
-	if l.last != nil && store.SameCommit(l.last.params, p) {
+	if l.writes.AlreadyCommitted(p) {
 		return nil
 	}
-	l.last = nil
-	err = l.commit(ctx, p, p)
-	if err == nil && ambiguous {
-		l.did(&written{params: p})
-	}
-	return err
+	return l.commit(ctx, p, p)
 }
 
 // commit writes with the lease's writing lock held. asked is what it may be repeated
@@ -55,37 +49,14 @@ func (l *lease) commit(ctx context.Context, p, asked store.CommitParams) error {
 	err := pl.build(p)
 	l.mu.Unlock()
 	if err != nil {
-		return err
+		return fmt.Errorf("pgstore: %w", err)
 	}
-	what := &written{params: asked, apply: pl.apply}
+	what := &storekit.Write{Params: asked, Apply: pl.apply}
 	first, others, err := pl.statements()
 	if err != nil {
 		return err
 	}
 	return l.write(ctx, what, first, others...)
-}
-
-// exception is a row of outbox_exceptions to be written.
-type exception struct {
-	rec      *outrider.Record
-	state    string
-	due      time.Duration // from now, unless at is set
-	at       time.Time
-	attempts int
-	waited   time.Duration
-	class    string
-	message  string
-	failure  bool // count the time as that of a failure
-}
-
-// journalRow notes what became of a claim.
-type journalRow struct {
-	Kind      string   `json:"kind"`
-	From      int64    `json:"from"`
-	To        int64    `json:"to"`
-	Records   int      `json:"records"`
-	Published int      `json:"published"`
-	Receipts  []string `json:"receipts"`
 }
 
 // plan is what one commit changes: in the database by statements, in memory by
@@ -100,7 +71,7 @@ type plan struct {
 	dues    []*due // settled for the first time
 	alone   *due   // started with nothing beside it
 
-	put     map[int64]exception
+	put     map[int64]storekit.DeliveryState
 	drop    []int64
 	keys    map[string]*heldKey
 	lows    map[string]int64
@@ -110,20 +81,20 @@ type plan struct {
 	// beside the commit can add more.
 	rejoined int
 	passed   []int64
-	journal  []journalRow
+	journal  storekit.Journal
 }
 
 func newPlan(l *lease) *plan {
-	return &plan{l: l, done: l.done, open: l.open, redo: l.redo, put: map[int64]exception{}, keys: map[string]*heldKey{}, lows: map[string]int64{}, stopped: map[string]bool{}}
+	return &plan{l: l, done: l.done, open: l.open, redo: l.redo, put: map[int64]storekit.DeliveryState{}, keys: map[string]*heldKey{}, lows: map[string]int64{}, stopped: map[string]bool{}}
 }
 
 // build works out the changes. Called with mu held.
 func (p *plan) build(c store.CommitParams) error {
+	if err := storekit.ValidateCommit(c); err != nil {
+		return err
+	}
 	for i := range c.Settle {
 		s := &c.Settle[i]
-		if len(s.Outcomes) != len(s.Claim.Records) {
-			return fmt.Errorf("pgstore: settlement of a claim of %d records has %d outcomes", len(s.Claim.Records), len(s.Outcomes))
-		}
 		switch d := s.Claim.Driver.(type) {
 		case *fresh:
 			if d.settled {
@@ -132,7 +103,7 @@ func (p *plan) build(c store.CommitParams) error {
 			}
 			p.passEmpty()
 			if len(p.open) == 0 || p.open[0] != d || !d.started {
-				return errors.New("pgstore: fresh claims must be settled in the order in which they were started")
+				return storekit.ErrSettleOrder
 			}
 			p.settleFresh(d, s)
 		case *due:
@@ -142,14 +113,14 @@ func (p *plan) build(c store.CommitParams) error {
 			}
 			p.settleDue(d, s)
 		default:
-			return errors.New("pgstore: the claim belongs to another store")
+			return storekit.ErrForeignClaim
 		}
 	}
 	p.passEmpty()
 	for _, c := range c.Start {
 		if f, ok := c.Driver.(*fresh); ok {
 			if !slices.Contains(p.open, f) {
-				return errors.New("pgstore: cannot start a claim that is unknown or no longer outstanding")
+				return storekit.ErrNotOutstanding
 			}
 			p.started = append(p.started, f)
 		}
@@ -201,11 +172,9 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 	p.open = p.open[1:]
 	p.done = f.after
 	p.settled = append(p.settled, f)
-	published := 0
 	for i := range s.Outcomes {
 		o := &s.Outcomes[i]
 		if o.State == store.Published {
-			published++
 			continue
 		}
 		rec, id := &f.records.Records[i], f.ids[i]
@@ -219,7 +188,7 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 			p.passOver(f, k, id)
 			continue
 		}
-		if o.State == store.Scheduled || o.State == store.Failed && o.Free {
+		if storekit.UnblocksKey(o) {
 			p.except(rec, id, o)
 			continue
 		}
@@ -231,7 +200,7 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 			p.passOver(f, k, r.id) // the key's own reading comes to it
 			continue
 		}
-		p.put[r.id] = exception{rec: r.rec, state: "SCHEDULED", at: r.rec.AvailableAt}
+		p.put[r.id] = storekit.Delayed(r.rec)
 	}
 	for _, r := range f.passed {
 		if k := p.peek(r.key); k != nil && (k.born < f.no || k.born == f.no && k.at < r.id) {
@@ -248,9 +217,7 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 	for _, k := range f.burst {
 		p.key(k.key)
 	}
-	if len(f.records.Records) > 0 {
-		p.journal = append(p.journal, journalRow{"FRESH", f.page.From, f.page.To, len(s.Outcomes), published, s.Receipts})
-	}
+	p.journal.AddFresh(s, f.page.From, f.page.To)
 }
 
 // passOver notes that the lease leaves a row of a held key behind, unless it lies
@@ -284,52 +251,32 @@ func (p *plan) hold(f *fresh, rec *outrider.Record, id int64, o *store.Outcome) 
 
 // except writes an exception for a record.
 func (p *plan) except(rec *outrider.Record, id int64, o *store.Outcome) {
-	e := exception{rec: rec, attempts: o.Attempts, waited: o.Waited, class: o.Class, message: store.CutText(o.Message)}
-	switch o.State {
-	case store.Waiting:
-		e.state, e.due, e.failure = "WAITING", o.Due, true
-	case store.Failed:
-		e.state, e.failure = "FAILED", true
-	case store.InHand:
-		e.state, e.attempts, e.waited = "PUBLISHING", rec.Attempts, rec.Waited
-	case store.Scheduled:
-		e.state, e.attempts, e.waited, e.at = "SCHEDULED", rec.Attempts, rec.Waited, rec.AvailableAt
-	default: // Pending: not sent
-		e.state, e.attempts, e.waited = "WAITING", rec.Attempts, rec.Waited
-	}
-	p.put[id] = e
+	p.put[id] = storekit.StateAfter(rec, o)
 }
 
 // later ends slow records of a claim that was settled before.
 func (p *plan) later(s *store.Settlement, ids []int64) {
 	var ended []int64
-	published := 0
 	for i := range s.Outcomes {
 		o := &s.Outcomes[i]
 		if o.State == store.Unchanged || o.State == store.InHand {
 			continue
 		}
 		ended = append(ended, ids[i])
-		if o.State == store.Published {
-			published++
-		}
 		p.end(&s.Claim.Records[i], ids[i], o)
 	}
-	if len(ended) > 0 {
-		p.journal = append(p.journal, journalRow{"LATER", slices.Min(ended), slices.Max(ended), len(ended), published, s.Receipts})
-	}
+	p.journal.AddLater(s, ended)
 }
 
 // end gives an exception in hand its outcome, and its key its way.
 func (p *plan) end(rec *outrider.Record, id int64, o *store.Outcome) {
-	done := o.State == store.Published || o.State == store.Scheduled || o.State == store.Failed && o.Free
 	if o.State == store.Published {
 		delete(p.put, id)
 		p.drop = append(p.drop, id)
 	} else {
 		p.except(rec, id, o)
 	}
-	if rec.Unordered || !done {
+	if rec.Unordered || !storekit.UnblocksKey(o) {
 		return
 	}
 	// A key that it does not hold is not written: that may have a burst in hand, or
@@ -343,36 +290,28 @@ func (p *plan) end(rec *outrider.Record, id int64, o *store.Outcome) {
 // settleDue ends a claim of exceptions and of held keys' successors.
 func (p *plan) settleDue(d *due, s *store.Settlement) {
 	p.dues = append(p.dues, d)
-	published := 0
 	for i := range d.singles {
 		o := &s.Outcomes[i]
-		if o.State == store.Published {
-			published++
-		}
 		if o.State != store.InHand {
 			p.end(&d.claim.Records[i], d.singles[i], o)
 		}
 	}
 	for _, dr := range d.drains {
-		published += p.settleDrain(d, dr, s)
+		p.settleDrain(d, dr, s)
 	}
-	if n := len(s.Outcomes); n > 0 {
-		ids := d.ids()
-		p.journal = append(p.journal, journalRow{"DUE", slices.Min(ids), slices.Max(ids), n, published, s.Receipts})
-	}
+	p.journal.AddDue(s, d.ids())
 }
 
 // settleDrain moves a held key on by the successors that are done.
-func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) int {
+func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) {
 	k := p.key(dr.key)
 	if k == nil {
-		return 0
+		return
 	}
 	k.inHand = 0
 	if k.head != 0 {
-		return 0 // its head is still to come, and nothing behind it was sent
+		return // its head is still to come, and nothing behind it was sent
 	}
-	published := 0
 	k.starts = 0
 	if k.suspects -= len(dr.ids); k.suspects <= 0 {
 		k.suspects, k.together = 0, 0
@@ -382,11 +321,10 @@ func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) int {
 		o := &s.Outcomes[dr.first+j]
 		rec := &d.claim.Records[dr.first+j]
 		if o.State == store.Published {
-			published++
 			k.at = id
 			continue
 		}
-		if o.State == store.Scheduled || o.State == store.Failed && o.Free {
+		if storekit.UnblocksKey(o) {
 			p.except(rec, id, o)
 			k.at = id
 			continue
@@ -405,7 +343,7 @@ func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) int {
 	}
 	for i := range dr.scheduled {
 		if r := &dr.scheduled[i]; !stopped || r.id <= k.at {
-			p.put[r.id] = exception{rec: r.rec, state: "SCHEDULED", at: r.rec.AvailableAt}
+			p.put[r.id] = storekit.Delayed(r.rec)
 		}
 	}
 	switch {
@@ -415,7 +353,6 @@ func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) int {
 	default:
 		k.at = dr.to
 	}
-	return published
 }
 
 // apply makes the changes in memory.
@@ -441,11 +378,11 @@ func (p *plan) apply() {
 	for id, e := range p.put {
 		delete(l.waiting, id)
 		delete(l.inHand, id)
-		switch e.state {
-		case "PUBLISHING":
-			l.waiting[id], l.inHand[id] = e.rec.Lane, e.rec.Lane
-		case "WAITING":
-			l.waiting[id] = e.rec.Lane
+		switch e.State {
+		case storekit.StatePublishing:
+			l.waiting[id], l.inHand[id] = e.Record.Lane, e.Record.Lane
+		case storekit.StateWaiting:
+			l.waiting[id] = e.Record.Lane
 		}
 	}
 	for _, id := range p.drop {

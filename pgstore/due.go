@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -456,10 +457,10 @@ func (d *due) begin(ctx context.Context, singles []single) error {
 	}
 	first := func(b *pgx.Batch) *pgx.QueuedQuery {
 		return b.Queue(`update outbox_leases set writes = writes + 1, page = greatest(page, $4) where lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5 and `+sameRun("$5"),
-			l.ID, l.Epoch, l.writes, d.page, l.run)
+			l.ID, l.Epoch, l.writes.Count(), d.page, l.run)
 	}
 	others := []func(*pgx.Batch){func(b *pgx.Batch) {
-		b.Queue(markDueSQL, l.ID, l.Epoch, l.writes+1, l.Destination, ids).
+		b.Queue(markDueSQL, l.ID, l.Epoch, l.writes.Count()+1, l.Destination, ids).
 			Query(func(r pgx.Rows) (err error) {
 				marked, err = pgx.CollectRows(r, pgx.RowTo[int64])
 				return err
@@ -467,16 +468,16 @@ func (d *due) begin(ctx context.Context, singles []single) error {
 		for message, failed := range failures {
 			b.Queue(`
 				update outbox_exceptions x set state = 'FAILED', class = 'other', last_failed = clock_timestamp(), message = $6
-				from `+named, l.ID, l.Epoch, l.writes+1, l.Destination, failed, message)
+				from `+named, l.ID, l.Epoch, l.writes.Count()+1, l.Destination, failed, message)
 		}
 		for _, dr := range d.drains {
 			k := l.held[dr.key]
-			b.Queue(putKeySQL, l.ID, l.Epoch, l.writes+1, l.Destination, k.key, k.lane, k.head, k.base.text, &k.target.text,
+			b.Queue(putKeySQL, l.ID, l.Epoch, l.writes.Count()+1, l.Destination, k.key, k.lane, k.head, k.base.text, &k.target.text,
 				k.at, lowest(k.low, k.next), max(1, len(dr.ids)), k.starts, k.together, k.suspects)
 		}
 	}}
 	lost := false
-	what := &written{apply: func() {
+	what := &storekit.Write{Apply: func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, s := range singles {

@@ -90,8 +90,7 @@ func Setting(ctx context.Context, s *Store, name string) (value string, err erro
 // MeetNoMore has leases that are to be joined wait no longer for each other.
 func MeetNoMore(s store.Session) {
 	ses := s.(*session)
-	for _, id := range ses.leases.ids() {
-		l := ses.leases.get(id)
+	for _, l := range ses.leases.All() {
 		l.mu.Lock()
 		l.stopUntil = time.Time{}
 		l.mu.Unlock()
@@ -105,9 +104,7 @@ func Reach(s *Store, rows int64) { s.reach = rows }
 // when the server's files of before are put back under an idle relay.
 func RunAhead(s store.Session, by uint64) {
 	ses := s.(*session)
-	ses.leases.Lock()
-	defer ses.leases.Unlock()
-	for _, l := range ses.leases.m {
+	for _, l := range ses.leases.All() {
 		l.mu.Lock()
 		xid := l.read.base.xmax + by
 		l.read.base = snapshot{text: fmt.Sprintf("%d:%d:", xid, xid), xmin: xid, xmax: xid}

@@ -110,7 +110,7 @@ func pagesAfter(t *testing.T, s *Store, rounds int) map[string]int {
 	}
 	defer conn.Release()
 	n := int64(rounds)
-	l := ses.(*session).lease(leases[0])
+	l := ses.(*session).leases.Get(leases[0])
 	var snap string
 	if err := conn.QueryRow(ctx, `select pg_current_snapshot()::text`).Scan(&snap); err != nil {
 		t.Fatal(err)
@@ -131,8 +131,8 @@ func pagesAfter(t *testing.T, s *Store, rounds int) map[string]int {
 			{dueRead, s.sql.due, `-1, 4096, 'd', '{}', 100, '{}'`},
 			{leaseRead, `select from outbox_leases where lease = $1`, `1`},
 			{"a lease's update", `update outbox_leases set writes = writes where lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5`,
-				fmt.Sprintf(`1, %d, %d`, l.Epoch, l.writes)},
-			{"a renewal", heldSQL, fmt.Sprintf(`'{1}', '{%d}', 1, 1000`, l.writes>>5)},
+				fmt.Sprintf(`1, %d, %d`, l.Epoch, l.writes.Count())},
+			{"a renewal", heldSQL, fmt.Sprintf(`'{1}', '{%d}', 1, 1000`, l.writes.Count()>>5)},
 		} {
 			_, pages := explain(t, conn.Conn(), c.sql, c.args)
 			if _, again := explain(t, conn.Conn(), c.sql, c.args); again < pages {

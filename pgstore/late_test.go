@@ -43,7 +43,7 @@ func TestLateWriteChangesNothing(t *testing.T) {
 	commit(store.CommitParams{Start: []*store.Claim{c}})
 
 	// What is on its way, in the session's own words.
-	l := ses.(*session).lease(leases[0])
+	l := ses.(*session).leases.Get(leases[0])
 	l.mu.Lock()
 	pl := newPlan(l)
 	err = pl.build(settle(store.Waiting))
@@ -73,8 +73,8 @@ func TestLateWriteChangesNothing(t *testing.T) {
 		(select count(*) from outbox_held_keys)`).Scan(&writes, &exceptions, &held); err != nil {
 		t.Fatal(err)
 	}
-	if writes != l.writes {
-		t.Errorf("the lease was written %d times, not %d", writes, l.writes)
+	if writes != l.writes.Count() {
+		t.Errorf("the lease was written %d times, not %d", writes, l.writes.Count())
 	}
 	if exceptions != 0 || held != 0 {
 		t.Errorf("%d exceptions and %d held keys came of a late write", exceptions, held)

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -28,13 +29,10 @@ type lease struct {
 
 	// writing serialises what writes to the database under the lease.
 	writing sync.Mutex
-	writes  int64        // outbox_leases.writes as last known
-	seen    atomic.Int64 // the same, for renewals
-	unsure  *written     // a write whose answer was lost
-	moving  atomic.Bool  // it may have moved lanes: nothing is read until that is known
-	last    *written     // the last Commit that is known to be done
-	looks   int          // Due claims so far
-	plenty  bool         // the last one left free keys for the next
+	writes  storekit.WriteTracker
+	moving  atomic.Bool // a pending write may have moved lanes: nothing is read until it is resolved
+	looks   int         // Due claims so far
+	plenty  bool        // the last one left free keys for the next
 
 	// mu guards the rest, and is held for work in memory only.
 	mu    sync.Mutex
@@ -127,60 +125,33 @@ func (l *lease) keep(lanes store.LaneSet) {
 	l.rejoined = slices.DeleteFunc(l.rejoined, func(key string) bool { return !lanes.Has(outrider.Lane(key)) })
 }
 
-// written is one write under a lease: what it was for, and what it changes in
-// memory once it is known to be in the database.
-type written struct {
-	params store.CommitParams // empty for others than Commit
-	apply  func()
-}
-
-// wrote notes how often the lease's row has been written. Called with writing
-// held.
-func (l *lease) wrote(n int64) {
-	l.writes = n
-	l.seen.Store(n)
-}
-
-// did notes a Commit that is done, by which its repetition is recognised. Claims
-// beside it write as well, and are not repeated.
-func (l *lease) did(what *written) {
-	if len(what.params.Settle)+len(what.params.Start) > 0 {
-		l.last = what
-	}
-}
-
-// resolve finds out what became of a write whose answer was lost. Called with
-// writing held, before any other write. To read how often the row was written
-// is not enough: the write may still be on its way, and take effect later. So
-// the number it relies on is raised, by two, to tell that from the write itself.
+// resolve determines the result of an ambiguous write. Called with writing held,
+// before any other write.
 func (l *lease) resolve(ctx context.Context) error {
-	if l.unsure == nil {
-		return nil
+	if err := l.writes.Resolve(ctx, l.Epoch, l.readBack); err != nil {
+		return err
 	}
-	_, err := l.ses.st.pool.Exec(ctx, `update outbox_leases set writes = writes + 2
-		where lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5`, l.ID, l.Epoch, l.writes)
-	if err != nil {
-		return fmt.Errorf("pgstore: fence an unconfirmed write to lease %d: %w", l.ID, err)
-	}
-	var writes, epoch int64
-	err = l.ses.st.pool.QueryRow(ctx, `select writes, epoch from outbox_leases where lease = $1`, l.ID).Scan(&writes, &epoch)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return store.ErrFenced // merged into another, or retired
-	}
-	if err != nil {
-		return fmt.Errorf("pgstore: read back lease %d: %w", l.ID, err)
-	}
-	if epoch != l.Epoch {
-		return store.ErrFenced
-	}
-	if writes == l.writes+1 {
-		l.unsure.apply()
-		l.did(l.unsure)
-	}
-	l.wrote(writes)
-	l.unsure = nil
 	l.moving.Store(false)
 	return nil
+}
+
+// readBack implements storekit.ReadBack. A write is sent as one batch, so all of it may
+// still be in transit. Raising the counter fences it; raising it by two distinguishes
+// the fence from the write.
+func (l *lease) readBack(ctx context.Context) (count, epoch int64, err error) {
+	_, err = l.ses.st.pool.Exec(ctx, `update outbox_leases set writes = writes + 2
+		where lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5`, l.ID, l.Epoch, l.writes.Count())
+	if err != nil {
+		return 0, 0, fmt.Errorf("pgstore: fence an unconfirmed write to lease %d: %w", l.ID, err)
+	}
+	err = l.ses.st.pool.QueryRow(ctx, `select writes, epoch from outbox_leases where lease = $1`, l.ID).Scan(&count, &epoch)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return 0, 0, store.ErrFenced // merged into another lease, or retired
+	}
+	if err != nil {
+		return 0, 0, fmt.Errorf("pgstore: read back lease %d: %w", l.ID, err)
+	}
+	return count, epoch, nil
 }
 
 // whereabouts finds out where lanes have gone that a call without an answer may
@@ -197,20 +168,20 @@ func (l *lease) whereabouts(ctx context.Context) error {
 // move notes a change of lanes that is about to be written, and moved what
 // became of it. Called with writing held; done is nil, ErrFenced if nothing was
 // written, or any other error if that is not known.
-func (l *lease) move(what *written) {
-	l.unsure = what
+func (l *lease) move(what *storekit.Write) {
+	l.writes.Begin(what)
 	l.moving.Store(true)
 }
 
 func (l *lease) moved(done error) {
 	switch {
 	case done == nil:
-		l.wrote(l.writes + 1)
-		l.unsure.apply()
-	case !errors.Is(done, store.ErrFenced):
+		l.writes.Confirm()
+	case errors.Is(done, store.ErrFenced):
+		l.writes.Abort()
+	default:
 		return
 	}
-	l.unsure = nil
 	l.moving.Store(false)
 }
 
@@ -218,7 +189,7 @@ func (l *lease) moved(done error) {
 // effect only if the lease still has its epoch. first updates outbox_leases by
 // $1 lease, $2 epoch, $3 writes; the others carry fenced in their conditions.
 // what is applied when all is done, or when that is found out later.
-func (l *lease) write(ctx context.Context, what *written, first func(*pgx.Batch) *pgx.QueuedQuery, others ...func(*pgx.Batch)) error {
+func (l *lease) write(ctx context.Context, what *storekit.Write, first func(*pgx.Batch) *pgx.QueuedQuery, others ...func(*pgx.Batch)) error {
 	var b pgx.Batch
 	alone := len(others) == 0
 	if !alone {
@@ -235,21 +206,19 @@ func (l *lease) write(ctx context.Context, what *written, first func(*pgx.Batch)
 	if !alone {
 		b.Queue(`commit`)
 	}
-	l.unsure = what
+	l.writes.Begin(what)
 	err := l.ses.st.pool.SendBatch(ctx, &b).Close()
 	switch {
 	case err != nil && serverSaid(err):
-		l.unsure = nil // the server refused it: nothing was written
+		l.writes.Abort() // the server refused it: nothing was written
 		return fmt.Errorf("pgstore: lease %d: %w", l.ID, err)
 	case err != nil:
 		return fmt.Errorf("pgstore: lease %d: %w", l.ID, err)
 	case !held:
-		l.unsure = nil
+		l.writes.Abort()
 		return store.ErrFenced
 	}
-	l.wrote(l.writes + 1)
-	l.unsure = nil
-	what.apply()
+	l.writes.Confirm()
 	return nil
 }
 

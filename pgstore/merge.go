@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -22,7 +23,7 @@ var (
 // to which they then work.
 func (ses *session) Merge(ctx context.Context, a, b store.Lease) (_ store.Lease, _ bool, err error) {
 	defer ses.st.explain(&err)
-	la, lb := ses.lease(a), ses.lease(b)
+	la, lb := ses.leases.Get(a), ses.leases.Get(b)
 	if la == nil {
 		return a, false, store.ErrFenced
 	}
@@ -43,7 +44,7 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (_ store.Lease,
 	if err := la.resolve(ctx); err != nil {
 		return a, false, err
 	}
-	if ses.lease(b) == nil {
+	if ses.leases.Get(b) == nil {
 		return la.holds(b) // by an earlier call, whose answer was lost
 	}
 	if err := lb.resolve(ctx); err != nil {
@@ -135,9 +136,9 @@ func (l *lease) stopAt() *snapshot {
 func (ses *session) join(ctx context.Context, a, b *lease) error {
 	hi, page := max(a.done.hi, b.done.hi), max(a.read.page, b.read.page)
 	lanes := a.Lanes | b.Lanes
-	joined := &written{apply: func() { a.takeIn(b, lanes, hi, page) }}
+	joined := &storekit.Write{Apply: func() { a.takeIn(b, lanes, hi, page) }}
 	a.move(joined)
-	b.move(&written{apply: func() {}}) // if it took effect, there is no b
+	b.move(&storekit.Write{Apply: func() {}}) // if it took effect, there is no b
 	err := ses.st.inTx(ctx, func(tx pgx.Tx) error {
 		if err := lockDestination(ctx, tx, a.Destination); err != nil {
 			return err
@@ -148,7 +149,7 @@ func (ses *session) join(ctx context.Context, a, b *lease) error {
 			     kept as (update outbox_leases l set lanes = l.lanes | gone.lanes, base = $5::pg_snapshot,
 			                target = null, at = 0, top = 0, hi = $6, page = $7, writes = writes + 1
 			              from gone where lease = $3 and epoch = $4 and writes = $9 and `+sameRun("$10")+` returning 1)
-			select count(*) from kept`, b.ID, b.Epoch, a.ID, a.Epoch, a.done.base.text, hi, page, b.writes, a.writes, a.run).Scan(&n); err != nil {
+			select count(*) from kept`, b.ID, b.Epoch, a.ID, a.Epoch, a.done.base.text, hi, page, b.writes.Count(), a.writes.Count(), a.run).Scan(&n); err != nil {
 			return err
 		}
 		if n == 0 {
@@ -166,7 +167,7 @@ func (ses *session) join(ctx context.Context, a, b *lease) error {
 
 // takeIn makes the changes of a join in memory.
 func (l *lease) takeIn(b *lease, lanes store.LaneSet, hi, page int64) {
-	l.ses.leases.drop(b.Lease)
+	l.ses.leases.Drop(b.Lease)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.Lanes = lanes

@@ -93,7 +93,7 @@ func TestPartitionMissingForTheBordersOfAWindow(t *testing.T) {
 	if err != nil || len(leases) != 1 {
 		t.Fatalf("acquire: %v, %v", leases, err)
 	}
-	l := j.(*session).lease(leases[0])
+	l := j.(*session).leases.Get(leases[0])
 	pos := l.read
 	pos.hi = 100
 	execPool(t, s, detachAll)

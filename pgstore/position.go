@@ -1,6 +1,9 @@
 package pgstore
 
-import "github.com/outrider-dev/outrider/store"
+import (
+	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/store"
+)
 
 // position is where a lease stands.
 //
@@ -30,54 +33,11 @@ type page struct {
 	// Last: with this page everything visible in Snap is done.
 	Last bool  `json:"last,omitempty"`
 	Page int64 `json:"page"`
-	N    int   `json:"n"`
-	// Alone: its one record was in hand with nothing beside it.
-	Alone bool `json:"alone,omitempty"`
-
-	// Of a page to be read again: at most Limit records together (0: any
-	// number), and how often the record of row One was alone in hand at a
-	// death: others may be due by now that were not when it was sent.
-	Limit  int   `json:"limit,omitempty"`
-	Starts int   `json:"starts,omitempty"`
-	One    int64 `json:"one,omitempty"`
+	storekit.Recovery
 }
 
-// hand is what a lease has in hand, and what it has to read again.
-type hand struct {
-	Open []page `json:"open"`
-	Redo []page `json:"redo,omitempty"`
-}
-
-// divisor is by how much the pieces shrink in which what was in hand at a death
-// is sent again, until the message that kills is alone: 5,000, 250, 13, 1.
-const divisor = 20
-
-// pieces is how many of n records that were in hand at a death go together.
-func pieces(n int) int { return max(1, (n+divisor-1)/divisor) }
-
-// died turns what was in hand into what is to be read again. clean says that
-// the former owner gave it back.
-func (h hand) died(clean bool) hand {
-	total := 0
-	for _, p := range h.Open {
-		total += p.N
-	}
-	out := hand{Open: []page{}}
-	for _, p := range h.Open {
-		switch {
-		case clean: // a piece stays one
-		case p.Alone:
-			p.Limit = 1
-			p.Starts++
-		default:
-			p.Limit, p.Starts, p.One = pieces(total), 0, 0
-		}
-		p.Alone = false
-		out.Redo = append(out.Redo, p)
-	}
-	out.Redo = append(out.Redo, h.Redo...)
-	return out
-}
+// hand lists the unsettled pages of a lease.
+type hand = storekit.Unsettled[page]
 
 // after is the position once p is done.
 func (pos position) after(p page) (position, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -22,7 +23,7 @@ import (
 type session struct {
 	st     *Store
 	params store.JoinParams
-	leases locked
+	leases storekit.Registry[lease]
 
 	acquiring sync.Mutex // held by Acquire: what it has taken is known before it looks again
 
@@ -62,7 +63,6 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, 
 		return nil, fmt.Errorf("pgstore: %w", err)
 	}
 	ses := &session{st: s, params: p, gone: map[int64]departed{}}
-	ses.leases.m = map[int64]*lease{}
 	if !p.Again {
 		for _, d := range p.Destinations {
 			if err := s.addDestination(ctx, d); err != nil {
@@ -259,7 +259,7 @@ func (ses *session) connect(ctx context.Context) error {
 	if err == nil && ses.run != 0 && !crashed {
 		// Files of before put back, as by a snapshot of the machine: what was idle in
 		// memory is ahead of them, and would pass what comes now.
-		err = conn.QueryRow(ctx, `select pg_snapshot_xmax(pg_current_snapshot()) < $1::xid8`, ses.leases.ahead()).Scan(&crashed)
+		err = conn.QueryRow(ctx, `select pg_snapshot_xmax(pg_current_snapshot()) < $1::xid8`, ses.highestXID()).Scan(&crashed)
 	}
 	if crashed {
 		old = 0
@@ -277,11 +277,21 @@ func (ses *session) connect(ctx context.Context) error {
 		return Explain(fmt.Errorf("pgstore: join: %w", err))
 	}
 	if crashed {
-		ses.leases.clear()
+		ses.leases.Clear()
 		ses.st.cfg.Logger.Warn("the database server recovered from a crash or was restored; reacquiring leases from the stored state", "relay", ses.params.Relay)
 	}
 	ses.conn, ses.lock, ses.run = conn, lock, run
 	return nil
+}
+
+// highestXID returns the highest transaction ID that a lease has passed, if only in memory.
+func (ses *session) highestXID() (xid uint64) {
+	for _, l := range ses.leases.All() {
+		l.mu.Lock()
+		xid = max(xid, l.read.base.xmax)
+		l.mu.Unlock()
+	}
+	return xid
 }
 
 // serverRun is the number of the server's run since its last crash.
@@ -314,12 +324,7 @@ func (ses *session) Renew(ctx context.Context, leases []store.Lease) (_ store.Re
 	if err != nil {
 		return store.Renewal{}, fmt.Errorf("pgstore: renew: %w", err)
 	}
-	for _, l := range leases {
-		if held[l.ID] != l.Epoch {
-			r.Lost = append(r.Lost, l.ID)
-			ses.leases.drop(l)
-		}
-	}
+	r.Lost = ses.leases.DropLost(leases, held)
 	return r, nil
 }
 
@@ -333,8 +338,8 @@ func (ses *session) renew(ctx context.Context, leases []store.Lease) (map[int64]
 	for _, l := range leases {
 		ids = append(ids, l.ID)
 		gen := int64(0)
-		if have := ses.leases.get(l.ID); have != nil {
-			gen = have.seen.Load() >> 5
+		if have := ses.leases.Get(l); have != nil {
+			gen = have.writes.Count() >> 5
 		}
 		gens = append(gens, gen)
 	}

@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -319,65 +318,4 @@ func randomLock() int64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails: see crypto/rand
 	return int64(binary.BigEndian.Uint64(b[:]) >> 1)
-}
-
-// locked is a mutex-guarded map of the leases that a session holds.
-type locked struct {
-	sync.Mutex
-	m map[int64]*lease
-}
-
-// drop forgets a lease, unless it has been acquired anew.
-func (l *locked) drop(sl store.Lease) {
-	l.Lock()
-	defer l.Unlock()
-	if have := l.m[sl.ID]; have != nil && have.Epoch == sl.Epoch {
-		delete(l.m, sl.ID)
-	}
-}
-
-func (l *locked) clear() {
-	l.Lock()
-	defer l.Unlock()
-	clear(l.m)
-}
-
-// ahead is the highest transaction id that a lease has passed, be it in memory alone.
-func (l *locked) ahead() (xid uint64) {
-	l.Lock()
-	defer l.Unlock()
-	for _, one := range l.m {
-		one.mu.Lock()
-		xid = max(xid, one.read.base.xmax)
-		one.mu.Unlock()
-	}
-	return xid
-}
-
-func (l *locked) get(id int64) *lease {
-	l.Lock()
-	defer l.Unlock()
-	return l.m[id]
-}
-
-// epochs are those of the leases held, behind their ids.
-func (l *locked) epochs() (ids, epochs []int64) {
-	l.Lock()
-	defer l.Unlock()
-	ids, epochs = []int64{}, []int64{}
-	for id, x := range l.m {
-		ids, epochs = append(ids, id), append(epochs, x.Epoch)
-	}
-	return ids, epochs
-}
-
-// ids are those of the leases held.
-func (l *locked) ids() []int64 {
-	l.Lock()
-	defer l.Unlock()
-	out := make([]int64, 0, len(l.m))
-	for id := range l.m {
-		out = append(out, id)
-	}
-	return out
 }

@@ -74,11 +74,7 @@ func (ses *session) Sweep(ctx context.Context) (_ store.Swept, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	var out store.Swept
-	for _, id := range ses.leases.ids() {
-		l := ses.leases.get(id)
-		if l == nil {
-			continue
-		}
+	for _, l := range ses.leases.All() {
 		rows, err := l.sweep(ctx)
 		if err != nil {
 			return out, fmt.Errorf("pgstore: sweep of lease %d: %w", l.ID, err)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // named are the exceptions, as x, whose ids are in $5. They are joined with the ids, not
@@ -61,19 +63,14 @@ func (p *plan) statements() (func(*pgx.Batch) *pgx.QueuedQuery, []func(*pgx.Batc
 		target = &p.done.target.text
 	}
 	if p.journal == nil {
-		p.journal = []journalRow{}
-	}
-	for i := range p.journal {
-		if p.journal[i].Receipts == nil {
-			p.journal[i].Receipts = []string{}
-		}
+		p.journal = storekit.Journal{}
 	}
 	journal, err := json.Marshal(p.journal)
 	if err != nil {
 		return nil, nil, err
 	}
 	first := func(b *pgx.Batch) *pgx.QueuedQuery {
-		return b.Queue(leaseSQL, l.ID, l.Epoch, l.writes, p.done.base.text, target, p.done.at, p.done.top, p.done.hi,
+		return b.Queue(leaseSQL, l.ID, l.Epoch, l.writes.Count(), p.done.base.text, target, p.done.at, p.done.top, p.done.hi,
 			p.done.page, doc, l.ses.params.TTL.Microseconds(), journal, l.run)
 	}
 	var others []func(*pgx.Batch)
@@ -83,27 +80,27 @@ func (p *plan) statements() (func(*pgx.Batch) *pgx.QueuedQuery, []func(*pgx.Batc
 	if len(p.drop) > 0 {
 		others = append(others, func(b *pgx.Batch) {
 			b.Queue(`delete from outbox_exceptions x using `+named+` and not pass`,
-				l.ID, l.Epoch, l.writes+1, l.Destination, p.drop)
+				l.ID, l.Epoch, l.writes.Count()+1, l.Destination, p.drop)
 		})
 	}
 	if len(pass) > 0 { // the lease has yet to come to them
 		others = append(others, func(b *pgx.Batch) {
 			b.Queue(`update outbox_exceptions x set state = 'PUBLISHED' from `+named+` and pass`,
-				l.ID, l.Epoch, l.writes+1, l.Destination, pass)
+				l.ID, l.Epoch, l.writes.Count()+1, l.Destination, pass)
 		})
 	}
 	if len(p.passed) > 0 {
 		others = append(others, func(b *pgx.Batch) {
 			b.Queue(`delete from outbox_exceptions x using `+named+` and pass and state = 'PUBLISHED'`,
-				l.ID, l.Epoch, l.writes+1, l.Destination, p.passed)
+				l.ID, l.Epoch, l.writes.Count()+1, l.Destination, p.passed)
 			b.Queue(`update outbox_exceptions x set pass = false from `+named+` and pass`,
-				l.ID, l.Epoch, l.writes+1, l.Destination, p.passed)
+				l.ID, l.Epoch, l.writes.Count()+1, l.Destination, p.passed)
 		})
 	}
 	if len(p.dropKey) > 0 {
 		others = append(others, func(b *pgx.Batch) {
 			b.Queue(`delete from outbox_held_keys where `+fenced+` and destination = $4 and event_key = any($5)`,
-				l.ID, l.Epoch, l.writes+1, l.Destination, p.dropKey)
+				l.ID, l.Epoch, l.writes.Count()+1, l.Destination, p.dropKey)
 		})
 	}
 	if len(p.keys) > 0 {
@@ -115,7 +112,7 @@ func (p *plan) statements() (func(*pgx.Batch) *pgx.QueuedQuery, []func(*pgx.Batc
 				update outbox_held_keys h set low = least(h.low, r.low)
 				from unnest($5::text[], $6::bigint[]) as r(key, low)
 				where `+fenced+` and h.destination = $4 and h.event_key = r.key`,
-				l.ID, l.Epoch, l.writes+1, l.Destination, lowered.keys, lowered.lows)
+				l.ID, l.Epoch, l.writes.Count()+1, l.Destination, lowered.keys, lowered.lows)
 		})
 	}
 	if p.alone != nil {
@@ -146,11 +143,11 @@ func (p *plan) putAlone(b *pgx.Batch) {
 	l := p.l
 	for _, id := range p.alone.singles {
 		b.Queue(`update outbox_exceptions set alone = true where `+fenced+` and destination = $4 and id = $5`,
-			l.ID, l.Epoch, l.writes+1, l.Destination, id)
+			l.ID, l.Epoch, l.writes.Count()+1, l.Destination, id)
 	}
 	for _, dr := range p.alone.drains {
 		b.Queue(`update outbox_held_keys set alone = true where `+fenced+` and destination = $4 and event_key = $5`,
-			l.ID, l.Epoch, l.writes+1, l.Destination, dr.key)
+			l.ID, l.Epoch, l.writes.Count()+1, l.Destination, dr.key)
 	}
 }
 
@@ -164,16 +161,16 @@ func (p *plan) putExceptions(b *pgx.Batch) {
 	ats, starts := make([]*time.Time, 0, n), make([]int32, 0, n)
 	created, failures := make([]time.Time, 0, n), make([]bool, 0, n)
 	for id, e := range p.put {
-		ids, lanes, attempts = append(ids, id), append(lanes, int32(e.rec.Lane)), append(attempts, int32(e.attempts))
-		keys, events, types = append(keys, e.rec.Key), append(events, e.rec.ID), append(types, e.rec.Type)
-		states, classes, messages = append(states, e.state), append(classes, e.class), append(messages, e.message)
-		dues, waited = append(dues, e.due.Microseconds()), append(waited, e.waited.Microseconds())
+		ids, lanes, attempts = append(ids, id), append(lanes, int32(e.Record.Lane)), append(attempts, int32(e.Attempts))
+		keys, events, types = append(keys, e.Record.Key), append(events, e.Record.ID), append(types, e.Record.Type)
+		states, classes, messages = append(states, e.State), append(classes, e.Class), append(messages, e.Message)
+		dues, waited = append(dues, e.DueIn.Microseconds()), append(waited, e.Waited.Microseconds())
 		var at *time.Time
-		if !e.at.IsZero() {
-			at = &e.at
+		if !e.DueAt.IsZero() {
+			at = &e.DueAt
 		}
-		ats, starts = append(ats, at), append(starts, int32(e.rec.Starts))
-		created, failures = append(created, e.rec.CreatedAt), append(failures, e.failure)
+		ats, starts = append(ats, at), append(starts, int32(e.Record.Starts))
+		created, failures = append(created, e.Record.CreatedAt), append(failures, e.NewFailure)
 	}
 	b.Queue(`
 		insert into outbox_exceptions as x (destination, id, lane, event_key, event_id, event_type, state, due_at,
@@ -191,7 +188,7 @@ func (p *plan) putExceptions(b *pgx.Batch) {
 			class = case when excluded.last_failed is null then x.class else excluded.class end,
 			message = case when excluded.last_failed is null then x.message else excluded.message end,
 			last_failed = coalesce(excluded.last_failed, x.last_failed)`,
-		l.ID, l.Epoch, l.writes+1, ids, lanes, keys, events, types, states, ats, dues, attempts,
+		l.ID, l.Epoch, l.writes.Count()+1, ids, lanes, keys, events, types, states, ats, dues, attempts,
 		classes, messages, created, failures, l.Destination, waited, starts)
 }
 
@@ -203,7 +200,7 @@ func (p *plan) putKeys(b *pgx.Batch) {
 			target = &k.target.text
 		}
 		low := lowest(lowest(k.low, k.next), p.lows[k.key])
-		b.Queue(putKeySQL, l.ID, l.Epoch, l.writes+1, l.Destination, k.key, k.lane, k.head, k.base.text, target, k.at, low,
+		b.Queue(putKeySQL, l.ID, l.Epoch, l.writes.Count()+1, l.Destination, k.key, k.lane, k.head, k.base.text, target, k.at, low,
 			k.inHand, k.starts, k.together, k.suspects)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -29,7 +30,7 @@ func (ses *session) Acquire(ctx context.Context, p store.AcquireParams) ([]store
 	if err := ses.st.notice(ctx, ses.relay); err != nil {
 		return nil, fmt.Errorf("rowstore: acquire leases of %q: %w", p.Destination, ses.st.explain(err))
 	}
-	known := ses.epochs()
+	known := ses.leases.Epochs()
 	var taken []*lease
 	err := ses.st.writeIsolating(ctx, ses.st.db, func(t *tx) error {
 		taken = nil
@@ -64,7 +65,7 @@ func (ses *session) Acquire(ctx context.Context, p store.AcquireParams) ([]store
 	}
 	out := make([]store.Lease, len(taken))
 	for i, l := range taken {
-		ses.put(l)
+		ses.leases.Put(l.Lease, l)
 		out[i] = l.Lease
 	}
 	return out, nil
@@ -152,7 +153,10 @@ func (ses *session) take(t *tx, destination string, f free, room int) (*lease, e
 	}
 	l := newLease(ses)
 	l.ID, l.Destination, l.Lanes = f.id, destination, f.lanes
-	return l, t.row([]any{&l.Epoch, &l.writes}, `select epoch, writes from {leases} where lease = ?`, f.id)
+	var writes int64
+	err = t.row([]any{&l.Epoch, &writes}, `select epoch, writes from {leases} where lease = ?`, f.id)
+	l.writes.SetCount(writes)
+	return l, err
 }
 
 // split moves some lanes of a lease, of which nothing is in hand, to a new one, and
@@ -173,8 +177,8 @@ func (ses *session) bury(t *tx) error {
 
 // Release implements store.Session.
 func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.LaneSet) (store.Lease, error) {
-	l, ok := ses.get(sl)
-	if !ok {
+	l := ses.leases.Get(sl)
+	if l == nil {
 		return store.Lease{}, store.ErrFenced
 	}
 	l.writing.Lock()
@@ -189,16 +193,17 @@ func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.Lane
 	var kept *lease
 	if rest != 0 {
 		kept = newLease(ses)
-		kept.Lease, kept.writes = l.Lease, l.writes+1
+		kept.Lease = l.Lease
+		kept.writes.SetCount(l.writes.Count() + 1)
 		kept.Lanes = rest
 	}
-	what := &written{apply: func() {
-		ses.drop(l.Lease)
+	what := &storekit.Write{Apply: func() {
+		ses.leases.Drop(l.Lease)
 		if kept != nil {
-			ses.put(kept)
+			ses.leases.Put(kept.Lease, kept)
 		}
 	}}
-	err := l.move(ctx, what, func() { ses.drop(l.Lease) }, func(t *tx) (err error) {
+	err := l.move(ctx, what, func() { ses.leases.Drop(l.Lease) }, func(t *tx) (err error) {
 		if err := ses.st.events.recoverRows(t, l.ID, l.Lanes, true); err != nil {
 			return err
 		}
@@ -223,10 +228,9 @@ func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.Lane
 // Merge implements store.Merger. There are no positions, so any two leases stand at
 // the same place.
 func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, bool, error) {
-	la, oka := ses.get(a)
-	lb, okb := ses.get(b)
+	la, lb := ses.leases.Get(a), ses.leases.Get(b)
 	switch {
-	case !oka || !okb:
+	case la == nil || lb == nil:
 		return a, false, store.ErrFenced
 	case la == lb:
 		return a, false, errors.New("rowstore: a merge requires two leases")
@@ -248,10 +252,11 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, b
 			return a, false, nil
 		}
 	}
-	joined.Lease, joined.writes = la.Lease, la.writes+1
+	joined.Lease = la.Lease
+	joined.writes.SetCount(la.writes.Count() + 1)
 	joined.Lanes = la.Lanes | lb.Lanes
-	what := &written{apply: func() { ses.drop(lb.Lease); ses.put(joined) }}
-	lose := func() { ses.drop(la.Lease); ses.drop(lb.Lease) }
+	what := &storekit.Write{Apply: func() { ses.leases.Drop(lb.Lease); ses.leases.Put(joined.Lease, joined) }}
+	lose := func() { ses.leases.Drop(la.Lease); ses.leases.Drop(lb.Lease) }
 	err := la.move(ctx, what, lose, func(t *tx) error {
 		n, err := t.exec(`delete from {leases} where lease = ? and epoch = ?`, lb.ID, lb.Epoch)
 		if err == nil && n == 0 {

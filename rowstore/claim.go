@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -25,13 +26,13 @@ func (c *claim) mark(ctx context.Context, beside []*exception) error {
 	}
 	var gone map[place]bool
 	var there []place
-	what := &written{}
-	what.apply = func() {
+	what := &storekit.Write{}
+	what.Apply = func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		c.marked = len(waits)+len(rows) > 0
 		c.drop(gone)
-		if what.lost { // nobody has the claim
+		if what.Recovered() { // nobody has the claim
 			l.forgot = append(l.forgot, c)
 		}
 	}
@@ -170,7 +171,7 @@ func (l *lease) unmark(ctx context.Context) error {
 	if len(forgot) == 0 {
 		return nil
 	}
-	what := &written{apply: func() {
+	what := &storekit.Write{Apply: func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.forgot = l.forgot[len(forgot):]

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // cutClaim takes a term of Table.ClaimOrder apart: COLUMN, COLUMN desc, COLUMN nulls last. nulls
@@ -68,12 +69,12 @@ func (q *Tasks) nextClaim(t *tx, kind string) (id place, again bool, err error) 
 	due := of + ` and (` + q.table + `.` + q.col(q.since) + ` is null or ` + q.compareTime(q.since, `<=`, `?`) + `)`
 	var ids []place
 	for _, status := range q.pendingRanges() {
-		if id, err = q.firstFree(t, sort, status+due, append(slices.Clone(args), -ceilMicros(q.restFrom()))); err != nil {
+		if id, err = q.firstFree(t, sort, status+due, append(slices.Clone(args), -storekit.CeilMicros(q.restFrom()))); err != nil {
 			return "", false, err
 		}
 		ids = append(ids, id)
 	}
-	left, err := q.firstFree(t, sort, q.hand+of+` and `+q.compareTime(q.ClaimedAt, `<=`, `?`), append(args, -ceilMicros(q.StuckAfter)))
+	left, err := q.firstFree(t, sort, q.hand+of+` and `+q.compareTime(q.ClaimedAt, `<=`, `?`), append(args, -storekit.CeilMicros(q.StuckAfter)))
 	ids = slices.DeleteFunc(append(ids, left), func(id place) bool { return id == "" })
 	if err != nil || len(ids) < 2 {
 		return cmp.Or(ids...), left != "", err

@@ -2,18 +2,17 @@ package rowstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // Commit implements store.Session.
 func (ses *session) Commit(ctx context.Context, p store.CommitParams) error {
-	l, ok := ses.get(p.Lease)
-	if !ok {
+	l := ses.leases.Get(p.Lease)
+	if l == nil {
 		return store.ErrFenced
 	}
 	defer ses.st.work.begin()()
@@ -22,14 +21,14 @@ func (ses *session) Commit(ctx context.Context, p store.CommitParams) error {
 	if err := l.resolve(ctx); err != nil {
 		return err
 	}
-	if l.recognised(p) {
+	if l.writes.AlreadyCommitted(p) {
 		return nil
 	}
 	pl := &plan{l: l}
 	if err := pl.build(p); err != nil {
-		return err
+		return fmt.Errorf("rowstore: %w", err)
 	}
-	return l.write(ctx, &written{params: p, apply: pl.apply}, pl.write)
+	return l.write(ctx, &storekit.Write{Params: p, Apply: pl.apply}, pl.write)
 }
 
 // plan is what one commit changes.
@@ -54,6 +53,9 @@ type outcome struct {
 
 // build works out the changes.
 func (p *plan) build(c store.CommitParams) error {
+	if err := storekit.ValidateCommit(c); err != nil {
+		return err
+	}
 	l := p.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,15 +64,12 @@ func (p *plan) build(c store.CommitParams) error {
 		s := &c.Settle[i]
 		d, ok := s.Claim.Driver.(*claim)
 		if !ok || d.l != l {
-			return errors.New("rowstore: the claim belongs to another lease")
-		}
-		if len(s.Outcomes) != len(d.rows) {
-			return fmt.Errorf("rowstore: settlement of a claim of %d records has %d outcomes", len(d.rows), len(s.Outcomes))
+			return storekit.ErrForeignClaim
 		}
 		if !d.settled {
 			if d.claim.Kind == store.Fresh {
 				if len(open) == 0 || open[0] != d || !d.started {
-					return errors.New("rowstore: fresh claims must be settled in the order in which they were started")
+					return storekit.ErrSettleOrder
 				}
 				open = open[1:]
 			}
@@ -85,7 +84,7 @@ func (p *plan) build(c store.CommitParams) error {
 	for _, c := range c.Start {
 		d, ok := c.Driver.(*claim)
 		if !ok || d.l != l || d.started || d.settled {
-			return errors.New("rowstore: cannot start a claim that is unknown or no longer outstanding")
+			return storekit.ErrNotOutstanding
 		}
 		p.started = append(p.started, d)
 	}
@@ -118,7 +117,7 @@ func (p *plan) end(e outcome) {
 	case store.InHand:
 		x.state, x.slow = publishing, true
 	case store.Waiting, store.Failed:
-		x.state, x.due, x.last = waiting, ceilMicros(o.Due), 1
+		x.state, x.due, x.last = waiting, storekit.CeilMicros(o.Due), 1
 		x.attempts, x.waited, x.class, x.message = o.Attempts, o.Waited.Microseconds(), o.Class, store.CutText(o.Message)
 		x.starts, x.together, x.again = r.rec.Starts, 0, false
 		if o.State == store.Failed {
@@ -134,9 +133,6 @@ func (p *plan) end(e outcome) {
 	x.stands(p.l.st.events, o.Free)
 	p.changed = append(p.changed, x)
 }
-
-// ceilMicros is a time in microseconds, never less than asked for.
-func ceilMicros(d time.Duration) int64 { return int64((d + time.Microsecond - 1) / time.Microsecond) }
 
 // write makes the changes in the database.
 func (p *plan) write(t *tx) error {
@@ -228,18 +224,12 @@ func (p *plan) apply() {
 	}
 	for _, e := range p.ends {
 		key := e.r.rec.Key
-		switch e.o.State {
-		case store.InHand:
+		if !storekit.UnblocksKey(e.o) {
+			l.stop(key)
+		}
+		if e.o.State == store.InHand {
 			e.c.left++
-			l.stop(key)
 			continue
-		case store.Published, store.Scheduled:
-		case store.Failed:
-			if !e.o.Free {
-				l.stop(key)
-			}
-		default:
-			l.stop(key)
 		}
 		if e.c.settled {
 			e.c.left--

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // Errors is how a driver's errors are understood.
@@ -128,9 +129,6 @@ func (t *tx) insert(number, query string, args ...any) (n int64, err error) {
 	return r.LastInsertId()
 }
 
-// errUnknown marks a transaction of which nobody knows whether it took effect.
-var errUnknown = errors.New("the transaction may or may not have taken effect")
-
 // tries is how often a transaction is begun that others stand in the way of.
 const tries = 10
 
@@ -190,7 +188,7 @@ func (d *db) once(ctx context.Context, f func(*tx) error) (err error) {
 	if err == nil || d.errs.Answered(err) || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return err // a context that has ended keeps package sql from committing
 	}
-	return fmt.Errorf("%w: %w", errUnknown, err)
+	return fmt.Errorf("%w: %w", storekit.ErrAmbiguous, err)
 }
 
 func (d *db) explain(err error) error {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -162,12 +163,6 @@ func (x *exception) stands(e *events, free bool) {
 	}
 }
 
-// divisor: what was in hand at a death is sent again in as many pieces.
-const divisor = 20
-
-// pieces is how many of n records that were in hand at a death go together.
-func pieces(n int) int { return max(1, (n+divisor-1)/divisor) }
-
 // recoverRows makes what was in hand under a lease come again: after a death in
 // pieces, so that the one that kills its process is found in few steps.
 func (e *events) recoverRows(t *tx, lease int64, lanes store.LaneSet, clean bool) error {
@@ -204,7 +199,7 @@ func (e *events) recoverRows(t *tx, lease int64, lanes store.LaneSet, clean bool
 	if err := e.giveBack(t, lease, slices.Concat(hand.sent, hand.chosen)); err != nil {
 		return err
 	}
-	together := pieces(len(hand.sent))
+	together := storekit.RecoveryBatchSize(len(hand.sent))
 	for chunk := range slices.Chunk(hand.sent, most) {
 		keys, err := e.keysOf(t, chunk)
 		if err != nil {

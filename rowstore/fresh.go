@@ -14,8 +14,8 @@ import (
 
 // Claim implements store.Session.
 func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Claim, error) {
-	l, ok := ses.get(p.Lease)
-	if !ok {
+	l := ses.leases.Get(p.Lease)
+	if l == nil {
 		return nil, store.ErrFenced
 	}
 	if p.MaxRecords <= 0 || p.MaxBytes <= 0 {

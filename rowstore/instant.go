@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // SQLite has no type for times: one column can hold several text formats, with and without an
@@ -123,7 +124,7 @@ func (e *events) mayPrecede(c *Column, plus string) string {
 // oldestBefore returns the end of a WHERE clause for rows whose time is at least age ago. On SQLite
 // they are not sorted, and recent times are not parsed.
 func (e *events) oldestBefore(name string, age time.Duration) string {
-	c, plus := e.columns[name], strconv.FormatInt(-ceilMicros(age), 10)
+	c, plus := e.columns[name], strconv.FormatInt(-storekit.CeilMicros(age), 10)
 	if !c.looseTime {
 		return e.compareTime(name, `<=`, plus) + ` order by ` + e.sortBy(name)
 	}

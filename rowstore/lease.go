@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -18,9 +19,7 @@ type lease struct {
 
 	// writing serialises what writes to the database under the lease.
 	writing sync.Mutex
-	writes  int64    // {leases}.writes as last known
-	unsure  *written // a write whose answer was lost
-	last    *written // the last one that was recognised as done after all
+	writes  storekit.WriteTracker
 
 	// mu guards the rest, and is held for work in memory only.
 	mu     sync.Mutex

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -50,7 +51,7 @@ func (e *events) failure(c *change, o *store.Outcome) {
 		c.add(e.col(e.Error)+` = `+arg, e.fit(e.Error, o.Class+": "+o.Message))
 	}
 	if e.NextAttempt != "" && o.State == store.Waiting {
-		c.add(e.col(e.NextAttempt)+` = `+e.at(e.NextAttempt, `?`), ceilMicros(o.Due))
+		c.add(e.col(e.NextAttempt)+` = `+e.at(e.NextAttempt, `?`), storekit.CeilMicros(o.Due))
 	}
 }
 

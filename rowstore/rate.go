@@ -3,6 +3,7 @@ package rowstore
 import (
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -28,7 +29,7 @@ func (q *Tasks) turn(t *tx, rates []store.Rate) (turn, error) {
 			return next, err
 		}
 		// Beyond that it was written under another rate, or by another clock.
-		free = min(free, now+ceilMicros(ahead+r.Every))
+		free = min(free, now+storekit.CeilMicros(ahead+r.Every))
 		if at := max(free, now); at > next.micros {
 			after := time.Duration(at-now) * time.Microsecond
 			next = turn{at: time.Now().Add(after), after: after, micros: at}
@@ -52,7 +53,7 @@ func (q *Tasks) reserve(t *tx, rates []store.Rate) (turn, error) {
 		return next, err
 	}
 	for _, r := range rates {
-		if _, err := t.exec(`update {rates} set next_at = ? where source = ? and name = ?`, next.micros+ceilMicros(r.Every), q.source, r.Name); err != nil {
+		if _, err := t.exec(`update {rates} set next_at = ? where source = ? and name = ?`, next.micros+storekit.CeilMicros(r.Every), q.source, r.Name); err != nil {
 			return next, err
 		}
 	}

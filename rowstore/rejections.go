@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -99,9 +100,9 @@ func (d *db) writeRows(ctx context.Context, f func(*tx) error) (*rejections, err
 		case errors.Is(err, errRestart):
 		case d.rowRejected(err) && !rejected.searching:
 			rejected.searching = true
-		case err != nil && committing && !d.rowRejected(err) && !errors.Is(err, errUnknown):
+		case err != nil && committing && !d.rowRejected(err) && !errors.Is(err, storekit.ErrAmbiguous):
 			// A COMMIT that was canceled, or whose session was terminated, can still take effect.
-			return rejected, fmt.Errorf("%w: %w", errUnknown, err)
+			return rejected, fmt.Errorf("%w: %w", storekit.ErrAmbiguous, err)
 		default:
 			return rejected, err
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -36,8 +37,7 @@ type session struct {
 	confirmed time.Time // see confirm
 	release   func()    // ends its Presence
 
-	mu     sync.Mutex
-	leases map[int64]*lease
+	leases storekit.Registry[lease]
 }
 
 // LoseAnswer lets the answer to what is written next be lost. It is for tests, of
@@ -53,7 +53,7 @@ func (ses *session) Kill() {
 
 func (ses *session) lost() error {
 	if ses.losing.CompareAndSwap(true, false) {
-		return fmt.Errorf("%w: the response was lost", errUnknown)
+		return fmt.Errorf("%w: the response was lost", storekit.ErrAmbiguous)
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 	case len(s.events.ClaimOrder) > 0:
 		return nil, errors.New("rowstore: Table.ClaimOrder applies only to tasks; use Order for a relay")
 	}
-	ses := &session{st: s, params: p, relay: rand.Int64N(1<<62) + 1, leases: map[int64]*lease{}, scanner: scanner{events: s.events}}
+	ses := &session{st: s, params: p, relay: rand.Int64N(1<<62) + 1, scanner: scanner{events: s.events}}
 	if err := s.events.mayWrite(ctx, s.db); err != nil {
 		return nil, fmt.Errorf("rowstore: join: %w", err)
 	}
@@ -186,12 +186,7 @@ func (ses *session) Renew(ctx context.Context, leases []store.Lease) (store.Rene
 	if err != nil {
 		return store.Renewal{}, fmt.Errorf("rowstore: renew: %w", ses.st.explain(err))
 	}
-	for _, l := range leases {
-		if held[l.ID] != l.Epoch {
-			r.Lost = append(r.Lost, l.ID)
-			ses.drop(l)
-		}
-	}
+	r.Lost = ses.leases.DropLost(leases, held)
 	return r, nil
 }
 
@@ -307,10 +302,7 @@ func (ses *session) confirm(ctx context.Context, c *sql.Conn) error {
 		return nil
 	}
 	ses.confirmed = time.Now()
-	ses.mu.Lock()
-	leases := slices.Collect(maps.Values(ses.leases))
-	ses.mu.Unlock()
-	for _, l := range leases {
+	for _, l := range ses.leases.All() {
 		l.mu.Lock()
 		ids := slices.Sorted(maps.Keys(l.hand))
 		l.mu.Unlock()
@@ -350,38 +342,4 @@ func (ses *session) Leave(ctx context.Context) error {
 		p.Forget(ses.relay)
 	}
 	return nil
-}
-
-// get finds the session's own state of a lease. false: it is not held.
-func (ses *session) get(sl store.Lease) (*lease, bool) {
-	ses.mu.Lock()
-	defer ses.mu.Unlock()
-	l, ok := ses.leases[sl.ID]
-	return l, ok && l.Epoch == sl.Epoch
-}
-
-// epochs are those of the leases held.
-func (ses *session) epochs() map[int64]int64 {
-	ses.mu.Lock()
-	defer ses.mu.Unlock()
-	out := make(map[int64]int64, len(ses.leases))
-	for id, l := range ses.leases {
-		out[id] = l.Epoch
-	}
-	return out
-}
-
-func (ses *session) put(l *lease) {
-	ses.mu.Lock()
-	defer ses.mu.Unlock()
-	ses.leases[l.ID] = l
-}
-
-// drop forgets a lease, unless it has been acquired anew.
-func (ses *session) drop(sl store.Lease) {
-	ses.mu.Lock()
-	defer ses.mu.Unlock()
-	if l, ok := ses.leases[sl.ID]; ok && l.Epoch == sl.Epoch {
-		delete(ses.leases, sl.ID)
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -161,11 +162,11 @@ func (q *Tasks) next(t *tx, kind string) (id place, again bool, err error) {
 	if err != nil || id != "" {
 		return id, false, err
 	}
-	id, tried, err := q.lockPending(t, q.sortBy(q.since)+`, `, of+` and `+q.compareTime(q.since, `<=`, `?`), append(args, -ceilMicros(q.restFrom()))...)
+	id, tried, err := q.lockPending(t, q.sortBy(q.since)+`, `, of+` and `+q.compareTime(q.since, `<=`, `?`), append(args, -storekit.CeilMicros(q.restFrom()))...)
 	if err != nil {
 		return "", false, err
 	}
-	left, claimed, err := q.first(t, q.ClaimedAt, q.sortBy(q.ClaimedAt)+`, `, q.hand+of+` and `+q.compareTime(q.ClaimedAt, `<=`, `?`), append(args, -ceilMicros(q.StuckAfter))...)
+	left, claimed, err := q.first(t, q.ClaimedAt, q.sortBy(q.ClaimedAt)+`, `, q.hand+of+` and `+q.compareTime(q.ClaimedAt, `<=`, `?`), append(args, -storekit.CeilMicros(q.StuckAfter))...)
 	if err != nil || left == "" || id != "" && tried <= claimed {
 		return id, false, err
 	}
@@ -378,7 +379,7 @@ func (q *Tasks) End(ctx context.Context, task *store.Task, o store.Outcome) erro
 	case err == nil && rejected != nil:
 		q.isolation.none.Store(false)
 		err = rejected
-	case errors.Is(err, errUnknown):
+	case errors.Is(err, storekit.ErrAmbiguous):
 		h.unsure = true
 	case errors.Is(err, store.ErrFenced) && h.unsure:
 		return nil // by the write whose answer was lost
@@ -431,7 +432,7 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 	switch o.Class {
 	case "": // it has not failed: its handler wants to see it later
 		if q.NextAttempt != "" {
-			c.add(q.col(q.NextAttempt)+` = `+q.at(q.NextAttempt, `?`), ceilMicros(o.Due))
+			c.add(q.col(q.NextAttempt)+` = `+q.at(q.NextAttempt, `?`), storekit.CeilMicros(o.Due))
 		}
 	case ClassDeferred:
 		q.failure(&c, &o)
@@ -446,7 +447,7 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 	if q.Workers && q.NextAttempt == "" && o.State == store.Waiting {
 		extra = max(0, o.Due-q.rest)
 	}
-	c.add(q.col(q.ClaimedAt)+` = `+q.at(q.ClaimedAt, `?`), ceilMicros(extra))
+	c.add(q.col(q.ClaimedAt)+` = `+q.at(q.ClaimedAt, `?`), storekit.CeilMicros(extra))
 	return q.update(t, h.ids(), c, where, args)
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -26,7 +27,7 @@ func (ses *session) Acquire(ctx context.Context, p store.AcquireParams) ([]store
 	}
 	ses.acquiring.Lock()
 	defer ses.acquiring.Unlock()
-	known := ses.leases.epochs()
+	known := ses.leases.Epochs()
 	var taken []*lease
 	err := ses.st.write(ctx, ses.st.writer, func(t *tx) error {
 		taken = nil
@@ -71,7 +72,7 @@ func (ses *session) Acquire(ctx context.Context, p store.AcquireParams) ([]store
 	}
 	out := make([]store.Lease, len(taken))
 	for i, l := range taken {
-		ses.leases.put(l)
+		ses.leases.Put(l.Lease, l)
 		out[i] = l.Lease
 	}
 	return out, nil
@@ -129,8 +130,8 @@ func split(t *tx, id int64, lanes store.LaneSet) (int64, error) {
 func (ses *session) take(t *tx, f freeLease) (*lease, error) {
 	l := newLease(ses)
 	var doc string
-	var lanes int64
-	err := t.row([]any{&l.ID, &l.Destination, &lanes, &l.Epoch, &l.writes, &l.done, &l.page, &doc}, `
+	var lanes, writes int64
+	err := t.row([]any{&l.ID, &l.Destination, &lanes, &l.Epoch, &writes, &l.done, &l.page, &doc}, `
 		update outbox_leases set owner = ?, owner_lock = ?, epoch = epoch + 1, writes = writes + 1, expires_at = ?, page = max(page, ?)
 		where lease = ?
 		returning lease, destination, lanes, epoch, writes, base, page, open`,
@@ -139,6 +140,7 @@ func (ses *session) take(t *tx, f freeLease) (*lease, error) {
 		return nil, err
 	}
 	l.Lanes = store.LaneSet(lanes)
+	l.writes.SetCount(writes)
 	return l, l.stand(t, doc, f.clean)
 }
 
@@ -148,7 +150,7 @@ func (l *lease) stand(t *tx, doc string, clean bool) error {
 	if err := json.Unmarshal([]byte(doc), &h); err != nil {
 		return fmt.Errorf("lease %d: decode unsettled claims: %w", l.ID, err)
 	}
-	h = h.died(clean)
+	h = storekit.Requeue(h, clean)
 	l.redo, l.was, l.read, l.saved = h.Redo, h.Redo, l.done, l.done
 	for _, p := range h.Redo {
 		l.page = max(l.page, p.Page)
@@ -179,7 +181,7 @@ func recoverExceptions(t *tx, l *lease, clean bool) error {
 	if err != nil || n == 0 {
 		return err
 	}
-	var together any = pieces(n)
+	var together any = storekit.RecoveryBatchSize(n)
 	died := 1
 	if clean {
 		together, died = nil, 0 // as they were
@@ -260,7 +262,7 @@ func (l *lease) loadLast(t *tx) error {
 
 // Release implements store.Session.
 func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.LaneSet) (store.Lease, error) {
-	l := ses.leases.get(sl)
+	l := ses.leases.Get(sl)
 	if l == nil {
 		return store.Lease{}, store.ErrFenced
 	}
@@ -278,13 +280,13 @@ func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.Lane
 	keys := copies(l.unknown(done))
 	l.mu.Unlock()
 	var kept *lease
-	what := &written{apply: func() {
-		ses.leases.drop(l.Lease)
+	what := &storekit.Write{Apply: func() {
+		ses.leases.Drop(l.Lease)
 		if kept != nil {
-			ses.leases.put(kept)
+			ses.leases.Put(kept.Lease, kept)
 		}
 	}}
-	err := l.move(ctx, what, func() { ses.leases.drop(l.Lease) }, func(t *tx) (err error) {
+	err := l.move(ctx, what, func() { ses.leases.Drop(l.Lease) }, func(t *tx) (err error) {
 		kept = nil
 		if _, err := t.exec(`update outbox_leases set base = max(base, ?) where lease = ?`, done, l.ID); err != nil {
 			return err
@@ -318,7 +320,8 @@ func (ses *session) Release(ctx context.Context, sl store.Lease, keep store.Lane
 // settled of it is handed out again.
 func (l *lease) anew(t *tx) (*lease, error) {
 	n := newLease(l.ses)
-	n.ID, n.Destination, n.Epoch, n.writes = l.ID, l.Destination, l.Epoch, l.writes+1
+	n.ID, n.Destination, n.Epoch = l.ID, l.Destination, l.Epoch
+	n.writes.SetCount(l.writes.Count() + 1)
 	var lanes int64
 	var doc string
 	err := t.row([]any{&lanes, &n.done, &n.page, &doc}, `select lanes, base, page, open from outbox_leases where lease = ?`, n.ID)
@@ -339,7 +342,7 @@ func giveBack(t *tx, id int64, destination string, lanes store.LaneSet) error {
 	if err := json.Unmarshal([]byte(doc), &h); err != nil {
 		return err
 	}
-	text, err := json.Marshal(h.died(true))
+	text, err := json.Marshal(storekit.Requeue(h, true))
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // begin marks what was chosen as in hand. Called with writing held.
@@ -24,7 +25,7 @@ func (b *dueBuilder) begin(ctx context.Context) error {
 	}
 	var dropped []int64
 	lost := false
-	what := &written{apply: func() {
+	what := &storekit.Write{Apply: func() {
 		if b.apply(keys, dropped); lost {
 			b.d.forget() // nobody has the claim
 		}

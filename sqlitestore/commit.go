@@ -3,18 +3,17 @@ package sqlitestore
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // Commit implements store.Session.
 func (ses *session) Commit(ctx context.Context, p store.CommitParams) error {
-	l := ses.leases.get(p.Lease)
+	l := ses.leases.Get(p.Lease)
 	if l == nil {
 		return store.ErrFenced
 	}
@@ -23,7 +22,7 @@ func (ses *session) Commit(ctx context.Context, p store.CommitParams) error {
 	if err := l.resolve(ctx); err != nil {
 		return err
 	}
-	if l.recognised(p) {
+	if l.writes.AlreadyCommitted(p) {
 		return nil
 	}
 	return l.commit(ctx, p, p)
@@ -41,35 +40,18 @@ func (l *lease) commit(ctx context.Context, p, asked store.CommitParams) error {
 	page := l.page
 	l.mu.Unlock()
 	if err != nil {
-		return err
+		return fmt.Errorf("sqlitestore: %w", err)
 	}
-	return l.write(ctx, &written{params: asked, apply: pl.apply}, func(t *tx) error {
+	return l.write(ctx, &storekit.Write{Params: asked, Apply: pl.apply}, func(t *tx) error {
 		return pl.write(t, page, string(doc))
 	})
 }
 
 // exception is a row of outbox_exceptions to be written.
 type exception struct {
-	rec      *outrider.Record
-	state    string
-	due      time.Duration // from now, unless at is set
-	at       time.Time
-	attempts int
-	waited   time.Duration
-	class    string
-	message  string
-	failed   bool // it has failed right now
-	page     int64
-	together int
-}
-
-// journalRow notes what became of a claim.
-type journalRow struct {
-	kind      string
-	from, to  int64
-	records   int
-	published int
-	receipts  []string
+	storekit.DeliveryState
+	page     int64 // of the record's sequence; 0: it gets a new one
+	together int   // crash-recovery batch size
 }
 
 // plan is what one commit changes: in the database by write, in memory by
@@ -92,7 +74,7 @@ type plan struct {
 	joined  map[string]int64 // keys whose joining is to be written
 	dropKey []string
 	forget  []string // keys of joined that nothing is left of
-	journal []journalRow
+	journal storekit.Journal
 }
 
 func newPlan(l *lease) *plan {
@@ -102,11 +84,11 @@ func newPlan(l *lease) *plan {
 
 // build works out the changes. Called with mu held.
 func (p *plan) build(c store.CommitParams) error {
+	if err := storekit.ValidateCommit(c); err != nil {
+		return err
+	}
 	for i := range c.Settle {
 		s := &c.Settle[i]
-		if len(s.Outcomes) != len(s.Claim.Records) {
-			return fmt.Errorf("sqlitestore: settlement of a claim of %d records has %d outcomes", len(s.Claim.Records), len(s.Outcomes))
-		}
 		switch d := s.Claim.Driver.(type) {
 		case *fresh:
 			if d.settled {
@@ -115,7 +97,7 @@ func (p *plan) build(c store.CommitParams) error {
 			}
 			p.passEmpty()
 			if len(p.open) == 0 || p.open[0] != d || !d.started {
-				return errors.New("sqlitestore: fresh claims must be settled in the order in which they were started")
+				return storekit.ErrSettleOrder
 			}
 			p.settleFresh(d, s)
 		case *due:
@@ -125,14 +107,14 @@ func (p *plan) build(c store.CommitParams) error {
 			}
 			p.settleDue(d, s)
 		default:
-			return errors.New("sqlitestore: the claim belongs to another store")
+			return storekit.ErrForeignClaim
 		}
 	}
 	p.passEmpty()
 	for _, c := range c.Start {
 		if f, ok := c.Driver.(*fresh); ok {
 			if !slices.Contains(p.open, f) {
-				return errors.New("sqlitestore: cannot start a claim that is unknown or no longer outstanding")
+				return storekit.ErrNotOutstanding
 			}
 			p.started = append(p.started, f)
 		}
@@ -204,11 +186,9 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 	p.open = p.open[1:]
 	p.done = max(p.done, f.page.To)
 	p.settled = append(p.settled, f)
-	published := 0
 	for i := range s.Outcomes {
 		o := &s.Outcomes[i]
 		if o.State == store.Published {
-			published++
 			continue
 		}
 		rec, id := &f.records.Records[i], f.ids[i]
@@ -218,7 +198,7 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 			p.apart(f, id, o)
 		case p.heldBefore(f, rec.Key, id):
 			p.behind(f, rec.Key, id, o)
-		case o.State == store.Scheduled, o.State == store.Failed && o.Free:
+		case storekit.UnblocksKey(o):
 			p.except(rec, id, o)
 		default:
 			p.hold(f, rec, id, o)
@@ -230,15 +210,13 @@ func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
 		if p.heldBefore(f, r.rec.Key, r.id) {
 			p.behind(f, r.rec.Key, r.id, &store.Outcome{State: store.Pending})
 		} else {
-			p.put[r.id] = exception{rec: &r.rec, state: "SCHEDULED", at: r.rec.AvailableAt}
+			p.put[r.id] = exception{DeliveryState: storekit.Delayed(&r.rec)}
 		}
 	}
 	for _, k := range f.burst {
 		p.key(k.key)
 	}
-	if len(s.Outcomes) > 0 {
-		p.journal = append(p.journal, journalRow{"FRESH", f.page.From, f.page.To, len(s.Outcomes), published, s.Receipts})
-	}
+	p.journal.AddFresh(s, f.page.From, f.page.To)
 }
 
 // apart keeps an unordered record that was in hand at a death so when it is
@@ -284,19 +262,9 @@ func (p *plan) hold(f *fresh, rec *outrider.Record, id int64, o *store.Outcome) 
 
 // except writes an exception for a record.
 func (p *plan) except(rec *outrider.Record, id int64, o *store.Outcome) {
-	e := exception{rec: rec, attempts: o.Attempts, waited: o.Waited, class: o.Class, message: store.CutText(o.Message), page: rec.Sequence.Page}
-	switch o.State {
-	case store.Waiting:
-		e.state, e.due, e.failed = "WAITING", o.Due, true
-	case store.Failed:
-		e.state, e.failed = "FAILED", true
-	case store.InHand:
-		e.state, e.attempts, e.waited = "PUBLISHING", rec.Attempts, rec.Waited
-	case store.Scheduled:
-		e.state, e.attempts, e.waited, e.at = "SCHEDULED", rec.Attempts, rec.Waited, rec.AvailableAt
-		e.page = 0 // later events of its key overtake it, so it needs a new sequence
-	default: // Pending: not sent
-		e.state, e.attempts, e.waited = "WAITING", rec.Attempts, rec.Waited
+	e := exception{DeliveryState: storekit.StateAfter(rec, o)}
+	if o.State != store.Scheduled { // later events of its key overtake a scheduled one
+		e.page = rec.Sequence.Page
 	}
 	p.put[id] = e
 }
@@ -304,21 +272,15 @@ func (p *plan) except(rec *outrider.Record, id int64, o *store.Outcome) {
 // later ends slow records of a claim that was settled before.
 func (p *plan) later(s *store.Settlement, ids []int64) {
 	var ended []int64
-	published := 0
 	for i := range s.Outcomes {
 		o := &s.Outcomes[i]
 		if o.State == store.Unchanged || o.State == store.InHand {
 			continue
 		}
 		ended = append(ended, ids[i])
-		if o.State == store.Published {
-			published++
-		}
 		p.end(&s.Claim.Records[i], ids[i], o)
 	}
-	if len(ended) > 0 {
-		p.journal = append(p.journal, journalRow{"LATER", slices.Min(ended), slices.Max(ended), len(ended), published, s.Receipts})
-	}
+	p.journal.AddLater(s, ended)
 }
 
 // end gives an exception in hand its outcome, and its key its way. It reports
@@ -332,7 +294,7 @@ func (p *plan) end(rec *outrider.Record, id int64, o *store.Outcome) bool {
 		return false // it stays in hand
 	default:
 		p.except(rec, id, o)
-		if o.State != store.Scheduled && !(o.State == store.Failed && o.Free) {
+		if !storekit.UnblocksKey(o) {
 			return false
 		}
 	}
@@ -354,18 +316,10 @@ func (p *plan) end(rec *outrider.Record, id int64, o *store.Outcome) bool {
 // settleDue ends a claim of exceptions and of held keys' successors.
 func (p *plan) settleDue(d *due, s *store.Settlement) {
 	p.dues = append(p.dues, d)
-	published := 0
-	for i := range s.Outcomes {
-		if s.Outcomes[i].State == store.Published {
-			published++
-		}
-	}
 	for _, dr := range d.drains {
 		p.settleDrain(d, dr, s)
 	}
-	if ids := d.ids(); len(ids) > 0 {
-		p.journal = append(p.journal, journalRow{"DUE", slices.Min(ids), slices.Max(ids), len(ids), published, s.Receipts})
-	}
+	p.journal.AddDue(s, d.ids())
 }
 
 // settleDrain ends an exception, and moves a held key on by the successors that
@@ -390,7 +344,7 @@ func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) {
 		switch {
 		case o.State == store.Published:
 			k.at = ids[j]
-		case o.State == store.Scheduled, o.State == store.Failed && o.Free:
+		case storekit.UnblocksKey(o):
 			p.except(rec, ids[j], o)
 			k.at = ids[j]
 		default:
@@ -410,7 +364,7 @@ func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) {
 	}
 	for j := range dr.scheduled {
 		if r := &dr.scheduled[j]; r.id <= k.at {
-			p.put[r.id] = exception{rec: &r.rec, state: "SCHEDULED", at: r.rec.AvailableAt}
+			p.put[r.id] = exception{DeliveryState: storekit.Delayed(&r.rec)}
 		}
 	}
 }
@@ -435,10 +389,10 @@ func (p *plan) apply() {
 	for id, e := range p.put {
 		delete(l.inHand, id)
 		delete(l.waiting, id)
-		switch e.state {
-		case "PUBLISHING":
+		switch e.State {
+		case storekit.StatePublishing:
 			l.inHand[id], l.waiting[id] = true, struct{}{}
-		case "WAITING":
+		case storekit.StateWaiting:
 			l.waiting[id] = struct{}{}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"modernc.org/sqlite"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // database is a file with an outbox, and the connections to it: one that
@@ -307,9 +308,6 @@ type tx struct {
 	now int64 // microseconds since 1970, by the database's clock
 }
 
-// errUnknown marks a transaction of which nobody knows whether it took effect.
-var errUnknown = errors.New("the transaction may or may not have taken effect")
-
 // write runs f in a transaction. It begins as a writer: one that reads first
 // and writes later fails at once when somebody else has written in between.
 // Waiting ends with ctx; what has begun is brought to its end.
@@ -335,7 +333,7 @@ func (db *database) write(ctx context.Context, w *writer, f func(*tx) error) err
 	}
 	if _, err := t.exec(`commit`); err != nil {
 		t.rollback()
-		return fmt.Errorf("%w: %w", errUnknown, explain(err))
+		return fmt.Errorf("%w: %w", storekit.ErrAmbiguous, explain(err))
 	}
 	return nil
 }

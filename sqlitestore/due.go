@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -189,7 +190,7 @@ func (l *lease) noteFreed(ctx context.Context) error {
 			delete(l.waiting, head)
 		}
 	}
-	return l.write(ctx, &written{apply: apply}, func(t *tx) error {
+	return l.write(ctx, &storekit.Write{Apply: apply}, func(t *tx) error {
 		for key, head := range freed {
 			if _, err := t.exec(`update outbox_held_keys set freed = 0 where destination = ? and event_key = ? and freed = ?`, l.Destination, key, head); err != nil {
 				return err

@@ -125,7 +125,7 @@ var CheckVersion = checkVersion
 
 // Writes reports whether somebody writes of a lease of a session.
 func Writes(s store.Session, sl store.Lease) bool {
-	l := s.(*session).leases.get(sl)
+	l := s.(*session).leases.Get(sl)
 	if !l.writing.TryLock() {
 		return true
 	}

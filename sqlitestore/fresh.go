@@ -15,7 +15,7 @@ import (
 
 // Claim implements store.Session.
 func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Claim, error) {
-	l := ses.leases.get(p.Lease)
+	l := ses.leases.Get(p.Lease)
 	if l == nil {
 		return nil, store.ErrFenced
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -110,7 +111,7 @@ func (b *member) LoseAnswer(lose bool) { b.losing.Store(lose) }
 // lost is the error of an answer that a test has lost.
 func (b *member) lost() error {
 	if b.losing.CompareAndSwap(true, false) {
-		return fmt.Errorf("%w: the response was lost", errUnknown)
+		return fmt.Errorf("%w: the response was lost", storekit.ErrAmbiguous)
 	}
 	return nil
 }

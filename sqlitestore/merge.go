@@ -7,6 +7,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -14,7 +15,7 @@ import (
 // have done all up to the same id; the one that is behind catches up while the
 // other waits.
 func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, bool, error) {
-	la, lb := ses.leases.get(a), ses.leases.get(b)
+	la, lb := ses.leases.Get(a), ses.leases.Get(b)
 	switch {
 	case la == nil || lb == nil:
 		return a, false, store.ErrFenced
@@ -40,7 +41,7 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, b
 	if err := la.join(ctx, lb); err != nil {
 		return a, false, fmt.Errorf("sqlitestore: merge lease %d into %d: %w", b.ID, a.ID, err)
 	}
-	ses.leases.drop(lb.Lease)
+	ses.leases.Drop(lb.Lease)
 	return la.Lease, true, nil
 }
 
@@ -114,7 +115,7 @@ func (l *lease) join(ctx context.Context, b *lease) error {
 	unknown = append(unknown, b.unknown(done)...)
 	keys := copies(unknown)
 	b.mu.Unlock()
-	what := &written{apply: func() {
+	what := &storekit.Write{Apply: func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.Lanes, l.page, l.stop, l.stopTill, l.saved = lanes, page, 0, 0, done
@@ -134,7 +135,7 @@ func (l *lease) join(ctx context.Context, b *lease) error {
 			l.waiting[id] = struct{}{}
 		}
 	}}
-	lose := func() { l.ses.leases.drop(l.Lease); l.ses.leases.drop(b.Lease) }
+	lose := func() { l.ses.leases.Drop(l.Lease); l.ses.leases.Drop(b.Lease) }
 	return l.move(ctx, what, lose, func(t *tx) error {
 		n, err := t.exec(`delete from outbox_leases where lease = ? and epoch = ?`, b.ID, b.Epoch)
 		if err != nil {

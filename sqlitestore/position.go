@@ -1,6 +1,9 @@
 package sqlitestore
 
-import "github.com/outrider-dev/outrider/store"
+import (
+	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/store"
+)
 
 // page is what a claim covers: the rows with From < id <= To. These bounds are
 // committed before it is sent, so that who comes after a crash reads the same
@@ -9,54 +12,11 @@ type page struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 	Page int64 `json:"page"`
-	N    int   `json:"n"`
-	// Alone: its one record was in hand with nothing beside it.
-	Alone bool `json:"alone,omitempty"`
-
-	// Of a page to be read again: at most Limit records together (0: any
-	// number), and how often the record of row One was alone in hand at a
-	// death: others may be due by now that were not when it was sent.
-	Limit  int   `json:"limit,omitempty"`
-	Starts int   `json:"starts,omitempty"`
-	One    int64 `json:"one,omitempty"`
+	storekit.Recovery
 }
 
-// hand is what a lease has in hand, and what it has to read again.
-type hand struct {
-	Open []page `json:"open"`
-	Redo []page `json:"redo,omitempty"`
-}
-
-// divisor is by how much the pieces shrink in which what was in hand at a death
-// is sent again, until the message that kills is alone: 5,000, 250, 13, 1.
-const divisor = 20
-
-// pieces is how many of n records that were in hand at a death go together.
-func pieces(n int) int { return max(1, (n+divisor-1)/divisor) }
-
-// died turns what was in hand into what is to be read again. clean says that
-// the former owner gave it back: it stays as it was.
-func (h hand) died(clean bool) hand {
-	total := 0
-	for _, p := range h.Open {
-		total += p.N
-	}
-	out := hand{Open: []page{}}
-	for _, p := range h.Open {
-		switch {
-		case clean:
-		case p.Alone:
-			p.Limit = 1
-			p.Starts++
-		default:
-			p.Limit, p.Starts, p.One = pieces(total), 0, 0
-		}
-		p.Alone = false
-		out.Redo = append(out.Redo, p)
-	}
-	out.Redo = append(out.Redo, h.Redo...)
-	return out
-}
+// hand lists the unsettled pages of a lease.
+type hand = storekit.Unsettled[page]
 
 // heldKey is a key that does not move with its lease: because its head failed,
 // waits or is slow, or because it has more than its share. It has a position

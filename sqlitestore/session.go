@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -12,7 +13,7 @@ import (
 type session struct {
 	st *Stream
 	*member
-	leases locked
+	leases storekit.Registry[lease]
 }
 
 var (
@@ -39,7 +40,7 @@ func (s *Stream) Join(ctx context.Context, p store.JoinParams) (store.Session, e
 	if err != nil {
 		return nil, err
 	}
-	return &session{st: s, member: m, leases: locked{m: map[int64]*lease{}}}, nil
+	return &session{st: s, member: m}, nil
 }
 
 // addDestination makes a destination known that is not yet.
@@ -80,5 +81,5 @@ func (s *Stream) addDestination(ctx context.Context, d store.Destination) error 
 
 // Renew implements store.Session.
 func (ses *session) Renew(ctx context.Context, leases []store.Lease) (store.Renewal, error) {
-	return ses.renew(ctx, leases, ses.leases.drop)
+	return ses.renew(ctx, leases, ses.leases.Drop)
 }

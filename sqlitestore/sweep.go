@@ -41,7 +41,7 @@ func (ses *session) Sweep(ctx context.Context) (store.Swept, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	var out store.Swept
-	for _, l := range ses.leases.all() {
+	for _, l := range ses.leases.All() {
 		l.mu.Lock()
 		s := l.watched.page
 		l.watched = watched{wanted: true}

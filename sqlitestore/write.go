@@ -4,7 +4,8 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"time"
+
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // write makes the changes in the database.
@@ -76,28 +77,25 @@ func (d *due) putAlone(t *tx) error {
 	return nil
 }
 
-func putJournal(t *tx, l *lease, j journalRow) error {
-	if j.receipts == nil {
-		j.receipts = []string{}
-	}
-	receipts, err := json.Marshal(j.receipts)
+func putJournal(t *tx, l *lease, j storekit.JournalRow) error {
+	receipts, err := json.Marshal(j.Receipts)
 	if err != nil {
 		return err
 	}
 	_, err = t.exec(`
 		insert into outbox_journal (destination, lease, lanes, epoch, relay, kind, from_id, to_id, records, published, receipts)
 		values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-		l.Destination, l.ID, int64(l.Lanes), l.Epoch, l.ses.params.Relay, j.kind, j.from, j.to, j.records, j.published, string(receipts))
+		l.Destination, l.ID, int64(l.Lanes), l.Epoch, l.ses.params.Relay, j.Kind, j.From, j.To, j.Records, j.Published, string(receipts))
 	return err
 }
 
 func putException(t *tx, l *lease, id int64, e exception) error {
-	due := t.now + ceilMicros(e.due)
-	if !e.at.IsZero() {
-		due = e.at.UnixMicro()
+	due := t.now + storekit.CeilMicros(e.DueIn)
+	if !e.DueAt.IsZero() {
+		due = e.DueAt.UnixMicro()
 	}
 	var last *int64
-	if e.failed {
+	if e.NewFailure {
 		last = &t.now
 	}
 	_, err := t.exec(`
@@ -110,13 +108,10 @@ func putException(t *tx, l *lease, id int64, e exception) error {
 			class = case when excluded.last_failed is null then x.class else excluded.class end,
 			message = case when excluded.last_failed is null then x.message else excluded.message end,
 			last_failed = coalesce(excluded.last_failed, x.last_failed)`,
-		l.Destination, id, e.rec.Lane, e.rec.Key, e.rec.ID, e.rec.Type, e.state, due,
-		e.attempts, e.rec.Starts, e.together, e.page, e.class, e.message, e.rec.CreatedAt.UnixMicro(), e.waited.Microseconds(), last)
+		l.Destination, id, e.Record.Lane, e.Record.Key, e.Record.ID, e.Record.Type, e.State, due,
+		e.Attempts, e.Record.Starts, e.together, e.page, e.Class, e.Message, e.Record.CreatedAt.UnixMicro(), e.Waited.Microseconds(), last)
 	return err
 }
-
-// ceilMicros never makes a time shorter.
-func ceilMicros(d time.Duration) int64 { return int64((d + time.Microsecond - 1) / time.Microsecond) }
 
 // putKey writes where a held key stands. A head that an operator has taken away
 // does not come back by it.
