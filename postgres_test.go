@@ -96,7 +96,7 @@ func TestPostgresLanes(t *testing.T) {
 		if err := o.Add(context.Background(), db, byKey, byID, unordered); err != nil {
 			t.Fatal(err)
 		}
-		rows, err := db.QueryContext(context.Background(), "select id, lane from outbox_events order by id")
+		rows, err := db.QueryContext(context.Background(), "select id, e.lane from outbox_events e order by id")
 		if err != nil {
 			t.Fatal(err)
 		}

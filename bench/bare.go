@@ -169,7 +169,7 @@ type bareEvent struct {
 	headers, payload                                  []byte
 	created                                           time.Time
 	available                                         *time.Time
-	lane                                              int16
+	lane                                              *int16
 	later                                             bool
 	size                                              int32
 }
@@ -179,11 +179,12 @@ func barePage(ctx context.Context, conn *pgx.Conn, l bareLease) ([]bareEvent, er
 	rows, err := conn.Query(ctx, `
 		select e.id, e.event_id, e.aggregate_type, e.aggregate_id, e.event_type,
 			coalesce(e.event_key, e.aggregate_id) as key, e.content_type, e.headers,
-			e.created_at, e.lane, coalesce(e.available_at > clock_timestamp(), false) as later, e.available_at,
+			e.created_at, case when coalesce(e.event_key, e.aggregate_id) = '' then e.lane end as lane,
+			coalesce(e.available_at > clock_timestamp(), false) as later, e.available_at,
 			coalesce(octet_length(e.payload), 0) as size,
 			case when octet_length(e.payload) <= $2 then e.payload end as payload
 		from outbox_events e
-		where e.id > $3 and e.id <= $4 and (($1::bigint >> e.lane::int) & 1) = 1
+		where e.id > $3 and e.id <= $4 and ($1::bigint = -1 or (($1::bigint >> e.lane::int) & 1) = 1)
 		  and pg_visible_in_snapshot(e.tx_id, $5::pg_snapshot)
 		order by e.id limit $6`, int64(-1), 4096, l.at, l.top, l.target, 5000)
 	if err != nil {

@@ -89,7 +89,7 @@ func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*s
 			return err
 		}
 		if attempt == lockAttempts {
-			return outrider.WithHint(err, "a long transaction, such as pg_dump, is using the tables; run the command again when it has ended")
+			return outrider.WithHint(err, "a long operation, such as pg_dump or a vacuum, is using the tables; run the command again when it has ended")
 		}
 		select {
 		case <-ctx.Done():

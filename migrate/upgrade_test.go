@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -43,11 +44,12 @@ func TestUpgradeSQLAndRevertWithEvents(t *testing.T) {
 		if _, err := migrate.Down(t.Context(), db, newest); !errors.Is(err, migrate.ErrPending) {
 			t.Errorf("down to nothing: %v", err)
 		}
-		wantVersion(2)
+		latest := map[outrider.Dialect]int{outrider.Postgres: 3, outrider.SQLite: 2}[newest.Dialect]
+		wantVersion(latest)
 		mustDown(t, db, first)
 		wantVersion(1)
 		mustUp(t, db, newest)
-		wantVersion(2)
+		wantVersion(latest)
 	})
 }
 

@@ -83,6 +83,9 @@ func TestPlans(t *testing.T) {
 				if wholeTable.MatchString(plan) {
 					t.Errorf("%s walks the whole table:\n%s", c.what, plan)
 				}
+				if strings.Contains(plan, "lane(") {
+					t.Errorf("%s passes whole rows to the lane function instead of inlining it:\n%s", c.what, plan)
+				}
 				if pages > c.pages {
 					t.Errorf("%s touches %d pages, at most %d expected:\n%s", c.what, pages, c.pages, plan)
 				}

@@ -79,7 +79,7 @@ func TestEventsBesideRowsOfTransactionsToCome(t *testing.T) {
 	take()
 	execAll(t, db, `insert into outbox_events (aggregate_type, aggregate_id, event_type) select 'a', g::text, 'T' from generate_series(1, 64) g`)
 	var want, got int
-	if err := db.QueryRow(`select count(*) from outbox_events where tx_id < '1000000000000' and ($1::bigint >> lane::int) & 1 = 1`,
+	if err := db.QueryRow(`select count(*) from outbox_events where tx_id < '1000000000000' and ($1::bigint >> outbox_events.lane::int) & 1 = 1`,
 		int64(p.lease.Lanes)).Scan(&want); err != nil { //nolint:gosec // a set of bits
 		t.Fatal(err)
 	}

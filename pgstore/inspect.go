@@ -32,7 +32,7 @@ const pendingOf = `
 	and not (l.target is not null and e.id <= l.at and pg_visible_in_snapshot(e.tx_id, l.target))`
 
 // openLease matches an event with the lease of its lane.
-const openLease = `((l.lanes >> e.lane::int) & 1) = 1`
+const openLease = `(l.lanes = -1 or ((l.lanes >> e.lane::int) & 1) = 1)`
 
 // querier is the pool or a transaction.
 type querier interface {

@@ -119,7 +119,11 @@ func (r *reader) scan(rows pgx.Rows, out *row) ([][]byte, error) {
 	store.DecodeHeaders(v[7], rec)
 	rec.CreatedAt = pgTime(v[8])
 	out.marker = expiry.Unmark(rec)
-	rec.Lane = int(binary.BigEndian.Uint16(v[9]))
+	if v[9] == nil { // hashing the key here is several times cheaper than in the server
+		rec.Lane = outrider.Lane(rec.Key)
+	} else {
+		rec.Lane = int(binary.BigEndian.Uint16(v[9]))
+	}
 	out.later = v[10][0] == 1
 	if v[11] != nil {
 		rec.AvailableAt = pgTime(v[11])

@@ -19,7 +19,7 @@ func TestRetentionPlans(t *testing.T) {
 		select '3', 'order', g::text, 'Placed', '{}' from generate_series(1, 20000) g;
 		insert into outbox_leases (destination, lanes, base) values ('d', -1, '4:4:');
 		insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, created_at)
-		select 'd', id, lane, aggregate_id, event_id, event_type, 'FAILED', created_at from outbox_events where id > 10000;
+		select 'd', id, outbox_events.lane, aggregate_id, event_id, event_type, 'FAILED', created_at from outbox_events where id > 10000;
 		insert into outbox_held_keys (destination, event_key, lane, head, base, at)
 		select 'd', event_key, lane, id, '3:3:', 0 from outbox_exceptions`
 	for _, prepare := range []string{fill, `analyze outbox_events, outbox_leases, outbox_exceptions, outbox_held_keys`} {

@@ -20,7 +20,7 @@ var immediately = store.Periods{Published: time.Microsecond, Discarded: time.Mic
 const (
 	publishAll = `insert into outbox_leases (destination, lanes, base) values ('main', -1, pg_current_snapshot())`
 	failWhere  = `insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, created_at)
-		select 'main', id, lane, aggregate_id, event_id, event_type, 'FAILED', created_at from outbox_events where `
+		select 'main', id, outbox_events.lane, aggregate_id, event_id, event_type, 'FAILED', created_at from outbox_events where `
 )
 
 // openCleaner opens a store as the daemon does for retention.

@@ -17,7 +17,7 @@ const historySQL = `
 	from generate_series(1, %[1]d) g;
 	insert into outbox_leases (destination, lanes, base, hi) values ('d', -1, '4:4:', %[1]d);
 	insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, message, created_at)
-	select 'd', id, lane, aggregate_id, event_id, event_type, 'FAILED', 'the destination rejected order ' || id, created_at
+	select 'd', id, outbox_events.lane, aggregate_id, event_id, event_type, 'FAILED', 'the destination rejected order ' || id, created_at
 	from outbox_events where id > %[1]d - %[2]d;
 	insert into outbox_held_keys (destination, event_key, lane, head, base, target, at)
 	select 'd', event_key, lane, id, '3:3:', '4:4:', id - 1 from outbox_exceptions;

@@ -71,8 +71,8 @@ const firstUnreadSQL = `
 	cross join lateral (select case when l.at > 0 then l.target else l.base end as snap, greatest(l.at, l.hi) as hi) s
 	cross join lateral (select min(e.id) as id from pg_snapshot_xip(s.snap) x(t) cross join lateral (
 		select id from outbox_events where tx_id >= x.t and tx_id <= x.t order by tx_id, id limit 1) e) late
-	cross join lateral (select min(e.id) filter (where ` + openLease + `) as id, count(*) as n from (
-		select id, lane from outbox_events where tx_id >= pg_snapshot_xmax(s.snap) order by tx_id, id limit $2) e) later
+	cross join lateral (select min(e.id) filter (where e.leased) as id, count(*) as n from (
+		select id, ` + openLease + ` as leased from outbox_events e where tx_id >= pg_snapshot_xmax(s.snap) order by tx_id, id limit $2) e) later
 	where l.destination = any($1)`
 
 // excludedBoundSQL returns the last start position of the destinations $1, and the content

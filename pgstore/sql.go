@@ -32,11 +32,14 @@ type statements struct {
 // that does not depend on what was written.
 const columns = `e.id, e.event_id, e.aggregate_type, e.aggregate_id, e.event_type,
 	coalesce(e.event_key, e.aggregate_id) as key, e.content_type, e.headers,
-	e.created_at, e.lane, coalesce(e.available_at > clock_timestamp(), false) as later, e.available_at,
+	e.created_at, case when coalesce(e.event_key, e.aggregate_id) = '' then e.lane end as lane,
+	coalesce(e.available_at > clock_timestamp(), false) as later, e.available_at,
 	coalesce(%[1]s, 0) as size,
 	case when %[1]s <= $2 then e.payload end as payload`
 
-const inLanes = `(($1::bigint >> e.lane::int) & 1) = 1`
+// inLanes selects the events of the lanes $1. From schema version 3, e.lane calls a function
+// that hashes the key and needs all columns of e. A lease with all lanes skips that call.
+const inLanes = `($1::bigint = -1 or (($1::bigint >> e.lane::int) & 1) = 1)`
 
 // newStatements makes them for a payload of the given type.
 func newStatements(payload string) statements {
@@ -136,7 +139,7 @@ func newStatements(payload string) statements {
 				order by e.tx_id, e.id limit 100000)
 				union all
 				select e.id, x.t::xid8, e.lane from unnest($3::text[]) as x(t) cross join lateral (
-					select id, lane from outbox_events where tx_id >= x.t::xid8 and tx_id <= x.t::xid8
+					select id, e.lane from outbox_events e where tx_id >= x.t::xid8 and tx_id <= x.t::xid8
 					order by tx_id, id limit 100000) e)
 			select e.id from mine e
 			where ` + inLanes + ` and pg_visible_in_snapshot(e.tx_id, $5::pg_snapshot)
@@ -148,8 +151,8 @@ func newStatements(payload string) statements {
 			strconv.Itoa(sweepFar+1) + `) from last`,
 
 		behind: `select e.id from (
-				select id, tx_id, lane, coalesce(event_key, aggregate_id) as key
-				from outbox_events where id > $2 order by id limit ` + strconv.Itoa(sweepRows) + `) e
+				select id, tx_id, e.lane, coalesce(event_key, aggregate_id) as key
+				from outbox_events e where id > $2 order by id limit ` + strconv.Itoa(sweepRows) + `) e
 			where ` + inLanes + ` and e.id <> all(coalesce($5::bigint[], '{}'))
 			  and (pg_visible_in_snapshot(e.tx_id, $3::pg_snapshot) or e.tx_id >= pg_snapshot_xmax(pg_current_snapshot()))
 			  and not exists (select from outbox_held_keys h where h.destination = $4 and h.event_key = e.key)

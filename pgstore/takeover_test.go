@@ -120,7 +120,7 @@ func TestHaltedTakeOver(t *testing.T) {
 	// Somebody's row is in the way of the owner's commit, which has the lease's
 	// row; the take-over has seen the row as it was and waits for it.
 	const inTheWay = `insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, created_at)
-		select 'main', id, lane, 'b', event_id, event_type, 'WAITING', created_at from outbox_events where aggregate_id = 'b1'`
+		select 'main', id, outbox_events.lane, 'b', event_id, event_type, 'WAITING', created_at from outbox_events where aggregate_id = 'b1'`
 
 	t.Run("from one that only seemed dead", func(t *testing.T) {
 		_, db, owner, heir, c := inHand(t)

@@ -15,7 +15,7 @@ select setval('outbox_events_id_seq', {{.Events}});
 update outbox_leases set base = '4:4:', target = null, at = 0, hi = {{.Events}};
 
 insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, attempts, class, message, created_at, last_failed)
-select 'main', id, lane, aggregate_id, event_id, event_type, 'FAILED', 1, 'refused',
+select 'main', id, outbox_events.lane, aggregate_id, event_id, event_type, 'FAILED', 1, 'refused',
     'order ' || id || ' has an invalid ' || (array['address', 'price', 'currency'])[id % 3 + 1], created_at, created_at
 from outbox_events where id % 1000 between 1 and 10 order by id + 0;
 
