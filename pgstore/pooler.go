@@ -19,11 +19,10 @@ var ErrTransactionPooler = outrider.WithHint(errors.New("pgstore: the DSN points
 // checkPooler fails unless two connections each keep a server process of their
 // own. It changes no session state, and must run before anything that does.
 func checkPooler(ctx context.Context, dsn string, login *pglogin.Login) error {
-	cfg, err := pgx.ParseConfig(dsn)
+	cfg, err := parseDSN(dsn)
 	if err != nil {
-		return ErrDSN
+		return err
 	}
-	nameSession(cfg)
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec
 	var conns [2]*pgx.Conn
 	for i := range conns {

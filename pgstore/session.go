@@ -217,7 +217,7 @@ func (s *Store) inTx(ctx context.Context, f func(pgx.Tx) error) error {
 	}
 	defer tx.Rollback(context.WithoutCancel(ctx)) // after a commit it is a no-op, else the first error counts
 	if s.cfg.Inspect {
-		if _, err := tx.Exec(ctx, strings.ReplaceAll(settings, "set ", "set local ")); err != nil {
+		if _, err := tx.Exec(ctx, strings.ReplaceAll(streamSettings, "set ", "set local ")); err != nil {
 			return fmt.Errorf("pgstore: %w", err)
 		}
 	}
@@ -236,9 +236,9 @@ func (s *Store) inTx(ctx context.Context, f func(pgx.Tx) error) error {
 // taken over, by it or by others, as from a relay of which nobody knows whether it
 // died. Called with connMu held.
 func (ses *session) connect(ctx context.Context) error {
-	cfg, err := pgx.ParseConfig(ses.st.cfg.DSN)
+	cfg, err := parseDSN(ses.st.cfg.DSN)
 	if err != nil {
-		return fmt.Errorf("pgstore: %w", err)
+		return err
 	}
 	setSession(cfg)
 	conn, err := ses.st.login.Connect(ctx, cfg)

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/outrider-dev/outrider"
@@ -141,8 +140,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, ErrDSN
 	}
 	pc.MaxConns = int32(cfg.MaxConns)
+	nameSession(pc.ConnConfig)
 	if cfg.Inspect {
-		nameSession(pc.ConnConfig)
 		// Statements are described inside their transaction, and none is kept.
 		pc.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
 	} else {
@@ -164,24 +163,6 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// settings are what every connection of the store lives under. A range of
-// transaction ids looks to the planner like a third of the table as long as
-// there are no statistics, and like a reason to read all of it. No query here
-// ever wants that. Row security would hide events without a word, and the position
-// would pass them; so it fails instead. A look at the partitions has to see what
-// was changed while a reading waited, whatever isolation the database begins with.
-const settings = `
-	set row_security = off;
-	set default_transaction_isolation = 'read committed';
-	set enable_seqscan = off;
-	set enable_bitmapscan = off;
-	set jit = off;
-	set plan_cache_mode = force_generic_plan;
-	set statement_timeout = '60s';
-	set idle_in_transaction_session_timeout = '60s';
-	set idle_session_timeout = 0;
-	set standard_conforming_strings = on`
-
 // liftTransactionTimeout exempts the current transaction from a limit that exists from PostgreSQL 17.
 const liftTransactionTimeout = `select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout'; `
 
@@ -202,39 +183,6 @@ func renewPlans(ctx context.Context, c *pgx.Conn) (ok bool, err error) {
 		_, err = c.Exec(ctx, `discard plans`)
 	}
 	return err == nil, nil // a broken one is replaced
-}
-
-// durable has what a relay commits flushed, whatever the database or role is set
-// to: what is sent next, by it or by another, rests on it. Stricter settings stay.
-const durable = `; select set_config('synchronous_commit', 'local', false) where current_setting('synchronous_commit') = 'off'`
-
-// setSession has a connection live under the settings.
-func setSession(c *pgx.ConnConfig) {
-	nameSession(c)
-	// A read-only connection is closed. This matters for the lease connection, which
-	// belongs to no pool and would stay connected to a former primary.
-	keepOpen := c.OnPgError
-	c.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
-		return err.Code != "25006" && keepOpen(conn, err)
-	}
-	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-		_, err := conn.Exec(ctx, settings+durable).ReadAll()
-		return err
-	}
-}
-
-// nameSession gives a connection its name and a time-out.
-func nameSession(c *pgx.ConnConfig) {
-	if c.RuntimeParams == nil {
-		c.RuntimeParams = map[string]string{}
-	}
-	c.RuntimeParams["client_encoding"] = "UTF8" // whatever the database's is, to be told of it
-	if c.RuntimeParams["application_name"] == "" {
-		c.RuntimeParams["application_name"] = "outrider"
-	}
-	if c.ConnectTimeout == 0 {
-		c.ConnectTimeout = 10 * time.Second
-	}
 }
 
 // Capabilities implements store.Store.

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -24,28 +23,24 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	conn, err := pgx.ParseConfig(cfg.DSN)
+	conn, err := parseDSN(cfg.DSN)
 	if err != nil {
-		return nil, ErrDSN
+		return nil, err
 	}
-	nameSession(conn)
 	login := pglogin.New(cfg.DSN, cfg.DSNSource)
 	if err := checkTableSchema(ctx, login, *conn, t); err != nil {
 		return nil, Explain(fmt.Errorf("pgstore: %w", err))
 	}
 	var inspectSetup string
 	if cfg.Inspect {
-		inspectSetup = localRowSettings()
+		inspectSetup = localSettings(rowSettings)
 		// Statements are unnamed, and described inside their transaction.
 		conn.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
 	} else {
 		if err := checkPooler(ctx, cfg.DSN, login); err != nil {
 			return nil, err
 		}
-		conn.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error {
-			_, err := c.Exec(ctx, rowSettings+durable).ReadAll()
-			return err
-		}
+		applySettings(conn, rowSettings)
 	}
 	pool, aside := openPool(login, conn, cfg.MaxConns), openPool(login, conn, 0)
 	s, err := rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: aside, Errors: serverErrors{}, Table: t,
@@ -63,26 +58,6 @@ func checkTableSchema(ctx context.Context, login *pglogin.Login, conn pgx.ConnCo
 	db := login.OpenDB(conn)
 	defer db.Close()
 	return migrate.Check(ctx, db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Set(t.Set())})
-}
-
-// rowSettings are what connections to tables of others live under: whatever role and
-// database are set to, they read what is committed, and do not wait for ever.
-const rowSettings = `
-	set default_transaction_isolation = 'read committed';
-	set jit = off;
-	-- The planner goes by how large the table was when it was last looked at: of one that was
-	-- empty then it would read every row, and compare each with a page of ids.
-	set enable_seqscan = off;
-	set lock_timeout = '10s';
-	set statement_timeout = '60s';
-	set idle_in_transaction_session_timeout = '60s';
-	set idle_session_timeout = 0;
-	set standard_conforming_strings = on`
-
-// localRowSettings returns the equivalent of rowSettings and durable for one transaction.
-func localRowSettings() string {
-	return `set local transaction isolation level read committed;` + strings.ReplaceAll(rowSettings, "set ", "set local ") +
-		`; select set_config('synchronous_commit', 'local', true) where current_setting('synchronous_commit') = 'off'`
 }
 
 // openPool makes a pool of connections; conns is its bound, 0 for none.

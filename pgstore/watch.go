@@ -96,7 +96,7 @@ func (s *Store) watchDoorbell(ctx context.Context, notify func()) error {
 // sleepUntilRung raises the flag, polls until nobody can have missed it, and
 // listens.
 func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
-	cfg, err := pgx.ParseConfig(s.cfg.DSN)
+	cfg, err := parseDSN(s.cfg.DSN)
 	if err != nil {
 		return err
 	}

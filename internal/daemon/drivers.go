@@ -11,9 +11,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
-	"regexp"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	_ "modernc.org/sqlite" // database/sql's "sqlite"
@@ -166,10 +164,6 @@ func checkSchema(ctx context.Context, s config.Source, want Rights) error {
 	return migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Set: TableSet(s)})
 }
 
-// connectTimeout bounds a connection of which the DSN says nothing: a server may
-// accept it and never answer.
-const connectTimeout = 10 * time.Second
-
 // OpenDB opens a source's database for migrations and plain statements. A SQLite
 // file that is not there is made.
 func OpenDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
@@ -179,10 +173,6 @@ func OpenDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
 // LookDB is OpenDB for what need not be an outbox: nothing of a SQLite file is
 // changed, and none is made.
 func LookDB(s config.Source) (*sql.DB, outrider.Dialect, error) { return openDB(s, "mode=rw") }
-
-// unescapedPassword matches a URL whose password contains @ or /. pgx would take the rest
-// of the password for the host or the database, and quote it in errors.
-var unescapedPassword = regexp.MustCompile(`^postgres(ql)?://[^/@?]*:[^/@?]*(@[^/?]+@|(@[^/?]*)?/[^?]*@[^?]*[:/])`)
 
 func openDB(s config.Source, sqlite string) (*sql.DB, outrider.Dialect, error) {
 	switch {
@@ -199,20 +189,14 @@ func openDB(s config.Source, sqlite string) (*sql.DB, outrider.Dialect, error) {
 		}
 		return db, outrider.MySQL, nil
 	}
-	if unescapedPassword.MatchString(s.Postgres.DSN.Reveal()) {
+	if pglogin.HasUnescapedPassword(s.Postgres.DSN.Reveal()) {
 		return nil, 0, pgstore.ErrDSN
 	}
 	c, err := pgx.ParseConfig(s.Postgres.DSN.Reveal())
 	if err != nil {
 		return nil, 0, explain(err)
 	}
-	if c.RuntimeParams == nil {
-		c.RuntimeParams = map[string]string{}
-	}
-	c.RuntimeParams["client_encoding"] = "UTF8" // whatever the database's is, to be told of it
-	if c.ConnectTimeout == 0 {
-		c.ConnectTimeout = connectTimeout
-	}
+	pglogin.SetDefaults(c)
 	// No statement is prepared, so that a transaction pooler may stand between.
 	c.DefaultQueryExecMode = pgx.QueryExecModeExec
 	return pglogin.New(s.Postgres.DSN.Reveal(), s.Postgres.DSN.Source()).OpenDB(*c), outrider.Postgres, nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -39,7 +40,7 @@ func Deployment(c *config.Config, s config.Source) (grants.Deployment, error) {
 		d.Database = parsed.DBName
 	case s.Postgres != nil:
 		parsed, err := pgconn.ParseConfig(s.Postgres.DSN.Reveal())
-		if err != nil || unescapedPassword.MatchString(s.Postgres.DSN.Reveal()) {
+		if err != nil || pglogin.HasUnescapedPassword(s.Postgres.DSN.Reveal()) {
 			return d, pgstore.ErrDSN
 		}
 		d.Database, d.Schema = cmp.Or(parsed.Database, parsed.User), firstSchema(parsed.RuntimeParams)

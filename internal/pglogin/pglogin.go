@@ -1,4 +1,5 @@
-// Package pglogin gives each new PostgreSQL connection the current credentials and certificates.
+// Package pglogin gives each new PostgreSQL connection the common parameters, and the current
+// credentials and certificates.
 package pglogin
 
 import (

@@ -1,0 +1,29 @@
+package pglogin
+
+import (
+	"regexp"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// connectTimeout applies if the DSN sets none, because a server may accept a connection and never respond.
+const connectTimeout = 10 * time.Second
+
+// SetDefaults sets the parameters that all of Outrider's connections share. They are safe
+// behind a transaction pooler.
+func SetDefaults(c *pgx.ConnConfig) {
+	if c.RuntimeParams == nil {
+		c.RuntimeParams = map[string]string{}
+	}
+	c.RuntimeParams["client_encoding"] = "UTF8" // so that a database with another encoding can be reported
+	if c.ConnectTimeout == 0 {
+		c.ConnectTimeout = connectTimeout
+	}
+}
+
+var unescapedPassword = regexp.MustCompile(`^postgres(ql)?://[^/@?]*:[^/@?]*(@[^/?]+@|(@[^/?]*)?/[^?]*@[^?]*[:/])`)
+
+// HasUnescapedPassword reports whether dsn is a URL whose password contains @ or /. pgx would
+// take the rest of the password for the host or the database, and quote it in errors.
+func HasUnescapedPassword(dsn string) bool { return unescapedPassword.MatchString(dsn) }

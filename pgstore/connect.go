@@ -1,0 +1,86 @@
+package pgstore
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outrider-dev/outrider/internal/pglogin"
+)
+
+// commonSettings override the defaults of the role and the database for both kinds of store.
+//
+// A query must see what was committed while it waited for a lock, and must not wait forever.
+// Sequential scans are disabled because the statistics of an outbox are often missing or
+// outdated: the planner would read the whole table for a page of IDs.
+const commonSettings = `
+	set default_transaction_isolation = 'read committed';
+	set enable_seqscan = off;
+	set jit = off;
+	set statement_timeout = '60s';
+	set idle_in_transaction_session_timeout = '60s';
+	set idle_session_timeout = 0;
+	set standard_conforming_strings = on;`
+
+// streamSettings apply to Outrider's own tables. Row security would silently hide events, and
+// the position would move past them; with row_security off, the query fails instead.
+const streamSettings = commonSettings + `
+	set enable_bitmapscan = off;
+	set row_security = off;
+	set plan_cache_mode = force_generic_plan;`
+
+// rowSettings apply to adopted tables and tasks, whose rows the application may lock.
+// rowstore checks row security itself.
+const rowSettings = commonSettings + `
+	set lock_timeout = '10s';`
+
+// flushCommits returns a statement that makes commits durable, for the session or for the
+// transaction. What is sent next depends on them. A stricter setting is kept.
+func flushCommits(local bool) string {
+	return `select set_config('synchronous_commit', 'local', ` + strconv.FormatBool(local) + `) where current_setting('synchronous_commit') = 'off'`
+}
+
+// localSettings returns the equivalent of applySettings for one transaction, which is safe
+// behind a transaction pooler.
+func localSettings(settings string) string {
+	return `set local transaction isolation level read committed;` + strings.ReplaceAll(settings, "set ", "set local ") + flushCommits(true)
+}
+
+// applySettings makes each new connection use settings for its whole session.
+func applySettings(c *pgx.ConnConfig, settings string) {
+	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+		_, err := conn.Exec(ctx, settings+flushCommits(false)).ReadAll()
+		return err
+	}
+}
+
+// setSession configures a connection of a stream store's relay.
+func setSession(c *pgx.ConnConfig) {
+	applySettings(c, streamSettings)
+	// A read-only connection is closed. This matters for the lease connection, which
+	// belongs to no pool and would stay connected to a former primary.
+	keepOpen := c.OnPgError
+	c.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
+		return err.Code != "25006" && keepOpen(conn, err)
+	}
+}
+
+// parseDSN returns the configuration of a connection without session settings, or ErrDSN.
+func parseDSN(dsn string) (*pgx.ConnConfig, error) {
+	c, err := pgx.ParseConfig(dsn)
+	if err != nil {
+		return nil, ErrDSN
+	}
+	nameSession(c)
+	return c, nil
+}
+
+func nameSession(c *pgx.ConnConfig) {
+	pglogin.SetDefaults(c)
+	if c.RuntimeParams["application_name"] == "" {
+		c.RuntimeParams["application_name"] = "outrider"
+	}
+}
