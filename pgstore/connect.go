@@ -71,16 +71,9 @@ func setSession(c *pgx.ConnConfig) {
 // parseDSN returns the configuration of a connection without session settings, or ErrDSN.
 func parseDSN(dsn string) (*pgx.ConnConfig, error) {
 	c, err := pgx.ParseConfig(dsn)
-	if err != nil {
+	if err != nil || pglogin.HasUnescapedPassword(dsn) {
 		return nil, ErrDSN
 	}
-	nameSession(c)
-	return c, nil
-}
-
-func nameSession(c *pgx.ConnConfig) {
 	pglogin.SetDefaults(c)
-	if c.RuntimeParams["application_name"] == "" {
-		c.RuntimeParams["application_name"] = "outrider"
-	}
+	return c, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -217,7 +216,7 @@ func (s *Store) inTx(ctx context.Context, f func(pgx.Tx) error) error {
 	}
 	defer tx.Rollback(context.WithoutCancel(ctx)) // after a commit it is a no-op, else the first error counts
 	if s.cfg.Inspect {
-		if _, err := tx.Exec(ctx, strings.ReplaceAll(streamSettings, "set ", "set local ")); err != nil {
+		if _, err := tx.Exec(ctx, localSettings(streamSettings)); err != nil {
 			return fmt.Errorf("pgstore: %w", err)
 		}
 	}

@@ -136,11 +136,11 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	cfg = cfg.withDefaults()
 	pc, err := pgxpool.ParseConfig(cfg.DSN)
-	if err != nil {
+	if err != nil || pglogin.HasUnescapedPassword(cfg.DSN) {
 		return nil, ErrDSN
 	}
 	pc.MaxConns = int32(cfg.MaxConns)
-	nameSession(pc.ConnConfig)
+	pglogin.SetDefaults(pc.ConnConfig)
 	if cfg.Inspect {
 		// Statements are described inside their transaction, and none is kept.
 		pc.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec

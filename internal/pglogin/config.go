@@ -17,6 +17,9 @@ func SetDefaults(c *pgx.ConnConfig) {
 		c.RuntimeParams = map[string]string{}
 	}
 	c.RuntimeParams["client_encoding"] = "UTF8" // so that a database with another encoding can be reported
+	if c.RuntimeParams["application_name"] == "" {
+		c.RuntimeParams["application_name"] = "outrider"
+	}
 	if c.ConnectTimeout == 0 {
 		c.ConnectTimeout = connectTimeout
 	}
