@@ -63,16 +63,49 @@ func (p *params) add(values ...any) string {
 	return strings.Join(marks, ", ")
 }
 
-// rows returns the condition for some row IDs.
-func (p *params) rows(ids []string) string {
-	if p.dialect == outrider.Postgres && len(ids) > 1 { // one prepared statement for all lengths
-		return `row_id = any(` + p.add(ids) + `::text[])`
+// selection is the rows of outbox_overrides that satisfy a condition.
+type selection struct {
+	where string
+	// each is a PostgreSQL array of row IDs. If it is set, where refers to an element as ids.n.
+	each string
+	args []any
+}
+
+// rows selects some row IDs of a source, for one destination unless that is nil.
+func (t Table) rows(ids []string, destination *string) selection {
+	p := params{dialect: t.Dialect}
+	s := selection{where: `source = ` + p.add(t.Source)}
+	if destination != nil {
+		s.where += ` and destination = ` + p.add(*destination)
 	}
-	values := make([]any, len(ids))
-	for i, id := range ids {
-		values[i] = id
+	if t.Dialect == outrider.Postgres && len(ids) > 1 { // one prepared statement for all lengths
+		s.where, s.each = s.where+` and row_id = ids.n`, p.add(ids)
+	} else {
+		values := make([]any, len(ids))
+		for i, id := range ids {
+			values[i] = id
+		}
+		s.where += ` and row_id in (` + p.add(values...) + `)`
 	}
-	return `row_id in (` + p.add(values...) + `)`
+	s.args = p.values
+	return s
+}
+
+// selectSQL forces one index lookup for each element of s.each. With "= any", a plan that was
+// made for an empty table reads all overrides of the source, until the table is next analyzed.
+func (s selection) selectSQL(columns string) string {
+	query := `select ` + columns + ` from outbox_overrides where ` + s.where
+	if s.each == "" {
+		return query
+	}
+	return `select o.* from unnest(` + s.each + `::text[]) as ids(n) cross join lateral (` + query + ` offset 0) o`
+}
+
+func (s selection) deleteSQL() string {
+	if s.each == "" {
+		return `delete from outbox_overrides where ` + s.where
+	}
+	return `delete from outbox_overrides where ctid = any(array(` + s.selectSQL(`ctid`) + `))`
 }
 
 // access describes the table as the connection's role sees it.

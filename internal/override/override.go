@@ -76,18 +76,11 @@ func (t Table) putBatch(ctx context.Context, c Conn, destination string, rows []
 		}
 		values = fmt.Appendf(values, ",(%s, %s)", columns, payload)
 	}
-	from, args := t.from(destination, rows[:n])
-	if err := c(ctx, nil, `delete`+from, args...); err != nil {
+	previous := t.rows(rows[:n], &destination)
+	if err := c(ctx, nil, previous.deleteSQL(), previous.args...); err != nil {
 		return 0, err
 	}
 	return n, c(ctx, nil, `insert into outbox_overrides (source, row_id, destination, target, headers, payload) values `+string(values[1:]), insert.values...)
-}
-
-// from returns the FROM and WHERE clauses for some rows of a destination.
-func (t Table) from(destination string, rows []string) (string, []any) {
-	p := params{dialect: t.Dialect}
-	from := ` from outbox_overrides where source = ` + p.add(t.Source) + ` and destination = ` + p.add(destination) + ` and ` + p.rows(rows)
-	return from, p.values
 }
 
 // Set holds overrides by row ID. A nil value is an override that the role cannot read.
@@ -110,8 +103,8 @@ func (t Table) Load(ctx context.Context, c Conn, destination string, rows []stri
 		columns, scan = `row_id`, set.scanUnreadable
 	}
 	for chunk := range slices.Chunk(rows, store.MaxRows) {
-		from, args := t.from(destination, chunk)
-		if err := c(ctx, scan, `select `+columns+from, args...); err != nil {
+		s := t.rows(chunk, &destination)
+		if err := c(ctx, scan, s.selectSQL(columns), s.args...); err != nil {
 			return nil, fmt.Errorf("read overrides: %w", err)
 		}
 	}
@@ -167,8 +160,7 @@ func (t Table) Delete(ctx context.Context, c Conn, rows []string) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	p := &params{dialect: t.Dialect}
-	return t.delete(ctx, c, p, p.rows(rows))
+	return t.delete(ctx, c, t.rows(rows, nil))
 }
 
 // DeleteRange removes the overrides of the numeric row IDs from first to last, inclusive.
@@ -176,26 +168,30 @@ func (t Table) DeleteRange(ctx context.Context, c Conn, first, last int64) error
 	p := &params{dialect: t.Dialect}
 	// CASE keeps the cast away from other sources, whose IDs need not be numbers.
 	id := `case when source = ` + p.add(t.Source) + ` then cast(row_id as decimal(20)) end`
-	return t.delete(ctx, c, p, fmt.Sprintf(`%s between %d and %d`, id, first, last))
+	return t.deleteWhere(ctx, c, p, fmt.Sprintf(`%s between %d and %d`, id, first, last))
 }
 
 // DeleteDestination removes the overrides of a retired destination.
 func (t Table) DeleteDestination(ctx context.Context, c Conn, destination string) error {
 	p := &params{dialect: t.Dialect}
-	return t.delete(ctx, c, p, `destination = `+p.add(destination))
+	return t.deleteWhere(ctx, c, p, `destination = `+p.add(destination))
+}
+
+func (t Table) deleteWhere(ctx context.Context, c Conn, p *params, where string) error {
+	where += ` and source = ` + p.add(t.Source)
+	return t.delete(ctx, c, selection{where: where, args: p.values})
 }
 
 // delete needs the DELETE privilege only if an override matches.
-func (t Table) delete(ctx context.Context, c Conn, p *params, where string) error {
+func (t Table) delete(ctx context.Context, c Conn, s selection) error {
 	a, err := t.access(ctx, c)
 	if err != nil || !a.used {
 		return err
 	}
-	from := ` from outbox_overrides where ` + where + ` and source = ` + p.add(t.Source)
 	var found int
-	err = c(ctx, func(r Row) error { return r.Scan(&found) }, `select 1`+from+` limit 1`, p.values...)
+	err = c(ctx, func(r Row) error { return r.Scan(&found) }, s.selectSQL(`1`)+` limit 1`, s.args...)
 	if err == nil && found > 0 {
-		err = c(ctx, nil, `delete`+from, p.values...)
+		err = c(ctx, nil, s.deleteSQL(), s.args...)
 	}
 	if err != nil {
 		return fmt.Errorf("delete overrides: %w", err)
