@@ -70,6 +70,39 @@ func TestPlans(t *testing.T) {
 	})
 }
 
+// During a redrive, a claim reads the waiting events but not the FAILED ones.
+func TestClaimSkipsFailedEvents(t *testing.T) {
+	onEach(t, func(t *testing.T, db *testDB) {
+		const failed, waiting = 10_000, 2000
+		ctx, s := t.Context(), db.open(t, mystore.Config{MaxConns: 1})
+		ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: 1e12, Grace: 1e12, Destinations: []store.Destination{{Name: "main"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		leases, err := ses.Acquire(ctx, store.AcquireParams{Destination: "main", Lanes: 64})
+		if err != nil || len(leases) != 1 {
+			t.Fatalf("acquired %v, %v", leases, err)
+		}
+		db.fill(t, "PENDING", waiting)
+		db.fill(t, "FAILED", failed)
+		db.exec(t, `insert into outbox_exceptions (source, row_id, event_key, lane, state, live, holds)
+			select 'outbox_events', unhex(hex(id | 1 << 63)), '', 0, if(state = 'FAILED', state, 'WAITING'), state = 'PENDING', 0 from outbox_events`)
+		db.exec(t, `analyze table outbox_exceptions`)
+		read := mystore.RowsRead(t, s, func() {
+			c, err := ses.Claim(ctx, store.ClaimParams{Lease: leases[0], Kind: store.Due, MaxRecords: 50, MaxBytes: 1 << 20})
+			if err != nil || len(c.Records) != 50 {
+				t.Fatalf("claimed %+v, %v", c, err)
+			}
+		})
+		if read > waiting+1000 {
+			t.Errorf("%d rows were read for %d waiting events", read, waiting)
+		}
+		if err := ses.Leave(ctx); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
 // fill inserts events of many keys, in a state.
 func (db *testDB) fill(t testing.TB, state string, n int) {
 	t.Helper()

@@ -81,7 +81,10 @@ func noExceptions(e *events) *exceptions {
 	return &exceptions{events: e, rows: map[place]*exception{}, heads: map[string]*exception{}}
 }
 
-const liveExceptions = `select ` + exceptionColumns + ` from {exceptions} where source = ? and live = 1`
+// liveExceptions names the index, because the primary key would read every FAILED row.
+func (d *dialect) liveExceptions() string {
+	return `select ` + exceptionColumns + ` from ` + d.exceptionsBy(liveIndex) + ` where source = ? and live = 1`
+}
 
 // exceptions reads those of the lease's lanes.
 func (l *lease) exceptions(ctx context.Context) (*exceptions, error) {
@@ -92,7 +95,7 @@ func (l *lease) exceptions(ctx context.Context) (*exceptions, error) {
 			xs.add(x)
 		}
 		return err
-	}, liveExceptions, l.st.events.source)
+	}, l.st.liveExceptions(), l.st.events.source)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.looks.read = xs
@@ -177,7 +180,7 @@ func (e *events) recoverRows(t *tx, lease int64, lanes store.LaneSet, clean bool
 			old[x.at] = x
 		}
 		return err
-	}, liveExceptions, e.source)
+	}, e.liveExceptions(), e.source)
 	if err != nil {
 		return err
 	}
