@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -30,6 +31,9 @@ func (ss *session) Commit(ctx context.Context, p store.CommitParams) error {
 			c.Driver.(*claim).start() //nolint:errcheck // check has asked
 		}
 		l.last = store.CommitParams{Settle: slices.Clone(p.Settle), Start: slices.Clone(p.Start)}
+		for i, st := range p.Settle {
+			l.last.Settle[i].Outcomes = slices.Clone(st.Outcomes) // the caller may reuse them
+		}
 		return nil
 	})
 }
@@ -84,6 +88,7 @@ func (c *claim) settle(outcomes []store.Outcome, now time.Time) {
 			x.fail(o, now)
 		case store.Scheduled:
 			x.state, x.due = store.Scheduled, x.row.record.AvailableAt
+			x.seq = outrider.Sequence{} // later events of its key overtake it
 			d.exceptions[x] = struct{}{}
 		default:
 			x.finish(o.State)
