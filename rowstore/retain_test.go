@@ -382,3 +382,16 @@ func TestRetentionReportsSuppressedDeletion(t *testing.T) {
 		t.Errorf("without a policy for DELETE: %v", err)
 	}
 }
+
+func TestRetentionRefusesTableWithoutTransactions(t *testing.T) {
+	onEach(t, keptDDL, func(t *testing.T, db *database) {
+		if db.dialect != outrider.MySQL {
+			t.Skip("only MySQL has storage engines")
+		}
+		db.exec(t, `alter table kept engine = MyISAM`)
+		_, err := db.cleaner(t, keptTable()).Segments(t.Context(), afterWeek)
+		if !strings.Contains(outrider.Hint(err), "InnoDB") {
+			t.Errorf("got %v, want an error that recommends InnoDB", err)
+		}
+	})
+}

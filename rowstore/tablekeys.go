@@ -69,6 +69,9 @@ func (s *Store) tableKeys(ctx context.Context) (*tableKeys, error) {
 	switch s.kind {
 	case outrider.MySQL:
 		args = []any{schema, table}
+		if err := s.checkTransactional(ctx); err != nil {
+			return nil, err
+		}
 		k.hint, err = s.idIndexHint(ctx)
 	case outrider.SQLite:
 		args = []any{table}
@@ -112,6 +115,21 @@ func (s *Store) idIndexHint(ctx context.Context) (hint string, err error) {
 	}, `select index_name from information_schema.statistics where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?
 		and column_name = ? and seq_in_index = 1 order by index_name <> 'PRIMARY', non_unique limit 1`, schema, table, s.events.ID)
 	return hint, err
+}
+
+// checkTransactional refuses a MySQL table whose storage engine cannot roll back a deletion.
+func (s *Store) checkTransactional(ctx context.Context) error {
+	schema, table := CutName(s.events.Name)
+	var engine string
+	err := s.row(ctx, []any{&engine}, `select t.engine from information_schema.tables t join information_schema.engines e on e.engine = t.engine
+		where t.table_schema = coalesce(nullif(?, ''), database()) and t.table_name = ? and e.transactions <> 'YES'`, schema, table)
+	switch {
+	case errors.Is(err, sql.ErrNoRows):
+		return nil
+	case err != nil:
+		return fmt.Errorf("read the table's storage engine: %w", err)
+	}
+	return outrider.WithHint(fmt.Errorf("storage engine %s has no transactions", engine), "convert the table to InnoDB, or remove retention from the source")
 }
 
 const mysqlNoSuchTable, mysqlTableDenied = "Error 1146", "Error 1142"
