@@ -129,7 +129,7 @@ func (o *Operations) OperationPayload(ctx context.Context, r OperationRequest) (
 	payload, err := o.db.OperationPayload(ctx, op.ID)
 	if err == nil && len(payload) == 0 {
 		return EditedPayload{}, outrider.WithHint(errorf(ErrNotFound, "operation %s has no payload", op.ID),
-			"only an edit has one, until its history period ends")
+			"only an edit has one, until its history period ends or retention erases the event's payload")
 	}
 	return EditedPayload{payload}, wrap("read the edited payload", err)
 }

@@ -108,7 +108,7 @@ func (e *execution) deleteEvents(ctx context.Context) error {
 		process: e.drop,
 	}
 	if policy.Archive != nil {
-		p.groupSize, p.process = int64(policy.ArchiveEvents), e.archiveAndDrop
+		p.groupSize, p.process = int64(policy.ArchiveEvents), e.archiveIfDeletable
 	}
 	return e.completePass(ctx, p)
 }
@@ -200,7 +200,7 @@ func (e *execution) erase(ctx context.Context, segments []store.Segment) error {
 	for _, s := range segments {
 		totals := e.run.Totals
 		totals.Erased += s.Events
-		if err := e.commit(ctx, e.store.ErasePayloads, s, totals); err != nil {
+		if err := e.commit(ctx, e.eraseSegment, s, totals); err != nil {
 			return fmt.Errorf("erase payloads: %w", err)
 		}
 	}

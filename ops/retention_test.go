@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
@@ -117,4 +118,40 @@ func TestPartitionIsArchivedOnceAndDropped(t *testing.T) {
 	equal(f, "archived", r.Archived, 1500+expired)
 	equal(f, "events", f.count("outbox_events"), 0)
 	f.requireNoLoss(dir, "end")
+}
+
+func TestFailingDeletionIsNotArchivedAgain(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.publish()
+		dir := f.TempDir()
+		for range 3 {
+			f.run(f.archiving(dir, at("drop", 1, inject)), errInjected)
+		}
+		_, files := f.verified(dir)
+		equal(f, "archives", files, 1)
+
+		f.run(f.archiving(dir, at("create", 1, inject)), ops.ErrArchive)
+		equal(f, "events after a successful trial", f.count("outbox_events"), expired)
+		equal(f, "deleted", f.run(f.archiving(dir, noHook), nil).Deleted, expired)
+		f.requireNoLoss(dir, "end")
+	})
+}
+
+func TestEditedPayloadIsErasedWithItsEvent(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := newBulk(f, "outbox_events")
+		b.addFailed(2, 2)
+		edit := func(where string) ops.PreviewRequest {
+			return ops.PreviewRequest{Verb: ops.VerbEdit, Where: where, Payload: []byte(`"fixed"`)}
+		}
+		sent, waiting := b.perform(edit("id:1"), 1), b.start(edit("id:2"), ops.StartRequest{})
+		c := f.cleaner(f.store, ops.Config{Policy: ops.Policy{Published: time.Hour, Payloads: time.Second}})
+		f.until("the payload is erased", func() bool { return f.run(c, nil).Erased == 1 })
+
+		_, err := b.service.OperationPayload(f.Context(), ops.OperationRequest{ID: sent.ID})
+		b.wantError(err, ops.ErrNotFound, "no payload")
+		kept, err := b.service.OperationPayload(f.Context(), waiting)
+		f.check(err)
+		equal(f, "edit of a FAILED event", string(kept.Payload), `"fixed"`)
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -25,6 +26,22 @@ func (d *DB) HeldRows(ctx context.Context, source string, rows []string) ([]stri
 		and ? = (select source from outbox_operations o where o.id = i.operation and ` + needsFinishedEvents + `)
 		and row_id in ` + inList(&args, rows)
 	return selectRows(ctx, d, oneColumn[string], query, args...)
+}
+
+// StoredEdit is an edit operation that still has its payload.
+type StoredEdit struct{ Operation, Row string }
+
+// StoredEdits lists the edits of a source's events.
+func (d *DB) StoredEdits(ctx context.Context, source string) ([]StoredEdit, error) {
+	return selectRows(ctx, d, func(e *StoredEdit) []any { return []any{&e.Operation, &e.Row} }, `
+		select id, coalesce((select row_id from outbox_operation_items where operation = o.id order by sort_key limit 1), '')
+		from outbox_operations o where source = ? and verb = 'edit' and payload is not null`, source)
+}
+
+// EraseEdit removes the payload of an edit.
+func (d *DB) EraseEdit(ctx context.Context, tx outrider.Execer, e StoredEdit) error {
+	_, err := d.exec(ctx, tx, `update outbox_operations set payload = null where id = ?`, e.Operation)
+	return err
 }
 
 // TrimOperations deletes expired previews, and the items and payloads of operations
