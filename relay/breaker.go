@@ -27,17 +27,17 @@ type breaker struct {
 
 	delivered atomic.Uint64 // messages, since the start
 
-	mu       sync.Mutex
-	state    CircuitState
-	until    time.Duration // nothing is sent before
-	failed   int           // probes or throttled portions in a row
-	unknowns int           // in a row
-	probe    *worker       // whose probe is out
-	last     *worker       // whose was the last one
-	asked    map[*worker]bool
-	allow    int // Ramping: how many may be out
-	out      int // how many of them are
-	err      string
+	mu         sync.Mutex
+	state      CircuitState
+	retryAt    time.Duration // nothing is sent before
+	backoffs   int           // probes or throttled portions in a row
+	unknowns   int           // in a row
+	prober     *worker       // whose probe is out
+	lastProber *worker       // whose was the last one
+	waiting    map[*worker]bool
+	window     int // Ramping: how many may be out
+	inFlight   int // how many of them are
+	err        string
 
 	openedAt time.Duration
 	told     bool // people know that it opened
@@ -46,54 +46,54 @@ type breaker struct {
 }
 
 func newBreaker(cfg Breaker, d *destination) *breaker {
-	return &breaker{cfg: cfg, dest: d, asked: map[*worker]bool{}}
+	return &breaker{cfg: cfg, dest: d, waiting: map[*worker]bool{}}
 }
 
 // ticket is the right to send n messages.
-type ticket struct {
+type permit struct {
 	n     int
 	state CircuitState // in which it was given
 }
 
 // take asks to send up to want messages. Without a right, wait is when to ask
 // again; 0 means that the worker is poked.
-func (b *breaker) take(w *worker, want int) (t ticket, wait time.Duration) {
+func (b *breaker) take(w *worker, want int) (t permit, wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.state == CircuitClosed {
-		return ticket{want, CircuitClosed}, 0
+		return permit{want, CircuitClosed}, 0
 	}
 	if rests, wait := b.rests(w); rests {
-		return ticket{}, wait
+		return permit{}, wait
 	}
 	if b.state == CircuitOpen {
-		b.probe, b.last = w, w
-		delete(b.asked, w)
-		return ticket{1, CircuitOpen}, 0
+		b.prober, b.lastProber = w, w
+		delete(b.waiting, w)
+		return permit{1, CircuitOpen}, 0
 	}
-	n := min(want, b.allow-b.out)
+	n := min(want, b.window-b.inFlight)
 	if n <= 0 {
-		return ticket{}, 0
+		return permit{}, 0
 	}
-	b.out += n
-	return ticket{n, CircuitRamping}, 0
+	b.inFlight += n
+	return permit{n, CircuitRamping}, 0
 }
 
 // rests reports whether w may send nothing now, not even a probe, and for how
 // long; 0 means that it is poked. mu is held.
 func (b *breaker) rests(w *worker) (bool, time.Duration) {
 	at := b.dest.relay.now()
-	b.asked[w] = true
+	b.waiting[w] = true
 	switch {
-	case at < b.until:
-		return true, b.until - at
+	case at < b.retryAt:
+		return true, b.retryAt - at
 	case b.state != CircuitOpen:
 		return false, 0
-	case b.probe != nil:
+	case b.prober != nil:
 		return true, 0
 	}
 	// Another worker's turn comes first, if it takes it.
-	if turn := b.until + b.cfg.Base; b.last == w && len(b.asked) > 1 && at < turn {
+	if turn := b.retryAt + b.cfg.Base; b.lastProber == w && len(b.waiting) > 1 && at < turn {
 		return true, turn - at
 	}
 	return false, 0
@@ -101,18 +101,18 @@ func (b *breaker) rests(w *worker) (bool, time.Duration) {
 
 // unused gives back what was not needed of a ticket. Who has asked meanwhile may
 // have it.
-func (b *breaker) unused(w *worker, t ticket, n int) ticket {
+func (b *breaker) unused(w *worker, t permit, n int) permit {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
 	case n == 0:
 		return t
 	case t.state == CircuitRamping:
-		b.out = max(0, b.out-n)
-	case t.state == CircuitOpen && b.probe == w:
-		b.probe = nil
+		b.inFlight = max(0, b.inFlight-n)
+	case t.state == CircuitOpen && b.prober == w:
+		b.prober = nil
 	}
-	for o := range b.asked {
+	for o := range b.waiting {
 		if o != w {
 			o.poke()
 		}
@@ -124,18 +124,18 @@ func (b *breaker) unused(w *worker, t ticket, n int) ticket {
 // tally is what a number of results say of the destination.
 type tally struct {
 	delivered   int
-	answered    int // a definite no, which needs somebody who says it
+	refused     int // a definite no, which needs somebody who says it
 	rejected    int // those that lie in the message
 	unknown     int
 	isolated    int // of the unknown ones, those that are no evidence of an outage
 	held        int // by the sink
 	unreachable int
 	throttled   int
-	apart       int           // unreachable or throttled, and the sink says that others get through
-	wish        time.Duration // longest RetryAfter among throttled ones
-	cured       int           // delivered, and turned away before
-	again       int           // unreachable, throttled or unknown, and turned away before
-	proof       int           // those of them behind which others had got through
+	partial     int           // unreachable or throttled, and the sink says that others get through
+	retryAfter  time.Duration // longest RetryAfter among throttled ones
+	recovered   int           // delivered, and turned away before
+	repeated    int           // unreachable, throttled or unknown, and turned away before
+	bypassed    int           // those of them behind which others had got through
 	err         error
 }
 
@@ -146,21 +146,21 @@ func (t *tally) count(r *sink.Result) {
 		t.delivered++
 		return
 	case r.Status == sink.Reject:
-		t.answered++
+		t.refused++
 		t.rejected++
 		return
-	case r.Part && turnedAway(r):
-		t.apart++
+	case r.Part && unavailable(r):
+		t.partial++
 	case r.Class == sink.ClassUnreachable && r.Status != sink.Unknown: // a message can cause a lost connection
 		t.unreachable++
 	case r.Class == sink.ClassThrottled:
 		t.throttled++
-		t.wish = max(t.wish, r.RetryAfter)
+		t.retryAfter = max(t.retryAfter, r.RetryAfter)
 	case r.Status == sink.NotSent && r.Class == sink.ClassHeld:
 		t.held++
 		return
 	case r.Status == sink.Retry && r.Class != sink.ClassTimeout:
-		t.answered++
+		t.refused++
 		return
 	default:
 		t.unknown++
@@ -172,41 +172,41 @@ func (t *tally) count(r *sink.Result) {
 
 func (t *tally) add(o tally) {
 	t.delivered += o.delivered
-	t.answered += o.answered
+	t.refused += o.refused
 	t.rejected += o.rejected
 	t.unknown += o.unknown
 	t.isolated += o.isolated
 	t.held += o.held
 	t.unreachable += o.unreachable
 	t.throttled += o.throttled
-	t.apart += o.apart
-	t.wish = max(t.wish, o.wish)
-	t.cured += o.cured
-	t.again += o.again
-	t.proof += o.proof
+	t.partial += o.partial
+	t.retryAfter = max(t.retryAfter, o.retryAfter)
+	t.recovered += o.recovered
+	t.repeated += o.repeated
+	t.bypassed += o.bypassed
 	if o.err != nil {
 		t.err = o.err
 	}
 }
 
 // finding is what the breaker makes of results.
-type finding struct {
-	down    bool // keep what was not delivered in hand
-	keep    bool // keep what was turned away in hand
-	part    bool // only a part is down
-	through bool // others got through since the call began
+type assessment struct {
+	down            bool // keep what was not delivered in hand
+	keepClaimed     bool // keep what was turned away in hand
+	partial         bool // only a part is down
+	othersDelivered bool // others got through since the call began
 
 	failures int // consecutive times the message being classified was throttled, unreachable or unanswered
 }
 
 // feed tells the breaker of new results of a call, of which sum are all so far.
-func (b *breaker) feed(c *call, t, sum tally) finding {
+func (b *breaker) feed(c *call, t, sum tally) assessment {
 	total := b.delivered.Add(uint64(t.delivered))
-	f := finding{through: total > c.through}
+	f := assessment{othersDelivered: total > c.deliveredBefore}
 	if t.delivered > 0 {
 		b.dest.lastSuccess.Store(int64(b.dest.relay.now()))
 	}
-	if t.delivered > 0 && t.unreachable+t.unknown+t.throttled+t.apart == 0 && c.ticket.state == CircuitClosed && !b.troubled.Load() {
+	if t.delivered > 0 && t.unreachable+t.unknown+t.throttled+t.partial == 0 && c.permit.state == CircuitClosed && !b.troubled.Load() {
 		b.mu.Lock()
 		b.unknowns = 0
 		b.mu.Unlock()
@@ -216,9 +216,9 @@ func (b *breaker) feed(c *call, t, sum tally) finding {
 	defer b.mu.Unlock()
 	b.parts.note(&t, b.dest.relay.now(), 2*b.cfg.Cap)
 	b.troubled.Store(b.parts.last != 0)
-	if t.delivered+t.answered > 0 {
+	if t.delivered+t.refused > 0 {
 		b.unknowns = 0
-	} else if !f.through {
+	} else if !f.othersDelivered {
 		b.unknowns += t.unknown - t.isolated
 	}
 	switch {
@@ -226,95 +226,95 @@ func (b *breaker) feed(c *call, t, sum tally) finding {
 		if sum.delivered == 0 || b.state == CircuitOpen {
 			b.open(t.err)
 		}
-		f.keep = true // of a call of which some got through, the rest shows at once whether others do
+		f.keepClaimed = true // of a call of which some got through, the rest shows at once whether others do
 	case b.unknowns >= b.cfg.Unknowns && !b.parts.down():
 		b.open(t.err)
-	case t.throttled > 0 && !b.parts.full() && sum.throttled >= sum.delivered && t.wish <= b.cfg.Cap && b.state != CircuitOpen:
+	case t.throttled > 0 && !b.parts.full() && sum.throttled >= sum.delivered && t.retryAfter <= b.cfg.Cap && b.state != CircuitOpen:
 		b.throttle(sum)
-		f.keep = true
+		f.keepClaimed = true
 	}
-	f.down, f.part = b.state == CircuitOpen, b.parts.down()
-	f.keep = f.keep || f.down
+	f.down, f.partial = b.state == CircuitOpen, b.parts.down()
+	f.keepClaimed = f.keepClaimed || f.down
 	return f
 }
 
 // open begins an outage. mu is held.
 func (b *breaker) open(err error) {
 	if err != nil {
-		b.err = text(err)
+		b.err = errorText(err)
 	}
 	if b.state == CircuitOpen {
 		b.announce(false)
 		return
 	}
 	at := b.dest.relay.now()
-	b.failed, b.allow, b.out = 0, 0, 0
-	b.openedAt, b.until = at, at+jitter(b.cfg.Base)
+	b.backoffs, b.window, b.inFlight = 0, 0, 0
+	b.openedAt, b.retryAt = at, at+jitter(b.cfg.Base)
 	b.become(CircuitOpen)
 }
 
 // throttle makes portions small and rests, for at least as long as asked. mu
 // is held.
 func (b *breaker) throttle(sum tally) {
-	at, pause := b.dest.relay.now(), sum.wish
-	if b.state == CircuitClosed || at >= b.until {
+	at, pause := b.dest.relay.now(), sum.retryAfter
+	if b.state == CircuitClosed || at >= b.retryAt {
 		if sum.delivered > 0 {
-			b.failed = 0
+			b.backoffs = 0
 		}
-		pause = max(pause, doubled(b.cfg.Base, b.cfg.Cap, b.failed))
-		b.failed++
-		b.allow = max(1, sum.delivered)
+		pause = max(pause, doubled(b.cfg.Base, b.cfg.Cap, b.backoffs))
+		b.backoffs++
+		b.window = max(1, sum.delivered)
 	}
-	b.until = max(b.until, at+jitter(pause))
+	b.retryAt = max(b.retryAt, at+jitter(pause))
 	if b.state == CircuitClosed {
-		b.out = 0
+		b.inFlight = 0
 	}
 	b.become(CircuitRamping)
 }
 
 // done tells the breaker that a call has ended, with all its results.
 func (b *breaker) done(w *worker, c *call) {
-	if c.ticket.state == CircuitClosed {
+	if c.permit.state == CircuitClosed {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	sum := &c.sum
-	if c.ticket.state == CircuitRamping {
-		b.out = max(0, b.out-c.ticket.n)
+	sum := &c.total
+	if c.permit.state == CircuitRamping {
+		b.inFlight = max(0, b.inFlight-c.permit.n)
 		if b.state == CircuitRamping && (sum.throttled == 0 || b.parts.full()) && sum.delivered+sum.rejected > 0 {
 			b.grow()
 		}
 		b.pokeAll()
 		return
 	}
-	if b.probe != w {
+	if b.prober != w {
 		return
 	}
-	b.probe = nil
+	b.prober = nil
 	if b.state != CircuitOpen {
 		return
 	}
-	if sum.delivered+sum.answered+sum.throttled+sum.apart == 0 && !b.parts.down() {
-		b.failed++
-		b.until = b.dest.relay.now() + jitter(doubled(b.cfg.Base, b.cfg.Cap, b.failed))
+	if sum.delivered+sum.refused+sum.throttled+sum.partial == 0 && !b.parts.down() {
+		b.backoffs++
+		b.retryAt = b.dest.relay.now() + jitter(doubled(b.cfg.Base, b.cfg.Cap, b.backoffs))
 		b.pokeAll()
 		return
 	}
-	b.recover(sum.throttled > 0, sum.wish)
+	b.recover(sum.throttled > 0, sum.retryAfter)
 }
 
 // slow tells the breaker that a call goes on for long: what it waits for takes no
 // place in the ramp from now on.
 func (b *breaker) slow(c *call) {
-	if c.ticket.state != CircuitRamping {
+	if c.permit.state != CircuitRamping {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.out = max(0, b.out-c.ticket.n)
-	c.ticket.state = CircuitClosed
-	if b.state == CircuitRamping && c.sum.throttled == 0 && c.sum.delivered > 0 {
+	b.inFlight = max(0, b.inFlight-c.permit.n)
+	c.permit.state = CircuitClosed
+	if b.state == CircuitRamping && c.total.throttled == 0 && c.total.delivered > 0 {
 		b.grow()
 	}
 	b.pokeAll()
@@ -323,10 +323,10 @@ func (b *breaker) slow(c *call) {
 // recover ends an outage: somebody has answered. mu is held.
 func (b *breaker) recover(throttled bool, wish time.Duration) {
 	at := b.dest.relay.now()
-	b.openedAt, b.until, b.failed, b.unknowns = 0, 0, 0, 0
-	b.allow, b.out = 2, 0
+	b.openedAt, b.retryAt, b.backoffs, b.unknowns = 0, 0, 0, 0
+	b.window, b.inFlight = 2, 0
 	if throttled {
-		b.allow, b.until = 1, at+jitter(max(wish, b.cfg.Base))
+		b.window, b.retryAt = 1, at+jitter(max(wish, b.cfg.Base))
 	}
 	b.become(CircuitRamping)
 	if !throttled {
@@ -345,9 +345,9 @@ func (b *breaker) isBack() {
 // grow doubles the portion, and ends the ramp when it is a full claim. mu is
 // held.
 func (b *breaker) grow() {
-	b.failed = 0
-	b.allow *= 2
-	if b.allow > b.dest.relay.cfg.MaxRecords {
+	b.backoffs = 0
+	b.window *= 2
+	if b.window > b.dest.relay.cfg.MaxRecords {
 		b.err = ""
 		b.become(CircuitClosed)
 	}
@@ -376,19 +376,19 @@ func (b *breaker) become(s CircuitState) {
 // told. mu is held.
 func (b *breaker) announce(opens bool) {
 	log, id := b.dest.relay.log, "open "+b.dest.Name
-	if !b.told && (opens || log.may(id)) {
-		b.told = log.seldom(id, "destination unavailable; events wait without using retry attempts",
+	if !b.told && (opens || log.wouldLog(id)) {
+		b.told = log.rateLimited(id, "destination unavailable; events wait without using retry attempts",
 			"destination", b.dest.Name, "error", b.err)
 	}
 }
 
 // pokeAll makes workers ask again. mu is held.
 func (b *breaker) pokeAll() {
-	for w := range b.asked {
+	for w := range b.waiting {
 		w.poke()
 	}
 	if b.state != CircuitOpen {
-		clear(b.asked)
+		clear(b.waiting)
 	}
 }
 
@@ -396,12 +396,12 @@ func (b *breaker) pokeAll() {
 func (b *breaker) forget(w *worker) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.asked, w)
-	if b.last == w {
-		b.last = nil
+	delete(b.waiting, w)
+	if b.lastProber == w {
+		b.lastProber = nil
 	}
-	if b.probe == w {
-		b.probe = nil
+	if b.prober == w {
+		b.prober = nil
 		b.pokeAll()
 	}
 }
@@ -430,12 +430,12 @@ func (b *breaker) mayRest(w *worker) (bool, time.Duration) {
 func (b *breaker) isAway() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.state == CircuitOpen || b.state == CircuitRamping && b.until-b.dest.relay.now() > time.Second
+	return b.state == CircuitOpen || b.state == CircuitRamping && b.retryAt-b.dest.relay.now() > time.Second
 }
 
 // stuck reports whether nothing but single messages goes out, in vain.
 func (b *breaker) stuck() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.state == CircuitOpen || b.state == CircuitRamping && b.failed >= sureOfPart
+	return b.state == CircuitOpen || b.state == CircuitRamping && b.backoffs >= sureOfPart
 }

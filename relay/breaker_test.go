@@ -28,8 +28,8 @@ func testBreaker(t *testing.T, n int) (*breaker, []*worker) {
 }
 
 // tell feeds the results of one call and ends it.
-func (b *breaker) tell(w *worker, t ticket, sum tally) finding {
-	c := &call{w: w, ticket: t, sum: sum, through: b.delivered.Load()}
+func (b *breaker) tell(w *worker, t permit, sum tally) assessment {
+	c := &call{w: w, permit: t, total: sum, deliveredBefore: b.delivered.Load()}
 	f := b.feed(c, sum, sum)
 	b.done(w, c)
 	return f
@@ -39,7 +39,7 @@ func TestBreakerStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ws := testBreaker(t, 1)
 		w := ws[0]
-		take := func(want, n int) ticket {
+		take := func(want, n int) permit {
 			t.Helper()
 			tk, wait := b.take(w, want)
 			if tk.n != n {
@@ -62,7 +62,7 @@ func TestBreakerStates(t *testing.T) {
 		time.Sleep(400 * time.Millisecond)
 		take(5000, 0) // the second probe comes later than the first
 		time.Sleep(400 * time.Millisecond)
-		b.tell(w, take(5000, 1), tally{answered: 1}) // a definite no is an answer
+		b.tell(w, take(5000, 1), tally{refused: 1}) // a definite no is an answer
 		for n := 2; n < 5000; n *= 2 {
 			if b.state != CircuitRamping {
 				t.Fatalf("at %d it is %v", n, b.state)
@@ -70,13 +70,13 @@ func TestBreakerStates(t *testing.T) {
 			b.tell(w, take(9000, n), tally{delivered: n})
 		}
 		take(9000, 9000)
-		if f := b.tell(w, ticket{n: 10}, tally{throttled: 8, delivered: 2, wish: 2 * time.Second}); !f.keep || b.state != CircuitRamping {
+		if f := b.tell(w, permit{n: 10}, tally{throttled: 8, delivered: 2, retryAfter: 2 * time.Second}); !f.keepClaimed || b.state != CircuitRamping {
 			t.Fatalf("a destination that throttles is %v", b.state)
 		}
 		take(100, 0)
 		time.Sleep(3 * time.Second)
 		take(100, 2)
-		if f := b.tell(w, ticket{n: 10}, tally{unreachable: 1}); !f.down {
+		if f := b.tell(w, permit{n: 10}, tally{unreachable: 1}); !f.down {
 			t.Fatal("unreachable, and not open")
 		}
 	})
@@ -87,7 +87,7 @@ func TestBreakerStates(t *testing.T) {
 func TestProbesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ws := testBreaker(t, 2)
-		b.tell(ws[0], ticket{n: 1}, tally{unreachable: 1})
+		b.tell(ws[0], permit{n: 1}, tally{unreachable: 1})
 		turns := map[int]int{}
 		for range 20 {
 			for probed := false; !probed; {
@@ -113,7 +113,7 @@ func TestRightsGivenBackWakeOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ws := testBreaker(t, 2)
 		a, o := ws[0], ws[1]
-		b.tell(a, ticket{n: 1}, tally{unreachable: 1})
+		b.tell(a, permit{n: 1}, tally{unreachable: 1})
 		time.Sleep(time.Second)
 		giveBack := func(what string) {
 			t.Helper()

@@ -26,7 +26,7 @@ const crumb = 16
 
 // take reserves up to want, or nothing if too little is free; w is poked when
 // there is more.
-func (b *budget) take(w *worker, want share) (share, bool) {
+func (b *budget) reserve(w *worker, want share) (share, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.records < (want.records+crumb-1)/crumb || b.bytes < (want.bytes+crumb-1)/crumb {
@@ -40,7 +40,7 @@ func (b *budget) take(w *worker, want share) (share, bool) {
 }
 
 // give adds to what is free; the share may be negative.
-func (b *budget) give(s share) {
+func (b *budget) release(s share) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.records += s.records

@@ -14,7 +14,7 @@ func TestBudgetGivesWhatIsFree(t *testing.T) {
 		{share{60, 300}, share{40, 300}, true}, // records are short
 		{share{1, 1}, share{}, false},
 	} {
-		if got, ok := b.take(w, c.want); got != c.got || ok != c.ok {
+		if got, ok := b.reserve(w, c.want); got != c.got || ok != c.ok {
 			t.Errorf("%d: wanted %v, got %v %v, not %v", i, c.want, got, ok, c.got)
 		}
 	}
@@ -23,17 +23,17 @@ func TestBudgetGivesWhatIsFree(t *testing.T) {
 		t.Error("woken while nothing had come back")
 	default:
 	}
-	b.give(share{100, 300})
+	b.release(share{100, 300})
 	select {
 	case <-w.news:
 	default:
 		t.Error("not woken when there was more")
 	}
-	if got, ok := b.take(w, share{60, 800}); got != (share{60, 700}) || !ok { // bytes are short
+	if got, ok := b.reserve(w, share{60, 800}); got != (share{60, 700}) || !ok { // bytes are short
 		t.Errorf("got %v %v", got, ok)
 	}
-	b.give(share{0, 40}) // a crumb
-	if got, ok := b.take(w, share{10, 800}); ok {
+	b.release(share{0, 40}) // a crumb
+	if got, ok := b.reserve(w, share{10, 800}); ok {
 		t.Errorf("got %v, too little to be worth a claim", got)
 	}
 }

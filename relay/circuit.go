@@ -91,7 +91,7 @@ func (c *circuit) feed(t *tally, began time.Duration) {
 	if t.delivered > 0 {
 		c.through, c.failed = now, 0
 	}
-	if t.delivered+t.answered > 0 && t.throttled == 0 {
+	if t.delivered+t.refused > 0 && t.throttled == 0 {
 		if c.told {
 			log.Info("circuit breaker closed; delivery of matching events resumed", "destination", c.dest.Name, "breaker", c.Name)
 		}
@@ -102,9 +102,9 @@ func (c *circuit) feed(t *tally, began time.Duration) {
 		c.unknowns += t.unknown
 	}
 	if t.err != nil {
-		c.err = text(t.err)
+		c.err = errorText(t.err)
 	}
-	wish := min(t.wish, c.Breaker.Cap) // a longer one is for the event to keep that was answered so
+	wish := min(t.retryAfter, c.Breaker.Cap) // a longer one is for the event to keep that was answered so
 	if c.isOpen {
 		c.until = max(c.until, now+wish)
 		return
@@ -113,7 +113,7 @@ func (c *circuit) feed(t *tally, began time.Duration) {
 		return
 	}
 	c.isOpen, c.openedAt, c.until = true, now, now+jitter(max(c.Breaker.Base, wish))
-	c.told = log.seldom("open "+c.dest.Name+" "+c.Name, "circuit breaker opened; only matching events wait, without using retry attempts",
+	c.told = log.rateLimited("open "+c.dest.Name+" "+c.Name, "circuit breaker opened; only matching events wait, without using retry attempts",
 		"destination", c.dest.Name, "breaker", c.Name, "error", c.err)
 }
 
@@ -122,13 +122,13 @@ func (c *circuit) feed(t *tally, began time.Duration) {
 func (c *circuit) isAlone(row string, r *sink.Result, began time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !turnedAway(r) && r.Status != sink.Unknown {
+	if !unavailable(r) && r.Status != sink.Unknown {
 		if r.Class != sink.ClassHeld {
 			delete(c.turned, row)
 		}
 		return false
 	}
-	if c.turned == nil || len(c.turned) >= awayMost {
+	if c.turned == nil || len(c.turned) >= maxHistory {
 		c.turned = map[string]lone{}
 	}
 	l := c.turned[row]
@@ -152,7 +152,7 @@ func (w *worker) feedCircuits(t *tally, c *call, fresh []int) {
 		if w.cutting && r.Status != sink.Delivered {
 			continue
 		}
-		own := w.dest.circuitOf(c.k.rec(int(c.at[j])))
+		own := w.dest.circuitOf(c.claim.record(int(c.indexes[j])))
 		if own == nil {
 			t.count(r)
 			continue
@@ -160,7 +160,7 @@ func (w *worker) feedCircuits(t *tally, c *call, fresh []int) {
 		if of[own] == nil {
 			of[own] = &tally{}
 		}
-		if !own.isAlone(c.k.rec(int(c.at[j])).Row, r, c.began) {
+		if !own.isAlone(c.claim.record(int(c.indexes[j])).Row, r, c.began) {
 			x := *r
 			x.Part = false // of the destination, and that is what the circuit is for
 			of[own].count(&x)
@@ -168,21 +168,21 @@ func (w *worker) feedCircuits(t *tally, c *call, fresh []int) {
 	}
 	for own, sum := range of {
 		own.feed(sum, c.began)
-		sum.answered += sum.throttled
-		sum.unreachable, sum.throttled, sum.unknown, sum.wish, sum.err = 0, 0, 0, 0, nil
+		sum.refused += sum.throttled
+		sum.unreachable, sum.throttled, sum.unknown, sum.retryAfter, sum.err = 0, 0, 0, 0, nil
 		t.add(*sum)
 	}
 }
 
 // putOffByCircuit ends a record whose circuit is open, for now, and reports whether it did.
-func (w *worker) putOffByCircuit(k *work, i int) bool {
-	own := w.dest.circuitOf(k.rec(i))
+func (w *worker) putOffByCircuit(k *activeClaim, i int) bool {
+	own := w.dest.circuitOf(k.record(i))
 	if own == nil {
 		return false
 	}
 	wait, probe := own.enter()
 	if wait == 0 {
-		if key := k.rec(i).Key; probe && key != "" && w.parked[key] == nil { // what is behind it waits for its answer
+		if key := k.record(i).Key; probe && key != "" && w.parked[key] == nil { // what is behind it waits for its answer
 			w.parked[key] = &park{since: w.relay.now()}
 		}
 		return false
@@ -196,7 +196,7 @@ func (w *worker) putOffByCircuit(k *work, i int) bool {
 func (c *circuit) why() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return fmt.Errorf("%w: %s", errPutOff, c.err)
+	return fmt.Errorf("%w: %s", errDeferred, c.err)
 }
 
 func (c *circuit) show(h *DestinationHealth) {

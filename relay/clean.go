@@ -16,7 +16,7 @@ import (
 const maxReceipt = 400
 
 // clean makes a text fit to be kept: valid, without NULs, of bounded length.
-func clean(s string, limit int) string {
+func sanitize(s string, limit int) string {
 	if len(s) <= limit && !strings.Contains(s, "\x00") && utf8.ValidString(s) {
 		return s
 	}
@@ -49,11 +49,11 @@ const maxClass = 100
 // classed is a result with one of the classes there are: they are in metrics,
 // of which each text would make another one. What the sink said is kept with
 // the evidence.
-func classed(r sink.Result) (_ sink.Result, ok bool) {
+func withKnownClass(r sink.Result) (_ sink.Result, ok bool) {
 	if isClass(r.Class) {
 		return r, true
 	}
-	said := clean(string(r.Class), maxClass)
+	said := sanitize(string(r.Class), maxClass)
 	r.Class = sink.ClassOther
 	if r.Err == nil {
 		r.Err = fmt.Errorf("unknown error class %q", said)
@@ -64,9 +64,9 @@ func classed(r sink.Result) (_ sink.Result, ok bool) {
 }
 
 // text is an error as the store gets it.
-func text(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return clean(err.Error(), store.MaxMessage)
+	return sanitize(err.Error(), store.MaxMessage)
 }

@@ -29,14 +29,14 @@ func TestClean(t *testing.T) {
 		"1234567\x00890": "1234567\uFFFD",
 		"12345678\x0090": "12345678",
 	} {
-		if got := clean(s, 10); got != want {
+		if got := sanitize(s, 10); got != want {
 			t.Errorf("%q became %q, want %q", s, got, want)
 		}
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		s := string(rapid.SliceOf(rapid.Byte()).Draw(t, "text"))
 		limit := rapid.IntRange(0, 20).Draw(t, "limit")
-		got := clean(s, limit)
+		got := sanitize(s, limit)
 		if !utf8.ValidString(got) || strings.Contains(got, "\x00") || len(got) > limit {
 			t.Fatalf("%q became %q", s, got)
 		}

@@ -18,13 +18,13 @@ func (w *worker) collect() {
 	}
 	w.seen = failures
 	w.calls = slices.DeleteFunc(w.calls, func(c *call) bool {
-		if c.seen < len(c.msgs) || c.fate.Load() == isOpen {
+		if c.collected < len(c.msgs) || c.status.Load() == callRunning {
 			w.at(w.hangsAt(c))
 			return false
 		}
 		w.endCall(c)
 		w.adapt(c)
-		if c.left.Load() == 0 && c.fate.Load() == hasReturned {
+		if c.unreported.Load() == 0 && c.status.Load() == callReturned {
 			w.recycleCall(c)
 		}
 		return true
@@ -46,22 +46,22 @@ func (w *worker) hangsAt(c *call) time.Duration {
 // collectCall looks at a call if there is reason to: all is in, something has
 // failed, or it has ended.
 func (w *worker) collectCall(c *call) {
-	returned, left, bad := c.fate.Load() != isOpen, c.left.Load(), c.bad.Load()
+	returned, left, bad := c.status.Load() != callRunning, c.unreported.Load(), c.failed.Load()
 	if !returned && w.relay.now() >= w.hangsAt(c) {
-		w.dest.hung.add(c.through, w.dest.brk.delivered.Load(), w.relay.now())
-		if c.fate.CompareAndSwap(isOpen, isHung) {
-			c.dead.Store(true)
+		w.dest.hung.add(c.deliveredBefore, w.dest.brk.delivered.Load(), w.relay.now())
+		if c.status.CompareAndSwap(callRunning, callHung) {
+			c.abandoned.Store(true)
 			w.brokenPromise("Publish did not return after its context was canceled")
 		} else {
 			w.dest.hung.returned()
 		}
 		returned = true
 	}
-	if c.seen == len(c.msgs) || !returned && left > 0 && bad == c.seenBad && !w.overdue(c) {
+	if c.collected == len(c.msgs) || !returned && left > 0 && bad == c.collectedFailed && !w.overdue(c) {
 		return
 	}
-	c.seenBad = bad
-	if left == 0 && bad == 0 && c.seen == 0 && len(w.held)+len(w.parked)+len(w.turned)+len(w.hanging)+len(w.dest.circuits) == 0 {
+	c.collectedFailed = bad
+	if left == 0 && bad == 0 && c.collected == 0 && len(w.held)+len(w.parked)+len(w.turned)+len(w.hanging)+len(w.dest.circuits) == 0 {
 		w.allDelivered(c)
 		return
 	}
@@ -71,9 +71,9 @@ func (w *worker) collectCall(c *call) {
 // takeResults looks at all results of a call that are there.
 func (w *worker) takeResults(c *call, ended bool) {
 	var fresh []int
-	for j := range c.flags {
-		if c.flags[j].Load() == c.flag(flagSet) {
-			c.flags[j].Store(c.flag(flagSeen))
+	for j := range c.slots {
+		if c.slots[j].Load() == c.slot(slotReported) {
+			c.slots[j].Store(c.slot(slotCollected))
 			fresh = append(fresh, j)
 		}
 	}
@@ -85,14 +85,14 @@ func (w *worker) takeResults(c *call, ended bool) {
 
 // missing fills in what a sink has not reported although it has returned.
 func (w *worker) missing(c *call, fresh []int) []int {
-	hung := c.fate.Load() == isHung
-	for j := range c.flags {
-		if c.flags[j].CompareAndSwap(c.flag(flagNone), c.flag(flagSeen)) {
+	hung := c.status.Load() == callHung
+	for j := range c.slots {
+		if c.slots[j].CompareAndSwap(c.slot(slotEmpty), c.slot(slotCollected)) {
 			c.results[j] = sink.Result{Status: sink.Unknown, Class: sink.ClassOther, Err: errNotReported}
 			if hung {
-				c.results[j].Err = errHung
+				c.results[j].Err = errCallHung
 				if w.hangs(c, j) {
-					c.results[j] = sink.Result{Status: sink.Reject, Class: sink.ClassTimeout, Err: errHangs}
+					c.results[j] = sink.Result{Status: sink.Reject, Class: sink.ClassTimeout, Err: errAlwaysHangs}
 				}
 			}
 			fresh = append(fresh, j)
@@ -110,43 +110,43 @@ const hangsMost = 3
 // hangs notes that a call with a message did not return. It is sent alone from now on,
 // so that the one is found that the sink does not survive; reports whether this one is.
 func (w *worker) hangs(c *call, j int) bool {
-	row, through := c.k.rec(int(c.at[j])).Row, w.dest.brk.delivered.Load()
-	if len(w.hanging) >= awayMost {
+	row, through := c.claim.record(int(c.indexes[j])).Row, w.dest.brk.delivered.Load()
+	if len(w.hanging) >= maxHistory {
 		clear(w.hanging)
 	}
 	h, known := w.hanging[row]
-	if !known || len(c.msgs) == 1 && through > h.through {
-		h.times++
+	if !known || len(c.msgs) == 1 && through > h.delivered {
+		h.count++
 	}
-	h.through, h.alone = through, h.alone || len(c.msgs) == 1
+	h.delivered, h.alone = through, h.alone || len(c.msgs) == 1
 	w.hanging[row] = h
-	if h.times <= hangsMost || w.dest.hung.left() <= hangsMost { // else calls do return, if late
+	if h.count <= hangsMost || w.dest.hung.left() <= hangsMost { // else calls do return, if late
 		return false
 	}
-	w.dest.hung.blame(h.times)
+	w.dest.hung.blame(h.count)
 	return true
 }
 
 // allDelivered is the way that almost all messages go.
 func (w *worker) allDelivered(c *call) {
-	k := c.k
-	for _, i := range c.at {
-		if k.state[i] != out {
-			k.finish(int(i), store.Outcome{State: store.Published})
+	k := c.claim
+	for _, i := range c.indexes {
+		if k.state[i] != recInFlight {
+			k.setOutcome(int(i), store.Outcome{State: store.Published})
 			continue
 		}
-		k.state[i] = done
+		k.state[i] = recResolved
 		k.outcomes[i].State = store.Published
-		k.left--
+		k.unresolved--
 	}
 	for j := range c.results {
 		if r := c.results[j].Receipt; r != "" {
 			k.receipts.add(r)
 		}
 	}
-	c.seen = len(c.msgs)
-	c.sum = tally{delivered: c.seen}
-	w.dest.brk.feed(c, c.sum, c.sum)
+	c.collected = len(c.msgs)
+	c.total = tally{delivered: c.collected}
+	w.dest.brk.feed(c, c.total, c.total)
 	w.tellDelivered(c, nil)
 	w.turn++
 }
@@ -158,18 +158,18 @@ func (w *worker) judgeAll(c *call, fresh []int) {
 	}
 	var t tally
 	w.feedCircuits(&t, c, fresh)
-	if t.unreachable+t.throttled+t.unknown+t.apart+len(w.turned) > 0 {
+	if t.unreachable+t.throttled+t.unknown+t.partial+len(w.turned) > 0 {
 		w.noteAway(&t, c, fresh)
 	}
-	c.seen += len(fresh)
-	c.sum.add(t)
-	f := w.dest.brk.feed(c, t, c.sum)
+	c.collected += len(fresh)
+	c.total.add(t)
+	f := w.dest.brk.feed(c, t, c.total)
 	if !w.dest.brk.troubled.Load() {
 		clear(w.turned)
 	}
 	for _, j := range fresh {
-		if len(w.hanging) > 0 && c.results[j].Err != errHung { //nolint:errorlint // it is that one, and no other
-			delete(w.hanging, c.k.rec(int(c.at[j])).Row)
+		if len(w.hanging) > 0 && c.results[j].Err != errCallHung { //nolint:errorlint // it is that one, and no other
+			delete(w.hanging, c.claim.record(int(c.indexes[j])).Row)
 		}
 		w.judge(c, j, f)
 	}
@@ -187,7 +187,7 @@ func (w *worker) tellDelivered(c *call, fresh []int) {
 	at := time.Now()
 	tell := func(j int) {
 		if c.results[j].Status == sink.Delivered {
-			rec := c.k.rec(int(c.at[j]))
+			rec := c.claim.record(int(c.indexes[j]))
 			o := EventOutcome{Outcome: Published}
 			if !rec.CreatedAt.IsZero() {
 				o.Latency = at.Sub(rec.CreatedAt)
@@ -226,7 +226,7 @@ func (w *worker) brokenPromise(what string) {
 	if f := w.relay.cfg.Hooks.Broken; f != nil {
 		f(w.dest.Name)
 	}
-	w.relay.log.seldom("broken "+w.dest.Name+what, "sink violated the Sink interface contract",
+	w.relay.log.rateLimited("broken "+w.dest.Name+what, "sink violated the Sink interface contract",
 		"destination", w.dest.Name, "what", what)
 }
 
@@ -234,13 +234,13 @@ func (w *worker) brokenPromise(what string) {
 // call waits for it: long runs are fast where the destination is, but hold up
 // other keys where it is slow.
 func (w *worker) adapt(c *call) {
-	if w.dest.inFlight || !w.dest.ordered || c.sum.delivered == 0 {
+	if w.dest.orderedInFlight || !w.dest.ordered || c.total.delivered == 0 {
 		return
 	}
 	switch took := w.relay.now() - c.began; {
 	case took > w.dest.SlowAfter/2:
-		w.run = max(1, w.run/2)
-	case took < w.dest.SlowAfter/8 && w.run < w.relay.cfg.MaxRecords:
-		w.run *= 2
+		w.keyRun = max(1, w.keyRun/2)
+	case took < w.dest.SlowAfter/8 && w.keyRun < w.relay.cfg.MaxRecords:
+		w.keyRun *= 2
 	}
 }

@@ -49,7 +49,7 @@ func (w *world) kill(r *running) {
 
 // die has a relay do nothing any more. What it has in hand stays so in the store.
 func (r *running) die() {
-	r.workers.each(func(w *worker) { w.lapse() })
+	r.workers.each(func(w *worker) { w.loseLease() })
 	r.stop()
 	r.Cut()
 	<-r.done
@@ -114,14 +114,14 @@ func TestAloneIsAloneInTheProcess(t *testing.T) {
 		g := NewGate()
 		w := func() *worker { return &worker{news: make(chan struct{}, 1)} }
 		a, b, c := w(), w(), w()
-		var pa, pb, pc pass
+		var pa, pb, pc gatePass
 		if !g.enter(a, &pa, false) || !g.enter(b, &pb, false) {
 			t.Fatal("two could not be in hand together")
 		}
 		if g.enter(c, &pc, true) {
 			t.Fatal("alone beside two others")
 		}
-		var late pass
+		var late gatePass
 		if g.enter(a, &late, false) {
 			t.Fatal("entered before one that waits to be alone")
 		}
@@ -216,7 +216,7 @@ func TestCallsOfLostLeasesHoldTheGate(t *testing.T) {
 			defer g.mu.Unlock()
 			return g.shared
 		}
-		r.workers.each(func(w *worker) { w.lapse() })
+		r.workers.each(func(w *worker) { w.loseLease() })
 		time.Sleep(time.Second)
 		if n := shared(); n != 1 {
 			t.Errorf("%d calls count as under way, not 1", n)

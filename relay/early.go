@@ -22,8 +22,8 @@ type early struct {
 const earlyMost = 10_000
 
 // remember notes what became of a record that goes back.
-func (w *worker) remember(k *work, i int, r *sink.Result, inPlace bool) {
-	rec := k.rec(i)
+func (w *worker) remember(k *activeClaim, i int, r *sink.Result, inPlace bool) {
+	rec := k.record(i)
 	if r.Status != sink.Delivered { // what the sink has delivered behind it is out of order
 		w.parkKey(k, i)
 		w.doubt(rec.Key, k.seq, i)
@@ -64,7 +64,7 @@ const recallMost = 100
 func (w *worker) mustRecall() bool {
 	for _, e := range w.early {
 		if e.delivered {
-			return !w.givingUp && w.pub.Err() == nil
+			return !w.givingUp && w.sendCtx.Err() == nil
 		}
 	}
 	return false
@@ -100,17 +100,17 @@ func (w *worker) recalls() bool {
 // did not get through is somebody else's to send.
 func (w *worker) endRecalled() {
 	for _, k := range w.inHand() {
-		if k.stage != started || k.left == 0 {
+		if k.stage != stageStarted || k.unresolved == 0 {
 			continue
 		}
 		for i, s := range k.state {
-			e := w.early[k.rec(i).Row]
+			e := w.early[k.record(i).Row]
 			switch {
-			case s != todo:
+			case s != recUnsent:
 			case w.isHeld(k, i):
-				k.giveBack(i)
+				k.returnToStore(i)
 			case e.delivered:
-				k.finish(i, store.Outcome{State: store.Published})
+				k.setOutcome(i, store.Outcome{State: store.Published})
 				k.receipts.add(e.receipt)
 				w.recall.vain = false
 			default:
@@ -126,12 +126,12 @@ func (w *worker) endEarly() {
 		return
 	}
 	for _, k := range w.inHand() {
-		if k.stage != started {
+		if k.stage != stageStarted {
 			continue
 		}
 		for i, s := range k.state {
-			if e := w.early[k.rec(i).Row]; s == todo && e.delivered && !w.isHeld(k, i) {
-				k.finish(i, store.Outcome{State: store.Published})
+			if e := w.early[k.record(i).Row]; s == recUnsent && e.delivered && !w.isHeld(k, i) {
+				k.setOutcome(i, store.Outcome{State: store.Published})
 				k.receipts.add(e.receipt)
 			}
 		}
@@ -139,13 +139,13 @@ func (w *worker) endEarly() {
 }
 
 // forgetEarly forgets what a settlement has brought to an end.
-func (w *worker) forgetEarly(k *work, outcomes []store.Outcome) {
+func (w *worker) forgetEarly(k *activeClaim, outcomes []store.Outcome) {
 	if len(w.early) == 0 {
 		return
 	}
 	for i := range outcomes {
 		if s := outcomes[i].State; s == store.Published || s == store.Failed {
-			delete(w.early, k.rec(i).Row)
+			delete(w.early, k.record(i).Row)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 // not too many of one class in a minute, and then how many there were. And it
 // says when events begin to be refused for a reason that may pass, long before
 // they are given up.
-type failures struct {
+type failureLog struct {
 	log *logger
 	now func() time.Duration
 
@@ -35,13 +35,13 @@ const failuresShown = 20
 // news again, at least: longer than what lies between two tries of an event.
 const refusalOver = 15 * time.Minute
 
-func newFailures(l *logger, now func() time.Duration) *failures {
-	return &failures{log: l, now: now, seen: map[failure]int{}, refused: map[failure]time.Duration{}}
+func newFailureLog(l *logger, now func() time.Duration) *failureLog {
+	return &failureLog{log: l, now: now, seen: map[failure]int{}, refused: map[failure]time.Duration{}}
 }
 
 // refusal says that an event was refused and is tried again; of a destination and
 // class once, until it has not happened for a while.
-func (f *failures) refusal(d *destination, r *outrider.Record, class sink.Class, err error, attempts int) {
+func (f *failureLog) retrying(d *destination, r *outrider.Record, class sink.Class, err error, attempts int) {
 	k := failure{d.Name, string(class)}
 	f.mu.Lock()
 	last, told := f.refused[k]
@@ -55,11 +55,11 @@ func (f *failures) refusal(d *destination, r *outrider.Record, class sink.Class,
 	}
 	f.log.Warn("event delivery failed and will be retried; similar failures are not logged",
 		"destination", d.Name, "event", r.ID, "row", r.Row, "type", r.Type, "key", r.Key,
-		"class", class, "attempts", attempts, "error", text(err), "hint", hint(err))
+		"class", class, "attempts", attempts, "error", errorText(err), "hint", hint(err))
 }
 
 // note says that an event was given up.
-func (f *failures) note(destination string, r *outrider.Record, o *store.Outcome) {
+func (f *failureLog) failed(destination string, r *outrider.Record, o *store.Outcome) {
 	k := failure{destination, o.Class}
 	f.mu.Lock()
 	f.seen[k]++
@@ -73,7 +73,7 @@ func (f *failures) note(destination string, r *outrider.Record, o *store.Outcome
 }
 
 // sum says how many were left out, and begins a new minute.
-func (f *failures) sum() {
+func (f *failureLog) sum() {
 	f.mu.Lock()
 	seen := f.seen
 	f.seen = map[failure]int{}
@@ -93,7 +93,7 @@ func (f *failures) sum() {
 }
 
 // run sums up every minute.
-func (f *failures) run(ctx context.Context) {
+func (f *failureLog) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		sleep(ctx, time.Minute)
 		if ctx.Err() == nil {

@@ -23,35 +23,35 @@ var processGate = NewGate()
 func NewGate() *Gate { return &Gate{waiting: map[*worker]bool{}} }
 
 // pass is a call's or a claim's way through the gate.
-type pass struct {
-	held, alone, waits bool
+type gatePass struct {
+	held, exclusive, queued bool
 }
 
 // enter tries to pass. If it may not be yet, w is poked when it should try
 // again.
-func (g *Gate) enter(w *worker, p *pass, alone bool) bool {
+func (g *Gate) enter(w *worker, p *gatePass, alone bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if p.held {
 		return true
 	}
-	free := !g.alone && (g.wanted == 0 || p.waits)
+	free := !g.alone && (g.wanted == 0 || p.queued)
 	if alone {
 		free = free && g.shared == 0
 	}
 	if !free {
 		g.waiting[w] = true
-		if alone && !p.waits {
-			p.waits = true
+		if alone && !p.queued {
+			p.queued = true
 			g.wanted++
 		}
 		return false
 	}
-	if p.waits {
-		p.waits = false
+	if p.queued {
+		p.queued = false
 		g.wanted--
 	}
-	p.held, p.alone = true, alone
+	p.held, p.exclusive = true, alone
 	if alone {
 		g.alone = true
 	} else {
@@ -61,20 +61,20 @@ func (g *Gate) enter(w *worker, p *pass, alone bool) bool {
 }
 
 // leave gives up what p holds or waits for.
-func (g *Gate) leave(p *pass) {
+func (g *Gate) leave(p *gatePass) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case p.waits:
+	case p.queued:
 		g.wanted--
-	case p.held && p.alone:
+	case p.held && p.exclusive:
 		g.alone = false
 	case p.held:
 		g.shared--
 	default:
 		return
 	}
-	*p = pass{}
+	*p = gatePass{}
 	if g.alone || g.shared > 0 && g.wanted > 0 {
 		return
 	}

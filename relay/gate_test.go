@@ -15,21 +15,21 @@ import (
 )
 
 // suspect is a claim of one event that has to be alone, read and not started.
-func (w *worker) suspect() *work {
+func (w *worker) suspect() *activeClaim {
 	k := w.newWork(&store.Claim{Alone: true, Exclusive: true, Kind: store.Fresh}, 1, share{})
 	w.fresh = append(w.fresh, k)
 	return k
 }
 
 // busyGate is a gate that somebody has passed, and reports whether others may.
-func busyGate(r *Relay) (p *pass, others func() bool) {
+func busyGate(r *Relay) (p *gatePass, others func() bool) {
 	g := NewGate()
 	r.cfg.Gate = g
 	w := &worker{relay: r, news: make(chan struct{}, 1)}
-	p = &pass{}
+	p = &gatePass{}
 	g.enter(w, p, false)
 	return p, func() bool {
-		var p pass
+		var p gatePass
 		ok := g.enter(w, &p, false)
 		g.leave(&p)
 		return ok
@@ -56,7 +56,7 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 			}
 		}
 		wait("closed", true)
-		b.tell(prober, ticket{n: 1}, tally{unreachable: 1})
+		b.tell(prober, permit{n: 1}, tally{unreachable: 1})
 		wait("open", false)
 		if w.nextAt == 0 {
 			t.Error("it does not look again when the breaker has rested")
@@ -73,7 +73,7 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 		mustBePoked(t, w, "the end of another's probe")
 		time.Sleep(time.Second)
 		wait("open, and its turn again", true)
-		for through := w.dest.brk.delivered.Load(); w.dest.hung.left() < maxHung; {
+		for through := w.dest.brk.delivered.Load(); w.dest.hung.left() < maxHungStreak; {
 			w.dest.hung.add(through, through, w.relay.now())
 		}
 		wait("with calls that do not return", false)
@@ -116,7 +116,7 @@ func TestSuspectDoesNotWaitForItself(t *testing.T) {
 		if !w.mayStart(w.due, &commit{}) {
 			t.Fatal("the Due claim is not started, which this test is of")
 		}
-		w.due.stage = started
+		w.due.stage = stageStarted
 		w.mayStart(k, &commit{})
 		if !others() {
 			t.Error("the Due claim waits for the suspect that waits for it")
@@ -324,10 +324,10 @@ func TestExclusiveClaimStartsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ws := testBreaker(t, 1)
 		w := ws[0]
-		w.fresh = []*work{w.newWork(&store.Claim{Kind: store.Fresh}, 2, share{})}
+		w.fresh = []*activeClaim{w.newWork(&store.Claim{Kind: store.Fresh}, 2, share{})}
 		w.due = w.newWork(&store.Claim{Kind: store.Due, Exclusive: true}, 2, share{})
 		time.Sleep(time.Second)
-		w.relay.keeper.renewed.Store(int64(w.relay.now()))
+		w.relay.renewer.renewed.Store(int64(w.relay.now()))
 		c := &commit{}
 		if w.addStarts(c); len(c.starts) != 1 || c.starts[0] != w.fresh[0] {
 			t.Errorf("%d claims are started at once, one of which has to be by itself", len(c.starts))

@@ -10,8 +10,8 @@ import (
 // is left alone, with nothing delivered in between; hungMost the same beside others
 // that get through, for each stays in memory.
 const (
-	maxHung  = 8
-	hungMost = 1000
+	maxHungStreak = 8
+	hungMost      = 1000
 )
 
 // hungCalls are the calls of a destination that have not returned although their time
@@ -87,7 +87,7 @@ func (d *destination) leftAlone() bool {
 	if !h.some.Load() {
 		return false
 	}
-	vain := h.left() >= hungMost || h.inVain(d.brk.delivered.Load()) >= maxHung
+	vain := h.left() >= hungMost || h.inVain(d.brk.delivered.Load()) >= maxHungStreak
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return vain && d.relay.now() < h.last+10*d.PublishTimeout

@@ -11,10 +11,10 @@ import (
 
 var (
 	errWorkerDied  = errors.New("the relay crashed repeatedly while delivering this event in isolation")
-	errPutOff      = errors.New("the destination or this event's target is unavailable")
+	errDeferred    = errors.New("the destination or this event's target is unavailable")
 	errNotReported = errors.New("the sink reported no result for the message")
-	errHung        = errors.New("the sink's Publish call for this message did not return")
-	errHangs       = errors.New("the sink's Publish call hangs repeatedly on this message")
+	errCallHung    = errors.New("the sink's Publish call for this message did not return")
+	errAlwaysHangs = errors.New("the sink's Publish call hangs repeatedly on this message")
 )
 
 // releaseAfter is the number of uncounted failures after which an event without a
@@ -27,35 +27,35 @@ const releaseAfter = 2
 // was not sent, was throttled or fell into an outage has none; Retry costs an
 // attempt; an unknown end costs one only if others got through meanwhile,
 // because else it speaks of the destination and not of the message.
-func (w *worker) judge(c *call, j int, f finding) {
-	k, i, r := c.k, int(c.at[j]), &c.results[j]
-	key := k.rec(i).Key
-	if k.state[i] == gone {
-		k.state[i] = back // as the store has been told already
+func (w *worker) judge(c *call, j int, f assessment) {
+	k, i, r := c.claim, int(c.indexes[j]), &c.results[j]
+	key := k.record(i).Key
+	if k.state[i] == recReturnedInFlight {
+		k.state[i] = recReturned // as the store has been told already
 		p := w.parked[key]
 		w.remember(k, i, r, p == nil || !p.later(k.seq, i))
 		return
 	}
-	if key != "" && k.state[i] == out && w.overtook(k, i, key, r) {
+	if key != "" && k.state[i] == recInFlight && w.overtook(k, i, key, r) {
 		return
 	}
 	if r.Status == sink.Delivered {
-		k.finish(i, store.Outcome{State: store.Published})
+		k.setOutcome(i, store.Outcome{State: store.Published})
 		k.receipts.add(r.Receipt)
 		return
 	}
 	w.parkKey(k, i)
-	if r.Part && turnedAway(r) { // the sink knows what else would have to be found out
-		f = finding{down: f.down, part: true}
+	if r.Part && unavailable(r) { // the sink knows what else would have to be found out
+		f = assessment{down: f.down, partial: true}
 	}
-	history := w.turned[k.rec(i).Row]
-	f.through, f.failures = f.through || history.bypassed, history.times
-	if own := w.dest.circuitOf(k.rec(i)); own != nil { // what became of others that it is for counts, not of all
-		l := own.of(k.rec(i).Row)
-		f.through, f.failures = l.alone, l.times
+	history := w.turned[k.record(i).Row]
+	f.othersDelivered, f.failures = f.othersDelivered || history.bypassed, history.count
+	if own := w.dest.circuitOf(k.record(i)); own != nil { // what became of others that it is for counts, not of all
+		l := own.of(k.record(i).Row)
+		f.othersDelivered, f.failures = l.alone, l.times
 		if own.rests() > 0 {
-			f.part = true
-			f.keep = false
+			f.partial = true
+			f.keepClaimed = false
 		}
 	}
 	switch r.Status {
@@ -67,18 +67,18 @@ func (w *worker) judge(c *call, j int, f finding) {
 	case sink.NotSent:
 		w.judgeNotSent(c, k, i, r, f)
 	default:
-		k.again[i] = true
+		k.redelivery[i] = true
 		switch {
-		case w.cutting, f.part && !f.through, k.claim.Exclusive,
-			r.Err == errHung && len(c.msgs) == 1: //nolint:errorlint // it is that one; others go first, and tell whether it is the message
+		case w.cutting, f.partial && !f.othersDelivered, k.claim.Exclusive,
+			r.Err == errCallHung && len(c.msgs) == 1: //nolint:errorlint // it is that one; others go first, and tell whether it is the message
 			w.wait(k, i, r)
-		case w.relay.keeper.untilExpiry() <= 0: // the relay canceled the call
+		case w.relay.renewer.untilExpiry() <= 0: // the relay canceled the call
 			w.keep(k, i, r)
-		case (f.down || !f.through) && f.failures >= releaseAfter:
+		case (f.down || !f.othersDelivered) && f.failures >= releaseAfter:
 			w.wait(k, i, r)
-		case f.down || !f.through:
+		case f.down || !f.othersDelivered:
 			w.keep(k, i, r) // a few of these in a row open the breaker
-		case r.Class == sink.ClassUnreachable && w.turned[k.rec(i).Row].times == 1:
+		case r.Class == sink.ClassUnreachable && w.turned[k.record(i).Row].count == 1:
 			w.keep(k, i, r) // an outage begins so, though others of the call got through; what breaks connections does so again
 		default:
 			w.count(c, k, i)
@@ -90,7 +90,7 @@ func (w *worker) judge(c *call, j int, f finding) {
 // overtook deals with results behind a failure of the same key. Where the
 // relay has the key back, the record goes back too, whatever the sink has made
 // of it: one that was delivered all the same is delivered again, in its place.
-func (w *worker) overtook(k *work, i int, key string, r *sink.Result) bool {
+func (w *worker) overtook(k *activeClaim, i int, key string, r *sink.Result) bool {
 	p := w.parked[key]
 	h, parked := w.heldBy(k, i), p != nil && p.later(k.seq, i)
 	held := h != nil
@@ -103,14 +103,14 @@ func (w *worker) overtook(k *work, i int, key string, r *sink.Result) bool {
 		w.brokenPromise("delivered a message after an earlier message with the same key failed")
 	case r.Status == sink.NotSent:
 	default:
-		k.again[i] = true
+		k.redelivery[i] = true
 	}
 	switch {
 	case held:
 		w.remember(k, i, r, !parked && h.slow)
-		k.giveBack(i)
+		k.returnToStore(i)
 	case r.Status == sink.Delivered || r.Status == sink.NotSent:
-		k.set(i, todo)
+		k.setState(i, recUnsent)
 	default:
 		return false // it has failed by itself
 	}
@@ -118,19 +118,19 @@ func (w *worker) overtook(k *work, i int, key string, r *sink.Result) bool {
 }
 
 // judgeRetry is judge for a refusal that may pass.
-func (w *worker) judgeRetry(c *call, k *work, i int, r *sink.Result, f finding) {
+func (w *worker) judgeRetry(c *call, k *activeClaim, i int, r *sink.Result, f assessment) {
 	switch {
-	case turnedAway(r) && f.failures >= patience: // see releaseAfter
+	case unavailable(r) && f.failures >= patience: // see releaseAfter
 		w.wait(k, i, r)
-	case turnedAway(r) && f.keep && !w.cutting:
+	case unavailable(r) && f.keepClaimed && !w.cutting:
 		w.keep(k, i, r)
-	case turnedAway(r):
+	case unavailable(r):
 		w.wait(k, i, r)
 	default:
 		w.count(c, k, i)
-		p := w.dest.retryOf(k.rec(i))
-		if r.RetryAfter == 0 && k.state[i] == out && !w.cutting && k.attempts(i) <= p.Immediate && k.attempts(i) < p.MaxAttempts {
-			k.set(i, todo)
+		p := w.dest.retryOf(k.record(i))
+		if r.RetryAfter == 0 && k.state[i] == recInFlight && !w.cutting && k.attempts(i) <= p.Immediate && k.attempts(i) < p.MaxAttempts {
+			k.setState(i, recUnsent)
 			return
 		}
 		w.failed(k, i, r)
@@ -138,11 +138,11 @@ func (w *worker) judgeRetry(c *call, k *work, i int, r *sink.Result, f finding) 
 }
 
 // judgeNotSent is judge for what has not left.
-func (w *worker) judgeNotSent(c *call, k *work, i int, r *sink.Result, f finding) {
+func (w *worker) judgeNotSent(c *call, k *activeClaim, i int, r *sink.Result, f assessment) {
 	switch {
 	case f.down && r.Class != sink.ClassHeld && f.failures >= patience: // see releaseAfter
 		w.wait(k, i, r)
-	case (f.down || f.keep && turnedAway(r)) && !w.cutting:
+	case (f.down || f.keepClaimed && unavailable(r)) && !w.cutting:
 		w.keep(k, i, r)
 	case r.Class == sink.ClassHeld && (c.stale.Load() || errors.Is(r.Err, sink.ErrLeaseExpired) || w.puzzled(k, i)):
 		w.keep(k, i, r)
@@ -155,22 +155,22 @@ func (w *worker) judgeNotSent(c *call, k *work, i int, r *sink.Result, f finding
 
 // puzzled reports whether a message that the sink holds back for a reason of
 // its own, such as to send it without its neighbours, is offered again at once.
-func (w *worker) puzzled(k *work, i int) bool {
-	k.refused[i]++
-	return k.refused[i] <= 3 && !w.cutting
+func (w *worker) puzzled(k *activeClaim, i int) bool {
+	k.reoffers[i]++
+	return k.reoffers[i] <= 3 && !w.cutting
 }
 
 // keep has a message sent again, in its place, as soon as the destination can.
-func (w *worker) keep(k *work, i int, r *sink.Result) {
-	if k.state[i] != out {
+func (w *worker) keep(k *activeClaim, i int, r *sink.Result) {
+	if k.state[i] != recInFlight {
 		w.wait(k, i, r)
 		return
 	}
-	k.set(i, todo)
+	k.setState(i, recUnsent)
 }
 
 // wait has a message tried again later, at no cost.
-func (w *worker) wait(k *work, i int, r *sink.Result) {
+func (w *worker) wait(k *activeClaim, i int, r *sink.Result) {
 	due := time.Duration(0)
 	if !w.cutting {
 		due = w.later(k, i, r)
@@ -179,14 +179,14 @@ func (w *worker) wait(k *work, i int, r *sink.Result) {
 }
 
 // count counts an attempt that has failed.
-func (w *worker) count(c *call, k *work, i int) {
-	t := k.tries[i]
-	k.tries[i] = tries{t.n + 1, t.took + w.relay.now() - c.began}
+func (w *worker) count(c *call, k *activeClaim, i int) {
+	t := k.cost[i]
+	k.cost[i] = attemptCost{t.count + 1, t.took + w.relay.now() - c.began}
 }
 
 // failed is what follows a counted failure: another try later, or the end.
-func (w *worker) failed(k *work, i int, r *sink.Result) {
-	p, n := w.dest.retryOf(k.rec(i)), k.attempts(i)
+func (w *worker) failed(k *activeClaim, i int, r *sink.Result) {
+	p, n := w.dest.retryOf(k.record(i)), k.attempts(i)
 	if n >= p.MaxAttempts {
 		w.fail(k, i, r.Class, r.Err)
 		return
@@ -197,26 +197,26 @@ func (w *worker) failed(k *work, i int, r *sink.Result) {
 	}
 	o := w.waiting(k, i, p.after(n-p.Immediate, r.RetryAfter), r.Class, r.Err)
 	o.Waited = longer(o.Waited, o.Due)
-	w.relay.failures.refusal(w.dest, k.rec(i), r.Class, r.Err, n)
+	w.relay.failureLog.retrying(w.dest, k.record(i), r.Class, r.Err, n)
 	w.end1(k, i, o)
 }
 
 // fail gives a message up.
-func (w *worker) fail(k *work, i int, class sink.Class, err error) {
-	delete(w.turned, k.rec(i).Row)
-	o := store.Outcome{State: store.Failed, Attempts: k.attempts(i), Waited: k.waited(i), Class: string(class), Message: text(err)}
-	o.Free = w.dest.Order == Skip && !w.dest.hasLetter(&o) // else see sendLetters
+func (w *worker) fail(k *activeClaim, i int, class sink.Class, err error) {
+	delete(w.turned, k.record(i).Row)
+	o := store.Outcome{State: store.Failed, Attempts: k.attempts(i), Waited: k.waited(i), Class: string(class), Message: errorText(err)}
+	o.Free = w.dest.Order == Skip && !w.dest.needsDeadLetter(&o) // else see sendLetters
 	w.end1(k, i, o)
 }
 
 // end1 ends a record with an outcome that may hold its key back.
-func (w *worker) end1(k *work, i int, o store.Outcome) {
+func (w *worker) end1(k *activeClaim, i int, o store.Outcome) {
 	was := k.state[i]
-	if was == aside {
-		w.doubt(k.rec(i).Key, k.seq, i)
+	if was == recDetached {
+		w.doubt(k.record(i).Key, k.seq, i)
 	}
-	k.finish(i, o)
-	if was != aside && !(o.State == store.Failed && o.Free) {
+	k.setOutcome(i, o)
+	if was != recDetached && !(o.State == store.Failed && o.Free) {
 		w.holdKey(k, i)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // keeper knows when leases were last renewed. Everybody may ask it.
-type keeper struct {
+type renewer struct {
 	relay   *Relay
 	renewed atomic.Int64 // by Relay.now, when the call began; 0: never
 	relays  atomic.Int64
@@ -19,36 +19,36 @@ type keeper struct {
 
 // stale is for how much of the grace a relay that cannot renew goes on. What
 // is left of it is for calls that have just begun.
-func (k *keeper) stale() time.Duration { return k.relay.cfg.Grace * 6 / 10 }
+func (k *renewer) stale() time.Duration { return k.relay.cfg.Grace * 6 / 10 }
 
 // fresh reports whether the relay may begin to send: it could renew not long
 // ago by its own monotonic clock, so nobody has taken its leases yet.
-func (k *keeper) fresh() bool {
+func (k *renewer) valid() bool {
 	at := k.renewed.Load()
 	return at != 0 && k.relay.now()-time.Duration(at) < k.stale()
 }
 
 // left is for how long nobody can have taken the leases, as far as they were
 // renewed.
-func (k *keeper) left() time.Duration {
+func (k *renewer) untilTTL() time.Duration {
 	return time.Duration(k.renewed.Load()) + k.relay.cfg.LeaseTTL - k.relay.now()
 }
 
 // untilExpiry is the time until a lease can expire in the store. A renewal
 // guarantees two thirds of the TTL; see store.Session.Renew.
-func (k *keeper) untilExpiry() time.Duration { return k.left() - k.relay.cfg.LeaseTTL/3 }
+func (k *renewer) untilExpiry() time.Duration { return k.untilTTL() - k.relay.cfg.LeaseTTL/3 }
 
 // cancelAtExpiry cancels a call of a sink when its lease can have expired. This
 // stops requests in flight, and sinks that do not check sink.Batch.MaySend. It
 // returns when ctx has ended.
-func (k *keeper) cancelAtExpiry(ctx context.Context, cancel context.CancelFunc) {
+func (k *renewer) cancelAtExpiry(ctx context.Context, cancel context.CancelFunc) {
 	for ctx.Err() == nil && k.untilExpiry() > 0 {
 		sleep(ctx, k.untilExpiry())
 	}
 	cancel()
 }
 
-func (k *keeper) show() (joined bool, relays int, ago time.Duration) {
+func (k *renewer) show() (joined bool, relays int, ago time.Duration) {
 	if at := k.renewed.Load(); at != 0 {
 		ago = k.relay.now() - time.Duration(at)
 	}
@@ -80,7 +80,7 @@ func (m *membership) patience() time.Duration {
 }
 
 func (m *membership) renewOnce(ctx context.Context) {
-	k := &m.relay.keeper
+	k := &m.relay.renewer
 	leases := m.leases()
 	from := m.relay.now()
 	rctx, cancel := context.WithTimeout(ctx, m.patience())
@@ -98,7 +98,7 @@ func (m *membership) renewOnce(ctx context.Context) {
 		return
 	}
 	m.renewFails = 0
-	starved := !k.fresh()
+	starved := !k.valid()
 	m.lastRenewal = from
 	// Before renewed, which is what lets balance begin.
 	k.relays.Store(int64(a.Relays))

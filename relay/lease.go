@@ -93,7 +93,7 @@ func (m *membership) poke() {
 func (m *membership) serve(ctx context.Context) store.Session {
 	for {
 		m.takeReports()
-		if m.relay.keeper.fresh() {
+		if m.relay.renewer.valid() {
 			for _, h := range m.dests {
 				m.balance(ctx, h)
 			}
@@ -131,11 +131,11 @@ func (m *membership) lost(asked []store.Lease, ids []int64) {
 		if i < 0 || x == nil || x.lease.Epoch != asked[i].Epoch {
 			continue
 		}
-		x.w.lapse()
+		x.w.loseLease()
 		if f := m.relay.cfg.Hooks.LeaseLost; f != nil {
 			f(x.lease.Destination)
 		}
-		m.relay.log.seldom("lost "+x.lease.Destination, "lease lost", "destination", x.lease.Destination,
+		m.relay.log.rateLimited("lost "+x.lease.Destination, "lease lost", "destination", x.lease.Destination,
 			"lease", id)
 	}
 }
@@ -162,7 +162,7 @@ func (m *membership) add(d *destination, l store.Lease) {
 	m.members[l.ID] = &member{w: w, lease: l}
 	m.mu.Unlock()
 	m.wg.Go(func() {
-		w.main()
+		w.run()
 		tell(m, &m.over, w)
 	})
 }
@@ -298,7 +298,7 @@ func (m *membership) begin(h *holding, op *operation) {
 	for _, x := range op.of {
 		m.drains++
 		x.drain, x.idle = m.drains, false
-		x.w.order(order{drain: x.drain})
+		x.w.order(command{drain: x.drain})
 	}
 }
 
@@ -351,9 +351,9 @@ func (m *membership) resume(x *member, l store.Lease) {
 	}
 	m.mu.Unlock()
 	if l.Lanes == 0 {
-		x.w.order(order{leave: true})
+		x.w.order(command{leave: true})
 	} else {
-		x.w.order(order{resume: &l})
+		x.w.order(command{resume: &l})
 	}
 }
 
@@ -366,7 +366,7 @@ func (m *membership) doShrink(ctx context.Context, h *holding, x *member, keep s
 	}
 	switch {
 	case errors.Is(err, store.ErrFenced):
-		x.w.lapse()
+		x.w.loseLease()
 	case err != nil:
 		// The worker stood still for it: ever more seldom.
 		now, pause := m.relay.now(), m.relay.cfg.Grace/4
@@ -440,7 +440,7 @@ func (m *membership) dropAll() {
 		if f := m.relay.cfg.Hooks.LeaseLost; f != nil {
 			f(x.lease.Destination)
 		}
-		x.w.lapse()
+		x.w.loseLease()
 	}
 	m.mu.Unlock()
 	m.wg.Wait()

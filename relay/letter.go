@@ -59,7 +59,7 @@ type letters struct {
 func (l *letters) restsAt(place string, now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.calls >= maxHung || now < l.pause || now < l.rests[place]
+	return l.calls >= maxHungStreak || now < l.pause || now < l.rests[place]
 }
 
 // rest notes that a place cannot be sent letters.
@@ -85,8 +85,8 @@ var (
 )
 
 // hasLetter reports whether a copy of an event goes out before it has this outcome.
-func (d *destination) hasLetter(o *store.Outcome) bool {
-	return d.DeadLetters != nil && o.State == store.Failed && o.Class != string(sink.ClassWorkerDied) && o.Message != errHangs.Error()
+func (d *destination) needsDeadLetter(o *store.Outcome) bool {
+	return d.DeadLetters != nil && o.State == store.Failed && o.Class != string(sink.ClassWorkerDied) && o.Message != errAlwaysHangs.Error()
 }
 
 // sendLetters delivers the copies of what a commit is going to give up, and changes what
@@ -97,9 +97,9 @@ func (w *worker) sendLetters(settle []store.Settlement) {
 		return
 	}
 	began := w.relay.now()
-	ctx, cancel := context.WithTimeout(w.pub, letterTimeout)
+	ctx, cancel := context.WithTimeout(w.sendCtx, letterTimeout)
 	defer cancel()
-	go w.relay.keeper.cancelAtExpiry(ctx, cancel)
+	go w.relay.renewer.cancelAtExpiry(ctx, cancel)
 	for rest := all; len(rest) > 0; {
 		n := w.letterRun(rest)
 		w.post(ctx, rest[:n])
@@ -131,7 +131,7 @@ func (w *worker) lettersOf(settle []store.Settlement) (all []*letter) {
 		s, mine := &settle[i], false
 		for j := range s.Outcomes {
 			o := &s.Outcomes[j]
-			if !w.dest.hasLetter(o) {
+			if !w.dest.needsDeadLetter(o) {
 				continue
 			}
 			if !mine {
@@ -190,7 +190,7 @@ func (w *worker) post(ctx context.Context, all []*letter) {
 	for _, l := range all {
 		switch {
 		case l.result.Status == sink.Reject: // it has no place
-		case !w.relay.keeper.fresh():
+		case !w.relay.renewer.valid():
 			l.result = sink.LeaseExpired()
 		case ctx.Err() != nil, d.letters.restsAt(l.To, w.relay.now()):
 			l.result = sink.Result{Status: sink.NotSent, Err: errLetterRests}
@@ -209,7 +209,7 @@ func (w *worker) post(ctx context.Context, all []*letter) {
 		places[send[i].To] = places[send[i].To] || r.Status == sink.Delivered || r.Status == sink.Reject || r.Class == sink.ClassRefused
 	}
 	for place, answers := range places {
-		if !answers && w.pub.Err() == nil && w.relay.keeper.fresh() {
+		if !answers && w.sendCtx.Err() == nil && w.relay.renewer.valid() {
 			d.letters.rest(place, w.relay.now()+letterRest)
 		}
 	}
@@ -218,7 +218,7 @@ func (w *worker) post(ctx context.Context, all []*letter) {
 // publishLetters calls the sink, and waits no longer than it may take.
 func (w *worker) publishLetters(ctx context.Context, send []*letter) []sink.Result {
 	l := &w.dest.letters
-	b := sink.Batch{LeaseValid: w.relay.keeper.fresh}
+	b := sink.Batch{LeaseValid: w.relay.renewer.valid}
 	for _, x := range send {
 		b.Messages = append(b.Messages, x.Message)
 	}
@@ -257,10 +257,10 @@ func (w *worker) publishLetters(ctx context.Context, send []*letter) []sink.Resu
 // one that hangs each time would take it from them.
 func (w *worker) undelivered(l *letter, pause time.Duration) {
 	o, r := l.outcome, l.result
-	w.relay.log.seldom("letter "+w.dest.Name+l.To+string(r.Class), "cannot deliver a dead-letter message",
-		"destination", w.dest.Name, "to", redact.URL(l.To), "event", l.ID, "class", r.Class, "error", text(r.Err), "hint", hint(r.Err))
-	why := clean(fmt.Sprintf(" (dead letter not delivered: %s)", cmp.Or(text(r.Err), string(r.Class), r.Status.String())), store.MaxMessage/2)
-	o.Message = clean(o.Message, store.MaxMessage-len(why)) + why
+	w.relay.log.rateLimited("letter "+w.dest.Name+l.To+string(r.Class), "cannot deliver a dead-letter message",
+		"destination", w.dest.Name, "to", redact.URL(l.To), "event", l.ID, "class", r.Class, "error", errorText(r.Err), "hint", hint(r.Err))
+	why := sanitize(fmt.Sprintf(" (dead letter not delivered: %s)", cmp.Or(errorText(r.Err), string(r.Class), r.Status.String())), store.MaxMessage/2)
+	o.Message = sanitize(o.Message, store.MaxMessage-len(why)) + why
 	if r.Status == sink.Reject {
 		return
 	}

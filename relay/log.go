@@ -34,7 +34,7 @@ func newLogger(l *slog.Logger) *logger {
 
 // seldom warns at most once a minute for one id, and then tells how many times
 // it kept quiet. It reports whether it has spoken.
-func (l *logger) seldom(id, msg string, args ...any) bool {
+func (l *logger) rateLimited(id, msg string, args ...any) bool {
 	l.mu.Lock()
 	s := l.said[id]
 	if s != nil && time.Since(s.at) < repeatAfter {
@@ -60,7 +60,7 @@ func (l *logger) seldom(id, msg string, args ...any) bool {
 }
 
 // may reports whether seldom would speak.
-func (l *logger) may(id string) bool {
+func (l *logger) wouldLog(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.said[id]

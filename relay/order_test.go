@@ -231,9 +231,9 @@ func TestSkippedBehindFailureGoesBack(t *testing.T) {
 // still to come.
 func TestHolds(t *testing.T) {
 	w := &worker{held: map[string]*hold{}}
-	claim := func(seq int64) *work {
+	claim := func(seq int64) *activeClaim {
 		c := &store.Claim{Records: []outrider.Record{{Event: outrider.Event{Key: "a"}}, {Event: outrider.Event{Key: "a"}}}}
-		return &work{claim: c, seq: seq, state: make([]recState, 2)}
+		return &activeClaim{claim: c, seq: seq, state: make([]recordState, 2)}
 	}
 	check := func(when string, want map[int64][2]bool) {
 		t.Helper()
@@ -252,13 +252,13 @@ func TestHolds(t *testing.T) {
 	check("known", map[int64][2]bool{4: {false, true}, 5: {true, true}, 6: {}})
 	w.holdKey(claim(6), 0) // the key's Due claim fails before claim 5 has been read
 	check("failed again", map[int64][2]bool{5: {true, true}, 6: {false, true}, 7: {true, true}})
-	w.reading = &reading{seq: 5}
+	w.reading = &fetch{seq: 5}
 	w.seq = 7
 	w.known(6)
 	w.release()
 	check("known again", map[int64][2]bool{5: {true, true}, 6: {false, true}, 7: {true, true}, 8: {}})
 	w.reading = nil
-	w.fresh = []*work{claim(8)}
+	w.fresh = []*activeClaim{claim(8)}
 	w.release()
 	if len(w.held) != 0 {
 		t.Errorf("still held: %v", w.held)

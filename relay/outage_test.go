@@ -260,7 +260,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			c.Hooks.Claim = func(string, int, time.Duration) { note() }
 			c.Hooks.Publish = func(string, int, time.Duration) { note() }
 		})
-		held.Store(&r.dests[0].held)
+		held.Store(&r.dests[0].claimed)
 		w.wait(300, 10*time.Minute)
 		time.Sleep(time.Second)
 		if n := most.Load(); n > 16 || n < 8 {
@@ -293,7 +293,7 @@ func TestRecordsInHandAreBounded(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			n := 0
 			for _, d := range r.dests {
-				held := int(d.held.Load())
+				held := int(d.claimed.Load())
 				if n += held; held > most/dests {
 					t.Fatalf("%s has %d events in hand, with room for %d", d.Name, held, most/dests)
 				}

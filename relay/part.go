@@ -24,7 +24,7 @@ const (
 	sureOfPart = 3
 	// rowOfAll is how many messages in a row have to be turned away, with none getting
 	// through, for the rest to count as down too. They have become exceptions by then.
-	rowOfAll = 100
+	completeOutageStreak = 100
 )
 
 // odds is how many messages got through and how many were turned away, of late.
@@ -40,7 +40,7 @@ func (o *odds) add(through, turned int) {
 // note takes results, at a time; what was found is of no use any more when all has
 // been well for as long as calm.
 func (p *parts) note(t *tally, now, calm time.Duration) {
-	turned := t.unreachable + t.throttled + t.unknown + t.apart
+	turned := t.unreachable + t.throttled + t.unknown + t.partial
 	if turned+t.held == 0 && p.last == 0 {
 		return
 	}
@@ -50,16 +50,16 @@ func (p *parts) note(t *tally, now, calm time.Duration) {
 	if turned+t.held > 0 {
 		p.last = now
 	}
-	p.first.add(t.delivered-t.cured, turned-t.again)
-	p.again.add(t.cured, t.proof)
-	p.row += turned - t.proof
+	p.first.add(t.delivered-t.recovered, turned-t.repeated)
+	p.again.add(t.recovered, t.bypassed)
+	p.row += turned - t.bypassed
 	if t.delivered > 0 {
 		p.row = 0
 	}
 }
 
 // down reports whether only a part is down.
-func (p *parts) down() bool { return p.again.turned >= sureOfPart && p.row < rowOfAll }
+func (p *parts) down() bool { return p.again.turned >= sureOfPart && p.row < completeOutageStreak }
 
 // full reports whether only a part has no room: messages that are tried again have
 // hardly a chance, and new ones have.
@@ -69,9 +69,9 @@ func (p *parts) full() bool {
 }
 
 // away is a message that was turned away, or had no answer.
-type away struct {
-	times   int
-	through uint64 // delivered to the destination by then
+type failureStreak struct {
+	count     int
+	delivered uint64 // delivered to the destination by then
 
 	unanswered bool // the last attempt got no response
 	bypassed   bool // neither did the one before, and other messages were delivered in between
@@ -80,16 +80,16 @@ type away struct {
 
 // hang is a message that was in a call that did not return.
 type hang struct {
-	away
+	failureStreak
 	alone bool // nothing else was in such a call
 }
 
 // awayMost is how many of them a worker remembers. Others count as new.
-const awayMost = 20_000
+const maxHistory = 20_000
 
 // turnedAway reports whether a result speaks of a destination that cannot be
 // reached or has no room.
-func turnedAway(r *sink.Result) bool {
+func unavailable(r *sink.Result) bool {
 	return r.Status != sink.Delivered && r.Status != sink.Reject &&
 		(r.Class == sink.ClassUnreachable || r.Class == sink.ClassThrottled)
 }
@@ -99,36 +99,36 @@ func turnedAway(r *sink.Result) bool {
 func (w *worker) noteAway(t *tally, c *call, fresh []int) {
 	through := w.dest.brk.delivered.Load() + uint64(t.delivered)
 	for _, j := range fresh {
-		r, row := &c.results[j], c.k.rec(int(c.at[j])).Row
+		r, row := &c.results[j], c.claim.record(int(c.indexes[j])).Row
 		a, before := w.turned[row]
 		switch {
-		case w.cutting, w.dest.circuitOf(c.k.rec(int(c.at[j]))) != nil:
+		case w.cutting, w.dest.circuitOf(c.claim.record(int(c.indexes[j]))) != nil:
 			continue
 		case r.Status == sink.NotSent && r.Class == sink.ClassHeld:
 			if before { // by the sink, until it knows what became of the last try
-				a.times++
+				a.count++
 				w.turned[row] = a
 			}
 			continue
-		case !turnedAway(r) && r.Status != sink.Unknown && r.Status != sink.NotSent:
+		case !unavailable(r) && r.Status != sink.Unknown && r.Status != sink.NotSent:
 			if before && r.Status == sink.Delivered {
-				t.cured++
+				t.recovered++
 			}
 			delete(w.turned, row)
 			continue
 		}
 		if before {
-			t.again++
-			if through > a.through {
-				t.proof++
+			t.repeated++
+			if through > a.delivered {
+				t.bypassed++
 			}
-		} else if len(w.turned) >= awayMost {
+		} else if len(w.turned) >= maxHistory {
 			clear(w.turned)
 		}
-		a = away{
-			times: a.times + 1, through: through, unanswered: r.Status == sink.Unknown,
-			bypassed: a.unanswered && through > a.through,
-			isolated: a.isolated || through > c.through || before && through > a.through || c.k.attempts(int(c.at[j])) > 0,
+		a = failureStreak{
+			count: a.count + 1, delivered: through, unanswered: r.Status == sink.Unknown,
+			bypassed: a.unanswered && through > a.delivered,
+			isolated: a.isolated || through > c.deliveredBefore || before && through > a.delivered || c.claim.attempts(int(c.indexes[j])) > 0,
 		}
 		w.turned[row] = a
 		if a.unanswered && a.isolated && !r.Part && len(w.turned) < w.dest.Breaker.Unknowns {
@@ -138,15 +138,15 @@ func (w *worker) noteAway(t *tally, c *call, fresh []int) {
 }
 
 // later is when a message that was turned away is tried again, at no cost.
-func (w *worker) later(k *work, i int, r *sink.Result) time.Duration {
-	base := w.dest.retryOf(k.rec(i)).Base
-	if own := w.dest.circuitOf(k.rec(i)); own != nil {
-		l := own.of(k.rec(i).Row)
+func (w *worker) later(k *activeClaim, i int, r *sink.Result) time.Duration {
+	base := w.dest.retryOf(k.record(i)).Base
+	if own := w.dest.circuitOf(k.record(i)); own != nil {
+		l := own.of(k.record(i).Row)
 		rest := own.rests()
 		if l.alone || rest == 0 {
 			rest = max(rest, jitter(doubled(base, max(base, own.Breaker.Cap), l.times-1)))
 		}
 		return max(r.RetryAfter, rest)
 	}
-	return jitter(max(r.RetryAfter, doubled(base, max(base, w.dest.Breaker.Cap), w.turned[k.rec(i).Row].times-1)))
+	return jitter(max(r.RetryAfter, doubled(base, max(base, w.dest.Breaker.Cap), w.turned[k.record(i).Row].count-1)))
 }

@@ -112,7 +112,7 @@ func partIsDown(w *world, p *patchy, keys, each int) {
 	traffic(3 * time.Minute)
 	p.set(true, true)
 	traffic(5 * time.Minute)
-	if n := p.set(true, false); n == 0 || n > rowOfAll+40 {
+	if n := p.set(true, false); n == 0 || n > completeOutageStreak+40 {
 		w.t.Errorf("an outage of all beside the part: %d tries in 5 minutes", n)
 	}
 	learns("after an outage of all")
@@ -251,7 +251,7 @@ func TestUntriedIsNotPutOff(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.dests[0].brk.open(errPutOff)
+		r.dests[0].brk.open(errDeferred)
 		part := outrider.Record{Event: outrider.Event{AggregateType: "part", Type: "Made"}}
 		rest := outrider.Record{Event: outrider.Event{AggregateType: "rest", Type: "Made", Key: "rest"}, Row: "1"}
 		for _, c := range []struct {
@@ -263,10 +263,10 @@ func TestUntriedIsNotPutOff(t *testing.T) {
 		} {
 			wk := (&membership{relay: r}).newWorker(r.dests[0], store.Lease{})
 			k := wk.newWork(&store.Claim{Records: []outrider.Record{rest}, NextDue: 1}, 1, share{})
-			k.stage, wk.fresh = started, []*work{k}
+			k.stage, wk.fresh = stageStarted, []*activeClaim{k}
 			wk.probes, wk.types = 4, c.types
-			if wk.makeRoom(k); k.todo != c.left {
-				t.Errorf("%d are left to be sent after probes of %v", k.todo, c.types)
+			if wk.makeRoom(k); k.unsent != c.left {
+				t.Errorf("%d are left to be sent after probes of %v", k.unsent, c.types)
 			}
 		}
 	})
@@ -280,7 +280,7 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.dests[0].brk.open(errPutOff)
+		r.dests[0].brk.open(errDeferred)
 		rec := outrider.Record{Event: outrider.Event{AggregateType: "part", Type: "Made", Key: "part"}, Row: "1"}
 		for _, c := range []struct {
 			what   string
@@ -296,12 +296,12 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 		} {
 			wk := (&membership{relay: r}).newWorker(r.dests[0], store.Lease{})
 			k := wk.newWork(&store.Claim{Records: []outrider.Record{rec}}, 1, share{})
-			k.stage, wk.fresh = started, []*work{k}
+			k.stage, wk.fresh = stageStarted, []*activeClaim{k}
 			wk.probes, wk.types = 4, map[eventType]int{typeOf(&rec): 4}
 			wk.typesAt = r.dests[0].brk.delivered.Load()
 			c.change(wk)
-			if wk.makeRoom(k); k.todo != c.left {
-				t.Errorf("with %s %d are left to be sent", c.what, k.todo)
+			if wk.makeRoom(k); k.unsent != c.left {
+				t.Errorf("with %s %d are left to be sent", c.what, k.unsent)
 			}
 		}
 	})

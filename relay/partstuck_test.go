@@ -184,7 +184,7 @@ func TestDeathBesideAPartThatIsSilent(t *testing.T) {
 		for p.patience.Load() == 0 {
 			time.Sleep(time.Second)
 		}
-		if d := time.Duration(p.patience.Load()); d > suspectTimeout {
+		if d := time.Duration(p.patience.Load()); d > recoveryTimeout {
 			t.Errorf("what was in hand at a death has %v for an answer", d)
 		}
 		p.goesOn(w)

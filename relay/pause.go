@@ -19,7 +19,7 @@ func (r *Relay) SetPaused(destinations []string) {
 		} else {
 			r.log.Info("destination resumed", "destination", d.Name)
 		}
-		d.each((*worker).wake)
+		d.eachWorker((*worker).wake)
 	}
 }
 
@@ -34,7 +34,7 @@ func (w *worker) releaseIfPaused() {
 	}
 	w.endEarly()
 	for _, k := range w.inHand() {
-		if k.stage == started {
+		if k.stage == stageStarted {
 			w.endAll(k)
 		}
 	}

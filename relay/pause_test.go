@@ -104,5 +104,5 @@ func TestStopDuringAnOutageSettlesClaimsInOrder(t *testing.T) {
 func closeBreaker(b *breaker) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.state, b.until = CircuitClosed, 0
+	b.state, b.retryAt = CircuitClosed, 0
 }

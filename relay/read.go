@@ -9,14 +9,14 @@ import (
 )
 
 // reading is a Claim under way.
-type reading struct {
-	kind  store.Kind
-	seq   int64
-	share share
-	known int // of worker.settles when it began
-	claim *store.Claim
-	err   error
-	took  time.Duration
+type fetch struct {
+	kind        store.Kind
+	seq         int64
+	share       share
+	settlements int // of worker.settles when it began
+	claim       *store.Claim
+	err         error
+	took        time.Duration
 }
 
 // read asks for the next claim if one is wanted and there is room. A lease has
@@ -24,7 +24,7 @@ type reading struct {
 func (w *worker) read() {
 	now := w.relay.now()
 	w.poll(now)
-	if w.claimsSuspended() || w.reading != nil || w.exclusive() || !w.relay.keeper.fresh() {
+	if w.claimsSuspended() || w.reading != nil || w.exclusive() || !w.relay.renewer.valid() {
 		return
 	}
 	// Due events first: there is one claim of them at most, and while it is in
@@ -89,7 +89,7 @@ func (w *worker) exclusive() bool {
 func (w *worker) room() bool {
 	n, open := w.relay.cfg.InFlightClaims, 0
 	for _, k := range w.fresh {
-		if k.stage < settling && !k.resolved() {
+		if k.stage < stageSettling && !k.settleable() {
 			open++
 		}
 	}
@@ -107,13 +107,13 @@ func (w *worker) backlog() bool {
 func (w *worker) startReading(kind store.Kind) {
 	cfg, b := &w.relay.cfg, w.dest.budget
 	n := cfg.InFlightClaims
-	got, ok := b.take(w, share{min(cfg.MaxRecords, (b.maxRecords+n-1)/n), min(cfg.MaxBytes, (b.maxBytes+n-1)/n)})
+	got, ok := b.reserve(w, share{min(cfg.MaxRecords, (b.maxRecords+n-1)/n), min(cfg.MaxBytes, (b.maxBytes+n-1)/n)})
 	if !ok {
 		w.tight = true
 		return
 	}
 	w.seq++
-	rd := &reading{kind: kind, seq: w.seq, share: got, known: w.settles}
+	rd := &fetch{kind: kind, seq: w.seq, share: got, settlements: w.settles}
 	p := store.ClaimParams{
 		Lease: w.lease, Kind: kind,
 		MaxRecords: got.records, MaxBytes: got.bytes, KeyShare: cfg.KeyShare,
@@ -125,11 +125,11 @@ func (w *worker) startReading(kind store.Kind) {
 	} else {
 		w.wantDue, w.dueAt = false, 0
 	}
-	w.relay.asking.Go(func() { w.claim(rd, p) })
+	w.relay.storeCalls.Go(func() { w.claim(rd, p) })
 }
 
 // claim asks the store, in a goroutine of its own.
-func (w *worker) claim(rd *reading, p store.ClaimParams) {
+func (w *worker) claim(rd *fetch, p store.ClaimParams) {
 	from := w.relay.now()
 	ctx, cancel := context.WithTimeout(w.ctx, w.relay.cfg.LeaseTTL)
 	rd.claim, rd.err = w.sess.Claim(ctx, p)
@@ -140,7 +140,7 @@ func (w *worker) claim(rd *reading, p store.ClaimParams) {
 	w.readDone = append(w.readDone, rd)
 	w.mu.Unlock()
 	if over {
-		w.dest.budget.give(rd.share)
+		w.dest.budget.release(rd.share)
 	}
 	w.poke()
 }
@@ -157,10 +157,10 @@ func (w *worker) takeReads() {
 	}
 }
 
-func (w *worker) takeRead(rd *reading) {
+func (w *worker) takeRead(rd *fetch) {
 	r := w.relay
 	if rd.err != nil {
-		w.dest.budget.give(rd.share)
+		w.dest.budget.release(rd.share)
 		w.readFailed(rd)
 		return
 	}
@@ -175,7 +175,7 @@ func (w *worker) takeRead(rd *reading) {
 	w.schedule(rd)
 	if len(c.Records) == 0 {
 		w.dueInVain = rd.kind == store.Due
-		w.dest.budget.give(rd.share)
+		w.dest.budget.release(rd.share)
 		w.sess.Forget(c)
 		w.release()
 		return
@@ -185,8 +185,8 @@ func (w *worker) takeRead(rd *reading) {
 		bytes += c.Records[i].Size()
 	}
 	used := share{len(c.Records), bytes}
-	w.dest.budget.give(share{rd.share.records - used.records, rd.share.bytes - used.bytes})
-	w.dest.held.Add(int64(len(c.Records)))
+	w.dest.budget.release(share{rd.share.records - used.records, rd.share.bytes - used.bytes})
+	w.dest.claimed.Add(int64(len(c.Records)))
 	k := w.newWork(c, rd.seq, used)
 	if rd.kind == store.Due {
 		w.due = k
@@ -197,12 +197,12 @@ func (w *worker) takeRead(rd *reading) {
 }
 
 // schedule decides when to read next.
-func (w *worker) schedule(rd *reading) {
+func (w *worker) schedule(rd *fetch) {
 	c, cfg, now := rd.claim, &w.relay.cfg, w.relay.now()
 	w.waits[rd.kind] = c.Waits
 	w.recall.more = c.More
 	// What it waits for may have been settled while it was asked.
-	again := c.More || c.Waits && w.settles != rd.known
+	again := c.More || c.Waits && w.settles != rd.settlements
 	if rd.kind == store.Due {
 		w.wantDue = w.wantDue || again
 		next := w.duePoll(c, now)
@@ -251,7 +251,7 @@ func (w *worker) dueBy(t time.Duration) {
 }
 
 // readFailed waits and tries again, or ends.
-func (w *worker) readFailed(rd *reading) {
+func (w *worker) readFailed(rd *fetch) {
 	if rd.kind == store.Due {
 		w.wantDue = true
 	} else {
@@ -273,12 +273,12 @@ func (w *worker) fenced() {
 	if w.ctx.Err() != nil {
 		return
 	}
-	w.relay.log.seldom("fenced "+w.dest.Name, "lease taken over by another relay; the new owner will redeliver unsettled events",
+	w.relay.log.rateLimited("fenced "+w.dest.Name, "lease taken over by another relay; the new owner will redeliver unsettled events",
 		"destination", w.dest.Name, "lease", w.lease.ID, "events", w.unfinished())
 	if w.relay.cfg.Hooks.Fenced != nil {
 		w.relay.cfg.Hooks.Fenced(w.dest.Name)
 	}
-	w.lapse()
+	w.loseLease()
 }
 
 // unfinished counts the events in hand.

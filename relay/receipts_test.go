@@ -46,7 +46,7 @@ func TestReceipts(t *testing.T) {
 		s := rapid.StringN(-1, -1, maxReceipt).Draw(t, "receipt")
 		rs.reset()
 		rs.add(s)
-		if got := rs.list(); s != "" && !slices.Equal(got, []string{clean(s, maxReceipt)}) && !strings.Contains(s, "@0") {
+		if got := rs.list(); s != "" && !slices.Equal(got, []string{sanitize(s, maxReceipt)}) && !strings.Contains(s, "@0") {
 			t.Fatalf("%q became %q", s, got)
 		}
 	})

@@ -38,20 +38,20 @@ type Relay struct {
 
 	sequences bool // the store's records carry a Sequence; see worker.outside
 
-	failures *failures
-	troubles *troubles
+	failureLog *failureLog
+	troubles   *troubles
 
 	made    time.Time
 	ran     atomic.Bool
 	cut     chan struct{}
 	cutOnce sync.Once
-	keeper  keeper
+	renewer renewer
 
 	mu       sync.Mutex
 	maintain error // of the latest maintenance, for Health
 
-	workers roster
-	asking  sync.WaitGroup // calls of the store by workers
+	workers    roster
+	storeCalls sync.WaitGroup // calls of the store by workers
 }
 
 // New makes a relay, or says what is wrong with the configuration. Nothing is
@@ -72,9 +72,9 @@ func New(cfg Config) (*Relay, error) {
 
 		sequences: c.Store.Capabilities().Sequences,
 	}
-	r.failures = newFailures(r.log, r.now)
+	r.failureLog = newFailureLog(r.log, r.now)
 	r.troubles = newTroubles(r.log, r.now)
-	r.keeper.relay = r
+	r.renewer.relay = r
 	for _, d := range c.Destinations {
 		r.dests = append(r.dests, newDestination(r, d))
 	}
@@ -114,14 +114,14 @@ func (r *Relay) wake(source string) {
 // Health is a snapshot of what the relay does.
 func (r *Relay) Health() Health {
 	h := Health{Name: r.cfg.Name}
-	h.Running, h.Relays, h.Renewed = r.keeper.show()
-	h.Starved = h.Running && !r.keeper.fresh()
+	h.Running, h.Relays, h.Renewed = r.renewer.show()
+	h.Starved = h.Running && !r.renewer.valid()
 	r.mu.Lock()
 	if r.maintain != nil {
 		h.MaintainError, h.MaintainHint = r.maintain.Error(), hint(r.maintain)
 	}
 	r.mu.Unlock()
-	r.troubles.show(&h, r.keeper.stale())
+	r.troubles.show(&h, r.renewer.stale())
 	for _, d := range r.dests {
 		h.Destinations = append(h.Destinations, d.health())
 	}
@@ -131,15 +131,15 @@ func (r *Relay) Health() Health {
 // destination is what the workers of one destination share.
 type destination struct {
 	Destination
-	relay    *Relay
-	brk      *breaker
-	budget   *budget
-	ordered  bool // sink.Capabilities.Order
-	inFlight bool // sink.Capabilities.OrderInFlight
+	relay           *Relay
+	brk             *breaker
+	budget          *budget
+	ordered         bool // sink.Capabilities.Order
+	orderedInFlight bool // sink.Capabilities.OrderInFlight
 
 	serving     atomic.Int64 // relays that do, this one included
-	held        atomic.Int64 // events in hand
-	calling     atomic.Int64 // calls of the sink
+	claimed     atomic.Int64 // events in hand
+	publishing  atomic.Int64 // calls of the sink
 	paused      atomic.Bool
 	hung        hungCalls
 	circuits    []*circuit
@@ -149,7 +149,7 @@ type destination struct {
 
 func newDestination(r *Relay, d Destination) *destination {
 	c := d.Sink.Capabilities()
-	out := &destination{Destination: d, relay: r, ordered: c.Order, inFlight: c.Order && c.OrderInFlight}
+	out := &destination{Destination: d, relay: r, ordered: c.Order, orderedInFlight: c.Order && c.OrderInFlight}
 	out.brk = newBreaker(d.Breaker, out)
 	for _, b := range d.Breakers {
 		out.circuits = append(out.circuits, &circuit{BreakerRule: b, dest: out})
@@ -160,7 +160,7 @@ func newDestination(r *Relay, d Destination) *destination {
 }
 
 // each calls f for the destination's workers.
-func (d *destination) each(f func(*worker)) {
+func (d *destination) eachWorker(f func(*worker)) {
 	d.relay.workers.each(func(w *worker) {
 		if w.dest == d {
 			f(w)
@@ -169,8 +169,8 @@ func (d *destination) each(f func(*worker)) {
 }
 
 func (d *destination) health() DestinationHealth {
-	h := DestinationHealth{Name: d.Name, InFlight: int(d.held.Load()), LastSuccess: -1, Paused: d.paused.Load()}
-	d.each(func(w *worker) {
+	h := DestinationHealth{Name: d.Name, InFlight: int(d.claimed.Load()), LastSuccess: -1, Paused: d.paused.Load()}
+	d.eachWorker(func(w *worker) {
 		h.Leases++
 		h.Lanes += int(w.lanes.Load())
 	})

@@ -28,15 +28,15 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 	if err != nil {
 		return fmt.Errorf("relay: cannot register with the store: %w", err)
 	}
-	r.keeper.joined.Store(true)
-	defer r.keeper.joined.Store(false)
+	r.renewer.joined.Store(true)
+	defer r.renewer.joined.Store(false)
 	// What stands beside the leases ends with ctx.
 	var beside sync.WaitGroup
 	beside.Go(func() { r.watch(ctx) })
 	beside.Go(func() { r.maintainNow(ctx) })
 	beside.Go(func() { r.warnOfBlockedKeys(ctx) })
-	beside.Go(func() { r.failures.run(ctx) })
-	defer r.failures.sum()
+	beside.Go(func() { r.failureLog.run(ctx) })
+	defer r.failureLog.sum()
 	for sess != nil {
 		m := newMembership(r, sess)
 		kctx, stop := context.WithCancel(context.Background())
@@ -62,7 +62,7 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 		sess = next
 	}
 	beside.Wait()
-	if !within(r.cfg.SettleTimeout/5, r.asking.Wait) {
+	if !within(r.cfg.SettleTimeout/5, r.storeCalls.Wait) {
 		err = errors.Join(err, errors.New("relay: store calls were still running at shutdown"))
 	}
 	return err
@@ -100,22 +100,22 @@ func (m *membership) leave() error {
 	r := m.relay
 	soft := time.NewTimer(max(0, r.cfg.SoftTimeout))
 	defer soft.Stop()
-	all := m.orderAll(order{leave: true})
+	all := m.orderAll(command{leave: true})
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	if !m.await(ctx, all, soft.C, r.cut) {
 		// The parts of SettleTimeout: for calls to return, for commits, and
 		// the rest for giving leases back.
 		part := r.cfg.SettleTimeout * 2 / 5
-		m.orderAll(order{cut: true})
+		m.orderAll(command{cancel: true})
 		over := m.await(ctx, all, time.After(part), nil)
 		if !over {
-			m.orderAll(order{giveUp: true})
+			m.orderAll(command{abandon: true})
 			over = m.await(ctx, all, time.After(part), nil)
 		}
 		if !over {
 			for _, w := range all {
-				w.end()
+				w.stop()
 			}
 			m.wg.Wait()
 		}
@@ -124,7 +124,7 @@ func (m *membership) leave() error {
 }
 
 // orderAll tells all workers something.
-func (m *membership) orderAll(o order) []*worker {
+func (m *membership) orderAll(o command) []*worker {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all []*worker
@@ -159,8 +159,8 @@ func (m *membership) handBack(all []*worker) error {
 	defer cancel()
 	var errs []error
 	for _, w := range all {
-		if w.undone > 0 {
-			errs = append(errs, fmt.Errorf("relay: %d events for destination %s were unsettled at shutdown and will be sent again", w.undone, w.dest.Name))
+		if w.unsettled > 0 {
+			errs = append(errs, fmt.Errorf("relay: %d events for destination %s were unsettled at shutdown and will be sent again", w.unsettled, w.dest.Name))
 		}
 		if w.lapsed.Load() {
 			continue
@@ -173,7 +173,7 @@ func (m *membership) handBack(all []*worker) error {
 		errs = append(errs, fmt.Errorf("relay: cannot deregister from the store: %w", err))
 	}
 	for _, d := range r.dests {
-		if n := d.calling.Load(); n > 0 {
+		if n := d.publishing.Load(); n > 0 {
 			errs = append(errs, fmt.Errorf("relay: %d Publish calls for destination %s were still running at shutdown", n, d.Name))
 		}
 	}

@@ -21,29 +21,29 @@ import (
 // a flag says of which use it is, so that a look and the swap are one step.
 type call struct {
 	w       *worker
-	k       *work
+	claim   *activeClaim
 	msgs    []sink.Message
-	at      []int32 // record of each message
+	indexes []int32 // record of each message
 	results []sink.Result
-	flags   []atomic.Uint32
+	slots   []atomic.Uint32
 
-	left     atomic.Int64  // not reported yet
-	bad      atomic.Int64  // reported as anything but Delivered
-	accepted atomic.Uint32 // twice its use, and one more once the sink has said so
-	fate     atomic.Int32
-	stale    atomic.Bool // the sink was told to leave it
-	dead     atomic.Bool // nobody listens any more
+	unreported atomic.Int64  // not reported yet
+	failed     atomic.Int64  // reported as anything but Delivered
+	accepted   atomic.Uint32 // twice its use, and one more once the sink has said so
+	status     atomic.Int32
+	stale      atomic.Bool // the sink was told to leave it
+	abandoned  atomic.Bool // nobody listens any more
 
-	ticket  ticket
-	began   time.Duration
-	through uint64 // delivered to the destination before
-	seen    int    // results that were looked at
-	seenBad int64
-	sum     tally
-	pass    pass          // through the gate
-	loose   bool          // slow, and the next one does not wait for it
-	again   bool          // of messages that were turned away before
-	gen     atomic.Uint32 // counts its uses
+	permit          permit
+	began           time.Duration
+	deliveredBefore uint64 // delivered to the destination before
+	collected       int    // results that were looked at
+	collectedFailed int64
+	total           tally
+	pass            gatePass      // through the gate
+	background      bool          // slow, and the next one does not wait for it
+	resend          bool          // of messages that were turned away before
+	generation      atomic.Uint32 // counts its uses
 }
 
 // handle is what a sink has of a call: of this use of it.
@@ -57,25 +57,25 @@ type handle struct {
 
 // What becomes of a call.
 const (
-	isOpen int32 = iota
-	hasReturned
-	isHung // given up because it did not return in time
+	callRunning int32 = iota
+	callReturned
+	callHung // given up because it did not return in time
 )
 
 // States of a flag, beside the use in its other bits.
 const (
-	flagNone uint32 = iota
-	flagWriting
-	flagSet
-	flagSeen
-	flagUse // the first bit of the use
+	slotEmpty uint32 = iota
+	slotWriting
+	slotReported
+	slotCollected
+	slotStates // the first bit of the use
 )
 
 // flag is a state in the use that a worker is at.
-func (c *call) flag(state uint32) uint32 { return c.gen.Load()*flagUse | state }
+func (c *call) slot(state uint32) uint32 { return c.generation.Load()*slotStates | state }
 
 // flag is a state in the use that a sink was given.
-func (h *handle) flag(state uint32) uint32 { return h.gen*flagUse | state }
+func (h *handle) flag(state uint32) uint32 { return h.gen*slotStates | state }
 
 // maxCalls bounds the calls of one lease that are open at once and not yet slow, as
 // retries beside slow messages make them.
@@ -105,7 +105,7 @@ func (w *worker) send() {
 
 // maySend reports whether another call may begin.
 func (w *worker) maySend() bool {
-	if w.pub.Err() != nil || w.away.Load() || w.dest.paused.Load() || len(w.calls) >= asideMost || !w.relay.keeper.fresh() {
+	if w.sendCtx.Err() != nil || w.away.Load() || w.dest.paused.Load() || len(w.calls) >= asideMost || !w.relay.renewer.valid() {
 		return false
 	}
 	if w.dest.leftAlone() {
@@ -119,11 +119,11 @@ func (w *worker) maySend() bool {
 				return false
 			}
 		}
-		if w.dest.inFlight {
-			if !c.isAccepted() && c.fate.Load() == isOpen {
+		if w.dest.orderedInFlight {
+			if !c.isAccepted() && c.status.Load() == callRunning {
 				return false
 			}
-		} else if c.waitedFor() {
+		} else if c.blocksNext() {
 			return false
 		}
 	}
@@ -132,12 +132,12 @@ func (w *worker) maySend() bool {
 
 // waitedFor reports whether the next call waits for this one: it has results
 // to come, and not only of records that were set aside.
-func (c *call) waitedFor() bool {
-	if c.loose || c.seen == len(c.msgs) {
+func (c *call) blocksNext() bool {
+	if c.background || c.collected == len(c.msgs) {
 		return false
 	}
-	for j, i := range c.at {
-		if c.flags[j].Load() != c.flag(flagSeen) && c.k.state[i] == out {
+	for j, i := range c.indexes {
+		if c.slots[j].Load() != c.slot(slotCollected) && c.claim.state[i] == recInFlight {
 			return true
 		}
 	}
@@ -146,24 +146,24 @@ func (c *call) waitedFor() bool {
 
 // nextFresh is the first claim of new events of which something may be sent.
 // Later ones wait for it, so that no key is overtaken.
-func (w *worker) nextFresh() *work {
+func (w *worker) nextFresh() *activeClaim {
 	for _, k := range w.fresh {
-		if k.stage == started && k.todo > 0 && k.stuck != w.turn {
+		if k.stage == stageStarted && k.unsent > 0 && k.stuck != w.turn {
 			return k
 		}
 	}
 	return nil
 }
 
-func (w *worker) nextDue() *work {
-	if k := w.due; k != nil && k.stage == started && k.todo > 0 && k.stuck != w.turn {
+func (w *worker) nextDue() *activeClaim {
+	if k := w.due; k != nil && k.stage == stageStarted && k.unsent > 0 && k.stuck != w.turn {
 		return k
 	}
 	return nil
 }
 
 // sendOf begins a call with records of a claim, if it can.
-func (w *worker) sendOf(k *work) bool {
+func (w *worker) sendOf(k *activeClaim) bool {
 	if k == nil {
 		return false
 	}
@@ -173,7 +173,7 @@ func (w *worker) sendOf(k *work) bool {
 		return false
 	}
 	passed := w.passed
-	t, wait := w.dest.brk.take(w, k.todo)
+	t, wait := w.dest.brk.take(w, k.unsent)
 	if t.n == 0 {
 		if wait > 0 {
 			w.at(w.relay.now() + wait)
@@ -186,7 +186,7 @@ func (w *worker) sendOf(k *work) bool {
 	} else {
 		w.choose(c, k, t.n)
 	}
-	c.ticket = w.dest.brk.unused(w, t, t.n-len(c.msgs))
+	c.permit = w.dest.brk.unused(w, t, t.n-len(c.msgs))
 	if len(c.msgs) == 0 {
 		w.recycleCall(c)
 		switch {
@@ -206,16 +206,16 @@ func (w *worker) sendOf(k *work) bool {
 
 // enters takes a call through the gate. A claim that has to be alone has passed
 // before it was started, unless the gate had to be given back since.
-func (w *worker) enters(c *call, k *work) bool {
+func (w *worker) enters(c *call, k *activeClaim) bool {
 	g := w.relay.cfg.Gate
 	if !k.claim.Alone {
 		return g.enter(w, &c.pass, false)
 	}
-	if !k.alone.held && !w.couldSend() {
-		g.leave(&k.alone)
+	if !k.pass.held && !w.couldSend() {
+		g.leave(&k.pass)
 		return false
 	}
-	return g.enter(w, &k.alone, true)
+	return g.enter(w, &k.pass, true)
 }
 
 // yieldGate gives the gate back when the lease has run out while the store is
@@ -224,56 +224,56 @@ func (w *worker) enters(c *call, k *work) bool {
 func (w *worker) yieldGate() {
 	for _, k := range w.inHand() {
 		switch {
-		case k.alone.held && !w.called(k):
-			if left := w.relay.keeper.left(); left > 0 {
+		case k.pass.held && !w.called(k):
+			if left := w.relay.renewer.untilTTL(); left > 0 {
 				w.at(w.relay.now() + left)
 				continue
 			}
-		case k.alone.waits && k.stage >= started && !w.maySend():
+		case k.pass.queued && k.stage >= stageStarted && !w.maySend():
 		default:
 			continue
 		}
-		w.relay.cfg.Gate.leave(&k.alone)
+		w.relay.cfg.Gate.leave(&k.pass)
 	}
 }
 
 // called reports whether a call with something of a claim is under way.
-func (w *worker) called(k *work) bool {
-	return slices.ContainsFunc(w.calls, func(c *call) bool { return c.k == k })
+func (w *worker) called(k *activeClaim) bool {
+	return slices.ContainsFunc(w.calls, func(c *call) bool { return c.claim == k })
 }
 
 // choose puts up to n records of a claim into a call, in order. Where the next call
 // waits for this one, those that had no answer or were turned away before go apart:
 // nothing waits for them again.
-func (w *worker) choose(c *call, k *work, n int) {
-	run := w.run
+func (w *worker) choose(c *call, k *activeClaim, n int) {
+	run := w.keyRun
 	var count map[string]int
-	if w.dest.inFlight {
+	if w.dest.orderedInFlight {
 		run = 0
 	} else {
 		count = map[string]int{}
 	}
-	i := k.from
+	i := k.firstUnsent
 	for ; i < len(k.state) && len(c.msgs) < n; i++ {
-		if k.state[i] != todo {
+		if k.state[i] != recUnsent {
 			continue
 		}
-		key := k.rec(i).Key
+		key := k.record(i).Key
 		if key != "" && !w.sendable(k, i, key) {
 			continue
 		}
 		if run > 0 && key != "" && count[key] >= run {
 			continue
 		}
-		if !w.dest.inFlight && len(w.turned) > 0 {
-			if again := w.turned[k.rec(i).Row].times > 0; len(c.msgs) == 0 {
-				c.again = again
-			} else if again != c.again {
+		if !w.dest.orderedInFlight && len(w.turned) > 0 {
+			if again := w.turned[k.record(i).Row].count > 0; len(c.msgs) == 0 {
+				c.resend = again
+			} else if again != c.resend {
 				count[key] = run // nor what is behind it
 				continue
 			}
 		}
-		_, alone := w.hanging[k.rec(i).Row]
+		_, alone := w.hanging[k.record(i).Row]
 		if alone && len(c.msgs) > 0 {
 			break
 		}
@@ -284,15 +284,15 @@ func (w *worker) choose(c *call, k *work, n int) {
 			break
 		}
 	}
-	for k.from < len(k.state) && k.state[k.from] != todo {
-		k.from++
+	for k.firstUnsent < len(k.state) && k.state[k.firstUnsent] != recUnsent {
+		k.firstUnsent++
 	}
 }
 
 // sendable reports whether a record's key is free.
-func (w *worker) sendable(k *work, i int, key string) bool {
+func (w *worker) sendable(k *activeClaim, i int, key string) bool {
 	if w.isHeld(k, i) {
-		k.giveBack(i)
+		k.returnToStore(i)
 		return false
 	}
 	return w.parked[key] == nil
@@ -300,12 +300,12 @@ func (w *worker) sendable(k *work, i int, key string) bool {
 
 // put adds a record to a call, or finishes it and reports false if it is not to
 // be sent.
-func (w *worker) put(c *call, k *work, i int) bool {
-	rec := k.rec(i)
+func (w *worker) put(c *call, k *activeClaim, i int) bool {
+	rec := k.record(i)
 	before, known := w.early[rec.Row]
 	if before.delivered {
 		w.passed++
-		k.finish(i, store.Outcome{State: store.Published})
+		k.setOutcome(i, store.Outcome{State: store.Published})
 		k.receipts.add(before.receipt)
 		return false
 	}
@@ -314,11 +314,11 @@ func (w *worker) put(c *call, k *work, i int) bool {
 		w.fail(k, i, sink.ClassWorkerDied, errWorkerDied)
 		return false
 	}
-	if h, known := w.hanging[rec.Row]; known && h.alone && w.dest.hung.inVain(w.dest.brk.delivered.Load()) >= maxHung/2 {
+	if h, known := w.hanging[rec.Row]; known && h.alone && w.dest.hung.inVain(w.dest.brk.delivered.Load()) >= maxHungStreak/2 {
 		// Nothing got through since: the last places are for others, also for those that
 		// were only sent with one that hangs, or their keys would wait for ever.
 		w.passed++
-		w.end1(k, i, w.waiting(k, i, w.dest.PublishTimeout, sink.ClassTimeout, errHung))
+		w.end1(k, i, w.waiting(k, i, w.dest.PublishTimeout, sink.ClassTimeout, errCallHung))
 		return false
 	}
 	if problem := rec.Headers[header.Error]; problem != "" { // before Match, which would skip it unnoticed
@@ -328,7 +328,7 @@ func (w *worker) put(c *call, k *work, i int) bool {
 	}
 	if m := w.dest.Match; m != nil && !m(rec) {
 		w.passed++
-		k.finish(i, store.Outcome{State: store.Published})
+		k.setOutcome(i, store.Outcome{State: store.Published})
 		w.tellEvent(rec, EventOutcome{Outcome: Skipped})
 		return false
 	}
@@ -351,10 +351,10 @@ func (w *worker) put(c *call, k *work, i int) bool {
 	if w.putOffByCircuit(k, i) {
 		return false
 	}
-	k.set(i, out)
+	k.setState(i, recInFlight)
 	c.msgs = append(c.msgs, sink.Message{Record: rec, To: to,
-		Redelivery: k.claim.Redelivery || known || len(k.again) > 0 && k.again[i]})
-	c.at = append(c.at, int32(i))
+		Redelivery: k.claim.Redelivery || known || len(k.redelivery) > 0 && k.redelivery[i]})
+	c.indexes = append(c.indexes, int32(i))
 	return true
 }
 
@@ -363,9 +363,9 @@ func (w *worker) put(c *call, k *work, i int) bool {
 // cannot stand for all, nor those that go to a part of it that is down. Events of a
 // type mostly go to one place, so the types take turns. One that was turned away before
 // others got through tells whether it is alone: each second time it comes first.
-func (w *worker) chooseProbe(c *call) *work {
+func (w *worker) chooseProbe(c *call) *activeClaim {
 	type place struct {
-		k *work
+		k *activeClaim
 		i int
 	}
 	var places []place
@@ -376,21 +376,21 @@ func (w *worker) chooseProbe(c *call) *work {
 	least := [2]int{math.MaxInt}
 	seen := map[string]bool{}
 	for _, k := range append(slices.Clone(w.fresh), w.due) {
-		if k == nil || k.stage != started || k.todo == 0 {
+		if k == nil || k.stage != stageStarted || k.unsent == 0 {
 			continue
 		}
-		for i := k.from; i < len(k.state); i++ {
-			if k.state[i] != todo {
+		for i := k.firstUnsent; i < len(k.state); i++ {
+			if k.state[i] != recUnsent {
 				continue
 			}
-			rec := k.rec(i)
+			rec := k.record(i)
 			if rec.Key != "" && (seen[rec.Key] || !w.sendable(k, i, rec.Key)) {
 				continue
 			}
 			seen[rec.Key] = true
 			a := w.turned[rec.Row]
-			rank := [2]int{w.types[typeOf(rec)], a.times}
-			if a.times > 0 && through > a.through && w.probes%2 == 0 {
+			rank := [2]int{w.types[typeOf(rec)], a.count}
+			if a.count > 0 && through > a.delivered && w.probes%2 == 0 {
 				rank = [2]int{-1}
 			}
 			if _, hangs := w.hanging[rec.Row]; hangs {
@@ -408,8 +408,8 @@ func (w *worker) chooseProbe(c *call) *work {
 	rand.Shuffle(len(places), func(i, j int) { places[i], places[j] = places[j], places[i] })
 	for _, p := range places {
 		w.probes++
-		w.types[typeOf(p.k.rec(p.i))]++
-		c.k = p.k
+		w.types[typeOf(p.k.record(p.i))]++
+		c.claim = p.k
 		if w.put(c, p.k, p.i) {
 			return p.k
 		}
@@ -433,22 +433,22 @@ func typeOf(r *outrider.Record) eventType { return eventType{r.AggregateType, r.
 // begin hands a call to the sink, in a goroutine of its own.
 func (w *worker) begin(c *call) {
 	n, h := len(c.msgs), c.open(w.seen)
-	c.began, c.through = w.relay.now(), w.dest.brk.delivered.Load()
-	ctx, cancel := context.WithTimeout(w.pub, w.timeout(c.k))
+	c.began, c.deliveredBefore = w.relay.now(), w.dest.brk.delivered.Load()
+	ctx, cancel := context.WithTimeout(w.sendCtx, w.timeout(c.claim))
 	w.calls = append(w.calls, c)
-	c.k.sent = true
+	c.claim.sent = true
 	began := c.began // c is used anew once it has returned
-	w.dest.calling.Add(1)
-	go w.relay.keeper.cancelAtExpiry(ctx, cancel)
+	w.dest.publishing.Add(1)
+	go w.relay.renewer.cancelAtExpiry(ctx, cancel)
 	go func() {
-		w.dest.Sink.Publish(ctx, sink.Batch{Messages: c.msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: w.relay.keeper.fresh})
+		w.dest.Sink.Publish(ctx, sink.Batch{Messages: c.msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: w.relay.renewer.valid})
 		cancel()
 		// All before the worker learns of it, which may let Run return.
 		if f := w.relay.cfg.Hooks.Publish; f != nil {
 			f(w.dest.Name, n, w.relay.now()-began)
 		}
-		w.dest.calling.Add(-1)
-		if !c.fate.CompareAndSwap(isOpen, hasReturned) {
+		w.dest.publishing.Add(-1)
+		if !c.status.CompareAndSwap(callRunning, callReturned) {
 			w.dest.hung.returned()
 		}
 		w.poke()
@@ -457,12 +457,12 @@ func (w *worker) begin(c *call) {
 
 // suspectTimeout bounds calls that nothing may be beside. What kills its process does
 // so soon; what merely gets no answer is tried again like any other then.
-const suspectTimeout = 5 * time.Second
+const recoveryTimeout = 5 * time.Second
 
 // timeout is that of a call.
-func (w *worker) timeout(k *work) time.Duration {
+func (w *worker) timeout(k *activeClaim) time.Duration {
 	if k.claim.Exclusive {
-		return min(w.dest.PublishTimeout, suspectTimeout)
+		return min(w.dest.PublishTimeout, recoveryTimeout)
 	}
 	return w.dest.PublishTimeout
 }
@@ -472,41 +472,41 @@ func (c *call) open(known int64) *handle {
 	n := len(c.msgs)
 	c.results = slices.Grow(c.results[:0], n)[:n]
 	clear(c.results)
-	if cap(c.flags) < n {
-		c.flags = make([]atomic.Uint32, max(n, 2*cap(c.flags)))
+	if cap(c.slots) < n {
+		c.slots = make([]atomic.Uint32, max(n, 2*cap(c.slots)))
 	}
-	c.flags = c.flags[:n]
-	for j := range c.flags {
-		c.flags[j].Store(c.flag(flagNone))
+	c.slots = c.slots[:n]
+	for j := range c.slots {
+		c.slots[j].Store(c.slot(slotEmpty))
 	}
-	c.left.Store(int64(n))
-	return &handle{c, c.gen.Load(), c.flags, c.results, known}
+	c.unreported.Store(int64(n))
+	return &handle{c, c.generation.Load(), c.slots, c.results, known}
 }
 
 // report is sink.Batch.Report.
 func (h *handle) report(i int, r sink.Result) {
 	c := h.c
-	if c.dead.Load() {
+	if c.abandoned.Load() {
 		return
 	}
-	if !h.flags[i].CompareAndSwap(h.flag(flagNone), h.flag(flagWriting)) {
+	if !h.flags[i].CompareAndSwap(h.flag(slotEmpty), h.flag(slotWriting)) {
 		c.w.brokenPromise("reported a message twice")
 		return
 	}
 	if r.Status != sink.Delivered {
 		var ok bool
-		if r, ok = classed(r); !ok {
+		if r, ok = withKnownClass(r); !ok {
 			c.w.brokenPromise("reported an unknown error class")
 		}
 	}
 	h.results[i] = r
-	h.flags[i].Store(h.flag(flagSet))
+	h.flags[i].Store(h.flag(slotReported))
 	if r.Status != sink.Delivered {
-		c.bad.Add(1)
+		c.failed.Add(1)
 		c.w.failures.Add(1)
 		c.w.poke()
 	}
-	if c.left.Add(-1) == 0 {
+	if c.unreported.Add(-1) == 0 {
 		c.w.poke()
 	}
 }
@@ -519,29 +519,29 @@ func (h *handle) accept() {
 }
 
 // isAccepted reports whether the sink has said that the next call may begin.
-func (c *call) isAccepted() bool { return c.accepted.Load() == c.gen.Load()*2+1 }
+func (c *call) isAccepted() bool { return c.accepted.Load() == c.generation.Load()*2+1 }
 
 // isStale is sink.Batch.Stale.
 func (h *handle) isStale() bool {
 	c := h.c
-	if c.w.failures.Load() == h.known && !c.dead.Load() {
+	if c.w.failures.Load() == h.known && !c.abandoned.Load() {
 		return false
 	}
-	if c.gen.Load() == h.gen { // a use too late, it has a message kept that could wait
+	if c.generation.Load() == h.gen { // a use too late, it has a message kept that could wait
 		c.stale.Store(true)
 	}
 	return true
 }
 
 // newCall takes a used call if there is one.
-func (w *worker) newCall(k *work) *call {
+func (w *worker) newCall(k *activeClaim) *call {
 	n := len(w.spareCalls)
 	if n == 0 {
-		return &call{w: w, k: k}
+		return &call{w: w, claim: k}
 	}
 	c := w.spareCalls[n-1]
 	w.spareCalls = w.spareCalls[:n-1]
-	c.k = k
+	c.claim = k
 	return c
 }
 
@@ -552,14 +552,14 @@ func (w *worker) recycleCall(c *call) {
 	if len(w.spareCalls) >= w.relay.cfg.InFlightClaims {
 		return
 	}
-	c.gen.Add(1)
+	c.generation.Add(1)
 	clear(c.msgs)
 	clear(c.results)
-	c.msgs, c.at, c.k = c.msgs[:0], c.at[:0], nil
-	c.accepted.Store(c.gen.Load() * 2)
-	c.fate.Store(isOpen)
+	c.msgs, c.indexes, c.claim = c.msgs[:0], c.indexes[:0], nil
+	c.accepted.Store(c.generation.Load() * 2)
+	c.status.Store(callRunning)
 	c.stale.Store(false)
-	c.bad.Store(0)
-	c.seen, c.seenBad, c.sum, c.ticket, c.loose, c.again = 0, 0, tally{}, ticket{}, false, false
+	c.failed.Store(0)
+	c.collected, c.collectedFailed, c.total, c.permit, c.background, c.resend = 0, 0, tally{}, permit{}, false, false
 	w.spareCalls = append(w.spareCalls, c)
 }

@@ -17,7 +17,7 @@ func TestReportToAFormerUse(t *testing.T) {
 	c.msgs = make([]sink.Message, 1)
 	former := c.open(0)
 	former.report(0, sink.Result{Status: sink.Delivered})
-	if c.left.Load() != 0 || c.flags[0].Load() != c.flag(flagSet) {
+	if c.unreported.Load() != 0 || c.slots[0].Load() != c.slot(slotReported) {
 		t.Fatal("a report was not taken")
 	}
 	w.recycleCall(c)
@@ -28,7 +28,7 @@ func TestReportToAFormerUse(t *testing.T) {
 	now := c.open(0)
 	former.report(0, sink.Result{Status: sink.Delivered})
 	former.accept()
-	if c.left.Load() != 1 || c.flags[0].Load() != c.flag(flagNone) || c.isAccepted() {
+	if c.unreported.Load() != 1 || c.slots[0].Load() != c.slot(slotEmpty) || c.isAccepted() {
 		t.Error("what was said to a former use was taken")
 	}
 	if broken != 1 {
@@ -36,7 +36,7 @@ func TestReportToAFormerUse(t *testing.T) {
 	}
 	now.accept()
 	now.report(0, sink.Result{Status: sink.Delivered})
-	if c.left.Load() != 0 || c.flags[0].Load() != c.flag(flagSet) || !c.isAccepted() {
+	if c.unreported.Load() != 0 || c.slots[0].Load() != c.slot(slotReported) || !c.isAccepted() {
 		t.Error("what was said to this use was not taken")
 	}
 }

@@ -11,10 +11,10 @@ import (
 
 // commit is a Commit under way.
 type commit struct {
-	p      store.CommitParams
-	first  []*work // whose first settlement it writes
-	later  []*work // of which records set aside have ended
-	starts []*work
+	params store.CommitParams
+	first  []*activeClaim // whose first settlement it writes
+	late   []*activeClaim // of which records set aside have ended
+	starts []*activeClaim
 	events int
 	err    error
 	took   time.Duration
@@ -32,32 +32,32 @@ const (
 // settle begins a Commit if there is something to write.
 func (w *worker) settle() {
 	if w.commit != nil || w.ctx.Err() != nil {
-		w.standAside()
+		w.leaveGateQueue()
 		return
 	}
-	c := &commit{p: store.CommitParams{Lease: w.lease}}
+	c := &commit{params: store.CommitParams{Lease: w.lease}}
 	w.addSettlements(c)
 	w.addStarts(c)
-	if len(c.p.Settle)+len(c.p.Start) == 0 {
+	if len(c.params.Settle)+len(c.params.Start) == 0 {
 		w.lingerAt = 0
 		return
 	}
-	if len(c.p.Start) == 0 && w.lingers() {
+	if len(c.params.Start) == 0 && w.lingers() {
 		return
 	}
 	w.lingerAt = 0
 	for _, k := range c.first {
-		k.stage = settling
+		k.stage = stageSettling
 		c.events += len(k.state)
 	}
-	for _, k := range c.later {
-		clear(k.ended)
+	for _, k := range c.late {
+		clear(k.lateOutcomes)
 	}
 	for _, k := range c.starts {
-		k.stage = starting
+		k.stage = stageStarting
 	}
 	w.commit = c
-	w.relay.asking.Go(func() { w.write(c) })
+	w.relay.storeCalls.Go(func() { w.write(c) })
 }
 
 // lingers reports whether settlements wait for company a little longer.
@@ -83,46 +83,46 @@ func (w *worker) lingers() bool {
 // order.
 func (w *worker) addSettlements(c *commit) {
 	for _, k := range w.fresh {
-		if !k.resolved() {
+		if !k.settleable() {
 			break
 		}
 		c.settleFirst(k)
 	}
-	if w.due != nil && w.due.resolved() {
+	if w.due != nil && w.due.settleable() {
 		c.settleFirst(w.due)
 	}
 	for _, k := range w.aside {
-		if len(k.ended) == 0 || k.stage != isSettled {
+		if len(k.lateOutcomes) == 0 || k.stage != stageSettled {
 			continue
 		}
 		outcomes := make([]store.Outcome, len(k.state))
-		for i, o := range k.ended {
+		for i, o := range k.lateOutcomes {
 			outcomes[i] = o
 		}
-		c.p.Settle = append(c.p.Settle, store.Settlement{Claim: k.claim, Outcomes: outcomes, Receipts: k.receipts.list()})
-		c.later = append(c.later, k)
+		c.params.Settle = append(c.params.Settle, store.Settlement{Claim: k.claim, Outcomes: outcomes, Receipts: k.receipts.list()})
+		c.late = append(c.late, k)
 	}
 }
 
-func (c *commit) settleFirst(k *work) {
-	c.p.Settle = append(c.p.Settle, store.Settlement{Claim: k.claim, Outcomes: k.outcomes, Receipts: k.receipts.list()})
+func (c *commit) settleFirst(k *activeClaim) {
+	c.params.Settle = append(c.params.Settle, store.Settlement{Claim: k.claim, Outcomes: k.outcomes, Receipts: k.receipts.list()})
 	c.first = append(c.first, k)
 }
 
 // addStarts gathers the claims that may be started beside what is in hand.
 func (w *worker) addStarts(c *commit) {
-	if w.claimsSuspended() && !w.recall.on || !w.relay.keeper.fresh() {
-		w.standAside()
+	if w.claimsSuspended() && !w.recall.on || !w.relay.renewer.valid() {
+		w.leaveGateQueue()
 		return
 	}
 	open := 0
 	for _, k := range w.fresh {
-		if k.stage != isRead && k.stage < settling && !slices.Contains(c.first, k) {
+		if k.stage != stageFetched && k.stage < stageSettling && !slices.Contains(c.first, k) {
 			open++
 		}
 	}
 	for _, k := range w.fresh {
-		if k.stage != isRead {
+		if k.stage != stageFetched {
 			continue
 		}
 		if open >= w.relay.cfg.InFlightClaims-1 || !w.mayStart(k, c) {
@@ -134,13 +134,13 @@ func (w *worker) addStarts(c *commit) {
 			return
 		}
 	}
-	if k := w.due; k != nil && k.stage == isRead && w.mayStart(k, c) {
+	if k := w.due; k != nil && k.stage == stageFetched && w.mayStart(k, c) {
 		c.start(k)
 	}
 }
 
-func (c *commit) start(k *work) {
-	c.p.Start = append(c.p.Start, k.claim)
+func (c *commit) start(k *activeClaim) {
+	c.params.Start = append(c.params.Start, k.claim)
 	c.starts = append(c.starts, k)
 }
 
@@ -148,23 +148,23 @@ func (c *commit) start(k *work) {
 // others. One that has to be alone stands in line at the gate only while it
 // could be sent: else it would keep everybody waiting, for nothing, or for
 // itself.
-func (w *worker) mayStart(k *work, c *commit) bool {
+func (w *worker) mayStart(k *activeClaim, c *commit) bool {
 	if !k.claim.Alone {
 		return w.fits(k, c)
 	}
 	if !w.fits(k, c) || !w.couldSend() {
-		w.relay.cfg.Gate.leave(&k.alone)
+		w.relay.cfg.Gate.leave(&k.pass)
 		return false
 	}
-	return w.relay.cfg.Gate.enter(w, &k.alone, true)
+	return w.relay.cfg.Gate.enter(w, &k.pass, true)
 }
 
 // fits reports whether a claim bears what else of the lease is in hand, or is going to be
 // with the same commit, and is borne by it.
-func (w *worker) fits(k *work, c *commit) bool {
+func (w *worker) fits(k *activeClaim, c *commit) bool {
 	lone := k.claim.Exclusive || k.claim.Alone
 	for _, o := range w.inHand() {
-		if o != k && (o.stage != isRead || slices.Contains(c.starts, o)) && (lone || o.claim.Exclusive || o.claim.Alone) {
+		if o != k && (o.stage != stageFetched || slices.Contains(c.starts, o)) && (lone || o.claim.Exclusive || o.claim.Alone) {
 			return false
 		}
 	}
@@ -186,10 +186,10 @@ func (w *worker) couldSend() bool {
 
 // standAside takes what waits to be alone out of the line at the gate, while it
 // cannot be started.
-func (w *worker) standAside() {
+func (w *worker) leaveGateQueue() {
 	for _, k := range w.inHand() {
-		if k.claim.Alone && k.stage == isRead {
-			w.relay.cfg.Gate.leave(&k.alone)
+		if k.claim.Alone && k.stage == stageFetched {
+			w.relay.cfg.Gate.leave(&k.pass)
 		}
 	}
 }
@@ -198,12 +198,12 @@ func (w *worker) standAside() {
 // so that an answer that was lost is recognised.
 func (w *worker) write(c *commit) {
 	if w.dest.DeadLetters != nil {
-		w.sendLetters(c.p.Settle)
+		w.sendLetters(c.params.Settle)
 	}
 	from := w.relay.now()
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(w.ctx, w.relay.cfg.LeaseTTL)
-		c.err = w.sess.Commit(ctx, c.p)
+		c.err = w.sess.Commit(ctx, c.params)
 		cancel()
 		if c.err == nil || errors.Is(c.err, store.ErrFenced) || w.ctx.Err() != nil {
 			break
@@ -250,13 +250,13 @@ func (w *worker) committed(c *commit) {
 		f(w.dest.Name, c.events, c.took)
 	}
 	for _, k := range c.starts {
-		k.stage = started
+		k.stage = stageStarted
 	}
 	for i, k := range c.first {
-		k.stage = isSettled
+		k.stage = stageSettled
 		w.known(k.seq)
-		w.forgetEarly(k, c.p.Settle[i].Outcomes)
-		w.tellOutcomes(k, c.p.Settle[i].Outcomes)
+		w.forgetEarly(k, c.params.Settle[i].Outcomes)
+		w.tellOutcomes(k, c.params.Settle[i].Outcomes)
 		if k == w.due {
 			w.due = nil
 			w.wantDue = true // what it has freed may be due
@@ -265,22 +265,22 @@ func (w *worker) committed(c *commit) {
 			w.wantDue = w.wantDue || k.claim.NextDue > 0 // what it held back
 		}
 		k.receipts.reset()
-		if k.asides > 0 {
+		if k.detached > 0 {
 			// Most of it is done, and room for what comes next; not all, as its records stay
 			// in memory until the last of them has ended.
-			keep := min(k.share.records, max(k.asides, k.share.records/8))
-			w.dest.budget.give(share{records: k.share.records - keep})
+			keep := min(k.share.records, max(k.detached, k.share.records/8))
+			w.dest.budget.release(share{records: k.share.records - keep})
 			k.share.records = keep
 			w.aside = append(w.aside, k)
 		} else {
-			w.letGo(k)
+			w.releaseClaim(k)
 			w.recycle(k)
 		}
 	}
-	for i, k := range c.later {
-		w.laterCommitted(k, c.p.Settle[len(c.first)+i].Outcomes)
+	for i, k := range c.late {
+		w.laterCommitted(k, c.params.Settle[len(c.first)+i].Outcomes)
 	}
-	if len(c.first)+len(c.later) > 0 {
+	if len(c.first)+len(c.late) > 0 {
 		w.settles++
 		w.wantDue = w.wantDue || w.waits[store.Due]
 		w.wantFresh = w.wantFresh || w.waits[store.Fresh] || !w.watched && len(c.first) > 0
@@ -291,20 +291,20 @@ func (w *worker) committed(c *commit) {
 }
 
 // laterCommitted notes that records set aside have ended for the store.
-func (w *worker) laterCommitted(k *work, outcomes []store.Outcome) {
+func (w *worker) laterCommitted(k *activeClaim, outcomes []store.Outcome) {
 	w.wantDue = true
 	w.forgetEarly(k, outcomes)
 	w.tellOutcomes(k, outcomes)
 	for _, o := range outcomes {
 		if o.State != store.Unchanged {
-			k.asides--
+			k.detached--
 		}
 	}
 	k.receipts.reset()
-	if k.asides == 0 {
+	if k.detached == 0 {
 		i := slices.Index(w.aside, k)
 		w.aside = slices.Delete(w.aside, i, i+1)
-		w.letGo(k)
+		w.releaseClaim(k)
 		w.recycle(k)
 	}
 }
@@ -321,8 +321,8 @@ func (w *worker) known(seq int64) {
 
 // tellOutcomes has hooks told of what was not published, and sees to it that
 // what waits is looked at in time.
-func (w *worker) tellOutcomes(k *work, outcomes []store.Outcome) {
-	if !k.marred {
+func (w *worker) tellOutcomes(k *activeClaim, outcomes []store.Outcome) {
+	if !k.mixed {
 		return
 	}
 	f := w.relay.cfg.Hooks.Event
@@ -338,12 +338,12 @@ func (w *worker) tellOutcomes(k *work, outcomes []store.Outcome) {
 			if o.Free {
 				w.wantDue = true
 			}
-			w.relay.failures.note(w.dest.Name, k.rec(i), o)
+			w.relay.failureLog.failed(w.dest.Name, k.record(i), o)
 		default:
 			continue
 		}
 		if f != nil && o.State != store.Pending {
-			f(w.dest.Name, k.rec(i), eventOutcome(o))
+			f(w.dest.Name, k.record(i), eventOutcome(o))
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (w *worker) setAside() {
 			w.dest.brk.slow(c)
 		}
 	}
-	if !w.dest.inFlight {
+	if !w.dest.orderedInFlight {
 		w.loosen()
 	}
 	if len(w.fresh) > 0 {
@@ -45,21 +45,21 @@ func (w *worker) setAside() {
 // slow, with other keys than theirs.
 func (w *worker) loosen() {
 	for _, c := range w.calls {
-		if c.loose || c.seen == len(c.msgs) {
+		if c.background || c.collected == len(c.msgs) {
 			continue
 		}
-		if at := c.began + w.dest.SlowAfter; w.relay.now() < at && !c.again {
+		if at := c.began + w.dest.SlowAfter; w.relay.now() < at && !c.resend {
 			w.at(at)
 			continue
 		}
-		if !c.again && !w.few(c.k, len(c.msgs)-c.seen, len(c.msgs), c.began, c.through) {
+		if !c.resend && !w.few(c.claim, len(c.msgs)-c.collected, len(c.msgs), c.began, c.deliveredBefore) {
 			w.at(w.relay.now() + w.dest.SlowAfter/4)
 			continue
 		}
-		c.loose = true
-		for j, i := range c.at {
-			key := c.k.rec(int(i)).Key
-			if c.flags[j].Load() != c.flag(flagSeen) && key != "" && w.parked[key] == nil {
+		c.background = true
+		for j, i := range c.indexes {
+			key := c.claim.record(int(i)).Key
+			if c.slots[j].Load() != c.slot(slotCollected) && key != "" && w.parked[key] == nil {
 				w.parked[key] = &park{since: w.relay.now()}
 			}
 		}
@@ -68,12 +68,12 @@ func (w *worker) loosen() {
 	}
 }
 
-func (w *worker) setAsideOf(k *work) {
+func (w *worker) setAsideOf(k *activeClaim) {
 	w.makeRoom(k)
-	if k.stage != started || k.left == 0 {
+	if k.stage != stageStarted || k.unresolved == 0 {
 		return
 	}
-	if k.left == k.todo {
+	if k.unresolved == k.unsent {
 		w.putOffParked(k)
 		return
 	}
@@ -94,15 +94,15 @@ func (w *worker) setAsideOf(k *work) {
 
 // putOffParked ends a Due claim of which nothing is left but keys that wait for the
 // sink to let go of them, as it may take long about: other keys' claims come behind.
-func (w *worker) putOffParked(k *work) {
+func (w *worker) putOffParked(k *activeClaim) {
 	if k.claim.Kind != store.Due {
 		return
 	}
 	for i, s := range k.state {
-		if s != todo {
+		if s != recUnsent {
 			continue
 		}
-		p := w.parked[k.rec(i).Key]
+		p := w.parked[k.record(i).Key]
 		if p == nil {
 			return
 		}
@@ -113,9 +113,9 @@ func (w *worker) putOffParked(k *work) {
 	}
 	for i, s := range k.state {
 		switch {
-		case s != todo:
+		case s != recUnsent:
 		case w.isHeld(k, i):
-			k.giveBack(i)
+			k.returnToStore(i)
 		default:
 			w.end1(k, i, w.waiting(k, i, w.dest.SlowAfter, sink.ClassHeld, nil))
 		}
@@ -124,10 +124,10 @@ func (w *worker) putOffParked(k *work) {
 
 // oldestCall is when the longest of the claim's open calls began, or 0 while
 // one of them may still be handed over.
-func (w *worker) oldestCall(k *work) (began time.Duration, through uint64) {
+func (w *worker) oldestCall(k *activeClaim) (began time.Duration, through uint64) {
 	for _, c := range w.calls {
-		if c.k == k && c.seen < len(c.msgs) && (began == 0 || c.began < began) {
-			began, through = c.began, c.through
+		if c.claim == k && c.collected < len(c.msgs) && (began == 0 || c.began < began) {
+			began, through = c.began, c.deliveredBefore
 		}
 	}
 	return began, through
@@ -136,24 +136,24 @@ func (w *worker) oldestCall(k *work) (began time.Duration, through uint64) {
 // overdue reports whether a call has results to be looked at because it is
 // slow.
 func (w *worker) overdue(c *call) bool {
-	return w.relay.now() >= c.began+w.dest.SlowAfter && int(c.left.Load()) < len(c.msgs)-c.seen
+	return w.relay.now() >= c.began+w.dest.SlowAfter && int(c.unreported.Load()) < len(c.msgs)-c.collected
 }
 
 // fewAreSlow reports whether a claim may be settled without what is out: a
 // small part, of keys that nothing else of the claim is to be sent of.
-func (w *worker) fewAreSlow(k *work, began time.Duration, through uint64) bool {
-	if !w.few(k, k.left-k.todo, len(k.state), began, through) {
+func (w *worker) fewAreSlow(k *activeClaim, began time.Duration, through uint64) bool {
+	if !w.few(k, k.unresolved-k.unsent, len(k.state), began, through) {
 		return false
 	}
-	if k.todo == 0 {
+	if k.unsent == 0 {
 		return true
 	}
 	slow := map[string]bool{}
 	for i, s := range k.state {
-		switch key := k.rec(i).Key; {
-		case s == out && key != "":
+		switch key := k.record(i).Key; {
+		case s == recInFlight && key != "":
 			slow[key] = true
-		case s == todo && !(slow[key] || w.parked[key] != nil):
+		case s == recUnsent && !(slow[key] || w.parked[key] != nil):
 			return false // it is still to be sent
 		}
 	}
@@ -164,10 +164,10 @@ func (w *worker) fewAreSlow(k *work, began time.Duration, through uint64) bool {
 // without. Those of a Due claim are exceptions already, and cost nothing more. The
 // longer the others wait, the more are few: else what has gathered meanwhile would
 // have as many slow ones, and the next claim wait as long.
-func (w *worker) few(k *work, n, of int, began time.Duration, through uint64) bool {
+func (w *worker) few(k *activeClaim, n, of int, began time.Duration, through uint64) bool {
 	total := n
 	for _, o := range w.aside {
-		total += o.asides
+		total += o.detached
 	}
 	if k.claim.Kind == store.Due {
 		return total <= asideMost
@@ -183,27 +183,27 @@ func (w *worker) few(k *work, n, of int, began time.Duration, through uint64) bo
 
 // putAside makes InHand of the first message of each key that is out, and lets
 // the others of the key go back.
-func (w *worker) putAside(k *work) {
-	k.marred = true
+func (w *worker) putAside(k *activeClaim) {
+	k.mixed = true
 	for i, s := range k.state {
-		if s != out && s != todo {
+		if s != recInFlight && s != recUnsent {
 			continue
 		}
 		switch {
-		case w.isHeld(k, i) && s == out:
-			k.giveBack(i)
-			k.state[i] = gone
+		case w.isHeld(k, i) && s == recInFlight:
+			k.returnToStore(i)
+			k.state[i] = recReturnedInFlight
 		case w.isHeld(k, i):
-			k.giveBack(i)
-		case s == out:
+			k.returnToStore(i)
+		case s == recInFlight:
 			k.outcomes[i] = store.Outcome{State: store.InHand}
-			k.set(i, aside)
-			k.asides++
+			k.setState(i, recDetached)
+			k.detached++
 			w.holdKey(k, i)
-			if h := w.held[k.rec(i).Key]; h != nil && h.seq == k.seq && h.pos == i {
+			if h := w.held[k.record(i).Key]; h != nil && h.seq == k.seq && h.pos == i {
 				h.slow = true
-				if w.parked[k.rec(i).Key] == nil {
-					w.parked[k.rec(i).Key] = &park{since: w.relay.now()} // until the sink has let go of those behind it, too
+				if w.parked[k.record(i).Key] == nil {
+					w.parked[k.record(i).Key] = &park{since: w.relay.now()} // until the sink has let go of those behind it, too
 				}
 			}
 		default: // failed before, and its turn to be sent again has not come
@@ -221,11 +221,11 @@ func (w *worker) putAside(k *work) {
 // stays as it is, and the next after one of few has all that came since. What was
 // in hand at a death bears nothing beside it: it makes room for everybody, and waits for
 // no probe.
-func (w *worker) makeRoom(k *work) {
-	if k.stage != started || k.todo == 0 || k.left != k.todo || !w.dest.brk.stuck() {
+func (w *worker) makeRoom(k *activeClaim) {
+	if k.stage != stageStarted || k.unsent == 0 || k.unresolved != k.unsent || !w.dest.brk.stuck() {
 		return
 	}
-	if w.probes == k.probes && !k.claim.Exclusive {
+	if w.probes == k.probesAtFetch && !k.claim.Exclusive {
 		return
 	}
 	if k.claim.Kind == store.Fresh && !k.claim.Alone {
@@ -246,12 +246,12 @@ func (w *worker) makeRoom(k *work) {
 		}
 		w.putOff += n
 	}
-	r := sink.Result{Class: sink.ClassUnreachable, Err: errPutOff}
+	r := sink.Result{Class: sink.ClassUnreachable, Err: errDeferred}
 	for i, s := range k.state {
 		switch {
-		case s != todo:
+		case s != recUnsent:
 		case w.isHeld(k, i):
-			k.giveBack(i)
+			k.returnToStore(i)
 		default:
 			w.wait(k, i, &r)
 		}
@@ -270,10 +270,10 @@ const patience = 8
 // hopes reports whether some of what is to be sent is of a type that was not probed since
 // something got through. The next probe is of it, while its key would wait, once put off,
 // for all that is in hand of it.
-func (w *worker) hopes(k *work) bool {
+func (w *worker) hopes(k *activeClaim) bool {
 	through := w.dest.brk.delivered.Load()
-	for i := k.from; i < len(k.state); i++ {
-		if k.state[i] == todo && (through != w.typesAt || w.types[typeOf(k.rec(i))] == 0) {
+	for i := k.firstUnsent; i < len(k.state); i++ {
+		if k.state[i] == recUnsent && (through != w.typesAt || w.types[typeOf(k.record(i))] == 0) {
 			return true
 		}
 	}
@@ -297,14 +297,14 @@ func (w *worker) putOffMost() int {
 // keysToDo counts the keys of what is to be sent, and what has none, up to one
 // more than limit: in an outage it is asked again and again. It also reports whether
 // the first of each has been turned away: these have nothing more to tell.
-func (w *worker) keysToDo(k *work, limit int) (n int, tried bool) {
+func (w *worker) keysToDo(k *activeClaim, limit int) (n int, tried bool) {
 	seen := map[string]bool{}
 	tried = true
-	for i := k.from; i < len(k.state) && n <= limit; i++ {
-		if key := k.rec(i).Key; k.state[i] == todo && !seen[key] {
+	for i := k.firstUnsent; i < len(k.state) && n <= limit; i++ {
+		if key := k.record(i).Key; k.state[i] == recUnsent && !seen[key] {
 			n++
 			seen[key] = key != ""
-			tried = tried && w.turned[k.rec(i).Row].times > 0
+			tried = tried && w.turned[k.record(i).Row].count > 0
 		}
 	}
 	return n, tried

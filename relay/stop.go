@@ -19,34 +19,34 @@ func (w *worker) giveUp() {
 	w.cutting = true
 	w.endEarly()
 	for _, c := range w.calls {
-		c.dead.Store(true)
+		c.abandoned.Store(true)
 		w.takeResults(c, false)
 		w.endCall(c)
 	}
 	w.calls = nil
 	last, settleAll := -1, w.laterClaimPossible()
 	for i, k := range w.fresh {
-		if k.stage >= started && (settleAll || k.known()) {
+		if k.stage >= stageStarted && (settleAll || k.hasProgress()) {
 			last = i
 		}
 	}
 	keep := w.fresh[:0]
 	for i, k := range w.fresh {
-		if k.stage == started && i > last {
-			w.letGo(k)
+		if k.stage == stageStarted && i > last {
+			w.releaseClaim(k)
 			continue
 		}
-		if k.stage == started {
+		if k.stage == stageStarted {
 			w.endAll(k)
 		}
 		keep = append(keep, k)
 	}
 	w.fresh = keep
-	if k := w.due; k != nil && k.stage == started {
-		if k.known() {
+	if k := w.due; k != nil && k.stage == stageStarted {
+		if k.hasProgress() {
 			w.endAll(k)
 		} else {
-			w.letGo(k)
+			w.releaseClaim(k)
 			w.due = nil
 		}
 	}
@@ -69,7 +69,7 @@ func (w *worker) nothingMoves() bool {
 }
 
 // known reports whether an outcome of the claim is worth being settled.
-func (k *work) known() bool {
+func (k *activeClaim) hasProgress() bool {
 	for i := range k.outcomes {
 		if s := k.outcomes[i].State; s == store.Published || s == store.Failed || s == store.InHand {
 			return true
@@ -80,21 +80,21 @@ func (k *work) known() bool {
 
 // endAll gives every record an outcome: the first of a key that has none is
 // tried again, those behind it go back.
-func (w *worker) endAll(k *work) {
+func (w *worker) endAll(k *activeClaim) {
 	for i, s := range k.state {
 		switch {
-		case s != todo && s != out:
+		case s != recUnsent && s != recInFlight:
 		case w.isHeld(k, i):
-			k.giveBack(i)
+			k.returnToStore(i)
 		default:
 			w.end1(k, i, w.waiting(k, i, 0, sink.ClassStopped, nil))
 		}
 	}
 }
 
-func (w *worker) endAside(k *work) {
+func (w *worker) endAside(k *activeClaim) {
 	for i, s := range k.state {
-		if s == aside {
+		if s == recDetached {
 			w.end1(k, i, w.waiting(k, i, 0, sink.ClassStopped, nil))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 const minValidationDelay = 100 * time.Millisecond
 
 // refuse records an error of Destination.Validate. It counts no attempt.
-func (w *worker) refuse(k *work, i int, err error) {
+func (w *worker) refuse(k *activeClaim, i int, err error) {
 	w.passed++
 	var temporary interface{ RetryAfter() time.Duration }
 	if errors.As(err, &temporary) {

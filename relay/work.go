@@ -10,157 +10,157 @@ import (
 )
 
 // recState is where a record of a claim in hand stands.
-type recState uint8
+type recordState uint8
 
 const (
-	todo  recState = iota // to be sent
-	out                   // in the sink's hands
-	done                  // its outcome stands
-	back                  // not sent, goes back behind the one that holds its key
-	aside                 // in the sink's hands, and settled as InHand
-	gone                  // in the sink's hands, and settled as Pending: too late
+	recUnsent           recordState = iota // to be sent
+	recInFlight                            // in the sink's hands
+	recResolved                            // its outcome stands
+	recReturned                            // not sent, goes back behind the one that holds its key
+	recDetached                            // in the sink's hands, and settled as InHand
+	recReturnedInFlight                    // in the sink's hands, and settled as Pending: too late
 )
 
 // stage is where a claim stands with the store.
-type stage uint8
+type claimStage uint8
 
 const (
-	isRead    stage = iota // Claim has returned it
-	starting               // a Commit that starts it is under way
-	started                // it may be sent
-	settling               // a Commit with its first settlement is under way
-	isSettled              // only records set aside are in hand
+	stageFetched  claimStage = iota // Claim has returned it
+	stageStarting                   // a Commit that starts it is under way
+	stageStarted                    // it may be sent
+	stageSettling                   // a Commit with its first settlement is under way
+	stageSettled                    // only records set aside are in hand
 )
 
 // tries are attempts at a record that failed and counted.
-type tries struct {
-	n    int
-	took time.Duration
+type attemptCost struct {
+	count int
+	took  time.Duration
 }
 
 // work is a claim and all that is known of it. Its worker owns it.
-type work struct {
+type activeClaim struct {
 	claim *store.Claim
 	seq   int64 // grows in the order in which the worker's claims were asked for
-	stage stage
+	stage claimStage
 
-	state    []recState
-	outcomes []store.Outcome
-	tries    map[int]tries // in hand, on top of what its Record says
-	again    map[int]bool  // may have been delivered in hand
-	refused  map[int]int   // held back by the sink, with nothing in front
-	left     int           // records that are todo or out
-	todo     int
-	from     int   // none before it is todo
-	probes   int   // worker.probes when it was read
-	stuck    int64 // worker.turn in which nothing of it could be sent
+	state         []recordState
+	outcomes      []store.Outcome
+	cost          map[int]attemptCost // in hand, on top of what its Record says
+	redelivery    map[int]bool        // may have been delivered in hand
+	reoffers      map[int]int         // held back by the sink, with nothing in front
+	unresolved    int                 // records that are todo or out
+	unsent        int
+	firstUnsent   int   // none before it is todo
+	probesAtFetch int   // worker.probes when it was read
+	stuck         int64 // worker.turn in which nothing of it could be sent
 
-	sent     bool // a call has begun with something of it
-	marred   bool // not everything was published
-	asides   int  // InHand in the store, or about to be
-	ended    map[int]store.Outcome
-	receipts receipts
+	sent         bool // a call has begun with something of it
+	mixed        bool // not everything was published
+	detached     int  // InHand in the store, or about to be
+	lateOutcomes map[int]store.Outcome
+	receipts     receipts
 
-	alone pass // for a claim that has to be alone
+	pass  gatePass // for a claim that has to be alone
 	share share
 }
 
 // newWork wraps a claim, in a used work if there is one.
-func (w *worker) newWork(c *store.Claim, seq int64, s share) *work {
-	var k *work
+func (w *worker) newWork(c *store.Claim, seq int64, s share) *activeClaim {
+	var k *activeClaim
 	if n := len(w.spare); n > 0 {
 		k = w.spare[n-1]
 		w.spare = w.spare[:n-1]
 	} else {
-		k = &work{tries: map[int]tries{}, again: map[int]bool{}, refused: map[int]int{},
-			ended: map[int]store.Outcome{}}
+		k = &activeClaim{cost: map[int]attemptCost{}, redelivery: map[int]bool{}, reoffers: map[int]int{},
+			lateOutcomes: map[int]store.Outcome{}}
 	}
 	n := len(c.Records)
-	k.claim, k.seq, k.stage, k.share = c, seq, isRead, s
+	k.claim, k.seq, k.stage, k.share = c, seq, stageFetched, s
 	k.state = slices.Grow(k.state[:0], n)[:n]
 	clear(k.state)
 	k.outcomes = slices.Grow(k.outcomes[:0], n)[:n]
 	clear(k.outcomes)
-	k.left, k.todo, k.from, k.stuck, k.probes = n, n, 0, -1, w.probes
+	k.unresolved, k.unsent, k.firstUnsent, k.stuck, k.probesAtFetch = n, n, 0, -1, w.probes
 	return k
 }
 
 // recycle keeps a work that has ended for the next claim, unless the sink still
 // has something of it in hand.
-func (w *worker) recycle(k *work) {
+func (w *worker) recycle(k *activeClaim) {
 	if w.called(k) {
 		return
 	}
-	clear(k.tries)
-	clear(k.again)
-	clear(k.refused)
-	clear(k.ended)
+	clear(k.cost)
+	clear(k.redelivery)
+	clear(k.reoffers)
+	clear(k.lateOutcomes)
 	k.receipts.reset()
-	k.claim, k.asides, k.marred, k.sent = nil, 0, false, false
+	k.claim, k.detached, k.mixed, k.sent = nil, 0, false, false
 	if len(w.spare) < w.relay.cfg.InFlightClaims+1 {
 		w.spare = append(w.spare, k)
 	}
 }
 
 // resolved reports whether the first settlement can be written.
-func (k *work) resolved() bool { return k.stage == started && k.left == 0 }
+func (k *activeClaim) settleable() bool { return k.stage == stageStarted && k.unresolved == 0 }
 
-func (k *work) rec(i int) *outrider.Record { return &k.claim.Records[i] }
+func (k *activeClaim) record(i int) *outrider.Record { return &k.claim.Records[i] }
 
 // attempts of a record so far.
-func (k *work) attempts(i int) int {
-	n := k.rec(i).Attempts
-	if len(k.tries) > 0 {
-		n += k.tries[i].n
+func (k *activeClaim) attempts(i int) int {
+	n := k.record(i).Attempts
+	if len(k.cost) > 0 {
+		n += k.cost[i].count
 	}
 	return n
 }
 
 // waited is Record.Waited so far.
-func (k *work) waited(i int) time.Duration {
-	d := k.rec(i).Waited
-	if len(k.tries) > 0 {
-		d += k.tries[i].took
+func (k *activeClaim) waited(i int) time.Duration {
+	d := k.record(i).Waited
+	if len(k.cost) > 0 {
+		d += k.cost[i].took
 	}
 	return d
 }
 
 // set moves a record to another state and keeps the counts.
-func (k *work) set(i int, s recState) {
+func (k *activeClaim) setState(i int, s recordState) {
 	was := k.state[i]
-	if was == todo {
-		k.todo--
+	if was == recUnsent {
+		k.unsent--
 	}
-	if s == todo {
-		k.todo++
-		k.from = min(k.from, i)
+	if s == recUnsent {
+		k.unsent++
+		k.firstUnsent = min(k.firstUnsent, i)
 	}
-	if was <= out && s > out {
-		k.left--
-	} else if was > out && s <= out {
-		k.left++
+	if was <= recInFlight && s > recInFlight {
+		k.unresolved--
+	} else if was > recInFlight && s <= recInFlight {
+		k.unresolved++
 	}
 	k.state[i] = s
 }
 
 // finish gives a record its outcome. For one that was set aside it is kept for
 // a settlement of its own.
-func (k *work) finish(i int, o store.Outcome) {
-	if k.state[i] == aside {
-		k.ended[i] = o
-		k.state[i] = done
+func (k *activeClaim) setOutcome(i int, o store.Outcome) {
+	if k.state[i] == recDetached {
+		k.lateOutcomes[i] = o
+		k.state[i] = recResolved
 		return
 	}
 	k.outcomes[i] = o
-	k.marred = k.marred || o.State != store.Published
-	k.set(i, done)
+	k.mixed = k.mixed || o.State != store.Published
+	k.setState(i, recResolved)
 }
 
 // giveBack says that a record was not sent.
-func (k *work) giveBack(i int) {
+func (k *activeClaim) returnToStore(i int) {
 	k.outcomes[i] = store.Outcome{State: store.Pending}
-	k.marred = true
-	k.set(i, back)
+	k.mixed = true
+	k.setState(i, recReturned)
 }
 
 // hold says that a key goes no further: what is later in order, of claims that
@@ -203,19 +203,19 @@ func (p *park) later(seq int64, pos int) bool {
 // says by leaving it without a Sequence. The store holds nothing back for it, so
 // neither does the relay: what it gave back would be overtaken by what the store
 // hands out meanwhile.
-func (w *worker) outside(k *work, i int) bool {
-	return k.claim.Kind == store.Due && w.relay.sequences && k.rec(i).Sequence.IsZero()
+func (w *worker) outside(k *activeClaim, i int) bool {
+	return k.claim.Kind == store.Due && w.relay.sequences && k.record(i).Sequence.IsZero()
 }
 
 // isHeld reports whether a record goes back.
-func (w *worker) isHeld(k *work, i int) bool { return w.heldBy(k, i) != nil }
+func (w *worker) isHeld(k *activeClaim, i int) bool { return w.heldBy(k, i) != nil }
 
 // heldBy is what holds a record back, nil for nothing.
-func (w *worker) heldBy(k *work, i int) *hold {
+func (w *worker) heldBy(k *activeClaim, i int) *hold {
 	if len(w.held) == 0 || w.outside(k, i) {
 		return nil
 	}
-	for h := w.held[k.rec(i).Key]; h != nil; h = h.prev {
+	for h := w.held[k.record(i).Key]; h != nil; h = h.prev {
 		if h.later(k.seq, i) {
 			return h
 		}
@@ -224,8 +224,8 @@ func (w *worker) heldBy(k *work, i int) *hold {
 }
 
 // holdKey stops a record's key behind it, if it has a place in its order.
-func (w *worker) holdKey(k *work, i int) {
-	key := k.rec(i).Key
+func (w *worker) holdKey(k *activeClaim, i int) {
+	key := k.record(i).Key
 	if key == "" || w.outside(k, i) {
 		return
 	}
@@ -240,8 +240,8 @@ func (w *worker) holdKey(k *work, i int) {
 }
 
 // parkKey keeps a record's key from being sent until the sink has let go of it.
-func (w *worker) parkKey(k *work, i int) {
-	key := k.rec(i).Key
+func (w *worker) parkKey(k *activeClaim, i int) {
+	key := k.record(i).Key
 	if key == "" {
 		return
 	}
@@ -265,14 +265,14 @@ func (w *worker) sweep() {
 	}
 	w.unswept = false
 	for _, k := range w.inHand() {
-		if k.stage >= settling {
+		if k.stage >= stageSettling {
 			continue
 		}
 		for i := range k.state {
-			if k.state[i] != todo && k.state[i] != done || !w.isHeld(k, i) {
+			if k.state[i] != recUnsent && k.state[i] != recResolved || !w.isHeld(k, i) {
 				continue
 			}
-			k.giveBack(i)
+			k.returnToStore(i)
 		}
 	}
 }
@@ -286,12 +286,12 @@ func (w *worker) recount() {
 		p.out = 0
 	}
 	for _, c := range w.calls { // also of claims that have been settled without them
-		if c.seen == len(c.msgs) {
+		if c.collected == len(c.msgs) {
 			continue
 		}
-		for j, i := range c.at {
-			if c.flags[j].Load() != c.flag(flagSeen) {
-				if p := w.parked[c.k.rec(int(i)).Key]; p != nil {
+		for j, i := range c.indexes {
+			if c.slots[j].Load() != c.slot(slotCollected) {
+				if p := w.parked[c.claim.record(int(i)).Key]; p != nil {
 					p.out++
 				}
 			}
@@ -311,7 +311,7 @@ func (w *worker) release() {
 	}
 	oldest := forever
 	for _, k := range w.inHand() {
-		if k.stage < isSettled {
+		if k.stage < stageSettled {
 			oldest = min(oldest, k.seq)
 		}
 	}
@@ -340,7 +340,7 @@ func (h *hold) without(oldest int64) *hold {
 }
 
 // inHand lists all claims, those set aside first, each kind in its order.
-func (w *worker) inHand() []*work {
+func (w *worker) inHand() []*activeClaim {
 	w.all = append(append(w.all[:0], w.aside...), w.fresh...)
 	if w.due != nil {
 		w.all = append(w.all, w.due)
@@ -350,7 +350,7 @@ func (w *worker) inHand() []*work {
 
 // waiting is the outcome of a record that is to be tried again later at no
 // cost.
-func (w *worker) waiting(k *work, i int, due time.Duration, class sink.Class, err error) store.Outcome {
+func (w *worker) waiting(k *activeClaim, i int, due time.Duration, class sink.Class, err error) store.Outcome {
 	return store.Outcome{State: store.Waiting, Attempts: k.attempts(i), Waited: k.waited(i), Due: due,
-		Class: string(class), Message: text(err)}
+		Class: string(class), Message: errorText(err)}
 }

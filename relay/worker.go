@@ -22,35 +22,35 @@ type worker struct {
 
 	// ctx ends with the lease or the relay: nothing is to be done any more.
 	// pub ends earlier: calls of the sink are cut off.
-	ctx     context.Context
-	pub     context.Context
-	end     context.CancelFunc
-	cutOff  context.CancelFunc
-	manager *membership
-	watched bool // the store tells of new events
+	ctx         context.Context
+	sendCtx     context.Context
+	stop        context.CancelFunc
+	cancelSends context.CancelFunc
+	manager     *membership
+	watched     bool // the store tells of new events
 
 	// Claims in hand.
-	fresh []*work // in order, until first settled
-	due   *work
-	aside []*work // settled but for records that were set aside
-	calls []*call // of the sink, in the order in which they began
+	fresh []*activeClaim // in order, until first settled
+	due   *activeClaim
+	aside []*activeClaim // settled but for records that were set aside
+	calls []*call        // of the sink, in the order in which they began
 
-	spare      []*work
+	spare      []*activeClaim
 	spareCalls []*call
-	all        []*work // of inHand
+	all        []*activeClaim // of inHand
 
 	held    map[string]*hold
 	parked  map[string]*park
-	early   map[string]early // by row
-	turned  map[string]away  // by row
-	hanging map[string]hang  // by row: sent in calls that did not return
+	early   map[string]early         // by row
+	turned  map[string]failureStreak // by row
+	hanging map[string]hang          // by row: sent in calls that did not return
 	unswept bool
 	turn    int64 // grows when more may have become sendable
 	passed  int64 // records that ended without being sent
 	seen    int64 // failures that have been looked at
 
 	// Reading.
-	reading   *reading
+	reading   *fetch
 	seq       int64
 	wantFresh bool
 	wantDue   bool
@@ -72,7 +72,7 @@ type worker struct {
 	commit     *commit
 	lingerAt   time.Duration     // since when a settlement waits for company
 	dueToSend  bool              // whose turn it is to be sent
-	run        int               // messages of a key in one call
+	keyRun     int               // messages of a key in one call
 	probes     int               // chosen so far
 	types      map[eventType]int // of them, since something was delivered
 	typesAt    uint64
@@ -89,9 +89,9 @@ type worker struct {
 	givingUp bool
 	nextAt   time.Duration // when step has something to do by itself
 
-	news   chan struct{} // poked
-	done   chan struct{} // closed when main has ended
-	undone int           // events left in hand then
+	news      chan struct{} // poked
+	done      chan struct{} // closed when main has ended
+	unsettled int           // events left in hand then
 
 	// Written by others.
 	lapsed   atomic.Bool  // the lease is not held any more
@@ -105,35 +105,35 @@ type worker struct {
 	behind   atomic.Bool  // the latest claim of new events has left more to be read
 
 	mu       sync.Mutex
-	orders   []order
-	readDone []*reading
+	orders   []command
+	readDone []*fetch
 	commits  []*commit
 	over     bool // main has ended
 }
 
 // order is what the manager wants of a worker.
-type order struct {
-	drain  int64        // have nothing in hand, and say so by this number; 0: no such order
-	resume *store.Lease // go on, with this lease
-	leave  bool         // have nothing in hand, and end
-	cut    bool         // cut calls of the sink off
-	giveUp bool         // settle what is known, without what is not
+type command struct {
+	drain   int64        // have nothing in hand, and say so by this number; 0: no such order
+	resume  *store.Lease // go on, with this lease
+	leave   bool         // have nothing in hand, and end
+	cancel  bool         // cut calls of the sink off
+	abandon bool         // settle what is known, without what is not
 }
 
 func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	r := m.relay
 	w := &worker{
 		relay: r, dest: d, sess: m.sess, lease: l, manager: m,
-		held: map[string]*hold{}, parked: map[string]*park{}, early: map[string]early{}, turned: map[string]away{}, hanging: map[string]hang{},
+		held: map[string]*hold{}, parked: map[string]*park{}, early: map[string]early{}, turned: map[string]failureStreak{}, hanging: map[string]hang{},
 		wantFresh: true, wantDue: true, pollAfter: r.cfg.PollMin,
-		run: startRun, news: make(chan struct{}, 1), done: make(chan struct{}),
+		keyRun: startRun, news: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if !d.ordered {
-		w.run = 1
+		w.keyRun = 1
 	}
 	_, w.watched = r.cfg.Store.(store.Watcher)
-	w.ctx, w.end = context.WithCancel(context.Background())
-	w.pub, w.cutOff = context.WithCancel(w.ctx)
+	w.ctx, w.stop = context.WithCancel(context.Background())
+	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)
 	w.lanes.Store(int64(l.Lanes.Len()))
 	return w
 }
@@ -154,13 +154,13 @@ func (w *worker) wake() {
 }
 
 // lapse ends the worker: its lease is not held any more. Anybody may call it.
-func (w *worker) lapse() {
+func (w *worker) loseLease() {
 	w.lapsed.Store(true)
-	w.end()
+	w.stop()
 }
 
 // order gives the worker an order. Anybody may call it.
-func (w *worker) order(o order) {
+func (w *worker) order(o command) {
 	w.mu.Lock()
 	w.orders = append(w.orders, o)
 	w.mu.Unlock()
@@ -169,7 +169,7 @@ func (w *worker) order(o order) {
 
 // main is the worker's goroutine. It returns when the manager has told it to
 // leave and nothing is in hand, or when ctx has ended.
-func (w *worker) main() {
+func (w *worker) run() {
 	w.relay.workers.add(w)
 	defer w.finish()
 	timer := time.NewTimer(time.Hour)
@@ -194,25 +194,25 @@ func (w *worker) main() {
 
 // finish lets go of everything.
 func (w *worker) finish() {
-	w.end()
+	w.stop()
 	w.relay.workers.remove(w)
 	for _, c := range w.calls {
-		c.dead.Store(true)
+		c.abandoned.Store(true)
 	}
 	w.awaitCalls()
 	for _, c := range w.calls {
 		w.endCall(c)
 	}
-	w.undone = w.unfinished()
+	w.unsettled = w.unfinished()
 	for _, k := range w.inHand() {
-		w.letGo(k)
+		w.releaseClaim(k)
 	}
 	w.mu.Lock()
 	late := w.readDone
 	w.over = true
 	w.mu.Unlock()
 	for _, rd := range late {
-		w.dest.budget.give(rd.share)
+		w.dest.budget.release(rd.share)
 	}
 	w.relay.forgetErrors(w.dest.Name)
 	w.relay.cfg.Gate.forget(w)
@@ -230,7 +230,7 @@ func (w *worker) awaitCalls() {
 	}
 	limit := time.NewTimer(w.relay.cfg.SettleTimeout)
 	defer limit.Stop()
-	for slices.ContainsFunc(w.calls, func(c *call) bool { return c.fate.Load() == isOpen }) {
+	for slices.ContainsFunc(w.calls, func(c *call) bool { return c.status.Load() == callRunning }) {
 		select {
 		case <-w.news:
 		case <-limit.C:
@@ -240,10 +240,10 @@ func (w *worker) awaitCalls() {
 }
 
 // letGo returns what a claim has of the relay's bounds.
-func (w *worker) letGo(k *work) {
-	w.relay.cfg.Gate.leave(&k.alone)
-	w.dest.budget.give(k.share)
-	w.dest.held.Add(-int64(len(k.claim.Records)))
+func (w *worker) releaseClaim(k *activeClaim) {
+	w.relay.cfg.Gate.leave(&k.pass)
+	w.dest.budget.release(k.share)
+	w.dest.claimed.Add(-int64(len(k.claim.Records)))
 	k.share = share{}
 }
 
@@ -291,10 +291,10 @@ func (w *worker) obey() {
 			w.draining, w.leaving, w.told = true, true, false
 		case o.drain != 0:
 			w.draining, w.drain, w.told = true, o.drain, false
-		case o.cut:
+		case o.cancel:
 			w.cutting = true // before a call can answer that it was cut off
-			w.cutOff()
-		case o.giveUp:
+			w.cancelSends()
+		case o.abandon:
 			w.cutting, w.givingUp = true, true
 		}
 	}
@@ -314,7 +314,7 @@ func (w *worker) settled() {
 	if w.quiet.Swap(quiet) != quiet && quiet && w.meets.Load() {
 		w.manager.poke()
 	}
-	w.slow.Store(len(w.aside) > 0 || slices.ContainsFunc(w.calls, func(c *call) bool { return c.loose }))
+	w.slow.Store(len(w.aside) > 0 || slices.ContainsFunc(w.calls, func(c *call) bool { return c.background }))
 	if w.draining && empty && !w.told && !w.recalls() {
 		w.told = true
 		tell(w.manager, &w.manager.drained, drained{w, w.drain})
@@ -327,24 +327,24 @@ func (w *worker) forgetUnstarted() {
 		return // one that comes may be forgotten with those before it
 	}
 	for i, k := range w.fresh {
-		if k.stage == isRead {
+		if k.stage == stageFetched {
 			w.forget(w.fresh[i:])
 			w.fresh = w.fresh[:i]
 			w.wantFresh = true
 			break
 		}
 	}
-	if w.due != nil && w.due.stage == isRead {
-		w.forget([]*work{w.due})
+	if w.due != nil && w.due.stage == stageFetched {
+		w.forget([]*activeClaim{w.due})
 		w.due, w.wantDue = nil, true
 	}
 }
 
 // forget abandons claims in order, the later ones by the first.
-func (w *worker) forget(ks []*work) {
+func (w *worker) forget(ks []*activeClaim) {
 	w.sess.Forget(ks[0].claim)
 	for _, k := range ks {
-		w.letGo(k)
+		w.releaseClaim(k)
 		w.recycle(k)
 	}
 	w.release()
