@@ -32,9 +32,9 @@ type breaker struct {
 	retryAt    time.Duration // nothing is sent before
 	backoffs   int           // probes or throttled portions in a row
 	unknowns   int           // in a row
-	prober     *worker       // whose probe is out
-	lastProber *worker       // whose was the last one
-	waiting    map[*worker]bool
+	prober     waker         // whose probe is out
+	lastProber waker         // whose was the last one
+	waiting    map[waker]bool
 	window     int // Ramping: how many may be out
 	inFlight   int // how many of them are
 	err        string
@@ -46,7 +46,7 @@ type breaker struct {
 }
 
 func newBreaker(cfg Breaker, d *destination) *breaker {
-	return &breaker{cfg: cfg, dest: d, waiting: map[*worker]bool{}}
+	return &breaker{cfg: cfg, dest: d, waiting: map[waker]bool{}}
 }
 
 // ticket is the right to send n messages.
@@ -57,7 +57,7 @@ type permit struct {
 
 // take asks to send up to want messages. Without a right, wait is when to ask
 // again; 0 means that the worker is poked.
-func (b *breaker) take(w *worker, want int) (t permit, wait time.Duration) {
+func (b *breaker) take(w waker, want int) (t permit, wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.state == CircuitClosed {
@@ -81,7 +81,7 @@ func (b *breaker) take(w *worker, want int) (t permit, wait time.Duration) {
 
 // rests reports whether w may send nothing now, not even a probe, and for how
 // long; 0 means that it is poked. mu is held.
-func (b *breaker) rests(w *worker) (bool, time.Duration) {
+func (b *breaker) rests(w waker) (bool, time.Duration) {
 	at := b.dest.relay.now()
 	b.waiting[w] = true
 	switch {
@@ -101,7 +101,7 @@ func (b *breaker) rests(w *worker) (bool, time.Duration) {
 
 // unused gives back what was not needed of a ticket. Who has asked meanwhile may
 // have it.
-func (b *breaker) unused(w *worker, t permit, n int) permit {
+func (b *breaker) unused(w waker, t permit, n int) permit {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -114,7 +114,7 @@ func (b *breaker) unused(w *worker, t permit, n int) permit {
 	}
 	for o := range b.waiting {
 		if o != w {
-			o.poke()
+			o.signal()
 		}
 	}
 	t.n -= n
@@ -273,7 +273,7 @@ func (b *breaker) throttle(sum tally) {
 }
 
 // done tells the breaker that a call has ended, with all its results.
-func (b *breaker) done(w *worker, c *call) {
+func (b *breaker) done(w waker, c *call) {
 	if c.permit.state == CircuitClosed {
 		return
 	}
@@ -385,7 +385,7 @@ func (b *breaker) announce(opens bool) {
 // pokeAll makes workers ask again. mu is held.
 func (b *breaker) pokeAll() {
 	for w := range b.waiting {
-		w.poke()
+		w.signal()
 	}
 	if b.state != CircuitOpen {
 		clear(b.waiting)
@@ -393,7 +393,7 @@ func (b *breaker) pokeAll() {
 }
 
 // forget takes out a worker that has ended.
-func (b *breaker) forget(w *worker) {
+func (b *breaker) forget(w waker) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.waiting, w)
@@ -416,7 +416,7 @@ func (b *breaker) show(h *DestinationHealth) {
 }
 
 // mayRest is rests for who does not send at once.
-func (b *breaker) mayRest(w *worker) (bool, time.Duration) {
+func (b *breaker) mayRest(w waker) (bool, time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.state == CircuitClosed {

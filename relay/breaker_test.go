@@ -22,7 +22,7 @@ func testBreaker(t *testing.T, n int) (*breaker, []*worker) {
 	}
 	var ws []*worker
 	for range n {
-		ws = append(ws, &worker{relay: r, dest: r.dests[0], news: make(chan struct{}, 1)})
+		ws = append(ws, (&membership{relay: r}).newWorker(r.dests[0], store.Lease{}))
 	}
 	return r.dests[0].brk, ws
 }
@@ -31,7 +31,7 @@ func testBreaker(t *testing.T, n int) (*breaker, []*worker) {
 func (b *breaker) tell(w *worker, t permit, sum tally) assessment {
 	c := &call{w: w, permit: t, total: sum, deliveredBefore: b.delivered.Load()}
 	f := b.feed(c, sum, sum)
-	b.done(w, c)
+	b.done(w.mailbox.waker, c)
 	return f
 }
 
@@ -41,7 +41,7 @@ func TestBreakerStates(t *testing.T) {
 		w := ws[0]
 		take := func(want, n int) permit {
 			t.Helper()
-			tk, wait := b.take(w, want)
+			tk, wait := b.take(w.mailbox.waker, want)
 			if tk.n != n {
 				t.Fatalf("asked for %d, got %d and to wait %v, in state %v", want, tk.n, wait, b.state)
 			}
@@ -93,7 +93,7 @@ func TestProbesTakeTurns(t *testing.T) {
 			for probed := false; !probed; {
 				time.Sleep(100 * time.Millisecond)
 				for i, w := range ws { // the first one always asks first
-					if tk, _ := b.take(w, 10); tk.n > 0 {
+					if tk, _ := b.take(w.mailbox.waker, 10); tk.n > 0 {
 						turns[i]++
 						b.tell(w, tk, tally{unknown: 1})
 						probed = true
@@ -117,26 +117,26 @@ func TestRightsGivenBackWakeOthers(t *testing.T) {
 		time.Sleep(time.Second)
 		giveBack := func(what string) {
 			t.Helper()
-			tk, _ := b.take(a, 2)
-			if got, wait := b.take(o, 2); tk.n == 0 || got.n != 0 || wait != 0 {
+			tk, _ := b.take(a.mailbox.waker, 2)
+			if got, wait := b.take(o.mailbox.waker, 2); tk.n == 0 || got.n != 0 || wait != 0 {
 				t.Fatalf("%s: one had %d, the other %d and to wait %v", what, tk.n, got.n, wait)
 			}
 			clearNews(a)
 			clearNews(o)
-			b.unused(a, tk, tk.n)
+			b.unused(a.mailbox.waker, tk, tk.n)
 			mustBePoked(t, o, what+" that is given back")
-			if len(a.news) > 0 {
+			if len(a.mailbox.waker) > 0 {
 				t.Errorf("%s: who has no use for it is asked again", what)
 			}
 		}
 		giveBack("a probe")
-		probe, _ := b.take(o, 1)
+		probe, _ := b.take(o.mailbox.waker, 1)
 		if probe.n != 1 {
 			t.Fatal("the probe was not to be had")
 		}
 		b.tell(o, probe, tally{delivered: 1})
 		giveBack("a portion")
-		if tk, _ := b.take(o, 9); tk.n != 2 {
+		if tk, _ := b.take(o.mailbox.waker, 9); tk.n != 2 {
 			t.Errorf("the portion was %d, not 2", tk.n)
 		}
 	})

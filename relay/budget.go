@@ -2,34 +2,34 @@ package relay
 
 import "sync"
 
-// budget bounds what the relay has in hand of one destination, in records and
-// bytes.
+// budget limits the records and bytes that the workers of one destination have claimed.
+// It is safe for concurrent use.
 type budget struct {
 	mu             sync.Mutex
-	records, bytes int // free; less than nothing after one huge record
+	records, bytes int // free; negative after one oversized record
 	maxRecords     int
 	maxBytes       int
-	waiting        map[*worker]bool
+	waiting        map[waker]bool
 }
 
 func newBudget(records, bytes int) *budget {
 	records, bytes = max(1, records), max(1, bytes)
 	return &budget{records: records, bytes: bytes, maxRecords: records, maxBytes: bytes,
-		waiting: map[*worker]bool{}}
+		waiting: map[waker]bool{}}
 }
 
-// share is a part of the budget.
+// share is a reserved part of a budget.
 type share struct{ records, bytes int }
 
-// crumb is the smallest part of what is wanted that is worth a claim.
-const crumb = 16
+// minShareDivisor sets the smallest share that is worth a claim: this fraction of the request.
+const minShareDivisor = 16
 
-// take reserves up to want, or nothing if too little is free; w is poked when
-// there is more.
-func (b *budget) reserve(w *worker, want share) (share, bool) {
+// reserve takes up to want. If too little is free, it takes nothing and signals w
+// after the next release.
+func (b *budget) reserve(w waker, want share) (share, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.records < (want.records+crumb-1)/crumb || b.bytes < (want.bytes+crumb-1)/crumb {
+	if b.records < ceilDiv(want.records, minShareDivisor) || b.bytes < ceilDiv(want.bytes, minShareDivisor) {
 		b.waiting[w] = true
 		return share{}, false
 	}
@@ -39,21 +39,23 @@ func (b *budget) reserve(w *worker, want share) (share, bool) {
 	return got, true
 }
 
-// give adds to what is free; the share may be negative.
+// release frees a share. A negative share accounts for a claim that exceeded its reservation.
 func (b *budget) release(s share) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.records += s.records
 	b.bytes += s.bytes
 	for w := range b.waiting {
-		w.poke()
+		w.signal()
 	}
 	clear(b.waiting)
 }
 
-// forget takes a worker that has ended off the list.
-func (b *budget) forget(w *worker) {
+// forget removes a worker that has exited.
+func (b *budget) forget(w waker) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.waiting, w)
 }
+
+func ceilDiv(a, b int) int { return (a + b - 1) / b }

@@ -5,7 +5,7 @@ import "testing"
 // A budget gives no more than it has, nothing where only a crumb is left, and
 // tells those that were turned away when there is more.
 func TestBudgetGivesWhatIsFree(t *testing.T) {
-	b, w := newBudget(100, 1000), &worker{news: make(chan struct{}, 1)}
+	b, w := newBudget(100, 1000), newWaker()
 	for i, c := range []struct {
 		want, got share
 		ok        bool
@@ -19,13 +19,13 @@ func TestBudgetGivesWhatIsFree(t *testing.T) {
 		}
 	}
 	select {
-	case <-w.news:
+	case <-w:
 		t.Error("woken while nothing had come back")
 	default:
 	}
 	b.release(share{100, 300})
 	select {
-	case <-w.news:
+	case <-w:
 	default:
 		t.Error("not woken when there was more")
 	}

@@ -19,7 +19,7 @@ func (w *worker) collect() {
 	w.seen = failures
 	w.calls = slices.DeleteFunc(w.calls, func(c *call) bool {
 		if c.collected < len(c.msgs) || c.status.Load() == callRunning {
-			w.at(w.hangsAt(c))
+			w.alarm.set(w.hangsAt(c))
 			return false
 		}
 		w.endCall(c)
@@ -33,7 +33,7 @@ func (w *worker) collect() {
 
 // endCall lets go of what a call had.
 func (w *worker) endCall(c *call) {
-	w.dest.brk.done(w, c)
+	w.dest.brk.done(w.mailbox.waker, c)
 	w.relay.cfg.Gate.leave(&c.pass)
 }
 

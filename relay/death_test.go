@@ -112,8 +112,7 @@ func TestLSE15_EventThatKillsProcesses(t *testing.T) {
 func TestAloneIsAloneInTheProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := NewGate()
-		w := func() *worker { return &worker{news: make(chan struct{}, 1)} }
-		a, b, c := w(), w(), w()
+		a, b, c := newWaker(), newWaker(), newWaker()
 		var pa, pb, pc gatePass
 		if !g.enter(a, &pa, false) || !g.enter(b, &pb, false) {
 			t.Fatal("two could not be in hand together")
@@ -127,8 +126,8 @@ func TestAloneIsAloneInTheProcess(t *testing.T) {
 		}
 		g.leave(&pa)
 		g.leave(&pb)
-		<-c.news
-		<-a.news
+		<-c
+		<-a
 		if g.enter(a, &late, false) {
 			t.Fatal("overtook one that waits to be alone")
 		}
@@ -136,13 +135,13 @@ func TestAloneIsAloneInTheProcess(t *testing.T) {
 			t.Fatal("not alone")
 		}
 		g.leave(&pc)
-		<-b.news
+		<-b
 		if !g.enter(b, &pb, false) || !g.enter(a, &late, false) {
 			t.Fatal("closed for ever")
 		}
 		g.leave(&pb)
 		g.leave(&late)
-		if g.shared != 0 || g.alone || g.wanted != 0 {
+		if g.shared != 0 || g.exclusive || g.queued != 0 {
 			t.Fatalf("%+v", g)
 		}
 	})

@@ -82,7 +82,7 @@ func (w *worker) recalls() bool {
 	case r.vain && r.more && r.pass < recallMost:
 		r.pass++
 	case r.vain && r.left > 0 && w.relay.now() < w.dueAt:
-		w.at(w.dueAt)
+		w.alarm.set(w.dueAt)
 		return true
 	case r.vain && r.left > 0:
 		r.left--

@@ -2,90 +2,87 @@ package relay
 
 import "sync"
 
-// Gate lets relays of one process send together, or one of them alone. See
-// Config.Gate. A call of a sink passes it for as long as it takes; a claim that
-// has to be alone passes it before its start is written, and until it is
-// settled, so that a death in between can have no other cause; but not beyond
-// the end of its lease.
+// Gate lets the relays of one process send concurrently, or one of them in isolation.
+// See Config.Gate. A sink call holds it in shared mode. The claim of a suspected poison
+// message holds it exclusively, from before its start is committed until it is settled
+// or its lease expires, so that a crash in between can have no other cause.
 type Gate struct {
-	mu      sync.Mutex
-	shared  int // calls under way
-	alone   bool
-	wanted  int // who waits to be alone: nobody else enters meanwhile
-	waiting map[*worker]bool
+	mu        sync.Mutex
+	shared    int // holders in shared mode
+	exclusive bool
+	queued    int // requests for exclusive mode; they keep new shared holders out
+	waiting   map[waker]bool
 }
 
-// processGate is the one thing that is global here, because a process is: it
-// dies as a whole.
+// processGate is global because a crash ends every relay in the process.
 var processGate = NewGate()
 
-// NewGate makes a gate.
-func NewGate() *Gate { return &Gate{waiting: map[*worker]bool{}} }
+// NewGate returns a gate that no relay holds.
+func NewGate() *Gate { return &Gate{waiting: map[waker]bool{}} }
 
-// pass is a call's or a claim's way through the gate.
+// gatePass is the state of one call or claim at the gate.
 type gatePass struct {
 	held, exclusive, queued bool
 }
 
-// enter tries to pass. If it may not be yet, w is poked when it should try
-// again.
-func (g *Gate) enter(w *worker, p *gatePass, alone bool) bool {
+// enter tries to acquire the gate. If it fails, w is signaled when it should try again.
+func (g *Gate) enter(w waker, p *gatePass, exclusive bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if p.held {
 		return true
 	}
-	free := !g.alone && (g.wanted == 0 || p.queued)
-	if alone {
+	free := !g.exclusive && (g.queued == 0 || p.queued)
+	if exclusive {
 		free = free && g.shared == 0
 	}
 	if !free {
 		g.waiting[w] = true
-		if alone && !p.queued {
+		if exclusive && !p.queued {
 			p.queued = true
-			g.wanted++
+			g.queued++
 		}
 		return false
 	}
 	if p.queued {
 		p.queued = false
-		g.wanted--
+		g.queued--
 	}
-	p.held, p.exclusive = true, alone
-	if alone {
-		g.alone = true
+	p.held, p.exclusive = true, exclusive
+	if exclusive {
+		g.exclusive = true
 	} else {
 		g.shared++
 	}
 	return true
 }
 
-// leave gives up what p holds or waits for.
+// leave releases the gate, or withdraws a queued request. It ignores an unused pass.
 func (g *Gate) leave(p *gatePass) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
 	case p.queued:
-		g.wanted--
+		g.queued--
 	case p.held && p.exclusive:
-		g.alone = false
+		g.exclusive = false
 	case p.held:
 		g.shared--
 	default:
 		return
 	}
 	*p = gatePass{}
-	if g.alone || g.shared > 0 && g.wanted > 0 {
+	if g.exclusive || g.shared > 0 && g.queued > 0 {
 		return
 	}
 	for w := range g.waiting {
-		w.poke()
+		w.signal()
 	}
 	clear(g.waiting)
 }
 
-// forget takes a worker that has ended off the list.
-func (g *Gate) forget(w *worker) {
+// forget removes a worker that has exited.
+func (g *Gate) forget(w waker) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.waiting, w)

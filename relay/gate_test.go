@@ -25,7 +25,7 @@ func (w *worker) suspect() *activeClaim {
 func busyGate(r *Relay) (p *gatePass, others func() bool) {
 	g := NewGate()
 	r.cfg.Gate = g
-	w := &worker{relay: r, news: make(chan struct{}, 1)}
+	w := newWaker()
 	p = &gatePass{}
 	g.enter(w, p, false)
 	return p, func() bool {
@@ -47,7 +47,7 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 		k := w.suspect()
 		wait := func(what string, waits bool) {
 			t.Helper()
-			w.nextAt = 0
+			w.alarm = alarm{}
 			if w.mayStart(k, &commit{}) {
 				t.Fatalf("%s: started beside others", what)
 			}
@@ -58,12 +58,12 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 		wait("closed", true)
 		b.tell(prober, permit{n: 1}, tally{unreachable: 1})
 		wait("open", false)
-		if w.nextAt == 0 {
+		if w.alarm.at == 0 {
 			t.Error("it does not look again when the breaker has rested")
 		}
 		time.Sleep(time.Second)
 		wait("open, and its turn", true)
-		probe, _ := b.take(prober, 1)
+		probe, _ := b.take(prober.mailbox.waker, 1)
 		if probe.n != 1 {
 			t.Fatal("no probe")
 		}
@@ -126,7 +126,7 @@ func TestSuspectDoesNotWaitForItself(t *testing.T) {
 
 func clearNews(w *worker) {
 	select {
-	case <-w.news:
+	case <-w.mailbox.waker:
 	default:
 	}
 }
@@ -134,7 +134,7 @@ func clearNews(w *worker) {
 func mustBePoked(t *testing.T, w *worker, by string) {
 	t.Helper()
 	select {
-	case <-w.news:
+	case <-w.mailbox.waker:
 	default:
 		t.Errorf("%s wakes nobody", by)
 	}

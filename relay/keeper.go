@@ -108,9 +108,9 @@ func (m *membership) renewOnce(ctx context.Context) {
 	m.lost(leases, a.Lost) // before renewed too, which lets workers send
 	k.renewed.Store(int64(from))
 	if starved {
-		m.relay.workers.each((*worker).poke)
+		m.relay.workers.each(func(w *worker) { w.mailbox.waker.signal() })
 	}
-	m.poke()
+	m.waker.signal()
 }
 
 // rejoin enters the store anew when the old membership cannot be renewed for so

@@ -19,7 +19,7 @@ type membership struct {
 	sess  store.Session
 	dests []*holding
 	next  chan store.Session // from rejoin
-	news  chan struct{}
+	waker waker
 	wg    sync.WaitGroup // workers
 	// handing: leases are being given back, so renewals find them gone.
 	handing atomic.Bool
@@ -74,18 +74,11 @@ type operation struct {
 
 func newMembership(r *Relay, sess store.Session) *membership {
 	m := &membership{relay: r, sess: sess, next: make(chan store.Session, 1),
-		news: make(chan struct{}, 1), members: map[int64]*member{}, lastRenewal: r.now()}
+		waker: newWaker(), members: map[int64]*member{}, lastRenewal: r.now()}
 	for _, d := range r.dests {
 		m.dests = append(m.dests, &holding{d: d})
 	}
 	return m
-}
-
-func (m *membership) poke() {
-	select {
-	case m.news <- struct{}{}:
-	default:
-	}
 }
 
 // serve runs until ctx ends, and returns nil then, or until the membership has
@@ -101,7 +94,7 @@ func (m *membership) serve(ctx context.Context) store.Session {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-m.news:
+		case <-m.waker:
 		case sess := <-m.next:
 			m.dropAll()
 			return sess
@@ -171,7 +164,7 @@ func tell[T any](m *membership, list *[]T, what T) {
 	m.mu.Lock()
 	*list = append(*list, what)
 	m.mu.Unlock()
-	m.poke()
+	m.waker.signal()
 }
 
 // of lists a destination's members, largest first.
@@ -298,7 +291,7 @@ func (m *membership) begin(h *holding, op *operation) {
 	for _, x := range op.of {
 		m.drains++
 		x.drain, x.idle = m.drains, false
-		x.w.order(command{drain: x.drain})
+		x.w.mailbox.sendCommand(command{drain: x.drain})
 	}
 }
 
@@ -351,9 +344,9 @@ func (m *membership) resume(x *member, l store.Lease) {
 	}
 	m.mu.Unlock()
 	if l.Lanes == 0 {
-		x.w.order(command{leave: true})
+		x.w.mailbox.sendCommand(command{leave: true})
 	} else {
-		x.w.order(command{resume: &l})
+		x.w.mailbox.sendCommand(command{resume: &l})
 	}
 }
 

@@ -19,7 +19,7 @@ func (r *Relay) SetPaused(destinations []string) {
 		} else {
 			r.log.Info("destination resumed", "destination", d.Name)
 		}
-		d.eachWorker((*worker).wake)
+		d.eachWorker(func(w *worker) { w.mailbox.announceEvents() })
 	}
 }
 

@@ -49,7 +49,7 @@ func (w *worker) pauses(kind store.Kind, now time.Duration) bool {
 	if now >= w.readAt[kind] {
 		return false
 	}
-	w.at(w.readAt[kind])
+	w.alarm.set(w.readAt[kind])
 	return true
 }
 
@@ -60,7 +60,7 @@ func (w *worker) poll(now time.Duration) {
 			w.wantFresh, w.pollAt = true, 0
 			w.relay.wokeUp("poll")
 		} else {
-			w.at(w.pollAt)
+			w.alarm.set(w.pollAt)
 		}
 	}
 	if w.dueAt != 0 && !w.wantDue {
@@ -68,7 +68,7 @@ func (w *worker) poll(now time.Duration) {
 			w.wantDue, w.dueAt = true, 0
 			w.relay.wokeUp("due")
 		} else {
-			w.at(w.dueAt)
+			w.alarm.set(w.dueAt)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (w *worker) backlog() bool {
 func (w *worker) startReading(kind store.Kind) {
 	cfg, b := &w.relay.cfg, w.dest.budget
 	n := cfg.InFlightClaims
-	got, ok := b.reserve(w, share{min(cfg.MaxRecords, (b.maxRecords+n-1)/n), min(cfg.MaxBytes, (b.maxBytes+n-1)/n)})
+	got, ok := b.reserve(w.mailbox.waker, share{min(cfg.MaxRecords, (b.maxRecords+n-1)/n), min(cfg.MaxBytes, (b.maxBytes+n-1)/n)})
 	if !ok {
 		w.tight = true
 		return
@@ -135,25 +135,8 @@ func (w *worker) claim(rd *fetch, p store.ClaimParams) {
 	rd.claim, rd.err = w.sess.Claim(ctx, p)
 	cancel()
 	rd.took = w.relay.now() - from
-	w.mu.Lock()
-	over := w.over
-	w.readDone = append(w.readDone, rd)
-	w.mu.Unlock()
-	if over {
+	if !w.mailbox.sendFetch(rd) {
 		w.dest.budget.release(rd.share)
-	}
-	w.poke()
-}
-
-// takeReads takes over what was read.
-func (w *worker) takeReads() {
-	w.mu.Lock()
-	ready := w.readDone
-	w.readDone = nil
-	w.mu.Unlock()
-	for _, rd := range ready {
-		w.reading = nil
-		w.takeRead(rd)
 	}
 }
 

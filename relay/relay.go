@@ -108,7 +108,7 @@ func (r *Relay) Wake() { r.wake("wake") }
 
 func (r *Relay) wake(source string) {
 	r.wokeUp(source)
-	r.workers.each(func(w *worker) { w.wake() })
+	r.workers.each(func(w *worker) { w.mailbox.announceEvents() })
 }
 
 // Health is a snapshot of what the relay does.

@@ -130,7 +130,7 @@ func (m *membership) orderAll(o command) []*worker {
 	var all []*worker
 	for _, x := range m.members {
 		all = append(all, x.w)
-		x.w.order(o)
+		x.w.mailbox.sendCommand(o)
 	}
 	return all
 }

@@ -109,7 +109,7 @@ func (w *worker) maySend() bool {
 		return false
 	}
 	if w.dest.leftAlone() {
-		w.at(w.relay.now() + w.dest.SlowAfter)
+		w.alarm.set(w.relay.now() + w.dest.SlowAfter)
 		return false
 	}
 	quick, slow := 0, w.relay.now()-w.dest.SlowAfter
@@ -173,10 +173,10 @@ func (w *worker) sendOf(k *activeClaim) bool {
 		return false
 	}
 	passed := w.passed
-	t, wait := w.dest.brk.take(w, k.unsent)
+	t, wait := w.dest.brk.take(w.mailbox.waker, k.unsent)
 	if t.n == 0 {
 		if wait > 0 {
-			w.at(w.relay.now() + wait)
+			w.alarm.set(w.relay.now() + wait)
 		}
 		w.recycleCall(c)
 		return false
@@ -186,7 +186,7 @@ func (w *worker) sendOf(k *activeClaim) bool {
 	} else {
 		w.choose(c, k, t.n)
 	}
-	c.permit = w.dest.brk.unused(w, t, t.n-len(c.msgs))
+	c.permit = w.dest.brk.unused(w.mailbox.waker, t, t.n-len(c.msgs))
 	if len(c.msgs) == 0 {
 		w.recycleCall(c)
 		switch {
@@ -209,13 +209,13 @@ func (w *worker) sendOf(k *activeClaim) bool {
 func (w *worker) enters(c *call, k *activeClaim) bool {
 	g := w.relay.cfg.Gate
 	if !k.claim.Alone {
-		return g.enter(w, &c.pass, false)
+		return g.enter(w.mailbox.waker, &c.pass, false)
 	}
 	if !k.pass.held && !w.couldSend() {
 		g.leave(&k.pass)
 		return false
 	}
-	return g.enter(w, &k.pass, true)
+	return g.enter(w.mailbox.waker, &k.pass, true)
 }
 
 // yieldGate gives the gate back when the lease has run out while the store is
@@ -226,7 +226,7 @@ func (w *worker) yieldGate() {
 		switch {
 		case k.pass.held && !w.called(k):
 			if left := w.relay.renewer.untilTTL(); left > 0 {
-				w.at(w.relay.now() + left)
+				w.alarm.set(w.relay.now() + left)
 				continue
 			}
 		case k.pass.queued && k.stage >= stageStarted && !w.maySend():
@@ -451,7 +451,7 @@ func (w *worker) begin(c *call) {
 		if !c.status.CompareAndSwap(callRunning, callReturned) {
 			w.dest.hung.returned()
 		}
-		w.poke()
+		w.mailbox.waker.signal()
 	}()
 }
 
@@ -504,17 +504,17 @@ func (h *handle) report(i int, r sink.Result) {
 	if r.Status != sink.Delivered {
 		c.failed.Add(1)
 		c.w.failures.Add(1)
-		c.w.poke()
+		c.w.mailbox.waker.signal()
 	}
 	if c.unreported.Add(-1) == 0 {
-		c.w.poke()
+		c.w.mailbox.waker.signal()
 	}
 }
 
 // accept is sink.Batch.Accepted.
 func (h *handle) accept() {
 	if h.c.accepted.CompareAndSwap(h.gen*2, h.gen*2+1) {
-		h.c.w.poke()
+		h.c.w.mailbox.waker.signal()
 	}
 }
 

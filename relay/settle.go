@@ -75,7 +75,7 @@ func (w *worker) lingers() bool {
 	if now >= w.lingerAt {
 		return false
 	}
-	w.at(w.lingerAt)
+	w.alarm.set(w.lingerAt)
 	return true
 }
 
@@ -156,7 +156,7 @@ func (w *worker) mayStart(k *activeClaim, c *commit) bool {
 		w.relay.cfg.Gate.leave(&k.pass)
 		return false
 	}
-	return w.relay.cfg.Gate.enter(w, &k.pass, true)
+	return w.relay.cfg.Gate.enter(w.mailbox.waker, &k.pass, true)
 }
 
 // fits reports whether a claim bears what else of the lease is in hand, or is going to be
@@ -174,12 +174,12 @@ func (w *worker) fits(k *activeClaim, c *commit) bool {
 // couldSend reports whether the destination would be sent something now.
 func (w *worker) couldSend() bool {
 	if w.dest.leftAlone() {
-		w.at(w.relay.now() + w.dest.SlowAfter)
+		w.alarm.set(w.relay.now() + w.dest.SlowAfter)
 		return false
 	}
-	rests, wait := w.dest.brk.mayRest(w)
+	rests, wait := w.dest.brk.mayRest(w.mailbox.waker)
 	if wait > 0 {
-		w.at(w.relay.now() + wait)
+		w.alarm.set(w.relay.now() + wait)
 	}
 	return !rests
 }
@@ -221,27 +221,15 @@ func (w *worker) write(c *commit) {
 		w.relay.storeError(w.dest.Name, "settle", nil)
 	}
 	c.took = w.relay.now() - from
-	w.mu.Lock()
-	w.commits = append(w.commits, c)
-	w.mu.Unlock()
-	w.poke()
+	w.mailbox.sendCommit(c)
 }
 
-// takeCommits takes over what was written.
-func (w *worker) takeCommits() {
-	w.mu.Lock()
-	ready := w.commits
-	w.commits = nil
-	w.mu.Unlock()
-	for _, c := range ready {
-		w.commit = nil
-		if c.err != nil {
-			if errors.Is(c.err, store.ErrFenced) {
-				w.fenced()
-			}
-			return
-		}
+func (w *worker) finishCommit(c *commit) {
+	w.commit = nil
+	if c.err == nil {
 		w.committed(c)
+	} else if errors.Is(c.err, store.ErrFenced) {
+		w.fenced()
 	}
 }
 

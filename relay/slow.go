@@ -25,7 +25,7 @@ func (w *worker) setAside() {
 	}
 	for _, c := range w.calls {
 		if at := c.began + w.dest.SlowAfter; w.relay.now() < at {
-			w.at(at)
+			w.alarm.set(at)
 		} else {
 			w.dest.brk.slow(c)
 		}
@@ -49,11 +49,11 @@ func (w *worker) loosen() {
 			continue
 		}
 		if at := c.began + w.dest.SlowAfter; w.relay.now() < at && !c.resend {
-			w.at(at)
+			w.alarm.set(at)
 			continue
 		}
 		if !c.resend && !w.few(c.claim, len(c.msgs)-c.collected, len(c.msgs), c.began, c.deliveredBefore) {
-			w.at(w.relay.now() + w.dest.SlowAfter/4)
+			w.alarm.set(w.relay.now() + w.dest.SlowAfter/4)
 			continue
 		}
 		c.background = true
@@ -82,11 +82,11 @@ func (w *worker) setAsideOf(k *activeClaim) {
 		return
 	}
 	if at := began + w.dest.SlowAfter; w.relay.now() < at {
-		w.at(at)
+		w.alarm.set(at)
 		return
 	}
 	if !w.fewAreSlow(k, began, through) {
-		w.at(w.relay.now() + w.dest.SlowAfter/4)
+		w.alarm.set(w.relay.now() + w.dest.SlowAfter/4)
 		return
 	}
 	w.putAside(k)
@@ -107,7 +107,7 @@ func (w *worker) putOffParked(k *activeClaim) {
 			return
 		}
 		if at := p.since + w.dest.SlowAfter; w.relay.now() < at {
-			w.at(at)
+			w.alarm.set(at)
 			return
 		}
 	}

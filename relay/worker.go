@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +25,8 @@ type worker struct {
 	sendCtx     context.Context
 	stop        context.CancelFunc
 	cancelSends context.CancelFunc
+	mailbox     *mailbox
+	alarm       alarm
 	manager     *membership
 	watched     bool // the store tells of new events
 
@@ -87,16 +88,13 @@ type worker struct {
 	recall   recall
 	cutting  bool // what ends now ends because of the relay
 	givingUp bool
-	nextAt   time.Duration // when step has something to do by itself
 
-	news      chan struct{} // poked
 	done      chan struct{} // closed when main has ended
 	unsettled int           // events left in hand then
 
 	// Written by others.
 	lapsed   atomic.Bool  // the lease is not held any more
 	failures atomic.Int64 // results that were not Delivered
-	woken    atomic.Bool
 	away     atomic.Bool  // the database, for the commit that is under way
 	lanes    atomic.Int64 // for Health
 	quiet    atomic.Bool  // nothing to read and nothing in hand
@@ -104,20 +102,6 @@ type worker struct {
 	slow     atomic.Bool  // a few messages are slow, and the others go on without them
 	behind   atomic.Bool  // the latest claim of new events has left more to be read
 
-	mu       sync.Mutex
-	orders   []command
-	readDone []*fetch
-	commits  []*commit
-	over     bool // main has ended
-}
-
-// order is what the manager wants of a worker.
-type command struct {
-	drain   int64        // have nothing in hand, and say so by this number; 0: no such order
-	resume  *store.Lease // go on, with this lease
-	leave   bool         // have nothing in hand, and end
-	cancel  bool         // cut calls of the sink off
-	abandon bool         // settle what is known, without what is not
 }
 
 func (m *membership) newWorker(d *destination, l store.Lease) *worker {
@@ -126,7 +110,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 		relay: r, dest: d, sess: m.sess, lease: l, manager: m,
 		held: map[string]*hold{}, parked: map[string]*park{}, early: map[string]early{}, turned: map[string]failureStreak{}, hanging: map[string]hang{},
 		wantFresh: true, wantDue: true, pollAfter: r.cfg.PollMin,
-		keyRun: startRun, news: make(chan struct{}, 1), done: make(chan struct{}),
+		keyRun: startRun, mailbox: newMailbox(), done: make(chan struct{}),
 	}
 	if !d.ordered {
 		w.keyRun = 1
@@ -138,33 +122,10 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	return w
 }
 
-// poke makes the worker look around. Anybody may call it.
-func (w *worker) poke() {
-	select {
-	case w.news <- struct{}{}:
-	default:
-	}
-}
-
-// wake tells that there may be new events. Anybody may call it.
-func (w *worker) wake() {
-	if !w.woken.Swap(true) {
-		w.poke()
-	}
-}
-
 // lapse ends the worker: its lease is not held any more. Anybody may call it.
 func (w *worker) loseLease() {
 	w.lapsed.Store(true)
 	w.stop()
-}
-
-// order gives the worker an order. Anybody may call it.
-func (w *worker) order(o command) {
-	w.mu.Lock()
-	w.orders = append(w.orders, o)
-	w.mu.Unlock()
-	w.poke()
 }
 
 // main is the worker's goroutine. It returns when the manager has told it to
@@ -180,12 +141,12 @@ func (w *worker) run() {
 			return
 		}
 		d := time.Hour
-		if w.nextAt != 0 {
-			d = max(0, w.nextAt-w.relay.now())
+		if w.alarm.at != 0 {
+			d = max(0, w.alarm.at-w.relay.now())
 		}
 		timer.Reset(d)
 		select {
-		case <-w.news:
+		case <-w.mailbox.waker:
 		case <-timer.C:
 		case <-w.ctx.Done():
 		}
@@ -207,17 +168,13 @@ func (w *worker) finish() {
 	for _, k := range w.inHand() {
 		w.releaseClaim(k)
 	}
-	w.mu.Lock()
-	late := w.readDone
-	w.over = true
-	w.mu.Unlock()
-	for _, rd := range late {
+	if rd := w.mailbox.close(); rd != nil {
 		w.dest.budget.release(rd.share)
 	}
 	w.relay.forgetErrors(w.dest.Name)
-	w.relay.cfg.Gate.forget(w)
-	w.dest.budget.forget(w)
-	w.dest.brk.forget(w)
+	w.relay.cfg.Gate.forget(w.mailbox.waker)
+	w.dest.budget.forget(w.mailbox.waker)
+	w.dest.brk.forget(w.mailbox.waker)
 	close(w.done)
 }
 
@@ -232,7 +189,7 @@ func (w *worker) awaitCalls() {
 	defer limit.Stop()
 	for slices.ContainsFunc(w.calls, func(c *call) bool { return c.status.Load() == callRunning }) {
 		select {
-		case <-w.news:
+		case <-w.mailbox.waker:
 		case <-limit.C:
 			return
 		}
@@ -250,10 +207,8 @@ func (w *worker) releaseClaim(k *activeClaim) {
 // step does all that can be done now, and sets nextAt to when there may be
 // more to do without anything having happened.
 func (w *worker) step() {
-	w.nextAt = 0
+	w.alarm = alarm{}
 	w.obey()
-	w.takeReads()
-	w.takeCommits()
 	w.collect()
 	w.setAside()
 	w.giveUp()
@@ -266,20 +221,10 @@ func (w *worker) step() {
 	w.settled()
 }
 
-// at has step called again in time.
-func (w *worker) at(t time.Duration) {
-	if w.nextAt == 0 || t < w.nextAt {
-		w.nextAt = t
-	}
-}
-
 // obey takes the manager's orders.
 func (w *worker) obey() {
-	w.mu.Lock()
-	orders := w.orders
-	w.orders = nil
-	w.mu.Unlock()
-	for _, o := range orders {
+	in := w.mailbox.receive()
+	for _, o := range in.commands {
 		switch {
 		case o.resume != nil:
 			w.lease = *o.resume
@@ -298,8 +243,15 @@ func (w *worker) obey() {
 			w.cutting, w.givingUp = true, true
 		}
 	}
-	if w.woken.Swap(false) {
+	if in.newEvents {
 		w.wantFresh = true
+	}
+	if in.fetch != nil {
+		w.reading = nil
+		w.takeRead(in.fetch)
+	}
+	if in.commit != nil {
+		w.finishCommit(in.commit)
 	}
 }
 
@@ -312,7 +264,7 @@ func (w *worker) settled() {
 		w.reading == nil && w.commit == nil
 	quiet := empty && !w.wantFresh
 	if w.quiet.Swap(quiet) != quiet && quiet && w.meets.Load() {
-		w.manager.poke()
+		w.manager.waker.signal()
 	}
 	w.slow.Store(len(w.aside) > 0 || slices.ContainsFunc(w.calls, func(c *call) bool { return c.background }))
 	if w.draining && empty && !w.told && !w.recalls() {
