@@ -149,7 +149,7 @@ func (w *worker) feedCircuits(t *tally, c *call, fresh []int) {
 	of := map[*circuit]*tally{}
 	for _, j := range fresh {
 		r := &c.results[j]
-		if w.cutting && r.Status != sink.Delivered {
+		if w.drain.canceled && r.Status != sink.Delivered {
 			continue
 		}
 		own := w.dest.circuitOf(c.claim.record(int(c.indexes[j])))

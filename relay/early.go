@@ -64,7 +64,7 @@ const recallMost = 100
 func (w *worker) mustRecall() bool {
 	for _, e := range w.early {
 		if e.delivered {
-			return !w.givingUp && w.sendCtx.Err() == nil
+			return !w.drain.abandoning && w.sendCtx.Err() == nil
 		}
 	}
 	return false

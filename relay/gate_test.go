@@ -81,12 +81,12 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 			w.dest.hung.returned()
 		}
 		wait("when they have returned", true)
-		w.draining = true
+		w.drain.draining = true
 		w.addStarts(&commit{})
 		if !others() {
 			t.Error("others wait for one that will not start")
 		}
-		w.draining = false
+		w.drain.draining = false
 		wait("going on", true)
 		w.commit = &commit{}
 		w.settle()

@@ -69,7 +69,7 @@ func (w *worker) judge(c *call, j int, f assessment) {
 	default:
 		k.redelivery[i] = true
 		switch {
-		case w.cutting, f.partial && !f.othersDelivered, k.claim.Exclusive,
+		case w.drain.canceled, f.partial && !f.othersDelivered, k.claim.Exclusive,
 			r.Err == errCallHung && len(c.msgs) == 1: //nolint:errorlint // it is that one; others go first, and tell whether it is the message
 			w.wait(k, i, r)
 		case w.relay.renewer.untilExpiry() <= 0: // the relay canceled the call
@@ -122,14 +122,14 @@ func (w *worker) judgeRetry(c *call, k *activeClaim, i int, r *sink.Result, f as
 	switch {
 	case unavailable(r) && f.failures >= patience: // see releaseAfter
 		w.wait(k, i, r)
-	case unavailable(r) && f.keepClaimed && !w.cutting:
+	case unavailable(r) && f.keepClaimed && !w.drain.canceled:
 		w.keep(k, i, r)
 	case unavailable(r):
 		w.wait(k, i, r)
 	default:
 		w.count(c, k, i)
 		p := w.dest.retryOf(k.record(i))
-		if r.RetryAfter == 0 && k.state[i] == recInFlight && !w.cutting && k.attempts(i) <= p.Immediate && k.attempts(i) < p.MaxAttempts {
+		if r.RetryAfter == 0 && k.state[i] == recInFlight && !w.drain.canceled && k.attempts(i) <= p.Immediate && k.attempts(i) < p.MaxAttempts {
 			k.setState(i, recUnsent)
 			return
 		}
@@ -142,11 +142,11 @@ func (w *worker) judgeNotSent(c *call, k *activeClaim, i int, r *sink.Result, f 
 	switch {
 	case f.down && r.Class != sink.ClassHeld && f.failures >= patience: // see releaseAfter
 		w.wait(k, i, r)
-	case (f.down || f.keepClaimed && unavailable(r)) && !w.cutting:
+	case (f.down || f.keepClaimed && unavailable(r)) && !w.drain.canceled:
 		w.keep(k, i, r)
 	case r.Class == sink.ClassHeld && (c.stale.Load() || errors.Is(r.Err, sink.ErrLeaseExpired) || w.puzzled(k, i)):
 		w.keep(k, i, r)
-	case r.Class == sink.ClassStopped && !w.cutting && !k.claim.Exclusive:
+	case r.Class == sink.ClassStopped && !w.drain.canceled && !k.claim.Exclusive:
 		w.keep(k, i, r) // the call's time was over
 	default:
 		w.wait(k, i, r)
@@ -157,7 +157,7 @@ func (w *worker) judgeNotSent(c *call, k *activeClaim, i int, r *sink.Result, f 
 // its own, such as to send it without its neighbours, is offered again at once.
 func (w *worker) puzzled(k *activeClaim, i int) bool {
 	k.reoffers[i]++
-	return k.reoffers[i] <= 3 && !w.cutting
+	return k.reoffers[i] <= 3 && !w.drain.canceled
 }
 
 // keep has a message sent again, in its place, as soon as the destination can.
@@ -172,7 +172,7 @@ func (w *worker) keep(k *activeClaim, i int, r *sink.Result) {
 // wait has a message tried again later, at no cost.
 func (w *worker) wait(k *activeClaim, i int, r *sink.Result) {
 	due := time.Duration(0)
-	if !w.cutting {
+	if !w.drain.canceled {
 		due = w.later(k, i, r)
 	}
 	w.end1(k, i, w.waiting(k, i, due, r.Class, r.Err))

@@ -102,7 +102,7 @@ func (w *worker) noteAway(t *tally, c *call, fresh []int) {
 		r, row := &c.results[j], c.claim.record(int(c.indexes[j])).Row
 		a, before := w.turned[row]
 		switch {
-		case w.cutting, w.dest.circuitOf(c.claim.record(int(c.indexes[j]))) != nil:
+		case w.drain.canceled, w.dest.circuitOf(c.claim.record(int(c.indexes[j]))) != nil:
 			continue
 		case r.Status == sink.NotSent && r.Class == sink.ClassHeld:
 			if before { // by the sink, until it knows what became of the last try

@@ -24,7 +24,7 @@ func (r *Relay) SetPaused(destinations []string) {
 }
 
 // claimsSuspended reports whether the worker must neither read nor start claims.
-func (w *worker) claimsSuspended() bool { return w.draining || w.dest.paused.Load() }
+func (w *worker) claimsSuspended() bool { return w.drain.draining || w.dest.paused.Load() }
 
 // releaseIfPaused returns the unsent events of a paused destination to the store,
 // so that they do not appear as PUBLISHING or delay a lease transfer.

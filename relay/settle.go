@@ -62,7 +62,7 @@ func (w *worker) settle() {
 
 // lingers reports whether settlements wait for company a little longer.
 func (w *worker) lingers() bool {
-	if w.reading == nil || w.reading.kind != store.Fresh || w.draining {
+	if w.reading == nil || w.reading.kind != store.Fresh || w.drain.draining {
 		return false
 	}
 	now := w.relay.now()

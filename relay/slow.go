@@ -20,7 +20,7 @@ const (
 // setAside settles claims without the few messages that are slow, so that they
 // hold up no key but their own.
 func (w *worker) setAside() {
-	if w.cutting || w.recall.on { // a recall ends what it has read by itself
+	if w.drain.canceled || w.recall.on { // a recall ends what it has read by itself
 		return
 	}
 	for _, c := range w.calls {
@@ -232,7 +232,7 @@ func (w *worker) makeRoom(k *activeClaim) {
 		if n := w.dest.brk.delivered.Load(); n != w.putOffAt {
 			w.putOffAt, w.putOff, w.putOffFrom = n, 0, w.probes
 		}
-		if !k.claim.Exclusive && !w.draining && k.claim.NextDue == 0 && w.moreComes() {
+		if !k.claim.Exclusive && !w.drain.draining && k.claim.NextDue == 0 && w.moreComes() {
 			return // others still come in hand beside it, and nothing waits for its end
 		}
 		most := w.putOffMost()

@@ -10,13 +10,13 @@ import (
 // settled; what is not is to be sent again, at no cost. Claims of which nothing
 // is known are left as they are: whoever gets the lease finds them.
 func (w *worker) giveUp() {
-	if !w.givingUp && !(w.leaving && w.nothingMoves()) {
+	if !w.drain.abandoning && !(w.drain.leaving && w.nothingMoves()) {
 		return
 	}
-	if w.recall.on && !w.givingUp {
+	if w.recall.on && !w.drain.abandoning {
 		return // endRecalled ends what is in hand
 	}
-	w.cutting = true
+	w.drain.cancel()
 	w.endEarly()
 	for _, c := range w.calls {
 		c.abandoned.Store(true)

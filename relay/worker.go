@@ -27,6 +27,7 @@ type worker struct {
 	cancelSends context.CancelFunc
 	mailbox     *mailbox
 	alarm       alarm
+	drain       drainState
 	manager     *membership
 	watched     bool // the store tells of new events
 
@@ -81,13 +82,7 @@ type worker struct {
 	putOffAt   uint64
 	putOffFrom int // probes by then
 
-	draining bool // the manager wants nothing in hand
-	drain    int64
-	leaving  bool // for good
-	told     bool // it has been told that nothing is
-	recall   recall
-	cutting  bool // what ends now ends because of the relay
-	givingUp bool
+	recall recall
 
 	done      chan struct{} // closed when main has ended
 	unsettled int           // events left in hand then
@@ -137,7 +132,7 @@ func (w *worker) run() {
 	defer timer.Stop()
 	for {
 		w.step()
-		if w.ctx.Err() != nil || w.leaving && w.told {
+		if w.ctx.Err() != nil || w.drain.mayExit() {
 			return
 		}
 		d := time.Hour
@@ -225,22 +220,16 @@ func (w *worker) step() {
 func (w *worker) obey() {
 	in := w.mailbox.receive()
 	for _, o := range in.commands {
+		w.drain.apply(o)
 		switch {
 		case o.resume != nil:
 			w.lease = *o.resume
 			w.lanes.Store(int64(w.lease.Lanes.Len()))
 			maps.DeleteFunc(w.early, func(_ string, e early) bool { return !w.lease.Lanes.Has(e.lane) })
-			w.draining, w.told, w.recall = false, false, recall{}
+			w.recall = recall{}
 			w.wantFresh, w.wantDue = true, true
-		case o.leave:
-			w.draining, w.leaving, w.told = true, true, false
-		case o.drain != 0:
-			w.draining, w.drain, w.told = true, o.drain, false
 		case o.cancel:
-			w.cutting = true // before a call can answer that it was cut off
 			w.cancelSends()
-		case o.abandon:
-			w.cutting, w.givingUp = true, true
 		}
 	}
 	if in.newEvents {
@@ -267,9 +256,8 @@ func (w *worker) settled() {
 		w.manager.waker.signal()
 	}
 	w.slow.Store(len(w.aside) > 0 || slices.ContainsFunc(w.calls, func(c *call) bool { return c.background }))
-	if w.draining && empty && !w.told && !w.recalls() {
-		w.told = true
-		tell(w.manager, &w.manager.drained, drained{w, w.drain})
+	if empty && w.drain.awaited() && !w.recalls() {
+		tell(w.manager, &w.manager.drained, drained{w, w.drain.complete()})
 	}
 }
 
