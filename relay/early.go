@@ -81,8 +81,8 @@ func (w *worker) recalls() bool {
 		*r = recall{on: true, kind: store.Due, left: 4}
 	case r.vain && r.more && r.pass < recallMost:
 		r.pass++
-	case r.vain && r.left > 0 && w.relay.now() < w.dueAt:
-		w.alarm.set(w.dueAt)
+	case r.vain && r.left > 0 && w.relay.now() < w.fetches.nextDuePoll():
+		w.alarm.set(w.fetches.nextDuePoll())
 		return true
 	case r.vain && r.left > 0:
 		r.left--
@@ -93,7 +93,7 @@ func (w *worker) recalls() bool {
 	}
 	r.vain = true
 	w.startReading(r.kind)
-	return w.reading != nil
+	return w.fetches.busy()
 }
 
 // endRecalled settles what was read for that, and sends none of it: the first of a key that

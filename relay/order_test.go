@@ -230,7 +230,7 @@ func TestSkippedBehindFailureGoesBack(t *testing.T) {
 // Which records a key's failures hold back, over claims in hand, being read and
 // still to come.
 func TestHolds(t *testing.T) {
-	w := &worker{held: map[string]*hold{}}
+	w := &worker{held: map[string]*hold{}, fetches: &fetchSchedule{}}
 	claim := func(seq int64) *activeClaim {
 		c := &store.Claim{Records: []outrider.Record{{Event: outrider.Event{Key: "a"}}, {Event: outrider.Event{Key: "a"}}}}
 		return &activeClaim{claim: c, seq: seq, state: make([]recordState, 2)}
@@ -247,17 +247,17 @@ func TestHolds(t *testing.T) {
 	}
 	w.holdKey(claim(4), 0)
 	check("failed", map[int64][2]bool{3: {}, 4: {false, true}, 5: {true, true}, 9: {true, true}})
-	w.seq = 5 // is being read
+	w.fetches.lastSeq = 5 // is being read
 	w.known(4)
 	check("known", map[int64][2]bool{4: {false, true}, 5: {true, true}, 6: {}})
 	w.holdKey(claim(6), 0) // the key's Due claim fails before claim 5 has been read
 	check("failed again", map[int64][2]bool{5: {true, true}, 6: {false, true}, 7: {true, true}})
-	w.reading = &fetch{seq: 5}
-	w.seq = 7
+	w.fetches.current = &fetch{seq: 5}
+	w.fetches.lastSeq = 7
 	w.known(6)
 	w.release()
 	check("known again", map[int64][2]bool{5: {true, true}, 6: {false, true}, 7: {true, true}, 8: {}})
-	w.reading = nil
+	w.fetches.current = nil
 	w.fresh = []*activeClaim{claim(8)}
 	w.release()
 	if len(w.held) != 0 {

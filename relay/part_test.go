@@ -288,8 +288,8 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 			left   int
 		}{
 			{"room", func(*worker) {}, 1},
-			{"no room", func(wk *worker) { wk.tight = true }, 0},
-			{"a store that waits", func(wk *worker) { wk.waits[store.Fresh] = true }, 0},
+			{"no room", func(wk *worker) { wk.fetches.budgetRefused() }, 0},
+			{"a store that waits", func(wk *worker) { wk.fetches.kinds[store.Fresh].awaitsSettle = true }, 0},
 			{"a claim that bears no other", func(wk *worker) {
 				wk.due = wk.newWork(&store.Claim{Kind: store.Due, Records: []outrider.Record{rec}, Exclusive: true}, 2, share{})
 			}, 0},

@@ -62,7 +62,7 @@ func (w *worker) settle() {
 
 // lingers reports whether settlements wait for company a little longer.
 func (w *worker) lingers() bool {
-	if w.reading == nil || w.reading.kind != store.Fresh || w.drain.draining {
+	if !w.fetches.fetchingFresh() || w.drain.draining {
 		return false
 	}
 	now := w.relay.now()
@@ -243,14 +243,13 @@ func (w *worker) committed(c *commit) {
 	for i, k := range c.first {
 		k.stage = stageSettled
 		w.known(k.seq)
+		w.fetches.claimSettled(k.claim)
 		w.forgetEarly(k, c.params.Settle[i].Outcomes)
 		w.tellOutcomes(k, c.params.Settle[i].Outcomes)
 		if k == w.due {
 			w.due = nil
-			w.wantDue = true // what it has freed may be due
 		} else {
 			w.fresh = slices.Delete(w.fresh, 0, 1)
-			w.wantDue = w.wantDue || k.claim.NextDue > 0 // what it held back
 		}
 		k.receipts.reset()
 		if k.detached > 0 {
@@ -269,10 +268,7 @@ func (w *worker) committed(c *commit) {
 		w.laterCommitted(k, c.params.Settle[len(c.first)+i].Outcomes)
 	}
 	if len(c.first)+len(c.late) > 0 {
-		w.settles++
-		w.wantDue = w.wantDue || w.waits[store.Due]
-		w.wantFresh = w.wantFresh || w.waits[store.Fresh] || !w.watched && len(c.first) > 0
-		w.waits = [2]bool{}
+		w.fetches.settlementCommitted()
 	}
 	w.release()
 	w.turn++
@@ -280,7 +276,7 @@ func (w *worker) committed(c *commit) {
 
 // laterCommitted notes that records set aside have ended for the store.
 func (w *worker) laterCommitted(k *activeClaim, outcomes []store.Outcome) {
-	w.wantDue = true
+	w.fetches.request(store.Due)
 	w.forgetEarly(k, outcomes)
 	w.tellOutcomes(k, outcomes)
 	for _, o := range outcomes {
@@ -302,7 +298,7 @@ func (w *worker) laterCommitted(k *activeClaim, outcomes []store.Outcome) {
 func (w *worker) known(seq int64) {
 	for _, h := range w.held {
 		if h.till == forever && h.head == seq {
-			h.till = w.seq
+			h.till = w.fetches.lastSeq
 		}
 	}
 }
@@ -319,12 +315,12 @@ func (w *worker) tellOutcomes(k *activeClaim, outcomes []store.Outcome) {
 		o := &outcomes[i]
 		switch o.State {
 		case store.Waiting:
-			w.dueBy(now + o.Due)
+			w.fetches.requestDueBy(now + o.Due)
 		case store.Pending:
 			// behind its head, which is waited for
 		case store.Failed:
 			if o.Free {
-				w.wantDue = true
+				w.fetches.request(store.Due)
 			}
 			w.relay.failureLog.failed(w.dest.Name, k.record(i), o)
 		default:

@@ -261,7 +261,7 @@ func (w *worker) makeRoom(k *activeClaim) {
 // moreComes reports whether new events can still come in hand: there is room, and neither
 // the store nor a claim that bears no other waits for what is.
 func (w *worker) moreComes() bool {
-	return !w.tight && len(w.fresh) < w.relay.cfg.InFlightClaims-1 && !w.waits[store.Fresh] && !w.exclusive()
+	return !w.fetches.freshNeedsSettlement() && len(w.fresh) < w.relay.cfg.InFlightClaims-1 && !w.exclusive()
 }
 
 // patience is how many probes in vain it takes for more to be put off.

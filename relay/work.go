@@ -315,8 +315,8 @@ func (w *worker) release() {
 			oldest = min(oldest, k.seq)
 		}
 	}
-	if w.reading != nil {
-		oldest = min(oldest, w.reading.seq)
+	if w.fetches.busy() {
+		oldest = min(oldest, w.fetches.current.seq)
 	}
 	for key, h := range w.held {
 		if h = h.without(oldest); h == nil {

@@ -28,8 +28,8 @@ type worker struct {
 	mailbox     *mailbox
 	alarm       alarm
 	drain       drainState
+	fetches     *fetchSchedule
 	manager     *membership
-	watched     bool // the store tells of new events
 
 	// Claims in hand.
 	fresh []*activeClaim // in order, until first settled
@@ -50,25 +50,6 @@ type worker struct {
 	turn    int64 // grows when more may have become sendable
 	passed  int64 // records that ended without being sent
 	seen    int64 // failures that have been looked at
-
-	// Reading.
-	reading   *fetch
-	seq       int64
-	wantFresh bool
-	wantDue   bool
-	waits     [2]bool // by kind: there is something, which waits for what is in hand
-	settles   int     // commits that settled something
-	dueInVain bool    // the last claim was of due events, and had none
-	// What is in hand has left no room for another claim, since new events were read last;
-	// and whether the last claim was of due ones.
-	tight, dueWasRead bool
-	suspects          bool          // more may come of what was in hand at a death
-	duePollsFastUntil time.Duration // see duePoll
-	pollAfter         time.Duration // delay of the next poll
-	pollAt            time.Duration // 0: none
-	dueAt             time.Duration
-	readAt            [2]time.Duration // by kind: not before, after an error
-	readFails         [2]int
 
 	// Settling.
 	commit     *commit
@@ -104,13 +85,13 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	w := &worker{
 		relay: r, dest: d, sess: m.sess, lease: l, manager: m,
 		held: map[string]*hold{}, parked: map[string]*park{}, early: map[string]early{}, turned: map[string]failureStreak{}, hanging: map[string]hang{},
-		wantFresh: true, wantDue: true, pollAfter: r.cfg.PollMin,
 		keyRun: startRun, mailbox: newMailbox(), done: make(chan struct{}),
 	}
 	if !d.ordered {
 		w.keyRun = 1
 	}
-	_, w.watched = r.cfg.Store.(store.Watcher)
+	_, watched := r.cfg.Store.(store.Watcher)
+	w.fetches = newFetchSchedule(&r.cfg, watched)
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)
 	w.lanes.Store(int64(l.Lanes.Len()))
@@ -210,7 +191,7 @@ func (w *worker) step() {
 	w.releaseIfPaused()
 	w.yieldGate()
 	w.send()
-	w.read()
+	w.fetch()
 	w.sweep()
 	w.settle() // behind read, so that it knows of company to come
 	w.settled()
@@ -227,17 +208,17 @@ func (w *worker) obey() {
 			w.lanes.Store(int64(w.lease.Lanes.Len()))
 			maps.DeleteFunc(w.early, func(_ string, e early) bool { return !w.lease.Lanes.Has(e.lane) })
 			w.recall = recall{}
-			w.wantFresh, w.wantDue = true, true
+			w.fetches.request(store.Fresh)
+			w.fetches.request(store.Due)
 		case o.cancel:
 			w.cancelSends()
 		}
 	}
 	if in.newEvents {
-		w.wantFresh = true
+		w.fetches.request(store.Fresh)
 	}
 	if in.fetch != nil {
-		w.reading = nil
-		w.takeRead(in.fetch)
+		w.finishFetch(in.fetch)
 	}
 	if in.commit != nil {
 		w.finishCommit(in.commit)
@@ -250,8 +231,8 @@ func (w *worker) settled() {
 		w.forgetUnstarted()
 	}
 	empty := len(w.fresh) == 0 && w.due == nil && len(w.aside) == 0 && len(w.calls) == 0 &&
-		w.reading == nil && w.commit == nil
-	quiet := empty && !w.wantFresh
+		!w.fetches.busy() && w.commit == nil
+	quiet := empty && !w.fetches.wants(store.Fresh)
 	if w.quiet.Swap(quiet) != quiet && quiet && w.meets.Load() {
 		w.manager.waker.signal()
 	}
@@ -263,20 +244,21 @@ func (w *worker) settled() {
 
 // forgetUnstarted abandons claims that were read only.
 func (w *worker) forgetUnstarted() {
-	if w.reading != nil || w.recall.on {
+	if w.fetches.busy() || w.recall.on {
 		return // one that comes may be forgotten with those before it
 	}
 	for i, k := range w.fresh {
 		if k.stage == stageFetched {
 			w.forget(w.fresh[i:])
 			w.fresh = w.fresh[:i]
-			w.wantFresh = true
+			w.fetches.request(store.Fresh)
 			break
 		}
 	}
 	if w.due != nil && w.due.stage == stageFetched {
 		w.forget([]*activeClaim{w.due})
-		w.due, w.wantDue = nil, true
+		w.due = nil
+		w.fetches.request(store.Due)
 	}
 }
 

@@ -1,0 +1,219 @@
+package relay
+
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// fetch is one call of Session.Claim.
+type fetch struct {
+	kind        store.Kind
+	seq         int64
+	share       share
+	settlements int // fetchSchedule.settlements when it began
+
+	// Set by storeClient.
+	claim *store.Claim
+	err   error
+	took  time.Duration
+}
+
+// fetchSchedule decides when a worker asks the store for a claim, and for which kind:
+// Fresh (new events) or Due (retries, delayed events and unblocked keys).
+type fetchSchedule struct {
+	cfg     *Config
+	watched bool // the store announces new events, so polling is only a fallback
+
+	current     *fetch // in progress; a lease has at most one
+	lastSeq     int64
+	settlements int             // commits that settled something
+	kinds       [2]kindSchedule // by store.Kind
+
+	pollInterval time.Duration // of Fresh polls
+	fastDueUntil time.Duration // see dueInterval
+
+	lastWasDue bool // the last fetch was Due
+	dueEmpty   bool // the last fetch was Due and found nothing
+	overBudget bool // the budget has refused a fetch since the last Fresh one
+	recovering bool // more crash-recovery batches follow
+}
+
+// kindSchedule is the state of one kind of claim. One kind can fail alone, for example
+// when a table is unreadable.
+type kindSchedule struct {
+	wanted       bool
+	awaitsSettle bool          // Claim.Waits of the last claim
+	pollAt       time.Duration // when it becomes wanted
+	retryAt      time.Duration // the end of the backoff after an error
+	failures     int           // consecutive
+}
+
+func newFetchSchedule(cfg *Config, watched bool) *fetchSchedule {
+	s := &fetchSchedule{cfg: cfg, watched: watched, pollInterval: cfg.PollMin}
+	s.request(store.Fresh)
+	s.request(store.Due)
+	return s
+}
+
+// request asks for a fetch as soon as possible.
+func (s *fetchSchedule) request(kind store.Kind) { s.kinds[kind].wanted = true }
+
+// requestDueBy asks for a Due fetch no later than t.
+func (s *fetchSchedule) requestDueBy(t time.Duration) {
+	if k := &s.kinds[store.Due]; k.pollAt == 0 || t < k.pollAt {
+		k.pollAt = t
+	}
+}
+
+func (s *fetchSchedule) wants(kind store.Kind) bool { return s.kinds[kind].wanted }
+
+func (s *fetchSchedule) nextDuePoll() time.Duration { return s.kinds[store.Due].pollAt }
+
+func (s *fetchSchedule) busy() bool { return s.current != nil }
+
+// fetchingFresh reports whether a Fresh fetch is in progress.
+func (s *fetchSchedule) fetchingFresh() bool { return s.busy() && s.current.kind == store.Fresh }
+
+// freshNeedsSettlement reports whether new events cannot be fetched until a claim is settled.
+func (s *fetchSchedule) freshNeedsSettlement() bool {
+	return s.overBudget || s.kinds[store.Fresh].awaitsSettle
+}
+
+// oldestSeq returns the lowest seq that a claim can have if it has not arrived yet.
+func (s *fetchSchedule) oldestSeq() int64 {
+	if s.busy() {
+		return s.current.seq
+	}
+	return s.lastSeq + 1
+}
+
+// poll requests a fetch if its poll time has come. Otherwise it returns that time.
+func (s *fetchSchedule) poll(kind store.Kind, now time.Duration) (fired bool, at time.Duration) {
+	k := &s.kinds[kind]
+	if k.pollAt == 0 || k.wanted {
+		return false, 0
+	}
+	if now < k.pollAt {
+		return false, k.pollAt
+	}
+	k.wanted, k.pollAt = true, 0
+	return true, 0
+}
+
+// next chooses the kind to fetch now, among those that the worker has room for. retryAt is
+// when the backoff of a wanted kind ends.
+func (s *fetchSchedule) next(now time.Duration, freshRoom, dueRoom bool) (kind store.Kind, ok bool, retryAt time.Duration) {
+	var retry alarm
+	ready := func(k *kindSchedule, room bool) bool {
+		if k.wanted && room && now < k.retryAt {
+			retry.set(k.retryAt)
+		}
+		return k.wanted && room && now >= k.retryAt
+	}
+	fresh, due := ready(&s.kinds[store.Fresh], freshRoom), ready(&s.kinds[store.Due], dueRoom)
+	// Due normally goes first: a lease has only one Due claim, and fetches Fresh ones while
+	// it is open. Fresh goes first where it could starve: during crash recovery, whose
+	// exclusive batches would wait for every probe of a Due claim; after an empty Due claim
+	// that reported more; and when the budget has room for only one claim.
+	freshFirst := s.recovering || s.dueEmpty || s.overBudget && s.lastWasDue
+	if fresh && (freshFirst || !due) {
+		return store.Fresh, true, retry.at
+	}
+	return store.Due, due, retry.at
+}
+
+// budgetRefused records that the chosen fetch could not begin.
+func (s *fetchSchedule) budgetRefused() { s.overBudget = true }
+
+// begin records the start of a fetch.
+func (s *fetchSchedule) begin(kind store.Kind, reserved share) *fetch {
+	s.lastSeq++
+	s.current = &fetch{kind: kind, seq: s.lastSeq, share: reserved, settlements: s.settlements}
+	s.kinds[kind].wanted, s.kinds[kind].pollAt = false, 0
+	s.dueEmpty, s.lastWasDue = false, kind == store.Due
+	if kind == store.Fresh {
+		s.overBudget = false
+	}
+	return s.current
+}
+
+// failed schedules another attempt, with exponential backoff.
+func (s *fetchSchedule) failed(f *fetch, now time.Duration) {
+	s.current = nil
+	k := &s.kinds[f.kind]
+	k.wanted, k.retryAt = true, now+jitter(doubled(50*time.Millisecond, 5*time.Second, k.failures))
+	k.failures++
+}
+
+// succeeded schedules the next fetch. It reports whether this one ended a series of errors.
+func (s *fetchSchedule) succeeded(f *fetch, now time.Duration) (recovered bool) {
+	s.current = nil
+	c, k := f.claim, &s.kinds[f.kind]
+	recovered, k.failures, k.awaitsSettle = k.failures > 0, 0, c.Waits
+	// The settlement that the store waits for may have been committed during the fetch.
+	again := c.More || c.Waits && s.settlements != f.settlements
+	k.wanted = k.wanted || again
+	if f.kind == store.Due {
+		s.dueEmpty = len(c.Records) == 0
+		delay := s.dueInterval(c, now)
+		if c.NextDue > 0 {
+			delay = min(delay, c.NextDue)
+		}
+		s.requestDueBy(now + delay)
+		return recovered
+	}
+	s.recovering = c.Exclusive && c.More
+	if len(c.Records) == 0 && c.NextDue > 0 { // no settlement will request it
+		s.request(store.Due)
+	}
+	k.pollAt = now + s.freshInterval(f, again)
+	return recovered
+}
+
+// freshInterval returns the delay of the next Fresh poll.
+func (s *fetchSchedule) freshInterval(f *fetch, again bool) time.Duration {
+	switch {
+	case again:
+	case s.watched: // slow fetches use at most a tenth of the time
+		return max(s.cfg.SafetyPoll, min(9*f.took, 10*time.Second))
+	case len(f.claim.Records) > 0:
+		s.pollInterval = s.cfg.PollMin
+	default:
+		s.pollInterval = min(2*s.pollInterval, s.cfg.PollMax)
+	}
+	return s.pollInterval
+}
+
+// dueInterval returns the delay of the next Due poll. It is shorter while claims find records,
+// so that a redrive arrives in small batches instead of bursts that delay new events.
+func (s *fetchSchedule) dueInterval(c *store.Claim, now time.Duration) time.Duration {
+	const speedup = 10
+	interval := s.cfg.DuePoll
+	if len(c.Records) > 0 {
+		s.fastDueUntil = now + interval
+	}
+	if now < s.fastDueUntil {
+		return interval / speedup
+	}
+	return interval
+}
+
+// claimSettled requests the fetches that the first settlement of a claim makes worthwhile.
+func (s *fetchSchedule) claimSettled(c *store.Claim) {
+	if c.Kind == store.Due || c.NextDue > 0 { // it may have unblocked keys or held records back
+		s.request(store.Due)
+	}
+	if !s.watched {
+		s.request(store.Fresh)
+	}
+}
+
+// settlementCommitted requests the fetches that waited for any settlement.
+func (s *fetchSchedule) settlementCommitted() {
+	s.settlements++
+	for i := range s.kinds {
+		k := &s.kinds[i]
+		k.wanted, k.awaitsSettle = k.wanted || k.awaitsSettle, false
+	}
+}
