@@ -188,7 +188,7 @@ func (w *worker) putOffByCircuit(k *activeClaim, i int) bool {
 		return false
 	}
 	w.passed++
-	w.end1(k, i, w.waiting(k, i, wait, sink.ClassUnreachable, own.why()))
+	w.end1(k, i, k.waiting(i, wait, sink.ClassUnreachable, own.why()))
 	return true
 }
 

@@ -148,7 +148,7 @@ func (w *worker) allDelivered(c *call) {
 	c.total = tally{delivered: c.collected}
 	w.dest.brk.feed(c, c.total, c.total)
 	w.tellDelivered(c, nil)
-	w.turn++
+	w.claims.retryStalled()
 }
 
 // judgeAll decides about results, given by their place in the call.
@@ -175,7 +175,7 @@ func (w *worker) judgeAll(c *call, fresh []int) {
 	}
 	w.tellDelivered(c, fresh)
 	w.recount()
-	w.turn++
+	w.claims.retryStalled()
 }
 
 // tellDelivered has the hook told of what was delivered; nil means all.

@@ -99,7 +99,7 @@ func (w *worker) recalls() bool {
 // endRecalled settles what was read for that, and sends none of it: the first of a key that
 // did not get through is somebody else's to send.
 func (w *worker) endRecalled() {
-	for _, k := range w.inHand() {
+	for _, k := range w.claims.all() {
 		if k.stage != stageStarted || k.unresolved == 0 {
 			continue
 		}
@@ -114,7 +114,7 @@ func (w *worker) endRecalled() {
 				k.receipts.add(e.receipt)
 				w.recall.vain = false
 			default:
-				w.end1(k, i, w.waiting(k, i, 0, sink.ClassStopped, nil))
+				w.end1(k, i, k.waiting(i, 0, sink.ClassStopped, nil))
 			}
 		}
 	}
@@ -125,7 +125,7 @@ func (w *worker) endEarly() {
 	if len(w.early) == 0 {
 		return
 	}
-	for _, k := range w.inHand() {
+	for _, k := range w.claims.all() {
 		if k.stage != stageStarted {
 			continue
 		}

@@ -16,8 +16,7 @@ import (
 
 // suspect is a claim of one event that has to be alone, read and not started.
 func (w *worker) suspect() *activeClaim {
-	k := w.newWork(&store.Claim{Alone: true, Exclusive: true, Kind: store.Fresh}, 1, share{})
-	w.fresh = append(w.fresh, k)
+	k := w.claims.add(&store.Claim{Alone: true, Exclusive: true, Kind: store.Fresh}, 1, share{})
 	return k
 }
 
@@ -112,11 +111,11 @@ func TestSuspectDoesNotWaitForItself(t *testing.T) {
 		if w.mayStart(k, &commit{}) || others() {
 			t.Fatal("it does not wait")
 		}
-		w.due = w.newWork(&store.Claim{Kind: store.Due}, 2, share{})
-		if !w.mayStart(w.due, &commit{}) {
+		w.claims.add(&store.Claim{Kind: store.Due}, 2, share{})
+		if !w.mayStart(w.claims.due, &commit{}) {
 			t.Fatal("the Due claim is not started, which this test is of")
 		}
-		w.due.stage = stageStarted
+		w.claims.due.stage = stageStarted
 		w.mayStart(k, &commit{})
 		if !others() {
 			t.Error("the Due claim waits for the suspect that waits for it")
@@ -324,12 +323,12 @@ func TestExclusiveClaimStartsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ws := testBreaker(t, 1)
 		w := ws[0]
-		w.fresh = []*activeClaim{w.newWork(&store.Claim{Kind: store.Fresh}, 2, share{})}
-		w.due = w.newWork(&store.Claim{Kind: store.Due, Exclusive: true}, 2, share{})
+		w.claims.add(&store.Claim{Kind: store.Fresh}, 2, share{})
+		w.claims.add(&store.Claim{Kind: store.Due, Exclusive: true}, 2, share{})
 		time.Sleep(time.Second)
 		w.relay.renewer.renewed.Store(int64(w.relay.now()))
 		c := &commit{}
-		if w.addStarts(c); len(c.starts) != 1 || c.starts[0] != w.fresh[0] {
+		if w.addStarts(c); len(c.starts) != 1 || c.starts[0] != w.claims.fresh[0] {
 			t.Errorf("%d claims are started at once, one of which has to be by itself", len(c.starts))
 		}
 	})

@@ -175,7 +175,7 @@ func (w *worker) wait(k *activeClaim, i int, r *sink.Result) {
 	if !w.drain.canceled {
 		due = w.later(k, i, r)
 	}
-	w.end1(k, i, w.waiting(k, i, due, r.Class, r.Err))
+	w.end1(k, i, k.waiting(i, due, r.Class, r.Err))
 }
 
 // count counts an attempt that has failed.
@@ -195,7 +195,7 @@ func (w *worker) failed(k *activeClaim, i int, r *sink.Result) {
 		w.fail(k, i, sink.ClassExpired, fmt.Errorf("retried for longer than %v; last error: %s: %w", p.MaxAge, r.Class, r.Err))
 		return
 	}
-	o := w.waiting(k, i, p.after(n-p.Immediate, r.RetryAfter), r.Class, r.Err)
+	o := k.waiting(i, p.after(n-p.Immediate, r.RetryAfter), r.Class, r.Err)
 	o.Waited = longer(o.Waited, o.Due)
 	w.relay.failureLog.retrying(w.dest, k.record(i), r.Class, r.Err, n)
 	w.end1(k, i, o)

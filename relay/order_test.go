@@ -230,7 +230,7 @@ func TestSkippedBehindFailureGoesBack(t *testing.T) {
 // Which records a key's failures hold back, over claims in hand, being read and
 // still to come.
 func TestHolds(t *testing.T) {
-	w := &worker{held: map[string]*hold{}, fetches: &fetchSchedule{}}
+	w := &worker{held: map[string]*hold{}, fetches: &fetchSchedule{}, claims: &claimQueue{}}
 	claim := func(seq int64) *activeClaim {
 		c := &store.Claim{Records: []outrider.Record{{Event: outrider.Event{Key: "a"}}, {Event: outrider.Event{Key: "a"}}}}
 		return &activeClaim{claim: c, seq: seq, state: make([]recordState, 2)}
@@ -258,7 +258,7 @@ func TestHolds(t *testing.T) {
 	w.release()
 	check("known again", map[int64][2]bool{5: {true, true}, 6: {false, true}, 7: {true, true}, 8: {}})
 	w.fetches.current = nil
-	w.fresh = []*activeClaim{claim(8)}
+	w.claims.fresh = []*activeClaim{claim(8)}
 	w.release()
 	if len(w.held) != 0 {
 		t.Errorf("still held: %v", w.held)

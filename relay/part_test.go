@@ -262,8 +262,8 @@ func TestUntriedIsNotPutOff(t *testing.T) {
 			{map[eventType]int{typeOf(&part): 3, typeOf(&rest): 1}, 0},
 		} {
 			wk := (&membership{relay: r}).newWorker(r.dests[0], store.Lease{})
-			k := wk.newWork(&store.Claim{Records: []outrider.Record{rest}, NextDue: 1}, 1, share{})
-			k.stage, wk.fresh = stageStarted, []*activeClaim{k}
+			k := wk.claims.add(&store.Claim{Records: []outrider.Record{rest}, NextDue: 1}, 1, share{})
+			k.stage = stageStarted
 			wk.probes, wk.types = 4, c.types
 			if wk.makeRoom(k); k.unsent != c.left {
 				t.Errorf("%d are left to be sent after probes of %v", k.unsent, c.types)
@@ -291,12 +291,12 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 			{"no room", func(wk *worker) { wk.fetches.budgetRefused() }, 0},
 			{"a store that waits", func(wk *worker) { wk.fetches.kinds[store.Fresh].awaitsSettle = true }, 0},
 			{"a claim that bears no other", func(wk *worker) {
-				wk.due = wk.newWork(&store.Claim{Kind: store.Due, Records: []outrider.Record{rec}, Exclusive: true}, 2, share{})
+				wk.claims.add(&store.Claim{Kind: store.Due, Records: []outrider.Record{rec}, Exclusive: true}, 2, share{})
 			}, 0},
 		} {
 			wk := (&membership{relay: r}).newWorker(r.dests[0], store.Lease{})
-			k := wk.newWork(&store.Claim{Records: []outrider.Record{rec}}, 1, share{})
-			k.stage, wk.fresh = stageStarted, []*activeClaim{k}
+			k := wk.claims.add(&store.Claim{Records: []outrider.Record{rec}}, 1, share{})
+			k.stage = stageStarted
 			wk.probes, wk.types = 4, map[eventType]int{typeOf(&rec): 4}
 			wk.typesAt = r.dests[0].brk.delivered.Load()
 			c.change(wk)

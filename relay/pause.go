@@ -33,7 +33,7 @@ func (w *worker) releaseIfPaused() {
 		return
 	}
 	w.endEarly()
-	for _, k := range w.inHand() {
+	for _, k := range w.claims.all() {
 		if k.stage == stageStarted {
 			w.endAll(k)
 		}

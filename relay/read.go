@@ -20,45 +20,14 @@ func (w *worker) fetch() {
 			w.relay.wokeUp(source)
 		}
 	}
-	if w.claimsSuspended() || w.fetches.busy() || w.exclusive() || !w.relay.renewer.valid() {
+	if w.claimsSuspended() || w.fetches.busy() || w.claims.hasExclusive() || !w.relay.renewer.valid() {
 		return
 	}
-	kind, ok, retryAt := w.fetches.next(now, w.room(), w.due == nil)
+	kind, ok, retryAt := w.fetches.next(now, w.claims.hasFreshRoom(), w.claims.hasDueRoom())
 	w.alarm.set(retryAt)
 	if ok {
 		w.startReading(kind)
 	}
-}
-
-// exclusive reports whether a claim is in hand that bears no other.
-func (w *worker) exclusive() bool {
-	for _, k := range w.inHand() {
-		if k.claim.Exclusive || k.claim.Alone {
-			return true
-		}
-	}
-	return false
-}
-
-// room reports whether another Fresh claim may be in hand; those that only wait
-// to be settled do not count. One is read ahead while there is a backlog;
-// without one it would only be read before what is to come has arrived.
-func (w *worker) room() bool {
-	n, open := w.relay.cfg.InFlightClaims, 0
-	for _, k := range w.fresh {
-		if k.stage < stageSettling && !k.settleable() {
-			open++
-		}
-	}
-	if !w.backlog() {
-		n--
-	}
-	return open < n && len(w.fresh) <= n+1
-}
-
-// backlog reports whether the latest claim has left more to be read.
-func (w *worker) backlog() bool {
-	return len(w.fresh) > 0 && w.fresh[len(w.fresh)-1].claim.More
 }
 
 func (w *worker) startReading(kind store.Kind) {
@@ -124,13 +93,7 @@ func (w *worker) finishFetch(f *fetch) {
 		return
 	}
 	w.dest.claimed.Add(int64(used.records))
-	k := w.newWork(c, f.seq, used)
-	if f.kind == store.Due {
-		w.due = k
-	} else {
-		w.fresh = append(w.fresh, k)
-	}
-	w.turn++
+	w.claims.add(c, f.seq, used).probesAtFetch = w.probes
 }
 
 // fenced ends the worker: the lease has gone to somebody else.
@@ -139,18 +102,9 @@ func (w *worker) fenced() {
 		return
 	}
 	w.relay.log.rateLimited("fenced "+w.dest.Name, "lease taken over by another relay; the new owner will redeliver unsettled events",
-		"destination", w.dest.Name, "lease", w.lease.ID, "events", w.unfinished())
+		"destination", w.dest.Name, "lease", w.lease.ID, "events", w.claims.events())
 	if w.relay.cfg.Hooks.Fenced != nil {
 		w.relay.cfg.Hooks.Fenced(w.dest.Name)
 	}
 	w.loseLease()
-}
-
-// unfinished counts the events in hand.
-func (w *worker) unfinished() int {
-	n := 0
-	for _, k := range w.inHand() {
-		n += len(k.claim.Records)
-	}
-	return n
 }

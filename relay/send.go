@@ -93,10 +93,7 @@ func (w *worker) send() {
 		return
 	}
 	for w.maySend() {
-		a, b := w.nextFresh(), w.nextDue()
-		if w.dueToSend {
-			a, b = b, a
-		}
+		a, b := w.claims.nextToSend()
 		if !w.sendOf(a) && !w.sendOf(b) {
 			return
 		}
@@ -144,24 +141,6 @@ func (c *call) blocksNext() bool {
 	return false
 }
 
-// nextFresh is the first claim of new events of which something may be sent.
-// Later ones wait for it, so that no key is overtaken.
-func (w *worker) nextFresh() *activeClaim {
-	for _, k := range w.fresh {
-		if k.stage == stageStarted && k.unsent > 0 && k.stuck != w.turn {
-			return k
-		}
-	}
-	return nil
-}
-
-func (w *worker) nextDue() *activeClaim {
-	if k := w.due; k != nil && k.stage == stageStarted && k.unsent > 0 && k.stuck != w.turn {
-		return k
-	}
-	return nil
-}
-
 // sendOf begins a call with records of a claim, if it can.
 func (w *worker) sendOf(k *activeClaim) bool {
 	if k == nil {
@@ -191,15 +170,15 @@ func (w *worker) sendOf(k *activeClaim) bool {
 		w.recycleCall(c)
 		switch {
 		case w.passed != passed: // there may be something to send behind those
-			w.turn++
+			w.claims.retryStalled()
 			return true
 		case k == nil:
 			return false
 		}
-		k.stuck = w.turn
-		return w.nextFresh() != nil
+		w.claims.stall(k)
+		return w.claims.nextFresh() != nil
 	}
-	w.dueToSend = k.claim.Kind == store.Fresh
+	w.claims.sent(k)
 	w.begin(c)
 	return true
 }
@@ -222,7 +201,7 @@ func (w *worker) enters(c *call, k *activeClaim) bool {
 // away: the claim may be somebody else's by now, and keeps all others of the
 // process waiting for a database that is not theirs. Not while a call has it.
 func (w *worker) yieldGate() {
-	for _, k := range w.inHand() {
+	for _, k := range w.claims.all() {
 		switch {
 		case k.pass.held && !w.called(k):
 			if left := w.relay.renewer.untilTTL(); left > 0 {
@@ -318,7 +297,7 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 		// Nothing got through since: the last places are for others, also for those that
 		// were only sent with one that hangs, or their keys would wait for ever.
 		w.passed++
-		w.end1(k, i, w.waiting(k, i, w.dest.PublishTimeout, sink.ClassTimeout, errCallHung))
+		w.end1(k, i, k.waiting(i, w.dest.PublishTimeout, sink.ClassTimeout, errCallHung))
 		return false
 	}
 	if problem := rec.Headers[header.Error]; problem != "" { // before Match, which would skip it unnoticed
@@ -375,7 +354,7 @@ func (w *worker) chooseProbe(c *call) *activeClaim {
 	}
 	least := [2]int{math.MaxInt}
 	seen := map[string]bool{}
-	for _, k := range append(slices.Clone(w.fresh), w.due) {
+	for _, k := range w.claims.all() {
 		if k == nil || k.stage != stageStarted || k.unsent == 0 {
 			continue
 		}
@@ -415,12 +394,7 @@ func (w *worker) chooseProbe(c *call) *activeClaim {
 		}
 	}
 	if len(places) == 0 {
-		for _, k := range w.fresh {
-			k.stuck = w.turn
-		}
-		if w.due != nil {
-			w.due.stuck = w.turn
-		}
+		w.claims.stallAll()
 	}
 	return nil
 }
@@ -436,7 +410,6 @@ func (w *worker) begin(c *call) {
 	c.began, c.deliveredBefore = w.relay.now(), w.dest.brk.delivered.Load()
 	ctx, cancel := context.WithTimeout(w.sendCtx, w.timeout(c.claim))
 	w.calls = append(w.calls, c)
-	c.claim.sent = true
 	began := c.began // c is used anew once it has returned
 	w.dest.publishing.Add(1)
 	go w.relay.renewer.cancelAtExpiry(ctx, cancel)

@@ -3,22 +3,10 @@ package relay
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
-
-// commit is a Commit under way.
-type commit struct {
-	params store.CommitParams
-	first  []*activeClaim // whose first settlement it writes
-	late   []*activeClaim // of which records set aside have ended
-	starts []*activeClaim
-	events int
-	err    error
-	took   time.Duration
-}
 
 // linger is how long a settlement waits for the start of a claim that is being
 // read, so that one commit does both; lingerBacklog the same under a backlog,
@@ -36,7 +24,7 @@ func (w *worker) settle() {
 		return
 	}
 	c := &commit{params: store.CommitParams{Lease: w.lease}}
-	w.addSettlements(c)
+	w.claims.addSettlements(c)
 	w.addStarts(c)
 	if len(c.params.Settle)+len(c.params.Start) == 0 {
 		w.lingerAt = 0
@@ -48,7 +36,6 @@ func (w *worker) settle() {
 	w.lingerAt = 0
 	for _, k := range c.first {
 		k.stage = stageSettling
-		c.events += len(k.state)
 	}
 	for _, k := range c.late {
 		clear(k.lateOutcomes)
@@ -68,7 +55,7 @@ func (w *worker) lingers() bool {
 	now := w.relay.now()
 	if w.lingerAt == 0 {
 		w.lingerAt = now + linger
-		if w.backlog() {
+		if w.claims.hasBacklog() {
 			w.lingerAt = now + lingerBacklog
 		}
 	}
@@ -79,69 +66,12 @@ func (w *worker) lingers() bool {
 	return true
 }
 
-// addSettlements gathers what has come to an end. Fresh claims are settled in
-// order.
-func (w *worker) addSettlements(c *commit) {
-	for _, k := range w.fresh {
-		if !k.settleable() {
-			break
-		}
-		c.settleFirst(k)
-	}
-	if w.due != nil && w.due.settleable() {
-		c.settleFirst(w.due)
-	}
-	for _, k := range w.aside {
-		if len(k.lateOutcomes) == 0 || k.stage != stageSettled {
-			continue
-		}
-		outcomes := make([]store.Outcome, len(k.state))
-		for i, o := range k.lateOutcomes {
-			outcomes[i] = o
-		}
-		c.params.Settle = append(c.params.Settle, store.Settlement{Claim: k.claim, Outcomes: outcomes, Receipts: k.receipts.list()})
-		c.late = append(c.late, k)
-	}
-}
-
-func (c *commit) settleFirst(k *activeClaim) {
-	c.params.Settle = append(c.params.Settle, store.Settlement{Claim: k.claim, Outcomes: k.outcomes, Receipts: k.receipts.list()})
-	c.first = append(c.first, k)
-}
-
-// addStarts gathers the claims that may be started beside what is in hand.
 func (w *worker) addStarts(c *commit) {
 	if w.claimsSuspended() && !w.recall.on || !w.relay.renewer.valid() {
 		w.leaveGateQueue()
 		return
 	}
-	open := 0
-	for _, k := range w.fresh {
-		if k.stage != stageFetched && k.stage < stageSettling && !slices.Contains(c.first, k) {
-			open++
-		}
-	}
-	for _, k := range w.fresh {
-		if k.stage != stageFetched {
-			continue
-		}
-		if open >= w.relay.cfg.InFlightClaims-1 || !w.mayStart(k, c) {
-			break
-		}
-		c.start(k)
-		open++
-		if k.claim.Exclusive || k.claim.Alone {
-			return
-		}
-	}
-	if k := w.due; k != nil && k.stage == stageFetched && w.mayStart(k, c) {
-		c.start(k)
-	}
-}
-
-func (c *commit) start(k *activeClaim) {
-	c.params.Start = append(c.params.Start, k.claim)
-	c.starts = append(c.starts, k)
+	w.claims.addStarts(c, w.mayStart)
 }
 
 // mayStart reports whether a claim that was read may be in hand beside the
@@ -150,25 +80,13 @@ func (c *commit) start(k *activeClaim) {
 // itself.
 func (w *worker) mayStart(k *activeClaim, c *commit) bool {
 	if !k.claim.Alone {
-		return w.fits(k, c)
+		return w.claims.compatible(k, c.starts)
 	}
-	if !w.fits(k, c) || !w.couldSend() {
+	if !w.claims.compatible(k, c.starts) || !w.couldSend() {
 		w.relay.cfg.Gate.leave(&k.pass)
 		return false
 	}
 	return w.relay.cfg.Gate.enter(w.mailbox.waker, &k.pass, true)
-}
-
-// fits reports whether a claim bears what else of the lease is in hand, or is going to be
-// with the same commit, and is borne by it.
-func (w *worker) fits(k *activeClaim, c *commit) bool {
-	lone := k.claim.Exclusive || k.claim.Alone
-	for _, o := range w.inHand() {
-		if o != k && (o.stage != stageFetched || slices.Contains(c.starts, o)) && (lone || o.claim.Exclusive || o.claim.Alone) {
-			return false
-		}
-	}
-	return true
 }
 
 // couldSend reports whether the destination would be sent something now.
@@ -187,7 +105,7 @@ func (w *worker) couldSend() bool {
 // standAside takes what waits to be alone out of the line at the gate, while it
 // cannot be started.
 func (w *worker) leaveGateQueue() {
-	for _, k := range w.inHand() {
+	for _, k := range w.claims.all() {
 		if k.claim.Alone && k.stage == stageFetched {
 			w.relay.cfg.Gate.leave(&k.pass)
 		}
@@ -246,11 +164,6 @@ func (w *worker) committed(c *commit) {
 		w.fetches.claimSettled(k.claim)
 		w.forgetEarly(k, c.params.Settle[i].Outcomes)
 		w.tellOutcomes(k, c.params.Settle[i].Outcomes)
-		if k == w.due {
-			w.due = nil
-		} else {
-			w.fresh = slices.Delete(w.fresh, 0, 1)
-		}
 		k.receipts.reset()
 		if k.detached > 0 {
 			// Most of it is done, and room for what comes next; not all, as its records stay
@@ -258,10 +171,9 @@ func (w *worker) committed(c *commit) {
 			keep := min(k.share.records, max(k.detached, k.share.records/8))
 			w.dest.budget.release(share{records: k.share.records - keep})
 			k.share.records = keep
-			w.aside = append(w.aside, k)
+			w.claims.keepDetached(k)
 		} else {
-			w.releaseClaim(k)
-			w.recycle(k)
+			w.retireClaim(k)
 		}
 	}
 	for i, k := range c.late {
@@ -271,7 +183,7 @@ func (w *worker) committed(c *commit) {
 		w.fetches.settlementCommitted()
 	}
 	w.release()
-	w.turn++
+	w.claims.retryStalled()
 }
 
 // laterCommitted notes that records set aside have ended for the store.
@@ -286,10 +198,7 @@ func (w *worker) laterCommitted(k *activeClaim, outcomes []store.Outcome) {
 	}
 	k.receipts.reset()
 	if k.detached == 0 {
-		i := slices.Index(w.aside, k)
-		w.aside = slices.Delete(w.aside, i, i+1)
-		w.releaseClaim(k)
-		w.recycle(k)
+		w.retireClaim(k)
 	}
 }
 

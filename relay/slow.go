@@ -33,11 +33,10 @@ func (w *worker) setAside() {
 	if !w.dest.orderedInFlight {
 		w.loosen()
 	}
-	if len(w.fresh) > 0 {
-		w.setAsideOf(w.fresh[0])
-	}
-	if w.due != nil {
-		w.setAsideOf(w.due)
+	for _, k := range w.claims.heads() {
+		if k != nil {
+			w.setAsideOf(k)
+		}
 	}
 }
 
@@ -64,7 +63,7 @@ func (w *worker) loosen() {
 			}
 		}
 		w.recount()
-		w.turn++
+		w.claims.retryStalled()
 	}
 }
 
@@ -117,7 +116,7 @@ func (w *worker) putOffParked(k *activeClaim) {
 		case w.isHeld(k, i):
 			k.returnToStore(i)
 		default:
-			w.end1(k, i, w.waiting(k, i, w.dest.SlowAfter, sink.ClassHeld, nil))
+			w.end1(k, i, k.waiting(i, w.dest.SlowAfter, sink.ClassHeld, nil))
 		}
 	}
 }
@@ -165,10 +164,7 @@ func (w *worker) fewAreSlow(k *activeClaim, began time.Duration, through uint64)
 // longer the others wait, the more are few: else what has gathered meanwhile would
 // have as many slow ones, and the next claim wait as long.
 func (w *worker) few(k *activeClaim, n, of int, began time.Duration, through uint64) bool {
-	total := n
-	for _, o := range w.aside {
-		total += o.detached
-	}
+	total := n + w.claims.detachedRecords()
 	if k.claim.Kind == store.Due {
 		return total <= asideMost
 	}
@@ -207,7 +203,7 @@ func (w *worker) putAside(k *activeClaim) {
 				}
 			}
 		default: // failed before, and its turn to be sent again has not come
-			w.end1(k, i, w.waiting(k, i, 0, sink.ClassHeld, nil))
+			w.end1(k, i, k.waiting(i, 0, sink.ClassHeld, nil))
 		}
 	}
 }
@@ -261,7 +257,7 @@ func (w *worker) makeRoom(k *activeClaim) {
 // moreComes reports whether new events can still come in hand: there is room, and neither
 // the store nor a claim that bears no other waits for what is.
 func (w *worker) moreComes() bool {
-	return !w.fetches.freshNeedsSettlement() && len(w.fresh) < w.relay.cfg.InFlightClaims-1 && !w.exclusive()
+	return !w.fetches.freshNeedsSettlement() && w.claims.canStartFresh()
 }
 
 // patience is how many probes in vain it takes for more to be put off.

@@ -2,7 +2,6 @@ package relay
 
 import (
 	"github.com/outrider-dev/outrider/sink"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // giveUp ends what is in hand when the worker has to leave and the rest will
@@ -24,33 +23,15 @@ func (w *worker) giveUp() {
 		w.endCall(c)
 	}
 	w.calls = nil
-	last, settleAll := -1, w.laterClaimPossible()
-	for i, k := range w.fresh {
-		if k.stage >= stageStarted && (settleAll || k.hasProgress()) {
-			last = i
-		}
+	for _, k := range w.claims.removeWithoutProgress(w.laterClaimPossible()) {
+		w.releaseClaim(k)
 	}
-	keep := w.fresh[:0]
-	for i, k := range w.fresh {
-		if k.stage == stageStarted && i > last {
-			w.releaseClaim(k)
-			continue
-		}
+	for _, k := range w.claims.all() {
 		if k.stage == stageStarted {
 			w.endAll(k)
 		}
-		keep = append(keep, k)
 	}
-	w.fresh = keep
-	if k := w.due; k != nil && k.stage == stageStarted {
-		if k.hasProgress() {
-			w.endAll(k)
-		} else {
-			w.releaseClaim(k)
-			w.due = nil
-		}
-	}
-	for _, k := range w.aside {
+	for _, k := range w.claims.detached {
 		w.endAside(k)
 	}
 }
@@ -68,16 +49,6 @@ func (w *worker) nothingMoves() bool {
 	return len(w.calls) == 0 && w.dest.brk.isAway()
 }
 
-// known reports whether an outcome of the claim is worth being settled.
-func (k *activeClaim) hasProgress() bool {
-	for i := range k.outcomes {
-		if s := k.outcomes[i].State; s == store.Published || s == store.Failed || s == store.InHand {
-			return true
-		}
-	}
-	return false
-}
-
 // endAll gives every record an outcome: the first of a key that has none is
 // tried again, those behind it go back.
 func (w *worker) endAll(k *activeClaim) {
@@ -87,7 +58,7 @@ func (w *worker) endAll(k *activeClaim) {
 		case w.isHeld(k, i):
 			k.returnToStore(i)
 		default:
-			w.end1(k, i, w.waiting(k, i, 0, sink.ClassStopped, nil))
+			w.end1(k, i, k.waiting(i, 0, sink.ClassStopped, nil))
 		}
 	}
 }
@@ -95,7 +66,7 @@ func (w *worker) endAll(k *activeClaim) {
 func (w *worker) endAside(k *activeClaim) {
 	for i, s := range k.state {
 		if s == recDetached {
-			w.end1(k, i, w.waiting(k, i, 0, sink.ClassStopped, nil))
+			w.end1(k, i, k.waiting(i, 0, sink.ClassStopped, nil))
 		}
 	}
 }

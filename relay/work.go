@@ -1,166 +1,18 @@
 package relay
 
 import (
-	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// recState is where a record of a claim in hand stands.
-type recordState uint8
-
-const (
-	recUnsent           recordState = iota // to be sent
-	recInFlight                            // in the sink's hands
-	recResolved                            // its outcome stands
-	recReturned                            // not sent, goes back behind the one that holds its key
-	recDetached                            // in the sink's hands, and settled as InHand
-	recReturnedInFlight                    // in the sink's hands, and settled as Pending: too late
-)
-
-// stage is where a claim stands with the store.
-type claimStage uint8
-
-const (
-	stageFetched  claimStage = iota // Claim has returned it
-	stageStarting                   // a Commit that starts it is under way
-	stageStarted                    // it may be sent
-	stageSettling                   // a Commit with its first settlement is under way
-	stageSettled                    // only records set aside are in hand
-)
-
-// tries are attempts at a record that failed and counted.
-type attemptCost struct {
-	count int
-	took  time.Duration
-}
-
-// work is a claim and all that is known of it. Its worker owns it.
-type activeClaim struct {
-	claim *store.Claim
-	seq   int64 // grows in the order in which the worker's claims were asked for
-	stage claimStage
-
-	state         []recordState
-	outcomes      []store.Outcome
-	cost          map[int]attemptCost // in hand, on top of what its Record says
-	redelivery    map[int]bool        // may have been delivered in hand
-	reoffers      map[int]int         // held back by the sink, with nothing in front
-	unresolved    int                 // records that are todo or out
-	unsent        int
-	firstUnsent   int   // none before it is todo
-	probesAtFetch int   // worker.probes when it was read
-	stuck         int64 // worker.turn in which nothing of it could be sent
-
-	sent         bool // a call has begun with something of it
-	mixed        bool // not everything was published
-	detached     int  // InHand in the store, or about to be
-	lateOutcomes map[int]store.Outcome
-	receipts     receipts
-
-	pass  gatePass // for a claim that has to be alone
-	share share
-}
-
-// newWork wraps a claim, in a used work if there is one.
-func (w *worker) newWork(c *store.Claim, seq int64, s share) *activeClaim {
-	var k *activeClaim
-	if n := len(w.spare); n > 0 {
-		k = w.spare[n-1]
-		w.spare = w.spare[:n-1]
-	} else {
-		k = &activeClaim{cost: map[int]attemptCost{}, redelivery: map[int]bool{}, reoffers: map[int]int{},
-			lateOutcomes: map[int]store.Outcome{}}
+// retireClaim disposes of a claim that was settled or forgotten.
+func (w *worker) retireClaim(cl *activeClaim) {
+	w.claims.remove(cl)
+	w.releaseClaim(cl)
+	if !w.called(cl) {
+		w.claims.recycle(cl)
 	}
-	n := len(c.Records)
-	k.claim, k.seq, k.stage, k.share = c, seq, stageFetched, s
-	k.state = slices.Grow(k.state[:0], n)[:n]
-	clear(k.state)
-	k.outcomes = slices.Grow(k.outcomes[:0], n)[:n]
-	clear(k.outcomes)
-	k.unresolved, k.unsent, k.firstUnsent, k.stuck, k.probesAtFetch = n, n, 0, -1, w.probes
-	return k
-}
-
-// recycle keeps a work that has ended for the next claim, unless the sink still
-// has something of it in hand.
-func (w *worker) recycle(k *activeClaim) {
-	if w.called(k) {
-		return
-	}
-	clear(k.cost)
-	clear(k.redelivery)
-	clear(k.reoffers)
-	clear(k.lateOutcomes)
-	k.receipts.reset()
-	k.claim, k.detached, k.mixed, k.sent = nil, 0, false, false
-	if len(w.spare) < w.relay.cfg.InFlightClaims+1 {
-		w.spare = append(w.spare, k)
-	}
-}
-
-// resolved reports whether the first settlement can be written.
-func (k *activeClaim) settleable() bool { return k.stage == stageStarted && k.unresolved == 0 }
-
-func (k *activeClaim) record(i int) *outrider.Record { return &k.claim.Records[i] }
-
-// attempts of a record so far.
-func (k *activeClaim) attempts(i int) int {
-	n := k.record(i).Attempts
-	if len(k.cost) > 0 {
-		n += k.cost[i].count
-	}
-	return n
-}
-
-// waited is Record.Waited so far.
-func (k *activeClaim) waited(i int) time.Duration {
-	d := k.record(i).Waited
-	if len(k.cost) > 0 {
-		d += k.cost[i].took
-	}
-	return d
-}
-
-// set moves a record to another state and keeps the counts.
-func (k *activeClaim) setState(i int, s recordState) {
-	was := k.state[i]
-	if was == recUnsent {
-		k.unsent--
-	}
-	if s == recUnsent {
-		k.unsent++
-		k.firstUnsent = min(k.firstUnsent, i)
-	}
-	if was <= recInFlight && s > recInFlight {
-		k.unresolved--
-	} else if was > recInFlight && s <= recInFlight {
-		k.unresolved++
-	}
-	k.state[i] = s
-}
-
-// finish gives a record its outcome. For one that was set aside it is kept for
-// a settlement of its own.
-func (k *activeClaim) setOutcome(i int, o store.Outcome) {
-	if k.state[i] == recDetached {
-		k.lateOutcomes[i] = o
-		k.state[i] = recResolved
-		return
-	}
-	k.outcomes[i] = o
-	k.mixed = k.mixed || o.State != store.Published
-	k.setState(i, recResolved)
-}
-
-// giveBack says that a record was not sent.
-func (k *activeClaim) returnToStore(i int) {
-	k.outcomes[i] = store.Outcome{State: store.Pending}
-	k.mixed = true
-	k.setState(i, recReturned)
 }
 
 // hold says that a key goes no further: what is later in order, of claims that
@@ -264,7 +116,7 @@ func (w *worker) sweep() {
 		return
 	}
 	w.unswept = false
-	for _, k := range w.inHand() {
+	for _, k := range w.claims.all() {
 		if k.stage >= stageSettling {
 			continue
 		}
@@ -309,12 +161,7 @@ func (w *worker) release() {
 	if len(w.held) == 0 {
 		return
 	}
-	oldest := forever
-	for _, k := range w.inHand() {
-		if k.stage < stageSettled {
-			oldest = min(oldest, k.seq)
-		}
-	}
+	oldest := min(forever, w.claims.oldestSeq())
 	if w.fetches.busy() {
 		oldest = min(oldest, w.fetches.current.seq)
 	}
@@ -337,20 +184,4 @@ func (h *hold) without(oldest int64) *hold {
 		return h.prev
 	}
 	return h
-}
-
-// inHand lists all claims, those set aside first, each kind in its order.
-func (w *worker) inHand() []*activeClaim {
-	w.all = append(append(w.all[:0], w.aside...), w.fresh...)
-	if w.due != nil {
-		w.all = append(w.all, w.due)
-	}
-	return w.all
-}
-
-// waiting is the outcome of a record that is to be tried again later at no
-// cost.
-func (w *worker) waiting(k *activeClaim, i int, due time.Duration, class sink.Class, err error) store.Outcome {
-	return store.Outcome{State: store.Waiting, Attempts: k.attempts(i), Waited: k.waited(i), Due: due,
-		Class: string(class), Message: errorText(err)}
 }

@@ -29,17 +29,12 @@ type worker struct {
 	alarm       alarm
 	drain       drainState
 	fetches     *fetchSchedule
+	claims      *claimQueue
 	manager     *membership
 
-	// Claims in hand.
-	fresh []*activeClaim // in order, until first settled
-	due   *activeClaim
-	aside []*activeClaim // settled but for records that were set aside
-	calls []*call        // of the sink, in the order in which they began
+	calls []*call // of the sink, in the order in which they began
 
-	spare      []*activeClaim
 	spareCalls []*call
-	all        []*activeClaim // of inHand
 
 	held    map[string]*hold
 	parked  map[string]*park
@@ -47,14 +42,12 @@ type worker struct {
 	turned  map[string]failureStreak // by row
 	hanging map[string]hang          // by row: sent in calls that did not return
 	unswept bool
-	turn    int64 // grows when more may have become sendable
 	passed  int64 // records that ended without being sent
 	seen    int64 // failures that have been looked at
 
 	// Settling.
 	commit     *commit
 	lingerAt   time.Duration     // since when a settlement waits for company
-	dueToSend  bool              // whose turn it is to be sent
 	keyRun     int               // messages of a key in one call
 	probes     int               // chosen so far
 	types      map[eventType]int // of them, since something was delivered
@@ -92,6 +85,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	}
 	_, watched := r.cfg.Store.(store.Watcher)
 	w.fetches = newFetchSchedule(&r.cfg, watched)
+	w.claims = &claimQueue{limit: r.cfg.InFlightClaims}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)
 	w.lanes.Store(int64(l.Lanes.Len()))
@@ -140,8 +134,8 @@ func (w *worker) finish() {
 	for _, c := range w.calls {
 		w.endCall(c)
 	}
-	w.unsettled = w.unfinished()
-	for _, k := range w.inHand() {
+	w.unsettled = w.claims.events()
+	for _, k := range w.claims.all() {
 		w.releaseClaim(k)
 	}
 	if rd := w.mailbox.close(); rd != nil {
@@ -230,44 +224,33 @@ func (w *worker) settled() {
 	if w.claimsSuspended() {
 		w.forgetUnstarted()
 	}
-	empty := len(w.fresh) == 0 && w.due == nil && len(w.aside) == 0 && len(w.calls) == 0 &&
+	empty := w.claims.empty() && len(w.calls) == 0 &&
 		!w.fetches.busy() && w.commit == nil
 	quiet := empty && !w.fetches.wants(store.Fresh)
 	if w.quiet.Swap(quiet) != quiet && quiet && w.meets.Load() {
 		w.manager.waker.signal()
 	}
-	w.slow.Store(len(w.aside) > 0 || slices.ContainsFunc(w.calls, func(c *call) bool { return c.background }))
+	w.slow.Store(len(w.claims.detached) > 0 || slices.ContainsFunc(w.calls, func(c *call) bool { return c.background }))
 	if empty && w.drain.awaited() && !w.recalls() {
 		tell(w.manager, &w.manager.drained, drained{w, w.drain.complete()})
 	}
 }
 
-// forgetUnstarted abandons claims that were read only.
+// forgetUnstarted drops the claims that were only fetched.
 func (w *worker) forgetUnstarted() {
 	if w.fetches.busy() || w.recall.on {
-		return // one that comes may be forgotten with those before it
+		return // a claim that is being fetched must be forgotten with its predecessors
 	}
-	for i, k := range w.fresh {
-		if k.stage == stageFetched {
-			w.forget(w.fresh[i:])
-			w.fresh = w.fresh[:i]
-			w.fetches.request(store.Fresh)
-			break
+	for _, kind := range [...]store.Kind{store.Fresh, store.Due} {
+		removed := w.claims.removeUnstarted(kind)
+		if len(removed) == 0 {
+			continue
 		}
+		w.sess.Forget(removed[0].claim) // includes its successors
+		for _, cl := range removed {
+			w.retireClaim(cl)
+		}
+		w.release()
+		w.fetches.request(kind)
 	}
-	if w.due != nil && w.due.stage == stageFetched {
-		w.forget([]*activeClaim{w.due})
-		w.due = nil
-		w.fetches.request(store.Due)
-	}
-}
-
-// forget abandons claims in order, the later ones by the first.
-func (w *worker) forget(ks []*activeClaim) {
-	w.sess.Forget(ks[0].claim)
-	for _, k := range ks {
-		w.releaseClaim(k)
-		w.recycle(k)
-	}
-	w.release()
 }
