@@ -92,8 +92,7 @@ func (w *worker) recalls() bool {
 		return false
 	}
 	r.vain = true
-	w.startReading(r.kind)
-	return w.fetches.busy()
+	return w.startFetch(r.kind)
 }
 
 // endRecalled settles what was read for that, and sends none of it: the first of a key that

@@ -87,12 +87,12 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 		}
 		w.drain.draining = false
 		wait("going on", true)
-		w.commit = &commit{}
+		w.commits.begin(&commit{})
 		w.settle()
 		if !others() {
 			t.Error("others wait for one that cannot start yet")
 		}
-		w.commit = nil
+		w.commits.end()
 		w.relay.cfg.Gate.leave(busy)
 		if !w.mayStart(k, &commit{}) || others() {
 			t.Error("not alone, though nobody else was there")

@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"context"
 	"errors"
 
 	"github.com/outrider-dev/outrider/store"
@@ -26,36 +25,27 @@ func (w *worker) fetch() {
 	kind, ok, retryAt := w.fetches.next(now, w.claims.hasFreshRoom(), w.claims.hasDueRoom())
 	w.alarm.set(retryAt)
 	if ok {
-		w.startReading(kind)
+		w.startFetch(kind)
 	}
 }
 
-func (w *worker) startReading(kind store.Kind) {
-	cfg, b := &w.relay.cfg, w.dest.budget
-	n := cfg.InFlightClaims
-	got, ok := b.reserve(w.mailbox.waker, share{min(cfg.MaxRecords, (b.maxRecords+n-1)/n), min(cfg.MaxBytes, (b.maxBytes+n-1)/n)})
+// startFetch reports whether the budget allowed the fetch.
+func (w *worker) startFetch(kind store.Kind) bool {
+	reserved, ok := w.dest.budget.reserve(w.mailbox.waker, w.dest.claimSize())
 	if !ok {
 		w.fetches.budgetRefused()
-		return
+		return false
 	}
-	rd := w.fetches.begin(kind, got)
-	p := store.ClaimParams{
-		Lease: w.lease, Kind: kind,
-		MaxRecords: got.records, MaxBytes: got.bytes, KeyShare: cfg.KeyShare,
-		MaxExceptions: cfg.MaxExceptions, OrderSkip: w.dest.Order == Skip,
-	}
-	w.relay.storeCalls.Go(func() { w.claim(rd, p) })
+	w.store.startFetch(w.ctx, w.fetches.begin(kind, reserved), w.lease)
+	return true
 }
 
-// claim asks the store, in a goroutine of its own.
-func (w *worker) claim(rd *fetch, p store.ClaimParams) {
-	from := w.relay.now()
-	ctx, cancel := context.WithTimeout(w.ctx, w.relay.cfg.LeaseTTL)
-	rd.claim, rd.err = w.sess.Claim(ctx, p)
-	cancel()
-	rd.took = w.relay.now() - from
-	if !w.mailbox.sendFetch(rd) {
-		w.dest.budget.release(rd.share)
+// claimSize returns the share of the budget that one fetch requests.
+func (d *destination) claimSize() share {
+	cfg := &d.relay.cfg
+	return share{
+		records: min(cfg.MaxRecords, ceilDiv(d.budget.maxRecords, cfg.InFlightClaims)),
+		bytes:   min(cfg.MaxBytes, ceilDiv(d.budget.maxBytes, cfg.InFlightClaims)),
 	}
 }
 
@@ -88,7 +78,7 @@ func (w *worker) finishFetch(f *fetch) {
 	}
 	w.dest.budget.release(share{f.share.records - used.records, f.share.bytes - used.bytes})
 	if used.records == 0 {
-		w.sess.Forget(c)
+		w.store.session.Forget(c)
 		w.release()
 		return
 	}

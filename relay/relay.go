@@ -143,8 +143,8 @@ type destination struct {
 	paused      atomic.Bool
 	hung        hungCalls
 	circuits    []*circuit
-	letters     letters
 	lastSuccess atomic.Int64 // by Relay.now; 0: never
+	deadLetters *deadLetterPublisher
 }
 
 func newDestination(r *Relay, d Destination) *destination {
@@ -154,6 +154,7 @@ func newDestination(r *Relay, d Destination) *destination {
 	for _, b := range d.Breakers {
 		out.circuits = append(out.circuits, &circuit{BreakerRule: b, dest: out})
 	}
+	out.deadLetters = &deadLetterPublisher{relay: r, dest: out}
 	n := len(r.cfg.Destinations)
 	out.budget = newBudget(r.cfg.MaxRecordsInFlight/n, r.cfg.MaxBytesInFlight/n)
 	return out

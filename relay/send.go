@@ -102,7 +102,7 @@ func (w *worker) send() {
 
 // maySend reports whether another call may begin.
 func (w *worker) maySend() bool {
-	if w.sendCtx.Err() != nil || w.away.Load() || w.dest.paused.Load() || len(w.calls) >= asideMost || !w.relay.renewer.valid() {
+	if w.sendCtx.Err() != nil || w.store.commitFailing.Load() || w.dest.paused.Load() || len(w.calls) >= asideMost || !w.relay.renewer.valid() {
 		return false
 	}
 	if w.dest.leftAlone() {

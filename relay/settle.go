@@ -1,69 +1,38 @@
 package relay
 
 import (
-	"context"
 	"errors"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
 
-// linger is how long a settlement waits for the start of a claim that is being
-// read, so that one commit does both; lingerBacklog the same under a backlog,
-// where claims are large and follow each other. Nothing waits when nothing is
-// read.
-const (
-	linger        = 2 * time.Millisecond
-	lingerBacklog = 30 * time.Millisecond
-)
-
-// settle begins a Commit if there is something to write.
+// settle begins a commit that settles the resolved claims and starts the fetched ones.
 func (w *worker) settle() {
-	if w.commit != nil || w.ctx.Err() != nil {
+	if w.commits.busy() || w.ctx.Err() != nil {
 		w.leaveGateQueue()
 		return
 	}
 	c := &commit{params: store.CommitParams{Lease: w.lease}}
 	w.claims.addSettlements(c)
 	w.addStarts(c)
-	if len(c.params.Settle)+len(c.params.Start) == 0 {
-		w.lingerAt = 0
-		return
+	ok, retryAt := w.commits.ready(c, w.maxLinger(), w.relay.now())
+	w.alarm.set(retryAt)
+	if ok {
+		w.commits.begin(c)
+		w.store.startCommit(w.ctx, w.sendCtx, c)
 	}
-	if len(c.params.Start) == 0 && w.lingers() {
-		return
-	}
-	w.lingerAt = 0
-	for _, k := range c.first {
-		k.stage = stageSettling
-	}
-	for _, k := range c.late {
-		clear(k.lateOutcomes)
-	}
-	for _, k := range c.starts {
-		k.stage = stageStarting
-	}
-	w.commit = c
-	w.relay.storeCalls.Go(func() { w.write(c) })
 }
 
-// lingers reports whether settlements wait for company a little longer.
-func (w *worker) lingers() bool {
-	if !w.fetches.fetchingFresh() || w.drain.draining {
-		return false
+// maxLinger returns how long a settlement may wait to share its commit with a start.
+func (w *worker) maxLinger() time.Duration {
+	switch {
+	case !w.fetches.fetchingFresh() || w.drain.draining:
+		return 0
+	case w.claims.hasBacklog():
+		return lingerBacklog
 	}
-	now := w.relay.now()
-	if w.lingerAt == 0 {
-		w.lingerAt = now + linger
-		if w.claims.hasBacklog() {
-			w.lingerAt = now + lingerBacklog
-		}
-	}
-	if now >= w.lingerAt {
-		return false
-	}
-	w.alarm.set(w.lingerAt)
-	return true
+	return linger
 }
 
 func (w *worker) addStarts(c *commit) {
@@ -112,38 +81,8 @@ func (w *worker) leaveGateQueue() {
 	}
 }
 
-// write asks the store until it has answered. What it is given stays the same,
-// so that an answer that was lost is recognised.
-func (w *worker) write(c *commit) {
-	if w.dest.DeadLetters != nil {
-		w.sendLetters(c.params.Settle)
-	}
-	from := w.relay.now()
-	for try := 0; ; try++ {
-		ctx, cancel := context.WithTimeout(w.ctx, w.relay.cfg.LeaseTTL)
-		c.err = w.sess.Commit(ctx, c.params)
-		cancel()
-		if c.err == nil || errors.Is(c.err, store.ErrFenced) || w.ctx.Err() != nil {
-			break
-		}
-		w.away.Store(true)
-		w.relay.storeError(w.dest.Name, "settle", c.err)
-		t := time.NewTimer(jitter(doubled(20*time.Millisecond, 5*time.Second, try)))
-		select {
-		case <-t.C:
-		case <-w.ctx.Done():
-		}
-		t.Stop()
-	}
-	if w.away.Swap(false) && c.err == nil {
-		w.relay.storeError(w.dest.Name, "settle", nil)
-	}
-	c.took = w.relay.now() - from
-	w.mailbox.sendCommit(c)
-}
-
 func (w *worker) finishCommit(c *commit) {
-	w.commit = nil
+	w.commits.end()
 	if c.err == nil {
 		w.committed(c)
 	} else if errors.Is(c.err, store.ErrFenced) {

@@ -40,7 +40,7 @@ func (w *worker) giveUp() {
 // claim: one that is being started, or one that reconciles late acknowledgments.
 // Earlier claims must then be settled too, or the later one would overtake them.
 func (w *worker) laterClaimPossible() bool {
-	return w.commit != nil && len(w.commit.starts) > 0 || w.recall.on || w.mustRecall()
+	return w.commits.starting() || w.recall.on || w.mustRecall()
 }
 
 // nothingMoves reports whether the only thing to be waited for is the

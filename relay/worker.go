@@ -16,7 +16,6 @@ import (
 type worker struct {
 	relay *Relay
 	dest  *destination
-	sess  store.Session
 	lease store.Lease
 
 	// ctx ends with the lease or the relay: nothing is to be done any more.
@@ -30,6 +29,8 @@ type worker struct {
 	drain       drainState
 	fetches     *fetchSchedule
 	claims      *claimQueue
+	commits     commitSchedule
+	store       *storeClient
 	manager     *membership
 
 	calls []*call // of the sink, in the order in which they began
@@ -45,9 +46,6 @@ type worker struct {
 	passed  int64 // records that ended without being sent
 	seen    int64 // failures that have been looked at
 
-	// Settling.
-	commit     *commit
-	lingerAt   time.Duration     // since when a settlement waits for company
 	keyRun     int               // messages of a key in one call
 	probes     int               // chosen so far
 	types      map[eventType]int // of them, since something was delivered
@@ -64,7 +62,6 @@ type worker struct {
 	// Written by others.
 	lapsed   atomic.Bool  // the lease is not held any more
 	failures atomic.Int64 // results that were not Delivered
-	away     atomic.Bool  // the database, for the commit that is under way
 	lanes    atomic.Int64 // for Health
 	quiet    atomic.Bool  // nothing to read and nothing in hand
 	meets    atomic.Bool  // the store stops it where it can be merged: the manager waits for it to be quiet
@@ -76,7 +73,7 @@ type worker struct {
 func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	r := m.relay
 	w := &worker{
-		relay: r, dest: d, sess: m.sess, lease: l, manager: m,
+		relay: r, dest: d, lease: l, manager: m,
 		held: map[string]*hold{}, parked: map[string]*park{}, early: map[string]early{}, turned: map[string]failureStreak{}, hanging: map[string]hang{},
 		keyRun: startRun, mailbox: newMailbox(), done: make(chan struct{}),
 	}
@@ -86,6 +83,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	_, watched := r.cfg.Store.(store.Watcher)
 	w.fetches = newFetchSchedule(&r.cfg, watched)
 	w.claims = &claimQueue{limit: r.cfg.InFlightClaims}
+	w.store = &storeClient{relay: r, dest: d, session: m.sess, mailbox: w.mailbox}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)
 	w.lanes.Store(int64(l.Lanes.Len()))
@@ -225,7 +223,7 @@ func (w *worker) settled() {
 		w.forgetUnstarted()
 	}
 	empty := w.claims.empty() && len(w.calls) == 0 &&
-		!w.fetches.busy() && w.commit == nil
+		!w.fetches.busy() && !w.commits.busy()
 	quiet := empty && !w.fetches.wants(store.Fresh)
 	if w.quiet.Swap(quiet) != quiet && quiet && w.meets.Load() {
 		w.manager.waker.signal()
@@ -246,7 +244,7 @@ func (w *worker) forgetUnstarted() {
 		if len(removed) == 0 {
 			continue
 		}
-		w.sess.Forget(removed[0].claim) // includes its successors
+		w.store.session.Forget(removed[0].claim) // includes its successors
 		for _, cl := range removed {
 			w.retireClaim(cl)
 		}

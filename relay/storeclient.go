@@ -1,0 +1,71 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// storeClient runs a worker's store calls in the background and sends the results to its mailbox.
+type storeClient struct {
+	relay   *Relay
+	dest    *destination
+	session store.Session
+	mailbox *mailbox
+
+	commitFailing atomic.Bool // the worker sends nothing while results cannot be recorded
+}
+
+func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Lease) {
+	cfg := &s.relay.cfg
+	params := store.ClaimParams{
+		Lease: lease, Kind: f.kind,
+		MaxRecords: f.share.records, MaxBytes: f.share.bytes, KeyShare: cfg.KeyShare,
+		MaxExceptions: cfg.MaxExceptions, OrderSkip: s.dest.Order == Skip,
+	}
+	s.relay.storeCalls.Go(func() {
+		began := s.relay.now()
+		callCtx, cancel := context.WithTimeout(ctx, cfg.LeaseTTL)
+		f.claim, f.err = s.session.Claim(callCtx, params)
+		cancel()
+		f.took = s.relay.now() - began
+		if !s.mailbox.sendFetch(f) {
+			s.dest.budget.release(f.share)
+		}
+	})
+}
+
+// startCommit first publishes the commit's dead letters, under sendCtx.
+func (s *storeClient) startCommit(ctx, sendCtx context.Context, c *commit) {
+	s.relay.storeCalls.Go(func() {
+		if s.dest.DeadLetters != nil {
+			s.dest.deadLetters.publish(sendCtx, c.params.Settle)
+		}
+		began := s.relay.now()
+		c.err = s.commit(ctx, c.params)
+		c.took = s.relay.now() - began
+		s.mailbox.sendCommit(c)
+	})
+}
+
+// commit retries until the store accepts or fences the commit, or ctx ends. The parameters
+// never change, so the store can recognize the repetition of an ambiguous commit.
+func (s *storeClient) commit(ctx context.Context, params store.CommitParams) error {
+	for attempt := 0; ; attempt++ {
+		callCtx, cancel := context.WithTimeout(ctx, s.relay.cfg.LeaseTTL)
+		err := s.session.Commit(callCtx, params)
+		cancel()
+		if err == nil || errors.Is(err, store.ErrFenced) || ctx.Err() != nil {
+			if s.commitFailing.Swap(false) && err == nil {
+				s.relay.storeError(s.dest.Name, "settle", nil)
+			}
+			return err
+		}
+		s.commitFailing.Store(true)
+		s.relay.storeError(s.dest.Name, "settle", err)
+		sleep(ctx, jitter(doubled(20*time.Millisecond, 5*time.Second, attempt)))
+	}
+}
