@@ -182,8 +182,8 @@ func (w *worker) putOffByCircuit(k *activeClaim, i int) bool {
 	}
 	wait, probe := own.enter()
 	if wait == 0 {
-		if key := k.record(i).Key; probe && key != "" && w.parked[key] == nil { // what is behind it waits for its answer
-			w.parked[key] = &park{since: w.relay.now()}
+		if probe { // what is behind it waits for its answer
+			w.keys.pause(k.record(i).Key, w.relay.now())
 		}
 		return false
 	}

@@ -61,7 +61,7 @@ func (w *worker) collectCall(c *call) {
 		return
 	}
 	c.collectedFailed = bad
-	if left == 0 && bad == 0 && c.collected == 0 && len(w.held)+len(w.parked)+len(w.turned)+len(w.hanging)+len(w.dest.circuits) == 0 {
+	if left == 0 && bad == 0 && c.collected == 0 && w.keys.idle() && len(w.turned)+len(w.hanging)+len(w.dest.circuits) == 0 {
 		w.allDelivered(c)
 		return
 	}
@@ -174,7 +174,7 @@ func (w *worker) judgeAll(c *call, fresh []int) {
 		w.judge(c, j, f)
 	}
 	w.tellDelivered(c, fresh)
-	w.recount()
+	w.keys.resumeIdle(w.keysInFlight)
 	w.claims.retryStalled()
 }
 

@@ -25,7 +25,7 @@ const earlyMost = 10_000
 func (w *worker) remember(k *activeClaim, i int, r *sink.Result, inPlace bool) {
 	rec := k.record(i)
 	if r.Status != sink.Delivered { // what the sink has delivered behind it is out of order
-		w.parkKey(k, i)
+		w.keys.pauseAfterFailure(k, i, w.relay.now())
 		w.doubt(rec.Key, k.seq, i)
 	}
 	if rec.Key == "" || r.Status != sink.Delivered && r.Status != sink.Unknown || len(w.early) >= earlyMost {
@@ -106,7 +106,7 @@ func (w *worker) endRecalled() {
 			e := w.early[k.record(i).Row]
 			switch {
 			case s != recUnsent:
-			case w.isHeld(k, i):
+			case w.keys.isBlocked(k, i):
 				k.returnToStore(i)
 			case e.delivered:
 				k.setOutcome(i, store.Outcome{State: store.Published})
@@ -129,7 +129,7 @@ func (w *worker) endEarly() {
 			continue
 		}
 		for i, s := range k.state {
-			if e := w.early[k.record(i).Row]; s == recUnsent && e.delivered && !w.isHeld(k, i) {
+			if e := w.early[k.record(i).Row]; s == recUnsent && e.delivered && !w.keys.isBlocked(k, i) {
 				k.setOutcome(i, store.Outcome{State: store.Published})
 				k.receipts.add(e.receipt)
 			}

@@ -32,8 +32,7 @@ func (w *worker) judge(c *call, j int, f assessment) {
 	key := k.record(i).Key
 	if k.state[i] == recReturnedInFlight {
 		k.state[i] = recReturned // as the store has been told already
-		p := w.parked[key]
-		w.remember(k, i, r, p == nil || !p.later(k.seq, i))
+		w.remember(k, i, r, !w.keys.followsFailure(k, i))
 		return
 	}
 	if key != "" && k.state[i] == recInFlight && w.overtook(k, i, key, r) {
@@ -44,7 +43,7 @@ func (w *worker) judge(c *call, j int, f assessment) {
 		k.receipts.add(r.Receipt)
 		return
 	}
-	w.parkKey(k, i)
+	w.keys.pauseAfterFailure(k, i, w.relay.now())
 	if r.Part && unavailable(r) { // the sink knows what else would have to be found out
 		f = assessment{down: f.down, partial: true}
 	}
@@ -91,8 +90,7 @@ func (w *worker) judge(c *call, j int, f assessment) {
 // relay has the key back, the record goes back too, whatever the sink has made
 // of it: one that was delivered all the same is delivered again, in its place.
 func (w *worker) overtook(k *activeClaim, i int, key string, r *sink.Result) bool {
-	p := w.parked[key]
-	h, parked := w.heldBy(k, i), p != nil && p.later(k.seq, i)
+	h, parked := w.keys.blockOf(k, i), w.keys.followsFailure(k, i)
 	held := h != nil
 	if !held && !parked {
 		return false
@@ -217,6 +215,6 @@ func (w *worker) end1(k *activeClaim, i int, o store.Outcome) {
 	}
 	k.setOutcome(i, o)
 	if was != recDetached && !(o.State == store.Failed && o.Free) {
-		w.holdKey(k, i)
+		w.keys.block(k, i)
 	}
 }

@@ -230,7 +230,7 @@ func TestSkippedBehindFailureGoesBack(t *testing.T) {
 // Which records a key's failures hold back, over claims in hand, being read and
 // still to come.
 func TestHolds(t *testing.T) {
-	w := &worker{held: map[string]*hold{}, fetches: &fetchSchedule{}, claims: &claimQueue{}}
+	w := &worker{keys: newKeyOrder(false), fetches: &fetchSchedule{}, claims: &claimQueue{}}
 	claim := func(seq int64) *activeClaim {
 		c := &store.Claim{Records: []outrider.Record{{Event: outrider.Event{Key: "a"}}, {Event: outrider.Event{Key: "a"}}}}
 		return &activeClaim{claim: c, seq: seq, state: make([]recordState, 2)}
@@ -239,29 +239,29 @@ func TestHolds(t *testing.T) {
 		t.Helper()
 		for seq, w2 := range want {
 			for i, held := range w2 {
-				if w.isHeld(claim(seq), i) != held {
+				if w.keys.isBlocked(claim(seq), i) != held {
 					t.Errorf("%s: record %d of claim %d: held %v", when, i, seq, !held)
 				}
 			}
 		}
 	}
-	w.holdKey(claim(4), 0)
+	w.keys.block(claim(4), 0)
 	check("failed", map[int64][2]bool{3: {}, 4: {false, true}, 5: {true, true}, 9: {true, true}})
 	w.fetches.lastSeq = 5 // is being read
-	w.known(4)
+	w.keys.committed(4, w.fetches.lastSeq)
 	check("known", map[int64][2]bool{4: {false, true}, 5: {true, true}, 6: {}})
-	w.holdKey(claim(6), 0) // the key's Due claim fails before claim 5 has been read
+	w.keys.block(claim(6), 0) // the key's Due claim fails before claim 5 has been read
 	check("failed again", map[int64][2]bool{5: {true, true}, 6: {false, true}, 7: {true, true}})
 	w.fetches.current = &fetch{seq: 5}
 	w.fetches.lastSeq = 7
-	w.known(6)
-	w.release()
+	w.keys.committed(6, w.fetches.lastSeq)
+	w.expireBlocks()
 	check("known again", map[int64][2]bool{5: {true, true}, 6: {false, true}, 7: {true, true}, 8: {}})
 	w.fetches.current = nil
 	w.claims.fresh = []*activeClaim{claim(8)}
-	w.release()
-	if len(w.held) != 0 {
-		t.Errorf("still held: %v", w.held)
+	w.expireBlocks()
+	if len(w.keys.blocked) != 0 {
+		t.Errorf("still held: %v", w.keys.blocked)
 	}
 }
 

@@ -79,7 +79,7 @@ func (w *worker) finishFetch(f *fetch) {
 	w.dest.budget.release(share{f.share.records - used.records, f.share.bytes - used.bytes})
 	if used.records == 0 {
 		w.store.session.Forget(c)
-		w.release()
+		w.expireBlocks()
 		return
 	}
 	w.dest.claimed.Add(int64(used.records))

@@ -36,7 +36,7 @@ type Relay struct {
 	log   *logger
 	dests []*destination
 
-	sequences bool // the store's records carry a Sequence; see worker.outside
+	sequences bool // the store's records carry a Sequence; see keyOrder.exempt
 
 	failureLog *failureLog
 	troubles   *troubles

@@ -238,7 +238,7 @@ func (w *worker) choose(c *call, k *activeClaim, n int) {
 			continue
 		}
 		key := k.record(i).Key
-		if key != "" && !w.sendable(k, i, key) {
+		if key != "" && !w.keys.admit(k, i) {
 			continue
 		}
 		if run > 0 && key != "" && count[key] >= run {
@@ -266,15 +266,6 @@ func (w *worker) choose(c *call, k *activeClaim, n int) {
 	for k.firstUnsent < len(k.state) && k.state[k.firstUnsent] != recUnsent {
 		k.firstUnsent++
 	}
-}
-
-// sendable reports whether a record's key is free.
-func (w *worker) sendable(k *activeClaim, i int, key string) bool {
-	if w.isHeld(k, i) {
-		k.returnToStore(i)
-		return false
-	}
-	return w.parked[key] == nil
 }
 
 // put adds a record to a call, or finishes it and reports false if it is not to
@@ -363,7 +354,7 @@ func (w *worker) chooseProbe(c *call) *activeClaim {
 				continue
 			}
 			rec := k.record(i)
-			if rec.Key != "" && (seen[rec.Key] || !w.sendable(k, i, rec.Key)) {
+			if rec.Key != "" && (seen[rec.Key] || !w.keys.admit(k, i)) {
 				continue
 			}
 			seen[rec.Key] = true

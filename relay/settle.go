@@ -99,7 +99,7 @@ func (w *worker) committed(c *commit) {
 	}
 	for i, k := range c.first {
 		k.stage = stageSettled
-		w.known(k.seq)
+		w.keys.committed(k.seq, w.fetches.lastSeq)
 		w.fetches.claimSettled(k.claim)
 		w.forgetEarly(k, c.params.Settle[i].Outcomes)
 		w.tellOutcomes(k, c.params.Settle[i].Outcomes)
@@ -121,7 +121,7 @@ func (w *worker) committed(c *commit) {
 	if len(c.first)+len(c.late) > 0 {
 		w.fetches.settlementCommitted()
 	}
-	w.release()
+	w.expireBlocks()
 	w.claims.retryStalled()
 }
 
@@ -138,16 +138,6 @@ func (w *worker) laterCommitted(k *activeClaim, outcomes []store.Outcome) {
 	k.receipts.reset()
 	if k.detached == 0 {
 		w.retireClaim(k)
-	}
-}
-
-// known says that the store knows what a claim holds back: claims that are
-// asked for from now on do not contain it.
-func (w *worker) known(seq int64) {
-	for _, h := range w.held {
-		if h.till == forever && h.head == seq {
-			h.till = w.fetches.lastSeq
-		}
 	}
 }
 

@@ -56,13 +56,10 @@ func (w *worker) loosen() {
 			continue
 		}
 		c.background = true
-		for j, i := range c.indexes {
-			key := c.claim.record(int(i)).Key
-			if c.slots[j].Load() != c.slot(slotCollected) && key != "" && w.parked[key] == nil {
-				w.parked[key] = &park{since: w.relay.now()}
-			}
+		for i := range c.outstandingRecords() {
+			w.keys.pause(c.claim.record(i).Key, w.relay.now())
 		}
-		w.recount()
+		w.keys.resumeIdle(w.keysInFlight)
 		w.claims.retryStalled()
 	}
 }
@@ -101,11 +98,11 @@ func (w *worker) putOffParked(k *activeClaim) {
 		if s != recUnsent {
 			continue
 		}
-		p := w.parked[k.record(i).Key]
-		if p == nil {
+		since, paused := w.keys.pausedSince(k.record(i).Key)
+		if !paused {
 			return
 		}
-		if at := p.since + w.dest.SlowAfter; w.relay.now() < at {
+		if at := since + w.dest.SlowAfter; w.relay.now() < at {
 			w.alarm.set(at)
 			return
 		}
@@ -113,7 +110,7 @@ func (w *worker) putOffParked(k *activeClaim) {
 	for i, s := range k.state {
 		switch {
 		case s != recUnsent:
-		case w.isHeld(k, i):
+		case w.keys.isBlocked(k, i):
 			k.returnToStore(i)
 		default:
 			w.end1(k, i, k.waiting(i, w.dest.SlowAfter, sink.ClassHeld, nil))
@@ -152,7 +149,7 @@ func (w *worker) fewAreSlow(k *activeClaim, began time.Duration, through uint64)
 		switch key := k.record(i).Key; {
 		case s == recInFlight && key != "":
 			slow[key] = true
-		case s == recUnsent && !(slow[key] || w.parked[key] != nil):
+		case s == recUnsent && !(slow[key] || w.keys.isPaused(key)):
 			return false // it is still to be sent
 		}
 	}
@@ -186,22 +183,16 @@ func (w *worker) putAside(k *activeClaim) {
 			continue
 		}
 		switch {
-		case w.isHeld(k, i) && s == recInFlight:
+		case w.keys.isBlocked(k, i) && s == recInFlight:
 			k.returnToStore(i)
 			k.state[i] = recReturnedInFlight
-		case w.isHeld(k, i):
+		case w.keys.isBlocked(k, i):
 			k.returnToStore(i)
 		case s == recInFlight:
 			k.outcomes[i] = store.Outcome{State: store.InHand}
 			k.setState(i, recDetached)
 			k.detached++
-			w.holdKey(k, i)
-			if h := w.held[k.record(i).Key]; h != nil && h.seq == k.seq && h.pos == i {
-				h.slow = true
-				if w.parked[k.record(i).Key] == nil {
-					w.parked[k.record(i).Key] = &park{since: w.relay.now()} // until the sink has let go of those behind it, too
-				}
-			}
+			w.keys.blockBehindSlow(k, i, w.relay.now())
 		default: // failed before, and its turn to be sent again has not come
 			w.end1(k, i, k.waiting(i, 0, sink.ClassHeld, nil))
 		}
@@ -246,7 +237,7 @@ func (w *worker) makeRoom(k *activeClaim) {
 	for i, s := range k.state {
 		switch {
 		case s != recUnsent:
-		case w.isHeld(k, i):
+		case w.keys.isBlocked(k, i):
 			k.returnToStore(i)
 		default:
 			w.wait(k, i, &r)

@@ -55,7 +55,7 @@ func (w *worker) endAll(k *activeClaim) {
 	for i, s := range k.state {
 		switch {
 		case s != recUnsent && s != recInFlight:
-		case w.isHeld(k, i):
+		case w.keys.isBlocked(k, i):
 			k.returnToStore(i)
 		default:
 			w.end1(k, i, k.waiting(i, 0, sink.ClassStopped, nil))

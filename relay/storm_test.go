@@ -116,8 +116,8 @@ func (s slowStorm) run(t *testing.T, seed uint64) []string {
 	}
 	for _, r := range relays {
 		r.workers.each(func(w *worker) {
-			if len(w.parked) > 0 {
-				out = append(out, fmt.Sprintf("%d keys are parked for ever", len(w.parked)))
+			if len(w.keys.paused) > 0 {
+				out = append(out, fmt.Sprintf("%d keys are parked for ever", len(w.keys.paused)))
 			}
 		})
 	}

@@ -31,20 +31,18 @@ type worker struct {
 	claims      *claimQueue
 	commits     commitSchedule
 	store       *storeClient
+	keys        *keyOrder
 	manager     *membership
 
 	calls []*call // of the sink, in the order in which they began
 
 	spareCalls []*call
 
-	held    map[string]*hold
-	parked  map[string]*park
 	early   map[string]early         // by row
 	turned  map[string]failureStreak // by row
 	hanging map[string]hang          // by row: sent in calls that did not return
-	unswept bool
-	passed  int64 // records that ended without being sent
-	seen    int64 // failures that have been looked at
+	passed  int64                    // records that ended without being sent
+	seen    int64                    // failures that have been looked at
 
 	keyRun     int               // messages of a key in one call
 	probes     int               // chosen so far
@@ -74,7 +72,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	r := m.relay
 	w := &worker{
 		relay: r, dest: d, lease: l, manager: m,
-		held: map[string]*hold{}, parked: map[string]*park{}, early: map[string]early{}, turned: map[string]failureStreak{}, hanging: map[string]hang{},
+		keys: newKeyOrder(r.sequences), early: map[string]early{}, turned: map[string]failureStreak{}, hanging: map[string]hang{},
 		keyRun: startRun, mailbox: newMailbox(), done: make(chan struct{}),
 	}
 	if !d.ordered {
@@ -184,7 +182,7 @@ func (w *worker) step() {
 	w.yieldGate()
 	w.send()
 	w.fetch()
-	w.sweep()
+	w.keys.returnBlocked(w.claims.all())
 	w.settle() // behind read, so that it knows of company to come
 	w.settled()
 }
@@ -248,7 +246,7 @@ func (w *worker) forgetUnstarted() {
 		for _, cl := range removed {
 			w.retireClaim(cl)
 		}
-		w.release()
+		w.expireBlocks()
 		w.fetches.request(kind)
 	}
 }
