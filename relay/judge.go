@@ -32,7 +32,7 @@ func (w *worker) judge(c *call, j int, f assessment) {
 	key := k.record(i).Key
 	if k.state[i] == recReturnedInFlight {
 		k.state[i] = recReturned // as the store has been told already
-		w.remember(k, i, r, !w.keys.followsFailure(k, i))
+		w.recordLate(k, i, r, !w.keys.followsFailure(k, i), w.relay.now())
 		return
 	}
 	if key != "" && k.state[i] == recInFlight && w.overtook(k, i, key, r) {
@@ -105,7 +105,7 @@ func (w *worker) overtook(k *activeClaim, i int, key string, r *sink.Result) boo
 	}
 	switch {
 	case held:
-		w.remember(k, i, r, !parked && h.slow)
+		w.recordLate(k, i, r, !parked && h.slow, w.relay.now())
 		k.returnToStore(i)
 	case r.Status == sink.Delivered || r.Status == sink.NotSent:
 		k.setState(i, recUnsent)
@@ -211,7 +211,7 @@ func (w *worker) fail(k *activeClaim, i int, class sink.Class, err error) {
 func (w *worker) end1(k *activeClaim, i int, o store.Outcome) {
 	was := k.state[i]
 	if was == recDetached {
-		w.doubt(k.record(i).Key, k.seq, i)
+		w.late.invalidateAfter(k, i)
 	}
 	k.setOutcome(i, o)
 	if was != recDetached && !(o.State == store.Failed && o.Free) {

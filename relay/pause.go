@@ -29,10 +29,10 @@ func (w *worker) claimsSuspended() bool { return w.drain.draining || w.dest.paus
 // releaseIfPaused returns the unsent events of a paused destination to the store,
 // so that they do not appear as PUBLISHING or delay a lease transfer.
 func (w *worker) releaseIfPaused() {
-	if !w.dest.paused.Load() || w.recall.on || len(w.calls) > 0 {
+	if !w.dest.paused.Load() || w.late.reconciling() || len(w.calls) > 0 {
 		return
 	}
-	w.endEarly()
+	w.applyLateAcks(w.claims.all())
 	for _, k := range w.claims.all() {
 		if k.stage == stageStarted {
 			w.endAll(k)

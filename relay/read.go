@@ -68,7 +68,7 @@ func (w *worker) finishFetch(f *fetch) {
 	if hook := r.cfg.Hooks.Claim; hook != nil {
 		hook(w.dest.Name, len(c.Records), f.took)
 	}
-	w.recall.more = c.More
+	w.late.fetched(c.More)
 	if f.kind == store.Fresh {
 		w.behind.Store(c.More)
 	}

@@ -88,8 +88,8 @@ const startRun = 64
 // send begins what calls of the sink may begin now. New and due events take
 // turns.
 func (w *worker) send() {
-	if w.recall.on {
-		w.endRecalled()
+	if w.late.reconciling() {
+		w.endRecalled(w.claims.all())
 		return
 	}
 	for w.maySend() {
@@ -272,11 +272,8 @@ func (w *worker) choose(c *call, k *activeClaim, n int) {
 // be sent.
 func (w *worker) put(c *call, k *activeClaim, i int) bool {
 	rec := k.record(i)
-	before, known := w.early[rec.Row]
-	if before.delivered {
+	if w.late.apply(k, i) {
 		w.passed++
-		k.setOutcome(i, store.Outcome{State: store.Published})
-		k.receipts.add(before.receipt)
 		return false
 	}
 	if rec.Starts >= w.relay.cfg.MaxStarts {
@@ -323,7 +320,7 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 	}
 	k.setState(i, recInFlight)
 	c.msgs = append(c.msgs, sink.Message{Record: rec, To: to,
-		Redelivery: k.claim.Redelivery || known || len(k.redelivery) > 0 && k.redelivery[i]})
+		Redelivery: k.claim.Redelivery || w.late.mayHaveArrived(k.record(i).Row) || len(k.redelivery) > 0 && k.redelivery[i]})
 	c.indexes = append(c.indexes, int32(i))
 	return true
 }

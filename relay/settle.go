@@ -36,7 +36,7 @@ func (w *worker) maxLinger() time.Duration {
 }
 
 func (w *worker) addStarts(c *commit) {
-	if w.claimsSuspended() && !w.recall.on || !w.relay.renewer.valid() {
+	if w.claimsSuspended() && !w.late.reconciling() || !w.relay.renewer.valid() {
 		w.leaveGateQueue()
 		return
 	}
@@ -101,7 +101,7 @@ func (w *worker) committed(c *commit) {
 		k.stage = stageSettled
 		w.keys.committed(k.seq, w.fetches.lastSeq)
 		w.fetches.claimSettled(k.claim)
-		w.forgetEarly(k, c.params.Settle[i].Outcomes)
+		w.late.settled(k, c.params.Settle[i].Outcomes)
 		w.tellOutcomes(k, c.params.Settle[i].Outcomes)
 		k.receipts.reset()
 		if k.detached > 0 {
@@ -128,7 +128,7 @@ func (w *worker) committed(c *commit) {
 // laterCommitted notes that records set aside have ended for the store.
 func (w *worker) laterCommitted(k *activeClaim, outcomes []store.Outcome) {
 	w.fetches.request(store.Due)
-	w.forgetEarly(k, outcomes)
+	w.late.settled(k, outcomes)
 	w.tellOutcomes(k, outcomes)
 	for _, o := range outcomes {
 		if o.State != store.Unchanged {

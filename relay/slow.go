@@ -20,7 +20,7 @@ const (
 // setAside settles claims without the few messages that are slow, so that they
 // hold up no key but their own.
 func (w *worker) setAside() {
-	if w.drain.canceled || w.recall.on { // a recall ends what it has read by itself
+	if w.drain.canceled || w.late.reconciling() { // a recall ends what it has read by itself
 		return
 	}
 	for _, c := range w.calls {

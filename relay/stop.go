@@ -12,11 +12,11 @@ func (w *worker) giveUp() {
 	if !w.drain.abandoning && !(w.drain.leaving && w.nothingMoves()) {
 		return
 	}
-	if w.recall.on && !w.drain.abandoning {
+	if w.late.reconciling() && !w.drain.abandoning {
 		return // endRecalled ends what is in hand
 	}
 	w.drain.cancel()
-	w.endEarly()
+	w.applyLateAcks(w.claims.all())
 	for _, c := range w.calls {
 		c.abandoned.Store(true)
 		w.takeResults(c, false)
@@ -40,7 +40,7 @@ func (w *worker) giveUp() {
 // claim: one that is being started, or one that reconciles late acknowledgments.
 // Earlier claims must then be settled too, or the later one would overtake them.
 func (w *worker) laterClaimPossible() bool {
-	return w.commits.starting() || w.recall.on || w.mustRecall()
+	return w.commits.starting() || w.late.reconciling() || w.mustReconcile()
 }
 
 // nothingMoves reports whether the only thing to be waited for is the

@@ -2,7 +2,6 @@ package relay
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -32,13 +31,13 @@ type worker struct {
 	commits     commitSchedule
 	store       *storeClient
 	keys        *keyOrder
+	late        *lateAcks
 	manager     *membership
 
 	calls []*call // of the sink, in the order in which they began
 
 	spareCalls []*call
 
-	early   map[string]early         // by row
 	turned  map[string]failureStreak // by row
 	hanging map[string]hang          // by row: sent in calls that did not return
 	passed  int64                    // records that ended without being sent
@@ -51,8 +50,6 @@ type worker struct {
 	putOff     int // messages put off since something was delivered
 	putOffAt   uint64
 	putOffFrom int // probes by then
-
-	recall recall
 
 	done      chan struct{} // closed when main has ended
 	unsettled int           // events left in hand then
@@ -72,7 +69,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	r := m.relay
 	w := &worker{
 		relay: r, dest: d, lease: l, manager: m,
-		keys: newKeyOrder(r.sequences), early: map[string]early{}, turned: map[string]failureStreak{}, hanging: map[string]hang{},
+		keys: newKeyOrder(r.sequences), late: newLateAcks(), turned: map[string]failureStreak{}, hanging: map[string]hang{},
 		keyRun: startRun, mailbox: newMailbox(), done: make(chan struct{}),
 	}
 	if !d.ordered {
@@ -196,8 +193,7 @@ func (w *worker) obey() {
 		case o.resume != nil:
 			w.lease = *o.resume
 			w.lanes.Store(int64(w.lease.Lanes.Len()))
-			maps.DeleteFunc(w.early, func(_ string, e early) bool { return !w.lease.Lanes.Has(e.lane) })
-			w.recall = recall{}
+			w.late.resume(w.lease.Lanes)
 			w.fetches.request(store.Fresh)
 			w.fetches.request(store.Due)
 		case o.cancel:
@@ -227,14 +223,14 @@ func (w *worker) settled() {
 		w.manager.waker.signal()
 	}
 	w.slow.Store(len(w.claims.detached) > 0 || slices.ContainsFunc(w.calls, func(c *call) bool { return c.background }))
-	if empty && w.drain.awaited() && !w.recalls() {
+	if empty && w.drain.awaited() && !w.reconcile() {
 		tell(w.manager, &w.manager.drained, drained{w, w.drain.complete()})
 	}
 }
 
 // forgetUnstarted drops the claims that were only fetched.
 func (w *worker) forgetUnstarted() {
-	if w.fetches.busy() || w.recall.on {
+	if w.fetches.busy() || w.late.reconciling() {
 		return // a claim that is being fetched must be forgotten with its predecessors
 	}
 	for _, kind := range [...]store.Kind{store.Fresh, store.Due} {
