@@ -24,15 +24,16 @@ func testBreaker(t *testing.T, n int) (*breaker, []*worker) {
 	for range n {
 		ws = append(ws, (&membership{relay: r}).newWorker(r.dests[0], store.Lease{}))
 	}
-	return r.dests[0].brk, ws
+	return r.dests[0].availability.breaker, ws
 }
 
-// tell feeds the results of one call and ends it.
-func (b *breaker) tell(w *worker, t permit, sum tally) assessment {
-	c := &call{w: w, permit: t, total: sum, deliveredBefore: b.delivered.Load()}
-	f := b.feed(c, sum, sum)
-	b.done(w.mailbox.waker, c)
-	return f
+// tell passes the results of one call to the breaker and ends the call.
+func (b *breaker) tell(w *worker, p permit, total tally) assessment {
+	c, a := &call{permit: p}, w.dest.availability
+	c.deliveredBefore = a.delivered()
+	s := a.observe(c, total, w.relay.now())
+	b.release(w.mailbox.waker, p, &c.total, w.relay.now())
+	return s
 }
 
 func TestBreakerStates(t *testing.T) {
@@ -41,7 +42,7 @@ func TestBreakerStates(t *testing.T) {
 		w := ws[0]
 		take := func(want, n int) permit {
 			t.Helper()
-			tk, wait := b.take(w.mailbox.waker, want)
+			tk, wait := b.acquire(w.mailbox.waker, want, w.relay.now())
 			if tk.n != n {
 				t.Fatalf("asked for %d, got %d and to wait %v, in state %v", want, tk.n, wait, b.state)
 			}
@@ -93,7 +94,7 @@ func TestProbesTakeTurns(t *testing.T) {
 			for probed := false; !probed; {
 				time.Sleep(100 * time.Millisecond)
 				for i, w := range ws { // the first one always asks first
-					if tk, _ := b.take(w.mailbox.waker, 10); tk.n > 0 {
+					if tk, _ := b.acquire(w.mailbox.waker, 10, w.relay.now()); tk.n > 0 {
 						turns[i]++
 						b.tell(w, tk, tally{unknown: 1})
 						probed = true
@@ -117,26 +118,26 @@ func TestRightsGivenBackWakeOthers(t *testing.T) {
 		time.Sleep(time.Second)
 		giveBack := func(what string) {
 			t.Helper()
-			tk, _ := b.take(a.mailbox.waker, 2)
-			if got, wait := b.take(o.mailbox.waker, 2); tk.n == 0 || got.n != 0 || wait != 0 {
+			tk, _ := b.acquire(a.mailbox.waker, 2, a.relay.now())
+			if got, wait := b.acquire(o.mailbox.waker, 2, o.relay.now()); tk.n == 0 || got.n != 0 || wait != 0 {
 				t.Fatalf("%s: one had %d, the other %d and to wait %v", what, tk.n, got.n, wait)
 			}
 			clearNews(a)
 			clearNews(o)
-			b.unused(a.mailbox.waker, tk, tk.n)
+			b.shrink(a.mailbox.waker, tk, 0)
 			mustBePoked(t, o, what+" that is given back")
 			if len(a.mailbox.waker) > 0 {
 				t.Errorf("%s: who has no use for it is asked again", what)
 			}
 		}
 		giveBack("a probe")
-		probe, _ := b.take(o.mailbox.waker, 1)
+		probe, _ := b.acquire(o.mailbox.waker, 1, o.relay.now())
 		if probe.n != 1 {
 			t.Fatal("the probe was not to be had")
 		}
 		b.tell(o, probe, tally{delivered: 1})
 		giveBack("a portion")
-		if tk, _ := b.take(o.mailbox.waker, 9); tk.n != 2 {
+		if tk, _ := b.acquire(o.mailbox.waker, 9, o.relay.now()); tk.n != 2 {
 			t.Errorf("the portion was %d, not 2", tk.n)
 		}
 	})

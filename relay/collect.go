@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -33,7 +32,7 @@ func (w *worker) collect() {
 
 // endCall lets go of what a call had.
 func (w *worker) endCall(c *call) {
-	w.dest.brk.done(w.mailbox.waker, c)
+	w.dest.availability.callFinished(w.mailbox.waker, c, w.relay.now())
 	w.relay.cfg.Gate.leave(&c.pass)
 }
 
@@ -48,12 +47,12 @@ func (w *worker) hangsAt(c *call) time.Duration {
 func (w *worker) collectCall(c *call) {
 	returned, left, bad := c.status.Load() != callRunning, c.unreported.Load(), c.failed.Load()
 	if !returned && w.relay.now() >= w.hangsAt(c) {
-		w.dest.hung.add(c.deliveredBefore, w.dest.brk.delivered.Load(), w.relay.now())
+		w.dest.availability.callHung(c, w.relay.now())
 		if c.status.CompareAndSwap(callRunning, callHung) {
 			c.abandoned.Store(true)
-			w.brokenPromise("Publish did not return after its context was canceled")
+			w.dest.sinkFault("Publish did not return after its context was canceled")
 		} else {
-			w.dest.hung.returned()
+			w.dest.availability.hungCallReturned()
 		}
 		returned = true
 	}
@@ -61,7 +60,7 @@ func (w *worker) collectCall(c *call) {
 		return
 	}
 	c.collectedFailed = bad
-	if left == 0 && bad == 0 && c.collected == 0 && w.keys.idle() && len(w.turned)+len(w.hanging)+len(w.dest.circuits) == 0 {
+	if left == 0 && bad == 0 && c.collected == 0 && w.keys.idle() && len(w.turned)+len(w.hanging) == 0 && !w.dest.availability.hasRules() {
 		w.allDelivered(c)
 		return
 	}
@@ -96,21 +95,17 @@ func (w *worker) missing(c *call, fresh []int) []int {
 				}
 			}
 			fresh = append(fresh, j)
-			w.brokenPromise("did not report a result for a message")
+			w.dest.sinkFault("did not report a result for a message")
 		}
 	}
 	slices.Sort(fresh)
 	return fresh
 }
 
-// hangsMost is how often a message may be alone in a call that does not return, while
-// others get through, before it is given up: each such call stays for good.
-const hangsMost = 3
-
 // hangs notes that a call with a message did not return. It is sent alone from now on,
 // so that the one is found that the sink does not survive; reports whether this one is.
 func (w *worker) hangs(c *call, j int) bool {
-	row, through := c.claim.record(int(c.indexes[j])).Row, w.dest.brk.delivered.Load()
+	row, through := c.claim.record(int(c.indexes[j])).Row, w.dest.availability.delivered()
 	if len(w.hanging) >= maxHistory {
 		clear(w.hanging)
 	}
@@ -120,11 +115,7 @@ func (w *worker) hangs(c *call, j int) bool {
 	}
 	h.delivered, h.alone = through, h.alone || len(c.msgs) == 1
 	w.hanging[row] = h
-	if h.count <= hangsMost || w.dest.hung.left() <= hangsMost { // else calls do return, if late
-		return false
-	}
-	w.dest.hung.blame(h.count)
-	return true
+	return w.dest.availability.blameHangs(h.count)
 }
 
 // allDelivered is the way that almost all messages go.
@@ -145,9 +136,8 @@ func (w *worker) allDelivered(c *call) {
 		}
 	}
 	c.collected = len(c.msgs)
-	c.total = tally{delivered: c.collected}
-	w.dest.brk.feed(c, c.total, c.total)
-	w.tellDelivered(c, nil)
+	w.dest.availability.observe(c, tally{delivered: c.collected}, w.relay.now())
+	w.dest.reportDelivered(c, nil)
 	w.claims.retryStalled()
 }
 
@@ -156,15 +146,13 @@ func (w *worker) judgeAll(c *call, fresh []int) {
 	if len(fresh) == 0 {
 		return
 	}
-	var t tally
-	w.feedCircuits(&t, c, fresh)
+	t := w.dest.availability.tallyResults(c, fresh, w.drain.canceled, w.relay.now())
 	if t.unreachable+t.throttled+t.unknown+t.partial+len(w.turned) > 0 {
 		w.noteAway(&t, c, fresh)
 	}
 	c.collected += len(fresh)
-	c.total.add(t)
-	f := w.dest.brk.feed(c, t, c.total)
-	if !w.dest.brk.troubled.Load() {
+	f := w.dest.availability.observe(c, t, w.relay.now())
+	if !w.dest.availability.recentFailures() {
 		clear(w.turned)
 	}
 	for _, j := range fresh {
@@ -173,43 +161,9 @@ func (w *worker) judgeAll(c *call, fresh []int) {
 		}
 		w.judge(c, j, f)
 	}
-	w.tellDelivered(c, fresh)
+	w.dest.reportDelivered(c, fresh)
 	w.keys.resumeIdle(w.keysInFlight)
 	w.claims.retryStalled()
-}
-
-// tellDelivered has the hook told of what was delivered; nil means all.
-func (w *worker) tellDelivered(c *call, fresh []int) {
-	f := w.relay.cfg.Hooks.Event
-	if f == nil {
-		return
-	}
-	at := time.Now()
-	tell := func(j int) {
-		if c.results[j].Status == sink.Delivered {
-			rec := c.claim.record(int(c.indexes[j]))
-			o := EventOutcome{Outcome: Published}
-			if !rec.CreatedAt.IsZero() {
-				o.Latency = at.Sub(rec.CreatedAt)
-			}
-			f(w.dest.Name, rec, o)
-		}
-	}
-	if fresh == nil {
-		for j := range c.msgs {
-			tell(j)
-		}
-		return
-	}
-	for _, j := range fresh {
-		tell(j)
-	}
-}
-
-func (w *worker) tellEvent(rec *outrider.Record, o EventOutcome) {
-	if f := w.relay.cfg.Hooks.Event; f != nil {
-		f(w.dest.Name, rec, o)
-	}
 }
 
 // eventOutcome is a stored outcome as hooks are told of it.
@@ -219,15 +173,6 @@ func eventOutcome(o *store.Outcome) EventOutcome {
 		e.Outcome = Failed
 	}
 	return e
-}
-
-// brokenPromise notes that a sink did what it must not.
-func (w *worker) brokenPromise(what string) {
-	if f := w.relay.cfg.Hooks.Broken; f != nil {
-		f(w.dest.Name)
-	}
-	w.relay.log.rateLimited("broken "+w.dest.Name+what, "sink violated the Sink interface contract",
-		"destination", w.dest.Name, "what", what)
 }
 
 // adapt finds how many messages of a key a call should hold where the next

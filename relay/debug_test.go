@@ -22,8 +22,8 @@ func (r *running) dump() string {
 		}
 	})
 	for _, d := range r.dests {
-		fmt.Fprintf(&b, "  breaker %+v\n", d.brk.state)
-		fmt.Fprintf(&b, "  allow %d out %d until %v probe %v asked %d failed %d\n", d.brk.window, d.brk.inFlight, d.brk.retryAt, d.brk.prober != nil, len(d.brk.waiting), d.brk.backoffs)
+		fmt.Fprintf(&b, "  breaker %+v\n", d.availability.breaker.state)
+		fmt.Fprintf(&b, "  allow %d out %d until %v probe %v asked %d failed %d\n", d.availability.breaker.window, d.availability.breaker.inFlight, d.availability.breaker.retryAt, d.availability.breaker.prober != nil, len(d.availability.breaker.waiting), d.availability.breaker.backoffs)
 	}
 	fmt.Fprintf(&b, "  gate %+v\n", r.cfg.Gate.shared)
 	return b.String()

@@ -62,7 +62,7 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		wait("open, and its turn", true)
-		probe, _ := b.take(prober.mailbox.waker, 1)
+		probe, _ := b.acquire(prober.mailbox.waker, 1, prober.relay.now())
 		if probe.n != 1 {
 			t.Fatal("no probe")
 		}
@@ -72,12 +72,12 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 		mustBePoked(t, w, "the end of another's probe")
 		time.Sleep(time.Second)
 		wait("open, and its turn again", true)
-		for through := w.dest.brk.delivered.Load(); w.dest.hung.left() < maxHungStreak; {
-			w.dest.hung.add(through, through, w.relay.now())
+		for through := w.dest.availability.delivered(); w.dest.availability.hung.count < maxHungStreak; {
+			w.dest.availability.hung.add(through, through, w.relay.now())
 		}
 		wait("with calls that do not return", false)
-		for w.dest.hung.left() > 0 {
-			w.dest.hung.returned()
+		for w.dest.availability.hung.count > 0 {
+			w.dest.availability.hungCallReturned()
 		}
 		wait("when they have returned", true)
 		w.drain.draining = true

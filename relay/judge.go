@@ -44,27 +44,15 @@ func (w *worker) judge(c *call, j int, f assessment) {
 		return
 	}
 	w.keys.pauseAfterFailure(k, i, w.relay.now())
-	if r.Part && unavailable(r) { // the sink knows what else would have to be found out
-		f = assessment{down: f.down, partial: true}
-	}
-	history := w.turned[k.record(i).Row]
-	f.othersDelivered, f.failures = f.othersDelivered || history.bypassed, history.count
-	if own := w.dest.circuitOf(k.record(i)); own != nil { // what became of others that it is for counts, not of all
-		l := own.of(k.record(i).Row)
-		f.othersDelivered, f.failures = l.alone, l.times
-		if own.rests() > 0 {
-			f.partial = true
-			f.keepClaimed = false
-		}
-	}
+	f, failures := w.dest.availability.assessRecord(f, k.record(i), r, w.turned[k.record(i).Row], w.relay.now())
 	switch r.Status {
 	case sink.Reject:
 		w.count(c, k, i)
 		w.fail(k, i, r.Class, r.Err)
 	case sink.Retry:
-		w.judgeRetry(c, k, i, r, f)
+		w.judgeRetry(c, k, i, r, f, failures)
 	case sink.NotSent:
-		w.judgeNotSent(c, k, i, r, f)
+		w.judgeNotSent(c, k, i, r, f, failures)
 	default:
 		k.redelivery[i] = true
 		switch {
@@ -73,7 +61,7 @@ func (w *worker) judge(c *call, j int, f assessment) {
 			w.wait(k, i, r)
 		case w.relay.renewer.untilExpiry() <= 0: // the relay canceled the call
 			w.keep(k, i, r)
-		case (f.down || !f.othersDelivered) && f.failures >= releaseAfter:
+		case (f.down || !f.othersDelivered) && failures >= releaseAfter:
 			w.wait(k, i, r)
 		case f.down || !f.othersDelivered:
 			w.keep(k, i, r) // a few of these in a row open the breaker
@@ -98,7 +86,7 @@ func (w *worker) overtook(k *activeClaim, i int, key string, r *sink.Result) boo
 	switch {
 	case r.Status == sink.Delivered && !parked && h.slow: // behind one that took long, not one that failed
 	case r.Status == sink.Delivered:
-		w.brokenPromise("delivered a message after an earlier message with the same key failed")
+		w.dest.sinkFault("delivered a message after an earlier message with the same key failed")
 	case r.Status == sink.NotSent:
 	default:
 		k.redelivery[i] = true
@@ -116,9 +104,9 @@ func (w *worker) overtook(k *activeClaim, i int, key string, r *sink.Result) boo
 }
 
 // judgeRetry is judge for a refusal that may pass.
-func (w *worker) judgeRetry(c *call, k *activeClaim, i int, r *sink.Result, f assessment) {
+func (w *worker) judgeRetry(c *call, k *activeClaim, i int, r *sink.Result, f assessment, failures int) {
 	switch {
-	case unavailable(r) && f.failures >= patience: // see releaseAfter
+	case unavailable(r) && failures >= patience: // see releaseAfter
 		w.wait(k, i, r)
 	case unavailable(r) && f.keepClaimed && !w.drain.canceled:
 		w.keep(k, i, r)
@@ -136,9 +124,9 @@ func (w *worker) judgeRetry(c *call, k *activeClaim, i int, r *sink.Result, f as
 }
 
 // judgeNotSent is judge for what has not left.
-func (w *worker) judgeNotSent(c *call, k *activeClaim, i int, r *sink.Result, f assessment) {
+func (w *worker) judgeNotSent(c *call, k *activeClaim, i int, r *sink.Result, f assessment, failures int) {
 	switch {
-	case f.down && r.Class != sink.ClassHeld && f.failures >= patience: // see releaseAfter
+	case f.down && r.Class != sink.ClassHeld && failures >= patience: // see releaseAfter
 		w.wait(k, i, r)
 	case (f.down || f.keepClaimed && unavailable(r)) && !w.drain.canceled:
 		w.keep(k, i, r)

@@ -251,7 +251,7 @@ func TestUntriedIsNotPutOff(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.dests[0].brk.open(errDeferred)
+		r.dests[0].availability.breaker.open(errDeferred, r.now())
 		part := outrider.Record{Event: outrider.Event{AggregateType: "part", Type: "Made"}}
 		rest := outrider.Record{Event: outrider.Event{AggregateType: "rest", Type: "Made", Key: "rest"}, Row: "1"}
 		for _, c := range []struct {
@@ -280,7 +280,7 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.dests[0].brk.open(errDeferred)
+		r.dests[0].availability.breaker.open(errDeferred, r.now())
 		rec := outrider.Record{Event: outrider.Event{AggregateType: "part", Type: "Made", Key: "part"}, Row: "1"}
 		for _, c := range []struct {
 			what   string
@@ -298,7 +298,7 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 			k := wk.claims.add(&store.Claim{Records: []outrider.Record{rec}}, 1, share{})
 			k.stage = stageStarted
 			wk.probes, wk.types = 4, map[eventType]int{typeOf(&rec): 4}
-			wk.typesAt = r.dests[0].brk.delivered.Load()
+			wk.typesAt = r.dests[0].availability.delivered()
 			c.change(wk)
 			if wk.makeRoom(k); k.unsent != c.left {
 				t.Errorf("with %s %d are left to be sent", c.what, k.unsent)

@@ -92,7 +92,7 @@ func TestStopDuringAnOutageSettlesClaimsInOrder(t *testing.T) {
 		r.stop()
 		w.advance(100 * time.Millisecond)
 		up.Store(true)
-		closeBreaker(r.dests[0].brk)
+		closeBreaker(r.dests[0].availability.breaker)
 		r.end()
 		w.start()
 		w.wait(2, time.Minute)

@@ -40,15 +40,6 @@ func (w *worker) startFetch(kind store.Kind) bool {
 	return true
 }
 
-// claimSize returns the share of the budget that one fetch requests.
-func (d *destination) claimSize() share {
-	cfg := &d.relay.cfg
-	return share{
-		records: min(cfg.MaxRecords, ceilDiv(d.budget.maxRecords, cfg.InFlightClaims)),
-		bytes:   min(cfg.MaxBytes, ceilDiv(d.budget.maxBytes, cfg.InFlightClaims)),
-	}
-}
-
 // finishFetch queues the fetched claim and returns the unused part of its reservation.
 func (w *worker) finishFetch(f *fetch) {
 	r, c := w.relay, f.claim

@@ -128,63 +128,6 @@ func (r *Relay) Health() Health {
 	return h
 }
 
-// destination is what the workers of one destination share.
-type destination struct {
-	Destination
-	relay           *Relay
-	brk             *breaker
-	budget          *budget
-	ordered         bool // sink.Capabilities.Order
-	orderedInFlight bool // sink.Capabilities.OrderInFlight
-
-	serving     atomic.Int64 // relays that do, this one included
-	claimed     atomic.Int64 // events in hand
-	publishing  atomic.Int64 // calls of the sink
-	paused      atomic.Bool
-	hung        hungCalls
-	circuits    []*circuit
-	lastSuccess atomic.Int64 // by Relay.now; 0: never
-	deadLetters *deadLetterPublisher
-}
-
-func newDestination(r *Relay, d Destination) *destination {
-	c := d.Sink.Capabilities()
-	out := &destination{Destination: d, relay: r, ordered: c.Order, orderedInFlight: c.Order && c.OrderInFlight}
-	out.brk = newBreaker(d.Breaker, out)
-	for _, b := range d.Breakers {
-		out.circuits = append(out.circuits, &circuit{BreakerRule: b, dest: out})
-	}
-	out.deadLetters = &deadLetterPublisher{relay: r, dest: out}
-	n := len(r.cfg.Destinations)
-	out.budget = newBudget(r.cfg.MaxRecordsInFlight/n, r.cfg.MaxBytesInFlight/n)
-	return out
-}
-
-// each calls f for the destination's workers.
-func (d *destination) eachWorker(f func(*worker)) {
-	d.relay.workers.each(func(w *worker) {
-		if w.dest == d {
-			f(w)
-		}
-	})
-}
-
-func (d *destination) health() DestinationHealth {
-	h := DestinationHealth{Name: d.Name, InFlight: int(d.claimed.Load()), LastSuccess: -1, Paused: d.paused.Load()}
-	d.eachWorker(func(w *worker) {
-		h.Leases++
-		h.Lanes += int(w.lanes.Load())
-	})
-	d.brk.show(&h)
-	for _, c := range d.circuits {
-		c.show(&h)
-	}
-	if at := d.lastSuccess.Load(); at != 0 {
-		h.LastSuccess = d.relay.now() - time.Duration(at)
-	}
-	return h
-}
-
 // now is monotonic time since New, never 0, for timers and bounds of this
 // process only: due, expiry and age are the store's.
 func (r *Relay) now() time.Duration { return time.Since(r.made) + 1 }

@@ -105,8 +105,8 @@ func (w *worker) maySend() bool {
 	if w.sendCtx.Err() != nil || w.store.commitFailing.Load() || w.dest.paused.Load() || len(w.calls) >= asideMost || !w.relay.renewer.valid() {
 		return false
 	}
-	if w.dest.leftAlone() {
-		w.alarm.set(w.relay.now() + w.dest.SlowAfter)
+	if ok, retryAt := w.dest.availability.acceptsCalls(w.relay.now()); !ok {
+		w.alarm.set(retryAt)
 		return false
 	}
 	quick, slow := 0, w.relay.now()-w.dest.SlowAfter
@@ -152,11 +152,9 @@ func (w *worker) sendOf(k *activeClaim) bool {
 		return false
 	}
 	passed := w.passed
-	t, wait := w.dest.brk.take(w.mailbox.waker, k.unsent)
+	t, retryAt := w.dest.availability.acquire(w.mailbox.waker, k.unsent, w.relay.now())
 	if t.n == 0 {
-		if wait > 0 {
-			w.alarm.set(w.relay.now() + wait)
-		}
+		w.alarm.set(retryAt)
 		w.recycleCall(c)
 		return false
 	}
@@ -165,7 +163,7 @@ func (w *worker) sendOf(k *activeClaim) bool {
 	} else {
 		w.choose(c, k, t.n)
 	}
-	c.permit = w.dest.brk.unused(w.mailbox.waker, t, t.n-len(c.msgs))
+	w.dest.availability.assign(w.mailbox.waker, t, c)
 	if len(c.msgs) == 0 {
 		w.recycleCall(c)
 		switch {
@@ -281,7 +279,7 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 		w.fail(k, i, sink.ClassWorkerDied, errWorkerDied)
 		return false
 	}
-	if h, known := w.hanging[rec.Row]; known && h.alone && w.dest.hung.inVain(w.dest.brk.delivered.Load()) >= maxHungStreak/2 {
+	if h, known := w.hanging[rec.Row]; known && h.alone && w.dest.availability.nearHungLimit() {
 		// Nothing got through since: the last places are for others, also for those that
 		// were only sent with one that hangs, or their keys would wait for ever.
 		w.passed++
@@ -296,7 +294,7 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 	if m := w.dest.Match; m != nil && !m(rec) {
 		w.passed++
 		k.setOutcome(i, store.Outcome{State: store.Published})
-		w.tellEvent(rec, EventOutcome{Outcome: Skipped})
+		w.dest.reportEvent(rec, EventOutcome{Outcome: Skipped})
 		return false
 	}
 	to := rec.Target
@@ -315,8 +313,14 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 			return false
 		}
 	}
-	if w.putOffByCircuit(k, i) {
+	delay, probe, cause := w.dest.availability.admitRecord(k.record(i), w.relay.now())
+	if delay != 0 {
+		w.passed++
+		w.end1(k, i, k.waiting(i, delay, sink.ClassUnreachable, cause))
 		return false
+	}
+	if probe {
+		w.keys.pause(k.record(i).Key, w.relay.now())
 	}
 	k.setState(i, recInFlight)
 	c.msgs = append(c.msgs, sink.Message{Record: rec, To: to,
@@ -336,7 +340,7 @@ func (w *worker) chooseProbe(c *call) *activeClaim {
 		i int
 	}
 	var places []place
-	through := w.dest.brk.delivered.Load()
+	through := w.dest.availability.delivered()
 	if w.types == nil || through != w.typesAt || len(w.types) > 1000 {
 		w.types, w.typesAt = map[eventType]int{}, through
 	}
@@ -395,7 +399,7 @@ func typeOf(r *outrider.Record) eventType { return eventType{r.AggregateType, r.
 // begin hands a call to the sink, in a goroutine of its own.
 func (w *worker) begin(c *call) {
 	n, h := len(c.msgs), c.open(w.seen)
-	c.began, c.deliveredBefore = w.relay.now(), w.dest.brk.delivered.Load()
+	c.began, c.deliveredBefore = w.relay.now(), w.dest.availability.delivered()
 	ctx, cancel := context.WithTimeout(w.sendCtx, w.timeout(c.claim))
 	w.calls = append(w.calls, c)
 	began := c.began // c is used anew once it has returned
@@ -410,7 +414,7 @@ func (w *worker) begin(c *call) {
 		}
 		w.dest.publishing.Add(-1)
 		if !c.status.CompareAndSwap(callRunning, callReturned) {
-			w.dest.hung.returned()
+			w.dest.availability.hungCallReturned()
 		}
 		w.mailbox.waker.signal()
 	}()
@@ -451,13 +455,13 @@ func (h *handle) report(i int, r sink.Result) {
 		return
 	}
 	if !h.flags[i].CompareAndSwap(h.flag(slotEmpty), h.flag(slotWriting)) {
-		c.w.brokenPromise("reported a message twice")
+		c.w.dest.sinkFault("reported a message twice")
 		return
 	}
 	if r.Status != sink.Delivered {
 		var ok bool
 		if r, ok = withKnownClass(r); !ok {
-			c.w.brokenPromise("reported an unknown error class")
+			c.w.dest.sinkFault("reported an unknown error class")
 		}
 	}
 	h.results[i] = r
@@ -524,3 +528,6 @@ func (w *worker) recycleCall(c *call) {
 	c.collected, c.collectedFailed, c.total, c.permit, c.background, c.resend = 0, 0, tally{}, permit{}, false, false
 	w.spareCalls = append(w.spareCalls, c)
 }
+
+// record returns the claimed record of message j.
+func (c *call) record(j int) *outrider.Record { return c.claim.record(int(c.indexes[j])) }

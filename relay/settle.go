@@ -58,17 +58,11 @@ func (w *worker) mayStart(k *activeClaim, c *commit) bool {
 	return w.relay.cfg.Gate.enter(w.mailbox.waker, &k.pass, true)
 }
 
-// couldSend reports whether the destination would be sent something now.
+// couldSend reports whether the destination would take a message now.
 func (w *worker) couldSend() bool {
-	if w.dest.leftAlone() {
-		w.alarm.set(w.relay.now() + w.dest.SlowAfter)
-		return false
-	}
-	rests, wait := w.dest.brk.mayRest(w.mailbox.waker)
-	if wait > 0 {
-		w.alarm.set(w.relay.now() + wait)
-	}
-	return !rests
+	ok, retryAt := w.dest.availability.couldSend(w.mailbox.waker, w.relay.now())
+	w.alarm.set(retryAt)
+	return ok
 }
 
 // standAside takes what waits to be alone out of the line at the gate, while it

@@ -27,7 +27,7 @@ func (w *worker) setAside() {
 		if at := c.began + w.dest.SlowAfter; w.relay.now() < at {
 			w.alarm.set(at)
 		} else {
-			w.dest.brk.slow(c)
+			w.dest.availability.callSlow(c)
 		}
 	}
 	if !w.dest.orderedInFlight {
@@ -166,7 +166,7 @@ func (w *worker) few(k *activeClaim, n, of int, began time.Duration, through uin
 		return total <= asideMost
 	}
 	most := max(asideFew, of/10)
-	if w.dest.brk.delivered.Load() > through {
+	if w.dest.availability.delivered() > through {
 		most *= max(1, int((w.relay.now()-began)/w.dest.SlowAfter))
 	} else if total > asideDark {
 		return false
@@ -209,14 +209,14 @@ func (w *worker) putAside(k *activeClaim) {
 // in hand at a death bears nothing beside it: it makes room for everybody, and waits for
 // no probe.
 func (w *worker) makeRoom(k *activeClaim) {
-	if k.stage != stageStarted || k.unsent == 0 || k.unresolved != k.unsent || !w.dest.brk.stuck() {
+	if k.stage != stageStarted || k.unsent == 0 || k.unresolved != k.unsent || !w.dest.availability.onlyProbing() {
 		return
 	}
 	if w.probes == k.probesAtFetch && !k.claim.Exclusive {
 		return
 	}
 	if k.claim.Kind == store.Fresh && !k.claim.Alone {
-		if n := w.dest.brk.delivered.Load(); n != w.putOffAt {
+		if n := w.dest.availability.delivered(); n != w.putOffAt {
 			w.putOffAt, w.putOff, w.putOffFrom = n, 0, w.probes
 		}
 		if !k.claim.Exclusive && !w.drain.draining && k.claim.NextDue == 0 && w.moreComes() {
@@ -258,7 +258,7 @@ const patience = 8
 // something got through. The next probe is of it, while its key would wait, once put off,
 // for all that is in hand of it.
 func (w *worker) hopes(k *activeClaim) bool {
-	through := w.dest.brk.delivered.Load()
+	through := w.dest.availability.delivered()
 	for i := k.firstUnsent; i < len(k.state); i++ {
 		if k.state[i] == recUnsent && (through != w.typesAt || w.types[typeOf(k.record(i))] == 0) {
 			return true

@@ -46,7 +46,7 @@ func (w *worker) laterClaimPossible() bool {
 // nothingMoves reports whether the only thing to be waited for is the
 // destination's return.
 func (w *worker) nothingMoves() bool {
-	return len(w.calls) == 0 && w.dest.brk.isAway()
+	return len(w.calls) == 0 && w.dest.availability.down(w.relay.now())
 }
 
 // endAll gives every record an outcome: the first of a key that has none is

@@ -137,7 +137,7 @@ func (w *worker) finish() {
 	w.relay.forgetErrors(w.dest.Name)
 	w.relay.cfg.Gate.forget(w.mailbox.waker)
 	w.dest.budget.forget(w.mailbox.waker)
-	w.dest.brk.forget(w.mailbox.waker)
+	w.dest.availability.forget(w.mailbox.waker)
 	close(w.done)
 }
 

@@ -1,0 +1,68 @@
+package relay
+
+import "time"
+
+// partialOutage infers whether failures affect the whole destination or only a part, such
+// as a partition without a leader or a full stream. The relay does not know which messages
+// go to that part. But they fail repeatedly while others are delivered, whereas in a
+// complete outage every message has the same chance.
+type partialOutage struct {
+	lastFailure time.Duration
+	first       successRate // of first attempts
+	retries     successRate // of retries; a failure counts only if others were delivered in between
+	streak      int         // failures since the last delivery
+}
+
+const (
+	// partialOutageEvidence is the number of bypassed retries that indicates a partial outage.
+	partialOutageEvidence = 3
+	// completeOutageStreak is the number of consecutive failures after which the outage
+	// counts as complete. Each has a delivery state row by then.
+	completeOutageStreak = 100
+)
+
+// successRate counts recent results. Older ones decay.
+type successRate struct{ delivered, failed int }
+
+func (r *successRate) add(delivered, failed int) {
+	r.delivered, r.failed = r.delivered+delivered, r.failed+failed
+	for r.total() > 256 {
+		r.delivered, r.failed = r.delivered/2, r.failed/2
+	}
+}
+
+func (r *successRate) total() int { return r.delivered + r.failed }
+
+// observe adds results. It first discards the evidence if nothing has failed for expiry.
+func (p *partialOutage) observe(t *tally, now, expiry time.Duration) {
+	failed := t.failures()
+	if failed+t.held == 0 && !p.tracking() {
+		return
+	}
+	if now-p.lastFailure > expiry {
+		*p = partialOutage{}
+	}
+	if failed+t.held > 0 {
+		p.lastFailure = now
+	}
+	p.first.add(t.delivered-t.recovered, failed-t.repeated)
+	p.retries.add(t.recovered, t.bypassed)
+	p.streak += failed - t.bypassed
+	if t.delivered > 0 {
+		p.streak = 0
+	}
+}
+
+// tracking reports whether there are recent failures, which makes deliveries evidence too.
+func (p *partialOutage) tracking() bool { return p.lastFailure != 0 }
+
+// detected reports whether only a part of the destination is down.
+func (p *partialOutage) detected() bool {
+	return p.retries.failed >= partialOutageEvidence && p.streak < completeOutageStreak
+}
+
+// throttled reports whether only a part is throttled: first attempts succeed more than four
+// times as often as retries.
+func (p *partialOutage) throttled() bool {
+	return p.detected() && 4*p.retries.delivered*p.first.total() < p.first.delivered*p.retries.total()
+}
