@@ -60,7 +60,7 @@ func (w *worker) collectCall(c *call) {
 		return
 	}
 	c.collectedFailed = bad
-	if left == 0 && bad == 0 && c.collected == 0 && w.keys.idle() && len(w.turned)+len(w.hanging) == 0 && !w.dest.availability.hasRules() {
+	if left == 0 && bad == 0 && c.collected == 0 && w.keys.idle() && w.history.empty() && !w.dest.availability.hasRules() {
 		w.allDelivered(c)
 		return
 	}
@@ -90,7 +90,7 @@ func (w *worker) missing(c *call, fresh []int) []int {
 			c.results[j] = sink.Result{Status: sink.Unknown, Class: sink.ClassOther, Err: errNotReported}
 			if hung {
 				c.results[j].Err = errCallHung
-				if w.hangs(c, j) {
+				if w.dest.availability.blameHangs(w.history.recordHang(c.record(j).Row, len(c.msgs) == 1, w.dest.availability.delivered())) {
 					c.results[j] = sink.Result{Status: sink.Reject, Class: sink.ClassTimeout, Err: errAlwaysHangs}
 				}
 			}
@@ -100,22 +100,6 @@ func (w *worker) missing(c *call, fresh []int) []int {
 	}
 	slices.Sort(fresh)
 	return fresh
-}
-
-// hangs notes that a call with a message did not return. It is sent alone from now on,
-// so that the one is found that the sink does not survive; reports whether this one is.
-func (w *worker) hangs(c *call, j int) bool {
-	row, through := c.claim.record(int(c.indexes[j])).Row, w.dest.availability.delivered()
-	if len(w.hanging) >= maxHistory {
-		clear(w.hanging)
-	}
-	h, known := w.hanging[row]
-	if !known || len(c.msgs) == 1 && through > h.delivered {
-		h.count++
-	}
-	h.delivered, h.alone = through, h.alone || len(c.msgs) == 1
-	w.hanging[row] = h
-	return w.dest.availability.blameHangs(h.count)
 }
 
 // allDelivered is the way that almost all messages go.
@@ -147,17 +131,17 @@ func (w *worker) judgeAll(c *call, fresh []int) {
 		return
 	}
 	t := w.dest.availability.tallyResults(c, fresh, w.drain.canceled, w.relay.now())
-	if t.unreachable+t.throttled+t.unknown+t.partial+len(w.turned) > 0 {
+	if t.failures() > 0 || w.history.hasStreaks() {
 		w.noteAway(&t, c, fresh)
 	}
 	c.collected += len(fresh)
 	f := w.dest.availability.observe(c, t, w.relay.now())
 	if !w.dest.availability.recentFailures() {
-		clear(w.turned)
+		w.history.endAllStreaks()
 	}
 	for _, j := range fresh {
-		if len(w.hanging) > 0 && c.results[j].Err != errCallHung { //nolint:errorlint // it is that one, and no other
-			delete(w.hanging, c.claim.record(int(c.indexes[j])).Row)
+		if c.results[j].Err != errCallHung { //nolint:errorlint // it is that one, and no other
+			w.history.endHangs(c.claim.record(int(c.indexes[j])).Row)
 		}
 		w.judge(c, j, f)
 	}

@@ -44,7 +44,7 @@ func (w *worker) judge(c *call, j int, f assessment) {
 		return
 	}
 	w.keys.pauseAfterFailure(k, i, w.relay.now())
-	f, failures := w.dest.availability.assessRecord(f, k.record(i), r, w.turned[k.record(i).Row], w.relay.now())
+	f, failures := w.dest.availability.assessRecord(f, k.record(i), r, w.history.streak(k.record(i).Row), w.relay.now())
 	switch r.Status {
 	case sink.Reject:
 		w.count(c, k, i)
@@ -65,7 +65,7 @@ func (w *worker) judge(c *call, j int, f assessment) {
 			w.wait(k, i, r)
 		case f.down || !f.othersDelivered:
 			w.keep(k, i, r) // a few of these in a row open the breaker
-		case r.Class == sink.ClassUnreachable && w.turned[k.record(i).Row].count == 1:
+		case r.Class == sink.ClassUnreachable && w.history.streak(k.record(i).Row).count == 1:
 			w.keep(k, i, r) // an outage begins so, though others of the call got through; what breaks connections does so again
 		default:
 			w.count(c, k, i)
@@ -189,7 +189,7 @@ func (w *worker) failed(k *activeClaim, i int, r *sink.Result) {
 
 // fail gives a message up.
 func (w *worker) fail(k *activeClaim, i int, class sink.Class, err error) {
-	delete(w.turned, k.record(i).Row)
+	w.history.endStreak(k.record(i).Row)
 	o := store.Outcome{State: store.Failed, Attempts: k.attempts(i), Waited: k.waited(i), Class: string(class), Message: errorText(err)}
 	o.Free = w.dest.Order == Skip && !w.dest.needsDeadLetter(&o) // else see sendLetters
 	w.end1(k, i, o)

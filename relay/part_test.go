@@ -264,8 +264,8 @@ func TestUntriedIsNotPutOff(t *testing.T) {
 			wk := (&membership{relay: r}).newWorker(r.dests[0], store.Lease{})
 			k := wk.claims.add(&store.Claim{Records: []outrider.Record{rest}, NextDue: 1}, 1, share{})
 			k.stage = stageStarted
-			wk.probes, wk.types = 4, c.types
-			if wk.makeRoom(k); k.unsent != c.left {
+			wk.probes.count, wk.probes.byType = 4, c.types
+			if wk.deferDuringOutage(k, r.now()); k.unsent != c.left {
 				t.Errorf("%d are left to be sent after probes of %v", k.unsent, c.types)
 			}
 		}
@@ -297,10 +297,10 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 			wk := (&membership{relay: r}).newWorker(r.dests[0], store.Lease{})
 			k := wk.claims.add(&store.Claim{Records: []outrider.Record{rec}}, 1, share{})
 			k.stage = stageStarted
-			wk.probes, wk.types = 4, map[eventType]int{typeOf(&rec): 4}
-			wk.typesAt = r.dests[0].availability.delivered()
+			wk.probes.count, wk.probes.byType = 4, map[eventType]int{typeOf(&rec): 4}
+			wk.probes.byTypeDelivered = r.dests[0].availability.delivered()
 			c.change(wk)
-			if wk.makeRoom(k); k.unsent != c.left {
+			if wk.deferDuringOutage(k, r.now()); k.unsent != c.left {
 				t.Errorf("with %s %d are left to be sent", c.what, k.unsent)
 			}
 		}

@@ -74,7 +74,7 @@ func (w *worker) finishFetch(f *fetch) {
 		return
 	}
 	w.dest.claimed.Add(int64(used.records))
-	w.claims.add(c, f.seq, used).probesAtFetch = w.probes
+	w.claims.add(c, f.seq, used).probesAtFetch = w.probes.count
 }
 
 // fenced ends the worker: the lease has gone to somebody else.

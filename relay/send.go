@@ -3,8 +3,6 @@ package relay
 import (
 	"context"
 	"errors"
-	"math"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -242,15 +240,15 @@ func (w *worker) choose(c *call, k *activeClaim, n int) {
 		if run > 0 && key != "" && count[key] >= run {
 			continue
 		}
-		if !w.dest.orderedInFlight && len(w.turned) > 0 {
-			if again := w.turned[k.record(i).Row].count > 0; len(c.msgs) == 0 {
+		if !w.dest.orderedInFlight && w.history.hasStreaks() {
+			if again := w.history.streak(k.record(i).Row).count > 0; len(c.msgs) == 0 {
 				c.resend = again
 			} else if again != c.resend {
 				count[key] = run // nor what is behind it
 				continue
 			}
 		}
-		_, alone := w.hanging[k.record(i).Row]
+		alone := w.history.hasHung(k.record(i).Row)
 		if alone && len(c.msgs) > 0 {
 			break
 		}
@@ -279,7 +277,7 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 		w.fail(k, i, sink.ClassWorkerDied, errWorkerDied)
 		return false
 	}
-	if h, known := w.hanging[rec.Row]; known && h.alone && w.dest.availability.nearHungLimit() {
+	if w.history.hasHungAlone(rec.Row) && w.dest.availability.nearHungLimit() {
 		// Nothing got through since: the last places are for others, also for those that
 		// were only sent with one that hangs, or their keys would wait for ever.
 		w.passed++
@@ -329,72 +327,21 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 	return true
 }
 
-// chooseProbe puts one record into a call, of those that are the first of their key
-// in hand: a different one each time, so that a message which no destination survives
-// cannot stand for all, nor those that go to a part of it that is down. Events of a
-// type mostly go to one place, so the types take turns. One that was turned away before
-// others got through tells whether it is alone: each second time it comes first.
+// chooseProbe puts one record into a call.
 func (w *worker) chooseProbe(c *call) *activeClaim {
-	type place struct {
-		k *activeClaim
-		i int
-	}
-	var places []place
-	through := w.dest.availability.delivered()
-	if w.types == nil || through != w.typesAt || len(w.types) > 1000 {
-		w.types, w.typesAt = map[eventType]int{}, through
-	}
-	least := [2]int{math.MaxInt}
-	seen := map[string]bool{}
-	for _, k := range w.claims.all() {
-		if k == nil || k.stage != stageStarted || k.unsent == 0 {
-			continue
-		}
-		for i := k.firstUnsent; i < len(k.state); i++ {
-			if k.state[i] != recUnsent {
-				continue
-			}
-			rec := k.record(i)
-			if rec.Key != "" && (seen[rec.Key] || !w.keys.admit(k, i)) {
-				continue
-			}
-			seen[rec.Key] = true
-			a := w.turned[rec.Row]
-			rank := [2]int{w.types[typeOf(rec)], a.count}
-			if a.count > 0 && through > a.delivered && w.probes%2 == 0 {
-				rank = [2]int{-1}
-			}
-			if _, hangs := w.hanging[rec.Row]; hangs {
-				rank = [2]int{math.MaxInt - 1} // each such call stays for good
-			}
-			order := slices.Compare(rank[:], least[:])
-			if order < 0 {
-				least, places = rank, places[:0]
-			}
-			if order <= 0 {
-				places = append(places, place{k, i})
-			}
+	candidates := w.probes.candidates(w.claims.all(), w.dest.availability.delivered())
+	for _, ref := range candidates {
+		w.probes.chosen(ref.claim.record(ref.index))
+		c.claim = ref.claim
+		if w.put(c, ref.claim, ref.index) {
+			return ref.claim
 		}
 	}
-	rand.Shuffle(len(places), func(i, j int) { places[i], places[j] = places[j], places[i] })
-	for _, p := range places {
-		w.probes++
-		w.types[typeOf(p.k.record(p.i))]++
-		c.claim = p.k
-		if w.put(c, p.k, p.i) {
-			return p.k
-		}
-	}
-	if len(places) == 0 {
+	if len(candidates) == 0 {
 		w.claims.stallAll()
 	}
 	return nil
 }
-
-// eventType is what destinations are mostly chosen by.
-type eventType struct{ aggregate, event string }
-
-func typeOf(r *outrider.Record) eventType { return eventType{r.AggregateType, r.Type} }
 
 // begin hands a call to the sink, in a goroutine of its own.
 func (w *worker) begin(c *call) {

@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"math"
 	"time"
 
 	"github.com/outrider-dev/outrider/sink"
@@ -65,7 +64,7 @@ func (w *worker) loosen() {
 }
 
 func (w *worker) setAsideOf(k *activeClaim) {
-	w.makeRoom(k)
+	w.deferDuringOutage(k, w.relay.now())
 	if k.stage != stageStarted || k.unresolved == 0 {
 		return
 	}
@@ -199,100 +198,19 @@ func (w *worker) putAside(k *activeClaim) {
 	}
 }
 
-// makeRoom puts off what an outage keeps in hand, after a probe, so that other
-// messages come in hand and are tried: if only a part of the destination is
-// down, that part would else block the rest. For a Due claim it costs nothing,
-// it was made of exceptions. For the last few of a Fresh one it costs the store
-// an exception for each key, and is done with no more than some until something
-// has been delivered, or all of them were tried: in a real outage a page of many keys
-// stays as it is, and the next after one of few has all that came since. What was
-// in hand at a death bears nothing beside it: it makes room for everybody, and waits for
-// no probe.
-func (w *worker) makeRoom(k *activeClaim) {
-	if k.stage != stageStarted || k.unsent == 0 || k.unresolved != k.unsent || !w.dest.availability.onlyProbing() {
+// deferDuringOutage returns a claim's unsent records to the store if the probe policy needs other candidates.
+func (w *worker) deferDuringOutage(cl *activeClaim, _ time.Duration) {
+	avail := w.dest.availability
+	if cl.stage != stageStarted || cl.unsent == 0 || cl.unresolved != cl.unsent || !avail.onlyProbing() {
 		return
 	}
-	if w.probes == k.probesAtFetch && !k.claim.Exclusive {
-		return
-	}
-	if k.claim.Kind == store.Fresh && !k.claim.Alone {
-		if n := w.dest.availability.delivered(); n != w.putOffAt {
-			w.putOffAt, w.putOff, w.putOffFrom = n, 0, w.probes
-		}
-		if !k.claim.Exclusive && !w.drain.draining && k.claim.NextDue == 0 && w.moreComes() {
-			return // others still come in hand beside it, and nothing waits for its end
-		}
-		most := w.putOffMost()
-		n, tried := w.keysToDo(k, most)
-		few := min(max(asideFew, len(k.state)/10), asideDark-w.putOff)
-		if n > few && !(tried && n <= asideDark) && !(most > asideDark && n <= most-w.putOff) {
-			return
-		}
-		if !k.claim.Exclusive && w.probes-w.putOffFrom < patience && w.hopes(k) {
-			return
-		}
-		w.putOff += n
-	}
-	r := sink.Result{Class: sink.ClassUnreachable, Err: errDeferred}
-	for i, s := range k.state {
-		switch {
-		case s != recUnsent:
-		case w.keys.isBlocked(k, i):
-			k.returnToStore(i)
-		default:
-			w.wait(k, i, &r)
+	canClaimMore := !w.drain.draining && !w.fetches.freshNeedsSettlement() && w.claims.canStartFresh()
+	if w.probes.shouldDefer(cl, canClaimMore, avail.delivered()) {
+		for i := range w.keys.unblockedUnsent(cl) {
+			w.wait(cl, i, &sink.Result{Class: sink.ClassUnreachable, Err: errDeferred})
 		}
 	}
-}
-
-// moreComes reports whether new events can still come in hand: there is room, and neither
-// the store nor a claim that bears no other waits for what is.
-func (w *worker) moreComes() bool {
-	return !w.fetches.freshNeedsSettlement() && w.claims.canStartFresh()
 }
 
 // patience is how many probes in vain it takes for more to be put off.
 const patience = 8
-
-// hopes reports whether some of what is to be sent is of a type that was not probed since
-// something got through. The next probe is of it, while its key would wait, once put off,
-// for all that is in hand of it.
-func (w *worker) hopes(k *activeClaim) bool {
-	through := w.dest.availability.delivered()
-	for i := k.firstUnsent; i < len(k.state); i++ {
-		if k.state[i] == recUnsent && (through != w.typesAt || w.types[typeOf(k.record(i))] == 0) {
-			return true
-		}
-	}
-	return false
-}
-
-// putOffMost is how many keys may be put off until something is delivered. The longer
-// nothing but probes in vain goes out, the more: what is in hand may all go to a part
-// that is down, and nobody would ever find out.
-func (w *worker) putOffMost() int {
-	most, limit := asideDark, w.relay.cfg.MaxExceptions
-	if limit == 0 { // there is none
-		limit = math.MaxInt / 4
-	}
-	for n := w.probes - w.putOffFrom - patience; n > 0 && most < limit; n -= 2 {
-		most *= 2
-	}
-	return most
-}
-
-// keysToDo counts the keys of what is to be sent, and what has none, up to one
-// more than limit: in an outage it is asked again and again. It also reports whether
-// the first of each has been turned away: these have nothing more to tell.
-func (w *worker) keysToDo(k *activeClaim, limit int) (n int, tried bool) {
-	seen := map[string]bool{}
-	tried = true
-	for i := k.firstUnsent; i < len(k.state) && n <= limit; i++ {
-		if key := k.record(i).Key; k.state[i] == recUnsent && !seen[key] {
-			n++
-			seen[key] = key != ""
-			tried = tried && w.turned[k.record(i).Row].count > 0
-		}
-	}
-	return n, tried
-}

@@ -32,24 +32,18 @@ type worker struct {
 	store       *storeClient
 	keys        *keyOrder
 	late        *lateAcks
+	history     *failureHistory
+	probes      *probePolicy
 	manager     *membership
 
 	calls []*call // of the sink, in the order in which they began
 
 	spareCalls []*call
 
-	turned  map[string]failureStreak // by row
-	hanging map[string]hang          // by row: sent in calls that did not return
-	passed  int64                    // records that ended without being sent
-	seen    int64                    // failures that have been looked at
+	passed int64 // records that ended without being sent
+	seen   int64 // failures that have been looked at
 
-	keyRun     int               // messages of a key in one call
-	probes     int               // chosen so far
-	types      map[eventType]int // of them, since something was delivered
-	typesAt    uint64
-	putOff     int // messages put off since something was delivered
-	putOffAt   uint64
-	putOffFrom int // probes by then
+	keyRun int // messages of a key in one call
 
 	done      chan struct{} // closed when main has ended
 	unsettled int           // events left in hand then
@@ -69,7 +63,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	r := m.relay
 	w := &worker{
 		relay: r, dest: d, lease: l, manager: m,
-		keys: newKeyOrder(r.sequences), late: newLateAcks(), turned: map[string]failureStreak{}, hanging: map[string]hang{},
+		keys: newKeyOrder(r.sequences), late: newLateAcks(), history: newFailureHistory(d.Breaker.Unknowns),
 		keyRun: startRun, mailbox: newMailbox(), done: make(chan struct{}),
 	}
 	if !d.ordered {
@@ -79,6 +73,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	w.fetches = newFetchSchedule(&r.cfg, watched)
 	w.claims = &claimQueue{limit: r.cfg.InFlightClaims}
 	w.store = &storeClient{relay: r, dest: d, session: m.sess, mailbox: w.mailbox}
+	w.probes = &probePolicy{maxExceptions: r.cfg.MaxExceptions, keys: w.keys, history: w.history}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)
 	w.lanes.Store(int64(l.Lanes.Len()))
