@@ -60,94 +60,12 @@ func (w *worker) collectCall(c *call) {
 		return
 	}
 	c.collectedFailed = bad
-	if left == 0 && bad == 0 && c.collected == 0 && w.keys.idle() && w.history.empty() && !w.dest.availability.hasRules() {
-		w.allDelivered(c)
+	if left == 0 && bad == 0 && c.collected == 0 && !w.resolver.needsEachResult() {
+		w.resolver.applyAllDelivered(c, w.relay.now())
+		w.claims.retryStalled()
 		return
 	}
 	w.takeResults(c, returned && left > 0)
-}
-
-// takeResults looks at all results of a call that are there.
-func (w *worker) takeResults(c *call, ended bool) {
-	var fresh []int
-	for j := range c.slots {
-		if c.slots[j].Load() == c.slot(slotReported) {
-			c.slots[j].Store(c.slot(slotCollected))
-			fresh = append(fresh, j)
-		}
-	}
-	if ended {
-		fresh = w.missing(c, fresh)
-	}
-	w.judgeAll(c, fresh)
-}
-
-// missing fills in what a sink has not reported although it has returned.
-func (w *worker) missing(c *call, fresh []int) []int {
-	hung := c.status.Load() == callHung
-	for j := range c.slots {
-		if c.slots[j].CompareAndSwap(c.slot(slotEmpty), c.slot(slotCollected)) {
-			c.results[j] = sink.Result{Status: sink.Unknown, Class: sink.ClassOther, Err: errNotReported}
-			if hung {
-				c.results[j].Err = errCallHung
-				if w.dest.availability.blameHangs(w.history.recordHang(c.record(j).Row, len(c.msgs) == 1, w.dest.availability.delivered())) {
-					c.results[j] = sink.Result{Status: sink.Reject, Class: sink.ClassTimeout, Err: errAlwaysHangs}
-				}
-			}
-			fresh = append(fresh, j)
-			w.dest.sinkFault("did not report a result for a message")
-		}
-	}
-	slices.Sort(fresh)
-	return fresh
-}
-
-// allDelivered is the way that almost all messages go.
-func (w *worker) allDelivered(c *call) {
-	k := c.claim
-	for _, i := range c.indexes {
-		if k.state[i] != recInFlight {
-			k.setOutcome(int(i), store.Outcome{State: store.Published})
-			continue
-		}
-		k.state[i] = recResolved
-		k.outcomes[i].State = store.Published
-		k.unresolved--
-	}
-	for j := range c.results {
-		if r := c.results[j].Receipt; r != "" {
-			k.receipts.add(r)
-		}
-	}
-	c.collected = len(c.msgs)
-	w.dest.availability.observe(c, tally{delivered: c.collected}, w.relay.now())
-	w.dest.reportDelivered(c, nil)
-	w.claims.retryStalled()
-}
-
-// judgeAll decides about results, given by their place in the call.
-func (w *worker) judgeAll(c *call, fresh []int) {
-	if len(fresh) == 0 {
-		return
-	}
-	t := w.dest.availability.tallyResults(c, fresh, w.drain.canceled, w.relay.now())
-	if t.failures() > 0 || w.history.hasStreaks() {
-		w.noteAway(&t, c, fresh)
-	}
-	c.collected += len(fresh)
-	f := w.dest.availability.observe(c, t, w.relay.now())
-	if !w.dest.availability.recentFailures() {
-		w.history.endAllStreaks()
-	}
-	for _, j := range fresh {
-		if c.results[j].Err != errCallHung { //nolint:errorlint // it is that one, and no other
-			w.history.endHangs(c.claim.record(int(c.indexes[j])).Row)
-		}
-		w.judge(c, j, f)
-	}
-	w.dest.reportDelivered(c, fresh)
-	w.keys.resumeIdle(w.keysInFlight)
-	w.claims.retryStalled()
 }
 
 // eventOutcome is a stored outcome as hooks are told of it.
@@ -171,5 +89,14 @@ func (w *worker) adapt(c *call) {
 		w.keyRun = max(1, w.keyRun/2)
 	case took < w.dest.SlowAfter/8 && w.keyRun < w.relay.cfg.MaxRecords:
 		w.keyRun *= 2
+	}
+}
+
+// takeResults looks at all results of a call that are there.
+func (w *worker) takeResults(c *call, ended bool) {
+	rc := resultContext{now: w.relay.now(), canceled: w.drain.canceled, leaseExpired: w.relay.renewer.untilExpiry() <= 0}
+	if w.resolver.applyResults(c, ended, rc) {
+		w.keys.resumeIdle(w.keysInFlight)
+		w.claims.retryStalled()
 	}
 }

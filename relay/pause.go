@@ -32,10 +32,6 @@ func (w *worker) releaseIfPaused() {
 	if !w.dest.paused.Load() || w.late.reconciling() || len(w.calls) > 0 {
 		return
 	}
-	w.applyLateAcks(w.claims.all())
-	for _, k := range w.claims.all() {
-		if k.stage == stageStarted {
-			w.endAll(k)
-		}
-	}
+	w.resolver.applyLateAcks(w.claims.all())
+	w.resolver.releaseAll(w.claims.all())
 }

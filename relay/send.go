@@ -87,7 +87,7 @@ const startRun = 64
 // turns.
 func (w *worker) send() {
 	if w.late.reconciling() {
-		w.endRecalled(w.claims.all())
+		w.resolver.reconcile(w.claims.all())
 		return
 	}
 	for w.maySend() {
@@ -274,19 +274,19 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 	}
 	if rec.Starts >= w.relay.cfg.MaxStarts {
 		w.passed++
-		w.fail(k, i, sink.ClassWorkerDied, errWorkerDied)
+		w.resolver.fail(k, i, sink.ClassWorkerDied, errWorkerDied)
 		return false
 	}
 	if w.history.hasHungAlone(rec.Row) && w.dest.availability.nearHungLimit() {
 		// Nothing got through since: the last places are for others, also for those that
 		// were only sent with one that hangs, or their keys would wait for ever.
 		w.passed++
-		w.end1(k, i, k.waiting(i, w.dest.PublishTimeout, sink.ClassTimeout, errCallHung))
+		w.resolver.deferRecord(k, i, w.dest.PublishTimeout, sink.ClassTimeout, errCallHung)
 		return false
 	}
 	if problem := rec.Headers[header.Error]; problem != "" { // before Match, which would skip it unnoticed
 		w.passed++
-		w.fail(k, i, sink.ClassInvalid, errors.New("capture could not map this event: "+problem))
+		w.resolver.fail(k, i, sink.ClassInvalid, errors.New("capture could not map this event: "+problem))
 		return false
 	}
 	if m := w.dest.Match; m != nil && !m(rec) {
@@ -300,7 +300,7 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 		var err error
 		if to, err = f(rec); err != nil {
 			w.passed++
-			w.fail(k, i, sink.ClassNoTarget, err)
+			w.resolver.fail(k, i, sink.ClassNoTarget, err)
 			return false
 		}
 	}
@@ -314,7 +314,7 @@ func (w *worker) put(c *call, k *activeClaim, i int) bool {
 	delay, probe, cause := w.dest.availability.admitRecord(k.record(i), w.relay.now())
 	if delay != 0 {
 		w.passed++
-		w.end1(k, i, k.waiting(i, delay, sink.ClassUnreachable, cause))
+		w.resolver.deferRecord(k, i, delay, sink.ClassUnreachable, cause)
 		return false
 	}
 	if probe {
@@ -478,3 +478,23 @@ func (w *worker) recycleCall(c *call) {
 
 // record returns the claimed record of message j.
 func (c *call) record(j int) *outrider.Record { return c.claim.record(int(c.indexes[j])) }
+
+// collectAll marks all results as collected. All must have been reported.
+func (c *call) collectAll() { c.collected = len(c.msgs) }
+
+// collectReported returns the indexes of the newly reported results.
+func (c *call) collectReported() []int { return c.collect(slotReported) }
+
+// collectMissing returns the indexes of the messages without a report, and refuses later reports.
+func (c *call) collectMissing() []int { return c.collect(slotEmpty) }
+
+func (c *call) collect(state uint32) (indexes []int) {
+	from, to := c.slot(state), c.slot(slotCollected)
+	for j := range c.slots {
+		if c.slots[j].Load() == from && c.slots[j].CompareAndSwap(from, to) {
+			indexes = append(indexes, j)
+		}
+	}
+	c.collected += len(indexes)
+	return indexes
+}

@@ -112,7 +112,7 @@ func (w *worker) putOffParked(k *activeClaim) {
 		case w.keys.isBlocked(k, i):
 			k.returnToStore(i)
 		default:
-			w.end1(k, i, k.waiting(i, w.dest.SlowAfter, sink.ClassHeld, nil))
+			w.resolver.deferRecord(k, i, w.dest.SlowAfter, sink.ClassHeld, nil)
 		}
 	}
 }
@@ -193,24 +193,19 @@ func (w *worker) putAside(k *activeClaim) {
 			k.detached++
 			w.keys.blockBehindSlow(k, i, w.relay.now())
 		default: // failed before, and its turn to be sent again has not come
-			w.end1(k, i, k.waiting(i, 0, sink.ClassHeld, nil))
+			w.resolver.deferRecord(k, i, 0, sink.ClassHeld, nil)
 		}
 	}
 }
 
 // deferDuringOutage returns a claim's unsent records to the store if the probe policy needs other candidates.
-func (w *worker) deferDuringOutage(cl *activeClaim, _ time.Duration) {
+func (w *worker) deferDuringOutage(cl *activeClaim, now time.Duration) {
 	avail := w.dest.availability
 	if cl.stage != stageStarted || cl.unsent == 0 || cl.unresolved != cl.unsent || !avail.onlyProbing() {
 		return
 	}
 	canClaimMore := !w.drain.draining && !w.fetches.freshNeedsSettlement() && w.claims.canStartFresh()
 	if w.probes.shouldDefer(cl, canClaimMore, avail.delivered()) {
-		for i := range w.keys.unblockedUnsent(cl) {
-			w.wait(cl, i, &sink.Result{Class: sink.ClassUnreachable, Err: errDeferred})
-		}
+		w.resolver.deferUnsent(cl, now)
 	}
 }
-
-// patience is how many probes in vain it takes for more to be put off.
-const patience = 8

@@ -1,9 +1,5 @@
 package relay
 
-import (
-	"github.com/outrider-dev/outrider/sink"
-)
-
 // giveUp ends what is in hand when the worker has to leave and the rest will
 // not come, or cannot be sent because the destination is down. What is known is
 // settled; what is not is to be sent again, at no cost. Claims of which nothing
@@ -16,7 +12,7 @@ func (w *worker) giveUp() {
 		return // endRecalled ends what is in hand
 	}
 	w.drain.cancel()
-	w.applyLateAcks(w.claims.all())
+	w.resolver.applyLateAcks(w.claims.all())
 	for _, c := range w.calls {
 		c.abandoned.Store(true)
 		w.takeResults(c, false)
@@ -26,14 +22,8 @@ func (w *worker) giveUp() {
 	for _, k := range w.claims.removeWithoutProgress(w.laterClaimPossible()) {
 		w.releaseClaim(k)
 	}
-	for _, k := range w.claims.all() {
-		if k.stage == stageStarted {
-			w.endAll(k)
-		}
-	}
-	for _, k := range w.claims.detached {
-		w.endAside(k)
-	}
+	w.resolver.releaseAll(w.claims.all())
+	w.resolver.releaseDetached(w.claims.all())
 }
 
 // laterClaimPossible reports whether a stopping worker can still settle another
@@ -47,26 +37,4 @@ func (w *worker) laterClaimPossible() bool {
 // destination's return.
 func (w *worker) nothingMoves() bool {
 	return len(w.calls) == 0 && w.dest.availability.down(w.relay.now())
-}
-
-// endAll gives every record an outcome: the first of a key that has none is
-// tried again, those behind it go back.
-func (w *worker) endAll(k *activeClaim) {
-	for i, s := range k.state {
-		switch {
-		case s != recUnsent && s != recInFlight:
-		case w.keys.isBlocked(k, i):
-			k.returnToStore(i)
-		default:
-			w.end1(k, i, k.waiting(i, 0, sink.ClassStopped, nil))
-		}
-	}
-}
-
-func (w *worker) endAside(k *activeClaim) {
-	for i, s := range k.state {
-		if s == recDetached {
-			w.end1(k, i, k.waiting(i, 0, sink.ClassStopped, nil))
-		}
-	}
 }

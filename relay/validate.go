@@ -15,8 +15,8 @@ func (w *worker) refuse(k *activeClaim, i int, err error) {
 	w.passed++
 	var temporary interface{ RetryAfter() time.Duration }
 	if errors.As(err, &temporary) {
-		w.end1(k, i, k.waiting(i, max(temporary.RetryAfter(), minValidationDelay), sink.ClassSchema, err))
+		w.resolver.deferRecord(k, i, max(temporary.RetryAfter(), minValidationDelay), sink.ClassSchema, err)
 		return
 	}
-	w.fail(k, i, sink.ClassSchema, err)
+	w.resolver.fail(k, i, sink.ClassSchema, err)
 }

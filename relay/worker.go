@@ -34,6 +34,7 @@ type worker struct {
 	late        *lateAcks
 	history     *failureHistory
 	probes      *probePolicy
+	resolver    *resolver
 	manager     *membership
 
 	calls []*call // of the sink, in the order in which they began
@@ -74,6 +75,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	w.claims = &claimQueue{limit: r.cfg.InFlightClaims}
 	w.store = &storeClient{relay: r, dest: d, session: m.sess, mailbox: w.mailbox}
 	w.probes = &probePolicy{maxExceptions: r.cfg.MaxExceptions, keys: w.keys, history: w.history}
+	w.resolver = &resolver{dest: d, keys: w.keys, late: w.late, history: w.history}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)
 	w.lanes.Store(int64(l.Lanes.Len()))

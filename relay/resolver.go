@@ -1,0 +1,306 @@
+package relay
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// resolver gives claimed records their outcomes. It keeps the key order, the late
+// acknowledgments and the failure history consistent with them.
+type resolver struct {
+	dest    *destination
+	keys    *keyOrder
+	late    *lateAcks
+	history *failureHistory
+}
+
+// resultContext is the worker's state when it collects results.
+type resultContext struct {
+	now          time.Duration
+	canceled     bool // see drainState
+	leaseExpired bool
+}
+
+// needsEachResult reports whether even deliveries must go through applyResults.
+func (r *resolver) needsEachResult() bool {
+	return !r.keys.idle() || !r.history.empty() || r.dest.availability.hasRules()
+}
+
+// applyAllDelivered is the fast path of applyResults, which almost all messages take.
+func (r *resolver) applyAllDelivered(c *call, now time.Duration) {
+	c.collectAll()
+	for j, i := range c.indexes {
+		c.claim.markPublished(int(i), c.results[j].Receipt)
+	}
+	r.dest.availability.observe(c, tally{delivered: len(c.msgs)}, now)
+	r.dest.reportDelivered(c, nil)
+}
+
+// applyResults collects and applies the new results of a call, and reports whether there were
+// any. If the call has ended, messages without a result count as unknown.
+func (r *resolver) applyResults(c *call, ended bool, rc resultContext) bool {
+	indexes := c.collectReported()
+	if ended {
+		for _, j := range c.collectMissing() {
+			c.results[j] = r.missingResult(c, j)
+			indexes = append(indexes, j)
+		}
+		slices.Sort(indexes)
+	}
+	if len(indexes) == 0 {
+		return false
+	}
+	a := r.assess(c, indexes, rc)
+	for _, j := range indexes {
+		if c.results[j].Err != errCallHung { //nolint:errorlint // only missingResult sets it, unwrapped
+			r.history.endHangs(c.record(j).Row)
+		}
+		r.applyResult(c, j, a, rc)
+	}
+	r.dest.reportDelivered(c, indexes)
+	return true
+}
+
+// missingResult returns the result for a message that the sink did not report.
+func (r *resolver) missingResult(c *call, j int) sink.Result {
+	r.dest.sinkFault("did not report a result for a message")
+	if c.status.Load() != callHung {
+		return sink.Result{Status: sink.Unknown, Class: sink.ClassOther, Err: errNotReported}
+	}
+	avail := r.dest.availability
+	if avail.blameHangs(r.history.recordHang(c.record(j).Row, len(c.msgs) == 1, avail.delivered())) {
+		return sink.Result{Status: sink.Reject, Class: sink.ClassTimeout, Err: errAlwaysHangs}
+	}
+	return sink.Result{Status: sink.Unknown, Class: sink.ClassOther, Err: errCallHung}
+}
+
+// assess passes new results to the failure history and the breakers.
+func (r *resolver) assess(c *call, indexes []int, rc resultContext) assessment {
+	avail := r.dest.availability
+	t := avail.tallyResults(c, indexes, rc.canceled, rc.now)
+	if !rc.canceled && (t.failures() > 0 || r.history.hasStreaks()) {
+		delivered := avail.delivered() + uint64(t.delivered)
+		for _, j := range indexes {
+			if rec := c.record(j); !avail.hasRule(rec) {
+				r.history.record(attempt{row: rec.Row, result: &c.results[j], counted: c.claim.attempts(int(c.indexes[j])) > 0,
+					deliveredBefore: c.deliveredBefore, delivered: delivered}, &t)
+			}
+		}
+	}
+	a := avail.observe(c, t, rc.now)
+	if !avail.recentFailures() {
+		r.history.endAllStreaks()
+	}
+	return a
+}
+
+func (r *resolver) applyResult(c *call, j int, a assessment, rc resultContext) {
+	cl, i, res := c.claim, int(c.indexes[j]), &c.results[j]
+	switch {
+	case cl.state[i] == recReturnedInFlight:
+		cl.setState(i, recReturned)
+		r.recordLate(cl, i, res, !r.keys.followsFailure(cl, i), rc.now)
+	case cl.state[i] == recInFlight && r.applyOutOfOrder(cl, i, res, rc.now):
+	case res.Status == sink.Delivered:
+		cl.markPublished(i, res.Receipt)
+	default:
+		r.keys.pauseAfterFailure(cl, i, rc.now)
+		r.applyVerdict(c, j, classify(res, r.failureContext(c, j, a, rc)), rc)
+	}
+}
+
+// applyOutOfOrder handles the result of a record that follows a failed or detached record of
+// its key, and reports whether it did. The record keeps its place in the order. If it was
+// delivered after a failure, it is therefore delivered again.
+func (r *resolver) applyOutOfOrder(cl *activeClaim, i int, res *sink.Result, now time.Duration) bool {
+	block, followsFailure := r.keys.blockOf(cl, i), r.keys.followsFailure(cl, i)
+	if block == nil && !followsFailure {
+		return false
+	}
+	inOrder := !followsFailure && block.slow
+	delivered, notSent := res.Status == sink.Delivered, res.Status == sink.NotSent
+	if delivered && !inOrder {
+		r.dest.sinkFault("delivered a message after an earlier message with the same key failed")
+	}
+	if !delivered && !notSent {
+		cl.redelivery[i] = true
+	}
+	switch {
+	case block != nil:
+		r.recordLate(cl, i, res, inOrder, now)
+		cl.returnToStore(i)
+	case delivered || notSent:
+		cl.setState(i, recUnsent)
+	default:
+		return false // it has a failure of its own
+	}
+	return true
+}
+
+// recordLate remembers the result of a record that returns to the store.
+func (r *resolver) recordLate(cl *activeClaim, i int, res *sink.Result, inOrder bool, now time.Duration) {
+	if res.Status != sink.Delivered {
+		r.keys.pauseAfterFailure(cl, i, now)
+	}
+	r.late.record(cl, i, res, inOrder)
+}
+
+func (r *resolver) failureContext(c *call, j int, a assessment, rc resultContext) failureContext {
+	cl, i, rec, res := c.claim, int(c.indexes[j]), c.record(j), &c.results[j]
+	streak := r.history.streak(rec.Row)
+	a, failures := r.dest.availability.assessRecord(a, rec, res, streak, rc.now)
+	return failureContext{
+		assessment: a, failures: failures, firstFailure: streak.count == 1,
+		attempts: cl.attempts(i), reoffers: cl.reoffers[i], retry: r.dest.retryOf(rec),
+		detached: cl.state[i] != recInFlight, exclusive: cl.claim.Exclusive,
+		hungAlone: res.Err == errCallHung && len(c.msgs) == 1, //nolint:errorlint // only missingResult sets it, unwrapped
+		stale:     c.stale.Load(), canceled: rc.canceled, leaseExpired: rc.leaseExpired,
+	}
+}
+
+func (r *resolver) applyVerdict(c *call, j int, v verdict, rc resultContext) {
+	cl, i, res := c.claim, int(c.indexes[j]), &c.results[j]
+	if res.Status != sink.Reject && res.Status != sink.Retry && res.Status != sink.NotSent {
+		cl.redelivery[i] = true
+	}
+	if v >= verdictRetryNow {
+		cl.countAttempt(i, max(0, rc.now-c.began))
+	}
+	switch v {
+	case verdictResend, verdictRetryNow:
+		cl.setState(i, recUnsent)
+	case verdictReoffer:
+		cl.reoffers[i]++
+		cl.setState(i, recUnsent)
+	case verdictDefer:
+		var delay time.Duration
+		if !rc.canceled {
+			delay = r.backoff(cl, i, res.RetryAfter, rc.now)
+		}
+		r.deferRecord(cl, i, delay, res.Class, res.Err)
+	case verdictRetryLater:
+		r.retryLater(cl, i, res)
+	case verdictFail:
+		r.fail(cl, i, res.Class, res.Err)
+	}
+}
+
+// backoff returns the delay after a failure that counts no attempt.
+func (r *resolver) backoff(cl *activeClaim, i int, retryAfter, now time.Duration) time.Duration {
+	rec := cl.record(i)
+	return r.dest.availability.backoff(rec, r.dest.retryOf(rec).Base, retryAfter, r.history.streak(rec.Row).count, now)
+}
+
+// retryLater applies the retry policy after a counted attempt.
+func (r *resolver) retryLater(cl *activeClaim, i int, res *sink.Result) {
+	policy, n := r.dest.retryOf(cl.record(i)), cl.attempts(i)
+	switch {
+	case n >= policy.MaxAttempts:
+		r.fail(cl, i, res.Class, res.Err)
+	case policy.MaxAge > 0 && cl.waited(i) >= policy.MaxAge:
+		r.fail(cl, i, sink.ClassExpired, fmt.Errorf("retried for longer than %v; last error: %s: %w", policy.MaxAge, res.Class, res.Err))
+	default:
+		o := cl.waiting(i, policy.after(n-policy.Immediate, res.RetryAfter), res.Class, res.Err)
+		o.Waited = longer(o.Waited, o.Due)
+		r.dest.relay.failureLog.retrying(r.dest, cl.record(i), res.Class, res.Err, n)
+		r.resolve(cl, i, o)
+	}
+}
+
+// deferRecord has a record wait in the store. It counts no attempt.
+func (r *resolver) deferRecord(cl *activeClaim, i int, delay time.Duration, class sink.Class, err error) {
+	r.resolve(cl, i, cl.waiting(i, delay, class, err))
+}
+
+// fail marks a record as failed.
+func (r *resolver) fail(cl *activeClaim, i int, class sink.Class, err error) {
+	r.history.endStreak(cl.record(i).Row)
+	o := store.Outcome{State: store.Failed, Attempts: cl.attempts(i), Waited: cl.waited(i), Class: string(class), Message: errorText(err)}
+	o.Free = r.dest.Order == Skip && !r.dest.needsDeadLetter(&o) // otherwise deadLetterPublisher sets it
+	r.resolve(cl, i, o)
+}
+
+// resolve gives a record an outcome other than Published, and blocks its key unless the
+// outcome frees it. The key of a detached record is blocked already.
+func (r *resolver) resolve(cl *activeClaim, i int, o store.Outcome) {
+	switch {
+	case cl.state[i] == recDetached:
+		r.late.invalidateAfter(cl, i)
+	case o.State != store.Failed || !o.Free:
+		r.keys.block(cl, i)
+	}
+	cl.setOutcome(i, o)
+}
+
+// deferUnsent returns the unsent records of a claim to the store during an outage.
+func (r *resolver) deferUnsent(cl *activeClaim, now time.Duration) {
+	for i := range r.keys.unblockedUnsent(cl) {
+		r.deferRecord(cl, i, r.backoff(cl, i, 0, now), sink.ClassUnreachable, errDeferred)
+	}
+}
+
+// applyLateAcks resolves the unsent records that have been acknowledged late.
+func (r *resolver) applyLateAcks(claims []*activeClaim) {
+	for _, cl := range claims {
+		if cl.stage != stageStarted {
+			continue
+		}
+		for i, s := range cl.state {
+			if s == recUnsent && !r.keys.isBlocked(cl, i) {
+				r.late.apply(cl, i)
+			}
+		}
+	}
+}
+
+// reconcile resolves the started claims without sending anything. Records that were not
+// acknowledged are left to the lease's next owner.
+func (r *resolver) reconcile(claims []*activeClaim) {
+	for _, cl := range claims {
+		if cl.stage != stageStarted || cl.unresolved == 0 {
+			continue
+		}
+		for i := range r.keys.unblockedUnsent(cl) {
+			if !r.late.apply(cl, i) {
+				r.deferRecord(cl, i, 0, sink.ClassStopped, nil)
+			}
+		}
+	}
+}
+
+// releaseAll returns the unresolved records of all started claims to the store, at no cost.
+// No call may be open.
+func (r *resolver) releaseAll(claims []*activeClaim) {
+	for _, cl := range claims {
+		if cl.stage != stageStarted {
+			continue
+		}
+		for i, s := range cl.state {
+			switch {
+			case s != recUnsent && s != recInFlight:
+			case r.keys.isBlocked(cl, i):
+				cl.returnToStore(i)
+			default:
+				r.deferRecord(cl, i, 0, sink.ClassStopped, nil)
+			}
+		}
+	}
+}
+
+// releaseDetached does the same for the detached records of settled claims.
+func (r *resolver) releaseDetached(claims []*activeClaim) {
+	for _, cl := range claims {
+		if cl.stage != stageSettled {
+			continue
+		}
+		for i, s := range cl.state {
+			if s == recDetached {
+				r.deferRecord(cl, i, 0, sink.ClassStopped, nil)
+			}
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package relay
+
+import (
+	"testing"
+
+	"github.com/outrider-dev/outrider/memsink"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+func testResolver(d *destination) *resolver {
+	return &resolver{dest: d, keys: newKeyOrder(false), late: newLateAcks(), history: newFailureHistory(d.Breaker.Unknowns)}
+}
+
+// reportedCall returns a call for a whole claim, in which the sink has reported the first results.
+func reportedCall(cl *activeClaim, results ...sink.Result) *call {
+	c := &call{claim: cl, msgs: make([]sink.Message, len(cl.state))}
+	c.open(0)
+	for i := range cl.state {
+		cl.setState(i, recInFlight)
+		c.indexes = append(c.indexes, int32(i))
+	}
+	for j, r := range results {
+		c.results[j] = r
+		c.slots[j].Store(c.slot(slotReported))
+	}
+	return c
+}
+
+func TestResolverKeepsOrderAfterAFailure(t *testing.T) {
+	held := answer(sink.NotSent, sink.ClassHeld)
+	for _, c := range []struct {
+		name          string
+		order         Order
+		first, second sink.Result
+		want          []recordState
+	}{
+		{"retry", Block, answer(sink.Retry, sink.ClassRefused), held, []recordState{recUnsent, recUnsent, recResolved}},
+		{"delivered out of order", Block, answer(sink.Retry, sink.ClassRefused), memsink.Deliver, []recordState{recUnsent, recUnsent, recResolved}},
+		{"block", Block, answer(sink.Reject, sink.ClassInvalid), held, []recordState{recResolved, recReturned, recResolved}},
+		{"skip", Skip, answer(sink.Reject, sink.ClassInvalid), held, []recordState{recResolved, recUnsent, recResolved}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := testResolver(testDestination(t, memsink.Config{}, func(d *Destination) { d.Order = c.order }))
+			cl := startedClaim(1, "a", "a", "b")
+			r.applyResults(reportedCall(cl, c.first, c.second, memsink.Deliver), false, resultContext{now: 1})
+			cl.mustHaveStates(t, c.want...)
+			if cl.attempts(0) != 1 || cl.attempts(1) != 0 {
+				t.Errorf("attempts %d and %d, want 1 and 0", cl.attempts(0), cl.attempts(1))
+			}
+		})
+	}
+}
+
+func TestMissingResultIsUnknownOnlyAfterTheCallEnds(t *testing.T) {
+	r, cl := testResolver(testDestination(t, memsink.Config{}, nil)), startedClaim(1, "a")
+	c := reportedCall(cl)
+	if r.applyResults(c, false, resultContext{now: 1}) {
+		t.Fatal("a running call had a result")
+	}
+	if !r.applyResults(c, true, resultContext{now: 1}) || !cl.redelivery[0] || cl.attempts(0) != 0 {
+		t.Errorf("after the call: %+v", cl)
+	}
+	cl.mustHaveStates(t, recUnsent)
+}
