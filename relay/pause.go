@@ -29,7 +29,7 @@ func (w *worker) claimsSuspended() bool { return w.drain.draining || w.dest.paus
 // releaseIfPaused returns the unsent events of a paused destination to the store,
 // so that they do not appear as PUBLISHING or delay a lease transfer.
 func (w *worker) releaseIfPaused() {
-	if !w.dest.paused.Load() || w.late.reconciling() || len(w.calls) > 0 {
+	if !w.dest.paused.Load() || w.late.reconciling() || !w.calls.idle() {
 		return
 	}
 	w.resolver.applyLateAcks(w.claims.all())

@@ -22,13 +22,7 @@ func (w *worker) setAside() {
 	if w.drain.canceled || w.late.reconciling() { // a recall ends what it has read by itself
 		return
 	}
-	for _, c := range w.calls {
-		if at := c.began + w.dest.SlowAfter; w.relay.now() < at {
-			w.alarm.set(at)
-		} else {
-			w.dest.availability.callSlow(c)
-		}
-	}
+	w.alarm.set(w.calls.reportSlow(w.relay.now()))
 	if !w.dest.orderedInFlight {
 		w.loosen()
 	}
@@ -42,7 +36,7 @@ func (w *worker) setAside() {
 // loosen lets the next call begin beside one of which only a few messages are
 // slow, with other keys than theirs.
 func (w *worker) loosen() {
-	for _, c := range w.calls {
+	for _, c := range w.calls.open {
 		if c.background || c.collected == len(c.msgs) {
 			continue
 		}
@@ -58,7 +52,7 @@ func (w *worker) loosen() {
 		for i := range c.outstandingRecords() {
 			w.keys.pause(c.claim.record(i).Key, w.relay.now())
 		}
-		w.keys.resumeIdle(w.keysInFlight)
+		w.keys.resumeIdle(w.calls.keysInFlight)
 		w.claims.retryStalled()
 	}
 }
@@ -120,18 +114,12 @@ func (w *worker) putOffParked(k *activeClaim) {
 // oldestCall is when the longest of the claim's open calls began, or 0 while
 // one of them may still be handed over.
 func (w *worker) oldestCall(k *activeClaim) (began time.Duration, through uint64) {
-	for _, c := range w.calls {
+	for _, c := range w.calls.open {
 		if c.claim == k && c.collected < len(c.msgs) && (began == 0 || c.began < began) {
 			began, through = c.began, c.deliveredBefore
 		}
 	}
 	return began, through
-}
-
-// overdue reports whether a call has results to be looked at because it is
-// slow.
-func (w *worker) overdue(c *call) bool {
-	return w.relay.now() >= c.began+w.dest.SlowAfter && int(c.unreported.Load()) < len(c.msgs)-c.collected
 }
 
 // fewAreSlow reports whether a claim may be settled without what is out: a

@@ -13,12 +13,7 @@ func (w *worker) giveUp() {
 	}
 	w.drain.cancel()
 	w.resolver.applyLateAcks(w.claims.all())
-	for _, c := range w.calls {
-		c.abandoned.Store(true)
-		w.takeResults(c, false)
-		w.endCall(c)
-	}
-	w.calls = nil
+	w.calls.abandon(w.relay.now(), w.collectCall)
 	for _, k := range w.claims.removeWithoutProgress(w.laterClaimPossible()) {
 		w.releaseClaim(k)
 	}
@@ -36,5 +31,5 @@ func (w *worker) laterClaimPossible() bool {
 // nothingMoves reports whether the only thing to be waited for is the
 // destination's return.
 func (w *worker) nothingMoves() bool {
-	return len(w.calls) == 0 && w.dest.availability.down(w.relay.now())
+	return w.calls.idle() && w.dest.availability.down(w.relay.now())
 }

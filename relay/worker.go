@@ -2,7 +2,6 @@ package relay
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -35,28 +34,21 @@ type worker struct {
 	history     *failureHistory
 	probes      *probePolicy
 	resolver    *resolver
+	calls       *dispatcher
 	manager     *membership
 
-	calls []*call // of the sink, in the order in which they began
-
-	spareCalls []*call
-
 	passed int64 // records that ended without being sent
-	seen   int64 // failures that have been looked at
-
-	keyRun int // messages of a key in one call
 
 	done      chan struct{} // closed when main has ended
 	unsettled int           // events left in hand then
 
 	// Written by others.
-	lapsed   atomic.Bool  // the lease is not held any more
-	failures atomic.Int64 // results that were not Delivered
-	lanes    atomic.Int64 // for Health
-	quiet    atomic.Bool  // nothing to read and nothing in hand
-	meets    atomic.Bool  // the store stops it where it can be merged: the manager waits for it to be quiet
-	slow     atomic.Bool  // a few messages are slow, and the others go on without them
-	behind   atomic.Bool  // the latest claim of new events has left more to be read
+	lapsed atomic.Bool  // the lease is not held any more
+	lanes  atomic.Int64 // for Health
+	quiet  atomic.Bool  // nothing to read and nothing in hand
+	meets  atomic.Bool  // the store stops it where it can be merged: the manager waits for it to be quiet
+	slow   atomic.Bool  // a few messages are slow, and the others go on without them
+	behind atomic.Bool  // the latest claim of new events has left more to be read
 
 }
 
@@ -65,11 +57,9 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	w := &worker{
 		relay: r, dest: d, lease: l, manager: m,
 		keys: newKeyOrder(r.sequences), late: newLateAcks(), history: newFailureHistory(d.Breaker.Unknowns),
-		keyRun: startRun, mailbox: newMailbox(), done: make(chan struct{}),
+		mailbox: newMailbox(), done: make(chan struct{}),
 	}
-	if !d.ordered {
-		w.keyRun = 1
-	}
+	w.calls = newDispatcher(d, w.mailbox.waker)
 	_, watched := r.cfg.Store.(store.Watcher)
 	w.fetches = newFetchSchedule(&r.cfg, watched)
 	w.claims = &claimQueue{limit: r.cfg.InFlightClaims}
@@ -117,13 +107,11 @@ func (w *worker) run() {
 func (w *worker) finish() {
 	w.stop()
 	w.relay.workers.remove(w)
-	for _, c := range w.calls {
-		c.abandoned.Store(true)
+	var timeout time.Duration
+	if w.lapsed.Load() {
+		timeout = w.relay.cfg.SettleTimeout
 	}
-	w.awaitCalls()
-	for _, c := range w.calls {
-		w.endCall(c)
-	}
+	w.calls.close(timeout)
 	w.unsettled = w.claims.events()
 	for _, k := range w.claims.all() {
 		w.releaseClaim(k)
@@ -136,24 +124,6 @@ func (w *worker) finish() {
 	w.dest.budget.forget(w.mailbox.waker)
 	w.dest.availability.forget(w.mailbox.waker)
 	close(w.done)
-}
-
-// awaitCalls gives calls that were cut off, because the lease was lost, time
-// to return, so that the lanes' next owner, should it be this relay, does not
-// send beside them.
-func (w *worker) awaitCalls() {
-	if !w.lapsed.Load() {
-		return
-	}
-	limit := time.NewTimer(w.relay.cfg.SettleTimeout)
-	defer limit.Stop()
-	for slices.ContainsFunc(w.calls, func(c *call) bool { return c.status.Load() == callRunning }) {
-		select {
-		case <-w.mailbox.waker:
-		case <-limit.C:
-			return
-		}
-	}
 }
 
 // letGo returns what a claim has of the relay's bounds.
@@ -213,13 +183,13 @@ func (w *worker) settled() {
 	if w.claimsSuspended() {
 		w.forgetUnstarted()
 	}
-	empty := w.claims.empty() && len(w.calls) == 0 &&
+	empty := w.claims.empty() && w.calls.idle() &&
 		!w.fetches.busy() && !w.commits.busy()
 	quiet := empty && !w.fetches.wants(store.Fresh)
 	if w.quiet.Swap(quiet) != quiet && quiet && w.meets.Load() {
 		w.manager.waker.signal()
 	}
-	w.slow.Store(len(w.claims.detached) > 0 || slices.ContainsFunc(w.calls, func(c *call) bool { return c.background }))
+	w.slow.Store(len(w.claims.detached) > 0 || w.calls.hasBackgroundCall())
 	if empty && w.drain.awaited() && !w.reconcile() {
 		tell(w.manager, &w.manager.drained, drained{w, w.drain.complete()})
 	}

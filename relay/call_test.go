@@ -13,15 +13,15 @@ func TestReportToAFormerUse(t *testing.T) {
 	w := ws[0]
 	broken := 0
 	w.relay.cfg.Hooks.Broken = func(string) { broken++ }
-	c := w.newCall(nil)
+	c := w.calls.newCall(nil)
 	c.msgs = make([]sink.Message, 1)
 	former := c.open(0)
 	former.report(0, sink.Result{Status: sink.Delivered})
 	if c.unreported.Load() != 0 || c.slots[0].Load() != c.slot(slotReported) {
 		t.Fatal("a report was not taken")
 	}
-	w.recycleCall(c)
-	if w.newCall(nil) != c {
+	w.calls.recycle(c)
+	if w.calls.newCall(nil) != c {
 		t.Fatal("the call is not used again")
 	}
 	c.msgs = make([]sink.Message, 1)

@@ -1,0 +1,290 @@
+package relay
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/sink"
+)
+
+const (
+	// maxRecentCalls limits the open calls of a lease that are not slow yet. Retries that
+	// run concurrently with slow messages create them.
+	maxRecentCalls = 16
+	// maxOpenCalls limits all open calls of a lease.
+	maxOpenCalls = 512
+	// initialKeyRun is the first value of dispatcher.keyRun.
+	initialKeyRun = 64
+	// recoveryTimeout limits the calls of a crash-recovery batch, which block all others.
+	// A message that crashes the process does so quickly.
+	recoveryTimeout = 5 * time.Second
+)
+
+// dispatcher owns the sink calls of one worker. It limits their concurrency, runs each in a
+// goroutine, and detects when they have results, are slow or hang.
+type dispatcher struct {
+	relay    *Relay
+	dest     *destination
+	listener callListener
+
+	open          []*call // in the order in which they began
+	spare         []*call
+	knownFailures int64 // listener.failures that the worker has collected
+	keyRun        int   // messages of one key in a call; 0: no limit
+}
+
+func newDispatcher(d *destination, w waker) *dispatcher {
+	out := &dispatcher{relay: d.relay, dest: d, listener: callListener{waker: w, fault: d.sinkFault}}
+	switch {
+	case !d.ordered:
+		out.keyRun = 1
+	case !d.orderedInFlight:
+		out.keyRun = initialKeyRun
+	}
+	return out
+}
+
+func (d *dispatcher) idle() bool { return len(d.open) == 0 }
+
+// uses reports whether an open call refers to a claim.
+func (d *dispatcher) uses(cl *activeClaim) bool {
+	return slices.ContainsFunc(d.open, func(c *call) bool { return c.claim == cl })
+}
+
+func (d *dispatcher) hasBackgroundCall() bool {
+	return slices.ContainsFunc(d.open, func(c *call) bool { return c.background })
+}
+
+// oldestCall returns a claim's oldest call with outstanding results, or nil.
+func (d *dispatcher) oldestCall(cl *activeClaim) *call {
+	for _, c := range d.open {
+		if c.claim == cl && c.outstanding() > 0 {
+			return c
+		}
+	}
+	return nil
+}
+
+// keysInFlight yields the key of each outstanding message, including those of settled claims.
+func (d *dispatcher) keysInFlight(yield func(string) bool) {
+	for _, c := range d.open {
+		for i := range c.outstandingRecords() {
+			if !yield(c.claim.record(i).Key) {
+				return
+			}
+		}
+	}
+}
+
+// hasCapacity reports whether another call may begin.
+func (d *dispatcher) hasCapacity(now time.Duration) (ok bool, retryAt time.Duration) {
+	if len(d.open) >= maxOpenCalls {
+		return false, 0
+	}
+	if ok, retryAt := d.dest.availability.acceptsCalls(now); !ok {
+		return false, retryAt
+	}
+	recent := 0
+	for _, c := range d.open {
+		if now < d.slowAt(c) {
+			recent++
+		}
+		if recent >= maxRecentCalls || d.mustWaitFor(c) {
+			return false, 0
+		}
+	}
+	return true, 0
+}
+
+func (d *dispatcher) mustWaitFor(c *call) bool {
+	if d.dest.orderedInFlight {
+		return !c.isAccepted() && c.running()
+	}
+	return c.blocksNext()
+}
+
+// newCall returns an empty call, which the caller must pass to start or recycle.
+func (d *dispatcher) newCall(cl *activeClaim) *call {
+	n := len(d.spare)
+	if n == 0 {
+		return &call{listener: &d.listener, claim: cl}
+	}
+	c := d.spare[n-1]
+	d.spare, c.claim = d.spare[:n-1], cl
+	return c
+}
+
+// recycle keeps a call for reuse. The sink must have returned from it and reported everything.
+func (d *dispatcher) recycle(c *call) {
+	d.relay.cfg.Gate.leave(&c.pass)
+	if len(d.spare) < d.relay.cfg.InFlightClaims {
+		c.reset()
+		d.spare = append(d.spare, c)
+	}
+}
+
+// start publishes a call in a new goroutine.
+func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
+	r, dest := d.relay, d.dest
+	timeout := dest.PublishTimeout
+	if c.claim.claim.Exclusive {
+		timeout = min(timeout, recoveryTimeout)
+	}
+	msgs, h := c.msgs, c.open(d.knownFailures)
+	c.began, c.deliveredBefore = now, dest.availability.delivered()
+	d.open = append(d.open, c)
+	dest.publishing.Add(1)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	go r.renewer.cancelAtExpiry(ctx, cancel)
+	go func() {
+		dest.Sink.Publish(ctx, sink.Batch{Messages: msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: r.renewer.valid})
+		cancel()
+		// The status changes last, because Run can return as soon as the worker sees it.
+		if hook := r.cfg.Hooks.Publish; hook != nil {
+			hook(dest.Name, len(msgs), r.now()-now)
+		}
+		dest.publishing.Add(-1)
+		if !c.status.CompareAndSwap(callRunning, callReturned) {
+			dest.availability.hungCallReturned()
+		}
+		d.listener.waker.signal()
+	}()
+}
+
+func (d *dispatcher) slowAt(c *call) time.Duration { return c.began + d.dest.SlowAfter }
+
+// hungAt is when the worker stops waiting for a call, well after its context has expired.
+func (d *dispatcher) hungAt(c *call) time.Duration {
+	return c.began + d.dest.PublishTimeout + d.relay.cfg.SettleTimeout
+}
+
+// callProgress is what a call has to collect.
+type callProgress uint8
+
+const (
+	progressNone         callProgress = iota
+	progressAllDelivered              // every message was delivered, and none was collected before
+	progressResults                   // some results
+	progressMissing                   // the call has ended without reporting every message
+)
+
+// collect passes each call with new results to handle, and then removes the finished calls.
+// It returns when the next open call would count as hung.
+func (d *dispatcher) collect(now time.Duration, handle func(*call, callProgress)) (recheckAt time.Duration) {
+	failures := d.listener.failures.Load() // first: every failure counted here has its slot set
+	for _, c := range d.open {
+		if p := d.progress(c, now); p != progressNone {
+			handle(c, p)
+		}
+	}
+	d.knownFailures = failures
+	var recheck alarm
+	d.open = slices.DeleteFunc(d.open, func(c *call) bool {
+		if c.outstanding() > 0 || c.running() {
+			recheck.set(d.hungAt(c))
+			return false
+		}
+		d.finish(c, now)
+		d.adaptKeyRun(c, now)
+		if c.unreported.Load() == 0 && c.status.Load() == callReturned {
+			d.recycle(c)
+		}
+		return true
+	})
+	return recheck.at
+}
+
+// progress checks a call. To keep the common case cheap, deliveries are collected only when
+// the call is complete, has a new failure or is slow.
+func (d *dispatcher) progress(c *call, now time.Duration) callProgress {
+	ended, unreported, failed := !c.running(), c.unreported.Load(), c.failed.Load()
+	if !ended && now >= d.hungAt(c) {
+		d.markHung(c, now)
+		ended = true
+	}
+	slow := now >= d.slowAt(c) && int(unreported) < c.outstanding()
+	if c.outstanding() == 0 || !ended && unreported > 0 && failed == c.collectedFailed && !slow {
+		return progressNone
+	}
+	c.collectedFailed = failed
+	switch {
+	case unreported == 0 && failed == 0 && c.collected == 0:
+		return progressAllDelivered
+	case ended && unreported > 0:
+		return progressMissing
+	}
+	return progressResults
+}
+
+func (d *dispatcher) markHung(c *call, now time.Duration) {
+	d.dest.availability.callHung(c, now) // first: the call can return right after the swap
+	if !c.status.CompareAndSwap(callRunning, callHung) {
+		d.dest.availability.hungCallReturned()
+		return
+	}
+	c.abandoned.Store(true)
+	d.dest.sinkFault("Publish did not return after its context was canceled")
+}
+
+// finish releases a call's permit and gate pass.
+func (d *dispatcher) finish(c *call, now time.Duration) {
+	d.dest.availability.callFinished(d.listener.waker, c, now)
+	d.relay.cfg.Gate.leave(&c.pass)
+}
+
+// adaptKeyRun adjusts keyRun to the duration of a call. Long runs are efficient at a fast
+// destination, but delay other keys at a slow one.
+func (d *dispatcher) adaptKeyRun(c *call, now time.Duration) {
+	if d.dest.orderedInFlight || !d.dest.ordered || c.total.delivered == 0 {
+		return
+	}
+	switch took := now - c.began; {
+	case took > d.dest.SlowAfter/2:
+		d.keyRun = max(1, d.keyRun/2)
+	case took < d.dest.SlowAfter/8 && d.keyRun < d.relay.cfg.MaxRecords:
+		d.keyRun *= 2
+	}
+}
+
+// reportSlow tells availability which calls are slow, and returns when the next one will be.
+func (d *dispatcher) reportSlow(now time.Duration) (recheckAt time.Duration) {
+	var recheck alarm
+	for _, c := range d.open {
+		if now < d.slowAt(c) {
+			recheck.set(d.slowAt(c))
+		} else {
+			d.dest.availability.callSlow(c)
+		}
+	}
+	return recheck.at
+}
+
+// abandon stops waiting for all calls. It passes each to handle, for the results so far.
+func (d *dispatcher) abandon(now time.Duration, handle func(*call, callProgress)) {
+	for _, c := range d.open {
+		c.abandoned.Store(true)
+		handle(c, progressResults)
+		d.finish(c, now)
+	}
+	d.open = nil
+}
+
+// close ignores all further results, waits up to timeout for the calls to return, and releases them.
+func (d *dispatcher) close(timeout time.Duration) {
+	for _, c := range d.open {
+		c.abandoned.Store(true)
+	}
+	limit := time.NewTimer(timeout)
+	defer limit.Stop()
+	for waiting := timeout > 0; waiting && slices.ContainsFunc(d.open, (*call).running); {
+		select {
+		case <-d.listener.waker:
+		case <-limit.C:
+			waiting = false
+		}
+	}
+	for _, c := range d.open {
+		d.finish(c, d.relay.now())
+	}
+}
