@@ -55,7 +55,7 @@ func (d *destination) health() DestinationHealth {
 	h := DestinationHealth{Name: d.Name, InFlight: int(d.claimed.Load()), Paused: d.paused.Load()}
 	d.eachWorker(func(w *worker) {
 		h.Leases++
-		h.Lanes += int(w.lanes.Load())
+		h.Lanes += int(w.status.lanes.Load())
 	})
 	d.availability.report(&h, d.relay.now())
 	return h

@@ -256,7 +256,7 @@ func (m *membership) shrink(h *holding, held []*member, surplus int) {
 	}
 	x := held[0]
 	urgent := now-h.surplusAt >= h.d.PublishTimeout
-	if x.w.slow.Load() && !urgent {
+	if x.w.status.slow.Load() && !urgent {
 		return
 	}
 	m.begin(h, &operation{of: []*member{x}, keep: x.lease.Lanes.First(max(0, x.lease.Lanes.Len()-surplus)), urgent: urgent})
@@ -272,11 +272,11 @@ func (m *membership) merge(h *holding, held []*member) {
 		return
 	}
 	a, b := held[len(held)-2], held[len(held)-1]
-	if m.relay.now() < h.mergeAt && (h.mergeErrs > 0 || !(a.w.quiet.Load() && b.w.quiet.Load())) {
+	if m.relay.now() < h.mergeAt && (h.mergeErrs > 0 || !(a.w.status.idle.Load() && b.w.status.idle.Load())) {
 		return
 	}
 	for _, x := range []*member{a, b} {
-		if x.w.slow.Load() || x.w.behind.Load() {
+		if x.w.status.slow.Load() || x.w.status.backlog.Load() {
 			return
 		}
 	}
@@ -310,7 +310,7 @@ func (m *membership) proceed(ctx context.Context, h *holding) {
 	for _, x := range op.of {
 		gone = gone || m.members[x.lease.ID] != x
 		ready = ready && x.idle
-		slow = slow || x.w.slow.Load()
+		slow = slow || x.w.status.slow.Load()
 	}
 	m.mu.Unlock()
 	giveUp := gone || !ready && slow && !op.urgent
@@ -402,7 +402,7 @@ func (m *membership) doMerge(ctx context.Context, h *holding, a, b *member) {
 	}
 	switch {
 	case err == nil && ok:
-		a.w.meets.Store(false)
+		a.w.status.reportIdle.Store(false)
 		m.resume(b, store.Lease{})
 		m.resume(a, joined)
 	default:
@@ -412,7 +412,7 @@ func (m *membership) doMerge(ctx context.Context, h *holding, a, b *member) {
 			h.mergeErrs++
 		}
 		for _, x := range []*member{a, b} {
-			x.w.meets.Store(err == nil)
+			x.w.status.reportIdle.Store(err == nil)
 			m.resume(x, x.lease)
 		}
 	}

@@ -22,16 +22,3 @@ func (r *Relay) SetPaused(destinations []string) {
 		d.eachWorker(func(w *worker) { w.mailbox.announceEvents() })
 	}
 }
-
-// claimsSuspended reports whether the worker must neither read nor start claims.
-func (w *worker) claimsSuspended() bool { return w.drain.draining || w.dest.paused.Load() }
-
-// releaseIfPaused returns the unsent events of a paused destination to the store,
-// so that they do not appear as PUBLISHING or delay a lease transfer.
-func (w *worker) releaseIfPaused() {
-	if !w.dest.paused.Load() || w.late.reconciling() || !w.calls.idle() {
-		return
-	}
-	w.resolver.applyLateAcks(w.claims.all())
-	w.resolver.releaseAll(w.claims.all())
-}

@@ -162,7 +162,7 @@ func (m *membership) handBack(all []*worker) error {
 		if w.unsettled > 0 {
 			errs = append(errs, fmt.Errorf("relay: %d events for destination %s were unsettled at shutdown and will be sent again", w.unsettled, w.dest.Name))
 		}
-		if w.lapsed.Load() {
+		if w.status.leaseLost.Load() {
 			continue
 		}
 		if _, err := m.sess.Release(ctx, w.lease, 0); unlessFenced(err) != nil {

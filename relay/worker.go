@@ -8,81 +8,79 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// worker serves one lease. Its goroutine, run, owns all fields but those that
-// say otherwise; reads, commits and calls of the sink have goroutines of their
-// own, which send it what came of them and poke it.
+// worker delivers the events of one lease. Its goroutine owns the components and passes the
+// decisions of one to the next. Store calls and sink calls run in other goroutines, which
+// report through the mailbox. Other goroutines may use only mailbox, status, done, stop and
+// loseLease until done is closed.
 type worker struct {
-	relay *Relay
-	dest  *destination
-	lease store.Lease
+	relay   *Relay
+	dest    *destination
+	manager *membership
+	lease   store.Lease
 
-	// ctx ends with the lease or the relay: nothing is to be done any more.
-	// pub ends earlier: calls of the sink are cut off.
-	ctx         context.Context
-	sendCtx     context.Context
+	ctx         context.Context // ends when the lease is lost or the shutdown times out
 	stop        context.CancelFunc
+	sendCtx     context.Context // for sink calls; can end before ctx
 	cancelSends context.CancelFunc
-	mailbox     *mailbox
-	alarm       alarm
-	drain       drainState
-	fetches     *fetchSchedule
-	claims      *claimQueue
-	commits     commitSchedule
-	store       *storeClient
-	keys        *keyOrder
-	late        *lateAcks
-	history     *failureHistory
-	probes      *probePolicy
-	resolver    *resolver
-	calls       *dispatcher
-	manager     *membership
 
-	passed int64 // records that ended without being sent
+	mailbox *mailbox
+	store   *storeClient
+	alarm   alarm
 
-	done      chan struct{} // closed when main has ended
-	unsettled int           // events left in hand then
+	claims   *claimQueue
+	fetches  *fetchSchedule
+	commits  commitSchedule
+	drain    drainState
+	keys     *keyOrder
+	late     *lateAcks
+	probes   *probePolicy
+	selector *selector
+	calls    *dispatcher
+	resolver *resolver
+	slow     *slowPolicy
 
-	// Written by others.
-	lapsed atomic.Bool  // the lease is not held any more
-	lanes  atomic.Int64 // for Health
-	quiet  atomic.Bool  // nothing to read and nothing in hand
-	meets  atomic.Bool  // the store stops it where it can be merged: the manager waits for it to be quiet
-	slow   atomic.Bool  // a few messages are slow, and the others go on without them
-	behind atomic.Bool  // the latest claim of new events has left more to be read
+	status    workerStatus
+	done      chan struct{} // closed when the worker has exited
+	unsettled int           // events that it left behind
+}
 
+// workerStatus is what the lease manager and Health know about a running worker.
+type workerStatus struct {
+	lanes      atomic.Int64
+	leaseLost  atomic.Bool
+	idle       atomic.Bool // it has no claims and expects no new events
+	reportIdle atomic.Bool // set by the manager, which waits for idle to merge leases
+	slow       atomic.Bool // it is continuing without some slow messages
+	backlog    atomic.Bool // its latest Fresh claim left more events in the store
 }
 
 func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	r := m.relay
-	w := &worker{
-		relay: r, dest: d, lease: l, manager: m,
-		keys: newKeyOrder(r.sequences), late: newLateAcks(), history: newFailureHistory(d.Breaker.Unknowns),
-		mailbox: newMailbox(), done: make(chan struct{}),
-	}
-	w.calls = newDispatcher(d, w.mailbox.waker)
 	_, watched := r.cfg.Store.(store.Watcher)
-	w.fetches = newFetchSchedule(&r.cfg, watched)
-	w.claims = &claimQueue{limit: r.cfg.InFlightClaims}
+	w := &worker{
+		relay: r, dest: d, manager: m, lease: l, mailbox: newMailbox(), done: make(chan struct{}),
+		claims:  &claimQueue{limit: r.cfg.InFlightClaims},
+		fetches: newFetchSchedule(&r.cfg, watched),
+		keys:    newKeyOrder(r.sequences),
+		late:    newLateAcks(),
+	}
+	history := newFailureHistory(d.Breaker.Unknowns)
 	w.store = &storeClient{relay: r, dest: d, session: m.sess, mailbox: w.mailbox}
-	w.probes = &probePolicy{maxExceptions: r.cfg.MaxExceptions, keys: w.keys, history: w.history}
-	w.resolver = &resolver{dest: d, keys: w.keys, late: w.late, history: w.history}
+	w.calls = newDispatcher(d, w.mailbox.waker)
+	w.probes = &probePolicy{maxExceptions: r.cfg.MaxExceptions, keys: w.keys, history: history}
+	w.resolver = &resolver{dest: d, keys: w.keys, late: w.late, history: history}
+	w.selector = &selector{dest: d, keys: w.keys, late: w.late, history: history, probes: w.probes, resolver: w.resolver}
+	w.slow = &slowPolicy{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)
-	w.lanes.Store(int64(l.Lanes.Len()))
+	w.status.lanes.Store(int64(l.Lanes.Len()))
 	return w
 }
 
-// lapse ends the worker: its lease is not held any more. Anybody may call it.
-func (w *worker) loseLease() {
-	w.lapsed.Store(true)
-	w.stop()
-}
-
-// main is the worker's goroutine. It returns when the manager has told it to
-// leave and nothing is in hand, or when ctx has ended.
+// run returns when the worker was told to leave and has drained, or when ctx ends.
 func (w *worker) run() {
 	w.relay.workers.add(w)
-	defer w.finish()
+	defer w.close()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -90,11 +88,11 @@ func (w *worker) run() {
 		if w.ctx.Err() != nil || w.drain.mayExit() {
 			return
 		}
-		d := time.Hour
+		wait := time.Hour
 		if w.alarm.at != 0 {
-			d = max(0, w.alarm.at-w.relay.now())
+			wait = max(0, w.alarm.at-w.relay.now())
 		}
-		timer.Reset(d)
+		timer.Reset(wait)
 		select {
 		case <-w.mailbox.waker:
 		case <-timer.C:
@@ -103,67 +101,39 @@ func (w *worker) run() {
 	}
 }
 
-// finish lets go of everything.
-func (w *worker) finish() {
-	w.stop()
-	w.relay.workers.remove(w)
-	var timeout time.Duration
-	if w.lapsed.Load() {
-		timeout = w.relay.cfg.SettleTimeout
-	}
-	w.calls.close(timeout)
-	w.unsettled = w.claims.events()
-	for _, k := range w.claims.all() {
-		w.releaseClaim(k)
-	}
-	if rd := w.mailbox.close(); rd != nil {
-		w.dest.budget.release(rd.share)
-	}
-	w.relay.forgetErrors(w.dest.Name)
-	w.relay.cfg.Gate.forget(w.mailbox.waker)
-	w.dest.budget.forget(w.mailbox.waker)
-	w.dest.availability.forget(w.mailbox.waker)
-	close(w.done)
-}
-
-// letGo returns what a claim has of the relay's bounds.
-func (w *worker) releaseClaim(k *activeClaim) {
-	w.relay.cfg.Gate.leave(&k.pass)
-	w.dest.budget.release(k.share)
-	w.dest.claimed.Add(-int64(len(k.claim.Records)))
-	k.share = share{}
-}
-
-// step does all that can be done now, and sets nextAt to when there may be
-// more to do without anything having happened.
+// step advances every claim as far as possible without blocking, and sets the alarm. A claim
+// is fetched, dispatched, collected and settled over several steps. Within one step, results
+// are collected first, because they free keys and capacity for the other phases.
 func (w *worker) step() {
 	w.alarm = alarm{}
-	w.obey()
+	w.receive()
+
 	w.collect()
-	w.setAside()
-	w.giveUp()
+	w.bypassStalls()
+	w.abandonIfStopping()
 	w.releaseIfPaused()
 	w.yieldGate()
-	w.send()
+
+	w.dispatch()
 	w.fetch()
-	w.keys.returnBlocked(w.claims.all())
-	w.settle() // behind read, so that it knows of company to come
-	w.settled()
+	w.settle() // after fetch, so that a settlement can wait for the next claim's start
+
+	w.reportStatus()
 }
 
-// obey takes the manager's orders.
-func (w *worker) obey() {
+// receive applies the manager's commands and the results of store calls.
+func (w *worker) receive() {
 	in := w.mailbox.receive()
-	for _, o := range in.commands {
-		w.drain.apply(o)
+	for _, c := range in.commands {
+		w.drain.apply(c)
 		switch {
-		case o.resume != nil:
-			w.lease = *o.resume
-			w.lanes.Store(int64(w.lease.Lanes.Len()))
+		case c.resume != nil:
+			w.lease = *c.resume
+			w.status.lanes.Store(int64(w.lease.Lanes.Len()))
 			w.late.resume(w.lease.Lanes)
 			w.fetches.request(store.Fresh)
 			w.fetches.request(store.Due)
-		case o.cancel:
+		case c.cancel:
 			w.cancelSends()
 		}
 	}
@@ -178,38 +148,80 @@ func (w *worker) obey() {
 	}
 }
 
-// settled tells the manager that nothing is in hand, if it wants to know.
-func (w *worker) settled() {
+// reportStatus updates status, and tells the manager when a drain is complete.
+func (w *worker) reportStatus() {
 	if w.claimsSuspended() {
 		w.forgetUnstarted()
 	}
-	empty := w.claims.empty() && w.calls.idle() &&
-		!w.fetches.busy() && !w.commits.busy()
-	quiet := empty && !w.fetches.wants(store.Fresh)
-	if w.quiet.Swap(quiet) != quiet && quiet && w.meets.Load() {
+	empty := w.claims.empty() && w.calls.idle() && !w.fetches.busy() && !w.commits.busy()
+	idle := empty && !w.fetches.wants(store.Fresh)
+	if w.status.idle.Swap(idle) != idle && idle && w.status.reportIdle.Load() {
 		w.manager.waker.signal()
 	}
-	w.slow.Store(len(w.claims.detached) > 0 || w.calls.hasBackgroundCall())
+	w.status.slow.Store(w.claims.detachedRecords() > 0 || w.calls.hasBackgroundCall())
 	if empty && w.drain.awaited() && !w.reconcile() {
 		tell(w.manager, &w.manager.drained, drained{w, w.drain.complete()})
 	}
 }
 
-// forgetUnstarted drops the claims that were only fetched.
-func (w *worker) forgetUnstarted() {
-	if w.fetches.busy() || w.late.reconciling() {
-		return // a claim that is being fetched must be forgotten with its predecessors
+// loseLease stops the worker, because its lease has another owner or has expired.
+func (w *worker) loseLease() {
+	w.status.leaseLost.Store(true)
+	w.stop()
+}
+
+// fenced handles store.ErrFenced.
+func (w *worker) fenced() {
+	if w.ctx.Err() != nil {
+		return
 	}
-	for _, kind := range [...]store.Kind{store.Fresh, store.Due} {
-		removed := w.claims.removeUnstarted(kind)
-		if len(removed) == 0 {
-			continue
-		}
-		w.store.session.Forget(removed[0].claim) // includes its successors
-		for _, cl := range removed {
-			w.retireClaim(cl)
-		}
-		w.expireBlocks()
-		w.fetches.request(kind)
+	w.relay.log.rateLimited("fenced "+w.dest.Name, "lease taken over by another relay; the new owner will redeliver unsettled events",
+		"destination", w.dest.Name, "lease", w.lease.ID, "events", w.claims.events())
+	if hook := w.relay.cfg.Hooks.Fenced; hook != nil {
+		hook(w.dest.Name)
 	}
+	w.loseLease()
+}
+
+// releaseClaim returns a claim's share of the budget and its gate pass.
+func (w *worker) releaseClaim(cl *activeClaim) {
+	w.relay.cfg.Gate.leave(&cl.pass)
+	w.dest.budget.release(cl.share)
+	w.dest.claimed.Add(-int64(len(cl.claim.Records)))
+	cl.share = share{}
+}
+
+// retireClaim disposes of a claim that was settled or forgotten.
+func (w *worker) retireClaim(cl *activeClaim) {
+	w.claims.remove(cl)
+	w.releaseClaim(cl)
+	if !w.calls.uses(cl) {
+		w.claims.recycle(cl)
+	}
+}
+
+// expireBlocks removes the key blocks that no current or future claim can be subject to.
+func (w *worker) expireBlocks() { w.keys.expire(min(w.claims.oldestSeq(), w.fetches.oldestSeq())) }
+
+// close releases everything that the worker holds.
+func (w *worker) close() {
+	w.stop()
+	w.relay.workers.remove(w)
+	var timeout time.Duration
+	if w.status.leaseLost.Load() { // this relay may be the next owner, and must not overlap these calls
+		timeout = w.relay.cfg.SettleTimeout
+	}
+	w.calls.close(timeout)
+	w.unsettled = w.claims.events()
+	for _, cl := range w.claims.all() {
+		w.releaseClaim(cl)
+	}
+	if f := w.mailbox.close(); f != nil {
+		w.dest.budget.release(f.share)
+	}
+	w.relay.forgetErrors(w.dest.Name)
+	w.relay.cfg.Gate.forget(w.mailbox.waker)
+	w.dest.budget.forget(w.mailbox.waker)
+	w.dest.availability.forget(w.mailbox.waker)
+	close(w.done)
 }

@@ -61,7 +61,7 @@ func (w *worker) finishFetch(f *fetch) {
 	}
 	w.late.fetched(c.More)
 	if f.kind == store.Fresh {
-		w.behind.Store(c.More)
+		w.status.backlog.Store(c.More)
 	}
 	used := share{records: len(c.Records)}
 	for i := range c.Records {
@@ -75,17 +75,4 @@ func (w *worker) finishFetch(f *fetch) {
 	}
 	w.dest.claimed.Add(int64(used.records))
 	w.claims.add(c, f.seq, used).probesAtFetch = w.probes.count
-}
-
-// fenced ends the worker: the lease has gone to somebody else.
-func (w *worker) fenced() {
-	if w.ctx.Err() != nil {
-		return
-	}
-	w.relay.log.rateLimited("fenced "+w.dest.Name, "lease taken over by another relay; the new owner will redeliver unsettled events",
-		"destination", w.dest.Name, "lease", w.lease.ID, "events", w.claims.events())
-	if w.relay.cfg.Hooks.Fenced != nil {
-		w.relay.cfg.Hooks.Fenced(w.dest.Name)
-	}
-	w.loseLease()
 }

@@ -1,0 +1,160 @@
+package relay
+
+import (
+	"errors"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/capture/header"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+// minValidationDelay prevents a busy loop between the worker and the store.
+const minValidationDelay = 100 * time.Millisecond
+
+// selector fills a call with messages. It applies the destination's Match, To and Validate,
+// and resolves the records that must not be sent.
+type selector struct {
+	dest     *destination
+	keys     *keyOrder
+	late     *lateAcks
+	history  *failureHistory
+	probes   *probePolicy
+	resolver *resolver
+}
+
+// fill adds up to limit unsent records of the call's claim, in order, and at most keyRun of
+// one key (0: no limit). It reports whether it resolved a record instead of adding it.
+//
+// A message that was in a hung call gets a call of its own. If the next call waits for this
+// one, messages that have failed before are not mixed with others, so nothing waits for them twice.
+func (s *selector) fill(c *call, limit, keyRun int, now time.Duration) (resolved bool) {
+	cl := c.claim
+	var perKey map[string]int
+	if keyRun > 0 {
+		perKey = map[string]int{}
+	}
+	for i := cl.firstUnsent; i < len(cl.state) && len(c.msgs) < limit; i++ {
+		if cl.state[i] != recUnsent || !s.keys.admit(cl, i) {
+			continue
+		}
+		rec := cl.record(i)
+		if keyRun > 0 && rec.Key != "" && perKey[rec.Key] >= keyRun {
+			continue
+		}
+		if keyRun > 0 && s.history.hasStreaks() {
+			if resend := s.history.streak(rec.Row).count > 0; len(c.msgs) == 0 {
+				c.resend = resend
+			} else if resend != c.resend {
+				perKey[rec.Key] = keyRun // skip its successors too
+				continue
+			}
+		}
+		alone := s.history.hasHung(rec.Row)
+		if alone && len(c.msgs) > 0 {
+			break
+		}
+		if !s.add(c, i, now) {
+			resolved = true
+			continue
+		}
+		if alone {
+			break
+		}
+		if keyRun > 0 {
+			perKey[rec.Key]++
+		}
+	}
+	cl.advance()
+	return resolved
+}
+
+// fillProbe adds one record of any claim, and makes that the call's claim. It reports
+// whether it resolved a record instead of adding it.
+func (s *selector) fillProbe(c *call, claims []*activeClaim, now time.Duration) (resolved bool) {
+	for _, ref := range s.probes.candidates(claims, s.dest.availability.delivered()) {
+		s.probes.chosen(ref.claim.record(ref.index))
+		c.claim = ref.claim
+		if s.add(c, ref.index, now) {
+			break
+		}
+		resolved = true
+	}
+	return resolved
+}
+
+// add appends record i of the call's claim, or resolves it and returns false.
+func (s *selector) add(c *call, i int, now time.Duration) bool {
+	cl := c.claim
+	if s.late.apply(cl, i) || !s.screen(cl, i) {
+		return false
+	}
+	m, ok := s.route(cl, i)
+	if !ok {
+		return false
+	}
+	rec := cl.record(i)
+	delay, probe, cause := s.dest.availability.admitRecord(rec, now)
+	if delay != 0 {
+		s.resolver.deferRecord(cl, i, delay, sink.ClassUnreachable, cause)
+		return false
+	}
+	if probe { // its successors wait for the result
+		s.keys.pause(rec.Key, now)
+	}
+	m.Redelivery = cl.claim.Redelivery || s.late.mayHaveArrived(rec.Row) || cl.redelivery[i]
+	c.add(i, m)
+	return true
+}
+
+// screen resolves a record that is unsafe to send and returns false.
+func (s *selector) screen(cl *activeClaim, i int) bool {
+	rec := cl.record(i)
+	switch problem := rec.Headers[header.Error]; {
+	case rec.Starts >= s.dest.relay.cfg.MaxStarts:
+		s.resolver.fail(cl, i, sink.ClassWorkerDied, errWorkerDied)
+	case s.history.hasHungAlone(rec.Row) && s.dest.availability.nearHungLimit():
+		// The remaining calls are for other messages, including those that only shared a
+		// call with this one. Their keys would otherwise wait forever.
+		s.resolver.deferRecord(cl, i, s.dest.PublishTimeout, sink.ClassTimeout, errCallHung)
+	case problem != "": // before Match, which could skip it unnoticed
+		s.resolver.fail(cl, i, sink.ClassInvalid, errors.New("capture could not map this event: "+problem))
+	default:
+		return true
+	}
+	return false
+}
+
+// route builds the message for a record, or resolves the record and returns false.
+func (s *selector) route(cl *activeClaim, i int) (m sink.Message, ok bool) {
+	d, rec := s.dest, cl.record(i)
+	if d.Match != nil && !d.Match(rec) {
+		cl.markPublished(i, "")
+		d.reportEvent(rec, EventOutcome{Outcome: Skipped})
+		return m, false
+	}
+	var err error
+	to := rec.Target
+	if d.To != nil && to == "" {
+		if to, err = d.To(rec); err != nil {
+			s.resolver.fail(cl, i, sink.ClassNoTarget, err)
+			return m, false
+		}
+	}
+	if d.Validate != nil {
+		if rec, err = d.Validate(rec, to); err != nil {
+			s.refuseInvalid(cl, i, err)
+			return m, false
+		}
+	}
+	return sink.Message{Record: rec, To: to}, true
+}
+
+// refuseInvalid records an error of Destination.Validate. It counts no attempt.
+func (s *selector) refuseInvalid(cl *activeClaim, i int, err error) {
+	var temporary interface{ RetryAfter() time.Duration }
+	if errors.As(err, &temporary) {
+		s.resolver.deferRecord(cl, i, max(temporary.RetryAfter(), minValidationDelay), sink.ClassSchema, err)
+		return
+	}
+	s.resolver.fail(cl, i, sink.ClassSchema, err)
+}

@@ -1,0 +1,67 @@
+package relay
+
+// dispatch starts as many sink calls as are allowed.
+func (w *worker) dispatch() {
+	if w.late.reconciling() {
+		w.resolver.reconcile(w.claims.all())
+		return
+	}
+	for w.maySend() {
+		first, second := w.claims.nextToSend()
+		if !w.send(first) && !w.send(second) {
+			return
+		}
+	}
+}
+
+// maySend reports whether another call may begin.
+func (w *worker) maySend() bool {
+	if w.sendCtx.Err() != nil || w.store.commitFailing.Load() || w.dest.paused.Load() || !w.relay.renewer.valid() {
+		return false
+	}
+	ok, retryAt := w.calls.hasCapacity(w.relay.now())
+	w.alarm.set(retryAt)
+	return ok
+}
+
+// send tries to start a call for a claim, which can be nil. It reports whether dispatch should continue.
+func (w *worker) send(cl *activeClaim) bool {
+	if cl == nil {
+		return false
+	}
+	c := w.calls.newCall(cl)
+	if !w.enterGate(c) {
+		w.calls.recycle(c)
+		return false
+	}
+	avail, now := w.dest.availability, w.relay.now()
+	p, retryAt := avail.acquire(w.mailbox.waker, cl.unsent, now)
+	if p.n == 0 {
+		w.alarm.set(retryAt)
+		w.calls.recycle(c)
+		return false
+	}
+	var resolved bool
+	if p.isProbe() {
+		resolved = w.selector.fillProbe(c, w.claims.all(), now)
+	} else {
+		resolved = w.selector.fill(c, p.n, w.calls.keyRun, now)
+	}
+	avail.assign(w.mailbox.waker, p, c)
+	if len(c.msgs) > 0 {
+		w.claims.sent(c.claim)
+		w.calls.start(w.sendCtx, c, w.relay.now())
+		return true
+	}
+	w.calls.recycle(c)
+	switch {
+	case resolved: // the successors of those records may be sendable
+		w.claims.retryStalled()
+		return true
+	case p.isProbe():
+		w.claims.stallAll()
+		return false
+	}
+	w.claims.stall(cl)
+	return w.claims.nextFresh() != nil
+}

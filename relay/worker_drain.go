@@ -1,0 +1,79 @@
+package relay
+
+import "github.com/outrider-dev/outrider/store"
+
+// claimsSuspended reports whether the worker must neither fetch nor start claims.
+func (w *worker) claimsSuspended() bool { return w.drain.draining || w.dest.paused.Load() }
+
+// forgetUnstarted drops the claims that were only fetched.
+func (w *worker) forgetUnstarted() {
+	if w.fetches.busy() || w.late.reconciling() {
+		return // a claim that is being fetched must be forgotten with its predecessors
+	}
+	for _, kind := range [...]store.Kind{store.Fresh, store.Due} {
+		removed := w.claims.removeUnstarted(kind)
+		if len(removed) == 0 {
+			continue
+		}
+		w.store.session.Forget(removed[0].claim) // includes its successors
+		for _, cl := range removed {
+			w.retireClaim(cl)
+		}
+		w.expireBlocks()
+		w.fetches.request(kind)
+	}
+}
+
+// releaseIfPaused returns the unsent events of a paused destination to the store,
+// so that they do not appear as PUBLISHING or delay a lease transfer.
+func (w *worker) releaseIfPaused() {
+	if w.dest.paused.Load() && !w.late.reconciling() && w.calls.idle() {
+		w.resolver.applyLateAcks(w.claims.all())
+		w.resolver.releaseAll(w.claims.all())
+	}
+}
+
+// abandonIfStopping ends all claims when the shutdown has timed out, or when a leaving worker
+// could only wait for the end of an outage. Known results are settled. The other records will
+// be sent again, at no cost.
+func (w *worker) abandonIfStopping() {
+	if !w.drain.leaving && !w.drain.abandoning {
+		return
+	}
+	now := w.relay.now()
+	if !w.drain.abandoning && (!w.calls.idle() || !w.dest.availability.down(now) || w.late.reconciling()) {
+		return
+	}
+	w.drain.cancel()
+	w.resolver.applyLateAcks(w.claims.all())
+	w.calls.abandon(now, w.collectCall)
+	// If a later claim can still be settled, the earlier ones must be too, or it would overtake them.
+	laterClaimPossible := w.commits.starting() || w.late.reconciling() || w.mustReconcile()
+	for _, cl := range w.claims.removeWithoutProgress(laterClaimPossible) {
+		w.releaseClaim(cl)
+	}
+	w.resolver.releaseAll(w.claims.all())
+	w.resolver.releaseDetached(w.claims.all())
+}
+
+// mustReconcile reports whether there are late acknowledgments, and time to settle them.
+func (w *worker) mustReconcile() bool {
+	return w.late.pending() && !w.drain.abandoning && w.sendCtx.Err() == nil
+}
+
+// reconcile continues the search for late-acknowledged records, and reports whether it is
+// still in progress. The worker must have no claims.
+func (w *worker) reconcile() bool {
+	if !w.mustReconcile() {
+		return false
+	}
+	dueAt := w.fetches.nextDuePoll()
+	switch step, kind := w.late.nextStep(w.relay.now(), dueAt); step {
+	case reconcileFetch:
+		return w.startFetch(kind)
+	case reconcileWait:
+		w.alarm.set(dueAt)
+		return true
+	}
+	return false
+}
