@@ -61,14 +61,14 @@ type Config struct {
 	// fifth of MaxRecords; negative: no limit.
 	KeyShare int
 
-	// InFlightClaims is how many claims of new events a lease has in hand at
+	// InFlightClaims is how many claims of new events a lease holds at
 	// most, besides one that is only being settled: one read ahead, the
 	// others being sent. 0: 3; at least 2.
 	InFlightClaims int
 
 	// MaxBytesInFlight and MaxRecordsInFlight bound what the whole relay has
-	// in hand. Destinations have equal parts, so that what an outage of one
-	// keeps in hand leaves the others theirs; claims are made smaller where a
+	// claimed. Destinations have equal parts, so that what an outage of one
+	// keeps claimed leaves the others theirs; claims are made smaller where a
 	// part is small. 0: 64 MiB and 50,000.
 	MaxBytesInFlight   int
 	MaxRecordsInFlight int
@@ -81,7 +81,7 @@ type Config struct {
 	// negative: no limit.
 	MaxExceptions int
 
-	// MaxStarts is how many processes may die with an event alone in hand
+	// MaxStarts is how many processes may crash with an event sent in isolation
 	// before it is FAILED as worker_died. 0: 3.
 	MaxStarts int
 
@@ -191,7 +191,7 @@ type Destination struct {
 // event, over all relays and restarts.
 type Retry struct {
 	// Immediate is how many times a message is tried again at once, while it
-	// is in hand. 0: 3; negative: never.
+	// stays claimed. 0: 3; negative: never.
 	Immediate int
 
 	// Base is the delay after that; it doubles with each further failure, up

@@ -33,7 +33,7 @@ type DestinationHealth struct {
 	Name     string        `json:"name"`
 	Leases   int           `json:"leases"`
 	Lanes    int           `json:"lanes"`
-	InFlight int           `json:"in_flight"`         // events in hand
+	InFlight int           `json:"in_flight"`         // claimed events
 	Circuit  string        `json:"circuit"`           // closed, open, ramping
 	Down     time.Duration `json:"down_ns,omitempty"` // how long the breaker has been open
 	Error    string        `json:"error,omitempty"`   // the latest that opened it

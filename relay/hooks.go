@@ -36,7 +36,7 @@ type Hooks struct {
 	Letter func(destination string, delivered bool)
 
 	// Fenced is called when a claim or commit was refused because the lease
-	// had gone to somebody else; what was in hand is dropped.
+	// has another owner; the unsettled claims are dropped.
 	Fenced func(destination string)
 
 	// LeaseLost is called when a renewal finds a lease gone.

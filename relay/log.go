@@ -9,45 +9,45 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-// logger says things, but none of them again and again.
+// logger adds rate limiting to a slog.Logger.
 type logger struct {
 	*slog.Logger
-	mu   sync.Mutex
-	said map[string]*saying
+	mu      sync.Mutex
+	entries map[string]*logEntry
 }
 
-type saying struct {
+type logEntry struct {
 	at      time.Time
 	skipped int
 }
 
-// repeatAfter is how long one thing is not said again, and maxSayings how many
-// things are remembered.
+// repeatAfter is the minimum interval between messages with one ID. maxLogIDs limits
+// the IDs that are remembered.
 const (
 	repeatAfter = time.Minute
-	maxSayings  = 1000
+	maxLogIDs   = 1000
 )
 
 func newLogger(l *slog.Logger) *logger {
-	return &logger{Logger: l, said: map[string]*saying{}}
+	return &logger{Logger: l, entries: map[string]*logEntry{}}
 }
 
-// seldom warns at most once a minute for one id, and then tells how many times
-// it kept quiet. It reports whether it has spoken.
+// rateLimited logs a warning at most once a minute for each ID, with the number of suppressed
+// repetitions. It reports whether it logged.
 func (l *logger) rateLimited(id, msg string, args ...any) bool {
 	l.mu.Lock()
-	s := l.said[id]
+	s := l.entries[id]
 	if s != nil && time.Since(s.at) < repeatAfter {
 		s.skipped++
 		l.mu.Unlock()
 		return false
 	}
 	if s == nil {
-		if len(l.said) >= maxSayings {
-			clear(l.said)
+		if len(l.entries) >= maxLogIDs {
+			clear(l.entries)
 		}
-		s = &saying{}
-		l.said[id] = s
+		s = &logEntry{}
+		l.entries[id] = s
 	}
 	skipped := s.skipped
 	s.at, s.skipped = time.Now(), 0
@@ -59,11 +59,11 @@ func (l *logger) rateLimited(id, msg string, args ...any) bool {
 	return true
 }
 
-// may reports whether seldom would speak.
+// wouldLog reports whether rateLimited would log.
 func (l *logger) wouldLog(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.said[id]
+	s := l.entries[id]
 	return s == nil || time.Since(s.at) >= repeatAfter
 }
 

@@ -1,5 +1,5 @@
-// Package relay carries events from an outbox to destinations. It knows the
-// seams store and sink, and no driver.
+// Package relay carries events from an outbox to destinations. It depends on the
+// interfaces of packages store and sink, and on no driver.
 //
 // An application runs it in its own process:
 //
@@ -10,16 +10,14 @@
 //	...
 //	err = r.Run(ctx)
 //
-// How it works. Lanes of keys are leased from the store, each lease has one
-// worker, a goroutine that owns all that is known about it. A worker reads
-// claims, commits their start, hands them to the sink and settles them, each
-// step beside the others: while one claim is being sent the next is read, and
-// one commit settles the one before and starts the one after.
+// The relay leases lanes of keys from the store, and runs one worker goroutine for each
+// lease. A worker fetches claims, commits their start, dispatches them to the sink,
+// collects the results and settles them. These phases overlap: the next claim is fetched
+// while one is being sent, and one commit settles a claim and starts the next.
 //
-// What it promises. Committed events are delivered at least once or end as
-// FAILED with their reason. First deliveries of a key keep its order. No
-// transaction, row lock or pooled connection is held while a sink works. See the
-// doc comments of Config, Destination, Retry and Breaker for the bounds.
+// A committed event is delivered at least once, or becomes FAILED with a reason. The first
+// deliveries of a key are in order. No transaction, row lock or pooled connection is held
+// while a sink works. Config, Destination, Retry and Breaker describe the limits.
 package relay
 
 import (
@@ -38,8 +36,8 @@ type Relay struct {
 
 	sequences bool // the store's records carry a Sequence; see keyOrder.exempt
 
-	failureLog *failureLog
-	troubles   *troubles
+	failureLog  *failureLog
+	storeErrors *storeErrors
 
 	made    time.Time
 	ran     atomic.Bool
@@ -50,7 +48,7 @@ type Relay struct {
 	mu       sync.Mutex
 	maintain error // of the latest maintenance, for Health
 
-	workers    roster
+	workers    workerSet
 	storeCalls sync.WaitGroup // calls of the store by workers
 }
 
@@ -73,7 +71,7 @@ func New(cfg Config) (*Relay, error) {
 		sequences: c.Store.Capabilities().Sequences,
 	}
 	r.failureLog = newFailureLog(r.log, r.now)
-	r.troubles = newTroubles(r.log, r.now)
+	r.storeErrors = newStoreErrors(r.log, r.now)
 	r.renewer.relay = r
 	for _, d := range c.Destinations {
 		r.dests = append(r.dests, newDestination(r, d))
@@ -114,31 +112,31 @@ func (r *Relay) wake(source string) {
 // Health is a snapshot of what the relay does.
 func (r *Relay) Health() Health {
 	h := Health{Name: r.cfg.Name}
-	h.Running, h.Relays, h.Renewed = r.renewer.show()
+	h.Running, h.Relays, h.Renewed = r.renewer.report()
 	h.Starved = h.Running && !r.renewer.valid()
 	r.mu.Lock()
 	if r.maintain != nil {
 		h.MaintainError, h.MaintainHint = r.maintain.Error(), hint(r.maintain)
 	}
 	r.mu.Unlock()
-	r.troubles.show(&h, r.renewer.stale())
+	r.storeErrors.report(&h, r.renewer.validFor())
 	for _, d := range r.dests {
 		h.Destinations = append(h.Destinations, d.health())
 	}
 	return h
 }
 
-// now is monotonic time since New, never 0, for timers and bounds of this
-// process only: due, expiry and age are the store's.
+// now returns the monotonic time since New, and never 0. It is only for this process's timers
+// and limits: due times, expiry and age use the store's clock.
 func (r *Relay) now() time.Duration { return time.Since(r.made) + 1 }
 
-// roster is the set of running workers.
-type roster struct {
+// workerSet is the set of running workers.
+type workerSet struct {
 	mu  sync.Mutex
 	all map[*worker]bool
 }
 
-func (r *roster) add(w *worker) {
+func (r *workerSet) add(w *worker) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.all == nil {
@@ -147,13 +145,13 @@ func (r *roster) add(w *worker) {
 	r.all[w] = true
 }
 
-func (r *roster) remove(w *worker) {
+func (r *workerSet) remove(w *worker) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.all, w)
 }
 
-func (r *roster) each(f func(*worker)) {
+func (r *workerSet) each(f func(*worker)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for w := range r.all {

@@ -291,7 +291,7 @@ func TestFailuresAreLoggedSeldom(t *testing.T) {
 			w.add("", "", "")
 			time.Sleep(10 * time.Second)
 		}
-		if n := lines.count(); n < failuresShown || n > 5*(failuresShown+1) {
+		if n := lines.count(); n < failuresLogged || n > 5*(failuresLogged+1) {
 			t.Errorf("%d lines were logged in 200 s", n)
 		}
 		r.end()

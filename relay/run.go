@@ -10,7 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// join enters the store.
+// join registers with the store.
 func (r *Relay) join(ctx context.Context, again bool) (store.Session, error) {
 	p := store.JoinParams{Relay: r.cfg.Name, Again: again, TTL: r.cfg.LeaseTTL, Grace: r.cfg.Grace}
 	for _, d := range r.cfg.Destinations {
@@ -30,13 +30,13 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 	}
 	r.renewer.joined.Store(true)
 	defer r.renewer.joined.Store(false)
-	// What stands beside the leases ends with ctx.
-	var beside sync.WaitGroup
-	beside.Go(func() { r.watch(ctx) })
-	beside.Go(func() { r.maintainNow(ctx) })
-	beside.Go(func() { r.warnOfBlockedKeys(ctx) })
-	beside.Go(func() { r.failureLog.run(ctx) })
-	defer r.failureLog.sum()
+	// The background tasks end with ctx.
+	var background sync.WaitGroup
+	background.Go(func() { r.watch(ctx) })
+	background.Go(func() { r.maintainLoop(ctx) })
+	background.Go(func() { r.warnOfBlockedKeys(ctx) })
+	background.Go(func() { r.failureLog.run(ctx) })
+	defer r.failureLog.summarize()
 	for sess != nil {
 		m := newMembership(r, sess)
 		kctx, stop := context.WithCancel(context.Background())
@@ -61,7 +61,7 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 		}
 		sess = next
 	}
-	beside.Wait()
+	background.Wait()
 	if !within(r.cfg.SettleTimeout/5, r.storeCalls.Wait) {
 		err = errors.Join(err, errors.New("relay: store calls were still running at shutdown"))
 	}
@@ -85,32 +85,31 @@ func within(d time.Duration, f func()) bool {
 	}
 }
 
-// abandon tidies up a membership that is dead already, if that is possible.
+// abandon closes a session that is no longer used, if possible.
 func (r *Relay) abandon(sess store.Session) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.Grace)
 	defer cancel()
 	_ = sess.Leave(ctx)
 }
 
-// leave is the soft stop: nothing new is taken, what was begun may end; after
-// Config.SoftTimeout calls are cut off, and what they do not say in time is not
-// waited for. Everything is written under contexts of its own, since the one of
-// Run has ended.
+// leave performs the graceful shutdown. The workers drain. After Config.SoftTimeout, their
+// sink calls are canceled, and later abandoned. It uses its own contexts, because the context
+// of Run has ended.
 func (m *membership) leave() error {
 	r := m.relay
 	soft := time.NewTimer(max(0, r.cfg.SoftTimeout))
 	defer soft.Stop()
-	all := m.orderAll(command{leave: true})
+	all := m.commandAll(command{leave: true})
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	if !m.await(ctx, all, soft.C, r.cut) {
 		// The parts of SettleTimeout: for calls to return, for commits, and
-		// the rest for giving leases back.
+		// the rest for releasing the leases.
 		part := r.cfg.SettleTimeout * 2 / 5
-		m.orderAll(command{cancel: true})
+		m.commandAll(command{cancel: true})
 		over := m.await(ctx, all, time.After(part), nil)
 		if !over {
-			m.orderAll(command{abandon: true})
+			m.commandAll(command{abandon: true})
 			over = m.await(ctx, all, time.After(part), nil)
 		}
 		if !over {
@@ -120,22 +119,22 @@ func (m *membership) leave() error {
 			m.wg.Wait()
 		}
 	}
-	return m.handBack(all)
+	return m.releaseAll(all)
 }
 
-// orderAll tells all workers something.
-func (m *membership) orderAll(o command) []*worker {
+// commandAll sends a command to all workers and returns them.
+func (m *membership) commandAll(o command) []*worker {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all []*worker
-	for _, x := range m.members {
+	for _, x := range m.held {
 		all = append(all, x.w)
 		x.w.mailbox.sendCommand(o)
 	}
 	return all
 }
 
-// await waits until all workers have ended, a time has come, or stop.
+// await reports whether all workers exit before at, stop or the end of ctx.
 func (m *membership) await(ctx context.Context, all []*worker, at <-chan time.Time, stop <-chan struct{}) bool {
 	for _, w := range all {
 		select {
@@ -151,10 +150,10 @@ func (m *membership) await(ctx context.Context, all []*worker, at <-chan time.Ti
 	return true
 }
 
-// handBack gives up leases and membership.
-func (m *membership) handBack(all []*worker) error {
+// releaseAll releases the leases and deregisters from the store.
+func (m *membership) releaseAll(all []*worker) error {
 	r := m.relay
-	m.handing.Store(true)
+	m.releasing.Store(true)
 	ctx, cancel := context.WithTimeout(context.Background(), max(r.cfg.SettleTimeout/5, 10*time.Millisecond))
 	defer cancel()
 	var errs []error
@@ -180,7 +179,7 @@ func (m *membership) handBack(all []*worker) error {
 	return errors.Join(errs...)
 }
 
-// watch has the store tell of new events, where it can.
+// watch wakes the workers for new events, if the store can announce them.
 func (r *Relay) watch(ctx context.Context) {
 	w, ok := r.cfg.Store.(store.Watcher)
 	if !ok {
@@ -201,13 +200,13 @@ func (r *Relay) watch(ctx context.Context) {
 	}
 }
 
-// maintainNow has the store's maintenance done now and then.
-func (r *Relay) maintainNow(ctx context.Context) {
+// maintainLoop runs the store's maintenance periodically.
+func (r *Relay) maintainLoop(ctx context.Context) {
 	w, ok := r.cfg.Store.(store.Maintainer)
 	if !ok {
 		return
 	}
-	said := false
+	logged := false
 	for ctx.Err() == nil {
 		err := w.Maintain(ctx)
 		if ctx.Err() != nil {
@@ -218,18 +217,18 @@ func (r *Relay) maintainNow(ctx context.Context) {
 		r.maintain = err
 		r.mu.Unlock()
 		switch {
-		case err != nil && (was == nil || was.Error() != err.Error()) && !r.troubles.told(err):
-			said = true
+		case err != nil && (was == nil || was.Error() != err.Error()) && !r.storeErrors.logged(err):
+			logged = true
 			r.log.Warn("store maintenance reported a problem", "error", err, "hint", hint(err))
-		case err == nil && said:
-			said = false
+		case err == nil && logged:
+			logged = false
 			r.log.Info("store maintenance recovered")
 		}
 		sleep(ctx, r.cfg.MaintainEvery)
 	}
 }
 
-// sweep has the store look for events that were passed over, now and then.
+// sweep has the store check for missed events periodically.
 func (m *membership) sweep(ctx context.Context) {
 	r := m.relay
 	w, ok := m.sess.(store.Sweeper)

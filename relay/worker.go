@@ -160,7 +160,7 @@ func (w *worker) reportStatus() {
 	}
 	w.status.slow.Store(w.claims.detachedRecords() > 0 || w.calls.hasBackgroundCall())
 	if empty && w.drain.awaited() && !w.reconcile() {
-		tell(w.manager, &w.manager.drained, drained{w, w.drain.complete()})
+		postReport(w.manager, &w.manager.drained, drainReport{w, w.drain.complete()})
 	}
 }
 

@@ -25,20 +25,20 @@ func (l *logLines) count(text string) int {
 // not what the last claim was told before.
 func TestHealthShowsWhatIsAsked(t *testing.T) {
 	var at time.Duration
-	all := newTroubles(newLogger((&logLines{}).logger()), func() time.Duration { return at })
-	all.note("claim", "main", "claim", errors.New("the connection was ended"))
+	all := newStoreErrors(newLogger((&logLines{}).logger()), func() time.Duration { return at })
+	all.record("claim", "main", "claim", errors.New("the connection was ended"))
 	at = time.Second
-	all.note("renew", "", "renew", outrider.WithHint(errors.New("this is another cluster"), "rebase"))
-	all.note("maintain", "", "maintain", errors.New("no room"))
+	all.record("renew", "", "renew", outrider.WithHint(errors.New("this is another cluster"), "rebase"))
+	all.record("maintain", "", "maintain", errors.New("no room"))
 	at = time.Minute
 	var h Health
-	all.show(&h, time.Second)
+	all.report(&h, time.Second)
 	if h.StoreError != "this is another cluster" || h.StoreHint != "rebase" || h.StoreFailing != 59*time.Second || !h.Stuck {
 		t.Errorf("%+v", h)
 	}
-	all.note("renew", "", "renew", nil)
+	all.record("renew", "", "renew", nil)
 	h = Health{}
-	all.show(&h, time.Second)
+	all.report(&h, time.Second)
 	if h.StoreError != "the connection was ended" || h.StoreFailing != time.Minute {
 		t.Errorf("%+v", h)
 	}
@@ -120,7 +120,7 @@ func (s *maintainedStore) Maintain(context.Context) error {
 // first stands; and each operation's end, unless another has the same cause.
 func TestCausesAreToldApart(t *testing.T) {
 	log, now := &logLines{}, time.Second
-	tr := newTroubles(newLogger(log.logger()), func() time.Duration { return now })
+	tr := newStoreErrors(newLogger(log.logger()), func() time.Duration { return now })
 	a, b, plain := outrider.WithHint(errors.New("no room"), "A"), outrider.WithHint(errors.New("no right"), "B"), errors.New("no answer")
 	for i, step := range []struct {
 		id      string
@@ -134,19 +134,19 @@ func TestCausesAreToldApart(t *testing.T) {
 		{"renew", nil, 4, 1}, {"settle", nil, 4, 2}, {"settle", nil, 4, 2},
 		{"settle", b, 5, 2}, // anew
 	} {
-		tr.note(step.id, "d", step.id, step.err)
+		tr.record(step.id, "d", step.id, step.err)
 		if off, on := log.count("store operation failed"), log.count("store recovered"); off != step.off || on != step.on {
 			t.Errorf("step %d: said %d times that it cannot be asked and %d times that it can:\n%s", i, off, on, log.buf.String())
 		}
 		now += time.Second
 	}
 	h := Health{}
-	tr.show(&h, 2*time.Second)
+	tr.report(&h, 2*time.Second)
 	if h.Stuck || h.StoreError != "no right" || h.StoreHint != "B" || h.StoreFailing != time.Second { // and not of the sweep, which stops nothing
 		t.Errorf("health: %+v", h)
 	}
 	now += time.Second
-	if tr.show(&h, 2*time.Second); !h.Stuck {
+	if tr.report(&h, 2*time.Second); !h.Stuck {
 		t.Errorf("health: %+v", h)
 	}
 }

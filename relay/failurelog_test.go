@@ -58,7 +58,7 @@ func (l *logLines) take(t *testing.T, class sink.Class) []map[string]any {
 // Each event that is given up is named in the log, up to a number per class and
 // minute; of what is beyond it the number is told, at the latest at the stop.
 func TestFailuresAreNamed(t *testing.T) {
-	const many = failuresShown + 12
+	const many = failuresLogged + 12
 	inWorld(t, memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 		if m.Key == "odd" {
 			return answer(sink.Reject, sink.ClassOversize)
@@ -75,8 +75,8 @@ func TestFailuresAreNamed(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		named := lines.take(t, sink.ClassInvalid)
-		if len(named) != failuresShown {
-			t.Errorf("%d lines name events, want %d", len(named), failuresShown)
+		if len(named) != failuresLogged {
+			t.Errorf("%d lines name events, want %d", len(named), failuresLogged)
 		}
 		ids := map[any]bool{}
 		for _, m := range named {
@@ -85,24 +85,24 @@ func TestFailuresAreNamed(t *testing.T) {
 				t.Errorf("a line says %v", m)
 			}
 		}
-		if len(ids) != failuresShown {
-			t.Errorf("%d events are named, want %d", len(ids), failuresShown)
+		if len(ids) != failuresLogged {
+			t.Errorf("%d events are named, want %d", len(ids), failuresLogged)
 		}
 		if odd := lines.take(t, sink.ClassOversize); len(odd) != 1 {
 			t.Errorf("of another class: %v", odd)
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if all := lines.take(t, sink.ClassInvalid); len(all) != failuresShown+1 || all[failuresShown]["events"] != float64(many-failuresShown) {
-			t.Errorf("after a minute: %v", all[failuresShown:])
+		if all := lines.take(t, sink.ClassInvalid); len(all) != failuresLogged+1 || all[failuresLogged]["events"] != float64(many-failuresLogged) {
+			t.Errorf("after a minute: %v", all[failuresLogged:])
 		}
 		for i := range many {
 			w.add(fmt.Sprint("other-", i))
 		}
 		time.Sleep(time.Second)
 		r.end()
-		if all := lines.take(t, sink.ClassInvalid); len(all) != 2*failuresShown+2 || all[2*failuresShown+1]["events"] != float64(many-failuresShown) {
-			t.Errorf("at the stop: %d lines, want %d", len(all), 2*failuresShown+2)
+		if all := lines.take(t, sink.ClassInvalid); len(all) != 2*failuresLogged+2 || all[2*failuresLogged+1]["events"] != float64(many-failuresLogged) {
+			t.Errorf("at the stop: %d lines, want %d", len(all), 2*failuresLogged+2)
 		}
 	})
 }

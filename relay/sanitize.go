@@ -9,18 +9,18 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// What a sink says is kept in the database, and a text that a database does not
-// take would keep its settlement, and all behind it, from ever being written.
+// Strings from a sink are stored in the database. One that the database rejects would
+// block its settlement, and all later ones, forever.
 
-// maxReceipt is how much of a receipt is kept.
+// maxReceipt limits the stored length of a receipt, in bytes.
 const maxReceipt = 400
 
-// clean makes a text fit to be kept: valid, without NULs, of bounded length.
+// sanitize returns valid UTF-8 without NULs, of at most limit bytes.
 func sanitize(s string, limit int) string {
 	if len(s) <= limit && !strings.Contains(s, "\x00") && utf8.ValidString(s) {
 		return s
 	}
-	s = s[:min(len(s), limit+utf8.UTFMax)] // what is cut in two goes with the rest
+	s = s[:min(len(s), limit+utf8.UTFMax)] // a split character is removed below
 	s = strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\x00", "\uFFFD")
 	if len(s) <= limit {
 		return s
@@ -43,27 +43,26 @@ func isClass(c sink.Class) bool {
 	return false
 }
 
-// maxClass is how much of a class that does not exist is shown.
+// maxClass limits the length of an unknown class in an error message.
 const maxClass = 100
 
-// classed is a result with one of the classes there are: they are in metrics,
-// of which each text would make another one. What the sink said is kept with
-// the evidence.
+// withKnownClass replaces an unknown class, which would create a new metric series, with
+// ClassOther. The error keeps the original.
 func withKnownClass(r sink.Result) (_ sink.Result, ok bool) {
 	if isClass(r.Class) {
 		return r, true
 	}
-	said := sanitize(string(r.Class), maxClass)
+	original := sanitize(string(r.Class), maxClass)
 	r.Class = sink.ClassOther
 	if r.Err == nil {
-		r.Err = fmt.Errorf("unknown error class %q", said)
+		r.Err = fmt.Errorf("unknown error class %q", original)
 	} else {
-		r.Err = fmt.Errorf("unknown error class %q: %w", said, r.Err)
+		r.Err = fmt.Errorf("unknown error class %q: %w", original, r.Err)
 	}
 	return r, false
 }
 
-// text is an error as the store gets it.
+// errorText returns an error message that can be stored.
 func errorText(err error) string {
 	if err == nil {
 		return ""

@@ -12,80 +12,78 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// membership is the relay's time in one store.Session. Its goroutine, serve,
-// takes leases and gives them back, and owns what is not said to be shared.
+// membership is the lease manager of one store.Session. Its goroutine, serve, acquires,
+// splits, merges and releases leases, and runs a worker for each.
 type membership struct {
 	relay *Relay
 	sess  store.Session
-	dests []*holding
+	dests []*leaseBalance
 	next  chan store.Session // from rejoin
 	waker waker
 	wg    sync.WaitGroup // workers
-	// handing: leases are being given back, so renewals find them gone.
-	handing atomic.Bool
+	// releasing is set at shutdown, when renewals are expected to report lost leases.
+	releasing atomic.Bool
 
-	lastRenewal time.Duration // renew's
-	renewFails  int           // the same, in a row
-	drains      int64         // orders to have nothing in hand so far
+	lastRenewal time.Duration // owned by renew
+	renewFails  int           // consecutive; owned by renew
+	drains      int64         // drain commands so far
 
-	// mu guards what workers and renew tell.
+	// mu guards the fields that workers and renew use.
 	mu      sync.Mutex
-	members map[int64]*member // by lease
-	drained []drained
-	over    []*worker
+	held    map[int64]*heldLease // by lease
+	drained []drainReport
+	exited  []*worker
 }
 
-// member is a lease with its worker.
-type member struct {
+// heldLease is a lease with its worker.
+type heldLease struct {
 	w     *worker
 	lease store.Lease
-	drain int64 // number of the order to have nothing in hand
-	idle  bool  // it has
+	drain int64 // ID of the current drain command
+	idle  bool  // the worker has completed it
 }
 
-// drained is a worker's word that it has nothing in hand, as it was ordered to.
-type drained struct {
+// drainReport is a worker's report that it has completed a drain command.
+type drainReport struct {
 	w     *worker
 	drain int64
 }
 
-// holding is what the relay has of one destination.
-type holding struct {
+// leaseBalance is the state of balancing one destination.
+type leaseBalance struct {
 	d          *destination
-	op         *operation
-	mergeAt    time.Duration // not before; after a Merge that came too early
-	mergeErrs  int           // Merges in a row that were not answered
+	op         *leaseChange
+	mergeAt    time.Duration // not before; after a premature Merge
+	mergeErrs  int           // consecutive Merge errors
 	acquireAt  time.Duration // not before, after an error
-	unsure     *member       // a Release of it was not answered: it may have fewer lanes than it is taken to have
-	shrinkErrs int           // Releases of lanes in a row that were not answered
+	ambiguous  *heldLease    // its Release failed, so it may have fewer lanes than recorded
+	shrinkErrs int           // consecutive Release errors
 	shrinkAt   time.Duration // not before, after one
-	surplusAt  time.Duration // since when there are lanes to be given back; 0: there are none
+	surplusAt  time.Duration // since when the relay has too many lanes; 0: it does not
 }
 
-// operation is a change of leases for which workers must have nothing in hand.
-// While they end what they have, nothing new is sent of their lanes. So that a
-// slow message holds up no key but its own, it is given up when one is set aside
-// meanwhile, unless it is urgent.
-type operation struct {
-	of     []*member
-	keep   store.LaneSet // for one member: what stays; for two: they are merged
+// leaseChange is a split or merge, for which the workers must drain. Their lanes send nothing
+// new meanwhile. Unless it is urgent, it is therefore canceled when a message turns out to be
+// slow.
+type leaseChange struct {
+	of     []*heldLease
+	keep   store.LaneSet // with one lease, the lanes that stay; two leases are merged
 	urgent bool
 }
 
 func newMembership(r *Relay, sess store.Session) *membership {
 	m := &membership{relay: r, sess: sess, next: make(chan store.Session, 1),
-		waker: newWaker(), members: map[int64]*member{}, lastRenewal: r.now()}
+		waker: newWaker(), held: map[int64]*heldLease{}, lastRenewal: r.now()}
 	for _, d := range r.dests {
-		m.dests = append(m.dests, &holding{d: d})
+		m.dests = append(m.dests, &leaseBalance{d: d})
 	}
 	return m
 }
 
-// serve runs until ctx ends, and returns nil then, or until the membership has
-// to be given up for the one it returns.
+// serve returns nil when ctx ends, or the session that replaces this one.
 func (m *membership) serve(ctx context.Context) store.Session {
 	for {
-		m.takeReports()
+		m.applyReports()
 		if m.relay.renewer.valid() {
 			for _, h := range m.dests {
 				m.balance(ctx, h)
@@ -102,24 +100,24 @@ func (m *membership) serve(ctx context.Context) store.Session {
 	}
 }
 
-// leases lists those held, for renew.
+// leases lists the held leases.
 func (m *membership) leases() []store.Lease {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := make([]store.Lease, 0, len(m.members))
-	for _, x := range m.members {
+	out := make([]store.Lease, 0, len(m.held))
+	for _, x := range m.held {
 		out = append(out, x.lease)
 	}
 	return out
 }
 
-// lost ends the workers of leases that a renewal did not find held any more,
-// unless they have been given back or acquired anew meanwhile.
+// lost stops the workers of the leases that a renewal reported as lost, unless they were
+// released or acquired again meanwhile.
 func (m *membership) lost(asked []store.Lease, ids []int64) {
 	for _, id := range ids {
 		i := slices.IndexFunc(asked, func(l store.Lease) bool { return l.ID == id })
 		m.mu.Lock()
-		x := m.members[id]
+		x := m.held[id]
 		m.mu.Unlock()
 		if i < 0 || x == nil || x.lease.Epoch != asked[i].Epoch {
 			continue
@@ -133,51 +131,52 @@ func (m *membership) lost(asked []store.Lease, ids []int64) {
 	}
 }
 
-// takeReports takes over what workers have told.
-func (m *membership) takeReports() {
+// applyReports processes what workers have reported.
+func (m *membership) applyReports() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id, x := range m.members {
-		if slices.Contains(m.drained, drained{x.w, x.drain}) {
+	for id, x := range m.held {
+		if slices.Contains(m.drained, drainReport{x.w, x.drain}) {
 			x.idle = true
 		}
-		if slices.Contains(m.over, x.w) {
-			delete(m.members, id)
+		if slices.Contains(m.exited, x.w) {
+			delete(m.held, id)
 		}
 	}
-	m.drained, m.over = nil, nil
+	m.drained, m.exited = nil, nil
 }
 
-// add begins the work on a lease.
+// add starts the worker of a lease.
 func (m *membership) add(d *destination, l store.Lease) {
 	w := m.newWorker(d, l)
 	m.mu.Lock()
-	m.members[l.ID] = &member{w: w, lease: l}
+	m.held[l.ID] = &heldLease{w: w, lease: l}
 	m.mu.Unlock()
 	m.wg.Go(func() {
 		w.run()
-		tell(m, &m.over, w)
+		postReport(m, &m.exited, w)
 	})
 }
 
-func tell[T any](m *membership, list *[]T, what T) {
+// postReport appends a worker's report to one of the manager's lists.
+func postReport[T any](m *membership, list *[]T, what T) {
 	m.mu.Lock()
 	*list = append(*list, what)
 	m.mu.Unlock()
 	m.waker.signal()
 }
 
-// of lists a destination's members, largest first.
-func (m *membership) of(d *destination) []*member {
+// of lists a destination's leases, largest first.
+func (m *membership) of(d *destination) []*heldLease {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var out []*member
-	for _, x := range m.members {
+	var out []*heldLease
+	for _, x := range m.held {
 		if x.w.dest == d {
 			out = append(out, x)
 		}
 	}
-	slices.SortFunc(out, func(a, b *member) int {
+	slices.SortFunc(out, func(a, b *heldLease) int {
 		if n := b.lease.Lanes.Len() - a.lease.Lanes.Len(); n != 0 {
 			return n
 		}
@@ -186,18 +185,17 @@ func (m *membership) of(d *destination) []*member {
 	return out
 }
 
-// balance brings what is held of a destination to this relay's fair share among
-// those that serve it.
-func (m *membership) balance(ctx context.Context, h *holding) {
+// balance moves the relay toward its fair share of a destination's lanes.
+func (m *membership) balance(ctx context.Context, h *leaseBalance) {
 	if h.op != nil {
 		m.proceed(ctx, h)
 		return
 	}
 	held := m.of(h.d)
-	if x := h.unsure; x != nil && slices.Contains(held, x) {
+	if x := h.ambiguous; x != nil && slices.Contains(held, x) {
 		if m.relay.now() >= h.acquireAt {
-			h.unsure = nil
-			m.begin(h, &operation{of: []*member{x}, keep: x.lease.Lanes, urgent: true}) // whose answer tells
+			h.ambiguous = nil
+			m.begin(h, &leaseChange{of: []*heldLease{x}, keep: x.lease.Lanes, urgent: true}) // the response shows its lanes
 		}
 		return
 	}
@@ -217,14 +215,14 @@ func (m *membership) balance(ctx context.Context, h *holding) {
 		h.surplusAt = 0
 	}
 	if lanes >= share {
-		m.relay.troubles.end("acquire " + h.d.Name) // there is nothing to be asked for
+		m.relay.storeErrors.end("acquire " + h.d.Name) // nothing needs to be acquired
 	}
 	if h.op == nil && len(held) > 1 && lanes <= share {
 		m.merge(h, held)
 	}
 }
 
-func (m *membership) acquire(ctx context.Context, h *holding, lanes int) {
+func (m *membership) acquire(ctx context.Context, h *leaseBalance, lanes int) {
 	if m.relay.now() < h.acquireAt {
 		return
 	}
@@ -240,13 +238,13 @@ func (m *membership) acquire(ctx context.Context, h *holding, lanes int) {
 		return
 	}
 	for _, l := range got {
-		m.add(h.d, l) //nolint:contextcheck // a worker outlives ctx: what it has begun it may end
+		m.add(h.d, l) //nolint:contextcheck // a worker outlives ctx, to drain
 	}
 }
 
-// shrink begins to give lanes back, of the largest lease. It waits for a moment in
-// which that has no slow message in hand, but no longer than one may last.
-func (m *membership) shrink(h *holding, held []*member, surplus int) {
+// shrink begins to release lanes of the largest lease. It waits until that has no slow
+// message, for at most PublishTimeout.
+func (m *membership) shrink(h *leaseBalance, held []*heldLease, surplus int) {
 	now := m.relay.now()
 	if h.surplusAt == 0 {
 		h.surplusAt = now
@@ -259,15 +257,13 @@ func (m *membership) shrink(h *holding, held []*member, surplus int) {
 	if x.w.status.slow.Load() && !urgent {
 		return
 	}
-	m.begin(h, &operation{of: []*member{x}, keep: x.lease.Lanes.First(max(0, x.lease.Lanes.Len()-surplus)), urgent: urgent})
+	m.begin(h, &leaseChange{of: []*heldLease{x}, keep: x.lease.Lanes.First(max(0, x.lease.Lanes.Len()-surplus)), urgent: urgent})
 }
 
-// merge begins to join the two smallest leases, so that the same table is not
-// read once for each. They have to meet at one place for that, so it waits until
-// neither has a backlog to get through first. After an attempt that came too
-// early it waits until both have nothing to do, as they have at the place where
-// the store stops them.
-func (m *membership) merge(h *holding, held []*member) {
+// merge begins to merge the two smallest leases, so that the table is not read once for each.
+// They must reach the same position, so it waits until neither has a backlog. After a
+// premature attempt it waits until both are idle, as they are where the store stops them.
+func (m *membership) merge(h *leaseBalance, held []*heldLease) {
 	if _, ok := m.sess.(store.Merger); !ok {
 		return
 	}
@@ -275,16 +271,16 @@ func (m *membership) merge(h *holding, held []*member) {
 	if m.relay.now() < h.mergeAt && (h.mergeErrs > 0 || !(a.w.status.idle.Load() && b.w.status.idle.Load())) {
 		return
 	}
-	for _, x := range []*member{a, b} {
+	for _, x := range []*heldLease{a, b} {
 		if x.w.status.slow.Load() || x.w.status.backlog.Load() {
 			return
 		}
 	}
-	m.begin(h, &operation{of: []*member{a, b}})
+	m.begin(h, &leaseChange{of: []*heldLease{a, b}})
 }
 
-// begin has the workers of an operation end what they have in hand.
-func (m *membership) begin(h *holding, op *operation) {
+// begin tells the workers of a change to drain.
+func (m *membership) begin(h *leaseBalance, op *leaseChange) {
 	h.op = op
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -295,20 +291,19 @@ func (m *membership) begin(h *holding, op *operation) {
 	}
 }
 
-// mergePause is how long after an attempt to merge that came too early busy
-// workers are left alone.
+// mergePause is how long busy workers are not interrupted after a premature merge.
 const mergePause = 10 * time.Second
 
-// mergeTries are calls of one merge until it is answered, within half a second.
+// mergeTries limits the attempts at an ambiguous merge, which take about half a second.
 const mergeTries = 5
 
-// proceed goes on with an operation once its workers have nothing in hand.
-func (m *membership) proceed(ctx context.Context, h *holding) {
+// proceed applies a change once its workers have drained.
+func (m *membership) proceed(ctx context.Context, h *leaseBalance) {
 	op := h.op
 	m.mu.Lock()
 	gone, ready, slow := false, true, false
 	for _, x := range op.of {
-		gone = gone || m.members[x.lease.ID] != x
+		gone = gone || m.held[x.lease.ID] != x
 		ready = ready && x.idle
 		slow = slow || x.w.status.slow.Load()
 	}
@@ -333,12 +328,12 @@ func (m *membership) proceed(ctx context.Context, h *holding) {
 	}
 }
 
-// resume lets a worker go on with a lease; one without lanes ends it.
-func (m *membership) resume(x *member, l store.Lease) {
+// resume lets a worker continue with a lease, or exit if the lease has no lanes.
+func (m *membership) resume(x *heldLease, l store.Lease) {
 	m.mu.Lock()
 	x.drain, x.idle = 0, false
 	if l.Lanes == 0 {
-		delete(m.members, x.lease.ID)
+		delete(m.held, x.lease.ID)
 	} else {
 		x.lease = l
 	}
@@ -350,7 +345,7 @@ func (m *membership) resume(x *member, l store.Lease) {
 	}
 }
 
-func (m *membership) doShrink(ctx context.Context, h *holding, x *member, keep store.LaneSet) {
+func (m *membership) doShrink(ctx context.Context, h *leaseBalance, x *heldLease, keep store.LaneSet) {
 	rctx, cancel := context.WithTimeout(ctx, m.relay.cfg.LeaseTTL)
 	defer cancel()
 	left, err := m.sess.Release(rctx, x.lease, keep)
@@ -361,35 +356,35 @@ func (m *membership) doShrink(ctx context.Context, h *holding, x *member, keep s
 	case errors.Is(err, store.ErrFenced):
 		x.w.loseLease()
 	case err != nil:
-		// The worker stood still for it: ever more seldom.
+		// Each attempt interrupts the worker, so back off.
 		now, pause := m.relay.now(), m.relay.cfg.Grace/4
-		h.unsure, h.acquireAt = x, now+doubled(pause, time.Minute, h.shrinkErrs)
+		h.ambiguous, h.acquireAt = x, now+doubled(pause, time.Minute, h.shrinkErrs)
 		if h.shrinkErrs > 0 {
 			h.shrinkAt = now + doubled(mergePause, time.Hour, h.shrinkErrs-1)
 		}
 		h.shrinkErrs++
 		m.resume(x, x.lease)
 	default:
-		if keep != x.lease.Lanes { // else it was only asked what has become of the last one
+		if keep != x.lease.Lanes { // otherwise it only resolved an ambiguous release
 			h.shrinkErrs = 0
 		}
 		m.resume(x, left)
 	}
 }
 
-func (m *membership) doMerge(ctx context.Context, h *holding, a, b *member) {
+func (m *membership) doMerge(ctx context.Context, h *leaseBalance, a, b *heldLease) {
 	rctx, cancel := context.WithTimeout(ctx, m.relay.cfg.LeaseTTL)
 	defer cancel()
 	var joined store.Lease
 	var ok bool
 	var err error
-	// It may have taken effect although the answer was lost. A relay that did not
-	// learn of it would take itself to have fewer lanes than it keeps from others.
+	// A merge can take effect although its response is lost. A relay that missed it
+	// would hold lanes that it does not serve.
 	for try := range mergeTries {
 		if try > 0 {
 			sleep(rctx, jitter(doubled(20*time.Millisecond, time.Second, try-1)))
 		}
-		joined, ok, err = m.sess.(store.Merger).Merge(rctx, a.lease, b.lease) //nolint:errcheck // what begins a merge has asked
+		joined, ok, err = m.sess.(store.Merger).Merge(rctx, a.lease, b.lease) //nolint:errcheck // merge has checked the interface
 		if ctx.Err() == nil {
 			m.relay.storeError(h.d.Name, "merge", unlessFenced(err))
 		}
@@ -407,18 +402,18 @@ func (m *membership) doMerge(ctx context.Context, h *holding, a, b *member) {
 		m.resume(a, joined)
 	default:
 		h.mergeAt = m.relay.now() + mergePause
-		if err != nil { // its workers stood still for it: ever more seldom
+		if err != nil { // each attempt interrupts the workers, so back off
 			h.mergeAt = m.relay.now() + doubled(mergePause, time.Hour, h.mergeErrs)
 			h.mergeErrs++
 		}
-		for _, x := range []*member{a, b} {
+		for _, x := range []*heldLease{a, b} {
 			x.w.status.reportIdle.Store(err == nil)
 			m.resume(x, x.lease)
 		}
 	}
 }
 
-// unlessFenced is err, or nil for ErrFenced, which is an answer.
+// unlessFenced returns nil for ErrFenced, which is a definite response, and otherwise err.
 func unlessFenced(err error) error {
 	if errors.Is(err, store.ErrFenced) {
 		return nil
@@ -426,10 +421,10 @@ func unlessFenced(err error) error {
 	return err
 }
 
-// dropAll ends all workers; their leases are lost.
+// dropAll stops all workers, because their leases are lost.
 func (m *membership) dropAll() {
 	m.mu.Lock()
-	for _, x := range m.members {
+	for _, x := range m.held {
 		if f := m.relay.cfg.Hooks.LeaseLost; f != nil {
 			f(x.lease.Destination)
 		}

@@ -12,45 +12,42 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// failures says which events were given up: each of them, as long as they are
-// not too many of one class in a minute, and then how many there were. And it
-// says when events begin to be refused for a reason that may pass, long before
-// they are given up.
+// failureLog logs each event that is marked as failed, up to a limit per class and minute, and
+// then their number. It also logs the first of a series of retries, as an early warning.
 type failureLog struct {
 	log *logger
 	now func() time.Duration
 
 	mu      sync.Mutex
-	seen    map[failure]int           // in this minute
-	refused map[failure]time.Duration // when last, of the reasons that were told
+	seen    map[failureKind]int           // in this minute
+	refused map[failureKind]time.Duration // the time of the last retry
 }
 
-type failure struct{ destination, class string }
+type failureKind struct{ destination, class string }
 
-// failuresShown is how many of a destination's class are told one by one in a
-// minute.
-const failuresShown = 20
+// failuresLogged is the number of failures that are logged individually, per destination,
+// class and minute.
+const failuresLogged = 20
 
-// refusalOver is how long after the last refusal for a reason the next one is
-// news again, at least: longer than what lies between two tries of an event.
-const refusalOver = 15 * time.Minute
+// retryLogInterval is the minimum time without a retry after which the next one is logged
+// again. It must exceed the delay between two attempts.
+const retryLogInterval = 15 * time.Minute
 
 func newFailureLog(l *logger, now func() time.Duration) *failureLog {
-	return &failureLog{log: l, now: now, seen: map[failure]int{}, refused: map[failure]time.Duration{}}
+	return &failureLog{log: l, now: now, seen: map[failureKind]int{}, refused: map[failureKind]time.Duration{}}
 }
 
-// refusal says that an event was refused and is tried again; of a destination and
-// class once, until it has not happened for a while.
+// retrying logs that an event will be retried, once per series of a destination and class.
 func (f *failureLog) retrying(d *destination, r *outrider.Record, class sink.Class, err error, attempts int) {
-	k := failure{d.Name, string(class)}
+	k := failureKind{d.Name, string(class)}
 	f.mu.Lock()
-	last, told := f.refused[k]
-	if len(f.refused) >= maxSayings { // only a sink with classes of its own gets there
+	last, logged := f.refused[k]
+	if len(f.refused) >= maxLogIDs { // only possible with nonstandard classes
 		clear(f.refused)
 	}
 	f.refused[k] = f.now()
 	f.mu.Unlock()
-	if longest := d.retryOf(r).Cap; told && f.now()-last < max(refusalOver, longer(longest, longest)) {
+	if longest := d.retryOf(r).Cap; logged && f.now()-last < max(retryLogInterval, longer(longest, longest)) {
 		return
 	}
 	f.log.Warn("event delivery failed and will be retried; similar failures are not logged",
@@ -58,46 +55,46 @@ func (f *failureLog) retrying(d *destination, r *outrider.Record, class sink.Cla
 		"class", class, "attempts", attempts, "error", errorText(err), "hint", hint(err))
 }
 
-// note says that an event was given up.
+// failed logs that an event was marked as failed.
 func (f *failureLog) failed(destination string, r *outrider.Record, o *store.Outcome) {
-	k := failure{destination, o.Class}
+	k := failureKind{destination, o.Class}
 	f.mu.Lock()
 	f.seen[k]++
 	n := f.seen[k]
 	f.mu.Unlock()
-	if n > failuresShown {
+	if n > failuresLogged {
 		return
 	}
 	f.log.Warn("event marked FAILED; retry or skip it", "destination", destination, "event", r.ID, "row", r.Row,
 		"type", r.Type, "key", r.Key, "class", o.Class, "attempts", o.Attempts, "error", o.Message)
 }
 
-// sum says how many were left out, and begins a new minute.
-func (f *failureLog) sum() {
+// summarize logs the number of suppressed failures, and starts a new minute.
+func (f *failureLog) summarize() {
 	f.mu.Lock()
 	seen := f.seen
-	f.seen = map[failure]int{}
+	f.seen = map[failureKind]int{}
 	f.mu.Unlock()
-	all := make([]failure, 0, len(seen))
+	all := make([]failureKind, 0, len(seen))
 	for k := range seen {
 		all = append(all, k)
 	}
-	slices.SortFunc(all, func(a, b failure) int {
+	slices.SortFunc(all, func(a, b failureKind) int {
 		return cmp.Or(cmp.Compare(a.destination, b.destination), cmp.Compare(a.class, b.class))
 	})
 	for _, k := range all {
-		if more := seen[k] - failuresShown; more > 0 {
+		if more := seen[k] - failuresLogged; more > 0 {
 			f.log.Warn("additional events were marked FAILED and not logged individually", "destination", k.destination, "class", k.class, "events", more)
 		}
 	}
 }
 
-// run sums up every minute.
+// run calls summarize every minute.
 func (f *failureLog) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		sleep(ctx, time.Minute)
 		if ctx.Err() == nil {
-			f.sum()
+			f.summarize()
 		}
 	}
 }

@@ -1,0 +1,133 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// renewer records when the leases were last renewed. It is safe for concurrent use.
+type renewer struct {
+	relay   *Relay
+	renewed atomic.Int64 // by Relay.now, when the call began; 0: never
+	relays  atomic.Int64
+	joined  atomic.Bool
+}
+
+// validFor returns how long a relay continues without a renewal. The rest of the grace period
+// is for calls that have just begun.
+func (r *renewer) validFor() time.Duration { return r.relay.cfg.Grace * 6 / 10 }
+
+// valid reports whether the relay may begin to send. Its last renewal is then so recent, by
+// its own monotonic clock, that no other relay can have taken its leases.
+func (r *renewer) valid() bool {
+	at := r.renewed.Load()
+	return at != 0 && r.relay.now()-time.Duration(at) < r.validFor()
+}
+
+// untilTTL returns the time until a full LeaseTTL has passed since the last renewal.
+func (r *renewer) untilTTL() time.Duration {
+	return time.Duration(r.renewed.Load()) + r.relay.cfg.LeaseTTL - r.relay.now()
+}
+
+// untilExpiry is the time until a lease can expire in the store. A renewal
+// guarantees two thirds of the TTL; see store.Session.Renew.
+func (r *renewer) untilExpiry() time.Duration { return r.untilTTL() - r.relay.cfg.LeaseTTL/3 }
+
+// cancelAtExpiry cancels a call of a sink when its lease can have expired. This
+// stops requests in flight, and sinks that do not check sink.Batch.MaySend. It
+// returns when ctx has ended.
+func (r *renewer) cancelAtExpiry(ctx context.Context, cancel context.CancelFunc) {
+	for ctx.Err() == nil && r.untilExpiry() > 0 {
+		sleep(ctx, r.untilExpiry())
+	}
+	cancel()
+}
+
+func (r *renewer) report() (joined bool, relays int, ago time.Duration) {
+	if at := r.renewed.Load(); at != 0 {
+		ago = r.relay.now() - time.Duration(at)
+	}
+	return r.joined.Load(), int(r.relays.Load()), ago
+}
+
+// renew renews the leases until ctx ends. It has its own goroutine and its own store
+// connection, so that load cannot make a healthy relay appear dead.
+func (m *membership) renew(ctx context.Context) {
+	every := m.relay.cfg.Grace / 4
+	t := time.NewTicker(every)
+	defer t.Stop()
+	for {
+		m.renewOnce(ctx)
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// renewTimeout limits a renewal. It starts short, so that a hung connection is replaced soon,
+// and grows with each failure, because connecting takes many round trips.
+func (m *membership) renewTimeout() time.Duration {
+	cfg := &m.relay.cfg
+	return doubled(cfg.Grace, max(cfg.Grace, cfg.LeaseTTL, 10*time.Second), m.renewFails)
+}
+
+func (m *membership) renewOnce(ctx context.Context) {
+	r := &m.relay.renewer
+	leases := m.leases()
+	from := m.relay.now()
+	rctx, cancel := context.WithTimeout(ctx, m.renewTimeout())
+	a, err := m.sess.Renew(rctx, leases)
+	cancel()
+	if ctx.Err() != nil || m.releasing.Load() {
+		return
+	}
+	m.relay.storeError("", "renew", err)
+	if err != nil {
+		m.renewFails++
+		if errors.Is(err, store.ErrFenced) || m.relay.now()-m.lastRenewal > m.relay.cfg.LeaseTTL {
+			m.rejoin(ctx)
+		}
+		return
+	}
+	m.renewFails = 0
+	starved := !r.valid()
+	m.lastRenewal = from
+	// Set these before renewed, which allows balancing and sending.
+	r.relays.Store(int64(a.Relays))
+	for _, d := range m.relay.dests {
+		d.serving.Store(int64(a.Serving[d.Name]))
+	}
+	m.lost(leases, a.Lost)
+	r.renewed.Store(int64(from))
+	if starved {
+		m.relay.workers.each(func(w *worker) { w.mailbox.waker.signal() })
+	}
+	m.waker.signal()
+}
+
+// rejoin registers again after renewals have failed for so long that the leases have expired.
+// It then tries the old session once more, because keeping it preserves the claims.
+func (m *membership) rejoin(ctx context.Context) {
+	jctx, cancel := context.WithTimeout(ctx, m.renewTimeout())
+	defer cancel()
+	sess, err := m.relay.join(jctx, true)
+	if err != nil {
+		return
+	}
+	if _, err := m.sess.Renew(jctx, m.leases()); err == nil {
+		_ = sess.Leave(jctx)
+		return
+	}
+	m.relay.log.Warn("relay membership lost; rejoining", "relay", m.relay.cfg.Name)
+	select {
+	case m.next <- sess:
+	default:
+		_ = sess.Leave(jctx)
+	}
+}
