@@ -33,7 +33,7 @@ const noEnd = math.MaxInt64
 // detached, be it the same one again. What a statement has read was all there
 // if the number is, after it, what it was when the ranges were looked at. One
 // that is being detached concurrently counts as gone: queries pass it over.
-const setSQL = `select coalesce(hashtextextended(string_agg(i.inhrelid || ' ' || i.xmin::text, ',' order by i.inhrelid), 0), 0)
+const setSQL = `select coalesce(bit_xor(hashtextextended(i.xmin::text, i.inhrelid::bigint)), 0)
 	from pg_inherits i where i.inhparent = 'outbox_events'::regclass and not i.inhdetachpending`
 
 // partitionsKnown is the set of partitions that was found to be whole.

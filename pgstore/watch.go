@@ -4,163 +4,141 @@ import (
 	"context"
 	"time"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
-// Watch implements store.Watcher. It asks for the sequence's last value and the
-// current snapshot: one row, without touching a table. While anything changes
-// it asks every BusyPoll, else it backs off to IdlePoll.
+// Watch implements store.Watcher. It polls the ID sequence and the current snapshot, at an
+// interval between BusyPoll and IdlePoll that follows the arrival rate. It reads no table, and
+// ignores transactions that cannot have inserted an event.
 func (s *Store) Watch(ctx context.Context, notify func()) error {
+	p := &poller{store: s, notify: notify, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
+	p.poll(ctx)
 	if s.cfg.Doorbell {
-		return s.watchDoorbell(ctx, notify)
+		return s.watchDoorbell(ctx, p)
 	}
-	poll := poller{s: s, notify: notify}
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(poll.wait):
-		}
-		poll.once(ctx)
+	for p.wait(ctx) == nil {
+		p.step(ctx)
 	}
+	return ctx.Err()
 }
 
-// poller looks for commits, ever more rarely while there are none.
+// poller runs the queries of Watch.
 type poller struct {
-	s      *Store
-	notify func()
-	id     int64  // the sequence's last value
-	snap   string // what was committed
-	quiet  int    // looks since an event was written
-	wait   time.Duration
+	store   *Store
+	notify  func()
+	pacer   storekit.PollPacer
+	commits commitDetector
+	skipped int // steps without a query since the last one
+	failed  bool
 }
 
-// quietLooks is how many looks without news go by before the pace slows down.
-const quietLooks = 250
+// maxSkippedPolls is the number of consecutive steps that signal new events without a query.
+const maxSkippedPolls = 7
 
-func (p *poller) once(ctx context.Context) {
-	id, snap, err := p.s.mark(ctx)
-	if err != nil {
-		p.wait = p.s.cfg.IdlePoll
-		p.notify() // whoever asks next finds out what is wrong
+// wait sleeps until the next step is due, or ctx ends.
+func (p *poller) wait(ctx context.Context) error {
+	interval := p.pacer.Interval()
+	if p.failed {
+		interval = p.store.cfg.IdlePoll
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(interval):
+	}
+	return ctx.Err()
+}
+
+// step signals new events. At a high arrival rate the leases' reads serve as the poll, and
+// only an occasional query measures the rate.
+func (p *poller) step(ctx context.Context) {
+	if p.pacer.Saturated() && !p.failed && p.skipped < maxSkippedPolls {
+		p.skipped++
+		p.notify()
 		return
 	}
-	p.quiet++
-	if id != p.id {
-		p.quiet = 0
+	p.poll(ctx)
+}
+
+// poll queries the database once. It reports whether the sequence has advanced.
+func (p *poller) poll(ctx context.Context) (advanced bool) {
+	p.skipped = 0
+	state, err := p.store.writerState(ctx)
+	if p.failed = err != nil; p.failed {
+		p.commits = commitDetector{} // the server may have restarted
+		p.notify()                   // the next claim reports the error
+		return false
 	}
-	// Snapshots change with anything that goes on in the cluster: a reason to
-	// look, and none to hurry.
-	if id != p.id || snap != p.snap {
+	arrivals, committed := p.commits.observe(state)
+	if committed {
 		p.notify()
 	}
-	p.id, p.snap = id, snap
-	p.wait = p.s.cfg.BusyPoll
-	if p.quiet > quietLooks {
-		p.wait = min(p.s.cfg.IdlePoll, p.s.cfg.BusyPoll*time.Duration(1+(p.quiet-quietLooks)/10))
-	}
+	p.observe(arrivals)
+	return arrivals > 0
 }
 
-// mark changes with every commit that may have brought an event.
-func (s *Store) mark(ctx context.Context) (id int64, snap string, err error) {
+func (p *poller) observe(arrivals int64) {
+	p.pacer.Observe(time.Now(), arrivals) //nolint:forbidigo // an interval in this process
+}
+
+// writerState is what one poll learns about the writers.
+type writerState struct {
+	lastID  int64 // the highest ID that the sequence has returned
+	snap    snapshot
+	nextXID uint64 // the transactions that obtained those IDs have lower transaction IDs
+}
+
+// writerStateSQL evaluates age() after it has read the sequence. A snapshot does not list
+// running transactions from its xmax on, but the age of xmax is their number.
+const writerStateSQL = `
+	select case when is_called then last_value else last_value - 1 end, pg_current_snapshot()::text,
+		age(pg_snapshot_xmax(pg_current_snapshot())::xid)
+	from outbox_events_id_seq`
+
+func (s *Store) writerState(ctx context.Context) (state writerState, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	err = s.pool.QueryRow(ctx, `select last_value, pg_current_snapshot()::text from outbox_events_id_seq`).Scan(&id, &snap)
-	return id, snap, err
+	var text string
+	var unlisted int32
+	if err := s.pool.QueryRow(ctx, writerStateSQL).Scan(&state.lastID, &text, &unlisted); err != nil {
+		return state, err
+	}
+	state.snap, err = parseSnapshot(text)
+	state.nextXID = state.snap.xmax + uint64(max(0, unlisted))
+	return state, err
 }
 
-// watchDoorbell sleeps until a writer rings, once everything has been quiet for
-// a while. The trigger rings only while the flag is up; after raising it the
-// poll goes on until every transaction that was open then has ended, since
-// those may have looked at the flag before.
-func (s *Store) watchDoorbell(ctx context.Context, notify func()) error {
-	poll := poller{s: s, notify: notify}
-	for ctx.Err() == nil {
-		if poll.quiet <= quietLooks {
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(poll.wait):
-			}
-			poll.once(ctx)
-			continue
-		}
-		if err := s.sleepUntilRung(ctx, &poll); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("doorbell (LISTEN/NOTIFY wake-up) failed; polling instead", "error", err)
-			poll.quiet = 0
-		}
-	}
-	return ctx.Err()
+// commitDetector decides from successive polls whether an event may have been committed.
+// Only a transaction that was running when the sequence last advanced can still commit one.
+// Rows that bypass the column defaults can escape it; the relay's safety poll finds those.
+type commitDetector struct {
+	started bool
+	last    writerState
+	horizon uint64 // nextXID when the sequence last advanced
 }
 
-// sleepUntilRung raises the flag, polls until nobody can have missed it, and
-// listens.
-func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
-	cfg, err := parseDSN(s.cfg.DSN)
-	if err != nil {
-		return err
+// observe returns the number of IDs assigned since the last poll, and whether a possible writer has finished.
+func (d *commitDetector) observe(now writerState) (arrivals int64, committed bool) {
+	before, first := d.last, !d.started
+	d.last, d.started = now, true
+	if first || now.lastID != before.lastID {
+		d.horizon = now.nextXID
 	}
-	setSession(cfg)
-	conn, err := s.login.Connect(ctx, cfg)
-	if err != nil {
-		return err
+	if first {
+		return 0, true
 	}
-	defer conn.Close(context.WithoutCancel(ctx))
-	if _, err := conn.Exec(ctx, `listen outrider_events`); err != nil {
-		return err
+	if now.lastID != before.lastID {
+		arrivals = max(1, now.lastID-before.lastID)
 	}
-	for ctx.Err() == nil {
-		var snap string
-		if _, err := conn.Exec(ctx, `select setval('outbox_doorbell', 2)`); err != nil {
-			return err
-		}
-		if err := conn.QueryRow(ctx, `select pg_current_snapshot()::text`).Scan(&snap); err != nil {
-			return err
-		}
-		open, err := parseSnapshot(snap)
-		if err != nil {
-			return err
-		}
-		for {
-			// In this order: what has ended by now is seen by the look.
-			var xmin uint64
-			if err := conn.QueryRow(ctx, `select pg_snapshot_xmin(pg_current_snapshot())`).Scan(&xmin); err != nil {
-				return err
-			}
-			poll.once(ctx)
-			if poll.quiet == 0 {
-				return s.lowerFlag(ctx, conn, true)
-			}
-			if xmin >= open.xmax {
-				break
-			}
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(s.cfg.IdlePoll):
-			}
-		}
-		wctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-		_, err = conn.WaitForNotification(wctx)
-		cancel()
-		if err == nil {
-			poll.quiet = 0
-			poll.notify()
-			return s.lowerFlag(ctx, conn, false)
-		}
-		if conn.IsClosed() {
-			return err
-		}
-	}
-	return ctx.Err()
+	return arrivals, unfinishedBelow(now.snap, d.horizon) != unfinishedBelow(before.snap, d.horizon)
 }
 
-// lowerFlag stops writers from ringing. Whoever has not been rung, since what
-// was seen is not committed and may never be, rings those that sleep: nobody
-// else would.
-func (s *Store) lowerFlag(ctx context.Context, conn *pgx.Conn, ring bool) error {
-	_, err := conn.Exec(ctx, `
-		select setval('outbox_doorbell', 1),
-			case when $1 and pg_notification_queue_usage() < 0.5 then pg_notify('outrider_events', 'relay') end`, ring)
-	return err
+// unfinishedBelow counts the transactions below horizon that a snapshot does not see as finished.
+func unfinishedBelow(s snapshot, horizon uint64) uint64 {
+	n := horizon - min(horizon, s.xmax)
+	for _, xid := range s.xip {
+		if xid < horizon {
+			n++
+		}
+	}
+	return n
 }

@@ -5,12 +5,14 @@ import (
 	"database/sql"
 	"sync"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
-// Watch implements store.Watcher. Nobody tells of a commit, so the database is asked:
-// every BusyPoll while anything changes, else ever more seldom, down to IdlePoll.
+// Watch implements store.Watcher. It polls the first pending rows, at an interval between
+// BusyPoll and IdlePoll that follows the arrival rate.
 func (s *Store) Watch(ctx context.Context, notify func()) error {
-	p := poller{cfg: &s.cfg}
+	p := poller{cfg: &s.cfg, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	query, args := s.watchSQL()
@@ -45,7 +47,7 @@ func (s *Store) Watch(ctx context.Context, notify func()) error {
 		}
 		looked = time.Now()
 		took = looked.Sub(began)
-		if p.look(at, took, s.work.take(), err) {
+		if p.observe(looked, at, took, s.work.take(), err) {
 			notify()
 		}
 		timer.Reset(p.wait)
@@ -93,12 +95,9 @@ type poller struct {
 	cfg    *Config
 	before sight
 	begun  bool
-	quiet  int // looks since something changed
+	pacer  storekit.PollPacer
 	wait   time.Duration
 }
-
-// quietLooks is how many looks without news go by before the pace slows down.
-const quietLooks = 250
 
 // calm is how many times as long as a look takes there is none, as it costs the database
 // something; calmer, the same while there is more than the last claim could hold: whoever has
@@ -113,25 +112,27 @@ const (
 // them, with more rows.
 const rest = 3
 
-// look takes note of what was seen, and says whether somebody should know. took is how
-// long it took, worked how long there were claims and commits since the last one.
-func (p *poller) look(at sight, took, worked time.Duration, err error) bool {
+// maxThrottle limits how far expensive polls and claims lengthen the interval.
+const maxThrottle = 50 * time.Millisecond
+
+// observe records a poll and reports whether the leases should read. took is the duration
+// of the poll, and worked that of the claims and commits since the previous one.
+func (p *poller) observe(now time.Time, at sight, took, worked time.Duration, err error) bool {
 	if err != nil {
 		p.wait = p.cfg.IdlePoll
-		return true // whoever asks next finds out what is wrong
+		return true // the next claim reports the error
 	}
-	news := !p.begun || at != p.before
+	before, first := p.before, !p.begun
 	p.before, p.begun = at, true
-	p.quiet++
-	if news {
-		p.quiet = 0
+	// The last pending rows disappear when a relay claims or settles them.
+	changed := at != before && (at.some > 0 || at.last != before.last || at.changes != before.changes)
+	var arrivals int64
+	if changed && !first {
+		arrivals = max(1, at.last-before.last, int64(at.some-before.some))
 	}
-	p.wait = p.cfg.BusyPoll
-	if p.quiet > quietLooks {
-		p.wait = min(p.cfg.IdlePoll, p.cfg.BusyPoll*time.Duration(1+(p.quiet-quietLooks)/10))
-	}
-	p.wait = min(max(p.wait, calm*took, rest*worked), p.cfg.IdlePoll)
-	return news
+	p.pacer.Observe(now, arrivals)
+	p.wait = max(p.pacer.Interval(), min(max(calm*took, rest*worked), maxThrottle, p.cfg.IdlePoll))
+	return first || changed
 }
 
 // work adds up how long claims and commits are under way.

@@ -35,7 +35,7 @@ type Config struct {
 	// BusyPoll is how often the file is asked whether anything has been
 	// committed while events are coming. 0: 2 ms.
 	BusyPoll time.Duration
-	// IdlePoll is how far that backs off when none come. 0: 25 ms.
+	// IdlePoll is how far that interval grows as events become less frequent. 0: 25 ms.
 	IdlePoll time.Duration
 
 	// Logger gets what operators should know. nil: slog.Default().

@@ -223,11 +223,11 @@ type Postgres struct {
 	// Maximum number of connections for claims and commits. Lease renewal uses one more.
 	MaxConns int `yaml:"max_conns" default:"6" min:"2" max:"1000"`
 
-	// Polling interval while events are arriving.
+	// Minimum polling interval. The interval grows as events become less frequent.
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
-	// Maximum polling interval while the outbox is idle.
-	IdlePoll time.Duration `yaml:"idle_poll" default:"25ms" min:"1ms" max:"10m"`
+	// Maximum polling interval, which limits the delay of the first event after an idle period.
+	IdlePoll time.Duration `yaml:"idle_poll" default:"100ms" min:"1ms" max:"10m"`
 
 	// Uses LISTEN/NOTIFY to wake an idle relay, with polling as a fallback. Requires the trigger
 	// from `outrider migrate doorbell on`.
@@ -252,11 +252,11 @@ type MySQL struct {
 	// more.
 	MaxConns int `yaml:"max_conns" default:"8" min:"2" max:"1000"`
 
-	// Polling interval while events are arriving.
+	// Minimum polling interval. The interval grows as events become less frequent.
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
-	// Maximum polling interval while the outbox is idle.
-	IdlePoll time.Duration `yaml:"idle_poll" default:"50ms" min:"1ms" max:"10m"`
+	// Maximum polling interval, which limits the delay of the first event after an idle period.
+	IdlePoll time.Duration `yaml:"idle_poll" default:"100ms" min:"1ms" max:"10m"`
 }
 
 // SQLite configures a database file, which must be on a local disk.
@@ -270,10 +270,10 @@ type SQLite struct {
 	// Maximum number of read connections.
 	MaxReaders int `yaml:"max_readers" default:"4" min:"1" max:"1000"`
 
-	// Polling interval while events are arriving.
+	// Minimum polling interval. The interval grows as events become less frequent.
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
-	// Maximum polling interval while the outbox is idle.
+	// Maximum polling interval, which limits the delay of the first event after an idle period.
 	IdlePoll time.Duration `yaml:"idle_poll" default:"25ms" min:"1ms" max:"10m"`
 }
 

@@ -1,0 +1,51 @@
+package storekit
+
+import (
+	"math"
+	"time"
+)
+
+// maxGapFactor limits the estimated time between events, as a multiple of the busy interval.
+// Events often cause further events, so polling is frequent after each one.
+const maxGapFactor = 25
+
+// PollPacer adapts the interval at which a store polls for commits to the arrival rate.
+//
+// The cost of polling is proportional to its frequency, and the total delay of events to
+// the interval times their rate. The sum of both is lowest when the interval grows with the
+// square root of the time between events.
+type PollPacer struct {
+	busy, idle time.Duration
+	gap        time.Duration // moving average of the time between events
+	silence    time.Duration // time from the last event to the last observation
+	observed   time.Time
+}
+
+// NewPollPacer returns a pacer whose interval is between busy and idle.
+func NewPollPacer(busy, idle time.Duration) PollPacer {
+	return PollPacer{busy: busy, idle: idle}
+}
+
+// Observe records that a number of events, possibly zero, arrived since the last call.
+func (p *PollPacer) Observe(now time.Time, arrivals int64) {
+	if !p.observed.IsZero() {
+		p.silence += now.Sub(p.observed)
+	}
+	p.observed = now
+	if arrivals > 0 {
+		gap := min(p.silence/time.Duration(arrivals), maxGapFactor*p.busy)
+		p.gap, p.silence = (3*p.gap+gap)/4, 0
+	}
+}
+
+// Interval returns the delay before the next poll.
+func (p *PollPacer) Interval() time.Duration {
+	mean := time.Duration(math.Sqrt(float64(p.busy) * float64(max(p.gap, p.silence))))
+	return max(p.busy, min(mean, p.idle))
+}
+
+// Silence returns the time since an event arrived.
+func (p *PollPacer) Silence() time.Duration { return p.silence }
+
+// Saturated reports whether events arrive so often that almost every poll finds one.
+func (p *PollPacer) Saturated() bool { return p.gap > 0 && 2*max(p.gap, p.silence) <= p.busy }

@@ -1,0 +1,46 @@
+package storekit
+
+import (
+	"testing"
+	"time"
+)
+
+// pacedAt returns a pacer that has seen events at a fixed interval, and the time of the last one.
+func pacedAt(gap time.Duration) (PollPacer, time.Time) {
+	p, now := NewPollPacer(2*time.Millisecond, 100*time.Millisecond), time.Unix(1, 0)
+	for range 100 {
+		now = now.Add(10 * gap)
+		p.Observe(now, 10)
+	}
+	return p, now
+}
+
+func TestPollPacer(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name               string
+		gap, silence, want time.Duration
+		saturated          bool
+	}{
+		{"2,000 events per second", ms / 2, 0, 2 * ms, true},
+		{"125 events per second", 8 * ms, 0, 4 * ms, false},
+		{"just after a rare event", time.Hour, 0, 10 * ms, false},
+		{"a pause after a burst", ms / 2, 200 * ms, 20 * ms, false},
+		{"idle", 8 * ms, time.Hour, 100 * ms, false},
+	} {
+		p, now := pacedAt(c.gap)
+		p.Observe(now.Add(c.silence), 0)
+		if got := p.Interval().Round(time.Microsecond); got != c.want || p.Saturated() != c.saturated || p.Silence() != c.silence {
+			t.Errorf("%s: interval %v, saturated %t, silence %v; want %v, %t, %v",
+				c.name, got, p.Saturated(), p.Silence(), c.want, c.saturated, c.silence)
+		}
+	}
+}
+
+func TestPollPacerStartsBusyButNotSaturated(t *testing.T) {
+	p := NewPollPacer(2*time.Millisecond, time.Second)
+	p.Observe(time.Unix(1, 0), 0)
+	if p.Interval() != 2*time.Millisecond || p.Saturated() {
+		t.Errorf("interval %v, saturated %t", p.Interval(), p.Saturated())
+	}
+}

@@ -1,0 +1,96 @@
+package pgstore
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// doorbellSilence is the time without events after which the relay stops polling, as a multiple of BusyPoll.
+const doorbellSilence = 250
+
+// watchDoorbell polls while events arrive, and otherwise waits for a notification.
+func (s *Store) watchDoorbell(ctx context.Context, poll *poller) error {
+	for ctx.Err() == nil {
+		if poll.pacer.Silence() < doorbellSilence*s.cfg.BusyPoll {
+			if poll.wait(ctx) == nil {
+				poll.step(ctx)
+			}
+			continue
+		}
+		if err := s.sleepUntilRung(ctx, poll); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("doorbell (LISTEN/NOTIFY wake-up) failed; polling instead", "error", err)
+			poll.observe(1) // postpones the next attempt
+		}
+	}
+	return ctx.Err()
+}
+
+// sleepUntilRung sets the flag that makes writers notify, and waits for a notification. It
+// first polls until the running transactions have ended, because they may have missed the flag.
+func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
+	cfg, err := parseDSN(s.cfg.DSN)
+	if err != nil {
+		return err
+	}
+	setSession(cfg)
+	conn, err := s.login.Connect(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(context.WithoutCancel(ctx))
+	if _, err := conn.Exec(ctx, `listen outrider_events`); err != nil {
+		return err
+	}
+	for ctx.Err() == nil {
+		var snap string
+		if _, err := conn.Exec(ctx, `select setval('outbox_doorbell', 2)`); err != nil {
+			return err
+		}
+		if err := conn.QueryRow(ctx, `select pg_current_snapshot()::text`).Scan(&snap); err != nil {
+			return err
+		}
+		open, err := parseSnapshot(snap)
+		if err != nil {
+			return err
+		}
+		for {
+			// This precedes the poll, which therefore sees every transaction below xmin.
+			var xmin uint64
+			if err := conn.QueryRow(ctx, `select pg_snapshot_xmin(pg_current_snapshot())`).Scan(&xmin); err != nil {
+				return err
+			}
+			if poll.poll(ctx) {
+				return s.lowerFlag(ctx, conn, true)
+			}
+			if xmin >= open.xmax {
+				break
+			}
+			if err := poll.wait(ctx); err != nil {
+				return err
+			}
+		}
+		wctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		_, err = conn.WaitForNotification(wctx)
+		cancel()
+		if err == nil {
+			poll.observe(1)
+			poll.notify()
+			return s.lowerFlag(ctx, conn, false)
+		}
+		if conn.IsClosed() {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// lowerFlag stops writers from notifying. With ring, it wakes the other relays, because
+// the transaction that caused this call may roll back without notifying them.
+func (s *Store) lowerFlag(ctx context.Context, conn *pgx.Conn, ring bool) error {
+	_, err := conn.Exec(ctx, `
+		select setval('outbox_doorbell', 1),
+			case when $1 and pg_notification_queue_usage() < 0.5 then pg_notify('outrider_events', 'relay') end`, ring)
+	return err
+}
