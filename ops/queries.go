@@ -39,7 +39,7 @@ func (q *Queries) checkDestination(ctx context.Context, name string) error {
 	if name == "" {
 		return nil
 	}
-	s, err := q.storeStatus(ctx)
+	s, err := q.leaseStatus(ctx)
 	if err != nil {
 		return err
 	}

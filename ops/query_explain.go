@@ -39,7 +39,7 @@ func (q *Queries) Explain(ctx context.Context, r DiagnosisRequest) (Explanations
 	return out, ctx.Err()
 }
 
-// explainer reads the status at most once, and only for undelivered events.
+// explainer reads the leases at most once, and only for undelivered events.
 type explainer struct {
 	queries *Queries
 	status  *store.Status
@@ -101,7 +101,7 @@ func (x *explainer) resend(ctx context.Context, e store.Entry) (Resend, error) {
 // obstacles returns the reasons that stop all deliveries in a lane.
 func (x *explainer) obstacles(ctx context.Context, destination string, lane int) ([]StateReason, error) {
 	if x.status == nil {
-		s, err := x.queries.storeStatus(ctx)
+		s, err := x.queries.leaseStatus(ctx)
 		if err != nil {
 			return nil, err
 		}

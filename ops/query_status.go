@@ -89,6 +89,14 @@ func (q *Queries) storeStatus(ctx context.Context) (store.Status, error) {
 	return i.Status(ctx)
 }
 
+// leaseStatus returns at least the fields that store.LeaseInspector sets.
+func (q *Queries) leaseStatus(ctx context.Context) (store.Status, error) {
+	if i, ok := q.cfg.Store.(store.LeaseInspector); ok {
+		return i.InspectLeases(ctx)
+	}
+	return q.storeStatus(ctx)
+}
+
 func newDestinationStatus(d store.DestinationStatus) DestinationStatus {
 	return DestinationStatus{
 		Name: d.Name, OldestPendingSeconds: d.OldestPending.Seconds(),

@@ -96,21 +96,7 @@ func (v view) status(ctx context.Context) (store.Status, error) {
 		out.Destinations = append(out.Destinations, d)
 	}
 	sortByAge(out.Destinations)
-	rows, err = v.q.Query(ctx, `
-		select relay, extract(epoch from clock_timestamp() - seen_at)::float8,
-		       expires_at < clock_timestamp() or pg_try_advisory_xact_lock_shared(lock)
-		from outbox_relays order by relay limit 1000`)
-	if err != nil {
-		return out, fmt.Errorf("pgstore: status: %w", err)
-	}
-	var r store.RelayStatus
-	var seen float64
-	_, err = pgx.ForEachRow(rows, []any{&r.Name, &seen, &r.Gone}, func() error {
-		r.Seen = max(0, time.Duration(seen*float64(time.Second)))
-		out.Relays = append(out.Relays, r)
-		return nil
-	})
-	if err != nil {
+	if out.Relays, err = v.relayStatus(ctx); err != nil {
 		return out, fmt.Errorf("pgstore: status: %w", err)
 	}
 	if err := v.oldestTransaction(ctx, &out); err != nil {
@@ -479,7 +465,7 @@ func (v view) find(ctx context.Context, id string) ([]int64, error) {
 	if n, err := strconv.ParseInt(id, 10, 64); err == nil {
 		where, arg = `id = $1`, n
 	} else if event, err := outrider.ParseID(id); err == nil {
-		where, arg = `event_id = $1::text::uuid`, event
+		where, arg = `event_id = (select $1::text::uuid)`, event // a bare cast is evaluated for each row
 	} else {
 		return nil, nil // neither a UUID nor a number: nothing has that id
 	}

@@ -37,7 +37,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 		future, err = s.futureWarning(ctx)
 		out.Warnings = append(out.Warnings, nonEmpty(future)...)
 	}
-	if err == nil && v.destination != "" && !(out.Workers && v.sc.number == 0) {
+	if err == nil && v.hasDestination() {
 		var d store.DestinationStatus
 		if d, err = v.sum(ctx); err == nil {
 			err = s.countExcluded(ctx, &d)
@@ -45,15 +45,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 		out.Destinations = append(out.Destinations, d)
 	}
 	if err == nil {
-		err = s.rows(ctx, func(r *sql.Rows) error {
-			var rs store.RelayStatus
-			var seen int64
-			err := r.Scan(&rs.Name, &seen, &rs.Gone)
-			rs.Seen = max(0, time.Duration(seen)*time.Microsecond)
-			out.Relays = append(out.Relays, rs)
-			return err
-		}, `select name, `+s.now+` - seen_at, case when expires_at <= `+s.now+` or `+s.gone+` then 1 else 0 end
-			from {relays} where source = ? order by name limit 1000`, s.events.source)
+		out.Relays, err = s.relayStatus(ctx)
 	}
 	if err == nil {
 		err = s.row(ctx, []any{&out.Storage.Bytes}, s.sizeSQL())
@@ -101,18 +93,8 @@ func (s *Store) sizeSQL() string {
 func (v *view) sum(ctx context.Context) (store.DestinationStatus, error) {
 	e := v.s.events
 	d := store.DestinationStatus{Name: v.destination, FailedByType: map[string]int64{}}
-	err := v.s.rows(ctx, func(r *sql.Rows) error {
-		var l store.LeaseStatus
-		var lanes, expires int64
-		err := r.Scan(&l.ID, &lanes, &l.Owner, &l.Epoch, &expires, &l.Gone)
-		l.Lanes = store.LaneSet(lanes)
-		l.Count, l.Expires = l.Lanes.Len(), time.Duration(expires)*time.Microsecond
-		d.Leases = append(d.Leases, l)
-		return err
-	}, `select l.lease, l.lanes, case when l.owner is null then '' else coalesce(r.name, '(gone)') end, l.epoch, coalesce(r.expires_at - `+v.s.now+`, 0),
-			case when r.relay is not null and `+v.s.gone+` then 1 else 0 end
-		from {leases} l left join {relays} r on r.relay = l.owner where l.source = ? order by l.lease`, e.source)
-	if err != nil {
+	var err error
+	if d.Leases, err = v.s.leaseStatus(ctx); err != nil {
 		return d, err
 	}
 	type look struct {

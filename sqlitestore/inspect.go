@@ -15,8 +15,9 @@ import (
 )
 
 var (
-	_ store.Inspector = (*Stream)(nil)
-	_ store.Operator  = (*Stream)(nil)
+	_ store.Inspector      = (*Stream)(nil)
+	_ store.LeaseInspector = (*Stream)(nil)
+	_ store.Operator       = (*Stream)(nil)
 )
 
 const (

@@ -43,6 +43,23 @@ func (s *Stream) Status(ctx context.Context) (store.Status, error) {
 	return out, nil
 }
 
+// InspectLeases implements store.LeaseInspector.
+func (s *Stream) InspectLeases(ctx context.Context) (out store.Status, err error) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	v, err := s.look(ctx, "")
+	if err == nil {
+		out.Relays, err = s.members.relayStatus(ctx, v.now)
+	}
+	if err != nil {
+		return out, fmt.Errorf("sqlitestore: status: %w", explain(err))
+	}
+	for _, name := range v.names {
+		out.Destinations = append(out.Destinations, store.DestinationStatus{Name: name, Leases: v.dests[name].leases})
+	}
+	return out, nil
+}
+
 // storage is the size of the file, with what else is in it: how much of it is
 // the outbox's SQLite could only tell by walking over all pages.
 func (d *database) storage(ctx context.Context) (store.Storage, error) {

@@ -30,6 +30,13 @@ type Inspector interface {
 	Show(ctx context.Context, id string) ([]Detail, error)
 }
 
+// LeaseInspector is an Inspector that can report who delivers without examining any event.
+type LeaseInspector interface {
+	// InspectLeases is like Status, but it sets only Workers, NeedsRebase, Relays, and the
+	// Name and Leases of each destination. Destinations are ordered by name.
+	InspectLeases(ctx context.Context) (Status, error)
+}
+
 // Operator is a Store in which an operator can act on failed events.
 type Operator interface {
 	// Retry makes FAILED events due at once with a fresh attempt budget; an

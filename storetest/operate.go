@@ -14,6 +14,7 @@ var operateTests = []test{
 	{"Pages", testPages},
 	{"Status", testStatus},
 	{"OldestPendingIncludesRetries", testOldestPendingIncludesRetries},
+	{"InspectLeases", testInspectLeases},
 	{"StatusOfTheDead", testStatusOfTheDead},
 	{"StatusOfTheDeadBesideTheLiving", testStatusOfTheDeadBesideTheLiving},
 	{"StatusOfTheExpired", testStatusOfTheExpired},

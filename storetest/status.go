@@ -1,6 +1,8 @@
 package storetest
 
 import (
+	"fmt"
+
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -71,6 +73,37 @@ func (b *bench) stuck() int64 {
 		b.t.Fatalf("status: %+v, %v", s, err)
 	}
 	return s.Destinations[0].Stuck.N
+}
+
+// InspectLeases agrees with Status, before and after a relay has registered.
+func testInspectLeases(b *bench) {
+	in, ok := b.Store.(store.LeaseInspector)
+	if !ok {
+		b.t.Skip("not a LeaseInspector")
+	}
+	describe := func(s store.Status, err error) string {
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		text := fmt.Sprintln(s.Workers, s.NeedsRebase)
+		for _, r := range s.Relays {
+			text += fmt.Sprintln(r.Name, r.Gone)
+		}
+		for _, d := range s.Destinations {
+			for _, l := range d.Leases {
+				text += fmt.Sprintln(d.Name, l.ID, l.Lanes, l.Owner, l.Epoch, l.Held())
+			}
+		}
+		return text
+	}
+	compare := func() {
+		if got, want := describe(in.InspectLeases(b.ctx)), describe(b.inspector().Status(b.ctx)); got != want {
+			b.t.Errorf("got:\n%swant:\n%s", got, want)
+		}
+	}
+	compare()
+	b.owner()
+	compare()
 }
 
 // A relay whose connection has ended holds nothing, though nobody has taken
