@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outrider-dev/outrider/internal/expiry"
 )
@@ -22,6 +23,13 @@ const (
 	// each id, whatever the statistics say.
 	eventsByID = `unnest($1::bigint[]) as ids(n) cross join lateral (select * from outbox_events where id = ids.n limit 1) e`
 
+	// eventsInRanges selects the events in the id ranges $1 as e, with one index scan for
+	// each range. See idRanges.
+	eventsInRanges = `unnest($1::int8multirange) as ids(r) cross join lateral (
+		select * from outbox_events where ` + inRange + ` order by id limit upper(r) - lower(r)) e`
+
+	inRange = `id >= lower(r) and id < upper(r)`
+
 	// blockedBy is the condition that the blocked key h has not finished the event e.
 	blockedBy = `h.event_key = coalesce(e.event_key, e.aggregate_id) and not pg_visible_in_snapshot(e.tx_id, h.base)
 		and not (h.target is not null and e.id <= h.at and pg_visible_in_snapshot(e.tx_id, h.target))`
@@ -29,8 +37,16 @@ const (
 	// deliveriesSQL has a row for each event and destination. It is one statement,
 	// because positions, exceptions and blocked keys must come from one snapshot.
 	// The due_at of a discarded event is the time of the discard.
+	//
+	// Few events have an exception or a blocked key, so the hashed sets excepted and keys
+	// avoid most index lookups. keys is not used if there are more than $2 blocked keys.
 	deliveriesSQL = `
 		with l as materialized (select destination, lanes, base, target, at from outbox_leases),
+		     excepted as materialized (
+				select x.id from (select distinct destination from l) d cross join unnest($1::int8multirange) as ids(r)
+				cross join lateral (select id from outbox_exceptions where destination = d.destination and ` + inRange + `
+					order by destination, id limit upper(r) - lower(r)) x),
+		     keys as materialized (select event_key from outbox_held_keys order by destination, event_key limit $2 + 1),
 		     ` + starts + `
 		select e.id, e.event_id::text, e.payload is not null, e.content_type, l.destination,
 			case when (` + pendingOf + `) or x.state not in ('PUBLISHED', 'DISCARDED') or h.blocked then 'PENDING'
@@ -40,12 +56,28 @@ const (
 			statement_timestamp(), e.created_at,
 			greatest(e.created_at, e.available_at, x.last_failed, case when x.state = 'DISCARDED' then x.due_at end,
 				(select max(j.settled_at) from j where j.destination = l.destination and ` + beforeStart + `))
-		from ` + eventsByID + `
+		from ` + eventsInRanges + `
 		left join l on ` + openLease + `
-		left join lateral (select * from outbox_exceptions where destination = l.destination and id = e.id limit 1) x on true
-		left join lateral (select true as blocked from outbox_held_keys h where h.destination = l.destination and ` + blockedBy + ` limit 1) h on true
+		left join lateral (select * from outbox_exceptions
+			where (e.id in (select id from excepted)) is true and destination = l.destination and id = e.id limit 1) x on true
+		left join lateral (select true as blocked from outbox_held_keys h
+			where ((select count(*) > $2 from keys) or coalesce(e.event_key, e.aggregate_id) in (select event_key from keys))
+			  and h.destination = l.destination and ` + blockedBy + ` limit 1) h on true
 		order by e.id, l.destination`
 )
+
+// idRanges merges consecutive ids. The server sorts the ranges.
+func idRanges(ids []int64) pgtype.Multirange[pgtype.Range[int64]] {
+	ranges := pgtype.Multirange[pgtype.Range[int64]]{}
+	for i, id := range ids {
+		if i > 0 && id == ids[i-1]+1 {
+			ranges[len(ranges)-1].Upper = id
+			continue
+		}
+		ranges = append(ranges, pgtype.Range[int64]{Lower: id, Upper: id, LowerType: pgtype.Inclusive, UpperType: pgtype.Inclusive, Valid: true})
+	}
+	return ranges
+}
 
 // candidates returns the row ids up to end that a step examines.
 func (v view) candidates(ctx context.Context, step expiry.Step, end int64) ([]int64, error) {
@@ -62,7 +94,7 @@ func (v view) candidates(ctx context.Context, step expiry.Step, end int64) ([]in
 
 // deliveries returns the delivery state of the given rows, in order.
 func (v view) deliveries(ctx context.Context, ids []int64) ([]expiry.Event, error) {
-	rows, err := v.q.Query(ctx, deliveriesSQL, ids)
+	rows, err := v.q.Query(ctx, deliveriesSQL, idRanges(ids), 2*len(ids))
 	if err != nil {
 		return nil, err
 	}

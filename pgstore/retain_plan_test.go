@@ -29,7 +29,8 @@ func TestRetentionPlans(t *testing.T) {
 		for _, c := range []struct{ sql, args string }{
 			{candidatesSQL, `5000, 100000, 1000`},
 			{discardedSQL, `0, 100000, 1000`},
-			{deliveriesSQL, `'{1,9000,19000}'`},
+			{deliveriesSQL, `'{[1,1],[9000,9000],[19000,19000]}', 6`},
+			{s.sql.inRanges, `'{[1,1000],[19000,19000]}', 4096`},
 			{s.sql.byID, `'{1,9000,19000}', 4096`},
 			{erasePayloadsSQL, `'{2,9001}'`},
 			{deleteExceptionsSQL, `'{3,19002}'`},

@@ -22,7 +22,11 @@ func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(s
 	if err != nil {
 		return retentionError("read expired events", err)
 	}
-	return s.readExpired(ctx, ids, seg.Periods, yield)
+	states, err := expiry.ListedStates(seg)
+	if err != nil {
+		return retentionError("read expired events", err)
+	}
+	return s.readRetained(ctx, ids, states, yield)
 }
 
 func (s *Store) readPartition(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
@@ -36,32 +40,30 @@ func (s *Store) readPartition(ctx context.Context, seg store.Segment, yield func
 	}
 	for after := part.firstID() - 1; ; {
 		var ids []int64
+		var events []expiry.Event
 		err := s.readStep(ctx, func(v view) (err error) {
-			ids, err = v.candidates(ctx, expiry.Step{After: after}, part.to-1)
+			if ids, err = v.candidates(ctx, expiry.Step{After: after}, part.to-1); err != nil {
+				return err
+			}
+			if events, err = v.deliveries(ctx, ids); err == nil && !expiry.AllExpired(events, len(ids), seg.Periods) {
+				return store.ErrSegmentChanged
+			}
 			return err
 		})
 		if err != nil || len(ids) == 0 {
 			return err
 		}
-		if err := s.readExpired(ctx, ids, seg.Periods, yield); err != nil {
+		if err := s.readRetained(ctx, ids, expiry.States(events), yield); err != nil {
 			return err
 		}
 		after = ids[len(ids)-1]
 	}
 }
 
-func (s *Store) readExpired(ctx context.Context, ids []int64, p store.Periods, yield func(store.Retained) error) error {
-	var events []expiry.Event
-	var found batch
-	err := s.readStep(ctx, func(v view) (err error) {
-		if events, err = v.deliveries(ctx, ids); err != nil {
-			return err
-		}
-		if !expiry.AllExpired(events, len(ids), p) {
-			return store.ErrSegmentChanged
-		}
-		return v.records(ctx, ids, segmentInline, &found)
-	})
+// readRetained yields the given rows with their states.
+func (s *Store) readRetained(ctx context.Context, ids []int64, states []map[string]store.State, yield func(store.Retained) error) error {
+	found := batch{rows: make([]row, 0, len(ids))}
+	err := s.readStep(ctx, func(v view) error { return v.records(ctx, ids, segmentInline, &found) })
 	if err != nil {
 		return err
 	}
@@ -73,7 +75,7 @@ func (s *Store) readExpired(ctx context.Context, ids []int64, p store.Periods, y
 			}
 			r = one.rows[0]
 		}
-		if err := yield(store.Retained{Record: *r.rec, States: events[i].States()}); err != nil {
+		if err := yield(store.Retained{Record: *r.rec, States: states[i]}); err != nil {
 			return err
 		}
 	}
@@ -82,7 +84,7 @@ func (s *Store) readExpired(ctx context.Context, ids []int64, p store.Periods, y
 
 // records reads all the given rows in order, with payloads of up to inline bytes.
 func (v view) records(ctx context.Context, ids []int64, inline int, into *batch) error {
-	rows, err := v.q.Query(ctx, v.sql.byID, ids, inline)
+	rows, err := v.q.Query(ctx, v.sql.inRanges, idRanges(ids), inline)
 	if err != nil {
 		return err
 	}

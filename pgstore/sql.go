@@ -25,6 +25,8 @@ type statements struct {
 	behind string // rows that a position has left behind without their ids having been there
 	large  string // payloads left out of the above for their size
 	size   string // expression for the bytes of e.payload
+
+	inRanges string // the rows in the id ranges $1, in any lane
 }
 
 // columns are what a record is made of; see scan. A payload beyond the limit
@@ -161,6 +163,8 @@ func newStatements(payload string) statements {
 		one: `select ` + cols + ` from outbox_events e where e.id = $3 and ` + inLanes,
 
 		byID: `select ` + cols + ` from ` + eventsByID,
+
+		inRanges: `select ` + cols + ` from ` + eventsInRanges,
 
 		large: `select id, payload from outbox_events where id = any($1)`,
 	}

@@ -3,6 +3,7 @@ package rowstore
 import (
 	"crypto/sha256"
 	"database/sql"
+	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
@@ -102,11 +103,13 @@ func (x *expiry) aged(t *tx, where string, args []any, lock string) ([]agedRow, 
 	var times []int64
 	var now int64
 	p := x.placeDest()
+	var shown, created, revision sql.RawBytes
+	var finished int64
+	dest := append(p.dest(), &shown, &finished, &now, &created, &revision)
 	err := t.rows(func(r *sql.Rows) error {
-		var state, created, revision string
-		var finished int64
-		err := r.Scan(append(p.dest(), &state, &finished, &now, &created, &revision)...)
-		rows = append(rows, agedRow{at: p.place(), state: finishedStates[state], revision: fmt.Sprintln(state, finished, created, revision)})
+		err := r.Scan(dest...)
+		text := string(shown) + " " + strconv.FormatInt(finished, 10) + " " + string(created) + " " + string(revision) + "\n"
+		rows = append(rows, agedRow{at: p.place(), state: finishedStates[string(shown)], revision: text})
 		times = append(times, finished)
 		return err
 	}, `select `+strings.Join([]string{x.places(), state, x.finishedAt(), x.now, x.made1(""), x.revision()}, `, `)+
@@ -114,7 +117,7 @@ func (x *expiry) aged(t *tx, where string, args []any, lock string) ([]agedRow, 
 	if err != nil {
 		return nil, err
 	}
-	exceptions, err := readExceptions(t, x.source, agedPlaces(rows), ``)
+	exceptions, err := x.exceptionsOf(t, agedPlaces(rows))
 	if err != nil {
 		return nil, err
 	}
@@ -126,6 +129,28 @@ func (x *expiry) aged(t *tx, where string, args []any, lock string) ([]agedRow, 
 		rows[i].classify(exception, span(now-times[i]), x.periods)
 	}
 	return rows, nil
+}
+
+// exceptionsOf reads the exceptions of rows in ID order, and possibly those of rows between them.
+func (x *expiry) exceptionsOf(t *tx, ids []place) (map[place]*exception, error) {
+	if len(x.order) > 0 || len(ids) == 0 || !denseIDs(x.idOf(ids[0]), x.idOf(ids[len(ids)-1]), len(ids)) {
+		return readExceptions(t, x.source, ids, ``)
+	}
+	found := map[place]*exception{}
+	return found, t.rows(func(r *sql.Rows) error {
+		e, err := scanException(r)
+		found[e.at] = e
+		return err
+	}, `select `+exceptionColumns+` from `+t.exceptionsBy(`primary`)+` where source = ? and row_id between ? and ?`,
+		x.source, []byte(ids[0]), []byte(ids[len(ids)-1]))
+}
+
+// denseIDs reports whether n ascending IDs are integers that fill at least half of their range.
+// Reading that range is faster than looking up each ID.
+func denseIDs(first, last any, n int) bool {
+	from, fromOK := first.(int64)
+	to, toOK := last.(int64)
+	return fromOK && toOK && uint64(to-from) < 2*uint64(n)
 }
 
 // classify applies the row's state in {exceptions}, if it has one, and the periods.
@@ -155,15 +180,31 @@ const payloadToken = "payloads:"
 // segment describes expired rows.
 func (x *expiry) segment(rows []agedRow) store.Segment {
 	s := store.Segment{Events: int64(len(rows)), Periods: x.periods}
-	sum := sha256.New()
-	for _, r := range rows {
-		s.Rows = append(s.Rows, idText(x.idOf(r.at)))
-		fmt.Fprintf(sum, "%x %t %s", r.at, r.expired, r.revision)
+	s.Rows = make([]string, len(rows))
+	revisions, states := make([]byte, 0, 96*len(rows)), make([]byte, len(rows))
+	for i, r := range rows {
+		s.Rows[i], states[i] = idText(x.idOf(r.at)), '0'+byte(r.state)
+		revisions = strconv.AppendBool(hex.AppendEncode(revisions, []byte(r.at)), r.expired)
+		revisions = append(revisions, r.revision...)
 	}
-	if s.Token = fmt.Sprintf("%x", sum.Sum(nil)); x.erasure != nil {
+	if s.Token = fmt.Sprintf("%x %s", sha256.Sum256(revisions), states); x.erasure != nil {
 		s.Token = payloadToken + s.Token
 	}
 	return s
+}
+
+// listedStates returns the states with which the rows of a segment were listed. They are the
+// second word of its token, so recheck accepts no others.
+func listedStates(s store.Segment) ([]store.State, error) {
+	_, digits, _ := strings.Cut(s.Token, " ")
+	if len(digits) != len(s.Rows) {
+		return nil, store.ErrSegmentChanged
+	}
+	states := make([]store.State, len(digits))
+	for i := range states {
+		states[i] = store.State(digits[i] - '0')
+	}
+	return states, nil
 }
 
 // recheck returns the rows of a segment, or ErrSegmentChanged if they are not as they were listed.

@@ -38,19 +38,11 @@ func (s *Store) ReadSegment(ctx context.Context, segment store.Segment, yield fu
 }
 
 func (s *Store) readSegment(ctx context.Context, segment store.Segment, yield func(store.Retained) error) error {
-	x, err := s.expiry(ctx, segment.Periods, strings.HasPrefix(segment.Token, payloadToken))
+	rows, err := s.events.listedRows(segment)
 	if err != nil {
 		return err
 	}
 	r, err := s.newSegmentReader(ctx)
-	if err != nil {
-		return err
-	}
-	var rows []agedRow
-	err = s.reading(ctx, func(t *tx) (err error) {
-		rows, err = x.recheck(t, segment, ``)
-		return err
-	})
 	if err != nil {
 		return err
 	}
@@ -60,6 +52,29 @@ func (s *Store) readSegment(ctx context.Context, segment store.Segment, yield fu
 		}
 	}
 	return nil
+}
+
+// listedRow is a row as Segments found it.
+type listedRow struct {
+	text  string // of the ID
+	id    any
+	state store.State
+}
+
+func (e *events) listedRows(segment store.Segment) ([]listedRow, error) {
+	states, err := listedStates(segment)
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]listedRow, len(states))
+	for i, text := range segment.Rows {
+		id, ok := e.listedID(text)
+		if !ok {
+			return nil, store.ErrSegmentChanged
+		}
+		rows[i] = listedRow{text, id, states[i]}
+	}
+	return rows, nil
 }
 
 func (s *Store) newSegmentReader(ctx context.Context) (*segmentReader, error) {
@@ -85,56 +100,85 @@ type completeRow struct {
 	columns map[string]*string
 }
 
-func (r *segmentReader) each(ctx context.Context, batch []agedRow, yield func(store.Retained) error) error {
-	rows, err := r.fetch(ctx, agedPlaces(batch), readInline)
+func (r *segmentReader) each(ctx context.Context, batch []listedRow, yield func(store.Retained) error) error {
+	rows, err := r.fetch(ctx, batch, readInline)
 	if err != nil {
 		return err
 	}
-	for _, aged := range batch {
-		w := rows[aged.at]
+	var states map[string]store.State
+	for i, listed := range batch {
+		w := rows[listed.text]
 		if w != nil && w.large {
-			single, err := r.fetch(ctx, []place{aged.at}, everything)
+			single, err := r.fetch(ctx, batch[i:i+1], everything)
 			if err != nil {
 				return err
 			}
-			w = single[aged.at]
+			w = single[listed.text]
 		}
 		if w == nil || w.large {
 			return store.ErrSegmentChanged
 		}
-		if err := yield(store.Retained{Record: w.rec, States: map[string]store.State{r.destination: aged.state}, Columns: w.columns}); err != nil {
+		if i == 0 || listed.state != batch[i-1].state {
+			states = map[string]store.State{r.destination: listed.state}
+		}
+		if err := yield(store.Retained{Record: w.rec, States: states, Columns: w.columns}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *segmentReader) fetch(ctx context.Context, ids []place, inline int) (map[place]*completeRow, error) {
+// fetch returns rows by the text of their IDs. A missing row is nil.
+func (r *segmentReader) fetch(ctx context.Context, batch []listedRow, inline int) (map[string]*completeRow, error) {
 	e := r.st.events
-	terms, values, dest := []string{e.record}, make([]*string, len(r.others)), make([]any, len(r.others))
+	var state sql.NullString
+	values := make([]sql.NullString, len(r.others))
+	terms, dest := []string{e.record, e.shownState()}, []any{&state}
 	for i := range r.others {
-		terms, dest[i] = append(terms, e.columnText(&r.others[i])), &values[i]
+		terms, dest = append(terms, e.columnText(&r.others[i])), append(dest, &values[i])
 	}
-	to, out := r.sc.reader(dest...), map[place]*completeRow{}
-	in, args := e.in(ids)
+	out, ids := make(map[string]*completeRow, len(batch)), make([]any, len(batch))
+	for i, listed := range batch {
+		out[listed.text], ids[i] = nil, listed.id
+	}
+	where, args := e.table+`.`+e.col(e.ID)+` between ? and ?`, []any{ids[0], ids[len(ids)-1]}
+	if !denseIDs(args[0], args[1], len(ids)) {
+		where, args = e.ids(ids)
+	}
+	to := r.sc.reader(dest...)
 	err := r.st.rows(ctx, func(rows *sql.Rows) error {
-		w := &completeRow{columns: make(map[string]*string, len(values))}
+		w := &completeRow{}
 		if err := to.scan(rows, &w.row); err != nil {
 			return err
 		}
-		if to.unresolvedColumn.Valid || out[w.at] != nil {
+		duplicate, listed := out[w.rec.Row]
+		if !listed {
+			return nil
+		}
+		// An application can give the ID of a listed row to a new event.
+		if _, finished := finishedStates[state.String]; !finished || to.unresolvedColumn.Valid || duplicate != nil {
 			return store.ErrSegmentChanged
 		}
-		for i, v := range values {
-			if v != nil && !utf8.ValidString(*v) {
-				*v = `\x` + hex.EncodeToString([]byte(*v))
-			}
-			w.columns[r.others[i].Name] = v
-		}
-		out[w.at] = w
+		w.columns, out[w.rec.Row] = r.columnMap(values), w
 		return nil
-	}, `select `+strings.Join(terms, `, `)+` from `+e.byID+e.once+` where `+in, append([]any{inline}, args...)...)
+	}, `select `+strings.Join(terms, `, `)+` from `+e.byID+e.once+` where `+where, append([]any{inline}, args...)...)
 	return out, err
+}
+
+// columnMap copies the values of r.others, in the format of store.Retained.Columns.
+func (r *segmentReader) columnMap(values []sql.NullString) map[string]*string {
+	columns, texts := make(map[string]*string, len(values)), make([]string, len(values))
+	for i, v := range values {
+		if texts[i] = v.String; !utf8.ValidString(v.String) {
+			texts[i] = `\x` + hex.EncodeToString([]byte(v.String))
+		}
+		var value *string
+		if v.Valid {
+			value = &texts[i]
+		}
+		columns[r.others[i].Name] = value
+	}
+	return columns
 }
 
 var mysqlBinaryType = regexp.MustCompile(`^(\w*(binary|blob|point|linestring|polygon)|bit|geom|vector)`)

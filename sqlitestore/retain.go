@@ -51,7 +51,11 @@ func (s *Stream) segments(ctx context.Context, p store.SegmentParams) (page stor
 // ReadSegment implements store.Retainer.
 func (s *Stream) ReadSegment(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
 	const action = "read expired events"
-	ids, events, err := s.segmentEvents(ctx, seg)
+	ids, err := expiry.Rows(seg)
+	if err != nil {
+		return retentionError(action, err)
+	}
+	states, err := expiry.ListedStates(seg)
 	if err != nil {
 		return retentionError(action, err)
 	}
@@ -59,7 +63,7 @@ func (s *Stream) ReadSegment(ctx context.Context, seg store.Segment, yield func(
 	if err != nil {
 		return retentionError(action, err)
 	}
-	if len(rows) != len(ids) || !expiry.AllExpired(events, len(ids), seg.Periods) {
+	if len(rows) != len(ids) {
 		return retentionError(action, store.ErrSegmentChanged)
 	}
 	for i, r := range rows {
@@ -70,7 +74,7 @@ func (s *Stream) ReadSegment(ctx context.Context, seg store.Segment, yield func(
 		if !found {
 			return retentionError(action, store.ErrSegmentChanged)
 		}
-		if err := yield(store.Retained{Record: r.rec, States: events[i].States()}); err != nil {
+		if err := yield(store.Retained{Record: r.rec, States: states[i]}); err != nil {
 			return err
 		}
 	}

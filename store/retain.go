@@ -24,7 +24,9 @@ type Retainer interface {
 	Segments(ctx context.Context, p SegmentParams) (SegmentPage, error)
 
 	// ReadSegment calls yield for each event of a segment, using bounded memory and
-	// no long transaction. It stops at the first error.
+	// no long transaction. It stops at the first error. The states can be those that
+	// Segments found, because Drop refuses a segment whose states have changed.
+	// The caller can keep the events, but must not change their maps.
 	ReadSegment(ctx context.Context, s Segment, yield func(Retained) error) error
 
 	// Drop removes a segment's events and their delivery state. It checks them again
@@ -105,4 +107,15 @@ type Retained struct {
 	// Columns has the other columns of an adopted table or a task, as text. A nil
 	// value is NULL. Binary values are hexadecimal with the prefix \x.
 	Columns map[string]*string
+}
+
+// Size returns the approximate bytes of the event's content.
+func (r Retained) Size() int {
+	n := r.Record.Size()
+	for _, value := range r.Columns {
+		if value != nil {
+			n += len(*value)
+		}
+	}
+	return n
 }

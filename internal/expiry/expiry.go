@@ -3,6 +3,7 @@
 package expiry
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -53,11 +54,18 @@ func (e Event) Expired(p store.Periods) bool {
 	return e.finished()
 }
 
-// States returns the state for each destination.
-func (e Event) States() map[string]store.State {
-	out := make(map[string]store.State, len(e.Deliveries))
-	for _, d := range e.Deliveries {
-		out[d.Destination] = d.State
+// States returns the state of each event for each destination. Events can share a map.
+func States(events []Event) []map[string]store.State {
+	out := make([]map[string]store.State, len(events))
+	for i, e := range events {
+		if i > 0 && slices.EqualFunc(e.Deliveries, events[i-1].Deliveries, sameState) {
+			out[i] = out[i-1]
+			continue
+		}
+		out[i] = make(map[string]store.State, len(e.Deliveries))
+		for _, d := range e.Deliveries {
+			out[i][d.Destination] = d.State
+		}
 	}
 	return out
 }

@@ -62,7 +62,7 @@ func (s Step) Page(ids []int64, events []Event, end int64) store.SegmentPage {
 	if period <= 0 {
 		return page
 	}
-	var expired []Event
+	expired := make([]Event, 0, len(events))
 	recent := 0
 	for _, e := range events {
 		if 0 <= e.Age && e.Age < period { // a future time says nothing about later rows
