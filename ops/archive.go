@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/readahead"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -38,7 +39,13 @@ func (e *execution) archiveAndDrop(ctx context.Context, segments []store.Segment
 	x := export{execution: e}
 	name, err := e.cfg.Policy.Archive.Write(ctx, func(yield func(store.Retained) error) error {
 		x.called = true
-		x.err = x.copySegments(ctx, segments, yield)
+		read := func(ctx context.Context, queue func(store.Retained) error) error {
+			return x.copySegments(ctx, segments, queue)
+		}
+		x.err = readahead.Run(ctx, read, store.Retained.Size, func(event store.Retained) error {
+			x.writeErr = yield(event)
+			return x.writeErr
+		})
 		return x.err
 	})
 	switch {
@@ -126,7 +133,6 @@ func (x *export) copySegment(ctx context.Context, s store.Segment, write func(st
 			event.Record.Payload = nil // it has expired, even if its erasure was skipped
 		}
 		if err := write(event); err != nil {
-			x.writeErr = err
 			return err
 		}
 		n++
