@@ -5,9 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"hash"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -34,6 +33,9 @@ type summarizer struct {
 	summary Summary
 	hash    hash.Hash
 	buffer  hashInput
+	headers sortedMap[string]
+	states  sortedMap[store.State]
+	columns sortedMap[*string]
 }
 
 func newSummarizer() *summarizer { return &summarizer{hash: sha256.New()} }
@@ -49,8 +51,8 @@ func (s *summarizer) observe(ctx context.Context, next func(store.Retained) erro
 		s.summary.IDs.add(escape(e.Record.ID))
 		s.summary.Created.add(formatTime(e.Record.CreatedAt))
 		s.buffer = s.buffer[:0]
-		s.buffer.addIdentity(e)
-		s.buffer.addDetails(e)
+		s.buffer.addIdentity(&e)
+		s.addDetails(&e)
 		s.hash.Write(s.buffer)
 		return next(e)
 	}
@@ -61,12 +63,19 @@ func (s *summarizer) result() Summary {
 	return s.summary
 }
 
+func (s *summarizer) check(want Summary) error {
+	if s.result() != want {
+		return fmt.Errorf("%w: the decoded events differ from the manifest", ErrCorrupt)
+	}
+	return nil
+}
+
 // identity is equal for copies of one event. IDs are not enough: applications can
 // repeat an event ID, and a table can reuse the ID of a deleted row.
 func identity(source string, e store.Retained) [16]byte {
 	var b hashInput
 	b.addStrings(source)
-	b.addIdentity(e)
+	b.addIdentity(&e)
 	sum := sha256.Sum256(b)
 	return [16]byte(sum[:16])
 }
@@ -74,7 +83,7 @@ func identity(source string, e store.Retained) [16]byte {
 // hashInput is the canonical form of an event. It is part of format version 1.
 type hashInput []byte
 
-func (b *hashInput) addIdentity(e store.Retained) {
+func (b *hashInput) addIdentity(e *store.Retained) {
 	r := &e.Record
 	b.addStrings(r.ID, r.Row, r.AggregateType, r.AggregateID, r.Type)
 	b.addTime(r.CreatedAt)
@@ -83,15 +92,15 @@ func (b *hashInput) addIdentity(e store.Retained) {
 	*b = append(*b, r.Payload...)
 }
 
-func (b *hashInput) addDetails(e store.Retained) {
-	r := &e.Record
+func (s *summarizer) addDetails(e *store.Retained) {
+	b, r := &s.buffer, &e.Record
 	b.addStrings(r.Key, r.ContentType, r.Traceparent)
 	b.addBool(r.Unordered)
 	b.addTime(r.AvailableAt)
 	b.addInts(int64(r.Lane), r.Sequence.Page, r.Sequence.Pos, int64(r.Attempts), int64(r.Starts), int64(r.Waited))
-	addMap(b, r.Headers, func(v string) { b.addStrings(v) })
-	addMap(b, e.States, func(v store.State) { b.addStrings(v.String()) })
-	addMap(b, e.Columns, func(v *string) {
+	addMap(b, &s.headers, r.Headers, func(v string) { b.addStrings(v) })
+	addMap(b, &s.states, e.States, func(v store.State) { b.addStrings(v.String()) })
+	addMap(b, &s.columns, e.Columns, func(v *string) {
 		b.addBool(v != nil)
 		if v != nil {
 			b.addStrings(*v)
@@ -99,13 +108,12 @@ func (b *hashInput) addDetails(e store.Retained) {
 	})
 }
 
-func addMap[V any](b *hashInput, m map[string]V, addValue func(V)) {
+func addMap[V any](b *hashInput, sorted *sortedMap[V], m map[string]V, addValue func(V)) {
 	b.addInts(int64(len(m)))
-	keys := slices.AppendSeq(make([]string, 0, 8), maps.Keys(m))
-	slices.Sort(keys)
-	for _, key := range keys {
+	sorted.load(m)
+	for i, key := range sorted.keys {
 		b.addStrings(key)
-		addValue(m[key])
+		addValue(sorted.values[i])
 	}
 }
 

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -9,12 +10,12 @@ import (
 	"math"
 
 	"github.com/klauspost/compress/zstd"
-	fastjson "github.com/segmentio/encoding/json"
 
 	"github.com/outrider-dev/outrider/store"
 )
 
 // jsonEvent is one line. It has at most one of Payload and PayloadBase64.
+// lineEncoder and lineDecoder repeat its fields, in the same order.
 type jsonEvent struct {
 	fields
 	CreatedAt     string  `json:"created_at,omitempty"`
@@ -52,28 +53,49 @@ func (j *jsonEvent) event() (store.Retained, error) {
 // WriteJSON writes events as uncompressed JSON lines in the archive format, with
 // one call to w.Write per line.
 func WriteJSON(w io.Writer, events Events) error {
-	encoder := json.NewEncoder(w)
-	encoder.SetEscapeHTML(false)
-	return events(func(e store.Retained) error {
-		j, err := newJSONEvent(e)
-		if err != nil {
-			return err
+	var fast lineEncoder
+	return events(func(e store.Retained) (err error) {
+		line, ok := fast.encode(&e)
+		if !ok {
+			if line, err = marshalLine(e); err != nil {
+				return err
+			}
 		}
-		return encoder.Encode(j)
+		_, err = w.Write(line)
+		return err
 	})
 }
 
-func readJSON(r io.Reader, yield func(store.Retained) error) error {
+func marshalLine(e store.Retained) ([]byte, error) {
+	j, err := newJSONEvent(e)
+	if err != nil {
+		return nil, err
+	}
+	var line bytes.Buffer
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false)
+	err = encoder.Encode(j)
+	return line.Bytes(), err
+}
+
+func unmarshalLine(line []byte) (store.Retained, error) {
+	var j jsonEvent
+	if err := json.Unmarshal(line, &j); err != nil {
+		return store.Retained{}, err
+	}
+	return j.event()
+}
+
+func readJSON(r io.Reader, yield func(store.Retained) error) (err error) {
+	var fast lineDecoder
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 64<<10), math.MaxInt)
 	for lines.Scan() {
-		var j jsonEvent
-		if err := fastjson.Unmarshal(lines.Bytes(), &j); err != nil {
-			return cmp.Or(lines.Err(), err) // a read error truncates the last line
-		}
-		e, err := j.event()
-		if err != nil {
-			return err
+		e, ok := fast.decode(lines.Text())
+		if !ok {
+			if e, err = unmarshalLine(lines.Bytes()); err != nil {
+				return cmp.Or(lines.Err(), err) // a read error truncates the last line
+			}
 		}
 		if err := yield(e); err != nil {
 			return err
@@ -95,7 +117,7 @@ func writeCompressedJSON(w io.Writer, events Events) error {
 }
 
 func readCompressedJSON(r io.Reader, yield func(store.Retained) error) error {
-	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(32<<20))
+	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(2), zstd.WithDecoderMaxWindow(32<<20))
 	if err != nil {
 		return err
 	}

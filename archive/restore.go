@@ -23,6 +23,7 @@ type Restored struct {
 // Restore verifies all the named archives, and then calls yield for their events,
 // newest archive first. An event that is in several of them is yielded once, with
 // its latest state. Memory grows only with events in overlapping archives.
+// Events can share their States, so yield must not change that map.
 func (a *Archive) Restore(ctx context.Context, names []string, yield func(store.Retained) error) (Restored, error) {
 	manifests, err := a.verifyAll(ctx, names)
 	if err != nil {

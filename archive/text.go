@@ -36,7 +36,16 @@ func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return t.UTC().Format(timeLayout)
+	return string(appendTime(make([]byte, 0, 64), t))
+}
+
+// appendTime writes timeLayout by way of RFC 3339, for which package time has a fast path.
+func appendTime(b []byte, t time.Time) []byte {
+	b = t.UTC().AppendFormat(b, time.RFC3339)
+	zone := len(b) - 1
+	b = strconv.AppendInt(b[:zone], int64(t.Nanosecond())+1e9, 10)
+	b[zone] = '.' // replaces the leading 1
+	return append(b, 'Z')
 }
 
 // parseTime reverses formatTime. Unlike time.Parse, it accepts negative years and
@@ -44,6 +53,9 @@ func formatTime(t time.Time) string {
 func parseTime(s string) (time.Time, error) {
 	if s == "" {
 		return time.Time{}, nil
+	}
+	if t, err := time.Parse(time.RFC3339, s); err == nil && len(s) == len(timeLayout) {
+		return t, nil
 	}
 	const leapYear = "2000"
 	split := max(0, len(s)-len(timeLayout)+len(leapYear))

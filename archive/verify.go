@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 
+	"github.com/outrider-dev/outrider/internal/readahead"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -25,7 +26,7 @@ func (a *Archive) verify(ctx context.Context, name string) (Manifest, error) {
 	}
 	// The checksum comes first: a damaged length field could make a decoder exhaust memory.
 	if err = a.checkData(ctx, m); err == nil {
-		err = a.read(ctx, m, func(store.Retained) error { return nil })
+		err = a.checkEvents(ctx, m)
 	}
 	if err != nil {
 		return Manifest{}, fmt.Errorf("verify archive %s: %w", name, err)
@@ -58,24 +59,31 @@ func (a *Archive) checkData(ctx context.Context, m Manifest) error {
 	return nil
 }
 
+// checkEvents is like read without a consumer, but it decodes and hashes concurrently.
+func (a *Archive) checkEvents(ctx context.Context, m Manifest) error {
+	content := newSummarizer()
+	events := func(ctx context.Context, yield func(store.Retained) error) error { return a.decodeData(ctx, m, yield) }
+	if err := readahead.Run(ctx, events, store.Retained.Size, content.observe(ctx, func(store.Retained) error { return nil })); err != nil {
+		return err
+	}
+	return content.check(m.Summary)
+}
+
 // read decodes an archive, and compares its events with the manifest at the end.
 func (a *Archive) read(ctx context.Context, m Manifest, yield func(store.Retained) error) error {
+	content := newSummarizer()
+	if err := a.decodeData(ctx, m, content.observe(ctx, yield)); err != nil {
+		return err
+	}
+	return content.check(m.Summary)
+}
+
+func (a *Archive) decodeData(ctx context.Context, m Manifest, yield func(store.Retained) error) error {
 	r, err := a.storage.openData(ctx, m)
 	if err != nil {
 		return err
 	}
 	defer r.Close() //nolint:errcheck // read-only
-	content := newSummarizer()
-	if err := decode(r, m, content.observe(ctx, yield)); err != nil {
-		return err
-	}
-	if content.result() != m.Summary {
-		return fmt.Errorf("%w: the decoded events differ from the manifest", ErrCorrupt)
-	}
-	return nil
-}
-
-func decode(r io.Reader, m Manifest, yield func(store.Retained) error) error {
 	switch m.Format {
 	case Parquet:
 		file, ok := r.(io.ReaderAt)

@@ -1,0 +1,110 @@
+package archive
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// randomEvents returns the samples and events made of characters that JSON treats specially.
+func randomEvents(n int) []store.Retained {
+	random := rand.New(rand.NewPCG(1, 2))
+	pieces := strings.Split("a|b|\"|\\|/|\b|\f|\n|\r|\t|\x01|\x1f|\x7f|<|%|é|\u2027|\u2028|\u2029|\ufffd|🎉|\\u0041|null|,|}", "|")
+	text := func() (s string) {
+		for range random.IntN(4) {
+			s += pieces[random.IntN(len(pieces))]
+		}
+		if random.IntN(100) == 0 {
+			s += []string{"\x00", "\xff", "\xe2\x80"}[random.IntN(3)]
+		}
+		return s
+	}
+	events := samples()
+	for i := range n {
+		e := event(i, []byte(text()))
+		r := &e.Record
+		r.ID, r.Row, r.AggregateType, r.AggregateID, r.Type = text(), text(), text(), text(), text()
+		r.Key, r.ContentType, r.Traceparent, r.Unordered = text(), text(), text(), i%3 == 0
+		r.Lane, r.Waited, r.AvailableAt = i%5-2, time.Duration(random.Uint64()), time.UnixMicro(int64(random.Uint64())>>random.IntN(64))
+		r.Headers, e.Columns = map[string]string{}, map[string]*string{}
+		for range random.IntN(3) {
+			r.Headers[text()], e.Columns[text()], e.Columns[text()], e.States[text()] = text(), new(text()), nil, store.Excluded
+		}
+		events = append(events, e)
+	}
+	return events
+}
+
+// expectSameDecoding compares the decoders, and reports whether the fast one accepted the line.
+func expectSameDecoding(t *testing.T, d *lineDecoder, line []byte) bool {
+	t.Helper()
+	got, ok := d.decode(string(line))
+	if !ok {
+		return false
+	}
+	want, err := unmarshalLine(line)
+	exceptPayload := func(p cmp.Path) bool { return p.Last().String() != ".Payload" }
+	if diff := cmp.Diff(want, got, cmp.FilterPath(exceptPayload, cmpopts.EquateEmpty())); err != nil || diff != "" {
+		t.Fatalf("%s\n%v\n%s", line, err, diff)
+	}
+	return true
+}
+
+func TestFastPathsAgreeWithEncodingJSON(t *testing.T) {
+	var encoder lineEncoder
+	var decoder lineDecoder
+	for _, e := range randomEvents(500) {
+		want, err := marshalLine(e)
+		check(t, err)
+		plain := !bytes.Contains(want, []byte(`"percent_encoded":true`))
+		if got, ok := encoder.encode(&e); ok != plain || ok && !bytes.Equal(got, want) {
+			t.Fatalf("got %v, %swant %s", ok, got, want)
+		}
+		if ok := expectSameDecoding(t, &decoder, want[:len(want)-1]); ok != plain {
+			t.Fatalf("accepted: %v, line: %s", ok, want)
+		}
+	}
+}
+
+func TestFastDecoderAcceptsNoInvalidLine(t *testing.T) {
+	line, err := marshalLine(samples()[0])
+	check(t, err)
+	line = line[:len(line)-1]
+	var decoder lineDecoder
+	for i := range line {
+		if expectSameDecoding(t, &decoder, line[:i]) {
+			t.Fatalf("accepted %s", line[:i])
+		}
+		expectSameDecoding(t, &decoder, slices.Concat(line[:i], line[i+1:]))
+		for _, insert := range []string{`"`, `\`, "0", "+", ",", "\t", "\xff", `\ud83c\udf89`} {
+			expectSameDecoding(t, &decoder, slices.Concat(line[:i], []byte(insert), line[i:]))
+		}
+	}
+}
+
+func FuzzLine(f *testing.F) {
+	for _, e := range samples() {
+		line, err := marshalLine(e)
+		check(f, err)
+		f.Add(line[:len(line)-1])
+	}
+	f.Fuzz(func(t *testing.T, line []byte) { expectSameDecoding(t, new(lineDecoder), line) })
+}
+
+func TestTimesFollowTheLayout(t *testing.T) {
+	for _, e := range randomEvents(200) {
+		at := e.Record.AvailableAt
+		parsed, err := parseTime(formatTime(at))
+		if err != nil || !parsed.Equal(at) || !at.IsZero() && formatTime(at) != at.UTC().Format(timeLayout) {
+			t.Errorf("%v is written as %q and read as %v, %v", at, formatTime(at), parsed, err)
+		}
+	}
+}
