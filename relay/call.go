@@ -125,6 +125,9 @@ func (c *call) collectReported() []int { return c.collect(slotReported) }
 func (c *call) collectMissing() []int { return c.collect(slotEmpty) }
 
 func (c *call) collect(state uint32) (indexes []int) {
+	if c.outstanding() == 0 { // collectAll does not update the slots
+		return nil
+	}
 	from, to := c.slot(state), c.slot(slotCollected)
 	for j := range c.slots {
 		if c.slots[j].Load() == from && c.slots[j].CompareAndSwap(from, to) {

@@ -62,3 +62,13 @@ func TestMissingResultIsUnknownOnlyAfterTheCallEnds(t *testing.T) {
 	}
 	cl.mustHaveStates(t, recUnsent)
 }
+
+// A shutdown collects every open call, including one that has reported everything but not returned.
+func TestResultsAreCollectedOnce(t *testing.T) {
+	r := testResolver(testDestination(t, memsink.Config{}, nil))
+	c := reportedCall(startedClaim(1, "a"), memsink.Deliver)
+	r.applyAllDelivered(c, 1)
+	if r.applyResults(c, false, resultContext{now: 2, canceled: true}) || r.dest.availability.delivered() != 1 {
+		t.Errorf("one message was counted as %d deliveries", r.dest.availability.delivered())
+	}
+}
