@@ -1,11 +1,13 @@
 package relay
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // openCall adds a call for a whole claim, without running the sink.
@@ -59,4 +61,23 @@ func TestCallProgress(t *testing.T) {
 	c, h = d.openCall(startedClaim(2, "a"), 1)
 	h.report(0, memsink.Deliver)
 	check("complete", 2, progressAllDelivered)
+}
+
+// A sink that sends a key's messages one by one cannot finish a long run within PublishTimeout
+// if the destination is slow. Each timeout causes a duplicate, so only the first call may have one.
+func TestKeyRunShrinksAtASlowDestination(t *testing.T) {
+	inWorld(t, memsink.Config{NoOrderInFlight: true, KeepUnknown: true, Decide: func(ctx context.Context, _ sink.Message) sink.Result {
+		if sleep(ctx, 700*time.Millisecond); ctx.Err() != nil {
+			return answer(sink.Unknown, sink.ClassTimeout)
+		}
+		return memsink.Deliver
+	}}, func(w *world) {
+		keys := many(250, 1)
+		ids := w.add(keys...)
+		r := w.start(unhurried)
+		time.Sleep(5 * time.Minute)
+		w.mustBe(store.Published, ids...)
+		w.mustArriveInOrder(keys, ids, 1)
+		r.end()
+	})
 }
