@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -33,26 +34,28 @@ producer.override.batch.size=262144
 producer.override.linger.ms=0
 `
 
-// BenchmarkDebezium runs once, whatever b.N is. See docs/benchmarks.md.
+// BenchmarkDebezium runs once, whatever b.N is. Without Debezium's jars, it measures only
+// Outrider. See docs/benchmarks.md.
 func BenchmarkDebezium(b *testing.B) {
-	worker := startConnect(b, "-Xms256m", "-Xmx2g", "-XX:+UseG1GC") // as in Kafka's scripts
-	if worker == nil {
-		b.Skip("run make bench-debezium")
+	var contenders []*contender
+	if worker := startConnect(b, "-Xms256m", "-Xmx2g", "-XX:+UseG1GC"); worker != nil { // as in Kafka's scripts
+		theirs := newContender(b, "debezium")
+		worker.add(theirs.pipeline)
+		theirs.sender, contenders = worker.process, append(contenders, theirs)
 	}
-	theirs, ours := newContender(b, "debezium"), newContender(b, "outrider")
-	worker.add(theirs.pipeline)
-	theirs.sender, ours.sender = worker.process, ours.startRelay()
-	both := []*contender{theirs, ours}
+	ours := newContender(b, "outrider")
+	ours.sender, contenders = ours.startRelay(), append(contenders, ours)
 	for round := -2; round < *rounds; round++ {
-		for _, c := range both {
-			if rate := c.drain(); round >= 0 {
-				c.rates = append(c.rates, rate)
+		for _, c := range contenders {
+			if round == 0 {
+				c.rates, c.cpu = nil, cpuMeter{}
 			}
+			c.drain()
 		}
 	}
-	for _, c := range both {
+	for _, c := range contenders {
 		latencies := c.latencies()
-		b.Logf("%s: %.0f events/s", c.label, c.rates)
+		b.Logf("%s: %.0f events/s; µs of CPU per event: %s", c.label, c.rates, &c.cpu)
 		b.ReportMetric(percentile(c.rates, 50), c.label+"-events/s")
 		b.ReportMetric(percentile(latencies, 50), c.label+"-p50-ms")
 		b.ReportMetric(percentile(latencies, 99), c.label+"-p99-ms")
@@ -67,7 +70,8 @@ type contender struct {
 	label   string
 	sender  process
 	written int
-	rates   []float64
+	rates   []float64 // in events per second
+	cpu     cpuMeter
 }
 
 func newContender(b *testing.B, label string) *contender {
@@ -97,22 +101,26 @@ func (c *contender) receive(first, n int) []time.Time {
 }
 
 // drain builds a backlog while the server's WAL sender is suspended, so that the program
-// under test stays warm and connected. It returns events per second.
-func (c *contender) drain() float64 {
+// under test stays warm and connected. It records the rate and the CPU time.
+func (c *contender) drain() {
 	const perTransaction = 100
 	walSender, err := strconv.Atoi(c.Text(`select active_pid` + slots))
 	check(c.t, err)
+	check(c.t, syscall.Kill(walSender, syscall.SIGSTOP))
+	resume := sync.OnceFunc(func() { check(c.t, syscall.Kill(walSender, syscall.SIGCONT)) })
+	defer resume()
 	first := c.written
-	func() {
-		check(c.t, syscall.Kill(walSender, syscall.SIGSTOP))
-		defer func() { check(c.t, syscall.Kill(walSender, syscall.SIGCONT)) }()
-		for ; c.written < first+*backlog; c.written += perTransaction {
-			_, err := c.Exec(insertEvents, c.written, c.written+perTransaction-1)
-			check(c.t, err)
-		}
-	}()
-	began := time.Now()
-	return float64(len(c.receive(first, c.written-first))) / time.Since(began).Seconds()
+	for ; c.written < first+*backlog; c.written += perTransaction {
+		_, err := c.Exec(insertEvents, c.written, c.written+perTransaction-1)
+		check(c.t, err)
+	}
+	events := c.written - first
+	c.cpu.measure(c, events, func() {
+		resume()
+		began := time.Now()
+		c.receive(first, events)
+		c.rates = append(c.rates, float64(events)/time.Since(began).Seconds())
+	})
 }
 
 // latencies returns the milliseconds from each INSERT to its consumer, at 100 events per second.
