@@ -53,6 +53,9 @@ func (d *decoder) decode(ctx context.Context, data []byte) error {
 	if err != nil || d.irrelevant(record.WALData) {
 		return err
 	}
+	if pglogrepl.MessageType(record.WALData[0]) == pglogrepl.MessageTypeInsert {
+		return d.insert(record.WALData[1:])
+	}
 	message, err := pglogrepl.Parse(record.WALData)
 	if err != nil {
 		return err
@@ -62,8 +65,6 @@ func (d *decoder) decode(ctx context.Context, data []byte) error {
 		return d.describe(ctx, m)
 	case *pglogrepl.BeginMessage:
 		d.inTransaction, d.replayed, d.committedAt = true, m.FinalLSN < d.start, m.CommitTime.UnixMicro()
-	case *pglogrepl.InsertMessage:
-		return d.insert(m)
 	case *pglogrepl.LogicalDecodingMessage:
 		d.message(m)
 	case *pglogrepl.CommitMessage:
@@ -123,14 +124,13 @@ func (d *decoder) isCaptured(ctx context.Context, m *pglogrepl.RelationMessage) 
 	return captured, err
 }
 
-func (d *decoder) insert(m *pglogrepl.InsertMessage) error {
-	l := d.layouts[m.RelationID]
-	if l == nil || len(m.Tuple.Columns) != len(l.columns) {
-		return fmt.Errorf("an insert does not match the description of relation %d", m.RelationID)
-	}
-	d.values = d.values[:0]
-	for _, c := range m.Tuple.Columns {
-		d.values = append(d.values, c.Data)
+// insert handles the body of an Insert message: the relation's ID and the new row.
+func (d *decoder) insert(body []byte) error {
+	relation := binary.BigEndian.Uint32(body)
+	l := d.layouts[relation]
+	var ok bool
+	if d.values, ok = appendColumns(d.values[:0], body[4:]); !ok || l == nil || len(d.values) != len(l.columns) {
+		return fmt.Errorf("an insert does not match the description of relation %d", relation)
 	}
 	d.event.reset(d.committedAt)
 	l.mapRow(&d.event, d.values)

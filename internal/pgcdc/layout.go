@@ -1,7 +1,6 @@
 package pgcdc
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
@@ -126,7 +125,7 @@ func (l *layout) mapID(e *event, id []byte) {
 		copy(e.id[:], sum[:])
 		e.setIDVersion()
 		e.headers[header.SourceID] = string(id)
-	case bytes.ContainsAny(id, "ABCDEF"):
+	case slices.ContainsFunc(id, func(c byte) bool { return 'A' <= c && c <= 'F' }):
 		e.headers[header.SourceID] = string(id)
 	}
 }
