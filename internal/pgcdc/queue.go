@@ -6,8 +6,13 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// queueBytes is the size at which the decoder waits for the writer.
-const queueBytes = 2 << 20
+// The decoder waits for the writer at either limit.
+const (
+	queueBytes = 2 << 20
+	// queueEvents lets two commits fit one page of the relay, which has 5,000 events by
+	// default. If more have been committed, the relay discards its first read and repeats it.
+	queueEvents = 2000
+)
 
 // position is a point between two transactions of the log.
 type position struct {
@@ -41,6 +46,7 @@ type queue struct {
 	drained   sync.Cond
 	closed    bool
 	rows      []byte
+	events    int // in rows
 	boundary  int // the length of the rows of finished transactions
 	end       position
 	finished  counts
@@ -61,16 +67,19 @@ func (q *queue) signal() {
 	}
 }
 
+func (q *queue) full() bool { return len(q.rows) >= queueBytes || q.events >= queueEvents }
+
 // add appends an event to the current transaction, and waits while the queue is full.
 func (q *queue) add(e *event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.rows = e.appendRow(q.rows)
+	q.events++
 	q.current.events++
 	if e.unmappable {
 		q.current.unmappable++
 	}
-	for len(q.rows) >= queueBytes && !q.closed {
+	for q.full() && !q.closed {
 		q.signal()
 		q.drained.Wait()
 	}
@@ -95,8 +104,10 @@ func (q *queue) take(spare []byte) batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	b := batch{rows: q.rows[:q.boundary], end: q.end, counts: q.finished}
-	if q.finished.events == 0 && (q.splitting || len(q.rows) >= queueBytes) {
-		b, q.splitting = batch{rows: q.rows, partial: true}, true
+	if q.finished.events == 0 && (q.splitting || q.full()) {
+		b, q.splitting, q.events = batch{rows: q.rows, partial: true}, true, 0
+	} else {
+		q.events = q.current.events
 	}
 	if cap(spare) > 2*queueBytes { // enlarged by one large event
 		spare = nil
