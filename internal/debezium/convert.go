@@ -24,6 +24,8 @@ func convert(converter string, s *schema, v value) []byte {
 	return appendText(make([]byte, 0, len(v.text)), s, v)
 }
 
+func isJSON(converter string) bool { return converter == "json" || converter == "json-with-schema" }
+
 // appendText writes the result of Java's toString.
 func appendText(b []byte, s *schema, v value) []byte {
 	switch v.kind {

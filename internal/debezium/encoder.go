@@ -23,6 +23,7 @@ type Encoder struct {
 	fields       []field
 	envelope     []field
 	context      []kafkasink.Header
+	verbatim     bool // the value is the payload, unless that is NULL
 }
 
 type field struct {
@@ -53,6 +54,7 @@ func NewEncoder(format config.Debezium) (_ *Encoder, err error) {
 			e.fields = append(e.fields, field{f, c})
 		}
 	}
+	e.verbatim = !isJSON(format.ValueConverter) && e.payload.parse == nil && format.Expand == nil && len(e.envelope) == 0 && !format.TombstoneOnEmpty
 	if format.LogicalName != "" {
 		e.context = []kafkasink.Header{
 			{Name: "__debezium.context.connectorLogicalName", Value: format.LogicalName},
@@ -82,6 +84,9 @@ func (e *Encoder) Encode(m *sink.Message, r *kafkasink.Record) error {
 }
 
 func (e *Encoder) value(m *sink.Message) ([]byte, error) {
+	if e.verbatim && m.Payload != nil {
+		return m.Payload, nil
+	}
 	s := &e.payload.schema
 	v, err := e.payload.read(string(m.Payload), m.Payload != nil)
 	if err != nil {
