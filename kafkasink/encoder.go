@@ -47,12 +47,30 @@ func (c *call) encode() {
 		if c.s.isTombstone(m) {
 			r.Value = nil
 		}
+		if i == 0 {
+			c.reserve(&r)
+		}
 		sl.rec = kgo.Record{Topic: sl.rec.Topic, Key: c.copyBytes(r.Key), Value: c.copyBytes(r.Value), Headers: c.copyHeaders(r.Headers), Context: sl}
 		sl.pinned, sl.pin = r.Partition >= 0, int(r.Partition)
 		if c.s.cfg.of(sl.rec.Topic).Timestamp == "created" {
 			sl.rec.Timestamp = m.CreatedAt
 		}
 	}
+}
+
+// reserve sizes the buffers for records that exceed their payloads by as much as the first one.
+// Growing them record by record would allocate five times their size.
+func (c *call) reserve(first *Record) {
+	extra := len(first.Key) + max(0, len(first.Value)-len(c.b.Messages[0].Payload))
+	for _, h := range first.Headers {
+		extra += len(h.Value)
+	}
+	size := 0
+	for i := range c.b.Messages {
+		size += len(c.b.Messages[i].Payload) + extra
+	}
+	c.bytes = slices.Grow(c.bytes, min(size+size/16, poolBytes))
+	c.headers = slices.Grow(c.headers, len(c.slots)*len(first.Headers))
 }
 
 func (b *buffers) copyBytes(data []byte) []byte {
