@@ -15,6 +15,14 @@ var OutputSettings = [][2]string{
 	{"timezone", "UTC"}, {"datestyle", "ISO"}, {"intervalstyle", "postgres"}, {"bytea_output", "hex"}, {"extra_float_digits", "1"},
 }
 
+// setOutput returns statements that apply OutputSettings to a transaction.
+func setOutput() (statements string) {
+	for _, s := range OutputSettings {
+		statements += fmt.Sprintf("set local %s = '%s';", s[0], s[1])
+	}
+	return statements
+}
+
 // missingRows returns the FROM and WHERE clauses that select rows without an event, and their sort key.
 func (p *Plan) missingRows(rows Backfill) (from, order string) {
 	list := p.fieldList()
@@ -68,8 +76,18 @@ func (p *Plan) CountMissing(ctx context.Context, rows Backfill) (n int64, err er
 	if err := p.checkBackfill(rows); err != nil || rows.Skip {
 		return 0, err
 	}
+	tx, err := p.DB.BeginTx(ctx, nil)
+	if err != nil {
+		return 0, err
+	}
+	defer tx.Rollback()
+	if p.DB.Dialect == outrider.Postgres {
+		if err := execAll(ctx, tx, setOutput()); err != nil {
+			return 0, err
+		}
+	}
 	from, _ := p.missingRows(rows)
-	err = p.DB.QueryRowContext(ctx, "select count(*)"+from).Scan(&n)
+	err = tx.QueryRowContext(ctx, "select count(*)"+from).Scan(&n)
 	return n, err
 }
 
@@ -82,10 +100,7 @@ func (p *Plan) CopyRows(ctx context.Context, tx Execer, rows Backfill) (int64, e
 		// With row_security off, a policy causes an error instead of hiding rows.
 		// A nested loop could rescan the growing outbox for each row.
 		settings := "set local row_security = off; set local statement_timeout = 0; set local enable_nestloop = off; set local jit = off"
-		for _, s := range OutputSettings {
-			settings += fmt.Sprintf("; set local %s = '%s'", s[0], s[1])
-		}
-		if err := execAll(ctx, tx, settings); err != nil {
+		if err := execAll(ctx, tx, settings, setOutput()); err != nil {
 			return 0, err
 		}
 	}

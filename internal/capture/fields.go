@@ -68,14 +68,32 @@ func (p *Plan) text(name string) string {
 	case name == "":
 		return p.DB.choose("null::text", "convert(null using utf8mb4) collate utf8mb4_bin")
 	case kind == Boolean:
-		return p.column(name) + "::text"
+		return p.ifType(name, "boolean", `@::text`, p.output(name))
+	case kind == Bytes && p.DB.Dialect == outrider.Postgres:
+		return p.ifType(name, "bytea", `case when length(@) = 16 then encode(@, 'hex')::uuid::text else encode(@, 'hex') end`, p.output(name))
 	case kind == Bytes:
-		return p.apply(p.column(name),
-			`case when length(@) = 16 then encode(@, 'hex')::uuid::text else encode(@, 'hex') end`,
-			`convert(lower(if(length(@) = 16, insert(insert(insert(insert(hex(@), 21, 0, '-'), 17, 0, '-'), 13, 0, '-'), 9, 0, '-'), hex(@))) using utf8mb4) collate utf8mb4_bin`)
+		return fmt.Sprintf(`convert(lower(if(length(%[1]s) = 16, insert(insert(insert(insert(hex(%[1]s), 21, 0, '-'), 17, 0, '-'), 13, 0, '-'), 9, 0, '-'),
+			hex(%[1]s))) using utf8mb4) collate utf8mb4_bin`, p.column(name))
 	}
-	// Unlike a cast, concat uses the type's output function, as logical replication does.
+	return p.output(name)
+}
+
+// output is a column's text form. Unlike a cast, concat uses the type's output function, as logical replication does.
+func (p *Plan) output(name string) string {
 	return p.apply(p.column(name), `case when num_nulls(@) = 0 then concat(@) collate "C" end`, `convert(@ using utf8mb4) collate utf8mb4_bin`)
+}
+
+// typed is a column as a built-in PostgreSQL type, and the column itself on MySQL. It converts the text form, because
+// the table's owner could change the column's type and define a cast, which the trigger would run with its own privileges.
+func (p *Plan) typed(name, postgresType string) string {
+	return p.DB.choose("("+p.output(name)+")::"+postgresType, p.column(name))
+}
+
+// ifType applies a template if the column has a PostgreSQL type, which can change while a trigger is installed.
+// COALESCE reduces a domain to its base type.
+func (p *Plan) ifType(name, postgresType, template, otherwise string) string {
+	return fmt.Sprintf("case when pg_typeof(coalesce(%s, null)) = '%s'::regtype then %s else %s end",
+		p.column(name), postgresType, strings.ReplaceAll(template, "@", p.typed(name, postgresType)), otherwise)
 }
 
 func (p *Plan) payload() string {
@@ -83,11 +101,9 @@ func (p *Plan) payload() string {
 	case p.Payload == "":
 		return p.DB.choose("null::bytea", "null")
 	case p.Columns[p.Payload].Kind == Bytes:
-		// If the column becomes text, byteasend fails, whereas an assignment would interpret backslashes.
-		return p.apply(p.column(p.Payload), `byteasend(@)`, `@`)
+		return p.DB.choose(p.ifType(p.Payload, "bytea", `@`, "convert_to("+p.output(p.Payload)+", 'UTF8')"), p.column(p.Payload))
 	case p.DB.Dialect == outrider.Postgres:
-		// The column can become bytea while a trigger is installed.
-		return fmt.Sprintf(`case when pg_typeof(%s) = 'bytea'::regtype then (%s)::bytea else convert_to(%[2]s, 'UTF8') end`, p.column(p.Payload), p.text(p.Payload))
+		return p.ifType(p.Payload, "bytea", `@`, "convert_to("+p.text(p.Payload)+", 'UTF8')")
 	}
 	// VARBINARY counts as text elsewhere, but need not be valid UTF-8.
 	return fmt.Sprintf(`if(charset(%[1]s) = 'binary', cast(%[1]s as binary), cast(%[2]s as binary))`, p.column(p.Payload), p.text(p.Payload))
@@ -107,16 +123,15 @@ func (p *Plan) headerObject() string {
 
 // micros is a time in microseconds since 1970.
 func (p *Plan) micros(name string) string {
-	value := p.column(name)
 	switch kind := p.Columns[name].Kind; {
 	case name == "":
 		return "cast(null as decimal(40))"
 	case kind == integer:
-		return fmt.Sprintf("cast(%s as decimal(40)) * %d", value, p.MicrosPerUnit())
+		return fmt.Sprintf("cast(%s as decimal(40)) * %d", p.typed(name, "numeric"), p.MicrosPerUnit())
 	case kind == localTime:
-		return p.apply(p.fromZone(value), `extract(epoch from @) * 1000000`, `timestampdiff(microsecond, '1970-01-01 00:00:00', @)`)
+		return p.apply(p.fromZone(p.typed(name, "timestamp")), `extract(epoch from @) * 1000000`, `timestampdiff(microsecond, '1970-01-01 00:00:00', @)`)
 	}
-	return p.apply(value, `extract(epoch from @) * 1000000`, `unix_timestamp(@) * 1000000`)
+	return p.apply(p.typed(name, "timestamptz"), `extract(epoch from @) * 1000000`, `unix_timestamp(@) * 1000000`)
 }
 
 // fromZone interprets a timestamp in the mapping's zone.

@@ -78,6 +78,12 @@ end`, p.own("outbox_events"), p.eventValues("null"), variables, p.fieldList(), p
 
 const postgresMappingErrors = "data_exception or syntax_error_or_access_rule_violation"
 
+// postgresRowQuery builds a query for the row $1 as a JSON object of text forms, as in log capture.
+// The function to_json would call casts that the table's owner defines.
+const postgresRowQuery = `select format('select convert_to(json_strip_nulls(json_object(array[%s]::text[]))::text, %L)',
+	string_agg(format('%L, case when num_nulls(($1).%1$I) = 0 then concat(($1).%1$I) collate "C" end', attname), ', ' order by attnum), 'UTF8')
+	from pg_attribute where attrelid = tg_relid and attnum > 0 and not attisdropped`
+
 // postgresFallback reads each field separately, so that the key survives another column's removal.
 // It uses EXECUTE, because a session keeps the plans that it made before ALTER COLUMN TYPE.
 func (p *Plan) postgresFallback(variables string) string {
@@ -93,11 +99,11 @@ func (p *Plan) postgresFallback(variables string) string {
 	begin
 		%s
 		if failure is not null then
-			f_payload := convert_to(to_json(new)::text, 'UTF8');
+			execute (%s) into f_payload using new;
 			f_content_type := 'application/json';
 		end if;
 		select %s into %s;
-	end;`, &declarations, &assignments, p.eventValues("failure"), variables)
+	end;`, &declarations, &assignments, postgresRowQuery, p.eventValues("failure"), variables)
 }
 
 func (postgresTrigger) Detach(ctx context.Context, db DB, _ *State) error {

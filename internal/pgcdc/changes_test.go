@@ -28,11 +28,12 @@ func retypedColumns(f *fixture) {
 		f.choose(`alter id type text`, `modify id text`),
 		f.choose(`alter body type jsonb using body::jsonb`, `modify body json`),
 		f.choose(`alter body type bytea using body::text::bytea`, `modify body blob`),
+		f.choose(`alter k type bytea using k::bytea`, `modify k blob`),
 	} {
 		f.Run("alter table app " + change)
 		insert()
 	}
-	f.wantPayloads("{} {} {} {}")
+	f.wantPayloads("{} {} {} {} {}")
 	if r := f.install(); r.Changed != (f.spec.Mode == capture.Trigger) || r.Copied != 0 {
 		f.t.Errorf("installation after a change of type = %+v", r)
 	}
