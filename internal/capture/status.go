@@ -83,13 +83,17 @@ func (db DB) inspect(ctx context.Context, s *Status) (err error) {
 		}
 		return err
 	}
-	check := db.postgresTriggerFires
+	var fires, interrupted bool
 	if db.Dialect == outrider.MySQL {
-		check = db.mysqlTriggerFires
+		fires, err = db.mysqlTriggerFires(ctx, &s.State)
+	} else {
+		fires, interrupted, err = db.inspectPostgresTrigger(ctx, &s.State)
 	}
-	fires, err := check(ctx, &s.State)
-	if !fires {
+	switch {
+	case !fires:
 		s.Health, s.Problem = Lost, "trigger "+s.Object+" is missing or disabled"
+	case interrupted:
+		s.Health, s.Problem = Lost, "trigger "+s.Object+" was disabled and enabled again; only the rows inserted in between are missing"
 	}
 	return err
 }

@@ -117,10 +117,14 @@ func explainBusy(err error) error {
 	return err
 }
 
-// postgresTriggerFires also requires the trigger to be enabled on every partition.
-func (db DB) postgresTriggerFires(ctx context.Context, s *State) (fires bool, err error) {
-	err = db.QueryRowContext(ctx, `select coalesce(bool_or(n.nspname = $1 and c.relname = $2) and bool_and(tgenabled in ('O', 'A')), false)
-		from pg_trigger join pg_class c on c.oid = tgrelid join pg_namespace n on n.oid = c.relnamespace
-		where tgname = $3`, s.Schema, s.Table, s.Object).Scan(&fires)
-	return fires, err
+// inspectPostgresTrigger also requires the trigger to be enabled on every partition.
+// Creating a trigger writes its rows in pg_trigger and pg_depend, but disabling it changes only the
+// former. Different transaction IDs therefore reveal a gap, unless ENABLE ALWAYS explains them.
+func (db DB) inspectPostgresTrigger(ctx context.Context, s *State) (fires, interrupted bool, err error) {
+	err = db.QueryRowContext(ctx, `select coalesce(bool_or(n.nspname = $1 and c.relname = $2) and bool_and(tgenabled in ('O', 'A')), false),
+			coalesce(bool_or(tgenabled = 'O' and not exists (
+				select from pg_depend d where d.classid = t.tableoid and d.objid = t.oid and d.xmin = t.xmin)), false)
+		from pg_trigger t join pg_class c on c.oid = tgrelid join pg_namespace n on n.oid = c.relnamespace
+		where tgname = $3`, s.Schema, s.Table, s.Object).Scan(&fires, &interrupted)
+	return fires, interrupted, err
 }

@@ -12,7 +12,7 @@ import (
 
 func TestPostgresTrigger(t *testing.T) {
 	cluster := capturetest.NewCluster(t)
-	for name, test := range map[string]func(*fixture){"casts": casts} {
+	for name, test := range map[string]func(*fixture){"casts": casts, "enabled again": enabledAgain} {
 		t.Run(name, func(t *testing.T) { test(onPostgres(t, cluster, capture.Trigger)) })
 	}
 }
@@ -47,4 +47,25 @@ func casts(f *fixture) {
 			f.Run(`alter table app alter ` + column + ` type timestamptz using null`)
 		}
 	}
+}
+
+func enabledAgain(f *fixture) {
+	f.Run(`drop table app; create table app (id text, k text, body text) partition by list (k); create table part partition of app default`)
+	f.install()
+	want := ""
+	for _, table := range []string{"app", "part"} {
+		f.Run(`alter table app enable trigger all`, `vacuum (full, freeze) pg_trigger, pg_depend`)
+		check(f.t, f.status().Err())
+		f.Run(`alter table ` + table + ` disable trigger all`)
+		f.insert(table)
+		f.wantRefusal("missing or disabled")
+		f.Run(`alter table ` + table + ` enable trigger all`)
+		f.wantRefusal("enabled again")
+		_, err := f.admin.Resync(f.t.Context(), f.spec, capture.Backfill{})
+		check(f.t, err)
+		f.wantPayloads(want + table)
+		want = table + " "
+	}
+	f.Run(`alter table app enable always trigger ` + f.status().Object)
+	check(f.t, f.status().Err())
 }
