@@ -13,7 +13,7 @@ var _ store.FailureCounter = (*Store)(nil)
 
 // failuresSQL leaves the grouping to the client, which avoids a regular expression and a sort.
 const failuresSQL = `
-	select event_type, class, message, id::text, coalesce(last_failed, created_at)
+	select event_type, class, message, id, coalesce(last_failed, created_at)
 	from outbox_exceptions where destination = $1 and state = 'FAILED'`
 
 // CountFailures implements store.FailureCounter. The counts are exact.
@@ -25,10 +25,11 @@ func (s *Store) CountFailures(ctx context.Context, destination string, limit int
 			if err != nil {
 				return err
 			}
-			c := store.FailureCount{Destination: name, Count: store.Count{N: 1}}
-			_, err = pgx.ForEachRow(rows, []any{&c.Type, &c.Class, &c.Message, &c.Row, &c.First}, func() error {
-				c.Last = c.First
-				groups.Add(c)
+			var e streamscan.Failure
+			_, err = pgx.ForEachRow(rows, []any{nil, nil, nil, &e.Row, &e.At}, func() error {
+				raw := rows.RawValues() // text is the same in both wire formats
+				e.Type, e.Class, e.Message = raw[0], raw[1], raw[2]
+				groups.Add(name, &e)
 				return nil
 			})
 			if err != nil {

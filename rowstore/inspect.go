@@ -129,9 +129,12 @@ func (v *view) rows(ctx context.Context, query string, args ...any) ([]shown, er
 	var t told
 	to := v.sc.reader(&t.state, &t.why, &t.result, &t.attemptEnd)
 	err := v.s.rows(ctx, func(r *sql.Rows) error {
-		var w shown
-		err := to.scan(r, &w.row)
-		out, says = append(out, w), append(says, t)
+		if len(out) == cap(out) { // append would grow by a quarter, and copy each large element five times
+			out = slices.Grow(out, len(out))
+		}
+		out = append(out, shown{})
+		err := to.scan(r, &out[len(out)-1].row)
+		says = append(says, t)
 		return err
 	}, query, args...)
 	if err != nil || len(out) == 0 {

@@ -20,13 +20,12 @@ func (s *Stream) CountFailures(ctx context.Context, destination string, limit in
 	groups := streamscan.Failures{}
 	err := s.diagnose(ctx, "count failures", destination, func(ctx context.Context, source scanSource) error {
 		for _, name := range source.names {
-			c := store.FailureCount{Destination: name, Count: store.Count{N: 1}}
+			var e streamscan.Failure
 			var failed int64
 			err := s.query(ctx, func(r *sql.Rows) (bool, error) {
-				err := r.Scan(&c.Type, &c.Class, &c.Message, &c.Row, &failed)
-				c.First = time.UnixMicro(failed).UTC()
-				c.Last = c.First
-				groups.Add(c)
+				err := r.Scan(&e.Type, &e.Class, &e.Message, &e.Row, &failed)
+				e.At = time.UnixMicro(failed).UTC()
+				groups.Add(name, &e)
 				return true, err
 			}, failuresSQL, name)
 			if err != nil {

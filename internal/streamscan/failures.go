@@ -2,30 +2,45 @@ package streamscan
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Failures merges counts whose messages differ only in their numbers.
-type Failures map[cause]*store.FailureCount
+// Failures groups FAILED events whose messages differ only in their numbers.
+type Failures map[string]*store.FailureCount
 
-type cause struct{ destination, eventType, class, message string }
+// Failure is one FAILED event. Add does not keep its bytes, which can belong to a driver.
+type Failure struct {
+	Type, Class, Message []byte
+	Row                  int64
+	At                   time.Time
+}
 
-// Add adds a count to its group.
-func (f Failures) Add(c store.FailureCount) {
-	key := cause{c.Destination, c.Type, c.Class, MaskNumbers(c.Message)}
-	group, ok := f[key]
+// Add counts an event. It allocates only for a new group or a long message.
+func (f Failures) Add(destination string, e *Failure) {
+	key := make([]byte, 0, 512)
+	for _, part := range [][]byte{[]byte(destination), e.Type, e.Class} {
+		key = append(binary.AppendUvarint(key, uint64(len(part))), part...)
+	}
+	key = appendMasked(key, e.Message)
+	group, ok := f[string(key)]
 	if !ok {
-		f[key] = new(c)
-		return
+		group = &store.FailureCount{
+			Destination: destination, Type: string(e.Type), Class: string(e.Class), Message: string(e.Message),
+			Row: strconv.FormatInt(e.Row, 10), First: e.At, Last: e.At,
+		}
+		f[string(key)] = group
 	}
-	group.Count.N += c.Count.N
-	if c.First.Before(group.First) {
-		group.First = c.First
+	group.Count.N++
+	if e.At.Before(group.First) {
+		group.First = e.At
 	}
-	if c.Last.After(group.Last) {
-		group.Last = c.Last
+	if e.At.After(group.Last) {
+		group.Last = e.At
 	}
 }
 
@@ -46,13 +61,19 @@ func (f Failures) Largest(limit int) []store.FailureCount {
 
 // MaskNumbers replaces each run of digits with one zero.
 func MaskNumbers(text string) string {
-	out := make([]byte, 0, 256) // on the stack
-	for _, c := range []byte(text) {
-		if c < '0' || c > '9' {
+	return string(appendMasked(make([]byte, 0, 256), []byte(text)))
+}
+
+func appendMasked(out, text []byte) []byte {
+	inNumber := false
+	for _, c := range text {
+		digit := '0' <= c && c <= '9'
+		if !digit {
 			out = append(out, c)
-		} else if len(out) == 0 || out[len(out)-1] != '0' {
+		} else if !inNumber {
 			out = append(out, '0')
 		}
+		inNumber = digit
 	}
-	return string(out)
+	return out
 }
