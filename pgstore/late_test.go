@@ -38,7 +38,7 @@ func TestLateWriteChangesNothing(t *testing.T) {
 		}
 	}
 	settle := func(state store.State) store.CommitParams {
-		return store.CommitParams{Settle: []store.Settlement{{Claim: c, Outcomes: []store.Outcome{{State: state}}}}}
+		return store.CommitParams{Lease: leases[0], Settle: []store.Settlement{{Claim: c, Outcomes: []store.Outcome{{State: state}}}}}
 	}
 	commit(store.CommitParams{Start: []*store.Claim{c}})
 
