@@ -24,6 +24,8 @@ var importRules = []struct{ layer, denied, reason string }{
 	{`store|sink|route|inbox|outriderpgx`, `[a-z]+`, "of the public packages it depends only on the root"},
 	{`relay|task|migrate|storetest|sinktest`, `.+store|.+sink|relayprom`, "it works with any driver"},
 	{`.+store`, `.*sink|relay.*`, "stores are independent of delivery"},
+	{`internal/storekit`, `.+store|relay.*`, "the stores depend on it"},
+	{`memstore`, `internal/storekit`, "it is an independent reference for the SQL stores"},
 	{`.+sink`, `.*store|relay.*|migrate`, "sinks are independent of storage and the relay"},
 	{`[^/]+`, `internal/(cli|config|daemon|demo|adopt)`, "libraries do not depend on the program"},
 	{`internal/(cli|config|adopt|demo)`, `(pg|my|sqlite)store|.+sink`, "only the daemon opens drivers"},
