@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -39,17 +40,33 @@ func (c *commit) addStart(cl *activeClaim) {
 	c.starts = append(c.starts, cl)
 }
 
-// How long a settlement waits for a Fresh claim that is being fetched, so that one commit
-// can settle the one and start the other. Under a backlog, claims are large and take longer.
+// routine reports whether a commit only records the delivery of a few new events. No key or
+// retry waits for such a commit, and a crash before it causes few duplicates.
+func (c *commit) routine() bool {
+	return c.events <= maxRoutineEvents && len(c.late) == 0 && !slices.ContainsFunc(c.first, func(cl *activeClaim) bool {
+		return cl.mixed || cl.claim.Kind == store.Due || cl.claim.NextDue > 0 || cl.claim.Redelivery || cl.exclusive()
+	})
+}
+
+const maxRoutineEvents = 100
+
+// How long a settlement waits for the next Fresh claim, so that one commit can settle the one
+// and start the other.
 const (
-	linger        = 2 * time.Millisecond
-	lingerBacklog = 30 * time.Millisecond
+	linger        = 2 * time.Millisecond  // the claim is being fetched
+	lingerBacklog = 30 * time.Millisecond // the same under a backlog, where claims are large
+	lingerSteady  = 30 * time.Millisecond // the claim is expected, because events arrive steadily
 )
 
 // commitSchedule decides when a commit begins. A lease has at most one in progress.
 type commitSchedule struct {
-	current     *commit
-	lingerUntil time.Duration
+	current *commit
+
+	lingering   bool
+	lingerSince time.Duration
+
+	lastStart time.Duration // of a Fresh claim that left no backlog; 0: none
+	steady    bool          // it followed the previous start within lingerSteady
 }
 
 func (s *commitSchedule) busy() bool { return s.current != nil }
@@ -62,22 +79,31 @@ func (s *commitSchedule) starting() bool { return s.busy() && len(s.current.star
 func (s *commitSchedule) ready(c *commit, maxWait, now time.Duration) (ok bool, retryAt time.Duration) {
 	switch {
 	case len(c.params.Settle)+len(c.params.Start) == 0:
-		s.lingerUntil = 0
+		s.lingering = false
 		return false, 0
 	case len(c.starts) > 0 || maxWait == 0:
 		return true, 0
-	case s.lingerUntil == 0:
-		s.lingerUntil = now + maxWait
+	case !s.lingering:
+		s.lingering, s.lingerSince = true, now
 	}
-	if now < s.lingerUntil {
-		return false, s.lingerUntil
+	if until := s.lingerSince + maxWait; now < until {
+		return false, until
 	}
 	return true, 0
 }
 
+// expectsStart reports whether a Fresh claim is likely to start within lingerSteady.
+func (s *commitSchedule) expectsStart() bool { return s.steady }
+
 // begin records the start of a commit and advances the stages of its claims.
-func (s *commitSchedule) begin(c *commit) {
-	s.current, s.lingerUntil = c, 0
+func (s *commitSchedule) begin(c *commit, now time.Duration) {
+	s.current, s.lingering = c, false
+	if len(c.starts) > 0 && c.starts[0].claim.Kind == store.Fresh {
+		s.steady, s.lastStart = s.lastStart != 0 && now-s.lastStart <= lingerSteady, now
+		if c.starts[len(c.starts)-1].claim.More { // the next claim is no new arrival
+			s.lastStart = 0
+		}
+	}
 	for _, cl := range c.first {
 		cl.stage = stageSettling
 	}

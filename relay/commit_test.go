@@ -22,7 +22,7 @@ func TestSettlementLingersForAStart(t *testing.T) {
 	check(10, 11, true, 0)
 	c.addStart(next)
 	check(10, 5, true, 0)
-	if s.begin(c); !s.starting() || settled.stage != stageSettling || next.stage != stageStarting {
+	if s.begin(c, 5); !s.starting() || settled.stage != stageSettling || next.stage != stageStarting {
 		t.Errorf("stages %d and %d", settled.stage, next.stage)
 	}
 }

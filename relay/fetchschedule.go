@@ -80,6 +80,11 @@ func (s *fetchSchedule) freshNeedsSettlement() bool {
 	return s.overBudget || s.kinds[store.Fresh].awaitsSettle
 }
 
+// needsSettlement reports whether a fetch of either kind waits for a settlement.
+func (s *fetchSchedule) needsSettlement() bool {
+	return s.freshNeedsSettlement() || s.kinds[store.Due].awaitsSettle
+}
+
 // oldestSeq returns the lowest seq that a claim can have if it has not arrived yet.
 func (s *fetchSchedule) oldestSeq() int64 {
 	if s.busy() {

@@ -87,7 +87,7 @@ func TestSuspectWaitsOnlyWhereItCouldBeSent(t *testing.T) {
 		}
 		w.drain.draining = false
 		wait("going on", true)
-		w.commits.begin(&commit{})
+		w.commits.begin(&commit{}, 0)
 		w.settle()
 		if !others() {
 			t.Error("others wait for one that cannot start yet")

@@ -37,6 +37,7 @@ func TestLoadRidesTogether(t *testing.T) {
 			time.Sleep(500 * time.Microsecond)
 		}
 		w.wait(2000, time.Second)
+		time.Sleep(lingerSteady) // the last claim waits for a successor
 		w.mustBe(store.Published, ids...)
 		if n := ops.of(memstore.OpCommit); n > 600 {
 			t.Errorf("%d commits for 1 s of events", n)

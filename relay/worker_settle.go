@@ -18,10 +18,11 @@ func (w *worker) settle() {
 	c := &commit{params: store.CommitParams{Lease: w.lease}}
 	w.claims.addSettlements(c)
 	w.addStarts(c)
-	ok, retryAt := w.commits.ready(c, w.maxLinger(), w.relay.now())
+	now := w.relay.now()
+	ok, retryAt := w.commits.ready(c, w.maxLinger(c), now)
 	w.alarm.set(retryAt)
 	if ok {
-		w.commits.begin(c)
+		w.commits.begin(c, now)
 		w.store.startCommit(w.ctx, w.sendCtx, c)
 	}
 }
@@ -35,9 +36,13 @@ func (w *worker) addStarts(c *commit) {
 }
 
 // maxLinger returns how long a settlement may wait to share its commit with a start.
-func (w *worker) maxLinger() time.Duration {
+func (w *worker) maxLinger(c *commit) time.Duration {
 	switch {
-	case !w.fetches.fetchingFresh() || w.drain.draining:
+	case w.drain.draining:
+		return 0
+	case w.commits.expectsStart() && c.routine() && !w.fetches.needsSettlement():
+		return lingerSteady
+	case !w.fetches.fetchingFresh():
 		return 0
 	case w.claims.hasBacklog():
 		return lingerBacklog
