@@ -136,9 +136,11 @@ func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 	d.open = append(d.open, c)
 	dest.publishing.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
-	go r.renewer.cancelAtExpiry(ctx, cancel)
+	// Few calls last that long, so the goroutine that follows the renewals starts late.
+	expiry := time.AfterFunc(r.renewer.untilExpiry(), func() { r.renewer.cancelAtExpiry(ctx, cancel) })
 	go func() {
 		dest.Sink.Publish(ctx, sink.Batch{Messages: msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: r.renewer.valid})
+		expiry.Stop()
 		cancel()
 		// The status changes last, because Run can return as soon as the worker sees it.
 		if hook := r.cfg.Hooks.Publish; hook != nil {

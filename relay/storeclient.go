@@ -3,6 +3,7 @@ package relay
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +17,15 @@ type storeClient struct {
 	session store.Session
 	mailbox *mailbox
 
+	fetcher, committer callRunner
+
 	commitFailing atomic.Bool // the worker sends nothing while results cannot be recorded
+}
+
+// close lets the goroutines exit when their calls have returned.
+func (s *storeClient) close() {
+	s.fetcher.close()
+	s.committer.close()
 }
 
 func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Lease) {
@@ -26,7 +35,7 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 		MaxRecords: f.share.records, MaxBytes: f.share.bytes, KeyShare: cfg.KeyShare,
 		MaxExceptions: cfg.MaxExceptions, OrderSkip: s.dest.Order == Skip,
 	}
-	s.relay.storeCalls.Go(func() {
+	s.fetcher.run(&s.relay.storeCalls, func() {
 		began := s.relay.now()
 		callCtx, cancel := context.WithTimeout(ctx, cfg.LeaseTTL)
 		f.claim, f.err = s.session.Claim(callCtx, params)
@@ -40,7 +49,7 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 
 // startCommit first publishes the commit's dead letters, under sendCtx.
 func (s *storeClient) startCommit(ctx, sendCtx context.Context, c *commit) {
-	s.relay.storeCalls.Go(func() {
+	s.committer.run(&s.relay.storeCalls, func() {
 		if s.dest.DeadLetters != nil {
 			s.dest.deadLetters.publish(sendCtx, c.params.Settle)
 		}
@@ -67,5 +76,28 @@ func (s *storeClient) commit(ctx context.Context, params store.CommitParams) err
 		s.commitFailing.Store(true)
 		s.relay.storeError(s.dest.Name, "settle", err)
 		sleep(ctx, jitter(doubled(20*time.Millisecond, 5*time.Second, attempt)))
+	}
+}
+
+// callRunner runs one call at a time on a long-lived goroutine. A new goroutine for each call
+// would grow its stack several times in the database driver.
+type callRunner struct{ calls chan func() }
+
+// run does not block, provided that the previous call has begun.
+func (r *callRunner) run(running *sync.WaitGroup, call func()) {
+	if r.calls == nil {
+		r.calls = make(chan func(), 1)
+		running.Go(func() {
+			for call := range r.calls {
+				call()
+			}
+		})
+	}
+	r.calls <- call
+}
+
+func (r *callRunner) close() {
+	if r.calls != nil {
+		close(r.calls)
 	}
 }

@@ -23,6 +23,7 @@ func TestCommitIsRetriedUntilItIsAnswered(t *testing.T) {
 			_, ws := testBreaker(t, 1)
 			session, c := scriptedSession{errs: make(chan error)}, &commit{}
 			s := &storeClient{relay: ws[0].relay, dest: ws[0].dest, session: session, mailbox: newMailbox()}
+			defer s.close()
 			s.startCommit(t.Context(), t.Context(), c)
 			session.errs <- errors.New("connection reset")
 			synctest.Wait()

@@ -206,6 +206,7 @@ func (w *worker) expireBlocks() { w.keys.expire(min(w.claims.oldestSeq(), w.fetc
 // close releases everything that the worker holds.
 func (w *worker) close() {
 	w.stop()
+	w.store.close()
 	w.relay.workers.remove(w)
 	var timeout time.Duration
 	if w.status.leaseLost.Load() { // this relay may be the next owner, and must not overlap these calls
