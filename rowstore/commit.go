@@ -15,7 +15,9 @@ func (ses *session) Commit(ctx context.Context, p store.CommitParams) error {
 	if l == nil {
 		return store.ErrFenced
 	}
-	defer ses.st.work.begin()()
+	if hasFreshClaim(p) {
+		defer ses.st.work.begin()()
+	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.resolve(ctx); err != nil {

@@ -21,10 +21,10 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Clai
 	if p.MaxRecords <= 0 || p.MaxBytes <= 0 {
 		return nil, errors.New("rowstore: ClaimParams.MaxRecords and MaxBytes are required")
 	}
-	defer ses.st.work.begin()()
-	read := l.claimFresh
-	if p.Kind == store.Due {
-		read = l.claimDue
+	read := l.claimDue
+	if p.Kind != store.Due {
+		read = l.claimFresh
+		defer ses.st.work.begin()()
 	}
 	c, err := read(ctx, p)
 	if err != nil {

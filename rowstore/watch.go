@@ -3,10 +3,12 @@ package rowstore
 import (
 	"context"
 	"database/sql"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // Watch implements store.Watcher. It polls the first pending rows, at an interval between
@@ -135,7 +137,13 @@ func (p *poller) observe(now time.Time, at sight, took, worked time.Duration, er
 	return first || changed
 }
 
-// work adds up how long claims and commits are under way.
+func hasFreshClaim(p store.CommitParams) bool {
+	return slices.ContainsFunc(p.Start, func(c *store.Claim) bool { return c.Kind == store.Fresh }) ||
+		slices.ContainsFunc(p.Settle, func(s store.Settlement) bool { return s.Claim.Kind == store.Fresh })
+}
+
+// work adds up the time spent on Fresh claims and their commits. Due claims do not count: polling
+// less often would not make them cheaper, and a redrive would delay new events.
 type work struct {
 	mu    sync.Mutex
 	under int // way
