@@ -27,8 +27,9 @@ const retentionLock = `hashtextextended('outrider retention of ' || 'outbox_even
 const (
 	deleteExceptionsSQL = `
 		delete from outbox_exceptions where ctid = any(array(
-			select x.ctid from (select distinct destination from outbox_leases) l cross join unnest($1::bigint[]) as ids(n)
-			cross join lateral (select ctid from outbox_exceptions where destination = l.destination and id = ids.n limit 1) x))`
+			select x.ctid from (select distinct destination from outbox_leases) l cross join unnest($1::int8multirange) as ids(r)
+			cross join lateral (select ctid from outbox_exceptions where destination = l.destination and ` + inRange + `
+				order by destination, id limit upper(r) - lower(r)) x))`
 
 	deleteRowsSQL = `delete from outbox_events where id = any($1)`
 
@@ -95,14 +96,23 @@ func (s *Store) Drop(ctx context.Context, seg store.Segment, record store.TxFunc
 		}))
 	}
 	return retentionError("delete expired events", s.changeEvents(ctx, record, func(v view) error {
-		return v.changeRows(ctx, seg, false, deleteExceptionsSQL, deleteRowsSQL)
+		return v.changeRows(ctx, seg, false, func(ids []int64) error {
+			if _, err := v.q.Exec(ctx, deleteExceptionsSQL, idRanges(ids)); err != nil {
+				return err
+			}
+			_, err := v.q.Exec(ctx, deleteRowsSQL, ids)
+			return err
+		})
 	}))
 }
 
 // ErasePayloads implements store.Retainer.
 func (s *Store) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	return retentionError("erase payloads", s.changeEvents(ctx, record, func(v view) error {
-		return v.changeRows(ctx, seg, true, erasePayloadsSQL)
+		return v.changeRows(ctx, seg, true, func(ids []int64) error {
+			_, err := v.q.Exec(ctx, erasePayloadsSQL, ids)
+			return err
+		})
 	}))
 }
 
@@ -124,9 +134,9 @@ func (s *Store) changeEvents(ctx context.Context, record store.TxFunc, change fu
 	})
 }
 
-// changeRows checks a segment again and runs statements on its row ids. It needs
+// changeRows checks a segment again and calls change with its row ids. It needs
 // no row locks: whatever makes a finished event unfinished takes retentionLock.
-func (v view) changeRows(ctx context.Context, seg store.Segment, payloads bool, statements ...string) error {
+func (v view) changeRows(ctx context.Context, seg store.Segment, payloads bool, change func(ids []int64) error) error {
 	ids, err := expiry.Rows(seg)
 	if err != nil {
 		return err
@@ -141,10 +151,8 @@ func (v view) changeRows(ctx context.Context, seg store.Segment, payloads bool, 
 	if err := expiry.Check(seg, events, payloads); err != nil {
 		return err
 	}
-	for _, statement := range statements {
-		if _, err := v.q.Exec(ctx, statement, ids); err != nil {
-			return err
-		}
+	if err := change(ids); err != nil {
+		return err
 	}
 	return overrideTable.Delete(ctx, overrideConn(v.q), seg.Rows)
 }
