@@ -52,7 +52,7 @@ func (f *fixture) addOldTasks(status string, n int) {
 
 func TestRunResumesAtCheckpointAfterCrash(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		const page = 10_000 // rows that rowstore examines at a time
+		const page = 2000 // rows that rowstore examines at a time
 		tasks := f.openTasks()
 		f.addOldTasks("FAILED", page)
 		f.addOldTasks("DONE", 3*batch)

@@ -117,7 +117,7 @@ func (x *expiry) aged(t *tx, where string, args []any, lock string) ([]agedRow, 
 	if err != nil {
 		return nil, err
 	}
-	exceptions, err := x.exceptionsOf(t, agedPlaces(rows))
+	exceptions, err := readExceptions(t, x.source, agedPlaces(rows), ``)
 	if err != nil {
 		return nil, err
 	}
@@ -129,20 +129,6 @@ func (x *expiry) aged(t *tx, where string, args []any, lock string) ([]agedRow, 
 		rows[i].classify(exception, span(now-times[i]), x.periods)
 	}
 	return rows, nil
-}
-
-// exceptionsOf reads the exceptions of rows in ID order, and possibly those of rows between them.
-func (x *expiry) exceptionsOf(t *tx, ids []place) (map[place]*exception, error) {
-	if len(x.order) > 0 || len(ids) == 0 || !denseIDs(x.idOf(ids[0]), x.idOf(ids[len(ids)-1]), len(ids)) {
-		return readExceptions(t, x.source, ids, ``)
-	}
-	found := map[place]*exception{}
-	return found, t.rows(func(r *sql.Rows) error {
-		e, err := scanException(r)
-		found[e.at] = e
-		return err
-	}, `select `+exceptionColumns+` from `+t.exceptionsBy(`primary`)+` where source = ? and row_id between ? and ?`,
-		x.source, []byte(ids[0]), []byte(ids[len(ids)-1]))
 }
 
 // denseIDs reports whether n ascending IDs are integers that fill at least half of their range.

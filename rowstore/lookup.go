@@ -2,6 +2,7 @@ package rowstore
 
 import (
 	"database/sql"
+	"encoding/binary"
 	"slices"
 )
 
@@ -51,18 +52,30 @@ func (e *events) among(t *tx, ids []place, where string) (found []place, err err
 func readExceptions(t *tx, source string, ids []place, lock string) (map[place]*exception, error) {
 	xs := map[place]*exception{}
 	const maxList = 999 // MariaDB converts a longer list to a join, which reads all rows of the source
-	for chunk := range slices.Chunk(ids, maxList) {
-		in, args := t.rowIDs(chunk)
+	for chunk := range slices.Chunk(slices.Sorted(slices.Values(ids)), maxList) {
+		// A range is much cheaper to plan than a list, but would lock other rows.
+		where, args := `row_id between ? and ?`, []any{[]byte(chunk[0]), []byte(chunk[len(chunk)-1])}
+		if lock != `` || !densePlaces(chunk) {
+			where, args = t.rowIDs(chunk)
+		}
 		err := t.rows(func(r *sql.Rows) error {
 			x, err := scanException(r)
-			xs[x.at] = x
+			if _, wanted := slices.BinarySearch(chunk, x.at); wanted {
+				xs[x.at] = x
+			}
 			return err
-		}, `select `+exceptionColumns+` from `+t.exceptionsBy(`primary`)+` where source = ? and `+in+lock, append([]any{source}, args...)...)
+		}, `select `+exceptionColumns+` from `+t.exceptionsBy(`primary`)+` where source = ? and `+where+lock, append([]any{source}, args...)...)
 		if err != nil {
 			return nil, err
 		}
 	}
 	return xs, nil
+}
+
+// densePlaces reports whether sorted places are integer IDs that fill at least half of their range.
+func densePlaces(ids []place) bool {
+	first, last := []byte(ids[0]), []byte(ids[len(ids)-1])
+	return len(ids) > 1 && len(first) == 8 && len(last) == 8 && binary.BigEndian.Uint64(last)-binary.BigEndian.Uint64(first) < 2*uint64(len(ids))
 }
 
 // lockedRow is a row without its content.

@@ -22,8 +22,9 @@ var (
 )
 
 const (
-	// retainWindow is the number of rows that one call of Segments examines.
-	retainWindow = 10_000
+	// retainWindow is the number of rows that one call of Segments examines. A larger window
+	// would occupy the database for longer than the deletion of a batch does.
+	retainWindow = 2000
 
 	// Values of SegmentPage.Next. A pass lists rows in ID order, and then partitions.
 	rowCursor       = "row:" // followed by an ID in hexadecimal
