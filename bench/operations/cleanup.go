@@ -12,7 +12,7 @@ import (
 )
 
 // windowsPerBaseline is the number of windows with cleanup after each one without it.
-const windowsPerBaseline = 4
+const windowsPerBaseline = 7
 
 // gatedCleanup is a cleanup that can be suspended between batches.
 type gatedCleanup struct {
@@ -86,8 +86,10 @@ func (b *bench) measureCleanup(ctx context.Context, d *database, c *gatedCleanup
 	}
 	b.compare("commits/s, cleanup vs. none", rates, atLeast(0.95))
 	b.compare("commit p99 (ms), cleanup vs. none", latencies, atMost(1.5))
-	b.note("events deleted", float64(c.deleted.Load()))
-	b.note("time with cleanup (s)", float64(len(rates.values))*b.window.Seconds())
+	deleted, seconds := float64(c.deleted.Load()), float64(len(rates.values))*b.window.Seconds()
+	b.compareOnce("events/s, deleted vs. added", deleted/seconds, median(rates.values), atLeast(1))
+	b.note("events deleted", deleted)
+	b.note("time with cleanup (s)", seconds)
 	if c.finished.Load() {
 		return expect("deleted events", c.deleted.Load(), d.published())
 	}
