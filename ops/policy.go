@@ -36,7 +36,7 @@ type Policy struct {
 	// Batch is the most rows changed in a transaction. 0: 1,000, which is also the maximum.
 	Batch int
 	// Share is the fraction of a run's time that is spent on database work; the
-	// rest is spent waiting. 0: 0.1. 1: no waiting.
+	// rest is spent waiting. 0: 0.3. 1: no waiting.
 	Share float64
 	// MaxLatency slows a run to about one step a minute while a primary key lookup
 	// takes longer than this. 0: 250 ms. Negative: no limit.
@@ -84,7 +84,7 @@ func (p Policy) withDefaults() Policy {
 	p.ArchiveEvents = cmp.Or(p.ArchiveEvents, 50_000)
 	p.Interval = cmp.Or(p.Interval, time.Hour)
 	p.Batch = cmp.Or(p.Batch, store.MaxRows)
-	p.Share = cmp.Or(p.Share, 0.1)
+	p.Share = cmp.Or(p.Share, 0.3)
 	p.MaxLatency = cmp.Or(p.MaxLatency, 250*time.Millisecond)
 	p.MaxReplicationLag = cmp.Or(p.MaxReplicationLag, 10*time.Second)
 	p.Blackouts = slices.Clone(p.Blackouts)

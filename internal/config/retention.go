@@ -43,7 +43,7 @@ type Retention struct {
 	BatchSize int `yaml:"batch_size" default:"1000" min:"1" max:"1000"`
 
 	// Percentage of a run's time spent working. The rest is spent waiting between batches.
-	BusyPercent int `yaml:"busy_percent" default:"10" min:"1" max:"100"`
+	BusyPercent int `yaml:"busy_percent" default:"30" min:"1" max:"100"`
 
 	// Database response time above which cleanup backs off.
 	MaxLatency time.Duration `yaml:"max_latency" default:"250ms" special:"unlimited: no limit" min:"1ms"`
