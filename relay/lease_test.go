@@ -157,6 +157,7 @@ func TestLSE09_StarvedRelayStopsSending(t *testing.T) {
 type cutOffStore struct {
 	*memstore.Store
 	renew, rest atomic.Bool
+	lose        atomic.Bool // renewals report every lease as lost
 }
 
 type cutOffSession struct {
@@ -176,7 +177,13 @@ func (s *cutOffSession) Renew(ctx context.Context, l []store.Lease) (store.Renew
 	if s.s.renew.Load() {
 		return store.Renewal{}, errors.New("cut off")
 	}
-	return s.Session.Renew(ctx, l)
+	r, err := s.Session.Renew(ctx, l)
+	if s.s.lose.Load() {
+		for _, lease := range l {
+			r.Lost = append(r.Lost, lease.ID)
+		}
+	}
+	return r, err
 }
 
 func (s *cutOffSession) Claim(ctx context.Context, p store.ClaimParams) (*store.Claim, error) {
@@ -223,6 +230,30 @@ func TestLostLeaseCutsItsCalls(t *testing.T) {
 		s.rest.Store(false)
 		a.end()
 		b.end()
+	})
+}
+
+// Renewals keep succeeding here, so the lease deadline cannot be what cancels the call.
+func TestLostLeaseCancelsCallsBeforeItsDeadline(t *testing.T) {
+	var began, canceled atomic.Bool
+	inWorld(t, memsink.Config{Decide: func(ctx context.Context, _ sink.Message) sink.Result {
+		began.Store(true)
+		<-ctx.Done()
+		canceled.Store(true)
+		return answer(sink.Unknown, sink.ClassStopped)
+	}}, func(w *world) {
+		s := &cutOffStore{Store: w.store}
+		w.add("a")
+		w.start(func(c *Config) { c.Store = s })
+		time.Sleep(time.Second)
+		if !began.Load() || canceled.Load() {
+			t.Fatal("no call is in progress")
+		}
+		s.lose.Store(true)
+		time.Sleep(time.Second)
+		if !canceled.Load() {
+			t.Error("the call continues after its lease was lost")
+		}
 	})
 }
 
