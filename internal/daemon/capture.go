@@ -58,8 +58,14 @@ func (d *Daemon) addCapture(s *source, c *config.Config, registry *prometheus.Re
 	d.cleanups.add("capture "+s.conf.Name, func(context.Context) error { return db.Close() })
 	host, _ := os.Hostname() // empty if it is unknown
 	service := &captureService{metrics: newCaptureMetrics(s.conf.Name), interval: cmp.Or(max(c.Metrics.DatabaseEvery, 0), time.Minute)}
+	captured := func(events, unmappable int) {
+		service.metrics.count(events, unmappable)
+		if r := s.relay.Load(); r != nil {
+			r.Wake() // saves the wait for the store's next poll
+		}
+	}
 	service.config = pgcdc.Config{
-		DB: capture.DB{DB: db, Dialect: dialect}, Spec: CaptureSpec(s.conf), Logger: s.log, Captured: service.metrics.count,
+		DB: capture.DB{DB: db, Dialect: dialect}, Spec: CaptureSpec(s.conf), Logger: s.log, Captured: captured,
 		Owner: cmp.Or(c.Relay.Name, fmt.Sprintf("%s/%d", host, os.Getpid())), Timeout: max(2*c.Relay.LeaseTTL, 5*time.Second),
 	}
 	d.captures = append(d.captures, service)

@@ -89,3 +89,12 @@ func TestPrintedGrants(t *testing.T) {
 	d.start()
 	d.awaitDelivery(1)
 }
+
+func TestCaptureWakesRelay(t *testing.T) {
+	d := deploy(t, capturetest.NewCluster(t).DSN("postgres"), "log")
+	d.expect("migrate up", "exit 0")
+	r := d.start()
+	d.Run(`insert into app (k, body) values ('a', '1')`)
+	d.awaitPage("http://"+r.address+"/metrics", `wakeup="wake"`)
+	d.awaitDelivery(1)
+}
