@@ -146,6 +146,9 @@ func (m *meter) flushing(ctx context.Context, f func() error) error {
 	wg.Go(func() {
 		t := time.NewTicker(20 * time.Millisecond)
 		defer t.Stop()
+		if !m.spec.Acks {
+			t.Stop() // its wake-ups would count as the publisher's CPU time
+		}
 		for {
 			select {
 			case <-t.C:
