@@ -37,6 +37,7 @@ func TestStreamByClock(t *testing.T) {
 		OneWriter: true, Binary: true,
 		Open: func(t testing.TB) *storetest.Outbox {
 			c := newClock()
+			c.Advance(time.Hour) // created_at comes from the real clock, which must not overtake this one
 			db := makeDB(t)
 			db.clock = c
 			return &storetest.Outbox{
