@@ -28,7 +28,7 @@ type poller struct {
 	notify  func()
 	pacer   storekit.PollPacer
 	commits commitDetector
-	skipped int // steps without a query since the last one
+	skips   int // steps that may still signal without a query
 	failed  bool
 }
 
@@ -48,11 +48,11 @@ func (p *poller) wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// step signals new events. At a high arrival rate the leases' reads serve as the poll, and
+// step signals new events. At a high commit rate the leases' reads serve as the poll, and
 // only an occasional query measures the rate.
 func (p *poller) step(ctx context.Context) {
-	if p.pacer.Saturated() && !p.failed && p.skipped < maxSkippedPolls {
-		p.skipped++
+	if p.skips > 0 {
+		p.skips--
 		p.notify()
 		return
 	}
@@ -61,7 +61,6 @@ func (p *poller) step(ctx context.Context) {
 
 // poll queries the database once. It reports whether the sequence has advanced.
 func (p *poller) poll(ctx context.Context) (advanced bool) {
-	p.skipped = 0
 	state, err := p.store.writerState(ctx)
 	if p.failed = err != nil; p.failed {
 		p.commits = commitDetector{} // the server may have restarted
@@ -73,6 +72,9 @@ func (p *poller) poll(ctx context.Context) (advanced bool) {
 		p.notify()
 	}
 	p.observe(arrivals)
+	if committed && p.pacer.Saturated() { // a bulk insert also advances the sequence, but has nothing to read yet
+		p.skips = maxSkippedPolls
+	}
 	return arrivals > 0
 }
 
