@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/outrider-dev/outrider/migrate"
@@ -46,6 +47,26 @@ func TestClaimsHaveTheLanesOfTheDatabase(t *testing.T) {
 	}
 }
 
+func laneRollback(t *testing.T) string {
+	t.Helper()
+	script, err := os.ReadFile("../migrate/postgres/0003_computed_lane.down.sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(script)
+}
+
+// A lock timeout on the view after the rewrite would discard the rewrite.
+func TestLaneRollbackLocksTheViewBeforeTheRewrite(t *testing.T) {
+	n := newNode(t, 3)
+	beforeRewrite, _, _ := strings.Cut(laneRollback(t), "alter table outbox_events add column")
+	defer halt(t, n.db, beforeRewrite)()
+	if n.text(t, `select count(*) from pg_locks where relation = 'outbox_state'::regclass
+		and database = (select oid from pg_database where datname = current_database()) and mode = 'AccessExclusiveLock'`) != "1" {
+		t.Error("the view is not locked")
+	}
+}
+
 // Reverting the migration rewrites the table, which hides all rows from a claim
 // that took its snapshot earlier.
 func TestClaimThatWaitsForTheLaneRollbackMissesNothing(t *testing.T) {
@@ -53,12 +74,8 @@ func TestClaimThatWaitsForTheLaneRollbackMissesNothing(t *testing.T) {
 	x.add("first")
 	x.want("before the rollback", "first") // prepares the statements
 	x.add("second")
-	down, err := os.ReadFile("../migrate/postgres/0003_computed_lane.down.sql")
-	if err != nil {
-		t.Fatal(err)
-	}
 	tx := x.locked(`select from outbox_source`)
-	if _, err := tx.ExecContext(x.ctx, string(down)); err != nil {
+	if _, err := tx.ExecContext(x.ctx, laneRollback(t)); err != nil {
 		t.Fatal(err)
 	}
 	claimed := begin(t, func() (*store.Claim, error) {

@@ -2,6 +2,10 @@
 select set_config('outrider.lock_timeout', current_setting('lock_timeout'), true);
 select set_config('lock_timeout', '200ms', true);
 
+-- This only locks the view. A reader of it that arrived during the rewrite would
+-- otherwise make the migration time out at the end and start again.
+alter view if exists outbox_state alter column id drop default;
+
 -- This rewrites the table, and blocks writers until it commits.
 alter table outbox_events add column lane smallint not null generated always as (
     case when event_key = '' then (id & 63)::smallint

@@ -8,7 +8,7 @@ select set_config('lock_timeout', '200ms', true);
 
 -- PostgreSQL parses and plans a generated column's expression for every INSERT, so
 -- readers compute the lane instead. In a query, e.lane calls this function if e has
--- no such column, which lets running relays continue with the same statements.
+-- no such column, so relays that are running continue to deliver.
 create function lane(e outbox_events) returns smallint language sql immutable parallel safe
 return case when e.event_key = '' then e.id & 63
     else get_byte(decode(md5(coalesce(e.event_key, e.aggregate_id)), 'hex'), 3) & 63 end::smallint;
