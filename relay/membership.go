@@ -238,7 +238,7 @@ func (m *membership) acquire(ctx context.Context, h *leaseBalance, lanes int) {
 		return
 	}
 	for _, l := range got {
-		m.add(h.d, l) //nolint:contextcheck // a worker outlives ctx, to drain
+		m.add(h.d, l)
 	}
 }
 

@@ -78,9 +78,9 @@ func processTimes(roles map[int]string) map[int]time.Duration {
 			continue
 		}
 		_, afterName, _ := strings.Cut(string(stat), ") ")
-		var user, system time.Duration
+		var user, system int64
 		if _, err := fmt.Sscan(strings.Join(strings.Fields(afterName)[11:13], " "), &user, &system); err == nil {
-			times[pid] = (user + system) * clockTick
+			times[pid] = time.Duration(user+system) * clockTick
 		}
 	}
 	return times
@@ -90,8 +90,8 @@ func processTimes(roles map[int]string) map[int]time.Duration {
 func machineTimes(c *contender) cpuTimes {
 	stat, err := os.ReadFile("/proc/stat")
 	check(c.t, err)
-	var user, nice, system, idle, ioWait, irq, softIRQ time.Duration
+	var user, nice, system, idle, ioWait, irq, softIRQ int64
 	_, err = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &ioWait, &irq, &softIRQ)
 	check(c.t, err)
-	return cpuTimes{roleOther: (user + nice + system + irq + softIRQ) * clockTick, "idle": (idle + ioWait) * clockTick}
+	return cpuTimes{roleOther: time.Duration(user+nice+system+irq+softIRQ) * clockTick, "idle": time.Duration(idle+ioWait) * clockTick}
 }
