@@ -110,7 +110,8 @@ func (s *Store) writerState(ctx context.Context) (state writerState, err error) 
 }
 
 // commitDetector decides from successive polls whether an event may have been committed.
-// Only a transaction that was running when the sequence last advanced can still commit one.
+// Only a transaction that was running when the sequence last advanced can still commit one,
+// because the default of tx_id assigns a transaction ID before that of id is evaluated.
 // Rows that bypass the column defaults can escape it; the relay's safety poll finds those.
 type commitDetector struct {
 	started bool
