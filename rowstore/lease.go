@@ -249,7 +249,8 @@ func (l *lease) tidy(ids []place) {
 		there[id] = struct{}{}
 	}
 	gone := func(id place) bool { _, ok := there[id]; return !ok }
-	maps.DeleteFunc(l.passed, func(id place, _ passed) bool { return gone(id) })
+	// ids are only the first pending rows. A forgotten row of a burst would be queued twice.
+	maps.DeleteFunc(l.passed, func(id place, p passed) bool { return gone(id) && (p.in == nil || p.in != l.bursts[p.key]) })
 	maps.DeleteFunc(l.others, func(id place, _ struct{}) bool { return gone(id) })
 	l.tidied = len(l.passed) + len(l.others)
 }
