@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -78,7 +79,8 @@ func (b build) jsonStructs(t *testing.T) map[string][]string {
 	t.Helper()
 	files := mustExecute(t, b.source, "go", "list", "-buildvcs=false", "-deps", "-f",
 		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`, "./cmd/outrider")
-	structs := map[string][]string{}
+	packages := map[*ast.StructType]string{}
+	named := namedStructs{}
 	positions := token.NewFileSet()
 	for path := range strings.SplitSeq(files, "\n") {
 		file, err := parser.ParseFile(positions, path, nil, parser.SkipObjectResolution)
@@ -86,17 +88,38 @@ func (b build) jsonStructs(t *testing.T) map[string][]string {
 			t.Fatal(err)
 		}
 		for node := range ast.Preorder(file) {
-			if s, ok := node.(*ast.StructType); ok {
-				structs[positions.Position(s.Pos()).String()] = jsonNames(s)
+			switch node := node.(type) {
+			case *ast.StructType:
+				packages[node] = file.Name.Name
+			case *ast.TypeSpec:
+				if s, ok := node.Type.(*ast.StructType); ok {
+					named[file.Name.Name+"."+node.Name.Name] = s
+				}
 			}
 		}
+	}
+	structs := map[string][]string{}
+	for s, pkg := range packages {
+		structs[positions.Position(s.Pos()).String()] = named.jsonNames(pkg, s)
 	}
 	return structs
 }
 
-func jsonNames(s *ast.StructType) (names []string) {
+// namedStructs are struct types by qualified name, such as "store.Entry".
+type namedStructs map[string]*ast.StructType
+
+// jsonNames includes the fields of embedded structs, as encoding/json does.
+func (named namedStructs) jsonNames(pkg string, s *ast.StructType) (names []string) {
 	for _, field := range s.Fields.List {
 		if field.Tag == nil {
+			typeName := types.ExprString(field.Type)
+			if !strings.Contains(typeName, ".") {
+				typeName = pkg + "." + typeName
+			}
+			if embedded := named[typeName]; embedded != nil && len(field.Names) == 0 {
+				embeddedPkg, _, _ := strings.Cut(typeName, ".")
+				names = append(names, named.jsonNames(embeddedPkg, embedded)...)
+			}
 			continue
 		}
 		tag := reflect.StructTag(strings.Trim(field.Tag.Value, "`")).Get("json")
