@@ -36,7 +36,7 @@ type Config struct {
 	// grows as events become less frequent. Default: 2 ms.
 	BusyPoll time.Duration
 
-	// IdlePoll is the longest interval. Default: 100 ms.
+	// IdlePoll is the longest interval. Default: 50 ms.
 	IdlePoll time.Duration
 
 	// Logger gets what people should know. Default: none.
@@ -57,7 +57,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.BusyPoll = 2 * time.Millisecond
 	}
 	if c.IdlePoll == 0 {
-		c.IdlePoll = max(100*time.Millisecond, c.BusyPoll)
+		c.IdlePoll = max(50*time.Millisecond, c.BusyPoll)
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -50,7 +50,7 @@ type Config struct {
 	// BusyPoll is the shortest interval between polls for new events. The interval
 	// grows as events become less frequent. 0: 2 ms.
 	BusyPoll time.Duration
-	// IdlePoll is the longest interval. 0: 100 ms.
+	// IdlePoll is the longest interval. 0: 25 ms.
 	IdlePoll time.Duration
 
 	// Doorbell listens for the trigger that `outrider migrate doorbell on`
@@ -76,7 +76,7 @@ func (c Config) withDefaults() Config {
 		c.BusyPoll = 2 * time.Millisecond
 	}
 	if c.IdlePoll == 0 {
-		c.IdlePoll = 100 * time.Millisecond
+		c.IdlePoll = 25 * time.Millisecond
 	}
 	if c.PartitionSize == 0 {
 		c.PartitionSize = 10_000_000

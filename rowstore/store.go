@@ -61,7 +61,7 @@ type Config struct {
 	// while there is. Default: 2 ms.
 	BusyPoll time.Duration
 
-	// IdlePoll is how far that interval grows as events become less frequent. Default: 100 ms.
+	// IdlePoll is how far that interval grows as events become less frequent. Default: 50 ms.
 	IdlePoll time.Duration
 
 	// Logger gets what people should know. Default: none.
@@ -93,7 +93,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.BusyPoll = 2 * time.Millisecond
 	}
 	if c.IdlePoll == 0 {
-		c.IdlePoll = max(100*time.Millisecond, c.BusyPoll)
+		c.IdlePoll = max(50*time.Millisecond, c.BusyPoll)
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

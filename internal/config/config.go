@@ -227,7 +227,7 @@ type Postgres struct {
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
 	// Maximum polling interval, which limits the delay of the first event after an idle period.
-	IdlePoll time.Duration `yaml:"idle_poll" default:"100ms" min:"1ms" max:"10m"`
+	IdlePoll time.Duration `yaml:"idle_poll" default:"25ms" min:"1ms" max:"10m"`
 
 	// Uses LISTEN/NOTIFY to wake an idle relay, with polling as a fallback. Requires the trigger
 	// from `outrider migrate doorbell on`.
@@ -256,7 +256,7 @@ type MySQL struct {
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
 	// Maximum polling interval, which limits the delay of the first event after an idle period.
-	IdlePoll time.Duration `yaml:"idle_poll" default:"100ms" min:"1ms" max:"10m"`
+	IdlePoll time.Duration `yaml:"idle_poll" default:"50ms" min:"1ms" max:"10m"`
 }
 
 // SQLite configures a database file, which must be on a local disk.

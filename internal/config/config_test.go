@@ -51,7 +51,7 @@ func TestFull(t *testing.T) {
 		{"dsn", c.Sources[0].Postgres.DSN.Reveal(), "postgres://app:s3cr3t@db:5432/shop"},
 		{"sqlite path", c.Sources[1].SQLite.Path, Path(filepath.Join("testdata", "local.db"))},
 		{"mysql dsn", c.Sources[2].MySQL.DSN.Reveal(), "mariadb://app:pw@db:3306/shop?tls=true"},
-		{"mysql idle_poll by default", c.Sources[2].MySQL.IdlePoll, 100 * time.Millisecond},
+		{"mysql idle_poll by default", c.Sources[2].MySQL.IdlePoll, 50 * time.Millisecond},
 		{"kafka password", c.Destinations[0].Kafka.SASL.Password.Reveal(), "from a file"},
 		{"tls", c.Destinations[0].Kafka.TLS != nil, true},
 		{"routes", len(c.Destinations[0].Routes), 2},
