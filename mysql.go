@@ -12,12 +12,18 @@ var mysqlNumber = regexp.MustCompile(`(?i)\berror (\d{4})\b`)
 // tooLarge is what server and driver say of a statement they don't take.
 var tooLarge = regexp.MustCompile(`(?i)max_?allowed_?packet|max_long_data_size`)
 
+// connectionLost matches the driver's error if the server closed the connection before
+// the driver could read the reason.
+var connectionLost = regexp.MustCompile(`(bad|invalid) connection|connection reset|broken pipe`)
+
+const hintPacketSize = "the statement exceeds the packet size limit: raise max_allowed_packet on the server and maxAllowedPacket in the DSN, " +
+	"or store large data elsewhere and limit the size with Config.MaxPayload"
+
 // explainMySQL adds a hint to an error of MySQL or MariaDB. It is nil for others,
 // and for those that say all there is.
 func (o *Outbox) explainMySQL(err error) error {
 	if tooLarge.MatchString(err.Error()) {
-		return WithHint(err, "the statement exceeds the packet size limit: raise max_allowed_packet on the server and maxAllowedPacket in the DSN, "+
-			"or store large data elsewhere and limit the size with Config.MaxPayload")
+		return WithHint(err, hintPacketSize)
 	}
 	m := mysqlNumber.FindStringSubmatch(err.Error())
 	if m == nil {

@@ -1,7 +1,10 @@
 package outrider_test
 
 import (
+	"context"
 	"database/sql"
+	"database/sql/driver"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -85,6 +88,26 @@ func TestMySQLLargePayloads(t *testing.T) {
 			t.Errorf("%d bytes: %v, hint %q", limit+1, err, outrider.Hint(err))
 		}
 	}, prepared, inText)
+}
+
+// closedConnection fails every statement.
+type closedConnection struct{}
+
+func (closedConnection) ExecContext(context.Context, string, ...any) (sql.Result, error) {
+	return nil, driver.ErrBadConn
+}
+
+func TestMySQLConnectionClosedByLargeEvent(t *testing.T) {
+	cfg := my
+	cfg.MaxPayload = -1
+	for size, want := range map[int]bool{100: false, 17 << 20: true} {
+		event := placed()
+		event.Payload = make([]byte, size)
+		err := mustNew(t, cfg).Add(t.Context(), closedConnection{}, event)
+		if !errors.Is(err, driver.ErrBadConn) || strings.Contains(outrider.Hint(err), "max_allowed_packet") != want {
+			t.Errorf("%d bytes: %v, hint %q", size, err, outrider.Hint(err))
+		}
+	}
 }
 
 // What the server says of it, and what to do.

@@ -150,7 +150,11 @@ func (o *Outbox) exec(ctx context.Context, tx Execer, rows []row, cols columns, 
 		if n := len(rows); n > 1 {
 			which = fmt.Sprintf("%ss %d to %d", what, first, first+n-1)
 		}
-		return 0, o.explain(fmt.Errorf("outrider: insert %s into %s: %w", which, o.table, err))
+		err = fmt.Errorf("outrider: insert %s into %s: %w", which, o.table, err)
+		if o.config.Dialect == MySQL && rows[0].size > o.maxBytes && connectionLost.MatchString(err.Error()) {
+			return 0, WithHint(err, "the server closes the connection if "+hintPacketSize)
+		}
+		return 0, o.explain(err)
 	}
 	if strings.HasSuffix(query, onDuplicate) {
 		n = 2*int64(len(rows)) - n
