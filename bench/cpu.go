@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -44,23 +43,28 @@ func readProcStat(pid int) (procStat, error) {
 	return stat, errors.Join(parentErr, userErr, systemErr)
 }
 
-// threadTime returns the CPU time of a process's threads, or zero if it has exited.
-// The scheduler's statistics have nanosecond resolution, which an idle process needs.
-func threadTime(pid int) (total time.Duration) {
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
-	for _, file := range files {
-		var used time.Duration
-		if data, err := os.ReadFile(file); err == nil {
-			_, _ = fmt.Sscan(string(data), &used) // empty while the thread exits
-		}
-		total += used
-	}
-	return total
-}
-
 // cpuTime returns the CPU time of a process and of its running and exited children.
 func cpuTime(pid int) (time.Duration, error) {
-	stat, err := readProcStat(pid)
+	for {
+		before, err := readProcStat(pid)
+		if err != nil {
+			return 0, err
+		}
+		running, err := runningTime(pid)
+		if err != nil {
+			return 0, err
+		}
+		after, err := readProcStat(pid)
+		// A child that exited during the scan is in neither sum.
+		if err != nil || after.reaped == before.reaped {
+			return after.reaped + running, err
+		}
+	}
+}
+
+// runningTime returns the CPU time of a process and of its running children.
+func runningTime(pid int) (time.Duration, error) {
+	total, err := processTime(pid)
 	if err != nil {
 		return 0, err
 	}
@@ -68,14 +72,14 @@ func cpuTime(pid int) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	total := stat.reaped + threadTime(pid)
 	for _, entry := range entries {
 		other, err := strconv.Atoi(entry.Name())
 		if err != nil {
 			continue
 		}
 		if child, err := readProcStat(other); err == nil && child.parent == pid {
-			total += threadTime(other)
+			used, _ := processTime(other) // zero if it has just exited
+			total += used
 		}
 	}
 	return total, nil
@@ -96,7 +100,8 @@ func (m cpuMeter) measure(run func() error) (sample, error) {
 		return nil, err
 	}
 	publisherAfter, serverAfter, err := m.read()
-	publisher, server := (publisherAfter - publisherBefore).Seconds(), (serverAfter - serverBefore).Seconds()
+	// The time of an exited child is rounded down to clockTick, so a very short run can appear negative.
+	publisher, server := (publisherAfter - publisherBefore).Seconds(), max(0, serverAfter-serverBefore).Seconds()
 	return sample{cpuSeconds: publisher, serverCPU: server, totalCPU: publisher + server}, err
 }
 
