@@ -47,7 +47,8 @@ func (s *Store) surveyTable(ctx context.Context) error {
 	if err != nil {
 		return s.surveyError(err)
 	}
-	sv.latest.Store(u)
+	// Last, so that the first claim waits for the warnings. Some examine the rows that it would deliver.
+	defer sv.latest.Store(u)
 	u = sv.effective(u)
 	sorting, err := s.sortWarning(ctx, e.AvailableAt)
 	future, futureErr := s.futureWarning(ctx)
