@@ -17,7 +17,8 @@ type probePolicy struct {
 	keys          *keyOrder
 	history       *failureHistory
 
-	count int // probes so far
+	count           int  // probes so far
+	sharedHangsNext bool // it is the turn of the records that shared a hung call
 
 	// Both groups are reset when the destination's delivery count differs from their own.
 	byType          map[eventType]int // probes
@@ -84,8 +85,15 @@ func (p *probePolicy) candidates(claims []*activeClaim, delivered uint64) []reco
 func (p *probePolicy) rank(rec *outrider.Record, delivered uint64) [2]int {
 	streak := p.history.streak(rec.Row)
 	switch {
-	case p.history.hasHung(rec.Row): // every hung call leaks
+	case p.history.hasHungAlone(rec.Row): // every hung call leaks
 		return [2]int{math.MaxInt - 1}
+	case p.history.hasHung(rec.Row):
+		// Most messages that shared a hung call are sound, and they may head every sound key.
+		// They take turns with the others, so that new bad messages cannot use up the hung calls.
+		if p.sharedHangsNext {
+			return [2]int{-1}
+		}
+		return [2]int{math.MaxInt - 2}
 	case streak.count > 0 && delivered > streak.delivered && p.count%2 == 0:
 		return [2]int{-1} // if it fails again after others were delivered, the outage is partial
 	}
@@ -95,6 +103,7 @@ func (p *probePolicy) rank(rec *outrider.Record, delivered uint64) [2]int {
 // chosen counts a candidate as a probe.
 func (p *probePolicy) chosen(rec *outrider.Record) {
 	p.count++
+	p.sharedHangsNext = !p.history.hasHung(rec.Row) || p.history.hasHungAlone(rec.Row)
 	p.byType[typeOf(rec)]++
 }
 

@@ -28,6 +28,19 @@ func TestProbesRotateAmongTypesAndAvoidHangs(t *testing.T) {
 	check(3)
 }
 
+func TestMessagesThatSharedAHungCallGetEverySecondProbe(t *testing.T) {
+	p, cl := testProbePolicy(), startedClaim(1, "new", "shared", "alone")
+	p.history.recordHang(cl.record(1).Row, false, 0)
+	p.history.recordHang(cl.record(2).Row, true, 0)
+	for probe, want := range []int{0, 1, 0, 1} {
+		got := p.candidates([]*activeClaim{cl}, 0)
+		if len(got) != 1 || got[0].index != want {
+			t.Fatalf("probe %d: candidates %v, want only record %d", probe, got, want)
+		}
+		p.chosen(cl.record(want))
+	}
+}
+
 func TestLongOutageDefersMoreKeys(t *testing.T) {
 	p, cl := testProbePolicy(), startedClaim(1, many(100, 100)...)
 	p.candidates([]*activeClaim{cl}, 0)
