@@ -133,7 +133,7 @@ test-short: ## run the quick tests, without servers
 .PHONY: model
 model: servers ## run long model tests on each store: make model CHECKS=20000 ARGS='-run Postgres'
 	@eval "$$(scripts/servers env)" && OUTRIDER_MODEL_CHECKS=$(or $(CHECKS),3000) \
-		$(GO) test -count=1 -timeout=4h $(ARGS) ./test/model
+		$(GO) test -count=1 -timeout=4h -parallel=5 $(ARGS) ./test/model
 	@eval "$$(scripts/servers env)" && OUTRIDER_WALKS=$(or $(WALKS),20) \
 		$(GO) test -count=1 -timeout=4h -run '^Test(Store|Stream)$$' ./memstore ./pgstore ./sqlitestore ./mystore ./rowstore
 

@@ -2,6 +2,7 @@ package model
 
 import (
 	"flag"
+	"log"
 	"os"
 	"testing"
 
@@ -18,6 +19,11 @@ func TestMain(m *testing.M) {
 	_ = flag.Set("rapid.nofailfile", "true") // a seed does
 	_ = flag.Set("rapid.steps", "100")
 	flag.Parse()
+	if long := os.Getenv("OUTRIDER_MODEL_CHECKS"); long != "" {
+		if err := flag.Set("rapid.checks", long); err != nil {
+			log.Fatalf("OUTRIDER_MODEL_CHECKS: %v", err)
+		}
+	}
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "rapid.checks" })
 	goleak.VerifyTestMain(m)
 }
@@ -25,9 +31,7 @@ func TestMain(m *testing.M) {
 // checks sets the number of runs, unless the command line or make model does.
 func checks(t *testing.T, n string) {
 	t.Helper()
-	if long := os.Getenv("OUTRIDER_MODEL_CHECKS"); long != "" {
-		n = long
-	} else if given {
+	if given {
 		return
 	}
 	if err := flag.Set("rapid.checks", n); err != nil {
@@ -62,5 +66,15 @@ func unshrunk(t *testing.T) {
 func walk(t *testing.T, n string, make maker) {
 	t.Helper()
 	checks(t, n)
+	parallelIfLong(t)
 	rapid.Check(t, func(rt *rapid.T) { run(t, rt, make(t)) })
+}
+
+// parallelIfLong lets the stores run concurrently in make model. Other runs give each store
+// its own number of walks, which rapid reads from a global flag.
+func parallelIfLong(t *testing.T) {
+	t.Helper()
+	if os.Getenv("OUTRIDER_MODEL_CHECKS") != "" {
+		t.Parallel()
+	}
 }

@@ -16,6 +16,7 @@ import (
 )
 
 func TestMySQL(t *testing.T) {
+	parallelIfLong(t)
 	t.Run("MySQL", func(t *testing.T) { walk(t, "12", onMySQL(t, testdb.MySQL(t))) })
 	t.Run("MariaDB", func(t *testing.T) { walk(t, "12", onMySQL(t, testdb.MariaDB(t))) })
 }
@@ -65,14 +66,27 @@ func (m *mysqlDB) exec(t testing.TB, query string, args ...any) {
 // kill ends the connection that holds a session's lock.
 func (m *mysqlDB) kill(t testing.TB, _ store.Session, name string) {
 	t.Helper()
-	var id sql.NullInt64
+	id := m.lockHolder(t, name)
+	if !id.Valid {
+		return
+	}
+	m.exec(t, `kill ?`, id.Int64)
+	// KILL only sets a flag. The connection's thread releases the lock later.
+	for deadline := time.Now().Add(time.Minute); m.lockHolder(t, name) == id; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("the killed connection of %s still holds its lock", name)
+		}
+	}
+}
+
+// lockHolder returns the ID of the connection that holds a session's lock, if any.
+func (m *mysqlDB) lockHolder(t testing.TB, name string) (id sql.NullInt64) {
+	t.Helper()
 	err := m.QueryRowContext(context.Background(), `select is_used_lock(concat('outrider.', relay)) from outbox_relays where name = ?`, name).Scan(&id)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) { // without a row it has been given up already
 		t.Fatal(err)
 	}
-	if id.Valid {
-		m.exec(t, `kill ?`, id.Int64)
-	}
+	return id
 }
 
 func (m *mysqlDB) advance(t testing.TB, d time.Duration) {

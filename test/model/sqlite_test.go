@@ -19,6 +19,7 @@ import (
 )
 
 func TestSQLite(t *testing.T) {
+	parallelIfLong(t)
 	t.Run("Stream", func(t *testing.T) { walk(t, "12", onSQLite(t)) })
 	t.Run("Rows", func(t *testing.T) { walk(t, "12", onSQLiteTable(t)) })
 }
