@@ -110,7 +110,9 @@ func (l *lease) handOut(ctx context.Context, p store.ClaimParams, pos position, 
 	l.sinceJoin++
 	l.read = after
 	l.open = append(l.open, f)
-	c.More = redo || after.target != nil // behind what is read again nobody has looked yet
+	// Events may follow a page that is read again, or the snapshot of a window. Watch has
+	// already reported those, and will not do so again.
+	c.More = redo || pos.target != nil
 	for key := range f.skipped {
 		l.drains = l.drains || l.held[key].head == 0 // a burst's too
 	}

@@ -13,6 +13,7 @@ import (
 
 var claimTests = []test{
 	{"Limits", testLimits},
+	{"MoreIncludesLaterCommits", testMoreIncludesLaterCommits},
 	{"MaxBytes", testMaxBytes},
 	{"MaxBytesDue", testMaxBytesDue},
 	{"MaxExceptions", testMaxExceptions},
@@ -62,6 +63,28 @@ func testLimits(b *bench) {
 	}
 	if c := m.due(); c.More {
 		b.t.Error("nothing more is due, and More is true")
+	}
+}
+
+// An event that is committed while a backlog is read gets no further wake-up, so More must lead to it.
+func testMoreIncludesLaterCommits(b *bench) {
+	m := b.owner()
+	m.params.MaxRecords = 2
+	b.put(events("a", "b", "c")...)
+	c := m.hand()
+	b.put(event("d"))
+	got := 0
+	for {
+		more := c.More
+		got += len(c.Records)
+		m.finish(c)
+		if !more || got == 4 {
+			break
+		}
+		c = m.hand()
+	}
+	if got != 4 {
+		b.t.Errorf("More was false after %d of 4 events", got)
 	}
 }
 
