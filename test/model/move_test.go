@@ -41,7 +41,7 @@ func (m *machine) releaseOf(h *holding, keep store.LaneSet) {
 	left, err := h.r.s.Release(m.ctx, h.lease, keep)
 	m.logf("  %s releases lease %d but for lanes %x: %v", h.r.name, h.lease.ID, keep, err)
 	lost := m.calmed()
-	if errors.Is(err, store.ErrFenced) && !(keep == 0 && (again || lost)) {
+	if errors.Is(err, store.ErrFenced) { // even if a release whose response was lost could explain it
 		h.findTaken()
 	}
 	switch {
