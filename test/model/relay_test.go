@@ -186,7 +186,11 @@ func (h *holding) ask(p store.ClaimParams) (*store.Claim, error) {
 		return &store.Claim{}, nil
 	}
 	if h.moving != nil && errors.Is(err, store.ErrFenced) {
-		h.arrive(0)
+		if h.findTaken(); h.taken && h.moving.into != nil {
+			h.drop() // only the other lease can show whether the merge came first
+		} else {
+			h.arrive(0)
+		}
 		return &store.Claim{}, nil
 	}
 	if err == nil && h.moving != nil {
