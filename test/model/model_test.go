@@ -18,12 +18,13 @@ var given bool
 func TestMain(m *testing.M) {
 	_ = flag.Set("rapid.nofailfile", "true") // a seed does
 	_ = flag.Set("rapid.steps", "100")
-	flag.Parse()
-	if long := os.Getenv("OUTRIDER_MODEL_CHECKS"); long != "" {
-		if err := flag.Set("rapid.checks", long); err != nil {
-			log.Fatalf("OUTRIDER_MODEL_CHECKS: %v", err)
-		}
+	// Only the long run explores new walks. The command line overrides both flags.
+	if long := os.Getenv("OUTRIDER_MODEL_CHECKS"); long == "" {
+		_ = flag.Set("rapid.seed", "1")
+	} else if err := flag.Set("rapid.checks", long); err != nil {
+		log.Fatalf("OUTRIDER_MODEL_CHECKS: %v", err)
 	}
+	flag.Parse()
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "rapid.checks" })
 	goleak.VerifyTestMain(m)
 }
