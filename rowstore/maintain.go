@@ -15,6 +15,8 @@ import (
 // has removed, or ended otherwise, so that no key waits for them; and gives back what a
 // publisher that is none of ours has left in hand.
 func (s *Store) Maintain(ctx context.Context) error {
+	s.maintaining.Lock()
+	defer s.maintaining.Unlock()
 	// Rows hidden by row security must not be mistaken for deleted rows.
 	if err := s.checkRowSecurity(ctx); err != nil {
 		return fmt.Errorf("rowstore: maintain: %w", err)

@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -110,6 +111,9 @@ type Store struct {
 	aside  *db // for renewals and the watch
 	work   work
 	more   atomic.Bool // than the last claim could hold
+
+	// maintaining serializes Maintain, which each relay of this Store calls. It guards the next four fields.
+	maintaining sync.Mutex
 
 	noted   string        // how far notes of delivered rows have been looked at
 	swept   place         // the last flag that sweepOverrides checked
