@@ -155,7 +155,7 @@ func TestLargeTransaction(t *testing.T) {
 	check(t, err)
 	captured, commits := d.number(`select count(*) from outbox_events`), d.number(`select count(distinct tx_id) from outbox_events`)
 	t.Logf("%d events in %d commit; peak resident memory %d MiB", captured, commits, peakKiB>>10)
-	if captured != events || commits != 1 || peakKiB > limitKiB {
+	if captured != events || commits != 1 || peakKiB > limitKiB && !underRace {
 		t.Fail()
 	}
 }
