@@ -66,7 +66,7 @@ func TestDelayedEventMovesNothingOfItsKey(t *testing.T) {
 			}})
 			d := relay.Destination{Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}, SlowAfter: time.Minute}
 			if at.slow {
-				d.SlowAfter = 1500 * time.Millisecond // the others are on their way by then, and not slow yet
+				d.SlowAfter = 6 * time.Second // the others are on their way by then, and not slow yet
 			}
 			if at.givenUp {
 				d.Order = relay.Skip
@@ -104,7 +104,7 @@ func TestDelayedEventMovesNothingOfItsKey(t *testing.T) {
 			<-tried
 			settledBefore := settled.Load()
 			if at.slow {
-				time.Sleep(time.Second)
+				time.Sleep(d.SlowAfter / 2)
 			}
 			addTo(t, db, "b", "beside", "a", "1")
 			reach("the others in hand", &claimed, before+3)
