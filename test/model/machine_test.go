@@ -353,6 +353,7 @@ func (m *machine) take(r *relay, d string, lanes int) {
 				if h.moving.keep == 0 { // or nothing was given back, and this is a death
 					h.loseToDeath()
 				}
+				h.unsure = h.unsure || h.mayBeTaken() // the release may have failed, and this is a takeover
 				continue
 			}
 			if !h.mayBeTaken() && !h.unsure {
