@@ -45,7 +45,8 @@ func readProcStat(pid int) (procStat, error) {
 
 // cpuTime returns the CPU time of a process and of its running and exited children.
 func cpuTime(pid int) (time.Duration, error) {
-	for {
+	const maxScans = 1000
+	for range maxScans {
 		before, err := readProcStat(pid)
 		if err != nil {
 			return 0, err
@@ -60,6 +61,7 @@ func cpuTime(pid int) (time.Duration, error) {
 			return after.reaped + running, err
 		}
 	}
+	return 0, fmt.Errorf("children of process %d exited during each of %d scans", pid, maxScans)
 }
 
 // runningTime returns the CPU time of a process and of its running children.
