@@ -66,7 +66,7 @@ func TestDelayedEventMovesNothingOfItsKey(t *testing.T) {
 			}})
 			d := relay.Destination{Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}, SlowAfter: time.Minute}
 			if at.slow {
-				d.SlowAfter = 6 * time.Second // the others are on their way by then, and not slow yet
+				d.SlowAfter = 6 * time.Second // the other events are in flight by then, but not yet slow
 			}
 			if at.givenUp {
 				d.Order = relay.Skip

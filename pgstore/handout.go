@@ -110,7 +110,7 @@ func (l *lease) handOut(ctx context.Context, p store.ClaimParams, pos position, 
 	l.sinceJoin++
 	l.read = after
 	l.open = append(l.open, f)
-	// Events may follow a page that is read again, or the snapshot of a window. Watch has
+	// A reread page or a window uses an earlier snapshot, so newer events may exist. Watch has
 	// already reported those, and will not do so again.
 	c.More = redo || pos.target != nil
 	for key := range f.skipped {

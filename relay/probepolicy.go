@@ -88,8 +88,8 @@ func (p *probePolicy) rank(rec *outrider.Record, delivered uint64) [2]int {
 	case p.history.hasHungAlone(rec.Row): // every hung call leaks
 		return [2]int{math.MaxInt - 1}
 	case p.history.hasHung(rec.Row):
-		// Most messages that shared a hung call are sound, and they may head every sound key.
-		// They take turns with the others, so that new bad messages cannot use up the hung calls.
+		// Most messages that shared a hung call did not cause it, and they may block all other keys.
+		// They get every second probe, so that new bad messages cannot exhaust the limit on hung calls.
 		if p.sharedHangsNext {
 			return [2]int{-1}
 		}

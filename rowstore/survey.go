@@ -47,7 +47,7 @@ func (s *Store) surveyTable(ctx context.Context) error {
 	if err != nil {
 		return s.surveyError(err)
 	}
-	// Last, so that the first claim waits for the warnings. Some examine the rows that it would deliver.
+	// The first claim waits for this result. It must not deliver rows before the checks below have seen them.
 	defer sv.latest.Store(u)
 	u = sv.effective(u)
 	sorting, err := s.sortWarning(ctx, e.AvailableAt)
