@@ -20,6 +20,9 @@ func newSchemaErrors(source string) *prometheus.CounterVec {
 
 // addValidation sets the Validate hook of the source's destinations that need one.
 func (s *source) addValidation(c *config.Config, registry *prometheus.Registry) error {
+	if s.conf.IsTasks() { // it shares its name with the source's events, but has no destinations
+		return nil
+	}
 	validating := map[string]*config.Destination{}
 	for _, d := range c.Destinations {
 		if d.Source == s.conf.Name && d.Validates() {
