@@ -64,7 +64,7 @@ func (a *adoption) value(t *testing.T, query string) string {
 // configure writes the unedited output of adopt, and a destination, to a file.
 func (a *adoption) configure(t *testing.T) string {
 	t.Helper()
-	t.Setenv("OUTRIDER_DSN", a.dsn)
+	setenv(t, "OUTRIDER_DSN", a.dsn)
 	source := mustRun(t, "adopt", "--db", a.dsn, "--table", a.table)
 	t.Log(source)
 	return writeConfig(t, "listen: \"off\"\n"+source+"destinations: [{name: out, log: {}, from: earliest}]\n")
@@ -102,6 +102,7 @@ func (a *adoption) deliver(t *testing.T, file, undelivered string) string {
 }
 
 func TestAdoptUneditedMappingDelivers(t *testing.T) {
+	t.Parallel()
 	const seats = `create table seat_outbox (id bigint primary key, aggregate_id varchar(9), event_type text, payload text, created_at datetime, published_at datetime);
 		insert into seat_outbox values (1, 's1', 'Moved', '1', '2024-01-01 10:00:01', null), (51, 's1', 'Moved', '2', '2024-01-01 10:00:02', null),
 			(2, 's1', 'Moved', '3', '2024-01-01 10:00:03', null), (52, 's1', 'Moved', '4', '2024-01-01 10:00:04', null)`
@@ -150,6 +151,7 @@ func TestAdoptUneditedMappingDelivers(t *testing.T) {
 			"published_at is null", `{"kg":2}`, "max(convert_from(lo_get(payload), 'UTF8'))", `{"kg":2}`},
 	} {
 		t.Run(x.kind+" "+x.name, func(t *testing.T) {
+			t.Parallel()
 			a := newAdoption(t, x.kind, x.table, x.script)
 			file := a.configure(t)
 			mustRun(t, "migrate", "up", "-c", file)

@@ -15,10 +15,12 @@ const shopOutbox = `create table shop_outbox (id int primary key, aggregate_id t
 		(4, 'o3', 'sales', '4', 'NEW', '2037-01-01'), (5, 'o4', 'sales', '5', 'ODD', null), (6, 'o5', 'sales', '6', 'FAILED', null)`
 
 func TestAdoptPreview(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"postgres", "mysql", "sqlite"} {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			a := newAdoption(t, kind, "shop_outbox", shopOutbox)
-			t.Setenv("OUTRIDER_DSN", a.dsn)
+			setenv(t, "OUTRIDER_DSN", a.dsn)
 			file := writeConfig(t, mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", "kafka://127.0.0.1:9092"))
 			for _, source := range []string{"--db=" + a.dsn, "--config=" + file} {
 				var p adoptPreview
@@ -46,6 +48,7 @@ func TestAdoptPreview(t *testing.T) {
 }
 
 func TestAdoptRefusals(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, "sqlite", "t", `create table t (id integer primary key, payload text, shipped boolean)`)
 	for flags, want := range map[string]string{
 		"--preview": "shipped may record delivery", "--check --preview": "cannot be used", "--limit=101": "between",
@@ -60,19 +63,21 @@ func TestAdoptRefusals(t *testing.T) {
 }
 
 func TestAdoptToKeepsSecretsOut(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, "sqlite", "shop_outbox", shopOutbox)
 	text := mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", "amqp://u:hunter2@127.0.0.1/shop")
 	if strings.Contains(text, "hunter2") || !strings.Contains(text, `to: "shop/{header.topic}"`) {
 		t.Error(text)
 	}
-	t.Setenv("OUTRIDER_BROKER_PASSWORD", "hunter2")
+	setenv(t, "OUTRIDER_BROKER_PASSWORD", "hunter2")
 	mustRun(t, "config", "validate", "-c", writeConfig(t, text))
 }
 
 func TestAdoptToDeliversUnknownAndFutureTimes(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, "postgres", "t", `create table t (id serial primary key, payload text, created_at timestamptz, sent_at timestamptz);
 		insert into t values (1, '1', null), (2, '2', now() + interval '3h')`)
-	t.Setenv("OUTRIDER_DSN", a.dsn)
+	setenv(t, "OUTRIDER_DSN", a.dsn)
 	events := filepath.Join(t.TempDir(), "events")
 	file := writeConfig(t, "listen: \"off\"\n"+mustRun(t, "adopt", "--db", a.dsn, "--table", "t", "--to", "log:"+events))
 	mustRun(t, "migrate", "up", "-c", file)

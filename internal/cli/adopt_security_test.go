@@ -8,6 +8,7 @@ import (
 )
 
 func TestAdoptReportsRowSecurity(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, "postgres", "lease_outbox",
 		`create table lease_outbox (id bigserial primary key, org text, aggregate_id text, event_type text, payload text, published_at timestamptz);
 		insert into lease_outbox values (1, 'east', 'l1', 'Signed', '{}', null);
@@ -16,7 +17,7 @@ func TestAdoptReportsRowSecurity(t *testing.T) {
 	expect := func(want bool, args ...string) {
 		t.Helper()
 		var out, errs strings.Builder
-		Run(t.Context(), append([]string{"adopt", "--table", a.table}, args...), strings.NewReader(""), &out, &errs)
+		runCommand(t.Context(), t, append([]string{"adopt", "--table", a.table}, args...), strings.NewReader(""), &out, &errs)
 		if got := strings.Contains(out.String(), "# row-security:") && strings.Contains(out.String(), "bypassrls"); got != want || out.Len() == 0 {
 			t.Errorf("%v: row security reported: %t, want %t\n%s%s", args, got, want, &out, &errs)
 		}
@@ -33,7 +34,7 @@ func TestAdoptReportsRowSecurity(t *testing.T) {
 		t.Fatal(err)
 	}
 	dsn.User = url.UserPassword(role, "test")
-	t.Setenv("OUTRIDER_DSN", dsn.String())
+	setenv(t, "OUTRIDER_DSN", dsn.String())
 	expect(true, "--db", dsn.String())
 	expect(true, "--check", "-c", file)
 

@@ -13,10 +13,11 @@ import (
 )
 
 func TestAdoptTasksLacksOnlyTheURL(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, "mysql", "website_category_classification_outbox", "select 1")
 	testdb.Script(t, a.db, "../../examples/adopted/websites/mysql.sql")
 	a.exec(t, "insert into "+a.table+` (id, website_id, status, attempt_count, created_at, version) values ('0123456789abcdef', 'fedcba9876543210', 'PENDING', 0, now(), 0)`)
-	t.Setenv("OUTRIDER_DSN", a.dsn)
+	setenv(t, "OUTRIDER_DSN", a.dsn)
 	var calls atomic.Int32
 	endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
 	defer endpoint.Close()
@@ -24,7 +25,7 @@ func TestAdoptTasksLacksOnlyTheURL(t *testing.T) {
 
 	text := "listen: \"off\"\n" + mustRun(t, "adopt", "--db", a.dsn, "--table", a.table)
 	var problem strings.Builder
-	if Run(t.Context(), []string{"config", "validate", "-c", writeConfig(t, text)}, strings.NewReader(""), io.Discard, &problem) == exitOK || !strings.Contains(problem.String(), "workers[0].url") {
+	if runCommand(t.Context(), t, []string{"config", "validate", "-c", writeConfig(t, text)}, strings.NewReader(""), io.Discard, &problem) == exitOK || !strings.Contains(problem.String(), "workers[0].url") {
 		t.Errorf("without a URL: %s", &problem)
 	}
 	file := writeConfig(t, strings.Replace(text, "url:", "url: "+endpoint.URL, 1))

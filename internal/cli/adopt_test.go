@@ -14,6 +14,7 @@ import (
 // What adopt writes is a source that serves the table: a team's own publisher is
 // replaced by these commands.
 func TestAdopt(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "shop.db")
 	db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(10000)")
 	if err != nil {
@@ -87,6 +88,7 @@ func TestAdopt(t *testing.T) {
 
 // With a configuration that has the table, --check is of the mapping that is there.
 func TestAdoptCheckOfFile(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "shop.db")
 	db, err := sql.Open("sqlite", path)
 	if err != nil {

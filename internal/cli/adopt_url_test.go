@@ -7,10 +7,11 @@ import (
 )
 
 func TestAdoptWithTheApplicationsURL(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, "mysql", "t", "create table t (id int primary key, payload text, status varchar(20), created_at timestamp null)")
 	address, _, _ := strings.Cut(a.dsn, "?")
-	t.Setenv("OUTRIDER_DB", "jdbc:"+address+"?serverTimezone=Asia/Seoul")
-	t.Setenv("OUTRIDER_DSN", "")
+	setenv(t, "OUTRIDER_DB", "jdbc:"+address+"?serverTimezone=Asia/Seoul")
+	setenv(t, "OUTRIDER_DSN", "")
 	adopt := func() string { return mustRun(t, "adopt", "--table", a.table) }
 
 	mustRun(t, "config", "validate", "-c", writeConfig(t, adopt()+"destinations: [{name: d, log: {}, from: earliest}]\n"))

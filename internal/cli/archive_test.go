@@ -52,7 +52,7 @@ func archivePayload(t *testing.T, file string, payload []byte) string {
 }
 
 func TestArchiveCommandsWorkWithoutDatabase(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	const payload = "é\x1b[2J\u009b"
 	file := archiveConfig(t, "sqlite", "sqlite:missing.db", "{dir: archives, format: parquet}")
 	first := archivePayload(t, file, []byte(payload))
@@ -88,6 +88,7 @@ func TestArchiveCommandsWorkWithoutDatabase(t *testing.T) {
 }
 
 func TestArchiveRestoreUsesSeparateTable(t *testing.T) {
+	t.Parallel()
 	onManualDatabases(t, func(t *testing.T, dialect, dsn string) {
 		mustRun(t, "migrate", "up", "--db", dsn)
 		mustRun(t, "migrate", "up", "--set", "ops", "--db", dsn)
@@ -105,6 +106,7 @@ func TestArchiveRestoreUsesSeparateTable(t *testing.T) {
 }
 
 func TestArchiveSettingsAreChecked(t *testing.T) {
+	t.Parallel()
 	for settings, key := range map[string]string{
 		"{}":                             "retention.archive",
 		"":                               "retention.archive",

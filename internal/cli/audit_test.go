@@ -8,6 +8,7 @@ import (
 )
 
 func TestAuditRetry(t *testing.T) {
+	t.Parallel()
 	onRedriveDatabases(t, func(t *testing.T, r *redriveDB) {
 		r.fail(5)
 		r.run(exitOK, "skip", "1")
@@ -34,6 +35,7 @@ func TestAuditRetry(t *testing.T) {
 }
 
 func TestAuditRetire(t *testing.T) {
+	t.Parallel()
 	r := newRedriveDB(t, newRetentionDB(t, "postgres"))
 	r.fail(1)
 	r.stopRelay()
@@ -52,6 +54,7 @@ func TestAuditRetire(t *testing.T) {
 }
 
 func TestSkipOnlyPreviewed(t *testing.T) {
+	t.Parallel()
 	r := newRedriveDB(t, newRetentionDB(t, "sqlite"))
 	r.run(exitOK, "migrate", "down", "--set", "ops")
 	r.fail(1)
@@ -66,6 +69,7 @@ func TestSkipOnlyPreviewed(t *testing.T) {
 }
 
 func TestPolicyAppliesBeforeMigration(t *testing.T) {
+	t.Parallel()
 	r := newRedriveDB(t, newRetentionDB(t, "sqlite"))
 	r.fail(1)
 	direct := r.on

@@ -165,16 +165,18 @@ func withMishap(t *testing.T, after func(call int) error, args ...string) string
 // What failed by the hundreds is decided by one command: asked first, by
 // destination and class, by two operators at once, and again after half of it.
 func TestBulk(t *testing.T) {
+	t.Parallel()
 	t.Run("SQLite", func(t *testing.T) {
+		t.Parallel()
 		testBulk(t, "sqlite:"+filepath.Join(t.TempDir(), "shop.db"))
 	})
 	t.Run("Postgres", func(t *testing.T) {
+		t.Parallel()
 		testBulk(t, testdb.Postgres(t))
 	})
 }
 
 func testBulk(t *testing.T, dsn string) { //nolint:thelper // the body of a test: its own lines tell more
-	cleanEnvironment(t)
 	massFailure(t, dsn, mass)
 	relayOver(t, dsn, refusing, true, func(_, _ *memsink.Sink) bool {
 		f := failed(t, dsn)

@@ -32,13 +32,15 @@ type retentionDB struct {
 func onRetentionDatabases(t *testing.T, test func(*testing.T, *retentionDB)) {
 	t.Helper()
 	for _, kind := range []string{"postgres", "mysql", "mariadb", "sqlite"} {
-		t.Run(kind, func(t *testing.T) { test(t, newRetentionDB(t, kind)) })
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			test(t, newRetentionDB(t, kind))
+		})
 	}
 }
 
 func newRetentionDB(t *testing.T, kind string) *retentionDB {
 	t.Helper()
-	cleanEnvironment(t)
 	r := &retentionDB{dialect: kind, archiveDir: filepath.Join(t.TempDir(), "archive"),
 		destinations: `{name: orders, log: {}, routes: [{match: "type:OrderPlaced", to: x}], from: earliest}`}
 	switch kind {

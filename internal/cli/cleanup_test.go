@@ -11,6 +11,7 @@ import (
 )
 
 func TestCleanupCommands(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		r.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload)
 			values ('order', 'failed', 'Unroutable', '1'), ('order', 'discarded', 'Unroutable', '2')`)
@@ -49,6 +50,7 @@ func TestCleanupCommands(t *testing.T) {
 }
 
 func TestCleanupFailuresDoNotStopDelivery(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		if err := os.WriteFile(r.archiveDir, nil, 0o600); err != nil { // a file in place of the directory
 			t.Fatal(err)
@@ -85,6 +87,7 @@ func TestCleanupFailuresDoNotStopDelivery(t *testing.T) {
 }
 
 func TestCleanupCountsRunsThatCannotStart(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	r.allowRetention(t)
 	r.exec(t, "drop table outbox_cleanup_runs")
@@ -94,8 +97,10 @@ func TestCleanupCountsRunsThatCannotStart(t *testing.T) {
 }
 
 func TestCleanupWaitsForNewDestination(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"postgres", "sqlite"} {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			r := newRetentionDB(t, kind)
 			r.allowRetention(t)
 			r.publish(t, 10)
@@ -114,6 +119,7 @@ func TestCleanupWaitsForNewDestination(t *testing.T) {
 }
 
 func TestCleanupErasesPayloads(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		r.allowRetention(t)
 		enqueue(t, r.owner, 5)
@@ -126,6 +132,7 @@ func TestCleanupErasesPayloads(t *testing.T) {
 }
 
 func TestCleanupOfAdoptedTable(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		r.exec(t, `create table orders (id bigint primary key, body text, status varchar(20) not null, sent_at timestamp null)`)
 		r.exec(t, `insert into orders values (1, '1', 'PUBLISHED', '2020-01-01 00:00:00'), (2, '2', 'FAILED', null), (3, '3', 'PENDING', null)`)
@@ -155,6 +162,7 @@ func TestCleanupOfAdoptedTable(t *testing.T) {
 }
 
 func TestCleanupOfTasksAndInbox(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		r.migrate(t, "tasks", "inbox")
 		r.allowRetention(t)
@@ -187,6 +195,7 @@ func TestCleanupOfTasksAndInbox(t *testing.T) {
 }
 
 func TestCleanupKilledWhileArchiving(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		const events = 400
 		r.allowRetention(t)
@@ -214,6 +223,7 @@ func TestCleanupKilledWhileArchiving(t *testing.T) {
 }
 
 func TestCleanupReportsProgressAndStopsOnInterrupt(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	r.allowRetention(t)
 	r.publish(t, 5000)
@@ -234,6 +244,7 @@ func TestCleanupReportsProgressAndStopsOnInterrupt(t *testing.T) {
 }
 
 func TestCleanupRefusals(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	r.allowRetention(t)
 	r.publish(t, 3)
@@ -252,6 +263,7 @@ func TestCleanupRefusals(t *testing.T) {
 }
 
 func TestMigrateCreatesOpsTablesForRetention(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	file := r.config(t, "published: 14d")
 	status := []string{"migrate", "status", "--set", "ops", "-c", file}
@@ -271,8 +283,10 @@ func TestMigrateCreatesOpsTablesForRetention(t *testing.T) {
 
 // An old backlog that from: now excludes must remain available for a full period.
 func TestCleanupKeepsExcluded(t *testing.T) {
+	t.Parallel()
 	for kind, longAgo := range map[string]string{"postgres": "'2020-01-01'", "sqlite": "1577836800000000"} {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			r := newRetentionDB(t, kind)
 			r.allowRetention(t)
 			enqueue(t, r.owner, 3)

@@ -8,6 +8,7 @@ import (
 )
 
 func TestCompletionInBash(t *testing.T) {
+	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestWatch(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		dir := t.TempDir()
 		configFor := func(log string) string {

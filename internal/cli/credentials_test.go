@@ -63,6 +63,7 @@ func TestMisplacedArgumentsDoNotLeakCredentials(t *testing.T) {
 }
 
 func TestDestinationArgumentsDoNotLeakCredentials(t *testing.T) {
+	t.Parallel()
 	db := "sqlite:" + t.TempDir() // not a file, so dev also ends when the destination is valid
 	for _, url := range urlsWithCredentials(t, "kafka://", "amqp://", "amqps://", "nats://", "redis://", "https://", "") {
 		wantNoCredentials(t, url, "dev", "--db", db, "--to", url)
@@ -70,6 +71,7 @@ func TestDestinationArgumentsDoNotLeakCredentials(t *testing.T) {
 }
 
 func TestSuggestedCommandsDoNotLeakCredentials(t *testing.T) {
+	t.Parallel()
 	dsn := testdb.WithParams(testdb.Postgres(t), "sslpassword="+canary)
 	wantNoCredentials(t, dsn, "status", "--db", dsn)
 	wantNoCredentials(t, dsn, "migrate", "up", "--db", dsn)

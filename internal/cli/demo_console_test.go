@@ -15,13 +15,13 @@ import (
 // startDemo returns the address of a demo's console. The demo must end without losses.
 func startDemo(t *testing.T) string {
 	t.Helper()
-	t.Setenv(asProgram, "1")
+	setenv(t, asProgram, "1")
 	ctx, stop := context.WithTimeout(t.Context(), 5*time.Minute)
 	output, out := io.Pipe()
 	code, address, log := make(chan int, 1), make(chan string, 1), make(chan string, 1)
 	go func() {
 		defer out.Close()
-		code <- Run(ctx, []string{"demo", "--assert", "--rate", "10"}, strings.NewReader(""), out, out)
+		code <- runCommand(ctx, t, []string{"demo", "--assert", "--rate", "10"}, strings.NewReader(""), out, out)
 	}()
 	go func() {
 		defer close(address)
@@ -43,6 +43,7 @@ func startDemo(t *testing.T) string {
 }
 
 func TestDemoConsole(t *testing.T) {
+	t.Parallel()
 	console := startDemo(t)
 	defer http.DefaultClient.CloseIdleConnections()
 	read := func(response *http.Response, err error) string {

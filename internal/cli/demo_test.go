@@ -38,6 +38,7 @@ func TestDemo(t *testing.T) {
 
 // The commands at the end can be run as they are printed.
 func TestInvoked(t *testing.T) {
+	t.Parallel()
 	for arg, want := range map[string][2]string{
 		"outrider":                           {"", "outrider"},
 		"./outrider":                         {"", "./outrider"},
@@ -51,6 +52,7 @@ func TestInvoked(t *testing.T) {
 
 // Who does not wait for the end is not told that the rest was lost.
 func TestDemoLeftEarly(t *testing.T) {
+	t.Parallel()
 	for left, want := range map[bool]string{false: "lost           3", true: "lost           1"} {
 		var out strings.Builder
 		writeDemo(&out, demoView{Report: demo.Report{Committed: 5, Delivered: 2, Waiting: 2, Lost: 1, Left: left}})

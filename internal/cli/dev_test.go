@@ -14,7 +14,7 @@ import (
 // One command on a database that has nothing: it says that it makes the tables,
 // and relays.
 func TestDev(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	dsn := "sqlite:" + filepath.Join(t.TempDir(), "new.db")
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()

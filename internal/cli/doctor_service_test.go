@@ -31,6 +31,7 @@ func serviceOfFile(t *testing.T, file string) *daemon.Service {
 }
 
 func TestRetentionReport(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "postgres")
 	file := r.config(t, `published: 1h, ARCHIVE, blackouts: [{days: [sat-sun], from: "09:00", to: "18:00", zone: UTC}]`)
 	s := serviceOfFile(t, file)
@@ -66,6 +67,7 @@ func TestRetentionReport(t *testing.T) {
 }
 
 func TestDoctorHeadroom(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "mysql")
 	r.migrate(t, "rows")
 	end := time.Now().UTC().Add(2 * time.Hour)
@@ -80,6 +82,7 @@ func TestDoctorHeadroom(t *testing.T) {
 }
 
 func TestDoctorOutage(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	r.migrate(t, "ops")
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
@@ -99,6 +102,7 @@ destinations:
 }
 
 func TestDoctorByServer(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	r.migrate(t, "ops")
 	address := fmt.Sprint("127.0.0.1:", testdb.FreePort(t))

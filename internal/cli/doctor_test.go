@@ -22,7 +22,7 @@ const sharedServerCodes = "fsync-off,async-commit,slot-lag,connections-low,old-t
 func runWithInput(t *testing.T, input string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errs strings.Builder
-	code = Run(t.Context(), args, strings.NewReader(input), &out, &errs)
+	code = runCommand(t.Context(), t, args, strings.NewReader(input), &out, &errs)
 	return code, out.String(), errs.String()
 }
 
@@ -59,6 +59,7 @@ func (r *retentionDB) ownerConfig(t *testing.T, sourceKeys string) string {
 }
 
 func TestDoctorNative(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		wantFindings(t, "relay-stopped retention-unset ops-tables-missing -privileges-missing", "-c", r.config(t, ""))
 		wantFindings(t, "schema-missing -store-unavailable", "--tasks", "--db", r.owner)
@@ -109,8 +110,10 @@ func TestDoctorNative(t *testing.T) {
 }
 
 func TestDoctorGrants(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"postgres", "mysql"} {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			r := newRetentionDB(t, kind)
 			r.allowRetention(t)
 			r.grant(t, "select", "outbox_samples", "outbox_pauses")
@@ -128,6 +131,7 @@ func TestDoctorGrants(t *testing.T) {
 }
 
 func TestDoctorAdopted(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		r.migrate(t, "rows")
 		r.exec(t, "create table legacy (id int not null primary key, payload text, status varchar(20), tries int)")
@@ -152,7 +156,7 @@ func TestDoctorAdopted(t *testing.T) {
 }
 
 func TestDoctorPostgres(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	r := &retentionDB{dialect: "postgres", owner: testdb.Postgres(t), destinations: "{name: out, log: {}}"}
 	r.connect(t, r.owner)
 	mustRun(t, "migrate", "up", "--to", "1", "--db", r.owner)
@@ -180,6 +184,7 @@ func TestDoctorPostgres(t *testing.T) {
 }
 
 func TestDoctorPublish(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	r.migrate(t, "ops")
 	var requests atomic.Int64
@@ -213,6 +218,7 @@ func TestDoctorPublish(t *testing.T) {
 }
 
 func TestDoctorArchive(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	r.allowRetention(t)
 	r.publish(t, 2)
@@ -225,6 +231,7 @@ func TestDoctorArchive(t *testing.T) {
 }
 
 func TestDoctorExitCodes(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	absent := filepath.Join(t.TempDir(), "a|b.db")
 	for _, tc := range []struct {

@@ -25,12 +25,14 @@ func runInto(t *testing.T, view any, args ...string) {
 // Events written before the first run are reported on both schema versions, and
 // the advice from status sends them.
 func TestEventsBeforeFirstRunAreExcluded(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	t.Run("PostgreSQL", func(t *testing.T) {
+		t.Parallel()
 		dsn := testdb.Postgres(t)
 		testExcluded(t, "pgx", dsn, fmt.Sprintf("postgres: {dsn: %q}", dsn))
 	})
 	t.Run("SQLite", func(t *testing.T) {
+		t.Parallel()
 		file := filepath.Join(t.TempDir(), "shop.db")
 		testExcluded(t, "sqlite", file, fmt.Sprintf("sqlite: {path: %q}", file))
 	})

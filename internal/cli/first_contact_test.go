@@ -9,6 +9,7 @@ import (
 )
 
 func TestOwnEventsTableSuggestsAdopt(t *testing.T) {
+	t.Parallel()
 	onManualDatabases(t, func(t *testing.T, _, dsn string) {
 		runManualSQL(t, dsn, doctest.Block{Code: "create table outbox_events (id bigint primary key, status varchar(20), payload text)"})
 		check := func() {
@@ -26,6 +27,7 @@ func TestOwnEventsTableSuggestsAdopt(t *testing.T) {
 }
 
 func TestURLsOfOtherClientsReachTheSameDatabase(t *testing.T) {
+	t.Parallel()
 	onManualDatabases(t, func(t *testing.T, dialect, dsn string) {
 		mustRun(t, "migrate", "up", "--db", dsn)
 		u, err := url.Parse(dsn)

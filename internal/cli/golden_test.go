@@ -25,7 +25,15 @@ var update = flag.Bool("update", false, "write the golden files")
 // call runs a command line against a store and gives back all that it printed.
 func call(t *testing.T, st store.Store, args ...string) string {
 	t.Helper()
-	return callWithin(t.Context(), st, args...)
+	if st != nil {
+		if _, found := environmentOf(t); found {
+			t.Fatal("a child process cannot use the test's store: do not combine it with setenv or chdir")
+		}
+		return callWithin(t.Context(), st, args...)
+	}
+	var out, errs strings.Builder
+	code := runCommand(t.Context(), t, args, strings.NewReader(""), &out, &errs)
+	return formatCall(args, out.String(), errs.String(), code)
 }
 
 func callWithin(ctx context.Context, st store.Store, args ...string) string {
@@ -35,14 +43,18 @@ func callWithin(ctx context.Context, st store.Store, args ...string) string {
 		a.open = func(context.Context, config.Source, *slog.Logger) (store.Store, error) { return st, nil }
 	}
 	code := a.run(args)
+	return formatCall(args, out.String(), errs.String(), code)
+}
+
+func formatCall(args []string, out, errs string, code int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "$ outrider")
 	for _, arg := range args {
 		b.WriteString(" " + quote(arg))
 	}
-	fmt.Fprintf(&b, "\n%s", out.String())
-	if errs.Len() > 0 {
-		fmt.Fprintf(&b, "--- standard error\n%s", errs.String())
+	fmt.Fprintf(&b, "\n%s", out)
+	if errs != "" {
+		fmt.Fprintf(&b, "--- standard error\n%s", errs)
 	}
 	fmt.Fprintf(&b, "--- exit %d\n\n", code)
 	return b.String()
@@ -65,21 +77,10 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// cleanEnvironment takes away what would change the outputs.
-func cleanEnvironment(t *testing.T) {
-	t.Helper()
-	for _, name := range []string{"OUTRIDER_DB", "OUTRIDER_CONFIG"} {
-		t.Setenv(name, "")
-		if err := os.Unsetenv(name); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 const db = "postgres://app:s3cr3t@db/shop"
 
 func TestLook(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for name, calls := range map[string][][]string{
 		"status": {
 			{"status", "--db", db}, {"status", "--db", db, "-o", "json"}, {"status", "-c", "testdata/two.yaml"},
@@ -110,7 +111,7 @@ func TestLook(t *testing.T) {
 // What a destination's match passes over is told from what was sent, as far as
 // the command knows the match.
 func TestNotMatched(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	f := &fakeStore{}
 	for i, e := range []store.Entry{
 		{Destination: "orders", AggregateType: "order"},
@@ -143,7 +144,7 @@ func TestNotMatched(t *testing.T) {
 }
 
 func TestOperate(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	f := &fakeStore{}
 	var got strings.Builder
 	for _, args := range [][]string{
@@ -165,7 +166,7 @@ func TestOperate(t *testing.T) {
 
 // What is said about many at once, and what is refused.
 func TestOperateOnAll(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	several := func() *fakeStore {
 		audit := entries[0]
 		audit.Destination, audit.Class = "audit", "refused"
@@ -203,7 +204,7 @@ func TestOperateOnAll(t *testing.T) {
 }
 
 func TestRetire(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	var got strings.Builder
 	for _, c := range []struct {
 		args    string
@@ -224,7 +225,7 @@ func TestRetire(t *testing.T) {
 }
 
 func TestRebase(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	var got strings.Builder
 	for _, args := range [][]string{
 		{"rebase", "--db", db, "--dry-run"}, {"rebase", "--db", db}, {"rebase", "--db", db, "-o", "json"},
@@ -240,7 +241,6 @@ func TestRebase(t *testing.T) {
 
 // Help texts are part of the interface.
 func TestHelp(t *testing.T) {
-	cleanEnvironment(t)
 	t.Setenv("COLUMNS", "100")
 	var got strings.Builder
 	for _, command := range []string{
@@ -260,7 +260,7 @@ func TestHelp(t *testing.T) {
 }
 
 func TestUsage(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	var got strings.Builder
 	for _, args := range [][]string{
 		{"lst"}, {"list", "--kee", "x"}, {"run"}, {"migrate"}, {"migrate", "sql"}, {"dev", "--db", "sqlite:x"},
@@ -279,7 +279,7 @@ func TestUsage(t *testing.T) {
 }
 
 func TestValidate(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	var got strings.Builder
 	for _, args := range [][]string{
 		{"config", "validate", "-c", "testdata/two.yaml"}, {"config", "validate", "-c", "testdata/two.yaml", "-o", "json"},
@@ -294,7 +294,7 @@ func TestValidate(t *testing.T) {
 
 // --version is what people try first.
 func TestVersion(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for _, args := range [][]string{{"--version"}, {"-o", "json", "--version"}} {
 		flag, command := call(t, nil, args...), call(t, nil, append(args[:len(args)-1:len(args)-1], "version")...)
 		_, flag, _ = strings.Cut(flag, "\n")
@@ -327,7 +327,7 @@ func sparse(asked *[]store.ListParams, matching func(row int) bool, last int) fu
 
 // A list goes on behind what does not match, until it has what it was asked for.
 func TestListGoesOn(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	tenth := func(row int) bool { return row > 3000 && row%10 == 0 }
 	for _, test := range []struct {
 		args        string
@@ -374,8 +374,8 @@ func (*failedStore) Status(context.Context) (store.Status, error) {
 }
 
 func TestDevTellsOfEarlierRuns(t *testing.T) {
+	t.Parallel()
 	const dev = "resuming from the previous run, even if --to has changed; to resend all events, stop this command and run: outrider retire dev --db sqlite:x\n"
-	cleanEnvironment(t)
 	for _, test := range []struct {
 		st   store.Store
 		want string
@@ -401,6 +401,7 @@ func TestDevTellsOfEarlierRuns(t *testing.T) {
 // can be piped into a client as they are, and show how to enqueue, but for a table
 // that the application has already.
 func TestMigrateSQL(t *testing.T) {
+	t.Parallel()
 	for _, args := range [][]string{
 		{"outbox_events", "--dialect", "postgres"}, {"outbox_events", "--dialect", "sqlite"}, {"outbox_events", "--dialect", "postgres", "--payload", "json"},
 		{"outbox_events", "--dialect", "mysql"},
@@ -428,9 +429,10 @@ func TestMigrateSQL(t *testing.T) {
 }
 
 func TestMigrate(t *testing.T) {
-	cleanEnvironment(t)
-	t.Chdir(t.TempDir())
-	if err := os.WriteFile("notes.txt", []byte(strings.Repeat("not a database\n", 100)), 0o600); err != nil {
+	t.Parallel()
+	dir := t.TempDir()
+	chdir(t, dir)
+	if err := os.WriteFile(filepath.Join(dir, "notes.txt"), []byte(strings.Repeat("not a database\n", 100)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder
@@ -449,12 +451,5 @@ func TestMigrate(t *testing.T) {
 		got.WriteString(call(t, nil, args...))
 	}
 	text := regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`).ReplaceAllString(got.String(), "TIME")
-	if wd, err := os.Getwd(); err == nil {
-		text = strings.ReplaceAll(text, wd, "DIR")
-	}
-	t.Chdir(startDir)
-	golden(t, "migrate", text)
+	golden(t, "migrate", strings.ReplaceAll(text, dir, "DIR"))
 }
-
-// startDir is where the package's files are.
-var startDir, _ = os.Getwd()

@@ -15,6 +15,7 @@ import (
 // Add refuses headers that bear the names of ours; a plain INSERT does not. They
 // arrive beside ours, neither in their place nor as a second value of theirs.
 func TestHeadersOfAPlainInsert(t *testing.T) {
+	t.Parallel()
 	url, stream := jetStream(t)
 	file := filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", "sqlite:"+file)

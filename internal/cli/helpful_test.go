@@ -58,7 +58,7 @@ func (*severalStore) Retry(context.Context, store.Target) (int, error) { return 
 // What still waits with one destination is told, not what is over with another,
 // in whichever order they come.
 func TestHintOfSeveralDestinations(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	published := store.Entry{Destination: "b", State: store.Published}
 	held := store.Entry{Destination: "a", State: store.Pending, Reason: "held behind 17"}
 	isNew := store.Entry{Destination: "n", State: store.Pending, Reason: "new"}
@@ -89,7 +89,7 @@ func TestHintOfSeveralDestinations(t *testing.T) {
 
 // What is said after a deed is true of that event and now.
 func TestSaidAfterwards(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	single := entries[0]
 	single.Key, single.Unordered = "", true
 	for _, x := range []expectation{
@@ -105,7 +105,7 @@ func TestSaidAfterwards(t *testing.T) {
 
 // A next page is offered if there is one.
 func TestListOffersMore(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for _, test := range []struct {
 		name string
 		last int
@@ -125,7 +125,6 @@ func TestListOffersMore(t *testing.T) {
 
 // A flag counts more than the environment.
 func TestFlagOverEnvironment(t *testing.T) {
-	cleanEnvironment(t)
 	const both, either = "--db and --config cannot be used together", "OUTRIDER_DB and OUTRIDER_CONFIG are both set: select one with --db or --config"
 	for _, test := range []struct {
 		name, db, file string
@@ -150,7 +149,7 @@ func TestFlagOverEnvironment(t *testing.T) {
 }
 
 func TestUnknownCommand(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for _, x := range []expectation{
 		{"far", nil, []string{"nonsense"}, []string{"error: unknown command nonsense\n", "hint: available commands: demo, init, dev, run, ", "; see outrider --help\n--- exit 2"}, nil},
 		{"below", nil, []string{"migrate", "foo"}, []string{"error: unknown command foo\n", "hint: available commands: up, status, down, ", "; see outrider migrate --help\n"}, nil},
@@ -162,8 +161,8 @@ func TestUnknownCommand(t *testing.T) {
 }
 
 func TestMigrateToVersion(t *testing.T) {
-	cleanEnvironment(t)
-	t.Chdir(t.TempDir())
+	t.Parallel()
+	chdir(t, t.TempDir())
 	file := []string{"--db", "sqlite:shop.db"}
 	if got := call(t, nil, append([]string{"migrate", "up"}, file...)...); !strings.Contains(got, "--- exit 0") {
 		t.Fatal(got)
@@ -181,7 +180,7 @@ func TestMigrateToVersion(t *testing.T) {
 
 // Ids are what operators copy.
 func TestListShowsIDs(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	expectation{"list", &fakeStore{}, []string{"list", "--db", db}, []string{"ROW", "EVENT", "\n17 ", "0190a6e2-0000-7000-8000-000000000017  2026-"}, nil}.check(t)
 	expectation{"hint", &fakeStore{}, []string{"show", "1", "--db", db}, []string{" shows both"}, nil}.check(t)
 }
@@ -199,7 +198,7 @@ func (s *countStore) Status(context.Context) (store.Status, error) {
 // What waits is counted by destination, and what is due later does not wait for
 // a relay.
 func TestStatusCountsWaiting(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	file := writeConfig(t, "listen: \"off\"\nsources: [{name: shop, sqlite: {path: shop.db}}]\ndestinations: [{name: a, log: {}}]\n")
 	one := store.Count{N: 1}
 	for _, x := range []expectation{
@@ -220,7 +219,7 @@ func TestStatusCountsWaiting(t *testing.T) {
 // After a restore into another cluster, what helps is rebase, and a relay that
 // cannot join does not say that it is at work.
 func TestRestoredDatabase(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	dsn := testdb.Postgres(t)
 	mustRun(t, "migrate", "up", "--db", dsn)
 	file := writeConfig(t, fmt.Sprintf(`
@@ -282,6 +281,7 @@ destinations: [{name: orders, log: {}}]
 
 // An attribute without a value says nothing.
 func TestLogLeavesOutEmptyAttributes(t *testing.T) {
+	t.Parallel()
 	for _, format := range []string{"text", "json"} {
 		var errs strings.Builder
 		a := &app{err: &errs, redact: func(s string) string { return s }}

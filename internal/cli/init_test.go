@@ -11,7 +11,6 @@ import (
 )
 
 func TestInitFromPrompts(t *testing.T) {
-	cleanEnvironment(t)
 	t.Chdir(t.TempDir())
 	wantFailure(t, exitUsage, "--db", "init")
 	wantFailure(t, exitUsage, "name", "init", "--db", "sqlite:a.db", "--source", "a\nlisten: off")
@@ -34,7 +33,7 @@ func TestInitFromPrompts(t *testing.T) {
 }
 
 func TestInitOmitsSecrets(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for _, tc := range []struct {
 		db, to    string
 		variables int
@@ -52,9 +51,9 @@ func TestInitOmitsSecrets(t *testing.T) {
 		if text, err := os.ReadFile(file); err != nil || strings.Contains(string(text), "hunter2") || len(view.Variables) != tc.variables {
 			t.Errorf("%+v: %v, %+v\n%s", tc, err, view, text)
 		}
-		t.Setenv("OUTRIDER_DB", tc.db)
-		t.Setenv("OUTRIDER_BROKER_PASSWORD", "hunter2")
-		t.Setenv("OUTRIDER_WEBHOOK_URL", tc.to)
+		setenv(t, "OUTRIDER_DB", tc.db)
+		setenv(t, "OUTRIDER_BROKER_PASSWORD", "hunter2")
+		setenv(t, "OUTRIDER_WEBHOOK_URL", tc.to)
 		if out := mustRun(t, "config", "explain", "-c", file); strings.Contains(out, "hunter2") {
 			t.Error(out)
 		}
@@ -62,9 +61,9 @@ func TestInitOmitsSecrets(t *testing.T) {
 }
 
 func TestConfigExplain(t *testing.T) {
-	cleanEnvironment(t)
-	t.Setenv("TEST_LEVEL", "debug")
-	t.Setenv("TEST_TTL", "")
+	t.Parallel()
+	setenv(t, "TEST_LEVEL", "debug")
+	setenv(t, "TEST_TTL", "")
 	secret := writeConfig(t, "postgres://app:hunter2@localhost/shop")
 	file := writeConfig(t, `log: {level: "${TEST_LEVEL}"}
 relay: {lease_ttl: "${TEST_TTL:-20s}"}

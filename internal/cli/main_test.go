@@ -15,5 +15,14 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		os.Exit(Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 	}
+	// The caller's own settings would change the output of commands.
+	for _, name := range []string{"OUTRIDER_DB", "OUTRIDER_CONFIG", "OUTRIDER_SERVER", "OUTRIDER_TOKEN", "OUTRIDER_TOKEN_FILE"} {
+		if err := os.Unsetenv(name); err != nil {
+			panic(err)
+		}
+	}
+	if err := os.Setenv("OUTRIDER_ACTOR", "oncall"); err != nil {
+		panic(err)
+	}
 	goleak.VerifyTestMain(m)
 }

@@ -17,6 +17,7 @@ import (
 
 // Every command in the manual exists and has the flags that it is shown with.
 func TestManualCommandsExist(t *testing.T) {
+	t.Parallel()
 	root := commandTree(t)
 	for _, page := range doctest.Pages(t) {
 		examples := page.Spans()
@@ -61,11 +62,22 @@ func unknownArgument(command *kong.Node, args []string) string {
 // onManualDatabases runs a test on an empty database of each kind. The dialect is a value of a block's db attribute.
 func onManualDatabases(t *testing.T, test func(t *testing.T, dialect, dsn string)) {
 	t.Helper()
-	cleanEnvironment(t)
-	t.Run("PostgreSQL", func(t *testing.T) { test(t, "postgres", testdb.Postgres(t)) })
-	t.Run("MySQL", func(t *testing.T) { test(t, "mysql", testdb.MySQL(t)) })
-	t.Run("MariaDB", func(t *testing.T) { test(t, "mysql", testdb.MariaDB(t)) })
-	t.Run("SQLite", func(t *testing.T) { test(t, "sqlite", "sqlite:"+filepath.Join(t.TempDir(), "shop.db")) })
+	t.Run("PostgreSQL", func(t *testing.T) {
+		t.Parallel()
+		test(t, "postgres", testdb.Postgres(t))
+	})
+	t.Run("MySQL", func(t *testing.T) {
+		t.Parallel()
+		test(t, "mysql", testdb.MySQL(t))
+	})
+	t.Run("MariaDB", func(t *testing.T) {
+		t.Parallel()
+		test(t, "mysql", testdb.MariaDB(t))
+	})
+	t.Run("SQLite", func(t *testing.T) {
+		t.Parallel()
+		test(t, "sqlite", "sqlite:"+filepath.Join(t.TempDir(), "shop.db"))
+	})
 }
 
 var sqlParameter = regexp.MustCompile(`\$\d|\?`)
@@ -100,6 +112,7 @@ func runManualSQL(t *testing.T, dsn string, b doctest.Block) {
 
 // Every SQL block runs on the databases in its db attribute.
 func TestManualSQLRuns(t *testing.T) {
+	t.Parallel()
 	onManualDatabases(t, func(t *testing.T, dialect, dsn string) {
 		for _, set := range []string{"stream", "tasks", "inbox"} {
 			mustRun(t, "migrate", "up", "--set", set, "--db", dsn)

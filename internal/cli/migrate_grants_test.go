@@ -33,8 +33,7 @@ func onGrantedDatabases(t *testing.T, test func(*testing.T, *grantedDB)) {
 	t.Helper()
 	for kind, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "mariadb": testdb.MariaDB} {
 		t.Run(kind, func(t *testing.T) {
-			cleanEnvironment(t)
-			t.Setenv("OUTRIDER_ACTOR", "oncall")
+			t.Parallel()
 			g := &grantedDB{t: t, retentionDB: &retentionDB{dialect: strings.Replace(kind, "mariadb", "mysql", 1),
 				destinations: `{name: orders, log: {}, routes: [{match: "aggregate_id:key-0", to: x}], from: earliest}`}}
 			var err error
@@ -154,6 +153,7 @@ func (g *grantedDB) cleanUp(table string) {
 }
 
 func TestGrantsWithoutOptionalTables(t *testing.T) {
+	t.Parallel()
 	onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
 		g.migrate(t, "stream")
 		g.apply([]string{"--db", g.owner}, grants.App, grants.Relay, grants.Operator, grants.Viewer)
@@ -169,6 +169,7 @@ func TestGrantsWithoutOptionalTables(t *testing.T) {
 }
 
 func TestGrantsForOperations(t *testing.T) {
+	t.Parallel()
 	onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
 		g.migrate(t, "stream", "ops")
 		g.apply([]string{"--db", g.owner, "--with", "ops"}, grants.App, grants.Relay, grants.Operator, grants.Viewer)
@@ -179,6 +180,7 @@ func TestGrantsForOperations(t *testing.T) {
 }
 
 func TestGrantsForAdoptedTable(t *testing.T) {
+	t.Parallel()
 	onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
 		g.exec(t, `create table orders (id bigint primary key, customer varchar(20), body text, status varchar(20) default 'PENDING', sent_at timestamp null)`)
 		g.mapping = `table: {name: orders, type: =Placed, aggregate_id: customer, payload: body, published_at: sent_at, status: {column: status, failed: FAILED, discarded: DISCARDED}}`
@@ -223,6 +225,7 @@ func (g *grantedDB) runTask() {
 }
 
 func TestGrantsForTasksAndInbox(t *testing.T) {
+	t.Parallel()
 	onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
 		g.migrate(t, "stream", "ops", "tasks", "inbox")
 		relay := g.as(grants.Relay, "tasks: {done: 1s}, inbox: 1s")
@@ -248,7 +251,7 @@ func TestGrantsForTasksAndInbox(t *testing.T) {
 }
 
 func TestGrantsArguments(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	const postgres = "--db postgres://db.test/shop"
 	for arguments, want := range map[string]string{
 		postgres + "?search_path=Sales,public":         `grant insert on "sales".outbox_events to "outrider_app";`,

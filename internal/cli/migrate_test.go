@@ -11,7 +11,7 @@ import (
 
 // What migrate status ends with is what a deployment goes by.
 func TestMigrateStatusCodes(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "shop.db")
 	dsn := "sqlite:" + file
 	status := func(name, want string, code int) {
@@ -55,9 +55,10 @@ func TestMigrateStatusCodes(t *testing.T) {
 
 // A payload that was asked for and is not there is said, both ways.
 func TestMigratePayload(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for made, other := range map[string]string{"json": "bytea", "bytea": "json"} {
 		t.Run(made, func(t *testing.T) {
+			t.Parallel()
 			dsn := testdb.Postgres(t)
 			up := []string{"migrate", "up", "--db", dsn}
 			mustRun(t, append(up, "--payload", made)...)
@@ -77,7 +78,7 @@ func TestMigratePayload(t *testing.T) {
 
 // The doorbell says how it is, and takes nothing but on and off.
 func TestMigrateDoorbell(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	dsn := testdb.Postgres(t)
 	mustRun(t, "migrate", "up", "--db", dsn)
 	for _, want := range []string{"off", "on", "off"} {

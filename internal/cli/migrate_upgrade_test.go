@@ -12,12 +12,12 @@ import (
 // with only the first one applied.
 func onFirstSchema(t *testing.T, f func(t *testing.T, dsn string)) {
 	t.Helper()
-	cleanEnvironment(t)
 	for name, database := range map[string]func(testing.TB) string{
 		"postgres": testdb.Postgres,
 		"sqlite":   func(t testing.TB) string { return "sqlite:" + filepath.Join(t.TempDir(), "shop.db") },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			dsn := database(t)
 			mustRun(t, "migrate", "up", "--to", "1", "--db", dsn)
 			f(t, dsn)
@@ -26,6 +26,7 @@ func onFirstSchema(t *testing.T, f func(t *testing.T, dsn string)) {
 }
 
 func TestMigrateSQLUpgradesFromVersion(t *testing.T) {
+	t.Parallel()
 	onFirstSchema(t, func(t *testing.T, dsn string) {
 		script := mustRun(t, "migrate", "sql", "--from", "1", "--db", dsn)
 		if strings.Contains(script, "-- Version 1:") || !strings.Contains(script, "-- Version 2:") {
@@ -42,7 +43,7 @@ func TestMigrateSQLUpgradesFromVersion(t *testing.T) {
 }
 
 func TestMigrateSQLRejectsUnknownVersion(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for _, from := range []string{"--from=-1", "--from=99"} {
 		expectation{from, nil, []string{"migrate", "sql", "--dialect", "sqlite", from}, []string{"version", "--- exit 2"}, []string{"-- Version"}}.check(t)
 	}
@@ -50,6 +51,7 @@ func TestMigrateSQLRejectsUnknownVersion(t *testing.T) {
 
 // Older relays cannot start on version 2, so they must be upgraded first.
 func TestMigrateStatusSuggestsOptionalUpgrade(t *testing.T) {
+	t.Parallel()
 	onFirstSchema(t, func(t *testing.T, dsn string) {
 		const hint = "upgrade all relays, then: outrider migrate up --db "
 		status := []string{"migrate", "status", "--db", dsn}

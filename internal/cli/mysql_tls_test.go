@@ -14,6 +14,7 @@ import (
 
 // The account requires a client certificate, so any connection that ignores the block fails.
 func TestMySQLTLSBlockAppliesToEveryConnection(t *testing.T) {
+	t.Parallel()
 	ca, cert, key := testdb.MySQLCerts(t)
 	dsn := testdb.MySQL(t)
 	db, err := mystore.OpenDB(dsn)

@@ -24,7 +24,6 @@ func (s *wrongStore) List(context.Context, store.ListParams) (store.Page, error)
 
 // Commands in hints name the database as the command line did.
 func TestHintsNameTheDatabase(t *testing.T) {
-	cleanEnvironment(t)
 	dsn := []string{"list", "--db", "sqlite:x"}
 	file := []string{"list", "-c", "testdata/two.yaml", "--source", "stock"}
 	const ofFile = " -c testdata/two.yaml --source stock"
@@ -51,7 +50,7 @@ func TestHintsNameTheDatabase(t *testing.T) {
 
 // With several sources, what comes next is about one of them.
 func TestStatusNamesTheSource(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	file := []string{"status", "-c", "testdata/two.yaml"}
 	failed := store.DestinationStatus{Name: "orders", Failed: store.Count{N: 1}}
 	for _, x := range []expectation{
@@ -76,7 +75,7 @@ func (*quietStore) Status(context.Context) (store.Status, error) {
 
 // What is suggested about one of several destinations does not reach the others.
 func TestShowNamesTheDestination(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	done := store.Entry{Destination: "a", Row: "18", State: store.Published}
 	failed := store.Entry{Destination: "b", Row: "18", State: store.Failed}
 	waiting := store.Entry{Destination: "c", Row: "18", State: store.Waiting}
@@ -92,7 +91,7 @@ func TestShowNamesTheDestination(t *testing.T) {
 
 // So do those in the log of a relay, also of one of several sources.
 func TestLoggedHintsNameTheDatabase(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	const hint = "run `outrider migrate up`, or look"
 	for _, test := range []struct {
 		name string
@@ -119,6 +118,7 @@ func TestLoggedHintsNameTheDatabase(t *testing.T) {
 // What hints print can be given as it stands: a value that begins with - is no
 // flag of its own.
 func TestOption(t *testing.T) {
+	t.Parallel()
 	for value, want := range map[string]string{"a": " --key a", "-x": " --key=-x", "- a": " --key='- a'"} {
 		if got := option("key", value); got != want {
 			t.Errorf("%q: %s, want %s", value, got, want)

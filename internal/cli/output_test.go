@@ -35,13 +35,14 @@ func closedPipe(t *testing.T) *os.File {
 func tell(t *testing.T, args ...string) (code int, said string) {
 	t.Helper()
 	var errs strings.Builder
-	code = Run(t.Context(), args, strings.NewReader(""), io.Discard, &errs)
+	code = runCommand(t.Context(), t, args, strings.NewReader(""), io.Discard, &errs)
 	return code, errs.String()
 }
 
 // Whoever reads a log destination may go away: for run that is a destination that
 // is down, and holds up no other.
 func TestRunWithoutReader(t *testing.T) {
+	t.Parallel()
 	url, stream := jetStream(t)
 	path := filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", "sqlite:"+path)
@@ -64,6 +65,7 @@ destinations:
 
 // For dev it is the end, and a soft one.
 func TestDevWithoutReader(t *testing.T) {
+	t.Parallel()
 	dsn := "sqlite:" + filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", dsn)
 	enqueue(t, dsn, 3)
@@ -75,6 +77,7 @@ func TestDevWithoutReader(t *testing.T) {
 
 // Nothing that cannot be written is lost in silence.
 func TestFullOutput(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("/dev/full is of Linux")
 	}
@@ -95,6 +98,7 @@ func TestFullOutput(t *testing.T) {
 
 // Looking changes nothing, least of all of what is no outbox.
 func TestLookingChangesNothing(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	empty, other := filepath.Join(dir, "empty.db"), filepath.Join(dir, "other.db")
 	if err := os.WriteFile(empty, nil, 0o600); err != nil {
@@ -140,6 +144,7 @@ func TestLookingChangesNothing(t *testing.T) {
 
 // A server that takes a connection and says nothing is one that is away.
 func TestSilentDatabase(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

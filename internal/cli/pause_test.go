@@ -14,6 +14,7 @@ func (p retentionRelay) waitUntilPaused(t *testing.T) {
 }
 
 func TestPause(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		file := r.config(t, "")
 		first := startRetentionRelay(t, file)

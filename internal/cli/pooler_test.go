@@ -57,11 +57,10 @@ func newPooledDatabase(t *testing.T) pooledDatabase {
 	}
 	register(pgstore.Open(t.Context(), pgstore.Config{DSN: direct}))
 	register(pgstore.OpenTable(t.Context(), pgstore.Config{DSN: direct}, rowstore.Table{Name: "orders_outbox", Payload: "payload", Status: &rowstore.Status{}}))
-	t.Setenv("POOLER_DSN", dsn)
 	return pooledDatabase{db, dsn, writeConfig(t, `listen: "off"
 sources:
   - name: shop
-    postgres: {dsn: {env: POOLER_DSN}}
+    postgres: {dsn: "`+dsn+`"}
     table: {name: orders_outbox, payload: payload, status: {failed: FAILED}}
 destinations: [{name: out, log: {}}]
 `)}
@@ -92,6 +91,7 @@ func (p pooledDatabase) checkNoSessionState(t *testing.T) {
 }
 
 func TestOperatorCommandsThroughPooler(t *testing.T) {
+	t.Parallel()
 	p := newPooledDatabase(t)
 	read := []string{"status", "list", "show 1", "migrate status", "migrate up"}
 	write := []string{"retry 1", "skip 2", "retry --all --yes"}
@@ -112,6 +112,7 @@ func TestOperatorCommandsThroughPooler(t *testing.T) {
 }
 
 func TestRelaysRefusePooler(t *testing.T) {
+	t.Parallel()
 	p := newPooledDatabase(t)
 	for _, args := range [][]string{{"dev", "--db", p.dsn, "--to", "log:"}, {"run", "-c", p.adopted}} {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -60,16 +59,11 @@ func startTo(t *testing.T, stdout *os.File, by []string, args ...string) *proces
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := slices.Concat(by, []string{self}, args)
-	p := &process{cmd: exec.CommandContext(ctx, all[0], all[1:]...), lines: make(chan string, 1000)}
-	p.cmd.Env = append(os.Environ(), asProgram+"=1")
+	p := &process{cmd: childCommand(ctx, t, by, args), lines: make(chan string, 1000)}
 	if stdout != nil {
 		p.cmd.Stdout = stdout
 	}
+	var err error
 	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
@@ -234,11 +228,11 @@ func get(t *testing.T, url string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
-// mustRun runs a command to its end in this process.
+// mustRun runs a command to its end.
 func mustRun(t *testing.T, args ...string) string {
 	t.Helper()
 	var out, errs strings.Builder
-	if code := Run(t.Context(), args, strings.NewReader(""), &out, &errs); code != 0 {
+	if code := runCommand(t.Context(), t, args, strings.NewReader(""), &out, &errs); code != 0 {
 		t.Fatalf("outrider %s: %d\n%s%s", strings.Join(args, " "), code, out.String(), errs.String())
 	}
 	return out.String()
@@ -273,6 +267,7 @@ func jetStream(t *testing.T) (string, jetstream.Stream) {
 }
 
 func TestSQLiteToNATS(t *testing.T) {
+	t.Parallel()
 	url, stream := jetStream(t)
 	dsn := "sqlite:" + filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", dsn)
@@ -366,6 +361,7 @@ func add(t *testing.T, got map[string][]int, key string, payload []byte) {
 }
 
 func TestPostgresToKafka(t *testing.T) {
+	t.Parallel()
 	dsn, broker := testdb.Postgres(t), testdb.Kafka(t)
 	topic := "cli-" + testdb.DatabaseName(t, dsn)
 	kc, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -381,7 +377,7 @@ func TestPostgresToKafka(t *testing.T) {
 	mustRun(t, "migrate", "up", "--db", dsn)
 	const count = 3000
 	enqueue(t, dsn, count)
-	t.Setenv("SHOP_DSN", dsn)
+	setenv(t, "SHOP_DSN", dsn)
 	// Small claims, so that the signal comes while events are on their way.
 	file := writeConfig(t, fmt.Sprintf(`
 listen: 127.0.0.1:0
@@ -461,6 +457,7 @@ func (a *arrivals) consumeKafka(t *testing.T, kc *kgo.Client, count int) {
 // A second signal cuts off what the first one lets end: a message in the hands
 // of a broker that never answers.
 func TestSecondSignalCuts(t *testing.T) {
+	t.Parallel()
 	url, silent := silentNATS(t)
 	dsn := "sqlite:" + filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", dsn)
@@ -526,6 +523,7 @@ func silentNATS(t *testing.T) (url string, sent <-chan *nats.Msg) {
 
 // The relay of a demonstration ends with the demonstration.
 func TestUntilEOF(t *testing.T) {
+	t.Parallel()
 	dsn := "sqlite:" + filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", dsn)
 	file := writeConfig(t, fmt.Sprintf("listen: \"off\"\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, log: {}}]\n", strings.TrimPrefix(dsn, "sqlite:")))

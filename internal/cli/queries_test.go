@@ -41,7 +41,7 @@ func checkDiagnosis(t *testing.T, row string, source ...string) {
 }
 
 func TestDiagnoseTasks(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	path, db := withTasks(t)
 	_, err := db.Exec(`insert into outbox_tasks (task_type, status, attempts, error) values ('mail', 'FAILED', 5, ?), ('mail', 'FAILED', 5, ?)`,
 		"auth: user 1 denied\x1b[2J", "auth: user 22 denied\x1b[2J")
@@ -60,7 +60,7 @@ func TestDiagnoseTasks(t *testing.T) {
 }
 
 func TestDiagnoseAdopted(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	const row = "0190a6e2-7c3b-7def-8abc-0123456789ab"
 	dsn := testdb.Postgres(t)
 	r := &retentionDB{dialect: "postgres", owner: dsn, relay: dsn, destinations: "{name: orders, log: {}, from: earliest}",
@@ -76,6 +76,7 @@ func TestDiagnoseAdopted(t *testing.T) {
 }
 
 func TestTailLate(t *testing.T) {
+	t.Parallel()
 	r := newRetentionDB(t, "postgres")
 	relay := startRetentionRelay(t, r.config(t, ""))
 	defer relay.stop(t)

@@ -36,13 +36,15 @@ type redriveDB struct {
 func onRedriveDatabases(t *testing.T, test func(*testing.T, *redriveDB)) {
 	t.Helper()
 	for _, kind := range []string{"postgres", "mysql", "sqlite"} {
-		t.Run(kind, func(t *testing.T) { test(t, newRedriveDB(t, newRetentionDB(t, kind))) })
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			test(t, newRedriveDB(t, newRetentionDB(t, kind)))
+		})
 	}
 }
 
 func newRedriveDB(t *testing.T, base *retentionDB) *redriveDB {
 	t.Helper()
-	t.Setenv("OUTRIDER_ACTOR", "oncall")
 	r := &redriveDB{retentionDB: base, t: t, on: []string{"--db", base.relay}}
 	r.migrate(t, "ops")
 	r.grantBlock(t, "postgres-audit", "mysql-audit")
@@ -137,7 +139,7 @@ func (r *redriveDB) run(code int, args ...string) string {
 	ctx, cancel := context.WithTimeout(r.t.Context(), limit)
 	defer cancel()
 	var out, errs strings.Builder
-	if got := Run(ctx, slices.Concat(args, r.on), strings.NewReader(""), &out, &errs); got != code {
+	if got := runCommand(ctx, r.t, slices.Concat(args, r.on), strings.NewReader(""), &out, &errs); got != code {
 		r.t.Fatalf("%v: exit %d, want %d:\n%s%s", args, got, code, &out, &errs)
 	}
 	return out.String() + errs.String()

@@ -10,6 +10,7 @@ import (
 )
 
 func TestRedrive(t *testing.T) {
+	t.Parallel()
 	onRedriveDatabases(t, func(t *testing.T, r *redriveDB) {
 		r.fail(2)
 		token, stale := r.token("redrive", "--where", "type:Order*"), r.token("discard", "--all")
@@ -36,6 +37,7 @@ func TestRedrive(t *testing.T) {
 }
 
 func TestUnarchive(t *testing.T) {
+	t.Parallel()
 	onRedriveDatabases(t, func(t *testing.T, r *redriveDB) {
 		r.allowRetention(t)
 		r.grantBlock(t, "postgres-replay-archive", "mysql-replay-archive")
@@ -52,6 +54,7 @@ func TestUnarchive(t *testing.T) {
 // The destination keeps rejecting, so an event that was redriven twice would be
 // sent twice. The relay is not killed, and therefore adds no duplicates.
 func TestKillRedrive(t *testing.T) {
+	t.Parallel()
 	onRedriveDatabases(t, func(t *testing.T, r *redriveDB) {
 		const events = 60
 		r.fail(events)
@@ -79,6 +82,7 @@ func TestKillRedrive(t *testing.T) {
 }
 
 func TestRedriveStops(t *testing.T) {
+	t.Parallel()
 	r := newRedriveDB(t, newRetentionDB(t, "sqlite"))
 	r.fail(4)
 	r.reject(true)
@@ -98,6 +102,7 @@ func TestRedriveStops(t *testing.T) {
 }
 
 func TestApproval(t *testing.T) {
+	t.Parallel()
 	r := newRedriveDB(t, newRetentionDB(t, "sqlite"))
 	r.fail(4)
 	direct := r.on
@@ -112,7 +117,7 @@ func TestApproval(t *testing.T) {
 	r.run(exitRefused, "ops", "approve", token)
 	r.run(exitFailed, "ops", "resume", token)
 	r.wantAttempts()
-	t.Setenv("OUTRIDER_ACTOR", "approver")
+	setenv(t, "OUTRIDER_ACTOR", "approver")
 	r.expect(exitOK, "3 of 3 succeeded", "ops", "approve", token)
 
 	relaxed := r.configure("", "")
@@ -123,6 +128,7 @@ func TestApproval(t *testing.T) {
 }
 
 func TestDaemonRunsOperations(t *testing.T) {
+	t.Parallel()
 	r := newRedriveDB(t, newRetentionDB(t, "sqlite"))
 	r.fail(2)
 	r.stopRelay()
@@ -139,6 +145,7 @@ func TestDaemonRunsOperations(t *testing.T) {
 }
 
 func TestRedriveUsage(t *testing.T) {
+	t.Parallel()
 	r := newRedriveDB(t, newRetentionDB(t, "sqlite"))
 	for want, args := range map[string][]string{
 		"requires --dry-run or --token": {"--where", "key:k1"},

@@ -22,6 +22,7 @@ func commandTree(t *testing.T) *kong.Node {
 
 // The command reference is generated from the parser's model, like --help.
 func TestReference(t *testing.T) {
+	t.Parallel()
 	const header = "\n| Option | Description |\n|---|---|\n"
 	root := commandTree(t)
 	uses := map[string]int{}

@@ -8,6 +8,7 @@ import (
 )
 
 func TestOrphanedTaskIsReportedAndReleased(t *testing.T) {
+	t.Parallel()
 	path, db := withTasks(t)
 	if _, err := db.Exec(`insert into outbox_tasks (id, task_type, status) values (7, 'mail', 'RUNNING')`); err != nil {
 		t.Fatal(err)
@@ -23,6 +24,7 @@ func TestOrphanedTaskIsReportedAndReleased(t *testing.T) {
 }
 
 func TestRetryAllContinuesAfterRejectedRow(t *testing.T) {
+	t.Parallel()
 	path, db := withTasks(t)
 	_, err := db.Exec(`with recursive n(i) as (select 1 union all select i + 1 from n where i < 600)
 		insert into outbox_tasks (task_type, status) select 'mail', 'FAILED' from n;
@@ -45,6 +47,7 @@ func TestRetryAllContinuesAfterRejectedRow(t *testing.T) {
 }
 
 func TestSkipOfUnsentRowNamesTheMappingKey(t *testing.T) {
+	t.Parallel()
 	path, db := withTasks(t)
 	_, err := db.Exec(`create table refunds (id integer primary key autoincrement, status text, paused integer);
 		insert into refunds values (1, 'RETRY', null), (2, 'PENDING', 1)`)

@@ -7,6 +7,7 @@ import (
 )
 
 func TestRepeatedFlagWarns(t *testing.T) {
+	t.Parallel()
 	for flags, want := range map[string]bool{"--set ops": false, "--set ops --set tasks": true} {
 		var stderr strings.Builder
 		code := Run(t.Context(), strings.Fields("migrate sql --dialect sqlite "+flags), nil, io.Discard, &stderr)

@@ -16,12 +16,15 @@ import (
 // With exactly the grants of testdata/grants, each user of a MySQL does what it is
 // for.
 func TestRightsOnMySQL(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for _, server := range []struct {
 		name string
 		dsn  func(testing.TB) string
 	}{{"MySQL", testdb.MySQL}, {"MariaDB", testdb.MariaDB}} {
-		t.Run(server.name, func(t *testing.T) { rightsOnMySQL(t, server.dsn(t)) })
+		t.Run(server.name, func(t *testing.T) {
+			t.Parallel()
+			rightsOnMySQL(t, server.dsn(t))
+		})
 	}
 }
 

@@ -132,7 +132,7 @@ func (r *rightsDB) refused(t *testing.T, want []string, args ...string) {
 
 // With exactly the document's grants, each role does what it is for.
 func TestRights(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	r := newRightsDB(t)
 	owner, app, operator := r.as("owner"), r.as("app"), r.as("operator")
 
@@ -196,7 +196,7 @@ destinations:
 // A relay gives tables new files by TRUNCATE, and makes partitions as a member of
 // their owner.
 func TestRightsOfMaintenance(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	r := newRightsDB(t)
 	r.grant(t, ownerBlock)
 	mustRun(t, "migrate", "up", "--db", r.as("owner"))
@@ -249,7 +249,7 @@ func TestRightsOfMaintenance(t *testing.T) {
 // Each of a relay's grants that it cannot do without is missed at its start, by
 // its name.
 func TestRightsThatAreMissing(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	r := newRightsDB(t)
 	r.grant(t, ownerBlock)
 	mustRun(t, "migrate", "up", "--db", r.as("owner"))

@@ -15,8 +15,12 @@ import (
 )
 
 func TestSecretFilesRotateWithoutRestart(t *testing.T) {
+	t.Parallel()
 	for name, mapping := range map[string]string{"native": "", "adopted": ", table: {name: orders, payload: body, delivered: delete}"} {
-		t.Run(name, func(t *testing.T) { onGrantedDatabases(t, func(_ *testing.T, g *grantedDB) { g.rotate(mapping) }) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			onGrantedDatabases(t, func(_ *testing.T, g *grantedDB) { g.rotate(mapping) })
+		})
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func TestRoute(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	var got strings.Builder
 	for _, args := range [][]string{
 		{"--aggregate-type", "order", "--aggregate-id", "42", "--type", "Paid"},

@@ -32,7 +32,6 @@ func startServer(t *testing.T, args ...string) string {
 // adminConfig returns a configuration of a migrated database, with the given admin settings.
 func adminConfig(t *testing.T, failures int, settings string) (dsn, text string) {
 	t.Helper()
-	cleanEnvironment(t)
 	path := filepath.Join(t.TempDir(), "shop.db")
 	massFailure(t, "sqlite:"+path, failures)
 	relayOver(t, "sqlite:"+path, refusing, false, func(_, _ *memsink.Sink) bool {
@@ -50,16 +49,17 @@ admin: {listen: "127.0.0.1:0", %s}
 func adminToken(t *testing.T) (credential credentialView, settings string) {
 	t.Helper()
 	runInto(t, &credential, "access", "token", "oncall")
-	t.Setenv("OUTRIDER_TOKEN", credential.Token)
+	setenv(t, "OUTRIDER_TOKEN", credential.Token)
 	return credential, fmt.Sprintf("tokens: [{name: oncall, role: admin, hash: %q}]", credential.Hash)
 }
 
 func TestServer(t *testing.T) {
+	t.Parallel()
 	credential, settings := adminToken(t)
 	dsn, text := adminConfig(t, 5, settings+", prefix: /outbox")
 	console := start(t, "console", "-c", writeConfig(t, text))
 	server := console.wait(t, consoleAnnouncement)
-	t.Setenv("OUTRIDER_SERVER", server)
+	setenv(t, "OUTRIDER_SERVER", server)
 
 	for _, command := range []string{"list", "list --state failed --limit 2", "list --where key:key-1", "show 1", "failures"} {
 		args := strings.Fields(command)
@@ -85,7 +85,7 @@ func TestServer(t *testing.T) {
 	wantFailure(t, exitFailed, "task table not found", "list", "--tasks")
 	wantFailure(t, exitUsage, "exactly one", "list", "--server", server, "--db", dsn)
 	wantFailure(t, exitUsage, "requires a database connection", "migrate", "up", "--server", server)
-	t.Setenv("OUTRIDER_TOKEN", "")
+	setenv(t, "OUTRIDER_TOKEN", "")
 	wantFailure(t, exitFailed, "OUTRIDER_TOKEN", "status")
 	mustRun(t, "status", "--token-file", writeConfig(t, "\uFEFF"+credential.Token+"\r\n"))
 
@@ -96,10 +96,11 @@ func TestServer(t *testing.T) {
 }
 
 func TestServerReload(t *testing.T) {
+	t.Parallel()
 	_, settings := adminToken(t)
 	_, text := adminConfig(t, 1, settings)
 	file := writeConfig(t, text)
-	t.Setenv("OUTRIDER_SERVER", startServer(t, "run", "-c", file))
+	setenv(t, "OUTRIDER_SERVER", startServer(t, "run", "-c", file))
 	setRole := func(role string) {
 		if err := os.WriteFile(file, []byte(strings.Replace(text, "role: admin", "role: "+role, 1)), 0o600); err != nil {
 			t.Fatal(err)
@@ -116,6 +117,7 @@ func TestServerReload(t *testing.T) {
 }
 
 func TestConsoleTLS(t *testing.T) {
+	t.Parallel()
 	authority := testtls.NewAuthority(t)
 	cert, key := authority.Issue("localhost")
 	_, text := adminConfig(t, 1, fmt.Sprintf("tls: {cert_file: %q, key_file: %q}", cert, key))
@@ -135,6 +137,7 @@ func TestConsoleTLS(t *testing.T) {
 }
 
 func TestConsoleOutage(t *testing.T) {
+	t.Parallel()
 	dsn, err := url.Parse(testdb.Postgres(t))
 	if err != nil {
 		t.Fatal(err)

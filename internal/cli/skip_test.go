@@ -15,13 +15,14 @@ import (
 )
 
 func TestSkipEventThatAlwaysTimesOut(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for name, database := range map[string]func(testing.TB) string{
 		"sqlite":   func(t testing.TB) string { return "sqlite:" + filepath.Join(t.TempDir(), "shop.db") },
 		"postgres": testdb.Postgres,
 		"mysql":    testdb.MySQL,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			requests := make(chan string, 1000)
 			endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 				_, _ = io.Copy(io.Discard, r.Body)

@@ -9,6 +9,7 @@ import (
 
 // The relay's role has only the documented privileges, and status has no configuration file.
 func TestSLA(t *testing.T) {
+	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		r.migrate(t, "ops")
 		r.grantBlock(t, "postgres-samples", "mysql-samples")

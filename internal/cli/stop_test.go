@@ -14,6 +14,7 @@ import (
 // A terminal that is closed stops a relay as softly as SIGTERM does, and does not
 // reach one that nohup has started.
 func TestHangup(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", "sqlite:"+path)
 	file := writeConfig(t, fmt.Sprintf(`
@@ -42,6 +43,7 @@ destinations: [{name: orders, log: {}}]
 
 // So does a signal that comes before the relay is at work.
 func TestStopWhileStarting(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", "sqlite:"+path)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -69,6 +71,7 @@ destinations: [{name: orders, kafka: {brokers: [%q]}, to: x}]
 // A deployment can have destinations that cannot be used at the start taken for
 // an error.
 func TestStrict(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", "sqlite:"+path)
 	file := writeConfig(t, fmt.Sprintf(`

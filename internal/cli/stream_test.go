@@ -13,6 +13,7 @@ import (
 // Two destinations may write to one stream, which drops what it has by id: each
 // event is there once for each of them.
 func TestDestinationsShareAStream(t *testing.T) {
+	t.Parallel()
 	url, stream := jetStream(t)
 	file := filepath.Join(t.TempDir(), "shop.db")
 	mustRun(t, "migrate", "up", "--db", "sqlite:"+file)

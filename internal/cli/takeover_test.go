@@ -19,9 +19,10 @@ import (
 // The old relay loses its database while its first request is in flight. The
 // response arrives after the new relay has taken over.
 func TestNoRequestAfterTakeover(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	for driver, database := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL} {
 		t.Run(driver, func(t *testing.T) {
+			t.Parallel()
 			dsn := database(t)
 			mustRun(t, "migrate", "up", "--db", dsn)
 			enqueue(t, dsn, 60)

@@ -14,6 +14,7 @@ import (
 
 // The commands of operators speak of tasks, too.
 func TestTasks(t *testing.T) {
+	t.Parallel()
 	path, db := withTasks(t)
 	if got := mustRun(t, "migrate", "status", "--tasks", "--db", "sqlite:"+path); !strings.Contains(got, "(latest)") {
 		t.Errorf("migrate status says %s", got)
@@ -50,6 +51,7 @@ func TestTasks(t *testing.T) {
 
 // All FAILED tasks are retried at once, also before a worker has run.
 func TestRetryAllTasks(t *testing.T) {
+	t.Parallel()
 	for _, ran := range []bool{true, false} {
 		path, db := withTasks(t)
 		if _, err := db.Exec(`insert into outbox_tasks (task_type, status, attempts) values ('mail', 'FAILED', 5), ('mail', 'FAILED', 5)`); err != nil {

@@ -49,6 +49,7 @@ func (s *screen) wait(said string) {
 
 // Each key of the demonstration does what the board says it does, in a terminal.
 func TestDemoKeys(t *testing.T) {
+	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -14,14 +14,14 @@ import (
 
 // The tutorial's blocks run in order and have the results that it describes.
 func TestTutorial(t *testing.T) {
+	t.Parallel()
 	page := doctest.Read(t, "docs/tutorial.md")
 	onManualDatabases(t, func(t *testing.T, dialect, dsn string) {
+		r := &tutorialReader{page: page, dialect: dialect, dsn: dsn, dir: t.TempDir()}
 		if file, ok := strings.CutPrefix(dsn, "sqlite:"); ok {
-			t.Chdir(filepath.Dir(file))
-		} else {
-			t.Chdir(t.TempDir())
+			r.dir = filepath.Dir(file)
 		}
-		r := &tutorialReader{page: page, dialect: dialect, dsn: dsn}
+		chdir(t, r.dir)
 		for _, b := range page.Blocks("sh", "sql", "yaml") {
 			if b.Databases == nil || slices.Contains(b.Databases, dialect) {
 				r.follow(t, b)
@@ -37,6 +37,7 @@ func TestTutorial(t *testing.T) {
 type tutorialReader struct {
 	page         doctest.Page
 	dialect, dsn string
+	dir          string
 	config       string
 	relay        *process
 	checked      []string
@@ -62,7 +63,7 @@ func (r *tutorialReader) follow(t *testing.T, b doctest.Block) {
 		runManualSQL(t, r.dsn, b)
 	case "yaml":
 		r.config += strings.Replace(b.Code, r.sourceLine(t, "postgres"), r.sourceLine(t, r.dialect), 1)
-		if err := os.WriteFile("outrider.yaml", []byte(r.config), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(r.dir, "outrider.yaml"), []byte(r.config), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	default:
@@ -87,13 +88,13 @@ func (r *tutorialReader) command(t *testing.T, line string) {
 	switch args := strings.Fields(line)[1:]; {
 	case line == "go install ./cmd/outrider": // the test binary is the program
 	case strings.HasPrefix(line, "export OUTRIDER_DB="):
-		t.Setenv("OUTRIDER_DB", r.dsn)
+		setenv(t, "OUTRIDER_DB", r.dsn)
 	case strings.HasPrefix(line, "outrider run "):
 		r.relay = start(t, args...)
 	case strings.HasPrefix(line, "outrider "):
 		t.Logf("$ %s\n%s", line, mustRun(t, args...))
 	case line == "cat events.jsonl":
-		t.Log(lines(t, args[0]))
+		t.Log(lines(t, filepath.Join(r.dir, args[0])))
 	default:
 		t.Fatalf("the test cannot run %q", line)
 	}
@@ -115,7 +116,7 @@ func (r *tutorialReader) expect(t *testing.T, id, states, types string) {
 		return strings.Join(got, " ") == states
 	})
 	var got []string
-	for _, line := range lines(t, "events.jsonl") {
+	for _, line := range lines(t, filepath.Join(r.dir, "events.jsonl")) {
 		var event struct{ Type string }
 		if err := json.Unmarshal([]byte(line), &event); err != nil {
 			t.Fatal(err)

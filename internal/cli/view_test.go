@@ -13,6 +13,7 @@ import (
 // A row written by hand may have any instant that the database takes; one that
 // package time does not print would keep the whole list from being shown.
 func TestFarYearsArePrinted(t *testing.T) {
+	t.Parallel()
 	far := time.Date(20000, 1, 2, 3, 4, 5, 6000, time.UTC)
 	out, err := json.Marshal(viewEntry(store.Entry{CreatedAt: far, LastFailure: far}))
 	if err != nil || strings.Count(string(out), `"20000-01-02T03:04:05.000006Z"`) != 2 {
@@ -34,7 +35,7 @@ func (s goneStore) Show(ctx context.Context, id string) ([]store.Detail, error) 
 // An event whose row is gone is not shown as one without a payload, and nobody is
 // told to retry it.
 func TestShowGone(t *testing.T) {
-	cleanEnvironment(t)
+	t.Parallel()
 	got := call(t, goneStore{&fakeStore{}}, "show", "17", "--db", db)
 	if !strings.Contains(got, "payload    (row deleted)") || strings.Contains(got, "outrider retry") || !strings.Contains(got, "outrider skip 17") {
 		t.Error(got)

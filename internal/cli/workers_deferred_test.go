@@ -11,6 +11,7 @@ import (
 )
 
 func TestDeferredTaskIsVisible(t *testing.T) {
+	t.Parallel()
 	a := newAdoption(t, "postgres", "outbox_tasks", "select 1")
 	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGatewayTimeout) }))
 	defer endpoint.Close()

@@ -24,7 +24,6 @@ type workerSetup struct {
 // newWorkerSetup writes a configuration with more keys for the source and for the top level.
 func newWorkerSetup(t *testing.T, dsn, source, top string) *workerSetup {
 	t.Helper()
-	cleanEnvironment(t)
 	s := &workerSetup{}
 	s.connect(t, dsn)
 	s.status.Store(http.StatusOK)
@@ -122,12 +121,17 @@ func emptySQLite(t testing.TB) string {
 }
 
 func TestWorkersOnTaskTable(t *testing.T) {
+	t.Parallel()
 	for name, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "sqlite": emptySQLite} {
-		t.Run(name, func(t *testing.T) { newWorkerSetup(t, create(t), "", "").operate(t, "outbox_tasks", insertTask, "1") })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			newWorkerSetup(t, create(t), "", "").operate(t, "outbox_tasks", insertTask, "1")
+		})
 	}
 }
 
 func TestWorkersOnAdoptedTable(t *testing.T) {
+	t.Parallel()
 	const table, id = "website_category_classification_outbox", "01900000-0000-7000-8000-000000000001"
 	s := newWorkerSetup(t, testdb.MySQL(t), `table: {name: `+table+`, order: [created_at], aggregate_id: website_id, created_at: created_at, `+
 		`status: {publishing: PROCESSING, published: COMPLETED, failed: FAILED}, attempts: attempt_count, attempts_count: claims, `+
@@ -137,6 +141,7 @@ func TestWorkersOnAdoptedTable(t *testing.T) {
 }
 
 func TestWorkersWithDestinations(t *testing.T) {
+	t.Parallel()
 	dsn := emptySQLite(t)
 	s := newWorkerSetup(t, dsn, "", fmt.Sprintf("destinations: [{name: orders, log: {file: %q}, from: earliest}]", os.DevNull))
 	mustRun(t, "migrate", "up", "--db", dsn)
@@ -155,6 +160,7 @@ func TestWorkersWithDestinations(t *testing.T) {
 }
 
 func TestWorkersAreOptionalForTaskRetention(t *testing.T) {
+	t.Parallel()
 	s := newWorkerSetup(t, emptySQLite(t), "", "")
 	s.file = writeConfig(t, strings.Replace(s.text, "workers:", "# workers:", 1))
 	s.expect(t, "migrate up", "applied")
