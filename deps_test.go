@@ -23,3 +23,16 @@ func TestDependencies(t *testing.T) {
 		}
 	}
 }
+
+// go mod tidy adds the test dependencies of an imported package to an application's go.sum.
+func TestTestsImportNoDriver(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-test", "-f", "{{with .Module}}{{.Path}}{{end}}", ".").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for module := range strings.FieldsSeq(string(out)) {
+		if module != "github.com/outrider-dev/outrider" && module != "pgregory.net/rapid" {
+			t.Fatalf("the tests of the root package import %s; move them to test/enqueue", module)
+		}
+	}
+}

@@ -3,41 +3,32 @@ package outrider_test
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
-
-	_ "modernc.org/sqlite"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/migrate"
 )
 
-// The event is written by the transaction that places the order.
+// printingTx stands for the application's *sql.Tx. It prints the table of each statement.
+type printingTx struct{}
+
+func (printingTx) ExecContext(_ context.Context, query string, _ ...any) (sql.Result, error) {
+	fmt.Println(strings.Join(strings.Fields(query)[:3], " "))
+	return driver.RowsAffected(1), nil
+}
+
+// The event is written by the transaction that places the order. The caller commits both, or neither.
 func ExampleOutbox_Add() {
 	ctx := context.Background()
-	db, err := sql.Open("sqlite", ":memory:")
-	if err != nil {
-		panic(err)
-	}
-	defer db.Close()
-	db.SetMaxOpenConns(1) // one memory, one connection
-	if _, err := migrate.Up(ctx, db, migrate.Options{Dialect: outrider.SQLite}); err != nil {
-		panic(err)
-	}
-	if _, err := db.ExecContext(ctx, "create table orders (id text, total integer)"); err != nil {
-		panic(err)
-	}
-	outbox, err := outrider.New(outrider.Config{Dialect: outrider.SQLite})
+	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
 	if err != nil {
 		panic(err)
 	}
 
-	tx, err := db.BeginTx(ctx, nil)
-	if err != nil {
-		panic(err)
-	}
-	defer tx.Rollback()
-	if _, err := tx.ExecContext(ctx, "insert into orders values ('42', 1999)"); err != nil {
+	tx := printingTx{} // in an application: tx, err := db.BeginTx(ctx, nil)
+	if _, err := tx.ExecContext(ctx, "INSERT INTO orders VALUES ('42', 1999)"); err != nil {
 		panic(err)
 	}
 	err = outbox.Add(ctx, tx, outrider.Event{
@@ -50,14 +41,9 @@ func ExampleOutbox_Add() {
 	if err != nil {
 		panic(err)
 	}
-	if err := tx.Commit(); err != nil {
-		panic(err)
-	}
-
-	var typ, payload, headers string
-	err = db.QueryRowContext(ctx, "select event_type, payload, headers from outbox_events").Scan(&typ, &payload, &headers)
-	fmt.Println(typ, payload, headers, err)
-	// Output: OrderPlaced {"total": 1999} {"tenant":"acme"} <nil>
+	// Output:
+	// INSERT INTO orders
+	// INSERT INTO "outbox_events"
 }
 
 // What can't be delivered is refused before anything is written, and the error

@@ -1,4 +1,4 @@
-package outrider_test
+package enqueue
 
 import (
 	"testing"
@@ -16,6 +16,7 @@ var laneVectors = []struct {
 }
 
 func TestLanes(t *testing.T) {
+	t.Parallel()
 	seen := map[int]bool{}
 	for _, v := range laneVectors {
 		if got := outrider.Lane(v.key); got != v.lane {

@@ -1,4 +1,4 @@
-package outrider_test
+package enqueue
 
 import (
 	"context"
@@ -28,6 +28,7 @@ var modes = []pgx.QueryExecMode{
 
 // database/sql in every way in which pgx can talk.
 func TestPostgresRoundTrip(t *testing.T) {
+	t.Parallel()
 	for _, cfg := range []outrider.Config{pgBytea, pgJSON} {
 		dsn := migrated(t, cfg.Payload)
 		for _, mode := range modes {
@@ -37,6 +38,7 @@ func TestPostgresRoundTrip(t *testing.T) {
 }
 
 func TestPostgresBehindPooler(t *testing.T) {
+	t.Parallel()
 	for _, cfg := range []outrider.Config{pgBytea, pgJSON} {
 		dsn := testdb.Pooler(t, testdb.DatabaseName(t, migrated(t, cfg.Payload)))
 		t.Run(cfg.Payload.String(), func(t *testing.T) {
@@ -46,6 +48,7 @@ func TestPostgresBehindPooler(t *testing.T) {
 }
 
 func TestPostgresDelay(t *testing.T) {
+	t.Parallel()
 	for _, mode := range modes {
 		t.Run(mode.String(), func(t *testing.T) {
 			testDelay(t, open(t, migrated(t, 0), mode), pgBytea, "select (extract(epoch from clock_timestamp()) * 1000000)::bigint")
@@ -54,16 +57,19 @@ func TestPostgresDelay(t *testing.T) {
 }
 
 func TestPostgresAllOrNothing(t *testing.T) {
+	t.Parallel()
 	testAllOrNothing(t, open(t, migrated(t, 0), pgx.QueryExecModeCacheStatement), pgBytea,
 		"alter table outbox_events add check (event_type <> 'bad')", 13107)
 }
 
 func TestPostgresBasics(t *testing.T) {
+	t.Parallel()
 	testBasics(t, open(t, migrated(t, 0), pgx.QueryExecModeCacheStatement), pgBytea)
 }
 
 // Ids ascend over the rows of a statement and over statements.
 func TestPostgresIDsAscend(t *testing.T) {
+	t.Parallel()
 	db := open(t, migrated(t, 0), pgx.QueryExecModeCacheStatement)
 	events := make([]outrider.Event, 15000)
 	for i := range events {
@@ -86,6 +92,7 @@ func TestPostgresIDsAscend(t *testing.T) {
 
 // The lane that the database computes is the one that Lane says, for any text.
 func TestPostgresLanes(t *testing.T) {
+	t.Parallel()
 	db := open(t, migrated(t, 0), pgx.QueryExecModeCacheStatement)
 	o := mustNew(t, pgBytea)
 	check := func(t fataler, key string) {
@@ -131,6 +138,7 @@ func TestPostgresLanes(t *testing.T) {
 // A column of another type than is configured is an error at once: JSON put into
 // bytea as a text would have its backslashes taken for escapes.
 func TestPostgresOtherPayloadType(t *testing.T) {
+	t.Parallel()
 	e := placed()
 	e.Payload = []byte(`{"a":"\\x41"}`)
 	for _, c := range []struct {
@@ -149,6 +157,7 @@ func TestPostgresOtherPayloadType(t *testing.T) {
 }
 
 func TestPostgresMissingTable(t *testing.T) {
+	t.Parallel()
 	db := open(t, testdb.Postgres(t), pgx.QueryExecModeCacheStatement)
 	for _, table := range []string{"", "nowhere.events"} {
 		cfg := pgBytea
@@ -162,6 +171,7 @@ func TestPostgresMissingTable(t *testing.T) {
 
 // A name that needs quotes, in a schema of its own.
 func TestPostgresWrongDialect(t *testing.T) {
+	t.Parallel()
 	dsn := migrated(t, outrider.PayloadBytea)
 	for _, mode := range modes {
 		err := mustNew(t, outrider.Config{Dialect: outrider.SQLite}).Add(t.Context(), open(t, dsn, mode), placed())
@@ -172,6 +182,7 @@ func TestPostgresWrongDialect(t *testing.T) {
 }
 
 func TestPostgresQualifiedTable(t *testing.T) {
+	t.Parallel()
 	db := open(t, migrated(t, 0), pgx.QueryExecModeCacheStatement)
 	mustExec(t, db, `create schema "my.App"; create table "my.App"."the ""box""" (like outbox_events including all)`)
 	cfg := pgBytea

@@ -1,4 +1,4 @@
-package outrider_test
+package enqueue
 
 import (
 	"context"
@@ -41,11 +41,13 @@ func onMySQL(t *testing.T, test func(t *testing.T, db *sql.DB), modes ...string)
 }
 
 func TestMySQLRoundTrip(t *testing.T) {
+	t.Parallel()
 	onMySQL(t, func(t *testing.T, db *sql.DB) { testRoundTrip(t, db, my) }, prepared, inText)
 }
 
 // The clock is the same whatever time zone a session has.
 func TestMySQLDelay(t *testing.T) {
+	t.Parallel()
 	onMySQL(t, func(t *testing.T, db *sql.DB) {
 		db.SetMaxOpenConns(1)
 		mustExec(t, db, "set time_zone = '+05:30'")
@@ -54,18 +56,21 @@ func TestMySQLDelay(t *testing.T) {
 }
 
 func TestMySQLAllOrNothing(t *testing.T) {
+	t.Parallel()
 	onMySQL(t, func(t *testing.T, db *sql.DB) {
 		testAllOrNothing(t, db, my, "create trigger refuse before insert on outbox_events for each row if new.event_type = 'bad' then signal sqlstate '45000'; end if", 13107)
 	}, inText)
 }
 
 func TestMySQLBasics(t *testing.T) {
+	t.Parallel()
 	onMySQL(t, func(t *testing.T, db *sql.DB) { testBasics(t, db, my) }, prepared)
 }
 
 // Eight events of a megabyte, of which an escaped text has two: in one statement
 // they would be more than MariaDB takes. One event beyond the limit says so.
 func TestMySQLLargePayloads(t *testing.T) {
+	t.Parallel()
 	onMySQL(t, func(t *testing.T, db *sql.DB) {
 		cfg := my
 		cfg.MaxPayload = -1
@@ -98,6 +103,7 @@ func (closedConnection) ExecContext(context.Context, string, ...any) (sql.Result
 }
 
 func TestMySQLConnectionClosedByLargeEvent(t *testing.T) {
+	t.Parallel()
 	cfg := my
 	cfg.MaxPayload = -1
 	for size, want := range map[int]bool{100: false, 17 << 20: true} {
@@ -112,6 +118,7 @@ func TestMySQLConnectionClosedByLargeEvent(t *testing.T) {
 
 // What the server says of it, and what to do.
 func TestMySQLHints(t *testing.T) {
+	t.Parallel()
 	onMySQL(t, func(t *testing.T, db *sql.DB) {
 		for _, c := range []struct {
 			cfg  outrider.Config
@@ -133,6 +140,7 @@ func TestMySQLHints(t *testing.T) {
 
 // A lock that is waited for too long says that the transaction is to be repeated.
 func TestMySQLLockWait(t *testing.T) {
+	t.Parallel()
 	onMySQL(t, func(t *testing.T, db *sql.DB) {
 		conn, err := db.Conn(t.Context())
 		if err != nil {
@@ -161,6 +169,7 @@ func TestMySQLLockWait(t *testing.T) {
 
 // Ids ascend over the rows of a statement and over statements.
 func TestMySQLIDsAscend(t *testing.T) {
+	t.Parallel()
 	onMySQL(t, func(t *testing.T, db *sql.DB) {
 		events := make([]outrider.Event, 15000)
 		for i := range events {

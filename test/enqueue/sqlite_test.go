@@ -1,4 +1,4 @@
-package outrider_test
+package enqueue
 
 import (
 	"context"
@@ -16,21 +16,30 @@ import (
 
 var lite = outrider.Config{Dialect: outrider.SQLite}
 
-func TestSQLiteRoundTrip(t *testing.T) { testRoundTrip(t, openSQLite(t), lite) }
+func TestSQLiteRoundTrip(t *testing.T) {
+	t.Parallel()
+	testRoundTrip(t, openSQLite(t), lite)
+}
 
 func TestSQLiteDelay(t *testing.T) {
+	t.Parallel()
 	testDelay(t, openSQLite(t), lite, "select cast(unixepoch('subsec') * 1000 as integer) * 1000")
 }
 
 func TestSQLiteAllOrNothing(t *testing.T) {
+	t.Parallel()
 	testAllOrNothing(t, openSQLite(t), lite,
 		"create trigger refuse before insert on outbox_events when new.event_type = 'bad' begin select raise(abort, 'refused'); end", 6553)
 }
 
-func TestSQLiteBasics(t *testing.T) { testBasics(t, openSQLite(t), lite) }
+func TestSQLiteBasics(t *testing.T) {
+	t.Parallel()
+	testBasics(t, openSQLite(t), lite)
+}
 
 // A statement for another database is a syntax error, which says nothing of why.
 func TestSQLiteWrongDialect(t *testing.T) {
+	t.Parallel()
 	o := mustNew(t, outrider.Config{Dialect: outrider.Postgres})
 	err := o.Add(t.Context(), openSQLite(t), placed())
 	if want := "the statement was generated for Config.Dialect postgres"; !strings.HasPrefix(outrider.Hint(err), want) {
@@ -47,6 +56,7 @@ func (s saying) ExecContext(context.Context, string, ...any) (sql.Result, error)
 
 // Drivers say it in words of their own, and other things that are no such hint.
 func TestWrongDialectByOtherDrivers(t *testing.T) {
+	t.Parallel()
 	o := mustNew(t, outrider.Config{Dialect: outrider.Postgres})
 	for text, want := range map[string]bool{
 		"Error 1064 (42000): You have an error in your SQL syntax; check the manual": true,
@@ -66,6 +76,7 @@ func TestWrongDialectByOtherDrivers(t *testing.T) {
 
 // A table has the name that it was given, with its schema.
 func TestSQLiteNamedTable(t *testing.T) {
+	t.Parallel()
 	db := openSQLite(t)
 	if _, err := db.ExecContext(t.Context(), "alter table outbox_events rename to mine"); err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package outrider_test
+package enqueue
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 
 // Whoever forgot to begin is told so.
 func TestAddThroughNil(t *testing.T) {
+	t.Parallel()
 	o, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
 	if err != nil {
 		t.Fatal(err)
