@@ -13,6 +13,7 @@ import (
 	"github.com/sony/gobreaker/v2"
 	"golang.org/x/time/rate"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -36,6 +37,7 @@ type host struct {
 	rate *rate.Limiter // nil: no bound
 	down *gobreaker.TwoStepCircuitBreaker[struct{}]
 	took atomic.Pointer[time.Time] // when it took a message last
+	last atomic.Pointer[string]    // the summary of the latest error that counted against it
 
 	mu         sync.Mutex
 	unanswered []string // rows that got no response since the host last responded
@@ -101,7 +103,7 @@ func (h *host) enter(ctx context.Context) (leave func(sink.Result), refused sink
 	done, err := h.down.Allow()
 	if err != nil {
 		<-h.room
-		return nil, sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: errDown}
+		return nil, sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: h.downError()}
 	}
 	leave = func(r sink.Result) {
 		<-h.room
@@ -109,6 +111,9 @@ func (h *host) enter(ctx context.Context) (leave func(sink.Result), refused sink
 		case r.Class == sink.ClassStopped:
 			done(errCut)
 		case r.Class == sink.ClassUnreachable || r.Class == sink.ClassTimeout:
+			if r.Err != nil {
+				h.last.Store(new(cause.Summary(r.Err.Error())))
+			}
 			done(errDown)
 		default:
 			done(nil)
@@ -135,6 +140,14 @@ func (h *host) enter(ctx context.Context) (leave func(sink.Result), refused sink
 		leave(stopped)
 		return nil, stopped
 	}
+}
+
+// downError includes the error that made the sink back off, so that operators see the cause.
+func (h *host) downError() error {
+	if last := h.last.Load(); last != nil {
+		return fmt.Errorf("%w%s%s", errDown, cause.LastError, *last)
+	}
+	return errDown
 }
 
 // fresh is how long it counts that another host took a message.

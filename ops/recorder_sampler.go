@@ -3,9 +3,9 @@ package ops
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/opsdb"
 	"github.com/outrider-dev/outrider/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
@@ -30,6 +30,9 @@ type sampler struct {
 	idle, summary timeseries.Sample
 	wasIdle       bool
 	written       int
+
+	sampledCauses []string // see leadingCauses
+	sampledEarly  bool
 }
 
 // run returns when ctx ends or after an error.
@@ -50,7 +53,7 @@ func (s *sampler) run(ctx context.Context) error {
 	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastSampleTimeout, cancel) })()
-	for wait := min(s.interval, time.Second); sleep(ctx, wait) == nil; {
+	for wait := min(s.interval, time.Second); s.awaitSample(ctx, wait) == nil; {
 		started := time.Now()
 		destinations := s.readBacklogs(ctx)
 		wait = min(max(s.interval, 10*time.Since(started)), maxSampleInterval)
@@ -96,7 +99,7 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 	if !now.After(s.end) { // the clock is coarse, or was set back
 		now = s.end.Add(time.Microsecond)
 	}
-	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations)}
+	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations), TracksFailures: true}
 	s.end = now
 	if err := s.writeDetail(ctx, next); err != nil {
 		return err
@@ -119,7 +122,9 @@ func (s *sampler) measure(destinations []store.DestinationStatus) map[string]tim
 		backlogs[d.Name] = &timeseries.Backlog{Events: undeliveredEvents(d), Oldest: d.OldestPending}
 	}
 	measurements := map[string]timeseries.Measurement{}
-	for _, d := range s.health().Destinations {
+	health := s.health()
+	s.sampledCauses = leadingCauses(health, 0)
+	for _, d := range health.Destinations {
 		m := s.of(d.Name).take()
 		m.Backlog, m.SLAs = backlogs[d.Name], s.monitor.slas[d.Name]
 		before, wasExact := previous[d.Name]
@@ -127,8 +132,9 @@ func (s *sampler) measure(destinations []store.DestinationStatus) map[string]tim
 			m.Growth = new(after - before)
 		}
 		if d.Circuit != relay.CircuitClosed.String() {
-			m.Breaker = timeseries.Breaker{State: d.Circuit, Down: d.Down, Error: fmt.Sprintf("%.300s", d.Error)}
+			m.Breaker = timeseries.Breaker{State: d.Circuit, Down: d.Down, Error: cause.Summary(d.Error)}
 		}
+		m.Failures = sampledFailures(d.Failures)
 		measurements[d.Name] = m
 	}
 	return measurements

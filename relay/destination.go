@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -18,6 +19,7 @@ type destination struct {
 	availability *availability
 	budget       *budget
 	deadLetters  *deadLetterPublisher
+	causes       cause.Tracker
 
 	serving    atomic.Int64 // relays that serve it, including this one
 	claimed    atomic.Int64 // events
@@ -58,6 +60,7 @@ func (d *destination) health() DestinationHealth {
 		h.Lanes += int(w.status.lanes.Load())
 	})
 	d.availability.report(&h, d.relay.now())
+	h.Failures = d.failureHealth(d.relay.now())
 	return h
 }
 

@@ -45,6 +45,26 @@ type DestinationHealth struct {
 	Breakers []BreakerHealth `json:"breakers,omitempty"`
 	// Paused is set by Relay.SetPaused.
 	Paused bool `json:"paused,omitempty"`
+	// Failures are the errors of the events that will be sent again, the most common first.
+	Failures []FailureHealth `json:"failures,omitempty"`
+}
+
+// FailureHealth is an error with which some undelivered events failed last.
+type FailureHealth struct {
+	// ID is equal for errors that differ only in numbers or in an HTTP response body.
+	ID    string `json:"id"`
+	Class string `json:"class"`
+	// Error has no HTTP response body. Other errors can quote an event.
+	Error string `json:"error"`
+	Hint  string `json:"hint,omitempty"`
+	// Events counts up to 20,000 events. InMemory counts those that the relay retries
+	// without recording the error in the store, and Rows has the row IDs of a few of them.
+	Events   int      `json:"events"`
+	InMemory int      `json:"in_memory"`
+	Rows     []string `json:"rows,omitempty"`
+	// Age is the time since the first of these failures, and Last since the latest.
+	Age  time.Duration `json:"age_ns"`
+	Last time.Duration `json:"last_ns"`
 }
 
 // BreakerHealth is a breaker of some events that is open.

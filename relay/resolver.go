@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -35,6 +36,11 @@ func (r *resolver) applyAllDelivered(c *call, now time.Duration) {
 	c.collectAll()
 	for j, i := range c.indexes {
 		c.claim.markPublished(int(i), c.results[j].Receipt)
+	}
+	if r.dest.causes.Active() {
+		for j := range c.msgs {
+			r.dest.causes.Finish(c.record(j).Row)
+		}
 	}
 	r.dest.availability.observe(c, tally{delivered: len(c.msgs)}, now)
 	r.dest.reportDelivered(c, nil)
@@ -100,6 +106,9 @@ func (r *resolver) assess(c *call, indexes []int, rc resultContext) assessment {
 
 func (r *resolver) applyResult(c *call, j int, a assessment, rc resultContext) {
 	cl, i, res := c.claim, int(c.indexes[j]), &c.results[j]
+	if res.Status == sink.Delivered {
+		r.dest.causes.Finish(cl.record(i).Row)
+	}
 	switch {
 	case cl.state[i] == recReturnedInFlight:
 		cl.setState(i, recReturned)
@@ -172,6 +181,7 @@ func (r *resolver) applyVerdict(c *call, j int, v verdict, rc resultContext) {
 	}
 	switch v {
 	case verdictResend, verdictRetryNow:
+		r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, InMemory: true, Counted: v == verdictRetryNow, Due: res.RetryAfter}, res.Class, res.Err)
 		cl.setState(i, recUnsent)
 	case verdictReoffer:
 		cl.reoffers[i]++
@@ -207,18 +217,21 @@ func (r *resolver) retryLater(cl *activeClaim, i int, res *sink.Result) {
 		o := cl.waiting(i, policy.after(n-policy.Immediate, res.RetryAfter), res.Class, res.Err)
 		o.Waited = longer(o.Waited, o.Due)
 		r.dest.relay.failureLog.retrying(r.dest, cl.record(i), res.Class, res.Err, n)
+		r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, Counted: true, Due: o.Due}, res.Class, res.Err)
 		r.resolve(cl, i, o)
 	}
 }
 
 // deferRecord has a record wait in the store. It counts no attempt.
 func (r *resolver) deferRecord(cl *activeClaim, i int, delay time.Duration, class sink.Class, err error) {
+	r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, Due: delay}, class, err)
 	r.resolve(cl, i, cl.waiting(i, delay, class, err))
 }
 
 // fail marks a record as failed.
 func (r *resolver) fail(cl *activeClaim, i int, class sink.Class, err error) {
 	r.history.endStreak(cl.record(i).Row)
+	r.dest.causes.Finish(cl.record(i).Row)
 	o := store.Outcome{State: store.Failed, Attempts: cl.attempts(i), Waited: cl.waited(i), Class: string(class), Message: errorText(err)}
 	o.Free = r.dest.Order == Skip && !r.dest.needsDeadLetter(&o) // otherwise deadLetterPublisher sets it
 	r.resolve(cl, i, o)
@@ -238,8 +251,9 @@ func (r *resolver) resolve(cl *activeClaim, i int, o store.Outcome) {
 
 // deferUnsent returns the unsent records of a claim to the store during an outage.
 func (r *resolver) deferUnsent(cl *activeClaim, now time.Duration) {
+	class, err := r.dest.outageError()
 	for i := range r.keys.unblockedUnsent(cl) {
-		r.deferRecord(cl, i, r.backoff(cl, i, 0, now), sink.ClassUnreachable, errDeferred)
+		r.deferRecord(cl, i, r.backoff(cl, i, 0, now), class, err)
 	}
 }
 

@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -137,7 +136,7 @@ func (b *ruleBreaker) failureOf(row string) ruleFailure {
 func (b *ruleBreaker) cause() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return fmt.Errorf("%w: %s", errDeferred, b.err)
+	return deferredBecause(b.err)
 }
 
 func (b *ruleBreaker) report(h *DestinationHealth, now time.Duration) {

@@ -36,6 +36,7 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 	background.Go(func() { r.maintainLoop(ctx) })
 	background.Go(func() { r.warnOfBlockedKeys(ctx) })
 	background.Go(func() { r.failureLog.run(ctx) })
+	background.Go(func() { r.logCauses(ctx) })
 	defer r.failureLog.summarize()
 	for sess != nil {
 		m := newMembership(r, sess)

@@ -183,7 +183,7 @@ func (v *view) entry(r *row, t *told) store.Entry {
 	if x == nil && state != published || x != nil && x.state == discarded && x.last == 0 {
 		e.Class, e.Message = t.reason()
 	}
-	if x == nil && state == "FAILED" && t.attemptEnd.Valid {
+	if x == nil && (state == "FAILED" || state == "PENDING" && e.Message != "") && t.attemptEnd.Valid {
 		e.LastFailure = time.UnixMicro(t.attemptEnd.Int64).UTC()
 	}
 	if e.Attempts > 0 && v.s.events.AttemptsCount == "claims" && (state == "PUBLISHED" || state == "PUBLISHING") {

@@ -103,6 +103,9 @@ func (m *monitor) redactedHealth() relay.Health {
 	health, _ := m.source.stands()
 	for i, d := range health.Destinations {
 		health.Destinations[i].Error = m.config.Redact(d.Error)
+		for j, f := range d.Failures {
+			d.Failures[j].Error, d.Failures[j].Hint = m.config.Redact(f.Error), m.config.Redact(f.Hint)
+		}
 	}
 	return health
 }

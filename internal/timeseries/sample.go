@@ -13,6 +13,8 @@ type Sample struct {
 	// It is 0 in the last sample of a relay.
 	TTL          time.Duration          `json:"ttl,omitempty"`
 	Destinations map[string]Measurement `json:"destinations"`
+	// TracksFailures is false for a relay whose version does not set Measurement.Failures.
+	TracksFailures bool `json:"tracks_failures,omitempty"`
 }
 
 // Measurement is the part of a Sample that concerns one destination.
@@ -28,6 +30,8 @@ type Measurement struct {
 	Growth *int64 `json:"growth,omitempty"`
 
 	Breaker Breaker `json:"breaker,omitzero"`
+	// Failures are omitted from summaries, which are kept longer.
+	Failures []Failure `json:"failures,omitempty"`
 	// SLAs has the configured maximum age by event type, and under "" for all others.
 	SLAs map[string]time.Duration `json:"slas,omitempty"`
 }
@@ -45,6 +49,18 @@ type Breaker struct {
 	Error string        `json:"error,omitempty"`
 }
 
+// Failure is a relay.FailureHealth. It has an Error only if some events are InMemory.
+type Failure struct {
+	ID       string        `json:"id"`
+	Class    string        `json:"class,omitempty"`
+	Error    string        `json:"error,omitempty"`
+	Hint     string        `json:"hint,omitempty"`
+	InMemory int           `json:"in_memory,omitempty"`
+	Rows     []string      `json:"rows,omitempty"`
+	Age      time.Duration `json:"age"`
+	Last     time.Duration `json:"last,omitempty"`
+}
+
 // Start returns the start of the interval.
 func (s Sample) Start() time.Time { return s.End.Add(-s.Span) }
 
@@ -58,19 +74,19 @@ func (s Sample) Idle() bool {
 	return true
 }
 
-// Append extends s by the relay's next sample. It keeps the peak of the backlog.
+// Append extends s by the relay's next sample. It keeps the peak of the backlog, and no error text.
 func (s *Sample) Append(next Sample) {
 	if s.Destinations == nil {
 		s.Destinations = map[string]Measurement{}
 	}
-	s.Recorder, s.End, s.TTL = next.Recorder, next.End, next.TTL
+	s.Recorder, s.End, s.TTL, s.TracksFailures = next.Recorder, next.End, next.TTL, next.TracksFailures
 	s.Span += next.Span
 	for name, n := range next.Destinations {
 		m, known := s.Destinations[name]
 		m.addCounts(n)
 		m.Latency.Add(n.Latency)
 		m.Backlog = peak(m.Backlog, n.Backlog)
-		m.Breaker, m.SLAs = n.Breaker, n.SLAs
+		m.Breaker, m.SLAs = Breaker{State: n.Breaker.State, Down: n.Breaker.Down}, n.SLAs
 		if !known || n.Growth == nil {
 			m.Growth = n.Growth
 		} else if m.Growth != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -59,6 +60,9 @@ type Pool struct {
 	inFlight    atomic.Int64
 	completed   atomic.Uint64
 	lastSuccess atomic.Pointer[time.Time]
+
+	started time.Time // the origin of the times in causes
+	causes  cause.Tracker
 }
 
 // New registers the queue in the database. A queue keeps its first name, so workers can be
@@ -71,7 +75,7 @@ func New(ctx context.Context, table Table, c Config) (*Pool, error) {
 	if len(c.Endpoints) == 1 {
 		queue = cmp.Or(queue, c.Endpoints[0].Name)
 	}
-	p := &Pool{cfg: c, queue: cmp.Or(queue, SharedQueue)}
+	p := &Pool{cfg: c, queue: cmp.Or(queue, SharedQueue), started: time.Now()}
 	for _, e := range c.Endpoints {
 		tasks, err := table.Tasks(ctx, p.queue, e.RetryDelay)
 		if err != nil {
@@ -132,6 +136,7 @@ func (p *Pool) ended(t *store.Task, o store.Outcome, took time.Duration) {
 		p.completed.Add(1)
 		p.lastSuccess.Store(new(time.Now()))
 	}
+	p.trackCause(t, o)
 	p.cfg.Ended(p.queue, t, o, took)
 }
 
@@ -156,6 +161,7 @@ func (p *Pool) Health() relay.Health {
 			h.Stuck = h.Stuck || h.StoreFailing > unreadyAfter
 		}
 	}
+	d.Failures = p.failureHealth()
 	h.Destinations = []relay.DestinationHealth{d}
 	return h
 }

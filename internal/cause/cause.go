@@ -1,0 +1,56 @@
+// Package cause identifies the error that many failed deliveries have in common, and
+// tracks since when a process has observed it.
+package cause
+
+import (
+	"hash/fnv"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// LastError separates the reason why a message was not sent from the error of an earlier
+// message that led to that decision.
+const LastError = "; last error: "
+
+const (
+	httpStatus    = "the endpoint returned "
+	httpMalformed = "the endpoint sent a malformed or incomplete HTTP response"
+
+	maxStatusBytes  = 80
+	maxSummaryBytes = 300
+)
+
+// Summary returns the underlying error of a message in one short line. It omits an HTTP
+// response body, which can quote the payload. Other errors can still contain personal data.
+func Summary(message string) string {
+	limit := maxSummaryBytes
+	status, malformed := strings.Index(message, httpStatus), strings.Index(message, httpMalformed)
+	switch {
+	case malformed >= 0 && (status < 0 || malformed < status):
+		return httpMalformed
+	case status >= 0:
+		message, _, _ = strings.Cut(message[status:], ": ")
+		limit = maxStatusBytes
+	default:
+		if i := strings.LastIndex(message, LastError); i >= 0 {
+			message = message[i+len(LastError):]
+		}
+	}
+	message = strings.Join(strings.Fields(message), " ")
+	return strings.ToValidUTF8(message[:min(len(message), limit)], "")
+}
+
+// ID is equal for messages whose summaries differ only in words with digits, such as IDs and
+// port numbers. Different HTTP statuses have different IDs.
+func ID(message string) string {
+	summary, h := Summary(message), fnv.New64a()
+	exact := strings.HasPrefix(summary, httpStatus)
+	for word := range strings.FieldsSeq(summary) {
+		if !exact && strings.ContainsFunc(word, unicode.IsDigit) {
+			word = "#"
+		}
+		h.Write([]byte(word + " "))
+	}
+	return strconv.FormatUint(h.Sum64(), 36)
+}

@@ -1,0 +1,59 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/timeseries"
+	"github.com/outrider-dev/outrider/relay"
+)
+
+const (
+	// causePollInterval is how often a sampler checks its relay, in memory, for a new error.
+	causePollInterval  = time.Second
+	maxSampledFailures = 5
+)
+
+// awaitSample waits for the end of an interval, or until a new error has lasted for
+// causePollInterval. At most every second sample is early.
+func (s *sampler) awaitSample(ctx context.Context, wait time.Duration) error {
+	end, mayBeEarly := time.Now().Add(wait), !s.sampledEarly
+	s.sampledEarly = false
+	isNew := func(id string) bool { return !slices.Contains(s.sampledCauses, id) }
+	for mayBeEarly && time.Until(end) > causePollInterval {
+		if err := sleep(ctx, causePollInterval); err != nil {
+			return err
+		}
+		if s.sampledEarly = slices.ContainsFunc(leadingCauses(s.health(), causePollInterval), isNew); s.sampledEarly {
+			return nil
+		}
+	}
+	return sleep(ctx, time.Until(end))
+}
+
+// leadingCauses identifies each destination's most common error and open breaker, if they
+// have lasted for minAge.
+func leadingCauses(h relay.Health, minAge time.Duration) (ids []string) {
+	for _, d := range h.Destinations {
+		if len(d.Failures) > 0 && d.Failures[0].Age >= minAge {
+			ids = append(ids, d.Name+" "+d.Failures[0].ID)
+		}
+		if d.Circuit == relay.CircuitOpen.String() && d.Down >= minAge {
+			ids = append(ids, d.Name)
+		}
+	}
+	return ids
+}
+
+// sampledFailures omits the text of errors that the store has recorded with the events.
+func sampledFailures(failures []relay.FailureHealth) (sampled []timeseries.Failure) {
+	for _, f := range failures[:min(len(failures), maxSampledFailures)] {
+		s := timeseries.Failure{ID: f.ID, Class: f.Class, Hint: f.Hint, InMemory: f.InMemory, Rows: f.Rows, Age: f.Age, Last: f.Last}
+		if f.InMemory > 0 {
+			s.Error = f.Error
+		}
+		sampled = append(sampled, s)
+	}
+	return sampled
+}
