@@ -13,8 +13,18 @@ import (
 	"time"
 )
 
-// build is one version's source tree and compiled programs.
-type build struct{ source, bin string }
+// build is one version's source tree and programs. Each is prepared once, when a test first needs it.
+type build struct {
+	name   string
+	source func() (string, error)
+	bin    func() (string, error)
+}
+
+var (
+	firstRelease  = newRelease("f607456")
+	secondRelease = newRelease("ee3bd76") // adds the ops tables, capture, archives and the admin API
+	current       = newBuild("current", func() (string, error) { return filepath.Abs(filepath.Join("..", "..")) })
+)
 
 var workDir string
 
@@ -29,44 +39,84 @@ func TestMain(m *testing.M) {
 	}
 }
 
-var buildCurrent = sync.OnceValues(func() (build, error) { return compile(filepath.Join("..", ".."), "current") })
-
-var buildReleased = sync.OnceValues(func() (build, error) {
-	source := filepath.Join(workDir, "source")
-	for _, program := range []string{"app", "names"} {
-		if err := os.CopyFS(filepath.Join(source, "test", "compat", program), os.DirFS(program)); err != nil {
-			return build{}, err
+func newRelease(commit string) *build {
+	return newBuild(commit, func() (string, error) {
+		source := filepath.Join(workDir, commit+"-source")
+		for _, program := range []string{"app", "names"} {
+			if err := os.CopyFS(filepath.Join(source, "test", "compat", program), os.DirFS(program)); err != nil {
+				return "", err
+			}
 		}
-	}
-	if _, err := execute(".", "tar", "-xzf", filepath.Join("testdata", "f607456.tar.gz"), "-C", source); err != nil {
-		return build{}, err
-	}
-	return compile(source, "released")
-})
-
-func compile(source, name string) (build, error) {
-	b := build{source: source, bin: filepath.Join(workDir, name)}
-	_, err := execute(source, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", b.bin+string(filepath.Separator),
-		"./cmd/outrider", "./test/compat/app", "./test/compat/names")
-	return b, err
+		_, err := execute(".", "tar", "-xzf", filepath.Join("testdata", commit+".tar.gz"), "-C", source)
+		return source, err
+	})
 }
 
-func builds(t *testing.T) (released, current build) {
+func newBuild(name string, source func() (string, error)) *build {
+	b := &build{name: name, source: sync.OnceValues(source)}
+	b.bin = sync.OnceValues(func() (string, error) {
+		dir, err := b.source()
+		if err != nil {
+			return "", err
+		}
+		bin := filepath.Join(workDir, name)
+		_, err = execute(dir, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin+string(filepath.Separator),
+			"./cmd/outrider", "./test/compat/app", "./test/compat/names")
+		return bin, err
+	})
+	return b
+}
+
+// onReleases runs a parallel subtest for each release.
+func onReleases(t *testing.T, test func(t *testing.T, released *build)) {
 	t.Helper()
-	return mustBuild(t, buildReleased), mustBuild(t, buildCurrent)
+	for _, released := range []*build{firstRelease, secondRelease} {
+		t.Run(released.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, released)
+		})
+	}
 }
 
-func mustBuild(t *testing.T, version func() (build, error)) build {
+// prepared returns the result of a step that runs once for all tests.
+func prepared(t *testing.T, step func() (string, error)) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds the program")
 	}
-	b, err := version()
+	result, err := step()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return b
+	return result
 }
+
+// dir returns the root of the source tree.
+func (b *build) dir(t *testing.T) string {
+	t.Helper()
+	return prepared(t, b.source)
+}
+
+func (b *build) program(t *testing.T, name string) string {
+	t.Helper()
+	return filepath.Join(prepared(t, b.bin), name)
+}
+
+// read returns a file of the source tree.
+func (b *build) read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(b.dir(t), path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// goFlags includes the flags that were set with go env -w, which the variable would replace.
+var goFlags = sync.OnceValue(func() string {
+	flags, _ := exec.Command("go", "env", "GOFLAGS").Output() // without go, the build reports the error
+	return strings.TrimSpace(string(flags))
+})
 
 // execute returns a program's standard output. The error includes its standard error.
 func execute(dir, program string, args ...string) (string, error) {
@@ -75,6 +125,10 @@ func execute(dir, program string, args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Stderr = dir, &stderr
+	if strings.HasPrefix(dir, workDir) {
+		// A release compiles in half the time without optimization. Its dependencies keep their flags, and so stay cached.
+		cmd.Env = append(cmd.Environ(), "GOFLAGS="+goFlags()+" '-gcflags="+module+"/...=-N -l -dwarf=false'")
+	}
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s%s", cmd, err, out, &stderr)
@@ -92,9 +146,9 @@ func mustExecute(t *testing.T, dir, program string, args ...string) string {
 }
 
 // run runs one of the build's programs, which must succeed.
-func (b build) run(t *testing.T, program string, args ...string) string {
+func (b *build) run(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	return mustExecute(t, ".", filepath.Join(b.bin, program), args...)
+	return mustExecute(t, ".", b.program(t, program), args...)
 }
 
 func writeFile(t *testing.T, path, text string) {

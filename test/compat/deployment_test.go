@@ -88,12 +88,12 @@ func (d *deployment) exec(query string) {
 	}
 }
 
-func (d *deployment) app(b build, args ...string) string {
+func (d *deployment) app(b *build, args ...string) string {
 	d.t.Helper()
 	return b.run(d.t, "app", append([]string{d.dsn}, args...)...)
 }
 
-func (d *deployment) migrate(b build) {
+func (d *deployment) migrate(b *build) {
 	d.t.Helper()
 	for _, set := range []string{"stream", "rows", "tasks", "inbox"} {
 		b.run(d.t, "outrider", "migrate", "up", "--db", d.dsn, "--set", set)
@@ -103,7 +103,7 @@ func (d *deployment) migrate(b build) {
 
 // enqueue adds the events native-NAME and adopted-NAME. That name is both the
 // type and the payload.
-func (d *deployment) enqueue(b build, key, name string) {
+func (d *deployment) enqueue(b *build, key, name string) {
 	d.t.Helper()
 	d.app(b, "event", key, "native-"+name)
 	d.lastAdoptedID++
@@ -111,9 +111,15 @@ func (d *deployment) enqueue(b build, key, name string) {
 }
 
 // startRelay returns a function that signals the relay and waits for its exit.
-func (d *deployment) startRelay(b build) (stop func(os.Signal) error) {
+func (d *deployment) startRelay(b *build) (stop func(os.Signal) error) {
 	d.t.Helper()
-	cmd := exec.CommandContext(d.t.Context(), filepath.Join(b.bin, "outrider"), "run", "-c", d.config)
+	return d.start(b, "run", "-c", d.config)
+}
+
+// start is like startRelay, for any command.
+func (d *deployment) start(b *build, args ...string) (stop func(os.Signal) error) {
+	d.t.Helper()
+	cmd := exec.CommandContext(d.t.Context(), b.program(d.t, "outrider"), args...)
 	cmd.Stderr = d.t.Output()
 	if err := cmd.Start(); err != nil {
 		d.t.Fatal(err)
@@ -128,7 +134,7 @@ func (d *deployment) startRelay(b build) (stop func(os.Signal) error) {
 }
 
 // operate runs an operator command on the source native, adopted or task.
-func (d *deployment) operate(b build, source string, args ...string) string {
+func (d *deployment) operate(b *build, source string, args ...string) string {
 	d.t.Helper()
 	if source == "task" {
 		return b.run(d.t, "outrider", append(args, "--db", d.dsn, "--tasks")...)
@@ -143,7 +149,7 @@ type entry struct {
 }
 
 // list returns every event and task by name.
-func (d *deployment) list(b build) map[string]entry {
+func (d *deployment) list(b *build) map[string]entry {
 	d.t.Helper()
 	entries := map[string]entry{}
 	for _, source := range []string{"native", "adopted", "task"} {
@@ -160,7 +166,7 @@ func (d *deployment) list(b build) map[string]entry {
 
 // awaitStates waits until the events in want, named without their source, have
 // those states in every source, and all other events are PUBLISHED.
-func (d *deployment) awaitStates(b build, want map[string]string) {
+func (d *deployment) awaitStates(b *build, want map[string]string) {
 	d.t.Helper()
 	await(d.t, func() string {
 		wrong := d.list(b)
@@ -181,7 +187,7 @@ func (d *deployment) awaitStates(b build, want map[string]string) {
 func await(t *testing.T, pending func() string) {
 	t.Helper()
 	seen := map[string]bool{}
-	for changed := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+	for changed := time.Now(); ; time.Sleep(250 * time.Millisecond) {
 		switch what := pending(); {
 		case what == "":
 			return

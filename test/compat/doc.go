@@ -1,10 +1,15 @@
-// Package compat tests the working tree against the released version: its Go API,
-// the names that programs depend on, and the databases that it wrote.
+// Package compat tests the working tree against each released version: its Go API,
+// the names that programs depend on, and the databases and archives that it wrote.
 //
-// The tests build the release from an archive, so they need no git history. A
+// The tests build a release from an archive, so they need no git history. A
 // database dump would not do, because PostgreSQL positions belong to one cluster.
-// This command, run in the project root, creates the archive:
+// These commands, run in the project root, create the archives:
 //
 //	git archive --format=tar.gz -9 f607456 -- go.mod go.sum '*.go' '*.sql' \
 //		':!*_test.go' ':!*/testdata/*' ':!test' ':!bench' ':!examples'
+//
+//	git archive --format=tar.gz -9 ee3bd76 -- go.mod go.sum '*.go' '*.sql' '*.tmpl' \
+//		admin/internal/console internal/completion internal/config/outrider.schema.json \
+//		admin/testdata/routes.txt docs/reference/metrics.md docs/reference/doctor.md \
+//		':!*_test.go' ':!*/testdata/*.go' ':!*/testdata/*.sql' ':!test' ':!bench' ':!examples' ':!deploy'
 package compat

@@ -40,7 +40,7 @@ var (
 )
 
 // commandLine lists a command's flags, environment variables and subcommands.
-func (b build) commandLine(t *testing.T, command string) []string {
+func (b *build) commandLine(t *testing.T, command string) []string {
 	t.Helper()
 	help := b.run(t, "outrider", append(strings.Fields(command), "--help")...)
 	names := []string{command}
@@ -62,22 +62,27 @@ func (b build) commandLine(t *testing.T, command string) []string {
 }
 
 func TestCommandsAndFlags(t *testing.T) {
-	released, current := builds(t)
-	requireKept(t, released.commandLine(t, ""), current.commandLine(t, ""),
-		"migrate down --force", "run --config as -c", "run ($OUTRIDER_CONFIG)")
+	t.Parallel()
+	names := current.commandLine(t, "")
+	onReleases(t, func(t *testing.T, released *build) {
+		requireKept(t, released.commandLine(t, ""), names,
+			"migrate down --force", "run --config as -c", "run ($OUTRIDER_CONFIG)")
+	})
 }
 
 func TestConfigurationKeysAndLibraryMetrics(t *testing.T) {
-	released, current := builds(t)
-	requireKept(t, strings.Split(released.run(t, "names"), "\n"), strings.Split(current.run(t, "names"), "\n"),
-		"key sources.table.status.pending", "key destinations.from defaults to now", "outrider_events_total")
+	t.Parallel()
+	onReleases(t, func(t *testing.T, released *build) {
+		requireKept(t, strings.Split(released.run(t, "names"), "\n"), strings.Split(current.run(t, "names"), "\n"),
+			"key sources.table.status.pending", "key destinations.from defaults to now", "outrider_events_total")
+	})
 }
 
 // jsonStructs returns the JSON field names of each struct in the program, by
 // source position.
-func (b build) jsonStructs(t *testing.T) map[string][]string {
+func (b *build) jsonStructs(t *testing.T) map[string][]string {
 	t.Helper()
-	files := mustExecute(t, b.source, "go", "list", "-buildvcs=false", "-deps", "-f",
+	files := mustExecute(t, b.dir(t), "go", "list", "-buildvcs=false", "-deps", "-f",
 		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`, "./cmd/outrider")
 	packages := map[*ast.StructType]string{}
 	named := namedStructs{}
@@ -133,40 +138,44 @@ func (named namedStructs) jsonNames(pkg string, s *ast.StructType) (names []stri
 // Structs are matched by their fields, so they can be moved and renamed. This
 // covers the optional fields that the commands of TestOutputs do not print.
 func TestJSONFields(t *testing.T) {
-	released, current := builds(t)
+	t.Parallel()
 	candidates := current.jsonStructs(t)
-	var all []string
-	for position, want := range released.jsonStructs(t) {
-		all = append(all, want...)
-		closest := want
-		for _, got := range candidates {
-			if lost := missing(want, got); len(lost) < len(closest) {
-				closest = lost
+	onReleases(t, func(t *testing.T, released *build) {
+		var all []string
+		for position, want := range released.jsonStructs(t) {
+			all = append(all, want...)
+			closest := want
+			for _, got := range candidates {
+				if lost := missing(want, got); len(lost) < len(closest) {
+					closest = lost
+				}
+			}
+			if len(closest) > 0 {
+				t.Errorf("the released struct at %s has lost the JSON fields %q", position, closest)
 			}
 		}
-		if len(closest) > 0 {
-			t.Errorf("the released struct at %s has lost the JSON fields %q", position, closest)
+		if !slices.Contains(all, "payload_base64") {
+			t.Errorf("payload_base64 is not among the released fields: %q", all)
 		}
-	}
-	if !slices.Contains(all, "payload_base64") {
-		t.Errorf("payload_base64 is not among the released fields: %q", all)
-	}
+	})
 }
 
 func TestReleasedMigrationsAreUnchanged(t *testing.T) {
-	released, current := builds(t)
-	paths, err := filepath.Glob(filepath.Join(released.source, "migrate", "*", "0*.sql"))
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("no released migrations: %v", err)
-	}
-	for _, path := range paths {
-		want, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	onReleases(t, func(t *testing.T, released *build) {
+		paths, err := filepath.Glob(filepath.Join(released.dir(t), "migrate", "*", "0*.sql"))
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("no released migrations: %v", err)
 		}
-		name := strings.TrimPrefix(path, released.source)
-		if got, err := os.ReadFile(filepath.Join(current.source, name)); err != nil || string(got) != string(want) {
-			t.Errorf("%s differs from the release (%v); add a migration instead", name, err)
+		for _, path := range paths {
+			want, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			name := strings.TrimPrefix(path, released.dir(t))
+			if got, err := os.ReadFile(filepath.Join(current.dir(t), name)); err != nil || string(got) != string(want) {
+				t.Errorf("%s differs from the release (%v); add a migration instead", name, err)
+			}
 		}
-	}
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,12 +15,18 @@ import (
 // TestOutputs runs both versions through one scenario and compares what scripts
 // and monitoring read: exit codes, JSON structure, routes and metrics.
 func TestOutputs(t *testing.T) {
-	released, current := builds(t)
-	requireKept(t, outputs(t, released), outputs(t, current),
-		".sources[].destinations[].failed.n is float64", "exits with 2", "/readyz .ready is bool", "outrider_failed_events{destination,event_type,source}")
+	t.Parallel()
+	facts := outputs(t, current)
+	onReleases(t, func(t *testing.T, released *build) {
+		examples := []string{".sources[].destinations[].failed.n is float64", "exits with 2", "/readyz .ready is bool"}
+		if released == firstRelease {
+			examples = append(examples, "outrider_failed_events{destination,event_type,source}")
+		}
+		requireKept(t, outputs(t, released), facts, examples...)
+	})
 }
 
-func outputs(t *testing.T, b build) (facts []string) {
+func outputs(t *testing.T, b *build) (facts []string) {
 	t.Helper()
 	d := newDeployment(t, "Postgres")
 	facts = commandFacts(d, b, "migrate status --db DSN", "status --db DSN", "migrate up --db DSN")
@@ -31,7 +36,9 @@ func outputs(t *testing.T, b build) (facts []string) {
 		facts = append(facts, jsonShape(route+" ", get(d, route, ""))...)
 	}
 	get(d, "/", "")
-	facts = append(facts, databaseMetrics(d)...)
+	if b != secondRelease { // TestReferenceNames covers its metrics
+		facts = append(facts, databaseMetrics(d)...)
+	}
 	return append(facts, commandFacts(d, b,
 		"version", "unknown", "list --db DSN --limit 0", "show 999 --db DSN", "config validate -c FILE",
 		"route test -c FILE --type T --aggregate-type a --aggregate-id 1", "migrate sql --dialect postgres",
@@ -41,14 +48,14 @@ func outputs(t *testing.T, b build) (facts []string) {
 	)...)
 }
 
-func commandFacts(d *deployment, b build, commands ...string) (facts []string) {
+func commandFacts(d *deployment, b *build, commands ...string) (facts []string) {
 	d.t.Helper()
 	for _, command := range commands {
 		args := strings.Fields(command + " -o json")
 		for i, arg := range args {
 			args[i] = strings.NewReplacer("DSN", d.dsn, "FILE", d.config).Replace(arg)
 		}
-		cmd := exec.CommandContext(d.t.Context(), filepath.Join(b.bin, "outrider"), args...)
+		cmd := exec.CommandContext(d.t.Context(), b.program(d.t, "outrider"), args...)
 		out, err := cmd.Output()
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			facts = append(facts, jsonShape(command+" (standard error) ", string(exit.Stderr))...)
@@ -113,8 +120,7 @@ var (
 // databaseMetrics lists the type and labels of the daemon's own metrics. It omits
 // the library's, some of which appear only after an error.
 func databaseMetrics(d *deployment) (facts []string) {
-	released, _ := builds(d.t)
-	library := released.run(d.t, "names")
+	library := firstRelease.run(d.t, "names")
 	for _, m := range gaugeOrCounter.FindAllStringSubmatch(get(d, "/metrics", "outrider_partitions{"), -1) {
 		if !strings.Contains(library, `"`+m[1]+`"`) {
 			facts = append(facts, m[2]+" "+labelValue.ReplaceAllString(m[3], ""))

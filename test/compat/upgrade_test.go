@@ -15,38 +15,40 @@ var databases = []string{"Postgres", "MySQL", "SQLite"}
 var undelivered = map[string]string{"failed": "FAILED", "blocked": "PENDING: held behind 2", "waiting": "PENDING: retry", "delayed": "PENDING: due later"}
 
 func TestUpgrade(t *testing.T) {
-	released, current := builds(t)
-	for _, database := range databases {
-		for _, migration := range []string{"NotMigrated", "MigratedFirst", "MigratedWhileRunning"} {
-			t.Run(database+"/"+migration, func(t *testing.T) {
-				t.Parallel()
-				d := newDeployment(t, database)
-				populate(d, released)
-				before := d.list(released)
-				if migration == "MigratedFirst" {
-					d.migrate(current)
-				}
-				if diff := cmp.Diff(before, d.list(current)); diff != "" {
-					t.Errorf("list differs (-released +current):\n%s", diff)
-				}
-				stop := resume(d, current)
-				if migration == "MigratedWhileRunning" {
-					d.migrate(current)
-				}
-				d.enqueue(released, "b", "last") // Applications may upgrade later than relays.
-				redrive(d, current)
-				if err := stop(os.Interrupt); err != nil {
-					t.Errorf("relay shutdown: %v", err)
-				}
-			})
+	t.Parallel()
+	onReleases(t, func(t *testing.T, released *build) {
+		for _, database := range databases {
+			for _, migration := range []string{"NotMigrated", "MigratedFirst", "MigratedWhileRunning"} {
+				t.Run(database+"/"+migration, func(t *testing.T) {
+					t.Parallel()
+					d := newDeployment(t, database)
+					populate(d, released)
+					before := d.list(released)
+					if migration == "MigratedFirst" {
+						d.migrate(current)
+					}
+					if diff := cmp.Diff(before, d.list(current)); diff != "" {
+						t.Errorf("list differs (-released +current):\n%s", diff)
+					}
+					stop := resume(d, current)
+					if migration == "MigratedWhileRunning" {
+						d.migrate(current)
+					}
+					d.enqueue(released, "b", "last") // Applications may upgrade later than relays.
+					redrive(d, current)
+					if err := stop(os.Interrupt); err != nil {
+						t.Errorf("relay shutdown: %v", err)
+					}
+				})
+			}
 		}
-	}
+	})
 }
 
 // TestMainPath runs the same scenario with the current build only, so it also
 // works on server versions that the release does not support.
 func TestMainPath(t *testing.T) {
-	current := mustBuild(t, buildCurrent)
+	t.Parallel()
 	for _, database := range databases {
 		t.Run(database, func(t *testing.T) {
 			t.Parallel()
@@ -66,7 +68,7 @@ func TestMainPath(t *testing.T) {
 }
 
 // populate leaves events and tasks in every state, and the claims of a crashed relay.
-func populate(d *deployment, b build) {
+func populate(d *deployment, b *build) {
 	d.migrate(b)
 	d.app(b, "inbox", "seen")
 	d.app(b, "task", "task-published")
@@ -95,7 +97,7 @@ func populate(d *deployment, b build) {
 }
 
 // resume starts a relay, which must deliver the unfinished events and no others.
-func resume(d *deployment, b build) (stop func(os.Signal) error) {
+func resume(d *deployment, b *build) (stop func(os.Signal) error) {
 	d.app(b, "task", "task-pending") // A duplicate of an unfinished task is ignored.
 	requireOutput(d, b, "task-pending", "work", "1")
 	d.enqueue(b, "a", "new")
@@ -106,7 +108,7 @@ func resume(d *deployment, b build) (stop func(os.Signal) error) {
 }
 
 // redrive resolves every failure with operator commands, and checks the inbox.
-func redrive(d *deployment, b build) {
+func redrive(d *deployment, b *build) {
 	entries := d.list(b)
 	for _, source := range []string{"native", "adopted"} {
 		d.operate(b, source, "retry", "--key", "b")
@@ -120,7 +122,7 @@ func redrive(d *deployment, b build) {
 	requireOutput(d, b, "false", "inbox", "unseen")
 }
 
-func requireOutput(d *deployment, b build, want string, args ...string) {
+func requireOutput(d *deployment, b *build, want string, args ...string) {
 	d.t.Helper()
 	if got := d.app(b, args...); got != want {
 		d.t.Errorf("app %v printed %q, want %q", args, got, want)
