@@ -41,7 +41,7 @@ type TaskConfig struct {
 	Timeouts map[string]time.Duration
 
 	// Unavailable lists the statuses which mean that the application is down. Default if nil:
-	// 502, 503 and 504.
+	// 502 and 503. After 504 the application may have run the task.
 	Unavailable []int
 }
 
@@ -53,8 +53,8 @@ type TaskConfig struct {
 //   - An empty JSON payload is sent as {}.
 //   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
 //     is the receipt.
-//   - A status in TaskConfig.Unavailable and a forbidden address are NotSent, which uses no
-//     attempt. 409 is Retry, and 410 affects only its own task.
+//   - A status in TaskConfig.Unavailable, 401, 403, 407 and a forbidden address are NotSent, which
+//     normally uses no attempt. 409 is Retry, and 410 affects only its own task.
 type TaskSink struct {
 	webhook     *Sink
 	timeouts    map[string]time.Duration
@@ -72,7 +72,7 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	}
 	webhook.transport.IdleConnTimeout = taskIdleTimeout
 	if c.Unavailable == nil {
-		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable}
 	}
 	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable)}, nil
 }
@@ -209,6 +209,8 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 	switch code := resp.StatusCode; {
 	case slices.Contains(s.unavailable, code):
 		r.Status, r.Class = sink.NotSent, sink.ClassUnreachable
+	case r.Class == sink.ClassAuth:
+		r.Status = sink.NotSent
 	case code == http.StatusConflict, code == http.StatusServiceUnavailable:
 		r.Status, r.Class = sink.Retry, sink.ClassRefused
 	}

@@ -32,7 +32,8 @@ type Tasks struct {
 	since string // the column that says when a pending task was tried last, or is due
 
 	isolation *taskIsolation
-	excluded  *[]place // set in the copy that nextUsable makes; a pointer keeps Tasks comparable
+	excluded  *[]place  // set in the copy that nextUsable makes; a pointer keeps Tasks comparable
+	except    *[]string // types to leave out; set in the copy that exceptTypes makes
 }
 
 var _ store.Tasks = (*Tasks)(nil)
@@ -97,6 +98,9 @@ func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time
 			return nil, 0, nil
 		}
 		p.Type = ""
+	}
+	if q = q.exceptTypes(p); q == nil {
+		return nil, 0, nil
 	}
 	q.recheck(ctx)
 	for {
@@ -177,7 +181,7 @@ func (q *Tasks) next(t *tx, kind string) (id place, again bool, err error) {
 func (q *Tasks) ofType(kind string) (where string, args []any) {
 	where, args = q.notExcluded()
 	if kind == "" {
-		return where, args
+		return q.notExcepted(where, args)
 	}
 	return where + ` and ` + q.table + `.` + q.col(q.Type) + ` = ?`, append(args, kind)
 }

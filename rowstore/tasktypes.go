@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // hasWorkers reports whether task workers process the table, instead of relays.
@@ -44,4 +47,35 @@ func (q *Tasks) Types(ctx context.Context, limit int) ([]string, error) {
 		}
 	}
 	return types, nil
+}
+
+// exceptTypes returns the Tasks that applies p.Except, or nil if that leaves out every row.
+func (q *Tasks) exceptTypes(p store.TakeParams) *Tasks {
+	if p.Type != "" || len(p.Except) == 0 {
+		return q
+	}
+	if constant, ok := strings.CutPrefix(q.Type, "="); ok || q.Type == "" {
+		if slices.Contains(p.Except, constant) {
+			return nil
+		}
+		return q
+	}
+	others := *q
+	others.except = &p.Except
+	return &others
+}
+
+// notExcepted extends a condition so that it omits the types in q.except.
+func (q *Tasks) notExcepted(where string, args []any) (string, []any) {
+	if q.except == nil {
+		return where, args
+	}
+	column := q.table + `.` + q.col(q.Type)
+	if q.kind == outrider.Postgres { // the column can be an enum
+		column = `cast(` + column + ` as text)`
+	}
+	for _, name := range *q.except {
+		args = append(args, name)
+	}
+	return where + ` and coalesce(` + column + `, '') not in ` + marks(1, len(*q.except)), args
 }

@@ -46,6 +46,9 @@ type TakeParams struct {
 	// Type of the task; empty: any.
 	Type string
 
+	// Except lists the types to leave out if Type is empty. A store may ignore it.
+	Except []string
+
 	// Rates that it is to keep, together with all others that are taken under their names.
 	Rates []Rate
 }

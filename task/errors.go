@@ -35,14 +35,18 @@ func RetryAfter(err error, after time.Duration) error {
 }
 
 // Postpone makes an error one that is not the task's fault, as when the other side is not
-// there: it costs no attempt. after is as in RetryAfter.
+// there: it costs no attempt, up to Config.MaxPostponements. after is as in RetryAfter.
 func Postpone(err error, after time.Duration) error {
 	return &failure{err: err, class: sink.ClassUnreachable, free: true, after: after}
 }
 
+// minSnooze keeps a task that always snoozes from occupying the worker and the database.
+const minSnooze = 100 * time.Millisecond
+
 // Snooze is no error: it is too early for the task, which is to come again after a while, for
-// tables that can keep it. It costs no attempt.
+// tables that can keep it. It costs no attempt. The delay is at least 100 ms.
 func Snooze(after time.Duration) error {
+	after = max(after, minSnooze)
 	return &failure{err: fmt.Errorf("deferred for %v", after), free: true, after: after}
 }
 

@@ -17,11 +17,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/refusal"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -87,6 +89,10 @@ type Config struct {
 	// kills them: it is tried once more, while its worker does nothing else.
 	MaxAttempts int
 
+	// MaxPostponements is how often one task can be postponed while other tasks complete. Each
+	// further Postpone uses an attempt. Default: 20; negative: no limit.
+	MaxPostponements int
+
 	// Grace is how long a task may go on when the worker is to stop. Default: 30 s.
 	Grace time.Duration
 
@@ -119,6 +125,8 @@ type Worker struct {
 	cfg   Config
 	kinds []kind // those that go first in front
 	wake  chan struct{}
+
+	refusals refusal.Tracker // by task type
 }
 
 // New makes a Worker.
@@ -137,6 +145,9 @@ func New(cfg Config) (*Worker, error) {
 	orDefault(&cfg.Concurrency, 1)
 	orDefault(&cfg.Timeout, 5*time.Minute)
 	orDefault(&cfg.MaxAttempts, 5)
+	if orDefault(&cfg.MaxPostponements, 20); cfg.MaxPostponements < 0 {
+		cfg.MaxPostponements = math.MaxInt
+	}
 	orDefault(&cfg.Grace, 30*time.Second)
 	orDefault(&cfg.Poll, time.Second)
 	if cfg.Logger == nil {
@@ -294,8 +305,12 @@ func (r *run) take(ctx context.Context) (*job, time.Duration) {
 	if d := time.Until(r.next.Add(-ahead)); d > 0 {
 		return nil, d
 	}
+	held := r.refusals.Held()
+	for _, d := range held {
+		wait = min(wait, d)
+	}
 	for i, k := range r.kinds {
-		if k.busy >= k.Concurrency {
+		if k.busy >= k.Concurrency || k.name != "" && held[k.name] > 0 {
 			continue
 		}
 		if d := time.Until(k.later); d > 0 {
@@ -303,7 +318,7 @@ func (r *run) take(ctx context.Context) (*job, time.Duration) {
 			continue
 		}
 		taking, cancel := context.WithTimeout(ctx, storeTimeout)
-		t, later, err := r.cfg.Tasks.Take(taking, store.TakeParams{Type: k.name, Rates: k.rates})
+		t, later, err := r.cfg.Tasks.Take(taking, store.TakeParams{Type: k.name, Except: slices.Sorted(maps.Keys(held)), Rates: k.rates})
 		cancel()
 		r.heard(ctx, k, err)
 		switch {
@@ -314,6 +329,7 @@ func (r *run) take(ctx context.Context) (*job, time.Duration) {
 			wait = min(wait, later)
 		case t != nil:
 			r.behind(i)
+			r.refusals.Claimed(t.Type)
 			if r.cfg.Rate > 0 {
 				if t.Start.Before(r.next) {
 					t.Start = r.next

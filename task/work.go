@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/refusal"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -90,6 +91,10 @@ func (w *Worker) work(ctx context.Context, j *job) {
 		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1})
 		return
 	}
+	if wait := w.refusals.Throttled(t.Type); wait > 0 { // since the task was claimed
+		w.end(ctx, h, store.Outcome{State: store.Waiting, Attempts: t.Attempts - 1, Due: wait})
+		return
+	}
 	began := time.Now()
 	if !h.until.IsZero() && !began.Before(h.until) { // another worker may have claimed it
 		w.cfg.Logger.Warn("task released because its claim expired before the handler could start", "id", t.ID, "row", t.Row)
@@ -102,6 +107,9 @@ func (w *Worker) work(ctx context.Context, j *job) {
 	}
 	if h.completed {
 		o = store.Outcome{State: store.Published, Attempts: t.Attempts, Message: h.result}
+	}
+	if o.State == store.Published || o.State == store.Failed {
+		w.refusals.Responded(refusal.Response{Row: t.Row, Group: t.Type, Began: began, Success: o.State == store.Published})
 	}
 	w.tell(t, o)
 	if w.cfg.Ended != nil {
@@ -160,13 +168,28 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 		o.Class, o.Due = string(why.class), why.after
 	}
 	switch {
-	case why != nil && why.free, errors.Is(err, errStopped):
+	case errors.Is(err, errStopped), why != nil && why.free && !w.usesAttempt(h.Task, why):
 		o.Attempts--
 	case why != nil && why.final, h.Attempts >= j.MaxAttempts:
 		o.State = store.Failed
 	}
 	return o
 }
+
+// usesAttempt records a postponement, and reports whether it exceeds Config.MaxPostponements.
+// Repeated throttling also holds back the task's type.
+func (w *Worker) usesAttempt(t *store.Task, f *failure) bool {
+	if f.class == "" { // Snooze
+		return false
+	}
+	return w.refusals.Refused(refusal.Refusal{
+		Row: t.Row, Group: t.Type, Result: sink.Result{Class: f.class, RetryAfter: f.after, Err: f},
+		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.class == sink.ClassThrottled,
+	}).Counts
+}
+
+// maxThrottleBackoff limits the wait of a type that is throttled without a requested delay.
+const maxThrottleBackoff = 30 * time.Second
 
 // do calls the handler. It goes on for a while after ctx has ended. A panic is an error, and so is
 // the end of the goroutine, as by a test that fails.

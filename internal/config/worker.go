@@ -98,8 +98,9 @@ type WorkerHTTP struct {
 	// Status codes that complete a task, such as `[200, 204]`.
 	Success []int `yaml:"success" means:"200 to 299"`
 
-	// Status codes which mean that the application is down. They use no attempt.
-	Unavailable []int `yaml:"unavailable" means:"502, 503 and 504"`
+	// Status codes which mean that the application is down. They use no attempt, unless the endpoint
+	// keeps refusing one task while it completes others.
+	Unavailable []int `yaml:"unavailable" means:"502 and 503"`
 
 	// Content type required of a successful response, such as `application/json`. This prevents a
 	// login page from completing a task. Status 204 is exempt.

@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/refusal"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 const (
-	probeInterval = time.Second
+	probeInterval = refusal.ProbeInterval
 	probeTimeout  = 5 * time.Second
-	// outageAfter is the number of consecutive refusals that open the breaker. Fewer can be
-	// caused by one task, or by one instance behind a load balancer.
-	outageAfter = 3
+	// probeAfter is the number of consecutive unsent requests after which the connection is probed.
+	probeAfter = 3
 )
 
 // fault is an error that has persisted for some time.
@@ -34,15 +34,16 @@ func (f *fault) updated(err error) *fault {
 }
 
 // breaker keeps a worker from claiming tasks while its application is down. After a connection
-// error, it allows no claim until a probe succeeds. After repeated refusals, such as a proxy's
-// 502, it allows one claim per probeInterval.
+// error, it allows no claim until a probe succeeds. Refusals, such as a proxy's 502, hold back
+// only their task type.
 type breaker struct {
 	probe func(context.Context) error
 	log   *slog.Logger
+	types refusal.Tracker
 
 	mu        sync.Mutex
 	connected bool // a probe has succeeded since the last connection error
-	refusals  int
+	unsent    int
 	down      *fault
 	retryAt   time.Time
 }
@@ -63,43 +64,28 @@ func (b *breaker) wait(ctx context.Context) time.Duration {
 	defer b.mu.Unlock()
 	if err != nil {
 		if !errors.Is(ctx.Err(), context.Canceled) {
-			b.refusals = 0 // the next successful probe ends this outage
 			b.open(err)
 		}
 		return probeInterval
 	}
-	if b.connected = true; b.refusals < outageAfter {
-		b.close()
-	}
+	b.connected, b.unsent = true, 0
+	b.close()
 	return 0
 }
 
-// claimed delays the next claim while the application is down.
-func (b *breaker) claimed() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.down != nil {
-		b.retryAt = time.Now().Add(probeInterval)
-	}
-}
-
-// record updates the breaker after a request, and reports whether the application is down.
-func (b *breaker) record(r sink.Result) (down bool) {
+// record requests a probe if a result suggests that the application accepts no connections.
+func (b *breaker) record(r sink.Result) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch r.Status {
 	case sink.Unknown:
 		b.connected = b.connected && r.Class == sink.ClassTimeout
 	case sink.NotSent:
-		if b.refusals++; b.refusals >= outageAfter {
-			b.connected = false
-			b.open(r.Err)
-		}
+		b.unsent++
+		b.connected = b.connected && b.unsent < probeAfter
 	default:
-		b.refusals = 0
-		b.close()
+		b.unsent = 0
 	}
-	return b.down != nil
 }
 
 func (b *breaker) open(err error) {
@@ -116,9 +102,12 @@ func (b *breaker) close() {
 	b.down, b.retryAt = nil, time.Time{}
 }
 
-// outage returns nil unless the application is down.
+// outage returns nil unless the application is down, or refuses a task type.
 func (b *breaker) outage() *fault {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if since, err := b.types.Outage(); err != nil && b.down == nil {
+		return &fault{err, since}
+	}
 	return b.down
 }

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,6 +26,7 @@ type claims struct {
 	breaker *breaker
 	// rateName separates this worker's shared rate from those of the table's other workers.
 	rateName string
+	poll     time.Duration
 
 	paused  atomic.Bool
 	failing atomic.Pointer[fault]
@@ -49,6 +51,11 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 	if wait = c.breaker.wait(ctx); wait > 0 {
 		return nil, wait, nil
 	}
+	held := c.breaker.types.Held()
+	if wait = held[p.Type]; wait > 0 && p.Type != "" {
+		return nil, min(wait, c.poll), nil
+	}
+	p.Except = slices.Sorted(maps.Keys(held))
 	if len(p.Rates) > 0 && p.Rates[0].Name == "" {
 		p.Rates = slices.Clone(p.Rates)
 		p.Rates[0].Name = c.rateName
@@ -59,7 +66,9 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		t, wait, err = c.Tasks.Take(ctx, p)
 	}
 	if t != nil {
-		c.breaker.claimed()
+		c.breaker.types.Claimed(t.Type)
+	} else if wait == 0 && p.Type == "" && len(held) > 0 {
+		wait = min(slices.Min(slices.Collect(maps.Values(held))), c.poll)
 	}
 	return t, wait, err
 }
@@ -89,6 +98,7 @@ func (c *claims) takeInRotation(ctx context.Context, p store.TakeParams) (*store
 		}
 		c.types, c.listedAt = types, time.Now()
 	}
+	c.types = slices.DeleteFunc(c.types, func(name string) bool { return name != "" && slices.Contains(p.Except, name) })
 	for len(c.types) > 0 {
 		i := max(0, slices.IndexFunc(c.types, func(name string) bool { return name > c.lastType }))
 		p.Type = c.types[i]

@@ -3,10 +3,13 @@ package worker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/refusal"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -28,7 +31,7 @@ type worker struct {
 
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
-	w.claims = &claims{Tasks: tasks, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims = &claims{Tasks: tasks, poll: e.Poll, breaker: &breaker{probe: e.Probe, log: w.log}}
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Every: e.Every, Poll: e.Poll,
 		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts,
@@ -58,23 +61,49 @@ func (w *worker) setPaused(paused bool) {
 	}
 }
 
+var errThrottled = errors.New("the endpoint returned 429 Too Many Requests for other tasks of this type")
+
 // handle implements task.Handler.
 func (w *worker) handle(ctx context.Context, t *store.Task) error {
-	r := w.send(ctx, t)
-	if r.Status == sink.Delivered {
-		w.claims.breaker.record(r)
-		return task.Result(ctx, r.Receipt)
+	types := &w.claims.breaker.types
+	if wait := types.Throttled(t.Type); wait > 0 { // since the task was claimed
+		return deferral(sink.Result{Err: errThrottled}, wait)
 	}
-	if w.pool.canceled.Err() != nil {
+	began := time.Now()
+	r := w.send(ctx, t)
+	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
 		return deferral(r, 0)
 	}
-	switch down := w.claims.breaker.record(r); {
-	case r.Status == sink.NotSent && down: // the breaker paces the retries
-		return deferral(r, min(w.RetryDelay, probeInterval))
+	w.claims.breaker.record(r)
+	switch {
 	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled:
-		return deferral(r, w.RetryDelay)
+		return w.refused(t, r)
+	case r.Status == sink.Unknown:
+		return task.ErrorOf(r)
+	}
+	if types.Responded(refusal.Response{Row: t.Row, Group: t.Type, Began: began, Success: r.Status == sink.Delivered}) {
+		w.log.Info("the endpoint accepts tasks again", "type", t.Type)
+	}
+	if r.Status == sink.Delivered {
+		return task.Result(ctx, r.Receipt)
 	}
 	return task.ErrorOf(r)
+}
+
+// refused defers a task, unless the endpoint keeps refusing it while it completes others.
+func (w *worker) refused(t *store.Task, r sink.Result) error {
+	v := w.claims.breaker.types.Refused(refusal.Refusal{Row: t.Row, Group: t.Type, Result: r,
+		Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true})
+	if v.Began {
+		w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", r.Err, "hint", outrider.Hint(r.Err))
+	}
+	switch {
+	case v.Counts:
+		return task.ErrorOf(refusal.Counted(r))
+	case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the breaker paces the retries
+		return deferral(r, min(w.RetryDelay, probeInterval))
+	}
+	return deferral(r, w.RetryDelay)
 }
 
 func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {

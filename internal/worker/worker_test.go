@@ -104,7 +104,7 @@ func TestRequestOfEachAttempt(t *testing.T) {
 }
 
 func TestDeploymentFailsNoTask(t *testing.T) {
-	for name, status := range map[string]int{"TCP proxy": 0, "502": 502, "503": 503, "504": 504} {
+	for name, status := range map[string]int{"TCP proxy": 0, "502": 502, "503": 503} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			q := newQueue(t, "A", "A", "A", "A", "A")

@@ -1,0 +1,92 @@
+package refusal
+
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/sink"
+)
+
+const (
+	// ProbeInterval is the time between the requests to an endpoint during an outage.
+	ProbeInterval = time.Second
+	// maxProbeInterval applies to each group when many groups share that rate.
+	maxProbeInterval = 10 * time.Second
+)
+
+// pacing limits the requests of a group during its outage.
+type pacing struct {
+	paced          bool
+	probeAt        time.Time     // when the next row may be claimed
+	throttledUntil time.Time     // no request may start before
+	backoff        time.Duration // the last delay after throttling without Retry-After
+}
+
+func (p *pacing) delay(r Refusal, now time.Time, probeInterval time.Duration) {
+	if r.Result.Class != sink.ClassThrottled {
+		p.probeAt = now.Add(probeInterval)
+		return
+	}
+	wait := r.Result.RetryAfter
+	if wait == 0 && !now.Before(p.throttledUntil) {
+		p.backoff = max(ProbeInterval, min(2*p.backoff, r.RetryDelay))
+		wait = p.backoff
+	}
+	if until := now.Add(wait); until.After(p.throttledUntil) {
+		p.throttledUntil = until
+	}
+}
+
+func (p *pacing) wait() time.Duration {
+	return max(0, time.Until(p.probeAt), time.Until(p.throttledUntil))
+}
+
+// probeInterval returns the time between the probes of one group. It requires t.mu.
+func (t *Tracker) probeInterval() (interval time.Duration) {
+	for _, g := range t.groups {
+		if g.paced {
+			interval += ProbeInterval
+		}
+	}
+	return min(interval, maxProbeInterval)
+}
+
+// probeAll lets all groups probe at once, because the endpoint has recovered. It requires t.mu.
+func (t *Tracker) probeAll() {
+	for _, g := range t.groups {
+		g.probeAt = time.Time{}
+	}
+}
+
+// Held returns the groups of which no row may be claimed now, with the remaining times.
+func (t *Tracker) Held() (held map[string]time.Duration) {
+	if !t.tracking.Load() {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, g := range t.groups {
+		if wait := g.wait(); wait > 0 {
+			held = put(held, name, wait)
+		}
+	}
+	return held
+}
+
+// Claimed delays the next claim of a group that has an outage.
+func (t *Tracker) Claimed(group string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if g := t.groups[group]; g != nil && g.paced {
+		g.probeAt = time.Now().Add(t.probeInterval())
+	}
+}
+
+// Throttled returns how long a claimed row of a group must wait before it is sent.
+func (t *Tracker) Throttled(group string) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if g := t.groups[group]; g != nil {
+		return max(0, time.Until(g.throttledUntil))
+	}
+	return 0
+}
