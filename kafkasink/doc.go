@@ -9,8 +9,8 @@
 // that bears such a name travels as header.NAME). A message of an unordered
 // event has a null key. No record has an empty one, which Kafka would take for
 // a key like any other. Records always go with acks=all by an idempotent
-// producer. Topics are never created. Config.Format sends CloudEvents instead, and
-// Config.Tombstones events without a value.
+// producer. Topics are created only with Config.CreateTopics. Config.Format sends
+// CloudEvents instead, and Config.Tombstones events without a value.
 //
 // # Order
 //
