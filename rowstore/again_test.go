@@ -257,7 +257,7 @@ func TestTablesOfOneName(t *testing.T) {
 	if n := sk.Len(); n != 100 {
 		t.Errorf("%d were sent, want 100", n)
 	}
-	if got := db.text(t, `select string_agg(source, ' ' order by source) from outbox_row_sources`); got != "a.jobs b.jobs" {
+	if got := db.text(t, `select string_agg(source, ' ' order by source) from outbox_row_sources where source not like 'first rows of %'`); got != "a.jobs b.jobs" {
 		t.Errorf("the sources are %s", got)
 	}
 }

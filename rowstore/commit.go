@@ -30,7 +30,11 @@ func (ses *session) Commit(ctx context.Context, p store.CommitParams) error {
 	if err := pl.build(p); err != nil {
 		return fmt.Errorf("rowstore: %w", err)
 	}
-	return l.write(ctx, &storekit.Write{Params: p, Apply: pl.apply}, pl.write)
+	if err := l.write(ctx, &storekit.Write{Params: p, Apply: pl.apply}, pl.write); err != nil {
+		return err
+	}
+	ses.st.rememberFirstRows(ctx, slices.DeleteFunc(pl.published, func(r *row) bool { return pl.isResent(r.at) }))
+	return nil
 }
 
 // plan is what one commit changes.
@@ -44,6 +48,12 @@ type plan struct {
 	cleared   []place      // of those, the ones of which something else was said
 	back      []place      // that are pending again
 	changed   []*exception // with due and last counted from now
+
+	resent []changedRow // of published, the rows that changed meanwhile and stay pending; set by write
+}
+
+func (p *plan) isResent(id place) bool {
+	return slices.ContainsFunc(p.resent, func(c changedRow) bool { return c.sent.at == id })
 }
 
 // outcome is what becomes of a row.
@@ -137,14 +147,14 @@ func (p *plan) end(e outcome) {
 }
 
 // write makes the changes in the database.
-func (p *plan) write(t *tx) error {
+func (p *plan) write(t *tx) (err error) {
 	e, lease := p.l.st.events, p.l.ID
 	for _, c := range p.settled {
 		if _, err := t.exec(`delete from {claims} where lease = ? and claim = ?`, lease, c.no); err != nil {
 			return err
 		}
 	}
-	if err := e.publish(t, lease, p.published); err != nil {
+	if p.resent, err = e.publish(t, lease, p.published); err != nil {
 		return err
 	}
 	if err := e.eachOf(t, p.cleared, `delete from {exceptions}`); err != nil {
@@ -163,11 +173,17 @@ func (p *plan) write(t *tx) error {
 		}
 	}
 	// Last, so that of two conflicting rows of a key the earlier one is accepted.
-	if err := e.giveBack(t, lease, p.back); err != nil {
+	back := slices.Clone(p.back)
+	for _, c := range p.resent {
+		back = append(back, c.sent.at)
+	}
+	if err := e.giveBack(t, lease, back); err != nil {
 		return err
 	}
 	for _, x := range p.ends {
-		t.rejected.describe(x.r.at, x.o)
+		if !p.isResent(x.r.at) {
+			t.rejected.describe(x.r.at, x.o)
+		}
 	}
 	if err := p.writeChanged(t); err != nil {
 		return err
@@ -219,10 +235,14 @@ func (p *plan) writeChanged(t *tx) error {
 // apply makes the changes in memory.
 func (p *plan) apply() {
 	l := p.l
+	defer l.st.reportChanged(p.resent)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range p.started {
 		c.started = true
+	}
+	for _, c := range p.resent {
+		l.stop(c.sent.rec.Key)
 	}
 	for _, e := range p.ends {
 		key := e.r.rec.Key

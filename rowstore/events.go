@@ -35,6 +35,8 @@ type events struct {
 	bare    string // the same without what is large
 	made    string // the table's columns that a record is made of
 	once    string // stands behind the table of a query for record: what PostgreSQL would make more than once
+
+	fingerprint fingerprintSQL
 }
 
 // compile looks at a table and makes its SQL. An error names the column that is not as
@@ -73,6 +75,7 @@ func (d *db) compile(ctx context.Context, t Table) (*events, error) {
 	}
 	e.conditions()
 	e.selection()
+	e.fingerprint = e.compileFingerprint(!t.native() && d.prefix != "outbox_")
 	if d.kind == outrider.MySQL {
 		if err := e.hint(ctx, d); err != nil {
 			return nil, err

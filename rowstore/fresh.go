@@ -227,7 +227,7 @@ func (l *lease) head(ctx context.Context, limit, inline int) (ids []place, rows 
 	e := l.st.events
 	rows = make(map[place]*row, limit)
 	var lastFlag []byte
-	to := l.ses.reader(&lastFlag)
+	columns, to := l.ses.deliveryReader(&lastFlag)
 	from, args := e.firstPending(pendingQuery{where: e.undelayed(), records: true}, limit)
 	// Behind the limit, as a record takes more to make than a row to find.
 	err = l.st.rows(ctx, func(r *sql.Rows) error {
@@ -237,11 +237,11 @@ func (l *lease) head(ctx context.Context, limit, inline int) (ids []place, rows 
 		}
 		ids, rows[w.at] = append(ids, w.at), w
 		return nil
-	}, `select `+e.record+`, `+e.lastFlag()+` from (select `+e.made+` from `+from+`) head`+e.once, append([]any{inline}, args...)...)
+	}, `select `+columns+` from (select `+e.made+` from `+from+`) head`+e.once, append([]any{inline}, args...)...)
 	if err != nil {
 		return nil, nil, err
 	}
-	return ids, rows, l.st.checkFlagged(ctx, rows, place(lastFlag))
+	return ids, rows, l.st.checkRead(ctx, rows, place(lastFlag))
 }
 
 // idsOf reads places from the events' table, by the index that is named with it.

@@ -171,22 +171,26 @@ func (e *events) update(t *tx, ids []place, c change, where string, args []any) 
 	return nil
 }
 
-// publish notes that rows were delivered.
-func (e *events) publish(t *tx, lease int64, rows []*row) error {
+// publish records the delivery of rows. It returns those whose message has changed since it was
+// read, which must be sent again. Changes to other columns, even the version, are ignored.
+func (e *events) publish(t *tx, lease int64, rows []*row) ([]changedRow, error) {
 	if len(rows) == 0 {
-		return nil
+		return nil, nil
 	}
-	if e.Delivered == byNote {
-		return e.noteRows(t, rows)
-	}
-	// Whatever somebody has changed since in other columns: it would be sent again, behind others
-	// of its key.
-	ids := placesOfRows(rows)
 	where, args := e.held(lease)
-	if e.Delivered == byDelete {
-		return e.done(t, ids, where, args)
+	changed, err := e.completeUnchanged(t, rows, where, args, func(rows []*row, where string, args []any) error {
+		switch e.Delivered {
+		case byNote:
+			return e.noteRows(t, rows)
+		case byDelete:
+			return e.done(t, placesOfRows(rows), where, args)
+		}
+		return e.update(t, placesOfRows(rows), e.over(false), where, args)
+	})
+	if err != nil {
+		return nil, err
 	}
-	return e.update(t, ids, e.over(false), where, args)
+	return changed, e.putRevisions(t, changed)
 }
 
 // done removes those of some rows that a condition holds for.
@@ -262,7 +266,7 @@ func (e *events) take(t *tx, lease int64, rows []*row) (map[place]bool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("table %s: %w", e.Name, err)
 	}
-	ids := make([]place, 0, len(rows))
+	taken := make([]*row, 0, len(rows))
 	missing := map[string]bool{}
 	for _, r := range rows {
 		switch key := r.rec.Key; {
@@ -271,11 +275,11 @@ func (e *events) take(t *tx, lease int64, rows []*row) (map[place]bool, error) {
 		case missing[key]:
 			got[r.at] = false
 		default:
-			ids = append(ids, r.at)
+			taken = append(taken, r)
 		}
 	}
 	where, args := e.claimable(inPlaceAmong(rows))
-	return got, e.update(t, ids, e.claiming(lease), where, args)
+	return got, e.claimKeepingContent(t, taken, func() error { return e.update(t, placesOfRows(taken), e.claiming(lease), where, args) })
 }
 
 // lockRows locks rows that are as they were read, and tells which could be; nil: all, as is

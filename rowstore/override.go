@@ -18,6 +18,7 @@ import (
 const (
 	flagOverridden = "OVERRIDDEN" // the row has an override
 	flagRestored   = "RESTORED"   // the row can be FAILED although it has just become pending
+	flagChanged    = "CHANGED"    // the row changed during a delivery; in any flag, attempts counts these changes
 )
 
 // onlyDestination is the destination in outbox_overrides. It is not the name, which can be changed.
@@ -96,12 +97,17 @@ func (s *Store) checkFlagged(ctx context.Context, rows map[place]*row, lastFlag 
 	})
 }
 
-// applyOverrides changes the records of rows. A row whose override cannot be read becomes unreadable.
+// applyOverrides applies the flags of rows to their records. A row whose override cannot be read
+// becomes unreadable.
 func (e *events) applyOverrides(t *tx, rows ...*row) error {
 	flags, err := readExceptions(t, e.flagSource(), placesOfRows(rows), ``)
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r *row) bool {
 		f := flags[r.at]
-		return f == nil || f.state != flagOverridden || f.key != r.storedID
+		if f == nil || f.key != r.storedID {
+			return true
+		}
+		r.revise(f.attempts)
+		return f.state != flagOverridden
 	})
 	if err != nil || len(rows) == 0 {
 		return err

@@ -24,6 +24,10 @@ type row struct {
 	version int64 // of the row, where it has one; or made1, where that is noted
 	due     int64 // of the next try, as the table says; 0: nothing
 
+	fingerprint int64 // of the content that was read; see fingerprint.go
+	revision    int   // how often the content changed during a delivery
+	number      int64 // of the outbox, when the row was read
+
 	storedID   string // the value of the event ID column
 	unreadable error  // names a cell that could not be converted; the row must not be sent
 }
@@ -40,7 +44,7 @@ type reader struct {
 	at                                                         *placed
 	eventID, aggregateType, aggregateID, typ, key, contentType sql.NullString
 	created, available, next, size                             sql.NullInt64
-	version                                                    int64
+	version, contentHash                                       int64
 	attempts                                                   int
 	headers, payload                                           []byte
 	more                                                       []sql.NullString // of HeaderColumns
@@ -80,6 +84,7 @@ func (c *reader) scan(rows *sql.Rows, out *row) error {
 	c.attempts = min(max(c.attempts, 0), math.MaxInt32-2) // callers add to it and store 32 bits
 	rec := &out.rec
 	out.at, out.due, out.storedID = c.at.place(), c.next.Int64, c.eventID.String
+	out.fingerprint, out.number = c.contentHash, c.number
 	id := c.idOf(out.at)
 	rec.Row = idText(id)
 	rec.ID = c.scanner.eventID(c.eventID, id)
@@ -220,7 +225,7 @@ func (l *lease) fetch(ctx context.Context, ids, inPlace []place, inline int) (ma
 	where, more := e.claimable(inPlace)
 	for chunk := range slices.Chunk(ids, most) {
 		in, args := e.in(chunk)
-		to := l.ses.reader(&lastFlag)
+		columns, to := l.ses.deliveryReader(&lastFlag)
 		err := l.st.rows(ctx, func(r *sql.Rows) error {
 			w := &row{}
 			if err := to.scan(r, w); err != nil {
@@ -228,12 +233,12 @@ func (l *lease) fetch(ctx context.Context, ids, inPlace []place, inline int) (ma
 			}
 			out[w.at] = w
 			return nil
-		}, `select `+e.record+`, `+e.lastFlag()+` from `+e.byID+e.once+` where `+e.those(in, where), slices.Concat([]any{inline}, args, more)...)
+		}, `select `+columns+` from `+e.byID+e.once+` where `+e.those(in, where), slices.Concat([]any{inline}, args, more)...)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return out, l.st.checkFlagged(ctx, out, place(lastFlag))
+	return out, l.st.checkRead(ctx, out, place(lastFlag))
 }
 
 // everything is a payload's size that none is beyond.

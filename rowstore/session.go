@@ -117,7 +117,7 @@ func (e *events) introduce(t *tx, d store.Destination) (number int64, err error)
 		return 0, err
 	case is != name:
 		return 0, outrider.WithHint(fmt.Errorf("this outbox serves %q, not %q", is, name),
-			t.bind("this outbox supports only one destination; if it was renamed, run: update {sources} set destination = ", t.prefix)+t.text(name)+" where source = "+t.text(e.source))
+			t.bind("a table supports only one destination: remove the other source or relay that maps it. Only if the destination was renamed, run: update {sources} set destination = ", t.prefix)+t.text(name)+" where source = "+t.text(e.source))
 	case leases == 0:
 		_, err = t.exec(`insert into {leases} (source, lanes) values (?, -1)`, e.source)
 	}

@@ -122,6 +122,9 @@ type Store struct {
 
 	keys atomic.Pointer[tableKeys] // cached for retention
 
+	firstRows firstRowsCache
+	resends   atomic.Int64 // commits that left a changed row pending, which Watch cannot see in the table
+
 	// beside is filled by transactions that may wait for others to end, which need
 	// connections for that: they have no more than half of them, and none where there is one
 	// writer at a time.

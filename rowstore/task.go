@@ -80,6 +80,9 @@ type hold struct {
 	fence      any         // what the row has for as long as it is this worker's; see Tasks.mine
 	unsure     bool        // its end may have been written
 	completing atomic.Bool // Complete was called, and its transaction may be open
+
+	content string       // on SQLite, the text of the row's fingerprint
+	changed []changedRow // set if the last outcome was a success for outdated content
 }
 
 func (h *hold) ids() []place { return []place{h.row.at} }
@@ -136,6 +139,9 @@ func (q *Tasks) takeNext(ctx context.Context, p store.TakeParams) (task *store.T
 		h, err := q.take(t, id, again)
 		if t.rejected.has(id) {
 			return errRestart // also returns the reservation
+		}
+		if err == nil {
+			err = q.readClaimed(t, h)
 		}
 		if err != nil {
 			return err
@@ -254,8 +260,13 @@ func (q *Tasks) take(t *tx, id place, again bool) (*hold, error) {
 func (q *Tasks) readTask(t *tx, id place, task *row) error {
 	var lastFlag []byte
 	in, args := q.in([]place{id})
-	err := t.rows(func(r *sql.Rows) error { return q.scan(r, task, &lastFlag) },
-		`select `+q.record+`, `+q.lastFlag()+` from `+q.byID+q.once+` where `+in, append([]any{everything}, args...)...)
+	columns, to := q.deliveryReader(&lastFlag)
+	err := t.rows(func(r *sql.Rows) error { return to.scan(r, task) },
+		`select `+columns+` from `+q.byID+q.once+` where `+in, append([]any{everything}, args...)...)
+	if err == nil {
+		within := func(f func(*tx) error) error { return f(t) }
+		err = q.st.checkReuse(map[place]*row{id: task}, within, within)
+	}
 	if err != nil || id > place(lastFlag) {
 		return err
 	}
@@ -379,6 +390,7 @@ func (q *Tasks) End(ctx context.Context, task *store.Task, o store.Outcome) erro
 		}
 		return err
 	})
+	q.afterEnd(ctx, h, o, errors.Join(err, rejected))
 	switch {
 	case err == nil && rejected != nil:
 		q.isolation.none.Store(false)
@@ -411,14 +423,7 @@ func (q *Tasks) write(t *tx, h *hold, o store.Outcome, where string, args []any)
 	var c change
 	switch o.State {
 	case store.Published:
-		if q.Delivered != byMark {
-			return q.done(t, h.ids(), where, args)
-		}
-		c = q.over(false)
-		if q.Result != "" && o.Message != "" {
-			c.add(q.col(q.Result)+` = ?`, q.fit(q.Result, o.Message))
-		}
-		return q.update(t, h.ids(), c, where, args)
+		return q.completeTask(t, h, o.Message, where, args)
 	case store.Pending:
 		q.status(&c, q.Status.Pending)
 		q.letGo(&c)

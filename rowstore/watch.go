@@ -47,6 +47,7 @@ func (s *Store) Watch(ctx context.Context, notify func()) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		at.changes += s.resends.Load()
 		looked = time.Now()
 		took = looked.Sub(began)
 		if p.observe(looked, at, took, s.work.take(), err) {

@@ -1,0 +1,219 @@
+package rowstore
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+)
+
+// An event ID that is derived from a row number repeats if the numbers start again, as after
+// TRUNCATE. The new numbers must pass those of the first rows that were delivered, so these rows
+// are remembered and compared with each claim. See docs/internals/row-store.md.
+
+const (
+	// maxFirstRows allows for gaps in the new numbers. Their encoding must fit 255 characters.
+	maxFirstRows = 8
+	// firstRowsReload is how often a list that another process can still extend is read again.
+	firstRowsReload = time.Second
+)
+
+// firstRows maps the IDs of the first delivered rows to their identities. It is never modified.
+type firstRows map[int64]int64
+
+// firstRowsCache is the stored list for one outbox number.
+type firstRowsCache struct {
+	mu     sync.Mutex
+	number int64
+	rows   firstRows
+	loaded time.Time
+}
+
+func (c *firstRowsCache) get(number int64) (rows firstRows, current bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.number != number {
+		return nil, false
+	}
+	return c.rows, len(c.rows) >= maxFirstRows || time.Since(c.loaded) < firstRowsReload
+}
+
+func (c *firstRowsCache) set(number int64, rows firstRows) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.number, c.rows, c.loaded = number, rows, time.Now()
+}
+
+// firstRowsSource names the row of {sources} that stores the list, in its destination column.
+func (e *events) firstRowsSource() string { return "first rows of " + e.source }
+
+// identity returns a row's number and a hash that distinguishes it from another row with that
+// number. ok is false if the event ID does not depend on the number.
+func (e *events) identity(r *row) (id, hash int64, ok bool) {
+	if e.id.class != integer || r.storedID != "" && e.EventID != e.ID {
+		return 0, 0, false
+	}
+	id, ok = e.idOf(r.at).(int64)
+	if hash = r.fingerprint; e.CreatedAt != "" && !e.columns[e.CreatedAt].Touched {
+		hash ^= r.rec.CreatedAt.UnixMicro()
+	}
+	return id, hash, ok
+}
+
+// identityFormat changes with the settings on which identities depend.
+func (e *events) identityFormat() uint64 {
+	return uint64(hashText(fmt.Sprintln(e.fingerprint.stored, e.CreatedAt, e.Zone, e.Unit)))
+}
+
+func (e *events) encodeFirstRows(rows firstRows) string {
+	data := binary.BigEndian.AppendUint64(nil, e.identityFormat())
+	for id, hash := range rows {
+		data = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(data, uint64(id)), uint64(hash))
+	}
+	return base64.RawStdEncoding.EncodeToString(data)
+}
+
+// decodeFirstRows returns no rows for a list that was written with another mapping.
+func (e *events) decodeFirstRows(text string) firstRows {
+	rows := firstRows{}
+	data, _ := base64.RawStdEncoding.DecodeString(text) // a damaged list is started again
+	if len(data)%16 == 8 && binary.BigEndian.Uint64(data) == e.identityFormat() {
+		for pair := range slices.Chunk(data[8:], 16) {
+			rows[int64(binary.BigEndian.Uint64(pair))] = int64(binary.BigEndian.Uint64(pair[8:]))
+		}
+	}
+	return rows
+}
+
+func (e *events) loadFirstRows(t *tx, number int64) (firstRows, error) {
+	var text string
+	err := t.row([]any{&text}, `select coalesce(max(destination), '') from {sources} where source = ? and number = ?`, e.firstRowsSource(), number)
+	return e.decodeFirstRows(text), err
+}
+
+// rememberFirstRows adds delivered rows to the list until it is full. If that fails, later rows
+// take their place.
+func (s *Store) rememberFirstRows(ctx context.Context, rows []*row) {
+	e := s.events
+	i := slices.IndexFunc(rows, func(r *row) bool { _, _, ok := e.identity(r); return ok })
+	if i < 0 {
+		return
+	}
+	number := rows[i].number
+	known, _ := s.firstRows.get(number)
+	if len(known) >= maxFirstRows {
+		return
+	}
+	err := s.write(ctx, func(t *tx) (err error) {
+		var current int64
+		if err := t.row([]any{&current}, `select number from {sources} where source = ?`+t.lock, e.source); err != nil || current != number {
+			return err
+		}
+		if known, err = e.loadFirstRows(t, number); err != nil {
+			return err
+		}
+		for _, r := range rows {
+			id, hash, ok := e.identity(r)
+			if _, listed := known[id]; ok && r.number == number && (listed || len(known) < maxFirstRows) {
+				known[id] = hash
+			}
+		}
+		_, err = t.exec(`insert into {sources} (source, destination, number) values (?, ?, ?)`+t.upsert(`source`, `destination`, `number`),
+			e.firstRowsSource(), e.encodeFirstRows(known), number)
+		return err
+	})
+	if err != nil {
+		s.cfg.Logger.Warn("cannot record the first delivered rows, which reveal reused row IDs", "table", e.Name, "error", err)
+		return
+	}
+	s.firstRows.set(number, known)
+}
+
+// transaction runs a function in a transaction.
+type transaction func(func(*tx) error) error
+
+// checkReuse gives rows that are about to be sent new event IDs if the row numbers have started again.
+func (s *Store) checkReuse(rows map[place]*row, read, write transaction) error {
+	e := s.events
+	var known firstRows
+	for _, r := range rows {
+		id, hash, ok := e.identity(r)
+		if !ok {
+			continue
+		}
+		if known == nil {
+			var current bool
+			if known, current = s.firstRows.get(r.number); !current {
+				if err := read(func(t *tx) (err error) { known, err = e.loadFirstRows(t, r.number); return err }); err != nil {
+					return err
+				}
+				s.firstRows.set(r.number, known)
+			}
+		}
+		if earlier, listed := known[id]; listed && earlier != hash {
+			return s.resolveReuse(rows, r, known, write)
+		}
+	}
+	return nil
+}
+
+// resolveReuse replaces the outbox's number, unless one of the first rows is still in the table.
+// In that case, the row that differs was edited and made pending again.
+func (s *Store) resolveReuse(rows map[place]*row, differs *row, known firstRows, write transaction) error {
+	e, old, number := s.events, differs.number, differs.number
+	err := write(func(t *tx) error {
+		if err := t.row([]any{&number}, `select number from {sources} where source = ?`+t.lock, e.source); err != nil || number != old {
+			return err
+		}
+		if remains, err := e.anyRemains(t, known); err != nil || remains || e.EventID == e.ID {
+			return err
+		}
+		number = rand.Int64N(1 << 59)
+		_, err := t.exec(`update {sources} set number = ? where source = ?`, number, e.source)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("check for reused row IDs: %w", err)
+	}
+	if number == old {
+		s.cfg.Logger.Warn("row ID was delivered earlier with other content and has the same event ID, so a consumer that drops duplicates drops this event",
+			"table", e.Name, "row", differs.rec.Row, "hint", "if the row IDs have started again, see docs/guides/adopting.md")
+		return nil
+	}
+	s.cfg.Logger.Warn("row IDs have started again; event IDs now come from a new range", "table", e.Name, "row", differs.rec.Row)
+	for _, r := range rows {
+		if id, _, ok := e.identity(r); ok {
+			r.number, r.rec.ID = number, madeID(number, id)
+		}
+	}
+	return nil
+}
+
+// anyRemains reports whether the table still has one of the first rows as it was delivered. A
+// pending row does not count, because a new event can have the same content.
+func (e *events) anyRemains(t *tx, known firstRows) (bool, error) {
+	var ids []any
+	for id := range known {
+		ids = append(ids, id)
+	}
+	rows, err := scanner{events: e}.readFingerprints(t, ids, `case when `+e.unfinished()+` then 0 else 1 end = 1`, nil, ``)
+	return slices.ContainsFunc(slices.Collect(maps.Values(rows)), func(r *row) bool {
+		id, hash, ok := e.identity(r)
+		return ok && known[id] == hash
+	}), err
+}
+
+// checkRead runs the checks of rows that a relay has read with deliveryReader.
+func (s *Store) checkRead(ctx context.Context, rows map[place]*row, lastFlag place) error {
+	read := func(f func(*tx) error) error { return s.reading(ctx, f) }
+	write := func(f func(*tx) error) error { return s.write(ctx, f) }
+	if err := s.checkReuse(rows, read, write); err != nil {
+		return err
+	}
+	return s.checkFlagged(ctx, rows, lastFlag)
+}

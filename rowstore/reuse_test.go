@@ -1,0 +1,83 @@
+package rowstore_test
+
+import (
+	"testing"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/memsink"
+	"github.com/outrider-dev/outrider/store"
+)
+
+func (db *database) restartIDs(t *testing.T, table string) {
+	t.Helper()
+	switch db.dialect {
+	case outrider.Postgres:
+		db.exec(t, `truncate `+table+` restart identity`)
+	case outrider.MySQL:
+		db.exec(t, `truncate `+table)
+	default:
+		db.exec(t, `delete from `+table)
+		db.exec(t, `delete from sqlite_sequence`)
+	}
+}
+
+func TestRestartedRowIDsGetNewEventIDs(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		for _, mode := range []string{"time", "delete", "note"} {
+			table := db.createPrices(t, "prices_"+mode)
+			deliveryModes[mode](&table)
+			sk := memsink.New(memsink.Config{})
+			for _, rows := range []string{`('a', '1')`, `('b', '2'), ('c', '3')`, `('d', '4'), ('e', '5'), ('f', '6')`} {
+				db.restartIDs(t, table.Name)
+				db.exec(t, `delete from outbox_row_exceptions`)
+				db.exec(t, `delete from outbox_row_done`)
+				db.exec(t, `insert into `+table.Name+` (item, payload) values `+rows)
+				s := db.open(t, table)
+				stop := relays(t, s, sk)
+				awaitSettled(t, s)
+				stop()
+				last := sk.Messages()[sk.Len()-1]
+				if found, err := s.(store.Inspector).Show(t.Context(), last.ID); mode != "delete" && (err != nil || len(found) != 1) {
+					t.Errorf("%s: Show finds %d events with the delivered ID, error %v", mode, len(found), err)
+				}
+				_ = s.Close()
+			}
+			ids := map[string]bool{}
+			for _, m := range sk.Messages() {
+				ids[m.ID] = true
+			}
+			if len(ids) != 6 || sk.Len() != 6 {
+				t.Errorf("%s: sent %s with %d distinct IDs", mode, payloads(sk), len(ids))
+			}
+		}
+	})
+}
+
+func TestRowSentAgainKeepsItsEventID(t *testing.T) {
+	t.Parallel()
+	db := onPostgres(t)
+	table := db.createPrices(t, "prices")
+	table.PublishedAt = "sent_at"
+	db.exec(t, `insert into prices (item, payload) values ('a', '1'), ('a', '2')`)
+	sk := memsink.New(memsink.Config{})
+	for _, change := range []func(){
+		func() {},
+		func() { db.exec(t, `update prices set sent_at = null`) },
+		func() { db.exec(t, `update prices set sent_at = null, payload = '3' where id = 1`) },
+		func() { db.exec(t, `update prices set sent_at = null`); table.Type = "status" },
+	} {
+		change()
+		s := db.open(t, table)
+		stop := relays(t, s, sk)
+		awaitSettled(t, s)
+		stop()
+	}
+	ids := map[string]bool{}
+	for _, m := range sk.Messages() {
+		ids[m.ID] = true
+	}
+	if len(ids) != 2 || sk.Len() != 7 {
+		t.Errorf("sent %s with %d distinct IDs", payloads(sk), len(ids))
+	}
+}
