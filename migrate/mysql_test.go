@@ -137,7 +137,9 @@ func TestMySQLInterrupted(t *testing.T) {
 				t.Errorf("%s: sent: %v, %v", statement, met, err)
 			}
 		}
-		printed, err := migrate.SQL(my)
+		first := my
+		first.To = 1
+		printed, err := migrate.SQL(first)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,6 +156,11 @@ func TestMySQLInterrupted(t *testing.T) {
 			mustCheck(t, db, my)
 			mustDown(t, db, my)
 		}
+		interrupt(migrate.Up, "create table if not exists outbox_deliveries")
+		mustCheck(t, db, my) // the migration is optional
+		mustUp(t, db, my)
+		mustCheck(t, db, my)
+		mustDown(t, db, my)
 		interrupt(migrate.Up, "insert into outbox_migrations")
 		mustUp(t, db, my)
 		mustCheck(t, db, my)
@@ -222,7 +229,7 @@ func TestMySQLOtherServer(t *testing.T) {
 	text := func(t *testing.T, dsn string) (out string) {
 		db := openMySQL(t, dsn)
 		mustUp(t, db, my)
-		if err := db.QueryRowContext(t.Context(), "select fingerprint from outbox_migrations").Scan(&out); err != nil {
+		if err := db.QueryRowContext(t.Context(), "select fingerprint from outbox_migrations order by version desc limit 1").Scan(&out); err != nil {
 			t.Fatal(err)
 		}
 		return out
@@ -247,7 +254,9 @@ func TestMySQLHistory(t *testing.T) {
 func TestMySQLSQL(t *testing.T) {
 	onMySQL(t, func(t *testing.T, dsn string) {
 		db := openMySQL(t, dsn)
-		text, err := migrate.SQL(my)
+		first := my
+		first.To = 1
+		text, err := migrate.SQL(first)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -262,7 +271,7 @@ func TestMySQLSQL(t *testing.T) {
 		}
 		mustExec(t, db, "insert into outbox_migrations"+insert)
 		mustCheck(t, db, my)
-		if again := mustUp(t, db, my); len(again) != 0 {
+		if again := mustUp(t, db, first); len(again) != 0 {
 			t.Errorf("applied again: %+v", again)
 		}
 		mustExec(t, db, "drop table outbox_migrations")

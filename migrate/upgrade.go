@@ -16,7 +16,8 @@ import (
 // A migration that follows the first describes itself in comment lines:
 //
 //	-- optional      this program also runs without it, and reverting it loses no data
-//	-- changes: WHAT it creates, alters or drops this object of the fingerprint
+//	-- changes: WHAT it creates, alters or drops this object of the fingerprint; a table
+//	                 includes its columns, indexes and constraints
 var (
 	optionalLine = regexp.MustCompile(`(?m)^-- optional\r?$`)
 	changesLine  = regexp.MustCompile(`(?m)^-- changes: (\S+ \S+)`)
@@ -34,10 +35,10 @@ func (m *migrator) required() int {
 	return v
 }
 
-// hiddenByPrivileges reports a difference in an optional ops table on MySQL, whose
+// hiddenByPrivileges reports a difference in an optional table on MySQL, whose
 // catalog omits the tables on which the user has no privilege.
 func (m *migrator) hiddenByPrivileges(s *state, d difference) bool {
-	if m.Set != Ops || m.Dialect != outrider.MySQL {
+	if m.Dialect != outrider.MySQL || m.Set != Ops && d.now != "" {
 		return false
 	}
 	_, first := parseFingerprint(s.applied[0].fingerprint)
@@ -49,7 +50,10 @@ func (m *migrator) hiddenByPrivileges(s *state, d difference) bool {
 // objects defines all of them.
 func (f file) changes(what string) bool {
 	listed := changesLine.FindAllStringSubmatch(f.up, -1)
-	return listed == nil || slices.ContainsFunc(listed, func(match []string) bool { return match[1] == what })
+	return listed == nil || slices.ContainsFunc(listed, func(match []string) bool {
+		table, isTable := strings.CutPrefix(match[1], "table ")
+		return match[1] == what || isTable && strings.Contains(what, table)
+	})
 }
 
 // drift compares each object with the fingerprint of the last migration that

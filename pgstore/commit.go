@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/deliverylog"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -52,11 +53,15 @@ func (l *lease) commit(ctx context.Context, p, asked store.CommitParams) error {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	what := &storekit.Write{Params: asked, Apply: pl.apply}
-	first, others, err := pl.statements()
-	if err != nil {
-		return err
-	}
-	return l.write(ctx, what, first, others...)
+	st := l.ses.st
+	return st.deliveryLog.Commit(ctx, overrideConn(st.pool), p.Settle, func(records []deliverylog.Record) error {
+		pl.deliveries = records
+		first, others, err := pl.statements()
+		if err != nil {
+			return err
+		}
+		return l.write(ctx, what, first, others...)
+	})
 }
 
 // plan is what one commit changes: in the database by statements, in memory by
@@ -82,6 +87,8 @@ type plan struct {
 	rejoined int
 	passed   []int64
 	journal  storekit.Journal
+
+	deliveries []deliverylog.Record
 }
 
 func newPlan(l *lease) *plan {

@@ -26,7 +26,7 @@ func CheckPooler(ctx context.Context, dsn string) error {
 // Diagnose implements store.Diagnoser.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, failures error) {
 	for _, check := range []func(view, context.Context, *store.Diagnosis) error{
-		view.diagnoseTables, view.diagnosePartitions, view.diagnosePosition, view.measurePayloads,
+		view.diagnoseTables, view.diagnosePartitions, view.diagnosePosition, view.diagnoseDeliveries, view.measurePayloads,
 	} {
 		failures = errors.Join(failures, s.look(ctx, func(ctx context.Context, v view) error { return check(v, ctx, &d) }))
 	}

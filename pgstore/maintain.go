@@ -12,7 +12,10 @@ func (s *Store) Maintain(ctx context.Context) error {
 	if err := s.tidy(ctx); err != nil {
 		return err
 	}
-	return s.makeAhead(ctx)
+	if err := s.makeAhead(ctx); err != nil {
+		return err
+	}
+	return s.TrimDeliveryRecords(ctx)
 }
 
 func (s *Store) tidy(ctx context.Context) error {

@@ -27,7 +27,7 @@ func (s *Store) Retire(ctx context.Context, destination string, dry bool) (store
 		return err
 	})
 	if err == nil {
-		err = s.inTx(ctx, func(tx pgx.Tx) error { return retire(ctx, tx, destination, dry) })
+		err = s.inTx(ctx, func(tx pgx.Tx) error { return s.retire(ctx, tx, destination, dry) })
 	}
 	if err != nil {
 		return store.RetireReport{}, Explain(fmt.Errorf("pgstore: retire %q: %w", destination, err))
@@ -35,7 +35,7 @@ func (s *Store) Retire(ctx context.Context, destination string, dry bool) (store
 	return d.Retiring(), nil
 }
 
-func retire(ctx context.Context, tx pgx.Tx, destination string, dry bool) error {
+func (s *Store) retire(ctx context.Context, tx pgx.Tx, destination string, dry bool) error {
 	if err := lockDestination(ctx, tx, destination); err != nil {
 		return err
 	}
@@ -69,6 +69,9 @@ func retire(ctx context.Context, tx pgx.Tx, destination string, dry bool) error 
 		if _, err := tx.Exec(ctx, `delete from `+table+` where destination = $1`, destination); err != nil {
 			return err
 		}
+	}
+	if err := s.deliveryLog.DeleteDestination(ctx, overrideConn(tx), destination); err != nil {
+		return err
 	}
 	return overrideTable.DeleteDestination(ctx, overrideConn(tx), destination)
 }

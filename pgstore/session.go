@@ -61,6 +61,9 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, 
 	if err := s.checkPartitions(ctx); err != nil {
 		return nil, fmt.Errorf("pgstore: %w", err)
 	}
+	if err := s.deliveryLog.Check(ctx, overrideConn(s.pool)); err != nil {
+		return nil, fmt.Errorf("pgstore: %w", err)
+	}
 	ses := &session{st: s, params: p, gone: map[int64]departed{}}
 	if !p.Again {
 		for _, d := range p.Destinations {

@@ -18,7 +18,7 @@ func (v view) storage(ctx context.Context, out *store.Status) error {
 		from (select inhrelid as oid, true as part from pg_inherits where inhparent = 'outbox_events'::regclass
 		      union all
 		      select to_regclass(name)::oid, false from unnest(array['outbox_leases', 'outbox_relays', 'outbox_exceptions',
-		          'outbox_held_keys', 'outbox_journal', 'outbox_source']) name) t`).Scan(&s.Bytes, &s.DeadRows, &s.Partitions, &lastID)
+		          'outbox_held_keys', 'outbox_journal', 'outbox_deliveries', 'outbox_source']) name) t`).Scan(&s.Bytes, &s.DeadRows, &s.Partitions, &lastID)
 	if err != nil {
 		return err
 	}

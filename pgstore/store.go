@@ -22,6 +22,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/deliverylog"
 	"github.com/outrider-dev/outrider/internal/pglogin"
 	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/store"
@@ -121,6 +122,8 @@ type Store struct {
 	// contended is the end of the last partition that could not be locked. Retention
 	// deletes rows below it, so that long transactions cannot postpone it forever.
 	contended atomic.Int64
+
+	deliveryLog *deliverylog.Table
 }
 
 var (
@@ -149,6 +152,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		pc.PrepareConn = renewPlans
 	}
 	s := &Store{cfg: cfg, rows: make(chan []row, 4), oldTx: oldTransaction, reach: reach, dropWait: 200 * time.Millisecond}
+	s.deliveryLog = deliverylog.Stream(outrider.Postgres)
 	s.login = pglogin.New(cfg.DSN, cfg.DSNSource)
 	pc.BeforeConnect, pc.AfterConnect = s.login.Refresh, s.sameSource
 	pool, err := pgxpool.NewWithConfig(ctx, pc)

@@ -69,9 +69,17 @@ func (p *plan) statements() (func(*pgx.Batch) *pgx.QueuedQuery, []func(*pgx.Batc
 	if err != nil {
 		return nil, nil, err
 	}
+	statement, rest := leaseSQL, []any{journal, l.run}
+	if len(p.deliveries) > 0 {
+		deliveries, err := json.Marshal(p.deliveries)
+		if err != nil {
+			return nil, nil, err
+		}
+		statement, rest = recordingLeaseSQL, append(rest, deliveries)
+	}
 	first := func(b *pgx.Batch) *pgx.QueuedQuery {
-		return b.Queue(leaseSQL, l.ID, l.Epoch, l.writes.Count(), p.done.base.text, target, p.done.at, p.done.top, p.done.hi,
-			p.done.page, doc, l.ses.params.TTL.Microseconds(), journal, l.run)
+		return b.Queue(statement, append([]any{l.ID, l.Epoch, l.writes.Count(), p.done.base.text, target, p.done.at, p.done.top, p.done.hi,
+			p.done.page, doc, l.ses.params.TTL.Microseconds()}, rest...)...)
 	}
 	var others []func(*pgx.Batch)
 	if len(p.put) > 0 {
@@ -123,7 +131,10 @@ func (p *plan) statements() (func(*pgx.Batch) *pgx.QueuedQuery, []func(*pgx.Batc
 
 // leaseSQL writes where the lease stands, and its journal, in one statement; it
 // reports the number of leases written.
-var leaseSQL = `
+var leaseSQL = leaseWrites + `
+	select from l`
+
+var leaseWrites = `
 	with l as (
 		update outbox_leases set writes = writes + 1, base = $4::pg_snapshot, target = $5::pg_snapshot,
 			at = $6, top = $7, hi = $8, page = greatest(page, $9), open = $10,
@@ -134,8 +145,7 @@ var leaseSQL = `
 	j as (
 		insert into outbox_journal (destination, lease, lanes, epoch, relay, kind, from_id, to_id, records, published, receipts)
 		select l.destination, l.lease, l.lanes, l.epoch, l.owner, r.kind, r."from", r."to", r.records, r.published, r.receipts
-		from l, json_to_recordset($12) as r(kind text, "from" bigint, "to" bigint, records int, published int, receipts json))
-	select from l`
+		from l, json_to_recordset($12) as r(kind text, "from" bigint, "to" bigint, records int, published int, receipts json))`
 
 // putAlone notes that a death from now on counts against what is in hand. It
 // does not while a claim is only read, however long that takes.

@@ -21,6 +21,7 @@ type commit struct {
 }
 
 func (c *commit) addFirstSettlement(cl *activeClaim) {
+	cl.noteAttempts(cl.outcomes)
 	c.params.Settle = append(c.params.Settle, store.Settlement{Claim: cl.claim, Outcomes: cl.outcomes, Receipts: cl.receipts.list()})
 	c.first = append(c.first, cl)
 	c.events += len(cl.state)
@@ -31,6 +32,7 @@ func (c *commit) addLateSettlement(cl *activeClaim) {
 	for i, o := range cl.lateOutcomes {
 		outcomes[i] = o
 	}
+	cl.noteAttempts(outcomes)
 	c.params.Settle = append(c.params.Settle, store.Settlement{Claim: cl.claim, Outcomes: outcomes, Receipts: cl.receipts.list()})
 	c.late = append(c.late, cl)
 }

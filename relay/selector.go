@@ -128,7 +128,7 @@ func (s *selector) screen(cl *activeClaim, i int) bool {
 func (s *selector) route(cl *activeClaim, i int) (m sink.Message, ok bool) {
 	d, rec := s.dest, cl.record(i)
 	if d.Match != nil && !d.Match(rec) {
-		cl.markPublished(i, "")
+		cl.markFiltered(i)
 		d.reportEvent(rec, EventOutcome{Outcome: Skipped})
 		return m, false
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/deliverylog"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -42,8 +43,14 @@ func (l *lease) commit(ctx context.Context, p, asked store.CommitParams) error {
 	if err != nil {
 		return fmt.Errorf("sqlitestore: %w", err)
 	}
-	return l.write(ctx, &storekit.Write{Params: asked, Apply: pl.apply}, func(t *tx) error {
-		return pl.write(t, page, string(doc))
+	st := l.ses.st
+	return st.deliveryLog.Commit(ctx, st.readConn, p.Settle, func(records []deliverylog.Record) error {
+		return l.write(ctx, &storekit.Write{Params: asked, Apply: pl.apply}, func(t *tx) error {
+			if err := pl.write(t, page, string(doc)); err != nil {
+				return err
+			}
+			return l.putDeliveries(t, records)
+		})
 	})
 }
 

@@ -20,9 +20,10 @@ func (s *Stream) Diagnose(ctx context.Context) (d store.Diagnosis, err error) {
 	found, err := dbcheck.Apply([]dbcheck.Rule{dbcheck.DeletedFailures()}, func(query string, message, fix *string) error {
 		return s.row(ctx, []any{message, fix}, query)
 	})
-	d.Findings = append(d.Findings, found...)
+	unrecorded, recordErr := s.deliveryLog.Diagnose(ctx, s.readConn)
+	d.Findings = append(append(d.Findings, found...), unrecorded...)
 	// With max(), SQLite takes the other columns from the row that has the maximum.
-	return d, errors.Join(err, s.row(ctx, []any{&d.LargestRow, &d.LargestBytes}, `
+	return d, errors.Join(err, recordErr, s.row(ctx, []any{&d.LargestRow, &d.LargestBytes}, `
 		select coalesce(cast(id as text), ''), coalesce(max(size), 0)
 		from (select id, octet_length(payload) as size from outbox_events order by id desc limit ?)`, store.DiagnosisSample))
 }

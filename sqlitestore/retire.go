@@ -16,7 +16,7 @@ var _ store.Retirer = (*Stream)(nil)
 func (s *Stream) Retire(ctx context.Context, destination string, dry bool) (store.RetireReport, error) {
 	r, err := s.retiring(ctx, destination)
 	if err == nil {
-		err = s.write(ctx, s.writer, func(t *tx) error { return retire(t, destination, dry) })
+		err = s.write(ctx, s.writer, func(t *tx) error { return s.retire(t, destination, dry) })
 	}
 	if err != nil {
 		return store.RetireReport{}, fmt.Errorf("sqlitestore: retire %q: %w", destination, explain(err))
@@ -39,7 +39,7 @@ func (s *Stream) retiring(ctx context.Context, destination string) (store.Retire
 	return t.status().Retiring(), nil
 }
 
-func retire(t *tx, destination string, dry bool) error {
+func (s *Stream) retire(t *tx, destination string, dry bool) error {
 	known, serving, left := false, "", int64(0)
 	err := t.rows(func(r *sql.Rows) error {
 		var owner string
@@ -65,6 +65,9 @@ func retire(t *tx, destination string, dry bool) error {
 		if _, err := t.exec(`delete from `+table+` where destination = ?`, destination); err != nil {
 			return err
 		}
+	}
+	if err := s.deliveryLog.DeleteDestination(t.ctx, t.overrideConn(), destination); err != nil {
+		return err
 	}
 	return overrideTable.DeleteDestination(t.ctx, t.overrideConn(), destination)
 }

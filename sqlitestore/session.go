@@ -29,6 +29,9 @@ func (s *Stream) Join(ctx context.Context, p store.JoinParams) (store.Session, e
 	if err := s.checkSource(ctx); err != nil {
 		return nil, err
 	}
+	if err := s.deliveryLog.Check(ctx, s.readConn); err != nil {
+		return nil, explain(err)
+	}
 	if !p.Again {
 		for _, d := range p.Destinations {
 			if err := s.addDestination(ctx, d); err != nil {

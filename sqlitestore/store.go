@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/deliverylog"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -81,6 +82,8 @@ type Stream struct {
 	*database
 	members members
 	source  source
+
+	deliveryLog *deliverylog.Table
 }
 
 var (
@@ -95,7 +98,7 @@ func OpenStream(ctx context.Context, cfg Config) (*Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Stream{database: db, members: newMembers(db)}, nil
+	return &Stream{database: db, members: newMembers(db), deliveryLog: deliverylog.Stream(outrider.SQLite)}, nil
 }
 
 // Capabilities implements store.Store. LiveTakeOver needs file locks, which
@@ -112,6 +115,9 @@ func (s *Stream) Close() error { return s.close() }
 // looks for a file that was replaced or ids that were set back.
 func (s *Stream) Maintain(ctx context.Context) error {
 	if err := s.checkSource(ctx); err != nil {
+		return err
+	}
+	if err := s.TrimDeliveryRecords(ctx); err != nil {
 		return err
 	}
 	var behind bool

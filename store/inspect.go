@@ -205,6 +205,9 @@ type Entry struct {
 	LastFailure time.Time
 	// DueIn is how long until the next attempt; 0: now or none.
 	DueIn time.Duration
+	// Delivery is set by package ops, not by stores. It is empty for an unfinished
+	// event about which nothing is recorded yet.
+	Delivery Delivery
 }
 
 // BlockedBy returns the row ID in the Reason "held behind ROW", or "" for any

@@ -104,6 +104,9 @@ type Retained struct {
 	Record outrider.Record
 	// States has the final state for each destination.
 	States map[string]State
+	// Deliveries has what is known about the delivery to each destination. Package
+	// ops sets it, not stores. A missing value means DeliveryNotRecorded.
+	Deliveries map[string]Delivery
 	// Columns has the other columns of an adopted table or a task, as text. A nil
 	// value is NULL. Binary values are hexadecimal with the prefix \x.
 	Columns map[string]*string

@@ -293,6 +293,7 @@ const (
 	// which holds its key back; a later settlement of the same claim ends it.
 	InHand
 	// Published: the destination confirmed it, or its rules do not want it.
+	// Entry.Delivery distinguishes the two.
 	Published
 	// Waiting: to be tried again after Outcome.Due.
 	Waiting
@@ -340,6 +341,14 @@ type Outcome struct {
 
 	// Free, with Failed, lets the key go on without this record.
 	Free bool
+
+	// Filtered, with Published, reports that the destination's rules rejected the
+	// record, so that it was not sent.
+	Filtered bool
+	// Attempted describes a record that was not confirmed. It is DeliveryUnknown if
+	// an attempt may have arrived, DeliveryNone if the record's first attempts did
+	// not, and otherwise empty. A DeliveryRecorder stores it.
+	Attempted Delivery
 }
 
 // MaxMessage is how much of an error's text is kept.

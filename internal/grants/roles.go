@@ -46,6 +46,17 @@ func (p *plan) stateTables() []string {
 	}
 }
 
+// deliveryTables lists the table of delivery records, if there are events.
+func (p *plan) deliveryTables() []string {
+	switch {
+	case !p.Features[Outbox]:
+		return nil
+	case p.Table != nil:
+		return []string{"outbox_row_deliveries"}
+	}
+	return []string{"outbox_deliveries"}
+}
+
 func (p *plan) owner() {
 	if p.postgres() {
 		p.onDatabase("temporary")
@@ -75,6 +86,7 @@ func (p *plan) viewer() {
 	p.onTables("select", "outbox_migrations")
 	p.onEvents("select")
 	p.onTables("select", p.stateTables()...)
+	p.onTables("select", p.deliveryTables()...)
 	if p.stream() {
 		p.onTables("select", "outbox_source", "outbox_journal", "outbox_server", "outbox_state")
 		p.onSequence("select", "outbox_events_id_seq")
@@ -113,6 +125,7 @@ func (p *plan) operator() {
 
 func (p *plan) changeEvents() {
 	p.onTables(readWrite, p.stateTables()...)
+	p.onTables("insert, delete", p.deliveryTables()...)
 	if p.stream() {
 		p.onTables("insert, update", "outbox_source")
 		p.onTables("insert, delete", "outbox_journal")

@@ -1,0 +1,111 @@
+package deliverylog
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/override"
+)
+
+const (
+	// trimWindow is how many records one statement examines.
+	trimWindow = 500
+	// maxTrimWindows bounds each of the two passes of Trim.
+	maxTrimWindows = 100
+)
+
+// Trimmer is how Trim reaches the database.
+type Trimmer struct {
+	Read, Write Conn
+	// Existing returns those of some row IDs that have an event. It is called only for
+	// IDs that are not integers.
+	Existing func(ctx context.Context, rows []string) ([]string, error)
+}
+
+// Trim removes records none of whose events exist, however these were deleted. It starts
+// at the lowest IDs, which retention deletes first. It then continues a pass over the other
+// records, which finds those behind events that are kept longer.
+func (t *Table) Trim(ctx context.Context, db Trimmer) error {
+	t.trimming.Lock()
+	defer t.trimming.Unlock()
+	a, err := t.refresh(ctx, db.Read)
+	if err != nil || !a.read || !a.remove {
+		return err
+	}
+	next, more, err := t.trimFrom(ctx, db, math.MinInt64, trimWindow/2)
+	if err == nil && more {
+		if t.trimBegun {
+			next = max(next, t.trimCursor)
+		}
+		t.trimCursor, t.trimBegun, err = t.trimFrom(ctx, db, next, 1)
+	}
+	if err != nil {
+		return fmt.Errorf("remove the delivery records of deleted events: %w", err)
+	}
+	return nil
+}
+
+// trimFrom continues while each window has at least enough records to remove.
+func (t *Table) trimFrom(ctx context.Context, db Trimmer, from int64, enough int) (next int64, more bool, err error) {
+	for range maxTrimWindows {
+		examined, obsolete, err := t.obsolete(ctx, db, from)
+		if err == nil {
+			err = t.remove(ctx, db.Write, obsolete)
+		}
+		if err != nil || len(examined) < trimWindow || examined[trimWindow-1].FirstID == math.MaxInt64 {
+			return 0, false, err
+		}
+		if from = examined[trimWindow-1].FirstID; len(obsolete) == 0 {
+			from++ // a whole window can have the same FirstID
+		}
+		if len(obsolete) < enough {
+			break
+		}
+	}
+	return from, true, nil
+}
+
+// obsolete reads one window of records, and returns those whose events do not exist.
+func (t *Table) obsolete(ctx context.Context, db Trimmer, from int64) (examined, obsolete []Record, err error) {
+	exists := `false`
+	if !t.TextIDs {
+		exists = `exists (select 1 from ` + t.Events + ` e where e.` + t.IDColumn + ` between d.first_id and d.last_id)`
+	}
+	var rows []string
+	err = db.Read(ctx, func(row override.Row) error {
+		var r Record
+		var needed bool
+		err := row.Scan(&r.FirstID, &r.Nonce, &r.Row, &needed)
+		if examined = append(examined, r); r.Row != "" {
+			rows = append(rows, r.Row)
+		}
+		if !needed || r.Row != "" {
+			obsolete = append(obsolete, r)
+		}
+		return err
+	}, `select first_id, nonce, row_id, `+exists+t.bind(` from `+t.Name+` d where source = ? and first_id >= ? order by first_id, nonce limit ?`),
+		t.Source, from, trimWindow)
+	if err != nil || len(rows) == 0 {
+		return examined, obsolete, err
+	}
+	if rows, err = db.Existing(ctx, rows); err != nil {
+		return nil, nil, err
+	}
+	return examined, slices.DeleteFunc(obsolete, func(r Record) bool { return r.Row != "" && slices.Contains(rows, r.Row) }), nil
+}
+
+// remove deletes records, which are in ascending order.
+func (t *Table) remove(ctx context.Context, c Conn, records []Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	args := []any{t.Source, records[0].FirstID, records[len(records)-1].FirstID}
+	for i := range trimWindow { // one prepared statement for all lengths
+		args = append(args, records[min(i, len(records)-1)].Nonce)
+	}
+	nonces := strings.Repeat(`, ?`, trimWindow)[2:]
+	return c(ctx, nil, t.bind(`delete from `+t.Name+` where source = ? and first_id between ? and ? and nonce in (`+nonces+`)`), args...)
+}

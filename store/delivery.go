@@ -1,0 +1,50 @@
+package store
+
+import (
+	"context"
+	"time"
+)
+
+// Delivery is what is known about whether a destination received an event. Unlike
+// a State, it is never inferred from a position or a status column.
+type Delivery string
+
+// The values of Delivery.
+const (
+	// DeliveryConfirmed means that the destination confirmed the event at least once.
+	DeliveryConfirmed Delivery = "confirmed"
+	// DeliveryFiltered means that the destination's match rejected the event, so it was not sent.
+	DeliveryFiltered Delivery = "filtered"
+	// DeliveryNone means that the event was not sent, or that every attempt was refused.
+	DeliveryNone Delivery = "not_delivered"
+	// DeliveryUnknown means that an attempt may have arrived without being confirmed.
+	DeliveryUnknown Delivery = "unknown"
+	// DeliveryNotRecorded means that no record shows what happened.
+	DeliveryNotRecorded Delivery = "not_recorded"
+)
+
+// ReasonNotMatched is the Entry.Reason with which package ops reports an event as
+// Excluded because the destination's match rejected it.
+const ReasonNotMatched = "not matched"
+
+// DeliveryRecorder is a Store that records what became of each event that it settles.
+// It reports the records as they are; package ops interprets them.
+type DeliveryRecorder interface {
+	// DeliveryRecords returns the records of each entry, oldest first. It uses the
+	// Destination, Row, State and CreatedAt of the entries. There are no records if
+	// their table is missing or the role cannot read it.
+	DeliveryRecords(ctx context.Context, entries []Entry) ([][]DeliveryRecord, error)
+
+	// TrimDeliveryRecords removes a bounded number of records whose events no longer
+	// exist. Maintainer.Maintain does the same.
+	TrimDeliveryRecords(ctx context.Context) error
+}
+
+// DeliveryRecord is what one settlement recorded about one event.
+type DeliveryRecord struct {
+	// Delivery describes this settlement only. It is never DeliveryNotRecorded.
+	Delivery Delivery
+	// Relay and SettledAt are empty for a task, whose status is its only record.
+	Relay     string
+	SettledAt time.Time
+}
