@@ -3,6 +3,7 @@ package auth
 import (
 	"cmp"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -154,6 +155,9 @@ func (l login) finishFlow(w http.ResponseWriter, r *http.Request) {
 	}
 	setCookie(w, r, flowCookie, "", -time.Second)
 	p, err := l.attempt(ctx, func() (access.Principal, error) {
+		if code := query.Get("error"); isOutageCode(code) {
+			return access.Principal{}, providerUnavailable(errors.New(code))
+		}
 		if query.Has("error") {
 			return access.Principal{}, unauthorized("the identity provider refused the sign-in: " + cmp.Or(query.Get("error_description"), query.Get("error")))
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -41,13 +42,37 @@ func newProvider(c access.OIDC) *provider {
 	return &provider{cfg: c, client: &http.Client{Timeout: providerTimeout}}
 }
 
+// keyDownloadFailed starts the error of a verification without the provider's keys.
+// go-oidc has no type for it, and does not wrap its cause.
+const keyDownloadFailed = "failed to verify signature: fetching keys "
+
+// providerUnavailable has the status 503, and does not count as a failed authentication.
+func providerUnavailable(err error) error {
+	return fmt.Errorf("the identity provider is unavailable: %w", err)
+}
+
+// isRefusal reports whether the token endpoint has examined a request and rejected it.
+func isRefusal(err error) bool {
+	e, ok := errors.AsType[*oauth2.RetrieveError](err)
+	if !ok || isOutageCode(e.ErrorCode) {
+		return false
+	}
+	status := e.Response.StatusCode
+	return status < http.StatusInternalServerError && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout
+}
+
+// isOutageCode reports whether an OAuth error code describes a fault of the provider.
+func isOutageCode(code string) bool {
+	return code == "server_error" || code == "temporarily_unavailable"
+}
+
 func (p *provider) discover(ctx context.Context) (*oidc.Provider, error) {
 	if found := p.discovered.Load(); found != nil {
 		return found, nil
 	}
 	found, err := oidc.NewProvider(oidc.ClientContext(ctx, p.client), p.cfg.Issuer)
 	if err != nil {
-		return nil, outrider.WithHint(fmt.Errorf("the identity provider is unavailable: %w", err), "check admin.oidc.issuer")
+		return nil, outrider.WithHint(providerUnavailable(err), "check admin.oidc.issuer")
 	}
 	p.discovered.Store(found)
 	return found, nil
@@ -76,7 +101,9 @@ func (p *provider) redeem(ctx context.Context, f flow, code string) (externalUse
 	}
 	ctx = oidc.ClientContext(ctx, p.client)
 	tokens, err := p.oauth(issuer).Exchange(ctx, code, oauth2.VerifierOption(f.verifier))
-	if err != nil {
+	if err != nil && !isRefusal(err) {
+		return externalUser{}, providerUnavailable(err)
+	} else if err != nil {
 		return externalUser{}, unauthorized("the identity provider did not accept the sign-in: " + err.Error())
 	}
 	raw, _ := tokens.Extra("id_token").(string)
@@ -118,7 +145,9 @@ func verify(ctx context.Context, issuer *oidc.Provider, audience, raw string) (*
 	if err == nil {
 		err = token.Claims(&c)
 	}
-	if err != nil {
+	if err != nil && strings.HasPrefix(err.Error(), keyDownloadFailed) {
+		return nil, nil, providerUnavailable(err)
+	} else if err != nil {
 		return nil, nil, unauthorized("the token is not valid: " + err.Error())
 	}
 	return token, c, nil
