@@ -1,17 +1,13 @@
 package api
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -52,50 +48,6 @@ func (in input) decode(r *http.Request, req any) (t Table, _ error) {
 		return t, in.invalid("%v", err)
 	}
 	return t, nil
-}
-
-func (in input) readBody(r *http.Request) (object, error) {
-	fields := object{}
-	if in.body == nil {
-		return fields, nil
-	}
-	data, err := io.ReadAll(r.Body)
-	if err != nil {
-		return nil, err
-	}
-	if data = bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\uFEFF"))); len(data) > 0 {
-		if data[0] != '{' || !utf8.Valid(data) {
-			return nil, in.invalid("the body must be a JSON object in UTF-8")
-		}
-		if err := json.Unmarshal(data, &fields); err != nil {
-			return nil, in.invalid("the body is not valid JSON: %v", err)
-		}
-	}
-	for name, value := range fields {
-		if err := in.checkField(name, value); err != nil {
-			return nil, err
-		}
-	}
-	return fields, in.validate("body", in.body, fields)
-}
-
-// checkField refuses what huma tolerates. A null filter, for example, would select everything.
-func (in input) checkField(name string, value any) error {
-	switch schema := in.body.Properties[name]; {
-	case schema == nil:
-		return in.invalid("unknown field %.100q; the fields are: %s", name, strings.Join(slices.Sorted(maps.Keys(in.body.Properties)), ", "))
-	case value == nil && !schema.Nullable:
-		return in.invalid("%s must not be null", name)
-	case containsNUL(value):
-		return in.invalid("%s must not contain NUL", name)
-	}
-	return nil
-}
-
-func containsNUL(value any) bool {
-	text, _ := value.(string)
-	list, _ := value.([]any)
-	return strings.ContainsRune(text, 0) || slices.ContainsFunc(list, containsNUL)
 }
 
 func (in input) readParameters(r *http.Request, fields object) error {
