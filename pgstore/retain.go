@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -25,8 +26,9 @@ var (
 const retentionLock = `hashtextextended('outrider retention of ' || 'outbox_events'::regclass::oid, 0)`
 
 const (
-	deleteExceptionsSQL = `
-		delete from outbox_exceptions where ctid = any(array(
+	deleteExceptionsSQL = `delete from outbox_exceptions where ` + exceptionsOfRanges
+	eraseErrorsSQL      = `update outbox_exceptions set message = '` + errtext.Erased + `' where message <> '' and ` + exceptionsOfRanges
+	exceptionsOfRanges  = `ctid = any(array(
 			select x.ctid from (select distinct destination from outbox_leases) l cross join unnest($1::int8multirange) as ids(r)
 			cross join lateral (select ctid from outbox_exceptions where destination = l.destination and ` + inRange + `
 				order by destination, id limit upper(r) - lower(r)) x))`
@@ -110,6 +112,9 @@ func (s *Store) Drop(ctx context.Context, seg store.Segment, record store.TxFunc
 func (s *Store) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	return retentionError("erase payloads", s.changeEvents(ctx, record, func(v view) error {
 		return v.changeRows(ctx, seg, true, func(ids []int64) error {
+			if _, err := v.q.Exec(ctx, eraseErrorsSQL, idRanges(ids)); err != nil {
+				return err
+			}
 			_, err := v.q.Exec(ctx, erasePayloadsSQL, ids)
 			return err
 		})

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	streams "github.com/outrider-dev/outrider/internal/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -83,6 +85,9 @@ func (x *expiry) eraseRows(t *tx, rows []agedRow) error {
 	if col := x.col(x.ContentType); x.erasure.labeled { // 255 characters fit every built-in table
 		set += `, ` + col + ` = substr(concat(` + x.text(streams.ErasedPrefix) + `, ` + col + `), 1, 255)`
 	}
+	if col := x.col(x.Error); x.Error != "" { // an error can quote the payload
+		set += `, ` + col + ` = case when concat(` + col + `, '') <> '' then ` + x.text(x.fit(x.Error, errtext.Erased)) + ` else ` + col + ` end`
+	}
 	if x.Version != "" { // an application must not write back its copy of the row
 		set += `, ` + x.col(x.Version) + ` = ` + x.next(x.Version, `0`)
 	}
@@ -110,7 +115,19 @@ func (x *expiry) eraseRows(t *tx, rows []agedRow) error {
 		return outrider.WithHint(fmt.Errorf("payload: erasing column %s left %d rows pending or not empty, and was rolled back", x.Payload, n),
 			"check the table's triggers, "+erasureHint)
 	}
+	if err := x.eraseErrors(t, agedPlaces(rows)); err != nil {
+		return err
+	}
 	return x.deleteOverrides(t, agedPlaces(rows))
+}
+
+// eraseErrors erases the messages in the delivery state rows of finished events.
+func (e *events) eraseErrors(t *tx, ids []place) error {
+	states, err := readExceptions(t, e.source, ids, ``)
+	if err != nil {
+		return err
+	}
+	return e.eachOf(t, slices.Sorted(maps.Keys(states)), `update {exceptions} set message = case when message = '' then message else ? end`, errtext.Erased)
 }
 
 // possibleErasure is newErasure, but returns nil if the mapping does not allow erasure.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -93,7 +94,9 @@ func (s *Stream) ErasePayloads(ctx context.Context, seg store.Segment, record st
 	return retentionError("erase payloads", s.changeRows(ctx, seg, true, record, `
 		update outbox_events set payload = null, content_type = '`+expiry.ErasedPrefix+`' || content_type || '`+expiry.AudienceSuffix+`' ||
 			(select group_concat(lower(hex(destination))) from (select distinct destination from outbox_leases))
-		where id in (select value from json_each(?))`))
+		where id in (select value from json_each(?))`, `
+		update outbox_exceptions set message = '`+errtext.Erased+`'
+		where destination in (select destination from outbox_leases) and id in (select value from json_each(?)) and message <> ''`))
 }
 
 // changeRows checks a segment again and runs statements on its row ids.
