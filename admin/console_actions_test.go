@@ -83,6 +83,9 @@ func (o operator) start(form, options string) (id string) {
 func (o operator) complete(form string) {
 	o.Helper()
 	id := ops.OperationRequest{ID: o.start(form, "")}
+	if must(o.events.GetOperation(o.Context(), id)).State == ops.OperationAwaitingApproval { // earlier requests count too
+		must(o.events.ApproveOperation(o.Context(), ops.Actor{Name: "approver"}, id))
+	}
 	o.until(form, func() bool { return must(o.events.GetOperation(o.Context(), id)).State.Finished() })
 }
 

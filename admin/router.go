@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/auth"
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/ops"
 )
 
 const (
@@ -116,7 +117,7 @@ func (rt *router) serve(w http.ResponseWriter, r *http.Request, route web.Route)
 		timeout = longTimeout
 	}
 	caller, err := rt.authorize(r, route.Role)
-	ctx, cancel := context.WithTimeout(web.WithCaller(r.Context(), caller), timeout)
+	ctx, cancel := context.WithTimeout(ops.WithMask(web.WithCaller(r.Context(), caller), rt.site.MaskFor(caller)), timeout)
 	defer cancel()
 	r = r.WithContext(ctx)
 	if err == nil && r.ContentLength > limit {

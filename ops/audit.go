@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/opsdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -38,6 +39,8 @@ type AuditRecord struct {
 	Destination string `json:"destination,omitempty"`
 	// Count is the number of affected events.
 	Count int64 `json:"count"`
+	// Total is the size of the selection of which a retry or skip changed one batch, or 0.
+	Total int64 `json:"total,omitempty"`
 	// FirstRow and LastRow are the bounds of their row IDs.
 	FirstRow string `json:"first_row,omitempty"`
 	LastRow  string `json:"last_row,omitempty"`
@@ -92,11 +95,13 @@ func (l *AuditLog) requireMigrations(ctx context.Context, needed func(migrate.St
 // Append adds an entry in the transaction tx, so that it commits with the change.
 // Call it last: other appends wait until tx ends. On PostgreSQL, tx should be READ
 // COMMITTED. On SQLite, it must also have the QueryRowContext method of *sql.Tx.
+// Error text in the filter is replaced by its HTTP status or known fault and a digest.
 func (l *AuditLog) Append(ctx context.Context, tx outrider.Execer, by Actor, r AuditRecord) error {
 	if strings.TrimSpace(by.Name) == "" || r.Action == "" {
 		return errorf(ErrInvalid, "an audit entry requires an actor and an action")
 	}
 	r.Oldest, r.Newest = auditTime(r.Oldest), auditTime(r.Newest)
+	r.Filter, r.Reason = concealFilter(r.Filter, errtext.Reference), concealPauseReason(r.Reason, errtext.Reference)
 	details, err := json.Marshal(r)
 	if err == nil {
 		err = l.db.AppendAudit(ctx, tx, opsdb.AuditRow{

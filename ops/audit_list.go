@@ -67,7 +67,7 @@ func (l *AuditLog) ListAudit(ctx context.Context, r AuditRequest) (AuditPage, er
 	}
 	page := AuditPage{Entries: make([]AuditEntry, min(limit, len(rows)))}
 	for i := range page.Entries {
-		page.Entries[i] = auditEntry(rows[i])
+		page.Entries[i] = visibleAuditEntry(ctx, auditEntry(rows[i]))
 	}
 	if len(rows) > limit {
 		page.Next = page.Entries[limit-1].ID

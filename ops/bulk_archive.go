@@ -48,8 +48,10 @@ func (s *selector) readArchives(ctx context.Context) error {
 		}
 		return s.add(ctx, selectedEvent{e, archived})
 	})
-	s.countUnmatchedIDs()
-	return err
+	if err != nil {
+		return err
+	}
+	return s.countUnmatchedIDs(ctx)
 }
 
 // replayDestination checks a destination's name, which is optional if there is only one.

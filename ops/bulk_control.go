@@ -82,7 +82,7 @@ func (o *Operations) control(ctx context.Context, actor Actor, r OperationReques
 	if err != nil {
 		return Operation{}, err
 	}
-	return op.public(), nil
+	return op.visible(ctx), nil
 }
 
 func (op *storedOperation) cannot(step string) error {

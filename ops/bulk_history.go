@@ -19,7 +19,7 @@ func eventOperations(ctx context.Context, db *opsdb.DB, table, eventID string) (
 			return nil, err
 		}
 		history = append(history, EventOperation{Operation: op.ID, Verb: op.verb(), RequestedBy: op.RequestedBy, ApprovedBy: op.ApprovedBy,
-			Reason: op.Reason, Target: op.Target, OperationItem: newOperationItem(item)})
+			Reason: op.Reason, Target: op.Target, OperationItem: visibleItem(ctx, item)})
 	}
 	return history, nil
 }

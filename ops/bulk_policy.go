@@ -22,7 +22,8 @@ const (
 // OperationPolicy has the rules and defaults for the bulk operations of one table.
 // The zero value is valid, and requires no approval.
 type OperationPolicy struct {
-	// ApprovalAbove requires approval for more than this many events. 0: no limit.
+	// ApprovalAbove requires approval for more than this many events, together with
+	// those of the actor's other requests in the ApprovalWindow. 0: no limit.
 	ApprovalAbove int64 `json:"approval_above,omitempty"`
 	// ApprovalVerbs require approval at any size. VerbRedrive includes edit and reroute.
 	ApprovalVerbs []Verb `json:"approval_verbs,omitempty"`

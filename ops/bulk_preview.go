@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
@@ -58,8 +59,11 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 		return Preview{}, wrap("store the preview", err)
 	}
 	if p, err = s.preview(ctx); err == nil && p.Events > 0 {
-		err = o.issueToken(ctx, actor, s.id, &p, policy.TokenTTL)
+		if err = o.CheckApproval(ctx, actor, &p); err == nil {
+			err = o.issueToken(ctx, actor, s.id, &p, policy.TokenTTL)
+		}
 	}
+	p.Ineligible = visibleReasons(ctx, p.Ineligible)
 	if p.Token == "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 		defer cancel()
@@ -74,6 +78,7 @@ func (o *Operations) issueToken(ctx context.Context, actor Actor, id string, p *
 	op, err := o.update(ctx, id, transition{}, func(op *storedOperation) error {
 		op.State, op.TrimAt = string(OperationPreviewed), op.Now.Add(ttl)
 		op.Selection, op.Rate, op.PreviewedBy = p.Selection, p.Rate, actor.Name
+		op.Where = concealFilter(op.Where, errtext.Reference)
 		return nil
 	})
 	if err != nil {
@@ -100,6 +105,8 @@ func (r *PreviewRequest) normalize() (err error) {
 	switch {
 	case listed > MaxOperationIDs || listed > 0 && len(r.IDs) == 0:
 		return errorf(ErrInvalid, "the list has %d IDs; expected 1 to %d", len(r.IDs), MaxOperationIDs)
+	case len(r.Archives) > MaxOperationIDs:
+		return errorf(ErrInvalid, "the list has more than %d archives", MaxOperationIDs)
 	case r.FromArchive && r.Verb != VerbReplay:
 		return errorf(ErrInvalid, "only replay can read an archive")
 	case (r.Verb == VerbEdit) != (len(r.Payload) > 0):
@@ -143,13 +150,17 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if r.FromArchive {
 		read = s.readArchives
 	}
-	if err := read(ctx); err != nil {
+	reading := ctx
+	if !s.filter.Has("error", "cause") { // only the samples show errors
+		reading = withoutMask(ctx)
+	}
+	if err := read(reading); err != nil {
 		return p, err
 	}
-	if err := s.flush(ctx); err != nil {
+	if err := s.flush(reading); err != nil {
 		return p, err
 	}
-	p = Preview{Verb: r.Verb, Selection: s.summary.result(), Rate: cmp.Or(r.Rate, s.policy.Rate)}
+	p = Preview{Verb: r.Verb, Selection: s.summary.result(), Unmatched: s.unmatched, Rate: cmp.Or(r.Rate, s.policy.Rate)}
 	p.Where, p.Target, p.FromArchive, p.Archives = s.filter.String(), r.Target, r.FromArchive, r.Archives
 	if p.Events == 0 {
 		return p, nil
@@ -158,7 +169,6 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 		sum := sha256.Sum256(r.Payload)
 		p.PayloadSHA256 = hex.EncodeToString(sum[:])
 	}
-	p.NeedsApproval = s.policy.NeedsApproval(r.Verb, p.Events)
 	if p.Keys, err = s.ops.db.CountItemKeys(ctx, s.id); err != nil {
 		return p, wrap("count keys", err)
 	}
@@ -184,13 +194,14 @@ func (s *selector) estimateSeconds(ctx context.Context, p Preview) (float64, err
 func (s *selector) samples(ctx context.Context) ([]PreviewSample, error) {
 	var samples []PreviewSample
 	for _, e := range s.summary.first {
+		e.Message = visibleError(ctx, e.Message)
 		if !s.request.FromArchive {
 			page, err := s.ops.queries.scan(ctx, store.ScanParams{Destination: e.Destination, Rows: []string{e.Row}, Content: store.WithPayload})
 			if err != nil {
 				return nil, wrap("read a sample", err)
 			}
 			if len(page.Events) > 0 {
-				e.Record = page.Events[0].Record
+				e.Record, e.Message = page.Events[0].Record, page.Events[0].Message
 			}
 		}
 		samples = append(samples, PreviewSample{Row: e.Row, EventID: e.EventID, Destination: e.Destination, Type: e.Type,

@@ -144,7 +144,16 @@ type transition struct {
 
 // update changes an operation under its row lock. If the state changes, the same
 // transaction reserves or releases the destinations and appends t to the audit log.
-func (o *Operations) update(ctx context.Context, id string, t transition, change func(*storedOperation) error) (op *storedOperation, err error) {
+func (o *Operations) update(ctx context.Context, id string, t transition, change func(*storedOperation) error) (*storedOperation, error) {
+	return o.updateAndAdmit(ctx, id, t, nil, change)
+}
+
+// admission can replace the new state of an operation. It runs after the reservations
+// have changed, so that it can lock the audit log without a deadlock.
+type admission func(context.Context, outrider.Execer, *storedOperation) error
+
+// updateAndAdmit is update with an admission, which can be nil.
+func (o *Operations) updateAndAdmit(ctx context.Context, id string, t transition, admit admission, change func(*storedOperation) error) (op *storedOperation, err error) {
 	err = o.db.UpdateOperation(ctx, o.cfg.Table, id, func(ctx context.Context, tx *sql.Tx, row *opsdb.Operation) (err error) {
 		if op, err = decodeOperation(row); err != nil {
 			return err
@@ -157,7 +166,10 @@ func (o *Operations) update(ctx context.Context, id string, t transition, change
 		if row.Details = string(details); err != nil || op.state() == before {
 			return err
 		}
-		if err := o.updateScopes(ctx, tx, op, before); err != nil || t.step == "" {
+		if err = o.updateScopes(ctx, tx, op, before); err == nil && admit != nil {
+			err = admit(ctx, tx, op)
+		}
+		if err != nil || t.step == "" {
 			return err
 		}
 		return o.audit.Append(ctx, tx, t.actor, op.auditRecord(t.step, t.reason))

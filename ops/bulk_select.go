@@ -24,6 +24,7 @@ type selector struct {
 	policy  OperationPolicy
 
 	listed     map[string]bool // for each requested ID, whether an event matched it
+	unmatched  []UnmatchedID
 	batch      []selectedEvent
 	batchBytes int
 	summary    selectionSummary
@@ -63,8 +64,7 @@ func (s *selector) readTable(ctx context.Context) error {
 			return err
 		}
 	}
-	s.countUnmatchedIDs()
-	return nil
+	return s.countUnmatchedIDs(ctx)
 }
 
 // markListed reports whether the request lists an event, or has no list.
@@ -76,14 +76,6 @@ func (s *selector) markListed(e store.Entry) bool {
 		}
 	}
 	return found
-}
-
-func (s *selector) countUnmatchedIDs() {
-	for _, matched := range s.listed {
-		if !matched {
-			s.summary.ineligible.add("no matching event has the listed ID")
-		}
-	}
 }
 
 func (s *selector) add(ctx context.Context, e selectedEvent) error {
@@ -139,6 +131,9 @@ func (s *selector) checkEdit(e store.Scanned) error {
 
 // flush stores the batch, except for the events that have reached the replay limit or fail validation.
 func (s *selector) flush(ctx context.Context) error {
+	if err := s.unmaskBatch(ctx); err != nil {
+		return err
+	}
 	last, err := s.ops.lastReleases(ctx, convertAll(s.batch, func(e selectedEvent) string { return e.EventID }))
 	if err != nil {
 		return err

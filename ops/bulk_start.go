@@ -28,21 +28,24 @@ func (o *Operations) StartOperation(ctx context.Context, actor Actor, r StartReq
 	case r.Verb != "" && fold(r.Verb) != op.verb():
 		return Operation{}, outrider.WithHint(errorf(ErrInvalid, "the token is for %s, not for %s", op.Verb, r.Verb), previewAgain)
 	case !op.StartedAt.IsZero():
-		return op.public(), nil
+		return op.visible(ctx), nil
 	}
 	policy, err := o.adoptPolicy(ctx, actor)
 	if err != nil {
 		return Operation{}, err
 	}
 	stale := o.checkFresh(ctx, op) // irrelevant if a concurrent call starts the operation
-	started, err := o.update(ctx, op.ID, transition{actor: actor, step: "start"}, func(op *storedOperation) error {
+	admit := func(ctx context.Context, tx outrider.Execer, op *storedOperation) error {
+		return o.admit(ctx, tx, actor, policy, op)
+	}
+	started, err := o.updateAndAdmit(ctx, op.ID, transition{actor: actor, step: "start"}, admit, func(op *storedOperation) error {
 		if !op.StartedAt.IsZero() {
 			return nil
 		}
 		return cmp.Or(op.start(actor, r, policy), stale)
 	})
 	if err == nil {
-		return started.public(), nil
+		return started.visible(ctx), nil
 	}
 	if others, _ := o.conflicts(ctx, op); len(others) > 0 {
 		err = outrider.WithHint(errorf(ErrConflict, "operation %s has not finished on the same destination", others[0]),
@@ -72,11 +75,7 @@ func (op *storedOperation) start(actor Actor, r StartRequest, p OperationPolicy)
 	if op.verb().delivers() {
 		op.Canary = max(0, cmp.Or(r.Canary, p.Canary))
 	}
-	if p.NeedsApproval(op.verb(), op.Events) {
-		op.State = string(OperationAwaitingApproval)
-	} else {
-		op.makeRunnable()
-	}
+	op.makeRunnable() // unless Operations.admit requires approval
 	return nil
 }
 

@@ -71,10 +71,25 @@ type Preview struct {
 	Rate             float64 `json:"rate"`
 	EstimatedSeconds float64 `json:"estimated_seconds"`
 	NeedsApproval    bool    `json:"needs_approval"`
+	// RecentEvents is what the actor has requested without approval in the ApprovalWindow.
+	// It counts toward OperationPolicy.ApprovalAbove, and is 0 without that threshold.
+	RecentEvents int64 `json:"recent_events,omitempty"`
+	// Unmatched describes the first 1,000 of PreviewRequest.IDs that select nothing.
+	Unmatched []UnmatchedID `json:"unmatched,omitempty"`
 	// Conflicts are the IDs of unfinished operations that prevent the start.
 	Conflicts []string `json:"conflicts,omitempty"`
 	// Samples are the first five eligible events.
 	Samples []PreviewSample `json:"samples,omitempty"`
+}
+
+// UnmatchedID is an element of PreviewRequest.IDs that selects no event.
+type UnmatchedID struct {
+	// ID is shortened to 255 characters.
+	ID string `json:"id"`
+	// Reason is also the name of a Tally in Selection.Ineligible.
+	Reason string `json:"reason"`
+	// Line is the line of the file with the IDs. Only the command line sets it.
+	Line int `json:"line,omitempty"`
 }
 
 // Selection summarizes a frozen set. An event counts once for each destination.

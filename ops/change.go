@@ -90,7 +90,7 @@ func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 	if err != nil {
 		return ChangeResult{}, err
 	}
-	changed, err := c.apply(ctx, applier, entries)
+	changed, err := c.apply(ctx, applier, policy, entries)
 	return ChangeResult{Changed: changed, Audited: true}, err
 }
 
@@ -191,7 +191,7 @@ func (c directChange) scanFailed(ctx context.Context) ([]store.Entry, error) {
 }
 
 // apply uses one transaction for each destination.
-func (c directChange) apply(ctx context.Context, applier store.Applier, entries []store.Entry) (total int, _ error) {
+func (c directChange) apply(ctx context.Context, applier store.Applier, policy OperationPolicy, entries []store.Entry) (total int, _ error) {
 	rows := map[string][]string{}
 	for _, e := range entries {
 		rows[e.Destination] = append(rows[e.Destination], e.Row)
@@ -201,6 +201,9 @@ func (c directChange) apply(ctx context.Context, applier store.Applier, entries 
 		changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 			if len(changed) == 0 {
 				return nil
+			}
+			if err := c.admit(ctx, tx, policy, len(entries)-total); err != nil {
+				return err
 			}
 			return c.service.Append(ctx, tx, c.by, c.describe(destination, entries, changed))
 		})
@@ -214,7 +217,7 @@ func (c directChange) apply(ctx context.Context, applier store.Applier, entries 
 // describe summarizes the changed entries, which are in row order.
 func (c directChange) describe(destination string, entries []store.Entry, changed []string) AuditRecord {
 	r := AuditRecord{Action: c.action, Outcome: auditDone, Reason: c.Reason, Destination: destination,
-		Count: int64(len(changed)), Detail: "rows " + strings.Join(changed, ",")}
+		Count: int64(len(changed)), Total: int64(c.Total), Detail: "rows " + strings.Join(changed, ",")}
 	switch {
 	case c.ID != "":
 		r.Filter = FilterTerm("id", c.ID)

@@ -9,16 +9,17 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/filter"
 )
 
 // PreviewBytes is how much of a payload Queries.Event returns by default.
 const PreviewBytes = 64 << 10
 
-const maskedValue = "[masked]"
+const maskedValue = errtext.Masked
 
 // Mask hides parts of payloads and headers. The zero value hides nothing. Rules
-// ignore case, and * in a name matches any text.
+// ignore case, and * in a name matches any text. WithMask applies a Mask to errors.
 type Mask struct {
 	// All hides payloads and all header values.
 	All bool `json:"all,omitempty"`
@@ -101,7 +102,7 @@ func (m Mask) Preview(payload []byte, limit int) Payload {
 		if !json.Valid(w.in) || w.run() != nil {
 			return hidden
 		}
-		payload, p.Masked = w.out, w.masked
+		payload, p.Masked = w.out, len(w.removed) > 0
 	}
 	text := utf8.Valid(payload)
 	if limit > 0 && len(payload) > limit {
@@ -146,7 +147,7 @@ type jsonMasker struct {
 	limit   int // stop once the output is longer; 0: never
 	decoder *json.Decoder
 	copied  int // bytes of in that were copied or replaced
-	masked  bool
+	removed []json.RawMessage
 }
 
 func (w *jsonMasker) run() error {
@@ -199,6 +200,6 @@ func (w *jsonMasker) field(path []string) error {
 	}
 	w.out = append(w.out, w.in[w.copied:w.offset()-len(raw)]...)
 	w.out = append(w.out, `"`+maskedValue+`"`...)
-	w.copied, w.masked = w.offset(), true
+	w.copied, w.removed = w.offset(), append(w.removed, raw)
 	return nil
 }

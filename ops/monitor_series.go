@@ -108,7 +108,9 @@ func (m *Monitor) latestSamples(ctx context.Context) ([]timeseries.Sample, error
 	} else if err != nil {
 		return nil, err
 	}
-	return m.readSamples(ctx, detailTier, time.Time{}, recentSamples)
+	samples, err := m.readSamples(ctx, detailTier, time.Time{}, recentSamples)
+	maskSamples(ctx, samples)
+	return samples, err
 }
 
 func newSeriesPoint(at time.Time, cells map[string]*timeseries.Cell, destination string) SeriesPoint {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/errtext"
 )
 
 const (
@@ -22,10 +24,19 @@ type NoteRequest struct {
 // FailureNote is an operator's remark on a failure group. It outlasts the group's
 // events, so it is shown again if the failure recurs.
 type FailureNote struct {
+	// Group is the group's label, with a digest in place of any text that can be an
+	// error. Use AppliesTo to compare it with a label.
 	Group string    `json:"group"`
 	Text  string    `json:"text"`
 	By    string    `json:"by"`
 	At    time.Time `json:"at,omitzero"`
+}
+
+// AppliesTo reports whether n is a note on the group with this label. A note whose author
+// saw only the summary of an error applies to all errors with that summary.
+func (n FailureNote) AppliesTo(label string) bool {
+	label = strings.TrimSpace(label)
+	return n.Group == concealLabel(label, errtext.Reference) || n.Group == concealLabel(label, errtext.Summary)
 }
 
 // SetFailureNote records a note as an audit entry. The result has no time.
@@ -37,19 +48,21 @@ func (l *AuditLog) SetFailureNote(ctx context.Context, by Actor, r NoteRequest) 
 	if max(len(note.Group), len(note.Text)) > maxNoteBytes {
 		return FailureNote{}, errorf(ErrInvalid, "a note and its group can each have at most %d bytes", maxNoteBytes)
 	}
+	note.Group = concealLabel(note.Group, errtext.Reference)
 	return note, l.Record(ctx, by, AuditRecord{Action: noteAction, Outcome: auditDone, Reason: note.Text, Detail: note.Group})
 }
 
 // FailureNotes returns the current note of each group, newest first. It reads the
 // table's latest 1,000 changes to notes.
 func (l *AuditLog) FailureNotes(ctx context.Context) ([]FailureNote, error) {
-	page, err := l.ListAudit(ctx, AuditRequest{Action: noteAction, Table: l.cfg.Table, Limit: maxAuditPage})
+	page, err := l.ListAudit(withoutMask(ctx), AuditRequest{Action: noteAction, Table: l.cfg.Table, Limit: maxAuditPage})
 	notes, seen := []FailureNote{}, map[string]bool{}
 	for _, e := range page.Entries {
-		if !seen[e.Detail] && e.Reason != "" {
-			notes = append(notes, FailureNote{Group: e.Detail, Text: e.Reason, By: e.Actor.Name, At: e.At})
+		group := concealLabel(e.Detail, errtext.Reference) // earlier releases stored the label
+		if !seen[group] && e.Reason != "" {
+			notes = append(notes, FailureNote{Group: concealLabel(group, maskOf(ctx).concealer()), Text: e.Reason, By: e.Actor.Name, At: e.At})
 		}
-		seen[e.Detail] = true
+		seen[group] = true
 	}
 	return notes, err
 }

@@ -27,7 +27,7 @@ func (o *Operations) GetOperation(ctx context.Context, r OperationRequest) (Oper
 	if err != nil {
 		return Operation{}, err
 	}
-	return op.public(), nil
+	return op.visible(ctx), nil
 }
 
 // ListOperations returns a page of the operations that were started.
@@ -57,7 +57,7 @@ func (o *Operations) ListOperations(ctx context.Context, r ListOperationsRequest
 		if err != nil {
 			return OperationPage{}, err
 		}
-		page.Operations = append(page.Operations, op.public())
+		page.Operations = append(page.Operations, op.visible(ctx))
 	}
 	return page, nil
 }
@@ -108,7 +108,7 @@ func (o *Operations) OperationItems(ctx context.Context, r ItemsRequest) (ItemPa
 	if len(items) > r.Limit {
 		items, page.Next = items[:r.Limit], items[r.Limit-1].SortKey
 	}
-	page.Items = convertAll(items, newOperationItem)
+	page.Items = convertAll(items, func(i opsdb.Item) OperationItem { return visibleItem(ctx, i) })
 	return page, nil
 }
 

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -16,6 +17,9 @@ const maxNeighbors = 50
 func (q *Queries) Event(ctx context.Context, r EventRequest) (EventDetails, error) {
 	if r.Neighbors < 0 || r.Neighbors > maxNeighbors {
 		return EventDetails{}, errorf(ErrInvalid, "neighbors must be between 0 and %d, got %d", maxNeighbors, r.Neighbors)
+	}
+	if r.Mask.hasRules() {
+		ctx = WithMask(ctx, r.Mask)
 	}
 	details, err := q.details(ctx, DiagnosisRequest{ID: r.ID})
 	if err != nil {
@@ -82,7 +86,11 @@ func (q *Queries) lookUp(ctx context.Context, id string) ([]store.Detail, error)
 	if err != nil || id == "" || !filter.Storable(id) {
 		return nil, err
 	}
-	return inspector.Show(ctx, id)
+	details, err := inspector.Show(ctx, id)
+	for _, d := range details {
+		err = cmp.Or(err, q.maskEntries(ctx, addressesOf(d.Entries)))
+	}
+	return details, err
 }
 
 // details returns at least one event, with the entries of the requested destination.

@@ -58,7 +58,8 @@ func (q *Queries) Failures(ctx context.Context, r FailuresRequest) (FailureRepor
 // groups are too coarse for the request, or too many.
 func (q *Queries) countFailures(ctx context.Context, g *failureGrouper, destination string) (bool, error) {
 	counter, ok := q.cfg.Store.(store.FailureCounter)
-	if !ok || slices.Contains(g.fields, "aggregate_type") || !g.filter.Only("state", "destination", "type", "class", "cause") {
+	if !ok || maskOf(ctx).readsPayloads() || slices.Contains(g.fields, "aggregate_type") ||
+		!g.filter.Only("state", "destination", "type", "class", "cause") {
 		return false, nil
 	}
 	counts, err := counter.CountFailures(ctx, destination, store.MaxRows)
@@ -71,7 +72,7 @@ func (q *Queries) countFailures(ctx context.Context, g *failureGrouper, destinat
 	}
 	g.total.Estimate = sampled
 	for _, c := range counts {
-		e := store.Entry{State: store.Failed, Destination: c.Destination, Type: c.Type, Class: c.Class, Message: c.Message, Row: c.Row}
+		e := store.Entry{State: store.Failed, Destination: c.Destination, Type: c.Type, Class: c.Class, Message: visibleError(ctx, c.Message), Row: c.Row}
 		if g.filter.Match(&e, nil, time.Time{}) {
 			g.add(&e, c.Count.N, c.First, c.Last)
 		}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -160,6 +161,7 @@ func (q *Queries) Rows(ctx context.Context, r RowsRequest) (EventPage, error) {
 		p.State = store.Unchanged
 	}
 	page, err := inspector.List(ctx, p)
+	err = cmp.Or(err, q.maskEntries(ctx, addressesOf(page.Entries)))
 	if err == nil && len(q.cfg.Matches) > 0 {
 		page.Entries, err = q.applyMatches(ctx, page.Entries, state)
 	}

@@ -231,10 +231,12 @@ func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage,
 	if errors.Is(err, errors.ErrUnsupported) {
 		return page, errorf(ErrInvalid, "%w", err)
 	}
+	entries := make([]*store.Entry, len(page.Events))
 	for i := range page.Events {
-		q.markUnmatched(&page.Events[i].Entry, page.Events[i].Record)
+		entries[i] = &page.Events[i].Entry
+		q.markUnmatched(entries[i], page.Events[i].Record)
 	}
-	return page, err
+	return page, cmp.Or(err, q.maskEntries(ctx, entries))
 }
 
 // markUnmatched corrects the state of an event that a relay skipped, which stores

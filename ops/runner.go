@@ -81,6 +81,9 @@ func (r *Runner) Run(ctx context.Context) {
 		if delay, failing = r.cfg.Poll, err != nil; failing {
 			delay *= 5
 		} else if maintain {
+			if maintainedAt.IsZero() {
+				workers.Go(func() { r.sweepCopies(ctx) })
+			}
 			maintainedAt = time.Now()
 			workers.Go(func() { r.ops.trimOperations(ctx) })
 		}

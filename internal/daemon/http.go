@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/relay"
 )
 
@@ -77,7 +78,7 @@ func (d *Daemon) sourceReadiness(name string, h relay.Health, failure error) Sou
 	}
 	for _, x := range h.Destinations {
 		dr := DestinationReadiness{
-			Name: x.Name, Circuit: x.Circuit, DownSeconds: x.Down.Seconds(), Error: d.redact(x.Error),
+			Name: x.Name, Circuit: x.Circuit, DownSeconds: x.Down.Seconds(), Error: errtext.Summary(x.Error),
 			Lanes: x.Lanes, InFlight: x.InFlight, Delivered: x.Delivered,
 		}
 		if x.LastSuccess >= 0 {
@@ -85,13 +86,13 @@ func (d *Daemon) sourceReadiness(name string, h relay.Health, failure error) Sou
 			dr.LastSuccess = &ago
 		}
 		if x.Circuit == relay.CircuitOpen.String() {
-			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("destination %s has been down for %.1f s: %s", x.Name, x.Down.Seconds(), x.Error)))
+			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("destination %s has been down for %.1f s: %s", x.Name, x.Down.Seconds(), errtext.Summary(x.Error))))
 		}
 		if x.Paused {
 			r.Notes = append(r.Notes, "destination "+x.Name+" is paused")
 		}
 		for _, b := range x.Breakers {
-			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("destination %s: circuit breaker %s has been open for %.1f s: %s", x.Name, b.Name, b.Down.Seconds(), b.Error)))
+			r.Notes = append(r.Notes, d.redact(fmt.Sprintf("destination %s: circuit breaker %s has been open for %.1f s: %s", x.Name, b.Name, b.Down.Seconds(), errtext.Summary(b.Error))))
 		}
 		r.Destinations = append(r.Destinations, dr)
 	}

@@ -124,6 +124,8 @@ func (t *term) matches(e *store.Entry, headers map[string]string, now time.Time)
 		return ok && t.hasText(text)
 	case "aggregate":
 		return t.hasText(e.AggregateType) || t.hasText(e.AggregateID) || t.hasText(e.AggregateType+"/"+e.AggregateID)
+	case "cause":
+		return t.hasCause(Cause(e.Message))
 	case "error":
 		return (e.Class != "" || e.Message != "") && t.hasText(strings.ToLower(e.Class+": "+e.Message))
 	}

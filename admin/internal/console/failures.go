@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
 	"github.com/outrider-dev/outrider/ops"
@@ -35,7 +34,7 @@ func (r failureReport) Heading(g ops.FailureGroup) string {
 // Note returns the note of a group, which can be empty.
 func (r failureReport) Note(g ops.FailureGroup) ops.FailureNote {
 	for _, note := range r.notes {
-		if note.Group == strings.TrimSpace(g.Label) {
+		if note.AppliesTo(g.Label) {
 			return note
 		}
 	}

@@ -53,7 +53,6 @@ func (c confirmation) Subcommand() string {
 
 func newConfirmation(ctx context.Context, v *view, p ops.Preview) (confirmation, error) {
 	policy, err := v.service.OperationPolicy(ctx)
-	p.NeedsApproval = policy.NeedsApproval(p.Verb, p.Events)
 	return confirmation{p, policy, editedPayload(ctx, v, p.Verb, p.Token)}, err
 }
 
@@ -63,7 +62,11 @@ func loadPreview(ctx context.Context, v *view) (confirmation, error) {
 	if err != nil {
 		return confirmation{}, err
 	}
-	return newConfirmation(ctx, v, ops.Preview{Token: op.ID, Verb: op.Verb, Selection: op.Selection, Rate: op.Rate})
+	p := ops.Preview{Token: op.ID, Verb: op.Verb, Selection: op.Selection, Rate: op.Rate}
+	if err := v.service.CheckApproval(ctx, v.Caller.Actor(), &p); err != nil {
+		return confirmation{}, err
+	}
+	return newConfirmation(ctx, v, p)
 }
 
 func preview(ctx context.Context, v *view) (string, error) {
@@ -72,8 +75,12 @@ func preview(ctx context.Context, v *view) (string, error) {
 	}
 	request := ops.PreviewRequest{
 		Verb: ops.Verb(v.Param("verb")), Where: v.Param("where"), Destination: v.Param("destination"), Target: v.Param("target"),
-		All: v.Param("all") != "", FromArchive: v.Param("from_archive") != "", Archives: strings.Fields(v.Param("archive")),
-		Validate: v.Param("validate") != "",
+		All: v.Param("all") != "", FromArchive: v.Param("from_archive") != "", Validate: v.Param("validate") != "",
+	}
+	for name := range strings.FieldsSeq(v.Param("archive")) {
+		if request.Archives = append(request.Archives, name); len(request.Archives) > ops.MaxOperationIDs {
+			break // Preview refuses the list
+		}
 	}
 	// Browsers submit the line breaks of a text area as CRLF.
 	if payload := cmp.Or(v.Params.Get("file"), strings.ReplaceAll(v.Params.Get("payload"), "\r\n", "\n")); payload != "" {

@@ -16,12 +16,7 @@ type Service struct {
 	site *Site
 }
 
-func (s *Service) mask(ctx context.Context) ops.Mask {
-	if !CallerOf(ctx).Payloads {
-		return ops.Mask{All: true}
-	}
-	return s.site.Mask
-}
+func (s *Service) mask(ctx context.Context) ops.Mask { return s.site.MaskFor(CallerOf(ctx)) }
 
 func (s *Service) requirePayloads(ctx context.Context) error {
 	if s.mask(ctx).All {
@@ -101,6 +96,18 @@ func (s *Service) OperationPayload(ctx context.Context, r ops.OperationRequest) 
 		return ops.EditedPayload{}, NewProblem(http.StatusForbidden, "the payload is hidden because it is not JSON and masking rules apply", "")
 	}
 	return ops.EditedPayload{Payload: append([]byte(visible.Text), visible.Binary...)}, err
+}
+
+// ApproveOperation requires the payload permission for an edit.
+func (s *Service) ApproveOperation(ctx context.Context, by ops.Actor, r ops.OperationRequest) (ops.Operation, error) {
+	op, err := s.GetOperation(ctx, r)
+	if err == nil && op.Verb == ops.VerbEdit {
+		err = s.requirePayloads(ctx)
+	}
+	if err != nil {
+		return ops.Operation{}, err
+	}
+	return s.Service.ApproveOperation(ctx, by, r)
 }
 
 // Retry requires the ops tables.

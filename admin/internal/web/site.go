@@ -31,6 +31,15 @@ type Site struct {
 	Cache    Cache
 }
 
+// MaskFor returns what to hide from a caller. The router puts it in the context of every
+// request, where ops.Service applies it to the errors that it reads.
+func (s *Site) MaskFor(c Caller) ops.Mask {
+	if !c.Payloads {
+		return ops.Mask{All: true}
+	}
+	return s.Mask
+}
+
 // SourceNames returns the distinct names of the sources, in configuration order.
 func (s *Site) SourceNames() []string {
 	var names []string
