@@ -96,6 +96,7 @@ func (e *execution) cleanWithLease(ctx context.Context) error {
 			}
 		}
 	})
+	e.auditPeriods(ctx)
 	if err := e.clean(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}

@@ -23,6 +23,7 @@ func (c *Cleaner) Run(ctx context.Context) {
 		<-ctx.Done()
 		return
 	}
+	c.auditPeriods(ctx) // the next run can be days away
 	s := scheduler{Cleaner: c}
 	for start := time.Now(); ; {
 		err := s.poll(ctx)

@@ -1,0 +1,87 @@
+package ops
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/internal/words"
+)
+
+const (
+	retentionSetAction = "retention.set"
+	// previousPeriods separates the new periods from the old ones in an entry's detail.
+	previousPeriods = "; previously "
+)
+
+var errConcurrentEntry = errors.New("another process recorded its periods at the same time")
+
+// auditPeriods records the periods unless the newest entry of the job already has them. A failure
+// does not stop cleanup, because a role that predates the audit log cannot write to it.
+func (c *Cleaner) auditPeriods(ctx context.Context) {
+	err := c.recordPeriods(ctx)
+	if errors.Is(err, errConcurrentEntry) {
+		err = c.recordPeriods(ctx)
+	}
+	if err != nil && ctx.Err() == nil {
+		c.cfg.Logger.Warn("cannot record the retention periods in the audit log; the next cleanup run tries again", "error", err,
+			"hint", "compare the role's privileges with the output of: outrider migrate grants")
+	}
+}
+
+func (c *Cleaner) recordPeriods(ctx context.Context) error {
+	log := c.auditLog()
+	if enabled, err := log.enabled(ctx); !enabled {
+		return err
+	}
+	newest, err := c.db.AuditRows(ctx, opsdb.AuditFilter{Table: c.cfg.Job, Action: retentionSetAction}, 1)
+	if err != nil {
+		return err
+	}
+	r := AuditRecord{Action: retentionSetAction, Outcome: auditDone, Reason: "configuration", Detail: c.describePeriods()}
+	var after int64
+	if len(newest) > 0 {
+		var previous AuditRecord
+		_ = json.Unmarshal([]byte(newest[0].Details), &previous) // audit verify reports a damaged entry
+		periods, _, _ := strings.Cut(previous.Detail, previousPeriods)
+		if periods == r.Detail {
+			return nil
+		}
+		after, r.Detail = newest[0].ID, r.Detail+previousPeriods+periods
+	}
+	return c.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
+		if err := log.Append(ctx, tx, Actor{Name: "cleanup", Origin: c.cfg.Owner}, r); err != nil {
+			return err
+		}
+		n, err := c.db.CountAuditRowsAfter(ctx, tx, after, c.cfg.Job, retentionSetAction)
+		if err == nil && n > 1 {
+			return errConcurrentEntry
+		}
+		return err
+	})
+}
+
+func (c *Cleaner) describePeriods() string {
+	period := func(d time.Duration) string {
+		if d == 0 {
+			return "forever"
+		}
+		return words.Duration(d)
+	}
+	if c.inboxKeep > 0 {
+		return "inbox: " + period(c.inboxKeep)
+	}
+	p := c.cfg.Policy
+	text := "published: " + period(p.Published) + ", discarded: " + period(p.Discarded)
+	if p.Payloads > 0 {
+		text += ", payloads: " + period(p.Payloads)
+	}
+	if p.Archive == nil {
+		return text + ", without an archive"
+	}
+	return text + ", with an archive"
+}
