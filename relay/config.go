@@ -362,7 +362,7 @@ func (c Config) validate() error {
 	}
 	if len(c.Destinations) > 1 && !c.Store.Capabilities().FanOut {
 		return outrider.WithHint(errors.New("relay: Config.Destinations: this store supports only one destination"),
-			"run one relay per table, or use a native stream, which supports multiple destinations")
+			"configure one destination; only the native outboxes of PostgreSQL and SQLite support several")
 	}
 	for _, f := range []field{
 		{"LeaseTTL", c.LeaseTTL > 0, "must be positive"},

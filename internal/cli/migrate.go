@@ -189,7 +189,17 @@ func (*migrateUpCmd) Help() string {
 }
 
 func (c *migrateUpCmd) Run(a *app) error {
-	return c.open(a, daemon.OpenDB, func(src config.Source, o migrate.Options, db migrateDB) error {
+	checked := func(src config.Source) (*sql.DB, outrider.Dialect, error) {
+		warnings, err := daemon.Check(a.ctx, a.config, config.ToMigrate)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, w := range warnings {
+			a.say("warning: %s", w)
+		}
+		return daemon.OpenDB(src)
+	}
+	return c.open(a, checked, func(src config.Source, o migrate.Options, db migrateDB) error {
 		steps, err := migrate.Up(a.ctx, db, o)
 		if errors.Is(err, migrate.ErrNoVersion) {
 			return usageOf(err)

@@ -88,6 +88,7 @@ type sourcePlaces struct {
 	Kind         string      `json:"kind"`
 	Destinations []placeView `json:"destinations"`
 	Workers      []placeView `json:"workers,omitempty"`
+	Retention    []string    `json:"retention,omitempty"` // each period, in words
 }
 
 type placeView struct {
@@ -131,12 +132,10 @@ func writeRoutes(w io.Writer, routes []routeView) {
 
 func (c *validateCmd) Run(a *app) error {
 	cfg, err := config.Load(c.File)
+	var warnings []config.Warning
 	if err == nil {
 		a.redact = cfg.Redact
-		err = cfg.CheckHost(daemon.CheckDSN)
-	}
-	if err == nil {
-		err = daemon.CheckWorkers(cfg)
+		warnings, err = daemon.Check(a.ctx, cfg, config.ToValidate)
 	}
 	var invalid *config.Error
 	if errors.As(err, &invalid) && a.json {
@@ -148,6 +147,9 @@ func (c *validateCmd) Run(a *app) error {
 		return err
 	}
 	view := validateView{OK: true, Listen: cfg.Listen, Warnings: fromWarnings(cfg)}
+	for _, w := range warnings {
+		view.Warnings = append(view.Warnings, w.String())
+	}
 	for _, s := range cfg.Sources {
 		sp := sourcePlaces{Name: s.Name, Kind: s.Dialect().String(), Destinations: []placeView{}}
 		for _, w := range cfg.WorkersOf(s.Name) {
@@ -157,6 +159,9 @@ func (c *validateCmd) Run(a *app) error {
 			if d.Source == s.Name {
 				sp.Destinations = append(sp.Destinations, viewPlace(d))
 			}
+		}
+		for _, p := range s.Periods() {
+			sp.Retention = append(sp.Retention, p.Effect)
 		}
 		view.Sources = append(view.Sources, sp)
 	}
@@ -173,6 +178,9 @@ func (c *validateCmd) Run(a *app) error {
 			}
 			for _, worker := range s.Workers {
 				fmt.Fprintf(w, "%s (%s) -> worker %s: %s\n", s.Name, s.Kind, worker.Name, worker.Place)
+			}
+			for _, effect := range s.Retention {
+				fmt.Fprintf(w, "%s (%s): %s\n", s.Name, s.Kind, effect)
 			}
 		}
 		for _, warning := range view.Warnings {

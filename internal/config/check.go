@@ -19,6 +19,7 @@ var nameForm = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 type checker struct {
 	*Config
 	problems []Problem
+	warnings []Warning
 	// broken are the paths of what could not be read: what is compared with
 	// them would be found wrong for no reason of its own.
 	broken []string
@@ -45,14 +46,16 @@ func (c *Config) check(known []Problem) []Problem {
 // bad notes a problem at the line of the path, or of the nearest one around it
 // that is in the file.
 func (k *checker) bad(path, format string, args ...any) {
+	k.problems = append(k.problems, k.problemAt(path, fmt.Sprintf(format, args...)))
+}
+
+func (k *checker) problemAt(path, message string) Problem {
 	at, ok := k.at[path]
 	for p := path; !ok && p != ""; {
 		p = p[:max(0, strings.LastIndexAny(p, ".["))]
 		at, ok = k.at[p]
 	}
-	k.problems = append(k.problems, Problem{
-		Line: max(1, at.line), Column: at.column, Path: path, Message: fmt.Sprintf(format, args...),
-	})
+	return Problem{Line: max(1, at.line), Column: at.column, Path: path, Message: message}
 }
 
 // sound reports whether all of some blocks or values could be read.

@@ -372,7 +372,7 @@ destinations:
 		t.Fatal(err)
 	}
 	bad := errors.New("cannot parse s3cr3t")
-	err = c.CheckHost(func(Source) error { return bad })
+	_, err = c.Check(Drivers{DSN: func(Source) error { return bad }, Destination: func(Destination) error { return nil }}, ToValidate)
 	if err == nil {
 		t.Fatal("nothing was found")
 	}

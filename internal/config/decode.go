@@ -310,6 +310,10 @@ func (d *decoder) scalar(n *node, v reflect.Value, tag reflect.StructTag, path s
 	if err := inRange(v, tag); err != nil {
 		d.fail(n.position, path, "%v", err)
 	}
+	if at, given := d.at[path]; given && minutesForm.MatchString(n.text) {
+		at.inMinutes = true
+		d.at[path] = at
+	}
 }
 
 func isNumber(s string) bool { return s != "" && s[0] >= '0' && s[0] <= '9' }

@@ -12,50 +12,63 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/route"
 )
 
-// CheckHost looks at what the file names on this host: files of logs, keys and
-// databases. It is apart from Load, since operators read the same file on hosts
-// where no relay runs. Nothing is made, written or connected to. dsn is how the
-// driver reads a source's DSN; only errors known to omit the password are shown.
-func (c *Config) CheckHost(dsn func(Source) error) error {
-	k := &checker{Config: c}
-	for i, s := range c.Sources {
-		k.sourceOnHost(fmt.Sprintf("sources[%d].%s", i, s.Dialect()), s, dsn)
+// databaseFiles checks the sources' files and DSNs. parseDSN is how the driver reads a DSN;
+// only errors known to omit the password are shown.
+func (k *checker) databaseFiles(parseDSN func(Source) error) {
+	for i, s := range k.Sources {
+		k.sourceOnHost(fmt.Sprintf("sources[%d].%s", i, s.Dialect()), s, parseDSN)
 	}
-	for i, d := range c.Destinations {
-		path := fmt.Sprintf("destinations[%d]", i)
-		switch {
+}
+
+// relayFiles checks the other files and directories that a relay opens.
+func (k *checker) relayFiles() {
+	for _, t := range k.TLSBlocks() {
+		if !strings.HasSuffix(t.Path, ".mysql.tls") { // databaseFiles checks those
+			k.tlsFiles(t.Path, t.TLS)
+		}
+	}
+	if a := k.Admin; a != nil && a.TLS != nil && (a.TLS.CertFile == "" || a.TLS.KeyFile == "") {
+		k.bad("admin.tls", "has an empty path; set cert_file and key_file to a PEM certificate and its unencrypted key")
+	}
+	for i, s := range k.Sources {
+		k.directories(fmt.Sprintf("sources[%d]", i), s)
+	}
+	for i, d := range k.Destinations {
+		switch path := fmt.Sprintf("destinations[%d]", i); {
 		case d.Log != nil && d.Log.File != "":
 			k.writable(path+".log.file", string(d.Log.File))
-		case d.Kafka != nil:
-			k.tlsFiles(path+".kafka.tls", d.Kafka.TLS)
-			if s := d.Kafka.SASL; s != nil && s.OAuth != nil {
-				k.tlsFiles(path+".kafka.sasl.oauth.tls", s.OAuth.TLS)
-			}
-		case d.RabbitMQ != nil:
-			k.tlsFiles(path+".rabbitmq.tls", d.RabbitMQ.TLS)
-		case d.Redis != nil:
-			k.tlsFiles(path+".redis.tls", d.Redis.TLS)
-		case d.HTTP != nil:
-			k.tlsFiles(path+".http.tls", d.HTTP.TLS)
 		case d.NATS != nil:
-			k.tlsFiles(path+".nats.tls", d.NATS.TLS)
 			k.readable(path+".nats.nkey_file", d.NATS.NKeyFile)
 			k.readable(path+".nats.creds_file", d.NATS.CredsFile)
 		}
 	}
-	for i, w := range c.Workers {
-		k.tlsFiles(fmt.Sprintf("workers[%d].http.tls", i), w.HTTP.TLS)
+}
+
+// directories checks those of schemas and archives. Only validation needs one in order to start.
+func (k *checker) directories(path string, s Source) {
+	if s.Schemas != nil && s.Schemas.Dir != "" {
+		const fix = "create the directory on this host, or correct the path"
+		switch _, err := os.ReadDir(string(s.Schemas.Dir)); {
+		case err == nil:
+		case slices.ContainsFunc(k.Destinations, func(d Destination) bool { return d.Source == s.Name && d.Validates() }):
+			k.bad(path+".schemas.dir", "%v; %s", err, fix)
+		default:
+			k.warn(CodeConflict, path+".schemas.dir", err.Error()+", so previews cannot validate events", fix)
+		}
 	}
-	if len(k.problems) == 0 {
-		return nil
+	if r := s.Retention; r != nil && r.Archive != nil && r.Archive.Dir != "" {
+		if info, err := os.Stat(string(r.Archive.Dir)); err == nil && !info.IsDir() || errors.Is(err, syscall.ENOTDIR) {
+			k.warn(CodeConflict, path+".retention.archive.dir", "is not a directory, so cleanup cannot archive and deletes nothing", "correct the path")
+		}
 	}
-	return c.invalid(k.problems)
 }
 
 // sourceOnHost checks a source's files and DSN. path is that of its database block.
@@ -85,12 +98,9 @@ func (k *checker) writable(path, file string) {
 	case err == nil && info.IsDir():
 		k.bad(path, "%s is a directory; expected a file", file)
 	case err == nil && info.Mode().IsRegular():
-		f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND, 0)
-		if err != nil {
+		if err := mayWrite(file); err != nil {
 			k.bad(path, "cannot be written: %v", err)
-			return
 		}
-		_ = f.Close() // nothing was written
 	case err == nil: // a pipe or a device: opening one may do something
 	case errors.Is(err, fs.ErrNotExist):
 		k.folder(path, filepath.Dir(file))
@@ -113,6 +123,9 @@ func (k *checker) folder(path, dir string) {
 func (k *checker) readable(path string, file Path) []byte {
 	if file == "" {
 		return nil
+	}
+	if info, err := os.Stat(string(file)); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+		return nil // a pipe can be read only once
 	}
 	data, err := os.ReadFile(string(file))
 	if err != nil {

@@ -13,7 +13,10 @@ import (
 )
 
 // position is where something stands in the file, from 1.
-type position struct{ line, column int }
+type position struct {
+	line, column int
+	inMinutes    bool // the value of the key is written like 6m
+}
 
 // node is the part of YAML that a configuration needs: aliases and merge keys
 // are expanded, and there are no tags.
@@ -71,7 +74,7 @@ func parse(data []byte) (n *node, err *Problem) {
 		}
 	}
 	if body == nil {
-		return &node{kind: null, position: position{1, 1}}, nil
+		return &node{kind: null, position: position{line: 1, column: 1}}, nil
 	}
 	c := converter{anchors: map[string]*node{}}
 	return c.convert(body, 0)
@@ -125,9 +128,9 @@ func problemAt(n ast.Node, format string, args ...any) *Problem {
 
 func positionOf(t *token.Token) position {
 	if t == nil || t.Position == nil {
-		return position{1, 1}
+		return position{line: 1, column: 1}
 	}
-	return position{t.Position.Line, t.Position.Column}
+	return position{line: t.Position.Line, column: t.Position.Column}
 }
 
 func (c *converter) convert(n ast.Node, depth int) (*node, *Problem) {

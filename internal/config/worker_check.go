@@ -136,7 +136,7 @@ func (k *checker) sourceUses(hasDestination map[string]bool) {
 		switch hasWorker := len(k.WorkersOf(s.Name)) > 0; {
 		case !k.sound("sources") || !nameForm.MatchString(s.Name):
 		case hasDestination[s.Name] && hasWorker && s.Table != nil && s.Capture == "":
-			k.bad(path+".table", "is used by a destination and by a worker, which would compete for its rows; give the worker its own source")
+			k.bad(path+".table", "is used by a destination and by a worker, which would compete for its rows; keep one of them, or move the tasks to another table and source")
 		case hasDestination[s.Name]:
 		case hasWorker || cleansTasks(*s):
 			k.selectTaskTable(path, s)

@@ -81,6 +81,9 @@ const closeTimeout = 10 * time.Second
 // A source that cannot be opened is an error if no other one can: else Run tries
 // again.
 func New(ctx context.Context, o Options) (_ *Daemon, err error) {
+	if err := checkBeforeStart(ctx, o); err != nil {
+		return nil, err
+	}
 	d := &Daemon{log: o.Logger, version: o.Version, next: o.Next, redact: o.Config.Redact}
 	if d.endpoints = o.endpoints; d.endpoints == nil {
 		d.endpoints = newEndpoints()

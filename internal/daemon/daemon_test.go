@@ -138,12 +138,12 @@ func TestStartErrors(t *testing.T) {
 		"no file":                          {fmt.Sprintf("sources: [{name: s, sqlite: {path: %q}}]", filepath.Join(dir, "x.db")) + toLog, "no such file or directory | check the path, or create the database with: outrider migrate up"},
 		"no tables":                        {fmt.Sprintf("sources: [{name: s, sqlite: {path: %q}}]", unmigrated) + toLog, "the outbox has not been migrated"},
 		"no server":                        {"sources: [{name: s, postgres: {dsn: 'postgres://u@127.0.0.1:1/x'}}]" + toLog, "connection refused | check the host, port and database in the DSN"},
-		"no DSN":                           {"sources: [{name: s, postgres: {dsn: 'postgres://u@[x/y'}}]" + toLog, "| use postgres://"},
+		"no DSN":                           {"sources: [{name: s, postgres: {dsn: 'postgres://u@[x/y'}}]" + toLog, "outrider.yaml:1: sources[0].postgres.dsn: cannot be parsed; use postgres://"},
 		"port taken":                       {fmt.Sprintf("listen: %s\nsources: [{name: s, sqlite: {path: %q}}]", taken.Addr(), good) + toLog, "address already in use | set listen to another address"},
 		"broker away, which is waited for": {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, kafka: {brokers: ['127.0.0.1:1']}, to: x}]", good), "started"},
-		"log into nowhere":                 {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, log: {file: %q}}]", good, filepath.Join(dir, "no", "log")), "no such file or directory | check that the file's directory exists"},
-		"no topic's name":                  {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, kafka: {brokers: ['127.0.0.1:1']}, to: ..}]", good), `source s: destination d: kafkasink: config: Topics has a rule with an invalid target: invalid topic name ".."`},
-		"no subject":                       {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, nats: {urls: ['nats://127.0.0.1:1']}, to: $SYS.x}]", good), `natssink: config: Subjects has a rule with an invalid target: invalid or reserved subject "$SYS.x"`},
+		"log into nowhere":                 {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, log: {file: %q}}]", good, filepath.Join(dir, "no", "log")), "outrider.yaml:3: destinations[0].log.file: cannot be created"},
+		"no topic's name":                  {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, kafka: {brokers: ['127.0.0.1:1']}, to: ..}]", good), `outrider.yaml:3: destinations[0].to: invalid topic name ".."`},
+		"no subject":                       {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, nats: {urls: ['nats://127.0.0.1:1']}, to: $SYS.x}]", good), `outrider.yaml:3: destinations[0].to: invalid or reserved subject "$SYS.x"`},
 		"CA missing":                       {fmt.Sprintf("listen: off\nsources: [{name: s, sqlite: {path: %q}}]\ndestinations: [{name: d, nats: {urls: ['nats://127.0.0.1:1'], tls: {ca_file: nowhere}}, to: x}]", good), "nowhere: no such file"},
 	} {
 		t.Run(name, func(t *testing.T) {

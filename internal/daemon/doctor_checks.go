@@ -42,7 +42,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 			checks = append(checks, ops.Check{Name: name, Run: run})
 		}
 	}
-	add(s.isRelay() && !s.source.Secondary(), "configuration", s.configuration)
+	add(s.hasFile() && !s.source.Secondary(), "configuration", s.configuration)
 	add(s.isRelay() && s.source.Schemas != nil, "event schemas", s.eventSchemas)
 	if s.db == nil {
 		return checks
@@ -56,11 +56,9 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	return checks
 }
 
-func (s sourceChecks) configuration(context.Context) (findings []ops.Finding, _ error) {
-	if err := s.config.CheckHost(CheckDSN); err != nil {
-		findings = append(findings, ConfigFinding(err))
-	}
-	if s.config.Listen == config.Off || s.config.Metrics.DatabaseEvery < 0 {
+func (s sourceChecks) configuration(ctx context.Context) ([]ops.Finding, error) {
+	findings := configFindings(ctx, s.config, s.source.Name)
+	if s.isRelay() && (s.config.Listen == config.Off || s.config.Metrics.DatabaseEvery < 0) {
 		findings = append(findings, ops.Finding{Code: "age-unmonitored",
 			Message: "the age of the oldest pending event is not exported, so Prometheus cannot alert on it",
 			Fix:     "enable listen and metrics.database_every, or have your monitoring run outrider doctor --format nagios"})

@@ -229,7 +229,7 @@ func newSink(d config.Destination, stdout io.Writer, log *slog.Logger) (sink.Sin
 	case d.RabbitMQ != nil:
 		return newRabbitMQ(*d.RabbitMQ, d)
 	case d.NATS != nil:
-		return newNATS(*d.NATS, d, log)
+		return orNil(natssink.New(natsConfig(*d.NATS, d, log)))
 	case d.Redis != nil:
 		return newRedis(*d.Redis, d, log)
 	case d.HTTP != nil:
@@ -282,15 +282,16 @@ func newRabbitMQ(c config.RabbitMQ, d config.Destination) (sink.Sink, error) {
 
 func newRedis(c config.Redis, d config.Destination, log *slog.Logger) (sink.Sink, error) {
 	redissink.LogTo(log)
-	if c.MaxLen > 0 {
-		log.Warn("max_len is set; Redis trims old stream entries even if they have not been read", "destination", d.Name, "max_len", c.MaxLen)
-	}
-	return orNil(redissink.New(redissink.Config{
+	return orNil(redissink.New(redisConfig(c, d)))
+}
+
+func redisConfig(c config.Redis, d config.Destination) redissink.Config {
+	return redissink.Config{
 		Addresses: c.Addresses, Cluster: c.Cluster, Master: c.Master, Database: c.Database, Name: c.Name,
 		User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source(),
 		SentinelUser: c.SentinelUser, SentinelPassword: c.SentinelPassword.Reveal(), SentinelPasswordSource: c.SentinelPassword.Source(),
 		Streams: Routes(d), MaxLen: int64(c.MaxLen), Replicas: c.Replicas, Timeout: c.Timeout, MaxInFlight: c.MaxInFlight, TLS: encryption(c.TLS),
-	}))
+	}
 }
 
 func newHTTP(c config.HTTP, d config.Destination) (sink.Sink, error) {
@@ -332,13 +333,13 @@ func orNil[S sink.Sink](s S, err error) (sink.Sink, error) {
 	return s, nil
 }
 
-func newNATS(c config.NATS, d config.Destination, log *slog.Logger) (sink.Sink, error) {
-	return orNil(natssink.New(natssink.Config{
+func natsConfig(c config.NATS, d config.Destination, log *slog.Logger) natssink.Config {
+	return natssink.Config{
 		URLs: c.URLs, Name: c.Name, Destination: d.Name, Subjects: Routes(d), Stream: c.Stream, AckTimeout: c.AckTimeout, MaxInFlight: c.MaxInFlight,
 		User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source(),
 		Token: c.Token.Reveal(), TokenSource: c.Token.Source(), TLSFirst: c.TLSFirst,
 		NKeyFile: string(c.NKeyFile), CredsFile: string(c.CredsFile), InboxPrefix: c.InboxPrefix, TLS: encryption(c.TLS), Logger: log,
-	}))
+	}
 }
 
 func newLog(c config.LogSink, d config.Destination, stdout io.Writer) (sink.Sink, error) {

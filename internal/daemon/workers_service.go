@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -56,14 +55,4 @@ func workerChecks(workers []config.Worker) (checks []ops.Check) {
 		}})
 	}
 	return checks
-}
-
-// CheckWorkers validates the workers' signing keys and headers, without connecting.
-func CheckWorkers(c *config.Config) error {
-	for _, w := range c.Workers {
-		if _, err := newTaskSink(w); err != nil {
-			return fmt.Errorf("worker %s: %w", w.Name, err)
-		}
-	}
-	return nil
 }

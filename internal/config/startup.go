@@ -1,0 +1,285 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/route"
+)
+
+// Purpose is what a command is about to do with a configuration. It decides whether a file that
+// is missing on this host is an error or a warning.
+type Purpose int
+
+// The purposes.
+const (
+	// ToValidate requires all files.
+	ToValidate Purpose = iota
+	// ToRun tolerates one of several databases that cannot be opened: the relay retries it, and serves the others.
+	ToRun
+	// ToMigrate tolerates missing files, because migrations often run on another host than relays.
+	ToMigrate
+)
+
+// Drivers apply the validation of the packages that the daemon links. They do not connect.
+type Drivers struct {
+	DSN         func(Source) error
+	Archive     func(Source) error
+	Destination func(Destination) error
+	Worker      func(Worker) error
+}
+
+// Check finds what would prevent a relay from starting, and settings that are probably mistakes.
+// The error is an *Error. Check is separate from Load, so that an operator can still inspect and
+// repair an outbox with a file that a relay refuses. It creates nothing and makes no connection.
+func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
+	if c.file == "" { // Adhoc has already checked its arguments
+		return nil, nil
+	}
+	k := &checker{Config: c}
+	k.onHost(p != ToValidate && len(c.Sources) > 1, func() { k.databaseFiles(d.DSN) })
+	k.onHost(p == ToMigrate, k.relayFiles)
+	k.ports()
+	for i, s := range c.Sources {
+		path := fmt.Sprintf("sources[%d]", i)
+		k.mapping(path+".table", s)
+		k.sharedTable(path, s, c.Sources[:i])
+		if s.Retention != nil && s.Retention.Archive != nil {
+			k.driverError(path+".retention.archive", d.Archive(s))
+		}
+	}
+	for i := range c.Destinations {
+		k.fanOut(i)
+		k.destinationDriver(fmt.Sprintf("destinations[%d]", i), c.Destinations[i], d.Destination)
+	}
+	for i, w := range c.Workers {
+		w.HTTP.TLS = nil // relayFiles has checked it
+		k.driverError(fmt.Sprintf("workers[%d].http", i), d.Worker(w))
+	}
+	k.advise()
+	slices.SortStableFunc(k.warnings, func(a, b Warning) int { return a.Line - b.Line })
+	if len(k.problems) > 0 {
+		return k.warnings, c.invalid(k.problems)
+	}
+	return k.warnings, nil
+}
+
+// onHost runs a check of local files. If its problems are tolerated, they become warnings.
+func (k *checker) onHost(tolerated bool, check func()) {
+	before := len(k.problems)
+	check()
+	for _, p := range k.problems[before:] {
+		k.broken = append(k.broken, p.Path)
+		if tolerated {
+			k.warn(CodeConflict, p.Path, p.Message, "correct it on the hosts that run a relay")
+		}
+	}
+	if tolerated {
+		k.problems = k.problems[:before]
+	}
+}
+
+// ports refuses two endpoints that spell the same address differently.
+func (k *checker) ports() {
+	if k.Admin == nil || k.Listen == Off {
+		return
+	}
+	split := func(address string) (host, port string) {
+		host, port, _ = net.SplitHostPort(address) // Parse has checked it
+		switch host {
+		case "localhost":
+			host = "127.0.0.1"
+		case "0.0.0.0", "::":
+			host = ""
+		}
+		return host, strings.TrimLeft(port, "0")
+	}
+	host, port := split(k.Listen)
+	adminHost, adminPort := split(k.Admin.Listen)
+	if port != "" && port == adminPort && (host == adminHost || host == "" || adminHost == "") {
+		k.bad("admin.listen", "uses the same port as listen (%s); choose another port", k.Listen)
+	}
+}
+
+// fanOut refuses each further destination of a table that stores one delivery state per row.
+func (k *checker) fanOut(i int) {
+	d := k.Destinations[i]
+	s := k.sourceNamed(d.Source)
+	first := slices.IndexFunc(k.Destinations, func(x Destination) bool { return x.Source == d.Source })
+	if first == i || s.isStream() || s.IsTasks() {
+		return
+	}
+	kind, fix := "an adopted table", "let the application write to the native outbox, which supports several"
+	switch {
+	case s.MySQL != nil:
+		kind, fix = "a MySQL source", "keep one, and use its routes to choose a target for each event, or copy the events in the broker"
+	case s.Postgres != nil:
+		fix = "keep one, or use capture, which supports several; see docs/guides/capture.md"
+	}
+	k.bad(fmt.Sprintf("destinations[%d].name", i), "source %q already has the destination %q, and %s supports only one; %s",
+		s.Name, k.Destinations[first].Name, kind, fix)
+}
+
+// sharedTable refuses a second source for a table that supports only one. It recognizes a database
+// only by an identical DSN; the store refuses the remaining cases when the relay starts.
+func (k *checker) sharedTable(path string, s Source, earlier []Source) {
+	for _, other := range earlier {
+		switch {
+		case s.IsTasks() || other.IsTasks() || !s.sameDatabase(other):
+		case s.Captured != nil && other.Captured != nil && s.Captured.Name != other.Captured.Name:
+			k.bad(path+".capture", "source %q already captures into the outbox of this database, which supports one captured table; "+
+				"keep one, and let the relay poll the other table", other.Name)
+		case !s.isStream() && s.tableName() == other.tableName():
+			k.bad(path+".name", "source %q reads the same table, which supports only one destination; remove one of the sources", other.Name)
+		}
+	}
+}
+
+// mapping checks what is wrong with a table block regardless of the table's columns.
+func (k *checker) mapping(path string, s Source) {
+	t := s.Captured
+	if t == nil {
+		if t = s.Table; t == nil {
+			return
+		}
+		k.driverError(path, t.Validate(s.Dialect()))
+	}
+	if t.Zone == "" || t.Zone == "UTC" || zoneOffset.MatchString(t.Zone) {
+		return
+	}
+	const fix = "use UTC, an offset such as +09:00, or a name such as Asia/Seoul"
+	switch _, err := time.LoadLocation(t.Zone); {
+	case s.SQLite != nil:
+		k.bad(path+".zone", "is %q, but SQLite has no named zones; use UTC or an offset such as +09:00", t.Zone)
+	case err != nil && s.Captured != nil:
+		k.bad(path+".zone", "is the unknown zone %q; %s", t.Zone, fix)
+	case err != nil: // the server converts the times, and can know more names
+		k.warn(CodeConflict, path+".zone", fmt.Sprintf("%q is not an IANA time zone, so the relay starts only if the database knows it", t.Zone), fix)
+	}
+}
+
+var zoneOffset = regexp.MustCompile(`^[+-]\d\d:\d\d$`)
+
+// destinationDriver reports the error of a sink at the target or the block that causes it.
+func (k *checker) destinationDriver(path string, d Destination, check func(Destination) error) {
+	block, d := path+"."+d.kind(), d.withoutTLS()
+	if !k.sound(block) || check(d) == nil {
+		return
+	}
+	targets := map[string]*route.Template{path + ".to": d.To, path + ".dead_letter": d.DeadLetter}
+	for i, r := range d.Routes {
+		targets[fmt.Sprintf("%s.routes[%d].to", path, i)] = &r.To
+	}
+	d.To, d.Routes, d.DeadLetter = nil, nil, nil
+	if err := check(d); err != nil {
+		k.driverError(block, err)
+		return
+	}
+	for at, to := range targets {
+		if d.To = to; to != nil {
+			k.driverError(at, check(d))
+		}
+	}
+}
+
+var (
+	driverPrefix = regexp.MustCompile(`^(\w+sink: )?(config: )?(\w+ has a rule with an invalid target: )?`)
+	leadingField = regexp.MustCompile(`^([\w.\[\]]+)(: | )`)
+	wordStart    = regexp.MustCompile(`([a-z])([A-Z])`)
+)
+
+// driverError reports err in the block at path. If it begins with the name of a field, such as
+// InboxPrefix or status.failed, it is reported at the line of that key.
+func (k *checker) driverError(path string, err error) {
+	if err == nil {
+		return
+	}
+	message := driverPrefix.ReplaceAllString(err.Error(), "")
+	if m := leadingField.FindStringSubmatch(message); m != nil {
+		key := join(path, strings.ToLower(wordStart.ReplaceAllString(m[1], "${1}_$2")))
+		if _, given := k.at[key]; given && !strings.HasPrefix(message, m[0]+"and ") {
+			path, message = key, message[len(m[0]):]
+		}
+	}
+	if hint := outrider.Hint(err); hint != "" {
+		message += "; " + hint
+	}
+	k.bad(path, "%s", message)
+}
+
+func (c *Config) sourceNamed(name string) *Source {
+	return &c.Sources[slices.IndexFunc(c.Sources, func(s Source) bool { return s.Name == name })]
+}
+
+// isStream reports whether the source keeps a separate position for each destination.
+func (s *Source) isStream() bool { return s.Table == nil && s.MySQL == nil }
+
+// tableName is empty for the native outbox.
+func (s *Source) tableName() string {
+	if s.Table == nil {
+		return ""
+	}
+	return s.Table.Name
+}
+
+func (s *Source) sameDatabase(other Source) bool {
+	switch {
+	case s.Dialect() != other.Dialect():
+		return false
+	case s.SQLite != nil:
+		return s.SQLite.Path == other.SQLite.Path
+	case s.MySQL != nil:
+		return s.MySQL.DSN.Reveal() == other.MySQL.DSN.Reveal()
+	}
+	return s.Postgres.DSN.Reveal() == other.Postgres.DSN.Reveal()
+}
+
+// kind returns the key of the destination's sink.
+func (d Destination) kind() string {
+	switch {
+	case d.Kafka != nil:
+		return "kafka"
+	case d.RabbitMQ != nil:
+		return "rabbitmq"
+	case d.NATS != nil:
+		return "nats"
+	case d.Redis != nil:
+		return "redis"
+	case d.HTTP != nil:
+		return "http"
+	}
+	return "log"
+}
+
+// withoutTLS returns a copy for which a driver reads no certificates. They can come from a pipe,
+// which only the relay may read.
+func (d Destination) withoutTLS() Destination {
+	switch {
+	case d.Kafka != nil:
+		d.Kafka = new(*d.Kafka)
+		d.Kafka.TLS = nil
+		if s := d.Kafka.SASL; s != nil && s.OAuth != nil {
+			d.Kafka.SASL = new(*s)
+			d.Kafka.SASL.OAuth = new(*s.OAuth)
+			d.Kafka.SASL.OAuth.TLS = nil
+		}
+	case d.RabbitMQ != nil:
+		d.RabbitMQ = new(*d.RabbitMQ)
+		d.RabbitMQ.TLS = nil
+	case d.NATS != nil:
+		d.NATS = new(*d.NATS)
+		d.NATS.TLS = nil
+	case d.Redis != nil:
+		d.Redis = new(*d.Redis)
+		d.Redis.TLS = nil
+	case d.HTTP != nil:
+		d.HTTP = new(*d.HTTP)
+		d.HTTP.TLS = nil
+	}
+	return d
+}

@@ -1,0 +1,183 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// The codes of warnings, which are also those of doctor's findings.
+const (
+	CodeConflict       = "config-conflict" // a setting has no effect, or undermines another
+	CodeShortRetention = "retention-short"
+)
+
+// Warning is a setting that a relay accepts, but that is probably a mistake.
+type Warning struct {
+	Problem
+	Code, File, Fix string
+	// Source is the name of the source that it concerns, or empty.
+	Source string
+}
+
+// Finding returns the position and the message.
+func (w Warning) Finding() string {
+	return (&Error{File: w.File, Problems: []Problem{w.Problem}}).Error()
+}
+
+func (w Warning) String() string { return w.Finding() + "; " + w.Fix }
+
+func (k *checker) warn(code, path, message, fix string) {
+	k.warnings = append(k.warnings, Warning{
+		Problem: k.problemAt(path, k.Redact(message)), Code: code, File: k.file, Fix: fix, Source: k.sourceOfKey(path),
+	})
+}
+
+func (k *checker) sourceOfKey(path string) string {
+	var i int
+	inList := func(name string) bool {
+		_, err := fmt.Sscanf(path, name+"[%d]", &i)
+		return err == nil
+	}
+	switch {
+	case inList("sources"):
+		return k.Sources[i].Name
+	case inList("destinations"):
+		return k.Destinations[i].Source
+	case inList("workers"):
+		return k.Workers[i].Source
+	}
+	return ""
+}
+
+// advise adds the warnings.
+func (k *checker) advise() {
+	for i, s := range k.Sources {
+		path := fmt.Sprintf("sources[%d]", i)
+		k.shortPeriods(path, s)
+		if s.Retention != nil {
+			k.archiveAdvice(path+".retention", s.Retention)
+			k.blackoutAdvice(path+".retention.blackouts", s.Retention.Blackouts)
+			k.adoptedRetentionAdvice(path+".retention", s)
+		}
+		if s.Postgres != nil && s.Postgres.Doorbell && s.Table != nil && !s.IsTasks() {
+			k.warn(CodeConflict, path+".postgres.doorbell", "has no effect, because the relay polls an adopted table", "remove it, or lower idle_poll")
+		}
+	}
+	for i, d := range k.Destinations {
+		k.destinationAdvice(fmt.Sprintf("destinations[%d]", i), d)
+		k.targetAdvice(fmt.Sprintf("destinations[%d]", i), d)
+	}
+	for _, t := range k.TLSBlocks() {
+		if t.InsecureSkipVerify && t.CAFile != "" {
+			k.warn(CodeConflict, t.Path+".insecure_skip_verify", "turns off verification, so ca_file has no effect", "remove insecure_skip_verify")
+		}
+	}
+}
+
+func (k *checker) archiveAdvice(path string, r *Retention) {
+	if r.Archive == nil {
+		return
+	}
+	const fix = "keep this if erased payloads must not survive anywhere; to replay from the archive, remove the period for payloads"
+	if r.Payloads > 0 {
+		k.warn(CodeConflict, path+".payloads", "makes the archive omit all payloads, so archived events cannot be replayed", fix)
+	}
+	if r.Tasks != nil && r.Tasks.Payloads > 0 {
+		k.warn(CodeConflict, path+".tasks.payloads", "makes the archive omit all payloads, so archived tasks cannot be run again", fix)
+	}
+	if r.Published == 0 && r.Discarded == 0 && (r.Tasks == nil || r.Tasks.Done == 0 && r.Tasks.Discarded == 0) {
+		k.warn(CodeConflict, path+".archive", "stays empty, because only deleted events and tasks are archived, and no period deletes them",
+			"set published, discarded or tasks.done, or remove archive")
+	}
+}
+
+// blackoutAdvice reports windows that cover the whole week.
+func (k *checker) blackoutAdvice(path string, blackouts []Blackout) {
+	var covers []func(time.Time) bool
+	for _, b := range blackouts {
+		if w, err := b.Window(); err == nil { // Parse has checked it
+			covers = append(covers, w.Contains)
+		}
+	}
+	start := time.Now()
+	for t := start; t.Sub(start) < 7*24*time.Hour; t = t.Add(time.Minute) {
+		if !slices.ContainsFunc(covers, func(contains func(time.Time) bool) bool { return contains(t) }) {
+			return
+		}
+	}
+	k.warn(CodeConflict, path, "cover the whole week, so cleanup never runs", "leave a window open")
+}
+
+func (k *checker) adoptedRetentionAdvice(path string, s Source) {
+	r, t := s.Retention, s.Table
+	if t == nil || t.Set() != "rows" {
+		return
+	}
+	key, completed, payloads := path+".published", r.Published, r.Payloads
+	if s.tasksOnly && r.Tasks != nil {
+		key, completed, payloads = path+".tasks.done", r.Tasks.Done, r.Tasks.Payloads
+	} else if !r.CoversEvents() {
+		return
+	}
+	if err := t.ValidateRetention(payloads > 0); err != nil {
+		k.warn(CodeConflict, path, "cleanup cannot run: "+err.Error(), outrider.Hint(err))
+	}
+	if t.Delivered == "delete" && completed > 0 {
+		k.warn(CodeConflict, key, "has no effect, because delivered: delete removes each row at once, without archiving it",
+			"remove the period, or set table.delivered to mark or note")
+	}
+}
+
+func (k *checker) destinationAdvice(path string, d Destination) {
+	if s := k.sourceNamed(d.Source); d.From == "now" && k.HasFrom(d) && !s.UsesFrom() && !s.IsTasks() {
+		k.warn(CodeConflict, path+".from", "has no effect on a table that records delivery in its rows, so all pending events are sent",
+			"remove it; before the first start, mark the rows that must not be sent as delivered")
+	}
+	if d.Redis != nil && d.Redis.MaxLen > 0 {
+		k.warn(CodeConflict, path+".redis.max_len", "makes Redis delete old stream entries even if they have not been read",
+			"remove it, or keep it well above the consumers' largest backlog")
+	}
+	shadowed := func(key string, timeout time.Duration) {
+		if _, given := k.at[path+key]; given && timeout > d.PublishTimeout {
+			k.warn(CodeConflict, path+key, fmt.Sprintf("is %v, but publish_timeout cancels the whole batch after %v", timeout, d.PublishTimeout),
+				"raise the destination's publish_timeout")
+		}
+	}
+	switch {
+	case d.HTTP != nil:
+		shadowed(".http.timeout", d.HTTP.Timeout)
+	case d.Kafka != nil:
+		shadowed(".kafka.delivery_timeout", d.Kafka.DeliveryTimeout)
+	case d.RabbitMQ != nil:
+		shadowed(".rabbitmq.confirm_timeout", d.RabbitMQ.ConfirmTimeout)
+	case d.NATS != nil:
+		shadowed(".nats.ack_timeout", d.NATS.AckTimeout)
+	case d.Redis != nil:
+		shadowed(".redis.timeout", d.Redis.Timeout)
+	}
+}
+
+func (k *checker) targetAdvice(path string, d Destination) {
+	if i := slices.IndexFunc(d.Routes, func(r Route) bool { return r.Match.String() == "" }); i >= 0 && i+1 < len(d.Routes) {
+		k.warn(CodeConflict, fmt.Sprintf("%s.routes[%d].to", path, i+1), "is never used, because an earlier route matches every event",
+			"move the route without match to the end")
+	}
+	if d.To == nil {
+		return
+	}
+	if d.DeadLetter != nil && d.DeadLetter.String() == d.To.String() {
+		k.warn(CodeConflict, path+".dead_letter", "is the same as to, so consumers receive FAILED events as if they had been delivered", "choose another target")
+	}
+	if u, err := url.Parse(constantOrigin.FindString(d.To.String())); err == nil && d.HTTP != nil && len(d.HTTP.Allow) == 0 {
+		if ip, err := netip.ParseAddr(strings.Replace(u.Hostname(), "localhost", "127.0.0.1", 1)); err == nil && (ip.IsLoopback() || ip.IsPrivate()) {
+			k.warn(CodeConflict, path+".to", u.Hostname()+" is not a public address, so the relay sends nothing to it",
+				fmt.Sprintf(`to permit it, add allow: ["%s"] under http`, netip.PrefixFrom(ip, ip.BitLen())))
+		}
+	}
+}
