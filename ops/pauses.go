@@ -10,15 +10,18 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Pauses pauses and resumes destinations in all relays that call FollowPauses, as
-// the daemon does.
+// Pauses pauses and resumes destinations in all task workers, and in the relays that call
+// FollowRelayPauses, as the daemon does.
 type Pauses struct {
-	cfg   ServiceConfig
-	db    *opsdb.DB
-	audit *AuditLog
+	cfg     ServiceConfig
+	db      *opsdb.DB
+	queries *Queries
+	audit   *AuditLog
 }
 
 // PauseRequest names a destination to pause or resume.
@@ -30,9 +33,12 @@ type PauseRequest struct {
 // PauseResult is the state of a destination after a PauseRequest.
 type PauseResult struct {
 	Destination string `json:"destination"`
-	Paused      bool   `json:"paused"`
+	// Paused reports that a pause is recorded. Confirmation tells whether it is in effect.
+	Paused bool `json:"paused"`
 	// Changed is false if the destination was already in that state.
 	Changed bool `json:"changed"`
+	// Confirmation is nil after a resume.
+	Confirmation *PauseConfirmation `json:"confirmation,omitempty"`
 }
 
 // DestinationPause describes a paused destination.
@@ -41,24 +47,36 @@ type DestinationPause struct {
 	By          string    `json:"by"`
 	Reason      string    `json:"reason,omitempty"`
 	At          time.Time `json:"at"`
+	// Confirmation is nil only in the response of an older server.
+	Confirmation *PauseConfirmation `json:"confirmation,omitempty"`
 }
 
 // PausedDestinations lists the paused destinations by name.
 func (p *Pauses) PausedDestinations(ctx context.Context) ([]DestinationPause, error) {
-	rows, err := p.db.Pauses(ctx, p.cfg.Table)
+	rows, err := p.table().List(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list paused destinations: %w", err)
 	}
-	return convertAll(rows, func(r opsdb.PauseRow) DestinationPause { return DestinationPause(r) }), nil
+	list := make([]DestinationPause, len(rows))
+	for i, c := range p.confirmations(ctx, rows) {
+		r := rows[i]
+		list[i] = DestinationPause{Destination: r.Destination, By: r.By, Reason: r.Reason, At: r.At, Confirmation: c}
+	}
+	return list, nil
 }
 
 // PauseDestination stops delivery until ResumeDestination is called. Events
-// accumulate and use no attempts.
+// accumulate and use no attempts. It waits up to five seconds for the running relays and
+// workers to confirm the pause; a missing confirmation is not an error.
 func (p *Pauses) PauseDestination(ctx context.Context, by Actor, r PauseRequest) (PauseResult, error) {
 	changed, err := p.change(ctx, by, "destination.pause", r, func(ctx context.Context, tx *sql.Tx) (bool, error) {
 		return p.db.InsertPause(ctx, tx, p.cfg.Table, opsdb.PauseRow{Destination: r.Destination, By: by.Name, Reason: r.Reason})
 	})
-	return PauseResult{Destination: r.Destination, Paused: true, Changed: changed}, err
+	result := PauseResult{Destination: r.Destination, Paused: true, Changed: changed}
+	if err == nil {
+		result.Confirmation = p.awaitConfirmation(ctx, r.Destination)
+	}
+	return result, err
 }
 
 // ResumeDestination ends a pause.
@@ -89,66 +107,53 @@ func (p *Pauses) change(ctx context.Context, by Actor, action string, r PauseReq
 	return changed, err
 }
 
-// requireDestination accepts a destination that is registered, or that was retired while paused.
+// defaultQueue is the name under which several workers, and most Go programs, register a task table.
+const defaultQueue = "tasks"
+
+// requireDestination accepts a destination or worker that is configured or registered, or that was
+// retired while paused.
 func (p *Pauses) requireDestination(ctx context.Context, name string) error {
-	known, err := pausedNames(ctx, p.db, p.cfg.Table)
+	known := append(convertAll(p.cfg.Doctor.Destinations, func(d DoctorDestination) string { return d.Name }), p.cfg.Workers...)
+	paused, err := p.table().List(ctx)
 	inspector, ok := p.cfg.Store.(store.Inspector)
-	if err != nil || !ok || slices.Contains(known, name) || slices.Contains(p.cfg.Workers, name) {
+	if err != nil || !ok || slices.Contains(known, name) || slices.ContainsFunc(paused, func(p pauses.Pause) bool { return p.Destination == name }) {
 		return err
 	}
 	status, err := inspector.Status(ctx)
 	if err != nil {
 		return err
 	}
-	known = convertAll(status.Destinations, func(d store.DestinationStatus) string { return d.Name })
+	known = append(known, convertAll(status.Destinations, func(d store.DestinationStatus) string { return d.Name })...)
+	if p.cfg.Tasks && len(status.Destinations) == 0 && len(p.cfg.Workers) != 1 {
+		known = append(known, defaultQueue)
+	}
 	if slices.Contains(known, name) {
 		return nil
 	}
-	hint := "a relay registers a destination when it first starts"
-	if len(known) > 0 {
-		hint = "available destinations: " + strings.Join(known, ", ")
+	hint := "a relay registers a destination when it first starts; to pause it earlier, pass the configuration file with -c"
+	if slices.Sort(known); len(known) > 0 {
+		hint = "available destinations: " + strings.Join(slices.Compact(known), ", ")
 	}
 	return outrider.WithHint(errorf(ErrNotFound, "destination %q not found", name), hint)
 }
 
-func pausedNames(ctx context.Context, db *opsdb.DB, table string) ([]string, error) {
-	rows, err := db.Pauses(ctx, table)
-	return convertAll(rows, func(r opsdb.PauseRow) string { return r.Destination }), err
+func (p *Pauses) table() pauses.Table {
+	return pauses.Table{DB: p.cfg.DB, Dialect: p.cfg.Dialect, Name: p.cfg.Table}
 }
-
-// pausePoll is how often FollowPauses reads the paused destinations.
-const pausePoll = time.Second
 
 // FollowPauses passes the paused destinations to apply, normally relay.Relay.SetPaused:
 // once before it returns, and then every second until stop is called or ctx ends. Call
-// it before the relay runs. If a read fails, it logs the error and changes nothing.
+// it before the relay runs. If a later read fails, it logs the error and changes nothing.
+//
+// It repeats the first read until that succeeds or ctx ends, because a pause may exist. Only a
+// role without SELECT on outbox_pauses continues without it.
+//
+// It confirms pauses under the default name of a relay. Use FollowRelayPauses for any name.
 func (p *Pauses) FollowPauses(ctx context.Context, apply func(destinations []string)) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	failing := false
-	read := func() {
-		names, err := pausedNames(ctx, p.db, p.cfg.Table)
-		if err == nil {
-			apply(names)
-		} else if !failing && ctx.Err() == nil {
-			p.cfg.Logger.Warn("cannot read paused destinations; pause and resume have no effect until this is fixed", "error", err)
-		}
-		failing = err != nil
-	}
-	read()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(pausePoll):
-				read()
-			}
-		}
-	}()
-	return func() {
-		cancel()
-		<-done
-	}
+	return p.table().Follow(ctx, pauses.Report{Worker: p.cfg.Tasks}, p.cfg.Logger, apply)
+}
+
+// FollowRelayPauses is FollowPauses for a relay, under that relay's name.
+func (p *Pauses) FollowRelayPauses(ctx context.Context, r *relay.Relay) (stop func()) {
+	return p.table().Follow(ctx, pauses.Report{Name: r.Health().Name}, p.cfg.Logger, r.SetPaused)
 }

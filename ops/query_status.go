@@ -17,6 +17,7 @@ type SourceStatus struct {
 	Tasks                    bool                `json:"tasks,omitempty"`
 	Destinations             []DestinationStatus `json:"destinations"`
 	Relays                   []RelayStatus       `json:"relays"`
+	Processes                []Process           `json:"processes,omitempty"` // the running relays and workers, with their versions
 	Storage                  store.Storage       `json:"storage"`
 	OldestTransactionSeconds float64             `json:"oldest_transaction_seconds"`
 	NeedsRebase              bool                `json:"needs_rebase,omitempty"`
@@ -71,8 +72,13 @@ func (q *Queries) Status(ctx context.Context, _ StatusRequest) (SourceStatus, er
 	if err != nil {
 		s.Warnings = append(s.Warnings, "cannot read the state of capture: "+q.cfg.Redact(err.Error()))
 	}
+	processes, err := q.service.ProcessesOf(ctx, s)
+	if err != nil {
+		q.cfg.Logger.Debug("the versions of relays and workers are unknown", "error", err)
+	}
 	return SourceStatus{
-		Source: q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings,
+		Processes: processes,
+		Source:    q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings,
 		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(), Capture: captured,
 		Destinations: convertAll(s.Destinations, newDestinationStatus),
 		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {

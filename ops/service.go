@@ -117,7 +117,7 @@ func NewService(c ServiceConfig) (*Service, error) {
 
 	s.Operations = &Operations{cfg: c, db: db, queries: s.Queries, audit: s.AuditLog}
 	s.Monitor = &Monitor{cfg: c, db: db, audit: s.AuditLog}
-	s.Pauses = &Pauses{cfg: c, db: db, audit: s.AuditLog}
+	s.Pauses = &Pauses{cfg: c, db: db, queries: s.Queries, audit: s.AuditLog}
 	if s.slas, err = indexSLAs(c.SLAs); err != nil {
 		return nil, err
 	}

@@ -26,8 +26,9 @@ import (
 // task, and the version, or else claimed_at, tells whether others have changed it meanwhile:
 // that is not written over.
 type Tasks struct {
-	st   *Store
-	rest time.Duration
+	st          *Store
+	rest        time.Duration
+	destination string
 	scanner
 	since string // the column that says when a pending task was tried last, or is due
 
@@ -46,7 +47,7 @@ const ClassDeferred = "deferred"
 // failed is left alone, at least.
 func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duration) (*Tasks, error) {
 	e := s.events
-	q := &Tasks{st: s, rest: rest, scanner: scanner{events: e}, since: e.NextAttempt, isolation: &taskIsolation{}}
+	q := &Tasks{st: s, destination: destination, rest: rest, scanner: scanner{events: e}, since: e.NextAttempt, isolation: &taskIsolation{}}
 	if q.since == "" {
 		q.since = e.ClaimedAt
 	}

@@ -21,6 +21,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/refusal"
@@ -126,6 +127,7 @@ type Worker struct {
 	kinds []kind // those that go first in front
 	wake  chan struct{}
 
+	paused   atomic.Bool
 	refusals refusal.Tracker // by task type
 }
 
@@ -200,7 +202,14 @@ func (w *Worker) Wake() {
 
 // Run does tasks until ctx ends, and those in hand have. While the database is away it asks
 // again and again. It may be called once at a time.
+//
+// If Config.Tasks comes from package rowstore, it starts no task while an operator has paused the
+// table's destination; see rowstore.Tasks.FollowPause.
 func (w *Worker) Run(ctx context.Context) {
+	if from, ok := w.cfg.Tasks.(pauseFollower); ok {
+		stop := from.FollowPause(ctx, w.cfg.Logger, w.setPaused)
+		defer stop()
+	}
 	if w.cfg.Keep > 0 {
 		cleaned := make(chan struct{})
 		go func() { defer close(cleaned); w.clean(ctx) }()
@@ -262,7 +271,7 @@ func (r *run) loop(ctx context.Context) {
 		case <-r.wake:
 		}
 		wait := r.cfg.Poll
-		for r.alone == nil && r.busy < r.cfg.Concurrency && ctx.Err() == nil {
+		for r.alone == nil && r.busy < r.cfg.Concurrency && ctx.Err() == nil && !r.paused.Load() {
 			var j *job
 			if j, wait = r.take(ctx); j == nil {
 				break

@@ -87,7 +87,7 @@ func Result(ctx context.Context, text string) error {
 func (w *Worker) work(ctx context.Context, j *job) {
 	t := j.Task
 	h := &hand{tasks: w.cfg.Tasks, Task: t, until: t.Until}
-	if !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) {
+	if !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() {
 		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1})
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/ops"
@@ -27,7 +28,8 @@ type pauseFlags struct {
 type pauseCmd struct{ pauseFlags }
 
 func (*pauseCmd) Help() string {
-	return "Each relay stops within about a second, after its deliveries in progress. Events accumulate and use no attempts. The pause survives restarts."
+	return "Each relay or worker stops within about a second, after its deliveries in progress. The command names those that do not confirm this within five seconds. " +
+		"Events accumulate and use no attempts. The pause survives restarts. With a configuration file, a destination can be paused before its first start."
 }
 
 func (c *pauseCmd) Run(a *app) error {
@@ -47,7 +49,7 @@ func (c *pauseFlags) change(a *app, method func(pauseService, context.Context, o
 		if err != nil {
 			return err
 		}
-		return a.print(r, func(w io.Writer) { fmt.Fprintln(w, kind, printable(r.Destination), pauseOutcome(r)) }, next+c.flags())
+		return a.print(r, func(w io.Writer) { writePauseResult(w, kind, r) }, next+c.flags())
 	}))
 }
 
@@ -65,8 +67,33 @@ func (c *pauseFlags) selectWorker(a *app) (kind string) {
 	return "destination"
 }
 
+func writePauseResult(w io.Writer, kind string, r ops.PauseResult) {
+	fmt.Fprintln(w, kind, printable(r.Destination), pauseOutcome(r))
+	if !r.Paused {
+		return
+	}
+	if c := r.Confirmation; c != nil && len(c.ConfirmedBy) > 0 {
+		fmt.Fprintln(w, "confirmed by", processNames(c.ConfirmedBy))
+	} else if c != nil && c.Confirmed {
+		fmt.Fprintln(w, "no relay is running; a relay reads the pause before it sends")
+	}
+	for _, doubt := range r.Confirmation.Doubts() {
+		fmt.Fprintln(w, "warning:", line(doubt, 1000))
+	}
+}
+
+func processNames(processes []ops.Process) string {
+	var names []string
+	for _, p := range processes {
+		names = append(names, p.Kind+" "+line(p.Name, 80))
+	}
+	return strings.Join(names, ", ")
+}
+
 func pauseOutcome(r ops.PauseResult) string {
 	switch {
+	case r.Paused && (r.Confirmation == nil || !r.Confirmation.Confirmed):
+		return "is marked as paused, but the pause is not confirmed"
 	case r.Paused && r.Changed:
 		return "paused"
 	case r.Paused:

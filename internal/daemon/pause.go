@@ -3,6 +3,8 @@ package daemon
 import (
 	"context"
 
+	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/worker"
 	"github.com/outrider-dev/outrider/relay"
 )
 
@@ -11,18 +13,34 @@ var ToPause = all(ToLook, rights("select insert delete", "outbox_pauses"))
 
 // runRelay runs r, pausing the destinations that an operator has paused.
 func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
-	return s.withPauses(ctx, r.SetPaused, r.Run)
+	return s.withPauses(ctx, pauses.Report{Name: r.Health().Name}, r.SetPaused, r.Run)
 }
 
-// withPauses calls run, and meanwhile passes the paused names to setPaused.
-func (s *source) withPauses(ctx context.Context, setPaused func([]string), run func(context.Context) error) error {
+// runPool is runRelay for task workers.
+func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
+	self := pauses.Report{Name: s.engine.Name, Worker: true, Serves: []string{pool.Health().Destinations[0].Name}}
+	for _, e := range s.workers.config.Endpoints {
+		self.Serves = append(self.Serves, e.Name)
+	}
+	return s.withPauses(ctx, self, pool.SetPaused, func(ctx context.Context) error {
+		pool.Run(ctx)
+		return nil
+	})
+}
+
+// withPauses calls run once the pauses are known, and meanwhile passes the paused names to setPaused.
+func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused func([]string), run func(context.Context) error) error {
 	service, err := NewService(nil, s.conf, s.store, s.log)
 	if err != nil {
 		s.store = nil // NewService has closed it
 		return err
 	}
-	defer service.Config().DB.Close() // the source closes the store
-	stop := service.FollowPauses(ctx, setPaused)
+	c := service.Config()
+	defer c.DB.Close() // the source closes the store
+	stop := pauses.Table{DB: c.DB, Dialect: c.Dialect, Name: c.Table}.Follow(ctx, self, s.log, setPaused)
 	defer stop()
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // it was stopped before it could start
+	}
 	return run(ctx)
 }

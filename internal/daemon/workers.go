@@ -110,10 +110,7 @@ func (s *source) runWorkers(ctx context.Context) error {
 	if err == nil {
 		s.workers.pool.Store(pool)
 		s.metrics.WatchHealth(pool.Health)
-		err = s.withPauses(ctx, pool.SetPaused, func(ctx context.Context) error {
-			pool.Run(ctx)
-			return nil
-		})
+		err = s.runPool(ctx, pool)
 	}
 	if err != nil && ctx.Err() == nil {
 		return s.failed(err)

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -71,6 +72,11 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		wait = min(slices.Min(slices.Collect(maps.Values(held))), c.poll)
 	}
 	return t, wait, err
+}
+
+// FollowPause overrides the embedded method, because the Pool follows the pauses of all its workers.
+func (c *claims) FollowPause(context.Context, *slog.Logger, func(bool)) (stop func()) {
+	return func() {}
 }
 
 // End implements store.Tasks. It records why a task was deferred, so that the task counts as

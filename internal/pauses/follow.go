@@ -1,0 +1,120 @@
+package pauses
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/buildinfo"
+)
+
+// pollEvery is how often a follower reads the pauses.
+const pollEvery = time.Second
+
+// follower applies the pauses of a table in one process.
+type follower struct {
+	table    Table
+	log      *slog.Logger
+	apply    func([]string)
+	reporter *reporter
+
+	report   Report
+	reported bool
+	readable bool // the last read succeeded
+	warned   bool
+}
+
+// Follow passes the paused names to apply every second, and reports the process as self, until
+// stop is called or ctx ends. A read that fails changes nothing.
+//
+// A pause may exist, so Follow returns only after a read has succeeded or ctx has ended. The
+// exception is a role without the privilege, which must keep working; its report shows that.
+func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply func(names []string)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	self.Name, self.Version = cmp.Or(self.Name, processName()), buildinfo.Version()
+	f := &follower{table: t, log: log, apply: apply, reporter: newReporter(t, log), report: self}
+	var running sync.WaitGroup
+	running.Go(func() { f.reporter.run(ctx) })
+	f.awaitFirstRead(ctx)
+	running.Go(func() {
+		for sleep(ctx) {
+			f.warn(ctx, f.poll(ctx))
+		}
+	})
+	return sync.OnceFunc(func() {
+		cancel()
+		running.Wait()
+		f.reporter.withdraw(ctx)
+	})
+}
+
+// processName is also the default name of a relay.
+func processName() string {
+	host, err := os.Hostname()
+	if err != nil {
+		host = "relay"
+	}
+	return fmt.Sprintf("%s/%d", host, os.Getpid())
+}
+
+func (f *follower) awaitFirstRead(ctx context.Context) {
+	var loggedAt time.Time
+	for running := true; running; running = sleep(ctx) {
+		err := f.poll(ctx)
+		if err == nil || forbidden(err) {
+			f.warn(ctx, err)
+			return
+		}
+		if ctx.Err() == nil && time.Since(loggedAt) > time.Minute {
+			loggedAt = time.Now()
+			f.log.Error("cannot read outbox_pauses; nothing is sent until it is known whether a pause exists", "error", err)
+		}
+	}
+}
+
+func (f *follower) warn(ctx context.Context, err error) {
+	failing := err != nil && !errors.Is(err, errNoTable)
+	if failing && !f.warned && ctx.Err() == nil {
+		f.log.Warn("cannot read paused destinations; pause and resume have no effect until this is fixed", "error", err)
+	}
+	f.warned = failing
+}
+
+// poll reads the pauses and applies them. It reports a pause only after it has applied it.
+func (f *follower) poll(ctx context.Context) error {
+	pauses, err := f.table.list(ctx, f.readable)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	next := f.report
+	f.readable, next.Forbidden, next.Failing = err == nil, forbidden(err), err != nil
+	if err == nil || errors.Is(err, errNoTable) {
+		next.Applied = map[string]int64{}
+		for _, p := range pauses {
+			next.Applied[p.Destination] = p.At.UnixMicro()
+		}
+		f.apply(slices.Sorted(maps.Keys(next.Applied)))
+	}
+	if !f.reported || next.Forbidden != f.report.Forbidden || next.Failing != f.report.Failing || !maps.Equal(next.Applied, f.report.Applied) {
+		f.report, f.reported = next, true
+		f.reporter.change(next)
+	}
+	return err
+}
+
+// sleep waits for the next poll, and reports whether ctx is still active.
+func sleep(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(pollEvery):
+		return true
+	}
+}

@@ -1,0 +1,101 @@
+// Package pauses lets relays and task workers follow the pauses in outbox_pauses, and report which
+// of them they have applied. Task workers cannot use package ops, which is above the stores.
+package pauses
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// timeout bounds a call, so that a lock or a dead connection cannot stall a follower.
+const timeout = 10 * time.Second
+
+// Table identifies a table of events or tasks in the ops tables.
+type Table struct {
+	DB      *sql.DB
+	Dialect outrider.Dialect
+	Name    string
+}
+
+// Pause is a paused destination or worker.
+type Pause struct {
+	Destination, By, Reason string
+	At                      time.Time
+}
+
+// errNoTable is also the result for a MySQL user without any privilege on the table.
+var errNoTable = errors.New("the table does not exist, or the role has no privilege on it")
+
+var countTables = map[outrider.Dialect]string{
+	outrider.Postgres: `select count(to_regclass(?))`,
+	outrider.MySQL:    `select count(*) from information_schema.tables where table_schema = database() and table_name = ?`,
+	outrider.SQLite:   `select count(*) from sqlite_schema where name = ?`,
+}
+
+// require avoids a failing query, which the server would log on each poll.
+func (t Table) require(ctx context.Context, opsTable string) error {
+	var n int
+	err := t.DB.QueryRowContext(ctx, t.bind(countTables[t.Dialect]), opsTable).Scan(&n)
+	if err == nil && n == 0 {
+		return errNoTable
+	}
+	return err
+}
+
+// bind translates ? placeholders.
+func (t Table) bind(query string) string {
+	for n := 1; t.Dialect == outrider.Postgres && strings.Contains(query, "?"); n++ {
+		query = strings.Replace(query, "?", "$"+strconv.Itoa(n), 1)
+	}
+	return query
+}
+
+// forbidden reports whether the role lacks a privilege, or cannot see the table.
+func forbidden(err error) bool {
+	var postgres interface{ SQLState() string }
+	if errors.As(err, &postgres) {
+		return postgres.SQLState() == "42501"
+	}
+	return err != nil && (errors.Is(err, errNoTable) || strings.Contains(err.Error(), "Error 1142") || strings.Contains(err.Error(), "Error 1143"))
+}
+
+// List returns the pauses by name. Without the ops tables there are none.
+func (t Table) List(ctx context.Context) ([]Pause, error) {
+	pauses, err := t.list(ctx, false)
+	if errors.Is(err, errNoTable) {
+		return nil, nil
+	}
+	return pauses, err
+}
+
+func (t Table) list(ctx context.Context, exists bool) (pauses []Pause, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if !exists {
+		if err := t.require(ctx, "outbox_pauses"); err != nil {
+			return nil, err
+		}
+	}
+	rows, err := t.DB.QueryContext(ctx, t.bind(`select destination, paused_by, reason, paused_at
+		from outbox_pauses where table_name = ? order by destination`), t.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var p Pause
+		var micros int64
+		if err := rows.Scan(&p.Destination, &p.By, &p.Reason, &micros); err != nil {
+			return nil, err
+		}
+		p.At = time.UnixMicro(micros).UTC()
+		pauses = append(pauses, p)
+	}
+	return pauses, rows.Err()
+}
