@@ -37,6 +37,16 @@ func (c *Client) Failures(ctx context.Context, r ops.FailuresRequest) (ops.Failu
 	return api.Failures.Call(ctx, c.remote, r)
 }
 
+// Causes calls [ops.Queries.Causes].
+func (c *Client) Causes(ctx context.Context, r ops.CausesRequest) (ops.CauseReport, error) {
+	return api.Causes.Call(ctx, c.remote, r)
+}
+
+// RetryWaiting calls [ops.Service.RetryWaiting].
+func (c *Client) RetryWaiting(ctx context.Context, _ ops.Actor, r ops.RetryWaitingRequest) (ops.RetryWaitingResult, error) {
+	return api.RetryWaiting.Call(ctx, c.remote, r)
+}
+
 // SchemaVersions calls [ops.Queries.SchemaVersions].
 func (c *Client) SchemaVersions(ctx context.Context, r ops.SchemaVersionsRequest) (ops.SchemaVersionList, error) {
 	return api.SchemaVersions.Call(ctx, c.remote, r)

@@ -156,7 +156,11 @@ func (r *DoctorReport) Add(f Finding) {
 	f.Message = strings.Join(strings.Fields(f.Message), " ")
 	f.Fix = cmp.Or(f.Fix, "see "+f.Code+" in docs/reference/doctor.md")
 	r.Findings = append(r.Findings, f)
-	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return b.Severity.Compare(a.Severity) })
+	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
+		// These explain other findings, so they come first.
+		causes := []string{"cause-unknown", "delivery-failing", "relay-absent"}
+		return cmp.Or(b.Severity.Compare(a.Severity), slices.Index(causes, b.Code)-slices.Index(causes, a.Code))
+	})
 	if worst := r.Findings[0].Severity; worst != SeverityInfo {
 		r.Status = worst
 	}

@@ -30,7 +30,7 @@ var findingCodes = map[Severity][]string{
 		"check-failed", "clock-skew", "fsync-off", "async-commit", "old-transaction", "connections-low", "slot-lag", "wal-large",
 		"schema-outdated", "ops-tables-missing", "replica-identity", "doorbell-missing", "doorbell-queue-full",
 		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "partitions-low", "payload-oversize",
-		"unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
+		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
 		"relay-stopped", "destination-unserved", "destination-paused",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"archive-failed", "archive-unavailable", "event-schemas-unavailable",

@@ -54,6 +54,13 @@ func (d *Doctor) checkDelivery(ctx context.Context) ([]Finding, error) {
 		found, failure := check(ctx)
 		findings, err = append(findings, found...), errors.Join(err, failure)
 	}
+	causes, failure := d.service.CausesOf(ctx, status, CausesRequest{})
+	findings, err = append(findings, causeFindings(causes, findings)...), errors.Join(err, failure)
+	for i, f := range findings {
+		if f.Code == "sla-exceeded" {
+			findings[i].Fix = lateFix(f.Destination, findings, err == nil, status.Workers || d.cfg.Tasks)
+		}
+	}
 	return findings, err
 }
 
@@ -102,7 +109,7 @@ func (d *Doctor) backlogFindings(s store.DestinationStatus) (findings []Finding)
 		"start a relay or worker to take them over; to see them: outrider list --state publishing")
 	if s.OldestBlocked > DefaultMaxAge { // a key is also blocked during an ordinary retry
 		report("keys-blocked", s.BlockedKeys, fmt.Sprintf("keys blocked for up to %v", s.OldestBlocked.Round(time.Second)),
-			"retry or skip the first event of each key; to see the causes: outrider failures")
+			"repair the cause, or skip the first event of each key; to see the causes: outrider failures")
 	}
 	if dest, ok := d.configuredDestination(s.Name); ok && !dest.FromNow {
 		report("events-excluded", s.Excluded, "events that were not sent because they are older than the destination",
@@ -132,8 +139,7 @@ func lateFinding(age SLAAge) Finding {
 		what += " of type " + age.Type
 	}
 	return Finding{Code: "sla-exceeded", Destination: age.Destination,
-		Message: fmt.Sprintf("%s has waited %v; the limit is %v", what, secondsToDuration(age.AgeSeconds).Round(time.Second), secondsToDuration(age.MaxAgeSeconds)),
-		Fix:     "resolve the other findings, or add relays or workers; to see what is waiting: outrider list --state pending"}
+		Message: fmt.Sprintf("%s has waited %v; the limit is %v", what, secondsToDuration(age.AgeSeconds).Round(time.Second), secondsToDuration(age.MaxAgeSeconds))}
 }
 
 func (d *Doctor) checkBreakers(ctx context.Context) (findings []Finding, _ error) {

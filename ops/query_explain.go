@@ -43,6 +43,7 @@ func (q *Queries) Explain(ctx context.Context, r DiagnosisRequest) (Explanations
 type explainer struct {
 	queries *Queries
 	status  *store.Status
+	causes  *CauseReport
 	notes   []string
 }
 
@@ -76,6 +77,9 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	}
 	if failing.State == store.Failed {
 		out.Advice = adviceFor(&failing)
+	}
+	if awaitsDelivery(e.State) && awaitsDelivery(failing.State) && e.State != store.Scheduled {
+		out.Reasons = x.withCause(ctx, out.Reasons, &failing)
 	}
 	if reason.Code != "queued" || len(out.Reasons) == 0 {
 		out.Reasons = append(out.Reasons, reason)

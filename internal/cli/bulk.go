@@ -20,7 +20,7 @@ import (
 // wide says that every FAILED event is meant.
 type wide struct {
 	All       bool   `help:"Select all FAILED events, filtered by --destination and --class. Requires --yes."`
-	Class     string `placeholder:"CLASS" help:"With --all: select only this error class, as shown by list."`
+	Class     string `placeholder:"CLASS" help:"With --all or retry --waiting: select only this error class, as shown by list."`
 	Yes       bool   `help:"With --all: apply the change. Without --yes, the events are only counted."`
 	Previewed string `placeholder:"TOKEN" help:"With --all: change only the events that an earlier run counted. That run prints the token."`
 }
@@ -91,7 +91,7 @@ func (b *bulk) run(a *app) error {
 		case err != nil:
 			return err
 		case len(b.found) == 0:
-			return b.nothing()
+			return b.nothing(ctx, o)
 		case !b.Yes:
 			return b.ask()
 		}
@@ -171,16 +171,25 @@ func (b *bulk) same() string {
 }
 
 // nothing says that none is meant. A class may be mistyped.
-func (b *bulk) nothing() error {
+func (b *bulk) nothing(ctx context.Context, i store.Inspector) error {
 	of := ""
 	if b.Destination != "" {
 		of = " for destination " + b.Destination
 	}
-	if b.Class == "" || len(b.classes) == 0 {
-		return outrider.WithHint(fmt.Errorf("no FAILED %ss%s", b.noun(), of), "outrider status"+b.flags())
+	hint := "outrider status" + b.flags()
+	if b.Class != "" && len(b.classes) > 0 {
+		of += fmt.Sprintf(" with class %q", b.Class)
+		delete(b.classes, "")
+		hint = "error classes of the FAILED " + b.noun() + "s: " + strings.Join(slices.Sorted(maps.Keys(b.classes)), ", ")
+		if len(b.classes) == 0 {
+			hint = "the FAILED " + b.noun() + "s have no recorded class; to list them: outrider list --state failed" + b.flags()
+		}
 	}
-	return outrider.WithHint(fmt.Errorf("no FAILED %ss%s with class %q", b.noun(), of, b.Class),
-		"error classes of the FAILED "+b.noun()+"s: "+strings.Join(slices.Sorted(maps.Keys(b.classes)), ", "))
+	if b.name == retryAll.name && hasWaiting(ctx, i, b.Destination, b.Class) {
+		hint = "matching " + b.noun() + "s wait for their next attempt; to make them due now: outrider retry --waiting" +
+			optionIfSet("destination", b.Destination) + optionIfSet("class", b.Class) + b.flags()
+	}
+	return outrider.WithHint(fmt.Errorf("no FAILED %ss%s", b.noun(), of), hint)
 }
 
 // halfWay says how far it came.

@@ -19,7 +19,7 @@ type doctorView struct {
 }
 
 var (
-	finalQuery         = regexp.MustCompile(`outrider (failures|list --state \w+)$`)
+	finalQuery         = regexp.MustCompile(`outrider (failures|list --(state|where) \S+|retry --waiting .*)$`)
 	finalOnDestination = regexp.MustCompile(`outrider (resume|retire)$`)
 )
 

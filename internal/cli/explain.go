@@ -83,6 +83,8 @@ func (c *explainCmd) remedy(x ops.Explanation, code string) string {
 		return (&statusCmd{selection: c.selection}).start(e.Destination != "", false)
 	case "breaker_open", "unmapped":
 		return "outrider doctor" + c.flags()
+	case "failing":
+		return "outrider failures" + optionIfSet("where", ops.FilterTerm("destination", e.Destination)) + c.flags()
 	case "no_lease", "no_worker", "queued":
 		return "outrider status" + c.flags()
 	case "failed", "blocked":

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strconv"
@@ -17,7 +19,8 @@ type failuresCmd struct {
 }
 
 func (*failuresCmd) Help() string {
-	return "A cause is an error class and a message in which numbers and IDs are replaced by #. " +
+	return "The current errors of waiting and in-flight events come first, unless --where tests more than the destination and class. " +
+		"A cause is an error class and a message in which numbers and IDs are replaced by #. " +
 		"Each group has a filter that selects it in list, redrive and discard."
 }
 
@@ -25,14 +28,29 @@ func (c *failuresCmd) Run(a *app) error {
 	if err := checkPageLimit(c.Limit); err != nil {
 		return err
 	}
-	if _, err := parseWhere(c.Where); err != nil {
-		return err
-	}
-	r, err := runQuery(a, &c.selection, queries.Failures, ops.FailuresRequest{Where: c.Where, By: strings.Join(c.By, ","), Limit: c.Limit})
+	where, err := parseWhere(c.Where)
 	if err != nil {
 		return err
 	}
-	return a.print(r, func(w io.Writer) { c.write(w, r) }, c.next(r))
+	read := func(q queries, ctx context.Context, request ops.FailuresRequest) (v failuresView, err error) {
+		if v.FailureReport, err = q.Failures(ctx, request); err == nil {
+			v.causesView = readMatchingCauses(ctx, q, where)
+		}
+		return v, err
+	}
+	r, err := runQuery(a, &c.selection, read, ops.FailuresRequest{Where: c.Where, By: strings.Join(c.By, ","), Limit: c.Limit})
+	if err != nil {
+		return err
+	}
+	return a.print(r, func(w io.Writer) {
+		r.writeDetails(w, c.flags())
+		c.write(w, r.FailureReport)
+	}, cmp.Or(r.next(c.flags()), c.next(r.FailureReport)))
+}
+
+type failuresView struct {
+	ops.FailureReport
+	causesView
 }
 
 func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {

@@ -48,15 +48,20 @@ type retryCmd struct {
 	selection
 	target
 	wide
+	Waiting bool `help:"Make all events that wait for their next attempt due now, filtered by --destination and --class."`
 }
 
 func (*retryCmd) Help() string {
 	return "After you fix the cause of many failures, use --all to count the FAILED events, then add --yes to retry them. " +
 		"Events are updated in batches of 500, one transaction per batch. " +
-		"If the command is interrupted, run it again to process the remaining events."
+		"If the command is interrupted, run it again to process the remaining events. " +
+		"For events that are not FAILED yet, use --waiting."
 }
 
 func (c *retryCmd) Run(a *app) error {
+	if c.Waiting {
+		return c.retryWaiting(a)
+	}
 	if err := c.check(&c.target); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 
 // queries is the part of ops.Service that the diagnosis commands use.
 type queries interface {
+	causeReader
 	Status(context.Context, ops.StatusRequest) (ops.SourceStatus, error)
 	Events(context.Context, ops.EventsRequest) (ops.EventPage, error)
 	Failures(context.Context, ops.FailuresRequest) (ops.FailureReport, error)

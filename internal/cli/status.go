@@ -82,6 +82,7 @@ func (c *statusCmd) Run(a *app) error {
 			if len(sources) > 1 {
 				fmt.Fprintf(w, "source %s\n", shown[i].Label())
 			}
+			view.Sources[i].writeCauses(w, c.ofTable(shown[i], shown).flags())
 			writeStatus(w, s)
 			view.Sources[i].write(w)
 		}
@@ -156,7 +157,7 @@ func since(c store.Count, oldest time.Duration) string {
 }
 
 // next is what helps most: a restored database first, where no relay starts, then
-// what failed, then what is not running, then whatever else delays delivery.
+// what stops delivery now, then what failed, then whatever else delays delivery.
 func (c *statusCmd) next(sources []config.Source, all []store.Status, view statusView) string {
 	flags := func(i int) string { return c.ofTable(sources[i], sources).flags() }
 	for i, s := range all {
@@ -167,18 +168,28 @@ func (c *statusCmd) next(sources []config.Source, all []store.Status, view statu
 			return "outrider capture resync" + flags(i)
 		}
 	}
-	running, known, dev := true, false, true
+	running, stalled, known, dev, failed := true, false, false, true, ""
 	for i, s := range all {
+		served := s.Workers || alive(s) > 0
 		for _, d := range s.Destinations {
 			known, dev = true, dev && d.Name == config.Dev
-			if d.Failed.N > 0 {
-				return "outrider list --state failed" + flags(i)
+			stalled = stalled || !served && d.Pending.N+d.Publishing.N+d.Waiting.N > 0
+			if d.Failed.N > 0 && failed == "" {
+				failed = "outrider list --state failed" + flags(i)
 			}
 		}
-		running = running && (s.Workers || alive(s) > 0)
+		running = running && served
 	}
-	if !running {
+	if stalled || !running && failed == "" {
 		return c.start(known, known && dev)
+	}
+	for i := range all {
+		if command := commandForCause(view.Sources[i].monitorView); command != "" {
+			return command + flags(i)
+		}
+	}
+	if failed != "" {
+		return failed
 	}
 	for i, s := range all {
 		if command := commandForDelay(s, view.Sources[i].monitorView); command != "" {

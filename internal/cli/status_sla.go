@@ -20,9 +20,11 @@ type monitorView struct {
 	Breakers []ops.BreakerState     `json:"breakers,omitempty"`
 	Pauses   []ops.DestinationPause `json:"pauses,omitempty"`
 	Capture  *ops.CaptureStatus     `json:"capture,omitempty"`
+	causesView
 }
 
 type monitor interface {
+	causeReader
 	SLA(context.Context) (ops.SLAReport, error)
 	Breakers(context.Context) (ops.BreakerReport, error)
 	PausedDestinations(context.Context) ([]ops.DestinationPause, error)
@@ -36,6 +38,10 @@ type localMonitor struct {
 }
 
 func (m localMonitor) SLA(ctx context.Context) (ops.SLAReport, error) { return m.SLAOf(ctx, m.status) }
+
+func (m localMonitor) Causes(ctx context.Context, r ops.CausesRequest) (ops.CauseReport, error) {
+	return m.CausesOf(ctx, m.status, r)
+}
 
 // viewMonitor returns an empty view for a store that cannot be searched by age.
 func viewMonitor(ctx context.Context, a *app, src config.Source, i store.Inspector, s store.Status) (monitorView, error) {
@@ -61,7 +67,7 @@ func readMonitor(ctx context.Context, m monitor) (monitorView, error) {
 	breakers, breakersErr := m.Breakers(ctx)
 	pauses, pausesErr := m.PausedDestinations(ctx)
 	captured, captureErr := m.Capture(ctx)
-	return monitorView{report.Ages, breakers.Destinations, pauses, captured}, errors.Join(slaErr, breakersErr, pausesErr, captureErr)
+	return monitorView{report.Ages, breakers.Destinations, pauses, captured, readCauses(ctx, m, "")}, errors.Join(slaErr, breakersErr, pausesErr, captureErr)
 }
 
 func (v monitorView) pauseWarnings(flags string) (warnings []string) {
@@ -72,13 +78,24 @@ func (v monitorView) pauseWarnings(flags string) (warnings []string) {
 	return warnings
 }
 
-// commandForDelay returns the command that ends or investigates a delay, or "" if there is no delay.
-func commandForDelay(s store.Status, v monitorView) string {
+// commandForCause returns the command that addresses the reason why delivery stops now, or "".
+func commandForCause(v monitorView) string {
 	switch {
 	case slices.ContainsFunc(v.Breakers, func(b ops.BreakerState) bool { return b.Open > 0 }):
 		return "outrider doctor"
 	case len(v.Pauses) > 0:
 		return "outrider resume " + quote(printable(v.Pauses[0].Destination))
+	case len(v.Causes) > 0:
+		return "outrider failures"
+	case len(v.Unknown) > 0:
+		return "outrider doctor"
+	}
+	return ""
+}
+
+// commandForDelay returns the command that ends or investigates a delay, or "" if there is no delay.
+func commandForDelay(s store.Status, v monitorView) string {
+	switch {
 	case slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.Stuck.N > 0 }):
 		return "outrider list --state publishing"
 	case slices.ContainsFunc(v.SLA, func(a ops.SLAAge) bool { return a.Breached }):

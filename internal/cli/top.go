@@ -32,22 +32,24 @@ type topFrame struct {
 	At       time.Time         `json:"at"`
 	Status   ops.SourceStatus  `json:"status"`
 	Failures ops.FailureReport `json:"failures"`
+	causesView
 	// Growth is the change of each backlog since the last update, where both counts are exact.
 	Growth map[string]float64 `json:"backlog_change_per_second,omitempty"`
 	Next   string             `json:"next"`
 
 	failuresAt time.Time
+	flags      string
 }
 
 func (c *topCmd) Run(a *app) error {
 	return withService(a, &c.selection, canInspect, func(q queries) error {
-		var frame topFrame
+		frame := topFrame{flags: c.flags()}
 		return c.repeat(a, func(ctx context.Context) error {
 			if err := frame.update(ctx, q); err != nil {
 				return err
 			}
 			frame.Next = "outrider status" + c.flags()
-			if frame.Failures.Total.N > 0 {
+			if frame.Failures.Total.N > 0 || len(frame.Causes) > 0 {
 				frame.Next = "outrider failures" + c.flags()
 			}
 			return outputError(c.draw(a, &frame))
@@ -68,6 +70,7 @@ func (f *topFrame) update(ctx context.Context, q queries) error {
 	if now.Sub(f.failuresAt) < topFailureInterval {
 		return nil
 	}
+	f.causesView = readCauses(ctx, q, "")
 	if f.Failures, err = q.Failures(ctx, ops.FailuresRequest{Limit: 5}); err == nil {
 		f.failuresAt = time.Now()
 	}
@@ -97,6 +100,7 @@ func exactBacklogs(s ops.SourceStatus) map[string]int64 {
 func (f *topFrame) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  source %s, table %s\n", stamp(f.At), f.Status.Source, f.Status.Table)
+	f.writeCauses(&b, f.flags)
 	writeStatus(&b, f.Status.StoreStatus())
 	for _, d := range f.Status.Destinations {
 		if rate := f.Growth[d.Name]; rate != 0 {

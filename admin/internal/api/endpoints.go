@@ -9,15 +9,17 @@ type service = *web.Service
 
 // Events and tasks.
 var (
-	Events      = get("listEvents", "/events", "List the events that match a filter", service.Events)
-	Rows        = get("listRows", "/rows", "List events by exact values", service.Rows)
-	Event       = get("getEvent", "/events/{id}", "Get an event by event ID or row ID", service.Event)
-	Explain     = get("explainEvent", "/events/{id}/explanation", "Explain the state of an event", service.Explain)
-	Trace       = get("traceEvent", "/events/{id}/trace", "Get the history of an event", service.Trace)
-	Failures    = get("listFailures", "/failures", "Group FAILED events", cached(service.Failures))
-	BlockedKeys = get("listBlockedKeys", "/blocked-keys", "List blocked keys", cached(service.BlockedKeys))
-	Retry       = post(access.Operator, "retry", "/retry", "Retry FAILED or waiting events now", service.Retry)
-	Skip        = post(access.Operator, "skip", "/skip", "Discard FAILED or waiting events", service.Skip)
+	Events       = get("listEvents", "/events", "List the events that match a filter", service.Events)
+	Rows         = get("listRows", "/rows", "List events by exact values", service.Rows)
+	Event        = get("getEvent", "/events/{id}", "Get an event by event ID or row ID", service.Event)
+	Explain      = get("explainEvent", "/events/{id}/explanation", "Explain the state of an event", service.Explain)
+	Trace        = get("traceEvent", "/events/{id}/trace", "Get the history of an event", service.Trace)
+	Failures     = get("listFailures", "/failures", "Group FAILED events", cached(service.Failures))
+	Causes       = get("listCauses", "/causes", "List the current errors of undelivered events", cached(service.Causes))
+	BlockedKeys  = get("listBlockedKeys", "/blocked-keys", "List blocked keys", cached(service.BlockedKeys))
+	Retry        = post(access.Operator, "retry", "/retry", "Retry FAILED or waiting events now", service.Retry)
+	RetryWaiting = post(access.Operator, "retryWaiting", "/retry-waiting", "Make waiting events due now", service.RetryWaiting)
+	Skip         = post(access.Operator, "skip", "/skip", "Discard FAILED or waiting events", service.Skip)
 )
 
 // Notes on failure groups.
@@ -72,6 +74,7 @@ func Routes(site *web.Site) []web.Route {
 	for _, e := range []endpoint{
 		Info, Status, Reload,
 		Events, Rows, Event, Explain, Trace, Failures, FailureNotes, SetFailureNote, BlockedKeys, SchemaVersions, Retry, Skip,
+		Causes, RetryWaiting,
 		Events.forTasks("listTasks", "/tasks", "List the tasks that match a filter"),
 		Event.forTasks("getTask", "/tasks/{id}", "Get a task by task ID or row ID"),
 		SLA, Series, Diagnose, Breakers, Pauses, PauseDestination, ResumeDestination, TestPublish,

@@ -17,6 +17,10 @@ func actions() []action {
 		Effect: "It is sent again at once, with the same ID. If it succeeds, its key is unblocked.",
 		done:   "The retry is queued.", run: changeEvent(service.Retry),
 	}, {
+		Name: "retry-waiting", Title: "Retry waiting now", Role: access.Operator, Reason: true, command: retryWaitingCommand, back: "/failures",
+		Effect: "All that wait for their next attempt with this error class are due at once. Repair the cause first.",
+		done:   "The retries are queued.", run: call(service.RetryWaiting, retryWaitingRequest),
+	}, {
 		Name: "skip", Title: "Skip", Role: access.Operator, Reason: true, Danger: true, command: "skip", back: "/event",
 		Effect: "It is discarded, and the rest of its key is delivered without it. You can restore it later.",
 		done:   "Skipped. The key is no longer blocked by this row.", run: changeEvent(service.Skip),

@@ -71,6 +71,9 @@ func (a action) Command(v *view) string {
 	if a.global {
 		return "outrider " + a.command
 	}
+	if a.command == retryWaitingCommand {
+		return v.Command(a.command, "--destination", v.Param("subject"), "--class", v.Param("class"))
+	}
 	return v.Command(a.command, "", v.Param("subject"), "--destination", v.Param("destination"))
 }
 

@@ -59,7 +59,7 @@ func (c *console) Routes() []web.Route {
 		"/events":          {Title: "Events", Section: "/events", template: "events", Live: true, load: from(loadEvents)},
 		"/tasks":           {Title: "Tasks", Section: "/tasks", template: "events", Live: true, load: from(loadEvents)},
 		"/event":           {Title: "Event", Section: "/events", template: "event", Live: true, load: from(loadEvent)},
-		"/failures":        {Title: "Failures", Section: "/failures", template: "failures", Live: true, load: from(loadFailures)},
+		"/failures":        {Title: "Failures", Section: "/failures", template: "failures", Live: true, load: from(loadFailuresPage)},
 		"/keys":            {Title: "Blocked keys", Section: "/keys", template: "keys", Live: true, load: from(loadKeys)},
 		"/schemas":         {Title: "Schemas", Section: "/schemas", template: "schemas", load: from(loadSchemas)},
 		"/operations":      {Title: "Operations", Section: "/operations", template: "operations", Live: true, load: from(loadOperations)},

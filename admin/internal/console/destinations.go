@@ -32,6 +32,7 @@ type destination struct {
 	Breaker ops.BreakerState
 	Pause   *ops.DestinationPause
 	Recent  ops.SeriesPoint
+	Current ops.CauseReport // of this destination
 }
 
 // State summarizes the destination in a badge.
@@ -43,6 +44,8 @@ func (d destination) State() string {
 		return "unavailable"
 	case d.SLA.Breached:
 		return "late"
+	case len(d.Current.Causes) > 0:
+		return "failing"
 	}
 	return "on_time"
 }
@@ -65,9 +68,10 @@ func loadDestinations(ctx context.Context, v *view) ([]destination, error) {
 	})
 	breakers, breakersErr := web.CachedFunc(ctx, s, "breakers", s.Breakers)
 	pauses, pausesErr := web.CachedFunc(ctx, s, "pauses", s.PausedDestinations)
+	causes, causesErr := loadCauses(ctx, v)
 	var all []destination
 	for _, backlog := range status.Destinations {
-		d := destination{DestinationStatus: backlog}
+		d := destination{DestinationStatus: backlog, Current: causesOf(causes, backlog.Name)}
 		for _, age := range sla.Ages {
 			if age.Destination == d.Name && (d.SLA.Destination == "" || slaUsed(age) > slaUsed(d.SLA)) {
 				d.SLA = age
@@ -82,7 +86,7 @@ func loadDestinations(ctx context.Context, v *view) ([]destination, error) {
 		all = append(all, d)
 	}
 	slices.SortFunc(all, func(a, b destination) int { return cmp.Compare(a.Name, b.Name) })
-	return all, cmp.Or(statusErr, slaErr, withoutOpsTables(breakersErr), withoutOpsTables(pausesErr))
+	return all, cmp.Or(statusErr, slaErr, causesErr, withoutOpsTables(breakersErr), withoutOpsTables(pausesErr))
 }
 
 func loadDestinationRates(ctx context.Context, v *view) ([]destination, error) {

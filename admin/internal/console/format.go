@@ -135,7 +135,7 @@ func tone(state string) string {
 	switch strings.ToLower(state) {
 	case "published", "done", "succeeded", "completed", "ok", "on_time", "closed", "active", "held", "safe", "allowed":
 		return "good"
-	case "failed", "archive_failed", "critical", "late", "open", "unavailable", "disconnected", "lost", "inactive", "incomplete", "new", "ongoing":
+	case "failed", "archive_failed", "critical", "late", "failing", "open", "unavailable", "disconnected", "lost", "inactive", "incomplete", "new", "ongoing":
 		return "bad"
 	case "waiting", "blocked", "paused", "awaiting_approval", "warning", "ramping", "partial", "unowned", "may_duplicate", "duplicates":
 		return "warn"

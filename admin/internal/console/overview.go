@@ -23,6 +23,7 @@ type overview struct {
 	Destinations []destination
 	Oldest       ops.SLAAge
 	Failures     failureReport
+	Current      ops.CauseReport
 	Window       string
 	Total        ops.SeriesPoint
 	Charts       []chart
@@ -43,6 +44,7 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 		Verdict: newVerdict(status, destinations, v.Noun()), Sources: sourceStates(ctx, v.Site), Destinations: destinations,
 		Failures: failureReport{FailureReport: failures}, Window: window, Total: series.Total, Charts: charts(series),
 	}
+	o.Current, _ = loadCauses(ctx, v) // loadDestinations has returned the error
 	if v.Tasks && series.Total.Published == nil {
 		o.Charts = nil // no worker has recorded samples
 	}

@@ -32,6 +32,11 @@ func newVerdict(status ops.SourceStatus, destinations []destination, noun string
 			return verdict{"warn", fmt.Sprintf("Nothing is late yet, but delivery to %s has stopped because %s.", d.Name, cause), remedy}
 		}
 	}
+	for _, d := range destinations {
+		if cause, remedy := currentCause(d, noun); cause != "" {
+			return verdict{"warn", fmt.Sprintf("Nothing is late yet, but delivery to %s is delayed because %s.", d.Name, cause), remedy}
+		}
+	}
 	if failed := sumDestinations(status.Destinations).Failed; failed.N > 0 {
 		return verdict{"warn", fmt.Sprintf("Nothing is late, but %s failed.", counted(failed, noun)), fix{"Review failures", "/failures"}}
 	}
@@ -41,6 +46,9 @@ func newVerdict(status ops.SourceStatus, destinations []destination, noun string
 func lateVerdict(status ops.SourceStatus, late []destination, noun string) verdict {
 	d := slices.MaxFunc(late, func(a, b destination) int { return cmp.Compare(slaUsed(a.SLA), slaUsed(b.SLA)) })
 	cause, remedy := stoppage(status, d)
+	if cause == "" {
+		cause, remedy = currentCause(d, noun)
+	}
 	if cause == "" {
 		cause, remedy = slowdown(status, d, noun)
 	}

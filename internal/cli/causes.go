@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+type causeReader interface {
+	Causes(context.Context, ops.CausesRequest) (ops.CauseReport, error)
+}
+
+// causesView is an ops.CauseReport as part of a command's output.
+type causesView struct {
+	Causes  []ops.Cause        `json:"causes,omitempty"`
+	Unknown []ops.UnknownCause `json:"unknown_causes,omitempty"`
+}
+
+// readCauses reports an error as an unknown cause, so that the command prints what it does know.
+func readCauses(ctx context.Context, r causeReader, destination string) causesView {
+	report, err := r.Causes(ctx, ops.CausesRequest{Destination: destination})
+	if err != nil {
+		report.Unknown = []ops.UnknownCause{{Destination: destination, Reason: "the current errors cannot be read: " + err.Error(),
+			Fix: "correct this error; with --server, the server must have this version"}}
+	}
+	return causesView{report.Causes, report.Unknown}
+}
+
+// readMatchingCauses returns nothing for a filter that concerns individual events.
+func readMatchingCauses(ctx context.Context, r causeReader, where filter.Filter) causesView {
+	if !where.Only("destination", "class") {
+		return causesView{}
+	}
+	v := readCauses(ctx, r, where.Params(time.Time{}).Destination)
+	v.Causes = slices.DeleteFunc(v.Causes, func(c ops.Cause) bool {
+		return !where.Match(&store.Entry{Destination: c.Destination, Class: c.Class}, nil, time.Time{})
+	})
+	return v
+}
+
+// writeCauses prints the most common cause of each destination.
+func (v causesView) writeCauses(w io.Writer, flags string) {
+	written := map[string]bool{}
+	for _, c := range v.Causes {
+		if !written[c.Destination] {
+			fmt.Fprintf(w, "%s: %s\n", line(c.Destination, 80), line(c.Text, 500))
+		}
+		written[c.Destination] = true
+	}
+	v.writeUnknown(w, flags)
+}
+
+func (v causesView) writeUnknown(w io.Writer, flags string) {
+	for _, u := range v.Unknown {
+		if u.Destination != "" {
+			u.Reason = "destination " + u.Destination + ": " + u.Reason
+		}
+		fmt.Fprintf(w, "warning: %s; %s\n", line(u.Reason, 500), line(runnable(u.Fix, flags), 1000))
+	}
+}
+
+// writeDetails prints every cause with its remedy.
+func (v causesView) writeDetails(w io.Writer, flags string) {
+	for _, c := range v.Causes {
+		fmt.Fprintf(w, "%s: %s\n", line(c.Destination, 80), line(c.Text, 500))
+		rows := [][]string{{"  advice", line(c.Advice.Text, 500)}, {"  list", "outrider list" + option("where", c.Where) + flags}}
+		if c.Waiting > 0 {
+			rows = append(rows, []string{"  after the repair", c.NextCommand() + flags})
+		} else {
+			rows = append(rows, []string{"  after the repair", "delivery resumes automatically"})
+		}
+		table(w, rows...)
+		fmt.Fprintln(w)
+	}
+	v.writeUnknown(w, flags)
+}
+
+// next returns "" if nothing is failing.
+func (v causesView) next(flags string) string {
+	if len(v.Causes) == 0 {
+		return ""
+	}
+	return printable(v.Causes[0].NextCommand()) + flags
+}

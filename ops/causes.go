@@ -1,0 +1,232 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	// maxCausePages bounds the search of waiting events. Other states get one page.
+	maxCausePages = 5
+	// maxCauses is the most causes that are reported for one destination.
+	maxCauses = 10
+	// classDeferred is the class of a task whose last request used no attempt.
+	classDeferred = "deferred"
+)
+
+// CausesRequest selects the causes to report.
+type CausesRequest struct {
+	// Destination is empty for all destinations.
+	Destination string `json:"destination,omitempty"`
+}
+
+// CauseReport has the current errors of the events that will be sent again.
+type CauseReport struct {
+	// Causes has up to ten for each destination. The one with the most events is first.
+	Causes []Cause `json:"causes"`
+	// Unknown lists the destinations that may be failing with an error that cannot be read.
+	Unknown []UnknownCause `json:"unknown_causes,omitempty"`
+}
+
+// Cause is an error that delays events. FAILED events are not included; see Queries.Failures.
+type Cause struct {
+	Destination string `json:"destination"`
+	Class       string `json:"class,omitempty"`
+	// Error has no HTTP response body.
+	Error string `json:"error"`
+	// Events counts the events that failed last with this error. During an Outage, it
+	// includes those that were not tried.
+	Events store.Count `json:"events"`
+	// Waiting counts those whose next attempt is not due yet. Service.RetryWaiting makes them due.
+	Waiting int64 `json:"waiting"`
+	// InFlight counts those that a relay retries in memory.
+	InFlight int64 `json:"in_flight"`
+	// Outage reports that the error has opened a circuit breaker.
+	Outage bool `json:"outage,omitempty"`
+	// Since is the earliest known occurrence, and Seconds the time that has passed since.
+	// Unless SinceExact is set, no running process has recorded the start, which can be earlier.
+	Since      time.Time `json:"since,omitzero"`
+	Seconds    float64   `json:"seconds,omitempty"`
+	SinceExact bool      `json:"since_exact,omitempty"`
+	LastSeen   time.Time `json:"last_seen,omitzero"`
+	// Row is an example, or empty.
+	Row    string `json:"row,omitempty"`
+	Advice Advice `json:"advice"`
+	// Text describes the cause in one line, without the destination.
+	Text string `json:"text"`
+	// Where is a filter that selects at least these events.
+	Where string `json:"where"`
+
+	id, hint string
+}
+
+// UnknownCause explains why the errors of a destination's undelivered events are not known.
+type UnknownCause struct {
+	Destination string `json:"destination"`
+	Reason      string `json:"reason"`
+	Fix         string `json:"fix"`
+}
+
+// Causes reports why events are not delivered now. It combines the last errors of waiting
+// events with those that running relays and workers have recorded in the ops tables.
+func (q *Queries) Causes(ctx context.Context, r CausesRequest) (CauseReport, error) {
+	if err := q.checkDestination(ctx, r.Destination); err != nil {
+		return CauseReport{}, err
+	}
+	status, err := q.storeStatus(ctx)
+	if err != nil {
+		return CauseReport{}, err
+	}
+	return q.CausesOf(ctx, status, r)
+}
+
+// CausesOf is like Causes, for a caller that has already read the store's status.
+func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesRequest) (CauseReport, error) {
+	report := CauseReport{Causes: []Cause{}}
+	var processes *processReports
+	for _, d := range status.Destinations {
+		if undeliveredEvents(d) == 0 || r.Destination != "" && r.Destination != d.Name {
+			continue
+		}
+		if processes == nil {
+			processes = q.readProcessReports(ctx)
+		}
+		c := causeCollector{queries: q, backlog: d, tasks: q.cfg.Tasks || status.Workers, now: processes.now}
+		err := c.addStored(ctx)
+		if err == nil {
+			err = c.addReported(ctx, processes)
+		}
+		if err != nil {
+			return CauseReport{Causes: []Cause{}}, fmt.Errorf("find the current errors of destination %s: %w", d.Name, err)
+		}
+		report.Causes = append(report.Causes, c.finish()...)
+		if unknown, ok := c.unknown(ctx, processes); ok {
+			report.Unknown = append(report.Unknown, unknown)
+		}
+	}
+	slices.SortStableFunc(report.Causes, largerCause)
+	return report, nil
+}
+
+func largerCause(a, b Cause) int { return cmp.Compare(b.Events.N, a.Events.N) }
+
+// causeCollector finds the causes of one destination.
+type causeCollector struct {
+	queries *Queries
+	backlog store.DestinationStatus
+	tasks   bool
+	now     time.Time // by the database's clock
+
+	causes  []*Cause
+	stored  map[[2]string]*Cause // by class and ID
+	partial bool                 // the search ended early
+}
+
+// addStored groups the errors that the store has recorded with undelivered events.
+func (c *causeCollector) addStored(ctx context.Context) error {
+	c.stored = map[[2]string]*Cause{}
+	d := c.backlog
+	for _, search := range []struct {
+		state  store.State
+		wanted bool
+		pages  int
+	}{
+		{store.Waiting, d.Waiting.N > 0, maxCausePages},
+		{store.InHand, d.Publishing.N > 0 && (d.OldestPending == 0 || d.OldestPending > time.Second), 1},
+		{store.Pending, d.Pending.N > 0 && c.tasks, 1}, // a task is pending again when its retry is due
+	} {
+		p := store.ScanParams{Destination: d.Name, States: []store.State{search.state}, Limit: store.MaxRows}
+		for pages := 0; search.wanted && pages < search.pages; pages++ {
+			page, err := c.queries.scan(ctx, p)
+			if err != nil {
+				return err
+			}
+			for i := range page.Events {
+				c.addEntry(&page.Events[i].Entry)
+			}
+			c.now, p.After, search.wanted = page.Now, page.Next, page.Next != ""
+		}
+		c.partial = c.partial || search.wanted
+	}
+	return nil
+}
+
+// hasError is false for an event that waits for another reason, such as a shutdown.
+func hasError(e *store.Entry) bool {
+	class := sink.Class(e.Class)
+	return e.Message != "" && class != sink.ClassStopped && class != sink.ClassHeld &&
+		(e.Class != classDeferred || !strings.HasPrefix(e.Message, "deferred for "))
+}
+
+func (c *causeCollector) addEntry(e *store.Entry) {
+	if !hasError(e) {
+		return
+	}
+	key := [2]string{e.Class, cause.ID(e.Message)}
+	group := c.stored[key]
+	if group == nil {
+		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Row: e.Row, id: key[1]}
+		c.stored[key], c.causes = group, append(c.causes, group)
+	}
+	group.Events.N++
+	if e.State == store.Waiting && e.DueIn > 0 {
+		group.Waiting++
+	}
+	group.occurred(e.LastFailure, e.LastFailure)
+}
+
+// occurred extends the period of a cause. A zero time is unknown.
+func (c *Cause) occurred(first, last time.Time) {
+	if !first.IsZero() && (c.Since.IsZero() || first.Before(c.Since)) {
+		c.Since = jsonTime(first)
+	}
+	if last.After(c.LastSeen) {
+		c.LastSeen = jsonTime(last)
+	}
+}
+
+func (c *causeCollector) finish() []Cause {
+	all := convertAll(c.causes, func(group *Cause) Cause {
+		out := *group
+		out.Destination, out.Events.Estimate = c.backlog.Name, out.Events.Estimate || c.partial
+		out.Events.N = min(out.Events.N, undeliveredEvents(c.backlog)) // the sources were read at different times
+		if !out.Since.IsZero() {
+			out.Seconds = max(0, c.now.Sub(out.Since)).Seconds()
+		}
+		out.Error = c.queries.cfg.Redact(out.Error)
+		out.Advice, out.Text = causeAdvice(out), causeText(out, c.queries.noun())
+		out.Where = "state:pending,waiting,publishing " + filter.Term("destination", out.Destination)
+		if out.InFlight == 0 && !out.Outage {
+			out.Where += " " + filter.Term("class", out.Class)
+		}
+		return out
+	})
+	slices.SortStableFunc(all, largerCause)
+	return all[:min(len(all), maxCauses)]
+}
+
+func causeText(c Cause, noun string) string {
+	subject := fmt.Sprintf("%d %ss", c.Events.N, noun)
+	if c.Events.Estimate {
+		subject = "at least " + subject
+	} else if c.Events.N == 1 {
+		subject = "1 " + noun
+	}
+	since := "(start not recorded)"
+	if !c.Since.IsZero() {
+		since = fmt.Sprintf("since %s (%v)", c.Since.Format(time.RFC3339), secondsToDuration(c.Seconds).Round(time.Second))
+		if !c.SinceExact {
+			since += " or earlier"
+		}
+	}
+	return fmt.Sprintf("%s failing %s: %s", subject, since, classAndMessage(c.Class, c.Error))
+}

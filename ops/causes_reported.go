@@ -1,0 +1,162 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/timeseries"
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// unexplainedAge is the age from which an undelivered event may be failing in memory.
+const unexplainedAge = 5 * time.Second
+
+// processReports are the latest samples of the running relays and workers.
+type processReports struct {
+	samples []timeseries.Sample
+	now     time.Time
+	err     error // why they cannot be read
+}
+
+func (q *Queries) readProcessReports(ctx context.Context) *processReports {
+	r, m := &processReports{}, q.service.Monitor
+	if r.now, r.err = m.db.Clock(ctx); r.err != nil {
+		return r
+	}
+	if r.samples, r.err = m.latestSamples(ctx); len(r.samples) == 0 && r.err == nil {
+		r.err = m.requireSamples(ctx)
+	}
+	r.samples = timeseries.Live(r.samples, r.now)
+	return r
+}
+
+// addReported adds the errors that only processes know, and the times at which errors began.
+func (c *causeCollector) addReported(ctx context.Context, processes *processReports) error {
+	for _, s := range processes.samples {
+		for _, f := range s.Destinations[c.backlog.Name].Failures {
+			if err := c.addFailure(ctx, f, s.End); err != nil {
+				return err
+			}
+		}
+	}
+	for _, s := range processes.samples {
+		if b := s.Destinations[c.backlog.Name].Breaker; b.State == relay.CircuitOpen.String() && b.Error != "" {
+			c.addOutage(b, s.End)
+		}
+	}
+	return nil
+}
+
+func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, sampled time.Time) error {
+	// A sample can be older than the recovery, so the store must confirm that a row is undelivered.
+	entries, err := c.queries.entriesOf(ctx, f.Rows)
+	if err != nil {
+		return err
+	}
+	example := slices.IndexFunc(f.Rows, func(row string) bool { return awaitsDelivery(entries[entryKey{row, c.backlog.Name}].State) })
+	ids := []string{f.ID}
+	if example >= 0 {
+		group := c.causeFor(f.Class, f.Error, f.ID)
+		group.InFlight += int64(f.InMemory)
+		group.Events.N = min(group.Events.N+int64(f.InMemory), c.backlog.Publishing.N+c.backlog.Waiting.N)
+		group.Events.N, group.Row = max(1, group.Events.N), f.Rows[example]
+		ids = append(ids, group.id)
+	}
+	for _, group := range c.causes {
+		if slices.Contains(ids, group.id) {
+			group.occurred(sampled.Add(-f.Age), sampled.Add(-f.Last))
+			group.SinceExact, group.hint = true, cmp.Or(f.Hint, group.hint)
+		}
+	}
+	return nil
+}
+
+// addOutage attributes the events that have no error to an open breaker. A worker claims no
+// task while it cannot connect, so the breaker can be the only record.
+func (c *causeCollector) addOutage(b timeseries.Breaker, sampled time.Time) {
+	if _, message, ok := strings.Cut(b.Error, ": "); ok && c.tasks && strings.HasPrefix(b.Error, "worker ") {
+		b.Error = message
+	}
+	group := c.causeFor(string(sink.ClassUnreachable), b.Error, "")
+	others := undeliveredEvents(c.backlog)
+	for _, other := range c.causes {
+		others -= other.Events.N
+	}
+	group.Events.N = max(1, group.Events.N+max(0, others))
+	group.Events.Estimate = c.backlog.Pending.Estimate
+	group.Outage, group.SinceExact = true, true
+	group.occurred(sampled.Add(-b.Down), sampled)
+}
+
+// causeFor returns the largest cause with a message or an ID, and adds one if there is none.
+func (c *causeCollector) causeFor(class, message, id string) (found *Cause) {
+	ids := []string{cause.ID(message), id}
+	for _, group := range c.causes {
+		if slices.Contains(ids, group.id) && (found == nil || group.Events.N > found.Events.N) {
+			found = group
+		}
+	}
+	if found == nil {
+		found = &Cause{Class: class, Error: cause.Summary(message), id: ids[0]}
+		c.causes = append(c.causes, found)
+	}
+	return found
+}
+
+// unknown reports that events are late while a process that can hold their errors records none.
+func (c *causeCollector) unknown(ctx context.Context, processes *processReports) (UnknownCause, bool) {
+	d, reporting := c.backlog, 0
+	for _, s := range processes.samples {
+		if _, serves := s.Destinations[d.Name]; serves && s.TracksFailures {
+			reporting++
+		}
+	}
+	process, what, silent := "relay", "in-flight events", d.Publishing.N > d.Stuck.N && reporting < leaseOwners(d)
+	if c.tasks { // only a worker that cannot connect leaves no error with a task
+		process, what = "worker", "pending tasks"
+		silent = len(c.queries.cfg.Workers) > 0 && d.Pending.N > 0 && d.Publishing.N == 0 && reporting == 0 && len(c.causes) == 0
+	}
+	recent := d.OldestPending > 0 && d.OldestPending < unexplainedAge // 0: the table has no creation times
+	if !silent || recent || c.paused(ctx) {
+		return UnknownCause{}, false
+	}
+	u := UnknownCause{Destination: d.Name, Reason: "the errors of " + what + " are unknown, because ", Fix: "read the " + process + "s' logs"}
+	switch {
+	case errors.Is(processes.err, ErrNoOpsTables):
+		u.Reason += process + "s record them in the ops tables, which are missing"
+		u.Fix += ", or create the tables: outrider migrate up --set ops"
+	case processes.err != nil:
+		u.Reason += c.queries.cfg.Redact(fmt.Sprintf("the %ss' samples cannot be read: %v", process, processes.err))
+		u.Fix += ", or grant this role SELECT on outbox_samples"
+	case c.tasks:
+		u.Reason += "no running worker records them"
+		u.Fix = "start a worker; if one is running, read its log, and check that metrics.sample_every is not off"
+	default:
+		u.Reason += "a relay does not record them"
+		u.Fix += "; to record the errors, a relay needs this version, metrics.sample_every (in Go, an ops.Recorder) and the privileges for samples"
+	}
+	return u, true
+}
+
+func leaseOwners(d store.DestinationStatus) int {
+	owners := map[string]bool{}
+	for _, l := range d.Leases {
+		if l.Held() {
+			owners[l.Owner] = true
+		}
+	}
+	return len(owners)
+}
+
+func (c *causeCollector) paused(ctx context.Context) bool {
+	pauses, _ := c.queries.service.PausedDestinations(ctx) // a pause that cannot be read explains nothing
+	return slices.ContainsFunc(pauses, func(p DestinationPause) bool { return c.tasks || p.Destination == c.backlog.Name })
+}
