@@ -7,7 +7,6 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 )
 
 // eventRate is a flag in events per second. It accepts 50, 50/s, 600/m and 1000/h.
@@ -46,28 +45,4 @@ func readFlagFile(a *app, flag, path string, limit int64) ([]byte, error) {
 		return nil, usagef("--%s: %q is empty", flag, path)
 	}
 	return data, nil
-}
-
-const maxIDsFile = 32 << 20 // bytes
-
-// readIDsFile returns at least one ID, because an empty list would not limit a selection.
-func readIDsFile(a *app, path string) ([]string, error) {
-	data, err := readFlagFile(a, "ids-file", path, maxIDsFile)
-	if err != nil {
-		return nil, err
-	}
-	if !utf8.Valid(data) {
-		return nil, usagef("--ids-file: %q is not UTF-8 text", path)
-	}
-	var ids []string
-	for text := range strings.Lines(strings.TrimPrefix(string(data), "\uFEFF")) {
-		text = strings.TrimSpace(text)
-		if id := strings.Trim(strings.TrimSuffix(text, ","), `"'`); id != "" && !strings.HasPrefix(text, "#") {
-			ids = append(ids, id)
-		}
-	}
-	if len(ids) == 0 {
-		return nil, usagef("--ids-file: %q contains no IDs", path)
-	}
-	return ids, nil
 }

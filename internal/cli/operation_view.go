@@ -59,6 +59,7 @@ func (f *fieldList) addSelection(s ops.Selection) {
 }
 
 func writeOperationPreview(w io.Writer, p ops.Preview) {
+	writeUnmatchedIDs(w, p.Unmatched)
 	var f fieldList
 	f.add("preview of", string(p.Verb))
 	f.addSelection(p.Selection)
@@ -70,6 +71,9 @@ func writeOperationPreview(w io.Writer, p ops.Preview) {
 	f.add("duration", fmt.Sprintf("about %s at up to %g/s", age(time.Duration(p.EstimatedSeconds*float64(time.Second))), p.Rate))
 	if p.NeedsApproval {
 		f.add("approval", "required from a second person")
+	}
+	if p.RecentEvents > 0 {
+		f.add("your last hour", fmt.Sprintf("%d requested, which count toward the approval threshold", p.RecentEvents))
 	}
 	f.add("must wait for", strings.Join(p.Conflicts, ", "))
 	f.addTime("valid until", p.ExpiresAt)

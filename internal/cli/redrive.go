@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/idfile"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -62,7 +63,7 @@ type operationFlags struct {
 	selection
 	Where       []string `sep:"none" placeholder:"FILTER" help:"Select the events that match a filter, such as 'type:Order* error:timeout since:2h'."`
 	Destination string   `placeholder:"NAME" help:"Select the events of this destination."`
-	IDsFile     string   `name:"ids-file" placeholder:"FILE" help:"Select the event IDs or row IDs in a file, one per line; - is standard input."`
+	IDsFile     string   `name:"ids-file" placeholder:"FILE" help:"Select the event IDs or row IDs in a file, one per line or in a CSV column; - is standard input."`
 	All         bool     `help:"Select every eligible event, without a filter."`
 	DryRun      bool     `help:"Preview the selection and print its token."`
 
@@ -95,10 +96,12 @@ func (c *operationFlags) run(a *app, r ops.PreviewRequest) error {
 
 func (c *operationFlags) preview(a *app, r ops.PreviewRequest) (err error) {
 	r.Where, r.Destination, r.All, r.Rate = strings.Join(c.Where, " "), c.Destination, c.All, float64(c.Rate)
+	var listed idfile.List
 	if a.given["ids-file"] {
-		if r.IDs, err = readIDsFile(a, c.IDsFile); err != nil {
+		if listed, err = readIDsFile(a, c.IDsFile); err != nil {
 			return err
 		}
+		r.IDs = listed.IDs
 	}
 	return withOperations(a, &c.selection, func(s operationService) error {
 		stop := whileWaiting(func() { a.say("selecting %ss for the preview", c.noun()) })
@@ -107,6 +110,7 @@ func (c *operationFlags) preview(a *app, r ops.PreviewRequest) (err error) {
 		if err != nil {
 			return err
 		}
+		addLineNumbers(p.Unmatched, listed)
 		return a.print(p, func(w io.Writer) { writeOperationPreview(w, p) }, c.afterPreview(a, p))
 	})
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { base, button, control, enqueue, follow, list, newPage, see, signIn, visit } from "./fixture.mjs";
 
-const error = "the topic is full";
+const error = "the endpoint returned 507 Insufficient Storage"; // visible without the payload permission
 await enqueue({ key: "a", error }, { key: "b", error }, { key: "c", error }, { key: "other", error: "access denied" });
 const page = await signIn(await newPage(), "approver");
 

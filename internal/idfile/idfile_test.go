@@ -1,0 +1,71 @@
+package idfile
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+	"unicode/utf16"
+)
+
+const first, second = "0190163d-8694-739b-aea5-966c26f8ad91", "0190163d-8694-739b-aea5-966c26f8ad92"
+
+var expand = strings.NewReplacer("<1>", first, "<2>", second).Replace
+
+func inUTF16(order binary.AppendByteOrder, text string) string {
+	var data []byte
+	for _, unit := range utf16.Encode([]rune(expand(text))) {
+		data = order.AppendUint16(data, unit)
+	}
+	return string(data)
+}
+
+func TestParse(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ file, want string }{
+		"plain":              {"<1>\n7\n", "[<1> 7] [1 2]"},
+		"CR":                 {"<1>\r<2>\r", "[<1> <2>] [1 2]"},
+		"by hand":            {"\ufeff# rows; all\r\n\"3\",\r\n\r\n '4'\u00a0\n  # end", "[3 4] [2 4]"},
+		"UTF-16":             {inUTF16(binary.LittleEndian, "\ufeffid\tnote\r\n<1>\t확인\r\n"), "[<1>] [2]"},
+		"UTF-16 without BOM": {inUTF16(binary.BigEndian, "3\n4"), "[3 4] [1 2]"},
+		"header":             {"id,note\n<1>,checked\n<2>,\"a, b\nc\"\n7,\n,\n", "[<1> <2> 7] [2 3 5]"},
+		"title":              {"sep=;\nFailed orders, May;;\n;;\nAmount;Event ID;id\n1,5;<1>;3\n2,5;<2>;4\n", "[<1> <2>] [5 6]"},
+		"no header":          {"<1>,3\n<2>,4\n", "[<1> <2>] [1 2]"},
+		"second column":      {"ok,<1>\nok,<2>\n", "[<1> <2>] [1 2]"},
+		"unknown header":     {"주문,비고\n3,ok\n4,ok\n", "[주문 3 4] [1 2 3]"},
+		"Windows-1252 notes": {"3;gepr\xfcft\n4;gepr\xfcft\n", "[3 4] [1 2]"},
+		"text in a formula":  {"=\"3\"\n=\"4\"\n", "[3 4] [1 2]"},
+		"one line":           {"3, 4, 5", "[3 4 5] [1 1 1]"},
+		"psql":               {" id | note\n----+-----\n  3 | a, b\n  4 | c\n(2 rows)\n", "[3 4] [3 4]"},
+		"mysql":              {"+----+\n| id |\n+----+\n|  3 |\n+----+\n", "[3] [4]"},
+		"text IDs":           {"order 1\n\"a,b\"\n", "[order 1 a,b] [1 2]"},
+	} {
+		list, err := Parse([]byte(expand(c.file)), 3)
+		if got := fmt.Sprint(list.IDs, list.Lines); err != nil || got != expand(c.want) {
+			t.Errorf("%s: got %s, %v; want %s", name, got, err, c.want)
+		}
+	}
+}
+
+func TestParseNamesTheProblem(t *testing.T) {
+	t.Parallel()
+	for file, want := range map[string]string{
+		"id,note\n":                  "contains no IDs",
+		"# none\n":                   "contains no IDs",
+		"1\n2\n3\n4\n":               "more than 3 IDs",
+		strings.Repeat("1\n", 100):   "more than 3 IDs",
+		"1,<1>\n2,<2>\n":             "cannot tell which column",
+		"a,100\nb,200\n":             "cannot tell which column",
+		"id,note\n3,ok\n,lost\n":     `line 3: ",lost" is not an ID`,
+		"3\n1.23457E+15\n":           "line 2: \"1.23457E+15\" is not an ID: a spreadsheet has rounded it",
+		"3,\"open\n4,ok\n":           "line 1: a quote is not closed",
+		"3\n\xfc\n":                  "line 2",
+		strings.Repeat("x", 256):     "more than 255 bytes",
+		"PK\x03\x04\x14\x00":         "save the sheet as CSV",
+		"\xff\xfe\x00\x003\x00\x00 ": "not UTF-8 or UTF-16",
+	} {
+		if _, err := Parse([]byte(expand(file)), 3); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40q: got %v, want %q", file, err, want)
+		}
+	}
+}
