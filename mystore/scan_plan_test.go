@@ -25,7 +25,6 @@ func TestDiagnosisPlans(t *testing.T) {
 			"failed":        scan(store.ScanParams{States: failed}),
 			"newest failed": scan(store.ScanParams{States: failed, Descending: true}),
 			"later page":    scan(store.ScanParams{States: failed, After: "15000"}),
-			"since":         scan(store.ScanParams{Since: time.Now().Add(time.Hour)}),
 			"failures": func() error {
 				groups, err := s.CountFailures(ctx, "", 10)
 				if len(groups) != 1 || groups[0].Count != (store.Count{N: 10_000, Estimate: true}) {
@@ -59,7 +58,7 @@ func TestDiagnosisPlans(t *testing.T) {
 }
 
 // A time range in the middle of the table is complete in one page, which is the last.
-func TestScanNarrowsTimeRange(t *testing.T) {
+func TestScanTimeRange(t *testing.T) {
 	onEach(t, func(t *testing.T, db *testDB) {
 		const start, gap = 1_700_000_000, 100_000
 		for i := 1; i <= 9; i++ {

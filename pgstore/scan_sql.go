@@ -1,6 +1,8 @@
 package pgstore
 
 import (
+	"database/sql"
+
 	"github.com/outrider-dev/outrider/internal/streamscan"
 )
 
@@ -24,6 +26,11 @@ func lookupSQL(l streamscan.Lookup) (query string, args []any) {
 		return `
 			select id, created_at from outbox_events where coalesce(event_key, aggregate_id) = any(array[$4]) and id between $1 and $2
 			order by coalesce(event_key, aggregate_id) {order}, id {order} limit $3`, []any{l.Key}
+	case l.Timed():
+		return `
+			select id, created_at from outbox_events where id between $1 and $2
+			and created_at between coalesce($4::timestamptz, '-infinity') and coalesce($5::timestamptz, 'infinity') order by id {order} limit $3`,
+			[]any{sql.NullTime{Time: l.Since, Valid: !l.Since.IsZero()}, sql.NullTime{Time: l.Until, Valid: !l.Until.IsZero()}}
 	}
 	return `select id, created_at from outbox_events where id between $1 and $2 order by id {order} limit $3`, nil
 }

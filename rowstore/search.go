@@ -78,7 +78,6 @@ func (q *search) plan(ctx context.Context) error {
 	case len(q.States) == 0 || slices.ContainsFunc(q.States, inHistory):
 		q.windowed = q.timed() && q.Key == ""
 		q.addRange(e.byID, `1 = 1`)
-		return q.narrowToPeriod(ctx)
 	default:
 		for _, state := range q.States {
 			if err := q.planState(ctx, state); err != nil {

@@ -62,6 +62,15 @@ func lookupSQL(l streamscan.Lookup) (query string, args []any) {
 		return fmt.Sprintf(blockedSQL, ``), []any{l.Destination}
 	case l.Key != "":
 		return `select id, created_at from outbox_events where coalesce(event_key, aggregate_id) = ?4 and` + page, []any{l.Key}
+	case l.Timed():
+		since, until := int64(math.MinInt64), int64(math.MaxInt64)
+		if !l.Since.IsZero() {
+			since = l.Since.UnixMicro()
+		}
+		if !l.Until.IsZero() {
+			until = l.Until.UnixMicro()
+		}
+		return `select id, created_at from outbox_events where created_at between ?4 and ?5 and` + page, []any{since, until}
 	}
 	return `select id, created_at from outbox_events where` + page, nil
 }

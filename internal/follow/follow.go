@@ -59,7 +59,7 @@ func (f *Follower) Poll(ctx context.Context) error {
 	}
 	rows, err := rowNumbers(newest.Events)
 	if numeric := err == nil; !numeric || f.cfg.Where.Has("state", "class", "error", "cause", "failed") {
-		f.poll = newByTime(f.cfg, f.wasEmpty).poll
+		f.poll = newByTime(f.cfg, f.wasEmpty, numeric).poll
 		return f.poll(ctx)
 	}
 	b := &byID{Config: f.cfg}

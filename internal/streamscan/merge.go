@@ -3,10 +3,18 @@ package streamscan
 import (
 	"context"
 	"slices"
+	"time"
 )
 
 // maxFetch is the most candidates in one lookup.
 const maxFetch = 4000
+
+// Creation times have no index, and an event with any ID can have any time. The database therefore
+// filters windows of timeWindow IDs. A page counts each window as windowCost candidates.
+const (
+	timeWindow = 100_000
+	windowCost = maxCandidates / 5
+)
 
 // cursor reads an index in growing batches.
 type cursor struct {
@@ -33,6 +41,9 @@ func (c *cursor) fill(ctx context.Context, source Source) (err error) {
 	if len(c.fetched) > 0 || c.done || c.rest.From > c.rest.To {
 		return nil
 	}
+	if c.rest.Timed() {
+		return c.fillFromWindow(ctx, source)
+	}
 	if c.fetched, err = source.Candidates(ctx, c.rest); err != nil {
 		return err
 	}
@@ -40,6 +51,36 @@ func (c *cursor) fill(ctx context.Context, source Source) (err error) {
 		c.rest.advance(c.fetched[len(c.fetched)-1].ID)
 		c.rest.Limit = min(8*c.rest.Limit, maxFetch)
 	}
+	return nil
+}
+
+// fillFromWindow reads the rows in the time range from the next window. It adds the first row after
+// the window, whatever its time, so that the scan skips gaps in the IDs and can end a page there.
+func (c *cursor) fillFromWindow(ctx context.Context, source Source) (err error) {
+	window, end := c.rest, int64(0)
+	if span := min(window.To-window.From, timeWindow); window.Descending {
+		window.From = window.To - span
+		end = window.From
+	} else {
+		window.To = window.From + span
+		end = window.To
+	}
+	if c.fetched, err = source.Candidates(ctx, window); err != nil {
+		return err
+	}
+	if len(c.fetched) < window.Limit {
+		next := c.rest
+		next.advance(end)
+		next.Since, next.Until, next.Limit = time.Time{}, time.Time{}, 1
+		following, err := source.Candidates(ctx, next)
+		if c.done = len(following) == 0; err != nil || c.done {
+			return err
+		}
+		following[0].cost = windowCost
+		c.fetched = append(c.fetched, following[0])
+	}
+	c.rest.advance(c.fetched[len(c.fetched)-1].ID)
+	c.rest.Limit = min(8*c.rest.Limit, maxFetch)
 	return nil
 }
 

@@ -6,14 +6,10 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
 )
-
-// disorder is how many IDs a row can be away from its place in the order of time.
-const disorder = 10_000
 
 // storedStates lists the states of delivery state rows that can appear as each state.
 var storedStates = map[store.State][]string{
@@ -74,11 +70,6 @@ func (s *scan) plan(ctx context.Context, r Lookup) ([]Lookup, error) {
 	}
 	finished, unread := s.wants(store.Published, store.Excluded), s.wants(store.Pending, store.Scheduled, store.InHand)
 	var err error
-	if finished {
-		if r, err = s.narrowToPeriod(ctx, r); err != nil {
-			return nil, err
-		}
-	}
 	if finished && s.Key != "" {
 		add(Head, "") // its event row may have been deleted
 	} else {
@@ -99,6 +90,9 @@ func (s *scan) plan(ctx context.Context, r Lookup) ([]Lookup, error) {
 	default:
 		return lookups, nil
 	}
+	if s.Key == "" {
+		r.Since, r.Until = s.Since, s.Until
+	}
 	return append(lookups, r), err
 }
 
@@ -117,39 +111,12 @@ func (s *scan) storedStates() []string {
 
 func (s *scan) narrowToUnread(ctx context.Context, r Lookup) (Lookup, error) {
 	first, err := s.source.FirstUnread(ctx)
-	if err != nil {
-		return r, err
-	}
 	r.From = max(r.From, first)
-	return s.narrowToPeriod(ctx, r)
-}
-
-func (s *scan) narrowToPeriod(ctx context.Context, r Lookup) (Lookup, error) {
-	return NarrowToPeriod(ctx, s.source.Candidates, r, s.Since, s.Until)
+	return r, err
 }
 
 // ReadIndex is the type of Source.Candidates.
 type ReadIndex func(context.Context, Lookup) ([]Candidate, error)
-
-// NarrowToPeriod converts a time range to IDs, because creation times have no index.
-// A zero time is no bound.
-func NarrowToPeriod(ctx context.Context, read ReadIndex, r Lookup, since, until time.Time) (Lookup, error) {
-	if !since.IsZero() {
-		before, _, err := bisect(ctx, read, Events, since.UnixMicro())
-		if err != nil {
-			return r, err
-		}
-		r.From = max(r.From, before-disorder)
-	}
-	if !until.IsZero() {
-		_, after, err := bisect(ctx, read, Events, until.UnixMicro())
-		if err != nil {
-			return r, err
-		}
-		r.To = min(r.To, min(after, math.MaxInt64-disorder)+disorder)
-	}
-	return r, nil
-}
 
 // bisect returns two nearby IDs between which an index reaches a time. Each probe
 // takes the majority of several rows, so that a backdated row does not mislead it.

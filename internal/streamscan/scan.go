@@ -12,8 +12,8 @@ import (
 
 // The limits of one page.
 const (
-	maxCandidates = 5 * disorder // index entries
-	maxReads      = 5000         // rows whose state is computed
+	maxCandidates = 50_000 // index entries
+	maxReads      = 5000   // rows whose state is computed
 	maxBytes      = 16 << 20
 )
 
@@ -82,6 +82,7 @@ func (s *scan) take(ctx context.Context, n int) ([]int64, error) {
 		if s.exhausted = !ok; s.exhausted {
 			return ids, err
 		}
+		s.candidates += c.cost
 		if s.last = c.ID; c.Micros == 0 || s.inPeriod(time.UnixMicro(c.Micros)) {
 			ids = append(ids, c.ID)
 		}

@@ -5,6 +5,7 @@ package streamscan
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
@@ -45,7 +46,13 @@ type Lookup struct {
 	NotPending              bool  // the scan does not select store.Pending
 	Descending              bool
 	Limit                   int
+	// Since and Until are inclusive bounds of the creation time, for Events without a Key. A zero
+	// time is no bound.
+	Since, Until time.Time
 }
+
+// Timed reports whether the lookup has a bound of the creation time.
+func (l Lookup) Timed() bool { return !l.Since.IsZero() || !l.Until.IsZero() }
 
 // Ordered replaces {order} in a statement with the direction of the lookup.
 func (l Lookup) Ordered(statement string) string {
@@ -60,6 +67,8 @@ type Candidate struct {
 	ID int64
 	// Micros is the creation time in microseconds since 1970, or 0 if it is unknown.
 	Micros int64
+
+	cost int // of finding it, in addition to one candidate
 }
 
 // Row is an event with its state in each destination.
