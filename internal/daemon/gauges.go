@@ -37,8 +37,7 @@ import (
 //	outrider_collector_errors_total                         times that the database could not be asked
 //	outrider_collector_last_success_timestamp_seconds       when it was asked last
 //
-// Numbers that are older than three turns are not shown: no number is better
-// than a wrong one.
+// The values are omitted once the next collection is overdue; see overdue.
 type databaseGauges struct {
 	open      func(context.Context) (figures, error)
 	inspector figures // nil: not open
@@ -58,7 +57,8 @@ type databaseGauges struct {
 
 	mu     sync.Mutex
 	status store.Status
-	at     time.Time // when it was asked; zero: never
+	at     time.Time     // when it was asked; zero: never
+	pause  time.Duration // between that collection and the next
 	errors int
 	warned time.Time // when an error was last logged as a warning
 }
@@ -86,7 +86,7 @@ func newDatabaseGauges(source string, open func(context.Context) (figures, error
 	g.oldestPending = of("oldest_pending_timestamp_seconds", "Creation time of the oldest event that is due for delivery or waiting for a retry, or 0 if there is none.", by)
 	g.oldestBlocked = of("oldest_blocked_timestamp_seconds", "Creation time of the oldest event blocked by a failed or retrying event of the same key, or 0 if there is none.", by)
 	g.oldestFailed = of("oldest_failed_timestamp_seconds", "Creation time of the oldest FAILED event, or 0 if there is none.", by)
-	g.pending = of("pending_events", "Events waiting to be sent.", by)
+	g.pending = of("pending_events", "Events waiting to be sent. Above 10,000, it is an estimate.", by)
 	g.publishing = of("publishing_events", "Events being sent, with no result recorded yet.", by)
 	g.stuck = of("stuck_publishing_events", "Claimed events that no running relay is sending: the lease expired, its owner disconnected, or the claim can never expire.", by)
 	g.waiting = of("waiting_events", "Events waiting for a retry.", by)
@@ -113,9 +113,7 @@ func (g *databaseGauges) run(ctx context.Context) {
 		}
 	}()
 	for {
-		began := time.Now()
-		g.ask(ctx)
-		wait := max(g.every, 20*time.Since(began)) // a team's table may have no index for it
+		wait := g.ask(ctx)
 		if len(g.status.Destinations) == 0 {
 			wait = min(wait, time.Second)
 		}
@@ -127,23 +125,38 @@ func (g *databaseGauges) run(ctx context.Context) {
 	}
 }
 
-func (g *databaseGauges) ask(ctx context.Context) {
-	limited, cancel := context.WithTimeout(ctx, g.every)
+// minCollectionTimeout keeps a short interval from canceling every collection of a large backlog.
+const minCollectionTimeout = 10 * time.Second
+
+func (g *databaseGauges) timeout() time.Duration { return max(g.every, minCollectionTimeout) }
+
+// overdue reports whether values that were collected at a time should have been replaced by now. It
+// allows for the pause and for one collection that times out. Called with mu held.
+func (g *databaseGauges) overdue(collected time.Time) bool {
+	return time.Since(collected) > g.pause+g.timeout()+g.every
+}
+
+// ask collects the values, and returns the pause before the next collection.
+func (g *databaseGauges) ask(ctx context.Context) (pause time.Duration) {
+	limited, cancel := context.WithTimeout(ctx, g.timeout())
 	defer cancel()
+	began := time.Now()
 	s, err := g.figures(limited)
+	pause = max(g.every, 20*time.Since(began)) // an adopted table may have no index for the queries
 	if err != nil {
 		if ctx.Err() == nil {
 			g.countError(err)
 		}
-		return
+		return pause
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.status, g.at = s, time.Now()
+	g.status, g.at, g.pause = s, time.Now(), pause
 	select {
 	case g.collected <- s:
 	default:
 	}
+	return pause
 }
 
 const collectorWarningEvery = 10 * time.Minute
@@ -191,7 +204,7 @@ func (g *databaseGauges) Collect(ch chan<- prometheus.Metric) {
 	}
 	ch <- prometheus.MustNewConstMetric(g.errorsTotal, prometheus.CounterValue, float64(g.errors))
 	gauge(g.lastSuccess, unix(g.at))
-	if time.Since(g.at) > 3*g.every {
+	if g.overdue(g.at) {
 		return
 	}
 	since := func(age time.Duration) float64 {

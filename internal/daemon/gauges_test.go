@@ -140,6 +140,37 @@ func TestDatabaseGaugesOfANewDatabase(t *testing.T) {
 	})
 }
 
+// slowInspector takes a while for its first status, and then fails.
+type slowInspector struct{ answered bool }
+
+func (*slowInspector) Close() error { return nil }
+
+func (i *slowInspector) Status(context.Context) (store.Status, error) {
+	if i.answered {
+		return store.Status{}, errors.New("unavailable")
+	}
+	i.answered = true
+	time.Sleep(900 * time.Millisecond)
+	return store.Status{Destinations: []store.DestinationStatus{{Name: "kafka"}}}, nil
+}
+
+// A slow collection lengthens the pause after it to 18 seconds.
+func TestDatabaseGaugesRemainUntilOverdue(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newDatabaseGauges("shop", always(&slowInspector{}), config.Metrics{DatabaseEvery: time.Second}, slog.New(slog.DiscardHandler))
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go g.run(ctx)
+		for _, want := range []bool{true, false} {
+			time.Sleep(18 * time.Second)
+			if got := shown(t, g); slices.Contains(got, "outrider_pending_events{destination=kafka,source=shop} 0") != want {
+				t.Errorf("want pending_events: %v; got %q", want, got)
+			}
+		}
+	})
+}
+
 // joining knows of a destination from some time on.
 type joining struct {
 	at    time.Time

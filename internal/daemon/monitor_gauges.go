@@ -154,7 +154,9 @@ func (g *serviceGauges) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector. It omits stale values.
 func (g *serviceGauges) Collect(out chan<- prometheus.Metric) {
-	if s := g.latest.Load(); s != nil && time.Since(s.at) <= 3*g.base.every {
+	g.base.mu.Lock()
+	defer g.base.mu.Unlock()
+	if s := g.latest.Load(); s != nil && !g.base.overdue(s.at) {
 		for _, m := range s.metrics {
 			out <- m
 		}
