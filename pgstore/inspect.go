@@ -225,8 +225,9 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	if behind.events <= countCap && held <= countCap { // otherwise any key with a head may have successors
 		blocked, oldestBlocked = behind.keys, behind.oldestHead
 	}
-	d.Pending = capped(max(0, pending-inHand) + behind.events)
-	d.Pending.Estimate = d.Pending.Estimate || held > countCap
+	if d.Pending, err = v.countPending(ctx, name, backlog{unread: pending, inHand: inHand, blocked: behind.events, blockedKeys: held}); err != nil {
+		return d, err
+	}
 	d.Waiting, d.Scheduled, d.Failed, d.BlockedKeys = capped(waiting), capped(scheduled), capped(failed), capped(blocked)
 	d.Publishing = capped(publishing + min(inHand, countCap+1))
 	d.Stuck = capped(stuckApart + min(stuckInHand, countCap+1))

@@ -11,7 +11,8 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Status implements store.Inspector. Counts stop at a cap, and say so.
+// Status implements store.Inspector. Beyond a cap, the pending count is estimated and the
+// other counts are lower bounds.
 func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
@@ -130,6 +131,13 @@ func (v *view) sum(ctx context.Context) (store.DestinationStatus, error) {
 		for i := range rows {
 			v.count(&d, &rows[i], unheld, blocked)
 		}
+	}
+	if d.Pending.Estimate {
+		rest, err := v.s.countBeyondCap(ctx, fresh)
+		if err != nil {
+			return d, err
+		}
+		d.Pending = d.Pending.Add(rest)
 	}
 	d.BlockedKeys.N = int64(len(blocked))
 	return d, nil

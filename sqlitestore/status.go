@@ -184,8 +184,7 @@ func (v *view) sumFresh(ctx context.Context, d *viewDest, t *tally) error {
 	}
 	for walked := 0; ; walked += walkStep {
 		if walked >= countCap {
-			t.Pending.Estimate = true
-			return nil
+			return v.estimateFresh(ctx, d, t, after)
 		}
 		rows, err := bareRows(ctx, v.s.database, v.now, listAllSQL, 0, after, walkStep)
 		if err != nil {
@@ -250,7 +249,11 @@ func (v *view) sumHeld(ctx context.Context, d *viewDest, t *tally) error {
 			return err
 		}
 		if n > countCap {
-			n, t.Pending.Estimate = countCap, true
+			estimate, err := v.estimateKey(ctx, k.key, k.at, d.lease(k.lane).base)
+			if err != nil {
+				return err
+			}
+			n, t.Pending.Estimate, t.Pending.Approximate = max(n, estimate), true, true
 		}
 		t.add(store.InHand, min(k.inHand, n), oldest)
 		t.stuck(store.InHand, d.unheld, k.lane, min(k.inHand, n))

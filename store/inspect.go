@@ -58,6 +58,13 @@ type Rebaser interface {
 type Count struct {
 	N        int64 `json:"n"`
 	Estimate bool  `json:"estimate,omitempty"` // at least N, or about N
+	// Approximate is set with Estimate if the true number can also be lower than N.
+	Approximate bool `json:"approximate,omitempty"`
+}
+
+// Add returns the sum of two counts, which is an estimate if either of them is.
+func (c Count) Add(other Count) Count {
+	return Count{N: c.N + other.N, Estimate: c.Estimate || other.Estimate, Approximate: c.Approximate || other.Approximate}
 }
 
 // Status is the state of one store.

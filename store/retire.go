@@ -32,8 +32,7 @@ type RetireReport struct {
 func (d DestinationStatus) Retiring() RetireReport {
 	r := RetireReport{Failed: d.Failed}
 	for _, c := range []Count{d.Pending, d.Publishing, d.Waiting, d.Scheduled} {
-		r.Pending.N += c.N
-		r.Pending.Estimate = r.Pending.Estimate || c.Estimate
+		r.Pending = r.Pending.Add(c)
 	}
 	return r
 }

@@ -78,7 +78,7 @@ func status(ctx context.Context, d *database) error {
 	if err != nil {
 		return err
 	}
-	return expect("pending events", s.Destinations[0].Pending.N, min(backlog+d.blocked, countCap))
+	return expect("pending events", min(s.Destinations[0].Pending.N, countCap), min(backlog+d.blocked, countCap))
 }
 
 func failures(ctx context.Context, d *database) error {

@@ -37,8 +37,11 @@ func age(d time.Duration) string {
 	}
 }
 
-// count shows a number and whether there may be more.
+// count shows a number and whether it is approximate or a lower bound.
 func count(c store.Count) string {
+	if c.Approximate {
+		return fmt.Sprintf("~%d", c.N)
+	}
 	if c.Estimate {
 		return fmt.Sprintf("%d+", c.N)
 	}
