@@ -28,6 +28,9 @@ func Deployment(c *config.Config, s config.Source) (grants.Deployment, error) {
 		grants.Capture:    s.Captured != nil,
 		grants.LogCapture: s.Captured != nil && s.Capture == "log",
 	}}
+	if s.Captured != nil {
+		d.Captured = s.Captured.Name
+	}
 	if !onlyTasks {
 		d.Table = s.Table
 	}

@@ -48,6 +48,7 @@ type Deployment struct {
 	Database string
 	Schema   string          // of Outrider's tables on PostgreSQL
 	Table    *rowstore.Table // nil for the native outbox
+	Captured string          // the name of the table that capture reads, if it is known
 	Features map[Feature]bool
 	Users    map[Role]string // default: outrider_ROLE; on MySQL, NAME or NAME@HOST
 }

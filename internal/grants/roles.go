@@ -1,5 +1,11 @@
 package grants
 
+import (
+	"cmp"
+
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
 const readWrite = "select, insert, update, delete"
 
 // opsWrites lists each ops table with the privileges of roles that change delivery state.
@@ -107,6 +113,10 @@ func (p *plan) viewer() {
 func (p *plan) operator() {
 	p.viewer()
 	p.changeEvents()
+	if p.Features[Capture] && p.Captured != "" && !p.postgres() { // otherwise the catalog hides which table has the trigger
+		schema, table := rowstore.CutName(p.Captured)
+		p.add("trigger", p.quote(cmp.Or(schema, p.Database))+"."+p.quote(table))
+	}
 	if p.Features[Tasks] {
 		p.worker()
 	}
