@@ -35,6 +35,7 @@ var findingCodes = map[Severity][]string{
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"archive-failed", "archive-unavailable", "event-schemas-unavailable",
 		"capture-lag", "capture-no-failover", "capture-synchronous", "capture-publication-filter",
+		"capture-unverified", "capture-owner-denied", "capture-id-not-unique", "capture-no-order", "capture-child-table",
 		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object",
 	},
