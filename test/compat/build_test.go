@@ -2,6 +2,8 @@ package compat
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -47,9 +49,34 @@ func newRelease(commit string) *build {
 				return "", err
 			}
 		}
-		_, err := execute(".", "tar", "-xzf", filepath.Join("testdata", commit+".tar.gz"), "-C", source)
-		return source, err
+		if _, err := execute(".", "tar", "-xzf", filepath.Join("testdata", commit+".tar.gz"), "-C", source); err != nil {
+			return "", err
+		}
+		return source, useCurrentDependencies(source)
 	})
+}
+
+// useCurrentDependencies gives a release the module versions of the working tree. One older
+// module can otherwise cause most drivers to be downloaded and compiled a second time.
+func useCurrentDependencies(source string) error {
+	text, err := execute(".", "go", "mod", "edit", "-json")
+	if err != nil {
+		return err
+	}
+	var mod struct {
+		Require []struct{ Path, Version string }
+	}
+	if err := json.Unmarshal([]byte(text), &mod); err != nil {
+		return err
+	}
+	edit := []string{"mod", "edit"}
+	for _, r := range mod.Require {
+		edit = append(edit, "-require="+r.Path+"@"+r.Version)
+	}
+	_, editErr := execute(source, "go", edit...)
+	sums, currentErr := os.ReadFile(filepath.Join("..", "..", "go.sum"))
+	releasedSums, releasedErr := os.ReadFile(filepath.Join(source, "go.sum"))
+	return errors.Join(editErr, currentErr, releasedErr, os.WriteFile(filepath.Join(source, "go.sum"), append(sums, releasedSums...), 0o600))
 }
 
 func newBuild(name string, source func() (string, error)) *build {

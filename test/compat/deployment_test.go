@@ -26,17 +26,20 @@ type deployment struct {
 	t                   *testing.T
 	db                  *sql.DB
 	dsn, config, listen string
+	relayDSN            string // for the configuration; dsn has all privileges
+	webhookURL          string
 	webhook             webhook
 	lastAdoptedID       int
 }
 
-const configTemplate = `
-listen: %[1]s
+// bothTables is the default configuration. See configure for its placeholders.
+const bothTables = `
 relay: {grace: 5s}
 sources:
-  - {name: native, %[2]s}
+  - name: native
+    DATABASE
   - name: adopted
-    %[2]s
+    DATABASE
     table:
       name: shop_outbox
       aggregate_id: order_id
@@ -45,40 +48,65 @@ sources:
       attempts: attempts
       status: {pending: NEW, published: SENT, failed: DEAD}
 destinations:
-  - {name: native, source: native, %[3]s}
-  - {name: adopted, source: adopted, %[3]s}
+  - {name: native, source: native, WEBHOOK}
+  - {name: adopted, source: adopted, WEBHOOK}
 `
 
 func newDeployment(t *testing.T, database string) *deployment {
 	t.Helper()
-	d := &deployment{t: t, config: filepath.Join(t.TempDir(), "outrider.yaml"), listen: fmt.Sprint("127.0.0.1:", testdb.FreePort(t))}
-	var source string
-	var err error
 	switch database {
 	case "Postgres":
-		d.dsn = testdb.Postgres(t)
-		source = fmt.Sprintf("postgres: {dsn: %q}", d.dsn)
-		d.db, err = sql.Open("pgx", d.dsn)
+		return deployOn(t, testdb.Postgres(t))
 	case "MySQL":
-		d.dsn = testdb.MySQL(t)
-		source = fmt.Sprintf("mysql: {dsn: %q}", d.dsn)
-		d.db, err = mystore.OpenDB(d.dsn)
+		return deployOn(t, testdb.MySQL(t))
+	}
+	return deployOn(t, "sqlite:"+filepath.Join(t.TempDir(), "shop.db"))
+}
+
+func deployOn(t *testing.T, dsn string) *deployment {
+	t.Helper()
+	d := &deployment{t: t, dsn: dsn, relayDSN: dsn, listen: fmt.Sprint("127.0.0.1:", testdb.FreePort(t))}
+	var err error
+	switch dialect, path, _ := strings.Cut(dsn, ":"); dialect {
+	case "postgres":
+		d.db, err = sql.Open("pgx", dsn)
+	case "mysql":
+		d.db, err = mystore.OpenDB(dsn)
 	default:
-		path := filepath.Join(t.TempDir(), "shop.db")
-		d.dsn, source = "sqlite:"+path, fmt.Sprintf("sqlite: {path: %q}", path)
 		d.db, err = sql.Open("sqlite", "file:"+path+"?_pragma=busy_timeout(60000)")
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	d.check(err)
 	t.Cleanup(func() { d.db.Close() })
 	d.exec(`create table shop_outbox (id bigint primary key, order_id varchar(40), event_type varchar(40),
 		payload text, status varchar(10) not null, attempts int not null)`)
 	server := httptest.NewServer(&d.webhook)
 	t.Cleanup(server.Close)
-	destination := fmt.Sprintf("to: %q, from: earliest, http: {allow: [127.0.0.1/32]}, retry: {immediate: 0, base: 10h, cap: 10h}", server.URL)
-	writeFile(t, d.config, fmt.Sprintf(configTemplate, d.listen, source, destination))
+	d.webhookURL = server.URL
+	d.configure(bothTables)
 	return d
+}
+
+// configure selects the configuration of later relays and commands. In the template, DATABASE
+// stands for the key of a source's database, and WEBHOOK for the keys of a destination.
+func (d *deployment) configure(template string) { d.config = d.configFile(template, d.relayDSN) }
+
+func (d *deployment) configFile(template, dsn string) string {
+	dialect, path, _ := strings.Cut(dsn, ":")
+	database := fmt.Sprintf("%s: {dsn: %q}", dialect, dsn)
+	if dialect == "sqlite" {
+		database = fmt.Sprintf("sqlite: {path: %q}", path)
+	}
+	webhook := fmt.Sprintf("to: %q, from: earliest, http: {allow: [127.0.0.1/32]}, retry: {immediate: 0, base: 10h, cap: 10h}", d.webhookURL)
+	file := filepath.Join(d.t.TempDir(), "outrider.yaml")
+	writeFile(d.t, file, "listen: "+d.listen+strings.NewReplacer("DATABASE", database, "WEBHOOK", webhook).Replace(template))
+	return file
+}
+
+func (d *deployment) check(err error) {
+	d.t.Helper()
+	if err != nil {
+		d.t.Fatal(err)
+	}
 }
 
 func (d *deployment) exec(query string) {
@@ -93,9 +121,10 @@ func (d *deployment) app(b *build, args ...string) string {
 	return b.run(d.t, "app", append([]string{d.dsn}, args...)...)
 }
 
-func (d *deployment) migrate(b *build) {
+// migrate migrates the sets of the first release, and any additional ones.
+func (d *deployment) migrate(b *build, additional ...string) {
 	d.t.Helper()
-	for _, set := range []string{"stream", "rows", "tasks", "inbox"} {
+	for _, set := range append([]string{"stream", "rows", "tasks", "inbox"}, additional...) {
 		b.run(d.t, "outrider", "migrate", "up", "--db", d.dsn, "--set", set)
 		b.run(d.t, "outrider", "migrate", "status", "--db", d.dsn, "--set", set)
 	}
@@ -137,9 +166,16 @@ func (d *deployment) start(b *build, args ...string) (stop func(os.Signal) error
 func (d *deployment) operate(b *build, source string, args ...string) string {
 	d.t.Helper()
 	if source == "task" {
-		return b.run(d.t, "outrider", append(args, "--db", d.dsn, "--tasks")...)
+		return b.run(d.t, "outrider", append(args, "--db", d.relayDSN, "--tasks")...)
 	}
 	return b.run(d.t, "outrider", append(args, "-c", d.config, "--source", source)...)
+}
+
+// query runs an operator command like operate, and decodes its JSON output.
+func query[T any](d *deployment, b *build, source string, args ...string) (result T) {
+	d.t.Helper()
+	d.check(json.Unmarshal([]byte(d.operate(b, source, append(args, "-o", "json")...)), &result))
+	return result
 }
 
 type entry struct {
@@ -153,11 +189,7 @@ func (d *deployment) list(b *build) map[string]entry {
 	d.t.Helper()
 	entries := map[string]entry{}
 	for _, source := range []string{"native", "adopted", "task"} {
-		var page struct{ Entries []entry }
-		if err := json.Unmarshal([]byte(d.operate(b, source, "list", "-o", "json")), &page); err != nil {
-			d.t.Fatal(err)
-		}
-		for _, e := range page.Entries {
+		for _, e := range query[struct{ Entries []entry }](d, b, source, "list").Entries {
 			entries[e.Type] = e
 		}
 	}
@@ -179,6 +211,19 @@ func (d *deployment) awaitStates(b *build, want map[string]string) {
 			return ""
 		}
 		return fmt.Sprintf("states %v, got %+v", want, wrong)
+	})
+}
+
+// awaitRow waits until a query returns a row.
+func (d *deployment) awaitRow(query string) {
+	d.t.Helper()
+	await(d.t, func() string {
+		var count int
+		d.check(d.db.QueryRowContext(d.t.Context(), "select count(*) from ("+query+") q").Scan(&count))
+		if count == 0 {
+			return query
+		}
+		return ""
 	})
 }
 

@@ -3,6 +3,7 @@
 //
 // The tests build a release from an archive, so they need no git history. A
 // database dump would not do, because PostgreSQL positions belong to one cluster.
+// A release is compiled with the working tree's versions of its dependencies.
 // These commands, run in the project root, create the archives:
 //
 //	git archive --format=tar.gz -9 f607456 -- go.mod go.sum '*.go' '*.sql' \

@@ -1,0 +1,158 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/ops"
+)
+
+var withOperations = strings.NewReplacer(
+	"DATABASE", "DATABASE\n    operations: {lease_ttl: 2s, stall_timeout: 1h, canary: none, approval: {verbs: [discard]}}",
+	"relay: {", "metrics: {sample_every: 1s}\nrelay: {",
+).Replace(bothTables)
+
+// failedKeys have one FAILED event in each source. The first is edited, and the others are redriven.
+var failedKeys = []string{"a", "b", "c", "d", "e"}
+
+// The release leaves a row in each of the ops tables, and operations in each unfinished state.
+func TestUpgradeOperations(t *testing.T) {
+	t.Parallel()
+	for _, database := range databases {
+		for _, migration := range []string{"NotMigrated", "Migrated"} {
+			t.Run(database+"/"+migration, func(t *testing.T) {
+				t.Parallel()
+				d := newDeployment(t, database)
+				d.migrate(secondRelease, "ops")
+				user := d.restrict()
+				d.configure(withOperations)
+				d.grant(user, "native", "--with", "tasks")
+				d.grant(user, "adopted")
+				failEvents(d, secondRelease)
+				operations := interruptOperations(d, secondRelease)
+				head := query[ops.AuditVerification](d, secondRelease, "native", "audit", "verify")
+				before := operationRecords(d, secondRelease, operations)
+
+				if migration == "Migrated" {
+					d.migrate(current, "ops")
+				}
+				requireKept(t, before, operationRecords(d, current, operations), ".state = running", ".state = canary",
+					".state = awaiting_approval", ".state = canceled", ".valid = true", "= vendor notified", "= maintenance", ".hash = ")
+				finishOperations(d, current, operations)
+
+				now := query[ops.AuditVerification](d, current, "native", "audit", "verify", "--head", head.Head)
+				if !now.Valid || now.Entries <= head.Entries {
+					t.Errorf("the audit log does not continue %+v: %+v", head, now)
+				}
+				if migration == "NotMigrated" { // a rollback must accept the new entries
+					d.operate(secondRelease, "native", "audit", "verify", "--head", now.Head)
+				}
+			})
+		}
+	}
+}
+
+func failEvents(d *deployment, b *build) {
+	states := map[string]string{}
+	for _, key := range failedKeys {
+		d.enqueue(b, key, key+"-failed")
+		states[key+"-failed"] = "FAILED"
+	}
+	d.app(b, "task", "task-a-failed")
+	d.app(b, "work", "1", "task-a-failed")
+	stop := d.startRelay(b)
+	d.awaitStates(b, states)
+	d.awaitRow("select 1 from outbox_samples")
+	d.check(stop(os.Interrupt))
+	d.webhook.repaired.Store(true)
+}
+
+// interruptOperations returns an unfinished operation for each source. No relay runs, so none can finish.
+func interruptOperations(d *deployment, b *build) map[string]string {
+	preview := func(source string, args ...string) string {
+		return query[ops.Preview](d, b, source, append(args, "--dry-run")...).Token
+	}
+	crash := func(source, token string, flags ...string) string {
+		stop := d.start(b, append([]string{"redrive", "--token", token, "--reason", "repaired", "-c", d.config, "--source", source}, flags...)...)
+		await(d.t, func() string {
+			if op := query[ops.Operation](d, b, source, "ops", "show", token); op.Progress.Released == 0 {
+				return "the first event of " + token
+			}
+			return ""
+		})
+		_ = stop(os.Kill) // The error only reports the signal.
+		return token
+	}
+	group := query[struct{ Groups []struct{ Label string } }](d, b, "native", "failures").Groups[0]
+	d.operate(b, "native", "note", group.Label, "--text", "vendor notified")
+	d.operate(b, "adopted", "pause", "adopted", "--reason", "maintenance")
+
+	operations := map[string]string{}
+	for source, flags := range map[string][]string{"native": {"--rate", "1/s"}, "adopted": {"--canary", "1"}} {
+		payload := filepath.Join(d.t.TempDir(), "payload")
+		writeFile(d.t, payload, strconv.Quote(source+"-edited"))
+		edit := crash(source, preview(source, "redrive", "--where", "key:a", "--payload-file", payload))
+		d.operate(b, source, "ops", "cancel", edit, "--reason", "the event stays released")
+		operations[source] = crash(source, preview(source, "redrive", "--all"), flags...)
+	}
+	operations["task"] = preview("task", "discard", "--all")
+	out, err := execute(".", "env", "OUTRIDER_ACTOR=requester", b.program(d.t, "outrider"),
+		"discard", "--token", operations["task"], "--reason", "obsolete", "--db", d.relayDSN, "--tasks")
+	if err == nil || !strings.Contains(out, "ops approve") {
+		d.t.Fatalf("the discard does not await approval: %v\n%s", err, out)
+	}
+	return operations
+}
+
+// operationRecords lists what commands and the admin API read from the ops tables.
+func operationRecords(d *deployment, b *build, operations map[string]string) (facts []string) {
+	for source, id := range operations {
+		facts = append(facts, storedValues(d, b, source, "ops list", "ops show "+id+" --items all")...)
+	}
+	facts = append(facts, storedValues(d, b, "native", "audit list", "audit verify")...)
+	stop := d.start(b, "console", "-c", d.config, "--listen", d.listen)
+	for _, route := range []string{"failures/notes?source=native", "destinations/pauses?source=adopted", "policy?source=native"} {
+		facts = append(facts, jsonValues(d, route, get(d, "/api/v1/"+route, ""))...)
+	}
+	if series := jsonValues(d, "", get(d, "/api/v1/series?source=native&window_seconds=3600", "")); !slices.ContainsFunc(series, hasRate) {
+		d.t.Errorf("%s reads no samples: %q", b.name, series)
+	}
+	d.check(stop(os.Interrupt))
+	// An operation names its runner only until the lease expires.
+	return slices.DeleteFunc(facts, func(fact string) bool { return strings.Contains(fact, ".runner = ") })
+}
+
+func hasRate(fact string) bool {
+	return strings.Contains(fact, ".out_rate = ") && !strings.HasSuffix(fact, "<nil>")
+}
+
+// finishOperations starts a daemon, which must take over both redrives and obey the pause.
+func finishOperations(d *deployment, b *build, operations map[string]string) {
+	stop := d.startRelay(b)
+	for _, source := range []string{"native", "adopted"} {
+		if source == "adopted" {
+			d.operate(b, source, "resume", source)
+		}
+		want := []string{strconv.Quote(source + "-edited")}
+		for _, key := range failedKeys[1:] {
+			want = append(want, source+"-"+key+"-failed")
+		}
+		await(d.t, func() string {
+			if op := query[ops.Operation](d, b, source, "ops", "show", operations[source]); op.State != ops.OperationDone || op.Progress.Succeeded != int64(len(failedKeys)-1) {
+				return fmt.Sprintf("the redrive of %s to succeed: %s, %+v", source, op.State, op.Progress)
+			}
+			return ""
+		})
+		awaitDelivered(d, want...)
+	}
+	d.operate(b, "task", "ops", "approve", operations["task"])
+	if task := d.list(b)["task-a-failed"]; task.State != "DISCARDED" {
+		d.t.Errorf("after the approval: %+v", task)
+	}
+	d.check(stop(os.Interrupt))
+}
