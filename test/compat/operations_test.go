@@ -34,6 +34,7 @@ func TestUpgradeOperations(t *testing.T) {
 				d.grant(user, "native", "--with", "tasks")
 				d.grant(user, "adopted")
 				failEvents(d, secondRelease)
+				shown := consoleRecords(d, secondRelease)
 				operations := interruptOperations(d, secondRelease)
 				head := query[ops.AuditVerification](d, secondRelease, "native", "audit", "verify")
 				before := operationRecords(d, secondRelease, operations)
@@ -42,7 +43,8 @@ func TestUpgradeOperations(t *testing.T) {
 					d.migrate(current, "ops")
 				}
 				requireKept(t, before, operationRecords(d, current, operations), ".state = running", ".state = canary",
-					".state = awaiting_approval", ".state = canceled", ".valid = true", "= vendor notified", "= maintenance", ".hash = ")
+					".state = awaiting_approval", ".state = canceled", ".valid = true", ".hash = ")
+				requireKept(t, shown, consoleRecords(d, current), "= vendor notified", "= maintenance", "verbs[0] = discard")
 				finishOperations(d, current, operations)
 
 				now := query[ops.AuditVerification](d, current, "native", "audit", "verify", "--head", head.Head)
@@ -57,6 +59,7 @@ func TestUpgradeOperations(t *testing.T) {
 	}
 }
 
+// failEvents leaves FAILED events and a task, samples, a saved policy, a note and a paused destination.
 func failEvents(d *deployment, b *build) {
 	states := map[string]string{}
 	for _, key := range failedKeys {
@@ -70,6 +73,10 @@ func failEvents(d *deployment, b *build) {
 	d.awaitRow("select 1 from outbox_samples")
 	d.check(stop(os.Interrupt))
 	d.webhook.repaired.Store(true)
+
+	group := query[struct{ Groups []struct{ Label string } }](d, b, "native", "failures").Groups[0]
+	d.operate(b, "native", "note", group.Label, "--text", "vendor notified")
+	d.operate(b, "adopted", "pause", "adopted", "--reason", "maintenance")
 }
 
 // interruptOperations returns an unfinished operation for each source. No relay runs, so none can finish.
@@ -88,10 +95,6 @@ func interruptOperations(d *deployment, b *build) map[string]string {
 		_ = stop(os.Kill) // The error only reports the signal.
 		return token
 	}
-	group := query[struct{ Groups []struct{ Label string } }](d, b, "native", "failures").Groups[0]
-	d.operate(b, "native", "note", group.Label, "--text", "vendor notified")
-	d.operate(b, "adopted", "pause", "adopted", "--reason", "maintenance")
-
 	operations := map[string]string{}
 	for source, flags := range map[string][]string{"native": {"--rate", "1/s"}, "adopted": {"--canary", "1"}} {
 		payload := filepath.Join(d.t.TempDir(), "payload")
@@ -109,12 +112,18 @@ func interruptOperations(d *deployment, b *build) map[string]string {
 	return operations
 }
 
-// operationRecords lists what commands and the admin API read from the ops tables.
+// operationRecords lists what commands read from the ops tables.
 func operationRecords(d *deployment, b *build, operations map[string]string) (facts []string) {
 	for source, id := range operations {
 		facts = append(facts, storedValues(d, b, source, "ops list", "ops show "+id+" --items all")...)
 	}
 	facts = append(facts, storedValues(d, b, "native", "audit list", "audit verify")...)
+	// An operation names its runner only until the lease expires.
+	return slices.DeleteFunc(facts, func(fact string) bool { return strings.Contains(fact, ".runner = ") })
+}
+
+// consoleRecords lists what only the admin API reads. A console also continues operations.
+func consoleRecords(d *deployment, b *build) (facts []string) {
 	stop := d.start(b, "console", "-c", d.config, "--listen", d.listen)
 	for _, route := range []string{"failures/notes?source=native", "destinations/pauses?source=adopted", "policy?source=native"} {
 		facts = append(facts, jsonValues(d, route, get(d, "/api/v1/"+route, ""))...)
@@ -123,8 +132,7 @@ func operationRecords(d *deployment, b *build, operations map[string]string) (fa
 		d.t.Errorf("%s reads no samples: %q", b.name, series)
 	}
 	d.check(stop(os.Interrupt))
-	// An operation names its runner only until the lease expires.
-	return slices.DeleteFunc(facts, func(fact string) bool { return strings.Contains(fact, ".runner = ") })
+	return facts
 }
 
 func hasRate(fact string) bool {
