@@ -3,7 +3,6 @@ package capture
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,6 +15,8 @@ import (
 var (
 	ErrNotInstalled = errors.New("capture is not installed")
 	ErrLost         = errors.New("capture has stopped")
+	ErrMismatch     = errors.New("capture cannot continue")
+	ErrUnknown      = errors.New("capture cannot be verified")
 	ErrIntact       = errors.New("capture is intact, so there is nothing to resync")
 )
 
@@ -25,12 +26,24 @@ type Admin struct {
 	DB DB
 	// Log is the Mechanism of that mode.
 	Log Mechanism
+	// Warn receives each warning before the step to which it applies. Optional.
+	Warn func(string)
 }
 
 // Result describes an installation or a resync.
 type Result struct {
 	Changed bool  `json:"changed"`
 	Copied  int64 `json:"copied"`
+	// Reissued is the number of events that a resync copied with a new ID.
+	Reissued int64 `json:"-"`
+	// Granted reports that the only change was a privilege for the table's new owner.
+	Granted bool `json:"granted,omitempty"`
+}
+
+func (a Admin) warn(text string) {
+	if a.Warn != nil && text != "" {
+		a.Warn(text)
+	}
 }
 
 func (a Admin) mechanism(mode Mode) Mechanism {
@@ -46,39 +59,29 @@ func (a Admin) mechanism(mode Mode) Mechanism {
 // Install starts capture, or updates the mapping in its trigger. It returns ErrLost
 // rather than replace a lost slot or trigger, which would hide a gap.
 func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
-	err = a.locked(ctx, func(status *Status) error {
+	err = a.locked(ctx, &spec.Mapping, func(status *Status) error {
 		p, err := a.DB.PlanFor(ctx, spec, status)
 		if err != nil {
 			return err
 		}
-		previous, rows := status.Stored(), Backfill{Skip: spec.Start == FromNow}
-		if previous != nil && !previous.incomplete() {
-			if err := status.Err(); err != nil || p.Mode == Log || previous.mapping == p.fingerprint() {
-				return err
-			}
-			rows.Skip = true
+		if status != nil && !status.incomplete() {
+			r, err = a.update(ctx, p, status)
+			return err
+		}
+		rows := Backfill{Skip: spec.Start == FromNow || spec.Start == FromSlot}
+		warning, err := p.checkID(ctx, rows)
+		if err != nil {
+			return err
+		}
+		a.warn(warning)
+		if err := p.checkPartitions(ctx); err != nil {
+			return err
 		}
 		if err := p.ensureNamespace(ctx); err != nil {
 			return err
 		}
-		r.Copied, err = a.mechanism(p.Mode).Attach(ctx, p, previous, rows)
-		r.Changed = err == nil
-		return err
-	})
-	return r, err
-}
-
-// Resync replaces a lost slot or trigger, and copies the rows that have no event in the outbox.
-func (a Admin) Resync(ctx context.Context, spec Spec, rows Backfill) (r Result, err error) {
-	err = a.locked(ctx, func(status *Status) error {
-		p, err := a.DB.PlanResync(ctx, spec, status, rows)
-		if err != nil {
+		if err := a.prepareCopy(ctx, p, rows); err != nil {
 			return err
-		}
-		if p.Mode == Log { // relays must not use the new slot before the rows are copied
-			if err := a.DB.MarkLost(ctx, status.Stored(), status.Problem); err != nil {
-				return err
-			}
 		}
 		r.Copied, err = a.mechanism(p.Mode).Attach(ctx, p, status.Stored(), rows)
 		r.Changed = err == nil
@@ -87,9 +90,53 @@ func (a Admin) Resync(ctx context.Context, spec Spec, rows Backfill) (r Result, 
 	return r, err
 }
 
+// update brings an installed capture up to date, and copies no rows.
+func (a Admin) update(ctx context.Context, p *Plan, status *Status) (r Result, err error) {
+	if err := status.Err(); errors.Is(err, ErrUnknown) || status.reused {
+		a.warn(err.Error() + "; " + outrider.Hint(err))
+	} else if err != nil {
+		return r, err
+	}
+	switch {
+	case p.Mode == Log && parseOrigin(status.mapping).Columns == nil:
+		return r, a.DB.SaveOrigin(ctx, status)
+	case p.Mode == Trigger && status.mapping != p.fingerprint():
+		_, err = a.mechanism(p.Mode).Attach(ctx, p, status.Stored(), Backfill{Skip: true})
+		r.Changed = err == nil
+	case status.deniedOwner != "":
+		err = p.grantToOwner(ctx, status.deniedOwner)
+		r.Changed, r.Granted = err == nil, err == nil
+	}
+	return r, err
+}
+
+// prepareCopy warns about the order and the IDs of the rows to copy. If they reuse IDs, it switches to content IDs.
+func (a Admin) prepareCopy(ctx context.Context, p *Plan, rows Backfill) error {
+	if rows.Skip {
+		return nil
+	}
+	several, conflicts, err := p.surveyRows(ctx, rows)
+	if err != nil {
+		return err
+	}
+	if several {
+		a.warn(p.OrderWarning())
+	}
+	const differ = "rows that differ from the event with their ID, because they were updated or the ID was reused: %d; "
+	switch {
+	case conflicts == 0:
+		return nil
+	case !p.comparesContent():
+		a.warn(fmt.Sprintf(differ+"they are omitted; to copy them with new IDs, run: outrider capture resync", conflicts))
+		return nil
+	}
+	a.warn(fmt.Sprintf(differ+"they are copied with new IDs", conflicts))
+	return p.useContentIDs(ctx)
+}
+
 // Remove drops the slot or trigger, if there is one. Captured events stay in the outbox.
 func (a Admin) Remove(ctx context.Context) error {
-	return a.locked(ctx, func(status *Status) error {
+	return a.locked(ctx, nil, func(status *Status) error {
 		if status == nil {
 			return nil
 		}
@@ -100,47 +147,25 @@ func (a Admin) Remove(ctx context.Context) error {
 	})
 }
 
-// PlanResync is PlanFor, but fails unless capture is lost.
-func (db DB) PlanResync(ctx context.Context, spec Spec, status *Status, rows Backfill) (*Plan, error) {
-	if err := status.Err(); err == nil {
-		return nil, outrider.WithHint(ErrIntact, "if events are late, run: outrider status")
-	} else if !errors.Is(err, ErrLost) {
-		return nil, err
-	}
-	p, err := db.PlanFor(ctx, spec, status)
-	if err != nil {
-		return nil, err
-	}
-	p.resync = true
-	return p, p.checkBackfill(rows)
-}
-
-func (a Admin) locked(ctx context.Context, change func(*Status) error) error {
-	conn, err := a.DB.Conn(ctx)
-	if err != nil {
-		return err
-	}
-	defer discard(conn)
-	var locked bool
-	err = conn.QueryRowContext(ctx, a.DB.choose(
-		`select true from pg_advisory_lock(hashtextextended('outrider capture', 0))`,
-		`select get_lock(sha2(concat('outrider capture ', database()), 224), 86400)`)).Scan(&locked)
-	if err != nil {
-		return fmt.Errorf("wait for other capture commands: %w", err)
-	}
-	if !locked {
-		return errors.New("another capture command is still running")
-	}
-	status, err := a.DB.Status(ctx)
-	if err != nil {
-		return err
-	}
-	return change(status)
-}
-
-// discard ends a session, and with it its locks and settings.
-func discard(conn *sql.Conn) {
-	_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // returns that error
+func (a Admin) locked(ctx context.Context, mapping *Mapping, change func(*Status) error) error {
+	return a.DB.unlimited(ctx, func(tx *sql.Tx) error {
+		var locked bool
+		err := tx.QueryRowContext(ctx, a.DB.choose(
+			`select true from pg_catalog.pg_advisory_xact_lock(pg_catalog.hashtextextended('outrider capture', 0))`,
+			`select get_lock(sha2(concat('outrider capture ', database()), 224), 86400)`)).Scan(&locked)
+		if err != nil {
+			return fmt.Errorf("wait for other capture commands: %w", err)
+		}
+		if !locked {
+			return errors.New("another capture command is still running")
+		}
+		// A removal needs no search for reused IDs.
+		status, err := a.DB.Verify(ctx, Scope{Mapping: mapping, SkipEvents: mapping == nil})
+		if err != nil {
+			return err
+		}
+		return change(status)
+	})
 }
 
 // SuggestGrants adds GRANT statements to an error about privileges, and returns other errors unchanged.
@@ -149,7 +174,7 @@ func (db DB) SuggestGrants(ctx context.Context, err error, privileges ...string)
 		return err
 	}
 	var role string
-	if db.QueryRowContext(ctx, db.choose(`select quote_ident(current_user)`,
+	if db.QueryRowContext(ctx, db.choose(`select pg_catalog.quote_ident(current_user)`,
 		`select concat(quote(substring_index(current_user(), '@', 1)), '@', quote(substring_index(current_user(), '@', -1)))`)).Scan(&role) != nil {
 		return err
 	}

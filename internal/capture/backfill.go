@@ -2,9 +2,9 @@ package capture
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -24,44 +24,32 @@ func setOutput() (statements string) {
 }
 
 // missingRows returns the FROM and WHERE clauses that select rows without an event, and their sort key.
-func (p *Plan) missingRows(rows Backfill) (from, order string) {
+func (p *Plan) missingRows(rows Backfill, compareContent bool) (from, order string) {
 	list := p.fieldList()
 	var keys []string
 	for i, name := range p.sortColumns() {
 		keys = append(keys, fmt.Sprint("f_order_", i))
 		list += ", " + p.column(name) + " as " + keys[i]
 	}
-	from = fmt.Sprintf(` from (select %s from %s as new%s) f where not exists (select 1 from outbox_events as copied where %s)`,
-		list, p.QuotedTable(), p.DB.choose(" offset 0", ""), p.isCopy())
+	isCopy := "copied.event_id = " + p.plainID()
+	if compareContent {
+		isCopy += " and (" + p.isUUID("lower(f_id)") + " or " + p.sameContent(contentOf("copied"), p.rowContent()) + ")"
+	}
+	from = fmt.Sprintf(` from (select %s from %s as new%s) f where not exists (select 1 from %s as copied where %s)`,
+		list, p.QuotedTable(), p.DB.choose(" offset 0", ""), p.own("outbox_events"), isCopy)
+	if p.ContentIDs() {
+		from += fmt.Sprintf(` and not exists (select 1 from %s as renamed where renamed.event_id = %s)`, p.own("outbox_events"), p.eventID())
+	}
 	if !rows.Since.IsZero() {
 		from += fmt.Sprintf(" and (f_created is null or f_created >= %d)", rows.Since.UnixMicro())
 	}
 	return from, strings.Join(keys, ", ")
 }
 
-// isCopy is the condition that the event "copied" came from the row. A resync also
-// compares their content, because a replaced table may have restarted its sequence.
-func (p *Plan) isCopy() string {
-	sameID := "copied.event_id = " + p.eventID()
-	if !p.resync {
-		return sameID
-	}
-	content := func(columns ...string) string {
-		for i, c := range columns {
-			columns[i] = p.apply(c, `coalesce(@, '')`, `coalesce(cast(@ as binary), '')`)
-		}
-		return strings.Join(columns, ", ")
-	}
-	return fmt.Sprintf("%s and (%s or (%s) = (%s))", sameID, p.isUUID("lower(f_id)"),
-		content("copied.aggregate_id", "copied.event_type", "copied.payload"), content(p.truncated("f_aggregate_id"), p.truncated("f_type"), "f_payload"))
-}
-
-// sortColumns prefers the creation time to an ID that may be random.
-func (p *Plan) sortColumns() []string {
-	if len(p.Order) == 0 && p.CreatedAt != "" && p.Columns[p.ID].Kind != integer {
-		return []string{p.CreatedAt, p.ID}
-	}
-	return append(slices.Clone(p.Order), p.ID)
+// comparesContent reports whether a row that differs from the event with its ID is copied.
+// An installation assumes that only a sequence restarts, and that other such rows were updated.
+func (p *Plan) comparesContent() bool {
+	return p.resync || p.ContentIDs() || p.Columns[p.ID].Kind == integer || p.Columns[p.ID].sequence
 }
 
 func (p *Plan) checkBackfill(rows Backfill) error {
@@ -76,19 +64,49 @@ func (p *Plan) CountMissing(ctx context.Context, rows Backfill) (n int64, err er
 	if err := p.checkBackfill(rows); err != nil || rows.Skip {
 		return 0, err
 	}
-	tx, err := p.DB.BeginTx(ctx, nil)
-	if err != nil {
-		return 0, err
-	}
-	defer tx.Rollback()
-	if p.DB.Dialect == outrider.Postgres {
-		if err := execAll(ctx, tx, setOutput()); err != nil {
-			return 0, err
-		}
-	}
-	from, _ := p.missingRows(rows)
-	err = tx.QueryRowContext(ctx, "select count(*)"+from).Scan(&n)
+	from, _ := p.missingRows(rows, p.comparesContent())
+	err = p.reading(ctx, func(tx *sql.Tx) error { return tx.QueryRowContext(ctx, "select count(*)"+from).Scan(&n) })
 	return n, err
+}
+
+// surveyRows reports whether the table has more than one row, and counts the rows that have the ID of a different event.
+func (p *Plan) surveyRows(ctx context.Context, rows Backfill) (several bool, conflicts int64, err error) {
+	err = p.reading(ctx, func(tx *sql.Tx) error {
+		var hasEvents bool
+		err := tx.QueryRowContext(ctx, fmt.Sprintf("select count(*) > 1, exists (select 1 from %s) from (select 1 from %s limit 2) as sample",
+			p.own("outbox_events"), p.QuotedTable())).Scan(&several, &hasEvents)
+		if err != nil || !hasEvents {
+			return err
+		}
+		from, _ := p.missingRows(rows, true)
+		return tx.QueryRowContext(ctx, fmt.Sprintf("select count(*)%s and exists (select 1 from %s as earlier where earlier.event_id = %s and %s)",
+			from, p.own("outbox_events"), p.plainID(), p.provesReuse("earlier", p.rowContent()))).Scan(&conflicts)
+	})
+	return several, conflicts, err
+}
+
+// reading runs queries on the captured table under the settings of a copy.
+func (p *Plan) reading(ctx context.Context, queries func(*sql.Tx) error) error {
+	err := p.DB.unlimited(ctx, func(tx *sql.Tx) error {
+		if err := p.configureCopy(ctx, tx); err != nil {
+			return err
+		}
+		return queries(tx)
+	})
+	if err != nil {
+		return p.explainCopyError(ctx, fmt.Errorf("read the rows of %s: %w", p.QuotedTable(), err))
+	}
+	return nil
+}
+
+// configureCopy also clears the search path, so later statements of the transaction must qualify their tables.
+func (p *Plan) configureCopy(ctx context.Context, tx Execer) error {
+	if p.DB.Dialect != outrider.Postgres {
+		return nil
+	}
+	// With row_security off, a policy causes an error instead of hiding rows.
+	// A nested loop could rescan the growing outbox for each row.
+	return execAll(ctx, tx, builtInsOnly, liftTimeouts, "set local row_security = off; set local enable_nestloop = off; set local jit = off;"+setOutput())
 }
 
 // CopyRows copies existing rows within the server. On PostgreSQL, tx must be a transaction.
@@ -96,16 +114,11 @@ func (p *Plan) CopyRows(ctx context.Context, tx Execer, rows Backfill) (int64, e
 	if rows.Skip {
 		return 0, nil
 	}
-	if p.DB.Dialect == outrider.Postgres {
-		// With row_security off, a policy causes an error instead of hiding rows.
-		// A nested loop could rescan the growing outbox for each row.
-		settings := "set local row_security = off; set local statement_timeout = 0; set local enable_nestloop = off; set local jit = off"
-		if err := execAll(ctx, tx, settings, setOutput()); err != nil {
-			return 0, err
-		}
+	if err := p.configureCopy(ctx, tx); err != nil {
+		return 0, err
 	}
-	from, order := p.missingRows(rows)
-	result, err := tx.ExecContext(ctx, "insert into outbox_events ("+EventColumns+") select "+p.eventValues("null")+from+" order by "+order)
+	from, order := p.missingRows(rows, p.comparesContent())
+	result, err := tx.ExecContext(ctx, "insert into "+p.own("outbox_events")+" ("+EventColumns+") select "+p.eventValues("null")+from+" order by "+order)
 	if err != nil {
 		return 0, p.explainCopyError(ctx, fmt.Errorf("copy the rows of %s: %w", p.QuotedTable(), err))
 	}

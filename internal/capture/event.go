@@ -56,9 +56,18 @@ func (p *Plan) truncated(text string) string { return p.apply(text, `@`, `left(@
 
 // eventID is the row's ID if that is a UUID, and otherwise a version 8 UUID made from its hash.
 func (p *Plan) eventID() string {
-	derived := p.apply("concat("+p.DB.literal(p.Namespace)+", coalesce(f_id, ''))",
-		`overlay(overlay(left(encode(sha256(convert_to(@, 'UTF8')), 'hex'), 32) placing '8' from 13) placing '8' from 17)::uuid`,
-		`unhex(insert(insert(left(sha2(@, 256), 32), 13, 1, '8'), 17, 1, '8'))`)
+	if p.ContentIDs() {
+		return p.uuidOr(p.contentID(rowID, p.rowContent()))
+	}
+	return p.plainID()
+}
+
+const rowID = "coalesce(f_id, '')"
+
+// plainID is the event ID of a table that has not reused a row ID.
+func (p *Plan) plainID() string { return p.uuidOr(p.hashedID(p.DB.literal(p.plainNamespace()), rowID)) }
+
+func (p *Plan) uuidOr(derived string) string {
 	return fmt.Sprintf("case when %s then %s else %s end", p.isUUID("lower(f_id)"), p.DB.choose(`f_id::uuid`, `unhex(replace(f_id, '-', ''))`), derived)
 }
 

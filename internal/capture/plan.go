@@ -40,6 +40,8 @@ var mysqlKinds = map[string]Kind{"binary": Bytes, "varbinary(16)": Bytes, "tinyb
 type Column struct {
 	Kind      Kind
 	generated bool
+	sequence  bool // the server numbers the rows in this column
+	uuid      bool // its type holds UUIDs
 }
 
 // Plan is a Spec that has been checked against a database, with all defaults filled in.
@@ -50,6 +52,8 @@ type Plan struct {
 	Location *time.Location
 	// Namespace is hashed with a row ID that is not a UUID. It is empty before installation.
 	Namespace string
+	// Origin is the history of the columns, for log capture.
+	Origin Origin
 
 	resync       bool
 	outboxSchema string
@@ -72,6 +76,9 @@ func (db DB) PlanFor(ctx context.Context, spec Spec, status *Status) (p *Plan, e
 	if err := p.bind(status.Stored()); err != nil {
 		return nil, err
 	}
+	if status != nil {
+		p.Origin = status.Origin
+	}
 	return p, p.checkColumns()
 }
 
@@ -82,6 +89,8 @@ func (p *Plan) own(object string) string { return p.DB.Quote(p.outboxSchema, obj
 
 const postgresColumns = `
 	select n.nspname, a.attname, a.attgenerated <> '',
+		a.attidentity <> '' or exists (select from pg_attrdef where adrelid = c.oid and adnum = a.attnum and pg_get_expr(adbin, adrelid) like 'nextval(%'),
+		pg_catalog.format_type(a.atttypid, a.atttypmod) in ('uuid', 'character(36)', 'character varying(36)'),
 		(with recursive chain as (select typname, typbasetype from pg_type where oid = a.atttypid
 			union all select t.typname, t.typbasetype from pg_type t join chain on t.oid = chain.typbasetype)
 		 select typname from chain where typbasetype = 0)
@@ -89,7 +98,8 @@ const postgresColumns = `
 	where c.oid = to_regclass($1) and c.relkind in ('r', 'p') and a.attnum > 0 and not a.attisdropped`
 
 const mysqlColumns = `
-	select table_schema, column_name, false, if(data_type = 'varbinary', column_type, data_type)
+	select table_schema, column_name, false, extra like '%auto_increment%',
+		column_type in ('uuid', 'binary(16)', 'varbinary(16)', 'char(36)', 'varchar(36)'), if(data_type = 'varbinary', column_type, data_type)
 	from information_schema.columns where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?`
 
 func (p *Plan) readColumns(ctx context.Context) error {
@@ -104,11 +114,12 @@ func (p *Plan) readColumns(ctx context.Context) error {
 	defer rows.Close()
 	for rows.Next() {
 		var name, dataType string
-		var generated bool
-		if err := rows.Scan(&p.Schema, &name, &generated, &dataType); err != nil {
+		var c Column
+		if err := rows.Scan(&p.Schema, &name, &c.generated, &c.sequence, &c.uuid, &dataType); err != nil {
 			return err
 		}
-		p.Columns[name] = Column{kinds[dataType], generated}
+		c.Kind = kinds[dataType]
+		p.Columns[name] = c
 	}
 	if err := rows.Err(); err != nil || len(p.Columns) > 0 {
 		return err
@@ -167,10 +178,7 @@ func (p *Plan) ensureNamespace(ctx context.Context) error {
 }
 
 func (p *Plan) checkColumns() error {
-	sent := p.FieldColumns()
-	for _, h := range p.HeaderColumns {
-		sent = append(sent, h.Column)
-	}
+	sent := p.sentColumns()
 	for i, name := range slices.Concat(sent, p.Order) {
 		c, ok := p.Columns[name]
 		isTime := c.Kind == integer || c.Kind == instant || c.Kind == localTime
@@ -189,6 +197,18 @@ func (p *Plan) checkColumns() error {
 		}
 	}
 	return nil
+}
+
+// checkPartitions refuses log capture of a table whose rows can bypass the log.
+func (p *Plan) checkPartitions(ctx context.Context) error {
+	if p.Mode != Log {
+		return nil
+	}
+	source, err := p.DB.readLogSource(ctx, p.Publication, p.Schema, p.Table)
+	if problem, fix := source.partitionProblem(); err == nil && problem != "" {
+		return outrider.WithHint(errors.New(problem), fix)
+	}
+	return err
 }
 
 // bind fills in the names of the slot and publication. s is nil before installation.

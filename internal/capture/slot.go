@@ -2,8 +2,6 @@ package capture
 
 import (
 	"context"
-	"database/sql"
-	"errors"
 	"time"
 )
 
@@ -32,8 +30,8 @@ func (db DB) ReadSlot(ctx context.Context, name string) (Slot, error) {
 	err := db.QueryRowContext(ctx, `
 		select s.slot_name is not null, s.active is true,
 			s.slot_name is not null and (s.database = current_database() and s.plugin = 'pgoutput') is not true,
-			(to_jsonb(s)->>'failover' = 'true') is true,
-			(s.wal_status = 'lost' or to_jsonb(s)->>'invalidation_reason' is not null) is true,
+			(pg_catalog.to_jsonb(s)->>'failover' = 'true') is true,
+			(s.wal_status = 'lost' or pg_catalog.to_jsonb(s)->>'invalidation_reason' is not null) is true,
 			coalesce(s.confirmed_flush_lsn - '0/0', 0)::bigint, greatest(wal.lsn - s.restart_lsn, 0)::bigint, s.safe_wal_size,
 			(wal.lsn - '0/0')::bigint, clock_timestamp()
 		from (select case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end as lsn) wal
@@ -56,19 +54,4 @@ func (s Slot) Problem(checkpoint int64) string {
 		return subject + " is ahead of the checkpoint; it was recreated, or read by another program"
 	}
 	return ""
-}
-
-// PublicationProblem returns why a publication omits the inserts into a table, or "".
-// A partitioned table counts only with publish_via_partition_root.
-func (db DB) PublicationProblem(ctx context.Context, name, schema, table string) (string, error) {
-	var included bool
-	err := db.QueryRowContext(ctx, `select pubinsert and exists (select from pg_publication_tables where pubname = $1 and schemaname = $2 and tablename = $3)
-		from pg_publication where pubname = $1`, name, schema, table).Scan(&included)
-	switch {
-	case errors.Is(err, sql.ErrNoRows):
-		return "publication " + name + " does not exist", nil
-	case err != nil || included:
-		return "", err
-	}
-	return "publication " + name + " does not publish the inserts into " + db.Quote(schema, table), nil
 }

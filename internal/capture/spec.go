@@ -105,6 +105,15 @@ func (m Mapping) FieldColumns() (names []string) {
 	return names
 }
 
+// sentColumns returns the columns that events are made from.
+func (m Mapping) sentColumns() []string {
+	names := m.FieldColumns()
+	for _, h := range m.HeaderColumns {
+		names = append(names, h.Column)
+	}
+	return names
+}
+
 // MicrosPerUnit scales times that are stored as integers.
 func (m Mapping) MicrosPerUnit() int64 {
 	switch m.Unit {

@@ -111,8 +111,15 @@ func (p *Plan) Save(ctx context.Context, on Execer, object string, lsn int64) er
 		_, err := on.ExecContext(ctx, `replace into outbox_capture (mode, table_schema, table_name, object_name, mapping) values (?, ?, ?, ?, ?)`, args...)
 		return err
 	}
+	if p.Mode == Log {
+		source, err := p.DB.readLogSource(ctx, p.Publication, p.Schema, p.Table)
+		if err != nil {
+			return err
+		}
+		args[4] = Origin{}.updated(source, p.sentColumns()).encode()
+	}
 	_, err := on.ExecContext(ctx, `
-		insert into outbox_capture as c (mode, table_schema, table_name, object_name, mapping, publication, lsn, captured_until)
+		insert into `+p.own("outbox_capture")+` as c (mode, table_schema, table_name, object_name, mapping, publication, lsn, captured_until)
 		values ($1, $2, $3, $4, $5, $6, $7, extract(epoch from now()) * 1000000)
 		on conflict (only_row) do update set object_name = excluded.object_name, mapping = excluded.mapping,
 			lsn = excluded.lsn, captured_until = excluded.captured_until, lost = '', owner = '', epoch = c.epoch + 1`,
@@ -122,7 +129,8 @@ func (p *Plan) Save(ctx context.Context, on Execer, object string, lsn int64) er
 
 // MarkLost stops log capture until a resync. It has no effect if s is out of date.
 func (db DB) MarkLost(ctx context.Context, s *State, reason string) error {
-	_, err := db.ExecContext(ctx, `update outbox_capture set lost = $1, epoch = epoch + 1 where epoch = $2 and lost = ''`, reason, s.Epoch)
+	_, err := db.ExecContext(ctx, `update outbox_capture set lost = $1, epoch = epoch + 1 where epoch = $2 and (lost = '' or lost like $3)`,
+		reason, s.Epoch, "%"+gapSuffix)
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -28,11 +29,15 @@ func (mysqlTrigger) Attach(ctx context.Context, p *Plan, previous *State, rows B
 	}
 	defer discard(conn)
 	copied, err := p.replaceMySQLTrigger(ctx, conn, previous, rows)
-	if isMySQLError(err, mysqlUntrusted) {
-		return 0, outrider.WithHint(err, "run this command as a user with SUPER, or first run: SET GLOBAL log_bin_trust_function_creators = 1;")
-	}
-	return copied, p.DB.SuggestGrants(ctx, explainBusy(err),
+	return copied, p.DB.SuggestGrants(ctx, explainTriggerChange(err),
 		"SELECT, TRIGGER, LOCK TABLES ON "+p.DB.Quote(p.Schema)+".*", "SELECT, INSERT, DELETE, LOCK TABLES ON "+p.own("")+".*")
+}
+
+func explainTriggerChange(err error) error {
+	if isMySQLError(err, mysqlUntrusted) {
+		return outrider.WithHint(err, "run this command as a user with SUPER, or first run: SET GLOBAL log_bin_trust_function_creators = 1;")
+	}
+	return explainBusy(err)
 }
 
 // replaceMySQLTrigger blocks writers throughout, because DDL is not transactional. It
@@ -42,10 +47,14 @@ func (p *Plan) replaceMySQLTrigger(ctx context.Context, conn *sql.Conn, previous
 	if err != nil {
 		return 0, err
 	}
+	if err := liftMySQLTimeouts(ctx, conn); err != nil {
+		return 0, err
+	}
 	err = execAll(ctx, conn, mysqlSession,
 		// Without this privilege, the trigger would reject the application's rows.
 		"insert into outbox_events ("+EventColumns+") select "+EventColumns+" from outbox_events where false",
-		fmt.Sprintf(`lock tables %[1]s write, %[1]s as new read, outbox_events write, outbox_events as copied read, outbox_capture write`, p.QuotedTable()))
+		fmt.Sprintf(`lock tables %[1]s write, %[1]s as new read, outbox_events write, outbox_events as copied read,
+			outbox_events as renamed read, outbox_capture write`, p.QuotedTable()))
 	if err != nil {
 		return 0, fmt.Errorf("lock table %s: %w", p.QuotedTable(), err)
 	}
@@ -110,22 +119,62 @@ func (mysqlTrigger) Detach(ctx context.Context, db DB, s *State) error {
 	}
 	defer discard(conn)
 	err = execAll(ctx, conn, mysqlSession, "drop trigger if exists "+db.Quote(s.Schema, s.Object))
-	return db.SuggestGrants(ctx, explainBusy(err), "TRIGGER ON "+db.Quote(s.Schema, s.Table))
+	table := s.Table
+	if err != nil {
+		if match := deniedTable.FindStringSubmatch(err.Error()); match != nil { // the trigger may have moved
+			table = match[1]
+		}
+	}
+	return db.SuggestGrants(ctx, explainTriggerChange(err), "TRIGGER ON "+db.Quote(s.Schema, table))
 }
 
-func (db DB) mysqlTriggerFires(ctx context.Context, s *State) (fires bool, err error) {
-	err = db.QueryRowContext(ctx, `select event_object_table = ? from information_schema.triggers where trigger_schema = ? and trigger_name = ?`,
-		s.Table, s.Schema, s.Object).Scan(&fires)
+var deniedTable = regexp.MustCompile("for table (?:`.*`\\.)?['`](.*)['`]$")
+
+// dropMovedTrigger drops the trigger that a resync replaced, if a renamed table took it along.
+func (a Admin) dropMovedTrigger(ctx context.Context, previous *Status) {
+	if a.DB.Dialect != outrider.MySQL {
+		return
+	}
+	if err := (mysqlTrigger{}).Detach(ctx, a.DB, previous.Stored()); err != nil {
+		a.warn(fmt.Sprintf("the previous trigger still captures inserts into another table (%v); as an administrator, run: DROP TRIGGER %s;",
+			err, a.DB.Quote(previous.Schema, previous.Object)))
+	}
+}
+
+// mysqlTriggerPrivilege finds the privilege if it was granted directly, rather than through a role.
+const mysqlTriggerPrivilege = `
+	select exists (select 1 from information_schema.user_privileges where privilege_type = 'TRIGGER' and grantee = me.name)
+		or exists (select 1 from information_schema.schema_privileges where privilege_type = 'TRIGGER' and grantee = me.name and ? like table_schema)
+		or exists (select 1 from information_schema.table_privileges where privilege_type = 'TRIGGER' and grantee = me.name and table_schema = ? and table_name = ?)
+	from (select cast(concat(char(39), replace(current_user(), '@', char(39, 64, 39)), char(39)) as binary) as name) as me`
+
+// inspectMySQLTrigger allows for a catalog that lists a trigger only to users with the TRIGGER privilege
+// on its table. Other users learn only whether it exists, and RENAME TABLE takes a trigger along.
+func (db DB) inspectMySQLTrigger(ctx context.Context, s *Status) error {
+	moved := "trigger " + s.Object + " is on another table, because " + s.Table + " was renamed or replaced"
+	var onTable, privileged bool
+	err := db.QueryRowContext(ctx, `select event_object_table = ? from information_schema.triggers where trigger_schema = ? and trigger_name = ?`,
+		s.Table, s.Schema, s.Object).Scan(&onTable)
 	if !errors.Is(err, sql.ErrNoRows) {
-		return fires, err
+		if !onTable {
+			s.Health, s.Problem = Lost, moved
+		}
+		return err
 	}
-	// The catalog hides triggers from users without the TRIGGER privilege.
-	switch err := execAll(ctx, db, "show create trigger "+db.Quote(s.Schema, s.Object)); {
-	case isMySQLError(err, mysqlNoTrigger):
-		return false, nil
-	case dbcheck.IsDenied(err):
-		return true, nil
-	default:
-		return err == nil, err
+	hidden := execAll(ctx, db, "show create trigger "+db.Quote(s.Schema, s.Object))
+	if isMySQLError(hidden, mysqlNoTrigger) {
+		s.Health, s.Problem = Lost, "trigger "+s.Object+" is missing or disabled"
+		return nil
 	}
+	if !dbcheck.IsDenied(hidden) {
+		return hidden
+	}
+	err = db.QueryRowContext(ctx, mysqlTriggerPrivilege, s.Schema, s.Schema, s.Table).Scan(&privileged)
+	if privileged {
+		s.Health, s.Problem = Lost, moved
+		return err
+	}
+	s.Health, s.Problem = Unknown, "trigger "+s.Object+" exists, but without the TRIGGER privilege this role cannot see whether it is still on table "+s.Table
+	s.fix = outrider.Hint(db.SuggestGrants(ctx, hidden, "TRIGGER ON "+db.Quote(s.Schema, s.Table)))
+	return err
 }

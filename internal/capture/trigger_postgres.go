@@ -3,6 +3,7 @@ package capture
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -31,7 +32,7 @@ func (postgresTrigger) Attach(ctx context.Context, p *Plan, previous *State, row
 	if err := tx.QueryRowContext(ctx, `select relowner::regrole::text from pg_class where oid = to_regclass($1)`, p.QuotedTable()).Scan(&owner); err != nil {
 		return 0, err
 	}
-	err = execAll(ctx, tx, postgresLockTimeout,
+	err = execAll(ctx, tx, liftTimeouts, postgresLockTimeout,
 		// Without this privilege, the trigger would reject the application's rows.
 		"insert into outbox_events ("+EventColumns+") select "+EventColumns+" from outbox_events where false",
 		p.postgresFunction(function),
@@ -120,11 +121,37 @@ func explainBusy(err error) error {
 // inspectPostgresTrigger also requires the trigger to be enabled on every partition.
 // Creating a trigger writes its rows in pg_trigger and pg_depend, but disabling it changes only the
 // former. Different transaction IDs therefore reveal a gap, unless ENABLE ALWAYS explains them.
-func (db DB) inspectPostgresTrigger(ctx context.Context, s *State) (fires, interrupted bool, err error) {
-	err = db.QueryRowContext(ctx, `select coalesce(bool_or(n.nspname = $1 and c.relname = $2) and bool_and(tgenabled in ('O', 'A')), false),
+func (db DB) inspectPostgresTrigger(ctx context.Context, s *Status) error {
+	var fires, interrupted bool
+	err := db.inspecting(ctx, func(q Querier) error {
+		return q.QueryRowContext(ctx, `select coalesce(bool_or(n.nspname = $1 and c.relname = $2) and bool_and(tgenabled in ('O', 'A')), false),
 			coalesce(bool_or(tgenabled = 'O' and not exists (
-				select from pg_depend d where d.classid = t.tableoid and d.objid = t.oid and d.xmin = t.xmin)), false)
+				select from pg_depend d where d.classid = t.tableoid and d.objid = t.oid and d.xmin = t.xmin)), false),
+			coalesce(min(c.relowner::regrole::text) filter (where c.relkind = 'p' and not has_function_privilege(c.relowner, tgfoid, 'execute')), '')
 		from pg_trigger t join pg_class c on c.oid = tgrelid join pg_namespace n on n.oid = c.relnamespace
-		where tgname = $3`, s.Schema, s.Table, s.Object).Scan(&fires, &interrupted)
-	return fires, interrupted, err
+		where tgname = $3`, s.Schema, s.Table, s.Object).Scan(&fires, &interrupted, &s.deniedOwner)
+	})
+	switch {
+	case !fires:
+		s.Health, s.Problem = Lost, "trigger "+s.Object+" is missing or disabled"
+	case interrupted:
+		s.Health, s.Continues = Lost, true
+		s.Problem = "trigger " + s.Object + " was disabled and enabled again; only the rows inserted in between are missing"
+	}
+	return err
+}
+
+// grantToOwner lets a role add partitions, each of which gets a copy of the trigger.
+func (p *Plan) grantToOwner(ctx context.Context, owner string) error {
+	function := p.own("outbox_capture_row") + "()"
+	statement := "GRANT EXECUTE ON FUNCTION " + function + " TO " + owner + ";"
+	var granted bool // without the grant option, the statement only warns
+	err := execAll(ctx, p.DB, statement)
+	if err == nil {
+		err = p.DB.QueryRowContext(ctx, `select has_function_privilege($1::text::regrole::oid, $2::text, 'execute')`, owner, function).Scan(&granted)
+	}
+	if granted {
+		return nil
+	}
+	return outrider.WithHint(errors.Join(fmt.Errorf("role %s still cannot add partitions", owner), err), "as the function's owner, run: "+statement)
 }

@@ -1,6 +1,7 @@
 package pgcdc_test
 
 import (
+	"crypto/rand"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ func retypedColumns(f *fixture) {
 	check(f.t, err)
 	defer writer.Close()
 	insert := func() {
-		_, err := writer.ExecContext(f.t.Context(), `insert into app values ('1', 'k', '{}')`)
+		_, err := writer.ExecContext(f.t.Context(), `insert into app values ('`+rand.Text()+`', 'k', '{}')`)
 		check(f.t, err)
 	}
 	insert()
@@ -42,9 +43,11 @@ func retypedColumns(f *fixture) {
 // Without its key, the failed event would not block later ones.
 func renamedPayload(f *fixture) {
 	f.install()
-	f.run()
-	f.catchUp()
 	f.Run(`alter table app rename column body to content`, `insert into app values ('`+someUUID+`', 'k', 'a')`)
+	if f.spec.Mode == capture.Log { // otherwise the row waits for a corrected mapping
+		f.Run(`alter table app drop content, add body text`)
+	}
+	f.run()
 	if got := f.events(); len(got) != 1 || got[0].ID != someHex || got[0].Key != "k" || got[0].Headers[header.Error] == "" {
 		f.t.Errorf("events = %+v", got)
 	}

@@ -22,22 +22,35 @@ func connect(ctx context.Context, db capture.DB, settings map[string]string) (*p
 		return nil, err
 	}
 	var config *pgconn.Config
+	var major int
 	err = pooled.Raw(func(driverConn any) error {
 		conn, ok := driverConn.(interface{ Conn() *pgx.Conn })
 		if !ok {
 			return errors.New("log capture requires the pgx driver")
 		}
-		config = &conn.Conn().Config().Config
+		config, major = &conn.Conn().Config().Config, majorVersion(conn.Conn().PgConn())
 		return nil
 	})
 	if err = errors.Join(err, pooled.Close()); err != nil {
 		return nil, err
 	}
 	settings["application_name"], settings["client_encoding"] = "outrider-capture", "UTF8"
-	settings["statement_timeout"], settings["idle_in_transaction_session_timeout"] = "0", "0"
+	// Creating a slot waits for locks, and a large source transaction takes any time to copy.
+	for _, name := range []string{"statement_timeout", "lock_timeout", "idle_in_transaction_session_timeout", "idle_session_timeout"} {
+		settings[name] = "0"
+	}
+	if major >= 17 {
+		settings["transaction_timeout"] = "0"
+	}
 	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return settings[strings.ToLower(name)] != "" })
 	maps.Copy(config.RuntimeParams, settings)
 	return pgconn.ConnectConfig(ctx, config)
+}
+
+// majorVersion returns 0 if the version is unknown.
+func majorVersion(conn *pgconn.PgConn) (major int) {
+	_, _ = fmt.Sscanf(conn.ParameterStatus("server_version"), "%d", &major) // major stays 0 on failure
+	return major
 }
 
 // connectReplication opens a connection that the server closes after timeout without a status update.
@@ -54,7 +67,7 @@ func connectReplication(ctx context.Context, db capture.DB, timeout time.Duratio
 	switch capture.SQLState(err) {
 	case codeDenied:
 		var role string
-		if db.QueryRowContext(ctx, `select quote_ident(session_user)`).Scan(&role) == nil {
+		if db.QueryRowContext(ctx, `select pg_catalog.quote_ident(session_user)`).Scan(&role) == nil {
 			err = outrider.WithHint(err, fmt.Sprintf("as a superuser, run: ALTER ROLE %[1]s REPLICATION; on Amazon RDS: GRANT rds_replication TO %[1]s;", role))
 		}
 	case codeTooManyConnections:
@@ -103,7 +116,7 @@ func CheckServer(ctx context.Context, db capture.DB) error {
 func CheckPrivileges(ctx context.Context, db capture.DB) error {
 	var grants string
 	err := db.QueryRowContext(ctx, `
-		select coalesce(string_agg(format('GRANT %s TO %I;', privilege, current_user), ' '), '') from (values
+		select coalesce(string_agg(pg_catalog.format('GRANT %s TO %I;', privilege, current_user), ' '), '') from (values
 			('INSERT ON outbox_events', has_table_privilege('outbox_events', 'insert')),
 			('USAGE ON SEQUENCE outbox_events_id_seq', has_sequence_privilege('outbox_events_id_seq', 'usage, update')),
 			('UPDATE ON outbox_capture', has_table_privilege('outbox_capture', 'update')),

@@ -23,6 +23,8 @@ type decoder struct {
 	queue *queue
 	start pglogrepl.LSN
 	log   *slog.Logger
+	// verify returns an error if capture must stop.
+	verify func(context.Context) error
 
 	layouts map[uint32]*layout // by relation; nil for other tables
 	values  [][]byte
@@ -32,6 +34,7 @@ type decoder struct {
 	inTransaction bool
 	replayed      bool  // the transaction was captured by an earlier session
 	committedAt   int64 // in microseconds
+	commitLSN     int64
 }
 
 func newDecoder(plan *capture.Plan, q *queue, start pglogrepl.LSN, log *slog.Logger) *decoder {
@@ -65,6 +68,7 @@ func (d *decoder) decode(ctx context.Context, data []byte) error {
 		return d.describe(ctx, m)
 	case *pglogrepl.BeginMessage:
 		d.inTransaction, d.replayed, d.committedAt = true, m.FinalLSN < d.start, m.CommitTime.UnixMicro()
+		d.commitLSN = int64(m.FinalLSN)
 	case *pglogrepl.LogicalDecodingMessage:
 		d.message(m)
 	case *pglogrepl.CommitMessage:
@@ -103,12 +107,18 @@ func (d *decoder) describe(ctx context.Context, m *pglogrepl.RelationMessage) er
 			columns[i].kind = capture.Bytes
 		case c.DataType == pgtype.BoolOID:
 			columns[i].kind = capture.Boolean
-		case c.DataType >= firstUserOID: // possibly a domain
-			columns[i].kind = d.plan.Columns[c.Name].Kind
+		case c.DataType >= firstUserOID:
+			columns[i].userType = true
 		}
 	}
-	d.layouts[m.RelationID] = newLayout(d.plan, columns)
-	return nil
+	l := newLayout(d.plan, columns)
+	if d.layouts[m.RelationID] = l; len(l.absent) == 0 {
+		return nil
+	}
+	// If the mapping or the publication is wrong, the rows stay in the slot rather than become FAILED.
+	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
+	defer cancel()
+	return d.verify(ctx)
 }
 
 // isCaptured also recognizes the table under a former name, its partitions and its inheritance children.
@@ -133,7 +143,7 @@ func (d *decoder) insert(body []byte) error {
 		return fmt.Errorf("an insert does not match the description of relation %d", relation)
 	}
 	d.event.reset(d.committedAt)
-	l.mapRow(&d.event, d.values)
+	l.mapRow(&d.event, d.values, d.commitLSN)
 	d.queue.add(&d.event)
 	return nil
 }

@@ -18,7 +18,7 @@ func Diagnose(ctx context.Context, p *capture.Plan, slot capture.Slot) (findings
 		exists (select from pg_proc where proname = 'pg_logical_emit_message' and has_function_privilege('public', oid, 'execute')),
 		exists (select from pg_publication_tables where pubname = $1 and tablename = 'outbox_leases'),
 		exists (select from pg_publication_tables t where pubname = $1 and schemaname = $2 and tablename = $3
-			and to_jsonb(t)->>'rowfilter' is not null)`, p.Publication, p.Schema, p.Table).
+			and pg_catalog.to_jsonb(t)->>'rowfilter' is not null)`, p.Publication, p.Schema, p.Table).
 		Scan(&unlimited, &hasStandby, &waitsForStandby, &anySynchronous, &anyoneEmits, &publishesOutbox, &filtered)
 	add := func(applies bool, code, message, fix string) {
 		if applies {

@@ -3,6 +3,7 @@ package pgcdc
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -18,6 +19,14 @@ import (
 type column struct {
 	name string
 	kind capture.Kind
+	// userType may be a domain, whose kind is that of the present column.
+	userType bool
+}
+
+// absence is a mapped column that rows lack. Those that committed at or after since are unmappable.
+type absence struct {
+	name  string
+	since int64
 }
 
 // layout applies the mapping to rows with a given list of columns. It must produce the
@@ -25,7 +34,7 @@ type column struct {
 type layout struct {
 	plan    *capture.Plan
 	columns []column
-	missing string // a mapped column that the rows lack
+	absent  []absence
 
 	id, eventID, aggregateType, aggregateID, eventType, key source
 	contentType, payload, headers, createdAt, availableAt   source
@@ -37,9 +46,12 @@ func newLayout(p *capture.Plan, columns []column) *layout {
 		if constant, ok := strings.CutPrefix(name, "="); ok {
 			return source{index: -1, constant: []byte(constant)}
 		}
-		i := slices.IndexFunc(columns, func(c column) bool { return c.name == name })
+		i := indexOf(columns, name, p.Origin.Columns[name].Former)
 		if i < 0 || name == "" {
 			return source{index: -1}
+		}
+		if columns[i].userType {
+			return source{index: i, kind: p.Columns[name].Kind}
 		}
 		return source{index: i, kind: columns[i].kind}
 	}
@@ -51,21 +63,34 @@ func newLayout(p *capture.Plan, columns []column) *layout {
 	if p.Unordered {
 		l.key = find("=")
 	}
-	for _, h := range p.HeaderColumns { // may be absent from rows that precede ADD COLUMN
-		l.headerColumns = append(l.headerColumns, find(h.Column))
+	for _, h := range p.HeaderColumns {
+		s := find(h.Column)
+		if l.headerColumns = append(l.headerColumns, s); s.index < 0 { // earlier rows may precede ADD COLUMN
+			l.absent = append(l.absent, absence{h.Column, p.Origin.Columns[h.Column].Since})
+		}
 	}
 	for _, name := range p.FieldColumns() {
 		if find(name).index < 0 {
-			l.missing = name
+			l.absent = append(l.absent, absence{name: name})
 		}
 	}
 	return l
 }
 
+// indexOf finds a column by its present name, or else by a former one. It returns -1 if there is none.
+func indexOf(columns []column, name string, former []string) int {
+	i := slices.IndexFunc(columns, func(c column) bool { return c.name == name })
+	if i < 0 && len(former) > 0 {
+		return indexOf(columns, former[0], former[1:])
+	}
+	return i
+}
+
 // mapRow fills in e. If a mapped column is missing, the payload is the whole row.
-func (l *layout) mapRow(e *event, row [][]byte) {
+func (l *layout) mapRow(e *event, row [][]byte, commitLSN int64) {
 	l.mapValues(e, row)
-	if l.missing == "" {
+	missing := slices.IndexFunc(l.absent, func(a absence) bool { return commitLSN >= a.since })
+	if missing < 0 {
 		return
 	}
 	raw := map[string]string{}
@@ -76,7 +101,7 @@ func (l *layout) mapRow(e *event, row [][]byte) {
 	}
 	e.payload, _ = json.Marshal(raw) // strings always encode
 	e.contentType = defaultContentType
-	e.fail(fmt.Sprintf("the row has no column %q", l.missing))
+	e.fail(fmt.Sprintf("the row has no column %q", l.absent[missing].name))
 }
 
 func (l *layout) mapValues(e *event, row [][]byte) {
@@ -121,7 +146,14 @@ func (l *layout) mapID(e *event, id []byte) {
 		e.setRandomID()
 		e.fail(capture.ProblemNoID)
 	case !parseUUID(&e.id, id):
-		sum := sha256.Sum256(append([]byte(l.plan.Namespace), id...))
+		input := append([]byte(l.plan.Namespace), id...)
+		if l.plan.ContentIDs() {
+			for _, part := range [...][]byte{e.aggregateID, e.eventType, e.payload} {
+				digest := sha256.Sum256(part)
+				input = hex.AppendEncode(input, digest[:])
+			}
+		}
+		sum := sha256.Sum256(input)
 		copy(e.id[:], sum[:])
 		e.setIDVersion()
 		e.headers[header.SourceID] = string(id)

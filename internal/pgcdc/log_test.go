@@ -183,7 +183,7 @@ func privileges(f *fixture) {
 		f.Run(statements)
 	}
 	f.insert("a")
-	for _, fix := range []string{"ALTER ROLE", "CREATE PUBLICATION", "GRANT SELECT"} {
+	for _, fix := range []string{"GRANT SELECT", "ALTER ROLE", "CREATE PUBLICATION"} {
 		follow(f.wantRefusal(fix))
 	}
 	f.install()

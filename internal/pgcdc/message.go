@@ -23,14 +23,15 @@ func mapMessage(e *event, p *capture.Plan, content []byte) {
 	for name, value := range members {
 		columns, row = append(columns, column{name: name}), append(row, memberText(value))
 	}
-	newLayout(p, columns).mapValues(e, row)
+	l := newLayout(p, columns)
+	l.mapValues(e, row)
 	for _, text := range []*[]byte{&e.aggregateType, &e.aggregateID, &e.eventType, &e.key, &e.contentType} {
 		if bytes.IndexByte(*text, 0) >= 0 { // PostgreSQL would reject the whole batch
 			*text = []byte{}
 			e.fail("a text field of the message contains a NUL character")
 		}
 	}
-	if p.Payload != "" && members[p.Payload] == nil && !e.unmappable { // a misspelled name would lose the only copy
+	if p.Payload != "" && l.payload.index < 0 && !e.unmappable { // a misspelled name would lose the only copy
 		e.fail(fmt.Sprintf("the message has no member %q", p.Payload))
 	}
 	if e.unmappable {

@@ -260,7 +260,7 @@ func partitions(f *fixture) {
 	f.wantPayloads("1 11 2")
 }
 
-// The application's user needs no privileges on the outbox, and a relay's none on the trigger.
+// The application's user needs no privileges on the outbox, and any user can see that the trigger was dropped.
 func TestMySQLPrivileges(t *testing.T) {
 	for _, url := range []string{testdb.MySQL(t), testdb.MariaDB(t)} {
 		f := onMySQL(t, url)
@@ -272,7 +272,7 @@ func TestMySQLPrivileges(t *testing.T) {
 		limited.Run(`insert into app values ('a', 'k', 'a')`)
 		f.wantPayloads("a")
 		f.admin.DB.DB = limited.DB
-		check(t, f.status().Err())
+		f.wantHealth(capture.Unknown, "")
 		f.Run("drop trigger " + f.status().Object)
 		if s := f.status(); s.Health != capture.Lost {
 			t.Errorf("status = %+v", s)

@@ -59,8 +59,12 @@ func Run(ctx context.Context, c Config) {
 func captureIfFree(ctx context.Context, c Config) error {
 	setup, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
-	status, err := checkIntact(setup, c.DB)
-	if err = cmp.Or(err, status.CheckSpec(c.Spec)); err != nil || status.Slot.Active {
+	status, err := c.checkIntact(setup)
+	// Saved even with a mismatch, so that commands report it and the new name of a column is known.
+	if (err == nil || errors.Is(err, capture.ErrMismatch)) && !status.Slot.Active {
+		err = cmp.Or(err, CheckPrivileges(setup, c.DB), c.DB.SaveOrigin(setup, status))
+	}
+	if err != nil || status.Slot.Active {
 		return err
 	}
 	s := &session{Config: c, state: status.State}
@@ -72,16 +76,19 @@ func captureIfFree(ctx context.Context, c Config) error {
 	return s.run(ctx)
 }
 
-// checkIntact records a loss, so that recreating the slot or publication by hand cannot hide the gap.
-func checkIntact(ctx context.Context, db capture.DB) (*capture.Status, error) {
-	status, err := db.Status(ctx)
+// checkIntact returns an error if capture must stop. It records a loss, so that a repair by hand cannot hide the gap.
+func (c Config) checkIntact(ctx context.Context) (*capture.Status, error) {
+	status, err := c.DB.Verify(ctx, capture.Scope{Mapping: &c.Spec.Mapping, SkipEvents: true})
 	if err != nil {
 		return nil, err
 	}
-	if err = status.Err(); errors.Is(err, capture.ErrLost) && status.Mode == capture.Log && status.Lost == "" {
-		err = errors.Join(err, db.MarkLost(ctx, status.Stored(), status.Problem))
+	if err := status.CheckSpec(c.Spec); err != nil { // the mapping may be that of another table
+		return status, err
 	}
-	return status, err
+	if err = c.DB.RecordLoss(ctx, status); status != nil && status.Continues {
+		return status, err
+	}
+	return status, errors.Join(status.Err(), err)
 }
 
 // sleep returns false if ctx ends first.

@@ -25,9 +25,6 @@ type session struct {
 }
 
 func (s *session) open(ctx context.Context, status *capture.Status) error {
-	if err := CheckPrivileges(ctx, s.DB); err != nil {
-		return err
-	}
 	plan, err := s.DB.PlanFor(ctx, s.Spec, status)
 	if err != nil {
 		return err
@@ -46,6 +43,10 @@ func (s *session) open(ctx context.Context, status *capture.Status) error {
 	start := position{lsn: pglogrepl.LSN(s.state.LSN)}
 	pending := newQueue(start)
 	s.decoder = newDecoder(plan, pending, start.lsn, s.Logger)
+	s.decoder.verify = func(ctx context.Context) error {
+		_, err := s.checkIntact(ctx)
+		return err
+	}
 	s.writer = &writer{conn: s.output, queue: pending, epoch: s.state.Epoch, checkpoint: start, captured: s.Captured}
 	s.writer.confirmed.Store(uint64(status.Slot.Confirmed))
 	return nil
@@ -67,7 +68,7 @@ func (s *session) acquire(ctx context.Context) (*capture.Status, error) {
 	if err != nil {
 		return nil, fmt.Errorf("take over the checkpoint: %w", err)
 	}
-	return checkIntact(ctx, s.DB)
+	return s.checkIntact(ctx)
 }
 
 func (s *session) close(ctx context.Context) {
@@ -140,10 +141,10 @@ func (s *session) sendStatus(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// watchPublication detects a table that has left the publication, which the stream does not report.
+// watchPublication detects the changes of the table and the publication that the stream does not report.
 func (s *session) watchPublication(ctx context.Context) error {
 	for sleep(ctx, 5*s.Interval) {
-		if _, err := checkIntact(ctx, s.DB); errors.Is(err, capture.ErrLost) {
+		if _, err := s.checkIntact(ctx); errors.Is(err, capture.ErrLost) || errors.Is(err, capture.ErrMismatch) {
 			return err
 		}
 	}

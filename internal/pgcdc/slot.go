@@ -53,13 +53,13 @@ func (Mechanism) Attach(ctx context.Context, p *capture.Plan, previous *capture.
 
 // continueSlot starts where the slot's previous consumer last confirmed.
 func continueSlot(ctx context.Context, p *capture.Plan, slot capture.Slot) error {
-	unpublished, err := p.DB.PublicationProblem(ctx, p.Publication, p.Schema, p.Table)
+	unpublished, err := p.PublicationProblem(ctx)
 	if err != nil {
 		return err
 	}
 	if problem := cmp.Or(slot.Problem(slot.Confirmed), unpublished); problem != "" {
 		return outrider.WithHint(errors.New(problem),
-			"set slot and publication in capture_options to those of the previous consumer; a partitioned table requires publish_via_partition_root")
+			"set slot and publication in capture_options to those of the previous consumer; "+hintPublication)
 	}
 	if slot.Active {
 		return outrider.WithHint(fmt.Errorf("replication slot %s is in use", p.Slot), "stop its consumer without dropping the slot, then run: outrider migrate up")
@@ -77,16 +77,12 @@ func continueSlot(ctx context.Context, p *capture.Plan, slot capture.Slot) error
 	return p.Save(ctx, p.DB, p.Slot, slot.Confirmed)
 }
 
-func hasFailoverSlots(conn *pgconn.PgConn) bool {
-	var major int
-	_, err := fmt.Sscanf(conn.ParameterStatus("server_version"), "%d", &major)
-	return err == nil && major >= 17
-}
+func hasFailoverSlots(conn *pgconn.PgConn) bool { return majorVersion(conn) >= 17 }
 
 // ensurePublication publishes only inserts, so that the table needs no replica identity.
 // It never changes a publication that another program may use.
 func ensurePublication(ctx context.Context, p *capture.Plan) error {
-	problem, err := p.DB.PublicationProblem(ctx, p.Publication, p.Schema, p.Table)
+	problem, err := p.PublicationProblem(ctx)
 	if err != nil || problem == "" {
 		return err
 	}
@@ -102,8 +98,10 @@ func ensurePublication(ctx context.Context, p *capture.Plan) error {
 		return outrider.WithHint(fmt.Errorf("create the publication: %w", err), "as a superuser, or as the table's owner with CREATE on the database, run: "+statement)
 	}
 	return outrider.WithHint(fmt.Errorf("%s, and cannot be created: %w", problem, err),
-		"the table must be logged; an existing publication must include it, with publish_via_partition_root if it is partitioned")
+		"the table must be logged; "+hintPublication)
 }
+
+const hintPublication = "an existing publication must include the table and all mapped columns, with publish_via_partition_root if the table is partitioned"
 
 // createSlot copies exactly the rows that the new slot will not supply.
 func createSlot(ctx context.Context, p *capture.Plan, rows capture.Backfill) (int64, error) {

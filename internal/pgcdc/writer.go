@@ -100,7 +100,7 @@ func (w *writer) write(ctx context.Context, b batch) error {
 // events therefore survive a crash or a failover.
 func (w *writer) confirmDurable(ctx context.Context) error {
 	w.confirmed.Store(max(w.confirmed.Load(), uint64(w.candidate)))
-	results, err := w.conn.Exec(ctx, `select concat(pg_current_wal_insert_lsn() - '0/0', ' ', (extract(epoch from now()) * 1000000)::bigint)`).ReadAll()
+	results, err := w.conn.Exec(ctx, `select pg_catalog.concat(pg_current_wal_insert_lsn() - '0/0', ' ', (extract(epoch from now()) * 1000000)::bigint)`).ReadAll()
 	if err != nil {
 		return err
 	}

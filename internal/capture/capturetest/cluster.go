@@ -3,6 +3,7 @@
 package capturetest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -120,6 +121,18 @@ func (c *Cluster) Standby(settings ...string) *Cluster {
 	standby.run("pg_basebackup", "-d", c.DSN("postgres"), "--write-recovery-conf", "--create-slot", "--slot=standby", "--checkpoint=fast", "--no-sync")
 	standby.start(settings)
 	return standby
+}
+
+// CopyDatabase restores a dump of a database into the one of that name in another cluster.
+func (c *Cluster) CopyDatabase(name string, to *Cluster) {
+	c.t.Helper()
+	dump, err := exec.CommandContext(c.t.Context(), filepath.Join(c.bin, "pg_dump"), c.DSN(name)).Output()
+	Check(c.t, err)
+	restore := exec.CommandContext(c.t.Context(), filepath.Join(c.bin, "psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=1", to.DSN(name))
+	restore.Stdin = bytes.NewReader(dump)
+	if out, err := restore.CombinedOutput(); err != nil {
+		c.t.Fatalf("psql: %v\n%s", err, out)
+	}
 }
 
 // Address returns host:port.

@@ -1,0 +1,181 @@
+package capture
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Review reports weaknesses of the table and its mapping. Capture need not be installed.
+func (db DB) Review(ctx context.Context, spec Spec) (findings []store.Finding, _ error) {
+	spec.Mapping = spec.withDefaults()
+	p := &Plan{Spec: spec, DB: db, Columns: map[string]Column{}}
+	if err := p.readColumns(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.checkColumns(); err != nil {
+		return nil, err
+	}
+	if installed, err := db.State(ctx); err != nil {
+		return nil, err
+	} else if installed != nil {
+		p.Publication = installed.Publication
+	}
+	shape, err := p.readShape(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if problem, _ := p.idProblem(shape); problem != "" {
+		findings = append(findings, store.Finding{Code: "capture-id-not-unique", Message: problem, Fix: hintUniqueID})
+	}
+	if problem, fix := p.orderProblem(); problem != "" {
+		findings = append(findings, store.Finding{Code: "capture-no-order", Message: problem, Fix: fix})
+	}
+	if shape.child != "" {
+		findings = append(findings, store.Finding{Code: "capture-child-table", Message: "table " + shape.child + " inherits from " + p.QuotedTable() + ", but its rows are not captured",
+			Fix: "unless that is intended, use capture: log, add that table to the publication, and run: outrider capture resync"})
+	}
+	return findings, nil
+}
+
+// shape is what the catalog declares about a table beyond its columns.
+type shape struct {
+	keys        [][]string // the columns of each unique index
+	partitioned bool
+	child       string // an inheritance child that is not captured
+}
+
+const postgresShape = `
+	select (select coalesce(json_agg(array(select attname from pg_attribute
+				where attrelid = c.oid and attnum = any ((i.indkey::int2[])[0:i.indnkeyatts - 1]))), '[]')::text
+			from pg_index i where indrelid = c.oid and indisunique and indisvalid and indpred is null and indexprs is null),
+		c.relkind = 'p',
+		(select coalesce(min(inhrelid::regclass::text), '') from pg_inherits where inhparent = c.oid and c.relkind = 'r'
+			and not exists (select from pg_publication_tables where pubname = $3 and format('%I.%I', schemaname, tablename) = inhrelid::regclass::text))
+	from pg_class c join pg_namespace n on n.oid = c.relnamespace where n.nspname = $1 and c.relname = $2`
+
+const mysqlShape = `
+	select (select concat('[', coalesce(group_concat(names), ''), ']') from (
+			select concat('[', coalesce(group_concat(json_quote(column_name)), ''), ']') as names from information_schema.statistics
+			where table_schema = ? and table_name = ? and non_unique = 0 group by index_name) as unique_keys),
+		exists (select 1 from information_schema.partitions where table_schema = ? and table_name = ? and partition_name is not null), ''`
+
+func (p *Plan) readShape(ctx context.Context) (s shape, err error) {
+	query, args := postgresShape, []any{p.Schema, p.Table, p.Publication}
+	if p.DB.Dialect == outrider.MySQL {
+		query, args = mysqlShape, []any{p.Schema, p.Table, p.Schema, p.Table}
+	}
+	var keys []byte
+	err = p.DB.inspecting(ctx, func(q Querier) error {
+		return q.QueryRowContext(ctx, query, args...).Scan(&keys, &s.partitioned, &s.child)
+	})
+	if err != nil {
+		return s, fmt.Errorf("read the keys of table %s: %w", p.QuotedTable(), err)
+	}
+	return s, json.Unmarshal(keys, &s.keys)
+}
+
+const hintUniqueID = "add a unique constraint on that column, or map a unique column or a UUID column as table.event_id"
+
+// idProblem returns why two rows can have the same event ID, or "". It also reports whether the table's keys contradict the mapping.
+func (p *Plan) idProblem(s shape) (problem string, contradicted bool) {
+	name := p.idColumn()
+	c := p.Columns[name]
+	isKey := func(key []string) bool { return slices.Equal(key, []string{name}) }
+	isPart := func(key []string) bool { return slices.Contains(key, name) }
+	switch {
+	case c.uuid, slices.ContainsFunc(s.keys, isKey):
+		return "", false
+	case c.sequence && (s.partitioned || !slices.ContainsFunc(s.keys, isPart)): // a partitioned table cannot have such a key
+		return "", false
+	}
+	return fmt.Sprintf("ID column %q of table %s is not unique, so different events can get the same ID", name, p.QuotedTable()),
+		len(s.keys) > 0 && p.EventID == "" && (c.Kind == integer || !s.partitioned)
+}
+
+func (p *Plan) idColumn() string {
+	if p.EventID != "" {
+		return p.EventID
+	}
+	return p.ID
+}
+
+// checkID refuses an ID column that the table's keys or rows show not to be unique. Without such evidence, it returns a warning.
+func (p *Plan) checkID(ctx context.Context, rows Backfill) (warning string, _ error) {
+	s, err := p.readShape(ctx)
+	if err != nil {
+		return "", err
+	}
+	problem, refuse := p.idProblem(s)
+	if problem == "" {
+		return "", nil
+	}
+	if !refuse && !rows.Skip && p.Start != FromSlot {
+		id := p.text(p.idColumn())
+		query := fmt.Sprintf("select count(%[1]s) > count(distinct %[1]s) from %[2]s as new", id, p.QuotedTable())
+		if err := p.reading(ctx, func(tx *sql.Tx) error { return tx.QueryRowContext(ctx, query).Scan(&refuse) }); err != nil {
+			return "", err
+		}
+	}
+	if refuse {
+		return "", outrider.WithHint(errors.New(problem), hintUniqueID)
+	}
+	return problem + "; " + hintUniqueID, nil
+}
+
+var creationTimeName = regexp.MustCompile(`(?i)creat|occur|insert|^(timestamp|ts)$`)
+
+// inferredOrder returns a column that follows the order of insertion, or "".
+func (p *Plan) inferredOrder() (found string) {
+	for _, name := range slices.Sorted(maps.Keys(p.Columns)) {
+		switch c := p.Columns[name]; {
+		case c.sequence:
+			return name
+		case found == "" && (c.Kind == instant || c.Kind == localTime) && creationTimeName.MatchString(name):
+			found = name
+		}
+	}
+	return found
+}
+
+// sortColumns prefers a sequence or the creation time to an ID that may be random.
+func (p *Plan) sortColumns() []string {
+	switch inferred := p.inferredOrder(); {
+	case len(p.Order) > 0 || p.Columns[p.ID].Kind == integer:
+		return append(slices.Clone(p.Order), p.ID)
+	case p.CreatedAt != "":
+		return []string{p.CreatedAt, p.ID}
+	case inferred != "":
+		return []string{inferred, p.ID}
+	}
+	return []string{p.ID}
+}
+
+// orderProblem returns why copied rows may be sent out of order, or "", and the fix.
+func (p *Plan) orderProblem() (problem, fix string) {
+	if len(p.Order) > 0 || p.CreatedAt != "" || p.Columns[p.ID].Kind == integer || p.Unordered || p.Key == "" && p.AggregateID == p.ID {
+		return "", ""
+	}
+	if name := p.inferredOrder(); name != "" {
+		return fmt.Sprintf("no order is mapped, so existing rows are copied in the order of column %q", name),
+			"set table.order to that column, or to a better one"
+	}
+	return fmt.Sprintf("existing rows are copied in the order of column %q; if its values are random, the events of a key are sent out of order", p.ID),
+		"set table.order to columns that follow the order of insertion"
+}
+
+// OrderWarning returns why copied rows may be sent out of order, with the fix, or "".
+func (p *Plan) OrderWarning() string {
+	if problem, fix := p.orderProblem(); problem != "" {
+		return problem + "; " + fix
+	}
+	return ""
+}
