@@ -20,6 +20,11 @@ func (postgres) lock(ctx context.Context, c *sql.Conn) (func(), error) {
 	if _, err := c.ExecContext(ctx, "begin isolation level read committed read write"); err != nil {
 		return nil, err
 	}
+	// A migration can wait for another one, or rewrite a large table. PostgreSQL 17 added transaction_timeout.
+	const liftTimeouts = `select set_config(name, '0', true) from pg_settings where name in ('statement_timeout', 'transaction_timeout')`
+	if _, err := c.ExecContext(ctx, liftTimeouts); err != nil {
+		return nil, err
+	}
 	_, err := c.ExecContext(ctx, fmt.Sprintf("select pg_advisory_xact_lock(%d)", lockKey))
 	return func() {}, err
 }
