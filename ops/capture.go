@@ -18,10 +18,10 @@ type CaptureStatus struct {
 	// Mode is "log" or "trigger".
 	Mode  string `json:"mode"`
 	Table string `json:"table"`
-	// State is "active", "inactive" (no relay reads the slot), "lost" (a resync is
-	// required) or "incomplete" (the installation has not finished).
+	// State is "active", "inactive" (no relay reads the slot), "lost" (a resync is required),
+	// "incomplete" (the installation has not finished) or "unknown" (this role cannot verify it).
 	State string `json:"state"`
-	// Problem is set if events are not being captured on time.
+	// Problem is set if events may not be captured on time, or if capture obstructs the application.
 	Problem *Finding `json:"problem,omitempty"`
 	// Slot is set for the mode "log".
 	Slot *CaptureSlot `json:"slot,omitempty"`
@@ -71,6 +71,12 @@ func captureProblem(s *capture.Status) Finding {
 		return ErrorFinding("capture-lost", s.Err())
 	case s.Health == capture.Incomplete:
 		return ErrorFinding("capture-missing", s.Err())
+	case s.Health == capture.Unknown:
+		return ErrorFinding("capture-unverified", s.Err())
+	case s.Problem != "":
+		return ErrorFinding("capture-mismatch", s.Err())
+	case s.OwnerErr() != nil:
+		return ErrorFinding("capture-owner-denied", s.OwnerErr())
 	case s.Health == capture.Inactive:
 		return Finding{Code: "capture-inactive", Message: "no relay is capturing; " + lag,
 			Fix: "start a relay that has capture: log, and check its log; if capture is no longer needed, run: outrider capture remove"}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -34,15 +35,18 @@ type captureTarget struct {
 
 var canCapture = capability{daemon.ToLook, errors.New("the capture commands require --db or --config")}
 
-func (c *captureFlags) withTarget(a *app, f func(captureTarget) error) error {
+func (c *captureFlags) withTarget(a *app, scope capture.Scope, f func(captureTarget) error) error {
 	return exitFor(withService(a, &c.selection, canCapture, func(s *ops.Service) (err error) {
 		t := captureTarget{Admin: daemon.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog}
-		if t.status, err = t.DB.Status(a.ctx); err != nil {
+		t.Warn = a.captureWarning
+		if t.status, err = t.DB.Verify(a.ctx, scope); err != nil {
 			return err
 		}
 		return f(t)
 	}))
 }
+
+func (a *app) captureWarning(text string) { a.say("warning: %s", runnable(printable(text), a.flags)) }
 
 type captureResyncCmd struct {
 	captureFlags
@@ -60,6 +64,9 @@ type captureResyncView struct {
 	GapStart *instant `json:"gap_start,omitempty"`
 	Rows     int64    `json:"rows"`
 	Resynced bool     `json:"resynced"`
+	// ReusedIDs is the number of events that are copied again, because an earlier event has their ID.
+	ReusedIDs int64  `json:"reused_ids,omitempty"`
+	Warning   string `json:"warning,omitempty"`
 }
 
 func (c *captureResyncCmd) Run(a *app) error {
@@ -76,39 +83,50 @@ func (c *captureResyncCmd) Run(a *app) error {
 		return usagef("--reason is required with --yes")
 	}
 	spec, rows := daemon.CaptureSpec(src), capture.Backfill{Skip: c.NoCopy, Since: since}
-	return c.withTarget(a, func(t captureTarget) error {
-		plan, err := t.DB.PlanResync(a.ctx, spec, t.status, rows)
+	return c.withTarget(a, capture.Scope{Mapping: &spec.Mapping}, func(t captureTarget) error {
+		repair, err := t.DB.PlanResync(a.ctx, spec, t.status, rows)
 		if err != nil {
 			return err
 		}
-		view := captureResyncView{Problem: t.status.Problem, GapStart: timeOrNil(t.status.CapturedUntil), Resynced: c.Yes}
-		if view.Rows, err = plan.CountMissing(a.ctx, rows); err != nil {
-			return err
+		view := captureResyncView{Problem: t.status.Problem, Rows: repair.Rows, ReusedIDs: repair.Reused, Resynced: c.Yes}
+		if !repair.KeepsSlot {
+			view.GapStart = timeOrNil(t.status.CapturedUntil)
+		}
+		if repair.Rows > 1 {
+			view.Warning = repair.OrderWarning()
 		}
 		if !c.Yes {
-			return a.print(view, func(w io.Writer) { writeResyncPreview(w, t.status, view.Rows) },
-				"outrider capture resync"+c.flags()+c.rowFlags()+" --yes --reason TEXT")
+			next := "outrider capture resync" + c.flags() + c.rowFlags() + " --yes --reason TEXT"
+			if repair.NeedsRelay {
+				next = "outrider run -c " + quote(c.File)
+			}
+			return a.print(view, func(w io.Writer) { writeResyncPreview(w, t.status, repair, view.Warning) }, next)
 		}
-		if view.Rows, err = c.resync(a, t, spec, rows, view.Rows); err != nil {
+		result, err := c.resync(a, t, spec, rows, repair)
+		if err != nil {
 			return err
 		}
+		view.Rows, view.ReusedIDs = result.Copied, result.Reissued
 		return a.print(view, func(w io.Writer) {
 			fmt.Fprintf(w, "capture was resynced; copied %s\n", plural(int(view.Rows), "row", "rows"))
+			if view.ReusedIDs > 0 {
+				fmt.Fprintf(w, "copied %s with a new ID\n", plural(int(view.ReusedIDs), "event", "events"))
+			}
 		}, "outrider status"+c.flags())
 	})
 }
 
-func (c *captureResyncCmd) resync(a *app, t captureTarget, spec capture.Spec, rows capture.Backfill, expected int64) (copied int64, err error) {
-	if err := t.audit.Ready(a.ctx); err != nil {
-		return 0, err
+func (c *captureResyncCmd) resync(a *app, t captureTarget, spec capture.Spec, rows capture.Backfill, repair *capture.Repair) (result capture.Result, err error) {
+	if err := cmp.Or(repair.Err(), t.audit.Ready(a.ctx)); err != nil {
+		return result, err
 	}
-	record := ops.AuditRecord{Action: "capture.resync", Reason: c.Reason, Count: expected, Filter: strings.TrimSpace(c.rowFlags()), Detail: describeGap(t.status)}
-	err = t.audit.Audited(a.ctx, a.actor(), record, func() error {
-		result, err := t.Resync(a.ctx, spec, rows)
-		copied = result.Copied
+	record := ops.AuditRecord{Action: "capture.resync", Reason: c.Reason, Count: repair.Rows + repair.Reused,
+		Filter: strings.TrimSpace(c.rowFlags()), Detail: describeGap(t.status)}
+	err = t.audit.Audited(a.ctx, a.actor(), record, func() (err error) {
+		result, err = t.Resync(a.ctx, spec, rows)
 		return err
 	})
-	return copied, err
+	return result, err
 }
 
 func (c *captureResyncCmd) rowFlags() string {
@@ -122,17 +140,29 @@ func (c *captureResyncCmd) rowFlags() string {
 }
 
 func describeGap(s *capture.Status) string {
-	if s.CapturedUntil.IsZero() {
+	switch {
+	case s.Health != capture.Lost:
+		return "capture is " + string(s.Health) + ", and no loss is recorded"
+	case s.Continues || s.CapturedUntil.IsZero():
 		return s.Problem
 	}
 	return s.Problem + "; the last checkpoint was at " + stamp(s.CapturedUntil)
 }
 
-func writeResyncPreview(w io.Writer, s *capture.Status, rows int64) {
+func writeResyncPreview(w io.Writer, s *capture.Status, r *capture.Repair, warning string) {
 	fmt.Fprintln(w, printable(describeGap(s)))
-	fmt.Fprintf(w, "a resync would copy %s without an event in the outbox; messages and deleted rows cannot be recovered\n", plural(int(rows), "row", "rows"))
-	if rows > 0 {
+	fmt.Fprintf(w, "a resync would copy %s without an event in the outbox; messages and deleted rows cannot be recovered\n", plural(int(r.Rows), "row", "rows"))
+	if r.Rows > 0 {
 		fmt.Fprintln(w, "this includes rows whose events were cleaned up or that precede capture; --since omits older rows")
+	}
+	if r.Reused > 0 {
+		fmt.Fprintf(w, "it would copy %s with a new ID, and derive all later IDs from the row's ID and content\n", plural(int(r.Reused), "event", "events"))
+	}
+	if r.NeedsRelay {
+		fmt.Fprintln(w, "no relay reads the slot, which may still supply these rows; start one, then repeat this command")
+	}
+	if warning != "" {
+		fmt.Fprintln(w, "warning:", printable(warning))
 	}
 }
 
@@ -144,7 +174,7 @@ func (*captureRemoveCmd) Help() string {
 }
 
 func (c *captureRemoveCmd) Run(a *app) error {
-	return c.withTarget(a, func(t captureTarget) error {
+	return c.withTarget(a, capture.Scope{SkipEvents: true}, func(t captureTarget) error {
 		view := struct {
 			Installed bool `json:"installed"`
 			Removed   bool `json:"removed"`

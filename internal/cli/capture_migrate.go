@@ -22,12 +22,18 @@ func (c *migrateUpCmd) installCapture(a *app, src config.Source, db migrateDB) (
 			return nil, err
 		}
 	}
-	result, err := daemon.CaptureAdmin(db, src.Dialect()).Install(a.ctx, daemon.CaptureSpec(src))
+	installer := daemon.CaptureAdmin(db, src.Dialect())
+	installer.Warn = a.captureWarning
+	result, err := installer.Install(a.ctx, daemon.CaptureSpec(src))
 	return &result, err
 }
 
 func writeCaptureInstall(w io.Writer, src config.Source, r *capture.Result) {
-	if r != nil && r.Changed {
+	switch {
+	case r == nil:
+	case r.Granted:
+		fmt.Fprintf(w, "allowed the owner of %s to add partitions\n", printable(src.Captured.Name))
+	case r.Changed:
 		fmt.Fprintf(w, "installed %s capture of %s; copied %s\n", src.Capture, printable(src.Captured.Name), plural(int(r.Copied), "existing row", "existing rows"))
 	}
 }

@@ -401,6 +401,8 @@ type rebaseView struct {
 	DryRun  bool             `json:"dry_run"`
 	// Needed: relays do not start without.
 	Needed bool `json:"needed"`
+	// CaptureLoss is why capture needs a resync.
+	CaptureLoss string `json:"capture_loss,omitempty"`
 }
 
 func (c *rebaseCmd) Run(a *app) error {
@@ -413,11 +415,12 @@ func (c *rebaseCmd) Run(a *app) error {
 			return outrider.WithHint(errors.New("no rebase is needed: the stored positions are valid for this cluster"),
 				"outrider status"+c.flags()+" shows the current state; to rebase anyway, stop all relays and run: outrider rebase --force"+c.flags())
 		}
+		loss := captureLoss(a, &c.selection, !c.DryRun)
 		report, err := c.rebase(a, r, log)
 		if err != nil {
 			return err
 		}
-		view := rebaseView{report.From, report.To, report.Pending, report.Changed, c.DryRun, needed}
+		view := rebaseView{report.From, report.To, report.Pending, report.Changed, c.DryRun, needed, loss}
 		return a.print(view, func(w io.Writer) { writeRebase(w, view) }, c.next(view))
 	})
 }
@@ -473,11 +476,17 @@ func writeRebase(w io.Writer, v rebaseView) {
 	default:
 		fmt.Fprintln(w, "no changes were needed")
 	}
+	if v.CaptureLoss != "" {
+		fmt.Fprintln(w, "capture needs a resync:", printable(v.CaptureLoss))
+	}
 }
 
 func (c *rebaseCmd) next(v rebaseView) string {
 	if v.DryRun && v.Needed {
 		return "outrider rebase" + c.flags()
+	}
+	if v.CaptureLoss != "" {
+		return c.resyncCommand()
 	}
 	return "outrider status" + c.flags()
 }

@@ -43,6 +43,8 @@ type captureService struct {
 	config   pgcdc.Config
 	metrics  *captureMetrics
 	interval time.Duration // between readings of the status
+	// nextEvent lets each verification continue where the previous one ended.
+	nextEvent int64
 }
 
 func (d *Daemon) addCapture(s *source, c *config.Config, registry *prometheus.Registry) error {
@@ -90,14 +92,17 @@ func (s *captureService) run(ctx context.Context) {
 	}
 }
 
-// observe updates the gauges. It returns the problems of a trigger; log capture reports its own.
+// observe updates the gauges, and returns the problem to log. Package pgcdc logs those that stop log capture.
 func (s *captureService) observe(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	status, err := s.config.DB.Status(ctx)
+	status, err := s.config.DB.Verify(ctx, capture.Scope{Mapping: &s.config.Spec.Mapping, FromEvent: s.nextEvent})
 	s.metrics.status.Store(status)
-	if s.config.Spec.Mode == capture.Log {
-		return nil
+	if status != nil {
+		s.nextEvent = status.NextEvent
 	}
-	return cmp.Or(err, status.Err(), status.CheckSpec(s.config.Spec))
+	if s.config.Spec.Mode == capture.Log && (status == nil || !status.Continues && status.Health != capture.Unknown) {
+		return err
+	}
+	return cmp.Or(err, status.Err(), status.CheckSpec(s.config.Spec), status.OwnerErr())
 }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/pgcdc"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // CaptureAdmin returns an Admin for both modes. db must come from OpenDB or LookDB.
@@ -28,12 +30,26 @@ func (s sourceChecks) captureSetup(ctx context.Context) (findings []ops.Finding,
 	if spec.Mode == capture.Log {
 		report("capture-unavailable", pgcdc.CheckServer(ctx, db))
 	}
-	status, err := db.Status(ctx)
+	weaknesses, reviewErr := db.Review(ctx, spec)
+	findings = append(findings, captureFindings(weaknesses)...)
+	status, err := db.Verify(ctx, capture.Scope{SkipEvents: true})
 	if err != nil || status == nil && report("capture-missing", status.Err()) {
 		return findings, err
 	}
-	if report("capture-mismatch", status.CheckSpec(spec)) || spec.Mode != capture.Log || report("privileges-missing", pgcdc.CheckPrivileges(ctx, db)) {
+	if report("capture-mismatch", cmp.Or(status.CheckSpec(spec), reviewErr)) || spec.Mode != capture.Log || report("privileges-missing", pgcdc.CheckPrivileges(ctx, db)) {
 		return findings, nil
+	}
+	// Package ops verifies the mapping that relays last used, which can differ from this one.
+	configured, err := db.Verify(ctx, capture.Scope{Mapping: &spec.Mapping, SkipEvents: true})
+	if err != nil {
+		return findings, err
+	}
+	if configured != nil && configured.Problem != "" && configured.Problem != status.Problem {
+		code := "capture-mismatch"
+		if configured.Health == capture.Lost {
+			code = "capture-lost"
+		}
+		report(code, configured.Err())
 	}
 	report("schema-incompatible", migrate.Check(ctx, s.db, migrate.Options{Dialect: db.Dialect, Set: migrate.Capture}))
 	plan, err := db.PlanFor(ctx, spec, status)
@@ -41,8 +57,12 @@ func (s sourceChecks) captureSetup(ctx context.Context) (findings []ops.Finding,
 		return findings, nil
 	}
 	risks, err := pgcdc.Diagnose(ctx, plan, status.Slot)
-	for _, f := range risks {
+	return append(findings, captureFindings(risks)...), err
+}
+
+func captureFindings(found []store.Finding) (findings []ops.Finding) {
+	for _, f := range found {
 		findings = append(findings, ops.Finding{Code: f.Code, Message: f.Message, Fix: f.Fix})
 	}
-	return findings, err
+	return findings
 }

@@ -92,6 +92,9 @@ func (c *conversion) start() {
 	s.Start = cmp.Or(c.options.Start, "slot")
 	s.Slot, s.Publication = c.text("slot.name", "debezium"), c.text("publication.name", "dbz_publication")
 	c.choice("snapshot.mode", "initial", "no_data", "never", "when_needed", "exported")
+	if s.Start == "snapshot" {
+		c.warn("existing rows are copied in the order of table.order, a creation time or the ID; if the IDs are random, set table.order before you run migrate up")
+	}
 	const advice = "use --start now, and run migrate up before stopping the connector"
 	if plugin := c.text("plugin.name", "decoderbufs"); plugin != "pgoutput" && s.Start == "slot" {
 		c.refuse("plugin.name", "cannot continue a %q slot; %s", plugin, advice)

@@ -1,0 +1,108 @@
+//go:build linux
+
+package capture
+
+import (
+	"crypto/rand"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/capture/capturetest"
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+// The new cluster has a slot of the old name, and its WAL position is lower than the checkpoint.
+func TestMoveToAnotherCluster(t *testing.T) {
+	t.Parallel()
+	from, to := capturetest.NewCluster(t), capturetest.NewCluster(t)
+	d := deploy(t, from.DSN("postgres"), "log")
+	d.Run(`select pg_switch_wal()`, `insert into app (k, body) values ('a', '1')`)
+	d.expect("migrate up", "exit 0")
+	r := d.start()
+	d.awaitDelivery(1)
+	r.kill()
+
+	from.CopyDatabase("postgres", to)
+	d.DB = capturetest.Open(t, "pgx", to.DSN("postgres"))
+	d.configure(to.DSN("postgres"), "log")
+	d.Run(`select pg_create_logical_replication_slot(object_name, 'pgoutput') from outbox_capture`)
+	d.expect("rebase", "another cluster", "next: outrider capture resync", "exit 0")
+	d.Run(`insert into app (k, body) values ('a', '2')`)
+	d.expect("status", "app: lost")
+	d.expect("doctor", "capture-lost", "exit 1")
+	d.expect("capture resync --yes --reason move", "copied 1 row")
+	d.start()
+	d.awaitDelivery(2)
+}
+
+func TestTruncateIsReported(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, testdb.Postgres(t), "trigger")
+	d.expect("migrate up", "exit 0")
+	r := d.start()
+	d.Run(`insert into app (k, body) values ('a', '1')`, `truncate app restart identity`, `insert into app (k, body) values ('a', '2')`)
+	d.awaitPage("http://"+r.address+"/metrics", `outrider_capture_lost{source="shop"} 1`)
+	d.awaitPage(d.console(), "1 event has the ID of an earlier")
+	d.expect("status", "app: lost", "reused row IDs", "next: outrider capture resync")
+	d.expect("doctor", "capture-lost")
+	d.expect("capture resync", "would copy 1 event with a new ID")
+	d.expect("capture resync --yes --reason truncate", "copied 1 event with a new ID")
+	d.expect("status", "app: active")
+
+	d.Run(`set local session_replication_role = replica; insert into app (k, body) values ('a', '3')`)
+	d.expect("capture resync", "no loss is recorded", "would copy 1 row", "exit 0")
+	d.expect("capture resync --yes --reason load", "copied 1 row")
+	d.awaitDelivery(3)
+}
+
+func TestTableWarnings(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, capturetest.NewCluster(t).DSN("postgres"), "trigger")
+	d.Run(`drop table app; create table app (id text, k text, body text) partition by list (k); create table part partition of app default`,
+		`insert into app values ('x', 'a', '1'), ('y', 'a', '2')`)
+	d.expect("doctor", "capture-no-order", "capture-id-not-unique")
+	d.expect("migrate up", "sent out of order; set table.order", "is not unique", "exit 0")
+
+	d.Run(`create role successor; alter table app owner to successor`)
+	d.expect("doctor", "capture-owner-denied")
+	d.expect("migrate up", "to add partitions", "exit 0")
+
+	d.expect("capture remove --yes", "exit 0")
+	d.Run(`update app set body = '3'`)
+	d.expect("migrate up", "the ID was reused: 2; they are omitted", "copied 0 existing rows")
+	d.expect("capture resync", "would copy 2 rows", "set table.order")
+
+	d.expect("capture remove --yes", "exit 0")
+	d.Run(`drop table app; create table app (id serial primary key, k text, body text); create table child () inherits (app)`)
+	d.expect("doctor", "capture-child-table")
+}
+
+func TestPrintedGrantsVerifyMySQLTrigger(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.MySQL(t)
+	d := deploy(t, dsn, "trigger")
+	d.expect("migrate up", "exit 0")
+	user := "u" + rand.Text()
+	d.Run("create user " + user)
+	t.Cleanup(func() { _, err := d.Exec("drop user " + user); check(t, err) })
+	var onTable string
+	for line := range strings.Lines(d.output("migrate grants")) {
+		if grant := strings.Replace(line, "outrider_relay", user, 1); grant != line && strings.HasPrefix(line, "grant trigger") {
+			onTable = grant
+		} else if grant != line && strings.HasPrefix(line, "grant ") {
+			d.Run(grant)
+		}
+	}
+	text, err := os.ReadFile(d.path("outrider.yaml"))
+	check(t, err)
+	check(t, os.WriteFile(d.path("outrider.yaml"), []byte(strings.Replace(string(text), "root@", user+"@", 1)), 0o600))
+	d.expect("status", "app: unknown", "GRANT TRIGGER ON")
+	d.expect("doctor", "capture-unverified")
+	d.Run(onTable)
+	d.expect("status", "app: active")
+
+	d.Run(`create table fresh like app`, `rename table app to retired, fresh to app`)
+	d.awaitPage("http://"+d.start().address+"/metrics", `outrider_capture_lost{source="shop"} 1`)
+	d.expect("doctor", "capture-lost", "renamed or replaced")
+}
