@@ -42,7 +42,7 @@ type Operations struct {
 // Approval requires a second person for operations that meet either condition. `retry` and
 // `skip` are refused where `redrive` and `discard` would require approval.
 type Approval struct {
-	// Operations on more than this number of events require approval.
+	// Approval is required once one user requests more than this number of events within an hour.
 	Above int `yaml:"above" means:"no threshold" min:"1"`
 
 	// List of the operations that always require approval: `redrive`, `discard`, `restore`,

@@ -231,8 +231,8 @@ func TestReadinessTellsReasons(t *testing.T) {
 		{"stuck", relay.Health{Running: true, Stuck: true, StoreError: "s3cr3t", StoreHint: "grant it", StoreFailing: 2500 * time.Millisecond}, false,
 			"database queries have been failing for 2.5 s: *** (grant it)"},
 		{"maintenance", relay.Health{Running: true, MaintainError: "no partitions", MaintainHint: "make some"}, true, "maintenance: no partitions (make some)"},
-		{"destination down", relay.Health{Running: true, Destinations: []relay.DestinationHealth{{Name: "k", Circuit: "open", Down: 2 * time.Second, Error: "refused"}}}, true,
-			"destination k has been down for 2.0 s: refused"},
+		{"destination down", relay.Health{Running: true, Destinations: []relay.DestinationHealth{{Name: "k", Circuit: "open", Down: 2 * time.Second, Error: "connection refused"}}}, true,
+			"destination k has been down for 2.0 s: connection refused"},
 	} {
 		r := d.sourceReadiness("s", test.h, nil)
 		if got := strings.Join(append(r.Reasons, r.Notes...), "; "); r.Ready != test.ready || r.Ready != (len(r.Reasons) == 0) || got != test.reasons {
