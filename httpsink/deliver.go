@@ -58,13 +58,14 @@ func (s *Sink) deliver(ctx context.Context, m *sink.Message, maySend func() bool
 		leave(uncounted)
 		return sink.LeaseExpired()
 	}
+	began := time.Now()
 	r := s.call(ctx, m, to, u)
 	if h.failedBefore(m.Row, r) {
 		leave(uncounted)
 	} else {
 		leave(r)
 	}
-	return s.placed(h, r)
+	return s.placed(h, h.refusals.reclassify(r, m.Row, to, began, s.hasOneHost))
 }
 
 // call makes the request, and reads the answer.

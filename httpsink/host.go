@@ -37,6 +37,8 @@ type host struct {
 	rate *rate.Limiter // nil: no bound
 	down *gobreaker.TwoStepCircuitBreaker[struct{}]
 	took atomic.Pointer[time.Time] // when it took a message last
+
+	refusals refusals
 	last atomic.Pointer[string]    // the summary of the latest error that counted against it
 
 	mu         sync.Mutex

@@ -48,6 +48,10 @@
 //	no answer in time                  Unknown timeout
 //	behind a failure of its key        NotSent held
 //
+// If the only host denies access to three messages in a row, further denials are NotSent auth,
+// until it responds otherwise. A message that is throttled more than 20 times, with deliveries
+// to its host in between, is Retry refused.
+//
 // The receipt of a delivered message is the status. Of a refused one the first kilobyte of the
 // answer is kept as evidence.
 package httpsink

@@ -17,6 +17,7 @@ func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) 
 	switch {
 	case r.Tasks:
 		section, err = config.WorkerSection(adoptedSource, c.To)
+		r.Lines = append(r.Lines, adopt.Line{Key: "stuck_after", Value: "5m", Why: "when an abandoned task runs again; use your scheduler's processing timeout"})
 	case c.To != "":
 		to := r.Target.Complete(c.To)
 		section, err = config.DestinationSection(to)

@@ -13,7 +13,7 @@ import (
 func TestDeferredTaskIsVisible(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "postgres", "outbox_tasks", "select 1")
-	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGatewayTimeout) }))
+	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
 	defer endpoint.Close()
 	file := writeConfig(t, fmt.Sprintf(`listen: "off"
 sources: [{name: shop, postgres: {dsn: %q}}]

@@ -37,14 +37,21 @@ func WorkerSection(source, to string) (Section, error) {
 		url, allow = s.Target(), s.Destination.HTTP.Allow
 		section.Variables = s.variables
 	}
+	section.Variables = append(section.Variables, Variable{Name: "WEBHOOK_SECRET", Purpose: "the signing key that the endpoint verifies: whsec_ followed by the output of openssl rand -base64 32"})
 	section.Text = fmt.Sprintf(`workers:
   - name: tasks
     source: %s
     url: %s
-    # Non-public networks that the worker may connect to, such as 10.0.0.0/8.
-    http: {allow: %s}
+    http:
+      # Non-public networks that the worker may connect to, such as 10.0.0.0/8.
+      allow: %s
+      # The key that signs each request. Remove it only if the endpoint does not verify signatures.
+      secrets: [{env: WEBHOOK_SECRET}]
     # The delay between the end of one task and the start of the next.
     every: 1s
+    # The delay after a failed attempt, and the attempts until a task is FAILED. Use your scheduler's values.
+    retry_delay: 30s
+    max_attempts: 5
 `, source, url, yamlList(allow))
 	return section, nil
 }
