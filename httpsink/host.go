@@ -39,7 +39,7 @@ type host struct {
 	took atomic.Pointer[time.Time] // when it took a message last
 
 	refusals refusals
-	last atomic.Pointer[string]    // the summary of the latest error that counted against it
+	last     atomic.Pointer[string] // the summary of the latest error that counted against it
 
 	mu         sync.Mutex
 	unanswered []string // rows that got no response since the host last responded

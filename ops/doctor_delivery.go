@@ -153,12 +153,3 @@ func (d *Doctor) checkBreakers(ctx context.Context) (findings []Finding, _ error
 	}
 	return findings, err
 }
-
-func (d *Doctor) checkPauses(ctx context.Context) (findings []Finding, _ error) {
-	pauses, err := d.service.PausedDestinations(ctx)
-	for _, p := range pauses {
-		findings = append(findings, Finding{Code: "destination-paused", Destination: p.Destination,
-			Message: "delivery is paused: " + p.Reason, Fix: "end the pause with outrider resume"})
-	}
-	return findings, err
-}

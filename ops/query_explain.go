@@ -125,6 +125,9 @@ func (x *explainer) destinationReasons(ctx context.Context, destination string) 
 	for _, p := range pauses {
 		if p.Destination == destination {
 			reasons = append(reasons, StateReason{"paused", strings.TrimSuffix("The destination was paused by "+p.By+": "+p.Reason, ": ")})
+			for _, u := range p.Confirmation.Unconfirmed {
+				reasons = append(reasons, StateReason{"pause_unconfirmed", "However, " + u.String() + "."})
+			}
 		}
 	}
 	breakers, err := x.queries.service.Breakers(ctx)

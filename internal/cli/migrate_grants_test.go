@@ -222,6 +222,10 @@ func (g *grantedDB) runTask() {
 	defer cancel()
 	running.Go(func() { worker.Run(ctx) })
 	until(t, "the task is done", func() bool { return g.count(t, "outbox_tasks where status = 'DONE'") == 1 })
+	until(t, "the worker reports itself", func() bool { return g.count(t, "outbox_samples where tier = 2") == 1 })
+	cancel()
+	running.Wait()
+	until(t, "the worker removes its report", func() bool { return g.count(t, "outbox_samples where tier = 2") == 0 })
 }
 
 func TestGrantsForTasksAndInbox(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"runtime/debug"
 	"slices"
 
 	"github.com/alecthomas/kong"
 
+	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
 )
@@ -30,23 +30,7 @@ func (versionFlag) BeforeReset(k *kong.Kong, a *app) error {
 	return nil
 }
 
-// version is the module's, with the revision it was built from.
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	v := info.Main.Version
-	if v == "" || v == "(devel)" {
-		v = "devel"
-		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" {
-				v += "-" + s.Value[:min(12, len(s.Value))]
-			}
-		}
-	}
-	return v
-}
+func version() string { return buildinfo.Version() }
 
 func (versionCmd) Run(a *app) error {
 	view := struct {

@@ -21,6 +21,7 @@ func TestPause(t *testing.T) {
 		wantFailure(t, exitFailed, "migrate up --set ops", "pause", "orders", "--db", r.owner)
 		r.migrate(t, "ops")
 		r.grant(t, "select", "outbox_pauses")
+		r.grant(t, "select, insert, delete", "outbox_samples")
 		wantFailure(t, exitFailed, "available destinations: orders", "pause", "order", "--db", r.owner)
 		for range 2 {
 			mustRun(t, "pause", "orders", "--reason", "broker upgrade", "--db", r.owner)
@@ -43,4 +44,55 @@ func TestPause(t *testing.T) {
 		first.stop(t)
 		second.stop(t)
 	})
+}
+
+func wantTexts(t *testing.T, out string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(out, text) {
+			t.Errorf("%q is missing:\n%s", text, out)
+		}
+	}
+}
+
+func TestPauseNamesARelayThatCannotReadIt(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"postgres", "mysql"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			r := newRetentionDB(t, kind)
+			r.migrate(t, "ops")
+			r.grant(t, "select, insert, delete", "outbox_samples")
+			p := startRetentionRelay(t, r.config(t, ""))
+			until(t, "the version is recorded", func() bool {
+				return strings.Contains(mustRun(t, "status", "--db", r.owner), "version "+version()+": relay ")
+			})
+			const doubt = "has not confirmed the pause and may still be sending: its role cannot read outbox_pauses"
+			wantTexts(t, mustRun(t, "pause", "orders", "--db", r.owner), "the pause is not confirmed", doubt)
+			wantTexts(t, mustRun(t, "status", "--db", r.owner), doubt)
+			wantTexts(t, call(t, nil, "doctor", "--db", r.owner), "pause-unconfirmed", doubt)
+
+			r.grant(t, "select", "outbox_pauses")
+			until(t, "the relay confirms", func() bool {
+				return strings.Contains(mustRun(t, "pause", "orders", "--db", r.owner), "was already paused\nconfirmed by relay ")
+			})
+			p.stop(t)
+		})
+	}
+}
+
+func TestPauseBeforeTheFirstRun(t *testing.T) {
+	t.Parallel()
+	r := newRetentionDB(t, "sqlite")
+	r.migrate(t, "ops")
+	enqueue(t, r.owner, 5)
+	file := r.config(t, "")
+	wantTexts(t, mustRun(t, "pause", "orders", "-c", file), "destination orders paused", "no relay is running")
+	p := startRetentionRelay(t, file)
+	p.waitUntilPaused(t)
+	p.waitForMetric(t, "pending_events", 5)
+	if n := p.metric(t, "events_total"); n != 0 {
+		t.Errorf("%v events were sent", n)
+	}
+	p.stop(t)
 }

@@ -21,6 +21,7 @@ type monitorView struct {
 	Pauses   []ops.DestinationPause `json:"pauses,omitempty"`
 	Capture  *ops.CaptureStatus     `json:"capture,omitempty"`
 	causesView
+	Processes []ops.Process `json:"processes,omitempty"`
 }
 
 type monitor interface {
@@ -28,6 +29,7 @@ type monitor interface {
 	SLA(context.Context) (ops.SLAReport, error)
 	Breakers(context.Context) (ops.BreakerReport, error)
 	PausedDestinations(context.Context) ([]ops.DestinationPause, error)
+	Processes(context.Context) ([]ops.Process, error)
 	Capture(context.Context) (*ops.CaptureStatus, error)
 }
 
@@ -67,15 +69,8 @@ func readMonitor(ctx context.Context, m monitor) (monitorView, error) {
 	breakers, breakersErr := m.Breakers(ctx)
 	pauses, pausesErr := m.PausedDestinations(ctx)
 	captured, captureErr := m.Capture(ctx)
-	return monitorView{report.Ages, breakers.Destinations, pauses, captured, readCauses(ctx, m, "")}, errors.Join(slaErr, breakersErr, pausesErr, captureErr)
-}
-
-func (v monitorView) pauseWarnings(flags string) (warnings []string) {
-	for _, p := range v.Pauses {
-		warnings = append(warnings, fmt.Sprintf("destination %s was paused by %s (%s); resume it: outrider resume %s%s",
-			p.Destination, line(p.By, 80), line(p.Reason, 200), quote(p.Destination), flags))
-	}
-	return warnings
+	processes, _ := m.Processes(ctx) // without the reports, their versions are shown as not recorded
+	return monitorView{report.Ages, breakers.Destinations, pauses, captured, readCauses(ctx, m, ""), processes}, errors.Join(slaErr, breakersErr, pausesErr, captureErr)
 }
 
 // commandForCause returns the command that addresses the reason why delivery stops now, or "".
@@ -106,6 +101,7 @@ func commandForDelay(s store.Status, v monitorView) string {
 
 // write omits closed breakers, and the default SLA unless it is breached.
 func (v monitorView) write(w io.Writer) {
+	writeVersions(w, v.Processes)
 	writeCapture(w, v.Capture)
 	duration := func(seconds float64) string { return age(time.Duration(seconds * float64(time.Second))) }
 	for _, s := range v.SLA {

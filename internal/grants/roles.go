@@ -118,7 +118,7 @@ func (p *plan) operator() {
 		p.add("trigger", p.quote(cmp.Or(schema, p.Database))+"."+p.quote(table))
 	}
 	if p.Features[Tasks] {
-		p.worker()
+		p.changeTasks()
 	}
 	if p.hasOps() {
 		for _, t := range opsWrites {
@@ -199,12 +199,20 @@ func (p *plan) relay() {
 	}
 }
 
-func (p *plan) worker() {
+func (p *plan) changeTasks() {
 	p.lockingReads()
 	p.onTables("select", "outbox_migrations")
 	p.onTables("select, update, delete", "outbox_tasks")
 	p.onTables(readWrite, rowStateTables("outbox_task_")...)
 	if p.hasOps() {
 		p.onTables("select", "outbox_overrides", "outbox_pauses")
+	}
+}
+
+func (p *plan) worker() {
+	p.changeTasks()
+	if p.hasOps() {
+		// To confirm pauses. The measurements can contain errors of events, so they stay hidden.
+		p.onTables("select (table_name), select (tier), select (sampled_at), select (recorder), insert, delete", "outbox_samples")
 	}
 }

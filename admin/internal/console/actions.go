@@ -30,8 +30,8 @@ func actions() []action {
 		done:   "The note was saved.", run: call(service.SetFailureNote, noteRequest),
 	}, {
 		Name: "pause", Title: "Pause delivery", Role: access.Operator, Reason: true, Danger: true, command: "pause", back: "/destinations",
-		Effect: "All relays stop sending to this destination. Its events wait in the database until you resume it.",
-		done:   "Delivery is paused.", run: call(service.PauseDestination, pauseRequest),
+		Effect: "Relays stop sending to this destination, and any that do not confirm this are named. Its events wait in the database until you resume it.",
+		done:   "The pause is recorded.", run: call(service.PauseDestination, pauseRequest),
 	}, {
 		Name: "resume", Title: "Resume delivery", Role: access.Operator, Reason: true, command: "resume", back: "/destinations",
 		Effect: "All relays continue to send to this destination, starting with its backlog.",

@@ -33,11 +33,20 @@ type destination struct {
 	Pause   *ops.DestinationPause
 	Recent  ops.SeriesPoint
 	Current ops.CauseReport // of this destination
+	// OnlyPause marks a paused name that has no backlog of its own: a worker, or a destination
+	// that no relay has registered.
+	OnlyPause bool
+}
+
+func (d destination) pauseUnconfirmed() bool {
+	return d.Pause != nil && !d.Pause.Confirmation.Confirmed
 }
 
 // State summarizes the destination in a badge.
 func (d destination) State() string {
 	switch {
+	case d.pauseUnconfirmed():
+		return "pause_unconfirmed"
 	case d.Pause != nil:
 		return "paused"
 	case d.Breaker.Open > 0:
@@ -96,5 +105,11 @@ func loadDestinationRates(ctx context.Context, v *view) ([]destination, error) {
 		series, err = readSeries(ctx, v, all[i].Name, "5m")
 		all[i].Recent = series.Total
 	}
-	return all, err
+	pauses, pausesErr := web.CachedFunc(ctx, v.service, "pauses", v.service.PausedDestinations)
+	for i, p := range pauses {
+		if !slices.ContainsFunc(all, func(d destination) bool { return d.Name == p.Destination }) {
+			all = append(all, destination{DestinationStatus: ops.DestinationStatus{Name: p.Destination}, Pause: &pauses[i], OnlyPause: true})
+		}
+	}
+	return all, cmp.Or(err, withoutOpsTables(pausesErr))
 }

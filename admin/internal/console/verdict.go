@@ -28,6 +28,9 @@ func newVerdict(status ops.SourceStatus, destinations []destination, noun string
 		return lateVerdict(status, late, noun)
 	}
 	for _, d := range destinations {
+		if d.pauseUnconfirmed() {
+			return verdict{"warn", fmt.Sprintf("%s paused delivery to %s, but the pause is not confirmed.", d.Pause.By, d.Name), fix{"Review the pause", "/destinations"}}
+		}
 		if cause, remedy := stoppage(status, d); cause != "" {
 			return verdict{"warn", fmt.Sprintf("Nothing is late yet, but delivery to %s has stopped because %s.", d.Name, cause), remedy}
 		}
