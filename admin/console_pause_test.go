@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"net/http"
 	"testing"
 	"time"
@@ -15,7 +14,7 @@ import (
 func TestConsoleNamesRelaysThatDoNotConfirmAPause(t *testing.T) {
 	t.Parallel()
 	c := failedOutbox(t, true, order("1", "{}")).Config()
-	c.Doctor.Destinations = []ops.DoctorDestination{{Name: "unstarted", Open: func(context.Context) (sink.Sink, error) { return memsink.New(memsink.Config{}), nil }}}
+	c.Doctor.Destinations = []ops.DoctorDestination{{Name: "unstarted", Open: func() (sink.Sink, error) { return memsink.New(memsink.Config{}), nil }}}
 	s := must(ops.NewService(c))
 	for _, name := range []string{"orders", "unstarted"} {
 		must(s.PauseDestination(t.Context(), ops.Actor{Name: "oncall"}, ops.PauseRequest{Destination: name}))
