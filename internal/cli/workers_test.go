@@ -96,7 +96,7 @@ func (s *workerSetup) operate(t *testing.T, table, insert, row string) {
 	s.expect(t, "retry "+row, "1 task") // ends the deferral
 	s.await(t, table, 0)
 	p.stop(t)
-	if s.count(t, "outbox_samples") == 0 {
+	if s.count(t, "outbox_samples where tier = 0") == 0 {
 		t.Error("there are no samples for charts")
 	}
 	s.checkConsole(t)
