@@ -2,13 +2,22 @@
 
 GO ?= go
 # What to test, and more flags for go test: make test PKG=./store/... ARGS='-run Claim -v'
-# They begin in this order, and what takes longest, and waits most, is not to be left for the end.
-PKG ?= ./test/chaos ./internal/cli ./pgstore ./rowstore ./test/compat ./sqlitestore ./relay ./...
+# Packages start in this order, so the longest come first.
+PKG ?= ./test/chaos ./pgstore ./test/compat ./internal/cli ./rowstore ./test/... ./internal/daemon ./internal/pgcdc \
+	./mystore ./sqlitestore ./kafkasink ./migrate ./ops ./bench/... ./examples/... ./relay ./...
 ARGS ?=
 # Of one package's tests. A test that hangs must end well before the whole run is given up.
 TIMEOUT ?= 45m
 
-GOLANGCI = CGO_ENABLED=0 $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+# The linter spends much of its time on garbage collection unless its heap can grow.
+GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(NICE) $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+
+# All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
+# it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
+CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
+CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-clients test-spring test-examples lint compile drills crash
+OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
+$(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 
 .DEFAULT_GOAL := help
 
@@ -17,14 +26,27 @@ help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1|\2/p' $(MAKEFILE_LIST) | \
 		while IFS='|' read -r name text; do printf '  %-14s %s\n' "$$name" "$$text"; done
 
+# Tests mostly wait, so the linters use the idle time, at a lower priority.
 .PHONY: test
 test: fmt-check ## run lint, compatibility checks and all tests on real servers
-	@$(MAKE) --no-print-directory -j2 servers compile
-	@scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core
-	@$(MAKE) --no-print-directory lint $(if $(filter ./...,$(PKG)),test-browser test-oidc test-clients test-spring)
-	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory test-env
+	@$(MAKE) --no-print-directory -j2 install-all compile
+	@eval "$$(scripts/servers env)" && \
+		$(MAKE) --no-print-directory -k -j3 NICE='nice -n 15' test-env lint $(if $(EVERYTHING),test-external)
 
-# While the servers are fetched there is time for it.
+EVERYTHING = $(filter ./...,$(PKG))
+# Runs targets one at a time, also within make -j.
+IN_TURN = MAKEFLAGS= $(MAKE) --no-print-directory
+
+# Two runs of apt-get must not overlap, so this installs all that the concurrent checks need.
+.PHONY: install-all
+install-all:
+	@$(IN_TURN) servers node_modules $(if $(EVERYTHING),chromium jdk-and-python)
+	@NEED_WITH=libc6-dev scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core shellcheck:shellcheck gcc:gcc strace:strace
+
+.PHONY: test-external
+test-external:
+	@$(IN_TURN) -k test-browser test-oidc test-clients test-spring
+
 .PHONY: compile
 compile:
 	@CGO_ENABLED=0 $(GO) list -test -export $(PKG) >/dev/null
@@ -196,11 +218,11 @@ lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, 
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
 	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
-	shellcheck scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
+	shellcheck scripts/test scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
 
 .PHONY: lint-js
 lint-js: node_modules
-	npm run --silent lint
+	$(NICE) npm run --silent lint
 
 node_modules: package-lock.json
 	@scripts/need npm:npm

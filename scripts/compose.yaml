@@ -22,7 +22,7 @@ services:
     image: postgres:15
     command:
       - postgres
-      - -cmax_connections=400
+      - -cmax_connections=600
       - -cwal_level=logical
       - -cmax_wal_senders=20
       - -cmax_replication_slots=20
@@ -63,7 +63,7 @@ services:
     image: mysql:8.0
     command:
       - --skip-name-resolve
-      - --max-connections=500
+      - --max-connections=800
       - --innodb-buffer-pool-size=256M
       - --performance-schema=OFF
       - --mysqlx=OFF
@@ -85,7 +85,7 @@ services:
     image: mariadb:10.11
     command:
       - --skip-name-resolve
-      - --max-connections=500
+      - --max-connections=800
       - --innodb-buffer-pool-size=256M
       - --performance-schema=OFF
       - --server-id=1
