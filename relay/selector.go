@@ -11,6 +11,9 @@ import (
 // minValidationDelay prevents a busy loop between the worker and the store.
 const minValidationDelay = 100 * time.Millisecond
 
+// validationSlice is how long a worker validates events before it attends to results and commands.
+const validationSlice = 250 * time.Millisecond
+
 // selector fills a call with messages. It applies the destination's Match, To and Validate,
 // and resolves the records that must not be sent.
 type selector struct {
@@ -34,6 +37,9 @@ func (s *selector) fill(c *call, limit, keyRun int, now time.Duration) (resolved
 		perKey = map[string]int{}
 	}
 	for i := cl.firstUnsent; i < len(cl.state) && len(c.msgs) < limit; i++ {
+		if (resolved || len(c.msgs) > 0) && s.sliceEnded(now) {
+			break
+		}
 		if cl.state[i] != recUnsent || !s.keys.admit(cl, i) {
 			continue
 		}
@@ -66,6 +72,11 @@ func (s *selector) fill(c *call, limit, keyRun int, now time.Duration) (resolved
 	}
 	cl.advance()
 	return resolved
+}
+
+// sliceEnded reports whether validation that began at start must be interrupted.
+func (s *selector) sliceEnded(start time.Duration) bool {
+	return s.dest.Validate != nil && s.dest.relay.now()-start >= validationSlice
 }
 
 // fillProbe adds one record of any claim, and makes that the call's claim. It reports

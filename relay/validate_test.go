@@ -3,6 +3,7 @@ package relay
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -54,5 +55,27 @@ func TestValidateKeepsOrderAndAttempts(t *testing.T) {
 				w.t.Errorf("payload %q", m.Payload)
 			}
 		}
+	})
+}
+
+func TestSlowValidationDoesNotDelayEarlierEvents(t *testing.T) {
+	t.Parallel()
+	inWorld(t, memsink.Config{}, func(w *world) {
+		keys := make([]string, 300)
+		for i := range keys {
+			keys[i] = strconv.Itoa(i)
+		}
+		ids := w.add(keys...)
+		w.start(func(c *Config) {
+			c.Destinations[0].Validate = func(r *outrider.Record, _ string) (*outrider.Record, error) {
+				time.Sleep(100 * time.Millisecond)
+				return r, nil
+			}
+		})
+		time.Sleep(5 * time.Second)
+		if got := w.arrived(keys[0]); !slices.Equal(got, ids[:1]) {
+			w.t.Errorf("after a sixth of the validations, %v arrived, want the first event", got)
+		}
+		w.wait(len(ids), 2*time.Minute)
 	})
 }

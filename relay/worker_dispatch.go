@@ -6,7 +6,11 @@ func (w *worker) dispatch() {
 		w.resolver.reconcile(w.claims.all())
 		return
 	}
-	for w.maySend() {
+	for start := w.relay.now(); w.maySend(); {
+		if w.selector.sliceEnded(start) {
+			w.alarm.set(w.relay.now())
+			return
+		}
 		first, second := w.claims.nextToSend()
 		if !w.send(first) && !w.send(second) {
 			return

@@ -23,7 +23,7 @@ func compileAvro(text string, references []string) (*avroCodec, error) {
 	}
 	parsed, err := names.Parse(text)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(checkSyntax(text), err)
 	}
 	root, err := avroTypes{}.link(parsed.Root(), "")
 	return &avroCodec{parsed, root}, err
@@ -43,8 +43,10 @@ func (c *avroCodec) encode(dst, payload []byte, isJSON bool) ([]byte, *InvalidEr
 	}
 	value, invalid := decodeJSON(payload)
 	if invalid == nil {
-		writer := avroWriter{out: dst, steps: avroStepsPerByte * len(payload)}
-		invalid = writer.write(c.root, value)
+		writer := avroWriter{out: dst, steps: avroStepsFactor * budgetFor(payload)}
+		if invalid = writer.write(c.root, value); writer.steps.exceeded() {
+			invalid = workLimitError()
+		}
 		dst = writer.out
 	}
 	return dst, invalid

@@ -15,19 +15,19 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroStepsPerByte bounds the backtracking in nested unions.
-const avroStepsPerByte = 1000
+// avroStepsFactor raises the work limit, because omitted fields take steps for their defaults.
+const avroStepsFactor = 10
 
 // avroWriter converts decoded JSON to Avro. The library's own conversion drops
 // unknown fields silently, and its errors do not always name the field.
 type avroWriter struct {
 	out   []byte
-	steps int
+	steps budget
 }
 
 func (w *avroWriter) write(t *avroType, value any) *InvalidError {
-	if w.steps--; w.steps < 0 {
-		return invalidf("has too many ambiguous unions; name their branches")
+	if !w.steps.spend(value) {
+		return workLimitError()
 	}
 	object, isObject := value.(map[string]any)
 	array, isArray := value.([]any)

@@ -14,6 +14,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/textfile"
 )
 
 // MaxSchemaBytes is the size limit of a schema file or remote reference.
@@ -116,7 +118,7 @@ func readSchema(name string, r io.ReadCloser) (string, error) {
 	if len(data) > MaxSchemaBytes {
 		err = fmt.Errorf("%s is larger than %d bytes", name, MaxSchemaBytes)
 	}
-	return strings.TrimPrefix(string(data), "\ufeff"), errors.Join(err, r.Close())
+	return string(textfile.Decode(data)), errors.Join(err, r.Close())
 }
 
 // resolve returns the target of a reference, which is a path or an absolute URL.

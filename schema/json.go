@@ -19,65 +19,105 @@ const localScheme = "schema"
 type jsonCodec struct {
 	schema *jsonschema.Schema
 	rule   *jsonRule
+	// newValidator compiles another copy of schema. idle holds the copies that are not in use.
+	newValidator func() *meteredValidator
+	idle         chan *meteredValidator
 }
 
-// jsonLoader replaces the library's loader, which reads any file: URL.
+// jsonLoader replaces the library's loader, which reads any file: URL. It opens each file once.
 type jsonLoader struct {
-	open opener
-	// dynamic reports that a subschema's meaning may depend on the path to it.
-	dynamic bool
+	open  opener
+	texts map[string]string // by URL
 }
 
-func (l *jsonLoader) Load(address string) (any, error) {
-	if u, err := url.Parse(address); err == nil && u.Scheme == localScheme {
-		address = strings.TrimPrefix(u.Path, "/")
+func (l *jsonLoader) Load(address string) (_ any, err error) {
+	text, known := l.texts[address]
+	if !known {
+		if text, err = l.open(fileName(address)); err != nil {
+			return nil, err
+		}
+		l.texts[address] = text
 	}
-	text, err := l.open(address)
+	document, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(checkSyntax(text), err)
 	}
-	return l.parse(text)
+	return document, nil
 }
 
-func (l *jsonLoader) parse(text string) (any, error) {
-	l.dynamic = l.dynamic || strings.Contains(text, "$dynamicAnchor") || strings.Contains(text, "$recursiveAnchor")
-	return jsonschema.UnmarshalJSON(strings.NewReader(text))
+// fileName returns the path of one of a Source's own files, or else the URL.
+func fileName(address string) string {
+	if u, err := url.Parse(address); err == nil && u.Scheme == localScheme {
+		return strings.TrimPrefix(u.Path, "/")
+	}
+	return address
 }
 
-func compileJSON(name, text string, open opener) (*jsonCodec, error) {
-	loader := &jsonLoader{open: open}
-	document, err := loader.parse(text)
+// dynamic reports that a subschema's meaning may depend on the path to it.
+func (l *jsonLoader) dynamic() bool {
+	for _, text := range l.texts {
+		if strings.Contains(text, "$dynamicAnchor") || strings.Contains(text, "$recursiveAnchor") {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *jsonLoader) compile(address string) (*jsonschema.Schema, error) {
+	document, err := l.Load(address)
 	if err != nil {
 		return nil, err
 	}
 	compiler := jsonschema.NewCompiler()
-	compiler.UseLoader(loader)
+	compiler.UseLoader(l)
 	compiler.DefaultDraft(jsonschema.Draft2020)
 	compiler.AssertFormat()
-	address := (&url.URL{Scheme: localScheme, Path: "/" + name}).String()
 	if err := compiler.AddResource(address, document); err != nil {
 		return nil, err
 	}
-	compiled, err := compiler.Compile(address)
+	return compiler.Compile(address)
+}
+
+func compileJSON(name, text string, open opener) (*jsonCodec, error) {
+	address := (&url.URL{Scheme: localScheme, Path: "/" + name}).String()
+	loader := &jsonLoader{open: open, texts: map[string]string{address: text}}
+	compiled, err := loader.compile(address)
 	if err != nil {
-		return nil, err
+		return nil, loader.explain(name, err)
 	}
-	if loader.dynamic {
-		return &jsonCodec{compiled, &jsonRule{schema: compiled, delegated: true}}, nil
+	c := &jsonCodec{schema: compiled, rule: &jsonRule{schema: compiled, delegated: true}, idle: make(chan *meteredValidator, idleValidators)}
+	if !loader.dynamic() {
+		c.rule = ruleSet{}.compile(compiled)
 	}
-	return &jsonCodec{compiled, ruleSet{}.compile(compiled)}, nil
+	c.newValidator = func() *meteredValidator {
+		again, _ := loader.compile(address) // it only reads the texts that have just compiled
+		return newMeteredValidator(again)
+	}
+	return c, nil
 }
 
 // validate lets the library decide on, and explain, every payload that the scanner does not accept.
 func (c *jsonCodec) validate(payload []byte, _ bool) *InvalidError {
-	if scanner := (jsonScanner{data: payload}); scanner.document(c.rule) {
+	scanner := jsonScanner{data: payload, library: libraryRun{codec: c, budget: budgetFor(payload)}}
+	library := &scanner.library
+	defer library.release()
+	accepted := scanner.document(c.rule)
+	switch {
+	case library.exceeded():
+		return workLimitError()
+	case accepted:
 		return nil
 	}
 	value, invalid := decodeJSON(payload)
 	if invalid != nil {
 		return invalid
 	}
-	if violation, ok := errors.AsType[*jsonschema.ValidationError](c.schema.Validate(value)); ok {
+	library.restart()
+	violation, violated := errors.AsType[*jsonschema.ValidationError](library.validate(c.schema, value))
+	switch {
+	case library.exceeded():
+		return workLimitError()
+	case violated:
 		return describeViolation(violation)
 	}
 	return nil
@@ -109,16 +149,26 @@ func describeViolation(e *jsonschema.ValidationError) *InvalidError {
 		}
 		return invalid
 	}
-	causes := make([]*InvalidError, len(e.Causes))
-	for i, cause := range e.Causes {
-		causes[i] = describeViolation(cause)
+	// The tag of a union is only at fault if no branch has an error at least as deep.
+	var causes, ofTags []*InvalidError
+	for _, cause := range e.Causes {
+		if format, ok := cause.ErrorKind.(*kind.Format); ok && errors.As(format.Err, new(*tagError)) {
+			ofTags = append(ofTags, describeViolation(cause))
+		} else {
+			causes = append(causes, describeViolation(cause))
+		}
+	}
+	if len(causes) == 0 || len(ofTags) > 0 && deepest(ofTags).depth() > deepest(causes).depth() {
+		return deepest(ofTags)
 	}
 	return deepest(causes)
 }
 
+func (e *InvalidError) depth() int { return strings.Count(e.Path, "/") }
+
 func deepest(causes []*InvalidError) *InvalidError {
 	return slices.MinFunc(causes, func(a, b *InvalidError) int {
-		return cmp.Or(cmp.Compare(strings.Count(b.Path, "/"), strings.Count(a.Path, "/")), cmp.Compare(a.Path, b.Path))
+		return cmp.Or(cmp.Compare(b.depth(), a.depth()), cmp.Compare(a.Path, b.Path))
 	})
 }
 
@@ -136,6 +186,9 @@ func describeKeyword(violated jsonschema.ErrorKind) *InvalidError {
 	case *kind.Enum, *kind.Const:
 		return invalidf("is not an allowed value")
 	case *kind.Format:
+		if tag, ok := errors.AsType[*tagError](k.Err); ok {
+			return invalidf("is not an allowed value").within(tag.property)
+		}
 		return invalidf("is not a valid %s", k.Want)
 	case *kind.Pattern:
 		return invalidf("does not match the pattern %s", k.Want)

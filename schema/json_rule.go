@@ -148,6 +148,7 @@ func (r *jsonRule) acceptsNumber(text []byte, t typeSet) bool {
 	return aboveLow && belowHigh || r.delegate(text)
 }
 
+// delegate leaves a scalar to the library. It needs no work limit, because r has no union.
 func (r *jsonRule) delegate(text []byte) bool {
 	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 	return err == nil && r.schema.Validate(value) == nil

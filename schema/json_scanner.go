@@ -1,9 +1,12 @@
 package schema
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
 // MaxDepth is how deeply the objects and arrays of a JSON payload, or the messages
@@ -23,6 +26,7 @@ type jsonScanner struct {
 	data       []byte
 	pos, depth int
 	exceeded   *InvalidError // the limit that ended the scan
+	library    libraryRun    // for delegated rules
 }
 
 // checkJSON checks the syntax and the limits.
@@ -82,7 +86,7 @@ func (s *jsonScanner) value(r *jsonRule) bool {
 	}
 	switch start := s.pos; {
 	case r != nil && r.delegated:
-		return s.value(nil) && r.delegate(s.data[start:s.pos])
+		return s.value(nil) && s.delegate(r, s.data[start:s.pos])
 	case r != nil && r.alternatives != nil:
 		return s.alternative(r, t)
 	case !r.allows(t):
@@ -99,6 +103,12 @@ func (s *jsonScanner) value(r *jsonRule) bool {
 		return s.literal(strconv.FormatBool(s.data[start] == 't'))
 	}
 	return s.container(r, t)
+}
+
+// delegate leaves a value of any complexity to the library.
+func (s *jsonScanner) delegate(r *jsonRule, text []byte) bool {
+	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
+	return err == nil && s.library.validate(r.schema, value) == nil
 }
 
 func (s *jsonScanner) alternative(r *jsonRule, t typeSet) bool {

@@ -2,13 +2,12 @@ package config
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"os"
-	"unicode/utf16"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/textfile"
 )
 
 // maxFile is how large a configuration may be.
@@ -49,14 +48,5 @@ func ReadText(r io.Reader) ([]byte, error) {
 
 // plainText removes what Windows tools add: a byte order mark, UTF-16 and carriage returns.
 func plainText(data []byte) []byte {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(data) >= 2 && len(data)%2 == 0 && order.Uint16(data) == 0xfeff {
-			codes := make([]uint16, len(data)/2)
-			for i := range codes {
-				codes[i] = order.Uint16(data[2*i:])
-			}
-			data = []byte(string(utf16.Decode(codes)))
-		}
-	}
-	return bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))
+	return bytes.ReplaceAll(textfile.Decode(data), []byte("\r\n"), []byte("\n"))
 }
