@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/outrider-dev/outrider/secret"
 )
 
 const (
@@ -32,8 +34,13 @@ type RegistryConfig struct {
 	URL string
 	// User and Password enable basic authentication. Token is a bearer token.
 	User, Password, Token string
+	// PasswordSource and TokenSource replace Password and Token. They are called for each request.
+	PasswordSource, TokenSource secret.Source
 	// TLS configures HTTPS. Default: the system's CA certificates.
 	TLS *tls.Config
+	// Transport sends the requests, and can add headers. TLS does not apply to it.
+	// Default: a new connection for each request.
+	Transport http.RoundTripper
 	// Timeout limits each request. Default: 10 seconds.
 	Timeout time.Duration
 	// Subject names the subject that Load reads, with {type} for the event type. Default: "{type}".
@@ -53,20 +60,31 @@ func NewRegistry(c RegistryConfig) (*Registry, error) {
 		return nil, errors.New("the URL of the schema registry must start with http:// or https:// and name a host")
 	}
 	// Requests are rare. Without idle connections, a Registry needs no Close.
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.TLS, DisableKeepAlives: true}
-	options := []sr.ClientOpt{sr.URLs(strings.TrimRight(c.URL, "/")), sr.UserAgent("outrider"),
-		sr.HTTPClient(&http.Client{Transport: transport, Timeout: cmp.Or(c.Timeout, defaultTimeout), CheckRedirect: refuseRedirect})}
-	if c.User != "" {
-		options = append(options, sr.BasicAuth(c.User, c.Password))
+	transport := c.Transport
+	if transport == nil {
+		transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.TLS, DisableKeepAlives: true}
 	}
-	if c.Token != "" {
-		options = append(options, sr.BearerToken(c.Token))
-	}
-	client, err := sr.NewClient(options...)
+	client, err := sr.NewClient(sr.URLs(strings.TrimRight(c.URL, "/")), sr.UserAgent("outrider"), sr.PreReq(c.authorize),
+		sr.HTTPClient(&http.Client{Transport: transport, Timeout: cmp.Or(c.Timeout, defaultTimeout), CheckRedirect: refuseRedirect}))
 	if err != nil {
 		return nil, err
 	}
 	return &Registry{client, cmp.Or(c.Subject, "{type}")}, nil
+}
+
+// authorize adds the current credentials to a request.
+func (c RegistryConfig) authorize(r *http.Request) error {
+	switch {
+	case c.Token != "" || c.TokenSource != nil:
+		token, err := secret.Resolve(r.Context(), c.TokenSource, c.Token)
+		r.Header.Set("Authorization", "Bearer "+token)
+		return err
+	case c.User != "":
+		password, err := secret.Resolve(r.Context(), c.PasswordSource, c.Password)
+		r.SetBasicAuth(c.User, password)
+		return err
+	}
+	return nil
 }
 
 // Check returns an error if the registry cannot be read.

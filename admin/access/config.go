@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"net/netip"
 	"time"
+
+	"github.com/outrider-dev/outrider/secret"
 )
 
 // Config selects the authentication methods, which can be combined. With none,
@@ -50,6 +52,8 @@ type OIDC struct {
 	Issuer string
 	// ClientID is required. ClientSecret is empty for a public client.
 	ClientID, ClientSecret string
+	// ClientSecretSource replaces ClientSecret. It is called for each sign-in.
+	ClientSecretSource secret.Source
 	// RedirectURL is the console's external URL followed by /login/callback. Required.
 	RedirectURL string
 	// Audience is required of bearer JWTs. Default: ClientID.

@@ -268,3 +268,23 @@ groups:
         annotations:
           summary: The replication slot of source {{ $labels.source }} retains too much WAL.
           runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md
+
+      - alert: OutriderCertificateFilesInvalid
+        expr: max by (owner) (outrider_tls_files_invalid) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate files of {{ $labels.owner }} are invalid, so a restart would fail.
+          runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/certificate.md
+
+      - alert: OutriderCertificateExpiring
+        expr: |
+          min by (owner) (
+            outrider_tls_certificate_expiry_timestamp_seconds - time()
+            < clamp_max((outrider_tls_certificate_expiry_timestamp_seconds - outrider_tls_certificate_start_timestamp_seconds) / 5, 7 * 86400)
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of {{ $labels.owner }} expires soon or has expired.
+          runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/certificate.md

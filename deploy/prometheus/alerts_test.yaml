@@ -411,3 +411,33 @@ tests:
             exp_annotations:
               summary: The replication slot of source limited retains too much WAL.
               runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/capture-behind.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'outrider_tls_files_invalid{owner="destination/orders"}', values: 1x10}
+      - {series: 'outrider_tls_files_invalid{owner="healthy"}', values: 0x10}
+    alert_rule_test:
+      - alertname: OutriderCertificateFilesInvalid
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, owner: destination/orders}
+            exp_annotations:
+              summary: The certificate files of destination/orders are invalid, so a restart would fail.
+              runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/certificate.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'outrider_tls_certificate_start_timestamp_seconds{owner="admin"}', values: -7000000x10}
+      - {series: 'outrider_tls_certificate_expiry_timestamp_seconds{owner="admin"}', values: 500000x10}
+      - {series: 'outrider_tls_certificate_start_timestamp_seconds{owner="healthy"}', values: -30000000x10}
+      - {series: 'outrider_tls_certificate_expiry_timestamp_seconds{owner="healthy"}', values: 900000x10}
+      - {series: 'outrider_tls_certificate_start_timestamp_seconds{owner="short-lived"}', values: 0x10}
+      - {series: 'outrider_tls_certificate_expiry_timestamp_seconds{owner="short-lived"}', values: 86400x10}
+    alert_rule_test:
+      - alertname: OutriderCertificateExpiring
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, owner: admin}
+            exp_annotations:
+              summary: The certificate of admin expires soon or has expired.
+              runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/certificate.md

@@ -51,7 +51,7 @@ type Admin struct {
 	Mask AdminMask `yaml:"mask"`
 }
 
-// AdminTLS is the server's certificate. The files are read at startup and on reload.
+// AdminTLS is the server's certificate. The files are read for each connection.
 type AdminTLS struct {
 	// PEM file with the certificate chain.
 	CertFile Path `yaml:"cert_file" needed:"true"`
@@ -143,8 +143,9 @@ func (a *Admin) Access() access.Config {
 	c := access.Config{Tokens: credentials(a.Tokens), Users: credentials(a.Users), Proxy: (*access.Proxy)(a.Proxy), Hosts: a.Hosts, SessionTTL: a.SessionTTL}
 	if o := a.OIDC; o != nil {
 		c.OIDC = &access.OIDC{
-			Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret.Reveal(), RedirectURL: o.RedirectURL,
-			Audience: o.Audience, Scopes: o.Scopes, NameClaim: o.NameClaim, GroupsClaim: o.GroupsClaim,
+			Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret.Reveal(), ClientSecretSource: o.ClientSecret.comparableSource(),
+			RedirectURL: o.RedirectURL,
+			Audience:    o.Audience, Scopes: o.Scopes, NameClaim: o.NameClaim, GroupsClaim: o.GroupsClaim,
 		}
 	}
 	for _, g := range a.Grants {

@@ -94,10 +94,14 @@ func (k *checker) tracing(t *Tracing) {
 	case t.TLS != nil && u.Scheme == "http":
 		k.bad("tracing.tls", "requires an https endpoint")
 	}
-	for i, h := range t.Headers {
+	k.headers("tracing.headers", t.Headers)
+	k.tls("tracing.tls", t.TLS)
+}
+
+func (k *checker) headers(path string, headers []Header) {
+	for i, h := range headers {
 		if !httpguts.ValidHeaderFieldName(h.Name) || !httpguts.ValidHeaderFieldValue(h.Value.Reveal()) {
-			k.bad(fmt.Sprintf("tracing.headers[%d]", i), "is not a valid HTTP header; remove spaces from the name and line breaks from the value")
+			k.bad(fmt.Sprintf("%s[%d]", path, i), "is not a valid HTTP header; remove spaces from the name and line breaks from the value")
 		}
 	}
-	k.tls("tracing.tls", t.TLS)
 }

@@ -50,6 +50,10 @@ type SchemaRegistry struct {
 	// Bearer token. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	Token Secret `yaml:"token" means:"none"`
 
+	// Headers added to every request, such as Confluent Cloud's `target-sr-cluster` and
+	// `Confluent-Identity-Pool-Id`.
+	Headers []Header `yaml:"headers" means:"none"`
+
 	// Timeout for one request.
 	Timeout time.Duration `yaml:"timeout" default:"10s" min:"100ms" max:"1m"`
 
@@ -106,7 +110,10 @@ func (k *checker) schemaSource(path string, s *Schemas) {
 	k.schemaURL(path+".url", r.URL)
 	k.schemaSubject(path+".subject", r.Subject, "{type}")
 	k.tls(path+".tls", r.TLS)
+	k.headers(path+".headers", r.Headers)
 	switch {
+	case (r.User != "" || !r.Token.IsZero()) && slices.ContainsFunc(r.Headers, func(h Header) bool { return strings.EqualFold(h.Name, "Authorization") }):
+		k.bad(path+".headers", "sets Authorization, which would replace user or token; keep one of them")
 	case (r.User == "") != r.Password.IsZero() || r.User != "" && !r.Token.IsZero():
 		k.bad(path, "set either user and password, or token")
 	case r.TLS != nil && strings.HasPrefix(r.URL, "http:"):

@@ -13,6 +13,7 @@ const redactedVersions = 8
 
 // secretFile follows the file of a {file: PATH} secret.
 type secretFile struct {
+	path    string
 	content secret.Source
 	convert func(string) string // optional; set only during decoding
 
@@ -44,6 +45,27 @@ func (s Secret) Source() secret.Source {
 	return secret.Func(func(ctx context.Context) (string, error) { return s.Current(ctx), nil })
 }
 
+// comparableSource is like Source, but its results are equal while the path and the loaded value
+// are. A reload keeps browser sessions only if the authentication settings are equal.
+func (s Secret) comparableSource() secret.Source {
+	if s.file == nil {
+		return nil
+	}
+	return uncachedFile{s.file.path, s.value}
+}
+
+type uncachedFile struct {
+	path   string
+	loaded *string
+}
+
+func (f uncachedFile) Current(ctx context.Context) (string, error) {
+	if value, err := secret.File(f.path).Current(ctx); err == nil {
+		return value, nil
+	}
+	return *f.loaded, nil
+}
+
 func (f *secretFile) remember(value string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -70,7 +92,7 @@ func (s Secret) sensitive() []string {
 func (d *decoder) newSecret(n *node, text string) Secret {
 	s := NewSecret(text)
 	if file := child(n, "file"); file != nil {
-		s.file = &secretFile{content: secret.File(d.path(file.text))}
+		s.file = &secretFile{path: d.path(file.text), content: secret.File(d.path(file.text))}
 		d.secrets = slices.Insert(d.secrets, 0, s) // first, because a new value can contain the loaded one
 	}
 	return s

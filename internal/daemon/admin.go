@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"path"
+	"slices"
 	"sync"
 
 	"github.com/outrider-dev/outrider"
@@ -97,6 +98,8 @@ func ServeConsole(ctx context.Context, o Options, ready func(url string) error) 
 	for _, src := range o.Config.Sources {
 		running.Go(func() { RunOperations(ctx, o.Config, src, o.Logger.With("source", src.Name)) })
 	}
+	used := slices.DeleteFunc(o.Config.TLSBlocks(), func(b config.TLSBlock) bool { return b.Owner != "admin" })
+	newCertificates(used, o.Logger).run(ctx)
 	<-ctx.Done()
 	running.Wait()
 	return nil

@@ -67,9 +67,10 @@ type Daemon struct {
 	// announced: it was said that the relays are at work.
 	announced atomic.Bool
 
-	endpoints   *endpoints
-	activations []func()
-	consoleURL  string
+	certificates *certificates
+	endpoints    *endpoints
+	activations  []func()
+	consoleURL   string
 }
 
 // closeTimeout bounds the clean-ups, over the relays' own budgets.
@@ -107,6 +108,10 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 		return nil, err
 	}
 	registry := newRegistry(o.Version)
+	d.certificates = newCertificates(o.Config.TLSBlocks(), d.log)
+	if err := registry.Register(d.certificates); err != nil {
+		return nil, err
+	}
 	for _, s := range d.sources {
 		if err := d.connect(s, o.Config, sinks, registry); err != nil {
 			return nil, err
@@ -228,6 +233,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	for _, r := range d.retention {
 		running.Go(func() { r.run(ctx) })
 	}
+	running.Go(func() { d.certificates.run(ctx) })
 	running.Go(func() { d.watch(ctx) })
 	running.Wait()
 	errs[len(d.sources)] = d.close(ctx)

@@ -179,7 +179,8 @@ func (g *generator) source(name, dialect, schemas string) string {
 }
 
 func (g *generator) schemas() string {
-	registry := block[config.SchemaRegistry](g, "registry", g.pick("url: "+g.http, "url: "+g.https+", "+g.tls()), g.pick("", "token: registry-token", "user: u, password: registry-password"))
+	registry := block[config.SchemaRegistry](g, "registry", g.pick("url: "+g.http, "url: "+g.https+", "+g.tls()), g.maybe(30, g.headers()),
+		g.pick("", "token: registry-token", "user: u, password: registry-password"))
 	return block[config.Schemas](g, "schemas", g.maybe(70, "dir: "+g.usually(g.dir, g.dir+"/missing")), g.maybe(70, registry))
 }
 

@@ -37,6 +37,7 @@ func TestReference(t *testing.T) {
 		metricsSection(t, "Relay metrics", relays, heartbeat.delivered, heartbeat.interval, newSchemaErrors("shop"), newRegistry("")) +
 		metricsSection(t, "Capture metrics", newCaptureMetrics("shop")) +
 		metricsSection(t, "Retention metrics", newRetentionMetrics("shop", "outbox_events")) +
+		metricsSection(t, "Certificate metrics", newCertificates(nil, nil)) +
 		metricsSection(t, "Task metrics", tasks) +
 		metricsSection(t, "Inbox metrics", relayprom.NewInbox(&inbox.Inbox{}, "billing"))
 	doctest.CheckGenerated(t, "docs/reference/metrics.md", page, *update)

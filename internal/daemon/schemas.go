@@ -40,14 +40,14 @@ func openSchemas(c *config.Schemas) (_ *sourceSchemas, err error) {
 	return s, nil
 }
 
-func newSchemaRegistry(c *config.SchemaRegistry) (_ *schema.Registry, err error) {
-	cfg := schema.RegistryConfig{URL: c.URL, User: c.User, Password: c.Password.Reveal(), Token: c.Token.Reveal(), Timeout: c.Timeout, Subject: c.Subject}
-	if c.TLS != nil {
-		if cfg.TLS, err = encryption(c.TLS).Config(); err != nil {
-			return nil, err
-		}
+func newSchemaRegistry(c *config.SchemaRegistry) (*schema.Registry, error) {
+	transport, err := newRotatingTransport(c.TLS, c.Headers)
+	if err != nil {
+		return nil, err
 	}
-	return schema.NewRegistry(cfg)
+	transport.base.DisableKeepAlives = true // a Registry is never closed
+	return schema.NewRegistry(schema.RegistryConfig{URL: c.URL, Timeout: c.Timeout, Subject: c.Subject, Transport: transport,
+		User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source(), Token: c.Token.Reveal(), TokenSource: c.Token.Source()})
 }
 
 func (s *sourceSchemas) delivery(d *config.Destination) schema.Delivery {

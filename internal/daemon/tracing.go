@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -25,6 +26,8 @@ const (
 	spanQueueSize = 16384
 	// spanFlushTimeout bounds how long an unavailable receiver can delay a shutdown.
 	spanFlushTimeout = 3 * time.Second
+	// spanExportTimeout is the exporter's default.
+	spanExportTimeout = 10 * time.Second
 )
 
 // traceSinks replaces the sinks with ones that record spans, if tracing is configured.
@@ -55,7 +58,7 @@ func (d *Daemon) traceSinks(ctx context.Context, c *config.Config, sinks map[str
 }
 
 func (d *Daemon) newTracerProvider(ctx context.Context, t *config.Tracing) (*sdktrace.TracerProvider, error) {
-	exporter, err := newSpanExporter(ctx, t)
+	exporter, err := d.newSpanExporter(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +78,7 @@ func (d *Daemon) newTracerProvider(ctx context.Context, t *config.Tracing) (*sdk
 	return provider, nil
 }
 
-func newSpanExporter(ctx context.Context, t *config.Tracing) (sdktrace.SpanExporter, error) {
+func (d *Daemon) newSpanExporter(ctx context.Context, t *config.Tracing) (sdktrace.SpanExporter, error) {
 	endpoint, err := url.Parse(t.Endpoint)
 	if err != nil {
 		return nil, err
@@ -84,19 +87,25 @@ func newSpanExporter(ctx context.Context, t *config.Tracing) (sdktrace.SpanExpor
 		endpoint.Path = "/v1/traces"
 	}
 	options := []otlptracehttp.Option{otlptracehttp.WithEndpointURL(endpoint.String())}
-	if len(t.Headers) > 0 {
+	// A client of our own disables the exporter's environment variables for certificates and timeouts.
+	if t.TLS != nil || slices.ContainsFunc(t.Headers, func(h config.Header) bool { return h.Value.Source() != nil }) {
+		transport, err := newRotatingTransport(t.TLS, t.Headers)
+		if err != nil {
+			return nil, err
+		}
+		d.cleanups.add("tracing connections", func(context.Context) error {
+			transport.base.CloseIdleConnections()
+			return nil
+		})
+		options = append(options, otlptracehttp.WithHTTPClient(&http.Client{Transport: transport, Timeout: spanExportTimeout,
+			// The transport would send the headers to the other host.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}))
+	} else if len(t.Headers) > 0 {
 		headers := map[string]string{}
 		for _, h := range t.Headers {
 			headers[h.Name] = h.Value.Reveal()
 		}
 		options = append(options, otlptracehttp.WithHeaders(headers))
-	}
-	if t.TLS != nil {
-		tlsConfig, err := encryption(t.TLS).Config()
-		if err != nil {
-			return nil, err
-		}
-		options = append(options, otlptracehttp.WithTLSClientConfig(tlsConfig))
 	}
 	return otlptracehttp.New(ctx, options...)
 }

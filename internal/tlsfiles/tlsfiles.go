@@ -38,7 +38,7 @@ func (l *Loader) Current() *tls.Config {
 	if l == nil {
 		return nil
 	}
-	if l.rereadable() {
+	if rereadable(l.files) {
 		if config, err := l.files.Config(); err == nil {
 			l.last.Store(config)
 		}
@@ -47,9 +47,9 @@ func (l *Loader) Current() *tls.Config {
 }
 
 // rereadable is false if a file is a pipe, on which a second read would block.
-func (l *Loader) rereadable() bool {
-	for _, name := range []string{l.files.CAFile, l.files.CertFile, l.files.KeyFile} {
-		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+func rereadable(files sink.TLS) bool {
+	for _, name := range []string{files.CAFile, files.CertFile, files.KeyFile} {
+		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
 			return false
 		}
 	}
@@ -73,12 +73,17 @@ func (l *Loader) Handshake(ctx context.Context, conn net.Conn, address string, p
 }
 
 // Install makes t use the current files for each connection. t must have DialContext,
-// TLSHandshakeTimeout and ForceAttemptHTTP2 set. Through a proxy, t keeps the first content.
+// TLSHandshakeTimeout and ForceAttemptHTTP2 set. Through a proxy, t keeps the first CA file.
 func (l *Loader) Install(t *http.Transport) {
 	if l == nil {
 		return
 	}
 	t.TLSClientConfig = l.Current()
+	if l.files.CertFile != "" {
+		t.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &l.Current().Certificates[0], nil
+		}
+	}
 	t.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := t.DialContext(ctx, network, address)
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/secret"
 )
 
 const providerTimeout = 10 * time.Second
@@ -80,7 +81,7 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, error) {
 
 func (p *provider) oauth(issuer *oidc.Provider) *oauth2.Config {
 	return &oauth2.Config{
-		ClientID: p.cfg.ClientID, ClientSecret: p.cfg.ClientSecret, RedirectURL: p.cfg.RedirectURL,
+		ClientID: p.cfg.ClientID, RedirectURL: p.cfg.RedirectURL,
 		Scopes: p.cfg.Scopes, Endpoint: issuer.Endpoint(),
 	}
 }
@@ -100,7 +101,11 @@ func (p *provider) redeem(ctx context.Context, f flow, code string) (externalUse
 		return externalUser{}, err
 	}
 	ctx = oidc.ClientContext(ctx, p.client)
-	tokens, err := p.oauth(issuer).Exchange(ctx, code, oauth2.VerifierOption(f.verifier))
+	client := p.oauth(issuer)
+	if client.ClientSecret, err = secret.Resolve(ctx, p.cfg.ClientSecretSource, p.cfg.ClientSecret); err != nil {
+		return externalUser{}, err
+	}
+	tokens, err := client.Exchange(ctx, code, oauth2.VerifierOption(f.verifier))
 	if err != nil && !isRefusal(err) {
 		return externalUser{}, providerUnavailable(err)
 	} else if err != nil {

@@ -1,0 +1,67 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
+)
+
+// certificates watches the files of all tls blocks, and exports their state.
+type certificates struct {
+	watchers               map[string]*tlsfiles.Watcher // by owner
+	invalid, start, expiry *prometheus.Desc
+}
+
+func newCertificates(blocks []config.TLSBlock, log *slog.Logger) *certificates {
+	gauge := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc("outrider_tls_"+name, help, []string{"owner"}, nil)
+	}
+	c := &certificates{
+		watchers: map[string]*tlsfiles.Watcher{},
+		invalid:  gauge("files_invalid", "1 if the files of a tls block have been unusable for a minute, otherwise 0. The owner is, for example, admin or destination/orders."),
+		start:    gauge("certificate_start_timestamp_seconds", "Start of the validity of the last valid cert_file."),
+		expiry:   gauge("certificate_expiry_timestamp_seconds", "Expiry time of the last valid cert_file."),
+	}
+	for _, b := range blocks {
+		if w := tlsfiles.NewWatcher(*encryption(b.TLS), log.With("owner", b.Owner, "key", b.Path)); w != nil {
+			c.watchers[b.Owner] = w
+		}
+	}
+	return c
+}
+
+// run returns when ctx ends, or at once if there are no files.
+func (c *certificates) run(ctx context.Context) {
+	var running sync.WaitGroup
+	for _, w := range c.watchers {
+		running.Go(func() { w.Run(ctx) })
+	}
+	running.Wait()
+}
+
+// Describe implements prometheus.Collector.
+func (c *certificates) Describe(out chan<- *prometheus.Desc) {
+	out <- c.invalid
+	out <- c.start
+	out <- c.expiry
+}
+
+// Collect implements prometheus.Collector.
+func (c *certificates) Collect(out chan<- prometheus.Metric) {
+	for owner, w := range c.watchers {
+		state, invalid := w.State(), 0.0
+		if state.Invalid {
+			invalid = 1
+		}
+		out <- prometheus.MustNewConstMetric(c.invalid, prometheus.GaugeValue, invalid, owner)
+		if !state.NotAfter.IsZero() {
+			out <- prometheus.MustNewConstMetric(c.start, prometheus.GaugeValue, float64(state.NotBefore.Unix()), owner)
+			out <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, float64(state.NotAfter.Unix()), owner)
+		}
+	}
+}
