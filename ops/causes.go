@@ -19,6 +19,8 @@ const (
 	maxCausePages = 5
 	// maxCauses is the most causes that are reported for one destination.
 	maxCauses = 10
+	// shortWait exceeds the default delays during an outage.
+	shortWait = 30 * time.Second
 	// classDeferred is the class of a task whose last request used no attempt.
 	classDeferred = "deferred"
 )
@@ -48,6 +50,9 @@ type Cause struct {
 	Events store.Count `json:"events"`
 	// Waiting counts those whose next attempt is not due yet. Service.RetryWaiting makes them due.
 	Waiting int64 `json:"waiting"`
+	// Backoff reports that some of them use attempts, or wait for more than 30 seconds.
+	// Otherwise delivery resumes soon after a repair.
+	Backoff bool `json:"backoff,omitempty"`
 	// InFlight counts those that a relay retries in memory.
 	InFlight int64 `json:"in_flight"`
 	// Outage reports that the error has opened a circuit breaker.
@@ -180,6 +185,7 @@ func (c *causeCollector) addEntry(e *store.Entry) {
 	group.Events.N++
 	if e.State == store.Waiting && e.DueIn > 0 {
 		group.Waiting++
+		group.Backoff = group.Backoff || e.Attempts > 0 || e.DueIn > shortWait
 	}
 	group.occurred(e.LastFailure, e.LastFailure)
 }

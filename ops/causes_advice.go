@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -53,7 +52,7 @@ func causeClass(c Cause) sink.Class {
 // NextCommand returns the command to run after the cause is repaired, without the flags that
 // select the source.
 func (c Cause) NextCommand() string {
-	if c.Waiting == 0 {
+	if !c.Backoff {
 		return "outrider status"
 	}
 	return "outrider retry --waiting" + commandOption("destination", c.Destination) + commandOption("class", c.Class)
@@ -69,21 +68,18 @@ func commandOption(name, value string) string {
 	return " --" + name + " " + shell.Quote(value)
 }
 
-// causeFindings reports the most common cause of each destination. It is critical if the
-// destination has another critical finding, which it then explains.
-func causeFindings(report CauseReport, others []Finding) (findings []Finding) {
+// causeFindings reports the most common cause of each destination.
+func causeFindings(report CauseReport) (findings []Finding) {
 	for _, c := range report.Causes {
 		if slices.ContainsFunc(findings, func(f Finding) bool { return f.Destination == c.Destination }) {
 			continue
 		}
 		f := Finding{Code: "delivery-failing", Destination: c.Destination, Message: c.Text,
 			Fix: c.Advice.Text + " Delivery then resumes automatically; to check: " + c.NextCommand()}
-		if c.Waiting > 0 {
+		if c.Backoff {
 			f.Fix = c.Advice.Text + " Then end the wait for the next attempt: " + c.NextCommand()
 		}
-		if c.Outage || slices.ContainsFunc(others, func(o Finding) bool {
-			return o.Destination == c.Destination && cmp.Or(o.Severity, FindingSeverity(o.Code)) == SeverityCritical
-		}) {
+		if c.Outage {
 			f.Severity = SeverityCritical
 		}
 		findings = append(findings, f)
@@ -92,6 +88,20 @@ func causeFindings(report CauseReport, others []Finding) (findings []Finding) {
 		findings = append(findings, Finding{Code: "cause-unknown", Destination: u.Destination, Message: u.Reason, Fix: u.Fix})
 	}
 	return findings
+}
+
+// promoteCauses makes a cause critical if its destination has a critical finding, so that the
+// cause is listed first.
+func (r *DoctorReport) promoteCauses() {
+	findings := r.Findings
+	r.Findings = make([]Finding, 0, len(findings))
+	for _, f := range findings {
+		explains := func(o Finding) bool { return o.Destination == f.Destination && o.Severity == SeverityCritical }
+		if f.Code == "delivery-failing" && slices.ContainsFunc(findings, explains) {
+			f.Severity = SeverityCritical
+		}
+		r.Add(f)
+	}
 }
 
 // lateFix advises more capacity only if no other finding can explain a delay.

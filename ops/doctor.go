@@ -71,6 +71,7 @@ func (d *Doctor) Diagnose(ctx context.Context, req DoctorRequest) (DoctorReport,
 			}
 		}
 	}
+	report.promoteCauses()
 	return report, ctx.Err()
 }
 

@@ -55,7 +55,7 @@ func (d *Doctor) checkDelivery(ctx context.Context) ([]Finding, error) {
 		findings, err = append(findings, found...), errors.Join(err, failure)
 	}
 	causes, failure := d.service.CausesOf(ctx, status, CausesRequest{})
-	findings, err = append(findings, causeFindings(causes, findings)...), errors.Join(err, failure)
+	findings, err = append(findings, causeFindings(causes)...), errors.Join(err, failure)
 	for i, f := range findings {
 		if f.Code == "sla-exceeded" {
 			findings[i].Fix = lateFix(f.Destination, findings, err == nil, status.Workers || d.cfg.Tasks)

@@ -15,8 +15,8 @@ const (
 	maxSampledFailures = 5
 )
 
-// awaitSample waits for the end of an interval, or until a new error has lasted for
-// causePollInterval. At most every second sample is early.
+// awaitSample waits for the end of an interval, or until an error has ended or a new one has
+// lasted for causePollInterval. At most every second sample is early.
 func (s *sampler) awaitSample(ctx context.Context, wait time.Duration) error {
 	end, mayBeEarly := time.Now().Add(wait), !s.sampledEarly
 	s.sampledEarly = false
@@ -25,7 +25,9 @@ func (s *sampler) awaitSample(ctx context.Context, wait time.Duration) error {
 		if err := sleep(ctx, causePollInterval); err != nil {
 			return err
 		}
-		if s.sampledEarly = slices.ContainsFunc(leadingCauses(s.health(), causePollInterval), isNew); s.sampledEarly {
+		health := s.health()
+		ended := len(leadingCauses(health, 0)) < len(s.sampledCauses)
+		if s.sampledEarly = ended || slices.ContainsFunc(leadingCauses(health, causePollInterval), isNew); s.sampledEarly {
 			return nil
 		}
 	}

@@ -33,7 +33,8 @@ type RetryWaitingResult struct {
 
 // RetryWaiting makes the events that wait for a retry due now. It does not select FAILED or
 // scheduled events. The selected events would be sent anyway, so no approval is required.
-// Each transaction changes up to store.MaxRows events, and commits with an audit entry.
+// A task also gets a new attempt budget. Each transaction changes up to store.MaxRows events,
+// and commits with an audit entry.
 func (s *Service) RetryWaiting(ctx context.Context, by Actor, r RetryWaitingRequest) (result RetryWaitingResult, _ error) {
 	if err := checkRequester(by, r.Reason); err != nil {
 		return result, errorf(ErrInvalid, "%w", err)
@@ -91,7 +92,7 @@ func (r *RetryWaitingResult) selectFrom(events []store.Scanned, class string) ma
 }
 
 func (r RetryWaitingRequest) auditRecord(entries []store.Entry, changed []string) AuditRecord {
-	record := AuditRecord{Action: "retry", Outcome: auditDone, Reason: r.Reason, Destination: entries[0].Destination,
+	record := AuditRecord{Action: "retry.waiting", Outcome: auditDone, Reason: r.Reason, Destination: entries[0].Destination,
 		Filter: "state:waiting", Count: int64(len(changed)), Detail: "rows " + strings.Join(changed, ",")}
 	if r.Class != "" {
 		record.Filter += " " + filter.Term("class", r.Class)

@@ -70,7 +70,7 @@ func (v causesView) writeDetails(w io.Writer, flags string) {
 	for _, c := range v.Causes {
 		fmt.Fprintf(w, "%s: %s\n", line(c.Destination, 80), line(c.Text, 500))
 		rows := [][]string{{"  advice", line(c.Advice.Text, 500)}, {"  list", "outrider list" + option("where", c.Where) + flags}}
-		if c.Waiting > 0 {
+		if c.Backoff {
 			rows = append(rows, []string{"  after the repair", c.NextCommand() + flags})
 		} else {
 			rows = append(rows, []string{"  after the repair", "delivery resumes automatically"})

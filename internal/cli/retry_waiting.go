@@ -49,5 +49,5 @@ func (c *retryCmd) retryWaiting(a *app) error {
 // hasWaiting reports whether one of the first waiting events has a class. It serves a hint, so it ignores errors.
 func hasWaiting(ctx context.Context, i store.Inspector, destination, class string) bool {
 	page, _ := i.List(ctx, store.ListParams{Destination: destination, State: store.Waiting, Limit: store.MaxRows})
-	return slices.ContainsFunc(page.Entries, func(e store.Entry) bool { return e.State == store.Waiting && (class == "" || e.Class == class) })
+	return slices.ContainsFunc(page.Entries, func(e store.Entry) bool { return e.DueIn > 0 && (class == "" || e.Class == class) })
 }
