@@ -30,12 +30,9 @@ func brokerDown(d *drill) {
 	d.enqueue(shipped, "a", "a")
 	d.awaitOutput("status", "circuit breaker open")
 
-	d.step().prints("orders: circuit breaker open", "next: outrider doctor")
-	d.stepExits(exitFailed).prints("CRITICAL destination-unavailable")
-	proxy.SetDown(false)
+	d.resolveBlindly("(unreachable|timeout): ", func() { proxy.SetDown(false) })
 	d.awaitState("published", 3)
-	d.awaitMatches("status", "circuit breaker open", func(n int) bool { return n == 0 })
-	d.step().omits("circuit breaker")
+	d.awaitMatches("status", "circuit breaker open|failing", func(n int) bool { return n == 0 })
 
 	entries, err := client.XRange(d.t.Context(), stream, "-", "+").Result()
 	d.check(err)
@@ -92,6 +89,25 @@ func wantRecords(d *drill, consumer *kgo.Client, want ...string) {
 }
 
 func topicMissing(d *drill) {
+	topic := uniqueName()
+	d.destination = fmt.Sprintf(`routes: [{match: "type:OrderPlaced", to: %s}], kafka: {brokers: [%q]}`, topic, testdb.Kafka(d.t))
+	d.retry = longBackoff
+	d.enqueue(shipped, "old") // it has no route
+	d.startDelivery()
+	d.awaitState("failed", 1)
+	d.enqueue(placed, "a", "b")
+	d.awaitState("waiting", 2)
+
+	var consumer *kgo.Client
+	d.resolveBlindly("no_target: .*"+topic, func() {
+		consumer = createTopic(d, topic)
+		d.awaitOutput("status", `\(([2-9]|\d\d+|\d+m\d+)s\)`) // the sink remembers a missing topic for a second
+	})
+	wantRecords(d, consumer, "2", "3")
+	d.awaitState("failed", 1)
+}
+
+func topicRedriven(d *drill) {
 	topic := failOnMissingTopic(d)
 
 	d.step().prints("no_target", topic, "next: outrider redrive")

@@ -10,10 +10,10 @@ func relayDown(d *drill) {
 	d.enqueue(shipped, "a", "a", "b")
 	d.awaitOutput("status", "no relay is running")
 
-	d.step().prints("no relay is running", "3 to orders", "next: outrider run")
-	d.start(d.nextCommand())
+	status := d.status().prints("no relay is running", "3 to orders")
+	d.startExactly(status.suggestion())
 	d.wantDelivered("1 2 3", "4")
-	d.step().prints("64 of 64").omits("no relay is running")
+	d.status().prints("64 of 64").omits("no relay is running")
 }
 
 func destinationPaused(d *drill) {
@@ -25,9 +25,9 @@ func destinationPaused(d *drill) {
 	d.startDelivery()
 	d.awaitOutput("status", "64 of 64")
 
-	d.step().prints(`paused by oncall \(upgrade\)`, "next: outrider resume orders")
+	status := d.status().prints(`paused by oncall \(upgrade\)`)
 	d.wantPayloads(d.receiver.accepted())
-	d.step()
+	status.follow()
 	d.wantDelivered("1 2")
 }
 
@@ -36,9 +36,9 @@ func relayBehind(d *drill) {
 	d.destination = d.receiver.destination(1) + ", sla: {max_age: 1s}"
 	d.enqueue(placed, numbers(backlog)...)
 	d.startDelivery()
-	d.awaitOutput("status", "(?s)64 of 64.*BREACHED")
+	d.awaitOutput("status", "(?s)rate limit.*64 of 64.*BREACHED")
 
-	d.step().prints("SLA of 1.*s BREACHED", "next: outrider doctor")
+	d.step().prints("SLA of 1.*s BREACHED", "rate limit of 1 requests per second")
 	d.step().prints(`max_per_second\W+1\s`)
 	d.destination = d.receiver.destination(0) + ", sla: {max_age: 1s}"
 	d.writeConfig()
@@ -74,8 +74,8 @@ func stuckPublishing(d *drill) {
 	d.startDelivery()
 	d.wantDelivered("2")
 
-	d.step().prints("warning: .*claim", "next: outrider list --state publishing")
-	d.step().captures("ROW", `^(\d+) .*PUBLISHING`)
-	d.step()
+	status := d.status().prints("warning: .*claim")
+	status.follow().captures("ROW", `^(\d+) .*PUBLISHING`)
+	d.run(status.find(`release it with (outrider .*)$`))
 	d.wantDelivered("1", "2")
 }

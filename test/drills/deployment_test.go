@@ -41,15 +41,20 @@ type drill struct {
 	receiver             *receiver
 	relay                *process
 	enqueued             int
+	httpWorker           bool // it runs the tasks, instead of a Go worker
 
 	// writeConfig applies changes to these settings.
-	dsn, listen, metricsEvery, destination, retention string
+	dsn, listen, metricsEvery, sampleEvery, destination, retry, retention string
 }
 
 func newDrill(t *testing.T, table string, procedure []string) *drill {
 	t.Helper()
-	d := &drill{terminal: newTerminal(t, procedure), receiver: newReceiver(t), listen: "off", metricsEvery: "15s"}
+	d := &drill{terminal: newTerminal(t, procedure), receiver: newReceiver(t), listen: "off", metricsEvery: "15s",
+		sampleEvery: "1s", retry: "immediate: 0, max_attempts: 1"}
 	d.dialect, d.kind, _ = strings.Cut(table, "-")
+	if d.httpWorker = d.kind == "workers"; d.httpWorker {
+		d.kind = "tasks"
+	}
 	d.destination = d.receiver.destination(0)
 	d.createDatabase()
 	d.writeConfig()
@@ -103,24 +108,27 @@ func (d *drill) writeConfig() {
 	if d.retention != "" {
 		source += "\n  retention: {busy_percent: 100, max_latency: unlimited, max_replication_lag: unlimited, " + d.retention + "}"
 	}
+	delivery := fmt.Sprintf("destinations: [{name: orders, from: earliest, retry: {%s}, breaker: {cap: 500ms}, %s}]", d.retry, d.destination)
+	if d.httpWorker {
+		delivery = fmt.Sprintf("workers: [{name: orders, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: 1h, poll: 100ms}]", d.receiver.url)
+	}
 	d.writeFile("outrider.yaml", fmt.Sprintf(`
 listen: %s
-metrics: {database_every: %s, sample_every: 1s}
+metrics: {database_every: %s, sample_every: %s}
 relay: {due_poll: 100ms, soft_timeout: 1s}
-destinations:
-- {name: orders, from: earliest, retry: {immediate: 0, max_attempts: 1}, breaker: {cap: 500ms}, %s}
+%s
 sources:
 - name: shop
   operations: {lease_ttl: 2s}
   %s
-`, d.listen, d.metricsEvery, d.destination, source))
+`, d.listen, d.metricsEvery, d.sampleEvery, delivery, source))
 }
 
 // startDelivery starts a relay or, for tasks, a worker.
 func (d *drill) startDelivery() {
 	d.writeConfig()
-	if d.kind != "tasks" {
-		d.relay = d.start("outrider run")
+	if d.kind != "tasks" || d.httpWorker {
+		d.relay = d.startExactly("outrider run")
 		return
 	}
 	table, err := d.openTasks()

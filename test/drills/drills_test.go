@@ -26,6 +26,7 @@ const (
 	native  = "postgres-native mysql-native sqlite-native "
 	adopted = "postgres-adopted mysql-adopted sqlite-adopted "
 	tasks   = "postgres-tasks mysql-tasks sqlite-tasks "
+	workers = "postgres-workers mysql-workers sqlite-workers " // tasks with an HTTP worker
 	events  = native + adopted
 )
 
@@ -37,18 +38,28 @@ type scenario struct {
 	extended  string // tables that OUTRIDER_DRILLS=all adds
 }
 
-var scenarios = []scenario{
+// blindScenarios start while events are still waiting.
+var blindScenarios = []scenario{
 	{"RelayDown", "relay-down#restart", relayDown, "postgres-native", events},
 	{"BrokerDown", "destination-down#outage", brokerDown, "mysql-native", events},
+	{"ConnectionRefused", "destination-down#outage", connectionRefused, "sqlite-native sqlite-workers", events + workers},
+	{"Constant503", "destination-down#errors", constant503, "postgres-native", events + workers},
+	{"Constant500", "destination-down#errors", constant500, "sqlite-adopted postgres-workers", events + workers},
+	{"Constant401", "missing-permission-or-topic#waiting", constant401, "mysql-native", events + workers},
+	{"TopicMissing", "missing-permission-or-topic#waiting", topicMissing, "postgres-adopted", events},
 	{"Paused", "destination-down#paused", destinationPaused, "sqlite-adopted", events},
+	{"KeyWaiting", "key-blocked#waiting", keyWaiting, "sqlite-native", events},
+	{"StuckPublishing", "stuck-publishing#release", stuckPublishing, "postgres-adopted", adopted},
+}
+
+var scenarios = []scenario{
 	{"RelayBehind", "relay-behind#capacity", relayBehind, "sqlite-native", events},
 	{"Duplicates", "duplicates#cause", duplicates, "postgres-native", events},
-	{"StuckPublishing", "stuck-publishing#release", stuckPublishing, "postgres-adopted", adopted},
 	{"PoisonDiscarded", "poison-message#discard", poisonDiscarded, "sqlite-native", events + tasks},
 	{"PoisonEdited", "poison-message#edit", poisonEdited, "postgres-adopted sqlite-tasks", events + tasks},
-	{"KeyBlocked", "key-blocked#retry", keyBlocked, "mysql-native", events},
+	{"KeyBlocked", "key-blocked#retry", keyBlocked, "", events},
 	{"PermissionMissing", "missing-permission-or-topic#repair", permissionMissing, "sqlite-adopted", events},
-	{"TopicMissing", "missing-permission-or-topic#repair", topicMissing, "postgres-native", ""},
+	{"TopicRedriven", "missing-permission-or-topic#repair", topicRedriven, "", "postgres-native"},
 	{"Reroute", "missing-permission-or-topic#reroute", topicRenamed, "postgres-native sqlite-native mysql-adopted", events},
 	{"SchemaRedriven", "wrong-schema#redrive", schemaRedriven, "postgres-adopted " + tasks, events},
 	{"SchemaDiscarded", "wrong-schema#discard", schemaDiscarded, "sqlite-adopted", events + tasks},
@@ -103,13 +114,34 @@ func TestProceduresAreShortAndDrilled(t *testing.T) {
 		if len(commands) > 3 {
 			t.Errorf("%s has %d commands, want at most 3", name, len(commands))
 		}
-		if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.procedure == name }) {
+		if !slices.ContainsFunc(slices.Concat(blindScenarios, scenarios), func(s scenario) bool { return s.procedure == name }) {
 			t.Errorf("%s has no drill", name)
 		}
 	}
 }
 
+func TestBlindDrill(t *testing.T) {
+	t.Parallel()
+	procedures := readProcedures(t)
+	for _, s := range blindScenarios {
+		page, _, _ := strings.Cut(s.procedure, "#")
+		for _, table := range s.tables() {
+			t.Run(s.name+"/"+table, func(t *testing.T) {
+				t.Parallel()
+				d := newDrill(t, table, nil)
+				for name, commands := range procedures {
+					if strings.HasPrefix(name, page+"#") {
+						d.documented = append(d.documented, commands...)
+					}
+				}
+				s.run(d)
+			})
+		}
+	}
+}
+
 func TestDrill(t *testing.T) {
+	t.Parallel()
 	procedures := readProcedures(t)
 	for _, s := range scenarios {
 		for _, table := range s.tables() {

@@ -1,10 +1,12 @@
 package drills
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -31,6 +34,7 @@ type receiver struct {
 
 	mu       sync.Mutex
 	statuses map[string]int // by payload; the default is success
+	outage   int            // the status for all other payloads, or 0
 	messages []message
 }
 
@@ -72,7 +76,7 @@ func (r *receiver) handleTask(_ context.Context, t *store.Task) error {
 func (r *receiver) receive(m message) (status int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	status = r.statuses[m.payload]
+	status = cmp.Or(r.statuses[m.payload], r.outage)
 	m.accepted = status <= 0
 	r.messages = append(r.messages, m)
 	return status
@@ -90,6 +94,30 @@ func (r *receiver) repair() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.statuses)
+	r.outage = 0
+}
+
+// respondToAll sets the status for the payloads that have none of their own.
+func (r *receiver) respondToAll(status int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.outage = status
+}
+
+// moveToClosedPort changes the URL to one that refuses connections until open is called.
+func (r *receiver) moveToClosedPort(t *testing.T) (open func()) {
+	t.Helper()
+	address := fmt.Sprint("127.0.0.1:", testdb.FreePort(t))
+	r.url = "http://" + address
+	return func() {
+		listener, err := net.Listen("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: r}}
+		server.Start()
+		t.Cleanup(server.Close)
+	}
 }
 
 func (r *receiver) attempts() []message {

@@ -30,6 +30,8 @@ type terminal struct {
 	flags     string            // appended to every command
 	remaining []string          // commands of the procedure that have not run
 	values    map[string]string // by placeholder
+
+	documented []string // commands that a blind drill may follow
 }
 
 func newTerminal(t *testing.T, procedure []string) *terminal {
@@ -107,7 +109,12 @@ func (term *terminal) start(command string) *process {
 			term.t.Fatalf("%s: %s has no value", command, name)
 		}
 		return shell.Quote(term.values[name])
-	}) + term.flags
+	})
+	return term.startExactly(command + term.flags)
+}
+
+func (term *terminal) startExactly(command string) *process {
+	term.t.Helper()
 	log, err := os.CreateTemp(term.dir, "output")
 	term.check(err)
 	defer log.Close()
