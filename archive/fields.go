@@ -13,25 +13,26 @@ import (
 // fields are the parts of an event that both formats store alike: all except the
 // payload and the times. ID must stay first; see eventID.
 type fields struct {
-	ID             string             `json:"id" parquet:"id"`
-	Row            string             `json:"row_id" parquet:"row_id"`
-	AggregateType  string             `json:"aggregate_type" parquet:"aggregate_type"`
-	AggregateID    string             `json:"aggregate_id" parquet:"aggregate_id"`
-	Type           string             `json:"type" parquet:"type"`
-	Key            string             `json:"key,omitempty" parquet:"key"`
-	Unordered      bool               `json:"unordered,omitempty" parquet:"unordered"`
-	ContentType    string             `json:"content_type,omitempty" parquet:"content_type"`
-	Traceparent    string             `json:"traceparent,omitempty" parquet:"traceparent"`
-	Headers        map[string]string  `json:"headers,omitempty" parquet:"headers"`
-	States         map[string]string  `json:"states,omitempty" parquet:"states"`
-	Columns        map[string]*string `json:"columns,omitempty" parquet:"columns"`
-	Lane           int64              `json:"lane,omitempty" parquet:"lane"`
-	SequencePage   int64              `json:"sequence_page,omitempty" parquet:"sequence_page"`
-	SequencePos    int64              `json:"sequence_pos,omitempty" parquet:"sequence_pos"`
-	Attempts       int64              `json:"attempts,omitempty" parquet:"attempts"`
-	Starts         int64              `json:"starts,omitempty" parquet:"starts"`
-	WaitedNanos    int64              `json:"waited_ns,omitempty" parquet:"waited_ns"`
-	PercentEncoded bool               `json:"percent_encoded,omitempty" parquet:"percent_encoded"`
+	ID             string                    `json:"id" parquet:"id"`
+	Row            string                    `json:"row_id" parquet:"row_id"`
+	AggregateType  string                    `json:"aggregate_type" parquet:"aggregate_type"`
+	AggregateID    string                    `json:"aggregate_id" parquet:"aggregate_id"`
+	Type           string                    `json:"type" parquet:"type"`
+	Key            string                    `json:"key,omitempty" parquet:"key"`
+	Unordered      bool                      `json:"unordered,omitempty" parquet:"unordered"`
+	ContentType    string                    `json:"content_type,omitempty" parquet:"content_type"`
+	Traceparent    string                    `json:"traceparent,omitempty" parquet:"traceparent"`
+	Headers        map[string]string         `json:"headers,omitempty" parquet:"headers"`
+	States         map[string]string         `json:"states,omitempty" parquet:"states"`
+	Deliveries     map[string]store.Delivery `json:"deliveries,omitempty" parquet:"deliveries"`
+	Columns        map[string]*string        `json:"columns,omitempty" parquet:"columns"`
+	Lane           int64                     `json:"lane,omitempty" parquet:"lane"`
+	SequencePage   int64                     `json:"sequence_page,omitempty" parquet:"sequence_page"`
+	SequencePos    int64                     `json:"sequence_pos,omitempty" parquet:"sequence_pos"`
+	Attempts       int64                     `json:"attempts,omitempty" parquet:"attempts"`
+	Starts         int64                     `json:"starts,omitempty" parquet:"starts"`
+	WaitedNanos    int64                     `json:"waited_ns,omitempty" parquet:"waited_ns"`
+	PercentEncoded bool                      `json:"percent_encoded,omitempty" parquet:"percent_encoded"`
 }
 
 var finalStates = map[string]store.State{
@@ -43,7 +44,7 @@ func newFields(e store.Retained) (fields, error) {
 	f := fields{
 		ID: r.ID, Row: r.Row, AggregateType: r.AggregateType, AggregateID: r.AggregateID, Type: r.Type,
 		Key: r.Key, Unordered: r.Unordered, ContentType: r.ContentType, Traceparent: r.Traceparent,
-		Headers: r.Headers, States: make(map[string]string, len(e.States)), Columns: e.Columns,
+		Headers: r.Headers, States: make(map[string]string, len(e.States)), Deliveries: e.Deliveries, Columns: e.Columns,
 		Lane: int64(r.Lane), SequencePage: r.Sequence.Page, SequencePos: r.Sequence.Pos,
 		Attempts: int64(r.Attempts), Starts: int64(r.Starts), WaitedNanos: int64(r.Waited),
 	}
@@ -80,7 +81,10 @@ func (f *fields) retained(payload []byte, created, available time.Time) (store.R
 	if invalid != nil {
 		return store.Retained{}, fmt.Errorf("%w: %w", ErrCorrupt, invalid)
 	}
-	return store.Retained{States: states, Columns: f.Columns, Record: outrider.Record{
+	if len(f.Deliveries) == 0 {
+		f.Deliveries = nil
+	}
+	return store.Retained{States: states, Deliveries: f.Deliveries, Columns: f.Columns, Record: outrider.Record{
 		Event: outrider.Event{
 			ID: f.ID, AggregateType: f.AggregateType, AggregateID: f.AggregateID, Type: f.Type,
 			Key: f.Key, Unordered: f.Unordered, Payload: payload, ContentType: f.ContentType,
@@ -105,6 +109,9 @@ func (f *fields) eachString(visit func(string)) {
 			visit(value)
 		}
 	}
+	for key := range f.Deliveries {
+		visit(key)
+	}
 	for key, value := range f.Columns {
 		visit(key)
 		if value != nil {
@@ -120,6 +127,7 @@ func (f *fields) replaceStrings(replace func(string) string) {
 	}
 	f.Headers = replaceEntries(f.Headers, replace, replace)
 	f.States = replaceEntries(f.States, replace, replace)
+	f.Deliveries = replaceEntries(f.Deliveries, replace, func(d store.Delivery) store.Delivery { return d })
 	f.Columns = replaceEntries(f.Columns, replace, func(s *string) *string {
 		if s == nil {
 			return nil

@@ -37,6 +37,7 @@ func (d *lineDecoder) decode(line string) (e store.Retained, ok bool) {
 	r.Traceparent = d.optional(`,"traceparent":`)
 	r.Headers = decodeMap(d, `,"headers":{`, 0, d.text)
 	e.States = d.sharedStates()
+	e.Deliveries = decodeMap(d, `,"deliveries":{`, 0, func() store.Delivery { return store.Delivery(d.text()) })
 	e.Columns = decodeMap(d, `,"columns":{`, d.columns, d.nullable)
 	d.columns = len(e.Columns)
 	r.Lane = int(d.number(`,"lane":`))

@@ -18,6 +18,8 @@ type lineEncoder struct {
 	headers sortedMap[string]
 	states  sortedMap[store.State]
 	columns sortedMap[*string]
+
+	deliveries sortedMap[store.Delivery]
 }
 
 // encode returns a line that is valid until the next call. It returns false for an event
@@ -38,6 +40,7 @@ func (c *lineEncoder) encode(e *store.Retained) ([]byte, bool) {
 	c.optional(`,"traceparent":`, r.Traceparent)
 	encodeMap(c, `,"headers":{`, &c.headers, r.Headers, c.text)
 	encodeMap(c, `,"states":{`, &c.states, e.States, c.state)
+	encodeMap(c, `,"deliveries":{`, &c.deliveries, e.Deliveries, func(d store.Delivery) { c.text(string(d)) })
 	encodeMap(c, `,"columns":{`, &c.columns, e.Columns, c.nullable)
 	c.number(`,"lane":`, int64(r.Lane))
 	c.number(`,"sequence_page":`, r.Sequence.Page)

@@ -74,6 +74,9 @@ func (e *execution) verify(ctx context.Context, name string, written int64) erro
 	if err != nil {
 		return archiveError("verify "+name, err)
 	}
+	if err := e.recordArchive(ctx, name, written); err != nil {
+		return wrap("record the archive", err)
+	}
 	e.run.Archived += written
 	e.run.LastArchive = name
 	return wrap("record the archive", e.lease.RecordVerification(ctx))
@@ -120,10 +123,15 @@ func (x *export) copySegment(ctx context.Context, s store.Segment, write func(st
 	if err := x.pace(ctx); err != nil {
 		return 0, err
 	}
-	start := time.Now()
+	recorder, _ := x.store.(store.DeliveryRecorder)
+	batch := deliveryBatch{recorder: recorder, write: func(event store.Retained) error {
+		n++
+		return write(event)
+	}}
+	start, read := time.Now(), 0
 	err = x.store.ReadSegment(ctx, s, func(event store.Retained) error {
 		x.worked += time.Since(start)
-		if n > 0 && n%store.MaxRows == 0 {
+		if read > 0 && read%store.MaxRows == 0 {
 			x.report("")
 			if err := x.pace(ctx); err != nil {
 				return err
@@ -132,12 +140,15 @@ func (x *export) copySegment(ctx context.Context, s store.Segment, write func(st
 		if x.cfg.Policy.Payloads > 0 {
 			event.Record.Payload = nil // it has expired, even if its erasure was skipped
 		}
-		if err := write(event); err != nil {
+		if err := batch.add(ctx, event); err != nil {
 			return err
 		}
-		n++
+		read++
 		start = time.Now()
 		return nil
 	})
+	if err == nil {
+		err = batch.flush(ctx)
+	}
 	return n, err
 }

@@ -54,11 +54,15 @@ type AuditRecord struct {
 // readyTTL is how long a successful check of the ops tables is reused.
 const readyTTL = time.Minute
 
-// Ready returns ErrNoOpsTables unless all migrations of migrate.Ops are applied.
+// readyVersion is the version of migrate.Ops that Ready requires. The features of later
+// versions check for their own tables.
+const readyVersion = 6
+
+// Ready returns ErrNoOpsTables unless the migrations of migrate.Ops that operations need are applied.
 // It caches success, so it can be called for each request. Do not call it inside
 // a transaction, because it may need a connection.
 func (l *AuditLog) Ready(ctx context.Context) error {
-	return l.requireMigrations(ctx, func(migrate.Step) bool { return true })
+	return l.requireMigrations(ctx, func(s migrate.Step) bool { return s.Version <= readyVersion })
 }
 
 // writable is Ready for the log's own tables, so that changes are still audited
@@ -86,7 +90,7 @@ func (l *AuditLog) requireMigrations(ctx context.Context, needed func(migrate.St
 	if slices.ContainsFunc(state.Steps, func(s migrate.Step) bool { return s.Version > state.Version && needed(s) }) {
 		return outrider.WithHint(ErrNoOpsTables, "run: outrider migrate up --set ops")
 	}
-	if state.Version >= state.Newest {
+	if state.Version >= readyVersion {
 		l.readyAt.Store(&now)
 	}
 	return nil

@@ -38,7 +38,7 @@ func (s *selector) readArchives(ctx context.Context) error {
 	}
 	err = s.ops.cfg.Archive.ReadEvents(ctx, s.request.Archives, bounds.Since, bounds.Until, func(r store.Retained) error {
 		e := archivedEntry(r, destination)
-		s.ops.queries.markUnmatched(&e.Entry, e.Record)
+		interpretArchived(&e.Entry, r.Deliveries[destination])
 		if !s.filter.Match(&e.Entry, r.Record.Headers, now) || !s.markListed(e.Entry) {
 			return nil
 		}
@@ -48,6 +48,9 @@ func (s *selector) readArchives(ctx context.Context) error {
 		}
 		return s.add(ctx, selectedEvent{e, archived})
 	})
+	if err == nil {
+		err = s.countMissingArchives(ctx)
+	}
 	if err != nil {
 		return err
 	}

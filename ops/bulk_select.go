@@ -50,6 +50,8 @@ func (s *selector) readTable(ctx context.Context) error {
 		content = store.WithHeaders // includes the content type
 	} else if s.request.Validate {
 		content = store.WithPayload
+	} else if s.request.Verb == VerbReplay && len(s.ops.cfg.Matches) > 0 {
+		content = store.WithHeaders
 	}
 	events := s.ops.queries.matches(ctx, s.filter, content)
 	if len(s.request.IDs) > 0 {
@@ -79,7 +81,7 @@ func (s *selector) markListed(e store.Entry) bool {
 }
 
 func (s *selector) add(ctx context.Context, e selectedEvent) error {
-	if reason := ineligibility(s.request.Verb, e.Scanned); reason != "" {
+	if reason := ineligibility(s.request.Verb, e.Scanned, s.ops.cfg.Matches[e.Destination]); reason != "" {
 		s.summary.ineligible.add(reason)
 		return nil
 	}
@@ -98,14 +100,15 @@ func (s *selector) add(ctx context.Context, e selectedEvent) error {
 	return s.flush(ctx)
 }
 
-// ineligibility returns why a verb cannot change an event, or "".
-func ineligibility(verb Verb, e store.Scanned) string {
+// ineligibility returns why a verb cannot change an event, or "". match is the destination's
+// current rule, or nil.
+func ineligibility(verb Verb, e store.Scanned, match func(*outrider.Record) bool) string {
 	switch {
 	case !slices.Contains(verb.states(), e.State):
 		return "the event is " + e.State.String()
 	case e.Erased && verb != VerbDiscard:
 		return "the payload is not stored"
-	case e.Reason == reasonNotMatched:
+	case verb == VerbReplay && match != nil && e.Record != nil && !match(e.Record):
 		return "the destination's match rejects the event"
 	case len(e.Row) > opsdb.MaxName:
 		return fmt.Sprintf("the row ID is longer than %d bytes", opsdb.MaxName)

@@ -17,8 +17,8 @@ const (
 // selectionSummary accumulates a Selection.
 type selectionSummary struct {
 	Selection
-	ineligible, destinations, types, classes tallies
-	first                                    []store.Scanned
+	ineligible, destinations, types, classes, deliveries tallies
+	first                                                []store.Scanned
 }
 
 func (s *selectionSummary) add(e store.Scanned) {
@@ -27,6 +27,9 @@ func (s *selectionSummary) add(e store.Scanned) {
 	s.types.addBounded(e.Type)
 	if e.Class != "" {
 		s.classes.addBounded(e.Class)
+	}
+	if e.Delivery != "" {
+		s.deliveries.add(string(e.Delivery))
 	}
 	if s.Events == 1 || filter.CompareRows(e.Row, s.FromRow) < 0 {
 		s.FromRow = e.Row
@@ -48,17 +51,20 @@ func (s *selectionSummary) add(e store.Scanned) {
 func (s *selectionSummary) result() Selection {
 	r := s.Selection
 	r.Ineligible, r.ByDestination, r.ByType, r.ByClass = s.ineligible.sorted(), s.destinations.sorted(), s.types.sorted(), s.classes.sorted()
+	r.ByDelivery = s.deliveries.sorted()
 	return r
 }
 
 // tallies counts events by name. The zero value is empty.
 type tallies struct{ counts map[string]int64 }
 
-func (t *tallies) add(name string) {
+func (t *tallies) add(name string) { t.addCount(name, 1) }
+
+func (t *tallies) addCount(name string, n int64) {
 	if t.counts == nil {
 		t.counts = map[string]int64{}
 	}
-	t.counts[name]++
+	t.counts[name] += n
 }
 
 func (t *tallies) addBounded(name string) {

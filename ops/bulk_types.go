@@ -108,6 +108,8 @@ type Selection struct {
 	ByDestination []Tally `json:"by_destination,omitempty"`
 	ByType        []Tally `json:"by_type,omitempty"`
 	ByClass       []Tally `json:"by_class,omitempty"`
+	// ByDelivery counts the events by their Event.Delivery at the time of the preview.
+	ByDelivery []Tally `json:"by_delivery,omitempty"`
 
 	FromRow string    `json:"from_row,omitempty"`
 	ToRow   string    `json:"to_row,omitempty"`

@@ -38,10 +38,7 @@ func (d *Doctor) checkRetention(ctx context.Context) ([]Finding, error) {
 	if policy.Published == 0 {
 		findings = append(findings, d.retentionUnset("no retention period is set for completed rows")...)
 	}
-	if _, err := d.service.Archives(ctx, ArchivesRequest{Limit: 1}); err != nil {
-		findings = append(findings, Finding{Code: "archive-unavailable", Message: err.Error(),
-			Fix: "check retention.archive and access to its storage; nothing is deleted until archiving works"})
-	}
+	findings = append(findings, d.checkArchives(ctx)...)
 	day, err := d.service.Series(ctx, SeriesRequest{WindowSeconds: (24 * time.Hour).Seconds(), Points: 24})
 	if errors.Is(err, ErrNoOpsTables) {
 		err = nil

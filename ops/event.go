@@ -23,6 +23,9 @@ type Event struct {
 	// that the mapping assigns to no state.
 	State  string `json:"state"`
 	Reason string `json:"reason,omitempty"`
+	// Delivery is whether the destination received the event: confirmed, filtered, not_delivered,
+	// unknown or not_recorded. It is empty for a pending event about which nothing is recorded yet.
+	Delivery store.Delivery `json:"delivery,omitempty"`
 	// BlockedBy is the row that blocks this event's key.
 	BlockedBy string `json:"blocked_by,omitempty"`
 	// Attempts counts failed attempts. Class and Message describe the last one.
@@ -38,7 +41,7 @@ func newEvent(e store.Entry) Event {
 	return Event{
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
-		State: strings.ToUpper(filter.StateName(e.State)), Reason: e.Reason, BlockedBy: blockingRow(e),
+		State: strings.ToUpper(filter.StateName(e.State)), Reason: e.Reason, Delivery: e.Delivery, BlockedBy: blockingRow(e),
 		Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: jsonTime(e.CreatedAt), LastFailure: jsonTime(e.LastFailure), DueInSeconds: e.DueIn.Seconds(),
 	}
@@ -50,7 +53,7 @@ func (e Event) Entry() store.Entry {
 	return store.Entry{
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
-		State: state, Reason: e.Reason, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		State: state, Reason: e.Reason, Delivery: e.Delivery, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: e.CreatedAt, LastFailure: e.LastFailure, DueIn: secondsToDuration(e.DueInSeconds),
 	}
 }

@@ -51,23 +51,10 @@ func schemaAdvice(state store.State) Advice {
 	return Advice{"data", "The payload violates its schema. Edit the payload or correct the schema, then redrive with validation."}
 }
 
-// resendFor assesses a resend. Only the last error is stored, so a rejection is
-// evidence of non-delivery only if there was no earlier attempt or operation.
+// resendFor assesses a resend.
 func resendFor(e store.Entry, erased, resent, task bool) Resend {
-	r := Resend{KeepsID: true}
-	rejected := slices.Contains([]sink.Class{sink.ClassInvalid, sink.ClassOversize, sink.ClassAuth}, refinedClass(&e))
-	unsent := e.State == store.Excluded || e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled || sink.Class(e.Class) == sink.ClassSchema)
-	deferred := e.Class == "deferred" // a deferral uses no attempt, although the handler may have run
-	switch {
-	case e.State == store.Published:
-		r.Verdict, r.Delivered, r.Text = "duplicates", "yes", "It was confirmed, so a replay is a duplicate."
-	case unsent && !resent && !deferred:
-		r.Verdict, r.Delivered, r.Text = "safe", "no", "No attempt is recorded."
-	case rejected && e.Attempts <= 1 && e.State != store.InHand && !resent:
-		r.Verdict, r.Delivered, r.Text = "safe", "no", "Its only recorded attempt was rejected."
-	default:
-		r.Verdict, r.Delivered, r.Text = "may_duplicate", "maybe", "An attempt may have taken effect without being confirmed."
-	}
+	r := resendByDelivery(&e, resent)
+	r.KeepsID = true
 	switch {
 	case erased:
 		r.Verdict = "impossible"
@@ -81,6 +68,39 @@ func resendFor(e store.Entry, erased, resent, task bool) Resend {
 		r.Text += " It keeps its event ID; consumers must drop duplicates by the id header, for example with the inbox."
 	}
 	return r
+}
+
+func resendByDelivery(e *store.Entry, resent bool) Resend {
+	safe := func(text string) Resend { return Resend{Verdict: "safe", Delivered: "no", Text: text} }
+	unsure := func(text string) Resend { return Resend{Verdict: "may_duplicate", Delivered: "maybe", Text: text} }
+	switch {
+	case e.Delivery == store.DeliveryConfirmed:
+		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "It was confirmed, so a replay is a duplicate."}
+	case e.Delivery == store.DeliveryFiltered:
+		return safe("It was filtered out and never sent. To send it, correct the match and replay it.")
+	case e.Delivery == store.DeliveryUnknown:
+		return unsure("An attempt may have taken effect without being confirmed.")
+	case e.State == store.Excluded:
+		return safe("No attempt is recorded.")
+	case e.Delivery == store.DeliveryNone && sink.Class(e.Class) == sink.ClassRefused && refinedClass(e) == sink.ClassUnreachable:
+		return Resend{Verdict: "may_duplicate", Delivered: "no", Text: "Every attempt was refused, but a server error can follow partial processing."}
+	case e.Delivery == store.DeliveryNone:
+		return safe("Every attempt was refused or not sent.")
+	case e.State == store.Published:
+		return unsure("Whether it was confirmed or filtered out is not recorded. Replay it if the receiver does not have it.")
+	}
+	// Without delivery records, only the last error is known. A rejection is then evidence
+	// only if there was no earlier attempt or operation.
+	rejected := slices.Contains([]sink.Class{sink.ClassInvalid, sink.ClassOversize, sink.ClassAuth}, refinedClass(e))
+	unsent := e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled || sink.Class(e.Class) == sink.ClassSchema)
+	deferred := e.Class == "deferred" // a deferral uses no attempt, although the handler may have run
+	switch {
+	case unsent && !resent && !deferred:
+		return safe("No attempt is recorded.")
+	case rejected && e.Attempts <= 1 && !resent:
+		return safe("Its only recorded attempt was rejected.")
+	}
+	return unsure("An attempt may have taken effect without being confirmed.")
 }
 
 func awaitsDelivery(s store.State) bool {

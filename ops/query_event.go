@@ -86,7 +86,7 @@ func (q *Queries) lookUp(ctx context.Context, id string) ([]store.Detail, error)
 	if err != nil || id == "" || !filter.Storable(id) {
 		return nil, err
 	}
-	details, err := inspector.Show(ctx, id)
+	details, err := deliveryInspector{inspector, q.recorder()}.Show(ctx, id)
 	for _, d := range details {
 		err = cmp.Or(err, q.maskEntries(ctx, addressesOf(d.Entries)))
 	}
@@ -106,9 +106,6 @@ func (q *Queries) details(ctx context.Context, r DiagnosisRequest) ([]store.Deta
 	for i := range details {
 		d := &details[i]
 		d.Entries = slices.DeleteFunc(d.Entries, func(e store.Entry) bool { return r.Destination != "" && e.Destination != r.Destination })
-		for j := 0; j < len(d.Entries) && !d.Gone; j++ {
-			q.markUnmatched(&d.Entries[j], &d.Record)
-		}
 	}
 	if len(details[0].Entries) == 0 {
 		err = q.checkDestination(ctx, r.Destination)

@@ -157,24 +157,7 @@ func (q *Queries) Rows(ctx context.Context, r RowsRequest) (EventPage, error) {
 	if p.Limit, err = resultLimit(r.Limit); err != nil {
 		return EventPage{}, err
 	}
-	if state == store.Excluded && len(q.cfg.Matches) > 0 {
-		p.State = store.Unchanged
-	}
-	page, err := inspector.List(ctx, p)
+	page, err := deliveryInspector{inspector, q.recorder()}.List(ctx, p)
 	err = cmp.Or(err, q.maskEntries(ctx, addressesOf(page.Entries)))
-	if err == nil && len(q.cfg.Matches) > 0 {
-		page.Entries, err = q.applyMatches(ctx, page.Entries, state)
-	}
 	return EventPage{Events: convertAll(page.Entries, newEvent), Next: page.Next}, err
-}
-
-// applyMatches marks unmatched entries, and keeps those in the wanted state.
-func (q *Queries) applyMatches(ctx context.Context, entries []store.Entry, want store.State) ([]store.Entry, error) {
-	marked, err := q.entriesOf(ctx, slices.Compact(convertAll(entries, func(e store.Entry) string { return e.Row })))
-	for i, e := range entries {
-		if m := marked[entryKey{e.Row, e.Destination}]; m.Reason == reasonNotMatched {
-			entries[i] = m
-		}
-	}
-	return slices.DeleteFunc(entries, func(e store.Entry) bool { return want != store.Unchanged && e.State != want }), err
 }

@@ -14,9 +14,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// reasonNotMatched is the reason of an event that its destination's match rejects.
-const reasonNotMatched = "not matched"
-
 // search is a scan in progress. The store applies the conditions that it
 // supports, and the filter decides on the rows that it returns.
 type search struct {
@@ -212,21 +209,14 @@ func (q *Queries) databaseTime(ctx context.Context) (time.Time, error) {
 	return page.Now, err
 }
 
-// scan reads one page and applies ServiceConfig.Matches. The page can contain
+// scan reads one page and applies the delivery records. The page can contain
 // both published and excluded events if either state was requested.
 func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
 	scanner, ok := q.cfg.Store.(store.Scanner)
 	if !ok {
 		return store.ScanPage{}, errorf(ErrInvalid, "source %s does not support searching", q.cfg.Source)
 	}
-	if len(q.cfg.Matches) > 0 {
-		if slices.Contains(p.States, store.Excluded) && !slices.Contains(p.States, store.Published) {
-			p.States = append(slices.Clone(p.States), store.Published)
-		}
-		if len(p.States) == 0 || slices.Contains(p.States, store.Published) {
-			p.Content = max(p.Content, store.WithHeaders)
-		}
-	}
+	p.States = storedStates(p.States)
 	page, err := scanner.Scan(ctx, p)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return page, errorf(ErrInvalid, "%w", err)
@@ -234,16 +224,6 @@ func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage,
 	entries := make([]*store.Entry, len(page.Events))
 	for i := range page.Events {
 		entries[i] = &page.Events[i].Entry
-		q.markUnmatched(entries[i], page.Events[i].Record)
 	}
-	return page, cmp.Or(err, q.maskEntries(ctx, entries))
-}
-
-// markUnmatched corrects the state of an event that a relay skipped, which stores
-// record as published.
-func (q *Queries) markUnmatched(e *store.Entry, r *outrider.Record) {
-	match := q.cfg.Matches[e.Destination]
-	if match != nil && r != nil && e.State == store.Published && e.Reason == "" && !match(r) {
-		e.State, e.Reason = store.Excluded, reasonNotMatched
-	}
+	return page, cmp.Or(err, resolveDeliveries(ctx, q.recorder(), entries), q.maskEntries(ctx, entries))
 }

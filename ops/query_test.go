@@ -203,6 +203,6 @@ func (q queryFixture) checkTrace() {
 	for _, s := range traces.Traces[0].Steps {
 		steps = append(steps, s.Kind+":"+s.Class+s.Actor)
 	}
-	equal(q.fixture, "has batches", slices.Contains(steps, "batch:"), q.dialect != outrider.MySQL)
+	equal(q.fixture, "has batches", slices.Contains(steps, "batch:"), true)
 	equal(q.fixture, "steps", strings.ReplaceAll(strings.Join(steps, " "), "batch: ", ""), "enqueued: attempt:timeout operation:oncall state:")
 }

@@ -24,9 +24,7 @@ func (q *Queries) Trace(ctx context.Context, r DiagnosisRequest) (Traces, error)
 		for _, e := range d.Entries {
 			t.addAttempt(e)
 		}
-		if err := q.traceBatches(ctx, &t); err != nil {
-			t.addNote("Batches could not be read: " + err.Error())
-		}
+		q.traceSettlements(ctx, &t, d.Entries)
 		t.finish(d, r.Destination)
 		out.Traces = append(out.Traces, t)
 	}
@@ -83,25 +81,6 @@ func (q *Queries) traceOperations(ctx context.Context, t *EventTrace) error {
 	return err
 }
 
-func (q *Queries) traceBatches(ctx context.Context, t *EventTrace) error {
-	historian, ok := q.cfg.Store.(store.Historian)
-	if !ok {
-		t.addNote("This source does not record batches or receipts.")
-		return nil
-	}
-	batches, err := historian.History(ctx, t.Row)
-	for _, b := range batches {
-		t.Steps = append(t.Steps, TraceStep{
-			At: jsonTime(b.SettledAt), Kind: "batch", Destination: b.Destination, Relay: b.Relay, Receipts: b.Receipts,
-			Text: fmt.Sprintf("relay %s settled rows %s..%s: %d of %d published", b.Relay, b.FromRow, b.ToRow, b.Published, b.Records),
-		})
-		if b.Records > 1 {
-			t.addNote("Batches are found by their range of rows, and their receipts can belong to other events.")
-		}
-	}
-	return err
-}
-
 // finish sorts the steps, and puts them between the enqueue and the current states.
 func (t *EventTrace) finish(d store.Detail, destination string) {
 	var timed, untimed []TraceStep
@@ -122,6 +101,9 @@ func (t *EventTrace) finish(d store.Detail, destination string) {
 		if e.Reason != "" {
 			text += " (" + e.Reason + ")"
 		}
-		t.Steps = append(t.Steps, TraceStep{Kind: "state", Destination: e.Destination, Text: text})
+		if e.State == store.Published && e.Delivery == store.DeliveryNotRecorded {
+			text += " (delivery not recorded)"
+		}
+		t.Steps = append(t.Steps, TraceStep{Kind: "state", Destination: e.Destination, Text: text, Delivery: e.Delivery})
 	}
 }

@@ -201,6 +201,7 @@ type Resend struct {
 	// Verdict is "safe", "may_duplicate", "duplicates", "unnecessary" or "impossible".
 	Verdict string `json:"verdict"`
 	// Delivered is whether the destination has received the event: "yes", "no" or "maybe".
+	// Event.Delivery has the evidence.
 	Delivered string `json:"delivered"`
 	// KeepsID reports that a resent event has the same event ID.
 	KeepsID bool   `json:"keeps_id"`
@@ -236,6 +237,8 @@ type TraceStep struct {
 	Message     string   `json:"message,omitempty"`
 	Relay       string   `json:"relay,omitempty"`
 	Receipts    []string `json:"receipts,omitempty"`
-	Operation   string   `json:"operation,omitempty"`
-	Actor       string   `json:"actor,omitempty"`
+	// Delivery is the event's own outcome in a batch, or its Event.Delivery in a state.
+	Delivery  store.Delivery `json:"delivery,omitempty"`
+	Operation string         `json:"operation,omitempty"`
+	Actor     string         `json:"actor,omitempty"`
 }

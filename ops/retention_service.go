@@ -144,7 +144,7 @@ func cleanupError(err error) error {
 	return err
 }
 
-// Archives lists archives without verifying their data.
+// Archives lists archives, including missing ones, without verifying their data.
 func (r *Retention) Archives(ctx context.Context, req ArchivesRequest) (ArchivePage, error) {
 	catalog := r.cfg.ArchiveCatalog
 	page := ArchivePage{Configured: catalog != nil, Archives: []ArchiveInfo{}}
@@ -154,22 +154,25 @@ func (r *Retention) Archives(ctx context.Context, req ArchivesRequest) (ArchiveP
 	if catalog == nil {
 		return page, nil
 	}
-	names, err := catalog.List(ctx)
+	inventory, err := r.ArchiveInventory(ctx)
 	if err != nil {
 		return page, err
 	}
-	page.Total = len(names)
+	all := inventory.Archives
+	page.Total, page.Missing = len(all), len(inventory.Missing())
 	if req.Before != "" {
-		end, _ := slices.BinarySearch(names, req.Before)
-		names = names[:end]
+		end, _ := slices.BinarySearchFunc(all, req.Before, func(a ArchiveInfo, name string) int { return strings.Compare(a.Name, name) })
+		all = all[:end]
 	}
-	if older := len(names) - cmp.Or(req.Limit, 20); older > 0 {
-		names, page.Next = names[older:], names[older]
+	if older := len(all) - cmp.Or(req.Limit, 20); older > 0 {
+		all, page.Next = all[older:], all[older].Name
 	}
-	for _, name := range slices.Backward(names) {
-		info, err := catalog.Describe(ctx, name)
-		if err != nil {
-			info = ArchiveInfo{Name: name, Error: r.cfg.Redact(err.Error())}
+	for _, info := range slices.Backward(all) {
+		if name, record := info.Name, info.Record; record != ArchiveMissing {
+			if info, err = catalog.Describe(ctx, name); err != nil {
+				info = ArchiveInfo{Name: name, Error: r.cfg.Redact(err.Error())}
+			}
+			info.Record = record
 		}
 		page.Archives = append(page.Archives, info)
 	}

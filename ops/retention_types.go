@@ -108,7 +108,9 @@ type ArchivePage struct {
 	Configured bool          `json:"configured"`
 	Archives   []ArchiveInfo `json:"archives"`
 	Total      int           `json:"total"`
-	Next       string        `json:"next,omitempty"`
+	// Missing is how many of Total are recorded but not stored.
+	Missing int    `json:"missing,omitempty"`
+	Next    string `json:"next,omitempty"`
 }
 
 // ArchiveInfo is an archive's manifest. If that is unreadable, only Name and Error are set.
@@ -125,7 +127,9 @@ type ArchiveInfo struct {
 	Rows         ArchiveRange `json:"row_ids,omitzero"`
 	IDs          ArchiveRange `json:"ids,omitzero"`
 	Created      ArchiveRange `json:"created_at,omitzero"`
-	Error        string       `json:"error,omitempty"`
+	// Record is recorded, not_recorded or missing.
+	Record ArchiveRecordState `json:"record,omitempty"`
+	Error  string             `json:"error,omitempty"`
 }
 
 // ArchiveRange has the least and the greatest value of a field in an archive.

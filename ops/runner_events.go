@@ -63,6 +63,10 @@ func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map
 		case !found || e.State == store.Published: // some tables delete an event on delivery
 			changes.Add(i, opsdb.ItemSucceeded, "")
 			r.recent.add(false, "")
+		case e.Reason == store.ReasonNotMatched:
+			const message = "the relay's match filtered the event out; correct the match and reload the relay"
+			changes.Add(i, opsdb.ItemFailed, message)
+			r.recent.add(true, message)
 		case e.State == store.Failed || e.State == store.Discarded || e.State == store.Excluded:
 			message := cmp.Or(e.Message, "the event is "+e.State.String())
 			changes.Add(i, opsdb.ItemFailed, message)

@@ -1,6 +1,9 @@
 package relay
 
-import "github.com/outrider-dev/outrider/store"
+import (
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+)
 
 // replayCountHeader is set on events that a bulk operation has released.
 const replayCountHeader = "replay_count"
@@ -27,7 +30,7 @@ func (cl *activeClaim) attempted(i int, o *store.Outcome) store.Delivery {
 	interrupted := cl.exclusive() || rec.Starts > 0 || c.Redelivery && c.Kind == store.Fresh // under a previous owner
 	failed := o.State == store.Failed || o.State == store.Waiting && (o.Attempts > 0 || !c.Redelivery)
 	switch {
-	case interrupted, cl.redelivery[i], cl.state[i] == recReturnedInFlight:
+	case interrupted, cl.redelivery[i], cl.state[i] == recReturnedInFlight, o.Class == string(sink.ClassTimeout):
 		return store.DeliveryUnknown
 	case failed && rec.Attempts == 0 && rec.Headers[replayCountHeader] == "":
 		return store.DeliveryNone

@@ -188,6 +188,9 @@ func (p *plan) write(t *tx) (err error) {
 	if err := p.writeChanged(t); err != nil {
 		return err
 	}
+	if err := p.recordDeliveries(t); err != nil {
+		return err
+	}
 	for _, c := range p.started {
 		if err := c.start(t); err != nil {
 			return err

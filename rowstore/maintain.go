@@ -39,7 +39,7 @@ func (s *Store) Maintain(ctx context.Context) error {
 	if err := s.sweepOverrides(ctx); err != nil {
 		return fmt.Errorf("rowstore: remove the overrides of deleted rows: %w", err)
 	}
-	return nil
+	return s.TrimDeliveryRecords(ctx)
 }
 
 // maintainStep is how many rows one transaction of maintenance is about.

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/deliverylog"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -122,6 +123,8 @@ type Store struct {
 
 	keys atomic.Pointer[tableKeys] // cached for retention
 
+	deliveryLog *deliverylog.Table
+
 	firstRows firstRowsCache
 	resends   atomic.Int64 // commits that left a changed row pending, which Watch cannot see in the table
 
@@ -163,6 +166,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if s.events, err = s.compile(ctx, cfg.Table); err != nil {
 		return nil, err
 	}
+	s.deliveryLog = s.newDeliveryLog()
 	if cfg.Dialect == outrider.Postgres {
 		s.guard = &rowSecurityGuard{store: s}
 	}

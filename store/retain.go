@@ -35,7 +35,8 @@ type Retainer interface {
 	Drop(ctx context.Context, s Segment, record TxFunc) error
 
 	// ErasePayloads is like Drop for a segment listed with SegmentParams.Payloads,
-	// but it removes only the payloads. An erased event is never delivered again.
+	// but it removes only the payloads and the text of their errors. An erased event is
+	// never delivered again.
 	ErasePayloads(ctx context.Context, s Segment, record TxFunc) error
 }
 

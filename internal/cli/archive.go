@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -18,7 +19,8 @@ import (
 
 type archiveCmd struct {
 	List    archiveListCmd    `cmd:"" help:"List archives, oldest first."`
-	Verify  archiveVerifyCmd  `cmd:"" help:"Read archives back and check them against their manifests."`
+	Verify  archiveVerifyCmd  `cmd:"" help:"Read archives back and check them against their manifests. Report those that are missing."`
+	Forget  archiveForgetCmd  `cmd:"" help:"Acknowledge that missing archives were removed on purpose."`
 	Restore archiveRestoreCmd `cmd:"" help:"Copy archived events to a separate table or to standard output. Nothing is delivered."`
 }
 
@@ -33,6 +35,8 @@ type archiveFlags struct {
 // connects on first use, so files can be read while the database is down.
 type archiveSelection struct {
 	*archive.Archive
+	source  config.Source
+	all     bool // no archive was named
 	names   []string
 	db      *sql.DB
 	dialect outrider.Dialect
@@ -47,7 +51,7 @@ func (f *archiveFlags) with(a *app, names []string, run func(archiveSelection) e
 	if src.Retention == nil || src.Retention.Archive == nil {
 		return outrider.WithHint(fmt.Errorf("source %s has no archive", src.Name), "set retention.archive; see docs/guides/archiving.md")
 	}
-	s := archiveSelection{names: names}
+	s := archiveSelection{source: src, all: len(names) == 0, names: names}
 	if s.db, s.dialect, err = daemon.LookDB(src); err != nil {
 		return err
 	}
@@ -75,14 +79,24 @@ type archiveView struct {
 
 // report prints every archive, and then fails if any had an error.
 func (s archiveSelection) report(a *app, verify bool) error {
+	inventory := s.inventory(a)
+	if verify && len(inventory.Archives) == 0 {
+		return s.requireAny()
+	}
 	views := []archiveView{}
 	var failures []error
-	for i, name := range s.names {
+	for i, listed := range inventory.Archives {
+		name := listed.Name
+		if listed.Record == ops.ArchiveMissing {
+			views, failures = append(views, archiveView{ArchiveInfo: listed}), append(failures, missingArchive(a, name))
+			continue
+		}
 		info, err := daemon.DescribeArchive(a.ctx, s.Archive, name)
+		info.Record = listed.Record
 		v := archiveView{ArchiveInfo: info}
 		if err == nil && verify {
 			if !a.json {
-				a.say("verifying %s (%d of %d)", name, i+1, len(s.names))
+				a.say("verifying %s (%d of %d)", name, i+1, len(inventory.Archives))
 			}
 			_, err = s.Verify(a.ctx, name)
 			v.Verified = err == nil
@@ -128,6 +142,9 @@ func printArchives(w io.Writer, views []archiveView) {
 		} else if v.Error != "" {
 			status = line(v.Error, 200)
 		}
+		if v.Record == ops.ArchiveNotRecorded && v.Error == "" {
+			status = strings.TrimPrefix(status+", not recorded", "-, ")
+		}
 		rows = append(rows, append(row, status))
 	}
 	table(w, rows...)
@@ -148,9 +165,6 @@ type archiveVerifyCmd struct {
 
 func (c *archiveVerifyCmd) Run(a *app) error {
 	return c.with(a, c.Names, func(s archiveSelection) error {
-		if err := s.requireAny(); err != nil {
-			return err
-		}
 		return s.report(a, true)
 	})
 }
@@ -169,6 +183,9 @@ func (c *archiveRestoreCmd) Run(a *app) error {
 	return c.with(a, c.Names, func(s archiveSelection) error {
 		if err := s.requireAny(); err != nil {
 			return err
+		}
+		if missing := len(s.inventory(a).Missing()); missing > 0 {
+			a.say("warning: %s cannot be restored; see: outrider archive list%s", plural(missing, "missing archive", "missing archives"), a.flags)
 		}
 		if !a.given["table"] {
 			return s.printEvents(a)

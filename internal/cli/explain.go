@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // eventSelection selects one event.
@@ -55,8 +56,12 @@ func writeExplanation(w io.Writer, x ops.Explanation) {
 	if x.Advice.Text != "" {
 		rows = append(rows, []string{"  advice", x.Advice.Text})
 	}
+	delivered := x.Resend.Delivered
+	if delivered == "maybe" && x.Event.Delivery == store.DeliveryNotRecorded {
+		delivered = "not recorded"
+	}
 	table(w, append(rows,
-		[]string{"  delivered?", x.Resend.Delivered},
+		[]string{"  delivered?", delivered},
 		[]string{"  safe to resend?", strings.ReplaceAll(x.Resend.Verdict, "_", " ") + ". " + x.Resend.Text})...)
 }
 
@@ -77,6 +82,10 @@ func (c *explainCmd) remedy(x ops.Explanation, code string) string {
 	switch code {
 	case "needs_rebase":
 		return "outrider rebase --dry-run" + c.flags()
+	case "excluded":
+		if e.Reason == store.ReasonNotMatched && x.Resend.Verdict != "impossible" {
+			return previewOf("replay", e.Entry(), &c.selection)
+		}
 	case "paused":
 		return c.rowCommand("resume", e.Destination)
 	case "no_relay":

@@ -110,6 +110,25 @@ func TestLook(t *testing.T) {
 
 // What a destination's match passes over is told from what was sent, as far as
 // the command knows the match.
+// recordingStore has one delivery record for some rows.
+type recordingStore struct {
+	*fakeStore
+	deliveries map[string]store.Delivery
+}
+
+func (s recordingStore) TrimDeliveryRecords(context.Context) error { return nil }
+
+func (s recordingStore) DeliveryRecords(_ context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
+	records := make([][]store.DeliveryRecord, len(entries))
+	for i, e := range entries {
+		if d, ok := s.deliveries[e.Row]; ok {
+			records[i] = []store.DeliveryRecord{{Delivery: d}}
+		}
+	}
+	return records, nil
+}
+
+// The records decide what was filtered out, whatever the file's match is.
 func TestNotMatched(t *testing.T) {
 	t.Parallel()
 	f := &fakeStore{}
@@ -138,7 +157,9 @@ func TestNotMatched(t *testing.T) {
 		append([]string{"show", "23"}, file...), append([]string{"show", "24"}, file...), append([]string{"show", "26"}, file...),
 		append([]string{"retry", "21"}, file...), {"retry", "21", "--db", db},
 	} {
-		got.WriteString(call(t, f, args...))
+		got.WriteString(call(t, recordingStore{f, map[string]store.Delivery{
+			"20": store.DeliveryConfirmed, "21": store.DeliveryFiltered, "22": store.DeliveryUnknown, "23": store.DeliveryFiltered, "24": store.DeliveryConfirmed,
+		}}, args...))
 	}
 	golden(t, "matched", got.String())
 }

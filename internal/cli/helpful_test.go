@@ -63,7 +63,7 @@ func TestHintOfSeveralDestinations(t *testing.T) {
 	held := store.Entry{Destination: "a", State: store.Pending, Reason: "held behind 17"}
 	isNew := store.Entry{Destination: "n", State: store.Pending, Reason: "new"}
 	gone := store.Entry{Destination: "d", State: store.Discarded}
-	other := store.Entry{Destination: "orders", State: store.Published} // not matched, by the file
+	other := store.Entry{Destination: "orders", State: store.Excluded, Reason: store.ReasonNotMatched}
 	file, dsn := []string{"-c", "testdata/matched.yaml", "--source", "shop"}, []string{"--db", db}
 	for _, test := range []struct {
 		name       string

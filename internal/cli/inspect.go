@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -49,7 +50,7 @@ func (c *listCmd) Run(a *app) error {
 	return with(a, &c.selection, canInspect, func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
-		page, stopped, err := c.find(ctx, matchingInspector{i, c.matches(a)})
+		page, stopped, err := c.find(ctx, ops.WithDeliveries(i))
 		if err != nil {
 			return err
 		}
@@ -217,6 +218,9 @@ func why(e store.Entry) string {
 	if e.Reason != "" {
 		parts = append(parts, e.Reason)
 	}
+	if note := deliveryNote(e); note != "" {
+		parts = append(parts, note)
+	}
 	if e.DueIn > 0 {
 		parts = append(parts, "in "+age(e.DueIn))
 	}
@@ -224,6 +228,19 @@ func why(e store.Entry) string {
 		parts = append(parts, e.Class+": "+line(e.Message, 80))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// deliveryNote describes an entry's delivery, unless its state implies it.
+func deliveryNote(e store.Entry) string {
+	switch {
+	case e.Delivery == store.DeliveryConfirmed && e.State != store.Published:
+		return "confirmed earlier"
+	case e.Delivery == store.DeliveryUnknown && e.State != store.InHand:
+		return "may have been delivered"
+	case e.Delivery == store.DeliveryNotRecorded && e.State == store.Published:
+		return "delivery not recorded"
+	}
+	return ""
 }
 
 type showCmd struct {
@@ -236,7 +253,7 @@ func (c *showCmd) Run(a *app) error {
 	return with(a, &c.selection, canInspect, func(i store.Inspector) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
-		events, err := i.Show(ctx, c.ID)
+		events, err := ops.WithDeliveries(i).Show(ctx, c.ID)
 		if err != nil {
 			return err
 		}
@@ -244,9 +261,6 @@ func (c *showCmd) Run(a *app) error {
 			return noEvent(c.ID, &c.selection)
 		}
 		var view showView
-		for i := range events {
-			events[i].Entries = c.matches(a).mark(events[i].Entries, &events[i].Record)
-		}
 		for _, d := range events {
 			view.Events = append(view.Events, viewEvent(d))
 		}
@@ -322,6 +336,9 @@ func standing(e store.Entry) string {
 	s := e.State.String()
 	if w := e.Reason; w != "" {
 		s += ", " + w
+	}
+	if note := deliveryNote(e); note != "" {
+		s += ", " + note
 	}
 	if e.DueIn > 0 {
 		s += ", in " + age(e.DueIn)

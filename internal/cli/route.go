@@ -15,6 +15,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// notMatched is the result for an event that a destination's match rejects.
+const notMatched = store.ReasonNotMatched
+
 type routeCmd struct {
 	Test routeTestCmd `cmd:"" help:"Show where each destination would send an event."`
 }

@@ -29,7 +29,8 @@ type serverFlags struct {
 // databaseOnly reports whether a command needs its own database connection.
 func databaseOnly(fullPath string) bool {
 	words := strings.Fields(fullPath)
-	return len(words) > 1 && slices.Contains([]string{"migrate", "adopt", "retire", "rebase", "capture"}, words[1])
+	return len(words) > 1 && slices.Contains([]string{"migrate", "adopt", "retire", "rebase", "capture"}, words[1]) ||
+		strings.HasPrefix(fullPath, "outrider archive forget")
 }
 
 // hideServerFlags omits serverFlags from the help of the commands that refuse them.

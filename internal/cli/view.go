@@ -68,6 +68,7 @@ type entryView struct {
 	Unordered     bool     `json:"unordered,omitempty"`
 	State         string   `json:"state"`
 	Reason        string   `json:"reason,omitempty"`
+	Delivery      string   `json:"delivery,omitempty"`
 	Attempts      int      `json:"attempts"`
 	Class         string   `json:"class,omitempty"`
 	Message       string   `json:"message,omitempty"`
@@ -135,7 +136,7 @@ func viewEntry(e store.Entry) entryView {
 	return entryView{
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
-		State: e.State.String(), Reason: e.Reason, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		State: e.State.String(), Reason: e.Reason, Delivery: string(e.Delivery), Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: instant{e.CreatedAt.UTC()}, LastFailure: timeOrNil(e.LastFailure), DueIn: seconds(e.DueIn),
 	}
 }

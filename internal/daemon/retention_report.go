@@ -25,7 +25,11 @@ func WithRetention(c *config.Config, src config.Source, use func(*ops.Retention)
 		return err
 	}
 	defer db.Close()
-	retention, err := ops.NewRetention(ops.ServiceConfig{DB: db, Dialect: dialect, Source: src.Name, Table: tableName(src), Redact: c.Redact})
+	cfg := ops.ServiceConfig{DB: db, Dialect: dialect, Source: src.Name, Table: tableName(src), Redact: c.Redact}
+	if src.Retention != nil && src.Retention.Archive != nil {
+		cfg.ArchiveCatalog = newArchiveCatalog(src, db)
+	}
+	retention, err := ops.NewRetention(cfg)
 	if err != nil {
 		return err
 	}

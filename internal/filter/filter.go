@@ -122,6 +122,8 @@ func (t *term) matches(e *store.Entry, headers map[string]string, now time.Time)
 	case "header":
 		text, ok := headers[t.header]
 		return ok && t.hasText(text)
+	case "delivery":
+		return t.hasText(string(e.Delivery))
 	case "aggregate":
 		return t.hasText(e.AggregateType) || t.hasText(e.AggregateID) || t.hasText(e.AggregateType+"/"+e.AggregateID)
 	case "cause":

@@ -22,6 +22,8 @@ func syntaxOf(field string) syntax {
 	switch field {
 	case "state":
 		return syntax{"*", stateValue, "a state (" + strings.Join(stateNames[1:], ", ") + ")"}
+	case "delivery":
+		return syntax{"*", deliveryValue, "confirmed, filtered, not_delivered, unknown or not_recorded"}
 	case "id", "row":
 		return syntax{"..", idValue, "an ID or an ascending range such as 100..200, 100.. or ..200"}
 	case "since":
@@ -61,6 +63,13 @@ func ParseState(name string) (store.State, bool) {
 func stateValue(parts []string) (value, bool) {
 	s, ok := ParseState(parts[0])
 	return value{text: StateName(s), state: s}, ok && len(parts) == 1
+}
+
+func deliveryValue(parts []string) (value, bool) {
+	v, _ := lowerValue(parts)
+	return v, len(parts) == 1 && slices.Contains([]store.Delivery{
+		store.DeliveryConfirmed, store.DeliveryFiltered, store.DeliveryNone, store.DeliveryUnknown, store.DeliveryNotRecorded,
+	}, store.Delivery(parts[0]))
 }
 
 func patternValue(parts []string) (value, bool) {

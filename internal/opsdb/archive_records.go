@@ -1,0 +1,57 @@
+package opsdb
+
+import (
+	"context"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// ArchiveRecord is an archive that cleanup has written and verified.
+type ArchiveRecord struct {
+	Name       string
+	Events     int64
+	ArchivedAt time.Time
+}
+
+// ArchiveRecordAccess is what the role can do with outbox_archive_records. Both fields are
+// false if the table does not exist.
+type ArchiveRecordAccess struct{ Read, Insert bool }
+
+// archiveRecordAccess reads the catalog, because the server would log a failing query.
+var archiveRecordAccess = map[outrider.Dialect]string{
+	outrider.Postgres: `select has_table_privilege(t, 'select'), has_table_privilege(t, 'insert')
+		from to_regclass('outbox_archive_records') t where t is not null`,
+	outrider.MySQL: `select instr(privileges, 'select') > 0, instr(privileges, 'insert') > 0 from information_schema.columns
+		where table_schema = database() and table_name = 'outbox_archive_records' and column_name = 'name'`,
+	outrider.SQLite: `select 1, 1 from sqlite_schema where name = 'outbox_archive_records'`,
+}
+
+// ArchiveRecordAccess checks the table and the role's privileges.
+func (d *DB) ArchiveRecordAccess(ctx context.Context) (ArchiveRecordAccess, error) {
+	found, err := selectRows(ctx, d, func(a *ArchiveRecordAccess) []any { return []any{&a.Read, &a.Insert} }, archiveRecordAccess[d.dialect])
+	if len(found) == 0 {
+		return ArchiveRecordAccess{}, err
+	}
+	return found[0], err
+}
+
+// RecordArchive stores the name of an archive of a table's events.
+func (d *DB) RecordArchive(ctx context.Context, table, name string, events int64) error {
+	return d.execAlone(ctx, `insert into outbox_archive_records (table_name, name, events, archived_at) values (?, ?, ?, {now})`,
+		table, storable(name, MaxName), events)
+}
+
+// ArchiveRecords lists the recorded archives of a table, by name.
+func (d *DB) ArchiveRecords(ctx context.Context, table string) ([]ArchiveRecord, error) {
+	return selectRows(ctx, d, func(r *ArchiveRecord) []any { return []any{&r.Name, &r.Events, micros{&r.ArchivedAt}} },
+		`select name, events, archived_at from outbox_archive_records where table_name = ? order by name`, table)
+}
+
+// DeleteArchiveRecords removes the records of at most 1,000 archives.
+func (d *DB) DeleteArchiveRecords(ctx context.Context, tx outrider.Execer, table string, names []string) error {
+	args := []any{table}
+	query := `delete from outbox_archive_records where table_name = ? and name in ` + inList(&args, names)
+	_, err := d.exec(ctx, tx, query, args...)
+	return err
+}

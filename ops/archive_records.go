@@ -1,0 +1,199 @@
+package ops
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ArchiveRecordState compares an archive's storage with the database's list of archives.
+type ArchiveRecordState string
+
+// The values of ArchiveRecordState.
+const (
+	// ArchiveRecorded is an archive that is both stored and recorded.
+	ArchiveRecorded ArchiveRecordState = "recorded"
+	// ArchiveNotRecorded is a stored archive whose loss would not be noticed.
+	ArchiveNotRecorded ArchiveRecordState = "not_recorded"
+	// ArchiveMissing is a recorded archive that the storage does not list.
+	ArchiveMissing ArchiveRecordState = "missing"
+)
+
+// ArchiveInventory has the archives that are stored, recorded, or both.
+type ArchiveInventory struct {
+	// Archives are in the order of their names. Only Name and Record are set, and for a
+	// missing archive also Events, ArchivedAt and Error.
+	Archives []ArchiveInfo
+	// Checked is false if the table of records does not exist or cannot be read. Missing
+	// archives are then not detected.
+	Checked bool
+}
+
+// Missing returns the archives that are recorded but not stored.
+func (i ArchiveInventory) Missing() []ArchiveInfo {
+	return slices.DeleteFunc(slices.Clone(i.Archives), func(a ArchiveInfo) bool { return a.Record != ArchiveMissing })
+}
+
+// recordArchive precedes the deletion of the archive's events. The table of records is optional.
+func (e *execution) recordArchive(ctx context.Context, name string, events int64) error {
+	access, err := e.db.ArchiveRecordAccess(ctx)
+	if err != nil || !access.Insert {
+		return err
+	}
+	return e.db.RecordArchive(ctx, e.cfg.Job, name, events)
+}
+
+// ArchiveInventory compares the storage with the archives that cleanup has recorded. It
+// reads no manifest. Without ServiceConfig.ArchiveCatalog, it is empty.
+func (r *Retention) ArchiveInventory(ctx context.Context) (ArchiveInventory, error) {
+	return archiveInventory(ctx, r.cfg, r.db)
+}
+
+func archiveInventory(ctx context.Context, cfg ServiceConfig, db *opsdb.DB) (inventory ArchiveInventory, err error) {
+	if cfg.ArchiveCatalog == nil {
+		return inventory, nil
+	}
+	// The records are read first, because a running cleanup stores an archive before it records it.
+	var records []opsdb.ArchiveRecord
+	access, err := db.ArchiveRecordAccess(ctx)
+	if inventory.Checked = access.Read; access.Read {
+		records, err = db.ArchiveRecords(ctx, cfg.Table)
+	}
+	if err != nil {
+		return inventory, wrap("read the recorded archives", err)
+	}
+	names, err := cfg.ArchiveCatalog.List(ctx)
+	if err != nil {
+		return inventory, err
+	}
+	stored := make(map[string]int, len(names))
+	for i, name := range names {
+		stored[name], inventory.Archives = i, append(inventory.Archives, ArchiveInfo{Name: name, Record: ArchiveNotRecorded})
+	}
+	for _, record := range records {
+		if i, ok := stored[record.Name]; ok {
+			inventory.Archives[i].Record = ArchiveRecorded
+			continue
+		}
+		inventory.Archives = append(inventory.Archives, ArchiveInfo{
+			Name: record.Name, Record: ArchiveMissing, Events: record.Events, ArchivedAt: record.ArchivedAt,
+			Error: fmt.Sprintf("missing: cleanup wrote it with %d rows, but the storage does not list it", record.Events),
+		})
+	}
+	slices.SortFunc(inventory.Archives, func(a, b ArchiveInfo) int { return strings.Compare(a.Name, b.Name) })
+	return inventory, nil
+}
+
+// ForgetArchivesRequest selects missing archives by exactly one of Names, OlderThan and All.
+type ForgetArchivesRequest struct {
+	Names []string
+	// OlderThan selects those that were written more than this long ago.
+	OlderThan time.Duration
+	All       bool
+	// Reason is recorded in the audit log.
+	Reason string
+}
+
+// ForgetArchives acknowledges that archives were removed on purpose, so that they are no longer
+// reported as missing. It returns them. It never changes the storage, and refuses to forget
+// an archive that is still stored.
+func (r *Retention) ForgetArchives(ctx context.Context, actor Actor, req ForgetArchivesRequest) ([]ArchiveInfo, error) {
+	if err := checkRequester(actor, req.Reason); err != nil {
+		return nil, err
+	}
+	inventory, err := r.ArchiveInventory(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !inventory.Checked {
+		return nil, outrider.WithHint(errorf(ErrNoOpsTables, "table outbox_archive_records is missing or cannot be read"), archiveRecordsFix)
+	}
+	chosen, err := req.choose(inventory)
+	if err != nil || len(chosen) == 0 {
+		return chosen, err
+	}
+	audit := &AuditLog{cfg: r.cfg, db: r.db}
+	record := AuditRecord{Action: "archive.forget", Outcome: auditDone, Reason: req.Reason, Detail: describeArchives(chosen)}
+	err = r.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
+		for names := range slices.Chunk(convertAll(chosen, func(a ArchiveInfo) string { return a.Name }), store.MaxRows) {
+			if err := r.db.DeleteArchiveRecords(ctx, tx, r.cfg.Table, names); err != nil {
+				return err
+			}
+		}
+		return audit.Append(ctx, tx, actor, record)
+	})
+	if err != nil {
+		return nil, wrap("forget archives", err)
+	}
+	return chosen, nil
+}
+
+func (req ForgetArchivesRequest) choose(inventory ArchiveInventory) ([]ArchiveInfo, error) {
+	given := slices.DeleteFunc([]bool{len(req.Names) > 0, req.OlderThan > 0, req.All}, func(set bool) bool { return !set })
+	if len(given) != 1 || req.OlderThan < 0 {
+		return nil, errorf(ErrInvalid, "specify exactly one of archive names, a positive age or all")
+	}
+	for _, name := range req.Names {
+		switch i := slices.IndexFunc(inventory.Archives, func(a ArchiveInfo) bool { return a.Name == name }); {
+		case i < 0:
+			return nil, errorf(ErrNotFound, "no archive named %.128q is recorded", name)
+		case inventory.Archives[i].Record != ArchiveMissing:
+			return nil, outrider.WithHint(errorf(ErrConflict, "archive %s is still stored", name), "remove its manifest and data first")
+		}
+	}
+	return slices.DeleteFunc(inventory.Missing(), func(a ArchiveInfo) bool {
+		return !req.All && !slices.Contains(req.Names, a.Name) && (req.OlderThan == 0 || time.Since(a.ArchivedAt) <= req.OlderThan)
+	}), nil
+}
+
+// describeArchives summarizes at least one archive, in the order of their names.
+func describeArchives(archives []ArchiveInfo) string {
+	var events int64
+	for _, a := range archives {
+		events += a.Events
+	}
+	if len(archives) == 1 {
+		return fmt.Sprintf("archive %s with %d rows", archives[0].Name, events)
+	}
+	return fmt.Sprintf("%d archives with %d rows, from %s to %s", len(archives), events, archives[0].Name, archives[len(archives)-1].Name)
+}
+
+const archiveRecordsFix = "run outrider migrate up --set ops, and grant SELECT, INSERT and DELETE on outbox_archive_records to the role that runs cleanup"
+
+func (d *Doctor) checkArchives(ctx context.Context) []Finding {
+	inventory, err := d.service.ArchiveInventory(ctx)
+	switch missing := inventory.Missing(); {
+	case err != nil:
+		return []Finding{{Code: "archive-unavailable", Message: err.Error(),
+			Fix: "check retention.archive and access to its storage; nothing is deleted until archiving works"}}
+	case len(missing) > 0:
+		return []Finding{{Code: "archive-missing", Message: "missing from the storage: " + describeArchives(missing),
+			Fix: "check retention.archive and restore the files from a backup. If they were removed on purpose: outrider archive forget --all"}}
+	case d.cfg.ArchiveCatalog == nil:
+		return nil
+	}
+	if access, err := d.service.Retention.db.ArchiveRecordAccess(ctx); err == nil && (!access.Read || !access.Insert) {
+		return []Finding{{Code: "archives-unrecorded", Fix: archiveRecordsFix,
+			Message: "table outbox_archive_records is missing, or this role cannot read and write it, so a lost archive would not be noticed"}}
+	}
+	return nil
+}
+
+// countMissingArchives shows in a preview that a replay cannot select the events of missing archives.
+func (s *selector) countMissingArchives(ctx context.Context) error {
+	if len(s.request.Archives) > 0 {
+		return nil
+	}
+	inventory, err := archiveInventory(ctx, s.ops.cfg, s.ops.db)
+	for _, a := range inventory.Missing() {
+		s.summary.ineligible.addCount("its archive is missing, so the filter could not be applied", a.Events)
+	}
+	return err
+}
