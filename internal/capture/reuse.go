@@ -91,11 +91,12 @@ func (p *Plan) contentID(id string, c content) string {
 // reusedEvents returns the FROM and WHERE clauses that select, as "later", the captured events that have
 // the ID of an earlier, different event. It omits those that a resync has copied, and returns the ID of such a copy.
 // OFFSET makes PostgreSQL probe the index for each event, rather than read the whole outbox.
+// Adding 0 keeps it from choosing the primary key for that probe when it has no statistics.
 func (p *Plan) reusedEvents(fromRow int64) (from, newID string) {
 	sourceID, later, probe := p.headerOf("later", header.SourceID), contentOf("later"), p.DB.choose(" offset 0", "")
 	newID = p.contentID(sourceID, later)
 	return fmt.Sprintf(` from %[1]s as later where later.id >= %[2]d and later.headers is not null and case
-		when not exists (select 1 from %[1]s as earlier where earlier.event_id = later.event_id and earlier.id < later.id and %[3]s%[4]s) then false
+		when not exists (select 1 from %[1]s as earlier where earlier.event_id = later.event_id and earlier.id + 0 < later.id and %[3]s%[4]s) then false
 		when %[5]s is null or %[6]s or %[7]s is not null then false
 		else not exists (select 1 from %[1]s as copied where copied.event_id = %[8]s%[4]s) end`,
 		p.own("outbox_events"), fromRow, p.provesReuse("earlier", later), probe,

@@ -24,9 +24,11 @@ func (db DB) Review(ctx context.Context, spec Spec) (findings []store.Finding, _
 	if err := p.checkColumns(); err != nil {
 		return nil, err
 	}
-	if installed, err := db.State(ctx); err != nil {
+	installed, err := db.State(ctx)
+	if err != nil {
 		return nil, err
-	} else if installed != nil {
+	}
+	if installed != nil {
 		p.Publication = installed.Publication
 	}
 	shape, err := p.readShape(ctx)
@@ -39,7 +41,7 @@ func (db DB) Review(ctx context.Context, spec Spec) (findings []store.Finding, _
 	if problem, fix := p.orderProblem(); problem != "" {
 		findings = append(findings, store.Finding{Code: "capture-no-order", Message: problem, Fix: fix})
 	}
-	if shape.child != "" {
+	if shape.child != "" && (installed != nil || p.Mode == Trigger) { // a new publication includes the existing children
 		findings = append(findings, store.Finding{Code: "capture-child-table", Message: "table " + shape.child + " inherits from " + p.QuotedTable() + ", but its rows are not captured",
 			Fix: "unless that is intended, use capture: log, add that table to the publication, and run: outrider capture resync"})
 	}

@@ -2,6 +2,7 @@ package pgcdc_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -110,4 +111,23 @@ func randomIDs(f *fixture) {
 	f.install()
 	f.run()
 	f.wantPayloads("1 2 3")
+}
+
+// Without statistics, the planner could read all earlier events for each new one.
+func TestReuseSearchIsLinear(t *testing.T) {
+	t.Parallel()
+	const events = 2000
+	f := onPostgres(t, capturetest.NewCluster(t, "autovacuum = off"), capture.Trigger)
+	f.numbered()
+	f.Run(fmt.Sprintf(`insert into app (k, body) select 'k', n from generate_series(1, %d) n`, events))
+	f.install()
+	single := capturetest.Open(t, "pgx", f.dsn)
+	f.admin.DB.DB = single.DB
+	check(t, f.status().Err())
+	single.Close() // a session reports its statistics when it ends
+	const indexes = ` from pg_stat_user_indexes where relname like 'outbox\_events%'`
+	f.Await(fmt.Sprint(`select sum(idx_scan) >= `, events, indexes))
+	if f.Text(fmt.Sprint(`select sum(idx_tup_read) < `, 10*events, indexes)) != "true" {
+		t.Errorf("the search read %s index entries", f.Text(`select sum(idx_tup_read)`+indexes))
+	}
 }
