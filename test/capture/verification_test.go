@@ -99,6 +99,7 @@ func TestPrintedGrantsVerifyMySQLTrigger(t *testing.T) {
 	check(t, os.WriteFile(d.path("outrider.yaml"), []byte(strings.Replace(string(text), "root@", user+"@", 1)), 0o600))
 	d.expect("status", "app: unknown", "GRANT TRIGGER ON")
 	d.expect("doctor", "capture-unverified")
+	d.awaitPage(d.console()+"/relays", "Capture cannot be verified")
 	d.Run(onTable)
 	d.expect("status", "app: active")
 

@@ -109,8 +109,10 @@ func lateness(ctx context.Context, site *web.Site, source string) string {
 	switch {
 	case err != nil:
 		return "unavailable"
-	case sla.Breached, capture != nil && capture.Problem != nil:
+	case sla.Breached, captureIsLate(capture):
 		return "late"
+	case capture != nil && capture.State == "unknown":
+		return "unknown"
 	case len(sla.Ages) == 0:
 		return "no_destinations"
 	}

@@ -18,7 +18,7 @@ type verdict struct {
 type fix struct{ Label, Path string }
 
 func newVerdict(status ops.SourceStatus, destinations []destination, noun string) verdict {
-	if c := status.Capture; c != nil && c.Problem != nil { // uncaptured events are in no destination's backlog
+	if c := status.Capture; captureIsLate(c) { // uncaptured events are in no destination's backlog
 		return verdict{"bad", sentence(c.Problem.Message + "."), fix{"Check capture", "/relays"}}
 	}
 	if len(destinations) == 0 {
@@ -43,7 +43,15 @@ func newVerdict(status ops.SourceStatus, destinations []destination, noun string
 	if failed := sumDestinations(status.Destinations).Failed; failed.N > 0 {
 		return verdict{"warn", fmt.Sprintf("Nothing is late, but %s failed.", counted(failed, noun)), fix{"Review failures", "/failures"}}
 	}
+	if c := status.Capture; c != nil && c.Problem != nil {
+		return verdict{"warn", sentence(c.Problem.Message + "."), fix{"Check capture", "/relays"}}
+	}
 	return verdict{Tone: "good", Text: "Nothing is late: every destination is within its SLA."}
+}
+
+// captureIsLate excludes the problems that are not known to delay events.
+func captureIsLate(c *ops.CaptureStatus) bool {
+	return c != nil && c.Problem != nil && c.Problem.Code != "capture-unverified" && c.Problem.Code != "capture-owner-denied"
 }
 
 func lateVerdict(status ops.SourceStatus, late []destination, noun string) verdict {
