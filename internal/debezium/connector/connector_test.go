@@ -98,3 +98,16 @@ producer.ssl.truststore.password=s3cr3t
 		}
 	}
 }
+
+func TestWarnsAboutTheOrderOfExistingRows(t *testing.T) {
+	t.Parallel()
+	for start, want := range map[string]bool{"snapshot": true, "slot": false} {
+		r, err := Convert(t.Context(), parse(t, minimal), Options{Start: start})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(strings.Join(r.Warnings, " "), "set table.order") != want {
+			t.Errorf("start %s: warnings = %q", start, r.Warnings)
+		}
+	}
+}
