@@ -25,8 +25,8 @@ func newCaptureMetrics(source string) *captureMetrics {
 	return &captureMetrics{
 		events:     counter("outrider_capture_events_total", "Events that this relay copied from the log."),
 		unmappable: counter("outrider_capture_unmappable_total", "Rows and messages from the log that this relay could not map. They become FAILED events."),
-		active:     gauge("outrider_capture_active", "1 if the trigger is enabled or any relay reads the slot. 0 otherwise, or if the state cannot be read."),
-		lost:       gauge("outrider_capture_lost", "1 if the slot, publication or trigger was lost and a resync is required, otherwise 0."),
+		active:     gauge("outrider_capture_active", "1 if capture is verified, and the trigger is enabled or any relay reads the slot. 0 otherwise, or if the state is unknown."),
+		lost:       gauge("outrider_capture_lost", "1 if capture missed rows or reused event IDs and a resync is required, otherwise 0."),
 		lagSeconds: gauge("outrider_capture_lag_seconds", "Age of the last point up to which the log is known to be captured. Without traffic, 1 to 3 seconds."),
 		lagBytes:   gauge("outrider_capture_lag_bytes", "WAL after the capture checkpoint, including that of other tables."),
 		retained:   gauge("outrider_capture_retained_wal_bytes", "WAL that the replication slot prevents the server from removing."),
