@@ -19,6 +19,8 @@ type partitioner interface {
 	// layout returns nil unless the table is partitioned by range.
 	layout(ctx context.Context) (*partitionLayout, error)
 	create(ctx context.Context, l *partitionLayout, missing []partition) error
+	// createSQL returns statements with which an operator can create some partitions.
+	createSQL(ctx context.Context, l *partitionLayout, missing []partition) (string, error)
 	// droppable reports, without an exclusive lock, whether drop can succeed.
 	droppable(ctx context.Context, l *partitionLayout, p partition) (bool, error)
 	// drop returns ErrSegmentChanged unless the partition is empty.

@@ -91,7 +91,7 @@ func (s mysqlPartitioner) countUpTo(quoted ...string) string {
 	return `select count(*) from (select 1 from ` + s.events.table + ` partition (` + strings.Join(quoted, `, `) + `) limit ?) counted`
 }
 
-func (s mysqlPartitioner) create(ctx context.Context, l *partitionLayout, missing []partition) error {
+func (s mysqlPartitioner) createSQL(_ context.Context, l *partitionLayout, missing []partition) (string, error) {
 	taken := map[string]bool{strings.ToLower(l.catchAll): true}
 	for _, p := range l.partitions {
 		taken[strings.ToLower(p.name)] = true
@@ -103,14 +103,22 @@ func (s mysqlPartitioner) create(ctx context.Context, l *partitionLayout, missin
 		}
 		definitions = append(definitions, `partition `+p.name+` values less than (`+l.bounds.literal(p.to)+`)`)
 	}
-	action, moved := `add partition`, 0
+	action := `add partition`
 	if last := s.quote(l.catchAll); l.catchAll != "" {
 		action, definitions = `reorganize partition `+last+` into`, append(definitions, `partition `+last+` values less than (maxvalue)`)
-		if err := s.row(ctx, []any{&moved}, s.countUpTo(last), maxReorganizedRows+1); err != nil {
-			return err
-		}
 	}
-	statement := `alter table ` + s.events.table + ` ` + action + ` (` + strings.Join(definitions, `, `) + `)`
+	return `alter table ` + s.events.table + ` ` + action + ` (` + strings.Join(definitions, `, `) + `)`, nil
+}
+
+func (s mysqlPartitioner) create(ctx context.Context, l *partitionLayout, missing []partition) error {
+	statement, err := s.createSQL(ctx, l, missing)
+	moved := 0
+	if err == nil && l.catchAll != "" {
+		err = s.row(ctx, []any{&moved}, s.countUpTo(s.quote(l.catchAll)), maxReorganizedRows+1)
+	}
+	if err != nil {
+		return err
+	}
 	if moved > maxReorganizedRows {
 		s.cfg.Logger.Warn("partitions not created because splitting the MAXVALUE partition would block writers; run the statement in a maintenance window",
 			"table", s.events.Name, "statement", statement)

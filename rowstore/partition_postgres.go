@@ -155,40 +155,68 @@ func (s postgresPartitioner) create(ctx context.Context, l *partitionLayout, mis
 	return nil
 }
 
-// attach creates a table and attaches it. Unlike CREATE TABLE PARTITION OF, this does not conflict
-// with readers and writers unless there is a default partition.
-func (s postgresPartitioner) attach(t *tx, l *partitionLayout, p partition) error {
-	parent := s.events.table
-	var schema, table, owner, tablespace string
+// newPartition is how a partition of the table is created.
+type newPartition struct {
+	name, bounds, tablespace string
+	settings                 []string // statements for what a partition does not inherit
+}
+
+func (s postgresPartitioner) describe(t *tx, l *partitionLayout, p partition) (n newPartition, err error) {
+	var schema, table, owner string
 	var secured, fullIdentity bool
-	err := t.row([]any{&schema, &table, &owner, &tablespace, &secured, &fullIdentity}, `
+	err = t.row([]any{&schema, &table, &owner, &n.tablespace, &secured, &fullIdentity}, `
 		select c.relnamespace::regnamespace::text, c.relname, c.relowner::regrole::text,
 			coalesce((select ' tablespace ' || quote_ident(spcname) from pg_tablespace where oid = c.reltablespace), ''), c.relrowsecurity,
 			latest.relreplident in ('f', 'i')
-		from pg_class c, pg_class latest where c.oid = to_regclass(?) and latest.oid = to_regclass(?)`, parent, l.partitions[len(l.partitions)-1].quoted)
+		from pg_class c, pg_class latest where c.oid = to_regclass(?) and latest.oid = to_regclass(?)`, s.events.table, l.partitions[len(l.partitions)-1].quoted)
 	if err != nil {
-		return err
+		return n, err
 	}
 	const maxPrefix = 51 // the longest suffix has 12 of an identifier's 63 bytes
 	if len(table) > maxPrefix {
 		table = fmt.Sprintf("%s_%08x", strings.ToValidUTF8(table[:maxPrefix-9], ""), crc32.ChecksumIEEE([]byte(table)))
 	}
-	name := schema + `.` + s.quote(table+"_"+p.name)
-	statements := []string{
-		`create table ` + name + ` (like ` + parent + ` including all excluding indexes excluding identity)` + tablespace,
-		`alter table ` + name + ` owner to ` + owner,
-	}
+	n.name = schema + `.` + s.quote(table+"_"+p.name)
+	n.bounds = ` for values from (` + l.bounds.literal(p.from) + `) to (` + l.bounds.literal(p.to) + `)`
+	n.settings = []string{`alter table ` + n.name + ` owner to ` + owner}
 	if secured { // direct access would bypass the parent's policies
-		statements = append(statements, `alter table `+name+` enable row level security`)
+		n.settings = append(n.settings, `alter table `+n.name+` enable row level security`)
 	}
 	if fullIdentity { // a published table without a replica identity rejects updates
-		statements = append(statements, `alter table `+name+` replica identity full`)
+		n.settings = append(n.settings, `alter table `+n.name+` replica identity full`)
 	}
+	return n, nil
+}
+
+// attach creates a table and attaches it. Unlike CREATE TABLE PARTITION OF, this does not conflict
+// with readers and writers unless there is a default partition.
+func (s postgresPartitioner) attach(t *tx, l *partitionLayout, p partition) error {
+	parent := s.events.table
+	n, err := s.describe(t, l, p)
+	if err != nil {
+		return err
+	}
+	statements := append([]string{`create table ` + n.name + ` (like ` + parent + ` including all excluding indexes excluding identity)` + n.tablespace}, n.settings...)
 	if l.catchAll != "" { // an insert that was already routed to the default partition would fail
 		statements = append(statements, `lock table only `+parent+` in access exclusive mode`)
 	}
-	return t.control(strings.Join(statements, `; `) + `; alter table ` + parent + ` attach partition ` + name +
-		` for values from (` + l.bounds.literal(p.from) + `) to (` + l.bounds.literal(p.to) + `)`)
+	return t.control(strings.Join(statements, `; `) + `; alter table ` + parent + ` attach partition ` + n.name + n.bounds)
+}
+
+func (s postgresPartitioner) createSQL(ctx context.Context, l *partitionLayout, missing []partition) (string, error) {
+	var statements []string
+	err := s.reading(ctx, func(t *tx) error {
+		for _, p := range missing {
+			n, err := s.describe(t, l, p)
+			if err != nil {
+				return err
+			}
+			statements = append(statements, `create table `+n.name+` partition of `+s.events.table+n.bounds)
+			statements = append(statements, n.settings[1:]...) // the owner runs them
+		}
+		return nil
+	})
+	return strings.Join(statements, `; `), err
 }
 
 func (s postgresPartitioner) droppable(ctx context.Context, _ *partitionLayout, p partition) (empty bool, err error) {

@@ -65,13 +65,23 @@ func (s *Store) diagnosePartitions(ctx context.Context) (findings []store.Findin
 		findings = append(findings, store.Finding{Code: "partitions-unmanaged", Message: "cleanup does not create or drop partitions: " + l.unmaintained,
 			Fix: "correct the cause, or maintain the partitions with another tool; see docs/guides/cleanup.md"})
 	}
+	headroom, err := s.diagnoseHeadroom(ctx, l)
+	return append(findings, headroom...), err
+}
+
+func (s *Store) diagnoseHeadroom(ctx context.Context, l *partitionLayout) ([]store.Finding, error) {
 	if len(l.partitions) == 0 || l.unmaintained == nestedPartitions {
-		return findings, nil
+		return nil, nil
 	}
-	if _, err := s.readPartitionClock(ctx, l); err != nil {
-		return findings, err
+	zones, err := s.readPartitionClock(ctx, l)
+	if err != nil {
+		return nil, err
 	}
-	return append(findings, l.headroomFindings()...), nil
+	findings := l.headroomFindings()
+	if len(findings) > 0 {
+		findings[0].Fix, err = s.partitionFix(ctx, l, zones)
+	}
+	return findings, err
 }
 
 // headroomFindings expects partitions for the next day, or for one more if they are shorter.
@@ -82,17 +92,13 @@ func (l *partitionLayout) headroomFindings() []store.Finding {
 			end, wanted = p.to, min(wanted, p.to.Sub(p.from))
 		}
 	}
-	fix := "create the next partitions, or run the tool that maintains them"
-	if l.maintained() {
-		fix = "configure retention, which creates partitions, then run: outrider cleanup run"
-	}
 	switch {
 	case end.Equal(l.now) && l.catchAll == "":
-		return []store.Finding{{Code: "partition-missing", Message: "no partition covers the current time, so inserts fail", Fix: fix}}
+		return []store.Finding{{Code: "partition-missing", Message: "no partition covers the current time, so inserts fail"}}
 	case end.Equal(l.now):
-		return []store.Finding{{Code: "partitions-low", Message: "no range covers the current time, so new rows go to partition " + l.catchAll, Fix: fix}}
+		return []store.Finding{{Code: "partitions-low", Message: "no range covers the current time, so new rows go to partition " + l.catchAll}}
 	case end.Sub(l.now) < wanted:
-		return []store.Finding{{Code: "partitions-low", Message: "the partitions end in " + end.Sub(l.now).Round(time.Minute).String(), Fix: fix}}
+		return []store.Finding{{Code: "partitions-low", Message: "the partitions end in " + end.Sub(l.now).Round(time.Minute).String()}}
 	}
 	return nil
 }
