@@ -35,6 +35,16 @@ type ChangeResult struct {
 	Changed int `json:"changed"`
 	// Audited is false if the ops tables are absent or the store is not a store.Applier.
 	Audited bool `json:"audited"`
+	// Writes describes what Skip has changed in an adopted table.
+	Writes string `json:"writes,omitempty"`
+}
+
+// discardWrites describes what a discard changes in the application's table, if there is one.
+func discardWrites(s store.Store) string {
+	if table, ok := s.(interface{ DiscardWrites() string }); ok {
+		return table.DiscardWrites()
+	}
+	return ""
 }
 
 // Retry makes events due now, like store.Operator.Retry. Each destination's change
@@ -47,7 +57,11 @@ func (s *Service) Retry(ctx context.Context, by Actor, r ChangeRequest) (ChangeR
 // Skip discards events, like store.Operator.Skip. It is audited like Retry. The
 // error is ErrRefused if a discard of the same events would require approval.
 func (s *Service) Skip(ctx context.Context, by Actor, r ChangeRequest) (ChangeResult, error) {
-	return directChange{s, by, r, "skip", VerbDiscard, store.Operator.Skip}.run(ctx)
+	result, err := directChange{s, by, r, "skip", VerbDiscard, store.Operator.Skip}.run(ctx)
+	if result.Changed > 0 {
+		result.Writes = discardWrites(s.cfg.Store)
+	}
+	return result, err
 }
 
 // directChange is one call of Retry or Skip.

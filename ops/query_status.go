@@ -22,7 +22,9 @@ type SourceStatus struct {
 	OldestTransactionSeconds float64             `json:"oldest_transaction_seconds"`
 	NeedsRebase              bool                `json:"needs_rebase,omitempty"`
 	Warnings                 []string            `json:"warnings,omitempty"`
-	Capture                  *CaptureStatus      `json:"capture,omitempty"`
+	// DiscardWrites describes what a discard changes in an adopted table.
+	DiscardWrites string         `json:"discard_writes,omitempty"`
+	Capture       *CaptureStatus `json:"capture,omitempty"`
 }
 
 // DestinationStatus is the backlog of a destination; see store.DestinationStatus.
@@ -78,7 +80,7 @@ func (q *Queries) Status(ctx context.Context, _ StatusRequest) (SourceStatus, er
 	}
 	return SourceStatus{
 		Processes: processes,
-		Source:    q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings,
+		Source:    q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings, DiscardWrites: s.DiscardWrites,
 		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(), Capture: captured,
 		Destinations: convertAll(s.Destinations, newDestinationStatus),
 		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {
@@ -121,7 +123,7 @@ func newDestinationStatus(d store.DestinationStatus) DestinationStatus {
 // StoreStatus converts s to the store's representation, without the leases' lane sets.
 func (s SourceStatus) StoreStatus() store.Status {
 	return store.Status{
-		Workers: s.Tasks, Storage: s.Storage, Warnings: s.Warnings, NeedsRebase: s.NeedsRebase,
+		Workers: s.Tasks, Storage: s.Storage, Warnings: s.Warnings, NeedsRebase: s.NeedsRebase, DiscardWrites: s.DiscardWrites,
 		OldestTransaction: secondsToDuration(s.OldestTransactionSeconds),
 		Destinations:      convertAll(s.Destinations, DestinationStatus.storeStatus),
 		Relays: convertAll(s.Relays, func(r RelayStatus) store.RelayStatus {

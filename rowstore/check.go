@@ -260,6 +260,8 @@ func (e *events) checkTogether() error {
 		return fmt.Errorf("delivered: note supports ids of up to 255 characters, but column %s has type %s", t.ID, e.columns[t.ID].Type)
 	case t.Delivered == byNote && t.Status != nil:
 		return outrider.WithHint(errors.New("delivered: note requires a table without a status"), "set delivered to mark or delete")
+	case t.NoPayload && t.Payload != "":
+		return errors.New("no_payload: cannot be combined with payload")
 	case t.Unordered && (t.Key != "" || len(t.Order) > 0):
 		return errors.New("unordered: cannot be combined with key or order")
 	case t.AttemptsCount == "claims" && t.Attempts != "" && !publishing:

@@ -241,7 +241,7 @@ func (l *lease) head(ctx context.Context, limit, inline int) (ids []place, rows 
 	if err != nil {
 		return nil, nil, err
 	}
-	return ids, rows, l.st.checkRead(ctx, rows, place(lastFlag))
+	return ids, rows, l.ses.checkRead(ctx, rows, place(lastFlag))
 }
 
 // idsOf reads places from the events' table, by the index that is named with it.

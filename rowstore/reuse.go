@@ -209,7 +209,11 @@ func (e *events) anyRemains(t *tx, known firstRows) (bool, error) {
 }
 
 // checkRead runs the checks of rows that a relay has read with deliveryReader.
-func (s *Store) checkRead(ctx context.Context, rows map[place]*row, lastFlag place) error {
+func (ses *session) checkRead(ctx context.Context, rows map[place]*row, lastFlag place) error {
+	if err := ses.checkPayloads(ctx, rows); err != nil {
+		return err
+	}
+	s := ses.st
 	read := func(f func(*tx) error) error { return s.reading(ctx, f) }
 	write := func(f func(*tx) error) error { return s.write(ctx, f) }
 	if err := s.checkReuse(rows, read, write); err != nil {

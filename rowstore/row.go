@@ -238,7 +238,7 @@ func (l *lease) fetch(ctx context.Context, ids, inPlace []place, inline int) (ma
 			return nil, err
 		}
 	}
-	return out, l.st.checkRead(ctx, out, place(lastFlag))
+	return out, l.ses.checkRead(ctx, out, place(lastFlag))
 }
 
 // everything is a payload's size that none is beyond.

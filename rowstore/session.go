@@ -25,6 +25,8 @@ type session struct {
 	relay  int64 // its number; no two have the same
 	scanner
 
+	unmappedPayloads []string // columns that must be empty in the rows that are sent
+
 	// acquiring has the calls of Acquire follow each other: what one has taken and
 	// not noted yet would be the other's to find.
 	acquiring sync.Mutex
@@ -77,7 +79,11 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 	if err := s.events.mayWrite(ctx, s.db); err != nil {
 		return nil, fmt.Errorf("rowstore: join: %w", err)
 	}
-	err := s.write(ctx, func(t *tx) (err error) {
+	var err error
+	if ses.unmappedPayloads, err = s.checkPayloadMapped(ctx); err != nil {
+		return nil, fmt.Errorf("rowstore: join: %w", s.explain(err))
+	}
+	err = s.write(ctx, func(t *tx) (err error) {
 		for _, d := range p.Destinations {
 			if ses.number, err = ses.introduce(t, d); err != nil {
 				return err

@@ -21,7 +21,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	if err != nil {
 		return out, fmt.Errorf("rowstore: status: %w", s.explain(err))
 	}
-	out.Workers = s.events.hasWorkers()
+	out.Workers, out.DiscardWrites = s.events.hasWorkers(), s.DiscardWrites()
 	v, err := s.look(ctx)
 	if err == nil {
 		err = v.loadLive(ctx, isIsolated)
@@ -36,7 +36,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	if err == nil {
 		var future string
 		future, err = s.futureWarning(ctx)
-		out.Warnings = append(out.Warnings, nonEmpty(future)...)
+		out.Warnings = slices.Concat(s.partitionWarnings(ctx), out.Warnings, nonEmpty(future))
 	}
 	if err == nil && v.hasDestination() {
 		var d store.DestinationStatus

@@ -45,6 +45,10 @@ type Table struct {
 	// Column with the message body.
 	Payload string `yaml:"payload" means:"empty"`
 
+	// Confirms that messages have no body. Without it or `payload`, the relay warns, and it refuses
+	// to send rows if an unmapped column with a name such as payload or body has content.
+	NoPayload bool `yaml:"no_payload" default:"false"`
+
 	// Meaning of a number in the payload or headers column on PostgreSQL. With `read`, it refers
 	// to a large object, whose content is sent. With `none`, it is data. With `auto`, the row is
 	// FAILED as ambiguous if a large object has that number. Columns of type oid or lo are always
@@ -179,7 +183,8 @@ type Status struct {
 	// Value for FAILED rows, which an operator must retry or skip.
 	Failed string `yaml:"failed" means:"none"`
 
-	// Value for rows discarded with `outrider skip`.
+	// Value for rows discarded with `outrider skip` or `outrider discard`. Without it, the
+	// application's queries cannot tell them from delivered rows.
 	Discarded string `yaml:"discarded" means:"same as published"`
 }
 

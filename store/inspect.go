@@ -71,6 +71,8 @@ func (c Count) Add(other Count) Count {
 type Status struct {
 	// Workers says that these are tasks, which no relay has in hand: see package task.
 	Workers bool
+	// DiscardWrites describes what a discard changes in an adopted table. It is empty for other tables.
+	DiscardWrites string `json:",omitempty"`
 
 	Destinations []DestinationStatus `json:"destinations"`
 	Relays       []RelayStatus       `json:"relays"`

@@ -172,7 +172,7 @@ func (l *look) report() (*Report, error) {
 	if err := l.findings(); err != nil {
 		return nil, fmt.Errorf("inspect table %s: %w", l.name, err)
 	}
-	l.Notes = slices.Concat(l.Notes, l.notes(), l.leftOut())
+	l.Notes = slices.Concat(l.Notes, l.notes(), l.discardNote(), l.leftOut())
 	return &l.Report, nil
 }
 

@@ -32,6 +32,7 @@ func (l *look) findings() error {
 	l.findApplicationData()
 	l.findLargeObjects()
 	l.findTasks()
+	l.findNullPayloads()
 	l.findIndex()
 	l.findTwins()
 	l.findAgain()
@@ -283,4 +284,14 @@ func (l *look) notes() []string {
 		fence = t.Version + " is unchanged"
 	}
 	return append(notes, "During delivery, the relay renews "+renews+". It records the result only if it still holds its lease in outbox_row_leases and "+fence+".")
+}
+
+// discardNote points out that a discarded row looks delivered unless it has a status of its own.
+func (l *look) discardNote() []string {
+	s := l.Table.Status
+	if s == nil || s.Published == "" || l.Table.Delivered == "delete" || s.Discarded != "" && s.Discarded != s.Published {
+		return nil
+	}
+	return []string{"outrider skip and discard set " + s.Column + " to " + s.Published + ", as if the row had been delivered. " +
+		"If the column accepts another value, map it as status.discarded."}
 }

@@ -1,6 +1,8 @@
 package adopt
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -57,7 +59,7 @@ func (l *look) inferRemainingPayload() {
 		l.used[t.Payload] = true
 		l.note("payload", t.Payload, "assumed: the only remaining text, JSON or binary column")
 	case t.Type != "" && !l.Tasks:
-		l.ask("payload", "no column appears to hold the message body; remove this line to send empty messages")
+		l.ask("payload", "no column appears to hold the message body; to send empty messages, replace this line with no_payload: true")
 	}
 }
 
@@ -71,4 +73,35 @@ func (l *look) inferBinaryContent() {
 		t.ContentType = "=application/octet-stream"
 		l.note("content_type", t.ContentType, "the payloads are not text")
 	}
+}
+
+// NullPayloads names the finding for rows without a payload, which may stand for deletions.
+const NullPayloads = "null-payloads"
+
+// findNullPayloads ignores delivered rows whose payload may have been erased: all of them, unless
+// their event type never has a payload while another does.
+func (l *look) findNullPayloads() {
+	t := &l.Table
+	if t.Payload == "" || l.Tasks {
+		return
+	}
+	isNull := func(r sampleRow) bool { _, set := r[t.Payload]; return !set }
+	rows := l.pendingRows().where(isNull)
+	if len(rows) == 0 && len(l.sampled.where(isNull)) < len(l.sampled) {
+		for _, ofType := range l.sampled.groupBy(t.Type) {
+			if len(ofType.where(isNull)) == len(ofType) {
+				rows = append(rows, ofType...)
+			}
+		}
+	}
+	if len(rows) == 0 {
+		return
+	}
+	evidence, filter := t.Payload+" is NULL in "+countRows(int64(len(rows)))+l.among(), "a filter that selects them"
+	if types := slices.Sorted(maps.Keys(rows.groupBy(t.Type))); types[0] != "" {
+		evidence += "; event types: " + strings.Join(types[:min(len(types), 5)], ", ")
+		filter = fmt.Sprintf("a filter such as %q", "type:"+types[0])
+	}
+	l.found(NullPayloads, "a row without a payload is sent with an empty body, which does not delete its key from a compacted Kafka topic", evidence,
+		"are these rows deletions? If so, set kafka.tombstones in the destination to "+filter)
 }

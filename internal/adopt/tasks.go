@@ -81,12 +81,12 @@ func (l *look) findTasks() {
 			"columns: "+l.names(), "adopt this table only if the consumer runs the jobs")
 		return
 	}
-	if l.HasMessages() || l.Tasks {
+	if l.Tasks || t.NoPayload || t.Payload != "" || !l.given && l.HasMessages() {
 		return
 	}
 	const what = "a relay would send empty messages and mark the rows as delivered"
 	if l.Tasks = l.holdsTasks(); !l.Tasks {
-		l.found("no-payload", "no payload column was recognized; "+what, "columns: "+l.names(), "set payload to the column that holds the message; if the rows are tasks, see docs/guides/tasks.md")
+		l.found("no-payload", "no payload column was recognized; "+what, "columns: "+l.names(), "set payload to the column that holds the message, or no_payload: true to send empty messages; if the rows are tasks, see docs/guides/tasks.md")
 		return
 	}
 	fix := "process them with a workers section or the Go package task, not with a destination; see docs/guides/tasks.md"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -63,6 +64,9 @@ func (c *adoptCmd) Run(a *app) error {
 	r, err := c.inspect(a, db, src)
 	if err != nil {
 		return daemon.Explain(err)
+	}
+	if r.Configured() { // doctor reports them, because it also knows the destinations
+		r.Finding = slices.DeleteFunc(r.Finding, func(f adopt.Finding) bool { return f.Name == adopt.NullPayloads })
 	}
 	if src.MySQL != nil {
 		r.ConsiderClientZone(dburl.LocalZone(c.DB))

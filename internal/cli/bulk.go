@@ -93,7 +93,7 @@ func (b *bulk) run(a *app) error {
 		case len(b.found) == 0:
 			return b.nothing(ctx, o)
 		case !b.Yes:
-			return b.ask()
+			return b.ask(ctx, o)
 		}
 		o.total = len(b.found)
 		if err := b.apply(ctx, o); err != nil {
@@ -151,10 +151,20 @@ func (b *bulk) apply(ctx context.Context, o store.Operator) error {
 }
 
 // ask reports the size of the selection and the command that changes exactly that selection.
-func (b *bulk) ask() error {
+func (b *bulk) ask(ctx context.Context, i store.Inspector) error {
 	events := plural(len(b.found), "FAILED "+b.noun(), "FAILED "+b.noun()+"s")
 	list := "outrider list --state failed" + optionIfSet("destination", b.Destination) + b.flags()
-	return outrider.WithHint(fmt.Errorf("%s would be %s", events, b.would),
+	effect := b.would
+	if b.name == skipAll.name {
+		s, err := i.Status(ctx)
+		if err != nil {
+			return err
+		}
+		if s.DiscardWrites != "" {
+			effect += "; " + s.DiscardWrites
+		}
+	}
+	return outrider.WithHint(fmt.Errorf("%s would be %s", events, effect),
 		b.same()+" --yes --previewed "+b.found.token()+", or list them first: "+list)
 }
 

@@ -26,6 +26,7 @@ type serviceOperator struct {
 	reason  string
 	total   int  // see ops.ChangeRequest.Total
 	warned  bool // that the reason was not recorded
+	noted   bool // what a discard writes
 }
 
 func withOperator(a *app, s *selection, reason string, f func(*serviceOperator) error) error {
@@ -63,6 +64,10 @@ func (o *serviceOperator) changed(r ops.ChangeResult, err error) (int, error) {
 	if r.Changed > 0 && !r.Audited && o.reason != "" && !o.warned {
 		o.warned = true
 		o.app.say("warning: the reason was not recorded; to create the audit log, run: %s", runnable("outrider migrate up --set ops", o.app.flags))
+	}
+	if r.Writes != "" && !o.noted {
+		o.noted = true
+		o.app.say("note: %s", r.Writes)
 	}
 	return r.Changed, err
 }

@@ -297,8 +297,7 @@ func (c *statusCmd) findings(s store.Status, forget func(string) string, named f
 		// Not those that are SCHEDULED: a relay would not send them now.
 		var n store.Count
 		for _, x := range []store.Count{d.Pending, d.Publishing, d.Waiting} {
-			n.N += x.N
-			n.Estimate = n.Estimate || x.Estimate
+			n = n.Add(x)
 		}
 		if n.N > 0 && named(d.Name) {
 			waiting = append(waiting, count(n)+" to "+d.Name)

@@ -60,6 +60,7 @@ func (k *checker) advise() {
 	for i, s := range k.Sources {
 		path := fmt.Sprintf("sources[%d]", i)
 		k.shortPeriods(path, s)
+		k.payloadAdvice(path, s)
 		if s.Retention != nil {
 			k.archiveAdvice(path+".retention", s.Retention)
 			k.blackoutAdvice(path+".retention.blackouts", s.Retention.Blackouts)

@@ -180,6 +180,8 @@ func (s sourceChecks) mapping(ctx context.Context) (findings []ops.Finding, _ er
 			f.Code = "index-missing"
 		case sign.Name == "not-seen":
 			err = errors.New(sign.Evidence)
+		case sign.Name == adopt.NullPayloads && !s.config.LacksTombstones(s.source.Name):
+			continue
 		case sign.Name == "no-attempts":
 			f.Fix = "to see attempts in the table itself, add an integer column and map it as attempts"
 		case sign.Name == "deletes" && sign.Fix == "":

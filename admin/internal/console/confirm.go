@@ -45,7 +45,17 @@ func findAction(name string) (action, bool) {
 }
 
 func (a action) page() page {
-	self := func(context.Context, *view) (action, error) { return a, nil }
+	self := func(ctx context.Context, v *view) (action, error) {
+		if a.Name != "skip" {
+			return a, nil
+		}
+		shown := a
+		status, err := loadStatus(ctx, v)
+		if status.DiscardWrites != "" {
+			shown.Effect = "It is discarded, and the rest of its key is delivered without it. Note: " + status.DiscardWrites + "."
+		}
+		return shown, err
+	}
 	return page{Title: a.Title, Section: cmp.Or(a.back, "/operations"), template: "confirm", offline: a.global, load: from(self)}
 }
 
