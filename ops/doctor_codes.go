@@ -21,7 +21,7 @@ var findingCodes = map[Severity][]string{
 	SeverityCritical: {
 		"config-invalid", "database-unreachable", "store-unavailable", "privileges-missing", "transaction-pooler",
 		"schema-missing", "schema-incompatible", "schema-drift", "read-only", "binlog-format", "table-not-durable",
-		"position-invalid", "partition-missing", "failed-rows-deleted",
+		"position-invalid", "partition-missing", "failed-rows-deleted", "archive-missing",
 		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
 		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs",
 		"capture-missing", "capture-unavailable", "capture-mismatch", "capture-inactive", "capture-lost",
@@ -34,7 +34,7 @@ var findingCodes = map[Severity][]string{
 		"relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"config-conflict", "retention-short",
-		"archive-failed", "archive-unavailable", "event-schemas-unavailable",
+		"archive-failed", "archive-unavailable", "archives-unrecorded", "event-schemas-unavailable",
 		"capture-lag", "capture-no-failover", "capture-synchronous", "capture-publication-filter",
 		"capture-unverified", "capture-owner-denied", "capture-id-not-unique", "capture-no-order", "capture-child-table",
 		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",

@@ -168,12 +168,18 @@ func stateReason(e store.Entry) StateReason {
 	}
 	switch e.State {
 	case store.Published:
+		if e.Delivery != store.DeliveryConfirmed {
+			return StateReason{"published", "It is finished, but whether it was sent is not recorded."}
+		}
 		return StateReason{"published", "It was processed successfully."}
 	case store.Failed:
 		return StateReason{"failed", "It will not be retried automatically." + lastErrorText(e)}
 	case store.Discarded:
 		return StateReason{"discarded", "An operator discarded it." + lastErrorText(e)}
 	case store.Excluded:
+		if e.Reason == store.ReasonNotMatched {
+			return StateReason{"excluded", "It was not matched: the destination's match filtered it out when a relay read it."}
+		}
 		return StateReason{"excluded", "It is not sent to this destination: " + e.Reason + "."}
 	case store.InHand:
 		return StateReason{"publishing", "It is claimed, and its outcome is not recorded yet." + lastErrorText(e)}

@@ -54,8 +54,8 @@ type ServiceConfig struct {
 	// that its relays recorded last, or DefaultMaxAge.
 	SLAs []SLA
 
-	// Matches has the relay.Destination.Match of each destination that has one. Without
-	// it, unmatched events are reported as PUBLISHED instead of EXCLUDED.
+	// Matches has the relay.Destination.Match of each destination that has one. A replay
+	// omits the events that it would filter out. It does not affect the reported states.
 	Matches map[string]func(*outrider.Record) bool
 
 	// Policy governs bulk operations, and is stored in the database. If it is nil,

@@ -143,7 +143,7 @@ func operate(a *app, s *selection, t *target, timeout time.Duration, do func(sto
 			return err
 		}
 		if n == 0 {
-			return notOperated(ctx, o, s, t, s.matches(a))
+			return notOperated(ctx, ops.WithDeliveries(o.Inspector), s, t)
 		}
 		return a.print(operated{n}, func(w io.Writer) {
 			fmt.Fprintf(w, "%s: %s\n", s.count(n), done(ctx, o, t))
@@ -153,11 +153,7 @@ func operate(a *app, s *selection, t *target, timeout time.Duration, do func(sto
 
 // notOperated says why nothing was to be done: what the event's state is, or
 // that there is no such event, key or destination.
-func notOperated(ctx context.Context, o store.Operator, s *selection, t *target, m matches) error {
-	i, ok := o.(store.Inspector)
-	if !ok {
-		return fmt.Errorf("no FAILED or waiting %s %s was found", s.noun(), t)
-	}
+func notOperated(ctx context.Context, i store.Inspector, s *selection, t *target) error {
 	if err := checkDestination(ctx, i, t.Destination); err != nil {
 		return err
 	}
@@ -175,7 +171,7 @@ func notOperated(ctx context.Context, o store.Operator, s *selection, t *target,
 	var first store.Entry // that which needs somebody most
 	hint := "start a " + s.processor() + " first, then check: outrider status" + s.flags()
 	for _, d := range events {
-		for _, e := range m.mark(d.Entries, &d.Record) {
+		for _, e := range d.Entries {
 			if t.Destination != "" && t.Destination != e.Destination {
 				continue
 			}
@@ -212,9 +208,11 @@ func over(e store.Entry) int {
 func instead(e store.Entry, s *selection) string {
 	switch {
 	case e.State == store.Excluded && e.Reason == notMatched:
-		return "the event does not satisfy the destination's match setting; to send it, change match and enqueue it again"
+		return "the destination's match setting filtered the event out; to send it, correct match, reload the relays and run: " + previewOf("replay", e, s)
 	case e.State == store.Excluded:
 		return "the event was written before the destination started; to send it: " + previewOf("replay", e, s)
+	case e.State == store.Published && e.Delivery == store.DeliveryNotRecorded:
+		return "the event is finished, but whether it was sent is not recorded; to send it: " + previewOf("replay", e, s)
 	case e.State == store.Published:
 		return s.choose("the event is already published; to send it again: "+previewOf("replay", e, s),
 			"the task is already complete; to run it again, add it as a new task")

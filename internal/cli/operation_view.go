@@ -54,6 +54,7 @@ func (f *fieldList) addSelection(s ops.Selection) {
 	f.addTallies("not eligible", s.Ineligible)
 	f.addTallies("destinations", s.ByDestination)
 	f.addTallies("types", s.ByType)
+	f.addTallies("earlier delivery", s.ByDelivery)
 	f.addTallies("error classes", s.ByClass)
 	f.addBounds(s.FromRow, s.ToRow, s.Oldest, s.Newest)
 }

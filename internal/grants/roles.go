@@ -22,6 +22,7 @@ var opsWrites = []struct{ table, privileges string }{
 	{"outbox_cleanup_runs", readWrite},
 	{"outbox_samples", "select"},
 	{"outbox_archives", "select"},
+	{"outbox_archive_records", "select"},
 	{"outbox_archive_events", "select"},
 }
 
@@ -161,7 +162,7 @@ func (p *plan) lockingReads() {
 
 func (p *plan) retention() {
 	p.onEvents("delete")
-	p.onTables("insert, delete", "outbox_archives", "outbox_archive_events")
+	p.onTables("insert, delete", "outbox_archives", "outbox_archive_events", "outbox_archive_records")
 	if p.stream() {
 		p.onEvents("update (payload), update (content_type)")
 	}
