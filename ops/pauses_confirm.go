@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/pauses"
-	"github.com/outrider-dev/outrider/internal/shell"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -196,7 +195,7 @@ func (d *Doctor) checkPauses(ctx context.Context) (findings []Finding, _ error) 
 			message += "; " + p.Confirmation.Unknown
 		}
 		findings = append(findings, Finding{Code: "destination-paused", Destination: p.Destination, Message: message,
-			Fix: "end the pause: outrider resume " + shell.Quote(p.Destination)})
+			Fix: "end the pause with outrider resume"})
 		for _, u := range p.Confirmation.Unconfirmed {
 			findings = append(findings, Finding{Code: "pause-unconfirmed", Destination: p.Destination, Message: u.String(), Fix: u.Fix})
 		}

@@ -70,7 +70,7 @@ func TestPauseNamesARelayThatCannotReadIt(t *testing.T) {
 			const doubt = "has not confirmed the pause and may still be sending: its role cannot read outbox_pauses"
 			wantTexts(t, mustRun(t, "pause", "orders", "--db", r.owner), "the pause is not confirmed", doubt)
 			wantTexts(t, mustRun(t, "status", "--db", r.owner), doubt)
-			wantTexts(t, call(t, nil, "doctor", "--db", r.owner), "pause-unconfirmed", doubt)
+			wantTexts(t, call(t, nil, "doctor", "--db", r.owner), "pause-unconfirmed", doubt, "outrider resume orders --db ")
 
 			r.grant(t, "select", "outbox_pauses")
 			until(t, "the relay confirms", func() bool {
