@@ -15,7 +15,7 @@ import (
 )
 
 type captureCmd struct {
-	Resync captureResyncCmd `cmd:"" help:"Resume capture after its slot or trigger was lost."`
+	Resync captureResyncCmd `cmd:"" help:"Copy the rows that capture missed, and resume it after a loss."`
 	Remove captureRemoveCmd `cmd:"" help:"Stop capture, and drop its slot or trigger."`
 }
 
@@ -55,7 +55,8 @@ type captureResyncCmd struct {
 }
 
 func (*captureResyncCmd) Help() string {
-	return "Creates a new slot or trigger, copies the table's rows that have no event in the outbox, and records the gap in the audit log. " +
+	return "Copies the table's rows that have no event in the outbox, replaces a lost slot or trigger, and records the gap in the audit log. " +
+		"Events whose ID was reused are copied again with a new ID. " +
 		"Messages and deleted rows from the gap cannot be recovered. Running relays resume by themselves."
 }
 
