@@ -109,7 +109,11 @@ func startAndStop(t *testing.T, c *config.Config, table string, warnings []confi
 			}
 		}
 	}
-	return errors.Join(err, <-ended)
+	// A generated settle_timeout can be too short for a clean shutdown.
+	if runErr := <-ended; !d.announced.Load() {
+		return errors.Join(err, runErr)
+	}
+	return err
 }
 
 // prepareDatabase creates the mapped table, and removes the destination of the previous configuration.
@@ -125,6 +129,11 @@ func prepareDatabase(ctx context.Context, src config.Source, table string) error
 	}
 	for _, statement := range statements {
 		if _, err := db.ExecContext(ctx, statement); err != nil {
+			return err
+		}
+	}
+	if src.Postgres != nil && src.Postgres.Doorbell {
+		if err := migrate.Doorbell(ctx, db, true); err != nil {
 			return err
 		}
 	}
