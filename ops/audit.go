@@ -106,6 +106,9 @@ func (l *AuditLog) Append(ctx context.Context, tx outrider.Execer, by Actor, r A
 	}
 	r.Oldest, r.Newest = auditTime(r.Oldest), auditTime(r.Newest)
 	r.Filter, r.Reason = concealFilter(r.Filter, errtext.Reference), concealPauseReason(r.Reason, errtext.Reference)
+	if r.Total <= r.Count { // the change was not divided into batches
+		r.Total = 0
+	}
 	details, err := json.Marshal(r)
 	if err == nil {
 		err = l.db.AppendAudit(ctx, tx, opsdb.AuditRow{

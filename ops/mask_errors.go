@@ -52,11 +52,14 @@ func visibleError(ctx context.Context, message string) string {
 
 // maskSamples masks the errors in relays' samples in place.
 func maskSamples(ctx context.Context, samples []timeseries.Sample) {
+	if !maskOf(ctx).hasRules() {
+		return
+	}
 	for _, s := range samples {
 		for name, m := range s.Destinations {
-			m.Breaker.Error = visibleError(ctx, m.Breaker.Error)
+			m.Breaker.Error = errtext.Summary(m.Breaker.Error)
 			for i, f := range m.Failures {
-				m.Failures[i].Error = visibleError(ctx, f.Error)
+				m.Failures[i].Error, m.Failures[i].Hint = errtext.Summary(f.Error), "" // a handler can write the hint
 			}
 			s.Destinations[name] = m
 		}

@@ -34,6 +34,7 @@ func TestRetentionPlans(t *testing.T) {
 			{s.sql.byID, `'{1,9000,19000}', 4096`},
 			{erasePayloadsSQL, `'{2,9001}'`},
 			{deleteExceptionsSQL, `'{[3,1003],[19002,19002]}'`},
+			{eraseErrorsSQL, `'{[3,1003],[19002,19002]}'`},
 			{deleteRowsSQL, `'{3,19002}'`},
 			{fmt.Sprintf(partitionChangedSQL, "outbox_events_p0"), `'4:4:'`},
 		} {

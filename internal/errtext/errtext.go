@@ -99,7 +99,13 @@ func Status(message string) string {
 	return httpPrefix + code
 }
 
+// deferral is the whole message of a task that its handler has snoozed.
+var deferral = regexp.MustCompile(`^deferred for (?:[\d.#]+(?:h|m|s|ms|µs|ns))+$`)
+
 func firstPhrase(message string) (phrase string) {
+	if deferral.MatchString(message) {
+		return message
+	}
 	first := len(message)
 	if at := strings.Index(message, httpPrefix); at >= 0 {
 		if phrase = Status(message[at:]); phrase != "" {

@@ -8,9 +8,11 @@ import (
 func TestSummary(t *testing.T) {
 	t.Parallel()
 	for message, want := range map[string]string{
-		"":                  "",
-		Erased:              Erased,
-		"no user ann@x.org": Masked,
+		"":                     "",
+		"deferred for 1m30s":   "deferred for 1m30s",
+		"deferred for 1s: ann": Masked,
+		Erased:                 Erased,
+		"no user ann@x.org":    Masked,
 		"the endpoint returned 503 Service Unavailable":                   "the endpoint returned 503 Service Unavailable",
 		"the endpoint returned 422 Unprocessable Entity: ann timed out":   "the endpoint returned 422 Unprocessable Entity: [masked]",
 		"the endpoint returned # Not Found: ann":                          "the endpoint returned # Not Found: [masked]",
