@@ -49,7 +49,8 @@ func of(ctx context.Context) (*hand, error) {
 // since others who look at the task wait for the transaction from then on, and return nil
 // once that is committed.
 //
-// store.ErrFenced says that the task is somebody else's by now: the transaction has to be
+// store.ErrFenced says that another worker owns the task, or that its row in an adopted table
+// has changed since the handler received it: the transaction has to be
 // rolled back, and with it what was written. On PostgreSQL with repeatable read, a transaction that
 // began long before has to begin anew: the task was renewed since.
 func Complete(ctx context.Context, tx outrider.Execer) error {
