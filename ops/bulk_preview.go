@@ -165,6 +165,9 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if p.Events == 0 {
 		return p, nil
 	}
+	if r.Verb == VerbDiscard {
+		p.Writes = discardWrites(s.ops.cfg.Store)
+	}
 	if r.Verb == VerbEdit {
 		sum := sha256.Sum256(r.Payload)
 		p.PayloadSHA256 = hex.EncodeToString(sum[:])

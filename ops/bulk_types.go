@@ -100,6 +100,8 @@ type Selection struct {
 	Archives    []string `json:"archives,omitempty"`
 	// PayloadSHA256 identifies the new payload of an edit.
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
+	// Writes describes what a discard changes in an adopted table.
+	Writes string `json:"writes,omitempty"`
 
 	// Events is the number of eligible events. Ineligible counts the others by reason.
 	Events        int64   `json:"events"`

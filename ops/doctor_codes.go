@@ -42,7 +42,7 @@ var findingCodes = map[Severity][]string{
 	},
 	SeverityInfo: {
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored",
-		"adopted-no-attempts", "adopted-ties", "adopted-external-cleanup",
+		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup",
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide",
 	},
 }

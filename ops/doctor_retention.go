@@ -55,7 +55,8 @@ func (d *Doctor) retentionUnset(cause string) []Finding {
 		block = "{tasks: {done: 7d, discarded: 30d}}"
 	}
 	return []Finding{{Code: "retention-unset", Message: cause + ", so the table grows without limit",
-		Fix: "add `retention: " + block + "` to the source; see docs/guides/cleanup.md"}}
+		Fix: "add `retention: " + block + "` to the source. It permanently deletes older rows unless you add an archive, " +
+			"so preview it before you restart the relay: outrider cleanup run --dry-run; see docs/guides/cleanup.md"}}
 }
 
 func cleanupFindings(h CleanupHistory, p Policy) []Finding {

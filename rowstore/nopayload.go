@@ -3,6 +3,7 @@ package rowstore
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -10,7 +11,11 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/store"
 )
+
+var errUnmappedPayload = errors.New("no payload is mapped")
 
 // payloadName matches the usual names of a message body, in lower case and without underscores.
 var payloadName = regexp.MustCompile(`^(event|message|msg|outbox|json|serialized|raw)?(payload|body|data|content|message|event)(json|text|bytes|blob)?$`)
@@ -52,7 +57,7 @@ func (s *Store) refuseUnmappedPayload(ctx context.Context, columns []string, cla
 			return err
 		}
 		if size > 0 {
-			return outrider.WithHint(fmt.Errorf("table %s: column %s has content, but no payload is mapped, so rows would be sent without it and recorded as delivered", e.Name, name),
+			return outrider.WithHint(fmt.Errorf("table %s: column %s has content, but %w, so rows would be sent without it and recorded as delivered", e.Name, name, errUnmappedPayload),
 				"add `payload: "+name+"` to the mapping, or `no_payload: true` to send empty messages")
 		}
 	}
@@ -66,6 +71,15 @@ func (s *Store) checkPayloadMapped(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	return columns, s.refuseUnmappedPayload(ctx, columns, ` limit ?`, payloadSample)
+}
+
+// diagnosePayload reports the mapping that Join refuses.
+func (s *Store) diagnosePayload(ctx context.Context) ([]store.Finding, error) {
+	_, err := s.checkPayloadMapped(ctx)
+	if errors.Is(err, errUnmappedPayload) {
+		return []store.Finding{dbcheck.FromError("config-invalid", err)}, nil
+	}
+	return nil, err
 }
 
 // checkPayloads stops delivery if a row that was read has content in an unmapped payload column.

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"context"
 	"database/sql"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // adoptedOrders creates a table with two FAILED rows and a deletion. It returns the database's
@@ -42,15 +45,24 @@ destinations:
 	return path, file
 }
 
+// callOutput returns both output streams of a command, whatever its exit code.
+func callOutput(t *testing.T, args ...string) string {
+	t.Helper()
+	var out strings.Builder
+	runCommand(t.Context(), t, args, strings.NewReader(""), &out, &out)
+	return out.String()
+}
+
 func TestDiscardSaysWhatItWrites(t *testing.T) {
 	t.Parallel()
 	_, file := adoptedOrders(t, ", payload: payload")
 	mustRun(t, "migrate", "up", "--set", "ops", "-c", file)
 	for _, args := range [][]string{
 		{"skip", "--all", "--destination", "main"},
+		{"discard", "--where", "type:Paid", "--dry-run"},
 		{"skip", "1"},
 	} {
-		_, said := tell(t, append(args, "-c", file)...)
+		said := callOutput(t, append(args, "-c", file)...)
 		if !strings.Contains(said, "sets status to PUBLISHED and published_at to the current time") || !strings.Contains(said, "status.discarded") {
 			t.Errorf("%v printed:\n%s", args, said)
 		}
@@ -71,11 +83,20 @@ func TestAdoptPointsOutDiscardsAndDeletions(t *testing.T) {
 func TestEmptyMessagesNeedASetting(t *testing.T) {
 	t.Parallel()
 	_, file := adoptedOrders(t, "")
-	if code, said := tell(t, "config", "validate", "-c", file); code != 0 || !strings.Contains(said, "every message is empty") {
-		t.Fatalf("config validate ended with %d:\n%s", code, said)
+	if said := callOutput(t, "config", "validate", "-c", file); !strings.Contains(said, "no_payload: true") {
+		t.Fatalf("config validate printed:\n%s", said)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var log strings.Builder
+	if code := runCommand(ctx, t, []string{"run", "-c", file}, strings.NewReader(""), io.Discard, &log); code == 0 || !strings.Contains(log.String(), "`payload: payload`") {
+		t.Errorf("run ended with %d:\n%s", code, &log)
+	}
+	if said := callOutput(t, "doctor", "-c", file); !strings.Contains(said, "config-invalid") {
+		t.Errorf("doctor printed:\n%s", said)
 	}
 	_, file = adoptedOrders(t, ", no_payload: true")
-	if code, said := tell(t, "config", "validate", "-c", file); code != 0 || strings.Contains(said, "empty") {
-		t.Errorf("with no_payload, config validate ended with %d:\n%s", code, said)
+	if said := callOutput(t, "config", "validate", "-c", file); !strings.Contains(said, "is valid") || strings.Contains(said, "no_payload: true") {
+		t.Errorf("with no_payload, config validate printed:\n%s", said)
 	}
 }

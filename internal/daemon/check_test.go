@@ -78,7 +78,8 @@ func TestCheckWarns(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ source, rest, want string }{
 		{sqliteSource + ", retention: {published: 14d, archive: {dir: DIR/new}}", twoLogs, ""},
-		{postgresSource + ", table: {name: t}, capture: log", twoLogs, ""},
+		{postgresSource + ", table: {name: t, payload: p}, capture: log", twoLogs, ""},
+		{postgresSource + ", table: {name: t}, capture: log", twoLogs, "has no payload"},
 		{sqliteSource + ", retention: {published: 6m}", oneLog,
 			"2: sources[0].retention.published: published events are deleted after 6 minutes, without an archive; m means minutes; if you meant months, write 183d"},
 		{sqliteSource + ", retention: {tasks: {done: 84m}}", oneLog, "completed tasks are deleted after 1 hour 24 minutes"},
@@ -88,9 +89,9 @@ func TestCheckWarns(t *testing.T) {
 		{sqliteSource + ", retention: {inbox: 7d, archive: {table: true}}", oneLog, "retention.archive: stays empty"},
 		{sqliteSource + ", retention: {published: 7d, archive: {dir: DIR/text}}", oneLog, "archive.dir: is not a directory"},
 		{sqliteSource + `, retention: {published: 7d, blackouts: [{from: "08:00", to: "20:00", zone: UTC}, {from: "19:00", to: "09:00", zone: UTC}]}`, oneLog, "cleanup never runs"},
-		{sqliteSource + ", table: {name: t, delivered: delete}, retention: {published: 7d}", oneLog, "retention.published: has no effect"},
-		{sqliteSource + ", table: {name: t, status: {}}, retention: {published: 7d}", oneLog, "cleanup cannot run: neither published_at nor created_at"},
-		{sqliteSource + ", table: {name: t}, retention: {payloads: 7d}", oneLog, "cleanup cannot run: no payload column"},
+		{sqliteSource + ", table: {name: t, payload: p, delivered: delete}, retention: {published: 7d}", oneLog, "retention.published: has no effect"},
+		{sqliteSource + ", table: {name: t, payload: p, status: {}}, retention: {published: 7d}", oneLog, "cleanup cannot run: neither published_at nor created_at"},
+		{sqliteSource + ", table: {name: t, no_payload: true}, retention: {payloads: 7d}", oneLog, "cleanup cannot run: no payload column"},
 		{mysqlSource, "- {name: a, log: {}, from: now}", "4: destinations[0].from: has no effect"},
 		{sqliteSource, "- {name: a, log: {}, to: x, dead_letter: x}", "dead_letter: is the same as to"},
 		{sqliteSource, "- {name: a, log: {}, routes: [{to: x}, {match: 'type:A', to: y}]}", "routes[1].to: is never used"},

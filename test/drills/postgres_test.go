@@ -22,10 +22,9 @@ func timePartitionMissing(d *drill) {
 		d.t.Fatal("an insert succeeded without a partition")
 	}
 
-	d.stepExits(exitFailed).prints("CRITICAL partition-missing", "outrider cleanup run")
-	d.retention = "published: 7d"
-	d.writeConfig()
-	d.step()
+	d.awaitOutput("status", "inserts fail")
+	doctor := d.stepExits(exitFailed).prints("CRITICAL partition-missing", "deletes nothing")
+	d.exec("%s", doctor.find(`owner, run: (create table .*)`))
 	d.step().omits("partition-missing|partitions-low")
 	d.exec("%s", insert)
 	d.wantDelivered("1")

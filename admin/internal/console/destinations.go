@@ -14,7 +14,7 @@ import (
 type totals struct{ Pending, Publishing, Waiting, Failed, BlockedKeys store.Count }
 
 func sumDestinations(destinations []ops.DestinationStatus) (t totals) {
-	add := func(sum *store.Count, c store.Count) { sum.N, sum.Estimate = sum.N+c.N, sum.Estimate || c.Estimate }
+	add := func(sum *store.Count, c store.Count) { *sum = sum.Add(c) }
 	for _, d := range destinations {
 		add(&t.Pending, d.Pending)
 		add(&t.Publishing, d.Publishing)

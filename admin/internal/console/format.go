@@ -58,6 +58,9 @@ func decimal(n float64) string {
 func rate(perSecond float64) string { return decimal(perSecond) + "/s" }
 
 func count(c store.Count) string {
+	if c.Approximate {
+		return "~" + humanize.Comma(c.N)
+	}
 	if c.Estimate {
 		return humanize.Comma(c.N) + "+"
 	}
