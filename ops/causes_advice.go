@@ -105,25 +105,31 @@ func (r *DoctorReport) promoteCauses() {
 }
 
 // lateFix advises more capacity only if no other finding can explain a delay.
-func lateFix(destination string, findings []Finding, complete, tasks bool) string {
+func lateFix(destination string, status store.Status, findings []Finding, complete bool) string {
 	const list = "; to see what is waiting: outrider list --where state:pending,waiting,publishing"
 	for _, code := range []string{"relay-absent", "destination-unserved", "destination-paused", "delivery-failing",
 		"breaker-open", "cause-unknown", "stuck-publishing", "keys-blocked"} {
 		if slices.ContainsFunc(findings, func(f Finding) bool {
-			return f.Code == code && (tasks || f.Destination == "" || f.Destination == destination)
+			return f.Code == code && (status.Workers || f.Destination == "" || f.Destination == destination)
 		}) {
 			return "resolve the finding " + code + list
 		}
 	}
+	var backlog store.DestinationStatus
+	if i := slices.IndexFunc(status.Destinations, func(d store.DestinationStatus) bool { return d.Name == destination }); i >= 0 {
+		backlog = status.Destinations[i]
+	}
 	switch {
 	case !complete:
 		return "the cause could not be checked; resolve the finding check-failed" + list
-	case tasks:
-		return "no task is failing; start or add workers" + list
-	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Code == "failed-events" && f.Destination == destination }):
-		return "a FAILED event blocks the later events of its key; resolve the finding failed-events first" + list
+	case backlog.Failed.N > 0 && backlog.BlockedKeys.N > 0:
+		return "keys are blocked; resolve the finding failed-events first" + list
+	case backlog.Publishing.N > 0 && backlog.Pending.N == 0:
+		return "the backlog is in flight and has no result yet; check the destination's response times and rate limits" + list
+	case status.Workers:
+		return "no waiting task has an error; start or add workers" + list
 	}
-	return "no event is failing; add relays, or raise their limits" + list
+	return "no waiting event has an error; add relays, or raise their limits" + list
 }
 
 // withCause adds the current cause to the reasons that stop a lane, or a note if it is unknown.

@@ -195,3 +195,18 @@ func TestUnrecordedCauseIsUnknown(t *testing.T) {
 	f.exec("drop table outbox_samples")
 	o.wantText(o.causes().Unknown[0].Reason, "unknown, because")
 }
+
+func TestUnansweredEventsDoNotCallForMoreRelays(t *testing.T) {
+	t.Parallel()
+	f := open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db"))
+	o := &outage{bulkFixture: &bulkFixture{fixture: f, events: f.store.(bulkStore)}}
+	o.service = f.monitored(ops.SLA{Destination: "main", MaxAge: time.Nanosecond})
+	f.enqueue(3)
+	defer f.recordedRelay(o.service, unresponsiveSink{memsink.New(memsink.Config{})})()
+	o.await(store.InHand, 3)
+	f.until("doctor blames the destination", func() bool {
+		late, _ := o.finding("sla-exceeded")
+		equal(f, "advises more relays", strings.Contains(late.Fix, "add relays"), false)
+		return strings.Contains(late.Fix, "the backlog is in flight")
+	})
+}

@@ -58,7 +58,7 @@ func (d *Doctor) checkDelivery(ctx context.Context) ([]Finding, error) {
 	findings, err = append(findings, causeFindings(causes)...), errors.Join(err, failure)
 	for i, f := range findings {
 		if f.Code == "sla-exceeded" {
-			findings[i].Fix = lateFix(f.Destination, findings, err == nil, status.Workers || d.cfg.Tasks)
+			findings[i].Fix = lateFix(f.Destination, status, findings, err == nil)
 		}
 	}
 	return findings, err

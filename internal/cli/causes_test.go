@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"sync"
@@ -93,5 +95,28 @@ admin: {listen: "127.0.0.1:0"}`, strings.TrimPrefix(r.owner, "sqlite:"))))
 	followFailures(t, "--server", server)
 	if out := mustRun(t, "audit", "list", "--server", server); !strings.Contains(out, "retry.waiting") {
 		t.Errorf("the retry is not audited:\n%s", out)
+	}
+}
+
+func TestServerReportsFailingTasksBesideEvents(t *testing.T) {
+	t.Parallel()
+	r := newRetentionDB(t, "sqlite")
+	r.migrate(t, "ops")
+	r.migrate(t, "tasks")
+	r.exec(t, `insert into outbox_tasks (task_type, payload) values ('SendReceipt', '{}')`)
+	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }))
+	t.Cleanup(app.Close)
+	server := startServer(t, "run", "-c", writeConfig(t, fmt.Sprintf(`listen: off
+sources: [{name: shop, sqlite: {path: %q}}]
+destinations: [{name: orders, log: {}}]
+workers: [{name: mail, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: 1h}]
+admin: {listen: "127.0.0.1:0"}`, strings.TrimPrefix(r.owner, "sqlite:"), app.URL)))
+	until(t, "status names the error of the task", func() bool {
+		_, out, _ := runWithInput(t, "", "status", "--server", server)
+		return strings.Contains(out, "1 task failing") && strings.Contains(out, "next: outrider failures --server "+server+" --tasks")
+	})
+	want := "outrider retry --waiting --destination mail --class refused --server " + server + " --tasks"
+	if _, out, _ := runWithInput(t, "", "doctor", "--server", server); !strings.Contains(out, want) {
+		t.Errorf("doctor does not suggest %q:\n%s", want, out)
 	}
 }

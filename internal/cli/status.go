@@ -25,6 +25,8 @@ func (c *statusCmd) Run(a *app) error {
 	}
 	if !c.remote(a) {
 		sources = a.config.WithTaskTables(sources...)
+	} else {
+		sources = c.withFailingTasks(a, sources)
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 	defer cancel()

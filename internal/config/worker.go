@@ -152,12 +152,18 @@ func (c *Config) WithTaskTables(sources ...Source) []Source {
 	for _, s := range sources {
 		tables = append(tables, s)
 		if !s.IsTasks() && len(c.WorkersOf(s.Name)) > 0 {
-			s.OfTasks()
-			s.Heartbeat, s.secondary = nil, true
-			tables = append(tables, s)
+			tables = append(tables, s.TaskTable())
 		}
 	}
 	return tables
+}
+
+// TaskTable returns a copy of a source of events that selects its tasks.
+func (s *Source) TaskTable() Source {
+	tasks := *s
+	tasks.OfTasks()
+	tasks.Heartbeat, tasks.secondary = nil, true
+	return tasks
 }
 
 // OfTasks selects the source's tasks instead of its events.
