@@ -17,9 +17,16 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// withDeliveries adds the field that the archives in testdata/v1 do not have.
+func withDeliveries(events []store.Retained) []store.Retained {
+	events[0].Deliveries = map[string]store.Delivery{"kafka": store.DeliveryConfirmed, "audit": store.DeliveryUnknown, "search": store.DeliveryFiltered}
+	events[1].Deliveries = map[string]store.Delivery{"\xff": store.DeliveryNotRecorded}
+	return events
+}
+
 func TestRoundTrip(t *testing.T) {
 	onStorages(t, func(t *testing.T, a *Archive) {
-		events := samples()
+		events := withDeliveries(samples())
 		for i := 12; i <= 500; i++ {
 			events = append(events, event(i, []byte("{}")))
 		}
@@ -99,7 +106,7 @@ func TestVersion1StaysReadable(t *testing.T) {
 
 // A new field of an event must be added to the formats, or cleanup would lose it.
 func TestSamplesSetEveryField(t *testing.T) {
-	e := samples()[0]
+	e := withDeliveries(samples())[0]
 	for _, v := range []reflect.Value{reflect.ValueOf(e), reflect.ValueOf(e.Record), reflect.ValueOf(e.Record.Event)} {
 		for field, value := range v.Fields() {
 			// Another sample sets Unordered, and a Record has no Delay. Target belongs to one rerouted delivery.

@@ -27,7 +27,7 @@ func randomEvents(n int) []store.Retained {
 		}
 		return s
 	}
-	events := samples()
+	events := withDeliveries(samples())
 	for i := range n {
 		e := event(i, []byte(text()))
 		r := &e.Record

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +26,7 @@ import (
 )
 
 // ledgerFixture is a table whose events are named by their aggregate IDs. The receiver
-// refuses the type Refused, and never answers the first attempt of the type Lost.
+// rejects the type Refused, asks to retry the type Busy, and does not answer the first attempt of the type Lost.
 type ledgerFixture struct {
 	*fixture
 	table, records string
@@ -121,6 +123,9 @@ func (l *ledgerFixture) relay(omitted string, done func()) {
 			default:
 			}
 		}
+		if m.Type == "Busy" {
+			return sink.Result{Status: sink.Retry, Class: sink.ClassAuth, Err: errors.New("denied"), RetryAfter: time.Millisecond}
+		}
 		if m.Type == "Lost" || m.Type == "Refused" {
 			return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: errors.New("refused")}
 		}
@@ -129,7 +134,7 @@ func (l *ledgerFixture) relay(omitted string, done func()) {
 	}})
 	r, err := relay.New(relay.Config{Store: l.events, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{
 		Name: "main", Sink: out, FromEarliest: true, Match: func(r *outrider.Record) bool { return r.Type != omitted },
-		Retry: relay.Retry{Base: time.Millisecond},
+		Retry: relay.Retry{Base: time.Millisecond, MaxAttempts: 2},
 	}}})
 	l.check(err)
 	defer l.background(func(ctx context.Context) { _ = r.Run(ctx) })()
@@ -276,6 +281,57 @@ func TestEventsSettledWithoutTheTableAreNotRecorded(t *testing.T) {
 		l.relay("Placed", l.settled)
 		l.wantAccounts(unrecorded, unrecorded, accountFiltered)
 	})
+}
+
+func TestRefusedRetriesAreNotDelivered(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		l := newLedger(f, "native")
+		l.add("Busy")
+		l.relay("", func() {
+			l.settled()
+			_, err := l.service.Retry(f.Context(), bulkRequester, ops.ChangeRequest{ID: "1"})
+			f.check(err)
+			l.settled()
+		})
+		l.wantAccounts("FAILED not_delivered no safe")
+	})
+}
+
+// A relay with another match may have sent the event before it crashed.
+func TestEventFilteredAfterACrashMayHaveBeenDelivered(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		l, ctx := newLedger(f, "native"), f.Context()
+		l.add("Placed")
+		session, err := l.events.Join(ctx, store.JoinParams{
+			Relay: "crashed", Destinations: []store.Destination{{Name: "main", FromEarliest: true}}, TTL: time.Minute, Grace: time.Millisecond,
+		})
+		f.check(err)
+		leases, err := session.Acquire(ctx, store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})
+		f.check(err)
+		claim, err := session.Claim(ctx, store.ClaimParams{Lease: leases[0], MaxRecords: 10, MaxBytes: 1 << 20})
+		f.check(err)
+		equal(f, "claimed", len(claim.Records), 1)
+		f.check(session.Commit(ctx, store.CommitParams{Lease: leases[0], Start: []*store.Claim{claim}}))
+		l.wantAccounts("PUBLISHING unknown maybe unnecessary")
+		f.check(session.Leave(ctx))
+
+		l.relay("Placed", l.settled)
+		l.wantAccounts("EXCLUDED unknown maybe may_duplicate")
+	})
+}
+
+func TestMaintenanceRemovesOnlyTheRecordsOfDeletedRows(t *testing.T) {
+	t.Parallel()
+	const events = 1200 // more than two windows of the search
+	l := newLedger(open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db")), "text")
+	l.add(slices.Repeat([]string{"Placed"}, events)...)
+	l.relay("Placed", func() {
+		l.until("all events are settled", func() bool { return l.count("adopted where status = 'PENDING'") == 0 })
+	})
+	l.exec(`delete from adopted where aggregate_id like '%7'`)
+	l.check(l.events.(store.Maintainer).Maintain(l.Context()))
+	equal(l.fixture, "records", l.count(l.records), events*9/10)
+	equal(l.fixture, "filtered events", len(l.list("delivery:filtered aggregate_id:*1")), events/10)
 }
 
 func TestReusedRowIDDoesNotInheritARecord(t *testing.T) {
