@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/opsdb"
 )
 
@@ -204,7 +205,7 @@ func (r *operationRun) stop(ctx context.Context, state OperationState, step, rea
 	}
 	log := r.log.With("operation", r.id, "verb", r.op.Verb, "succeeded", r.op.Succeeded, "failed", r.op.Failed, "skipped", r.op.Skipped)
 	if state == OperationPaused {
-		log.Warn("bulk operation paused", "reason", reason)
+		log.Warn("bulk operation paused", "reason", concealPauseReason(reason, errtext.Summary))
 	} else {
 		log.Info("bulk operation finished")
 	}

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/errtext"
 )
 
 // breaker is the circuit breaker of a destination, shared by its workers.
@@ -328,7 +330,7 @@ func (b *breaker) logOutage(starts bool) {
 	id := "open " + b.name
 	if !b.logged && (starts || b.log.wouldLog(id)) {
 		b.logged = b.log.rateLimited(id, "destination unavailable; events wait without using retry attempts",
-			"destination", b.name, "error", b.err)
+			"destination", b.name, "error", errtext.Logged(b.err))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -73,7 +74,7 @@ func (r *Relay) logCauses(ctx context.Context) {
 			s := series[i]
 			logged[d.Name] = now
 			r.log.Warn("delivery keeps failing; events wait without using retry attempts", "destination", d.Name,
-				"class", s.Class, "error", s.Error, "events", s.Rows, "since", r.made.Add(s.First).UTC().Format(time.RFC3339), "hint", s.Hint)
+				"class", s.Class, "error", errtext.Logged(s.Error), "events", s.Rows, "since", r.made.Add(s.First).UTC().Format(time.RFC3339), "hint", s.Hint)
 		}
 	}
 }

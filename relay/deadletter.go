@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -249,7 +250,7 @@ func (p *deadLetterPublisher) pauseTarget(target string, until time.Duration) {
 func (p *deadLetterPublisher) recordFailure(m *deadLetter, pause time.Duration) {
 	o, r := m.outcome, m.result
 	p.relay.log.rateLimited("letter "+p.dest.Name+m.To+string(r.Class), "cannot deliver a dead-letter message",
-		"destination", p.dest.Name, "to", redact.URL(m.To), "event", m.ID, "class", r.Class, "error", errorText(r.Err), "hint", hint(r.Err))
+		"destination", p.dest.Name, "to", redact.URL(m.To), "event", m.ID, "class", r.Class, "error", errtext.Logged(errorText(r.Err)), "hint", hint(r.Err))
 	suffix := sanitize(fmt.Sprintf(" (dead letter not delivered: %s)", cmp.Or(errorText(r.Err), string(r.Class), r.Status.String())), store.MaxMessage/2)
 	o.Message = sanitize(o.Message, store.MaxMessage-len(suffix)) + suffix
 	if r.Status == sink.Reject {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -52,7 +53,7 @@ func (f *failureLog) retrying(d *destination, r *outrider.Record, class sink.Cla
 	}
 	f.log.Warn("event delivery failed and will be retried; similar failures are not logged",
 		"destination", d.Name, "event", r.ID, "row", r.Row, "type", r.Type, "key", r.Key,
-		"class", class, "attempts", attempts, "error", errorText(err), "hint", hint(err))
+		"class", class, "attempts", attempts, "error", errtext.Logged(errorText(err)), "hint", hint(err))
 }
 
 // failed logs that an event was marked as failed.
@@ -66,7 +67,7 @@ func (f *failureLog) failed(destination string, r *outrider.Record, o *store.Out
 		return
 	}
 	f.log.Warn("event marked FAILED; retry or skip it", "destination", destination, "event", r.ID, "row", r.Row,
-		"type", r.Type, "key", r.Key, "class", o.Class, "attempts", o.Attempts, "error", o.Message)
+		"type", r.Type, "key", r.Key, "class", o.Class, "attempts", o.Attempts, "error", errtext.Logged(o.Message))
 }
 
 // summarize logs the number of suppressed failures, and starts a new minute.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -102,7 +103,7 @@ func (b *ruleBreaker) observe(t *tally, callBegan, now time.Duration) {
 	}
 	b.open, b.openedAt, b.retryAt = true, now, now+jitter(max(b.Breaker.Base, retryAfter))
 	b.logged = b.log.rateLimited("open "+b.destination+" "+b.Name, "circuit breaker opened; only matching events wait, without using retry attempts",
-		"destination", b.destination, "breaker", b.Name, "error", b.err)
+		"destination", b.destination, "breaker", b.Name, "error", errtext.Logged(b.err))
 }
 
 // record updates the history of an event. It reports whether the result is a failure that

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/refusal"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -142,11 +143,11 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	log := w.cfg.Logger.With("id", t.ID, "row", t.Row, "attempt", t.Attempts)
 	switch {
 	case o.State == store.Failed:
-		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", o.Message)
+		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", errtext.Logged(o.Message))
 	case o.State == store.Waiting && o.Attempts < t.Attempts:
-		log.Info("task deferred", "why", o.Message)
+		log.Info("task deferred", "why", errtext.Logged(o.Message))
 	case o.State == store.Waiting:
-		log.Warn("task failed and will be retried", "class", o.Class, "error", o.Message)
+		log.Warn("task failed and will be retried", "class", o.Class, "error", errtext.Logged(o.Message))
 	}
 }
 
@@ -219,7 +220,7 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 		err := errNoReturn
 		defer func() {
 			if p := recover(); p != nil {
-				w.cfg.Logger.Error("task handler panicked", "id", h.ID, "panic", p, "stack", string(debug.Stack()))
+				w.cfg.Logger.Error("task handler panicked", "id", h.ID, "panic", errtext.Logged(fmt.Sprint(p)), "stack", string(debug.Stack()))
 				err = fmt.Errorf("panic: %v", p)
 			}
 			returned <- err

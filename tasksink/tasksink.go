@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -151,7 +152,7 @@ func (s *Sink) handle(ctx context.Context, m sink.Message, maySend func() bool) 
 func (s *Sink) call(ctx context.Context, m sink.Message) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.cfg.Logger.Error("event handler panicked", "id", m.ID, "panic", p, "stack", string(debug.Stack()))
+			s.cfg.Logger.Error("event handler panicked", "id", m.ID, "panic", errtext.Logged(fmt.Sprint(p)), "stack", string(debug.Stack()))
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()

@@ -85,7 +85,7 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	if err := checkBeforeStart(ctx, o); err != nil {
 		return nil, err
 	}
-	d := &Daemon{log: o.Logger, version: o.Version, next: o.Next, redact: o.Config.Redact}
+	d := &Daemon{log: maskedLog(o.Config, o.Logger), version: o.Version, next: o.Next, redact: o.Config.Redact}
 	if d.endpoints = o.endpoints; d.endpoints == nil {
 		d.endpoints = newEndpoints()
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/refusal"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -90,7 +91,7 @@ func (b *breaker) record(r sink.Result) {
 
 func (b *breaker) open(err error) {
 	if b.down == nil {
-		b.log.Warn("the endpoint is unavailable; tasks wait and use no attempts", "error", err, "hint", outrider.Hint(err))
+		b.log.Warn("the endpoint is unavailable; tasks wait and use no attempts", "error", errtext.Logged(err.Error()), "hint", outrider.Hint(err))
 	}
 	b.down, b.retryAt = b.down.updated(err), time.Now().Add(probeInterval)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/refusal"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -95,7 +96,7 @@ func (w *worker) refused(t *store.Task, r sink.Result) error {
 	v := w.claims.breaker.types.Refused(refusal.Refusal{Row: t.Row, Group: t.Type, Result: r,
 		Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true})
 	if v.Began {
-		w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", r.Err, "hint", outrider.Hint(r.Err))
+		w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
 	}
 	switch {
 	case v.Counts:

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestMaskingRulesApplyToTheLog(t *testing.T) {
+	t.Parallel()
+	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		request, _ := io.ReadAll(r.Body)
+		http.Error(w, string(request), http.StatusUnprocessableEntity)
+	}))
+	t.Cleanup(app.Close)
+	path := filepath.Join(t.TempDir(), "shop.db")
+	var db retentionDB
+	db.connect(t, "sqlite:"+path)
+	file := writeConfig(t, fmt.Sprintf(`listen: 127.0.0.1:0
+admin: {listen: "127.0.0.1:0", mask: {fields: [email]}}
+sources: [{name: shop, sqlite: {path: %q}}]
+destinations: [{name: hook, to: %[2]q, from: earliest, http: {allow: [127.0.0.1/32]}}]
+workers: [{name: mail, url: %[2]q, http: {allow: [127.0.0.1/32]}}]
+`, path, app.URL))
+	mustRun(t, "migrate", "up", "-c", file)
+	const payload = `'{"email":"zuzanna@example.com"}'`
+	db.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values ('order', '1', 'Placed', `+payload+`)`)
+	db.exec(t, `insert into outbox_tasks (task_type, payload) values ('mail', `+payload+`)`)
+
+	p := startRetentionRelay(t, file)
+	until(t, "both failures are logged", func() bool {
+		return strings.Contains(p.said(), "event marked FAILED") && strings.Contains(p.said(), "task marked FAILED")
+	})
+	p.stop(t)
+	if log := p.said(); strings.Contains(log, "zuzanna") || strings.Count(log, "422 Unprocessable Entity: [masked]") < 2 {
+		t.Errorf("the log must have the status and not the response:\n%s", log)
+	}
+	if db.count(t, `outbox_exceptions where message like '%zuzanna%'`)+db.count(t, `outbox_tasks where error like '%zuzanna%'`) != 2 {
+		t.Error("the stored errors do not have the response")
+	}
+}
