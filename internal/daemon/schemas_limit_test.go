@@ -33,7 +33,9 @@ destinations:
 		d.check(outbox.Add(t.Context(), d.db, outrider.Event{AggregateType: "tree", AggregateID: key, Type: "Tree", Payload: []byte(payload)}))
 	}
 	received := func(key string) func() bool {
-		return func() bool { return strings.Contains(d.file("strict"), key) && strings.Contains(d.file("lenient"), key) }
+		return func() bool {
+			return strings.Contains(d.file("strict"), key) && strings.Contains(d.file("lenient"), key)
+		}
 	}
 	send("first-key", 1)
 	until(t, "the schema is loaded", received("first-key"))
