@@ -110,7 +110,11 @@ func (d *drill) writeConfig() {
 	}
 	delivery := fmt.Sprintf("destinations: [{name: orders, from: earliest, retry: {%s}, breaker: {cap: 500ms}, %s}]", d.retry, d.destination)
 	if d.httpWorker {
-		delivery = fmt.Sprintf("workers: [{name: orders, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: 1h, poll: 100ms}]", d.receiver.url)
+		delay := "1s"
+		if d.retry == longBackoff {
+			delay = "1h"
+		}
+		delivery = fmt.Sprintf("workers: [{name: orders, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: %s, poll: 100ms}]", d.receiver.url, delay)
 	}
 	d.writeFile("outrider.yaml", fmt.Sprintf(`
 listen: %s

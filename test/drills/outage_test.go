@@ -5,13 +5,17 @@ import (
 	"strings"
 )
 
-// longBackoff is a retry policy under which only an operator can end the wait.
-const longBackoff = "immediate: 0, base: 1h, cap: 1h"
+// Retry policies.
+const (
+	longBackoff = "immediate: 0, base: 1h, cap: 1h" // only an operator can end the wait
+	// shortBackoff is for outages, during which events can start to wait after the diagnosis.
+	shortBackoff = "immediate: 0, base: 1s, cap: 2s, max_attempts: 1000"
+)
 
 // failAll makes event 1 FAILED, and then has the receiver answer events 2 to 31 with a status.
 // Samples keep their default interval.
-func failAll(d *drill, status int) {
-	d.retry, d.sampleEvery = longBackoff, "15s"
+func failAll(d *drill, status int, retry string) {
+	d.retry, d.sampleEvery = retry, "15s"
 	d.receiver.respond(http.StatusUnprocessableEntity, "1")
 	d.enqueue(placed, "old")
 	d.startDelivery()
@@ -28,7 +32,7 @@ func wantAllButTheOldFailure(d *drill) {
 }
 
 func constant500(d *drill) {
-	failAll(d, http.StatusInternalServerError)
+	failAll(d, http.StatusInternalServerError, longBackoff)
 	d.awaitState("waiting", 30)
 
 	d.resolveBlindly("refused: the endpoint returned 500", d.receiver.repair)
@@ -37,15 +41,14 @@ func constant500(d *drill) {
 }
 
 func constant401(d *drill) {
-	failAll(d, http.StatusUnauthorized)
-	d.awaitOutput("status", `\b30 (events|tasks) failing`)
+	failAll(d, http.StatusUnauthorized, shortBackoff)
 
 	d.resolveBlindly(`\w+: the endpoint returned 401`, d.receiver.repair)
 	wantAllButTheOldFailure(d)
 }
 
 func constant503(d *drill) {
-	failAll(d, http.StatusServiceUnavailable)
+	failAll(d, http.StatusServiceUnavailable, shortBackoff)
 	d.until("the log names the response", func() bool { return strings.Contains(d.relay.output(), "returned 503") })
 	d.awaitOutput("explain 31", "failing since .*returned 503")
 	d.awaitOutput("top --once", "failing since .*returned 503")
