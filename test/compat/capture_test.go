@@ -62,7 +62,11 @@ func TestUpgradeCapture(t *testing.T) {
 			stop = d.startRelay(current)
 			insert("upgraded")
 			awaitDelivered(d, "stopped", "upgraded")
-			awaitActiveCapture(d)
+			if c.database == "MySQL" { // hides the trigger from a user with the released privileges
+				awaitCapture(d, "unknown")
+				d.exec("grant trigger on shop_outbox to " + user)
+			}
+			awaitCapture(d, "active")
 
 			current.run(t, "outrider", "migrate", "up", "-c", owner)
 			insert("migrated")
@@ -71,7 +75,7 @@ func TestUpgradeCapture(t *testing.T) {
 			stop = d.startRelay(current)
 			insert("restarted")
 			awaitDelivered(d, "restarted")
-			awaitActiveCapture(d)
+			awaitCapture(d, "active")
 			d.check(stop(os.Interrupt))
 			if copies := list(current); len(copies) != d.lastAdoptedID {
 				t.Errorf("%d rows have these copies: %+v", d.lastAdoptedID, copies)
@@ -80,14 +84,14 @@ func TestUpgradeCapture(t *testing.T) {
 	}
 }
 
-func awaitActiveCapture(d *deployment) {
+func awaitCapture(d *deployment, state string) {
 	d.t.Helper()
 	type status struct {
 		Sources []struct{ Capture ops.CaptureStatus }
 	}
 	await(d.t, func() string {
-		if c := query[status](d, current, "native", "status").Sources[0].Capture; c.State != "active" {
-			return fmt.Sprintf("capture to be active: %s, %+v", c.State, c.Problem)
+		if c := query[status](d, current, "native", "status").Sources[0].Capture; c.State != state {
+			return fmt.Sprintf("capture to be %s: %s, %+v", state, c.State, c.Problem)
 		}
 		return ""
 	})

@@ -39,12 +39,23 @@ func outputs(t *testing.T, b *build) (facts []string) {
 	if b != secondRelease { // TestReferenceNames covers its metrics
 		facts = append(facts, databaseMetrics(d)...)
 	}
-	return append(facts, commandFacts(d, b,
+	if b != firstRelease {
+		facts = append(facts, commandFacts(d, b, "failures --db DSN", "explain 2 --db DSN", "explain 999 --db DSN", "trace 2 --db DSN",
+			"config explain -c FILE", "migrate grants --db DSN", "audit list --db DSN", "access token oncall")...)
+	}
+	facts = append(facts, commandFacts(d, b,
 		"version", "unknown", "list --db DSN --limit 0", "show 999 --db DSN", "config validate -c FILE",
 		"route test -c FILE --type T --aggregate-type a --aggregate-id 1", "migrate sql --dialect postgres",
 		"migrate status --db DSN", "migrate down --db DSN", "adopt --db DSN --table shop_outbox",
 		"status -c FILE", "status --db DSN --tasks", "list --db DSN --limit 4", "show 2 --db DSN",
 		"retire native --dry-run --db DSN", "rebase --dry-run --db DSN", "retry --all --db DSN", "skip 4 --db DSN", "retry 2 --db DSN",
+	)...)
+	if b == firstRelease {
+		return facts
+	}
+	return append(facts, commandFacts(d, b,
+		"migrate up --set ops --db DSN", "redrive --db DSN", "redrive --all --dry-run -c FILE --source adopted", "ops show op-none --db DSN",
+		"resume native --db DSN", "audit verify --db DSN --head 00", "archive list -c FILE --source native",
 	)...)
 }
 
