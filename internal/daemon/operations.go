@@ -15,6 +15,10 @@ import (
 // operationsRecheck is the interval between checks for tables that do not exist yet.
 const operationsRecheck = 10 * time.Second
 
+// operationVersions are the oldest schemas on which operations run. Later migrations must not be
+// required here, because a daemon is upgraded before its tables and continues running operations.
+var operationVersions = map[migrate.Set]int{migrate.Ops: 6, migrate.Tasks: 1}
+
 // RunOperations executes the bulk operations on a source's events and tasks until
 // ctx ends. It shares no connection with the relay, and keeps none open for a table
 // until the required migrations are applied.
@@ -62,7 +66,7 @@ func (s operationService) migrated(ctx context.Context) bool {
 	defer cancel()
 	for _, set := range s.requires {
 		state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: dialect, Set: set})
-		if err != nil || state.Version < state.Newest {
+		if err != nil || state.Version < operationVersions[set] {
 			return false
 		}
 	}
