@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"strings"
@@ -70,8 +71,8 @@ func TestUpgradeArchives(t *testing.T) {
 					d.operate(current, "native", "replay", "--token", preview.Token, "--reason", "upgrade")
 					awaitDelivered(d, format+"-"+migration)
 					cleanUp(d, current)
-					if all := query[archiveList](d, current, "native", "archive", "verify"); len(all.Archives) <= len(old.names) {
-						t.Errorf("%s: cleanup added no archive to %q: %+v", format, old.names, all)
+					if len(missing(storedArchives(d, current), old.names)) == 0 {
+						t.Errorf("%s: cleanup added no archive to %q", format, old.names)
 					}
 				}
 			}
@@ -80,15 +81,34 @@ func TestUpgradeArchives(t *testing.T) {
 	}
 }
 
-type archiveList struct{ Archives []struct{ Name string } }
+// storedArchives verifies and lists the archives in the configured storage. The command fails if the database
+// records archives that are elsewhere, which is the case after this test changes the storage.
+func storedArchives(d *deployment, b *build) (names []string) {
+	out, err := execute(".", b.program(d.t, "outrider"), "archive", "verify", "-c", d.config, "-o", "json")
+	var list struct {
+		Archives []struct {
+			Name, Record string
+			Verified     bool
+		}
+	}
+	if json.Unmarshal([]byte(out), &list) != nil {
+		d.t.Fatalf("%v\n%s", err, out)
+	}
+	for _, a := range list.Archives {
+		if a.Verified {
+			names = append(names, a.Name)
+		} else if a.Record != "missing" {
+			d.t.Errorf("%s is damaged: %v", a.Name, err)
+		}
+	}
+	return names
+}
 
 // releasedArchives has the commands that read the release's archives, and what the release reported.
 type releasedArchives struct{ names, commands, values []string }
 
 func readArchives(d *deployment) (r releasedArchives) {
-	for _, a := range query[archiveList](d, secondRelease, "native", "archive", "list").Archives {
-		r.names = append(r.names, a.Name)
-	}
+	r.names = storedArchives(d, secondRelease)
 	r.commands = []string{"archive verify " + strings.Join(r.names, " "), "archive restore " + strings.Join(r.names, " ")}
 	r.values = storedValues(d, secondRelease, "native", r.commands...)
 	return r

@@ -40,7 +40,7 @@ func outputs(t *testing.T, b *build) (facts []string) {
 		facts = append(facts, databaseMetrics(d)...)
 	}
 	if b != firstRelease {
-		facts = append(facts, commandFacts(d, b, "failures --db DSN", "explain 2 --db DSN", "explain 999 --db DSN", "trace 2 --db DSN",
+		facts = append(facts, commandFacts(d, b, "failures --db DSN", "explain 2 --db DSN", "explain 999 --db DSN", "trace 1 --db DSN",
 			"config explain -c FILE", "migrate grants --db DSN", "audit list --db DSN", "access token oncall")...)
 	}
 	facts = append(facts, commandFacts(d, b,
@@ -88,6 +88,7 @@ func jsonShape(path, text string) (facts []string) {
 		case map[string]any:
 			// These optional fields depend on timing. TestJSONFields covers them.
 			delete(value, "gone")
+			delete(value, "notes")
 			delete(value, "warnings")
 			for name, member := range value {
 				walk(path+"."+name, member)
