@@ -26,8 +26,9 @@ func TestDev(t *testing.T) {
 		_ = write.Close()
 	}()
 	// Enqueued once there are tables, which a second dev would not make again.
-	for ctx.Err() == nil && Run(ctx, []string{"status", "--db", dsn}, strings.NewReader(""), io.Discard, io.Discard) != exitOK {
-	}
+	until(t, "the tables exist", func() bool {
+		return Run(ctx, []string{"status", "--db", dsn}, strings.NewReader(""), io.Discard, io.Discard) == exitOK
+	})
 	enqueue(t, dsn, 1)
 	line, err := bufio.NewReader(read).ReadBytes('\n')
 	if err != nil {

@@ -167,9 +167,15 @@ func TestSilentDatabase(t *testing.T) {
 // until waits for what takes a moment.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for end := time.Now().Add(limit); !cond(); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(limit); ; {
+		began := time.Now()
+		if cond() {
+			return
+		}
 		if time.Now().After(end) {
 			t.Fatalf("after %v still waiting for: %s", limit, what)
 		}
+		// A condition that runs a command would otherwise keep a core busy.
+		time.Sleep(min(10*time.Millisecond+2*time.Since(began), 200*time.Millisecond))
 	}
 }
