@@ -102,6 +102,8 @@ const mysqlColumns = `
 		column_type in ('uuid', 'binary(16)', 'varbinary(16)', 'char(36)', 'varchar(36)'), if(data_type = 'varbinary', column_type, data_type)
 	from information_schema.columns where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?`
 
+var errNoColumns = errors.New("does not exist or is not accessible")
+
 func (p *Plan) readColumns(ctx context.Context) error {
 	query, args, kinds := postgresColumns, []any{p.QuotedTable()}, postgresKinds
 	if p.DB.Dialect == outrider.MySQL {
@@ -124,7 +126,7 @@ func (p *Plan) readColumns(ctx context.Context) error {
 	if err := rows.Err(); err != nil || len(p.Columns) > 0 {
 		return err
 	}
-	return outrider.WithHint(fmt.Errorf("table %s does not exist or is not accessible", p.QuotedTable()),
+	return outrider.WithHint(fmt.Errorf("table %s %w", p.QuotedTable(), errNoColumns),
 		"check table.name, including its case and schema; views cannot be captured")
 }
 

@@ -18,14 +18,21 @@ import (
 func (db DB) Review(ctx context.Context, spec Spec) (findings []store.Finding, _ error) {
 	spec.Mapping = spec.withDefaults()
 	p := &Plan{Spec: spec, DB: db, Columns: map[string]Column{}}
-	if err := p.readColumns(ctx); err != nil {
+	installed, err := db.State(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = p.readColumns(ctx)
+	if errors.Is(err, errNoColumns) && db.Dialect == outrider.MySQL && installed != nil {
+		// MySQL shows columns only to a role that has a privilege on them, which capture does not need.
+		return []store.Finding{{Code: "capture-unverified",
+			Message: "the mapping was not checked, because this role cannot see the columns of table " + p.QuotedTable(),
+			Fix:     "if the table exists, grant this role REFERENCES on it"}}, nil
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := p.checkColumns(); err != nil {
-		return nil, err
-	}
-	installed, err := db.State(ctx)
-	if err != nil {
 		return nil, err
 	}
 	if installed != nil {

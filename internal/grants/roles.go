@@ -114,9 +114,9 @@ func (p *plan) viewer() {
 func (p *plan) operator() {
 	p.viewer()
 	p.changeEvents()
-	if p.Features[Capture] && p.Captured != "" && !p.postgres() { // otherwise the catalog hides which table has the trigger
+	if p.Features[Capture] && p.Captured != "" && !p.postgres() { // otherwise the catalog hides the table's triggers and columns
 		schema, table := rowstore.CutName(p.Captured)
-		p.add("trigger", p.quote(cmp.Or(schema, p.Database))+"."+p.quote(table))
+		p.add("trigger, references", p.quote(cmp.Or(schema, p.Database))+"."+p.quote(table))
 	}
 	if p.Features[Tasks] {
 		p.changeTasks()
