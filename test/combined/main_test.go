@@ -1,0 +1,77 @@
+package combined
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/cli"
+)
+
+// asProgram is the variable that makes the test binary act as outrider.
+const asProgram = "OUTRIDER_TEST_AS_PROGRAM"
+
+// patience limits waits that normally take a few seconds.
+const patience = 2 * time.Minute
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asProgram) != "" {
+		os.Exit(cli.Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	}
+	os.Exit(m.Run())
+}
+
+// Kinds of source. Each has a configuration file in testdata.
+const (
+	native         = "native"
+	adopted        = "adopted"
+	logCapture     = "log-capture"
+	triggerCapture = "trigger-capture"
+	tasks          = "tasks"
+)
+
+// variant selects a configuration file, and the parts of it that depend on the database.
+type variant struct {
+	Kind, Dialect string
+	// Archive is s3, table, or the format of a directory.
+	Archive string
+	// Copies are the destinations besides the webhook.
+	Copies []string
+}
+
+var variants = []variant{
+	{native, "postgres", "s3", []string{"file", "kafka", "msk", "rabbitmq", "nats", "redis"}},
+	{native, "mysql", "table", nil},
+	{native, "sqlite", "jsonl", []string{"file"}},
+	{adopted, "postgres", "parquet", nil},
+	{adopted, "mysql", "jsonl", nil},
+	{logCapture, "postgres", "jsonl", []string{"debezium"}},
+	{triggerCapture, "postgres", "table", []string{"file"}},
+	{triggerCapture, "mysql", "parquet", nil},
+	{tasks, "postgres", "jsonl", nil},
+	{tasks, "mysql", "table", nil},
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// await repeats attempt until it returns nil, and fails the test with its last error otherwise.
+func await(t *testing.T, attempt func() error) {
+	t.Helper()
+	tick := time.NewTicker(250 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(patience); ; <-tick.C {
+		err := attempt()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("after %v: %v", patience, err)
+		}
+	}
+}

@@ -1,0 +1,23 @@
+{{template "process" .}}
+sources:
+{{- template "source" .}}
+{{- template "schemas" .}}
+    table:
+      name: shop_outbox
+      aggregate_type: aggregate_type
+      aggregate_id: aggregate_id
+      key: event_key
+      type: event_type
+      payload: payload
+      created_at: created_at
+      published_at: published_at
+      claimed_at: claimed_at
+      attempts: attempts
+      error: last_error
+      status: {publishing: SENDING, failed: FAILED, discarded: DROPPED}
+    retention:
+      published: 1s
+      discarded: 1s
+{{- template "cleanup" .}}
+destinations:
+{{- template "webhook" .}}

@@ -1,0 +1,45 @@
+{{template "process" .}}
+sources:
+{{- template "source" .}}
+{{- template "schemas" .}}
+    heartbeat: {every: 1h}
+    retention:
+      published: 1s
+      discarded: 1s
+      inbox: 30d
+      tasks: {done: 7d}
+{{- template "cleanup" .}}
+workers:
+  - name: mail
+{{- template "worker" .}}
+destinations:
+{{- template "webhook" .}}
+{{- if .Has "file"}}
+  - {name: file, from: earliest, log: {file: events.jsonl}}
+{{- end}}
+{{- if .Has "kafka"}}
+  - name: kafka
+    from: earliest
+    match: "!aggregate_id:invalid-*"
+    to: {{.Name}}
+    wire_format: {register: true}
+    kafka:
+      brokers: ["{{.Brokers.KafkaSASL}}"]
+      sasl:
+        mechanism: OAUTHBEARER
+        oauth: {token_url: {{.Services}}/token, client_id: relay, client_secret: relay-secret}
+      create_topics: {partitions: 1}
+      per_topic: [{topics: "*", timestamp: created}]
+  - name: msk
+    from: earliest
+    to: {{.Name}}
+    kafka:
+      brokers: ["{{.Brokers.MSK}}"]
+      tls: {ca_file: {{.CAFile}}, cert_file: {{.CertFile}}, key_file: {{.KeyFile}}}
+      sasl:
+        mechanism: AWS_MSK_IAM
+        aws: {access_key_id: AKIDTEST, secret_access_key: test-key}
+  - {name: rabbitmq, from: earliest, to: /{{.Name}}, rabbitmq: {urls: ["{{.Brokers.RabbitMQ}}"]}}
+  - {name: nats, from: earliest, to: {{.Name}}, nats: {urls: ["{{.Brokers.NATS}}"]}}
+  - {name: redis, from: earliest, to: {{.Name}}, redis: {addresses: ["{{.Brokers.Redis}}"]}}
+{{- end}}
