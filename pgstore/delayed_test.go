@@ -99,7 +99,13 @@ func TestDelayedEventMovesNothingOfItsKey(t *testing.T) {
 				}
 			} else {
 				execAll(t, db, `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload, event_key, available_at)
-					values ('thing', '1', 'Happened', 'outside', 'a', clock_timestamp() + interval '1.5 s')`)
+					values ('thing', '1', 'Happened', 'outside', 'a', clock_timestamp() + interval '1 h')`)
+				// An event that is already due when the relay reads it would be in its key's order.
+				until(t, "the delivery state row of the delayed event", func() bool {
+					var scheduled bool
+					return db.QueryRow(`select state = 'SCHEDULED' from outbox_exceptions`).Scan(&scheduled) == nil && scheduled
+				})
+				execAll(t, db, `update outbox_events set available_at = clock_timestamp()`, `update outbox_exceptions set due_at = clock_timestamp()`)
 			}
 			<-tried
 			settledBefore := settled.Load()
