@@ -10,7 +10,7 @@ ARGS ?=
 TIMEOUT ?= 45m
 
 # The linter spends much of its time on garbage collection unless its heap can grow.
-GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(NICE) $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
@@ -26,12 +26,12 @@ help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1|\2/p' $(MAKEFILE_LIST) | \
 		while IFS='|' read -r name text; do printf '  %-14s %s\n' "$$name" "$$text"; done
 
-# Tests mostly wait, so the linters use the idle time, at a lower priority.
+# The linters run before the tests, some of which fail if they get too little CPU time.
 .PHONY: test
 test: fmt-check ## run lint, compatibility checks and all tests on real servers
 	@$(MAKE) --no-print-directory -j2 install-all compile
-	@eval "$$(scripts/servers env)" && \
-		$(MAKE) --no-print-directory -k -j3 NICE='nice -n 15' test-env lint $(if $(EVERYTHING),test-external)
+	@$(MAKE) --no-print-directory lint
+	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory -k -j2 test-env $(if $(EVERYTHING),test-external)
 
 EVERYTHING = $(filter ./...,$(PKG))
 # Runs targets one at a time, also within make -j.
@@ -77,9 +77,9 @@ test-browser: servers chromium ## test the console in Chromium: make test-browse
 		$(GO) test -count=1 -vet=off -timeout=$(TIMEOUT) -v -run '^TestBrowser$$' ./admin
 
 .PHONY: screenshot
-screenshot: chromium ## run the demo for a minute, and save the README's picture of the console
+screenshot: chromium ## run the demo for a minute, and save the manual's pictures of the console
 	CGO_ENABLED=0 $(GO) build -o bin/outrider ./cmd/outrider
-	node test/browser/screenshot.mjs bin/outrider docs/images/console.png
+	node test/browser/screenshot.mjs bin/outrider docs/images
 
 .PHONY: chromium
 chromium: node_modules
@@ -222,7 +222,7 @@ lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, 
 
 .PHONY: lint-js
 lint-js: node_modules
-	$(NICE) npm run --silent lint
+	npm run --silent lint
 
 node_modules: package-lock.json
 	@scripts/need npm:npm
