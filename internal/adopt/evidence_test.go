@@ -240,3 +240,19 @@ func TestCheckReportsUnsafeMappings(t *testing.T) {
 		table.Version, table.Order = "", []string{"version"}
 	}
 }
+
+func TestCheckAcceptsAnErrorWithoutAnAttempt(t *testing.T) {
+	t.Parallel()
+	db, dialect := open(t, "postgres")
+	sign(t, db, dialect, `create table t (id serial primary key, payload text, tries int, err text, remark text, sent_at timestamptz);
+		insert into t values (1, '{}', 0, 'connection refused', 'call first', null)`, "")
+	for column, want := range map[string]bool{"err": false, "remark": true} {
+		r, err := Judge(t.Context(), db, dialect, rowstore.Table{Name: "t", ID: "id", Payload: "payload", PublishedAt: "sent_at", Attempts: "tries", Error: column})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if slices.Contains(names(r.Finding), "application-data") != want {
+			t.Errorf("error: %s: want application-data: %t, got %v", column, want, r.Finding)
+		}
+	}
+}

@@ -48,6 +48,10 @@ func (l *look) applicationData(role string, c rowstore.Column) string {
 		if strings.HasPrefix(name, "locked") || strings.HasPrefix(name, "last") {
 			break
 		}
+		// The relay itself leaves an error without an attempt, after a retry or during an outage.
+		if l.given && role == "error" && strings.Contains(name, "err") {
+			break
+		}
 		if l.unattempted(l.pendingRows()).countSet(c.Name) > 0 {
 			return "it is already set in pending rows with no recorded attempt"
 		}
