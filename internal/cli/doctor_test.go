@@ -155,6 +155,29 @@ func TestDoctorAdopted(t *testing.T) {
 	})
 }
 
+func TestDoctorReportsARenamedDestination(t *testing.T) {
+	t.Parallel()
+	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
+		const mapping = "table: {name: legacy, payload: payload, status: {failed: FAILED}}"
+		r.migrate(t, "rows")
+		r.exec(t, "create table legacy (id int not null primary key, payload text, status varchar(20))")
+		if r.dialect == "postgres" {
+			r.exec(t, r.names.Replace("alter table legacy owner to shop_owner"))
+		}
+		r.exec(t, "insert into legacy values (1, '{}', 'PENDING')")
+		r.destinations = "{name: orders, log: {}}"
+		file := r.ownerConfig(t, mapping)
+		wantFindings(t, "-config-invalid", "-c", file)
+
+		relay := startRetentionRelay(t, file)
+		until(t, "the row is delivered", func() bool { return strings.Contains(mustRun(t, "list", "-c", file), "PUBLISHED") })
+		relay.stop(t)
+		wantFindings(t, "-config-invalid", "-c", file)
+		r.destinations = "{name: renamed, log: {}}"
+		wantFindings(t, "config-invalid", "-c", r.ownerConfig(t, mapping))
+	})
+}
+
 func TestDoctorPostgres(t *testing.T) {
 	t.Parallel()
 	r := &retentionDB{dialect: "postgres", owner: testdb.Postgres(t), destinations: "{name: out, log: {}}"}

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // WithDoctor calls use with the Doctor of a source. If the store cannot be opened, the
@@ -92,6 +93,9 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 		dest := doctorDestination(d, cfg.Logger)
 		dest.FromNow = d.From == "now" && c.HasFrom(d)
 		cfg.Doctor.Destinations = append(cfg.Doctor.Destinations, dest)
+	}
+	if inspector, ok := cfg.Store.(store.Inspector); ok && len(cfg.Doctor.Destinations) > 0 && !cfg.Store.Capabilities().FanOut {
+		cfg.Doctor.Checks = append(cfg.Doctor.Checks, registeredNameCheck(inspector, cfg.Doctor.Destinations))
 	}
 }
 
