@@ -46,7 +46,8 @@ const (
 	Inbox Set = "inbox"
 	// Tasks is a table of work to be done: see package task.
 	Tasks Set = "tasks"
-	// Ops holds cleanup jobs, their history and archived events: see package ops.
+	// Ops holds the audit log, bulk operations, pauses, chart samples, cleanup jobs and
+	// archived events: see package ops.
 	Ops Set = "ops"
 	// Capture holds the state of log and trigger capture. It does not exist for SQLite.
 	Capture Set = "capture"
