@@ -27,6 +27,7 @@ const httpPrefix = "the endpoint returned "
 var phrases = []string{
 	Erased, "the endpoint sent a malformed or incomplete HTTP response",
 	"connection refused", "connection reset", "broken pipe", "no such host", "no route to host", "network is unreachable",
+	"connection lost before the response", "connection lost before the publisher confirm", "connection lost before the acknowledgment",
 	"i/o timeout", "context deadline exceeded", "timed out", "unexpected EOF",
 	"certificate has expired", "certificate signed by unknown authority", "certificate required", "handshake failure",
 	"UNKNOWN_TOPIC_OR_PARTITION", "TOPIC_AUTHORIZATION_FAILED", "CLUSTER_AUTHORIZATION_FAILED", "SASL_AUTHENTICATION_FAILED",

@@ -18,6 +18,7 @@ func TestSummary(t *testing.T) {
 		"the endpoint returned # Not Found: ann":                          "the endpoint returned # Not Found: [masked]",
 		"the endpoint returned 400 No user ann":                           "the endpoint returned 400: [masked]",
 		"the endpoint returned ann":                                       Masked,
+		"connection lost before the response: EOF":                        "connection lost before the response: [masked]",
 		"snoozed: the endpoint returned 429 Too Many Requests":            "the endpoint returned 429 Too Many Requests: [masked]",
 		`Post "http://x/ann": dial tcp: connection refused, or timed out`: "connection refused: [masked]",
 	} {
