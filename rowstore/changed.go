@@ -7,6 +7,14 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	// maxRevisions is the number of consecutive changed deliveries after which a row is FAILED.
+	// Otherwise a handler that updates its own row would be called without end.
+	maxRevisions    = 5
+	classRowChanged = "row_changed"
 )
 
 // originalIDHeader carries the event ID of a row that is sent again with changed content.
@@ -61,10 +69,10 @@ func (e *events) compareContent(t *tx, rows []*row, where string, args []any) (u
 	return unchanged, changed, err
 }
 
-// claimKeepingContent runs claim, which updates some locked rows. If that update can change their
-// fingerprints, it reads them again, so that the relay's own write does not count as a change.
+// claimKeepingContent runs claim, which updates some locked rows, and reads their fingerprints
+// again. A trigger can change them, and the relay's own write must not count as a change.
 func (e *events) claimKeepingContent(t *tx, rows []*row, claim func() error) error {
-	if !e.fingerprint.derived && !slices.ContainsFunc(rows, func(r *row) bool { return r.revision > 0 }) {
+	if !e.fingerprint.tracked {
 		return claim()
 	}
 	unchanged, _, err := e.compareContent(t, rows, `1 = 1`, nil)
@@ -87,13 +95,62 @@ func (e *events) putRevisions(t *tx, changed []changedRow) error {
 		if c.current.storedID != c.sent.storedID {
 			continue
 		}
-		_, err := t.exec(`insert into {exceptions} (source, row_id, event_key, state, lane, live, holds, attempts) values (?, ?, ?, ?, 0, 0, 0, ?)`+
+		// A flag with an earlier event ID would not apply to the row, so the change would not be counted.
+		_, err := t.exec(`delete from {exceptions} where source = ? and row_id = ? and event_key <> ? and state <> ?`,
+			e.flagSource(), []byte(c.current.at), []byte(c.current.storedID), flagOverridden)
+		if err != nil {
+			return err
+		}
+		_, err = t.exec(`insert into {exceptions} (source, row_id, event_key, state, lane, live, holds, attempts) values (?, ?, ?, ?, 0, 0, 0, ?)`+
 			t.upsert(`source, row_id`, `attempts`), e.flagSource(), []byte(c.current.at), []byte(c.current.storedID), flagChanged, c.sent.revision+1)
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// confirmRevisions restarts the count of consecutive changes for delivered rows that have not changed.
+func (e *events) confirmRevisions(t *tx, rows []*row, changed []changedRow) error {
+	var ids []place
+	for _, r := range rows {
+		if r.revision > r.confirmed && !slices.ContainsFunc(changed, func(c changedRow) bool { return c.sent == r }) {
+			ids = append(ids, r.at)
+		}
+	}
+	for chunk := range slices.Chunk(ids, most) {
+		in, args := e.rowIDs(chunk)
+		if _, err := t.exec(`update {exceptions} set starts = attempts where source = ? and `+in, append([]any{e.flagSource()}, args...)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lastRevision reports whether one more change makes the row FAILED.
+func (r *row) lastRevision() bool { return (r.revision-r.confirmed+1)%maxRevisions == 0 }
+
+// exhausted reports whether the row is FAILED instead of being sent again.
+func (c changedRow) exhausted() bool {
+	return c.sent.lastRevision() && c.current.storedID == c.sent.storedID
+}
+
+// failExhausted marks the changed rows that are not sent again as FAILED, and returns their exceptions.
+func (e *events) failExhausted(t *tx, lease int64, changed []changedRow) (xs []*exception, err error) {
+	for _, c := range changed {
+		if !c.exhausted() {
+			continue
+		}
+		x := c.sent.newException()
+		x.state, x.last, x.attempts, x.class = failed, 1, x.attempts+1, classRowChanged
+		x.message = fmt.Sprintf("the row changed during %d deliveries; a consumer must not update the mapped columns of its event", maxRevisions)
+		x.stands(e, false)
+		if err := e.fail(t, lease, c.current, &store.Outcome{State: store.Failed, Attempts: x.attempts, Class: x.class, Message: x.message}); err != nil {
+			return nil, err
+		}
+		xs = append(xs, x)
+	}
+	return xs, nil
 }
 
 // revise gives a changed row an ID of its own, because a consumer would drop the new content as a
@@ -117,13 +174,19 @@ func (s *Store) reportChanged(changed []changedRow) {
 		return
 	}
 	s.resends.Add(1)
-	var renamed, same []place
+	var exhausted, renamed, same []place
 	for _, c := range changed {
-		if _, isUUID := uuidBytes(c.sent.rec.ID); isUUID || c.current.storedID != c.sent.storedID {
+		switch _, isUUID := uuidBytes(c.sent.rec.ID); {
+		case c.exhausted():
+			exhausted = append(exhausted, c.sent.at)
+		case isUUID || c.current.storedID != c.sent.storedID:
 			renamed = append(renamed, c.sent.at)
-		} else {
+		default:
 			same = append(same, c.sent.at)
 		}
+	}
+	if len(exhausted) > 0 {
+		s.cfg.Logger.Error("event marked FAILED because its row changes during every delivery; retry or skip it", "table", s.events.Name, "rows", s.events.rowList(exhausted))
 	}
 	if len(renamed) > 0 {
 		s.cfg.Logger.Warn("row changed during delivery; it is sent again with a new event ID", "table", s.events.Name, "rows", s.events.rowList(renamed))

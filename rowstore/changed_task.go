@@ -9,18 +9,27 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-const (
-	// maxTaskRevisions is the number of changed runs after which a task is FAILED. Otherwise a
-	// handler that updates its own row would run without end.
-	maxTaskRevisions = 5
-	classRowChanged  = "row_changed"
-)
+// taskContent is what a task's row holds, apart from changes by the application.
+type taskContent struct {
+	fingerprint int64
+	text        string // the input of the fingerprint, on SQLite
+}
+
+// expected returns the content after the worker's last write.
+func (h *hold) expected() taskContent {
+	if c := h.renewed.Load(); c != nil {
+		return *c
+	}
+	return taskContent{h.row.fingerprint, h.content}
+}
 
 // completeTask records the success of a task, if its row satisfies a condition and still holds
 // what the handler received. A changed task becomes pending instead, and h.changed is set. In a
 // handler's transaction, it is left claimed, so that the transaction is rolled back.
 func (q *Tasks) completeTask(t *tx, h *hold, result, where string, args []any) (err error) {
-	rows := []*row{&h.row}
+	sent := h.row
+	sent.fingerprint = h.expected().fingerprint
+	rows := []*row{&sent}
 	complete := func(rows []*row, where string, args []any) error {
 		if q.Delivered != byMark {
 			return q.done(t, placesOfRows(rows), where, args)
@@ -39,11 +48,11 @@ func (q *Tasks) completeTask(t *tx, h *hold, result, where string, args []any) (
 		return err
 	}
 	c := q.resetting()
-	if h.lastRevision() {
+	if h.row.lastRevision() {
 		c = change{}
 		q.status(&c, q.Status.Failed)
 		q.failure(&c, &store.Outcome{State: store.Failed, Attempts: h.row.rec.Attempts, Class: classRowChanged,
-			Message: fmt.Sprintf("the row changed during %d runs; a handler must not update the mapped columns of its task", maxTaskRevisions)})
+			Message: fmt.Sprintf("the row changed during %d runs; a handler must not update the mapped columns of its task", maxRevisions)})
 	}
 	if err := q.update(t, h.ids(), c, where, args); err != nil {
 		return err
@@ -57,34 +66,60 @@ func (q *Tasks) sameAsRead(h *hold) (string, []any) {
 	case !q.fingerprint.tracked:
 		return ``, nil
 	case q.kind == outrider.SQLite:
-		return ` and ` + q.fingerprint.stored + ` = ?`, []any{h.content}
+		return ` and ` + q.fingerprint.stored + ` = ?`, []any{h.expected().text}
 	}
-	same, args := q.sameContent([]*row{&h.row})
+	same, args := q.sameContent([]*row{{fingerprint: h.expected().fingerprint}})
 	return ` and ` + same, args
 }
 
 // readClaimed updates a task's fingerprint after the claim, which can have fired triggers. The row
 // has been locked since it was read.
 func (q *Tasks) readClaimed(t *tx, h *hold) error {
-	sqlite := q.kind == outrider.SQLite
-	if !q.fingerprint.tracked || !sqlite && !q.fingerprint.derived && h.row.revision == 0 {
+	if !q.fingerprint.tracked {
 		return nil
 	}
+	c, err := q.readContent(t, h)
+	h.row.fingerprint, h.content = c.fingerprint, c.text
+	return err
+}
+
+// renewKeepingContent runs renew, which updates a locked task, so that what a trigger writes
+// during that update does not count as a change.
+func (q *Tasks) renewKeepingContent(t *tx, h *hold, renew func() error) error {
+	if !q.fingerprint.tracked {
+		return renew()
+	}
+	before, err := q.readContent(t, h)
+	if err != nil {
+		return err
+	}
+	if err := renew(); err != nil || before != h.expected() {
+		return err
+	}
+	after, err := q.readContent(t, h)
+	if err == nil {
+		h.renewed.Store(&after)
+	}
+	return err
+}
+
+func (q *Tasks) readContent(t *tx, h *hold) (c taskContent, err error) {
 	in, args := q.in(h.ids())
 	query := `select ` + q.fingerprint.stored + ` from ` + q.byID + ` where ` + in
-	if !sqlite {
-		return t.row([]any{&h.row.fingerprint}, query, args...)
+	if q.kind != outrider.SQLite {
+		err = t.row([]any{&c.fingerprint}, query, args...)
+		return c, err
 	}
-	err := t.row([]any{&h.content}, query, args...)
-	h.row.fingerprint = hashText(h.content)
-	return err
+	err = t.row([]any{&c.text}, query, args...)
+	c.fingerprint = hashText(c.text)
+	return c, err
 }
 
 // afterEnd reports a task that will run again, or remembers one that is finished. err is the
 // result of writing the outcome.
 func (q *Tasks) afterEnd(ctx context.Context, h *hold, o store.Outcome, err error) {
 	switch {
-	case err == nil && len(h.changed) > 0 && h.lastRevision():
+	case err == nil && len(h.changed) > 0 && h.row.lastRevision():
 		q.st.cfg.Logger.Error("task marked FAILED because its row changes during every run; retry or skip it", "table", q.Name, "row", h.row.rec.Row)
 	case err == nil && len(h.changed) > 0:
 		q.st.reportChanged(h.changed)
@@ -92,5 +127,3 @@ func (q *Tasks) afterEnd(ctx context.Context, h *hold, o store.Outcome, err erro
 		q.st.rememberFirstRows(ctx, []*row{&h.row})
 	}
 }
-
-func (h *hold) lastRevision() bool { return (h.row.revision+1)%maxTaskRevisions == 0 }

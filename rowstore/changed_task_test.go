@@ -70,3 +70,32 @@ func TestRestartedRowIDsGetNewTaskIDs(t *testing.T) {
 		}
 	})
 }
+
+func TestTaskChangedByClaimOrRenewalRunsOnce(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		table := db.createPrices(t, "prices")
+		table.Status, table.ClaimedAt, table.Attempts, table.ClaimedBy = &rowstore.Status{Publishing: "RUNNING", Failed: "FAILED"}, "since", "tries", "why"
+		db.stampOnUpdate(t)
+		q := db.tasks(t, table, 0)
+		for _, c := range []struct {
+			renewals int
+			edit     bool
+			want     string
+		}{{0, false, "PUBLISHED"}, {2, false, "PUBLISHED"}, {1, true, "PENDING"}} {
+			db.exec(t, `insert into prices (item, payload) values ('a', '0')`)
+			task := take(t, q)
+			if c.edit {
+				db.exec(t, `update prices set payload = '2' where id = `+task.Row)
+			}
+			for range c.renewals {
+				_, err := q.Renew(t.Context(), task)
+				noError(t, err)
+			}
+			noError(t, q.End(t.Context(), task, store.Outcome{State: store.Published}))
+			if got := db.text(t, `select status from prices where id = `+task.Row); got != c.want {
+				t.Errorf("%+v: the task is %s", c, got)
+			}
+		}
+	})
+}

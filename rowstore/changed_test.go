@@ -3,7 +3,9 @@ package rowstore_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -136,4 +138,118 @@ func TestChangedRowThatCannotBeReleasedIsFailed(t *testing.T) {
 	if got := db.text(t, `select coalesce(max(class), '') from outbox_row_exceptions where state = 'FAILED'`); got != "update_rejected" {
 		t.Errorf("the row is isolated with class %q", got)
 	}
+}
+
+// stampOnUpdate creates a trigger that changes the payload during every update of prices.
+func (db *database) stampOnUpdate(t *testing.T) {
+	t.Helper()
+	switch db.dialect {
+	case outrider.Postgres:
+		db.exec(t, `create function stamp() returns trigger language plpgsql as 'begin new.payload = new.payload || 1; return new; end';
+			create trigger stamp before update on prices for each row execute function stamp()`)
+	case outrider.MySQL:
+		db.exec(t, `create trigger stamp before update on prices for each row set new.payload = concat(new.payload, '1')`)
+	default:
+		db.exec(t, `create trigger stamp after update on prices begin update prices set payload = payload || '1' where id = new.id; end`)
+	}
+}
+
+func TestPayloadChangedByClaimIsNotAChange(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		table := db.createPrices(t, "prices")
+		table.Status, table.ClaimedAt = &rowstore.Status{Publishing: "PUBLISHING"}, "since"
+		db.stampOnUpdate(t)
+		db.exec(t, `insert into prices (item, payload) values ('a', '10'), ('a', '20')`)
+		sk := memsink.New(memsink.Config{})
+		relays(t, db.open(t, table), sk)
+		db.until(t, "they are published", `select count(*) = 2 from prices where status = 'PUBLISHED'`)
+		if sk.Len() != 2 {
+			t.Errorf("sent %s", payloads(sk))
+		}
+	})
+}
+
+func TestRowThatChangesDuringEveryDeliveryFails(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		for mode, configure := range deliveryModes {
+			table := db.createPrices(t, "prices_"+mode)
+			configure(&table)
+			db.exec(t, `insert into `+table.Name+` (item, payload) values ('a', '0')`)
+			var calls atomic.Int64
+			sk := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result {
+				if n := calls.Add(1); n <= 6 {
+					db.exec(t, fmt.Sprintf(`update %s set payload = '%d', version = version + 1`, table.Name, n))
+				}
+				return memsink.Deliver
+			}})
+			s := db.open(t, table)
+			stop := relays(t, s, sk)
+			db.until(t, mode+" is FAILED", `select count(*) = 1 from outbox_row_exceptions where class = 'row_changed'`)
+			operator := rowOperator{s, t, "main"}
+			if e := operator.only(store.Failed); e.Class != "row_changed" || calls.Load() != 5 {
+				t.Errorf("%s: class %q after %d deliveries", mode, e.Class, calls.Load())
+			}
+			operator.apply(store.Redrive, "1")
+			awaitSettled(t, s)
+			stop()
+			if calls.Load() != 7 {
+				t.Errorf("%s: %d deliveries after the redrive, want 7", mode, calls.Load())
+			}
+		}
+	})
+}
+
+func TestSeparateChangesDoNotFailARow(t *testing.T) {
+	t.Parallel()
+	db := onPostgres(t)
+	table := db.createPrices(t, "prices")
+	table.PublishedAt = "sent_at"
+	db.exec(t, `insert into prices (item, payload) values ('a', '0')`)
+	var calls atomic.Int64
+	sk := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result {
+		if calls.Add(1)%4 != 0 {
+			db.exec(t, `update prices set payload = payload || '1'`)
+		}
+		return memsink.Deliver
+	}})
+	for range 2 {
+		db.exec(t, `update prices set sent_at = null`)
+		stop := relays(t, db.open(t, table), sk)
+		db.until(t, "it is published", `select sent_at is not null from prices`)
+		stop()
+	}
+	if sk.Len() != 8 {
+		t.Errorf("sent %s", payloads(sk))
+	}
+}
+
+func TestRequeuedRowIsNotConfirmed(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		table := db.createPrices(t, "prices")
+		table.PublishedAt = "sent_at"
+		db.exec(t, `insert into prices (item, payload) values ('a', '0')`)
+		s := db.open(t, table)
+		operator := rowOperator{s, t, "main"}
+		deliver := func() {
+			stop := relays(t, s, memsink.New(memsink.Config{}))
+			awaitSettled(t, s)
+			stop()
+		}
+		expect := func(want store.Delivery) {
+			t.Helper()
+			records, err := s.(store.DeliveryRecorder).DeliveryRecords(t.Context(), []store.Entry{operator.only(store.Pending).Entry})
+			if err != nil || len(records[0]) == 0 || slices.ContainsFunc(records[0], func(r store.DeliveryRecord) bool { return r.Delivery != want }) {
+				t.Errorf("records are %+v, want %s: %v", records, want, err)
+			}
+		}
+		deliver()
+		operator.apply(store.Replay, "1")
+		expect(store.DeliveryConfirmed)
+		deliver()
+		db.exec(t, `update prices set sent_at = null, payload = '1'`)
+		expect(store.DeliveryUnknown)
+	})
 }

@@ -172,10 +172,16 @@ func (p *plan) write(t *tx) (err error) {
 			return err
 		}
 	}
+	exhausted, err := e.failExhausted(t, lease, p.resent)
+	if err != nil {
+		return err
+	}
 	// Last, so that of two conflicting rows of a key the earlier one is accepted.
 	back := slices.Clone(p.back)
 	for _, c := range p.resent {
-		back = append(back, c.sent.at)
+		if !c.exhausted() {
+			back = append(back, c.sent.at)
+		}
 	}
 	if err := e.giveBack(t, lease, back); err != nil {
 		return err
@@ -185,7 +191,7 @@ func (p *plan) write(t *tx) (err error) {
 			t.rejected.describe(x.r.at, x.o)
 		}
 	}
-	if err := p.writeChanged(t); err != nil {
+	if err := p.writeChanged(t, slices.Concat(p.changed, exhausted)); err != nil {
 		return err
 	}
 	if err := p.recordDeliveries(t); err != nil {
@@ -213,16 +219,16 @@ func (c *claim) start(t *tx) error {
 }
 
 // writeChanged writes exceptions, with instants by the database's clock.
-func (p *plan) writeChanged(t *tx) error {
-	if len(p.changed) == 0 {
+func (p *plan) writeChanged(t *tx, changed []*exception) error {
+	if len(changed) == 0 {
 		return nil
 	}
 	var at int64
 	if err := t.row([]any{&at}, `select `+t.now); err != nil {
 		return err
 	}
-	xs := make([]*exception, len(p.changed))
-	for i, c := range p.changed {
+	xs := make([]*exception, len(changed))
+	for i, c := range changed {
 		x := *c
 		if x.state == waiting {
 			x.due += at

@@ -20,6 +20,7 @@ var _ store.Diagnoser = (*Store)(nil)
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, failures error) {
 	for _, check := range []func(context.Context) ([]store.Finding, error){
 		s.diagnoseTable, s.diagnosePrivileges, s.diagnoseIDs, s.diagnosePayload, s.diagnosePartitions, s.diagnoseRows, s.diagnoseDeliveries,
+		s.diagnoseReuse,
 	} {
 		found, err := check(ctx)
 		d.Findings, failures = append(d.Findings, found...), errors.Join(failures, s.explain(err))

@@ -19,8 +19,6 @@ type fingerprintSQL struct {
 	reading string // for a query with events.once, which has already converted the payload
 	// tracked is false for Outrider's own tables, whose events are never updated.
 	tracked bool
-	// derived reports that a claim can change the fingerprint, through a trigger or a generated column.
-	derived bool
 }
 
 // messageColumns returns the columns of a message, without those that any update can change.
@@ -51,7 +49,6 @@ func (e *events) compileFingerprint(tracked bool) fingerprintSQL {
 	if e.once != "" && !e.readsLargeObjects(e.Payload) {
 		f.reading = e.hashOf(columns, `outrider_payload`)
 	}
-	f.derived = len(e.HeaderColumns) > 0 || slices.ContainsFunc(columns, func(c *Column) bool { return c.Generated })
 	return f
 }
 

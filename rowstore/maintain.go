@@ -30,6 +30,9 @@ func (s *Store) Maintain(ctx context.Context) error {
 	if err := s.surveyTable(ctx); err != nil {
 		return err
 	}
+	if err := s.reportReuse(ctx); err != nil {
+		return fmt.Errorf("rowstore: check for reused row IDs: %w", err)
+	}
 	if err := s.forgetNotes(ctx); err != nil {
 		return fmt.Errorf("rowstore: remove the delivery records of deleted rows: %w", err)
 	}

@@ -190,6 +190,9 @@ func (e *events) publish(t *tx, lease int64, rows []*row) ([]changedRow, error) 
 	if err != nil {
 		return nil, err
 	}
+	if err := e.confirmRevisions(t, rows, changed); err != nil {
+		return nil, err
+	}
 	return changed, e.putRevisions(t, changed)
 }
 

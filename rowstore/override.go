@@ -19,6 +19,7 @@ const (
 	flagOverridden = "OVERRIDDEN" // the row has an override
 	flagRestored   = "RESTORED"   // the row can be FAILED although it has just become pending
 	flagChanged    = "CHANGED"    // the row changed during a delivery; in any flag, attempts counts these changes
+	flagReplayed   = "REPLAYED"   // an operator replayed the row; in any flag, last_failed is the time of that
 )
 
 // onlyDestination is the destination in outbox_overrides. It is not the name, which can be changed.
@@ -107,6 +108,7 @@ func (e *events) applyOverrides(t *tx, rows ...*row) error {
 			return true
 		}
 		r.revise(f.attempts)
+		r.confirmed = f.starts
 		return f.state != flagOverridden
 	})
 	if err != nil || len(rows) == 0 {

@@ -39,7 +39,12 @@ func (op *operation) replay(t *tx) ([]place, error) {
 	if err != nil {
 		return nil, err
 	}
-	return op.st.events.reopen(t, placesOfRows(rows), op.st.events.resetting())
+	e := op.st.events
+	ids, err := e.reopen(t, placesOfRows(rows), e.resetting())
+	if err != nil {
+		return nil, err
+	}
+	return ids, op.st.flagReplays(t, slices.DeleteFunc(rows, func(r *row) bool { return t.rejected != nil && t.rejected.has(r.at) }))
 }
 
 func (op *operation) restore(t *tx) ([]place, error) {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/override"
 )
 
 // An event ID that is derived from a row number repeats if the numbers start again, as after
@@ -100,7 +102,11 @@ func (e *events) loadFirstRows(t *tx, number int64) (firstRows, error) {
 // take their place.
 func (s *Store) rememberFirstRows(ctx context.Context, rows []*row) {
 	e := s.events
-	i := slices.IndexFunc(rows, func(r *row) bool { _, _, ok := e.identity(r); return ok })
+	identity := e.identity
+	if e.notesHideReuse() {
+		identity = e.storedIdentity
+	}
+	i := slices.IndexFunc(rows, func(r *row) bool { _, _, ok := identity(r); return ok })
 	if i < 0 {
 		return
 	}
@@ -118,7 +124,7 @@ func (s *Store) rememberFirstRows(ctx context.Context, rows []*row) {
 			return err
 		}
 		for _, r := range rows {
-			id, hash, ok := e.identity(r)
+			id, hash, ok := identity(r)
 			if _, listed := known[id]; ok && r.number == number && (listed || len(known) < maxFirstRows) {
 				known[id] = hash
 			}
@@ -166,6 +172,7 @@ func (s *Store) checkReuse(rows map[place]*row, read, write transaction) error {
 // In that case, the row that differs was edited and made pending again.
 func (s *Store) resolveReuse(rows map[place]*row, differs *row, known firstRows, write transaction) error {
 	e, old, number := s.events, differs.number, differs.number
+	var replaced bool
 	err := write(func(t *tx) error {
 		if err := t.row([]any{&number}, `select number from {sources} where source = ?`+t.lock, e.source); err != nil || number != old {
 			return err
@@ -173,7 +180,7 @@ func (s *Store) resolveReuse(rows map[place]*row, differs *row, known firstRows,
 		if remains, err := e.anyRemains(t, known); err != nil || remains || e.EventID == e.ID {
 			return err
 		}
-		number = rand.Int64N(1 << 59)
+		number, replaced = rand.Int64N(1<<59), true
 		_, err := t.exec(`update {sources} set number = ? where source = ?`, number, e.source)
 		return err
 	})
@@ -186,6 +193,11 @@ func (s *Store) resolveReuse(rows map[place]*row, differs *row, known firstRows,
 		return nil
 	}
 	s.cfg.Logger.Warn("row IDs have started again; event IDs now come from a new range", "table", e.Name, "row", differs.rec.Row)
+	if replaced && s.recordsDeliveries() {
+		if err := write(func(t *tx) error { return s.deliveryLog.DeleteDestination(t.ctx, override.SQL(t.tx), onlyDestination) }); err != nil {
+			s.cfg.Logger.Warn("cannot remove the delivery records of the earlier rows", "table", e.Name, "error", err)
+		}
+	}
 	for _, r := range rows {
 		if id, _, ok := e.identity(r); ok {
 			r.number, r.rec.ID = number, madeID(number, id)

@@ -1,6 +1,7 @@
 package rowstore_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/outrider-dev/outrider"
@@ -41,6 +42,10 @@ func TestRestartedRowIDsGetNewEventIDs(t *testing.T) {
 				if found, err := s.(store.Inspector).Show(t.Context(), last.ID); mode != "delete" && (err != nil || len(found) != 1) {
 					t.Errorf("%s: Show finds %d events with the delivered ID, error %v", mode, len(found), err)
 				}
+				records, err := s.(store.DeliveryRecorder).DeliveryRecords(t.Context(), []store.Entry{{Row: "1", State: store.Published}})
+				if mode != "delete" && (err != nil || len(records[0]) != 1) {
+					t.Errorf("%s: row 1 has the records %+v, error %v", mode, records, err)
+				}
 				_ = s.Close()
 			}
 			ids := map[string]bool{}
@@ -80,4 +85,32 @@ func TestRowSentAgainKeepsItsEventID(t *testing.T) {
 	if len(ids) != 2 || sk.Len() != 7 {
 		t.Errorf("sent %s with %d distinct IDs", payloads(sk), len(ids))
 	}
+}
+
+func TestReusedRowIDsThatCountAsDeliveredAreReported(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		table := db.createPrices(t, "prices")
+		table.Delivered, table.EventID = "note", "why"
+		s, sk := db.open(t, table), memsink.New(memsink.Config{})
+		expect := func(reported bool, sent int) {
+			t.Helper()
+			stop := relays(t, s, sk)
+			awaitSettled(t, s)
+			stop()
+			d, err := s.(store.Diagnoser).Diagnose(t.Context())
+			found := slices.ContainsFunc(d.Findings, func(f store.Finding) bool { return f.Code == "row-ids-reused" })
+			if err != nil || found != reported || sk.Len() != sent {
+				t.Errorf("sent %s with the findings %+v, error %v", payloads(sk), d.Findings, err)
+			}
+		}
+		db.exec(t, `insert into prices (item, payload, why) values ('a', '1', 'old')`)
+		expect(false, 1)
+		db.restartIDs(t, "prices")
+		db.exec(t, `insert into prices (item, payload, why) values ('a', '2', 'new')`)
+		expect(true, 1)
+		db.exec(t, `delete from outbox_row_done`)
+		db.exec(t, `update outbox_row_sources set number = number + 1 where source not like 'first rows%'`)
+		expect(false, 2)
+	})
 }

@@ -26,6 +26,7 @@ type row struct {
 
 	fingerprint int64 // of the content that was read; see fingerprint.go
 	revision    int   // how often the content changed during a delivery
+	confirmed   int   // the revision at which a delivery was last recorded
 	number      int64 // of the outbox, when the row was read
 
 	storedID   string // the value of the event ID column

@@ -314,7 +314,9 @@ func (ses *session) confirm(ctx context.Context, c *sql.Conn) error {
 		l.mu.Unlock()
 		for chunk := range slices.Chunk(ids, most) {
 			in, args := ses.in(chunk)
+			// Recent claims are left alone, because an update can fire a trigger that changes the message.
 			where, more := ses.held(l.ID)
+			where, more = where+` and `+ses.compareTime(ses.ClaimedAt, `<=`, `?`), append(more, -(ses.StuckAfter/8).Microseconds())
 			_, err := c.ExecContext(ctx, ses.bind(`update `+ses.byID+` set `+ses.col(ses.ClaimedAt)+` = `+ses.at(ses.ClaimedAt, `0`)+` where `+in+` and `+where, ses.st.prefix),
 				slices.Concat(args, more)...)
 			if err != nil {

@@ -125,6 +125,8 @@ type Store struct {
 
 	deliveryLog *deliverylog.Table
 
+	reuseReported bool // guarded by maintaining
+
 	firstRows firstRowsCache
 	resends   atomic.Int64 // commits that left a changed row pending, which Watch cannot see in the table
 

@@ -84,6 +84,8 @@ type hold struct {
 
 	content string       // on SQLite, the text of the row's fingerprint
 	changed []changedRow // set if the last outcome was a success for outdated content
+
+	renewed atomic.Pointer[taskContent] // the content after the last renewal
 }
 
 func (h *hold) ids() []place { return []place{h.row.at} }
@@ -321,7 +323,7 @@ func (q *Tasks) Renew(ctx context.Context, task *store.Task) (time.Time, error) 
 		until = began.Add(q.StuckAfter)
 		var c change
 		c.add(q.col(q.ClaimedAt) + ` = ` + q.at(q.ClaimedAt, `0`))
-		return q.update(t, h.ids(), c, mine, more)
+		return q.renewKeepingContent(t, h, func() error { return q.update(t, h.ids(), c, mine, more) })
 	})
 	if err != nil {
 		return time.Time{}, fmt.Errorf("rowstore: renew task %s: %w", task.Row, err)
