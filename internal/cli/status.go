@@ -34,6 +34,7 @@ func (c *statusCmd) Run(a *app) error {
 	var all []store.Status
 	var shown []config.Source
 	var failed []error // of sources that say nothing; the others do
+	var hintFlags string
 	for _, src := range sources {
 		a.flags = c.ofTable(src, sources).flags()
 		err := c.ofTable(src, sources).inspect(a, src, func(i store.Inspector) error {
@@ -75,6 +76,12 @@ func (c *statusCmd) Run(a *app) error {
 		if err != nil {
 			failed = append(failed, err)
 		}
+		if hintFlags == "" && outrider.Hint(err) != "" {
+			hintFlags = a.flags
+		}
+	}
+	if hintFlags != "" { // only the first hint is printed, and its command must name that source
+		a.flags = hintFlags
 	}
 	if len(shown) == 0 {
 		return errors.Join(failed...)
