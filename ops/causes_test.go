@@ -44,9 +44,10 @@ func newOutage(f *fixture, table string, recorded bool) *outage {
 	const poll = 20 * time.Millisecond
 	log := slog.New(slog.DiscardHandler)
 	if table == "outbox_tasks" {
-		tasks, err := o.events.(interface {
+		type taskTable interface {
 			Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
-		}).Tasks(f.Context(), "main", time.Hour)
+		}
+		tasks, err := o.events.(taskTable).Tasks(f.Context(), "main", time.Hour)
 		f.check(err)
 		w, err := task.New(task.Config{Tasks: tasks, Logger: log, Poll: poll,
 			Do: func(context.Context, *store.Task) error { return task.ErrorOf(*o.result.Load()) }})

@@ -40,7 +40,7 @@ func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused f
 	stop := pauses.Table{DB: c.DB, Dialect: c.Dialect, Name: c.Table}.Follow(ctx, self, s.log, setPaused)
 	defer stop()
 	if ctx.Err() != nil {
-		return nil //nolint:nilerr // it was stopped before it could start
+		return nil // it was stopped before it could start
 	}
 	return run(ctx)
 }

@@ -32,9 +32,10 @@ func newRotatingTransport(t *config.TLS, headers []config.Header) (*rotatingTran
 
 // RoundTrip implements http.RoundTripper.
 func (t *rotatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
+	ctx := r.Context()
+	r = r.Clone(ctx)
 	for _, h := range t.headers {
-		r.Header.Set(h.Name, h.Value.Current(r.Context()))
+		r.Header.Set(h.Name, h.Value.Current(ctx))
 	}
 	return t.base.RoundTrip(r)
 }

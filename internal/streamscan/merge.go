@@ -57,7 +57,8 @@ func (c *cursor) fill(ctx context.Context, source Source) (err error) {
 // fillFromWindow reads the rows in the time range from the next window. It adds the first row after
 // the window, whatever its time, so that the scan skips gaps in the IDs and can end a page there.
 func (c *cursor) fillFromWindow(ctx context.Context, source Source) (err error) {
-	window, end := c.rest, int64(0)
+	window := c.rest
+	var end int64
 	if span := min(window.To-window.From, timeWindow); window.Descending {
 		window.From = window.To - span
 		end = window.From
