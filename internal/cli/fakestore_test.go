@@ -25,6 +25,8 @@ type fakeStore struct {
 
 func (*fakeStore) Close() error { return nil }
 
+func (*fakeStore) Capabilities() store.Capabilities { return store.Capabilities{FanOut: true} }
+
 var at = time.Date(2026, 1, 2, 3, 4, 5, 678_000_000, time.UTC)
 
 func (f *fakeStore) Status(context.Context) (store.Status, error) {
