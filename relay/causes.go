@@ -62,13 +62,16 @@ func (r *Relay) logCauses(ctx context.Context) {
 		sleep(ctx, causeCheckInterval)
 		now := r.now()
 		for _, d := range r.dests {
+			if d.availability.breaker.isOpen() {
+				logged[d.Name] = now // the errors of this outage must not be logged just after it ends
+			}
 			at, known := logged[d.Name]
 			if !d.causes.Active() || known && now-at < repeatAfter {
 				continue
 			}
 			series := d.causes.Series(now)
 			i := slices.IndexFunc(series, func(s cause.Series) bool { return !s.Counted && s.Last >= at && now-s.First >= causeLogAge })
-			if i < 0 || d.availability.breaker.isOpen() {
+			if i < 0 {
 				continue
 			}
 			s := series[i]
