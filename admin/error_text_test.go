@@ -201,7 +201,7 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 	// With the payload permission, only the masked values are missing.
 	request{line: "GET /api/v1/events", token: "admin"}.want(t, masked, http.StatusOK, `no mailbox [masked] in {\"email\":\"[masked]\",\"item\":\"teapot\"}`)
 
-	// A preview stores the whole error, whoever requests it.
+	// A preview stores the whole error, regardless of the caller's permissions.
 	p := must(clientOf(listen(t, plain), "operator").Preview(ctx, ops.Actor{}, ops.PreviewRequest{Verb: ops.VerbRedrive, All: true}))
 	if item := must(o.OperationItems(ctx, ops.ItemsRequest{ID: p.Token})).Items[0]; !strings.Contains(item.ErrorBefore, personal) {
 		t.Errorf("the item has the error %q", item.ErrorBefore)

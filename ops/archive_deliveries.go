@@ -10,7 +10,7 @@ import (
 // maxDeliveryBatchBytes bounds the events that a deliveryBatch holds.
 const maxDeliveryBatchBytes = 4 << 20
 
-// deliveryBatch adds the recorded deliveries to events on their way to an archive,
+// deliveryBatch adds the recorded deliveries to events before they are archived,
 // because the records are removed with the events.
 type deliveryBatch struct {
 	recorder store.DeliveryRecorder // nil: there are no records
