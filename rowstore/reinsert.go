@@ -62,17 +62,21 @@ func (s *Store) newReinserter(ctx context.Context, destination string, events in
 
 func (r *reinserter) insertAll(t *tx, events []store.Retained, overrides map[string]store.Override) ([]string, error) {
 	rows := make([]string, len(events))
-	var ids []place
+	var inserted []*row
 	for i := range events {
-		id, err := r.insert(t, &events[i])
+		added, err := r.insert(t, &events[i])
 		if err != nil {
 			return nil, fmt.Errorf("row %s: %w", events[i].Record.Row, err)
 		}
-		if id != "" {
-			rows[i], ids = events[i].Record.Row, append(ids, id)
+		if added.at != "" {
+			rows[i], inserted = events[i].Record.Row, append(inserted, &added)
 		}
 	}
+	ids := placesOfRows(inserted)
 	if _, err := r.reopen(t, ids, r.resetting()); err != nil {
+		return nil, err
+	}
+	if err := r.flagReplays(t, inserted); err != nil {
 		return nil, err
 	}
 	return rows, r.announce(t, ids, overrides)
@@ -80,30 +84,30 @@ func (r *reinserter) insertAll(t *tx, events []store.Retained, overrides map[str
 
 const foreignArchiveHint = "replay an archive into the table from which it was written"
 
-// insert inserts a row in its archived state. It returns "" if the event is present or erased.
-func (r *reinserter) insert(t *tx, event *store.Retained) (place, error) {
-	if id, err := r.find(t, &event.Record); err != nil || id != "" || r.erasure.applied(&event.Record) {
-		return "", err
+// insert inserts a row in its archived state. It returns the zero row if the event is present or erased.
+func (r *reinserter) insert(t *tx, event *store.Retained) (row, error) {
+	if found, err := r.find(t, &event.Record); err != nil || found.at != "" || r.erasure.applied(&event.Record) {
+		return row{}, err
 	}
 	if event.Columns[r.ID] == nil {
-		return "", r.unsupported("the archive has no column "+r.ID, foreignArchiveHint)
+		return row{}, r.unsupported("the archive has no column "+r.ID, foreignArchiveHint)
 	}
 	statement, args := r.statement(event)
 	if _, err := t.exec(statement, args...); err != nil {
-		return "", err
+		return row{}, err
 	}
-	id, err := r.find(t, &event.Record)
-	if err == nil && id == "" {
+	found, err := r.find(t, &event.Record)
+	if err == nil && found.at == "" {
 		err = outrider.WithHint(errors.New("the inserted row did not keep its ID"), "check the table's triggers")
 	}
-	return id, err
+	return found, err
 }
 
-// find returns the place of an archived event's row, or "". It fails if the row holds another event.
-func (r *reinserter) find(t *tx, rec *outrider.Record) (place, error) {
+// find returns an archived event's row, or the zero row. It fails if the row holds another event.
+func (r *reinserter) find(t *tx, rec *outrider.Record) (row, error) {
 	id, ok := r.listedID(rec.Row)
 	if !ok {
-		return "", outrider.WithHint(errors.New("not a row ID of this table"), foreignArchiveHint)
+		return row{}, outrider.WithHint(errors.New("not a row ID of this table"), foreignArchiveHint)
 	}
 	var found row
 	in, args := r.ids([]any{id})
@@ -111,7 +115,7 @@ func (r *reinserter) find(t *tx, rec *outrider.Record) (place, error) {
 	if err == nil && found.at != "" && found.rec.ID != rec.ID {
 		err = outrider.WithHint(fmt.Errorf("the row ID belongs to event %s, not %s", found.rec.ID, rec.ID), foreignArchiveHint)
 	}
-	return found.at, err
+	return found, err
 }
 
 // statement returns the INSERT of an event. Columns that were added later get their defaults.

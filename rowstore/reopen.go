@@ -44,7 +44,7 @@ func (op *operation) replay(t *tx) ([]place, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ids, op.st.flagReplays(t, slices.DeleteFunc(rows, func(r *row) bool { return t.rejected != nil && t.rejected.has(r.at) }))
+	return ids, e.flagReplays(t, slices.DeleteFunc(rows, func(r *row) bool { return t.rejected != nil && t.rejected.has(r.at) }))
 }
 
 func (op *operation) restore(t *tx) ([]place, error) {

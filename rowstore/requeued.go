@@ -12,10 +12,10 @@ import (
 // Delivery records are stored by row ID. If the application makes a delivered row pending again, or
 // reuses its ID, the row can hold another message than the one that was confirmed.
 
-// flagReplays records that an operator made rows pending, so that their confirmations still apply.
-func (s *Store) flagReplays(t *tx, rows []*row) error {
-	e := s.events
-	if len(rows) == 0 || !e.fingerprint.tracked || !s.recordsDeliveries() {
+// flagReplays records that an operator made rows pending, so that their confirmations still apply
+// and they are not mistaken for new rows with reused IDs.
+func (e *events) flagReplays(t *tx, rows []*row) error {
+	if len(rows) == 0 || !e.fingerprint.tracked {
 		return nil
 	}
 	var args []any

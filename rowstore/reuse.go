@@ -147,6 +147,7 @@ type transaction func(func(*tx) error) error
 func (s *Store) checkReuse(rows map[place]*row, read, write transaction) error {
 	e := s.events
 	var known firstRows
+	var differing []*row
 	for _, r := range rows {
 		id, hash, ok := e.identity(r)
 		if !ok {
@@ -162,22 +163,25 @@ func (s *Store) checkReuse(rows map[place]*row, read, write transaction) error {
 			}
 		}
 		if earlier, listed := known[id]; listed && earlier != hash {
-			return s.resolveReuse(rows, r, known, write)
+			differing = append(differing, r)
 		}
 	}
-	return nil
+	if len(differing) == 0 {
+		return nil
+	}
+	return s.resolveReuse(rows, differing, known, write)
 }
 
-// resolveReuse replaces the outbox's number, unless one of the first rows is still in the table.
-// In that case, the row that differs was edited and made pending again.
-func (s *Store) resolveReuse(rows map[place]*row, differs *row, known firstRows, write transaction) error {
-	e, old, number := s.events, differs.number, differs.number
+// resolveReuse replaces the outbox's number if the rows that differ from the first rows show a restart.
+func (s *Store) resolveReuse(rows map[place]*row, differing []*row, known firstRows, write transaction) error {
+	e, differs := s.events, differing[0]
+	old, number := differs.number, differs.number
 	var replaced bool
 	err := write(func(t *tx) error {
 		if err := t.row([]any{&number}, `select number from {sources} where source = ?`+t.lock, e.source); err != nil || number != old {
 			return err
 		}
-		if remains, err := e.anyRemains(t, known); err != nil || remains || e.EventID == e.ID {
+		if restarted, err := e.restarted(t, differing, known); err != nil || !restarted || e.EventID == e.ID {
 			return err
 		}
 		number, replaced = rand.Int64N(1<<59), true
@@ -206,18 +210,39 @@ func (s *Store) resolveReuse(rows map[place]*row, differs *row, known firstRows,
 	return nil
 }
 
-// anyRemains reports whether the table still has one of the first rows as it was delivered. A
-// pending row does not count, because a new event can have the same content.
-func (e *events) anyRemains(t *tx, known firstRows) (bool, error) {
+// restarted reports whether only a restart of the row IDs explains some rows that differ from the
+// first rows. Unfinished rows are no evidence against it, because a new event can have the same content.
+func (e *events) restarted(t *tx, differing []*row, known firstRows) (bool, error) {
+	flags, err := readExceptions(t, e.flagSource(), placesOfRows(differing), ``)
+	var unexplained []int64
+	for _, r := range differing {
+		if f := flags[r.at]; f == nil || f.state == flagChanged && f.last == 0 { // no operator has acted on it
+			id, _, _ := e.identity(r)
+			unexplained = append(unexplained, id)
+		}
+	}
+	if err != nil || len(unexplained) == 0 {
+		return false, err
+	}
+	finished := `case when ` + e.unfinished() + ` then 0 else 1 end = 1`
+	if later, err := e.anyAbove(t, slices.Min(unexplained), finished); err != nil || later {
+		return false, err
+	}
 	var ids []any
 	for id := range known {
 		ids = append(ids, id)
 	}
-	rows, err := scanner{events: e}.readFingerprints(t, ids, `case when `+e.unfinished()+` then 0 else 1 end = 1`, nil, ``)
-	return slices.ContainsFunc(slices.Collect(maps.Values(rows)), func(r *row) bool {
+	rows, err := scanner{events: e}.readFingerprints(t, ids, finished, nil, ``)
+	return !slices.ContainsFunc(slices.Collect(maps.Values(rows)), func(r *row) bool {
 		id, hash, ok := e.identity(r)
 		return ok && known[id] == hash
 	}), err
+}
+
+// anyAbove reports whether a row with a higher ID satisfies a condition.
+func (e *events) anyAbove(t *tx, id int64, where string) (found bool, err error) {
+	err = t.row([]any{&found}, `select exists (select 1 from `+e.byID+` where `+e.col(e.ID)+` > cast(? as `+t.bigint()+`) and `+where+`)`, id)
+	return found, err
 }
 
 // checkRead runs the checks of rows that a relay has read with deliveryReader.

@@ -2,6 +2,7 @@ package rowstore_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/outrider-dev/outrider"
@@ -112,5 +113,44 @@ func TestReusedRowIDsThatCountAsDeliveredAreReported(t *testing.T) {
 		db.exec(t, `delete from outbox_row_done`)
 		db.exec(t, `update outbox_row_sources set number = number + 1 where source not like 'first rows%'`)
 		expect(false, 2)
+	})
+}
+
+// drain runs a relay until no event is pending.
+func drain(t *testing.T, s store.Store, sk *memsink.Sink) {
+	t.Helper()
+	stop := relays(t, s, sk)
+	awaitSettled(t, s)
+	stop()
+}
+
+func TestChangedFirstRowIsNotARestart(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		db.migrateOps(t)
+		for _, name := range []string{"later_rows", "replayed", "reinserted"} {
+			table := db.createPrices(t, name)
+			table.PublishedAt = "sent_at"
+			s, sk := db.open(t, table), memsink.New(memsink.Config{})
+			operator := rowOperator{s, t, "main"}
+			db.exec(t, `insert into `+name+` (item, payload) values ('a', '1')`)
+			drain(t, s, sk)
+			switch name {
+			case "later_rows":
+				db.exec(t, `insert into `+name+` (item, payload) values ('a', '2')`+strings.Repeat(`, ('a', '2')`, 8))
+				drain(t, s, sk)
+				db.exec(t, `delete from `+name+` where id between 2 and 8`)
+				db.exec(t, `update `+name+` set sent_at = null where id = 1`)
+			case "replayed":
+				operator.apply(store.Replay, "1")
+			default:
+				operator.archiveAndReinsert(db)
+			}
+			db.exec(t, `update `+name+` set payload = 'edited' where id = 1`)
+			drain(t, s, sk)
+			if first, last := sk.Messages()[0], sk.Messages()[sk.Len()-1]; first.ID != last.ID || string(last.Payload) != "edited" {
+				t.Errorf("%s: event %s was sent again as %s with payload %s", name, first.ID, last.ID, last.Payload)
+			}
+		}
 	})
 }
