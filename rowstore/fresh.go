@@ -27,6 +27,9 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Clai
 		defer ses.st.work.begin()()
 	}
 	c, err := read(ctx, p)
+	if errors.Is(err, errRenumbered) {
+		c, err = read(ctx, p)
+	}
 	if err != nil {
 		return nil, explainLargeObject(err)
 	}

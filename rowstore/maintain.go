@@ -66,12 +66,12 @@ func (s *Store) forgetEnded(ctx context.Context) error {
 			xs := map[place]said{}
 			in, args := e.rowIDs(ids)
 			err := t.rows(func(r *sql.Rows) error {
-				var at []byte
+				var at, key []byte
 				var x exception
-				err := r.Scan(&at, &x.state, &x.due, &x.class)
-				xs[place(at)] = said{x.state, x.due, x.isolated()}
+				err := r.Scan(&at, &x.state, &x.due, &x.class, &key)
+				xs[place(at)] = said{x.state, x.due, x.isolated(), string(key)}
 				return err
-			}, `select row_id, state, due_at, class from {exceptions} where source = ? and `+in+t.skip, slices.Concat([]any{e.source}, args)...)
+			}, `select row_id, state, due_at, class, event_key from {exceptions} where source = ? and `+in+t.skip, slices.Concat([]any{e.source}, args)...)
 			if err != nil || len(xs) == 0 {
 				return err
 			}
@@ -98,6 +98,7 @@ type said struct {
 	state    string
 	due      int64 // microseconds since 1970
 	isolated bool
+	key      string
 }
 
 // ended are those of some rows that are gone, or done, or of which somebody has changed the
@@ -125,6 +126,16 @@ func (e *events) ended(t *tx, xs map[place]said) (out []place, moved map[place]i
 		}
 		return err
 	}, `select `+e.places()+`, `+e.state+`, `+next+` from `+e.byID+` where `+in, args...)
+	if err == nil && e.fingerprint.tracked {
+		var rows []row
+		rows, err = e.keysOf(t, ids)
+		for i := range rows { // a row with another key has reused the ID, or the application has replaced its message
+			r := &rows[i]
+			if x := xs[r.at]; (x.state == failed || x.state == waiting) && !x.isolated && x.key != "" && x.key != r.rec.Key {
+				open[r.at] = false
+			}
+		}
+	}
 	for _, id := range ids {
 		if !open[id] {
 			out = append(out, id)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -143,7 +144,10 @@ func (s *Store) rememberFirstRows(ctx context.Context, rows []*row) {
 // transaction runs a function in a transaction.
 type transaction func(func(*tx) error) error
 
-// checkReuse gives rows that are about to be sent new event IDs if the row numbers have started again.
+// errRenumbered tells the caller to read its rows and their delivery state again.
+var errRenumbered = errors.New("the row IDs have started again")
+
+// checkReuse returns errRenumbered if rows that are about to be sent show that the row numbers have started again.
 func (s *Store) checkReuse(rows map[place]*row, read, write transaction) error {
 	e := s.events
 	var known firstRows
@@ -169,11 +173,11 @@ func (s *Store) checkReuse(rows map[place]*row, read, write transaction) error {
 	if len(differing) == 0 {
 		return nil
 	}
-	return s.resolveReuse(rows, differing, known, write)
+	return s.resolveReuse(differing, known, write)
 }
 
 // resolveReuse replaces the outbox's number if the rows that differ from the first rows show a restart.
-func (s *Store) resolveReuse(rows map[place]*row, differing []*row, known firstRows, write transaction) error {
+func (s *Store) resolveReuse(differing []*row, known firstRows, write transaction) error {
 	e, differs := s.events, differing[0]
 	old, number := differs.number, differs.number
 	var replaced bool
@@ -198,16 +202,35 @@ func (s *Store) resolveReuse(rows map[place]*row, differing []*row, known firstR
 	}
 	s.cfg.Logger.Warn("row IDs have started again; event IDs now come from a new range", "table", e.Name, "row", differs.rec.Row)
 	if replaced && s.recordsDeliveries() {
-		if err := write(func(t *tx) error { return s.deliveryLog.DeleteDestination(t.ctx, override.SQL(t.tx), onlyDestination) }); err != nil {
-			s.cfg.Logger.Warn("cannot remove the delivery records of the earlier rows", "table", e.Name, "error", err)
+		for _, forget := range []func(*tx) error{e.deleteExceptions, e.deleteAllOverrides, s.deleteDeliveryRecords} {
+			if err := write(forget); err != nil {
+				s.cfg.Logger.Error("cannot remove the delivery state of the earlier rows, so new rows inherit it", "table", e.Name, "error", err,
+					"hint", "follow the procedure for truncation in docs/guides/adopting.md without truncating again")
+			}
 		}
 	}
-	for _, r := range rows {
-		if id, _, ok := e.identity(r); ok {
-			r.number, r.rec.ID = number, madeID(number, id)
+	return errRenumbered
+}
+
+func (e *events) deleteExceptions(t *tx) error {
+	_, err := t.exec(`delete from {exceptions} where source = ?`, e.source)
+	return err
+}
+
+func (e *events) deleteAllOverrides(t *tx) error {
+	for {
+		ids, err := readPlaces(t, `select row_id from {exceptions} where source = ? limit ?`, e.flagSource(), maintainStep)
+		if err == nil {
+			err = e.deleteOverrides(t, ids)
+		}
+		if err != nil || len(ids) < maintainStep {
+			return err
 		}
 	}
-	return nil
+}
+
+func (s *Store) deleteDeliveryRecords(t *tx) error {
+	return s.deliveryLog.DeleteDestination(t.ctx, override.SQL(t.tx), onlyDestination)
 }
 
 // restarted reports whether only a restart of the row IDs explains some rows that differ from the

@@ -154,3 +154,33 @@ func TestChangedFirstRowIsNotARestart(t *testing.T) {
 		}
 	})
 }
+
+func TestRestartedRowIDsDoNotInheritDeliveryState(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		db.migrateOps(t)
+		table := db.createPrices(t, "prices")
+		table.PublishedAt = "sent_at"
+		r := newManualRelay(t, db.open(t, table))
+		insert := func(rows string) { db.exec(t, `insert into prices (item, payload) values `+rows) }
+
+		// No row was delivered, so only the key shows that the row is another one.
+		insert(`('z', 'failed')`)
+		r.deliver(store.Failed, "failed")
+		db.restartIDs(t, "prices")
+		insert(`('a', 'old')`)
+		noError(t, r.Store.(store.Maintainer).Maintain(t.Context()))
+		r.deliver(store.Published, "old")
+
+		insert(`('b', 'failed'), ('c', 'discarded'), ('d', 'overridden')`)
+		r.deliver(store.Failed, "failed", "discarded", "overridden")
+		r.apply(store.Discard, "3")
+		r.apply(store.Redrive, "4", "edited")
+		r.deliver(store.Published, "edited")
+		db.restartIDs(t, "prices")
+		insert(`('a', '1'), ('b', '2'), ('c', '3'), ('d', '4'), ('b', '5')`)
+		r.deliver(store.Published, "1", "2", "3", "4", "5")
+		db.expectColumn(t, `select count(*) from outbox_row_exceptions`, "0")
+		db.expectColumn(t, `select count(*) from outbox_overrides`, "0")
+	})
+}

@@ -270,6 +270,9 @@ func (q *Tasks) readTask(t *tx, id place, task *row) error {
 		within := func(f func(*tx) error) error { return f(t) }
 		err = q.st.checkReuse(map[place]*row{id: task}, within, within)
 	}
+	if errors.Is(err, errRenumbered) {
+		return q.readTask(t, id, task)
+	}
 	if err != nil || id > place(lastFlag) {
 		return err
 	}
