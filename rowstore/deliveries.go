@@ -71,7 +71,7 @@ func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) ([][
 	defer cancel()
 	records, err := s.deliveryLog.Read(ctx, s.readConn, entries)
 	if err == nil {
-		err = s.doubtRequeued(ctx, entries, records)
+		_, err = s.doubtRequeued(ctx, entries, records)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: %w", s.explain(err))

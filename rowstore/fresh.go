@@ -33,6 +33,12 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Clai
 	if err != nil {
 		return nil, explainLargeObject(err)
 	}
+	if len(c.rows) == 0 {
+		return c.claim, nil
+	}
+	if err := errors.Join(l.reportRequeued(ctx, c), ses.st.reportBackward(ctx, &c.rows[0])); err != nil && ctx.Err() == nil {
+		ses.st.cfg.Logger.Warn("cannot check whether claimed rows were delivered before", "table", ses.st.events.Name, "error", err)
+	}
 	return c.claim, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/storekit"
@@ -20,6 +21,9 @@ type lease struct {
 	// writing serialises what writes to the database under the lease.
 	writing sync.Mutex
 	writes  storekit.WriteTracker
+
+	// highestID is the highest row ID that was claimed or has a delivery record; see reportRequeued.
+	highestID atomic.Int64
 
 	// mu guards the rest, and is held for work in memory only.
 	mu     sync.Mutex

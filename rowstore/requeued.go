@@ -12,6 +12,9 @@ import (
 // Delivery records are stored by row ID. If the application makes a delivered row pending again, or
 // reuses its ID, the row can hold another message than the one that was confirmed.
 
+// maxReportedRows bounds the row IDs in one log record.
+const maxReportedRows = 10
+
 // flagReplays records that an operator made rows pending, so that their confirmations still apply
 // and they are not mistaken for new rows with reused IDs.
 func (e *events) flagReplays(t *tx, rows []*row) error {
@@ -28,18 +31,57 @@ func (e *events) flagReplays(t *tx, rows []*row) error {
 	return err
 }
 
-// doubtRequeued changes the confirmations of undelivered rows to unknown, unless a replay followed them.
-func (s *Store) doubtRequeued(ctx context.Context, entries []store.Entry, records [][]store.DeliveryRecord) error {
+// reportRequeued logs the rows of a claim that were confirmed earlier and not replayed. It reads no
+// delivery records for rows whose IDs are higher than all earlier ones.
+func (l *lease) reportRequeued(ctx context.Context, c *claim) (err error) {
+	s, e := l.st, l.st.events
+	if !e.fingerprint.tracked || e.id.class != integer || e.Delivered == byDelete ||
+		c.claim.Kind == store.Due && e.AvailableAt == "" { // only retries and the rest of a key's backlog
+		return nil
+	}
+	highest := l.highestID.Load()
+	if highest == 0 {
+		if highest, err = s.deliveryLog.LastID(ctx, s.readConn); err != nil {
+			return err
+		}
+	}
+	var entries []store.Entry
+	next := highest
+	for i := range c.rows {
+		r := &c.rows[i]
+		id, _ := e.idOf(r.at).(int64)
+		if next = max(next, id); id <= highest && r.x == nil {
+			entries = append(entries, store.Entry{Row: r.rec.Row, State: store.Pending, CreatedAt: r.rec.CreatedAt})
+		}
+	}
+	l.highestID.Store(next)
+	records, err := s.deliveryLog.Read(ctx, s.readConn, entries)
+	if err != nil {
+		return err
+	}
+	rows, err := s.doubtRequeued(ctx, entries, records)
+	if len(rows) > 0 {
+		s.cfg.Logger.Warn("delivered row is pending again; unless its event ID was changed, a consumer that drops duplicates misses any new content",
+			"table", e.Name, "count", len(rows), "rows", strings.Join(rows[:min(len(rows), maxReportedRows)], ","),
+			"hint", "insert a new row for each event, or change a mapped event_id together with the row")
+	}
+	return err
+}
+
+// doubtRequeued changes the confirmations of rows that are undelivered or were last filtered out to
+// unknown, unless a replay followed them. It returns the IDs of these rows.
+func (s *Store) doubtRequeued(ctx context.Context, entries []store.Entry, records [][]store.DeliveryRecord) (rows []string, err error) {
 	e := s.events
 	if !e.fingerprint.tracked {
-		return nil
+		return nil, nil
 	}
 	undelivered := []store.State{store.Pending, store.Scheduled, store.InHand, store.Waiting, store.Failed, store.Discarded}
 	confirmed := func(r store.DeliveryRecord) bool { return r.Delivery == store.DeliveryConfirmed }
 	var requeued []int
 	var ids []any
 	for i := range entries {
-		if !slices.Contains(undelivered, entries[i].State) || !slices.ContainsFunc(records[i], confirmed) {
+		if !slices.ContainsFunc(records[i], confirmed) ||
+			!slices.Contains(undelivered, entries[i].State) && records[i][len(records[i])-1].Delivery != store.DeliveryFiltered {
 			continue
 		}
 		if id, ok := e.parseID(entries[i].Row); ok {
@@ -48,20 +90,21 @@ func (s *Store) doubtRequeued(ctx context.Context, entries []store.Entry, record
 	}
 	replayed, err := s.replayTimes(ctx, ids)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, i := range requeued {
 		at := replayed[entries[i].Row]
 		if !slices.ContainsFunc(records[i], func(r store.DeliveryRecord) bool { return confirmed(r) && r.SettledAt.UnixMicro() > at }) {
 			continue
 		}
+		rows = append(rows, entries[i].Row)
 		for j, r := range records[i] {
 			if confirmed(r) {
 				records[i][j].Delivery = store.DeliveryUnknown
 			}
 		}
 	}
-	return nil
+	return rows, nil
 }
 
 // replayTimes returns when rows were last replayed, in microseconds, by row ID.

@@ -234,32 +234,69 @@ func (s *Store) deleteDeliveryRecords(t *tx) error {
 }
 
 // restarted reports whether only a restart of the row IDs explains some rows that differ from the
-// first rows. Unfinished rows are no evidence against it, because a new event can have the same content.
+// first rows. An unchanged pending row is no evidence against it unless an operator made it pending,
+// because a new event can have the same content.
 func (e *events) restarted(t *tx, differing []*row, known firstRows) (bool, error) {
-	flags, err := readExceptions(t, e.flagSource(), placesOfRows(differing), ``)
-	var unexplained []int64
-	for _, r := range differing {
-		if f := flags[r.at]; f == nil || f.state == flagChanged && f.last == 0 { // no operator has acted on it
-			id, _, _ := e.identity(r)
-			unexplained = append(unexplained, id)
-		}
-	}
-	if err != nil || len(unexplained) == 0 {
-		return false, err
-	}
-	finished := `case when ` + e.unfinished() + ` then 0 else 1 end = 1`
-	if later, err := e.anyAbove(t, slices.Min(unexplained), finished); err != nil || later {
-		return false, err
-	}
 	var ids []any
 	for id := range known {
 		ids = append(ids, id)
 	}
-	rows, err := scanner{events: e}.readFingerprints(t, ids, finished, nil, ``)
-	return !slices.ContainsFunc(slices.Collect(maps.Values(rows)), func(r *row) bool {
-		id, hash, ok := e.identity(r)
-		return ok && known[id] == hash
-	}), err
+	present, err := scanner{events: e}.readFingerprints(t, ids, `1 = 1`, nil, ``)
+	if err != nil {
+		return false, err
+	}
+	var unchanged []place
+	for _, r := range present {
+		if id, hash, ok := e.identity(r); ok && known[id] == hash {
+			unchanged = append(unchanged, r.at)
+		}
+	}
+	flags, err := readExceptions(t, e.flagSource(), append(placesOfRows(differing), unchanged...), ``)
+	operated := func(id place) bool { f := flags[id]; return f != nil && (f.state != flagChanged || f.last != 0) }
+	var unexplained []int64
+	for _, r := range differing {
+		if id, _, _ := e.identity(r); !operated(r.at) {
+			unexplained = append(unexplained, id)
+		}
+	}
+	if err != nil || len(unexplained) == 0 || slices.ContainsFunc(unchanged, operated) {
+		return false, err
+	}
+	finished := `case when ` + e.unfinished() + ` then 0 else 1 end = 1`
+	if len(unchanged) > 0 {
+		if remaining, err := e.among(t, unchanged, finished); err != nil || len(remaining) > 0 {
+			return false, err
+		}
+	}
+	later, err := e.anyAbove(t, slices.Min(unexplained), finished)
+	return !later, err
+}
+
+// reportBackward warns once if a claimed row and all other rows have lower IDs than the first rows.
+// That does not prove a restart: the row can be an old one, and the others can have been deleted.
+func (s *Store) reportBackward(ctx context.Context, r *row) error {
+	e := s.events
+	id, _, ok := e.identity(r)
+	known, _ := s.firstRows.get(r.number)
+	if !ok || !e.fingerprint.tracked || len(known) == 0 || r.x != nil || s.backwardReported.Load() {
+		return nil
+	}
+	lowest := slices.Min(slices.Collect(maps.Keys(known)))
+	if id >= lowest {
+		return nil
+	}
+	return s.reading(ctx, func(t *tx) error {
+		if higher, err := e.anyAbove(t, lowest-1, `1 = 1`); err != nil || higher {
+			return err
+		}
+		flags, err := readExceptions(t, e.flagSource(), []place{r.at}, ``)
+		if err == nil && len(flags) == 0 && !s.backwardReported.Swap(true) {
+			s.cfg.Logger.Warn("row IDs appear to have gone backward; if they were restarted, new events have the event IDs of old ones",
+				"table", e.Name, "row", id, "delivered_row", lowest,
+				"hint", "if the table was truncated, follow the procedure in docs/guides/adopting.md without truncating again")
+		}
+		return err
+	})
 }
 
 // anyAbove reports whether a row with a higher ID satisfies a condition.

@@ -184,3 +184,22 @@ func TestRestartedRowIDsDoNotInheritDeliveryState(t *testing.T) {
 		db.expectColumn(t, `select count(*) from outbox_overrides`, "0")
 	})
 }
+
+func TestRowIDsBelowTheFirstRowsAreReported(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		table := db.createPrices(t, "prices")
+		table.PublishedAt = "sent_at"
+		for _, id := range []string{"100", "99"} { // the second is a late commit
+			db.exec(t, `insert into prices (id, item, payload) values (`+id+`, 'a', 'old')`)
+			if log := db.drainLog(t, table); strings.Contains(log, "gone backward") {
+				t.Errorf("row %s was reported: %s", id, log)
+			}
+		}
+		db.restartIDs(t, "prices")
+		db.exec(t, `insert into prices (item, payload) values ('a', 'new')`)
+		if log := db.drainLog(t, table); !strings.Contains(log, "gone backward") {
+			t.Errorf("the restart was not reported: %s", log)
+		}
+	})
+}

@@ -125,7 +125,8 @@ type Store struct {
 
 	deliveryLog *deliverylog.Table
 
-	reuseReported bool // guarded by maintaining
+	reuseReported    bool // guarded by maintaining
+	backwardReported atomic.Bool
 
 	firstRows firstRowsCache
 	resends   atomic.Int64 // commits that left a changed row pending, which Watch cannot see in the table

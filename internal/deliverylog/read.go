@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -61,6 +62,17 @@ func (t *Table) Read(ctx context.Context, c Conn, entries []store.Entry) ([][]st
 		slices.SortStableFunc(records, func(a, b store.DeliveryRecord) int { return a.SettledAt.Compare(b.SettledAt) })
 	}
 	return found, nil
+}
+
+// LastID returns the highest integer row ID that has a record, or 0 if no record is readable.
+func (t *Table) LastID(ctx context.Context, c Conn) (id int64, err error) {
+	if a, err := t.access(ctx, c); err != nil || !a.read {
+		return 0, err
+	}
+	// Records overlap only within a block, so the highest ID is in the last block.
+	err = c(ctx, func(r override.Row) error { return r.Scan(&id) }, t.bind(`select coalesce(max(last_id), 0) from `+t.Name+
+		` where source = ? and first_id > (select max(first_id) from `+t.Name+` where source = ?) - `+strconv.Itoa(blockIDs)), t.Source, t.Source)
+	return id, err
 }
 
 // describes reports whether a record can be about an event that was created at a time.
