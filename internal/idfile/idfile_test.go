@@ -32,7 +32,6 @@ func TestParse(t *testing.T) {
 		"title":              {"sep=;\nFailed orders, May;;\n;;\nAmount;Event ID;id\n1,5;<1>;3\n2,5;<2>;4\n", "[<1> <2>] [5 6]"},
 		"no header":          {"<1>,3\n<2>,4\n", "[<1> <2>] [1 2]"},
 		"second column":      {"ok,<1>\nok,<2>\n", "[<1> <2>] [1 2]"},
-		"unknown header":     {"주문,비고\n3,ok\n4,ok\n", "[주문 3 4] [1 2 3]"},
 		"Windows-1252 notes": {"3;gepr\xfcft\n4;gepr\xfcft\n", "[3 4] [1 2]"},
 		"text in a formula":  {"=\"3\"\n=\"4\"\n", "[3 4] [1 2]"},
 		"one line":           {"3, 4, 5", "[3 4 5] [1 1 1]"},
@@ -66,6 +65,27 @@ func TestParseNamesTheProblem(t *testing.T) {
 	} {
 		if _, err := Parse([]byte(expand(file)), 3); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: got %v, want %q", file, err, want)
+		}
+	}
+}
+
+func TestParseRefusesAHeaderWithoutAnIDColumn(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{
+		"order_id\n3\n4\n",
+		"order_id,note\n3,ok\n",
+		"주문,비고\n3,ok\n4,ok\n",
+		"order_id,2024\n3,ok\n4,ok\n",
+		"note,customer\nok,<1>\nok,<2>\n",
+		"Failed orders\norder_id;note\n3;ok\n",
+		" order_id \n----------\n 3\n(1 row)\n",
+		"order_id\nA-1\nA-2\n",
+		"note,Order ID\nok,A-1\n",
+		"orderId\nA-1\n",
+	} {
+		list, err := Parse([]byte(expand(file)), 5)
+		if err == nil || !strings.Contains(err.Error(), "event_id, task_id, row_id, id") {
+			t.Errorf("%q: got %v, %v; want an error with the accepted headers", file, list.IDs, err)
 		}
 	}
 }
