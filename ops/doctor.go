@@ -25,6 +25,9 @@ type DoctorConfig struct {
 	// RelayRole reports that the connections are those of a relay or worker, so that
 	// missing write privileges are a fault.
 	RelayRole bool
+	// ReadOnlyRole, if set, reports whether the connections are those of a viewer. The
+	// table check then omits its findings about write privileges, regardless of RelayRole.
+	ReadOnlyRole func(context.Context) bool
 	// DeletesDelivered reports that rows are deleted on delivery, and need no retention.
 	DeletesDelivered bool
 	// Checks run after the built-in checks.

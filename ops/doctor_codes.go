@@ -33,7 +33,7 @@ var findingCodes = map[Severity][]string{
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
 		"row-ids-reused", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
-		"config-conflict", "retention-short",
+		"config-conflict", "privileges-unverified", "retention-short",
 		"archive-failed", "archive-unavailable", "archives-unrecorded", "event-schemas-unavailable",
 		"capture-lag", "capture-no-failover", "capture-synchronous", "capture-publication-filter",
 		"capture-unverified", "capture-owner-denied", "capture-id-not-unique", "capture-no-order", "capture-child-table",

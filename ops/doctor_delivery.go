@@ -19,8 +19,9 @@ func (d *Doctor) checkTable(ctx context.Context) ([]Finding, error) {
 		return nil, nil
 	}
 	diagnosis, err := diagnoser.Diagnose(ctx)
+	readOnly := d.cfg.Doctor.ReadOnlyRole != nil && d.cfg.Doctor.ReadOnlyRole(ctx)
 	findings := slices.DeleteFunc(storeFindings(diagnosis.Findings), func(f Finding) bool {
-		return f.Code == "privileges-missing" && !d.cfg.Doctor.RelayRole
+		return f.Code == "privileges-missing" && (readOnly || !d.cfg.Doctor.RelayRole) || f.Code == "deliveries-unrecorded" && readOnly
 	})
 	destinations := d.cfg.Doctor.Destinations
 	if len(destinations) == 0 && !d.cfg.Tasks {

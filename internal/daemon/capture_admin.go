@@ -7,6 +7,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/grants"
 	"github.com/outrider-dev/outrider/internal/pgcdc"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
@@ -27,8 +29,11 @@ func (s sourceChecks) captureSetup(ctx context.Context) (findings []ops.Finding,
 		}
 		return err != nil
 	}
+	relay := s.role(ctx) == grants.Relay
 	if spec.Mode == capture.Log {
-		report("capture-unavailable", pgcdc.CheckServer(ctx, db))
+		if err := pgcdc.CheckServer(ctx, db); relay || !dbcheck.IsDenied(err) {
+			report("capture-unavailable", err)
+		}
 	}
 	weaknesses, reviewErr := db.Review(ctx, spec)
 	findings = append(findings, captureFindings(weaknesses)...)
@@ -36,7 +41,8 @@ func (s sourceChecks) captureSetup(ctx context.Context) (findings []ops.Finding,
 	if err != nil || status == nil && report("capture-missing", status.Err()) {
 		return findings, err
 	}
-	if report("capture-mismatch", cmp.Or(status.CheckSpec(spec), reviewErr)) || spec.Mode != capture.Log || report("privileges-missing", pgcdc.CheckPrivileges(ctx, db)) {
+	if report("capture-mismatch", cmp.Or(status.CheckSpec(spec), reviewErr)) || spec.Mode != capture.Log ||
+		!relay || report("privileges-missing", pgcdc.CheckPrivileges(ctx, db)) {
 		return findings, nil
 	}
 	// Package ops verifies the mapping that relays last used, which can differ from this one.

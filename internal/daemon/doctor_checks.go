@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/grants"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -115,7 +116,7 @@ func (s sourceChecks) streamRights(ctx context.Context) error {
 	switch {
 	case !s.isPostgresStream():
 		return nil
-	case !s.isRelay():
+	case !s.isRelay() || s.role(ctx) != grants.Relay:
 		return checkRights(ctx, s.db, ToLook)
 	case s.source.Postgres.Doorbell:
 		return checkRights(ctx, s.db, all(toRelay, rights("update", bellSequence)))
@@ -129,17 +130,18 @@ func (s sourceChecks) privileges(ctx context.Context) (findings []ops.Finding, _
 	} else if err != nil {
 		return nil, err
 	}
-	if s.source.Retention == nil {
+	role := s.role(ctx)
+	if s.isRelay() && role != grants.Relay {
+		findings = append(findings, unverifiedPrivileges(role))
+	}
+	if s.source.Retention == nil || role == grants.Viewer {
 		return findings, nil
 	}
 	// Without these, a cleanup run cannot even record its failure.
 	missing, err := dbcheck.CheckWrites([]dbcheck.Writes{
 		{Table: "outbox_cleanup_jobs", Column: "job", Privileges: []string{"insert", "update"}},
 		{Table: "outbox_cleanup_runs", Column: "job", Privileges: []string{"insert", "update", "delete"}},
-	}, func(query string) error {
-		_, err := s.db.ExecContext(ctx, query)
-		return err
-	})
+	}, s.executor(ctx))
 	for _, f := range missing {
 		findings = append(findings, ops.Finding{Code: f.Code, Severity: ops.SeverityWarning, Message: "cleanup cannot run; " + f.Message, Fix: f.Fix})
 	}

@@ -65,8 +65,9 @@ var (
 	toAudit = all(rights("select insert", "outbox_audit"), rights("select insert update", "outbox_audit_head"),
 		rights("select", "outbox_operation_policies"))
 	// toRelay is for a relay.
-	toRelay = all(ToLook, rights("insert update", "outbox_source"), rights("insert delete", "outbox_journal"),
-		rights("select insert", "outbox_server"),
+	toRelay = all(toChangeState, rights("select insert", "outbox_server"))
+	// toChangeState is the part of toRelay that operators also have.
+	toChangeState = all(ToLook, rights("insert update", "outbox_source"), rights("insert delete", "outbox_journal"),
 		rights("insert update delete", "outbox_leases", "outbox_relays", "outbox_exceptions", "outbox_held_keys"))
 )
 

@@ -15,20 +15,33 @@ type Writes struct {
 	Privileges []string // insert, update or delete
 }
 
+var explainWrite = map[string]string{
+	"insert": `explain insert into %[1]s (%[2]s) select %[2]s from %[1]s where 1 = 0`,
+	"update": `explain update %[1]s set %[2]s = %[2]s where 1 = 0`,
+	"delete": `explain delete from %[1]s where %[2]s is null and 1 = 0`,
+}
+
+// DeniesAll reports whether the role has none of the privileges. It works like CheckWrites.
+func DeniesAll(writes []Writes, query func(string) error) bool {
+	for _, w := range writes {
+		for _, privilege := range w.Privileges {
+			if !IsDenied(query(fmt.Sprintf(explainWrite[privilege], w.Table, w.Column))) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // CheckWrites finds missing privileges with EXPLAIN, which checks them without writing,
 // however they were granted. query runs a statement and discards its rows.
 func CheckWrites(needed []Writes, query func(string) error) ([]store.Finding, error) {
-	statements := map[string]string{
-		"insert": `explain insert into %[1]s (%[2]s) select %[2]s from %[1]s where 1 = 0`,
-		"update": `explain update %[1]s set %[2]s = %[2]s where 1 = 0`,
-		"delete": `explain delete from %[1]s where %[2]s is null and 1 = 0`,
-	}
 	var missing []string
 	for _, w := range needed {
 		var denied []string
 		for _, privilege := range w.Privileges {
 			// Other errors, such as a column without a default, occur after the privilege check.
-			if IsDenied(query(fmt.Sprintf(statements[privilege], w.Table, w.Column))) {
+			if IsDenied(query(fmt.Sprintf(explainWrite[privilege], w.Table, w.Column))) {
 				denied = append(denied, privilege)
 			}
 		}
