@@ -45,6 +45,8 @@ func interpretRecords(e *store.Entry, records []store.DeliveryRecord) {
 		e.Delivery = store.DeliveryNotRecorded
 	case has(store.DeliveryUnknown), e.State == store.InHand:
 		e.Delivery = store.DeliveryUnknown
+	case len(records) > 0 && !includesFirstOutcome(records):
+		e.Delivery = store.DeliveryNotRecorded
 	case filtered:
 		e.Delivery = store.DeliveryFiltered
 	case len(records) > 0, e.State == store.Excluded:
@@ -54,12 +56,22 @@ func interpretRecords(e *store.Entry, records []store.DeliveryRecord) {
 	}
 }
 
+// includesFirstOutcome reports whether one of the records shows that the event's first
+// settlement did not deliver it. Otherwise a relay that kept no records may have sent it.
+func includesFirstOutcome(records []store.DeliveryRecord) bool {
+	n := map[store.Delivery]int{}
+	for _, r := range records {
+		n[r.Delivery]++
+	}
+	return n[store.DeliveryNone] > 0 || n[store.DeliveryFiltered] > n[store.DeliveryNotRecorded]
+}
+
 // interpretArchived is interpretRecords for the delivery that an archive holds, if any.
 func interpretArchived(e *store.Entry, archived store.Delivery) {
 	if e.Delivery = archived; archived == "" {
 		interpretRecords(e, nil)
 	}
-	if e.State == store.Excluded && (archived == store.DeliveryFiltered || archived == store.DeliveryUnknown) {
+	if e.State == store.Excluded && slices.Contains([]store.Delivery{store.DeliveryFiltered, store.DeliveryUnknown, store.DeliveryNotRecorded}, archived) {
 		e.Reason = store.ReasonNotMatched
 	}
 }

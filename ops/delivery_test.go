@@ -364,3 +364,28 @@ func TestTraceShowsOnlyTheEventsOwnSteps(t *testing.T) {
 		}
 	})
 }
+
+// Deleting the records leaves the tables as a release without delivery records does.
+func TestAttemptsWithoutRecordsStayUnrecordedAfterAResend(t *testing.T) {
+	eachKindOfTable(t, func(l *ledgerFixture) {
+		l.add("Refused", "Refused", "Refused", "Busy", "Paid")
+		l.relay("", l.settled)
+		l.exec(`delete from ` + l.records)
+		retry := func(row string) {
+			_, err := l.service.Retry(l.Context(), bulkRequester, ops.ChangeRequest{ID: row})
+			l.check(err)
+			l.settled()
+		}
+		l.relay("Busy", func() {
+			retry("1")
+			l.perform(ops.PreviewRequest{Verb: ops.VerbRedrive, Where: "aggregate_id:2"})
+			l.perform(ops.PreviewRequest{Verb: ops.VerbDiscard, Where: "aggregate_id:3"})
+			l.perform(ops.PreviewRequest{Verb: ops.VerbRestore, Where: "aggregate_id:3"})
+			retry("3")
+			retry("4")
+		})
+		l.relay("Paid", func() { l.perform(ops.PreviewRequest{Verb: ops.VerbReplay, Where: "aggregate_id:5"}) })
+		const failed, excluded = "FAILED not_recorded maybe may_duplicate", "EXCLUDED not_recorded maybe may_duplicate"
+		l.wantAccounts(failed, failed, failed, excluded, excluded)
+	})
+}

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/sink"
@@ -80,6 +79,8 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 		return safe("It was filtered out and never sent. To send it, correct the match and replay it.")
 	case e.Delivery == store.DeliveryUnknown:
 		return unsure("An attempt may have taken effect without being confirmed.")
+	case e.State == store.Excluded && e.Delivery == store.DeliveryNotRecorded:
+		return unsure("It was filtered out, but whether an earlier attempt arrived is not recorded.")
 	case e.State == store.Excluded:
 		return safe("No attempt is recorded.")
 	case e.Delivery == store.DeliveryNone && sink.Class(e.Class) == sink.ClassRefused && refinedClass(e) == sink.ClassUnreachable:
@@ -89,16 +90,12 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	case e.State == store.Published:
 		return unsure("Whether it was confirmed or filtered out is not recorded. Replay it if the receiver does not have it.")
 	}
-	// Without delivery records, only the last error is known. A rejection is then evidence
-	// only if there was no earlier attempt or operation.
-	rejected := slices.Contains([]sink.Class{sink.ClassInvalid, sink.ClassOversize, sink.ClassAuth}, refinedClass(e))
-	unsent := e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled || sink.Class(e.Class) == sink.ClassSchema)
+	// Without delivery records, the last error is no evidence: a retry resets the attempts,
+	// so an earlier one may have arrived.
+	unsent := e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled)
 	deferred := e.Class == "deferred" // a deferral uses no attempt, although the handler may have run
-	switch {
-	case unsent && !resent && !deferred:
+	if unsent && !resent && !deferred {
 		return safe("No attempt is recorded.")
-	case rejected && e.Attempts <= 1 && !resent:
-		return safe("Its only recorded attempt was rejected.")
 	}
 	return unsure("An attempt may have taken effect without being confirmed.")
 }

@@ -47,6 +47,7 @@ func (q *Queries) traceSettlements(ctx context.Context, t *EventTrace, entries [
 
 // addSettlements folds a series of unconfirmed attempts with the same result into its first step.
 func (t *EventTrace) addSettlements(destination string, records []store.DeliveryRecord, batches []store.SettledBatch) {
+	records = slices.DeleteFunc(records, func(r store.DeliveryRecord) bool { return r.Delivery == store.DeliveryNotRecorded })
 	for len(records) > 0 {
 		r, n := records[0], 1
 		for n < len(records) && records[n].Delivery == r.Delivery && (r.Delivery == store.DeliveryUnknown || r.Delivery == store.DeliveryNone) {

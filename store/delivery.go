@@ -42,7 +42,8 @@ type DeliveryRecorder interface {
 
 // DeliveryRecord is what one settlement recorded about one event.
 type DeliveryRecord struct {
-	// Delivery describes this settlement only. It is never DeliveryNotRecorded.
+	// Delivery describes this settlement only. DeliveryNotRecorded accompanies a
+	// DeliveryFiltered record whose event may have had earlier attempts.
 	Delivery Delivery
 	// Relay and SettledAt are empty for a task, whose status is its only record.
 	Relay     string

@@ -347,7 +347,8 @@ type Outcome struct {
 	Filtered bool
 	// Attempted describes a record that was not confirmed. It is DeliveryUnknown if
 	// an attempt may have arrived, DeliveryNone if the record's first attempts did
-	// not, and otherwise empty. A DeliveryRecorder stores it.
+	// not, DeliveryNotRecorded if it was filtered out but may have had attempts
+	// under earlier claims, and otherwise empty. A DeliveryRecorder stores it.
 	Attempted Delivery
 }
 

@@ -27,6 +27,7 @@ const (
 	markNotDelivered    = 'n'
 	markUnknown         = 'u'
 	markUnknownFiltered = 'x'
+	markLaterFiltered   = 'g'
 )
 
 func markOf(o *store.Outcome) byte {
@@ -35,6 +36,8 @@ func markOf(o *store.Outcome) byte {
 		return markConfirmed
 	case o.State == store.Published && o.Attempted == store.DeliveryUnknown:
 		return markUnknownFiltered
+	case o.State == store.Published && o.Attempted == store.DeliveryNotRecorded:
+		return markLaterFiltered
 	case o.State == store.Published:
 		return markFiltered
 	case o.Attempted == store.DeliveryUnknown:
@@ -58,6 +61,8 @@ func deliveriesOf(mark byte) []store.Delivery {
 		return []store.Delivery{store.DeliveryUnknown}
 	case markUnknownFiltered:
 		return []store.Delivery{store.DeliveryUnknown, store.DeliveryFiltered}
+	case markLaterFiltered:
+		return []store.Delivery{store.DeliveryNotRecorded, store.DeliveryFiltered}
 	}
 	return nil
 }

@@ -144,6 +144,9 @@ func (d *deployment) contradiction(a account) error {
 	if d.settings.Kind == tasks && a.State != "PUBLISHED" && a.Delivery == "not_recorded" {
 		a.Delivery = "unknown" // workers record only completion
 	}
+	if a.State != "PUBLISHED" && a.Delivery == "not_recorded" && truth == "no" {
+		a.Delivery = "unknown" // its first attempt can share a claim with redelivered events
+	}
 	if !slices.Contains(consistentDeliveries[truth], a.Delivery) || a.State == "PUBLISHED" && truth != "yes" {
 		return fmt.Errorf("%+v, but the ledger's answer is %q", a, truth)
 	}
