@@ -86,7 +86,8 @@ type SeriesPoint struct {
 	// OutRate is the events published per second.
 	OutRate *float64 `json:"out_rate"`
 	// Published, Failed and Retried count events that were delivered, events that
-	// became FAILED, and unsuccessful attempts that led to a retry.
+	// became FAILED, and unsuccessful attempts that led to a retry. Events that were
+	// filtered out are in none of them.
 	Published *float64 `json:"published"`
 	Failed    *float64 `json:"failed"`
 	Retried   *float64 `json:"retried"`

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -112,5 +113,27 @@ func TestMonitorAgesByType(t *testing.T) {
 			equal(f, "age of other types", report.Ages[0].AgeSeconds, 0)
 			equal(f, "Placed has an exact age", report.Ages[1].AgeSeconds > 0 && !report.Ages[1].Estimate, true)
 		}
+	})
+}
+
+func TestPublishedCountOmitsFilteredEvents(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		l := newLedger(f, "native")
+		l.add("Placed", "Placed", "Paid")
+		recorder, err := ops.NewRecorder(l.service, ops.RecorderConfig{Interval: 50 * time.Millisecond})
+		f.check(err)
+		r, err := relay.New(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler), Hooks: recorder.Hooks(relay.Hooks{}),
+			Destinations: []relay.Destination{{
+				Name: "main", Sink: memsink.New(memsink.Config{}), FromEarliest: true, Match: func(r *outrider.Record) bool { return r.Type == "Paid" },
+			}}})
+		f.check(err)
+		stopRelay := f.background(func(ctx context.Context) { _ = r.Run(ctx) })
+		stopRecorder := f.background(func(ctx context.Context) { recorder.Run(ctx, r.Health) })
+		l.settled()
+		stopRelay()
+		stopRecorder()
+		series, err := l.service.Series(f.Context(), ops.SeriesRequest{})
+		f.check(err)
+		equal(f, "published", *series.Total.Published, 1)
 	})
 }
