@@ -1,0 +1,224 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
+)
+
+// Options are the optional settings of a DB.
+type Options struct {
+	// Prefix replaces the opening brace in a query: {leases} becomes outbox_row_leases.
+	Prefix string
+	// Errors classifies the driver's errors. Without it, no transaction is retried.
+	Errors Errors
+	// Setup, if set, runs at the start of every transaction, and every query then runs in a
+	// transaction. It is for connections that keep no session state.
+	Setup string
+}
+
+// DB runs statements on a connection pool.
+type DB struct {
+	Dialect
+	Pool   *sql.DB
+	Prefix string
+	// Guard, if set, runs before each query or transaction and can refuse it.
+	Guard func(context.Context) error
+
+	errs   Errors
+	setup  string
+	writer chan struct{} // holds a value while a transaction writes; nil unless the database is SQLite
+	pools  *[]*sql.DB    // of this DB and its siblings
+}
+
+// New returns a DB for a pool. kind must be a known database.
+func New(pool *sql.DB, kind outrider.Dialect, o Options) *DB {
+	d := &DB{Dialect: For(kind), Pool: pool, Prefix: o.Prefix, errs: o.Errors, setup: o.Setup, pools: &[]*sql.DB{pool}}
+	if d.errs == nil {
+		d.errs = plainErrors{}
+	}
+	if kind == outrider.SQLite {
+		d.writer = make(chan struct{}, 1)
+	}
+	return d
+}
+
+// Sibling returns a DB without a Guard for another pool of the same database. Siblings take turns
+// writing to SQLite and reconnect together. Call it before d is in use.
+func (d *DB) Sibling(pool *sql.DB) *DB {
+	*d.pools = append(*d.pools, pool)
+	sibling := *d
+	sibling.Pool, sibling.Guard = pool, nil
+	return &sibling
+}
+
+// Stateless reports whether the DB was opened with Options.Setup.
+func (d *DB) Stateless() bool { return d.setup != "" }
+
+// Bind replaces {table} names and ? placeholders in a query. It leaves quoted text unchanged.
+func (d *DB) Bind(query string) string {
+	var b strings.Builder
+	b.Grow(len(query) + 32)
+	kind, args := d.Kind(), 0
+	for i := 0; i < len(query); i++ {
+		switch c := query[i]; {
+		case c == '\'' || c == '"' || c == '`':
+			end := i + 1
+			for end < len(query) && query[end] != c {
+				if query[end] == '\\' && kind == outrider.MySQL {
+					end++
+				}
+				end++
+			}
+			b.WriteString(query[i:min(end+1, len(query))])
+			i = end
+		case c == '{':
+			b.WriteString(d.Prefix)
+		case c == '}':
+		case c == '?' && kind == outrider.Postgres:
+			args++
+			b.WriteByte('$')
+			b.WriteString(strconv.Itoa(args))
+		default:
+			b.WriteByte(c)
+		}
+	}
+	return b.String()
+}
+
+// Row runs a query that returns one row.
+func (d *DB) Row(ctx context.Context, dest []any, query string, args ...any) error {
+	return d.Read(ctx, func(t *Tx) error { return t.Row(dest, query, args...) })
+}
+
+// Rows calls scan for each row of a query. If scan is nil, the rows are discarded.
+func (d *DB) Rows(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
+	return d.Read(ctx, func(t *Tx) error { return t.Rows(scan, query, args...) })
+}
+
+// Read runs queries that do not need a common transaction.
+func (d *DB) Read(ctx context.Context, f func(*Tx) error) error {
+	if d.Stateless() {
+		return d.WriteOnce(ctx, f)
+	}
+	if err := d.guard(ctx); err != nil {
+		return err
+	}
+	err := f(d.On(ctx, d.Pool))
+	if d.NeedsReconnect(err) {
+		d.DiscardIdle(ctx)
+	}
+	return err
+}
+
+func (d *DB) guard(ctx context.Context) error {
+	if d.Guard == nil {
+		return nil
+	}
+	return d.Guard(ctx)
+}
+
+// writeAttempts limits the attempts of a transaction that has lock conflicts.
+const writeAttempts = 10
+
+// Write runs f in a transaction, and repeats it after a lock conflict. If the result of the commit
+// is unknown, the error wraps storekit.ErrAmbiguous.
+func (d *DB) Write(ctx context.Context, f func(*Tx) error) error {
+	for attempt := 1; ; attempt++ {
+		err := d.WriteOnce(ctx, f)
+		if attempt == writeAttempts || !d.IsLockConflict(err) {
+			return d.Explain(err)
+		}
+		select {
+		case <-time.After(rand.N(time.Duration(attempt) * 5 * time.Millisecond)):
+		case <-ctx.Done():
+			return d.Explain(err)
+		}
+	}
+}
+
+// WriteOnce is Write without retries and hints.
+func (d *DB) WriteOnce(ctx context.Context, f func(*Tx) error) (err error) {
+	if err := d.guard(ctx); err != nil {
+		return err
+	}
+	unlock, err := d.LockWriter(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	conn, err := d.Pool.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close() //nolint:errcheck // the commit reports the result
+	defer func() {     // after the rollback
+		if d.NeedsReconnect(err) {
+			DiscardConn(conn)
+			d.DiscardIdle(ctx)
+		}
+	}()
+	tx, err := conn.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() // has no effect after the commit
+	if d.setup != "" {
+		if _, err := tx.ExecContext(ctx, d.setup); err != nil {
+			return err
+		}
+	}
+	if err := f(d.On(ctx, tx)); err != nil {
+		return err
+	}
+	if err = tx.Commit(); err != nil {
+		DiscardConn(conn) // SQLite keeps a transaction open if its commit fails
+	}
+	if err == nil || d.errs.Answered(err) || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return err // database/sql does not commit after the context has ended
+	}
+	return fmt.Errorf("%w: %w", storekit.ErrAmbiguous, err)
+}
+
+// LockWriter waits until no other transaction of this process writes to SQLite, which allows one
+// writer and makes the others poll. For other databases, it returns at once.
+func (d *DB) LockWriter(ctx context.Context) (unlock func(), err error) {
+	if d.writer == nil {
+		return func() {}, nil
+	}
+	select {
+	case d.writer <- struct{}{}:
+		return func() { <-d.writer }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// DiscardConn closes a connection instead of returning it to its pool. The connection must have no
+// open transaction.
+func DiscardConn(c *sql.Conn) {
+	_ = c.Raw(func(any) error { return driver.ErrBadConn }) // returns that error
+}
+
+// DiscardIdle closes the idle connections of d and its siblings. A connection that is used only
+// for reading would otherwise stay connected to a former primary.
+func (d *DB) DiscardIdle(ctx context.Context) {
+	for _, pool := range *d.pools {
+		for n := pool.Stats().Idle; n > 0 && pool.Stats().Idle > 0; n-- {
+			c, err := pool.Conn(ctx)
+			if err != nil {
+				break
+			}
+			DiscardConn(c)
+		}
+	}
+}

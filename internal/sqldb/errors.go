@@ -1,0 +1,42 @@
+package sqldb
+
+import "github.com/outrider-dev/outrider"
+
+// Errors classifies the errors of a driver. rowstore.Errors documents the methods.
+type Errors interface {
+	Answered(error) bool
+	InTheWay(error) bool
+	Explain(error) error
+}
+
+// plainErrors classifies nothing.
+type plainErrors struct{}
+
+func (plainErrors) Answered(error) bool     { return false }
+func (plainErrors) InTheWay(error) bool     { return false }
+func (plainErrors) Explain(err error) error { return err }
+
+// Explain adds the driver's hint to an error that has none. err may be nil.
+func (d *DB) Explain(err error) error {
+	if err == nil || outrider.Hint(err) != "" {
+		return err
+	}
+	return d.errs.Explain(err)
+}
+
+// IsLockConflict reports whether err is a deadlock or a lock timeout.
+func (d *DB) IsLockConflict(err error) bool { return err != nil && d.errs.InTheWay(err) }
+
+// IsRowRejection reports whether the contents of a row can have caused err. It is false unless the
+// driver's Errors has a RowRejected method.
+func (d *DB) IsRowRejection(err error) bool {
+	errs, ok := d.errs.(interface{ RowRejected(error) bool })
+	return ok && err != nil && errs.RowRejected(err)
+}
+
+// NeedsReconnect reports whether err can persist on a connection although a new connection would
+// work, as "read-only" does after a failover.
+func (d *DB) NeedsReconnect(err error) bool {
+	errs, ok := d.errs.(interface{ NeedsReconnect(error) bool })
+	return ok && err != nil && errs.NeedsReconnect(err)
+}

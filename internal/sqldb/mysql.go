@@ -1,0 +1,42 @@
+package sqldb
+
+import (
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// These strings begin the text of two MySQL errors.
+const (
+	MySQLNoSuchTable = "Error 1146"
+	MySQLTableDenied = "Error 1142"
+)
+
+type mysql struct{ standard }
+
+func (mysql) Kind() outrider.Dialect          { return outrider.MySQL }
+func (mysql) Quote(identifier string) string  { return enclose("`", identifier) }
+func (d mysql) QuoteTable(name string) string { return quoteTable(d, name) }
+func (mysql) Bigint() string                  { return `signed` }
+
+func (mysql) Literal(text string) string { return enclose(`'`, strings.ReplaceAll(text, `\`, `\\`)) }
+
+func (mysql) Now() string {
+	return `timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`
+}
+
+func (mysql) ForceIndex(table, index string) string { return table + ` force index (` + index + `)` }
+
+func (mysql) Upsert(_ string, columns ...string) string {
+	return ` on duplicate key update ` + assignments(columns, `values(`, `)`)
+}
+
+func (mysql) columnsQuery(table string) (string, []any) {
+	schema, name := SplitName(table)
+	return `select column_name, column_type, is_nullable = 'YES', '', column_key = 'PRI',
+		exists (select 1 from information_schema.statistics s where s.table_schema = c.table_schema and s.table_name = c.table_name and s.non_unique = 0 and s.column_name = c.column_name
+			and (not exists (select 1 from information_schema.statistics o where o.table_schema = s.table_schema and o.table_name = s.table_name and o.index_name = s.index_name and o.seq_in_index <> s.seq_in_index)
+				or exists (select 1 from information_schema.partitions p where p.table_schema = s.table_schema and p.table_name = s.table_name and p.partition_name is not null))),
+		coalesce(generation_expression, '') <> '', extra like '%on update%', coalesce(character_set_name, ''), ''
+		from information_schema.columns c where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by ordinal_position`, []any{schema, name}
+}

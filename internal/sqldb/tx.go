@@ -1,0 +1,105 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// Conn is what pools, connections and transactions have in common.
+type Conn interface {
+	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+}
+
+// Querier runs queries, either in a transaction (Tx) or one at a time on a pool (DB.With).
+type Querier interface {
+	Row(dest []any, query string, args ...any) error
+	Rows(scan func(*sql.Rows) error, query string, args ...any) error
+}
+
+// With returns a Querier that runs each query on the pool, under a context.
+func (d *DB) With(ctx context.Context) Querier { return pooled{d, ctx} }
+
+type pooled struct {
+	db  *DB
+	ctx context.Context
+}
+
+func (p pooled) Row(dest []any, query string, args ...any) error {
+	return p.db.Row(p.ctx, dest, query, args...)
+}
+
+func (p pooled) Rows(scan func(*sql.Rows) error, query string, args ...any) error {
+	return p.db.Rows(p.ctx, scan, query, args...)
+}
+
+// Tx runs statements on one Conn, which is a transaction except in DB.Read and DB.On.
+type Tx struct {
+	Dialect
+	DB   *DB
+	Ctx  context.Context
+	Conn Conn
+	// Affected is the total number of rows that calls of Exec have matched.
+	Affected int64
+}
+
+// On returns a Tx for a connection or transaction that the caller manages.
+func (d *DB) On(ctx context.Context, conn Conn) *Tx {
+	return &Tx{Dialect: d.Dialect, DB: d, Ctx: ctx, Conn: conn}
+}
+
+// Exec runs a statement and returns the number of rows that it matched.
+func (t *Tx) Exec(query string, args ...any) (int64, error) {
+	result, err := t.Conn.ExecContext(t.Ctx, t.DB.Bind(query), args...)
+	if err != nil {
+		return 0, err
+	}
+	n, err := result.RowsAffected()
+	t.Affected += n
+	return n, err
+}
+
+// Control runs a statement that has no arguments and writes no rows, such as SAVEPOINT.
+func (t *Tx) Control(statement string) error {
+	_, err := t.Conn.ExecContext(t.Ctx, statement)
+	return err
+}
+
+// Insert runs an INSERT and returns the value that the database generated for a column.
+func (t *Tx) Insert(generated, query string, args ...any) (n int64, err error) {
+	if t.Kind() != outrider.MySQL {
+		err = t.Row([]any{&n}, query+` returning `+generated, args...)
+		return n, err
+	}
+	result, err := t.Conn.ExecContext(t.Ctx, t.DB.Bind(query), args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.LastInsertId()
+}
+
+// Row runs a query that returns one row.
+func (t *Tx) Row(dest []any, query string, args ...any) error {
+	return t.Conn.QueryRowContext(t.Ctx, t.DB.Bind(query), args...).Scan(dest...)
+}
+
+// Rows calls scan for each row of a query. If scan is nil, the rows are discarded.
+func (t *Tx) Rows(scan func(*sql.Rows) error, query string, args ...any) error {
+	rows, err := t.Conn.QueryContext(t.Ctx, t.DB.Bind(query), args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close() // Err reports any failure
+	for rows.Next() {
+		if scan == nil {
+			continue
+		}
+		if err := scan(rows); err != nil {
+			return err
+		}
+	}
+	return rows.Err()
+}
