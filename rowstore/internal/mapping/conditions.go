@@ -1,0 +1,181 @@
+package mapping
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+// Values of Conditions.State and Conditions.ShownState.
+const (
+	Pending    = "PENDING"
+	Publishing = "PUBLISHING"
+	Failed     = "FAILED"
+	Discarded  = "DISCARDED"
+	Published  = "PUBLISHED"
+	Held       = "HELD"     // a column in Spec.Except excludes the row
+	Excluded   = "EXCLUDED" // the row existed before a destination that starts at the end of the table
+	Unmapped   = "OTHER"    // the mapping does not name the row's status value
+)
+
+// ExcludedAt is the done_at of Excluded rows in {done}.
+const ExcludedAt = `0`
+
+// Conditions has the SQL that selects rows by their state.
+type Conditions struct {
+	// Open rows are neither sent nor claimed. Pending rows are the open ones that Spec.Except allows.
+	Open, Pending string
+	// Claimed is empty unless Spec.MarksClaims is true.
+	Claimed string
+	// Unfinished rows are open, claimed or failed.
+	Unfinished string
+	// State is an expression with one of the values above, except Excluded. ShownState can also be Excluded.
+	State, ShownState string
+
+	table *Table
+	times *Times
+	keys  *Keys
+}
+
+func newConditions(t *Table, times *Times, keys *Keys) *Conditions {
+	c := &Conditions{table: t, times: times, keys: keys}
+	switch {
+	case t.Status != nil:
+		c.Open = c.StatusIn(t.PendingValues())
+	case t.Delivered == ByMark:
+		c.Open = t.Quote(t.PublishedAt) + ` is null`
+	case t.Delivered == ByNote:
+		c.Open = `not exists (select 1 ` + c.DoneEntry() + `)`
+	default:
+		c.Open = `1 = 1`
+	}
+	c.Pending = c.Open + c.notExcepted()
+	published, others, unfinished := `not (`+c.Open+`)`, ``, c.Open
+	if len(t.Except) > 0 {
+		others = ` when ` + c.Open + ` then 'HELD'`
+	}
+	if t.Status != nil {
+		published = c.StatusIs(t.Status.Published)
+	}
+	if t.MarksClaims() {
+		c.Claimed = c.StatusIs(t.Status.Publishing)
+		others += ` when ` + c.Claimed + ` then 'PUBLISHING'`
+		unfinished += ` or ` + c.Claimed
+	}
+	if t.HasFailedStatus() {
+		others += ` when ` + c.StatusIs(t.Status.Failed) + ` then 'FAILED'`
+		unfinished += ` or ` + c.StatusIs(t.Status.Failed)
+	}
+	if t.HasDiscardedStatus() {
+		others += ` when ` + c.StatusIs(t.Status.Discarded) + ` then 'DISCARDED'`
+	}
+	c.Unfinished = `(` + unfinished + `)`
+	c.State = `case when ` + c.Pending + ` then 'PENDING' when ` + published + ` then 'PUBLISHED'` + others + ` else 'OTHER' end`
+	c.ShownState = c.State
+	if t.Delivered == ByNote {
+		c.ShownState = `case when exists (select 1 ` + c.DoneEntry() + ` and d.done_at = ` + ExcludedAt + `) then 'EXCLUDED' else ` + c.State + ` end`
+	}
+	return c
+}
+
+// WithoutDoneTable returns the conditions for a ByNote table before {done} exists: all rows are open.
+func (c *Conditions) WithoutDoneTable() *Conditions {
+	t, spec := *c.table, *c.table.Spec
+	spec.Delivered, t.Spec = ByDelete, &spec
+	return newConditions(&t, c.times, c.keys)
+}
+
+// DoneEntry returns the FROM and WHERE clauses that select a row's entry in {done}, as d. The
+// creation time distinguishes a new row from a deleted one that had the same ID.
+func (c *Conditions) DoneEntry() string {
+	return `from {done} d where d.source = ` + c.table.Literal(c.table.Source) + ` and d.row_id = ` + c.keys.DoneID() +
+		` and d.made_at = ` + c.times.CreationStamp(c.table.Quoted+`.`)
+}
+
+// StatusLiteral returns a status value as a literal of the column's type.
+func (c *Conditions) StatusLiteral(value string) string {
+	t := c.table
+	class := t.Columns[t.Status.Column].Class
+	switch numeric := class == sqldb.Integer || class == sqldb.Boolean && t.Kind() != outrider.Postgres; {
+	case value == "NULL":
+		return `null`
+	case !numeric:
+		return t.Literal(value)
+	case value == "true":
+		return `1`
+	case value == "false":
+		return `0`
+	}
+	return value
+}
+
+// StatusIs returns the condition that the status has a value.
+func (c *Conditions) StatusIs(value string) string {
+	column := c.table.Quote(c.table.Status.Column)
+	if value == "NULL" {
+		return column + ` is null`
+	}
+	return column + ` = ` + c.StatusLiteral(value)
+}
+
+// StatusIn returns the condition that the status has one of the values.
+func (c *Conditions) StatusIn(values []string) string {
+	if len(values) == 1 {
+		return c.StatusIs(values[0])
+	}
+	var literals []string
+	for _, value := range values {
+		if value != "NULL" {
+			literals = append(literals, c.StatusLiteral(value))
+		}
+	}
+	in := c.table.Quote(c.table.Status.Column) + ` in (` + strings.Join(literals, `, `) + `)`
+	if slices.Contains(values, "NULL") {
+		return `(` + in + ` or ` + c.StatusIs("NULL") + `)`
+	}
+	return in
+}
+
+// Unset returns the condition that a column of Spec.Except does not exclude a row.
+func (c *Conditions) Unset(name string) string {
+	switch t := c.table; {
+	case t.Columns[name].Class != sqldb.Boolean:
+		return t.Quote(name) + ` is null`
+	case t.Kind() == outrider.Postgres:
+		return t.Quote(name) + ` is not true`
+	default:
+		return `coalesce(` + t.Quote(name) + `, 0) = 0`
+	}
+}
+
+// notExcepted returns the end of a condition that no column of Spec.Except excludes a row.
+func (c *Conditions) notExcepted() (where string) {
+	for _, name := range c.table.Except {
+		where += ` and ` + c.Unset(name)
+	}
+	return where
+}
+
+// Claimable returns the condition that a row is pending, or has the claimed status and is one of
+// inPlace, the rows that wait for a retry in place.
+func (c *Conditions) Claimable(inPlace []SortKey) (where string, args []any) {
+	if len(inPlace) == 0 || c.Claimed == "" {
+		return c.Pending, nil
+	}
+	in, args := c.keys.In(inPlace)
+	return `(` + c.Open + ` or ` + c.Claimed + ` and ` + in + `)` + c.notExcepted(), args
+}
+
+// NeverExpires returns the condition that a row is claimed, and that its claim time is unknown or
+// more than Spec.StuckAfter in the future.
+func (c *Conditions) NeverExpires() string {
+	t := c.table
+	if t.ClaimedAt == "" {
+		return c.Claimed
+	}
+	at := `(` + c.times.Micros(t.ClaimedAt) + `)`
+	return c.Claimed + ` and (` + at + ` is null or ` + at + ` > ` + t.Now() + ` + ` + strconv.FormatInt(t.StuckAfter.Microseconds(), 10) + `)`
+}

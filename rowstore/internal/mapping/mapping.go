@@ -1,0 +1,144 @@
+// Package mapping compiles a table mapping into SQL fragments, and decodes the rows that they
+// select. It checks the mapping against the table's columns, and it writes nothing.
+package mapping
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+// MaxBatch is the number of rows that one statement names. With many more, a server stops looking
+// them up one by one.
+const MaxBatch = 5000
+
+// Table is a Spec with the columns that the database reports for it.
+type Table struct {
+	*Spec
+	sqldb.Dialect
+
+	// Quoted is the table's name in a statement.
+	Quoted string
+	// Source is the table's name in the delivery state tables.
+	Source string
+	// Builtin is true if one of Outrider's migrations created the table.
+	Builtin bool
+
+	Columns      map[string]*sqldb.Column
+	IDColumn     *sqldb.Column
+	OrderColumns []*sqldb.Column // order the events of a key; the ID breaks ties
+
+	// ByStatus and ByID are Quoted with the index hint for finding pending rows, and rows by ID.
+	ByStatus, ByID string
+}
+
+// Qualified returns a quoted column with the table's name.
+func (t *Table) Qualified(name string) string { return t.Quoted + `.` + t.Quote(name) }
+
+// Text returns the expression for a setting as text. The setting is a column, =CONSTANT or empty.
+func (t *Table) Text(setting string) string {
+	if constant, ok := strings.CutPrefix(setting, "="); ok {
+		return t.Literal(constant)
+	}
+	if setting == "" {
+		return `null`
+	}
+	if t.Kind() == outrider.Postgres && t.Columns[setting].Class != sqldb.Binary {
+		return t.Quote(setting) + `::text`
+	}
+	return t.Quote(setting)
+}
+
+// Number returns the expression for an integer column. It is 0 if the column is NULL or not mapped.
+func (t *Table) Number(name string) string {
+	if name == "" {
+		return `0`
+	}
+	return `coalesce(` + t.Quote(name) + `, 0)`
+}
+
+// Placeholder returns a placeholder that accepts any 64-bit number, even for a narrower column.
+func (t *Table) Placeholder(c *sqldb.Column) string {
+	if c.Class == sqldb.Integer && t.Kind() == outrider.Postgres {
+		return `?::bigint`
+	}
+	return `?`
+}
+
+// HasFixedCreationTime reports whether created_at is mapped, and updates leave it unchanged.
+func (t *Table) HasFixedCreationTime() bool {
+	return t.CreatedAt != "" && !t.Columns[t.CreatedAt].AutoUpdated
+}
+
+// Mapping is a compiled mapping. It does not change after Compile.
+type Mapping struct {
+	*Table
+	Times       *Times
+	Keys        *Keys
+	Where       *Conditions
+	Content     Content
+	Records     *Records
+	Fingerprint *Fingerprint
+}
+
+// ReadColumns returns the columns of a table in order, or none if the table does not exist.
+func ReadColumns(ctx context.Context, db *sqldb.DB, table string) ([]sqldb.Column, error) {
+	columns, err := db.Columns(ctx, table)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: inspect table %s: %w", table, err)
+	}
+	return columns, nil
+}
+
+// Compile checks a Spec against its table and builds the SQL. An error names the setting at fault.
+func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
+	t, err := readTable(ctx, db, spec.WithDefaults())
+	if err != nil {
+		return nil, err
+	}
+	m := &Mapping{Table: t, Content: Content{t}}
+	if m.Times, err = newTimes(ctx, db, t); err != nil {
+		return nil, err
+	}
+	if t.Kind() == outrider.MySQL {
+		if err := addIndexHints(ctx, db, t); err != nil {
+			return nil, err
+		}
+	}
+	m.Keys = &Keys{table: t, times: m.Times}
+	m.Where = newConditions(t, m.Times, m.Keys)
+	m.Records = newRecords(t, m.Times, m.Keys)
+	m.Fingerprint = newFingerprint(t, m.Records)
+	return m, refuseReusedIDs(ctx, db, t)
+}
+
+func readTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
+	list, err := ReadColumns(ctx, db, spec.Name)
+	if err != nil {
+		return nil, db.Explain(err)
+	}
+	if len(list) == 0 {
+		return nil, outrider.WithHint(fmt.Errorf("rowstore: table %s does not exist or is not readable", spec.Name),
+			"check the table name, the schema, the database in the DSN and the user's privileges; quote a name that contains a dot: "+db.Quote("cap.published"))
+	}
+	quoted := db.QuoteTable(spec.Name)
+	t := &Table{Spec: spec, Dialect: db.Dialect, Quoted: quoted, ByStatus: quoted, ByID: quoted,
+		Builtin: spec.NativeTasks || db.Prefix == mysqlPrefix, Columns: map[string]*sqldb.Column{}}
+	for i := range list {
+		t.Columns[list[i].Name] = &list[i]
+	}
+	if err := (checker{t}).all(); err != nil {
+		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, err)
+	}
+	t.IDColumn = t.Columns[t.ID]
+	for _, name := range t.Order {
+		if name != t.ID {
+			t.OrderColumns = append(t.OrderColumns, t.Columns[name])
+		}
+	}
+	t.Source, err = sourceName(ctx, db, t.Name)
+	return t, err
+}
