@@ -1,0 +1,160 @@
+package state
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Change builds the SET clause of an update of event rows. Each method returns the Change, and
+// adds nothing for a column that is not mapped.
+type Change struct {
+	m    *mapping.Mapping
+	set  []string
+	args []any
+}
+
+// Empty reports whether the Change sets no column.
+func (c *Change) Empty() bool { return len(c.set) == 0 }
+
+// Set assigns an expression to a column.
+func (c *Change) Set(column, expression string, args ...any) *Change {
+	if column != "" {
+		c.set, c.args = append(c.set, c.m.Quote(column)+` = `+expression), append(c.args, args...)
+	}
+	return c
+}
+
+// Clear sets those of some columns to NULL that allow it.
+func (c *Change) Clear(columns ...string) *Change {
+	for _, name := range columns {
+		if name != "" && c.m.Columns[name].Nullable {
+			c.Set(name, `null`)
+		}
+	}
+	return c
+}
+
+// Now sets a column to the current time.
+func (c *Change) Now(column string) *Change {
+	if column == "" {
+		return c
+	}
+	return c.Set(column, c.m.Times.NowPlus(column, `0`))
+}
+
+// After sets a column to the current time plus a delay.
+func (c *Change) After(column string, delay time.Duration) *Change {
+	if column == "" {
+		return c
+	}
+	return c.Set(column, c.m.Times.NowPlus(column, `?`), storekit.CeilMicros(delay))
+}
+
+// Status sets the status to the mapped value of a state, if it has one. state is Pending, InHand,
+// Published, Failed or Discarded.
+func (c *Change) Status(state store.State) *Change {
+	s := c.m.Status
+	if s == nil {
+		return c
+	}
+	value := map[store.State]string{store.Pending: s.Pending, store.InHand: s.Publishing, store.Published: s.Published,
+		store.Failed: s.Failed, store.Discarded: s.Discarded}[state]
+	if value == "" {
+		return c
+	}
+	return c.Set(s.Column, c.m.Where.StatusLiteral(value))
+}
+
+// Claim marks a row as claimed under a lease.
+func (c *Change) Claim(lease int64) *Change {
+	m := c.m
+	c.Status(store.InHand).Set(m.ClaimedBy, `?`, Owner(lease)).Now(m.ClaimedAt)
+	if m.Attempts != "" && m.CountsClaims() {
+		c.Set(m.Attempts, Increment(m, m.Attempts, m.Quote(m.Attempts)))
+	}
+	return c
+}
+
+// Release makes a row pending and unclaimed.
+func (c *Change) Release() *Change {
+	return c.Status(store.Pending).Clear(c.m.ClaimedBy, c.m.ClaimedAt)
+}
+
+// Reset makes a row pending and unclaimed, with no attempts.
+func (c *Change) Reset() *Change {
+	return c.Status(store.Pending).ResetAttempts().Clear(c.m.ClaimedBy, c.m.ClaimedAt)
+}
+
+// ResetAttempts clears the number of attempts and the time of the next one.
+func (c *Change) ResetAttempts() *Change {
+	m := c.m
+	if c.Set(m.Attempts, `0`); m.NextAttempt != "" && !m.Columns[m.NextAttempt].Nullable {
+		return c.Now(m.NextAttempt)
+	}
+	return c.Clear(m.NextAttempt)
+}
+
+// Attempts sets the number of attempts, up to the largest value of the column.
+func (c *Change) Attempts(n int) *Change {
+	if c.m.Attempts == "" {
+		return c
+	}
+	return c.Set(c.m.Attempts, `?`, min(int64(n), c.m.Columns[c.m.Attempts].MaxInteger))
+}
+
+// Failure records a failed attempt. It does not set the status.
+func (c *Change) Failure(o *store.Outcome) *Change {
+	m := c.m
+	if m.AttemptsCount == "failures" {
+		c.Attempts(o.Attempts)
+	}
+	if m.Error != "" {
+		value := `?`
+		if charset := m.Columns[m.Error].Charset; charset != "" && charset != "utf8mb4" { // other characters would fail every update
+			value = `convert(? using ` + charset + `)`
+		}
+		c.Set(m.Error, value, FitText(m.Columns[m.Error], o.Class+": "+o.Message))
+	}
+	if o.State == store.Waiting {
+		c.After(m.NextAttempt, o.Due)
+	}
+	return c
+}
+
+// Finish marks a row as Published or Discarded.
+func (c *Change) Finish(state store.State) *Change { return c.Status(state).Now(c.m.PublishedAt) }
+
+// Owner is the claimed_by value of a lease. It outlives the relay that holds the lease.
+func Owner(lease int64) string { return fmt.Sprint("outrider-", lease) }
+
+// Increment returns the expression for an integer column plus one, or overflow at its largest value.
+func Increment(m *mapping.Mapping, name, overflow string) string {
+	col := m.Number(name)
+	return `case when ` + col + ` < ` + strconv.FormatInt(m.Columns[name].MaxInteger, 10) + ` then ` + col + ` + 1 else ` + overflow + ` end`
+}
+
+// FitText cleans a message and truncates it to the length of a column.
+func FitText(c *sqldb.Column, text string) string {
+	length := store.MaxMessage
+	if c.Length > 0 {
+		length = min(length, c.Length)
+	}
+	return Truncate(store.CleanText(text), length)
+}
+
+// Truncate limits a string to a number of characters.
+func Truncate(s string, length int) string {
+	for i := range s {
+		if length == 0 {
+			return s[:i]
+		}
+		length--
+	}
+	return s
+}

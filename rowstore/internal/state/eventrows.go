@@ -1,0 +1,95 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// EventRows updates and deletes rows of the event table. Each statement has a condition, so that
+// it does not overwrite what the application or another publisher has written since the row was read.
+type EventRows struct{ m *mapping.Mapping }
+
+// Change returns an empty Change.
+func (e *EventRows) Change() *Change { return &Change{m: e.m} }
+
+// Update applies a change to those of some rows that satisfy a condition, and increments their version.
+func (e *EventRows) Update(t *Tx, keys []mapping.SortKey, c *Change, where string, args ...any) error {
+	m, set := e.m, c.set
+	if m.Version != "" {
+		set = append(slices.Clone(set), m.Quote(m.Version)+` = `+Increment(m, m.Version, `0`))
+	}
+	return e.exec(t, keys, `update `+m.ByID+` set `+strings.Join(set, `, `), c.args, where, args)
+}
+
+// Delete deletes those of some rows that satisfy a condition.
+func (e *EventRows) Delete(t *Tx, keys []mapping.SortKey, where string, args ...any) error {
+	return e.exec(t, keys, `delete from `+e.m.Quoted, nil, where, args)
+}
+
+func (e *EventRows) exec(t *Tx, keys []mapping.SortKey, statement string, statementArgs []any, where string, whereArgs []any) error {
+	err := t.inChunks(keys, func(chunk []mapping.SortKey) error {
+		in, list := e.m.Keys.In(chunk)
+		_, err := t.Exec(statement+` where `+t.Narrow(in, where), slices.Concat(statementArgs, list, whereArgs)...)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("table %s: %w", e.m.Name, err)
+	}
+	return nil
+}
+
+// ClaimedUnder returns the condition that a row is claimed under a lease, as far as the table shows.
+func (e *EventRows) ClaimedUnder(lease int64) (string, []any) {
+	switch m := e.m; {
+	case !m.MarksClaims():
+		return m.Where.Open, nil
+	case m.ClaimedBy != "":
+		return m.Where.Claimed + ` and ` + m.Quote(m.ClaimedBy) + ` = ?`, []any{Owner(lease)}
+	default:
+		return m.Where.Claimed, nil
+	}
+}
+
+// Retry records a failed attempt of a claimed row that is to be sent again.
+func (e *EventRows) Retry(t *Tx, lease int64, r *mapping.Row, o *store.Outcome) error {
+	c := e.Change()
+	if e.m.MarksClaims() {
+		c.Release()
+	}
+	return e.updateClaimed(t, lease, r, c.Failure(o))
+}
+
+// Fail records the last attempt of a claimed row.
+func (e *EventRows) Fail(t *Tx, lease int64, r *mapping.Row, o *store.Outcome) error {
+	c := e.Change().Status(store.Failed)
+	if c.Empty() && e.m.MarksClaims() { // only the delivery state row shows that it has failed
+		c.Status(store.Pending)
+	}
+	return e.updateClaimed(t, lease, r, c.Failure(o))
+}
+
+// updateClaimed changes a claimed row, unless its version has changed. If claims are marked, the
+// version is ignored, because a row with a newer version would otherwise stay claimed forever.
+func (e *EventRows) updateClaimed(t *Tx, lease int64, r *mapping.Row, c *Change) error {
+	if c.Empty() {
+		return nil
+	}
+	where, args := e.ClaimedUnder(lease)
+	if m := e.m; m.Version != "" && !m.MarksClaims() {
+		where, args = where+` and `+m.Number(m.Version)+` = ?`, append(args, r.Version)
+	}
+	return e.Update(t, []mapping.SortKey{r.Key}, c, where, args...)
+}
+
+// Release makes rows pending that are claimed under a lease, by its present or a former owner.
+func (e *EventRows) Release(t *Tx, lease int64, keys []mapping.SortKey) error {
+	if !e.m.MarksClaims() || len(keys) == 0 {
+		return nil
+	}
+	where, args := e.ClaimedUnder(lease)
+	return e.Update(t, keys, e.Change().Release(), where, args...)
+}

@@ -1,0 +1,150 @@
+package state
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Error classes of isolated rows.
+const (
+	ClassClaimRejected      = "claim_rejected"      // not sent
+	ClassUpdateRejected     = "update_rejected"     // a failure or a release was not written
+	ClassCompletionRejected = "completion_rejected" // delivered, but not marked or deleted
+)
+
+const (
+	rejectedClass = `class in ('` + ClassClaimRejected + `', '` + ClassUpdateRejected + `', '` + ClassCompletionRejected + `')`
+
+	// IsIsolated is the condition that a live delivery state row belongs to an isolated row.
+	IsIsolated = `state = '` + Failed + `' and ` + rejectedClass
+	// IsolatedRows selects the isolated rows of the source that is its argument.
+	IsolatedRows = `select row_id from {exceptions} where source = ? and live = 1 and ` + IsIsolated
+	// StrandedRows is IsolatedRows with the rows that wait for a retry in place.
+	StrandedRows = `select row_id from {exceptions} where source = ? and live = 1 and state in ('` + Failed + `', '` + Waiting + `') and ` + rejectedClass
+)
+
+// Isolated reports whether x describes an isolated row. x may be nil.
+func (x *DeliveryState) Isolated() bool {
+	return x.Is(Failed) && (x.Class == ClassClaimRejected || x.Class == ClassUpdateRejected || x.Class == ClassCompletionRejected)
+}
+
+// InPlace reports whether x describes a row that waits for a retry in place. x may be nil.
+//
+// A unique index can prevent a failed row from becoming pending while a later row of its key is
+// pending, and that row waits for the failed one. The failed row then keeps the claimed status in
+// its table, and is claimed again from there.
+func (x *DeliveryState) InPlace() bool { return x.Is(Waiting) && x.Class == ClassUpdateRejected }
+
+// Isolation keeps a row that is unreadable, or whose update the database rejects, from stopping
+// the others. An isolated row keeps its status in the event table, and is FAILED in {exceptions}.
+type Isolation struct {
+	m        *mapping.Mapping
+	rows     *EventRows
+	states   *DeliveryStates
+	flags    *Flags
+	finisher *Finisher
+	log      *slog.Logger
+}
+
+// Write is like DB.WriteRows, but also isolates the rejected rows, in the same transaction.
+func (s *Isolation) Write(ctx context.Context, db *DB, f func(*Tx) error) error {
+	var isolated []*DeliveryState
+	_, err := db.WriteRows(ctx, func(t *Tx) (err error) {
+		if err = f(t); err == nil && len(t.Rejected.Rows) > 0 {
+			isolated, err = s.isolate(t)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, x := range isolated {
+		s.log.Error("row isolated as FAILED; correct the cause, then retry or skip it",
+			"table", s.m.Name, "row", s.m.Keys.RowID(x.Key), "class", x.Class, "error", x.Message)
+	}
+	return nil
+}
+
+func (s *Isolation) isolate(t *Tx) (states []*DeliveryState, err error) {
+	var now int64
+	if err := t.Row([]any{&now}, `select `+t.Now()); err != nil {
+		return nil, err
+	}
+	for _, key := range t.Rejected.Keys() {
+		r, err := s.m.Records.Reread(t, key)
+		if err != nil {
+			return nil, err
+		}
+		rec, why := &r.Record, t.Rejected.Rows[key]
+		states = append(states, &DeliveryState{
+			Key: key, EventKey: rec.Key, Lane: rec.Lane, State: Failed, Live: true, BlocksKey: rec.Key != "" && !why.unblocked,
+			Attempts: max(rec.Attempts, why.attempts), Class: why.Class, Message: store.CutText(why.message()), LastFailure: now,
+		})
+	}
+	return states, s.states.Put(t, states)
+}
+
+// Recheck ends the isolation of up to limit rows whose claim or completion the database now
+// accepts. Rows of ClassUpdateRejected wait for an operator: their attempts are not counted in the
+// table, so restoring them could resend them without end.
+func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int) error {
+	source := s.m.Source
+	var n int
+	err := db.Row(ctx, []any{&n}, `select count(*) from (`+IsolatedRows+` and class <> ? limit 1) isolated`, source, ClassUpdateRejected)
+	if err != nil || n == 0 {
+		return err
+	}
+	_, err = db.WriteRows(ctx, func(t *Tx) error {
+		// due_at is the time of the last check, so that every row gets its turn.
+		query := IsolatedRows + ` and class = ? order by due_at, row_id limit ?` + t.SkipLocked()
+		delivered, err := ReadKeys(t, query, source, ClassCompletionRejected, limit)
+		if err != nil {
+			return err
+		}
+		unclaimed, err := ReadKeys(t, query, source, ClassClaimRejected, limit)
+		if err != nil {
+			return err
+		}
+		if err := s.finisher.Finish(t, delivered, store.Published, s.m.Where.Unfinished); err != nil {
+			return err
+		}
+		if err := s.probeClaim(t, unclaimed); err != nil {
+			return err
+		}
+		if err := s.states.Update(t, t.Rejected.Keys(), `due_at = `+t.Now()); err != nil {
+			return err
+		}
+		return s.states.Delete(t, t.Rejected.Others(slices.Concat(delivered, unclaimed)))
+	})
+	return err
+}
+
+// probeClaim adds the rows that cannot be read or claimed to t.Rejected. It changes no row.
+func (s *Isolation) probeClaim(t *Tx, keys []mapping.SortKey) (err error) {
+	for _, key := range t.Rejected.Others(keys) {
+		var r Row
+		if r.Row, err = s.m.Records.Reread(t, key); err != nil {
+			return err
+		}
+		if err := s.flags.Apply(t, &r); err != nil {
+			return err
+		}
+		if r.Unreadable != nil {
+			t.Rejected.Add(key, r.Unreadable)
+		}
+	}
+	if !s.m.MarksClaims() {
+		return nil
+	}
+	if err := t.Control(`savepoint outrider_probe`); err != nil {
+		return err
+	}
+	if err := s.rows.Update(t, t.Rejected.Others(keys), s.rows.Change().Claim(0), s.m.Where.Unfinished); err != nil {
+		return err
+	}
+	return t.Control(`rollback to savepoint outrider_probe`)
+}

@@ -1,0 +1,95 @@
+// Package state writes delivery state: the status columns of event rows, and the tables that
+// Outrider keeps next to them. Each type covers one table, or one rule that spans several.
+// delivered.go marks rows as delivered.
+//
+// In queries, a name in braces, such as {exceptions}, is a table with the store's prefix.
+package state
+
+import (
+	"database/sql"
+	"log/slog"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+)
+
+// MaintenanceBatch is the number of rows in one transaction of maintenance.
+const MaintenanceBatch = 1000
+
+// Outbox is an open table: its mapping, its connections and the writers of its state.
+type Outbox struct {
+	*mapping.Mapping
+	// DB is for claims, commits and operators. Background is for renewals, polling and
+	// maintenance, which must not wait for a connection of DB.
+	DB, Background *DB
+	Log            *slog.Logger
+
+	Rows      *EventRows      // the event table
+	States    *DeliveryStates // {exceptions}
+	Flags     *Flags          // {exceptions} under another source, and outbox_overrides
+	Done      *DoneTable      // {done}
+	Claims    *Claims         // {claims}
+	Sources   *Sources        // {sources}
+	Relays    *Relays         // {relays}
+	Finisher  *Finisher
+	Revisions *Revisions
+	Isolation *Isolation
+}
+
+// NewOutbox connects the writers of a table. presence may be nil.
+func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, log *slog.Logger) *Outbox {
+	o := &Outbox{Mapping: m, DB: &DB{db}, Background: &DB{background}, Log: log}
+	o.Rows, o.States, o.Claims = &EventRows{m}, &DeliveryStates{m: m, source: m.Source}, &Claims{m}
+	o.Done = &DoneTable{m: m}
+	o.Flags = newFlags(m, o.States)
+	o.Sources = &Sources{m, o.Done}
+	o.Relays = newRelays(m, o.Background, presence)
+	o.Revisions = &Revisions{m: m, rows: o.Rows, flags: o.Flags, log: log}
+	o.Finisher = &Finisher{m, o.Rows, o.States, o.Flags, o.Done, o.Revisions}
+	o.Isolation = &Isolation{m, o.Rows, o.States, o.Flags, o.Finisher, log}
+	return o
+}
+
+// Row is an event row with its delivery state.
+type Row struct {
+	mapping.Row
+	// State is nil for a row without a delivery state row.
+	State *DeliveryState
+	// Revision counts the changes of the content during deliveries. Confirmed is the revision at
+	// which a delivery was last recorded.
+	Revision, Confirmed int
+}
+
+// KeysOf returns the sort keys of rows.
+func KeysOf(rows []*Row) []mapping.SortKey {
+	keys := make([]mapping.SortKey, len(rows))
+	for i, r := range rows {
+		keys[i] = r.Key
+	}
+	return keys
+}
+
+// ReadKeys returns the sort keys that a query selects from the row_id column of {exceptions}.
+func ReadKeys(q sqldb.Querier, query string, args ...any) (keys []mapping.SortKey, err error) {
+	err = q.Rows(func(r *sql.Rows) error {
+		var key []byte
+		err := r.Scan(&key)
+		keys = append(keys, mapping.SortKey(key))
+		return err
+	}, query, args...)
+	return keys, err
+}
+
+// ReadPending reads those of some rows that are pending, without their content, in the order of keys.
+func ReadPending(q sqldb.Querier, m *mapping.Mapping, keys []mapping.SortKey) (rows []*mapping.Row, err error) {
+	in, args := m.Keys.In(keys)
+	found := map[mapping.SortKey]*mapping.Row{}
+	err = m.Records.Each(q, func(r *mapping.Row) { found[r.Key] = r },
+		`select `+m.Records.Bare+` from `+m.ByID+` where `+m.Narrow(in, m.Where.Pending), args...)
+	for _, key := range keys {
+		if r := found[key]; r != nil {
+			rows = append(rows, r)
+		}
+	}
+	return rows, err
+}

@@ -1,0 +1,72 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// DefaultTaskDestination is the destination of a task table before a worker has registered one.
+const DefaultTaskDestination = "tasks"
+
+// ErrInspectOnly refuses a relay or worker on a store that is open for operator commands.
+var ErrInspectOnly = outrider.WithHint(errors.New("the store is open for operator commands only"), "open it without Inspect to run a relay or task worker")
+
+// Sources writes the table's row in {sources}. It holds the destination's name, the outbox's random
+// number, from which event IDs are derived, and a counter of operator changes.
+type Sources struct {
+	m    *mapping.Mapping
+	done *DoneTable
+}
+
+// Register records the destination unless one is recorded, and returns the outbox's number.
+func (s *Sources) Register(t *Tx, d store.Destination) (number int64, err error) {
+	if t.DB.Stateless() {
+		return 0, ErrInspectOnly
+	}
+	source, proposed := s.m.Source, rand.Int64N(1<<59)
+	// This statement locks the row until the transaction ends.
+	_, err = t.Exec(`insert into {sources} (source, destination, number) values (?, ?, ?)`+t.Upsert(`source`, `source`), source, d.Name, proposed)
+	if err != nil {
+		return 0, err
+	}
+	var registered string
+	var leases int
+	err = t.Row([]any{&number, &registered, &leases}, `
+		select number, destination, (select count(*) from {leases} l where l.source = s.source) from {sources} s where source = ?`, source)
+	switch {
+	case err != nil:
+		return 0, err
+	case registered != d.Name:
+		return 0, outrider.WithHint(fmt.Errorf("this outbox serves %q, not %q", registered, d.Name),
+			t.DB.Bind("a table supports only one destination: remove the other source or relay that maps it. Only if the destination was renamed, run: update {sources} set destination = ")+
+				t.Literal(d.Name)+" where source = "+t.Literal(source))
+	case leases == 0:
+		_, err = t.Exec(`insert into {leases} (source, lanes) values (?, -1)`, source)
+	}
+	if err == nil && number == proposed && s.m.Delivered == mapping.ByNote && !d.FromEarliest { // nothing shows which rows were delivered before
+		err = s.done.excludeAll(t)
+	}
+	return number, err
+}
+
+// wakeRelays makes polling relays read the table after the transaction commits.
+func (s *Sources) wakeRelays(t *Tx) error {
+	_, err := t.Exec(`update {sources} set changes = changes + 1 where source = ?`, s.m.Source)
+	return err
+}
+
+// Announce stores the overrides of rows that an operator has changed, and wakes the relays.
+func (o *Outbox) Announce(t *Tx, changed []mapping.SortKey, overrides map[string]store.Override) error {
+	if len(changed) == 0 {
+		return nil
+	}
+	if err := o.Flags.putOverrides(t, changed, overrides); err != nil {
+		return err
+	}
+	return o.Sources.wakeRelays(t)
+}
