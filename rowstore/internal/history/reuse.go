@@ -1,0 +1,198 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+)
+
+// Reuse detects that row IDs have started again, as after TRUNCATE, which would repeat the event
+// IDs that derive from them. The new IDs must pass those of the first rows that were delivered, so
+// these rows are remembered and compared with each claim. See docs/internals/row-store.md.
+type Reuse struct {
+	o       *state.Outbox
+	records *Records
+	first   firstRowsStore
+
+	reportedUnsent, reportedBackward atomic.Bool
+}
+
+// NewReuse returns the detector for a table.
+func NewReuse(o *state.Outbox, records *Records) *Reuse {
+	format := uint64(mapping.HashText(fmt.Sprintln(o.Fingerprint.Stored, o.CreatedAt, o.Zone, o.Unit)))
+	return &Reuse{o: o, records: records, first: firstRowsStore{source: "first rows of " + o.Source, format: format}}
+}
+
+// identity returns a row's ID and a hash that distinguishes it from another row with that ID. ok is
+// false if the event ID does not depend on the row ID.
+func (u *Reuse) identity(r *mapping.Row) (id, hash int64, ok bool) {
+	o := u.o
+	if o.IDColumn.Class != sqldb.Integer || r.StoredID != "" && o.EventID != o.ID {
+		return 0, 0, false
+	}
+	id, ok = o.Keys.ID(r.Key).(int64)
+	if hash = r.Fingerprint; o.HasFixedCreationTime() {
+		hash ^= r.Record.CreatedAt.UnixMicro()
+	}
+	return id, hash, ok
+}
+
+// Remember adds delivered rows to the list of first rows until it is full. If that fails, later
+// rows take their place.
+func (u *Reuse) Remember(ctx context.Context, rows []*state.Row) {
+	identity := u.identity
+	if u.hiddenByDoneTable() {
+		identity = u.storedIdentity
+	}
+	i := slices.IndexFunc(rows, func(r *state.Row) bool { _, _, ok := identity(&r.Row); return ok })
+	if i < 0 {
+		return
+	}
+	number := rows[i].Number
+	known, _ := u.first.cached(number)
+	if len(known) >= maxFirstRows {
+		return
+	}
+	err := u.o.DB.Write(ctx, func(t *state.Tx) (err error) {
+		if current, err := u.lockNumber(t); err != nil || current != number {
+			return err
+		}
+		if known, err = u.first.load(t, number); err != nil {
+			return err
+		}
+		for _, r := range rows {
+			id, hash, ok := identity(&r.Row)
+			if _, listed := known[id]; ok && r.Number == number && (listed || len(known) < maxFirstRows) {
+				known[id] = hash
+			}
+		}
+		return u.first.save(t, number, known)
+	})
+	if err != nil {
+		u.o.Log.Warn("cannot record the first delivered rows, which reveal reused row IDs", "table", u.o.Name, "error", err)
+		return
+	}
+	u.first.cache(number, known)
+}
+
+func (u *Reuse) lockNumber(t *state.Tx) (number int64, err error) {
+	err = t.Row([]any{&number}, `select number from {sources} where source = ?`+t.ForUpdate(), u.o.Source)
+	return number, err
+}
+
+// Runner runs a function in a new or an existing transaction.
+type Runner func(func(*state.Tx) error) error
+
+// ErrRenumbered tells the caller to read its rows and their delivery state again.
+var ErrRenumbered = errors.New("the row IDs have started again")
+
+// Check returns ErrRenumbered if rows that are about to be sent show that the IDs have started again.
+func (u *Reuse) Check(rows map[mapping.SortKey]*state.Row, read, write Runner) error {
+	var known firstRows
+	var differing []*state.Row
+	for _, r := range rows {
+		id, hash, ok := u.identity(&r.Row)
+		if !ok {
+			continue
+		}
+		if known == nil {
+			var current bool
+			if known, current = u.first.cached(r.Number); !current {
+				if err := read(func(t *state.Tx) (err error) { known, err = u.first.load(t, r.Number); return err }); err != nil {
+					return err
+				}
+				u.first.cache(r.Number, known)
+			}
+		}
+		if earlier, listed := known[id]; listed && earlier != hash {
+			differing = append(differing, r)
+		}
+	}
+	if len(differing) == 0 {
+		return nil
+	}
+	return u.resolve(differing, known, write)
+}
+
+// resolve replaces the outbox's number if the rows that differ from the first rows show a restart.
+func (u *Reuse) resolve(differing []*state.Row, known firstRows, write Runner) error {
+	o, row, old := u.o, differing[0].Record.Row, differing[0].Number
+	var number int64
+	var replaced bool
+	err := write(func(t *state.Tx) (err error) {
+		if number, err = u.lockNumber(t); err != nil || number != old {
+			return err
+		}
+		if restarted, err := u.restarted(t, differing, known); err != nil || !restarted || o.EventID == o.ID {
+			return err
+		}
+		number, replaced = rand.Int64N(1<<59), true
+		_, err = t.Exec(`update {sources} set number = ? where source = ?`, number, o.Source)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("check for reused row IDs: %w", err)
+	}
+	if number == old {
+		o.Log.Warn("row ID was delivered earlier with other content and has the same event ID, so a consumer that drops duplicates drops this event",
+			"table", o.Name, "row", row, "hint", "if the row IDs have started again, see docs/guides/adopting.md")
+		return nil
+	}
+	o.Log.Warn("row IDs have started again; event IDs now come from a new range", "table", o.Name, "row", row)
+	if replaced && u.records.Kept() {
+		for _, deleteAll := range []func(*state.Tx) error{o.States.DeleteAll, o.Flags.DeleteAll, u.records.deleteAll} {
+			if err := write(deleteAll); err != nil {
+				o.Log.Error("cannot remove the delivery state of the earlier rows, so new rows inherit it", "table", o.Name, "error", err,
+					"hint", "follow the procedure for truncation in docs/guides/adopting.md without truncating again")
+			}
+		}
+	}
+	return ErrRenumbered
+}
+
+// restarted reports whether only a restart of the row IDs explains some rows that differ from the
+// first rows. An unchanged pending row is no evidence against it unless an operator made it pending,
+// because a new event can have the same content.
+func (u *Reuse) restarted(t *state.Tx, differing []*state.Row, known firstRows) (bool, error) {
+	o := u.o
+	present, err := o.Fingerprint.Read(t, known.ids(), `1 = 1`, nil, ``)
+	if err != nil {
+		return false, err
+	}
+	var unchanged []mapping.SortKey
+	for _, r := range present {
+		if id, hash, ok := u.identity(r); ok && known[id] == hash {
+			unchanged = append(unchanged, r.Key)
+		}
+	}
+	flags, err := o.Flags.Read(t, append(state.KeysOf(differing), unchanged...))
+	byOperator := func(key mapping.SortKey) bool { return flags[key].ByOperator }
+	var unexplained []int64
+	for _, r := range differing {
+		if id, _, _ := u.identity(&r.Row); !byOperator(r.Key) {
+			unexplained = append(unexplained, id)
+		}
+	}
+	if err != nil || len(unexplained) == 0 || slices.ContainsFunc(unchanged, byOperator) {
+		return false, err
+	}
+	finished := `case when ` + o.Where.Unfinished + ` then 0 else 1 end = 1`
+	if remaining, err := o.Keys.Filter(t, unchanged, finished, ``); err != nil || len(remaining) > 0 {
+		return false, err
+	}
+	later, err := u.anyAbove(t, slices.Min(unexplained), finished)
+	return !later, err
+}
+
+// anyAbove reports whether a row with a higher ID satisfies a condition.
+func (u *Reuse) anyAbove(t *state.Tx, id int64, where string) (found bool, err error) {
+	err = t.Row([]any{&found}, `select exists (select 1 from `+u.o.ByID+` where `+t.Quote(u.o.ID)+` > cast(? as `+t.Bigint()+`) and `+where+`)`, id)
+	return found, err
+}
