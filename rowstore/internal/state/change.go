@@ -11,6 +11,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// ClassDeferred is the value of rowstore.ClassDeferred.
+const ClassDeferred = "deferred"
+
 // Change builds the SET clause of an update of event rows. Each method returns the Change, and
 // adds nothing for a column that is not mapped.
 type Change struct {

@@ -1,0 +1,36 @@
+// Package tablecheck finds conditions of a table that would make delivery lose, repeat or miss
+// rows: missing privileges, row security, unmapped status values and payloads, and wrong time
+// settings. It changes nothing.
+package tablecheck
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+)
+
+// MayWrite checks that the relay can record a delivery. Otherwise it would send each event without end.
+func MayWrite(ctx context.Context, o *state.Outbox) error {
+	var set []string
+	for _, w := range o.Written() {
+		set = append(set, o.Quote(w.Column)+` = `+o.Quote(w.Column))
+	}
+	statement := `update ` + o.Quoted + ` set ` + strings.Join(set, `, `)
+	if o.Delivered == mapping.ByDelete {
+		statement = `delete from ` + o.Quoted
+	} else if len(set) == 0 {
+		return nil
+	}
+	if err := o.DB.Rows(ctx, nil, `explain `+statement+` where 1 = 0`); err != nil {
+		err = fmt.Errorf("the relay cannot write to table %s: %w", o.Name, err)
+		if strings.Contains(err.Error(), "denied") { // as opposed to a lock timeout
+			err = outrider.WithHint(err, "grant SELECT and UPDATE on the table; delivered: delete also requires DELETE")
+		}
+		return err
+	}
+	return nil
+}

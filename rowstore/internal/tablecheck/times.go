@@ -1,0 +1,75 @@
+package tablecheck
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+)
+
+const (
+	// futureTolerance exceeds ordinary clock skew, but not the smallest difference between zones.
+	futureTolerance = 10 * time.Minute
+	futureSample    = 50
+
+	// sortedBacklog is the number of pending rows from which sorting slows claims down noticeably.
+	sortedBacklog = 5000
+)
+
+// FutureWarning reports creation times in the future, which indicate a wrong zone or unit. It
+// returns "" if there are none.
+func FutureWarning(ctx context.Context, o *state.Outbox) (string, error) {
+	if o.CreatedAt == "" || o.DB.Prefix != mapping.AdoptedPrefix {
+		return "", nil
+	}
+	// New rows have the highest IDs. If the IDs are random, the pending rows are the best sample.
+	recent := o.Quoted + ` order by ` + o.Quote(o.ID) + ` desc`
+	if o.IDColumn.Class != sqldb.Integer {
+		recent = o.ByStatus + ` where ` + o.Where.Pending
+	}
+	var newest sql.NullInt64
+	var now int64
+	err := o.DB.Row(ctx, []any{&newest, &now}, `select max(outrider_created), `+o.Now()+`
+		from (select `+o.Times.Micros(o.CreatedAt)+` as outrider_created from `+recent+` limit ?) recent`, futureSample)
+	ahead := time.UnixMicro(newest.Int64).Sub(time.UnixMicro(now))
+	if err != nil || ahead < futureTolerance {
+		return "", err
+	}
+	return fmt.Sprintf("table %s: column %s has times up to %v in the future, so events can be delayed and ages are wrong; "+
+		"check that zone (%s) and unit match what the application writes, and check its clock", o.Name, o.CreatedAt, ahead.Round(time.Minute), o.Zone), nil
+}
+
+// SortWarning recommends an expression index if every claim sorts a large SQLite backlog, and
+// otherwise returns "". unset is a column that is NULL in the rows that are claimed first, or empty.
+func SortWarning(ctx context.Context, o *state.Outbox, unset string) (string, error) {
+	if !o.Times.ReordersRows() || len(o.ClaimOrder) > 0 || o.Delivered == mapping.ByNote {
+		return "", nil
+	}
+	_, table := sqldb.SplitName(o.Name)
+	index := table + "_instant_idx"
+	var slow bool
+	err := o.Background.Row(ctx, []any{&slow}, `select not exists (select 1 from sqlite_master where name = ?)
+		and exists (select 1 from `+o.Quoted+` where `+o.Where.Pending+` limit 1 offset ?)`, index, sortedBacklog)
+	if err != nil || !slow {
+		return "", err
+	}
+	var terms []string
+	if o.Status != nil {
+		terms = append(terms, o.Quote(o.Status.Column))
+	} else if o.Delivered == mapping.ByMark {
+		terms = append(terms, o.Quote(o.PublishedAt))
+	}
+	if unset != "" {
+		terms = append(terms, o.Quote(unset))
+	}
+	for _, c := range o.OrderColumns {
+		terms = append(terms, o.Times.SortTerms(c, o.Quote(c.Name))...)
+	}
+	return fmt.Sprintf("table %s: every claim sorts the backlog by time; to avoid this, run: create index %s on %s (%s, %s)",
+		o.Name, o.Quote(index), o.Quote(table), strings.Join(terms, `, `), o.Quote(o.ID)), nil
+}
