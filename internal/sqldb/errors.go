@@ -24,6 +24,9 @@ func (d *DB) Explain(err error) error {
 	return d.errs.Explain(err)
 }
 
+// IsServerError reports whether err is a response of the server, as opposed to a connection failure.
+func (d *DB) IsServerError(err error) bool { return err != nil && d.errs.Answered(err) }
+
 // IsLockConflict reports whether err is a deadlock or a lock timeout.
 func (d *DB) IsLockConflict(err error) bool { return err != nil && d.errs.InTheWay(err) }
 
