@@ -25,6 +25,9 @@ func causeAdvice(c Cause) Advice {
 		a = Advice{"transient", "The destination is down or fails. Restore it, or the connection to it."}
 	case sink.ClassThrottled:
 		a = Advice{"transient", "The destination is overloaded, or a rate limit applies. Add capacity to it, or raise the limit."}
+		if strings.HasPrefix(c.Error, "rate limit of ") {
+			a.Text = "The relay's max_per_second applies (see outrider config explain). Raise it if the receiver allows, and reload the relays."
+		}
 	}
 	if c.hint != "" {
 		a.Text += " Hint: " + c.hint + "."

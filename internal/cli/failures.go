@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -61,10 +62,11 @@ func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {
 		fmt.Fprintln(w)
 	}
 	for i, g := range r.Groups {
-		table(w,
-			[]string{strconv.Itoa(i + 1), "example", line("row "+g.Row+": "+g.Message, 300)},
-			[]string{"", "advice", g.Advice.Text},
-			[]string{"", "select", "--where " + quote(g.Where)})
+		table(w, append([][]string{
+			{strconv.Itoa(i + 1), "example", line("row "+g.Row+": "+g.Message, 300)},
+			{"", "advice", g.Advice.Text},
+			{"", "select", "--where " + quote(g.Where)},
+		}, c.contentRemedies(g, r.By)...)...)
 	}
 	if r.Omitted > 0 {
 		fmt.Fprintf(w, "%s FAILED in total; %s omitted by --limit\n", count(r.Total), plural(r.Omitted, "group", "groups"))
@@ -72,6 +74,23 @@ func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {
 	if r.Total.Estimate {
 		fmt.Fprintln(w, "search limit reached; counts are lower bounds. Narrow the search with an id or created range.")
 	}
+}
+
+// contentRemedies returns the operator's choices for a group whose content may be at fault.
+func (c *failuresCmd) contentRemedies(g ops.FailureGroup, by []string) (rows [][]string) {
+	if g.Advice.Category != "data" && g.Advice.Category != "unknown" { // a task handler's errors are unknown
+		return nil
+	}
+	where := option("where", g.Where)
+	rows = append(rows, []string{"", "show", c.rowCommand("show", g.Row)})
+	if g.Count.N == 1 {
+		rows = append(rows, []string{"", "correct", "outrider redrive" + where + " --payload-file FILE --dry-run" + c.flags()})
+	} else if !slices.Contains(by, "type") {
+		rows = append(rows, []string{"", "by type", "outrider failures --by type,cause" + where + c.flags()})
+	}
+	return append(rows,
+		[]string{"", "redrive", c.redriveCommand(g.Where)},
+		[]string{"", "discard", "outrider discard" + where + " --dry-run" + c.flags()})
 }
 
 func writeFailureGroups(w io.Writer, r ops.FailureReport) {

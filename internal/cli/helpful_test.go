@@ -131,12 +131,12 @@ func TestFlagOverEnvironment(t *testing.T) {
 		args           []string
 		want, not      string
 	}{
-		{"-c over OUTRIDER_DB", "sqlite:other.db", "", []string{"status", "-c", "testdata/matched.yaml", "--source", "shop"}, "next: outrider list --state failed -c testdata/matched.yaml --source shop\n", "sqlite:"},
-		{"--db over OUTRIDER_CONFIG", "", "testdata/matched.yaml", []string{"status", "--db", "sqlite:other.db"}, "next: outrider list --state failed --db sqlite:other.db\n", "-c "},
-		{"--db over both", "sqlite:other.db", "testdata/matched.yaml", []string{"status", "--db", "sqlite:other.db"}, "next: outrider list --state failed --db sqlite:other.db\n", "-c "},
+		{"-c over OUTRIDER_DB", "sqlite:other.db", "", []string{"status", "-c", "testdata/matched.yaml", "--source", "shop"}, "next: outrider failures -c testdata/matched.yaml --source shop\n", "sqlite:"},
+		{"--db over OUTRIDER_CONFIG", "", "testdata/matched.yaml", []string{"status", "--db", "sqlite:other.db"}, "next: outrider failures --db sqlite:other.db\n", "-c "},
+		{"--db over both", "sqlite:other.db", "testdata/matched.yaml", []string{"status", "--db", "sqlite:other.db"}, "next: outrider failures --db sqlite:other.db\n", "-c "},
 		{"both flags", "", "", []string{"status", "--db", "sqlite:x", "-c", "y"}, both, either},
 		{"both in the environment", "sqlite:x", "y", []string{"status"}, either, both},
-		{"one in the environment", "sqlite:x", "", []string{"status"}, "next: outrider list --state failed\n", "--db"},
+		{"one in the environment", "sqlite:x", "", []string{"status"}, "next: outrider failures\n", "--db"},
 	} {
 		t.Setenv("OUTRIDER_DB", test.db)
 		t.Setenv("OUTRIDER_CONFIG", test.file)

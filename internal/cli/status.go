@@ -62,6 +62,7 @@ func (c *statusCmd) Run(a *app) error {
 				s.Warnings = append(s.Warnings, "SLAs, breakers or pauses may be missing: "+err.Error())
 			}
 			s.Warnings = append(s.Warnings, monitored.pauseWarnings(a.flags)...)
+			s.Warnings = append(s.Warnings, monitored.operationWarnings(a.flags)...)
 			s.Warnings = append(s.Warnings, monitored.captureWarnings(src.Captured != nil, a.flags)...)
 			all = append(all, s)
 			shown = append(shown, src)
@@ -176,6 +177,9 @@ func (c *statusCmd) next(sources []config.Source, all []store.Status, view statu
 		if c := view.Sources[i].Capture; c != nil && c.State == "lost" {
 			return "outrider capture resync" + flags(i)
 		}
+		if sources[i].Captured != nil && view.Sources[i].Capture == nil && alive(s) == 0 { // a relay needs capture to be installed
+			return "outrider doctor" + flags(i)
+		}
 	}
 	running, stalled, known, dev, failed := true, false, false, true, ""
 	for i, s := range all {
@@ -184,7 +188,7 @@ func (c *statusCmd) next(sources []config.Source, all []store.Status, view statu
 			known, dev = true, dev && d.Name == config.Dev
 			stalled = stalled || !served && d.Pending.N+d.Publishing.N+d.Waiting.N > 0
 			if d.Failed.N > 0 && failed == "" {
-				failed = "outrider list --state failed" + flags(i)
+				failed = commandForFailed(d) + flags(i)
 			}
 		}
 		running = running && served
@@ -201,7 +205,7 @@ func (c *statusCmd) next(sources []config.Source, all []store.Status, view statu
 		return failed
 	}
 	for i, s := range all {
-		if command := commandForDelay(s, view.Sources[i].monitorView); command != "" {
+		if command := commandForDelay(s, view.Sources[i].monitorView, sources[i].Captured != nil); command != "" {
 			return command + flags(i)
 		}
 	}

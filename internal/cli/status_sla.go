@@ -22,6 +22,7 @@ type monitorView struct {
 	Capture  *ops.CaptureStatus     `json:"capture,omitempty"`
 	causesView
 	Processes []ops.Process `json:"processes,omitempty"`
+	stopped   []ops.Operation
 }
 
 type monitor interface {
@@ -31,6 +32,7 @@ type monitor interface {
 	PausedDestinations(context.Context) ([]ops.DestinationPause, error)
 	Processes(context.Context) ([]ops.Process, error)
 	Capture(context.Context) (*ops.CaptureStatus, error)
+	ListOperations(context.Context, ops.ListOperationsRequest) (ops.OperationPage, error)
 }
 
 // localMonitor reuses a status that the command has already read.
@@ -70,7 +72,8 @@ func readMonitor(ctx context.Context, m monitor) (monitorView, error) {
 	pauses, pausesErr := m.PausedDestinations(ctx)
 	captured, captureErr := m.Capture(ctx)
 	processes, _ := m.Processes(ctx) // without the reports, their versions are shown as not recorded
-	return monitorView{report.Ages, breakers.Destinations, pauses, captured, readCauses(ctx, m, ""), processes}, errors.Join(slaErr, breakersErr, pausesErr, captureErr)
+	view := monitorView{report.Ages, breakers.Destinations, pauses, captured, readCauses(ctx, m, ""), processes, readStoppedOperations(ctx, m)}
+	return view, errors.Join(slaErr, breakersErr, pausesErr, captureErr)
 }
 
 // commandForCause returns the command that addresses the reason why delivery stops now, or "".
@@ -84,16 +87,26 @@ func commandForCause(v monitorView) string {
 		return "outrider failures"
 	case len(v.Unknown) > 0:
 		return "outrider doctor"
+	case len(v.stopped) > 0: // it also prevents another redrive
+		return "outrider ops show " + v.stopped[0].ID
 	}
 	return ""
 }
 
+// commandForFailed leads to retry for a single FAILED event, and to a redrive by cause for several.
+func commandForFailed(d store.DestinationStatus) string {
+	if d.Failed.N == 1 {
+		return "outrider list --state failed"
+	}
+	return "outrider failures"
+}
+
 // commandForDelay returns the command that ends or investigates a delay, or "" if there is no delay.
-func commandForDelay(s store.Status, v monitorView) string {
+func commandForDelay(s store.Status, v monitorView, captured bool) string {
 	switch {
 	case slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.Stuck.N > 0 }):
 		return "outrider list --state publishing"
-	case slices.ContainsFunc(v.SLA, func(a ops.SLAAge) bool { return a.Breached }):
+	case slices.ContainsFunc(v.SLA, func(a ops.SLAAge) bool { return a.Breached }), len(v.captureWarnings(captured, "")) > 0:
 		return "outrider doctor"
 	}
 	return ""
