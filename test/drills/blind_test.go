@@ -6,16 +6,26 @@ import (
 	"strings"
 )
 
-// status starts a blind drill. Like an operator who knows nothing yet, it passes no flags.
-func (term *terminal) status() *process {
-	term.t.Helper()
-	return term.startExactly("outrider status").exits(0)
+// status starts a blind drill.
+func (d *drill) status() *process {
+	d.t.Helper()
+	return d.startBlindly("outrider status").exits(0)
 }
 
 // doctor starts a blind drill.
-func (term *terminal) doctor() *process {
-	term.t.Helper()
-	return term.startExactly("outrider doctor").ends()
+func (d *drill) doctor() *process {
+	d.t.Helper()
+	return d.startBlindly("outrider doctor").ends()
+}
+
+// startBlindly passes no flags, like an operator who knows nothing yet. The exception is
+// --tasks for a Go worker, which the configuration does not mention.
+func (d *drill) startBlindly(command string) *process {
+	d.t.Helper()
+	if d.httpWorker {
+		return d.startExactly(command)
+	}
+	return d.start(command)
 }
 
 // ends accepts the exit code of a critical finding from doctor, and otherwise requires success.
@@ -27,31 +37,74 @@ func (p *process) ends() *process {
 	return p.exits(exitFailed)
 }
 
-// suggestion returns the command in the line "next:", or at the end of doctor's first fix.
-// Unless it is status or doctor, the runbook's page must have a command of the same kind.
+// suggestion returns the command in the line "next:", or in doctor's first fix.
 func (p *process) suggestion() string {
 	p.term.t.Helper()
-	_, command, ok := strings.Cut(p.find(`^(?:next|  fix):(.*)$`), " outrider ")
+	return p.commandAfter(`^(?:next|  fix):`)
+}
+
+// commandAfter returns the first command that follows a label on its line. Unless it is
+// status, doctor or migrate, the runbook's page must have a command of the same kind.
+func (p *process) commandAfter(label string) string {
+	p.term.t.Helper()
+	_, command, ok := strings.Cut(p.find(label+`(.*)$`), " outrider ")
 	if !ok {
 		p.term.t.Fatalf("%s suggests no command", p.cmd)
 	}
-	command = "outrider " + command
-	known := append([]string{"outrider status", "outrider doctor"}, p.term.documented...)
+	command = "outrider " + shellCommand.FindString(command)
+	known := append([]string{"outrider status", "outrider doctor", "outrider migrate"}, p.term.documented...)
 	if !slices.ContainsFunc(known, func(c string) bool { return commandKind(c) == commandKind(command) }) {
 		p.term.t.Fatalf("%s suggests %q, which is not on the runbook's page", p.cmd, command)
 	}
 	return command
 }
 
-var kindPattern = regexp.MustCompile(`^outrider \w+( --waiting| --state \w+)?`)
+var (
+	kindPattern  = regexp.MustCompile(`^outrider \w+( --waiting| --state \w+)?`)
+	shellCommand = regexp.MustCompile(`^('[^']*'|[^';])*`) // up to an unquoted semicolon
+	reasonFlag   = regexp.MustCompile(` --reason ('[^']*'|"[^"]*"|TEXT)`)
+)
 
 func commandKind(command string) string { return kindPattern.FindString(command) }
 
-// follow runs the suggested command exactly as it is printed.
+// expects reports whether a command is the next one of the procedure, apart from its
+// reason, --tasks and the values of placeholders.
+func (term *terminal) expects(command string) bool {
+	if len(term.expected) == 0 {
+		return false
+	}
+	pattern := regexp.QuoteMeta(reasonFlag.ReplaceAllString(term.expected[0], ""))
+	pattern = placeholder.ReplaceAllLiteralString(pattern, `('[^']*'|[^'\s])+`)
+	command = strings.Replace(reasonFlag.ReplaceAllString(command, ""), " --tasks", "", 1)
+	return regexp.MustCompile("^" + pattern + "$").MatchString(command)
+}
+
+// correctedFile is the operator's value for the placeholder in --payload-file FILE.
+const correctedFile = "fixed.json"
+
+// startPrinted runs a printed command. It supplies only the procedure's reason and a file name.
+func (term *terminal) startPrinted(command string) *process {
+	term.t.Helper()
+	if term.expects(command) {
+		command = reasonFlag.ReplaceAllString(command, "") + reasonFlag.FindString(term.expected[0])
+	}
+	return term.startExactly(strings.Replace(command, "--payload-file FILE", "--payload-file "+correctedFile, 1))
+}
+
+// follow runs the suggested command.
 func (p *process) follow() *process {
 	p.term.t.Helper()
-	return p.term.startExactly(p.suggestion()).ends()
+	return p.term.startPrinted(p.suggestion()).ends()
 }
+
+// choose runs the command that follows a label, where the output offers several.
+func (p *process) choose(label string) *process {
+	p.term.t.Helper()
+	return p.term.startPrinted(p.commandAfter(label)).ends()
+}
+
+// fixOf returns the label of the fix for one of doctor's findings.
+func fixOf(code string) string { return `^(?:CRITICAL|WARNING) ` + code + `\b.*\n.*\n  fix:` }
 
 // resolveBlindly requires that status and doctor both name a cause first. It then follows the
 // suggestions, and calls repair when they have no more to show. It runs at most three commands.

@@ -110,9 +110,9 @@ func topicMissing(d *drill) {
 func topicRedriven(d *drill) {
 	topic := failOnMissingTopic(d)
 
-	d.step().prints("no_target", topic, "next: outrider redrive")
+	failures := d.status().follow().prints("no_target", topic)
 	consumer := createTopic(d, topic)
-	d.stepsWithToken().prints("2 of 2 succeeded")
+	failures.follow().follow().prints("2 of 2 succeeded")
 	wantRecords(d, consumer, "1", "2")
 }
 

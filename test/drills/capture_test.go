@@ -22,9 +22,11 @@ func captureLost(d *drill) {
 	d.exec("drop trigger %s", trigger)
 	d.enqueue(shipped, "a")
 
-	d.step().prints("missing or disabled", "would copy 1 row")
-	d.step().prints("copied 1 row")
-	d.step().prints("shop_outbox: active")
+	d.doctor().prints("CRITICAL capture-lost\n.*missing or disabled", fixOf("capture-lost")+".*outrider capture resync")
+	d.status().prints("missing or disabled").
+		follow().prints("missing or disabled", "would copy 1 row").
+		follow().prints("copied 1 row").
+		follow().prints("shop_outbox: active")
 	d.enqueue(shipped, "a")
 	d.wantDelivered("1 2 3")
 }
@@ -35,8 +37,7 @@ func captureMissing(d *drill) {
 	d.startDelivery()
 	d.enqueue(placed, "a", "a")
 
-	d.stepExits(1).prints("capture-missing", "outrider migrate up")
-	d.run("outrider migrate up")
+	d.status().prints("capture is not installed").follow().choose(fixOf("capture-missing"))
 	d.wantDelivered("1 2")
-	d.step().prints("shop_outbox: active")
+	d.status().prints("shop_outbox: active")
 }

@@ -38,12 +38,13 @@ func relayBehind(d *drill) {
 	d.startDelivery()
 	d.awaitOutput("status", "(?s)rate limit.*64 of 64.*BREACHED")
 
-	d.step().prints("SLA of 1.*s BREACHED", "rate limit of 1 requests per second")
-	d.step().prints(`max_per_second\W+1\s`)
+	d.status().prints("SLA of 1.*s BREACHED", "rate limit of 1 requests per second")
+	advice := d.doctor().find(fixOf("delivery-failing") + `.*max_per_second.*\(see (outrider [^)]+)\)`)
+	d.startPrinted(advice).exits(0).prints(`max_per_second\W+1\s`)
 	d.destination = d.receiver.destination(0) + ", sla: {max_age: 1s}"
-	d.writeConfig()
-	d.start(d.nextCommand())
-	d.relay.stop()
+	limited := d.relay
+	d.startDelivery()
+	limited.stop()
 	d.awaitOutput("status", "met; no event is waiting")
 	d.wantPayloads(slices.Compact(sorted(d.receiver.accepted())), numbers(backlog)...) // the shutdown can interrupt a request
 }

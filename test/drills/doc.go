@@ -2,9 +2,10 @@
 // it with commands in a shell, and checks the outcome.
 //
 // A blind drill starts with status or doctor, and then runs only commands that it parses from
-// the previous output. Each of them must also be on the runbook's page. The other drills run
-// a page's procedure as it is written; they cover decisions that no output can suggest, such
-// as a replay or a discard.
+// earlier output. Each of them must also be on the runbook's page. Except in an outage, the drill
+// must run every command of the page's procedure, in order, and takes audit reasons from it.
+// The other drills run a procedure as it is written; they cover requests that no output can
+// suggest, such as a replay or the search for a consumer's duplicate.
 //
 // By default, each drill runs on a few kinds of table. make drills runs it on every kind
 // to which it applies.

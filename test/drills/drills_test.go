@@ -38,8 +38,9 @@ type scenario struct {
 	extended  string // tables that OUTRIDER_DRILLS=all adds
 }
 
-// blindScenarios start while events are still waiting.
-var blindScenarios = []scenario{
+// outageScenarios are blind, and start while events are still waiting. The commands that
+// they run can depend on the state of the circuit breaker.
+var outageScenarios = []scenario{
 	{"RelayDown", "relay-down#restart", relayDown, "postgres-native", events},
 	{"BrokerDown", "destination-down#outage", brokerDown, "mysql-native", events},
 	{"ConnectionRefused", "destination-down#outage", connectionRefused, "sqlite-native sqlite-workers", events + workers},
@@ -52,20 +53,16 @@ var blindScenarios = []scenario{
 	{"StuckPublishing", "stuck-publishing#release", stuckPublishing, "postgres-adopted", adopted},
 }
 
-var scenarios = []scenario{
+// incidentScenarios are blind, and must also run every command of their procedure.
+var incidentScenarios = []scenario{
 	{"RelayBehind", "relay-behind#capacity", relayBehind, "sqlite-native", events},
-	{"Duplicates", "duplicates#cause", duplicates, "postgres-native", events},
 	{"PoisonDiscarded", "poison-message#discard", poisonDiscarded, "sqlite-native", events + tasks},
 	{"PoisonEdited", "poison-message#edit", poisonEdited, "postgres-adopted sqlite-tasks", events + tasks},
-	{"KeyBlocked", "key-blocked#retry", keyBlocked, "", events},
+	{"KeyBlocked", "key-blocked#failed", keyBlocked, "", events},
 	{"PermissionMissing", "missing-permission-or-topic#repair", permissionMissing, "sqlite-adopted", events},
 	{"TopicRedriven", "missing-permission-or-topic#repair", topicRedriven, "", "postgres-native"},
-	{"Reroute", "missing-permission-or-topic#reroute", topicRenamed, "postgres-native sqlite-native mysql-adopted", events},
 	{"SchemaRedriven", "wrong-schema#redrive", schemaRedriven, "postgres-adopted " + tasks, events},
 	{"SchemaDiscarded", "wrong-schema#discard", schemaDiscarded, "sqlite-adopted", events + tasks},
-	{"Replay", "replay-range#table", replayFromTable, "postgres-adopted sqlite-native", events},
-	{"ReplayArchive", "replay-range#archive", replayFromArchive, "sqlite-native", events},
-	{"WrongRedrive", "wrong-redrive#cancel", wrongRedrive, "sqlite-native", events + tasks},
 	{"RedrivePaused", "wrong-redrive#resume", redrivePaused, "sqlite-adopted", events + tasks},
 	{"RedriveKilled", "wrong-redrive#resume", redriveKilled, "postgres-tasks", tasks},
 	{"RetentionUnset", "table-too-big#configure", retentionUnset, "mysql-native", events},
@@ -78,6 +75,16 @@ var scenarios = []scenario{
 	{"CaptureLost", "capture-lost#resync", captureLost, "postgres-adopted", "mysql-adopted"},
 	{"CaptureMissing", "capture-behind#resume", captureMissing, "postgres-adopted", "mysql-adopted"},
 	{"MetricsStale", "metrics-stale#repair", metricsStale, "postgres-native", ""},
+}
+
+// scenarios run a procedure that an operator chooses, as it is written.
+var scenarios = []scenario{
+	{"Duplicates", "duplicates#cause", duplicates, "postgres-native", events},
+	{"KeyExplained", "key-blocked#retry", keyExplained, "", events},
+	{"Reroute", "missing-permission-or-topic#reroute", topicRenamed, "postgres-native sqlite-native mysql-adopted", events},
+	{"Replay", "replay-range#table", replayFromTable, "postgres-adopted sqlite-native", events},
+	{"ReplayArchive", "replay-range#archive", replayFromArchive, "sqlite-native", events},
+	{"WrongRedrive", "wrong-redrive#cancel", wrongRedrive, "sqlite-native", events + tasks},
 }
 
 func (s scenario) tables() []string {
@@ -114,7 +121,7 @@ func TestProceduresAreShortAndDrilled(t *testing.T) {
 		if len(commands) > 3 {
 			t.Errorf("%s has %d commands, want at most 3", name, len(commands))
 		}
-		if !slices.ContainsFunc(slices.Concat(blindScenarios, scenarios), func(s scenario) bool { return s.procedure == name }) {
+		if !slices.ContainsFunc(slices.Concat(outageScenarios, incidentScenarios, scenarios), func(s scenario) bool { return s.procedure == name }) {
 			t.Errorf("%s has no drill", name)
 		}
 	}
@@ -123,7 +130,7 @@ func TestProceduresAreShortAndDrilled(t *testing.T) {
 func TestBlindDrill(t *testing.T) {
 	t.Parallel()
 	procedures := readProcedures(t)
-	for _, s := range blindScenarios {
+	for i, s := range slices.Concat(outageScenarios, incidentScenarios) {
 		page, _, _ := strings.Cut(s.procedure, "#")
 		for _, table := range s.tables() {
 			t.Run(s.name+"/"+table, func(t *testing.T) {
@@ -134,7 +141,13 @@ func TestBlindDrill(t *testing.T) {
 						d.documented = append(d.documented, commands...)
 					}
 				}
+				if i >= len(outageScenarios) {
+					d.expected = procedures[s.procedure]
+				}
 				s.run(d)
+				if len(d.expected) > 0 {
+					t.Errorf("the drill did not run %q", d.expected)
+				}
 			})
 		}
 	}

@@ -13,12 +13,16 @@ func failFirstEvent(d *drill, status int) {
 	}
 }
 
+// diagnoseFailed follows doctor to the causes of the FAILED events.
+func diagnoseFailed(d *drill) *process {
+	d.t.Helper()
+	return d.doctor().choose(fixOf("failed-events"))
+}
+
 func poisonDiscarded(d *drill) {
 	failFirstEvent(d, http.StatusUnprocessableEntity)
 
-	d.step().captures("ROW", `example +row (\d+)`)
-	d.step().prints("rejected by the receiver")
-	d.step()
+	diagnoseFailed(d).choose("^ +show").prints("rejected by the receiver").choose("^to discard it")
 	d.wantDelivered("2 3", "4")
 	d.awaitState("discarded", 1)
 	d.run("outrider audit list").prints("skip by oncall", "malformed payload")
@@ -27,15 +31,25 @@ func poisonDiscarded(d *drill) {
 func poisonEdited(d *drill) {
 	failFirstEvent(d, http.StatusUnprocessableEntity)
 
-	d.values["ROW"] = "1"
-	d.step().prints("rejected by the receiver")
-	d.writeFile("fixed.json", "100")
-	d.stepsWithToken().prints("1 of 1 succeeded")
+	failures := diagnoseFailed(d)
+	failures.choose("^ +show").prints("rejected by the receiver")
+	d.writeFile(correctedFile, "100")
+	failures.choose("^ +correct").follow().prints("1 of 1 succeeded")
 	d.wantDelivered("100 2 3", "4")
 	d.wantRows("payload = '1'", 1)
 }
 
 func keyBlocked(d *drill) {
+	failFirstEvent(d, http.StatusInternalServerError)
+
+	event := d.status().follow().prints("returned 500").follow().prints("rejected by the receiver")
+	d.receiver.repair()
+	event.follow()
+	d.wantDelivered("1 2 3", "4")
+}
+
+// keyExplained starts from an event that a consumer is waiting for.
+func keyExplained(d *drill) {
 	failFirstEvent(d, http.StatusInternalServerError)
 
 	d.step().captures("ROW", `^(\d+) .*held behind`)
@@ -48,9 +62,9 @@ func keyBlocked(d *drill) {
 func permissionMissing(d *drill) {
 	failFirstEvent(d, http.StatusForbidden)
 
-	d.step().prints("auth", "Access was denied", "next: outrider redrive")
+	failures := diagnoseFailed(d).prints("auth", "Access was denied")
 	d.receiver.repair()
-	d.stepsWithToken().prints("1 of 1 succeeded")
+	failures.follow().follow().prints("1 of 1 succeeded")
 	d.wantDelivered("1 2 3", "4")
 }
 
@@ -64,12 +78,18 @@ func failOneType(d *drill) {
 	d.awaitState("failed", 3)
 }
 
+// diagnoseOneType returns the failures by type. The first group is that of failOneType.
+func diagnoseOneType(d *drill) *process {
+	d.t.Helper()
+	return d.status().follow().choose("^ +by type").prints(`^1 +2 .* new .* ` + shipped) // the trend needs the times of the failures
+}
+
 func schemaRedriven(d *drill) {
 	failOneType(d)
 
-	d.step().captures("TYPE", `^1 +2 .* new .* (Order\w+)`) // the trend needs the times of the failures
+	failures := diagnoseOneType(d)
 	d.receiver.repair()
-	d.stepsWithToken().prints("2 of 2 succeeded")
+	failures.choose("^ +redrive").follow().prints("2 of 2 succeeded")
 	d.wantDelivered("1 3", "2")
 	d.awaitState("failed", 1)
 }
@@ -77,8 +97,7 @@ func schemaRedriven(d *drill) {
 func schemaDiscarded(d *drill) {
 	failOneType(d)
 
-	d.values["TYPE"] = shipped
-	d.stepsWithToken().prints("2 of 2 succeeded")
+	diagnoseOneType(d).choose("^ +discard").follow().prints("2 of 2 succeeded")
 	d.wantDelivered("3")
 	d.awaitState("discarded", 2)
 	d.awaitState("failed", 1)

@@ -80,10 +80,9 @@ func redrivePaused(d *drill) {
 	previewFailures(d, 3)
 	d.start("outrider redrive --token TOKEN --canary 1 --reason 'too early'").exits(exitPartial)
 
-	d.step().captures("OPERATION", `^(\S+) +redrive +paused`)
-	d.step().prints("stopped because: .*failed", "next: outrider ops resume")
+	operation := d.status().prints(`redrive \S+ is paused \(.*failed`).follow().prints("stopped because: .*failed")
 	d.receiver.repair()
-	d.stepExits(exitPartial).prints("2 of 3 succeeded, 1 failed")
+	d.startPrinted(operation.suggestion()).exits(exitPartial).prints("2 of 3 succeeded, 1 failed")
 	d.wantDelivered("2", "3")
 }
 
@@ -94,11 +93,13 @@ func redriveKilled(d *drill) {
 	redrive := d.start("outrider redrive --token TOKEN --rate 8/s --max-failure-percent 100 --reason outage")
 	d.until("a task is redriven", func() bool { return len(d.receiver.attempts()) > failed })
 	redrive.kill()
+	d.awaitOutput("ops show "+d.values["TOKEN"], "runner: +none") // the lease has expired
 
-	d.step().captures("OPERATION", `^(\S+) +redrive +(?:canary|running)`)
-	d.step().prints(`[1-9]\d* queued`)
-	d.stepExits(exitPartial).prints(fmt.Sprint(failed, " failed"))
-	d.wantPayloads(d.receiver.sentBy(d.values["OPERATION"]), numbers(failed)...)
+	operation := d.status().prints("no process is running it").follow().prints(`[1-9]\d* queued`)
+	d.startPrinted(operation.suggestion()).exits(exitPartial).prints(fmt.Sprint(failed, " failed"))
+	d.wantPayloads(d.receiver.sentBy(d.values["TOKEN"]), numbers(failed)...)
+	d.status().omits("ops show")
+	d.run("outrider ops list").prints(` redrive +done`)
 	d.run("outrider audit verify")
 }
 

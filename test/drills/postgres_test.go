@@ -23,9 +23,9 @@ func timePartitionMissing(d *drill) {
 	}
 
 	d.awaitOutput("status", "inserts fail")
-	doctor := d.stepExits(exitFailed).prints("CRITICAL partition-missing", "deletes nothing")
+	doctor := d.doctor().prints("CRITICAL partition-missing", "deletes nothing")
 	d.exec("%s", doctor.find(`owner, run: (create table .*)`))
-	d.step().omits("partition-missing|partitions-low")
+	d.doctor().omits("partition-missing|partitions-low")
 	d.exec("%s", insert)
 	d.wantDelivered("1")
 }
@@ -38,16 +38,14 @@ func partitionDetached(d *drill) {
 	d.check(err)
 	_, err = tx.Exec("lock table outbox_events; " + d.insertStatement(shipped, "a", "a"))
 	d.check(err)
-	var bounds string
-	d.check(tx.QueryRow("select pg_get_expr(relpartbound, oid) from pg_class where relname = 'outbox_events_p0'").Scan(&bounds))
 	_, err = tx.Exec("alter table outbox_events detach partition outbox_events_p0")
 	d.check(err)
 	d.check(tx.Commit())
 
-	d.stepExits(exitFailed).prints("CRITICAL partition-missing", "(?i)attach")
+	attach := d.doctor().prints("CRITICAL partition-missing").find(fixOf("partition-missing") + `.*(alter table .*? to \(\w+\))`)
 	d.wantPayloads(d.receiver.accepted(), "1")
-	d.exec("alter table outbox_events attach partition outbox_events_p0 %s", bounds)
-	d.step().omits("partition-missing")
+	d.exec("%s", strings.Replace(attach, "NAME", "outbox_events_p0", 1))
+	d.doctor().omits("partition-missing")
 	d.wantDelivered("1 2 3")
 }
 
@@ -71,13 +69,13 @@ func oldTransaction(d *drill) {
 	d.startDelivery()
 	d.wantDelivered("2")
 
-	fix := d.step().prints("WARNING old-transaction", "'report'").find(`select pg_terminate_backend\(\d+\)`)
+	fix := d.doctor().prints("WARNING old-transaction", "'report'").find(`select pg_terminate_backend\(\d+\)`)
 	d.exec("%s", fix)
 	d.until("the session ends", func() bool {
 		_, err := tx.Exec("select 1")
 		return err != nil
 	})
-	d.step().omits("old-transaction")
+	d.doctor().omits("old-transaction")
 	d.enqueue(placed, "a")
 	d.wantDelivered("2", "3")
 }
@@ -99,10 +97,10 @@ func clockSkew(d *drill) {
 	d.startDelivery()
 	d.wantDelivered("1")
 
-	d.step().prints("WARNING clock-skew", `clock is [12]m\d+s behind`)
+	d.doctor().prints("WARNING clock-skew", `clock is [12]m\d+s behind`)
 	setClockOffset(d, "0")
 	d.awaitOutput("status", "64 of 64") // the step has expired the lease
-	d.step().omits("clock-skew")
+	d.doctor().omits("clock-skew")
 	d.enqueue(shipped, "a")
 	d.wantDelivered("1 2")
 }
@@ -141,8 +139,8 @@ func metricsStale(d *drill) {
 		return strings.Contains(d.relay.output(), "cannot collect database metrics") && !exportsBacklog(d)
 	})
 
-	fix := d.stepExits(exitFailed).prints("CRITICAL privileges-missing").find(`(?i)grant select on .*?` + role + `"?`)
+	fix := d.doctor().prints("CRITICAL privileges-missing").find(`(?i)grant select on .*?` + role + `"?`)
 	d.exec("%s", fix)
-	d.step().prints(`^orders `)
+	d.status().prints(`^orders `)
 	d.until("the backlog is exported again", func() bool { return exportsBacklog(d) })
 }

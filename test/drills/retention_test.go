@@ -30,11 +30,11 @@ func wantOnlyUndeliveredRows(d *drill) {
 func retentionUnset(d *drill) {
 	failFirstEvent(d, http.StatusUnprocessableEntity)
 
-	d.step().prints("WARNING retention-unset")
+	doctor := d.doctor().prints(fixOf("retention-unset") + " add `retention: ")
 	expire(d, deletingRetention, 1)
-	d.step()
+	preview := doctor.choose(fixOf("retention-unset"))
 	d.wantRows("true", 4)
-	d.step()
+	preview.follow()
 	wantOnlyUndeliveredRows(d)
 }
 
@@ -45,9 +45,8 @@ func cleanupPaused(d *drill) {
 	d.start("outrider cleanup run").exits(exitFailed)
 	d.wantRows("true", 4)
 
-	d.step().prints("paused.*oncall.*investigation", "next: outrider cleanup resume")
-	d.step()
-	d.step()
+	resumed := d.doctor().prints("paused.*oncall.*investigation").choose(fixOf("cleanup-paused"))
+	resumed.follow().follow().follow() // the history, a preview and the run
 	wantOnlyUndeliveredRows(d)
 }
 
@@ -59,10 +58,10 @@ func archiveFailing(d *drill) {
 	d.start("outrider cleanup run").exits(exitFailed)
 	d.wantRows("true", 4)
 
-	d.step().prints("not a directory")
+	history := d.doctor().prints("not a directory").choose(fixOf("(?:archive|cleanup)-failed")).prints("not a directory")
 	d.check(os.Remove(d.path("volume")))
-	d.step()
-	d.step()
+	history.follow().follow() // a preview and the run
 	wantOnlyUndeliveredRows(d)
+	d.run("outrider archive verify")
 	d.run("outrider archive restore --all").prints(`"aggregate_id":"b"`)
 }

@@ -32,6 +32,7 @@ type terminal struct {
 	values    map[string]string // by placeholder
 
 	documented []string // commands that a blind drill may follow
+	expected   []string // commands of a blind drill's procedure that have not run
 }
 
 func newTerminal(t *testing.T, procedure []string) *terminal {
@@ -115,6 +116,9 @@ func (term *terminal) start(command string) *process {
 
 func (term *terminal) startExactly(command string) *process {
 	term.t.Helper()
+	if term.expects(command) {
+		term.expected = term.expected[1:]
+	}
 	log, err := os.CreateTemp(term.dir, "output")
 	term.check(err)
 	defer log.Close()
