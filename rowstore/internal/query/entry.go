@@ -1,0 +1,102 @@
+package query
+
+import (
+	"database/sql"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// reasonNew is the reason of a pending row that nothing blocks.
+const reasonNew = "new"
+
+// rowStatus is what the event table records about the delivery of a row.
+type rowStatus struct {
+	state             string // a value of mapping.Conditions.ShownState
+	lastError, result sql.NullString
+	attemptEnd        sql.NullInt64 // of a task that is not running, in microseconds
+}
+
+// statusColumns returns the select list of a rowStatus.
+func statusColumns(m *mapping.Mapping) string {
+	attemptEnd := `null`
+	if m.NativeTasks {
+		attemptEnd = m.Times.Micros(m.ClaimedAt)
+	}
+	return m.Where.ShownState + `, ` + m.Text(m.Error) + `, ` + m.Text(m.Result) + `, ` + attemptEnd
+}
+
+// splitError splits a stored error of the form "class: message". An error that another program
+// wrote has no class.
+func splitError(stored string) (class, message string) {
+	class, message, ok := strings.Cut(stored, ": ")
+	if !ok || strings.Trim(class, "abcdefghijklmnopqrstuvwxyz_") != "" {
+		return "", stored
+	}
+	return class, message
+}
+
+// entry describes a row. x is its delivery state row, or nil.
+func (s *snapshot) entry(r *mapping.Row, status *rowStatus, x *state.DeliveryState) store.Entry {
+	rec, shown := &r.Record, status.state
+	e := store.Entry{
+		Destination: s.destination, Row: rec.Row, EventID: rec.ID, Type: rec.Type,
+		AggregateType: rec.AggregateType, AggregateID: rec.AggregateID,
+		Key: rec.Key, Unordered: rec.Unordered, CreatedAt: rec.CreatedAt, Attempts: rec.Attempts,
+	}
+	if x != nil {
+		e.Attempts, e.Class, e.Message = x.Attempts, x.Class, x.Message
+		if x.LastFailure != 0 {
+			e.LastFailure = time.UnixMicro(x.LastFailure).UTC()
+		}
+	}
+	if x == nil && shown != mapping.Published || x.Is(state.Discarded) && x.LastFailure == 0 {
+		e.Class, e.Message = splitError(status.lastError.String)
+	}
+	if x == nil && (shown == mapping.Failed || shown == mapping.Pending && e.Message != "") && status.attemptEnd.Valid {
+		e.LastFailure = time.UnixMicro(status.attemptEnd.Int64).UTC()
+	}
+	if e.Attempts > 0 && s.o.CountsClaims() && (shown == mapping.Published || shown == mapping.Publishing) {
+		e.Attempts-- // the attempt that succeeded or is in flight
+	}
+	s.setState(&e, r, status, x)
+	return e
+}
+
+// setState sets State, Reason and DueIn. The first case that applies takes precedence.
+func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x *state.DeliveryState) {
+	rec, shown := &r.Record, status.state
+	switch head := s.live.Heads[rec.Key]; {
+	case x.Is(state.Discarded) && shown != mapping.Pending, shown == mapping.Discarded:
+		e.State = store.Discarded
+	case shown == mapping.Excluded:
+		e.State, e.Reason = store.Excluded, store.ReasonBeforeStart
+	case shown == mapping.Published:
+		e.State, e.Reason = store.Published, status.result.String
+	case shown == mapping.Failed, x.Is(state.Failed) && shown == mapping.Pending, x.Isolated():
+		e.State = store.Failed
+	case shown == mapping.Held:
+		e.Reason = "kept back by " + strings.Join(s.o.Except, " or ")
+	case shown == mapping.Unmapped:
+		e.Reason = store.ReasonUnmappedStatus
+	case s.inFlight[r.Key], x.Is(state.Publishing) && x.Slow, shown == mapping.Publishing && !x.Is(state.Publishing) && !x.InPlace():
+		e.State = store.InHand
+	case x.Is(state.Waiting), x.Is(state.Publishing):
+		e.State, e.Reason, e.DueIn = store.Waiting, "retry", max(0, mapping.Duration(x.Due-s.now))
+	case r.NextAttempt > s.now && rec.Attempts == 0 && e.Class != state.ClassDeferred:
+		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", mapping.Duration(r.NextAttempt-s.now)
+	case r.NextAttempt > s.now:
+		e.State, e.Reason, e.DueIn = store.Waiting, "retry", mapping.Duration(r.NextAttempt-s.now)
+	case rec.AvailableAt.UnixMicro() > s.now:
+		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", mapping.Duration(rec.AvailableAt.UnixMicro()-s.now)
+	case s.live.Blocks(rec.Key, r.Key) && head.Key != r.Key:
+		e.State, e.Reason = store.Pending, "held behind "+s.o.Keys.RowID(head.Key)
+	case s.unmapped != nil && s.unmapped.Blocks(rec.Key, r.Key):
+		e.State, e.Reason = store.Pending, "held behind "+s.o.Keys.RowID(s.unmapped.Blockers[rec.Key])
+	default:
+		e.State, e.Reason = store.Pending, reasonNew
+	}
+}

@@ -1,0 +1,177 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	defaultPageRows = 50
+	stepRows        = 500    // least number of candidates in each step after the first
+	timeWindow      = 25_000 // rows that one step examines for a range of creation times
+)
+
+// search finds rows in ID order. Each step takes the first candidates from every source of its
+// plan, and then computes the exact states of the first among them.
+type search struct {
+	plan
+	snap            *snapshot
+	eventType       string // "" matches all
+	from, to, after any    // row IDs; nil means no bound
+}
+
+func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *search, err error) {
+	q = &search{plan: plan{o: in.o, params: p}}
+	if err := q.parseBounds(); err != nil {
+		return nil, err
+	}
+	if q.snap, err = in.snapshot(ctx); err != nil || p.Destination != "" && p.Destination != q.snap.destination {
+		return q, err
+	}
+	return q, q.build(ctx, q.snap.inFlight)
+}
+
+func (q *search) parseBounds() error {
+	o, p := q.o, &q.params
+	if o.CreatedAt == "" && q.timed() {
+		return o.Unsupported("the creation time of the rows is unknown", "map created_at, or select rows by ID")
+	}
+	bounds := []*any{&q.from, &q.to, &q.after}
+	for i, text := range []string{p.FromRow, p.ToRow, p.After} {
+		if id, ok := o.Keys.ParseID(text); ok {
+			*bounds[i] = id
+		} else if text != "" {
+			return outrider.WithHint(fmt.Errorf("%q is %w of table %s", text, store.ErrNotRowID, o.Name), "use a row ID that outrider list prints")
+		}
+	}
+	if p.After != "" { // SQLite compares a UUID as it is spelled
+		q.after, _ = o.Keys.ParseListedID(p.After)
+	}
+	return store.Target{Rows: make([]string, len(p.Rows))}.Check() // limits the number of rows
+}
+
+// page returns the next matching rows, in at most some steps. It advances q.after, which is nil at the end.
+func (q *search) page(ctx context.Context, steps int) (found []entryRow, err error) {
+	limit := min(q.params.Limit, store.MaxRows)
+	if limit <= 0 {
+		limit = defaultPageRows
+	}
+	for step, n := 0, limit+1; step < steps; step, n = step+1, max(n, stepRows) {
+		rows, err := q.step(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		if found = append(found, rows...); len(found) > limit {
+			q.after = q.o.Keys.ID(found[limit-1].Key)
+			return found[:limit], nil
+		}
+		if q.after == nil {
+			break
+		}
+	}
+	return found, nil
+}
+
+// step returns the matching rows among the next n candidates. It advances q.after like page.
+func (q *search) step(ctx context.Context, n int) ([]entryRow, error) {
+	end, err := q.windowEnd(ctx)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := q.candidates(ctx, end, n)
+	if err != nil {
+		return nil, err
+	}
+	if len(keys) == 0 {
+		q.after = end
+		return nil, nil
+	}
+	from, args := q.first(q.rangeOf(keys), nil, len(keys))
+	rows, err := q.snap.entries(ctx, q.o.Records.Bare, from, args...)
+	if err != nil {
+		return nil, err
+	}
+	// Candidates that were deleted meanwhile count toward n: beyond it, a range can have more rows.
+	distinct := len(slices.Compact(slices.Sorted(slices.Values(keys))))
+	switch certain := n - (distinct - len(rows)); {
+	case distinct < n:
+		q.after = end
+	case certain <= 0:
+		return q.step(ctx, n)
+	default:
+		rows = rows[:certain]
+		q.after = q.o.Keys.ID(rows[certain-1].Key)
+	}
+	return slices.DeleteFunc(rows, func(r entryRow) bool { return !q.matches(&r.entry) }), nil
+}
+
+// first returns the part that follows FROM in a query for the first n rows of a range after
+// q.after, up to the ID end unless it is nil.
+func (q *search) first(r rowRange, end any, n int) (from string, args []any) {
+	id := q.o.Qualified(q.o.ID)
+	operators, direction := []string{` >= `, ` <= `, ` > `, ` <= `}, ``
+	if q.params.Descending {
+		operators, direction = []string{` >= `, ` <= `, ` < `, ` >= `}, ` desc`
+	}
+	where, args := r.where, slices.Clone(r.args)
+	for i, bound := range []any{q.from, q.to, q.after, end} {
+		if bound != nil {
+			where, args = where+` and `+id+operators[i]+q.o.Placeholder(q.o.IDColumn), append(args, bound)
+		}
+	}
+	return r.table + ` where ` + where + ` order by ` + id + direction + ` limit ` + strconv.Itoa(n), args
+}
+
+// windowEnd returns the last ID that a step examines, or nil if the step has no such bound.
+func (q *search) windowEnd(ctx context.Context) (end any, err error) {
+	if !q.windowed {
+		return nil, nil
+	}
+	from, args := q.first(rowRange{table: q.o.ByID, where: `1 = 1`}, nil, 1)
+	keys, err := q.o.Keys.Select(q.o.DB.With(ctx), from+` offset `+strconv.Itoa(timeWindow), args...)
+	if err != nil || len(keys) == 0 {
+		return nil, err
+	}
+	return q.o.Keys.ID(keys[0]), nil
+}
+
+func (q *search) rangeOf(keys []mapping.SortKey) rowRange {
+	in, args := q.o.Keys.In(keys)
+	return rowRange{q.o.ByID, in, args}
+}
+
+// candidates returns at most 2n rows that include the first n of all ranges and listed rows.
+// The database merges them, because only it knows the collation of the IDs.
+func (q *search) candidates(ctx context.Context, end any, n int) (keys []mapping.SortKey, err error) {
+	read := func(r rowRange) ([]mapping.SortKey, error) {
+		from, args := q.first(r, end, n)
+		return q.o.Keys.Select(q.o.DB.With(ctx), from, args...)
+	}
+	ranges := slices.Clone(q.ranges)
+	for chunk := range slices.Chunk(q.listed, mapping.MaxBatch) {
+		ranges = append(ranges, q.rangeOf(chunk))
+	}
+	for _, r := range ranges {
+		more, err := read(r)
+		if keys = append(keys, more...); err == nil && len(keys) > 2*n {
+			keys, err = read(q.rangeOf(keys))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return keys, nil
+}
+
+func (q *search) matches(e *store.Entry) bool {
+	p := &q.params
+	return (len(p.States) == 0 || slices.Contains(p.States, e.State)) && (q.eventType == "" || q.eventType == e.Type) &&
+		(p.Key == "" || p.Key == e.Key || e.Unordered && p.Key == e.AggregateID) &&
+		!e.CreatedAt.Before(p.Since) && (p.Until.IsZero() || e.CreatedAt.Before(p.Until))
+}

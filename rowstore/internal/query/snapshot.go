@@ -1,0 +1,135 @@
+package query
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// snapshot has what one call needs, besides a row itself, to determine the row's state. Its parts
+// are read by separate queries, not in one transaction.
+type snapshot struct {
+	o      *state.Outbox
+	survey *tablecheck.Survey
+
+	now         int64 // the database's time, in microseconds
+	number      int64 // of the outbox, or 0 before it is registered
+	destination string
+	inFlight    map[mapping.SortKey]bool
+	live        *state.StateSet      // only the rows that loadLive has read
+	unmapped    *tablecheck.Unmapped // nil before loadUnmapped
+}
+
+// entryRow is a row with the entry that operators see.
+type entryRow struct {
+	mapping.Row
+	entry store.Entry
+}
+
+func (in *Inspector) snapshot(ctx context.Context) (*snapshot, error) {
+	o := in.o
+	s := &snapshot{o: o, survey: in.survey, live: state.NewStateSet(o.Keys)}
+	err := o.DB.Row(ctx, []any{&s.now, &s.number, &s.destination}, `
+		select `+o.Now()+`, coalesce(max(number), 0), coalesce(max(destination), '') from {sources} where source = ?`, o.Source)
+	if err != nil {
+		return nil, err
+	}
+	if s.destination == "" && o.HasWorkers() {
+		s.destination = state.DefaultTaskDestination
+	}
+	s.inFlight, err = o.Claims.InFlight(o.DB.With(ctx))
+	return s, err
+}
+
+// registered reports whether a relay or worker has registered the source.
+func (s *snapshot) registered() bool {
+	return s.destination != "" && !(s.o.HasWorkers() && s.number == 0)
+}
+
+// loadLive adds the live delivery state rows that satisfy a condition.
+func (s *snapshot) loadLive(ctx context.Context, where string, args ...any) error {
+	return s.o.States.EachLive(s.o.DB.With(ctx), s.live.Add, ` and `+where, args...)
+}
+
+// loadUnmapped searches for rows with an unmapped status, unless it has done so.
+func (s *snapshot) loadUnmapped(ctx context.Context) (err error) {
+	if s.unmapped == nil {
+		s.unmapped, err = s.survey.Find(ctx)
+	}
+	return err
+}
+
+// loadBlockers reads what can block the pending rows of some ordering keys.
+func (s *snapshot) loadBlockers(ctx context.Context, eventKeys map[string]bool) error {
+	if len(eventKeys) == 0 {
+		return nil
+	}
+	where, args := `1 = 1`, []any(nil)
+	if len(eventKeys) <= stepRows { // a longer list costs more than reading all blockers
+		var values []any
+		for key := range eventKeys {
+			values = append(values, []byte(key))
+		}
+		where, args = s.o.InList(`event_key`, `bytea`, values)
+	}
+	if err := s.loadLive(ctx, `holds = 1 and `+where, args...); err != nil {
+		return err
+	}
+	return s.loadUnmapped(ctx)
+}
+
+// entries reads rows with their entries. columns is Records.Full or Records.Bare, and from is the
+// part of the query that follows FROM.
+func (s *snapshot) entries(ctx context.Context, columns, from string, args ...any) ([]entryRow, error) {
+	o := s.o
+	var rows []entryRow
+	var statuses []rowStatus
+	var status rowStatus
+	reader := o.Records.Reader(s.number, &status.state, &status.lastError, &status.result, &status.attemptEnd)
+	err := o.DB.Rows(ctx, func(r *sql.Rows) error {
+		if len(rows) == cap(rows) { // append would grow by a quarter, and copy each large element five times
+			rows = slices.Grow(rows, len(rows))
+		}
+		rows = append(rows, entryRow{})
+		err := reader.Scan(r, &rows[len(rows)-1].Row)
+		statuses = append(statuses, status)
+		return err
+	}, `select `+columns+`, `+statusColumns(o.Mapping)+` from `+from, args...)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	pendingKeys := map[string]bool{}
+	for i := range rows {
+		if key := rows[i].Record.Key; statuses[i].state == mapping.Pending && key != "" {
+			pendingKeys[key] = true
+		}
+	}
+	var states map[mapping.SortKey]*state.DeliveryState
+	err = o.DB.Read(ctx, func(t *state.Tx) (err error) {
+		states, err = o.States.Read(t, keysOf(rows), ``)
+		return err
+	})
+	if err == nil {
+		err = s.loadBlockers(ctx, pendingKeys)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i := range rows {
+		rows[i].entry = s.entry(&rows[i].Row, &statuses[i], states[rows[i].Key])
+	}
+	return rows, nil
+}
+
+func keysOf(rows []entryRow) []mapping.SortKey {
+	keys := make([]mapping.SortKey, len(rows))
+	for i := range rows {
+		keys[i] = rows[i].Key
+	}
+	return keys
+}

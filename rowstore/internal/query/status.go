@@ -1,0 +1,126 @@
+package query
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Status implements store.Inspector. Above a cap, the pending count is an estimate and the other
+// counts are lower bounds.
+func (in *Inspector) Status(ctx context.Context) (store.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	status := store.Status{Destinations: []store.DestinationStatus{}, Relays: []store.RelayStatus{}}
+	err := in.readStatus(ctx, &status)
+	return status, in.wrap("status", err)
+}
+
+func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error {
+	o := in.o
+	if err := o.Relays.RecordDisconnected(ctx, 0); err != nil {
+		return err
+	}
+	status.Workers, status.DiscardWrites = o.HasWorkers(), in.DiscardWrites()
+	s, err := in.snapshot(ctx)
+	if err == nil {
+		err = s.loadLive(ctx, state.IsIsolated)
+	}
+	if err == nil {
+		err = s.loadUnmapped(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	orphans, err := findOrphans(ctx, o)
+	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolationWarning(o.Mapping, s.live), orphanWarning(o.Mapping, orphans)))
+	if err != nil {
+		return err
+	}
+	future, err := tablecheck.FutureWarning(ctx, o)
+	status.Warnings = slices.Concat(in.partitions.Warnings(ctx), status.Warnings, tablecheck.NonEmpty(future))
+	if err != nil {
+		return err
+	}
+	if s.registered() {
+		d, err := countDestination(ctx, s, orphans)
+		if status.Destinations = append(status.Destinations, d); err != nil {
+			return err
+		}
+	}
+	if status.Relays, err = readRelays(ctx, o); err != nil {
+		return err
+	}
+	return o.DB.Row(ctx, []any{&status.Storage.Bytes}, sizeQuery(o.Table))
+}
+
+// InspectLeases implements store.LeaseInspector.
+func (in *Inspector) InspectLeases(ctx context.Context) (status store.Status, err error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	if err := in.o.Relays.RecordDisconnected(ctx, 0); err != nil {
+		return status, in.wrap("status", err)
+	}
+	status.Workers = in.o.HasWorkers()
+	s, err := in.snapshot(ctx)
+	if err == nil && s.registered() {
+		var leases []store.LeaseStatus
+		if leases, err = readLeases(ctx, in.o); err == nil {
+			status.Destinations = []store.DestinationStatus{{Name: s.destination, Leases: leases}}
+		}
+	}
+	if err == nil {
+		status.Relays, err = readRelays(ctx, in.o)
+	}
+	return status, in.wrap("status", err)
+}
+
+func readLeases(ctx context.Context, o *state.Outbox) (leases []store.LeaseStatus, err error) {
+	err = o.DB.Rows(ctx, func(r *sql.Rows) error {
+		var l store.LeaseStatus
+		var lanes, expires int64
+		err := r.Scan(&l.ID, &lanes, &l.Owner, &l.Epoch, &expires, &l.Gone)
+		l.Lanes = store.LaneSet(lanes)
+		l.Count, l.Expires = l.Lanes.Len(), time.Duration(expires)*time.Microsecond
+		leases = append(leases, l)
+		return err
+	}, `select l.lease, l.lanes, case when l.owner is null then '' else coalesce(r.name, '(gone)') end, l.epoch, coalesce(r.expires_at - `+o.Now()+`, 0),
+			case when r.relay is not null and `+o.Relays.Disconnected+` then 1 else 0 end
+		from {leases} l left join {relays} r on r.relay = l.owner where l.source = ? order by l.lease`, o.Source)
+	return leases, err
+}
+
+func readRelays(ctx context.Context, o *state.Outbox) ([]store.RelayStatus, error) {
+	relays := []store.RelayStatus{}
+	err := o.DB.Rows(ctx, func(r *sql.Rows) error {
+		var relay store.RelayStatus
+		var seen int64
+		err := r.Scan(&relay.Name, &seen, &relay.Gone)
+		relay.Seen = max(0, time.Duration(seen)*time.Microsecond)
+		relays = append(relays, relay)
+		return err
+	}, `select name, `+o.Now()+` - seen_at, case when expires_at <= `+o.Now()+` or `+o.Relays.Disconnected+` then 1 else 0 end
+		from {relays} where source = ? order by name limit 1000`, o.Source)
+	return relays, err
+}
+
+// sizeQuery selects the size of the event table in bytes. On SQLite, it is the size of the database.
+func sizeQuery(t *mapping.Table) string {
+	switch t.Kind() {
+	case outrider.Postgres:
+		return `select coalesce(pg_total_relation_size(to_regclass(` + t.Literal(t.Quoted) + `)), 0)`
+	case outrider.MySQL:
+		schema, name := sqldb.SplitName(t.Name)
+		return `select cast(coalesce(sum(data_length + index_length), 0) as signed) from information_schema.tables
+			where table_schema = coalesce(nullif(` + t.Literal(schema) + `, ''), database()) and table_name = ` + t.Literal(name)
+	}
+	return `select page_count * page_size from pragma_page_count, pragma_page_size`
+}
