@@ -1,0 +1,49 @@
+package tasks
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+)
+
+// cleaner deletes finished tasks.
+type cleaner struct {
+	o        *state.Outbox
+	security *tablecheck.RowSecurity
+}
+
+// Clean implements store.Tasks. It needs published_at, which shows when a task was finished.
+func (c *cleaner) Clean(ctx context.Context, keep time.Duration) (int, error) {
+	o := c.o
+	if o.PublishedAt == "" {
+		return 0, outrider.WithHint(fmt.Errorf("rowstore: table %s: cannot remove finished tasks because no column is mapped for the completion time", o.Name),
+			"map that column as published_at, or delete finished tasks with your own job")
+	}
+	if err := c.security.Check(ctx, "DELETE"); err != nil {
+		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
+	}
+	var n int
+	rejected, err := o.DB.WriteRows(ctx, func(t *state.Tx) error {
+		keys, err := o.Keys.Select(t, o.Quoted+` where (`+o.Where.StatusIs(o.Status.Published)+` or `+o.Where.StatusIs(o.Status.Discarded)+`)
+			and `+o.Times.OldestBefore(o.PublishedAt, keep)+` limit `+strconv.Itoa(state.MaintenanceBatch)+o.SkipLocked())
+		if n = len(keys); err != nil || n == 0 {
+			return err
+		}
+		if err := o.Rows.Delete(t, keys, `1 = 1`); err != nil {
+			return err
+		}
+		return o.Finisher.DeleteState(t, t.Rejected.Others(keys))
+	})
+	if n -= len(rejected.Rows); err == nil && n <= 0 {
+		err = rejected.Err(o.Mapping)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
+	}
+	return n, nil
+}

@@ -1,0 +1,54 @@
+package tasks
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// filter limits the tasks that a worker can claim. The zero value allows all.
+type filter struct {
+	onlyType    string
+	exceptTypes []string // ignored if onlyType is set
+	isolated    []mapping.SortKey
+}
+
+// constantType returns the type of all tasks, if no column is mapped for it.
+func constantType(s *mapping.Spec) (name string, ok bool) {
+	name, ok = strings.CutPrefix(s.Type, "=")
+	return name, ok || s.Type == ""
+}
+
+// typeFilter returns the filter for the types in p. ok is false if no task of the table can match.
+func typeFilter(s *mapping.Spec, p store.TakeParams) (f filter, ok bool) {
+	if name, constant := constantType(s); constant {
+		return filter{}, (p.Type == "" || p.Type == name) && !slices.Contains(p.Except, name)
+	}
+	return filter{onlyType: p.Type, exceptTypes: p.Except}, true
+}
+
+// where returns the filter as conditions that each begin with " and ".
+func (f filter) where(m *mapping.Mapping) (where string, args []any) {
+	if len(f.isolated) > 0 {
+		where, args = m.Keys.In(f.isolated)
+		where = ` and not (` + where + `)`
+	}
+	if f.onlyType != "" {
+		return where + ` and ` + m.Qualified(m.Type) + ` = ?`, append(args, f.onlyType)
+	}
+	if len(f.exceptTypes) == 0 {
+		return where, args
+	}
+	column := m.Qualified(m.Type)
+	if m.Kind() == outrider.Postgres { // the column can be an enum
+		column = `cast(` + column + ` as text)`
+	}
+	for _, name := range f.exceptTypes {
+		args = append(args, name)
+	}
+	return where + ` and coalesce(` + column + `, '') not in ` + sqldb.Placeholders(1, len(f.exceptTypes)), args
+}

@@ -1,0 +1,127 @@
+// Package tasks treats the rows of a table as a queue of slow tasks. Workers claim them one at a
+// time in short transactions, and hold no lock or connection while a task runs. claim.go claims the
+// task that find.go selects, renew.go extends the claim, and outcome.go ends it.
+//
+// claimed_at is written when a task is claimed, and again when it fails: without next_attempt, the
+// retry delay counts from there. If claimed_by is mapped, it identifies the owner, and renewals
+// write claimed_at too. Otherwise a worker has StuckAfter to finish, and the version, or else
+// claimed_at, shows whether another process has changed the row, which is then not overwritten.
+package tasks
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/rowstore/internal/history"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ClassDeferred is the class of an outcome that postpones a task because its handler is busy or
+// unavailable. It is recorded like a failure, but its delay can be shorter than the retry delay.
+const ClassDeferred = state.ClassDeferred
+
+// Queue implements store.Tasks for one table.
+type Queue struct {
+	*claimer  // Take
+	*renewer  // Renew
+	*recorder // Complete and End
+	*cleaner  // Clean
+
+	o           *state.Outbox
+	survey      *tablecheck.Survey
+	destination string
+}
+
+var _ store.Tasks = (*Queue)(nil)
+
+// New registers a destination and returns its queue. retryDelay is the shortest time between a
+// failure of a task and its next attempt.
+func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, security *tablecheck.RowSecurity, reuse *history.Reuse,
+	destination string, retryDelay time.Duration) (*Queue, error) {
+	if err := checkMapping(o.Spec); err != nil {
+		return nil, err
+	}
+	err := o.DB.Write(ctx, func(t *state.Tx) error {
+		_, err := o.Sources.Register(t, store.Destination{Name: destination, FromEarliest: true})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: tasks: %w", err)
+	}
+	isolated, owners, contents := &isolation{o: o}, ownership{o.Mapping}, contentGuard{o.Mapping}
+	return &Queue{
+		claimer:  &claimer{o, newFinder(o.Mapping, retryDelay), sharedRate{o.Source}, isolated, owners, contents, reuse},
+		renewer:  &renewer{o, owners, contents},
+		recorder: &recorder{o, retryDelay, isolated, owners, contents, reuse},
+		cleaner:  &cleaner{o, security},
+		o:        o, survey: survey, destination: destination,
+	}, nil
+}
+
+// checkMapping refuses a mapping that lacks what tasks need.
+func checkMapping(s *mapping.Spec) error {
+	var missing []string
+	for _, need := range []struct {
+		key    string
+		mapped bool
+	}{
+		{"status.publishing", s.MarksClaims()}, {"status.failed", s.HasFailedStatus()}, {"claimed_at", s.ClaimedAt != ""}, {"attempts", s.Attempts != ""},
+	} {
+		if !need.mapped {
+			missing = append(missing, need.key)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return outrider.WithHint(fmt.Errorf("rowstore: table %s: tasks need %s", s.Name, strings.Join(missing, ", ")), "add these columns and status values to the table mapping")
+}
+
+// Warnings reports conditions that need an operator, such as rows with an unmapped status.
+func (q *Queue) Warnings(ctx context.Context) ([]string, error) {
+	return q.survey.TaskWarnings(ctx, q.finder.dueColumn)
+}
+
+// FollowPause calls apply every second with whether an operator has paused the destination, until
+// stop is called or ctx ends. It returns after the first successful read, or at once if the ops
+// tables are absent or the role cannot read them.
+func (q *Queue) FollowPause(ctx context.Context, log *slog.Logger, apply func(paused bool)) (stop func()) {
+	table := pauses.Table{DB: q.o.Background.Pool, Dialect: q.o.Kind(), Name: q.o.Name}
+	self := pauses.Report{Worker: true, Serves: []string{q.destination}}
+	return table.Follow(ctx, self, log, func(names []string) { apply(slices.Contains(names, q.destination)) })
+}
+
+// Types returns up to limit types that have pending or running tasks. With an index on the status
+// and type, it reads one entry per type.
+func (q *Queue) Types(ctx context.Context, limit int) (types []string, err error) {
+	o := q.o
+	if constant, ok := constantType(o.Spec); ok {
+		return []string{constant}, nil
+	}
+	column := o.Quote(o.Type)
+	for _, status := range []string{o.Where.Pending, o.Where.Claimed} {
+		for last, compare := "", ` >= ?`; len(types) < limit; compare = ` > ?` {
+			err := o.DB.Row(ctx, []any{&last}, `select `+column+` from `+o.Quoted+` where `+status+` and `+column+compare+` order by `+column+` limit 1`, last)
+			if errors.Is(err, sql.ErrNoRows) {
+				break
+			} else if err != nil {
+				return nil, fmt.Errorf("rowstore: list task types: %w", o.DB.Explain(err))
+			}
+			if !slices.Contains(types, last) {
+				types = append(types, last)
+			}
+		}
+	}
+	return types, nil
+}
