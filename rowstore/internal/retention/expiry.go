@@ -1,0 +1,134 @@
+package retention
+
+import (
+	"database/sql"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// expiry decides which rows have expired. Listing, deletion and erasure all use it.
+type expiry struct {
+	*state.Outbox
+	periods store.Periods
+	from    string           // the table, with a hint for the index on its ID
+	keep    []string         // conditions under which a finished row is kept
+	erasure *mapping.Erasure // nil if rows are deleted
+}
+
+// agedRow is a row that is older than the shortest period.
+type agedRow struct {
+	key      mapping.SortKey
+	state    store.State // Unchanged if the row is still needed
+	expired  bool
+	revision string // changes if the row is replaced or completed again
+}
+
+// earliestTime is the start of 1971 in microseconds. An earlier time in an adopted table is a
+// placeholder such as 0, or a number in another unit than the mapped one.
+const earliestTime = `31536000000000`
+
+// finishedAt returns the time from which a row's period counts, in microseconds, or NULL.
+func (x *expiry) finishedAt() string {
+	var times []string
+	if x.Delivered == mapping.ByNote {
+		times = append(times, `(select d.done_at `+x.Where.DoneEntry()+` and d.done_at > `+mapping.ExcludedAt+`)`)
+	}
+	for _, name := range []string{x.PublishedAt, x.ClaimedAt, x.CreatedAt} {
+		if name == "" {
+			continue
+		}
+		at := x.Times.Micros(name)
+		if !x.Builtin {
+			at = `case when ` + at + ` >= ` + earliestTime + ` then ` + at + ` end`
+		}
+		times = append(times, at)
+	}
+	return `coalesce(` + strings.Join(times, `, `) + `, null)`
+}
+
+// cutoff returns the latest time for which the shortest period has passed.
+func (x *expiry) cutoff() string {
+	shortest := min(x.periods.Published, x.periods.Discarded)
+	if shortest <= 0 {
+		shortest = max(x.periods.Published, x.periods.Discarded)
+	}
+	return `(` + x.Now() + ` - ` + strconv.FormatInt(shortest.Microseconds(), 10) + `)`
+}
+
+// revision returns the best available indicator that a row was updated.
+func (x *expiry) revision() string {
+	if x.Kind() == outrider.Postgres {
+		return x.Quoted + `.xmin::text`
+	}
+	return x.Number(x.Version)
+}
+
+// finishedStates omits EXCLUDED: such a row was never sent, and the time of its exclusion is unknown.
+var finishedStates = map[string]store.State{mapping.Published: store.Published, mapping.Discarded: store.Discarded}
+
+// aged returns the aged rows that satisfy a condition, in ID order. lock is a locking clause or "".
+func (x *expiry) aged(t *state.Tx, where string, args []any, lock string) ([]agedRow, error) {
+	status, old := x.Where.ShownState, x.finishedAt()+` <= `+x.cutoff()
+	if len(x.keep) > 0 {
+		status = `case when ` + strings.Join(x.keep, ` or `) + ` then 'HELD' else ` + status + ` end`
+	}
+	if x.erasure != nil {
+		old += ` and ` + x.erasure.Present
+	}
+	var rows []agedRow
+	var times []int64
+	var finished, now int64
+	var shown, created, revision sql.RawBytes
+	scanner := x.Keys.Scanner()
+	dest := scanner.Dest(&shown, &finished, &now, &created, &revision)
+	err := t.Rows(func(r *sql.Rows) error {
+		err := r.Scan(dest...)
+		text := string(shown) + " " + strconv.FormatInt(finished, 10) + " " + string(created) + " " + string(revision) + "\n"
+		rows = append(rows, agedRow{key: scanner.Key(), state: finishedStates[string(shown)], revision: text})
+		times = append(times, finished)
+		return err
+	}, `select `+strings.Join([]string{x.Keys.Columns(), status, x.finishedAt(), x.Now(), x.Times.CreationStamp(""), x.revision()}, `, `)+
+		` from `+x.from+` where `+x.Narrow(where, old)+` order by `+x.Qualified(x.ID)+lock, args...)
+	if err != nil {
+		return nil, err
+	}
+	states, err := x.States.Read(t, keysOf(rows), ``)
+	if err != nil {
+		return nil, err
+	}
+	for i := range rows {
+		delivery := states[rows[i].key]
+		if delivery != nil && x.Delivered == mapping.ByMark && x.PublishedAt == "" { // only due_at has the time of a discard
+			times[i] = max(times[i], delivery.Due)
+		}
+		rows[i].classify(delivery, mapping.Duration(now-times[i]), x.periods)
+	}
+	return rows, nil
+}
+
+// classify applies the row's delivery state, which may be nil, and the periods.
+func (r *agedRow) classify(delivery *state.DeliveryState, age time.Duration, periods store.Periods) {
+	if r.state == store.Unchanged || delivery != nil && delivery.State != state.Discarded {
+		r.state = store.Unchanged
+		return
+	}
+	period := periods.Published
+	if delivery != nil || r.state == store.Discarded {
+		r.state, period = store.Discarded, periods.Discarded
+	}
+	r.expired = period > 0 && age >= period
+}
+
+func keysOf(rows []agedRow) []mapping.SortKey {
+	keys := make([]mapping.SortKey, len(rows))
+	for i := range rows {
+		keys[i] = rows[i].key
+	}
+	return keys
+}
