@@ -27,8 +27,8 @@ func (l *AuditLog) enabled(ctx context.Context) (bool, error) {
 
 // auditedStore returns the store if its changes can be audited, and otherwise nil.
 func (l *AuditLog) auditedStore(ctx context.Context) (store.Applier, error) {
-	applier, ok := l.cfg.Store.(store.Applier)
-	if !ok {
+	applier := l.cfg.optional.applier
+	if applier == nil {
 		return nil, nil
 	}
 	if enabled, err := l.enabled(ctx); !enabled {

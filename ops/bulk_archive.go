@@ -59,11 +59,8 @@ func (s *selector) readArchives(ctx context.Context) error {
 
 // replayDestination checks a destination's name, which is optional if there is only one.
 func (o *Operations) replayDestination(ctx context.Context, name string) (string, error) {
-	s, ok := o.cfg.Store.(interface {
-		store.Inspector
-		store.Reinserter
-	})
-	if !ok {
+	s := o.cfg.optional.inspector
+	if s == nil || o.cfg.optional.reinserter == nil {
 		return "", errNoBulkSupport
 	}
 	status, err := s.Status(ctx)
@@ -137,8 +134,8 @@ func decodeArchived(data []byte) (store.Retained, error) {
 
 // reinsert stores archived events as pending, and changes their items in the same transaction.
 func (r *operationRun) reinsert(ctx context.Context, batch []opsdb.Item, overrides map[string]store.Override) error {
-	reinserter, ok := r.ops.cfg.Store.(store.Reinserter)
-	if !ok {
+	reinserter := r.ops.cfg.optional.reinserter
+	if reinserter == nil {
 		return errNoBulkSupport
 	}
 	encoded, err := r.ops.db.ArchivedEvents(ctx, batch)

@@ -41,7 +41,7 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 	if err != nil {
 		return Preview{}, err
 	}
-	if _, ok := o.cfg.Store.(store.Applier); !ok {
+	if o.cfg.optional.applier == nil {
 		return Preview{}, errNoBulkSupport
 	}
 	policy, err := o.adoptPolicy(ctx, actor)
@@ -166,7 +166,7 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 		return p, nil
 	}
 	if r.Verb == VerbDiscard {
-		p.Writes = discardWrites(s.ops.cfg.Store)
+		p.Writes = s.ops.cfg.optional.discardWrites()
 	}
 	if r.Verb == VerbEdit {
 		sum := sha256.Sum256(r.Payload)

@@ -39,14 +39,6 @@ type ChangeResult struct {
 	Writes string `json:"writes,omitempty"`
 }
 
-// discardWrites describes what a discard changes in the application's table, if there is one.
-func discardWrites(s store.Store) string {
-	if table, ok := s.(interface{ DiscardWrites() string }); ok {
-		return table.DiscardWrites()
-	}
-	return ""
-}
-
 // Retry makes events due now, like store.Operator.Retry. Each destination's change
 // commits with an audit entry. It also works without the ops tables. The error is
 // ErrRefused if a redrive of the same events would require approval.
@@ -59,7 +51,7 @@ func (s *Service) Retry(ctx context.Context, by Actor, r ChangeRequest) (ChangeR
 func (s *Service) Skip(ctx context.Context, by Actor, r ChangeRequest) (ChangeResult, error) {
 	result, err := directChange{s, by, r, "skip", VerbDiscard, store.Operator.Skip}.run(ctx)
 	if result.Changed > 0 {
-		result.Writes = discardWrites(s.cfg.Store)
+		result.Writes = s.cfg.optional.discardWrites()
 	}
 	return result, err
 }
@@ -109,8 +101,8 @@ func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 }
 
 func (c directChange) runUnaudited(ctx context.Context) (ChangeResult, error) {
-	operator, ok := c.service.cfg.Store.(store.Operator)
-	if !ok {
+	operator := c.service.cfg.optional.operator
+	if operator == nil {
 		return ChangeResult{}, errorf(ErrInvalid, "this source does not support retry or skip")
 	}
 	if err := c.permit(c.configuredPolicy(), len(c.Rows)); err != nil {
@@ -135,12 +127,6 @@ func (c directChange) permit(p OperationPolicy, events int) error {
 		fmt.Sprintf("request it as an operation: outrider %s --where FILTER --dry-run", c.verb))
 }
 
-// keyBlocker is a store that can tell the FAILED event that blocks a key from one
-// that was passed over or restored.
-type keyBlocker interface {
-	BlocksKey(ctx context.Context, e store.Entry) (bool, error)
-}
-
 // candidates resolves the request. Apply checks the states again under its locks.
 func (c directChange) candidates(ctx context.Context) ([]store.Entry, error) {
 	if c.ID != "" {
@@ -150,8 +136,8 @@ func (c directChange) candidates(ctx context.Context) ([]store.Entry, error) {
 	if err != nil || c.Key == "" {
 		return failed, err
 	}
-	blocker, ok := c.service.cfg.Store.(keyBlocker)
-	if !ok {
+	blocker := c.service.cfg.optional.keyBlocker
+	if blocker == nil {
 		return nil, errorf(ErrInvalid, "this source cannot find the event that blocks a key; specify its ID")
 	}
 	var heads []store.Entry
@@ -168,8 +154,8 @@ func (c directChange) candidates(ctx context.Context) ([]store.Entry, error) {
 }
 
 func (c directChange) unfinishedByID(ctx context.Context) ([]store.Entry, error) {
-	inspector, ok := c.service.cfg.Store.(store.Inspector)
-	if !ok {
+	inspector := c.service.cfg.optional.inspector
+	if inspector == nil {
 		return nil, errorf(ErrInvalid, "this source does not support inspection")
 	}
 	events, err := inspector.Show(ctx, c.ID)
@@ -184,8 +170,8 @@ func (c directChange) unfinishedByID(ctx context.Context) ([]store.Entry, error)
 }
 
 func (c directChange) scanFailed(ctx context.Context) ([]store.Entry, error) {
-	scanner, ok := c.service.cfg.Store.(store.Scanner)
-	if !ok {
+	scanner := c.service.cfg.optional.scanner
+	if scanner == nil {
 		return nil, errorf(ErrInvalid, "this source does not support scanning")
 	}
 	p := store.ScanParams{Destination: c.Destination, States: []store.State{store.Failed}, Key: c.Key, Rows: c.Rows, Limit: store.MaxRows}

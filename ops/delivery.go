@@ -84,10 +84,7 @@ func storedStates(states []store.State) []store.State {
 	return states
 }
 
-func (q *Queries) recorder() store.DeliveryRecorder {
-	recorder, _ := q.cfg.Store.(store.DeliveryRecorder)
-	return recorder
-}
+func (q *Queries) recorder() store.DeliveryRecorder { return q.cfg.optional.recorder }
 
 // WithDeliveries returns an Inspector whose List and Show report events as a Service does:
 // with Entry.Delivery, and as excluded if they were filtered out. It returns i itself

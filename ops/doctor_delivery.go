@@ -14,8 +14,8 @@ import (
 const usualMessageLimit = 1 << 20
 
 func (d *Doctor) checkTable(ctx context.Context) ([]Finding, error) {
-	diagnoser, ok := d.cfg.Store.(store.Diagnoser)
-	if !ok {
+	diagnoser := d.cfg.optional.diagnoser
+	if diagnoser == nil {
 		return nil, nil
 	}
 	diagnosis, err := diagnoser.Diagnose(ctx)
@@ -38,8 +38,8 @@ func (d *Doctor) checkTable(ctx context.Context) ([]Finding, error) {
 }
 
 func (d *Doctor) checkDelivery(ctx context.Context) ([]Finding, error) {
-	inspector, ok := d.cfg.Store.(store.Inspector)
-	if !ok {
+	inspector := d.cfg.optional.inspector
+	if inspector == nil {
 		return nil, nil
 	}
 	status, err := inspector.Status(ctx)

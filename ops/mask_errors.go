@@ -81,7 +81,7 @@ func (q *Queries) maskEntries(ctx context.Context, entries []*store.Entry) error
 		}
 		e.Message = summary
 	}
-	if _, ok := q.cfg.Store.(store.Scanner); !ok || !m.readsPayloads() {
+	if q.cfg.optional.scanner == nil || !m.readsPayloads() {
 		return nil
 	}
 	visible := map[entryKey]string{}

@@ -60,8 +60,8 @@ func (m *Monitor) SLAOf(ctx context.Context, status store.Status) (SLAReport, er
 }
 
 func (m *Monitor) inspectStore(ctx context.Context) (store.Status, error) {
-	inspector, ok := m.cfg.Store.(store.Inspector)
-	if !ok {
+	inspector := m.cfg.optional.inspector
+	if inspector == nil {
 		return store.Status{}, errors.New("the store does not report its status")
 	}
 	return inspector.Status(ctx)
@@ -104,8 +104,8 @@ func (m *Monitor) slaAges(ctx context.Context, d store.DestinationStatus, config
 // oldestByType returns the highest age for each key of limits. If it stops before
 // the end of the backlog, unexamined bounds the age of the remaining events.
 func (m *Monitor) oldestByType(ctx context.Context, d store.DestinationStatus, limits slaLimits) (oldest map[string]time.Duration, unexamined time.Duration, err error) {
-	scanner, ok := m.cfg.Store.(store.Scanner)
-	if !ok || len(limits) == 1 || d.OldestPending <= 0 {
+	scanner := m.cfg.optional.scanner
+	if scanner == nil || len(limits) == 1 || d.OldestPending <= 0 {
 		return map[string]time.Duration{"": d.OldestPending}, d.OldestPending, nil
 	}
 	oldest, unexamined = map[string]time.Duration{}, d.OldestPending

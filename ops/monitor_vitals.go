@@ -21,11 +21,6 @@ type Vitals struct {
 	OldestPublishing map[string]time.Time `json:"oldest_publishing"`
 }
 
-// timePartitioned is a store whose table can be partitioned by creation time.
-type timePartitioned interface {
-	PartitionsEnd(ctx context.Context) (time.Time, error)
-}
-
 // Vitals completes a status of the store. It works without the ops tables.
 func (m *Monitor) Vitals(ctx context.Context, status store.Status) (Vitals, error) {
 	sent := time.Now()
@@ -35,7 +30,7 @@ func (m *Monitor) Vitals(ctx context.Context, status store.Status) (Vitals, erro
 	}
 	skew := max(0, time.Until(now)) + min(0, now.Sub(sent))
 	v := Vitals{ClockSkewSeconds: skew.Seconds(), OldestPublishing: map[string]time.Time{}}
-	if table, ok := m.cfg.Store.(timePartitioned); ok {
+	if table := m.cfg.optional.timePartitioner; table != nil {
 		if v.PartitionsEndAt, err = table.PartitionsEnd(ctx); err != nil {
 			return Vitals{}, fmt.Errorf("read the partitions: %w", err)
 		}
@@ -53,8 +48,8 @@ func (m *Monitor) Vitals(ctx context.Context, status store.Status) (Vitals, erro
 }
 
 func (m *Monitor) oldestPublishing(ctx context.Context, d store.DestinationStatus) (time.Time, error) {
-	scanner, ok := m.cfg.Store.(store.Scanner)
-	if !ok || d.Publishing.N == 0 {
+	scanner := m.cfg.optional.scanner
+	if scanner == nil || d.Publishing.N == 0 {
 		return time.Time{}, nil
 	}
 	p := store.ScanParams{Destination: d.Name, States: []store.State{store.InHand}}

@@ -150,8 +150,8 @@ func (o *Operations) itemPages(ctx context.Context, f opsdb.ItemFilter) iter.Seq
 // currentEntries reads the events of one to store.MaxRows items of a destination, by
 // row ID. A deleted event has no entry.
 func (o *Operations) currentEntries(ctx context.Context, items []opsdb.Item) (map[string]store.Entry, error) {
-	scanner, ok := o.cfg.Store.(store.Scanner)
-	if !ok {
+	scanner := o.cfg.optional.scanner
+	if scanner == nil {
 		return nil, errNoBulkSupport
 	}
 	entries := make(map[string]store.Entry, len(items))

@@ -20,8 +20,8 @@ type Queries struct {
 }
 
 func (q *Queries) inspector() (store.Inspector, error) {
-	i, ok := q.cfg.Store.(store.Inspector)
-	if !ok {
+	i := q.cfg.optional.inspector
+	if i == nil {
 		return nil, errorf(ErrInvalid, "source %s does not support inspection", q.cfg.Source)
 	}
 	return i, nil

@@ -57,8 +57,8 @@ func (q *Queries) Failures(ctx context.Context, r FailuresRequest) (FailureRepor
 // countFailures lets the database count. It returns false if the database's
 // groups are too coarse for the request, or too many.
 func (q *Queries) countFailures(ctx context.Context, g *failureGrouper, destination string) (bool, error) {
-	counter, ok := q.cfg.Store.(store.FailureCounter)
-	if !ok || maskOf(ctx).readsPayloads() || slices.Contains(g.fields, "aggregate_type") ||
+	counter := q.cfg.optional.failureCounter
+	if counter == nil || maskOf(ctx).readsPayloads() || slices.Contains(g.fields, "aggregate_type") ||
 		!g.filter.Only("state", "destination", "type", "class", "cause") {
 		return false, nil
 	}

@@ -212,8 +212,8 @@ func (q *Queries) databaseTime(ctx context.Context) (time.Time, error) {
 // scan reads one page and applies the delivery records. The page can contain
 // both published and excluded events if either state was requested.
 func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
-	scanner, ok := q.cfg.Store.(store.Scanner)
-	if !ok {
+	scanner := q.cfg.optional.scanner
+	if scanner == nil {
 		return store.ScanPage{}, errorf(ErrInvalid, "source %s does not support searching", q.cfg.Source)
 	}
 	p.States = storedStates(p.States)

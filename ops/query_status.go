@@ -99,7 +99,7 @@ func (q *Queries) storeStatus(ctx context.Context) (store.Status, error) {
 
 // leaseStatus returns at least the fields that store.LeaseInspector sets.
 func (q *Queries) leaseStatus(ctx context.Context) (store.Status, error) {
-	if i, ok := q.cfg.Store.(store.LeaseInspector); ok {
+	if i := q.cfg.optional.leaseInspector; i != nil {
 		return i.InspectLeases(ctx)
 	}
 	return q.storeStatus(ctx)

@@ -29,7 +29,7 @@ func (q *Queries) traceSettlements(ctx context.Context, t *EventTrace, entries [
 		return
 	}
 	var batches []store.SettledBatch
-	if historian, ok := q.cfg.Store.(store.Historian); !ok {
+	if historian := q.cfg.optional.historian; historian == nil {
 		t.addNote("This source does not record batches or receipts.")
 	} else if batches, err = historian.History(ctx, t.Row); err != nil {
 		t.addNote("Batches could not be read: " + err.Error())

@@ -42,8 +42,8 @@ const (
 // sweepCopies serves tasks and adopted tables, whose rows can be deleted without a Cleaner.
 func (r *Runner) sweepCopies(ctx context.Context) {
 	c := r.ops.cfg
-	scanner, ok := c.Store.(store.Scanner)
-	if !ok || c.Table == "outbox_events" {
+	scanner := c.optional.scanner
+	if scanner == nil || c.Table == "outbox_events" {
 		return
 	}
 	step := func(ctx context.Context, work func() error) error {

@@ -57,8 +57,8 @@ func (r *Retention) RetentionStatus(ctx context.Context, _ RetentionRequest) (Re
 	case !errors.Is(err, ErrNoOpsTables):
 		return status, err
 	}
-	lister, ok := r.cfg.Store.(store.PartitionLister)
-	if !ok {
+	lister := r.cfg.optional.partitionLister
+	if lister == nil {
 		return status, nil
 	}
 	partitions, err := lister.ListPartitions(ctx)

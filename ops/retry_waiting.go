@@ -39,8 +39,8 @@ func (s *Service) RetryWaiting(ctx context.Context, by Actor, r RetryWaitingRequ
 	if err := checkRequester(by, r.Reason); err != nil {
 		return result, errorf(ErrInvalid, "%w", err)
 	}
-	applier, ok := s.cfg.Store.(store.Applier)
-	if !ok {
+	applier := s.cfg.optional.applier
+	if applier == nil {
 		return result, errorf(ErrInvalid, "this source can retry waiting %ss only by ID", s.noun())
 	}
 	if err := s.Queries.checkDestination(ctx, r.Destination); err != nil {

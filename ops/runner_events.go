@@ -133,8 +133,8 @@ func (r *operationRun) overrides(ctx context.Context, batch []opsdb.Item) (map[s
 
 // apply changes events and their items in one transaction.
 func (r *operationRun) apply(ctx context.Context, batch []opsdb.Item, overrides map[string]store.Override) error {
-	applier, ok := r.ops.cfg.Store.(store.Applier)
-	if !ok {
+	applier := r.ops.cfg.optional.applier
+	if applier == nil {
 		return errNoBulkSupport
 	}
 	p := store.ApplyParams{Action: r.op.verb().action(), Destination: batch[0].Destination, Rows: itemRows(batch), Overrides: overrides}

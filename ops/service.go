@@ -70,6 +70,8 @@ type ServiceConfig struct {
 
 	// Logger receives the errors of background work. Default: slog.Default().
 	Logger *slog.Logger
+
+	optional optionalInterfaces // of Store; set by withDefaults
 }
 
 // Service is everything that an operator can do with one table. The command line
@@ -134,6 +136,7 @@ func (c ServiceConfig) withDefaults() ServiceConfig {
 	if c.Redact == nil {
 		c.Redact = func(text string) string { return text }
 	}
+	c.optional = optionalInterfacesOf(c.Store)
 	return c
 }
 

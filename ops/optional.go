@@ -1,0 +1,50 @@
+package ops
+
+import "github.com/outrider-dev/outrider/store"
+
+// optionalInterfaces are the optional interfaces of a store that a Service uses.
+// A field is nil if the store does not implement its interface.
+type optionalInterfaces struct {
+	applier          store.Applier
+	diagnoser        store.Diagnoser
+	discardDescriber store.DiscardDescriber
+	failureCounter   store.FailureCounter
+	historian        store.Historian
+	inspector        store.Inspector
+	keyBlocker       store.KeyBlocker
+	leaseInspector   store.LeaseInspector
+	operator         store.Operator
+	partitionLister  store.PartitionLister
+	recorder         store.DeliveryRecorder
+	reinserter       store.Reinserter
+	retirer          store.Retirer
+	scanner          store.Scanner
+	timePartitioner  store.TimePartitioner
+}
+
+func optionalInterfacesOf(s store.Store) (o optionalInterfaces) {
+	o.applier, _ = s.(store.Applier)
+	o.diagnoser, _ = s.(store.Diagnoser)
+	o.discardDescriber, _ = s.(store.DiscardDescriber)
+	o.failureCounter, _ = s.(store.FailureCounter)
+	o.historian, _ = s.(store.Historian)
+	o.inspector, _ = s.(store.Inspector)
+	o.keyBlocker, _ = s.(store.KeyBlocker)
+	o.leaseInspector, _ = s.(store.LeaseInspector)
+	o.operator, _ = s.(store.Operator)
+	o.partitionLister, _ = s.(store.PartitionLister)
+	o.recorder, _ = s.(store.DeliveryRecorder)
+	o.reinserter, _ = s.(store.Reinserter)
+	o.retirer, _ = s.(store.Retirer)
+	o.scanner, _ = s.(store.Scanner)
+	o.timePartitioner, _ = s.(store.TimePartitioner)
+	return o
+}
+
+// discardWrites describes what a discard changes in the application's table, if there is one.
+func (o optionalInterfaces) discardWrites() string {
+	if o.discardDescriber == nil {
+		return ""
+	}
+	return o.discardDescriber.DiscardWrites()
+}

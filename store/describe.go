@@ -1,0 +1,26 @@
+package store
+
+import (
+	"context"
+	"time"
+)
+
+// KeyBlocker is a store that distinguishes the FAILED event that blocks a key from
+// one that does not, such as a restored event. It is optional.
+type KeyBlocker interface {
+	// BlocksKey reports whether later events of the entry's key wait for it.
+	BlocksKey(ctx context.Context, e Entry) (bool, error)
+}
+
+// DiscardDescriber is a store whose discards can change an application's table. It is optional.
+type DiscardDescriber interface {
+	// DiscardWrites describes the change for an operator. It is empty if there is none.
+	DiscardWrites() string
+}
+
+// TimePartitioner is a store whose table can be partitioned by creation time. It is optional.
+type TimePartitioner interface {
+	// PartitionsEnd returns the time from which new rows need a partition that does
+	// not exist. It is zero if the table is not partitioned by time.
+	PartitionsEnd(ctx context.Context) (time.Time, error)
+}
