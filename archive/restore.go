@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -120,13 +121,13 @@ func (a *Archive) RestoreTable(ctx context.Context, names []string, db *sql.DB, 
 
 func createRestoreTable(ctx context.Context, d database, table string) (*inserter, error) {
 	const columns = "restore_key, source, row_id, event_id, aggregate_type, aggregate_id, event_type, created_at, payload, metadata"
-	quoted, text, binary, options := `"`+table+`"`, "text", "blob", ""
+	quoted, text, binary, options := sqldb.For(d.dialect).Quote(table), "text", "blob", ""
 	onConflict := "on conflict (restore_key) do nothing"
 	switch d.dialect {
 	case outrider.Postgres:
 		binary = "bytea"
 	case outrider.MySQL:
-		quoted, text, binary, options = "`"+table+"`", "longtext", "longblob", "character set utf8mb4 collate utf8mb4_bin"
+		text, binary, options = "longtext", "longblob", "character set utf8mb4 collate utf8mb4_bin"
 		onConflict = "on duplicate key update restore_key = restore_key"
 	}
 	_, err := d.ExecContext(ctx, fmt.Sprintf(`create table if not exists %[1]s (

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // One statement transfers at most batchRows rows, and about batchBytes bytes.
@@ -29,17 +30,7 @@ func newDatabase(db *sql.DB, d outrider.Dialect) (database, error) {
 
 // bind converts ? to the placeholders of the dialect.
 func (d database) bind(query string) string {
-	if d.dialect != outrider.Postgres {
-		return query
-	}
-	var b strings.Builder
-	for i, part := range strings.Split(query, "?") {
-		if i > 0 {
-			fmt.Fprintf(&b, "$%d", i)
-		}
-		b.WriteString(part)
-	}
-	return b.String()
+	return sqldb.Rebind(d.dialect, query)
 }
 
 // inserter collects rows into INSERT statements, each its own transaction.

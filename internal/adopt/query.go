@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 const (
@@ -22,28 +22,21 @@ const (
 
 // quote is a name as the database takes it.
 func (l *look) quote(name string) string {
-	q := `"`
-	if l.dialect == outrider.MySQL {
-		q = "`"
-	}
-	return q + strings.ReplaceAll(name, q, q+q) + q
+	return sqldb.For(l.dialect).Quote(name)
 }
 
 // quoteTable is the same of a table's, with its schema if it has one.
 func (l *look) quoteTable(name string) string {
-	schema, table := rowstore.CutName(name)
-	if schema == "" || l.dialect == outrider.SQLite { // which wants it in front of an index's name instead
+	if l.dialect == outrider.SQLite { // CREATE INDEX takes the schema before the index name instead
+		_, table := sqldb.SplitName(name)
 		return l.quote(table)
 	}
-	return l.quote(schema) + "." + l.quote(table)
+	return sqldb.For(l.dialect).QuoteTable(name)
 }
 
 // text is a literal.
 func (l *look) text(s string) string {
-	if l.dialect == outrider.MySQL {
-		s = strings.ReplaceAll(s, `\`, `\\`)
-	}
-	return `'` + strings.ReplaceAll(s, `'`, `''`) + `'`
+	return sqldb.For(l.dialect).Literal(s)
 }
 
 // query calls f with each row that a query finds. One that takes too long is ended, as if it

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // DB is a PostgreSQL, MySQL or MariaDB database that contains an outbox.
@@ -41,11 +42,10 @@ func (db DB) choose(postgres, mysql string) string {
 
 // Quote returns a qualified identifier. It omits empty parts.
 func (db DB) Quote(parts ...string) string {
-	mark := db.choose(`"`, "`")
 	var quoted []string
 	for _, part := range parts {
 		if part != "" {
-			quoted = append(quoted, mark+strings.ReplaceAll(part, mark, mark+mark)+mark)
+			quoted = append(quoted, sqldb.For(db.Dialect).Quote(part))
 		}
 	}
 	return strings.Join(quoted, ".")

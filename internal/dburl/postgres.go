@@ -1,6 +1,11 @@
 package dburl
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
 
 const postgresTuning = `adaptiveFetch assumeMinServerVersion autosave binaryTransfer cancelSignalTimeout characterEncoding
 	charSet cleanupSavepoints defaultRowFetchSize escapeSyntaxCallMode hostRecheckSeconds loadBalanceHosts loggerFile
@@ -12,7 +17,7 @@ func (u *foreignURL) translatePostgres() {
 	u.drop(postgresTuning)
 	u.setDefault("search_path", u.take("currentSchema"))
 	if schema := u.take("schema"); schema != "" { // one case-sensitive name
-		u.setDefault("search_path", `"`+strings.ReplaceAll(schema, `"`, `""`)+`"`)
+		u.setDefault("search_path", sqldb.For(outrider.Postgres).Quote(schema))
 	}
 	u.setDefault("application_name", u.take("ApplicationName"))
 	u.setDefault("connect_timeout", u.take("connectTimeout"))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/override"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -56,14 +56,7 @@ func (t *Table) createdMicros(created time.Time) int64 {
 
 // bind translates the ? placeholders of a statement that contains no quoted text.
 func (t *Table) bind(query string) string {
-	if t.Dialect != outrider.Postgres {
-		return query
-	}
-	parts := strings.Split(query, "?")
-	for n := 1; n < len(parts); n++ {
-		parts[n] = "$" + strconv.Itoa(n) + parts[n]
-	}
-	return strings.Join(parts, "")
+	return sqldb.Rebind(t.Dialect, query)
 }
 
 // access is what the connection's role can do with the table.

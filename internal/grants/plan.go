@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -81,11 +82,7 @@ func (p *plan) onEvents(privileges string) {
 }
 
 func (p *plan) quote(name string) string {
-	mark := "`"
-	if p.postgres() {
-		mark = `"`
-	}
-	return mark + strings.ReplaceAll(name, mark, mark+mark) + mark
+	return sqldb.For(p.Dialect).Quote(name)
 }
 
 func (p *plan) statements(user string) []string {

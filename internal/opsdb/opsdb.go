@@ -6,11 +6,11 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 const (
@@ -56,15 +56,7 @@ func New(db *sql.DB, d outrider.Dialect) (*DB, error) {
 
 // render translates the {fragments} and ? placeholders of a statement.
 func (d *DB) render(query string) string {
-	query = fragments[d.dialect].Replace(query)
-	if d.dialect != outrider.Postgres {
-		return query
-	}
-	parts := strings.Split(query, "?")
-	for n := 1; n < len(parts); n++ {
-		parts[n] = "$" + strconv.Itoa(n) + parts[n]
-	}
-	return strings.Join(parts, "")
+	return sqldb.Rebind(d.dialect, fragments[d.dialect].Replace(query))
 }
 
 // exec returns the number of affected rows.

@@ -3,10 +3,10 @@ package override
 import (
 	"context"
 	"database/sql"
-	"strconv"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Row is the current row of a result. *sql.Rows and pgx.Rows implement it.
@@ -55,10 +55,8 @@ type params struct {
 func (p *params) add(values ...any) string {
 	marks := make([]string, len(values))
 	for i, v := range values {
-		p.values, marks[i] = append(p.values, v), "?"
-		if p.dialect == outrider.Postgres {
-			marks[i] = "$" + strconv.Itoa(len(p.values))
-		}
+		p.values = append(p.values, v)
+		marks[i] = sqldb.Placeholder(p.dialect, len(p.values))
 	}
 	return strings.Join(marks, ", ")
 }

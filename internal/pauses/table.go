@@ -6,11 +6,11 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // timeout bounds a call, so that a lock or a dead connection cannot stall a follower.
@@ -50,10 +50,7 @@ func (t Table) require(ctx context.Context, opsTable string) error {
 
 // bind translates ? placeholders.
 func (t Table) bind(query string) string {
-	for n := 1; t.Dialect == outrider.Postgres && strings.Contains(query, "?"); n++ {
-		query = strings.Replace(query, "?", "$"+strconv.Itoa(n), 1)
-	}
-	return query
+	return sqldb.Rebind(t.Dialect, query)
 }
 
 // forbidden reports whether the role lacks a privilege, or cannot see the table.

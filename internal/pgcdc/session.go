@@ -11,7 +11,9 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // session is one period in which this relay holds the slot. The server grants a slot to
@@ -56,7 +58,7 @@ func (s *session) open(ctx context.Context, status *capture.Status) error {
 func (s *session) acquire(ctx context.Context) (*capture.Status, error) {
 	err := pglogrepl.StartReplication(ctx, s.stream, s.DB.Quote(s.state.Object), pglogrepl.LSN(s.state.LSN), pglogrepl.StartReplicationOptions{
 		Mode: pglogrepl.LogicalReplication,
-		PluginArgs: []string{"proto_version '1'", "publication_names " + quoteString(s.DB.Quote(s.state.Publication)),
+		PluginArgs: []string{"proto_version '1'", "publication_names " + sqldb.For(outrider.Postgres).Literal(s.DB.Quote(s.state.Publication)),
 			fmt.Sprintf("messages '%t'", len(s.Spec.MessagePrefixes) > 0)},
 	})
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Mechanism manages the replication slot and the publication.
@@ -137,7 +137,7 @@ func copySnapshot(ctx context.Context, tx *sql.Tx, p *capture.Plan, slot pglogre
 	if err != nil {
 		return 0, err
 	}
-	if _, err := tx.ExecContext(ctx, "set transaction snapshot "+quoteString(slot.SnapshotName)); err != nil {
+	if _, err := tx.ExecContext(ctx, "set transaction snapshot "+sqldb.For(outrider.Postgres).Literal(slot.SnapshotName)); err != nil {
 		return 0, err
 	}
 	copied, err := p.CopyRows(ctx, tx, rows)
@@ -146,8 +146,6 @@ func copySnapshot(ctx context.Context, tx *sql.Tx, p *capture.Plan, slot pglogre
 	}
 	return copied, p.Save(ctx, tx, p.Slot, int64(start))
 }
-
-func quoteString(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
 // Detach implements capture.Mechanism. It keeps a publication that the user named.
 func (Mechanism) Detach(ctx context.Context, db capture.DB, s *capture.State) error {
