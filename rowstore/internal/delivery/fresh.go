@@ -1,0 +1,258 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// freshBuilder fills a Fresh claim with the first pending rows.
+type freshBuilder struct {
+	builder
+	postponed []*state.DeliveryState // of rows for which another publisher has scheduled a retry
+
+	// These fields describe one call of fill.
+	category state.Category  // the lowest that is wanted
+	behind   map[string]bool // keys with an earlier row of a lower category
+	examined int             // rows that were read in full
+	full     bool
+}
+
+func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, error) {
+	c, marksClaims := newClaim(l, store.Fresh), l.o.MarksClaims()
+	if l.hasExclusive() {
+		c.Waits = true
+		return c, nil
+	}
+	if marksClaims || l.o.NextAttempt != "" {
+		if err := l.tryCatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	defer l.beginRead()()
+	b := &freshBuilder{builder: builder{l: l, p: p, c: c}}
+	if err := b.build(ctx); err != nil {
+		l.abandon(c)
+		return nil, fmt.Errorf("rowstore: read lease %d: %w", l.ID, l.o.DB.Explain(err))
+	}
+	l.ses.svc.backlog.Store(c.More)
+	l.mu.Lock()
+	if l.claims.open(c); l.bursts.hasRows() {
+		c.NextDue = dueNow
+	}
+	l.mu.Unlock()
+	m := newMarking(c, b.postponed)
+	if !m.needed() {
+		return c, nil
+	}
+	err := l.writeOverlapping(ctx, &m.write, m.markRows, m.record)
+	defer l.writing.Unlock()
+	if err != nil {
+		l.forget(c)
+		return nil, err
+	}
+	return c, nil
+}
+
+// build fills the claim from the highest category that has rows to send. Rows that were in flight
+// at a crash come first, unless an earlier row has the same key. They add no delivery state, so
+// they are sent even at the limit of MaxExceptions.
+func (b *freshBuilder) build(ctx context.Context) error {
+	if err := b.readBlockers(ctx); err != nil {
+		return err
+	}
+	if b.l.o.NextAttempt != "" {
+		if err := b.readClock(ctx); err != nil {
+			return err
+		}
+	}
+	atLimit := b.p.MaxExceptions > 0 && b.states.Count >= b.p.MaxExceptions
+	for _, category := range []state.Category{state.Crashed, state.Released, state.New} {
+		last := b.states.Last[category]
+		switch {
+		case category == state.New && atLimit:
+			b.c.Waits, b.c.More = true, false
+			return nil
+		case category == state.New:
+			last = mapping.MaxSortKey
+		case category == state.Released && !atLimit, last == "":
+			continue
+		}
+		b.category, b.behind, b.examined, b.full = category, map[string]bool{}, 0, false
+		if err := b.fill(ctx, last); err != nil || len(b.c.rows) > 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill examines the pending rows up to last until the claim is full. If too many must be skipped, it
+// reads more. Each round starts at the first row again, because a row that has committed in the
+// meantime must precede those that were written after it.
+func (b *freshBuilder) fill(ctx context.Context, last mapping.SortKey) error {
+	for want := b.p.MaxRecords + 1; ; want *= 2 {
+		keys, rows, complete, err := b.listPending(ctx, last, want)
+		if err != nil {
+			return err
+		}
+		progress, err := b.offer(ctx, keys, rows)
+		if err != nil {
+			return err
+		}
+		if b.full || complete || b.examined > 16*b.p.MaxRecords+1000 {
+			b.c.More = b.full || !complete && progress || b.category != state.New && len(b.c.rows) > 0
+			return b.readLargePayloads(ctx)
+		}
+	}
+}
+
+// listPending lists the first pending rows: those that the lease knows, and want others. rows is nil
+// unless the query has also read them. complete means that there are no more up to last.
+func (b *freshBuilder) listPending(ctx context.Context, last mapping.SortKey, want int) (keys []mapping.SortKey, rows map[mapping.SortKey]*state.Row, complete bool, err error) {
+	l := b.l
+	l.mu.Lock()
+	limit := want + l.skipped.len() + len(b.states.Rows)
+	if !l.o.MarksClaims() { // claimed rows look pending
+		limit += len(l.claims.rows)
+	}
+	l.mu.Unlock()
+	mostlyNew := want == b.p.MaxRecords+1 && limit <= want+want/16
+	keys, found, err := l.table.firstPending(ctx, limit, b.payloadLimit(), mostlyNew)
+	if err == nil && found.rows != nil {
+		err = b.check(ctx, found)
+	}
+	if err != nil {
+		return nil, nil, false, err
+	}
+	complete = len(keys) < limit
+	if i := slices.IndexFunc(keys, func(key mapping.SortKey) bool { return key > last }); i >= 0 {
+		keys, complete = keys[:i], true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if b.category == state.New {
+		l.skipped.prune(time.Now(), keys, l.bursts)
+	}
+	return keys, found.rows, complete, nil
+}
+
+// offer adds those of some rows to the claim that may join it. It reads them unless prefetched has
+// them. progress means that it has examined a row.
+func (b *freshBuilder) offer(ctx context.Context, keys []mapping.SortKey, prefetched map[mapping.SortKey]*state.Row) (progress bool, err error) {
+	l := b.l
+	l.mu.Lock()
+	keys = slices.DeleteFunc(keys, b.known)
+	for _, key := range keys {
+		l.skipped.remove(key) // it no longer waits, but the claim may be full before choose reaches it
+	}
+	l.mu.Unlock()
+	// After the first batch, many rows are skipped, so payloads are read only for the chosen rows.
+	for payloadLimit := b.payloadLimit(); len(keys) > 0 && !b.full; payloadLimit = 0 {
+		if len(b.c.rows) >= b.p.MaxRecords {
+			b.full = true
+			break
+		}
+		n, rows := len(keys), prefetched
+		if rows == nil {
+			n = min(n, b.p.MaxRecords)
+			if rows, err = b.readRows(ctx, keys[:n], nil, payloadLimit); err != nil {
+				return progress, err
+			}
+		}
+		b.choose(keys[:n], rows)
+		keys, b.examined, progress = keys[n:], b.examined+n, true
+	}
+	return progress, nil
+}
+
+// known reports whether a row is ruled out without reading it. The caller holds mu.
+func (b *freshBuilder) known(row mapping.SortKey) bool {
+	if b.unavailable(row) {
+		return true
+	}
+	switch w, skipped := b.l.skipped.waiting[row]; {
+	case !skipped:
+		return false
+	case b.unmapped.Blocks(w.key, row):
+		return true
+	case b.mustWait(w.key, row) && w.burst == b.l.bursts[w.key]:
+		b.reportWait(w.key)
+		return true
+	}
+	return false
+}
+
+// mustWait reports whether a row must wait for other rows of its key. The caller holds mu.
+func (b *freshBuilder) mustWait(key string, row mapping.SortKey) bool {
+	l := b.l
+	return key != "" && (l.claims.paused[key] || l.bursts[key] != nil || l.recent.paused[key] || b.states.Blocks(key, row))
+}
+
+// reportWait tells the relay that more rows follow a settlement, unless a burst will serve the key.
+// The caller holds mu.
+func (b *freshBuilder) reportWait(key string) {
+	b.c.Waits = b.c.Waits || b.l.bursts[key] == nil
+}
+
+// choose claims or skips rows, in the order of keys.
+func (b *freshBuilder) choose(keys []mapping.SortKey, rows map[mapping.SortKey]*state.Row) {
+	l, c := b.l, b.c
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.rows, c.Records = slices.Grow(c.rows, len(rows)), slices.Grow(c.Records, len(rows))
+	for _, row := range keys {
+		r := rows[row]
+		if r == nil { // no longer pending
+			continue
+		}
+		r.State = b.states.Rows[row]
+		switch key := r.Record.Key; {
+		case !l.Lanes.Has(r.Record.Lane):
+			l.skipped.addOtherLane(row)
+		case b.unmapped.Blocks(key, row):
+			l.skipped.add(row, key, nil)
+		case b.mustWait(key, row):
+			b.skip(row, key)
+			b.reportWait(key)
+		case r.State == nil && r.NextAttempt > b.now && b.now > 0:
+			b.postpone(r)
+		case r.State.Category() < b.category || key != "" && b.behind[key]:
+			b.behind[key] = true
+		case c.hasShare(key, b.p):
+			l.bursts.start(key)
+			c.burstKeys = append(c.burstKeys, key)
+			b.skip(row, key)
+		case !c.fits(r, b.p):
+			b.full = true
+			return
+		default:
+			l.claimRow(c, r)
+		}
+	}
+}
+
+// skip records that a row waits, and queues it if its key has a burst. The caller holds mu.
+func (b *freshBuilder) skip(row mapping.SortKey, key string) {
+	l := b.l
+	// Sort keys hold times as they are stored. If the query sorts by instant, a burst keeps the query's order.
+	queryOrder := l.o.Times.ReordersRows()
+	if !queryOrder && b.states.Heads[key].Isolated() && b.states.Blocks(key, row) {
+		l.bursts.end(key) // the burst would overtake the isolated row once that is restored
+	}
+	l.skipped.add(row, key, l.bursts.add(key, row, queryOrder))
+}
+
+// postpone adopts a retry that another publisher has scheduled, so that the row blocks its key.
+func (b *freshBuilder) postpone(r *state.Row) {
+	x := state.NewState(&r.Row)
+	x.State, x.Due = state.Waiting, r.NextAttempt
+	x.SetBlocking(b.l.o.Spec, false)
+	b.postponed = append(b.postponed, x)
+	b.states.Add(x)
+	b.c.dueIn(mapping.Duration(x.Due - b.now))
+}

@@ -1,0 +1,86 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+)
+
+// Maintain does the work of store.Maintainer, except for trimming the delivery records. It removes
+// the state of rows that others have deleted or finished, so that no key waits for them, and it
+// releases the rows that another publisher has left claimed.
+func (s *Service) Maintain(ctx context.Context) error {
+	o := s.o
+	s.maintaining.Lock()
+	defer s.maintaining.Unlock()
+	// Rows hidden by row security must not be mistaken for deleted rows.
+	if err := s.rowSecurity.Check(ctx); err != nil {
+		return fmt.Errorf("rowstore: maintain: %w", err)
+	}
+	if err := o.States.Reconcile(ctx, o.Background); err != nil {
+		return fmt.Errorf("rowstore: remove the delivery state of deleted rows: %w", err)
+	}
+	if err := s.stuck.release(ctx); err != nil {
+		return fmt.Errorf("rowstore: release stuck rows: %w", err)
+	}
+	if err := s.survey.Run(ctx); err != nil {
+		return err
+	}
+	if err := s.reuse.ReportUnsent(ctx); err != nil {
+		return fmt.Errorf("rowstore: check for reused row IDs: %w", err)
+	}
+	if err := o.Done.Sweep(ctx, o.Background); err != nil {
+		return fmt.Errorf("rowstore: remove the delivery records of deleted rows: %w", err)
+	}
+	if err := o.Isolation.Recheck(ctx, o.Background, state.MaintenanceBatch); err != nil {
+		return fmt.Errorf("rowstore: recheck isolated rows: %w", err)
+	}
+	if err := o.Flags.Sweep(ctx, o.Background); err != nil {
+		return fmt.Errorf("rowstore: remove the overrides of deleted rows: %w", err)
+	}
+	return nil
+}
+
+// stuckRows releases rows whose claimed_at is older than StuckAfter. It excludes the rows of relays,
+// which the next owner of their lease recovers.
+type stuckRows struct {
+	o        *state.Outbox
+	searched time.Time     // the end of the last search
+	took     time.Duration // its duration, including waits for locks
+}
+
+// release searches less often the longer a search takes: without an index on the status, it reads
+// every row that was ever published.
+func (s *stuckRows) release(ctx context.Context) error {
+	o := s.o
+	if o.ClaimedAt == "" || time.Since(s.searched) < tablecheck.ScanPause(s.took) {
+		return nil
+	}
+	began := time.Now()
+	defer func() { s.searched, s.took = time.Now(), time.Since(began) }()
+	stuck := o.Where.Claimed + ` and ` + o.Times.Compare(o.ClaimedAt, `<`, `?`)
+	for n := state.MaintenanceBatch; n >= state.MaintenanceBatch; {
+		err := o.Isolation.Write(ctx, o.Background, func(t *state.Tx) error {
+			owned, err := o.Claims.Owned(t)
+			if err != nil {
+				return err
+			}
+			keys, err := o.Keys.Select(t, o.Quoted+` where `+stuck+` limit `+strconv.Itoa(state.MaintenanceBatch+len(owned))+t.SkipLocked(), -o.StuckAfter.Microseconds())
+			if err == nil { // read the owners again, now that the rows are locked
+				keys, err = o.Claims.Unowned(t, keys)
+			}
+			if n = len(keys); err != nil || n == 0 {
+				return err
+			}
+			return o.Rows.Update(t, keys, o.Rows.Change().Release(), o.Where.Claimed)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+// Package delivery serves relays: it implements their sessions, leases, claims and commits, and
+// wakes them when there is work. fresh.go does the main job, which is to fill a claim with pending rows.
+//
+// A table has no position, because any position would miss rows that commit late. Each claim
+// therefore reads from the first pending row, and a tracker remembers in memory which rows are
+// claimed or must wait. Claims and commits reach event rows through the eventTable interface.
+package delivery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/history"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Config has the settings of rowstore.Config that only relays use.
+type Config struct {
+	// BusyPoll and IdlePoll are the shortest and the longest interval of Watch. Both are required.
+	BusyPoll, IdlePoll time.Duration
+	// Moved returns an error if the pools no longer lead to the database that others use. It may be nil.
+	Moved func() error
+}
+
+// Service is what the relays of one table share. It is safe for concurrent use.
+type Service struct {
+	o           *state.Outbox
+	cfg         Config
+	table       eventTable
+	survey      *tablecheck.Survey
+	rowSecurity *tablecheck.RowSecurity
+	records     *history.Records
+	reuse       *history.Reuse
+
+	busy    busyTimer
+	backlog atomic.Bool // the last Fresh claim could not hold all pending rows
+
+	// overlapping limits the transactions that may wait for other transactions, which need
+	// connections to finish, to half of the pool. It is nil on SQLite, which has one writer.
+	overlapping chan struct{}
+
+	// maintaining serializes Maintain, which every relay calls. It guards stuck.
+	maintaining sync.Mutex
+	stuck       stuckRows
+}
+
+// New returns the Service of a table.
+func New(o *state.Outbox, cfg Config, survey *tablecheck.Survey, rowSecurity *tablecheck.RowSecurity, records *history.Records, reuse *history.Reuse) *Service {
+	s := &Service{o: o, cfg: cfg, table: mappedTable{o}, survey: survey, rowSecurity: rowSecurity, records: records, reuse: reuse, stuck: stuckRows{o: o}}
+	if o.Kind() != outrider.SQLite {
+		s.overlapping = make(chan struct{}, o.DB.Pool.Stats().MaxOpenConnections/2)
+	}
+	return s
+}
+
+// Join implements store.Store.
+func (s *Service) Join(ctx context.Context, p store.JoinParams) (store.Session, error) {
+	o := s.o
+	switch {
+	case o.DB.Stateless():
+		return nil, fmt.Errorf("rowstore: join: %w", state.ErrInspectOnly)
+	case p.TTL <= 0 || p.Grace <= 0:
+		return nil, errors.New("rowstore: JoinParams.TTL and Grace are required")
+	case len(p.Destinations) > 1:
+		return nil, outrider.WithHint(fmt.Errorf("rowstore: this outbox supports only one destination, but %d are configured", len(p.Destinations)),
+			"configure one destination; each row has a single delivery status")
+	case len(o.ClaimOrder) > 0:
+		return nil, errors.New("rowstore: Table.ClaimOrder applies only to tasks; use Order for a relay")
+	}
+	if err := tablecheck.MayWrite(ctx, o); err != nil {
+		return nil, fmt.Errorf("rowstore: join: %w", err)
+	}
+	payloads, err := tablecheck.FindUnmappedPayloads(ctx, o)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: join: %w", o.DB.Explain(err))
+	}
+	ses := &session{svc: s, o: o, params: p, relay: rand.Int64N(1<<62) + 1, payloads: payloads}
+	ses.heartbeat = &heartbeat{o: o, params: p, relay: ses.relay, moved: s.cfg.Moved, leases: &ses.leases}
+	err = o.DB.Write(ctx, func(t *state.Tx) error {
+		for _, d := range p.Destinations {
+			if _, err := o.Sources.Register(t, d); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		_, _, err = ses.heartbeat.renew(ctx)
+	}
+	if err != nil {
+		ses.heartbeat.disconnect()
+		return nil, fmt.Errorf("rowstore: join: %w", o.DB.Explain(err))
+	}
+	return ses, nil
+}

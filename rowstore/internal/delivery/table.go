@@ -1,0 +1,226 @@
+package delivery
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// eventTable finds pending rows and records their results. An implementation can use SQL that is
+// specific to one table or database. Leases, fencing, delivery state and crash recovery are shared.
+type eventTable interface {
+	// firstPending lists up to limit pending rows without available_at, in order. mostlyNew means
+	// that nearly all of them will be claimed. It may then read them too; otherwise found is zero.
+	firstPending(ctx context.Context, limit, payloadLimit int, mostlyNew bool) (keys []mapping.SortKey, found rowSet, err error)
+	// firstAvailable lists up to limit pending rows whose available_at has passed, the earliest first.
+	firstAvailable(ctx context.Context, limit int) ([]mapping.SortKey, error)
+	// nextAvailableAt returns the earliest future available_at of a pending row, in microseconds.
+	nextAvailableAt(ctx context.Context) (sql.NullInt64, error)
+	// read reads those of some rows that are pending. The rows in inPlace may have the claimed
+	// status instead. Payloads of more than payloadLimit bytes are omitted.
+	read(ctx context.Context, keys, inPlace []mapping.SortKey, payloadLimit int) (rowSet, error)
+	// readPayloads calls f for those of some rows that exist.
+	readPayloads(ctx context.Context, keys []mapping.SortKey, f func(key mapping.SortKey, payload []byte, unreadable error)) error
+
+	// claim gives rows the claimed status, which the mapping must have. It returns nil if it has
+	// marked all. Otherwise, a marked row is true, a row that another writer has claimed or changed
+	// is absent, and a later row with the key of an absent row is false and is not marked.
+	claim(t *state.Tx, lease int64, rows []*state.Row) (map[mapping.SortKey]bool, error)
+	// markDelivered is state.Finisher.MarkDelivered.
+	markDelivered(t *state.Tx, lease int64, rows []*state.Row) ([]state.ChangedRow, error)
+	// markFailed records an outcome that is Waiting or Failed.
+	markFailed(t *state.Tx, lease int64, r *state.Row, o *store.Outcome) error
+	// release is state.EventRows.Release.
+	release(t *state.Tx, lease int64, keys []mapping.SortKey) error
+}
+
+// rowSet has rows that were read to be sent.
+type rowSet struct {
+	rows     map[mapping.SortKey]*state.Row
+	lastFlag mapping.SortKey // see state.SendReader
+}
+
+// mappedTable is the eventTable that builds its SQL from the mapping.
+type mappedTable struct{ o *state.Outbox }
+
+func (m mappedTable) firstPending(ctx context.Context, limit, payloadLimit int, mostlyNew bool) (keys []mapping.SortKey, found rowSet, err error) {
+	o := m.o
+	withRows := mostlyNew && o.Kind() == outrider.Postgres // other servers would sort or copy the whole rows
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed(), Records: withRows}, limit)
+	if !withRows {
+		keys, err = o.Keys.Select(o.DB.With(ctx), from, args...)
+		return keys, rowSet{}, err
+	}
+	rows, reader := make(map[mapping.SortKey]*state.Row, limit), o.NewSendReader()
+	// The limit is in a subquery, because building a record costs more than finding its row.
+	err = o.DB.Rows(ctx, func(result *sql.Rows) error {
+		r := &state.Row{}
+		err := reader.Scan(result, r)
+		keys, rows[r.Key] = append(keys, r.Key), r
+		return err
+	}, `select `+reader.Columns+` from (select `+o.Records.Inputs+` from `+from+`) head`+o.Records.Join, append([]any{payloadLimit}, args...)...)
+	return keys, rowSet{rows, reader.LastFlag()}, err
+}
+
+func (m mappedTable) firstAvailable(ctx context.Context, limit int) ([]mapping.SortKey, error) {
+	o := m.o
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `<=`, `0`), ByTime: o.AvailableAt}, limit)
+	return o.Keys.Select(o.DB.With(ctx), from, args...)
+}
+
+func (m mappedTable) nextAvailableAt(ctx context.Context) (next sql.NullInt64, err error) {
+	o := m.o
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `>`, `0`), ByTime: o.AvailableAt, TimeOnly: true}, 1)
+	err = o.DB.Row(ctx, []any{&next}, `select (select `+o.Times.Micros(o.AvailableAt)+` from `+from+`)`, args...)
+	return next, err
+}
+
+func (m mappedTable) read(ctx context.Context, keys, inPlace []mapping.SortKey, payloadLimit int) (rowSet, error) {
+	o := m.o
+	rows, reader := make(map[mapping.SortKey]*state.Row, len(keys)), o.NewSendReader()
+	where, more := o.Where.Claimable(inPlace)
+	for chunk := range slices.Chunk(keys, mapping.MaxBatch) {
+		in, args := o.Keys.In(chunk)
+		err := o.DB.Rows(ctx, func(result *sql.Rows) error {
+			r := &state.Row{}
+			err := reader.Scan(result, r)
+			rows[r.Key] = r
+			return err
+		}, `select `+reader.Columns+` from `+o.ByID+o.Records.Join+` where `+o.Narrow(in, where), slices.Concat([]any{payloadLimit}, args, more)...)
+		if err != nil {
+			return rowSet{}, err
+		}
+	}
+	return rowSet{rows, reader.LastFlag()}, nil
+}
+
+func (m mappedTable) readPayloads(ctx context.Context, keys []mapping.SortKey, f func(mapping.SortKey, []byte, error)) error {
+	o := m.o
+	for chunk := range slices.Chunk(keys, mapping.MaxBatch) {
+		var payload []byte
+		scanner := o.Keys.Scanner()
+		dest := scanner.Dest(&payload)
+		in, args := o.Keys.In(chunk)
+		err := o.DB.Rows(ctx, func(r *sql.Rows) error {
+			if err := r.Scan(dest...); err != nil {
+				return err
+			}
+			var unreadable error
+			if payload == nil && o.Content.ReadsLargeObjects(o.Payload) { // unlinked since the row was read
+				unreadable = o.Content.UnresolvedError(o.Payload)
+			}
+			f(scanner.Key(), payload, unreadable)
+			return nil
+		}, `select `+o.Keys.Columns()+`, `+o.Content.Bytes(o.Payload)+` from `+o.ByID+` where `+in, args...)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m mappedTable) claim(t *state.Tx, lease int64, rows []*state.Row) (map[mapping.SortKey]bool, error) {
+	o := m.o
+	var inPlace []mapping.SortKey
+	for _, r := range rows {
+		if r.State.InPlace() {
+			inPlace = append(inPlace, r.Key)
+		}
+	}
+	where, args := o.Where.Claimable(inPlace)
+	locked, err := m.lock(t, rows, where, args)
+	if err != nil {
+		return nil, fmt.Errorf("table %s: %w", o.Name, err)
+	}
+	taken, blocked := make([]*state.Row, 0, len(rows)), map[string]bool{}
+	for _, r := range rows {
+		switch key := r.Record.Key; {
+		case locked != nil && !locked[r.Key]:
+			blocked[key] = key != ""
+		case blocked[key]:
+			locked[r.Key] = false
+		default:
+			taken = append(taken, r)
+		}
+	}
+	return locked, o.Revisions.IgnoringUpdate(t, taken, func() error {
+		return o.Rows.Update(t, state.KeysOf(taken), o.Rows.Change().Claim(lease), where, args...)
+	})
+}
+
+// lock locks the rows that satisfy a condition and have the version that was read, and returns them.
+// Usually all do. It then only counts them, and returns nil.
+func (m mappedTable) lock(t *state.Tx, rows []*state.Row, where string, args []any) (map[mapping.SortKey]bool, error) {
+	queries, total := m.lockQueries(rows, where, args), 0
+	for _, q := range queries {
+		var n int
+		if err := t.Row([]any{&n}, `select count(*) from (select 1 from `+q.from+`) those`, q.args...); err != nil {
+			return nil, err
+		}
+		total += n
+	}
+	if total == len(rows) {
+		return nil, nil //nolint:nilnil // nil means all rows
+	}
+	var locked []mapping.SortKey
+	for _, q := range queries {
+		keys, err := m.o.Keys.Select(t, q.from, q.args...)
+		if err != nil {
+			return nil, err
+		}
+		locked = append(locked, keys...)
+	}
+	return setOf(locked), nil
+}
+
+// lockQuery is the part of a locking query that follows FROM.
+type lockQuery struct {
+	from string
+	args []any
+}
+
+// lockQueries returns a query for each batch of rows with the same version.
+func (m mappedTable) lockQueries(rows []*state.Row, where string, whereArgs []any) (queries []lockQuery) {
+	o, byVersion := m.o, map[int64][]mapping.SortKey{}
+	for _, r := range rows {
+		var version int64
+		if o.Version != "" {
+			version = r.Version
+		}
+		byVersion[version] = append(byVersion[version], r.Key)
+	}
+	if o.Version != "" {
+		where += ` and ` + o.Number(o.Version) + ` = ?`
+	}
+	for version, keys := range byVersion {
+		for chunk := range slices.Chunk(keys, mapping.MaxBatch) {
+			in, args := o.Keys.In(chunk)
+			if args = slices.Concat(args, whereArgs); o.Version != "" {
+				args = append(args, version)
+			}
+			queries = append(queries, lockQuery{o.ByID + ` where ` + o.Narrow(in, where) + o.SkipLocked(), args})
+		}
+	}
+	return queries
+}
+
+func (m mappedTable) markDelivered(t *state.Tx, lease int64, rows []*state.Row) ([]state.ChangedRow, error) {
+	return m.o.Finisher.MarkDelivered(t, lease, rows)
+}
+
+func (m mappedTable) markFailed(t *state.Tx, lease int64, r *state.Row, o *store.Outcome) error {
+	if o.State == store.Waiting {
+		return m.o.Rows.Retry(t, lease, &r.Row, o)
+	}
+	return m.o.Rows.Fail(t, lease, &r.Row, o)
+}
+
+func (m mappedTable) release(t *state.Tx, lease int64, keys []mapping.SortKey) error {
+	return m.o.Rows.Release(t, lease, keys)
+}

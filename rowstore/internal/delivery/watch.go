@@ -1,0 +1,175 @@
+package delivery
+
+import (
+	"context"
+	"database/sql"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+)
+
+const (
+	// pollPause is the pause after a query, as a multiple of its duration, which limits the load on
+	// the database. slowPause applies during a backlog, when relays read on without a signal.
+	pollPause = 9
+	slowPause = 49
+	// workPause is the same for claims and commits. Each has a dozen statements and up to three
+	// transactions, for one row as for thousands, so under load there should be fewer and larger ones.
+	workPause = 3
+
+	// maxThrottle limits how far expensive polls and claims lengthen the interval.
+	maxThrottle = 50 * time.Millisecond
+	// maxPollGap limits the time between slow polls.
+	maxPollGap = 10 * time.Second
+)
+
+// Watch implements store.Watcher. It polls the first pending rows, at an interval between
+// BusyPoll and IdlePoll that follows the arrival rate.
+func (s *Service) Watch(ctx context.Context, notify func()) error {
+	p := poller{idle: s.cfg.IdlePoll, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	query, args := summaryQuery(s.o.Mapping)
+	var polled time.Time
+	var took time.Duration
+	var newest sql.NullString
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-timer.C:
+		}
+		if s.backlog.Load() && time.Since(polled) < min(slowPause*took, maxPollGap) {
+			timer.Reset(p.wait)
+			continue
+		}
+		began := time.Now()
+		if began.Sub(polled) < min(pollPause*took, maxPollGap) {
+			var row sql.NullString
+			if err := s.o.Background.Row(ctx, []any{&row}, newestQuery(s.o.Mapping)); err == nil && row != newest {
+				newest = row
+				notify()
+			}
+			timer.Reset(min(max(p.wait, pollPause*time.Since(began)), maxPollGap))
+			continue
+		}
+		var seen summary
+		err := s.o.Background.Row(ctx, []any{&seen.lastID, &seen.changes, &seen.pending, &seen.checksum}, query, args...)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		seen.changes += s.o.Revisions.Resends()
+		polled = time.Now()
+		took = polled.Sub(began)
+		if p.observe(polled, seen, took, s.busy.take(), err) {
+			notify()
+		}
+		timer.Reset(p.wait)
+	}
+}
+
+// newestQuery selects a value of the newest row, as far as an index shows it. It runs between polls
+// that are slow, as in a table that keeps all rows and has no status.
+func newestQuery(m *mapping.Mapping) string {
+	switch {
+	case m.IDColumn.Class == sqldb.Integer:
+		return `select max(` + m.Quote(m.ID) + `) from ` + m.Quoted
+	case m.CreatedAt != "":
+		return `select max(` + m.Quote(m.CreatedAt) + `) from ` + m.Quoted
+	}
+	return `select null`
+}
+
+// summary is the result of one poll.
+type summary struct {
+	lastID   int64 // the highest integer ID, because many waiting rows can precede a new row
+	changes  int64 // counts operator actions and resends
+	pending  int   // the number of the first pending rows
+	checksum int64 // of their IDs
+}
+
+// checksums has, for each database, an aggregate of the IDs in column x.
+var checksums = map[outrider.Dialect]string{
+	outrider.MySQL:    `cast(coalesce(bit_xor(crc32(x)), 0) as signed)`,
+	outrider.Postgres: `coalesce(bit_xor(hashtextextended(x::text, 0)), 0)`,
+	outrider.SQLite:   `coalesce(sum(length(x) + unicode(substr(x, -1))), 0)`,
+}
+
+func summaryQuery(m *mapping.Mapping) (string, []any) {
+	from, args := m.Where.FirstPending(mapping.PendingQuery{Where: m.Where.Undelayed(), Stored: true}, 1000)
+	lastID := `0`
+	if m.IDColumn.Class == sqldb.Integer {
+		lastID = `coalesce((` + newestQuery(m) + `), 0)`
+	}
+	return `select ` + lastID + `, coalesce((select changes from {sources} where source = ?), 0), count(*), ` + checksums[m.Kind()] + `
+		from (select ` + m.Quote(m.ID) + ` as x from ` + from + `) w`, append([]any{m.Source}, args...)
+}
+
+// poller compares consecutive polls, and lengthens the interval while nothing is committed.
+type poller struct {
+	idle     time.Duration // Config.IdlePoll
+	pacer    storekit.PollPacer
+	previous summary
+	begun    bool
+	wait     time.Duration // until the next poll
+}
+
+// observe records a poll and reports whether the leases should read. took is the duration
+// of the poll, and busy that of the claims and commits since the previous one.
+func (p *poller) observe(now time.Time, seen summary, took, busy time.Duration, err error) bool {
+	if err != nil {
+		p.wait = p.idle
+		return true // the next claim reports the error
+	}
+	before, first := p.previous, !p.begun
+	p.previous, p.begun = seen, true
+	// The last pending rows disappear when a relay claims or settles them.
+	changed := seen != before && (seen.pending > 0 || seen.lastID != before.lastID || seen.changes != before.changes)
+	var arrivals int64
+	if changed && !first {
+		arrivals = max(1, seen.lastID-before.lastID, int64(seen.pending-before.pending))
+	}
+	p.pacer.Observe(now, arrivals)
+	p.wait = max(p.pacer.Interval(), min(max(pollPause*took, workPause*busy), maxThrottle, p.idle))
+	return first || changed
+}
+
+// busyTimer adds up the time spent on Fresh claims and their commits. Due claims do not count:
+// polling less often would not make them cheaper, and a redrive would delay new events.
+type busyTimer struct {
+	mu      sync.Mutex
+	running int
+	since   time.Time
+	total   time.Duration
+}
+
+func (b *busyTimer) begin() (end func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.running++; b.running == 1 {
+		b.since = time.Now()
+	}
+	return func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if b.running--; b.running == 0 {
+			b.total += time.Since(b.since)
+		}
+	}
+}
+
+// take returns the busy time since the previous call.
+func (b *busyTimer) take() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	total := b.total
+	if b.total = 0; b.running > 0 {
+		now := time.Now()
+		total, b.since = total+now.Sub(b.since), now
+	}
+	return total
+}
