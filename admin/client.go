@@ -87,6 +87,31 @@ func (c *Client) Status(ctx context.Context, _ ops.StatusRequest) (ops.SourceSta
 	return report.Sources[0], nil
 }
 
+// Overview is like [ops.Service.Overview]. It sends one request for each report.
+func (c *Client) Overview(ctx context.Context) (o ops.Overview, err error) {
+	if o.Status, err = c.Status(ctx, ops.StatusRequest{}); err != nil {
+		return o, err
+	}
+	var slaErr, breakersErr, pausesErr error
+	o.SLA, slaErr = c.SLA(ctx)
+	o.Breakers, breakersErr = c.Breakers(ctx)
+	o.Pauses, pausesErr = c.PausedDestinations(ctx)
+	o.ReportErr = errors.Join(slaErr, breakersErr, pausesErr)
+	o.Causes, o.CausesErr = c.Causes(ctx, ops.CausesRequest{})
+	unfinished, _ := c.ListOperations(ctx, ops.ListOperationsRequest{Unfinished: true})
+	o.Operations = unfinished.Operations
+	return o, nil
+}
+
+// Lookup is like [ops.Service.Lookup], but returns the events as Event does.
+func (c *Client) Lookup(ctx context.Context, id string) ([]ops.EventDetail, error) {
+	found, err := c.Event(ctx, ops.EventRequest{ID: id, Full: true})
+	if errors.Is(err, ops.ErrNotFound) {
+		_, err = c.Status(ctx, ops.StatusRequest{}) // a missing source is an error, but a missing event is not
+	}
+	return found.Events, err
+}
+
 // Retry calls [ops.Service.Retry].
 func (c *Client) Retry(ctx context.Context, _ ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
 	return withPartialChange(api.Retry.Call(ctx, c.remote, r))

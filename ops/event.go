@@ -47,6 +47,13 @@ func newEvent(e store.Entry) Event {
 	}
 }
 
+// newVerbatimEvent is newEvent without the limits of jsonTime.
+func newVerbatimEvent(e store.Entry) Event {
+	event := newEvent(e)
+	event.CreatedAt, event.LastFailure = e.CreatedAt, e.LastFailure
+	return event
+}
+
 // Entry converts e to the store's representation.
 func (e Event) Entry() store.Entry {
 	state, _ := filter.ParseState(e.State)

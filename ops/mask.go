@@ -44,6 +44,14 @@ type Payload struct {
 	Hidden bool `json:"hidden,omitempty"`
 }
 
+// Bytes returns the visible content, or a placeholder if the payload is hidden.
+func (p Payload) Bytes() []byte {
+	if p.Hidden {
+		return []byte(maskedValue)
+	}
+	return append([]byte(p.Text), p.Binary...)
+}
+
 // Validate returns ErrInvalid for a malformed rule.
 func (m Mask) Validate() error {
 	for _, rule := range m.Fields {

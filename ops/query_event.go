@@ -42,6 +42,31 @@ func (q *Queries) Event(ctx context.Context, r EventRequest) (EventDetails, erro
 	return out, nil
 }
 
+// Lookup returns the events that have exactly this event ID or row ID, with their whole
+// payloads. Unlike Event, it returns no error if there are none. The events are verbatim:
+// a time can be outside the years that encoding/json accepts, and Event.Delivery is set only
+// if the store is a store.DeliveryRecorder.
+func (s *Service) Lookup(ctx context.Context, id string) ([]EventDetail, error) {
+	inspector, err := s.inspector()
+	if err != nil {
+		return nil, err
+	}
+	details, err := WithDeliveries(inspector).Show(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	events := make([]EventDetail, len(details))
+	for i, d := range details {
+		if err := s.maskEntries(ctx, addressesOf(d.Entries)); err != nil {
+			return nil, err
+		}
+		e := newEventDetail(d, EventRequest{Full: true, Mask: maskOf(ctx)})
+		e.CreatedAt, e.AvailableAt, e.Destinations = d.Record.CreatedAt, d.Record.AvailableAt, convertAll(d.Entries, newVerbatimEvent)
+		events[i] = e
+	}
+	return events, nil
+}
+
 // neighbors reads only one page, because a table need not have an index on the key.
 func (q *Queries) neighbors(ctx context.Context, row string, p store.ScanParams, n int) ([]Event, error) {
 	p.Limit = n + 1
@@ -69,10 +94,7 @@ func (e EventDetail) Detail() store.Detail {
 	event := outrider.Event{
 		ID: e.ID, Type: e.Type, AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
 		ContentType: e.ContentType, Headers: e.Headers, Traceparent: e.Traceparent, AvailableAt: e.AvailableAt,
-		Payload: append([]byte(e.Payload.Text), e.Payload.Binary...),
-	}
-	if e.Payload.Hidden {
-		event.Payload = []byte(maskedValue)
+		Payload: e.Payload.Bytes(),
 	}
 	return store.Detail{
 		Record:  outrider.Record{Event: event, Row: e.Row, Lane: e.Lane, CreatedAt: e.CreatedAt},

@@ -150,14 +150,18 @@ func (q *Queries) Rows(ctx context.Context, r RowsRequest) (EventPage, error) {
 	if !ok && r.State != "" {
 		return EventPage{}, errorf(ErrInvalid, "unknown state %q", r.State)
 	}
-	if !filter.Storable(r.Destination + " " + r.Key + " " + r.Type + " " + r.After) {
+	if !r.Verbatim && !filter.Storable(r.Destination+" "+r.Key+" "+r.Type+" "+r.After) {
 		return EventPage{}, errorf(ErrInvalid, "values must be valid UTF-8 without NUL characters")
 	}
 	p := store.ListParams{Destination: r.Destination, State: state, Key: r.Key, Type: r.Type, AfterRow: r.After}
 	if p.Limit, err = resultLimit(r.Limit); err != nil {
 		return EventPage{}, err
 	}
-	page, err := deliveryInspector{inspector, q.recorder()}.List(ctx, p)
+	list, convert := deliveryInspector{inspector, q.recorder()}.List, newEvent
+	if r.Verbatim {
+		list, convert = WithDeliveries(inspector).List, newVerbatimEvent
+	}
+	page, err := list(ctx, p)
 	err = cmp.Or(err, q.maskEntries(ctx, addressesOf(page.Entries)))
-	return EventPage{Events: convertAll(page.Entries, newEvent), Next: page.Next}, err
+	return EventPage{Events: convertAll(page.Entries, convert), Next: page.Next}, err
 }

@@ -7,8 +7,11 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// StatusRequest has no options.
-type StatusRequest struct{}
+// StatusRequest has the options of Queries.Status.
+type StatusRequest struct {
+	// Brief saves the queries for Processes and Capture. It is not sent to a server.
+	Brief bool `json:"-"`
+}
 
 // SourceStatus is the state of one table. store.Status documents its fields.
 type SourceStatus struct {
@@ -65,28 +68,33 @@ type RelayStatus struct {
 }
 
 // Status returns the backlog of each destination, oldest first.
-func (q *Queries) Status(ctx context.Context, _ StatusRequest) (SourceStatus, error) {
+func (q *Queries) Status(ctx context.Context, r StatusRequest) (SourceStatus, error) {
 	s, err := q.storeStatus(ctx)
 	if err != nil {
 		return SourceStatus{}, err
 	}
-	captured, err := q.Capture(ctx)
-	if err != nil {
-		s.Warnings = append(s.Warnings, "cannot read the state of capture: "+q.cfg.Redact(err.Error()))
+	status := q.newSourceStatus(s)
+	if r.Brief {
+		return status, nil
 	}
-	processes, err := q.service.ProcessesOf(ctx, s)
-	if err != nil {
+	if status.Capture, err = q.Capture(ctx); err != nil {
+		status.Warnings = append(status.Warnings, "cannot read the state of capture: "+q.cfg.Redact(err.Error()))
+	}
+	if status.Processes, err = q.service.ProcessesOf(ctx, s); err != nil {
 		q.cfg.Logger.Debug("the versions of relays and workers are unknown", "error", err)
 	}
+	return status, nil
+}
+
+func (q *Queries) newSourceStatus(s store.Status) SourceStatus {
 	return SourceStatus{
-		Processes: processes,
-		Source:    q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings, DiscardWrites: s.DiscardWrites,
-		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(), Capture: captured,
+		Source: q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings, DiscardWrites: s.DiscardWrites,
+		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(),
 		Destinations: convertAll(s.Destinations, newDestinationStatus),
 		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {
 			return RelayStatus{Name: r.Name, SeenSeconds: r.Seen.Seconds(), Gone: r.Gone}
 		}),
-	}, nil
+	}
 }
 
 func (q *Queries) storeStatus(ctx context.Context) (store.Status, error) {

@@ -40,6 +40,8 @@ type RowsRequest struct {
 	// After is a row ID.
 	After string `json:"after,omitempty"`
 	Limit int    `json:"limit,omitempty"`
+	// Verbatim returns events as Service.Lookup does. It is not sent to a server.
+	Verbatim bool `json:"-"`
 }
 
 // EventRequest selects the events with one ID.

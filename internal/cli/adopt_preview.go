@@ -103,7 +103,7 @@ func viewPreviewRow(row rowstore.PreviewRow, d config.Destination) previewMessag
 	target := routed(d, &rec)
 	m := previewMessage{Row: rec.Row, ID: rec.ID, Topic: target.To, Key: rec.Key, Type: rec.Type, Headers: rec.Headers}
 	if !row.Large {
-		m.Payload, m.PayloadBase64 = viewPayload(rec)
+		m.Payload, m.PayloadBase64 = viewPayload(rec.Payload)
 	}
 	switch {
 	case row.Err != nil:

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"slices"
 
@@ -15,13 +14,9 @@ func (*archiveListCmd) Help() string {
 	return "Requires --config or --server, because only the configuration says where the archives are."
 }
 
-type archiveLister interface {
-	Archives(context.Context, ops.ArchivesRequest) (ops.ArchivePage, error)
-}
-
 func (c *archiveListCmd) Run(a *app) error {
 	if c.remote(a) {
-		return withService(a, &c.selection, canInspect, func(s archiveLister) error { return listRemoteArchives(a, s) })
+		return withService(a, &c.selection, canInspect, func(s service) error { return listRemoteArchives(a, s) })
 	}
 	if c.File == "" || a.given["db"] {
 		return usagef("archive list requires --config or --server")
@@ -30,7 +25,7 @@ func (c *archiveListCmd) Run(a *app) error {
 	return local.with(a, nil, func(s archiveSelection) error { return s.report(a, false) })
 }
 
-func listRemoteArchives(a *app, s archiveLister) error {
+func listRemoteArchives(a *app, s service) error {
 	views := []archiveView{}
 	var failures []error
 	for req := (ops.ArchivesRequest{Limit: 100}); ; {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,11 +15,6 @@ import (
 type auditCmd struct {
 	List   auditListCmd   `cmd:"" help:"List recorded changes, newest first."`
 	Verify auditVerifyCmd `cmd:"" help:"Check that no entry was modified or deleted, and print the head hash."`
-}
-
-type auditService interface {
-	ListAudit(context.Context, ops.AuditRequest) (ops.AuditPage, error)
-	VerifyAudit(context.Context, ops.VerifyAuditRequest) (ops.AuditVerification, error)
 }
 
 var canReadAudit = capability{daemon.ToReadAudit, errors.New("this source has no audit log")}
@@ -38,7 +32,7 @@ type auditListCmd struct {
 }
 
 func (c *auditListCmd) Run(a *app) error {
-	return exitFor(withService(a, &c.selection, canReadAudit, func(s auditService) error {
+	return exitFor(withService(a, &c.selection, canReadAudit, func(s service) error {
 		page, err := s.ListAudit(a.ctx, ops.AuditRequest{
 			Actor: c.Actor, Action: c.Action, Operation: c.Operation, Destination: c.Destination,
 			Table: c.choose("", "outbox_tasks"), Since: c.Since, Until: c.Until, Cursor: c.Cursor, Limit: c.Limit,
@@ -105,7 +99,7 @@ func (*auditVerifyCmd) Help() string {
 }
 
 func (c *auditVerifyCmd) Run(a *app) error {
-	return exitFor(withService(a, &c.selection, canReadAudit, func(s auditService) error {
+	return exitFor(withService(a, &c.selection, canReadAudit, func(s service) error {
 		v, err := s.VerifyAudit(a.ctx, ops.VerifyAuditRequest{Head: c.Head})
 		if err != nil {
 			return err

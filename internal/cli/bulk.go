@@ -28,16 +28,16 @@ type wide struct {
 // deed is what is done to many events.
 type deed struct {
 	name, would string
-	do          func(store.Operator, context.Context, store.Target) (int, error)
+	do          changeMethod
 	// said is what became of them, for a sentence.
-	said func(context.Context, store.Operator) string
+	said func(context.Context, service) string
 }
 
 var (
-	retryAll = deed{"retry", "retried", store.Operator.Retry, func(ctx context.Context, o store.Operator) string {
-		return "due now; " + sender(ctx, o, "them")
+	retryAll = deed{"retry", "retried", service.Retry, func(ctx context.Context, svc service) string {
+		return "due now; " + sender(ctx, svc, "them")
 	}}
-	skipAll = deed{"skip", "discarded", store.Operator.Skip, func(context.Context, store.Operator) string {
+	skipAll = deed{"skip", "discarded", service.Skip, func(context.Context, service) string {
 		return "discarded; their keys are unblocked"
 	}}
 )
@@ -80,45 +80,44 @@ type bulk struct {
 }
 
 func (b *bulk) run(a *app) error {
-	return withOperator(a, b.selection, b.Reason, func(o *serviceOperator) error {
+	return exitFor(withService(a, b.selection, canOperate, func(svc service) error {
 		ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		if err := checkDestination(ctx, o, b.Destination); err != nil {
+		if err := checkDestination(ctx, svc, b.Destination); err != nil {
 			return err
 		}
 		b.classes, b.done.Destinations = map[string]bool{}, map[string]int{}
-		switch err := b.freeze(ctx, o); {
+		switch err := b.freeze(ctx, svc); {
 		case err != nil:
 			return err
 		case len(b.found) == 0:
-			return b.nothing(ctx, o)
+			return b.nothing(ctx, svc)
 		case !b.Yes:
-			return b.ask(ctx, o)
+			return b.ask(ctx, svc)
 		}
-		o.total = len(b.found)
-		if err := b.apply(ctx, o); err != nil {
+		if err := b.apply(ctx, a, svc); err != nil {
 			return err
 		}
-		return a.print(b.done, func(w io.Writer) { b.write(ctx, w, o) }, "outrider status"+b.flags())
-	})
+		return a.print(b.done, func(w io.Writer) { b.write(ctx, w, svc) }, "outrider status"+b.flags())
+	}))
 }
 
 // freeze lists the selection before anything changes. Skipping an event releases
 // the next one of its key, which can fail too and must not be skipped with it.
-func (b *bulk) freeze(ctx context.Context, i store.Inspector) error {
-	p := store.ListParams{Destination: b.Destination, State: store.Failed, Limit: store.MaxRows}
-	for more := true; more; more = p.AfterRow != "" {
-		page, err := i.List(ctx, p)
+func (b *bulk) freeze(ctx context.Context, svc service) error {
+	p := ops.RowsRequest{Destination: b.Destination, State: "failed", Limit: store.MaxRows}
+	for more := true; more; more = p.After != "" {
+		page, err := svc.Rows(ctx, p)
 		if err != nil {
 			return err
 		}
-		for _, e := range page.Entries {
+		for _, e := range page.Events {
 			b.classes[e.Class] = true
 			if b.Class == "" || b.Class == e.Class {
 				b.found = append(b.found, failedRow{e.Destination, e.Row})
 			}
 		}
-		p.AfterRow = page.Next
+		p.After = page.Next
 	}
 	if b.Previewed == "" {
 		return nil
@@ -129,12 +128,14 @@ func (b *bulk) freeze(ctx context.Context, i store.Inspector) error {
 	return nil
 }
 
-func (b *bulk) apply(ctx context.Context, o store.Operator) error {
+func (b *bulk) apply(ctx context.Context, a *app, svc service) error {
 	var rejected []error
-	for _, batch := range b.found.batches() {
-		n, err := b.do(o, ctx, batch)
-		b.done.Changed += n
-		b.done.Destinations[batch.Destination] += n
+	notices := changeNotices{reason: b.Reason}
+	for _, batch := range b.found.batches(b.Reason) {
+		r, err := b.do(svc, ctx, a.actor(), batch)
+		notices.print(a, r)
+		b.done.Changed += r.Changed
+		b.done.Destinations[batch.Destination] += r.Changed
 		switch {
 		case errors.Is(err, store.ErrRowRejected):
 			rejected = append(rejected, err)
@@ -151,12 +152,12 @@ func (b *bulk) apply(ctx context.Context, o store.Operator) error {
 }
 
 // ask reports the size of the selection and the command that changes exactly that selection.
-func (b *bulk) ask(ctx context.Context, i store.Inspector) error {
+func (b *bulk) ask(ctx context.Context, svc service) error {
 	events := plural(len(b.found), "FAILED "+b.noun(), "FAILED "+b.noun()+"s")
 	list := "outrider list --state failed" + optionIfSet("destination", b.Destination) + b.flags()
 	effect := b.would
 	if b.name == skipAll.name {
-		s, err := i.Status(ctx)
+		s, err := readBacklog(ctx, svc)
 		if err != nil {
 			return err
 		}
@@ -181,7 +182,7 @@ func (b *bulk) same() string {
 }
 
 // nothing says that none is meant. A class may be mistyped.
-func (b *bulk) nothing(ctx context.Context, i store.Inspector) error {
+func (b *bulk) nothing(ctx context.Context, svc service) error {
 	of := ""
 	if b.Destination != "" {
 		of = " for destination " + b.Destination
@@ -195,7 +196,7 @@ func (b *bulk) nothing(ctx context.Context, i store.Inspector) error {
 			hint = "the FAILED " + b.noun() + "s have no recorded class; to list them: outrider list --state failed" + b.flags()
 		}
 	}
-	if b.name == retryAll.name && hasWaiting(ctx, i, b.Destination, b.Class) {
+	if b.name == retryAll.name && hasWaiting(ctx, svc, b.Destination, b.Class) {
 		hint = "matching " + b.noun() + "s wait for their next attempt; to make them due now: outrider retry --waiting" +
 			optionIfSet("destination", b.Destination) + optionIfSet("class", b.Class) + b.flags()
 	}
@@ -217,12 +218,12 @@ func (b *bulk) halfWay(ctx context.Context, err error) error {
 
 func (b *bulk) changed(n int) string { return b.count(n) }
 
-func (b *bulk) write(ctx context.Context, w io.Writer, o store.Operator) {
+func (b *bulk) write(ctx context.Context, w io.Writer, svc service) {
 	if b.done.Changed == 0 {
 		fmt.Fprintln(w, "0 "+b.noun()+"s changed: another process changed them first")
 		return
 	}
-	fmt.Fprintf(w, "%s: %s\n", b.changed(b.done.Changed), b.said(ctx, o))
+	fmt.Fprintf(w, "%s: %s\n", b.changed(b.done.Changed), b.said(ctx, svc))
 	if len(b.done.Destinations) > 1 {
 		for _, name := range slices.Sorted(maps.Keys(b.done.Destinations)) {
 			fmt.Fprintf(w, "%s: %s\n", name, b.changed(b.done.Destinations[name]))

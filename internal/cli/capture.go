@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -33,10 +32,8 @@ type captureTarget struct {
 	audit  *ops.AuditLog
 }
 
-var canCapture = capability{daemon.ToLook, errors.New("the capture commands require --db or --config")}
-
 func (c *captureFlags) withTarget(a *app, scope capture.Scope, f func(captureTarget) error) error {
-	return exitFor(withService(a, &c.selection, canCapture, func(s *ops.Service) (err error) {
+	return exitFor(withLocalService(a, &c.selection, canInspect, func(s *ops.Service) (err error) {
 		t := captureTarget{Admin: daemon.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog}
 		t.Warn = a.captureWarning
 		if t.status, err = t.DB.Verify(a.ctx, scope); err != nil {

@@ -9,9 +9,9 @@ import (
 // captureLoss returns why capture needs a resync, or "". With record, it also stores the loss, because
 // a rebase erases the only evidence that a checkpoint of an earlier release belongs to another cluster.
 func captureLoss(a *app, s *selection, record bool) (problem string) {
-	err := withService(a, s, canCapture, func(service *ops.Service) error {
-		db := capture.DB{DB: service.Config().DB, Dialect: service.Config().Dialect}
-		if _, monitored := service.Config().Store.(store.Scanner); !monitored { // as in status
+	err := withLocalService(a, s, canInspect, func(local *ops.Service) error {
+		db := capture.DB{DB: local.Config().DB, Dialect: local.Config().Dialect}
+		if _, monitored := local.Config().Store.(store.Scanner); !monitored { // as in status
 			return nil
 		}
 		status, err := db.Verify(a.ctx, capture.Scope{SkipEvents: true})

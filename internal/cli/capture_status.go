@@ -1,20 +1,13 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/outrider-dev/outrider/ops"
 )
-
-func (i remoteInspector) Capture(ctx context.Context) (*ops.CaptureStatus, error) {
-	status, err := i.Client.Status(ctx, ops.StatusRequest{})
-	return status.Capture, err
-}
 
 func writeCapture(w io.Writer, c *ops.CaptureStatus) {
 	if c == nil {
@@ -25,7 +18,7 @@ func writeCapture(w io.Writer, c *ops.CaptureStatus) {
 		if c.State == "active" {
 			fmt.Fprintf(w, " in relay %s", line(s.Owner, 80))
 		}
-		fmt.Fprintf(w, "; lag %s (%s), slot %s retains %s of WAL", age(time.Duration(s.LagSeconds*float64(time.Second))),
+		fmt.Fprintf(w, "; lag %s (%s), slot %s retains %s of WAL", age(duration(s.LagSeconds)),
 			humanize.IBytes(uint64(s.LagBytes)), printable(s.Name), humanize.IBytes(uint64(s.RetainedWALBytes)))
 	}
 	fmt.Fprintln(w)

@@ -14,19 +14,19 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-type causeReader interface {
-	Causes(context.Context, ops.CausesRequest) (ops.CauseReport, error)
-}
-
 // causesView is an ops.CauseReport as part of a command's output.
 type causesView struct {
 	Causes  []ops.Cause        `json:"causes,omitempty"`
 	Unknown []ops.UnknownCause `json:"unknown_causes,omitempty"`
 }
 
-// readCauses reports an error as an unknown cause, so that the command prints what it does know.
-func readCauses(ctx context.Context, r causeReader, destination string) causesView {
-	report, err := r.Causes(ctx, ops.CausesRequest{Destination: destination})
+func readCauses(ctx context.Context, s service, destination string) causesView {
+	report, err := s.Causes(ctx, ops.CausesRequest{Destination: destination})
+	return viewCauses(report, destination, err)
+}
+
+// viewCauses reports an error as an unknown cause, so that the command prints what it does know.
+func viewCauses(report ops.CauseReport, destination string, err error) causesView {
 	if err != nil {
 		report.Unknown = []ops.UnknownCause{{Destination: destination, Reason: "the current errors cannot be read: " + err.Error(),
 			Fix: "correct this error; with --server, the server must have this version"}}
@@ -35,7 +35,7 @@ func readCauses(ctx context.Context, r causeReader, destination string) causesVi
 }
 
 // readMatchingCauses returns nothing for a filter that concerns individual events.
-func readMatchingCauses(ctx context.Context, r causeReader, where filter.Filter) causesView {
+func readMatchingCauses(ctx context.Context, r service, where filter.Filter) causesView {
 	if !where.Only("destination", "class") {
 		return causesView{}
 	}

@@ -32,7 +32,7 @@ func (c *cleanupControl) forEach(a *app, action func(s cleanupService, table str
 	}
 	c.Tasks = false
 	if c.remote(a) {
-		return withService(a, &c.selection, canInspect, func(s cleanupService) error { return c.forEachRecorded(a, s, action) })
+		return withService(a, &c.selection, canInspect, func(s service) error { return c.forEachRecorded(a, s, action) })
 	}
 	sources, err := c.sources(a)
 	if err != nil {

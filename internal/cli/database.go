@@ -220,19 +220,6 @@ var (
 		"only Outrider's own tables on PostgreSQL store cluster-specific positions; other sources need no rebase after a restore")}
 )
 
-// with opens the store of the one source and calls f with what of it is asked
-// for.
-func with[T any](a *app, s *selection, need capability, f func(T) error) error {
-	if s.remote(a) {
-		return withServer(a, s, need, f)
-	}
-	src, err := s.one(a)
-	if err != nil {
-		return err
-	}
-	return withSource(a, src, need, f)
-}
-
 func withSource[T any](a *app, src config.Source, need capability, f func(T) error) error {
 	st, err := a.open(a.ctx, src, a.logger(config.Log{Level: "warn"}))
 	if err != nil {

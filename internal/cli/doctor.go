@@ -60,13 +60,13 @@ func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
 		return usagef("--test-type and --test-aggregate-type require --test-publish")
 	}
 	if c.remote(a) {
-		err := withService(a, &c.selection, canInspect, func(d doctorService) error { return c.examine(a, d, c.TestPublish, view) })
+		err := withService(a, &c.selection, canInspect, func(d service) error { return c.examine(a, d, c.TestPublish, view) })
 		if err != nil || !c.hasFailingTasks(a, c.Source) {
 			return err
 		}
 		tasks := c.selection
 		tasks.Tasks = true
-		return withService(a, &tasks, canInspect, func(d doctorService) error { return c.examine(a, d, nil, view) })
+		return withService(a, &tasks, canInspect, func(d service) error { return c.examine(a, d, nil, view) })
 	}
 	sources, err := c.sources(a)
 	if errors.As(err, new(*config.Error)) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -23,7 +24,7 @@ func fromWarnings(cfg *config.Config) []string {
 
 // excludedWarnings reports excluded events and how to send them, unless the
 // configuration asks for them to be excluded.
-func (c *statusCmd) excludedWarnings(a *app, source string, s store.Status) []string {
+func (c *statusCmd) excludedWarnings(a *app, source string, s ops.SourceStatus) []string {
 	intended := map[string]bool{}
 	if c.File != "" {
 		for _, d := range a.config.Destinations {

@@ -28,7 +28,7 @@ func (s *eventSelection) writeHeading(w io.Writer, id, row, eventType string) {
 type explainCmd struct{ eventSelection }
 
 func (c *explainCmd) Run(a *app) error {
-	r, err := runQuery(a, &c.selection, queries.Explain, c.request())
+	r, err := runQuery(a, &c.selection, service.Explain, c.request())
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (c *explainCmd) remedy(x ops.Explanation, code string) string {
 		return "outrider rebase --dry-run" + c.flags()
 	case "excluded":
 		if e.Reason == store.ReasonNotMatched && x.Resend.Verdict != "impossible" {
-			return previewOf("replay", e.Entry(), &c.selection)
+			return previewOf("replay", e, &c.selection)
 		}
 	case "paused":
 		return c.rowCommand("resume", e.Destination)

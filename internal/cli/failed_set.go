@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/ops"
 )
 
 // failedSet is the selection of retry --all or skip --all, in row order.
@@ -36,15 +36,15 @@ func (s failedSet) previewed(token string) failedSet {
 }
 
 // batches divides the set into transactions.
-func (s failedSet) batches() []store.Target {
-	var batches []store.Target
+func (s failedSet) batches(reason string) []ops.ChangeRequest {
+	var batches []ops.ChangeRequest
 	for part := range slices.Chunk(s, bulkRows) {
 		rows := map[string][]string{}
 		for _, r := range part {
 			rows[r.destination] = append(rows[r.destination], r.row)
 		}
 		for _, destination := range slices.Sorted(maps.Keys(rows)) {
-			batches = append(batches, store.Target{Destination: destination, Rows: rows[destination]})
+			batches = append(batches, ops.ChangeRequest{Destination: destination, Rows: rows[destination], Reason: reason, Total: len(s)})
 		}
 	}
 	return batches

@@ -33,7 +33,7 @@ func (c *failuresCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	read := func(q queries, ctx context.Context, request ops.FailuresRequest) (v failuresView, err error) {
+	read := func(q service, ctx context.Context, request ops.FailuresRequest) (v failuresView, err error) {
 		if v.FailureReport, err = q.Failures(ctx, request); err == nil {
 			v.causesView = readMatchingCauses(ctx, q, where)
 		}

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -35,6 +36,15 @@ func age(d time.Duration) string {
 	default:
 		return fmt.Sprintf("%dd%02dh", int(d.Hours())/24, int(d.Hours())%24)
 	}
+}
+
+// duration converts the seconds in a result of package ops. Like time.Time.Sub, it saturates.
+func duration(seconds float64) time.Duration {
+	ns := math.Round(seconds * float64(time.Second))
+	if ns >= math.MaxInt64 {
+		return math.MaxInt64
+	}
+	return time.Duration(max(ns, math.MinInt64))
 }
 
 // count shows a number and whether it is approximate or a lower bound.

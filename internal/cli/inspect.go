@@ -9,12 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
-
-func number(n int64) string { return strconv.FormatInt(n, 10) }
 
 type listCmd struct {
 	selection
@@ -26,12 +23,6 @@ type listCmd struct {
 	Reverse     bool   `help:"List the highest row ID first."`
 	After       string `placeholder:"ROW" help:"Start after this row ID or cursor, to get the next page."`
 	Limit       int    `default:"50" help:"Events per page, 1 to 1000."`
-}
-
-var states = map[string]store.State{
-	"any": store.Unchanged, "pending": store.Pending, "waiting": store.Waiting, "publishing": store.InHand,
-	"scheduled": store.Scheduled, "published": store.Published, "failed": store.Failed, "discarded": store.Discarded,
-	"excluded": store.Excluded,
 }
 
 func (*listCmd) Help() string {
@@ -47,10 +38,10 @@ func (c *listCmd) Run(a *app) error {
 	if strings.TrimSpace(c.Where) != "" || c.Reverse {
 		return c.search(a)
 	}
-	return with(a, &c.selection, canInspect, func(i store.Inspector) error {
+	return withService(a, &c.selection, canInspect, func(svc service) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
-		page, stopped, err := c.find(ctx, ops.WithDeliveries(i))
+		page, stopped, err := c.find(ctx, svc)
 		if err != nil {
 			return err
 		}
@@ -58,13 +49,13 @@ func (c *listCmd) Run(a *app) error {
 		switch {
 		case stopped:
 			note = fmt.Sprintf("search limit reached at row %s; later rows may contain matching %ss", page.Next, c.noun())
-		case len(page.Entries) == 0:
-			if note, err = c.nothing(ctx, i); err != nil {
+		case len(page.Events) == 0:
+			if note, err = c.nothing(ctx, svc); err != nil {
 				return err
 			}
 		}
 		view := listView{Entries: []entryView{}, After: page.Next, Note: note}
-		for _, e := range page.Entries {
+		for _, e := range page.Events {
 			view.Entries = append(view.Entries, viewEntry(e))
 		}
 		return a.print(view, func(w io.Writer) { c.write(w, page, note) }, c.next(page))
@@ -81,28 +72,28 @@ const (
 // find goes from page to page of the store until there are as many events as
 // were asked for: those of another state may stand in front by the thousand. It
 // reports whether it stopped before.
-func (c *listCmd) find(ctx context.Context, i store.Inspector) (out store.Page, stopped bool, err error) {
+func (c *listCmd) find(ctx context.Context, svc service) (out ops.EventPage, stopped bool, err error) {
 	until := time.Now().Add(listTime)
-	p := store.ListParams{
-		Destination: c.Destination, State: states[c.State], Key: c.Key, Type: c.Type,
-		AfterRow: c.After, Limit: c.Limit,
+	p := ops.RowsRequest{Destination: c.Destination, Key: c.Key, Type: c.Type, After: c.After, Limit: c.Limit, Verbatim: true}
+	if c.State != "any" {
+		p.State = c.State
 	}
 	rows, full := 0, false
 	for pages := 1; ; pages++ {
-		page, err := i.List(ctx, p)
+		page, err := svc.Rows(ctx, p)
 		if err != nil {
 			return out, false, err
 		}
 		out.Next = page.Next
-		for _, e := range page.Entries {
-			if n := len(out.Entries); n == 0 || out.Entries[n-1].Row != e.Row {
+		for _, e := range page.Events {
+			if n := len(out.Events); n == 0 || out.Events[n-1].Row != e.Row {
 				if rows == c.Limit { // the rest is for the next list
-					out.Next = out.Entries[n-1].Row
+					out.Next = out.Events[n-1].Row
 					return out, false, nil
 				}
 				rows++
 			}
-			out.Entries = append(out.Entries, e)
+			out.Events = append(out.Events, e)
 		}
 		switch {
 		case page.Next == "" || full:
@@ -112,18 +103,18 @@ func (c *listCmd) find(ctx context.Context, i store.Inspector) (out store.Page, 
 		}
 		// A full list reads once more, to offer a next page only if there is one.
 		full = rows == c.Limit
-		p.AfterRow, p.Limit = page.Next, listAhead
+		p.After, p.Limit = page.Next, listAhead
 	}
 }
 
 // nothing says why a list is empty. Events stand with destinations, and before
 // a relay has run there are none to stand with.
-func (c *listCmd) nothing(ctx context.Context, i store.Inspector) (string, error) {
-	s, err := i.Status(ctx)
+func (c *listCmd) nothing(ctx context.Context, svc service) (string, error) {
+	s, err := readBacklog(ctx, svc)
 	if err != nil {
 		return "", err
 	}
-	if len(s.Destinations) == 0 && !s.Workers {
+	if len(s.Destinations) == 0 && !s.Tasks {
 		return "no destinations are registered yet; start a relay before listing events, or show one event with: outrider show ID" + c.flags(), nil
 	}
 	if c.Destination != "" {
@@ -136,16 +127,16 @@ func (c *listCmd) nothing(ctx context.Context, i store.Inspector) (string, error
 	return "no matching " + c.noun() + "s", nil
 }
 
-func (c *listCmd) write(w io.Writer, page store.Page, note string) {
-	if len(page.Entries) == 0 {
+func (c *listCmd) write(w io.Writer, page ops.EventPage, note string) {
+	if len(page.Events) == 0 {
 		fmt.Fprintln(w, note)
 		return
 	}
 	rows := [][]string{{"ROW", strings.ToUpper(c.noun()), "CREATED", "TYPE", "KEY", "DESTINATION", "STATE", "ATTEMPTS", "WHY"}}
-	for _, e := range page.Entries {
+	for _, e := range page.Events {
 		rows = append(rows, []string{
 			e.Row, e.EventID, stamp(e.CreatedAt), line(e.Type, 40), keyText(e.Key, e.Unordered), e.Destination,
-			e.State.String(), attempts(e), why(e),
+			stateOf(e).String(), attempts(e), why(e),
 		})
 	}
 	table(w, rows...)
@@ -182,19 +173,19 @@ func (c *listCmd) same() string {
 	return b.String()
 }
 
-func (c *listCmd) next(page store.Page) string {
+func (c *listCmd) next(page ops.EventPage) string {
 	switch {
-	case len(page.Entries) == 0 && page.Next != "":
+	case len(page.Events) == 0 && page.Next != "":
 		return "outrider list" + c.same() + " --after " + quote(page.Next)
-	case len(page.Entries) == 0:
+	case len(page.Events) == 0:
 		return "outrider status" + c.flags()
 	}
-	for _, e := range page.Entries {
-		if e.State == store.Failed {
+	for _, e := range page.Events {
+		if stateOf(e) == store.Failed {
 			return c.rowCommand("show", e.Row)
 		}
 	}
-	return c.rowCommand("show", page.Entries[0].Row)
+	return c.rowCommand("show", page.Events[0].Row)
 }
 
 func keyText(key string, unordered bool) string {
@@ -205,15 +196,15 @@ func keyText(key string, unordered bool) string {
 }
 
 // attempts are those that failed. Of what has arrived they are not kept.
-func attempts(e store.Entry) string {
-	if e.State == store.Published && e.Attempts == 0 {
+func attempts(e ops.Event) string {
+	if stateOf(e) == store.Published && e.Attempts == 0 {
 		return "-"
 	}
 	return strconv.Itoa(e.Attempts)
 }
 
 // why is the one thing to know of an entry.
-func why(e store.Entry) string {
+func why(e ops.Event) string {
 	var parts []string
 	if e.Reason != "" {
 		parts = append(parts, e.Reason)
@@ -221,8 +212,8 @@ func why(e store.Entry) string {
 	if note := deliveryNote(e); note != "" {
 		parts = append(parts, note)
 	}
-	if e.DueIn > 0 {
-		parts = append(parts, "in "+age(e.DueIn))
+	if e.DueInSeconds > 0 {
+		parts = append(parts, "in "+age(duration(e.DueInSeconds)))
 	}
 	if e.Class != "" {
 		parts = append(parts, e.Class+": "+line(e.Message, 80))
@@ -231,13 +222,13 @@ func why(e store.Entry) string {
 }
 
 // deliveryNote describes an entry's delivery, unless its state implies it.
-func deliveryNote(e store.Entry) string {
+func deliveryNote(e ops.Event) string {
 	switch {
-	case e.Delivery == store.DeliveryConfirmed && e.State != store.Published:
+	case e.Delivery == store.DeliveryConfirmed && stateOf(e) != store.Published:
 		return "confirmed earlier"
-	case e.Delivery == store.DeliveryUnknown && e.State != store.InHand:
+	case e.Delivery == store.DeliveryUnknown && stateOf(e) != store.InHand:
 		return "may have been delivered"
-	case e.Delivery == store.DeliveryNotRecorded && e.State == store.Published:
+	case e.Delivery == store.DeliveryNotRecorded && stateOf(e) == store.Published:
 		return "delivery not recorded"
 	}
 	return ""
@@ -250,10 +241,10 @@ type showCmd struct {
 }
 
 func (c *showCmd) Run(a *app) error {
-	return with(a, &c.selection, canInspect, func(i store.Inspector) error {
+	return withService(a, &c.selection, canInspect, func(svc service) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
-		events, err := ops.WithDeliveries(i).Show(ctx, c.ID)
+		events, err := svc.Lookup(ctx, c.ID)
 		if err != nil {
 			return err
 		}
@@ -275,11 +266,10 @@ func (c *showCmd) Run(a *app) error {
 // maxPayload is how much of a payload is shown without --full.
 const maxPayload = 2000
 
-func (c *showCmd) write(w io.Writer, d store.Detail) {
-	r := d.Record
+func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
 	aggregate := line(r.AggregateType+" "+r.AggregateID, 200)
-	payload := fmt.Sprintf("%s, %s", line(r.ContentType, 80), plural(len(r.Payload), "byte", "bytes"))
-	if d.Gone {
+	payload := fmt.Sprintf("%s, %s", line(r.ContentType, 80), plural(len(r.Payload.Bytes()), "byte", "bytes"))
+	if r.Deleted {
 		aggregate, payload = "(row deleted)", "(row deleted)"
 	}
 	rows := [][]string{
@@ -302,17 +292,17 @@ func (c *showCmd) write(w io.Writer, d store.Detail) {
 	}
 	rows = append(rows, []string{"payload", payload})
 	table(w, rows...)
-	c.writePayload(w, r)
-	for _, e := range d.Entries {
+	c.writePayload(w, r.Payload.Bytes())
+	for _, e := range r.Destinations {
 		fmt.Fprintf(w, "%s: %s\n", e.Destination, standing(e))
-		if e.State == store.Failed {
-			fmt.Fprintf(w, "to discard it and unblock its key: outrider skip %s%s\n", quote(e.Row), c.only(d, e))
+		if stateOf(e) == store.Failed {
+			fmt.Fprintf(w, "to discard it and unblock its key: outrider skip %s%s\n", quote(e.Row), c.only(r, e))
 		}
 	}
 }
 
-func (c *showCmd) writePayload(w io.Writer, r outrider.Record) {
-	text, binary := viewPayload(r)
+func (c *showCmd) writePayload(w io.Writer, payload []byte) {
+	text, binary := viewPayload(payload)
 	if text == nil {
 		s := fmt.Sprintf("%x", binary)
 		text = &s
@@ -332,16 +322,16 @@ func (c *showCmd) writePayload(w io.Writer, r outrider.Record) {
 
 // standing is a sentence on how an event stands with a destination, and whether
 // it can be sent again without harm.
-func standing(e store.Entry) string {
-	s := e.State.String()
+func standing(e ops.Event) string {
+	s := stateOf(e).String()
 	if w := e.Reason; w != "" {
 		s += ", " + w
 	}
 	if note := deliveryNote(e); note != "" {
 		s += ", " + note
 	}
-	if e.DueIn > 0 {
-		s += ", in " + age(e.DueIn)
+	if e.DueInSeconds > 0 {
+		s += ", in " + age(duration(e.DueInSeconds))
 	}
 	if e.Attempts > 0 {
 		s += ", after " + plural(e.Attempts, "failed attempt", "failed attempts")
@@ -355,19 +345,19 @@ func standing(e store.Entry) string {
 	return s
 }
 
-func (c *showCmd) next(events []store.Detail) string {
+func (c *showCmd) next(events []ops.EventDetail) string {
 	for _, state := range []store.State{store.Failed, store.Waiting} { // what needs somebody first
 		for _, d := range events {
-			for _, e := range d.Entries {
-				if !d.Gone && e.State == state { // else it would fail again
+			for _, e := range d.Destinations {
+				if !d.Deleted && stateOf(e) == state { // else it would fail again
 					return "outrider retry " + quote(e.Row) + c.only(d, e)
 				}
 			}
 		}
 	}
 	for _, d := range events {
-		for _, e := range d.Entries {
-			if head := e.BlockedBy(); head != "" {
+		for _, e := range d.Destinations {
+			if head := blockedBy(e); head != "" {
 				return "outrider show " + quote(head) + c.flags()
 			}
 		}
@@ -375,10 +365,13 @@ func (c *showCmd) next(events []store.Detail) string {
 	return "outrider status" + c.flags()
 }
 
+// blockedBy returns the integer row ID that blocks e, or "". e.BlockedBy also has other types of ID.
+func blockedBy(e ops.Event) string { return store.Entry{Reason: e.Reason}.BlockedBy() }
+
 // only are the flags of a command that is about how an event stands with this
 // destination, where there are several.
-func (c *showCmd) only(d store.Detail, e store.Entry) string {
-	if len(d.Entries) < 2 {
+func (c *showCmd) only(d ops.EventDetail, e ops.Event) string {
+	if len(d.Destinations) < 2 {
 		return c.flags()
 	}
 	return " --destination " + quote(e.Destination) + c.flags()

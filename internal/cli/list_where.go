@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/outrider-dev/outrider/ops"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // search is list with --where or --reverse. Its output has the same format.
@@ -16,13 +15,13 @@ func (c *listCmd) search(a *app) error {
 		return err
 	}
 	c.Where = f.String()
-	found, err := runQuery(a, &c.selection, queries.Events, c.request())
+	found, err := runQuery(a, &c.selection, service.Events, c.request())
 	if err != nil {
 		return err
 	}
-	page, view := store.Page{Next: found.Next}, listView{Entries: []entryView{}, After: found.Next}
+	view := listView{Entries: []entryView{}, After: found.Next}
 	for _, e := range found.Events {
-		page.Entries, view.Entries = append(page.Entries, e.Entry()), append(view.Entries, viewEntry(e.Entry()))
+		view.Entries = append(view.Entries, viewEntry(e))
 	}
 	switch {
 	case found.Partial:
@@ -30,7 +29,7 @@ func (c *listCmd) search(a *app) error {
 	case len(found.Events) == 0:
 		view.Note = "no matching " + c.noun() + "s"
 	}
-	return a.print(view, func(w io.Writer) { c.write(w, page, view.Note) }, c.next(page))
+	return a.print(view, func(w io.Writer) { c.write(w, found, view.Note) }, c.next(found))
 }
 
 // request adds the other flags to the filter.

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,10 +8,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/ops"
 )
-
-type noteService interface {
-	SetFailureNote(context.Context, ops.Actor, ops.NoteRequest) (ops.FailureNote, error)
-}
 
 var canNote = capability{daemon.ToAct, errors.New("this source does not support notes")}
 
@@ -23,7 +18,7 @@ type noteCmd struct {
 }
 
 func (c *noteCmd) Run(a *app) error {
-	return exitFor(withService(a, &c.selection, canNote, func(s noteService) error {
+	return exitFor(withService(a, &c.selection, canNote, func(s service) error {
 		note, err := s.SetFailureNote(a.ctx, a.actor(), ops.NoteRequest{Group: c.Group, Text: c.Text})
 		if err != nil {
 			return err

@@ -23,14 +23,14 @@ type target struct {
 	auditReason
 }
 
-func (t *target) store() (store.Target, error) {
+func (t *target) request() (ops.ChangeRequest, error) {
 	switch {
 	case t.ID == "" && t.Key == "":
-		return store.Target{}, usagef("no event specified: give an ID, --key KEY, or --all for all FAILED events")
+		return ops.ChangeRequest{}, usagef("no event specified: give an ID, --key KEY, or --all for all FAILED events")
 	case t.ID != "" && t.Key != "":
-		return store.Target{}, usagef("ID %s and --key %s cannot be used together", t.ID, quote(t.Key))
+		return ops.ChangeRequest{}, usagef("ID %s and --key %s cannot be used together", t.ID, quote(t.Key))
 	}
-	return store.Target{Destination: t.Destination, ID: t.ID, Key: t.Key}, nil
+	return ops.ChangeRequest{Destination: t.Destination, ID: t.ID, Key: t.Key, Reason: t.Reason}, nil
 }
 
 func (t *target) String() string {
@@ -68,7 +68,7 @@ func (c *retryCmd) Run(a *app) error {
 	if c.All {
 		return (&bulk{wide: &c.wide, target: &c.target, selection: &c.selection, deed: retryAll}).run(a)
 	}
-	return operate(a, &c.selection, &c.target, openTimeout, store.Operator.Retry, dueNow)
+	return operate(a, &c.selection, &c.target, openTimeout, service.Retry, dueNow)
 }
 
 type skipCmd struct {
@@ -94,73 +94,73 @@ func (c *skipCmd) Run(a *app) error {
 	if c.All {
 		return (&bulk{wide: &c.wide, target: &c.target, selection: &c.selection, deed: skipAll}).run(a)
 	}
-	skip := func(o store.Operator, ctx context.Context, t store.Target) (int, error) { return c.skip(ctx, a, o, t) }
+	skip := func(svc service, ctx context.Context, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
+		return c.skip(ctx, a, svc, by, r)
+	}
 	return operate(a, &c.selection, &c.target, openTimeout+max(0, c.Wait), skip, discarded)
 }
 
-// dueNow is what retry says.
-func dueNow(ctx context.Context, o store.Operator, _ *target) string {
-	return "due now; " + sender(ctx, o, "it")
+// dueNow describes the outcome of retry.
+func dueNow(ctx context.Context, svc service, _ *target) string {
+	return "due now; " + sender(ctx, svc, "it")
 }
 
-// sender says who sends what is due, which is called what. The store is asked only to say so: an
-// error of that is none of the command's.
-func sender(ctx context.Context, o store.Operator, what string) string {
-	if i, ok := o.(store.Inspector); ok {
-		s, err := i.Status(ctx)
-		switch {
-		case err == nil && s.Workers:
-			return "the next available worker will run " + what
-		case err == nil && alive(s) == 0:
-			return "no relay is running, start one to send " + what
-		}
+// sender reports which process will send the due events, which pronoun refers to.
+// It ignores an error, because the change has already committed.
+func sender(ctx context.Context, svc service, pronoun string) string {
+	switch s, err := readBacklog(ctx, svc); {
+	case err == nil && s.Tasks:
+		return "the next available worker will run " + pronoun
+	case err == nil && alive(s) == 0:
+		return "no relay is running, start one to send " + pronoun
 	}
-	return "a relay will send " + what
+	return "a relay will send " + pronoun
 }
 
-// discarded is what skip says. An event without a key held none back.
-func discarded(ctx context.Context, o store.Operator, t *target) string {
-	if i, ok := o.(store.Inspector); ok && t.Key == "" {
-		events, err := i.Show(ctx, t.ID)
-		keyed := func(d store.Detail) bool { return !d.Record.Unordered }
-		if err == nil && !slices.ContainsFunc(events, keyed) {
+// discarded describes the outcome of skip. An unordered event blocks no key.
+func discarded(ctx context.Context, svc service, t *target) string {
+	if t.Key == "" {
+		events, err := svc.Lookup(ctx, t.ID)
+		if err == nil && !slices.ContainsFunc(events, func(e ops.EventDetail) bool { return !e.Unordered }) {
 			return "discarded"
 		}
 	}
 	return "discarded; the key is unblocked"
 }
 
-func operate(a *app, s *selection, t *target, timeout time.Duration, do func(store.Operator, context.Context, store.Target) (int, error), done func(context.Context, store.Operator, *target) string) error {
-	what, err := t.store()
+// operate applies change to one target and prints the outcome.
+func operate(a *app, s *selection, t *target, timeout time.Duration, change changeMethod, outcome func(context.Context, service, *target) string) error {
+	request, err := t.request()
 	if err != nil {
 		return err
 	}
-	return withOperator(a, s, t.Reason, func(o *serviceOperator) error {
+	return exitFor(withService(a, s, canOperate, func(svc service) error {
 		ctx, cancel := context.WithTimeout(a.ctx, timeout)
 		defer cancel()
-		n, err := do(o, ctx, what)
+		r, err := change(svc, ctx, a.actor(), request)
+		(&changeNotices{reason: t.Reason}).print(a, r)
 		if err != nil {
 			return err
 		}
-		if n == 0 {
-			return notOperated(ctx, ops.WithDeliveries(o.Inspector), s, t)
+		if r.Changed == 0 {
+			return notOperated(ctx, svc, s, t)
 		}
-		return a.print(operated{n}, func(w io.Writer) {
-			fmt.Fprintf(w, "%s: %s\n", s.count(n), done(ctx, o, t))
+		return a.print(operated{r.Changed}, func(w io.Writer) {
+			fmt.Fprintf(w, "%s: %s\n", s.count(r.Changed), outcome(ctx, svc, t))
 		}, "outrider status"+s.flags())
-	})
+	}))
 }
 
 // notOperated says why nothing was to be done: what the event's state is, or
 // that there is no such event, key or destination.
-func notOperated(ctx context.Context, i store.Inspector, s *selection, t *target) error {
-	if err := checkDestination(ctx, i, t.Destination); err != nil {
+func notOperated(ctx context.Context, svc service, s *selection, t *target) error {
+	if err := checkDestination(ctx, svc, t.Destination); err != nil {
 		return err
 	}
 	if t.Key != "" {
 		return outrider.WithHint(fmt.Errorf("no FAILED %s blocks key %q", s.noun(), t.Key), "outrider list"+option("key", t.Key)+s.flags())
 	}
-	events, err := i.Show(ctx, t.ID)
+	events, err := svc.Lookup(ctx, t.ID)
 	if err != nil {
 		return err
 	}
@@ -168,10 +168,10 @@ func notOperated(ctx context.Context, i store.Inspector, s *selection, t *target
 		return noEvent(t.ID, s)
 	}
 	var states []string
-	var first store.Entry // that which needs somebody most
+	var first ops.Event // that which needs somebody most
 	hint := "start a " + s.processor() + " first, then check: outrider status" + s.flags()
 	for _, d := range events {
-		for _, e := range d.Entries {
+		for _, e := range d.Destinations {
 			if t.Destination != "" && t.Destination != e.Destination {
 				continue
 			}
@@ -189,15 +189,15 @@ func notOperated(ctx context.Context, i store.Inspector, s *selection, t *target
 
 // over orders how an event stands with its destinations: what is still to be
 // sent to one of them counts before what is over with another.
-func over(e store.Entry) int {
+func over(e ops.Event) int {
 	switch {
-	case e.State == store.Excluded:
+	case stateOf(e) == store.Excluded:
 		return 4
-	case e.State == store.Published:
+	case stateOf(e) == store.Published:
 		return 3
-	case e.State == store.Discarded:
+	case stateOf(e) == store.Discarded:
 		return 2
-	case e.BlockedBy() == "":
+	case blockedBy(e) == "":
 		return 1
 	default:
 		return 0
@@ -205,31 +205,31 @@ func over(e store.Entry) int {
 }
 
 // instead is what to do about an event that is neither FAILED nor waiting.
-func instead(e store.Entry, s *selection) string {
+func instead(e ops.Event, s *selection) string {
 	switch {
-	case e.State == store.Excluded && e.Reason == notMatched:
+	case stateOf(e) == store.Excluded && e.Reason == notMatched:
 		return "the destination's match setting filtered the event out; to send it, correct match, reload the relays and run: " + previewOf("replay", e, s)
-	case e.State == store.Excluded:
+	case stateOf(e) == store.Excluded:
 		return "the event was written before the destination started; to send it: " + previewOf("replay", e, s)
-	case e.State == store.Published && e.Delivery == store.DeliveryNotRecorded:
+	case stateOf(e) == store.Published && e.Delivery == store.DeliveryNotRecorded:
 		return "the event is finished, but whether it was sent is not recorded; to send it: " + previewOf("replay", e, s)
-	case e.State == store.Published:
+	case stateOf(e) == store.Published:
 		return s.choose("the event is already published; to send it again: "+previewOf("replay", e, s),
 			"the task is already complete; to run it again, add it as a new task")
-	case e.State == store.Discarded:
+	case stateOf(e) == store.Discarded:
 		return "the " + s.noun() + " was already skipped; to make it FAILED again: " + previewOf("restore", e, s)
-	case e.State == store.InHand:
+	case stateOf(e) == store.InHand:
 		return "a " + s.processor() + " has claimed it; repeat the command when the attempt has ended, or start a " + s.processor() + " if none is running: outrider status" + s.flags()
-	case e.State == store.Scheduled:
+	case stateOf(e) == store.Scheduled:
 		return s.choose("the event will be sent at its scheduled time and cannot be retried or skipped before then",
 			"the task will run at its scheduled time and cannot be retried or skipped before then")
 	case e.Reason == store.ReasonUnmappedStatus:
 		return "a row with this status is never processed; to process it, add the value to status.pending in the mapping; " +
 			"to leave it and unblock its key, add the value to ignore_status; or change the status of this row in the table"
-	case e.State == store.Unchanged:
+	case stateOf(e) == store.Unchanged:
 		return "the row is not processed while a column in the mapping's except list is set; to process it, clear that column"
-	case e.BlockedBy() != "":
-		return "retry or skip the event that blocks it: outrider show " + quote(e.BlockedBy()) + s.flags()
+	case blockedBy(e) != "":
+		return "retry or skip the event that blocks it: outrider show " + quote(blockedBy(e)) + s.flags()
 	default:
 		return s.choose("the event is queued for delivery; check that a relay is running: outrider status",
 			"the task is queued; check that a worker is running: outrider status") + s.flags()
@@ -237,7 +237,7 @@ func instead(e store.Entry, s *selection) string {
 }
 
 // previewOf returns the command that previews an operation on one entry.
-func previewOf(command string, e store.Entry, s *selection) string {
+func previewOf(command string, e ops.Event, s *selection) string {
 	return "outrider " + command + optionIfSet("where", ops.FilterTerm("id", e.Row)) + s.choose(option("destination", e.Destination), "") + " --dry-run" + s.flags()
 }
 
@@ -248,11 +248,11 @@ func noEvent(id string, s *selection) error {
 }
 
 // checkDestination finds out whether a destination is known; "" is.
-func checkDestination(ctx context.Context, i store.Inspector, name string) error {
+func checkDestination(ctx context.Context, svc service, name string) error {
 	if name == "" {
 		return nil
 	}
-	s, err := i.Status(ctx)
+	s, err := readBacklog(ctx, svc)
 	if err != nil {
 		return err
 	}
@@ -305,10 +305,10 @@ type retireView struct {
 }
 
 func (c *retireCmd) Run(a *app) error {
-	return withAuditLog(a, &c.selection, canRetire, func(r store.Retirer, log *ops.AuditLog) error {
+	return withAuditedStore(a, &c.selection, canRetire, func(r store.Retirer, svc *ops.Service) error {
 		report, err := r.Retire(a.ctx, c.Destination, true)
 		if err != nil {
-			return c.explain(a, r, err)
+			return c.explain(a, svc, err)
 		}
 		if given := c.given(report); given != "" && !c.Yes && !c.DryRun {
 			return outrider.WithHint(fmt.Errorf("retiring destination %s would abandon its %s", c.Destination, given),
@@ -316,12 +316,12 @@ func (c *retireCmd) Run(a *app) error {
 		}
 		if !c.DryRun {
 			record := ops.AuditRecord{Action: "retire", Reason: c.Reason, Destination: c.Destination, Count: report.Pending.N + report.Failed.N}
-			err := log.Audited(a.ctx, a.actor(), record, func() (err error) {
+			err := svc.Audited(a.ctx, a.actor(), record, func() (err error) {
 				report, err = r.Retire(a.ctx, c.Destination, false)
 				return err
 			})
 			if err != nil {
-				return c.explain(a, r, err)
+				return c.explain(a, svc, err)
 			}
 		}
 		view := retireView{c.Destination, report, !c.DryRun, c.DryRun}
@@ -330,11 +330,11 @@ func (c *retireCmd) Run(a *app) error {
 }
 
 // explain names the destinations that there are.
-func (c *retireCmd) explain(a *app, r store.Retirer, err error) error {
-	if i, ok := r.(store.Inspector); ok && errors.Is(err, store.ErrUnknownDestination) {
+func (c *retireCmd) explain(a *app, svc service, err error) error {
+	if errors.Is(err, store.ErrUnknownDestination) {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
-		if unknown := checkDestination(ctx, i, c.Destination); unknown != nil {
+		if unknown := checkDestination(ctx, svc, c.Destination); unknown != nil {
 			return unknown
 		}
 	}
@@ -404,8 +404,8 @@ type rebaseView struct {
 }
 
 func (c *rebaseCmd) Run(a *app) error {
-	return withAuditLog(a, &c.selection, canRebase, func(r store.Rebaser, log *ops.AuditLog) error {
-		needed, err := c.needed(a, r)
+	return withAuditedStore(a, &c.selection, canRebase, func(r store.Rebaser, svc *ops.Service) error {
+		needed, err := c.needed(a, svc)
 		if err != nil {
 			return err
 		}
@@ -414,7 +414,7 @@ func (c *rebaseCmd) Run(a *app) error {
 				"outrider status"+c.flags()+" shows the current state; to rebase anyway, stop all relays and run: outrider rebase --force"+c.flags())
 		}
 		loss := captureLoss(a, &c.selection, !c.DryRun)
-		report, err := c.rebase(a, r, log)
+		report, err := c.rebase(a, r, svc.AuditLog)
 		if err != nil {
 			return err
 		}
@@ -435,15 +435,11 @@ func (c *rebaseCmd) rebase(a *app, r store.Rebaser, log *ops.AuditLog) (report s
 }
 
 // needed asks whether relays would refuse to start: also in its own cluster, if
-// that was set back. A store that cannot tell is believed to need it.
-func (c *rebaseCmd) needed(a *app, r store.Rebaser) (bool, error) {
-	i, ok := r.(store.Inspector)
-	if !ok {
-		return true, nil
-	}
+// that was set back.
+func (c *rebaseCmd) needed(a *app, svc service) (bool, error) {
 	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 	defer cancel()
-	s, err := i.Status(ctx)
+	s, err := readBacklog(ctx, svc)
 	if c.Force {
 		err = nil // it does not depend on the answer
 	}

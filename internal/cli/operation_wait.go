@@ -24,7 +24,7 @@ type detachFlag struct {
 }
 
 // await prints the operation when it has stopped, and returns the exit code of its state.
-func (d detachFlag) await(a *app, sel *selection, s operationService, op ops.Operation) (err error) {
+func (d detachFlag) await(a *app, sel *selection, s service, op ops.Operation) (err error) {
 	if op.State.Runnable() && !d.Detach {
 		if op, err = (operationWait{a, sel, s, op}).run(); err != nil {
 			return err
@@ -47,7 +47,7 @@ func (d detachFlag) await(a *app, sel *selection, s operationService, op ops.Ope
 type operationWait struct {
 	app       *app
 	selection *selection
-	service   operationService
+	service   service
 	op        ops.Operation // its state at the start
 }
 

@@ -20,20 +20,7 @@ type opsCmd struct {
 	Cancel  opsCancelCmd  `cmd:"" help:"End an operation. Its queued events remain unchanged."`
 }
 
-type operationService interface {
-	Preview(context.Context, ops.Actor, ops.PreviewRequest) (ops.Preview, error)
-	StartOperation(context.Context, ops.Actor, ops.StartRequest) (ops.Operation, error)
-	GetOperation(context.Context, ops.OperationRequest) (ops.Operation, error)
-	ListOperations(context.Context, ops.ListOperationsRequest) (ops.OperationPage, error)
-	OperationItems(context.Context, ops.ItemsRequest) (ops.ItemPage, error)
-	OperationPayload(context.Context, ops.OperationRequest) (ops.EditedPayload, error)
-	ApproveOperation(context.Context, ops.Actor, ops.OperationRequest) (ops.Operation, error)
-	PauseOperation(context.Context, ops.Actor, ops.OperationRequest) (ops.Operation, error)
-	ResumeOperation(context.Context, ops.Actor, ops.OperationRequest) (ops.Operation, error)
-	CancelOperation(context.Context, ops.Actor, ops.OperationRequest) (ops.Operation, error)
-}
-
-func withOperations(a *app, s *selection, f func(operationService) error) error {
+func withOperations(a *app, s *selection, f func(service) error) error {
 	return exitFor(withService(a, s, capability{daemon.ToOperate, errors.New("this source does not support bulk operations")}, f))
 }
 
@@ -45,7 +32,7 @@ type opsListCmd struct {
 }
 
 func (c *opsListCmd) Run(a *app) error {
-	return withOperations(a, &c.selection, func(s operationService) error {
+	return withOperations(a, &c.selection, func(s service) error {
 		page, err := s.ListOperations(a.ctx, ops.ListOperationsRequest{State: ops.OperationState(c.State), After: c.After, Limit: c.Limit})
 		if err != nil {
 			return err
@@ -71,7 +58,7 @@ type opsShowCmd struct {
 }
 
 func (c *opsShowCmd) Run(a *app) error {
-	return withOperations(a, &c.selection, func(s operationService) error {
+	return withOperations(a, &c.selection, func(s service) error {
 		switch {
 		case c.Items != "":
 			return c.items(a, s)
@@ -86,7 +73,7 @@ func (c *opsShowCmd) Run(a *app) error {
 	})
 }
 
-func (c *opsShowCmd) items(a *app, s operationService) error {
+func (c *opsShowCmd) items(a *app, s service) error {
 	r := ops.ItemsRequest{ID: c.ID, After: c.After, Limit: c.Limit}
 	if !strings.EqualFold(c.Items, "all") {
 		r.State = ops.ItemState(c.Items)
@@ -102,7 +89,7 @@ func (c *opsShowCmd) items(a *app, s operationService) error {
 	return a.print(page, func(w io.Writer) { writeOperationItems(w, page.Items) }, a.textOnly(next+c.flags()))
 }
 
-func (c *opsShowCmd) payload(a *app, s operationService) error {
+func (c *opsShowCmd) payload(a *app, s service) error {
 	edit, err := s.OperationPayload(a.ctx, ops.OperationRequest{ID: c.ID})
 	if err != nil {
 		return err
@@ -121,8 +108,8 @@ func (c *operationChange) request() ops.OperationRequest {
 	return ops.OperationRequest{ID: c.ID, Reason: c.Reason}
 }
 
-func (c *operationChange) stop(a *app, change func(operationService, context.Context, ops.Actor, ops.OperationRequest) (ops.Operation, error)) error {
-	return withOperations(a, &c.selection, func(s operationService) error {
+func (c *operationChange) stop(a *app, change func(service, context.Context, ops.Actor, ops.OperationRequest) (ops.Operation, error)) error {
+	return withOperations(a, &c.selection, func(s service) error {
 		op, err := change(s, a.ctx, a.actor(), c.request())
 		if err != nil {
 			return err
@@ -133,11 +120,11 @@ func (c *operationChange) stop(a *app, change func(operationService, context.Con
 
 type opsPauseCmd struct{ operationChange }
 
-func (c *opsPauseCmd) Run(a *app) error { return c.stop(a, operationService.PauseOperation) }
+func (c *opsPauseCmd) Run(a *app) error { return c.stop(a, service.PauseOperation) }
 
 type opsCancelCmd struct{ operationChange }
 
-func (c *opsCancelCmd) Run(a *app) error { return c.stop(a, operationService.CancelOperation) }
+func (c *opsCancelCmd) Run(a *app) error { return c.stop(a, service.CancelOperation) }
 
 type opsApproveCmd struct {
 	operationChange
@@ -150,7 +137,7 @@ func (*opsApproveCmd) Help() string {
 }
 
 func (c *opsApproveCmd) Run(a *app) error {
-	return withOperations(a, &c.selection, func(s operationService) error {
+	return withOperations(a, &c.selection, func(s service) error {
 		op, err := s.ApproveOperation(a.ctx, a.actor(), c.request())
 		if err != nil {
 			return err
@@ -166,7 +153,7 @@ type opsResumeCmd struct {
 }
 
 func (c *opsResumeCmd) Run(a *app) error {
-	return withOperations(a, &c.selection, func(s operationService) error {
+	return withOperations(a, &c.selection, func(s service) error {
 		r := c.request()
 		op, err := s.GetOperation(a.ctx, r)
 		if err != nil {

@@ -11,11 +11,6 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-type pauseService interface {
-	PauseDestination(context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error)
-	ResumeDestination(context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error)
-}
-
 var canPause = capability{daemon.ToPause, errors.New("this source does not support pausing")}
 
 // pauseFlags are the arguments of pause and resume.
@@ -33,18 +28,18 @@ func (*pauseCmd) Help() string {
 }
 
 func (c *pauseCmd) Run(a *app) error {
-	return c.change(a, pauseService.PauseDestination, "outrider resume "+quote(printable(c.Destination)))
+	return c.change(a, service.PauseDestination, "outrider resume "+quote(printable(c.Destination)))
 }
 
 type resumeCmd struct{ pauseFlags }
 
 func (c *resumeCmd) Run(a *app) error {
-	return c.change(a, pauseService.ResumeDestination, "outrider status")
+	return c.change(a, service.ResumeDestination, "outrider status")
 }
 
-func (c *pauseFlags) change(a *app, method func(pauseService, context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error), next string) error {
+func (c *pauseFlags) change(a *app, method func(service, context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error), next string) error {
 	kind := c.selectWorker(a)
-	return exitFor(withService(a, &c.selection, canPause, func(s pauseService) error {
+	return exitFor(withService(a, &c.selection, canPause, func(s service) error {
 		r, err := method(s, a.ctx, a.actor(), ops.PauseRequest{Destination: c.Destination, Reason: c.Reason})
 		if err != nil {
 			return err

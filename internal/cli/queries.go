@@ -14,21 +14,11 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// queries is the part of ops.Service that the diagnosis commands use.
-type queries interface {
-	causeReader
-	Status(context.Context, ops.StatusRequest) (ops.SourceStatus, error)
-	Events(context.Context, ops.EventsRequest) (ops.EventPage, error)
-	Failures(context.Context, ops.FailuresRequest) (ops.FailureReport, error)
-	Explain(context.Context, ops.DiagnosisRequest) (ops.Explanations, error)
-	Trace(context.Context, ops.DiagnosisRequest) (ops.Traces, error)
-}
-
 // runQuery calls one method of the selected source.
 func runQuery[Request, Result any](
-	a *app, s *selection, method func(queries, context.Context, Request) (Result, error), r Request,
+	a *app, s *selection, method func(service, context.Context, Request) (Result, error), r Request,
 ) (result Result, err error) {
-	err = withService(a, s, canInspect, func(q queries) error {
+	err = withService(a, s, canInspect, func(q service) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
 		result, err = method(q, ctx, r)

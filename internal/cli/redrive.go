@@ -103,7 +103,7 @@ func (c *operationFlags) preview(a *app, r ops.PreviewRequest) (err error) {
 		}
 		r.IDs = listed.IDs
 	}
-	return withOperations(a, &c.selection, func(s operationService) error {
+	return withOperations(a, &c.selection, func(s service) error {
 		stop := whileWaiting(func() { a.say("selecting %ss for the preview", c.noun()) })
 		p, err := s.Preview(a.ctx, a.actor(), r)
 		stop()
@@ -147,7 +147,7 @@ func (c *operationFlags) start(a *app, command ops.Verb) error {
 	if a.given["canary"] && c.Canary == 0 {
 		r.Canary = -1
 	}
-	return withOperations(a, &c.selection, func(s operationService) error {
+	return withOperations(a, &c.selection, func(s service) error {
 		// StartOperation reports an unknown token, or one of another command.
 		if previewed, err := s.GetOperation(a.ctx, ops.OperationRequest{ID: c.Token}); err == nil && commandOf(previewed.Verb) == command {
 			r.Verb = previewed.Verb

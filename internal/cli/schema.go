@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -96,10 +95,7 @@ type schemaVersionsCmd struct {
 }
 
 func (c *schemaVersionsCmd) Run(a *app) error {
-	type lister interface {
-		SchemaVersions(context.Context, ops.SchemaVersionsRequest) (ops.SchemaVersionList, error)
-	}
-	return exitFor(withService(a, &c.selection, canInspect, func(s lister) error {
+	return exitFor(withService(a, &c.selection, canInspect, func(s service) error {
 		list, err := s.SchemaVersions(a.ctx, ops.SchemaVersionsRequest{Where: c.Where})
 		if err != nil {
 			return err

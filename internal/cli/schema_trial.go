@@ -39,7 +39,7 @@ func (c *schemaTestCmd) Run(a *app) error {
 		return outrider.WithHint(err, "check the path and content of the schema file")
 	}
 	trial := schemaTrial{Type: proposed.Ref.Type, Violations: []violationGroup{}}
-	err = withService(a, &c.selection, canInspect, func(s *ops.Service) (err error) {
+	err = withLocalService(a, &c.selection, canInspect, func(s *ops.Service) (err error) {
 		trial.Partial, err = s.VisitRecent(a.ctx, c.Where+" "+ops.FilterTerm("type", trial.Type), c.Limit, func(r *outrider.Record) {
 			trial.add(r.Row, proposed.Validate(r.Payload, r.ContentType))
 		})

@@ -14,7 +14,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/ops"
 )
 
 const maxTokenFile = 16 << 10
@@ -111,20 +111,13 @@ func (f *serverFlags) info(a *app) (info admin.ServerInfo, err error) {
 	return info, err
 }
 
-// withServer calls f with a client for the selected source, or with its store.Inspector.
-func withServer[T any](a *app, s *selection, need capability, f func(T) error) error {
+// withServer calls f with a client for the selected table.
+func withServer(a *app, s *selection, f func(service) error) error {
 	if s.DB != "" || s.File != "" {
 		return usagef("both a server and a database are selected: use exactly one of --server, --db and --config")
 	}
 	a.flags = s.flags()
-	return s.call(s.Source, s.Tasks, func(c *admin.Client) error {
-		for _, candidate := range []any{c, remoteInspector{c}} {
-			if t, ok := candidate.(T); ok {
-				return f(t)
-			}
-		}
-		return need.unsupported
-	})
+	return s.call(s.Source, s.Tasks, func(c *admin.Client) error { return f(c) })
 }
 
 // namedSources is like sources, but also works with a server, whose sources have only a name.
@@ -143,12 +136,12 @@ func (s *selection) namedSources(a *app) ([]config.Source, error) {
 	return sources, err
 }
 
-// inspect calls f with one of namedSources.
-func (s *selection) inspect(a *app, src config.Source, f func(store.Inspector) error) error {
+// withNamedSource calls f with the service of one of namedSources.
+func (s *selection) withNamedSource(a *app, src config.Source, f func(service) error) error {
 	if s.remote(a) {
-		return withServer(a, s, canInspect, f)
+		return withServer(a, s, f)
 	}
-	return withSource(a, src, canInspect, f)
+	return withSourceService(a, src, canInspect, func(local *ops.Service) error { return f(local) })
 }
 
 type reloadCmd struct{ serverFlags }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -15,24 +16,23 @@ const skipPoll = 100 * time.Millisecond
 // skip discards the target. If the event is PUBLISHING, skip waits up to c.Wait
 // for the attempt to end: discarding it earlier would let the next event of its
 // key overtake a request that may still succeed.
-func (c *skipCmd) skip(ctx context.Context, a *app, o store.Operator, t store.Target) (int, error) {
-	n, err := o.Skip(ctx, t)
-	inspector, ok := o.(store.Inspector)
-	if n > 0 || err != nil || !ok || t.ID == "" || c.Wait <= 0 {
-		return n, err
+func (c *skipCmd) skip(ctx context.Context, a *app, svc service, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
+	result, err := svc.Skip(ctx, by, r)
+	if r.ID == "" || c.Wait <= 0 {
+		return result, err
 	}
 	deadline := time.Now().Add(c.Wait)
-	for first := true; n == 0 && err == nil && time.Now().Before(deadline); first = false {
-		events, showErr := inspector.Show(ctx, t.ID)
-		if showErr != nil {
-			return 0, showErr
+	for first := true; result.Changed == 0 && err == nil && time.Now().Before(deadline); first = false {
+		events, lookupErr := svc.Lookup(ctx, r.ID)
+		if lookupErr != nil {
+			return result, lookupErr
 		}
-		entry, found := beingAttempted(events, t.Destination)
-		if !found || first && abandoned(ctx, inspector, entry) {
+		entry, found := beingAttempted(events, r.Destination)
+		if !found || first && abandoned(ctx, svc, entry) {
 			break
 		}
 		if len(events) == 1 {
-			t.ID = entry.Row // a lookup by event ID can scan the table
+			r.ID = entry.Row // a lookup by event ID can scan the table
 		}
 		if first && !a.json {
 			fmt.Fprintf(a.err, "waiting up to %v for the current attempt to end\n", c.Wait)
@@ -40,32 +40,32 @@ func (c *skipCmd) skip(ctx context.Context, a *app, o store.Operator, t store.Ta
 		select {
 		case <-time.After(skipPoll):
 		case <-ctx.Done():
-			return 0, ctx.Err()
+			return result, ctx.Err()
 		}
-		n, err = o.Skip(ctx, t)
+		result, err = svc.Skip(ctx, by, r)
 	}
-	return n, err
+	return result, err
 }
 
 // beingAttempted returns an entry whose attempt is in progress or has just
 // failed. An empty destination matches all.
-func beingAttempted(events []store.Detail, destination string) (store.Entry, bool) {
+func beingAttempted(events []ops.EventDetail, destination string) (ops.Event, bool) {
 	for _, d := range events {
-		for _, e := range d.Entries {
-			attempted := e.State == store.InHand || e.State == store.Waiting || e.State == store.Failed
+		for _, e := range d.Destinations {
+			attempted := stateOf(e) == store.InHand || stateOf(e) == store.Waiting || stateOf(e) == store.Failed
 			if attempted && (destination == "" || destination == e.Destination) {
 				return e, true
 			}
 		}
 	}
-	return store.Entry{}, false
+	return ops.Event{}, false
 }
 
 // abandoned reports whether the entry is known to be claimed by a relay or
 // worker that is no longer running, so that its attempt will not end.
-func abandoned(ctx context.Context, i store.Inspector, e store.Entry) bool {
-	status, err := i.Status(ctx)
-	return err == nil && slices.ContainsFunc(status.Destinations, func(d store.DestinationStatus) bool {
+func abandoned(ctx context.Context, svc service, e ops.Event) bool {
+	status, err := readBacklog(ctx, svc)
+	return err == nil && slices.ContainsFunc(status.Destinations, func(d ops.DestinationStatus) bool {
 		return d.Name == e.Destination && d.Stuck.N > 0 && d.Stuck.N >= d.Publishing.N
 	})
 }

@@ -1,16 +1,17 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -31,34 +32,35 @@ func (c *statusCmd) Run(a *app) error {
 	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 	defer cancel()
 	var view statusView
-	var all []store.Status
+	var all []ops.SourceStatus
 	var shown []config.Source
 	var failed []error // of sources that say nothing; the others do
 	var hintFlags string
 	for _, src := range sources {
 		a.flags = c.ofTable(src, sources).flags()
-		err := c.ofTable(src, sources).inspect(a, src, func(i store.Inspector) error {
-			s, err := i.Status(ctx)
+		err := c.ofTable(src, sources).withNamedSource(a, src, func(svc service) error {
+			overview, err := svc.Overview(ctx)
 			if err != nil {
 				return err
 			}
-			slices.SortStableFunc(s.Destinations, func(x, y store.DestinationStatus) int {
-				return int(min(1, max(-1, y.OldestPending-x.OldestPending)))
+			s := overview.Status
+			slices.SortStableFunc(s.Destinations, func(x, y ops.DestinationStatus) int {
+				return cmp.Compare(y.OldestPendingSeconds, x.OldestPendingSeconds)
 			})
 			slices.SortStableFunc(s.Relays, livingFirst)
 			for i, x := range s.Warnings {
 				s.Warnings[i] = runnable(x, a.flags)
 			}
 			forget := func(destination string) string { return "" }
-			if _, can := i.(store.Retirer); can {
+			if overview.CanRetire {
 				forget = func(destination string) string {
 					return ", or retire it: outrider retire " + quote(destination) + a.flags
 				}
 			}
 			s.Warnings = append(s.Warnings, c.findings(s, forget, c.named(a, src.Name))...)
 			s.Warnings = append(s.Warnings, c.excludedWarnings(a, src.Name, s)...)
-			monitored, err := viewMonitor(ctx, a, src, i, s)
-			if err != nil {
+			monitored := viewMonitor(overview)
+			if err := overview.ReportErr; err != nil {
 				s.Warnings = append(s.Warnings, "SLAs, breakers or pauses may be missing: "+err.Error())
 			}
 			s.Warnings = append(s.Warnings, monitored.pauseWarnings(a.flags)...)
@@ -100,8 +102,8 @@ func (c *statusCmd) Run(a *app) error {
 	return errors.Join(append(failed, err)...)
 }
 
-func writeStatus(w io.Writer, s store.Status) {
-	if s.Workers {
+func writeStatus(w io.Writer, s ops.SourceStatus) {
+	if s.Tasks {
 		writeTasks(w, s)
 		writeWarnings(w, s)
 		return
@@ -110,8 +112,8 @@ func writeStatus(w io.Writer, s store.Status) {
 	for _, d := range s.Destinations {
 		held, lanes := lanesHeld(d)
 		rows = append(rows, []string{
-			d.Name, age(d.OldestPending), count(d.Pending), count(d.Publishing), count(d.Waiting), count(d.Scheduled),
-			since(d.Failed, d.OldestFailed), since(d.BlockedKeys, d.OldestBlocked), fmt.Sprintf("%d of %d", held, lanes),
+			d.Name, age(duration(d.OldestPendingSeconds)), count(d.Pending), count(d.Publishing), count(d.Waiting), count(d.Scheduled),
+			since(d.Failed, d.OldestFailedSeconds), since(d.BlockedKeys, d.OldestBlockedSeconds), fmt.Sprintf("%d of %d", held, lanes),
 		})
 	}
 	if len(rows) == 1 {
@@ -120,7 +122,7 @@ func writeStatus(w io.Writer, s store.Status) {
 		table(w, rows...)
 	}
 	for _, r := range s.Relays {
-		seen := "seen " + age(max(1, r.Seen)) + " ago"
+		seen := "seen " + age(max(1, duration(r.SeenSeconds))) + " ago"
 		if r.Gone {
 			seen = "disconnected, last " + seen
 		}
@@ -137,18 +139,18 @@ func writeStatus(w io.Writer, s store.Status) {
 	writeWarnings(w, s)
 }
 
-func writeWarnings(w io.Writer, s store.Status) {
+func writeWarnings(w io.Writer, s ops.SourceStatus) {
 	for _, x := range s.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", line(x, 1000))
 	}
 }
 
 // writeTasks is the same for tasks, of which any worker takes the next.
-func writeTasks(w io.Writer, s store.Status) {
+func writeTasks(w io.Writer, s ops.SourceStatus) {
 	rows := [][]string{{"WORKERS", "OLDEST", "PENDING", "RUNNING", "WAITING", "SCHEDULED", "FAILED"}}
 	for _, d := range s.Destinations {
 		rows = append(rows, []string{
-			d.Name, age(d.OldestPending), count(d.Pending), count(d.Publishing), count(d.Waiting), count(d.Scheduled), since(d.Failed, d.OldestFailed),
+			d.Name, age(duration(d.OldestPendingSeconds)), count(d.Pending), count(d.Publishing), count(d.Waiting), count(d.Scheduled), since(d.Failed, d.OldestFailedSeconds),
 		})
 	}
 	if len(rows) == 1 {
@@ -159,16 +161,16 @@ func writeTasks(w io.Writer, s store.Status) {
 }
 
 // since shows a number with the age of the oldest.
-func since(c store.Count, oldest time.Duration) string {
-	if c.N == 0 || oldest <= 0 {
+func since(c store.Count, oldestSeconds float64) string {
+	if c.N == 0 || oldestSeconds <= 0 {
 		return count(c)
 	}
-	return count(c) + ", " + age(oldest)
+	return count(c) + ", " + age(duration(oldestSeconds))
 }
 
 // next is what helps most: a restored database first, where no relay starts, then
 // what stops delivery now, then what failed, then whatever else delays delivery.
-func (c *statusCmd) next(sources []config.Source, all []store.Status, view statusView) string {
+func (c *statusCmd) next(sources []config.Source, all []ops.SourceStatus, view statusView) string {
 	flags := func(i int) string { return c.ofTable(sources[i], sources).flags() }
 	for i, s := range all {
 		if s.NeedsRebase {
@@ -183,7 +185,7 @@ func (c *statusCmd) next(sources []config.Source, all []store.Status, view statu
 	}
 	running, stalled, known, dev, failed := true, false, false, true, ""
 	for i, s := range all {
-		served := s.Workers || alive(s) > 0
+		served := s.Tasks || alive(s) > 0
 		for _, d := range s.Destinations {
 			known, dev = true, dev && d.Name == config.Dev
 			stalled = stalled || !served && d.Pending.N+d.Publishing.N+d.Waiting.N > 0
@@ -229,7 +231,7 @@ func (c *statusCmd) start(known, dev bool) string {
 }
 
 // livingFirst: those that are gone are history, and there may be many.
-func livingFirst(x, y store.RelayStatus) int {
+func livingFirst(x, y ops.RelayStatus) int {
 	switch {
 	case x.Gone == y.Gone:
 		return 0
@@ -241,7 +243,7 @@ func livingFirst(x, y store.RelayStatus) int {
 }
 
 // alive is how many relays live.
-func alive(s store.Status) int {
+func alive(s ops.SourceStatus) int {
 	n := 0
 	for _, r := range s.Relays {
 		if !r.Gone {
@@ -252,11 +254,11 @@ func alive(s store.Status) int {
 }
 
 // lanesHeld is how many of a destination's lanes a relay that lives has.
-func lanesHeld(d store.DestinationStatus) (held, all int) {
+func lanesHeld(d ops.DestinationStatus) (held, all int) {
 	for _, l := range d.Leases {
-		all += l.Count
-		if l.Held() {
-			held += l.Count
+		all += l.Lanes
+		if l.Held {
+			held += l.Lanes
 		}
 	}
 	return held, all
@@ -264,21 +266,21 @@ func lanesHeld(d store.DestinationStatus) (held, all int) {
 
 // leftBehind tells of the lanes that are still in the name of an owner who does
 // not hold them any more.
-func leftBehind(d store.DestinationStatus) []string {
+func leftBehind(d ops.DestinationStatus) []string {
 	type left struct{ owner, how string }
 	lanes := map[left]int{}
 	for _, l := range d.Leases {
-		if l.Owner == "" || l.Held() {
+		if l.Owner == "" || l.Held {
 			continue
 		}
 		how := "lease released"
-		switch {
-		case l.Expires < 0:
-			how = "lease expired " + age(-l.Expires) + " ago"
-		case l.Expires > 0:
-			how = "relay disconnected, lease expires in " + age(l.Expires)
+		switch expires := duration(l.ExpiresSeconds); {
+		case expires < 0:
+			how = "lease expired " + age(-expires) + " ago"
+		case expires > 0:
+			how = "relay disconnected, lease expires in " + age(expires)
 		}
-		lanes[left{l.Owner, how}] += l.Count
+		lanes[left{l.Owner, how}] += l.Lanes
 	}
 	var out []string
 	for l, n := range lanes {
@@ -300,9 +302,9 @@ func (c *statusCmd) named(a *app, source string) func(destination string) bool {
 
 // findings are warnings about who serves what. forget tells how a destination is given
 // up, where it can be.
-func (c *statusCmd) findings(s store.Status, forget func(string) string, named func(string) bool) []string {
+func (c *statusCmd) findings(s ops.SourceStatus, forget func(string) string, named func(string) bool) []string {
 	var out []string
-	if s.Workers {
+	if s.Tasks {
 		return out
 	}
 	var waiting []string

@@ -2,20 +2,15 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 
 	"github.com/outrider-dev/outrider/ops"
 )
 
-var _ monitor = remoteInspector{}
-
-// readStoppedOperations returns the unfinished bulk operations that no process is running.
-// It ignores errors, because status requires neither the ops tables nor access to them.
-func readStoppedOperations(ctx context.Context, m monitor) []ops.Operation {
-	page, _ := m.ListOperations(ctx, ops.ListOperationsRequest{Unfinished: true})
-	return slices.DeleteFunc(page.Operations, func(op ops.Operation) bool { return op.State.Runnable() && op.Runner != "" })
+// stoppedOperations returns the unfinished bulk operations that no process is running.
+func stoppedOperations(unfinished []ops.Operation) []ops.Operation {
+	return slices.DeleteFunc(unfinished, func(op ops.Operation) bool { return op.State.Runnable() && op.Runner != "" })
 }
 
 func (v monitorView) operationWarnings(flags string) (warnings []string) {

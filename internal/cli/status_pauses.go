@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -10,15 +9,6 @@ import (
 
 	"github.com/outrider-dev/outrider/ops"
 )
-
-func (m localMonitor) Processes(ctx context.Context) ([]ops.Process, error) {
-	return m.ProcessesOf(ctx, m.status)
-}
-
-func (i remoteInspector) Processes(ctx context.Context) ([]ops.Process, error) {
-	status, err := i.Client.Status(ctx, ops.StatusRequest{})
-	return status.Processes, err
-}
 
 func (v monitorView) pauseWarnings(flags string) (warnings []string) {
 	for _, p := range v.Pauses {

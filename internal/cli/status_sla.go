@@ -1,17 +1,11 @@
 package cli
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/ops"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // monitorView is the part of a source's status that the store does not provide.
@@ -25,55 +19,11 @@ type monitorView struct {
 	stopped   []ops.Operation
 }
 
-type monitor interface {
-	causeReader
-	SLA(context.Context) (ops.SLAReport, error)
-	Breakers(context.Context) (ops.BreakerReport, error)
-	PausedDestinations(context.Context) ([]ops.DestinationPause, error)
-	Processes(context.Context) ([]ops.Process, error)
-	Capture(context.Context) (*ops.CaptureStatus, error)
-	ListOperations(context.Context, ops.ListOperationsRequest) (ops.OperationPage, error)
-}
-
-// localMonitor reuses a status that the command has already read.
-type localMonitor struct {
-	*ops.Service
-	status store.Status
-}
-
-func (m localMonitor) SLA(ctx context.Context) (ops.SLAReport, error) { return m.SLAOf(ctx, m.status) }
-
-func (m localMonitor) Causes(ctx context.Context, r ops.CausesRequest) (ops.CauseReport, error) {
-	return m.CausesOf(ctx, m.status, r)
-}
-
-// viewMonitor returns an empty view for a store that cannot be searched by age.
-func viewMonitor(ctx context.Context, a *app, src config.Source, i store.Inspector, s store.Status) (monitorView, error) {
-	switch source := i.(type) {
-	case monitor:
-		return readMonitor(ctx, source)
-	case interface {
-		store.Store
-		store.Scanner
-	}:
-		service, err := daemon.NewService(a.config, src, source, a.logger(config.Log{Level: "warn"}))
-		if err != nil {
-			return monitorView{}, err
-		}
-		defer service.Config().DB.Close() // the caller closes the store
-		return readMonitor(ctx, localMonitor{service.Service, s})
+func viewMonitor(o ops.Overview) monitorView {
+	return monitorView{
+		SLA: o.SLA.Ages, Breakers: o.Breakers.Destinations, Pauses: o.Pauses, Capture: o.Status.Capture,
+		causesView: viewCauses(o.Causes, "", o.CausesErr), Processes: o.Status.Processes, stopped: stoppedOperations(o.Operations),
 	}
-	return monitorView{}, nil
-}
-
-func readMonitor(ctx context.Context, m monitor) (monitorView, error) {
-	report, slaErr := m.SLA(ctx)
-	breakers, breakersErr := m.Breakers(ctx)
-	pauses, pausesErr := m.PausedDestinations(ctx)
-	captured, captureErr := m.Capture(ctx)
-	processes, _ := m.Processes(ctx) // without the reports, their versions are shown as not recorded
-	view := monitorView{report.Ages, breakers.Destinations, pauses, captured, readCauses(ctx, m, ""), processes, readStoppedOperations(ctx, m)}
-	return view, errors.Join(slaErr, breakersErr, pausesErr, captureErr)
 }
 
 // commandForCause returns the command that addresses the reason why delivery stops now, or "".
@@ -94,7 +44,7 @@ func commandForCause(v monitorView) string {
 }
 
 // commandForFailed leads to retry for a single FAILED event, and to a redrive by cause for several.
-func commandForFailed(d store.DestinationStatus) string {
+func commandForFailed(d ops.DestinationStatus) string {
 	if d.Failed.N == 1 {
 		return "outrider list --state failed"
 	}
@@ -102,9 +52,9 @@ func commandForFailed(d store.DestinationStatus) string {
 }
 
 // commandForDelay returns the command that ends or investigates a delay, or "" if there is no delay.
-func commandForDelay(s store.Status, v monitorView, captured bool) string {
+func commandForDelay(s ops.SourceStatus, v monitorView, captured bool) string {
 	switch {
-	case slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.Stuck.N > 0 }):
+	case slices.ContainsFunc(s.Destinations, func(d ops.DestinationStatus) bool { return d.Stuck.N > 0 }):
 		return "outrider list --state publishing"
 	case slices.ContainsFunc(v.SLA, func(a ops.SLAAge) bool { return a.Breached }), len(v.captureWarnings(captured, "")) > 0:
 		return "outrider doctor"
@@ -116,7 +66,6 @@ func commandForDelay(s store.Status, v monitorView, captured bool) string {
 func (v monitorView) write(w io.Writer) {
 	writeVersions(w, v.Processes)
 	writeCapture(w, v.Capture)
-	duration := func(seconds float64) string { return age(time.Duration(seconds * float64(time.Second))) }
 	for _, s := range v.SLA {
 		if s.Default && !s.Breached {
 			continue
@@ -129,16 +78,16 @@ func (v monitorView) write(w io.Writer) {
 			verdict = "BREACHED"
 		}
 		if s.Estimate {
-			oldest = "oldest event at most " + duration(s.AgeSeconds)
+			oldest = "oldest event at most " + age(duration(s.AgeSeconds))
 		} else if s.AgeSeconds > 0 {
-			oldest = "oldest event " + duration(s.AgeSeconds)
+			oldest = "oldest event " + age(duration(s.AgeSeconds))
 		}
-		fmt.Fprintf(w, "%s: SLA of %s %s; %s\n", subject, duration(s.MaxAgeSeconds), verdict, oldest)
+		fmt.Fprintf(w, "%s: SLA of %s %s; %s\n", subject, age(duration(s.MaxAgeSeconds)), verdict, oldest)
 	}
 	for _, b := range v.Breakers {
 		if b.Open > 0 {
 			fmt.Fprintf(w, "%s: circuit breaker open for %s in %d of %s: %s\n",
-				line(b.Destination, 80), duration(b.DownSeconds), b.Open, plural(b.Relays, "relay", "relays"), line(b.Error, 300))
+				line(b.Destination, 80), age(duration(b.DownSeconds)), b.Open, plural(b.Relays, "relay", "relays"), line(b.Error, 300))
 		}
 	}
 }

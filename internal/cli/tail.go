@@ -37,7 +37,7 @@ func (c *tailCmd) Run(a *app) error {
 		return err
 	}
 	next := "outrider status" + c.flags()
-	err = withService(a, &c.selection, canInspect, func(q queries) error {
+	err = withService(a, &c.selection, canInspect, func(q service) error {
 		return c.repeat(a, follow.New(follow.Config{
 			Source: q, Where: where, Last: c.Lines, Window: c.Window,
 			Notify: func(text string) { a.say("note: %s", text) },
@@ -58,7 +58,7 @@ func printTailEvent(a *app, e ops.Event) error {
 		return json.NewEncoder(a.out).Encode(e)
 	}
 	text := fmt.Sprintf("%s  %s  %-10s  %s  %s  %s  %s", stamp(e.CreatedAt), line(e.Row, 80), e.State,
-		line(cmp.Or(e.Destination, "-"), 80), line(e.Type, 40), keyText(e.Key, e.Unordered), line(why(e.Entry()), 200))
+		line(cmp.Or(e.Destination, "-"), 80), line(e.Type, 40), keyText(e.Key, e.Unordered), line(why(e), 200))
 	_, err := fmt.Fprintln(a.out, strings.TrimSpace(text))
 	return err
 }

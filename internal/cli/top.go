@@ -42,7 +42,7 @@ type topFrame struct {
 }
 
 func (c *topCmd) Run(a *app) error {
-	return withService(a, &c.selection, canInspect, func(q queries) error {
+	return withService(a, &c.selection, canInspect, func(q service) error {
 		frame := topFrame{flags: c.flags()}
 		return c.repeat(a, func(ctx context.Context) error {
 			if err := frame.update(ctx, q); err != nil {
@@ -57,7 +57,7 @@ func (c *topCmd) Run(a *app) error {
 	})
 }
 
-func (f *topFrame) update(ctx context.Context, q queries) error {
+func (f *topFrame) update(ctx context.Context, q service) error {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	status, err := q.Status(ctx, ops.StatusRequest{})
@@ -101,7 +101,7 @@ func (f *topFrame) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  source %s, table %s\n", stamp(f.At), f.Status.Source, f.Status.Table)
 	f.writeCauses(&b, f.flags)
-	writeStatus(&b, f.Status.StoreStatus())
+	writeStatus(&b, f.Status)
 	for _, d := range f.Status.Destinations {
 		if rate := f.Growth[d.Name]; rate != 0 {
 			fmt.Fprintf(&b, "%s: backlog %+.1f/s\n", d.Name, rate)

@@ -12,7 +12,7 @@ import (
 type traceCmd struct{ eventSelection }
 
 func (c *traceCmd) Run(a *app) error {
-	r, err := runQuery(a, &c.selection, queries.Trace, c.request())
+	r, err := runQuery(a, &c.selection, service.Trace, c.request())
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -112,56 +113,61 @@ type showView struct {
 
 func seconds(d time.Duration) float64 { return d.Round(time.Microsecond).Seconds() }
 
-func viewStatus(source string, s store.Status) sourceView {
+// stateOf returns the state that e.State names. Its String method returns the name that commands print.
+func stateOf(e ops.Event) store.State {
+	state, _ := filter.ParseState(e.State) // an unknown name is store.Unchanged
+	return state
+}
+
+func viewStatus(source string, s ops.SourceStatus) sourceView {
 	v := sourceView{Source: source, Destinations: []destinationView{}, Relays: []relayView{}, Warnings: s.Warnings}
 	for _, d := range s.Destinations {
 		dv := destinationView{
-			Name: d.Name, OldestPending: seconds(d.OldestPending), OldestBlocked: seconds(d.OldestBlocked),
-			OldestFailed: seconds(d.OldestFailed), Pending: d.Pending, Publishing: d.Publishing,
+			Name: d.Name, OldestPending: seconds(duration(d.OldestPendingSeconds)), OldestBlocked: seconds(duration(d.OldestBlockedSeconds)),
+			OldestFailed: seconds(duration(d.OldestFailedSeconds)), Pending: d.Pending, Publishing: d.Publishing,
 			Waiting: d.Waiting, Scheduled: d.Scheduled, Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys,
 			Excluded: d.Excluded, Leases: []leaseView{},
 		}
 		for _, l := range d.Leases {
-			dv.Leases = append(dv.Leases, leaseView{number(l.ID), l.Count, l.Owner, number(l.Epoch), seconds(l.Expires), l.Held(), l.Gone})
+			dv.Leases = append(dv.Leases, leaseView{l.ID, l.Lanes, l.Owner, l.Epoch, seconds(duration(l.ExpiresSeconds)), l.Held, l.Gone})
 		}
 		v.Destinations = append(v.Destinations, dv)
 	}
 	for _, r := range s.Relays {
-		v.Relays = append(v.Relays, relayView{r.Name, seconds(r.Seen), r.Gone})
+		v.Relays = append(v.Relays, relayView{r.Name, seconds(duration(r.SeenSeconds)), r.Gone})
 	}
 	return v
 }
 
-func viewEntry(e store.Entry) entryView {
+func viewEntry(e ops.Event) entryView {
 	return entryView{
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
-		State: e.State.String(), Reason: e.Reason, Delivery: string(e.Delivery), Attempts: e.Attempts, Class: e.Class, Message: e.Message,
-		CreatedAt: instant{e.CreatedAt.UTC()}, LastFailure: timeOrNil(e.LastFailure), DueIn: seconds(e.DueIn),
+		State: stateOf(e).String(), Reason: e.Reason, Delivery: string(e.Delivery), Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		CreatedAt: instant{e.CreatedAt.UTC()}, LastFailure: timeOrNil(e.LastFailure), DueIn: seconds(duration(e.DueInSeconds)),
 	}
 }
 
-func viewEvent(d store.Detail) eventView {
-	r := d.Record
+func viewEvent(r ops.EventDetail) eventView {
 	v := eventView{
-		Row: r.Row, Gone: d.Gone, ID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
+		Row: r.Row, Gone: r.Deleted, ID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
 		Key: r.Key, Unordered: r.Unordered, ContentType: r.ContentType, Headers: r.Headers,
 		Traceparent: r.Traceparent, Lane: r.Lane, CreatedAt: instant{r.CreatedAt.UTC()},
 		AvailableAt: timeOrNil(r.AvailableAt), Destinations: []entryView{},
 	}
-	v.Payload, v.PayloadBase64 = viewPayload(r)
-	for _, e := range d.Entries {
+	v.Payload, v.PayloadBase64 = viewPayload(r.Payload.Bytes())
+	for _, e := range r.Destinations {
 		v.Destinations = append(v.Destinations, viewEntry(e))
 	}
 	return v
 }
 
-func viewPayload(r outrider.Record) (*string, []byte) {
-	if utf8.Valid(r.Payload) {
-		s := string(r.Payload)
-		return &s, nil
+// viewPayload returns the payload as text if it is valid UTF-8, and as bytes otherwise.
+func viewPayload(content []byte) (*string, []byte) {
+	if utf8.Valid(content) {
+		return new(string(content)), nil
 	}
-	return nil, r.Payload
+	return nil, content
 }
 
 // instant is printed whatever its year: package time refuses those beyond 9999,

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -15,9 +14,12 @@ import (
 func TestFarYearsArePrinted(t *testing.T) {
 	t.Parallel()
 	far := time.Date(20000, 1, 2, 3, 4, 5, 6000, time.UTC)
-	out, err := json.Marshal(viewEntry(store.Entry{CreatedAt: far, LastFailure: far}))
-	if err != nil || strings.Count(string(out), `"20000-01-02T03:04:05.000006Z"`) != 2 {
-		t.Errorf("%s, %v", out, err)
+	st := &fakeStore{entries: []store.Entry{{Row: "1", State: store.Failed, CreatedAt: far, LastFailure: far}}}
+	for command, want := range map[string]int{"list": 2, "show 1": 3} {
+		out := call(t, st, append(strings.Fields(command), "--db", db, "-o", "json")...)
+		if strings.Count(out, `"20000-01-02T03:04:05.000006Z"`) != want {
+			t.Error(out)
+		}
 	}
 }
 
