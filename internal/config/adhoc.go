@@ -1,10 +1,12 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -15,16 +17,26 @@ import (
 // defaults is a block with nothing given. It does not look for what is needed.
 func defaults[T any]() T {
 	var v T
-	d := &decoder{dir: ".", at: map[string]position{}}
-	d.structure(&node{kind: null}, reflect.ValueOf(&v).Elem(), "")
+	setDefaults(reflect.ValueOf(&v).Elem())
 	return v
 }
 
-// The forms of the command line, as errors show them.
-const (
-	databaseForms = "use postgres://user@host:5432/database, mysql://user@host:3306/database or sqlite:path/to/file.db"
-	targetForms   = "use kafka://host:9092/topic, amqp://host:5672/exchange/routing-key, nats://host:4222/subject, redis://host:6379/stream, https://host/path, log: (standard output) or log:FILE; the target can be a template, such as {aggregate_type}-events"
-)
+func setDefaults(block reflect.Value) {
+	d := &decoder{dir: ".", at: map[string]position{}}
+	d.structure(&node{kind: null}, block, "")
+}
+
+// databaseForms is the hint for an invalid --db URL.
+const databaseForms = "use postgres://user@host:5432/database, mysql://user@host:3306/database or sqlite:path/to/file.db"
+
+// targetForms returns the hint for an invalid --to URL.
+func targetForms() string {
+	var forms []string
+	for _, b := range new(Destination).sinkBlocks() {
+		forms = append(forms, b.allocate().traits().urlForm)
+	}
+	return "use " + strings.Join(forms, ", ") + "; the target can be a template, such as {aggregate_type}-events"
+}
 
 // Dev is the name of the destination of Adhoc.
 const Dev = "dev"
@@ -55,16 +67,9 @@ func Adhoc(db, to string) (*Config, error) {
 	}
 	d.Source, d.From = s.Name, "earliest"
 	c.Destinations = []Destination{d}
-	switch {
-	case d.NATS != nil:
-		c.secrets = append(c.secrets, d.NATS.Password)
-	case d.RabbitMQ != nil:
-		c.secrets = append(c.secrets, d.RabbitMQ.Password)
-	case d.Redis != nil:
-		c.secrets = append(c.secrets, d.Redis.Password)
-	}
+	c.secrets = append(c.secrets, d.Sink().traits().password)
 	for _, p := range c.check(nil) {
-		return nil, outrider.WithHint(fmt.Errorf("%s: %s", p.Path, c.Redact(p.Message)), targetForms)
+		return nil, outrider.WithHint(fmt.Errorf("%s: %s", p.Path, c.Redact(p.Message)), targetForms())
 	}
 	return &c, nil
 }
@@ -103,83 +108,60 @@ func adhocSource(db string) (Source, error) {
 // slashInPassword matches //user:pass/word@host, where "pass" would be reported as a bad port.
 var slashInPassword = regexp.MustCompile(`^//[^/@:\[]*:\d*[^\d/@,{][^/@]*/.*@`)
 
+// sinkURL is a --to URL. It is not a url.URL, because a template has characters that no URL has.
+type sinkURL struct {
+	rest        string // after the scheme and //
+	hosts, path string // rest, cut at the first /
+}
+
 func adhocDestination(to string) (Destination, error) {
 	d := defaults[Destination]()
 	d.Name = Dev
 	scheme, rest, ok := strings.Cut(to, ":")
-	if !ok || !contains([]string{"log", "kafka", "amqp", "nats", "redis", "http", "https"}, scheme) {
-		return d, outrider.WithHint(fmt.Errorf("the destination URL %q has a missing or unsupported scheme", RedactDSN(to)), targetForms)
+	i := slices.IndexFunc(new(Destination).sinkBlocks(), func(b sinkBlock) bool { return contains(b.allocate().traits().schemes, scheme) })
+	if !ok || i < 0 {
+		return d, outrider.WithHint(fmt.Errorf("the destination URL %q has a missing or unsupported scheme", RedactDSN(to)), targetForms())
 	}
-	if scheme == "log" {
-		l := LogSink{File: Path(strings.TrimPrefix(rest, "//"))}
-		d.Log = &l
-		return d, nil
+	block := d.sinkBlocks()[i].allocate()
+	setDefaults(reflect.ValueOf(block).Elem())
+	u := sinkURL{rest: strings.TrimPrefix(rest, "//")}
+	u.hosts, u.path, _ = strings.Cut(u.rest, "/")
+	target := u.path
+	if block.traits().targetIsURL {
+		target = to
 	}
-	// Not url.Parse: a template has characters that no URL has.
-	hosts, place, _ := strings.Cut(strings.TrimPrefix(rest, "//"), "/")
-	if slashInPassword.MatchString(rest) {
+	switch {
+	case block.traits().optionalTarget:
+		return d, block.applyURL(u)
+	case slashInPassword.MatchString(rest):
 		return d, outrider.WithHint(fmt.Errorf("the destination %q is not a valid URL", RedactDSN(to)),
 			"percent-encode special characters in the password (/ is %2F)")
+	case u.hosts == "" || target == "":
+		return d, outrider.WithHint(fmt.Errorf("the destination URL %q needs a host and a target", RedactDSN(to)), targetForms())
 	}
-	if scheme == "http" || scheme == "https" {
-		h := defaults[HTTP]()
-		// It is the caller's own machine, and his own word.
-		h.Allow = []string{"127.0.0.0/8", "::1/128"}
-		d.HTTP, place = &h, to
-	}
-	if hosts == "" || place == "" {
-		return d, outrider.WithHint(fmt.Errorf("the destination URL %q needs a host and a target", RedactDSN(to)), targetForms)
-	}
-	t, err := route.ParseTemplate(place)
+	t, err := route.ParseTemplate(target)
 	if err != nil {
 		return d, err
 	}
 	d.To = &t
-	if scheme == "kafka" {
-		k := defaults[Kafka]()
-		k.Brokers = strings.Split(hosts, ",")
-		d.Kafka = &k
-		return d, nil
-	}
-	list, user, password, err := cutLogin(hosts)
-	if err != nil {
-		return d, err
-	}
-	urls := func() (out []string) {
-		for _, h := range list {
-			out = append(out, scheme+"://"+h)
-		}
-		return out
-	}
-	switch scheme {
-	case "amqp":
-		r := defaults[RabbitMQ]()
-		r.URLs, r.User, r.Password = urls(), user, password
-		d.RabbitMQ = &r
-	case "nats":
-		n := defaults[NATS]()
-		n.URLs, n.User, n.Password = urls(), user, password
-		d.NATS = &n
-	case "redis":
-		r := defaults[Redis]()
-		r.Addresses, r.User, r.Password = list, user, password
-		d.Redis = &r
-	}
-	return d, nil
+	return d, block.applyURL(u)
 }
 
-// cutLogin takes user:password@ off the addresses.
-func cutLogin(hosts string) (list []string, user string, password Secret, err error) {
-	if at := strings.LastIndexByte(hosts, '@'); at >= 0 {
-		login, rest := hosts[:at], hosts[at+1:]
-		u, err := url.Parse("x://" + login + "@h")
+// servers returns the hosts, each after prefix, and the credentials that precede them.
+func (u sinkURL) servers(prefix string) (list []string, user string, password Secret, err error) {
+	at := strings.LastIndexByte(u.hosts, '@')
+	if at >= 0 {
+		login, err := url.Parse("x://" + u.hosts[:at] + "@h")
 		if err != nil {
-			return nil, "", password, outrider.WithHint(fmt.Errorf("cannot parse the credentials in the destination URL; percent-encode special characters"), targetForms)
+			return nil, "", password, outrider.WithHint(errors.New("cannot parse the credentials in the destination URL; percent-encode special characters"), targetForms())
 		}
-		text, _ := u.User.Password()
-		user, password, hosts = u.User.Username(), NewSecret(text), rest
+		text, _ := login.User.Password()
+		user, password = login.User.Username(), NewSecret(text)
 	}
-	return strings.Split(hosts, ","), user, password, nil
+	for host := range strings.SplitSeq(u.hosts[at+1:], ",") {
+		list = append(list, prefix+host)
+	}
+	return list, user, password, nil
 }
 
 // SourceNames are the names of the sources, in the file's order.

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -213,26 +214,16 @@ func (k *checker) destinations() {
 		k.name(path+".name", d.Name, seen)
 		k.source(path+".source", d)
 		used[d.Source] = true
-		k.oneOf(path, *d, kinds{{"kafka", d.Kafka != nil}, {"rabbitmq", d.RabbitMQ != nil}, {"nats", d.NATS != nil},
-			{"redis", d.Redis != nil}, {"http", d.HTTP != nil}, {"log", d.Log != nil}})
+		var blocks kinds
+		for _, b := range d.sinkBlocks() {
+			blocks = append(blocks, kinds{{b.key, !b.field.IsNil()}}...)
+		}
+		k.oneOf(path, *d, blocks)
 		k.routes(path, d)
 		k.retry(path, d)
 		k.cloudEvents(path, d)
-		if d.Kafka != nil {
-			k.kafka(path+".kafka", d.Kafka)
-			k.debezium(path+".kafka.debezium", d)
-		}
-		if d.RabbitMQ != nil {
-			k.rabbitmq(path+".rabbitmq", d.RabbitMQ)
-		}
-		if d.NATS != nil {
-			k.nats(path+".nats", d.NATS)
-		}
-		if d.Redis != nil {
-			k.redis(path+".redis", d.Redis)
-		}
-		if d.HTTP != nil {
-			k.http(path+".http", d.HTTP)
+		for _, b := range d.givenSinks() {
+			b.check(k, path+"."+b.key, d)
 		}
 	}
 	k.workers(seen)
@@ -260,41 +251,34 @@ func (k *checker) source(path string, d *Destination) {
 }
 
 func (k *checker) routes(path string, d *Destination) {
+	keys, sinks := []string{"to", "routes"}, d.givenSinks()
+	for _, b := range d.sinkBlocks() {
+		keys = append(keys, b.key)
+	}
 	switch {
-	case !k.keysSound(path, *d, "to", "routes", "kafka", "rabbitmq", "nats", "redis", "http", "log"):
+	case !k.keysSound(path, *d, keys...):
 	case d.To != nil && len(d.Routes) > 0:
 		k.bad(path+".to", "cannot be combined with routes; remove one of them")
-	case d.To == nil && len(d.Routes) == 0 && d.Log == nil:
+	case d.To == nil && len(d.Routes) == 0 && !slices.ContainsFunc(sinks, func(b sinkBlock) bool { return b.traits().optionalTarget }):
 		k.bad(path, "has no target; set the key \"to\" or \"routes\"")
 	default:
-		k.places(path, d)
+		if i := slices.IndexFunc(sinks, func(b sinkBlock) bool { return b.traits().targetProblem != nil }); i >= 0 {
+			k.targets(path, d, sinks[i].traits().targetProblem)
+		}
 	}
 }
 
-// places looks at what a template has of its own.
-func (k *checker) places(path string, d *Destination) {
-	wrong := func(route.Template) string { return "" }
-	switch {
-	case d.Kafka != nil:
-		wrong = topic
-	case d.RabbitMQ != nil:
-		wrong = exchange
-	case d.NATS != nil:
-		wrong = subject
-	case d.HTTP != nil:
-		wrong = endpoint
-	}
-	if d.To != nil && k.sound(path+".to") && wrong(*d.To) != "" {
-		k.bad(path+".to", "invalid target %q: %s", RedactDSN(d.To.String()), wrong(*d.To))
-	}
-	if t := d.DeadLetter; t != nil && k.sound(path+".dead_letter") && wrong(*t) != "" {
-		k.bad(path+".dead_letter", "invalid target %q: %s", RedactDSN(t.String()), wrong(*t))
-	}
-	for i, r := range d.Routes {
-		at := fmt.Sprintf("%s.routes[%d].to", path, i)
-		if k.sound(at) && wrong(r.To) != "" {
-			k.bad(at, "invalid target %q: %s", RedactDSN(r.To.String()), wrong(r.To))
+// targets checks the literal parts of a destination's templates.
+func (k *checker) targets(path string, d *Destination, problem func(route.Template) string) {
+	check := func(at string, t *route.Template) {
+		if t != nil && k.sound(at) && problem(*t) != "" {
+			k.bad(at, "invalid target %q: %s", RedactDSN(t.String()), problem(*t))
 		}
+	}
+	check(path+".to", d.To)
+	check(path+".dead_letter", d.DeadLetter)
+	for i, r := range d.Routes {
+		check(fmt.Sprintf("%s.routes[%d].to", path, i), &r.To)
 	}
 }
 
@@ -313,13 +297,6 @@ func (k *checker) delays(path string, base, limit time.Duration) {
 	if limit < base && k.sound(path) {
 		k.bad(path+".cap", "is %v; must be at least base (%v)", limit, base)
 	}
-}
-
-func (k *checker) kafka(path string, c *Kafka) {
-	k.addresses(path+".brokers", c.Brokers, "set them under sasl in a configuration file")
-	k.sasl(path+".sasl", c)
-	k.topicCreation(path+".create_topics", c.CreateTopics)
-	k.tls(path+".tls", c.TLS)
 }
 
 // addresses looks at a list of host:port.
@@ -359,72 +336,10 @@ func (k *checker) urls(path string, list []string, scheme, secure, example, logi
 	}
 }
 
-func (k *checker) rabbitmq(path string, c *RabbitMQ) {
-	if !k.sound(path) {
-		return
-	}
-	k.urls(path+".urls", c.URLs, "amqp", "amqps", "amqp://host:5672/vhost", "user and password")
-	k.login(path, c.User, c.Password)
-	k.tls(path+".tls", c.TLS)
-	for i, u := range c.URLs {
-		if c.TLS != nil && strings.HasPrefix(u, "amqp:") {
-			k.bad(fmt.Sprintf("%s.urls[%d]", path, i), "uses unencrypted amqp:// although tls is set; use amqps://")
-		}
-	}
-}
-
 func (k *checker) login(path, user string, password Secret) {
 	if (user == "") != password.IsZero() {
 		k.bad(path, "user and password must be set together")
 	}
-}
-
-func (k *checker) redis(path string, c *Redis) {
-	if !k.sound(path) {
-		return
-	}
-	k.addresses(path+".addresses", c.Addresses, "use the keys user and password")
-	cluster := c.Cluster || len(c.Addresses) > 1 && c.Master == ""
-	switch {
-	case c.User != "" && c.Password.IsZero():
-		k.bad(path+".user", "requires password")
-	case c.SentinelUser != "" && c.SentinelPassword.IsZero():
-		k.bad(path+".sentinel_user", "requires sentinel_password")
-	case c.Cluster && c.Master != "":
-		k.bad(path+".cluster", "cannot be combined with master; use either Redis Cluster or Sentinel")
-	case cluster && c.Database != 0:
-		k.bad(path+".database", "is %d; Redis Cluster supports only database 0", c.Database)
-	case cluster && c.Replicas != 0:
-		k.bad(path+".replicas", "is %d; waiting for replicas is not supported with Redis Cluster, so remove this key", c.Replicas)
-	}
-	k.tls(path+".tls", c.TLS)
-}
-
-func (k *checker) http(path string, c *HTTP) {
-	for i, a := range c.Allow {
-		if _, err := netip.ParsePrefix(a); err != nil && k.sound(fmt.Sprintf("%s.allow[%d]", path, i)) {
-			k.bad(fmt.Sprintf("%s.allow[%d]", path, i), "is %q; expected a CIDR range such as 10.0.0.0/8, or 127.0.0.1/32 for one address", a)
-		}
-	}
-	k.tls(path+".tls", c.TLS)
-}
-
-func (k *checker) nats(path string, c *NATS) {
-	if !k.sound(path) {
-		return
-	}
-	k.urls(path+".urls", c.URLs, "nats", "tls", "nats://host:4222", "user and password, token, nkey_file or creds_file")
-	logins := 0
-	for _, given := range []bool{c.User != "" || !c.Password.IsZero(), !c.Token.IsZero(), c.NKeyFile != "", c.CredsFile != ""} {
-		if given {
-			logins++
-		}
-	}
-	if logins > 1 {
-		k.bad(path, "has more than one authentication method; keep one of: user and password, token, nkey_file, creds_file")
-	}
-	k.login(path, c.User, c.Password)
-	k.tls(path+".tls", c.TLS)
 }
 
 func (k *checker) tls(path string, t *TLS) {

@@ -42,12 +42,8 @@ func (k *checker) relayFiles() {
 		k.directories(fmt.Sprintf("sources[%d]", i), s)
 	}
 	for i, d := range k.Destinations {
-		switch path := fmt.Sprintf("destinations[%d]", i); {
-		case d.Log != nil && d.Log.File != "":
-			k.writable(path+".log.file", string(d.Log.File))
-		case d.NATS != nil:
-			k.readable(path+".nats.nkey_file", d.NATS.NKeyFile)
-			k.readable(path+".nats.creds_file", d.NATS.CredsFile)
+		if check := d.Sink().traits().checkFiles; check != nil {
+			check(k, fmt.Sprintf("destinations[%d].%s", i, d.sinkKey()))
 		}
 	}
 }
@@ -221,49 +217,3 @@ func portOf(u *url.URL) string {
 func literals(t route.Template) string { return field.ReplaceAllString(t.String(), "x") }
 
 var field = regexp.MustCompile(`\{[^}]*\}`)
-
-// subject says what no subject of NATS can have.
-func subject(t route.Template) string {
-	switch s := literals(t); {
-	case strings.ContainsAny(s, " \t\r\n"):
-		return "a NATS subject cannot contain white space"
-	case strings.ContainsAny(s, "*>"):
-		return "cannot publish to a NATS subject with a wildcard (* or >)"
-	case strings.HasPrefix(s, "."), strings.HasSuffix(s, "."), strings.Contains(s, ".."):
-		return "a NATS subject cannot have leading, trailing or consecutive dots"
-	}
-	return ""
-}
-
-// exchange says what is no place of RabbitMQ.
-func exchange(t route.Template) string {
-	if strings.Trim(literals(t), "/") == "" {
-		return "expected EXCHANGE/ROUTING_KEY or /QUEUE"
-	}
-	return ""
-}
-
-// endpoint says what is no URL of one.
-func endpoint(t route.Template) string {
-	if strings.HasPrefix(t.String(), "{") {
-		return "" // the event says it all
-	}
-	u, err := url.Parse(literals(t))
-	switch {
-	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return "expected an HTTP URL, such as https://host/path"
-	case u.User != nil:
-		return "the URL must not contain credentials; set Authorization under http.headers"
-	}
-	return ""
-}
-
-// topic says what no topic of Kafka can have.
-func topic(t route.Template) string {
-	if strings.IndexFunc(literals(t), func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("._-", r))
-	}) >= 0 {
-		return "a Kafka topic name can contain only ASCII letters, digits, dots, _ and -"
-	}
-	return ""
-}

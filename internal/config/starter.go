@@ -103,7 +103,7 @@ func (s *starter) render(name string) ([]byte, error) {
 		"password": func(p Secret) string {
 			return "{env: " + s.variable("OUTRIDER_BROKER_PASSWORD", "the destination's password", p) + "}"
 		},
-	}).Parse(starterTemplate)
+	}).Parse(`{{define "sink"}}` + s.Destination.Sink().traits().starter + "{{end}}" + starterTemplate)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (s *starter) DSN() string {
 // Target returns the value of the key to.
 func (s *starter) Target() string {
 	target := s.Destination.To.String()
-	if s.Destination.HTTP == nil || RedactDSN(target) == target {
+	if !s.Destination.Sink().traits().targetIsURL || RedactDSN(target) == target {
 		return yamlText(target)
 	}
 	return `"${` + s.variable("OUTRIDER_WEBHOOK_URL", "the webhook URL, with its credentials", NewSecret(target)) + `}"`

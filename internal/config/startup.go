@@ -167,7 +167,7 @@ var zoneOffset = regexp.MustCompile(`^[+-]\d\d:\d\d$`)
 
 // destinationDriver reports the error of a sink at the target or the block that causes it.
 func (k *checker) destinationDriver(path string, d Destination, check func(Destination) error) {
-	block, d := path+"."+d.kind(), d.withoutTLS()
+	block, d := path+"."+d.sinkKey(), d.withoutTLS()
 	if !k.sound(block) || check(d) == nil {
 		return
 	}
@@ -237,49 +237,4 @@ func (s *Source) sameDatabase(other Source) bool {
 		return s.MySQL.DSN.Reveal() == other.MySQL.DSN.Reveal()
 	}
 	return s.Postgres.DSN.Reveal() == other.Postgres.DSN.Reveal()
-}
-
-// kind returns the key of the destination's sink.
-func (d Destination) kind() string {
-	switch {
-	case d.Kafka != nil:
-		return "kafka"
-	case d.RabbitMQ != nil:
-		return "rabbitmq"
-	case d.NATS != nil:
-		return "nats"
-	case d.Redis != nil:
-		return "redis"
-	case d.HTTP != nil:
-		return "http"
-	}
-	return "log"
-}
-
-// withoutTLS returns a copy for which a driver reads no certificates. They can come from a pipe,
-// which only the relay may read.
-func (d Destination) withoutTLS() Destination {
-	switch {
-	case d.Kafka != nil:
-		d.Kafka = new(*d.Kafka)
-		d.Kafka.TLS = nil
-		if s := d.Kafka.SASL; s != nil && s.OAuth != nil {
-			d.Kafka.SASL = new(*s)
-			d.Kafka.SASL.OAuth = new(*s.OAuth)
-			d.Kafka.SASL.OAuth.TLS = nil
-		}
-	case d.RabbitMQ != nil:
-		d.RabbitMQ = new(*d.RabbitMQ)
-		d.RabbitMQ.TLS = nil
-	case d.NATS != nil:
-		d.NATS = new(*d.NATS)
-		d.NATS.TLS = nil
-	case d.Redis != nil:
-		d.Redis = new(*d.Redis)
-		d.Redis.TLS = nil
-	case d.HTTP != nil:
-		d.HTTP = new(*d.HTTP)
-		d.HTTP.TLS = nil
-	}
-	return d
 }

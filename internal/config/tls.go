@@ -33,29 +33,13 @@ func (c *Config) TLSBlocks() (blocks []TLSBlock) {
 		}
 	}
 	for i, d := range c.Destinations {
-		add(d.tls(), "destination/"+d.Name, "destinations[%d].%s.tls", i, d.kind())
-		if k := d.Kafka; k != nil && k.SASL != nil && k.SASL.OAuth != nil {
-			add(k.SASL.OAuth.TLS, "oauth/"+d.Name, "destinations[%d].kafka.sasl.oauth.tls", i)
+		if t := d.Sink().traits().tls; t != nil {
+			add(*t, "destination/"+d.Name, "destinations[%d].%s.tls", i, d.sinkKey())
 		}
+		add(d.Kafka.oauthTLS(), "oauth/"+d.Name, "destinations[%d].kafka.sasl.oauth.tls", i)
 	}
 	for i, w := range c.Workers {
 		add(w.HTTP.TLS, "worker/"+w.Name, "workers[%d].http.tls", i)
 	}
 	return blocks
-}
-
-func (d Destination) tls() *TLS {
-	switch {
-	case d.Kafka != nil:
-		return d.Kafka.TLS
-	case d.RabbitMQ != nil:
-		return d.RabbitMQ.TLS
-	case d.NATS != nil:
-		return d.NATS.TLS
-	case d.Redis != nil:
-		return d.Redis.TLS
-	case d.HTTP != nil:
-		return d.HTTP.TLS
-	}
-	return nil
 }

@@ -2,10 +2,7 @@ package config
 
 import (
 	"fmt"
-	"net/netip"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -71,8 +68,12 @@ func (k *checker) advise() {
 		}
 	}
 	for i, d := range k.Destinations {
-		k.destinationAdvice(fmt.Sprintf("destinations[%d]", i), d)
-		k.targetAdvice(fmt.Sprintf("destinations[%d]", i), d)
+		path := fmt.Sprintf("destinations[%d]", i)
+		k.destinationAdvice(path, d)
+		k.targetAdvice(path, d)
+		if advise := d.Sink().traits().advise; advise != nil {
+			advise(k, path, d)
+		}
 	}
 	for _, t := range k.TLSBlocks() {
 		if t.InsecureSkipVerify && t.CAFile != "" {
@@ -140,27 +141,11 @@ func (k *checker) destinationAdvice(path string, d Destination) {
 		k.warn(CodeConflict, path+".from", "has no effect on a table that records delivery in its rows, so all pending events are sent",
 			"remove it; before the first start, mark the rows that must not be sent as delivered")
 	}
-	if d.Redis != nil && d.Redis.MaxLen > 0 {
-		k.warn(CodeConflict, path+".redis.max_len", "makes Redis delete old stream entries even if they have not been read",
-			"remove it, or keep it well above the consumers' largest backlog")
-	}
-	shadowed := func(key string, timeout time.Duration) {
-		if _, given := k.at[path+key]; given && timeout > d.PublishTimeout {
-			k.warn(CodeConflict, path+key, fmt.Sprintf("is %v, but publish_timeout cancels the whole batch after %v", timeout, d.PublishTimeout),
-				"raise the destination's publish_timeout")
-		}
-	}
-	switch {
-	case d.HTTP != nil:
-		shadowed(".http.timeout", d.HTTP.Timeout)
-	case d.Kafka != nil:
-		shadowed(".kafka.delivery_timeout", d.Kafka.DeliveryTimeout)
-	case d.RabbitMQ != nil:
-		shadowed(".rabbitmq.confirm_timeout", d.RabbitMQ.ConfirmTimeout)
-	case d.NATS != nil:
-		shadowed(".nats.ack_timeout", d.NATS.AckTimeout)
-	case d.Redis != nil:
-		shadowed(".redis.timeout", d.Redis.Timeout)
+	t := d.Sink().traits()
+	key := path + "." + d.sinkKey() + "." + t.timeoutKey
+	if _, given := k.at[key]; given && t.timeout > d.PublishTimeout {
+		k.warn(CodeConflict, key, fmt.Sprintf("is %v, but publish_timeout cancels the whole batch after %v", t.timeout, d.PublishTimeout),
+			"raise the destination's publish_timeout")
 	}
 }
 
@@ -169,16 +154,7 @@ func (k *checker) targetAdvice(path string, d Destination) {
 		k.warn(CodeConflict, fmt.Sprintf("%s.routes[%d].to", path, i+1), "is never used, because an earlier route matches every event",
 			"move the route without match to the end")
 	}
-	if d.To == nil {
-		return
-	}
-	if d.DeadLetter != nil && d.DeadLetter.String() == d.To.String() {
+	if d.To != nil && d.DeadLetter != nil && d.DeadLetter.String() == d.To.String() {
 		k.warn(CodeConflict, path+".dead_letter", "is the same as to, so consumers receive FAILED events as if they had been delivered", "choose another target")
-	}
-	if u, err := url.Parse(constantOrigin.FindString(d.To.String())); err == nil && d.HTTP != nil && len(d.HTTP.Allow) == 0 {
-		if ip, err := netip.ParseAddr(strings.Replace(u.Hostname(), "localhost", "127.0.0.1", 1)); err == nil && (ip.IsLoopback() || ip.IsPrivate()) {
-			k.warn(CodeConflict, path+".to", u.Hostname()+" is not a public address, so the relay sends nothing to it",
-				fmt.Sprintf(`to permit it, add allow: ["%s"] under http`, netip.PrefixFrom(ip, ip.BitLen())))
-		}
 	}
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"net/netip"
 	"net/url"
 	"reflect"
 	"regexp"
@@ -34,7 +33,7 @@ func (k *checker) workers(names map[string]bool) {
 		target := w.Endpoint()
 		k.source(path+".source", &target)
 		w.Source = target.Source
-		k.http(path+".http", target.HTTP)
+		target.HTTP.check(k, path+".http", &target)
 		k.statusCodes(path+".http.success", w.HTTP.Success, 200, 299)
 		k.statusCodes(path+".http.unavailable", w.HTTP.Unavailable, 300, 599)
 		if w.SLA != nil && k.sound(path+".sla") {
@@ -72,14 +71,13 @@ func (k *checker) workerURL(path string, w *Worker) {
 	switch {
 	case err != nil || u.Hostname() == "":
 		k.bad(path+".url", "expected an HTTP URL with a fixed host, such as http://127.0.0.1:8080/tasks")
-	case endpoint(w.URL) != "":
-		k.bad(path+".url", "%s", endpoint(w.URL))
+	case httpURLProblem(w.URL) != "":
+		k.bad(path+".url", "%s", httpURLProblem(w.URL))
 	case portOf(u) != "":
 		k.bad(path+".url", "%s", portOf(u))
 	case len(w.HTTP.Allow) == 0: // other cases are detected when the worker connects
-		ip, err := netip.ParseAddr(strings.Replace(u.Hostname(), "localhost", "127.0.0.1", 1))
-		if err == nil && (ip.IsLoopback() || ip.IsPrivate()) {
-			k.bad(path+".url", `%s is not a public address; to permit it, add http: {allow: ["%s"]}`, u.Hostname(), netip.PrefixFrom(ip, ip.BitLen()))
+		if network, ok := privateNetwork(u); ok {
+			k.bad(path+".url", `%s is not a public address; to permit it, add http: {allow: ["%s"]}`, u.Hostname(), network)
 		}
 	}
 }
