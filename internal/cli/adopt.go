@@ -11,8 +11,8 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/dburl"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -52,7 +52,7 @@ func (c *adoptCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	db, dialect, err := daemon.LookDB(src)
+	db, dialect, err := drivers.OpenExistingDB(src)
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (c *adoptCmd) Run(a *app) error {
 	}
 	r, err := c.inspect(a, db, src)
 	if err != nil {
-		return daemon.Explain(err)
+		return drivers.Explain(err)
 	}
 	if r.Configured() { // doctor reports them, because it also knows the destinations
 		r.Finding = slices.DeleteFunc(r.Finding, func(f adopt.Finding) bool { return f.Name == adopt.NullPayloads })

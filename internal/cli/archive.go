@@ -12,7 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -52,11 +52,11 @@ func (f *archiveFlags) with(a *app, names []string, run func(archiveSelection) e
 		return outrider.WithHint(fmt.Errorf("source %s has no archive", src.Name), "set retention.archive; see docs/guides/archiving.md")
 	}
 	s := archiveSelection{source: src, all: len(names) == 0, names: names}
-	if s.db, s.dialect, err = daemon.LookDB(src); err != nil {
+	if s.db, s.dialect, err = drivers.OpenExistingDB(src); err != nil {
 		return err
 	}
 	defer s.db.Close()
-	if s.Archive, err = daemon.OpenArchive(src, src.Retention.Archive, s.db); err != nil {
+	if s.Archive, err = drivers.OpenArchive(src, src.Retention.Archive, s.db); err != nil {
 		return err
 	}
 	if len(names) == 0 {
@@ -91,7 +91,7 @@ func (s archiveSelection) report(a *app, verify bool) error {
 			views, failures = append(views, archiveView{ArchiveInfo: listed}), append(failures, missingArchive(a, name))
 			continue
 		}
-		info, err := daemon.DescribeArchive(a.ctx, s.Archive, name)
+		info, err := drivers.DescribeArchive(a.ctx, s.Archive, name)
 		info.Record = listed.Record
 		v := archiveView{ArchiveInfo: info}
 		if err == nil && verify {

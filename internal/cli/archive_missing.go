@@ -6,7 +6,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -14,7 +14,7 @@ import (
 // It only warns if it cannot read the records, so that files can be checked while the database is down.
 func (s archiveSelection) inventory(a *app) (found ops.ArchiveInventory) {
 	if s.all {
-		err := daemon.WithRetention(a.config, s.source, func(r *ops.Retention) (err error) {
+		err := drivers.WithRetention(a.config, s.source, func(r *ops.Retention) (err error) {
 			found, err = r.ArchiveInventory(a.ctx)
 			return err
 		})
@@ -63,7 +63,7 @@ func (c *archiveForgetCmd) Run(a *app) error {
 		return usagef("specify exactly one of archive names, --older-than and --all")
 	}
 	return c.with(a, nil, func(s archiveSelection) error {
-		return daemon.WithRetention(a.config, s.source, func(r *ops.Retention) error {
+		return drivers.WithRetention(a.config, s.source, func(r *ops.Retention) error {
 			forgotten, err := r.ForgetArchives(a.ctx, a.actor(), request)
 			if err != nil {
 				return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -33,12 +33,12 @@ func archivePayload(t *testing.T, file string, payload []byte) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, _, err := daemon.LookDB(c.Sources[0])
+	db, _, err := drivers.OpenExistingDB(c.Sources[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	a, err := daemon.OpenArchive(c.Sources[0], c.Sources[0].Retention.Archive, db)
+	a, err := drivers.OpenArchive(c.Sources[0], c.Sources[0].Retention.Archive, db)
 	if err != nil {
 		t.Fatal(err)
 	}

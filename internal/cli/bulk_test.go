@@ -16,7 +16,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -101,7 +101,7 @@ func massFailure(t *testing.T, dsn string, n int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, dialect, err := daemon.OpenDB(c.Sources[0])
+	db, dialect, err := drivers.OpenDB(c.Sources[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func withMishap(t *testing.T, after func(call int) error, args ...string) string
 	var out, errs strings.Builder
 	a := &app{ctx: ctx, in: strings.NewReader(""), out: &out, err: &errs}
 	a.open = func(ctx context.Context, src config.Source, log *slog.Logger) (store.Store, error) {
-		st, err := daemon.OpenInspector(ctx, src, log)
+		st, err := drivers.OpenInspector(ctx, src, log)
 		if err != nil {
 			return nil, err
 		}
@@ -266,7 +266,7 @@ func execute(t *testing.T, dsn, statement string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, _, err := daemon.OpenDB(c.Sources[0])
+	db, _, err := drivers.OpenDB(c.Sources[0])
 	if err != nil {
 		t.Fatal(err)
 	}

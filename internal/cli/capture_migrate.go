@@ -8,7 +8,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -22,9 +22,9 @@ func (c *migrateUpCmd) installCapture(a *app, src config.Source, db migrateDB) (
 			return nil, err
 		}
 	}
-	installer := daemon.CaptureAdmin(db, src.Dialect())
+	installer := drivers.CaptureAdmin(db, src.Dialect())
 	installer.Warn = a.captureWarning
-	result, err := installer.Install(a.ctx, daemon.CaptureSpec(src))
+	result, err := installer.Install(a.ctx, drivers.CaptureSpec(src))
 	return &result, err
 }
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sink"
@@ -30,7 +30,7 @@ func addWaiting(t *testing.T, r *retentionDB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st, err := daemon.OpenStore(t.Context(), c.Sources[0], log)
+	st, err := drivers.OpenStore(t.Context(), c.Sources[0], log)
 	if err != nil {
 		t.Fatal(err)
 	}

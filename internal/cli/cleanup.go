@@ -14,7 +14,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -48,11 +48,11 @@ func cleanupCommand(name string, s *selection, table string) string {
 	return command
 }
 
-func (s *cleanupSelection) jobs(a *app, sources []config.Source) ([]daemon.CleanupJob, error) {
-	var jobs []daemon.CleanupJob
+func (s *cleanupSelection) jobs(a *app, sources []config.Source) ([]drivers.CleanupJob, error) {
+	var jobs []drivers.CleanupJob
 	var tables []string
 	for _, src := range sources {
-		for _, job := range daemon.CleanupJobs(a.config, src) {
+		for _, job := range drivers.CleanupJobs(a.config, src) {
 			tables = append(tables, job.Table)
 			if s.Table == "" || s.Table == job.Table {
 				jobs = append(jobs, job)
@@ -72,7 +72,7 @@ func (s *cleanupSelection) jobs(a *app, sources []config.Source) ([]daemon.Clean
 
 // forEach calls action for each selected job, even after another job has failed. It returns
 // all errors, with the hint of the first that has one.
-func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(daemon.CleanupJob) error) error {
+func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(drivers.CleanupJob) error) error {
 	jobs, err := s.jobs(a, sources)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(
 		}
 		failures = append(failures, fmt.Sprintf("source %s, table %s: %v", job.Source.Name, job.Table, err))
 		flags := s.database().of(job.Source.Name, len(a.config.Sources) > 1).flags()
-		hint = cmp.Or(hint, runnable(outrider.Hint(daemon.Explain(err)), flags))
+		hint = cmp.Or(hint, runnable(outrider.Hint(drivers.Explain(err)), flags))
 	}
 	if len(failures) > 0 {
 		return outrider.WithHint(errors.New(printable(strings.Join(failures, "; "))), hint)
@@ -98,7 +98,7 @@ func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(
 }
 
 // cleanupProgress returns a function that reports a run's totals every two seconds.
-func cleanupProgress(a *app, job daemon.CleanupJob) func(ops.Run) {
+func cleanupProgress(a *app, job drivers.CleanupJob) func(ops.Run) {
 	last := time.Now()
 	return func(r ops.Run) {
 		if r.Outcome != ops.Running || time.Since(last) < 2*time.Second {
@@ -147,7 +147,7 @@ func (c *cleanupRunCmd) Run(a *app) error {
 		return err
 	}
 	var view cleanupView
-	err = c.forEach(a, sources, func(job daemon.CleanupJob) error {
+	err = c.forEach(a, sources, func(job drivers.CleanupJob) error {
 		cleaner, err := job.Open(ctx, a.logger(config.Log{Level: "warn"}), cleanupProgress(a, job), nil)
 		if err != nil {
 			return err

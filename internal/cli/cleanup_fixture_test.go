@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -79,7 +79,7 @@ func (r *retentionDB) connect(t *testing.T, dsn string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.db, _, err = daemon.OpenDB(c.Sources[0]); err != nil {
+	if r.db, _, err = drivers.OpenDB(c.Sources[0]); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.db.Close() })
@@ -215,8 +215,8 @@ func (r *retentionDB) wantArchived(t *testing.T, file string, want int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	src := daemon.CleanupJobs(c, c.Sources[0])[0].Source
-	a, err := daemon.OpenArchive(src, src.Retention.Archive, r.db)
+	src := drivers.CleanupJobs(c, c.Sources[0])[0].Source
+	a, err := drivers.OpenArchive(src, src.Retention.Archive, r.db)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -102,7 +102,7 @@ type app struct {
 	out, err io.Writer
 	args     []string
 	json     bool
-	// open is daemon.OpenInspector; tests put in a store of theirs.
+	// open is drivers.OpenInspector; tests put in a store of theirs.
 	open func(context.Context, config.Source, *slog.Logger) (store.Store, error)
 	// command is which one it is, for hints.
 	command string
@@ -120,7 +120,7 @@ type app struct {
 
 // Run runs the command line and returns the exit code.
 func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	a := &app{ctx: ctx, in: in, out: out, err: errOut, open: daemon.OpenInspector}
+	a := &app{ctx: ctx, in: in, out: out, err: errOut, open: drivers.OpenInspector}
 	return a.run(args)
 }
 

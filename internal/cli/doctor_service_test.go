@@ -11,18 +11,18 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
 
-func serviceOfFile(t *testing.T, file string) *daemon.Service {
+func serviceOfFile(t *testing.T, file string) *drivers.Service {
 	t.Helper()
 	c, err := config.Load(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := daemon.OpenService(t.Context(), c, c.Sources[0], slog.Default())
+	s, err := drivers.OpenService(t.Context(), c, c.Sources[0], slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -38,7 +38,7 @@ func call(t *testing.T, st store.Store, args ...string) string {
 
 func callWithin(ctx context.Context, st store.Store, args ...string) string {
 	var out, errs strings.Builder
-	a := &app{ctx: ctx, in: strings.NewReader(""), out: &out, err: &errs, open: daemon.OpenInspector}
+	a := &app{ctx: ctx, in: strings.NewReader(""), out: &out, err: &errs, open: drivers.OpenInspector}
 	if st != nil {
 		a.open = func(context.Context, config.Source, *slog.Logger) (store.Store, error) { return st, nil }
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/debezium/connector"
+	"github.com/outrider-dev/outrider/internal/drivers"
 )
 
 type importCmd struct {
@@ -51,14 +51,14 @@ func (c *importDebeziumCmd) Run(a *app) error {
 		if src.Postgres == nil {
 			return usagef("--db must be the connector's PostgreSQL database")
 		}
-		if options.DB, _, err = daemon.LookDB(src); err != nil {
+		if options.DB, _, err = drivers.OpenExistingDB(src); err != nil {
 			return err
 		}
 		defer options.DB.Close() // nothing was written
 	}
 	result, err := connector.Convert(a.ctx, settings, options)
 	if err != nil {
-		return daemon.Explain(err)
+		return drivers.Explain(err)
 	}
 	return a.print(result, func(w io.Writer) {
 		fmt.Fprint(w, result.YAML)

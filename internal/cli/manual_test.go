@@ -10,8 +10,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 )
 
@@ -89,7 +89,7 @@ func runManualSQL(t *testing.T, dsn string, b doctest.Block) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pool, _, err := daemon.OpenDB(c.Sources[0])
+	pool, _, err := drivers.OpenDB(c.Sources[0])
 	if err != nil {
 		t.Fatal(err)
 	}

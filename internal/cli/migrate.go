@@ -12,7 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -61,7 +61,7 @@ func (s *schema) options(a *app) (migrate.Options, error) {
 		}
 		o.Dialect = src.Dialect()
 		if s.Set == "" {
-			o.Set = daemon.TableSet(src)
+			o.Set = drivers.TableSet(src)
 		}
 	}
 	switch {
@@ -113,7 +113,7 @@ func (s *schema) alsoTasks(a *app, src config.Source) bool {
 // existing is open for what makes no sense on a file that is not there: SQLite
 // would make an empty one.
 func (s *schema) existing(a *app, f func(src config.Source, o migrate.Options, db migrateDB) error) error {
-	return s.open(a, daemon.LookDB, func(src config.Source, o migrate.Options, db migrateDB) error {
+	return s.open(a, drivers.OpenExistingDB, func(src config.Source, o migrate.Options, db migrateDB) error {
 		if src.SQLite != nil {
 			if _, err := os.Stat(string(src.SQLite.Path)); err != nil {
 				return &ended{outrider.WithHint(err, "create the database: outrider migrate up"+s.flags()), s.absent}
@@ -141,7 +141,7 @@ func (s *schema) open(a *app, by func(config.Source) (*sql.DB, outrider.Dialect,
 	if s.Dialect != "" && o.Dialect != dialect {
 		return usagef("--dialect %s does not match the database, which is %s", s.Dialect, dialect)
 	}
-	return daemon.Explain(f(src, o, db))
+	return drivers.Explain(f(src, o, db))
 }
 
 type stepsView struct {
@@ -190,14 +190,14 @@ func (*migrateUpCmd) Help() string {
 
 func (c *migrateUpCmd) Run(a *app) error {
 	checked := func(src config.Source) (*sql.DB, outrider.Dialect, error) {
-		warnings, err := daemon.Check(a.ctx, a.config, config.ToMigrate)
+		warnings, err := drivers.Check(a.ctx, a.config, config.ToMigrate)
 		if err != nil {
 			return nil, 0, err
 		}
 		for _, w := range warnings {
 			a.say("warning: %s", w)
 		}
-		return daemon.OpenDB(src)
+		return drivers.OpenDB(src)
 	}
 	return c.open(a, checked, func(src config.Source, o migrate.Options, db migrateDB) error {
 		steps, err := migrate.Up(a.ctx, db, o)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/grants"
 )
 
@@ -71,7 +71,7 @@ func (c *migrateGrantsCmd) deployment(a *app) (d grants.Deployment, err error) {
 	case src.Postgres == nil && (c.Schema != "" || slices.Contains(c.With, string(grants.Doorbell))):
 		return d, usagef("--schema and --with doorbell require PostgreSQL")
 	}
-	if d, err = daemon.Deployment(a.config, src); err != nil {
+	if d, err = drivers.Deployment(a.config, src); err != nil {
 		return d, err
 	}
 	d.Schema = cmp.Or(c.Schema, d.Schema, "public")

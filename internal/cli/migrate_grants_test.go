@@ -14,7 +14,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/inbox"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/grants"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -206,7 +206,7 @@ func (g *grantedDB) runTask() {
 	_, err = outbox.AddTasks(t.Context(), g.as(grants.App, "").db, outrider.Task{Type: "mail", Payload: []byte("{}")})
 	g.check(err)
 	src.OfTasks()
-	st, err := daemon.OpenStore(t.Context(), *src, slog.Default())
+	st, err := drivers.OpenStore(t.Context(), *src, slog.Default())
 	g.check(err)
 	defer st.Close()
 	type taskStore interface {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 )
 
 type migrateDB = *sql.DB
@@ -89,7 +89,7 @@ type routeView struct {
 }
 
 func viewPlace(d config.Destination) placeView {
-	v := placeView{Name: d.Name, Place: daemon.Place(d), Match: d.Match.String()}
+	v := placeView{Name: d.Name, Place: d.Address(), Match: d.Match.String()}
 	for _, r := range d.Routes {
 		v.Routes = append(v.Routes, routeView{r.Match.String(), config.RedactDSN(r.To.String())})
 	}
@@ -119,7 +119,7 @@ func (c *validateCmd) Run(a *app) error {
 	var warnings []config.Warning
 	if err == nil {
 		a.redact = cfg.Redact
-		warnings, err = daemon.Check(a.ctx, cfg, config.ToValidate)
+		warnings, err = drivers.Check(a.ctx, cfg, config.ToValidate)
 	}
 	var invalid *config.Error
 	if errors.As(err, &invalid) && a.json {

@@ -26,6 +26,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 )
 
@@ -152,7 +153,7 @@ func enqueue(t *testing.T, dsn string, count int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, dialect, err := daemon.OpenDB(c.Sources[0])
+	db, dialect, err := drivers.OpenDB(c.Sources[0])
 	if err != nil {
 		t.Fatal(err)
 	}

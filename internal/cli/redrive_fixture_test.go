@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -64,7 +64,7 @@ func (r *redriveDB) startRelay() {
 	log := slog.New(slog.DiscardHandler)
 	c, err := config.Adhoc(r.relay, "")
 	r.check(err)
-	st, err := daemon.OpenStore(r.t.Context(), c.Sources[0], log)
+	st, err := drivers.OpenStore(r.t.Context(), c.Sources[0], log)
 	r.check(err)
 	engine, err := relay.New(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
 		{Name: "orders", Sink: memsink.New(memsink.Config{Decide: r.receive}), FromEarliest: true},

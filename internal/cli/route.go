@@ -10,7 +10,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -136,13 +135,13 @@ func find(a *app, src config.Source, id string, s *selection) (*outrider.Record,
 
 // routed tells what a destination would do with an event.
 func routed(d config.Destination, rec *outrider.Record) routedView {
-	kind, _, _ := strings.Cut(daemon.Place(d), ":")
+	kind, _, _ := strings.Cut(d.Address(), ":")
 	v := routedView{Source: d.Source, Destination: d.Name, Kind: kind, Result: "sent"}
 	if !d.Match.Match(rec) {
 		v.Result = notMatched
 		return v
 	}
-	rules := daemon.Routes(d)
+	rules := d.Rules()
 	if len(rules) == 0 {
 		return v
 	}

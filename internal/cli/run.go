@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -158,7 +159,7 @@ func (c *devCmd) Run(a *app) error {
 	if err := c.prepare(a, cfg.Sources[0]); err != nil {
 		return err
 	}
-	a.say("%s -> %s", config.RedactDSN(c.DB), daemon.Place(cfg.Destinations[0]))
+	a.say("%s -> %s", config.RedactDSN(c.DB), cfg.Destinations[0].Address())
 	s := selection{DB: c.DB}
 	a.flags = s.flags()
 	if err := c.tellBefore(a, cfg, &s); err != nil {
@@ -169,7 +170,7 @@ func (c *devCmd) Run(a *app) error {
 
 // prepare makes the tables in a database that has none.
 func (c *devCmd) prepare(a *app, src config.Source) error {
-	db, dialect, err := daemon.OpenDB(src)
+	db, dialect, err := drivers.OpenDB(src)
 	if err != nil {
 		return err
 	}
@@ -177,12 +178,12 @@ func (c *devCmd) prepare(a *app, src config.Source) error {
 	o := migrate.Options{Dialect: dialect}
 	err = migrate.Check(a.ctx, db, o)
 	if !errors.Is(err, migrate.ErrMissing) {
-		return daemon.Explain(err)
+		return drivers.Explain(err)
 	}
 	a.say("%s has no outbox yet: creating the tables (to see the SQL: outrider migrate sql --dialect %s)",
 		config.RedactDSN(c.DB), dialect)
 	_, err = migrate.Up(a.ctx, db, o)
-	return daemon.Explain(err)
+	return drivers.Explain(err)
 }
 
 // tellBefore says that there are events which dev will not send: those that an

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -28,7 +29,7 @@ func (d *Daemon) adminSources(ctx context.Context, c *config.Config) []admin.Sou
 	for _, src := range c.Sources {
 		for _, tasks := range []bool{false, true} {
 			ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-			lazy := &lazyService{cancel: cancel, open: func() (*Service, error) { return openAdminService(ctx, c, src, tasks, d.log) }}
+			lazy := &lazyService{cancel: cancel, open: func() (*drivers.Service, error) { return openAdminService(ctx, c, src, tasks, d.log) }}
 			d.cleanups.add("admin connections of source "+src.Name, lazy.close)
 			sources = append(sources, admin.Source{Name: src.Name, Tasks: tasks, Open: lazy.get})
 		}
@@ -36,13 +37,13 @@ func (d *Daemon) adminSources(ctx context.Context, c *config.Config) []admin.Sou
 	return sources
 }
 
-func openAdminService(ctx context.Context, c *config.Config, src config.Source, tasks bool, log *slog.Logger) (*Service, error) {
+func openAdminService(ctx context.Context, c *config.Config, src config.Source, tasks bool, log *slog.Logger) (*drivers.Service, error) {
 	ctx, cancel := context.WithTimeout(ctx, adminOpenTimeout)
 	defer cancel()
 	if tasks {
 		src.OfTasks()
 	}
-	s, err := OpenService(ctx, c, src, log.With("source", src.Name))
+	s, err := drivers.OpenService(ctx, c, src, log.With("source", src.Name))
 	if tasks && !src.TasksOnly() && errors.Is(err, migrate.ErrMissing) {
 		return nil, outrider.WithHint(fmt.Errorf("task table %w in source %s", ops.ErrNotFound, src.Name), "to use tasks, run: outrider migrate up --set tasks")
 	} else if err != nil {
@@ -64,7 +65,7 @@ func checkConsoleSources(ctx context.Context, o Options) error {
 			case err == nil:
 				s.Close()
 				return nil
-			case isUnreachable(err), errors.Is(err, io.ErrUnexpectedEOF): // as from a proxy without a backend
+			case drivers.IsUnreachable(err), errors.Is(err, io.ErrUnexpectedEOF): // as from a proxy without a backend
 				o.Logger.Warn("the database is unavailable and will be retried", "source", src.Name, "error", err, "hint", outrider.Hint(err))
 				return nil
 			case first == nil:
@@ -77,11 +78,11 @@ func checkConsoleSources(ctx context.Context, o Options) error {
 
 // lazyService opens a service on demand. Concurrent requests share one attempt.
 type lazyService struct {
-	open   func() (*Service, error)
+	open   func() (*drivers.Service, error)
 	cancel context.CancelFunc // interrupts open
 
 	mu      sync.Mutex
-	service *Service
+	service *drivers.Service
 	err     error
 	retryAt time.Time
 	closed  bool

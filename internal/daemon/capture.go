@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -14,28 +13,9 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/pgcdc"
-	"github.com/outrider-dev/outrider/rowstore"
 )
-
-// CaptureSpec converts the configuration of a source that has capture.
-func CaptureSpec(src config.Source) capture.Spec {
-	t := src.Captured
-	spec := capture.Spec{Mode: capture.Mode(src.Capture), Mapping: capture.Mapping{
-		ID: t.ID, EventID: t.EventID, AggregateType: t.AggregateType, AggregateID: t.AggregateID, Type: t.Type, Key: t.Key,
-		Payload: t.Payload, ContentType: t.ContentType, Headers: t.Headers, CreatedAt: t.CreatedAt, AvailableAt: t.AvailableAt,
-		Zone: t.Zone, Unit: t.Unit, Unordered: t.Unordered, Order: t.Order,
-	}}
-	spec.Schema, spec.Table = rowstore.CutName(t.Name)
-	for _, h := range t.HeaderColumns {
-		name, column, _ := strings.Cut(h, "=")
-		spec.HeaderColumns = append(spec.HeaderColumns, capture.HeaderColumn{Header: name, Column: cmp.Or(column, name)})
-	}
-	if o := src.CaptureOptions; o != nil {
-		spec.Start, spec.Slot, spec.Publication, spec.MessagePrefixes = capture.Start(o.Start), o.Slot, o.Publication, o.MessagePrefixes
-	}
-	return spec
-}
 
 // captureService runs a source's log capture, and observes either mode. It is
 // independent of the relay, so neither stops when the other does.
@@ -51,7 +31,7 @@ func (d *Daemon) addCapture(s *source, c *config.Config, registry *prometheus.Re
 	if s.conf.Captured == nil {
 		return nil
 	}
-	db, dialect, err := LookDB(s.conf)
+	db, dialect, err := drivers.OpenExistingDB(s.conf)
 	if err != nil {
 		return err
 	}
@@ -67,7 +47,7 @@ func (d *Daemon) addCapture(s *source, c *config.Config, registry *prometheus.Re
 		}
 	}
 	service.config = pgcdc.Config{
-		DB: capture.DB{DB: db, Dialect: dialect}, Spec: CaptureSpec(s.conf), Logger: s.log, Captured: captured,
+		DB: capture.DB{DB: db, Dialect: dialect}, Spec: drivers.CaptureSpec(s.conf), Logger: s.log, Captured: captured,
 		Owner: cmp.Or(c.Relay.Name, fmt.Sprintf("%s/%d", host, os.Getpid())), Timeout: max(2*c.Relay.LeaseTTL, 5*time.Second),
 	}
 	d.captures = append(d.captures, service)

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/tlsfiles"
 )
 
@@ -28,7 +29,7 @@ func newCertificates(blocks []config.TLSBlock, log *slog.Logger) *certificates {
 		expiry:   gauge("certificate_expiry_timestamp_seconds", "Expiry time of the last valid cert_file."),
 	}
 	for _, b := range blocks {
-		if w := tlsfiles.NewWatcher(*encryption(b.TLS), log.With("owner", b.Owner, "key", b.Path)); w != nil {
+		if w := tlsfiles.NewWatcher(*drivers.TLS(b.TLS), log.With("owner", b.Owner, "key", b.Path)); w != nil {
 			c.watchers[b.Owner] = w
 		}
 	}

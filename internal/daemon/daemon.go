@@ -1,5 +1,6 @@
-// Package daemon puts the relay process together. It is the only package that
-// knows all drivers.
+// Package daemon runs and supervises the services of a relay process: relays, task workers,
+// capture, retention, bulk operations, monitoring and the HTTP endpoints. Package drivers opens
+// their stores and sinks.
 package daemon
 
 import (
@@ -16,6 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -309,4 +311,16 @@ func (d *Daemon) close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	return d.cleanups.run(ctx)
+}
+
+// checkBeforeStart logs the warnings, unless the configuration is refused.
+func checkBeforeStart(ctx context.Context, o Options) error {
+	warnings, err := drivers.Check(ctx, o.Config, config.ToRun)
+	if err != nil {
+		return err
+	}
+	for _, w := range warnings {
+		o.Logger.Warn("check the configuration", "code", w.Code, "warning", w.Finding(), "hint", w.Fix)
+	}
+	return nil
 }

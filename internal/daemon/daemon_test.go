@@ -19,6 +19,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/migrate"
@@ -96,7 +97,7 @@ func TestRelayConfigIsWhole(t *testing.T) {
 // What the file takes, the engine takes: bounds agree.
 func TestRelayTakesDefaults(t *testing.T) {
 	c := load(t, "sources: [{name: s, sqlite: {path: x}}]\ndestinations: [{name: d, log: {}}]")
-	k, err := newSink(c.Destinations[0], os.Stderr, slog.Default())
+	k, err := drivers.OpenSink(c.Destinations[0], os.Stderr, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +162,7 @@ func up(t *testing.T, dsn string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, dialect, err := OpenDB(c.Sources[0])
+	db, dialect, err := drivers.OpenDB(c.Sources[0])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,10 +10,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/relay"
 )
-
-const heartbeatType = "outrider.heartbeat"
 
 // heartbeat writes events into an outbox and records their delivery, which tests
 // the whole path even when the application writes nothing.
@@ -28,7 +27,7 @@ func newHeartbeat(source string, every time.Duration) *heartbeat {
 	labels := prometheus.Labels{"source": source}
 	h := &heartbeat{
 		// Unordered, so that a failed heartbeat does not block the next one.
-		event: outrider.Event{AggregateType: "outrider", AggregateID: source, Type: heartbeatType, Unordered: true, Payload: []byte("{}")},
+		event: outrider.Event{AggregateType: "outrider", AggregateID: source, Type: drivers.HeartbeatType, Unordered: true, Payload: []byte("{}")},
 		every: every,
 		delivered: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "outrider_canary_last_timestamp_seconds", ConstLabels: labels,
 			Help: "Time at which this relay last delivered a heartbeat event, or 0 if it has not. Use the maximum of all relays."}, []string{"destination"}),
@@ -48,7 +47,7 @@ func (h *heartbeat) observe(c *relay.Config) {
 	}
 	next := c.Hooks.Event
 	c.Hooks.Event = func(destination string, rec *outrider.Record, o relay.EventOutcome) {
-		if o.Outcome == relay.Published && rec.Type == heartbeatType {
+		if o.Outcome == relay.Published && rec.Type == drivers.HeartbeatType {
 			h.delivered.WithLabelValues(destination).SetToCurrentTime()
 		}
 		next(destination, rec, o)

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
 )
@@ -26,19 +27,6 @@ type monitor struct {
 	counters  *ops.RelayCounters
 	gauges    *serviceGauges
 	heartbeat *heartbeat
-}
-
-func destinationSLAs(c *config.Config, source string) (slas []ops.SLA) {
-	for _, d := range c.Destinations {
-		if d.Source != source || d.SLA == nil {
-			continue
-		}
-		slas = append(slas, ops.SLA{Destination: d.Name, MaxAge: d.SLA.MaxAge})
-		for _, t := range d.SLA.EventTypes {
-			slas = append(slas, ops.SLA{Destination: d.Name, Type: t.Type, MaxAge: t.MaxAge})
-		}
-	}
-	return slas
 }
 
 // addMonitor must be called before the source's relay is created, because it adds hooks.
@@ -76,7 +64,7 @@ func (m *monitor) run(ctx context.Context) {
 
 // serve runs until ctx ends, or returns the reason why it cannot start.
 func (m *monitor) serve(ctx context.Context) error {
-	service, err := OpenService(ctx, m.config, withSmallPool(m.source.conf), m.source.log)
+	service, err := drivers.OpenService(ctx, m.config, drivers.WithSmallPool(m.source.conf), m.source.log)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/inbox"
 	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relayprom"
@@ -36,7 +37,7 @@ func startMonitored(t *testing.T, yaml string) *monitoredDaemon {
 	c := load(t, strings.ReplaceAll(yaml, "DIR", m.dir))
 	warnings, err := os.Create(filepath.Join(m.dir, "warnings"))
 	m.check(err)
-	m.db, _, err = OpenDB(c.Sources[0])
+	m.db, _, err = drivers.OpenDB(c.Sources[0])
 	m.check(err)
 	t.Cleanup(func() { warnings.Close(); m.db.Close() })
 	log := slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -107,7 +108,7 @@ destinations:
 	}
 
 	d.check(errorOf(migrate.Up(t.Context(), d.db, migrate.Options{Dialect: outrider.SQLite, Set: migrate.Ops})))
-	service, err := OpenService(t.Context(), m.config, m.source.conf, d.log)
+	service, err := drivers.OpenService(t.Context(), m.config, m.source.conf, d.log)
 	d.check(err)
 	defer service.Close()
 	d.enqueue("Paid", sampledTrace)
@@ -140,3 +141,5 @@ func TestInboxMetric(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 }
+
+func errorOf[T any](_ T, err error) error { return err }

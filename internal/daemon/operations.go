@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -23,8 +24,8 @@ var operationVersions = map[migrate.Set]int{migrate.Ops: 6, migrate.Tasks: 1}
 // ctx ends. It shares no connection with the relay, and keeps none open for a table
 // until the required migrations are applied.
 func RunOperations(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger) {
-	events := operationService{c, withSmallPool(src), []migrate.Set{migrate.Ops}, log}
-	tasks := operationService{c, withSmallPool(src), []migrate.Set{migrate.Ops, migrate.Tasks}, log.With("table", "outbox_tasks")}
+	events := operationService{c, drivers.WithSmallPool(src), []migrate.Set{migrate.Ops}, log}
+	tasks := operationService{c, drivers.WithSmallPool(src), []migrate.Set{migrate.Ops, migrate.Tasks}, log.With("table", "outbox_tasks")}
 	tasks.source.OfTasks()
 	var running sync.WaitGroup
 	running.Go(func() { events.run(ctx) })
@@ -57,7 +58,7 @@ func (s operationService) run(ctx context.Context) {
 
 // migrated is also false if the database is unavailable, which the relay reports.
 func (s operationService) migrated(ctx context.Context) bool {
-	db, dialect, err := LookDB(s.source)
+	db, dialect, err := drivers.OpenExistingDB(s.source)
 	if err != nil {
 		return false
 	}
@@ -75,13 +76,13 @@ func (s operationService) migrated(ctx context.Context) bool {
 
 // serve runs operations until ctx ends, or returns the reason why it cannot start.
 func (s operationService) serve(ctx context.Context) error {
-	service, err := OpenService(ctx, s.config, s.source, s.log)
+	service, err := drivers.OpenService(ctx, s.config, s.source, s.log)
 	if err != nil {
 		return err
 	}
 	defer service.Close()
 	if _, err := service.ListOperations(ctx, ops.ListOperationsRequest{Limit: 1}); err != nil {
-		return ExplainRights(ctx, s.source, ToOperate, err)
+		return drivers.ExplainPrivileges(ctx, s.source, drivers.ToOperate, err)
 	}
 	runner, err := ops.NewRunner(service.Service, s.source.Operations.Runner())
 	if err != nil {

@@ -3,13 +3,11 @@ package daemon
 import (
 	"context"
 
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/pauses"
 	"github.com/outrider-dev/outrider/internal/worker"
 	"github.com/outrider-dev/outrider/relay"
 )
-
-// ToPause is for pause and resume.
-var ToPause = all(ToLook, rights("select insert delete", "outbox_pauses"))
 
 // runRelay runs r, pausing the destinations that an operator has paused.
 func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
@@ -30,7 +28,7 @@ func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 
 // withPauses calls run once the pauses are known, and meanwhile passes the paused names to setPaused.
 func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused func([]string), run func(context.Context) error) error {
-	service, err := NewService(nil, s.conf, s.store, s.log)
+	service, err := drivers.NewService(nil, s.conf, s.store, s.log)
 	if err != nil {
 		s.store = nil // NewService has closed it
 		return err

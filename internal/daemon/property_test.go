@@ -18,6 +18,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -54,7 +55,7 @@ func TestAcceptedConfigurationsStart(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		warnings, err := Check(t.Context(), c, config.ToValidate)
+		warnings, err := drivers.Check(t.Context(), c, config.ToValidate)
 		if err != nil {
 			refused++
 			continue
@@ -96,11 +97,11 @@ func startAndStop(t *testing.T, c *config.Config, table string, warnings []confi
 	d.Cut()
 	// The daemon only logs the errors of these background services.
 	for _, src := range c.Sources {
-		service, serviceErr := OpenService(t.Context(), c, src, log)
+		service, serviceErr := drivers.OpenService(t.Context(), c, src, log)
 		if err = errors.Join(err, serviceErr); serviceErr == nil {
 			service.Close()
 		}
-		for _, job := range CleanupJobs(c, src) {
+		for _, job := range drivers.CleanupJobs(c, src) {
 			cleaner, jobErr := job.Open(t.Context(), log, nil, nil)
 			if jobErr == nil {
 				cleaner.Close()
@@ -118,7 +119,7 @@ func startAndStop(t *testing.T, c *config.Config, table string, warnings []confi
 
 // prepareDatabase creates the mapped table, and removes the destination of the previous configuration.
 func prepareDatabase(ctx context.Context, src config.Source, table string) error {
-	db, dialect, err := OpenDB(src)
+	db, dialect, err := drivers.OpenDB(src)
 	if err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func prepareDatabase(ctx context.Context, src config.Source, table string) error
 		}
 	}
 	if src.Captured != nil { // installing it would need a server of its own
-		_, err = capture.DB{DB: db, Dialect: dialect}.PlanFor(ctx, CaptureSpec(src), nil)
+		_, err = capture.DB{DB: db, Dialect: dialect}.PlanFor(ctx, drivers.CaptureSpec(src), nil)
 	}
 	return err
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/relay"
-	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -55,30 +54,16 @@ func relayDestination(d config.Destination, sinks map[string]sink.Sink) relay.De
 		out.Breakers = append(out.Breakers, relay.BreakerRule{Name: r.Match.String(), Match: r.Match.Match, Breaker: relay.Breaker(r.Breaker)})
 	}
 	if d.DeadLetter != nil {
-		dead := deadLetters(d)
-		out.DeadLetters = &relay.DeadLetters{Sink: sinks[dead.Name], To: Routes(dead).To}
+		dead := d.DeadLetters()
+		out.DeadLetters = &relay.DeadLetters{Sink: sinks[dead.Name], To: dead.Rules().To}
 	}
 	if d.Order == "skip" {
 		out.Order = relay.Skip
 	}
-	if rules := Routes(d); len(rules) > 0 {
+	if rules := d.Rules(); len(rules) > 0 {
 		out.To = rules.To
 	}
 	return out
-}
-
-// deadLetters is the destination of a destination's dead letters: the same server under another
-// name, as some drop the copy of what they have seen; and of what is a tombstone there the
-// letter has the payload.
-func deadLetters(d config.Destination) config.Destination {
-	d.Name, d.To, d.Routes = d.Name+".dead", d.DeadLetter, nil
-	if d.Kafka != nil {
-		k := *d.Kafka
-		k.Debezium = nil // that format would drop the dead_letter_* headers
-		k.Tombstones = nil
-		d.Kafka = &k
-	}
-	return d
 }
 
 func relayRetry(r config.Retry) relay.Retry {
@@ -91,16 +76,4 @@ func orNever(n int) int {
 		return -1
 	}
 	return n
-}
-
-// Routes are a destination's rules; to is one that matches everything.
-func Routes(d config.Destination) route.Rules {
-	var rules route.Rules
-	if d.To != nil {
-		rules = append(rules, route.Rule{To: *d.To})
-	}
-	for _, r := range d.Routes {
-		rules = append(rules, route.Rule{Match: r.Match, To: r.To})
-	}
-	return rules
 }

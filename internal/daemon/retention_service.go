@@ -10,12 +10,13 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 )
 
 // retentionService runs a cleanup job in the background. It shares no connection with the
 // relay, and its failures affect neither delivery nor readiness.
 type retentionService struct {
-	job         CleanupJob
+	job         drivers.CleanupJob
 	source      *source
 	metrics     *retentionMetrics
 	statusEvery time.Duration // interval of the database metrics; 0 disables them
@@ -23,7 +24,7 @@ type retentionService struct {
 }
 
 func (d *Daemon) addRetention(s *source, c *config.Config, registry *prometheus.Registry) error {
-	for _, job := range CleanupJobs(c, s.conf) {
+	for _, job := range drivers.CleanupJobs(c, s.conf) {
 		r := &retentionService{job: job, source: s, metrics: newRetentionMetrics(s.conf.Name, job.Table), log: s.log.With("job", job.Table)}
 		if s.gauges != nil {
 			r.statusEvery = c.Metrics.DatabaseEvery
@@ -42,7 +43,7 @@ func (r *retentionService) run(ctx context.Context) {
 		return
 	}
 	for delay := againMin; ; delay = min(2*delay, againMax) {
-		err := explain(r.serve(ctx))
+		err := drivers.Explain(r.serve(ctx))
 		if ctx.Err() != nil {
 			return
 		}
@@ -83,7 +84,7 @@ func (r *retentionService) serve(ctx context.Context) error {
 	return nil
 }
 
-func (r *retentionService) readStatus(ctx context.Context, c *Cleaner) error {
+func (r *retentionService) readStatus(ctx context.Context, c *drivers.Cleaner) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	status, err := c.Status(ctx)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/schema"
 )
 
@@ -32,14 +33,14 @@ func (s *source) addValidation(c *config.Config, registry *prometheus.Registry) 
 	if len(validating) == 0 {
 		return nil
 	}
-	schemas, err := openSchemas(s.conf.Schemas)
+	schemas, err := drivers.OpenSchemas(s.conf.Schemas)
 	if err != nil {
 		return err
 	}
 	counter := newSchemaErrors(s.conf.Name)
 	for i, running := range s.engine.Destinations {
 		if d := validating[running.Name]; d != nil {
-			v := &deliveryValidator{schemas, schemas.delivery(d), d, s.log.With("destination", d.Name),
+			v := &deliveryValidator{schemas, schemas.Delivery(d), d, s.log.With("destination", d.Name),
 				newSchemaReport(counter.WithLabelValues(d.Name, "invalid")), newSchemaReport(counter.WithLabelValues(d.Name, "unavailable"))}
 			s.engine.Destinations[i].Validate = v.validate
 		}
@@ -49,7 +50,7 @@ func (s *source) addValidation(c *config.Config, registry *prometheus.Registry) 
 
 // deliveryValidator applies a destination's validation mode, and reports errors.
 type deliveryValidator struct {
-	schemas              *sourceSchemas
+	schemas              *drivers.Schemas
 	delivery             schema.Delivery
 	destination          *config.Destination
 	log                  *slog.Logger
@@ -66,7 +67,7 @@ func newSchemaReport(count prometheus.Counter) schemaReport {
 }
 
 func (v *deliveryValidator) validate(r *outrider.Record, to string) (*outrider.Record, error) {
-	if v.schemas.exempts(v.destination, r) {
+	if v.schemas.Exempts(v.destination, r) {
 		return r, nil
 	}
 	sent, err := v.delivery.Validate(r, to)

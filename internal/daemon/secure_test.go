@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testtls"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -46,7 +47,7 @@ func TestSecureDestinations(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			file := load(t, "sources: [{name: s, sqlite: {path: x}}]\ndestinations:\n- name: d\n  to: \"{type}\"\n  "+c.to)
-			k, err := newSink(file.Destinations[0], os.Stderr, slog.New(slog.DiscardHandler))
+			k, err := drivers.OpenSink(file.Destinations[0], os.Stderr, slog.New(slog.DiscardHandler))
 			if err != nil {
 				if c.hint != "new" || !strings.Contains(err.Error(), "/no/such/file") {
 					t.Fatal(err)

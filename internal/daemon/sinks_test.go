@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/testdb"
 )
 
@@ -145,27 +144,5 @@ func TestDestinationsAreCheckedSideBySide(t *testing.T) {
 	}
 	if err := d.close(t.Context()); err != nil {
 		t.Error(err)
-	}
-}
-
-// A process has died in the middle of a line: the next event has one of its own.
-func TestLogEndsATornLine(t *testing.T) {
-	for before, want := range map[string]string{"": "", "{}\n": "{}\n", `{"id": "to`: "{\"id\": \"to\n"} {
-		path := filepath.Join(t.TempDir(), "events")
-		if before != "" {
-			if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		s, err := newLog(config.LogSink{File: config.Path(path)}, config.Destination{}, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := s.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := os.ReadFile(path); err != nil || string(got) != want {
-			t.Errorf("%q is %q then (%v)", before, got, err)
-		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/store"
@@ -38,7 +39,7 @@ type source struct {
 
 // open opens the source's outbox.
 func (s *source) open(ctx context.Context) error {
-	st, err := OpenStore(ctx, s.conf, s.log)
+	st, err := drivers.OpenStore(ctx, s.conf, s.log)
 	if err != nil {
 		return s.failed(err)
 	}
@@ -46,25 +47,10 @@ func (s *source) open(ctx context.Context) error {
 	return nil
 }
 
-// withSmallPool returns a copy of a source with the smallest connection pool, for background work.
-func withSmallPool(c config.Source) config.Source {
-	if c.Postgres != nil {
-		pg := *c.Postgres
-		pg.MaxConns = 2
-		c.Postgres = &pg
-	}
-	if c.MySQL != nil {
-		my := *c.MySQL
-		my.MaxConns = 2
-		c.MySQL = &my
-	}
-	return c
-}
-
 // openFigures opens the source once more, so that its figures have connections
 // of their own.
 func (s *source) openFigures(ctx context.Context) (figures, error) {
-	st, err := OpenStore(ctx, withSmallPool(s.conf), s.log)
+	st, err := drivers.OpenStore(ctx, drivers.WithSmallPool(s.conf), s.log)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +146,7 @@ func (e *SourceError) Unwrap() error { return e.Err }
 
 // failed notes why the source is not served, and says of which it is.
 func (s *source) failed(err error) error {
-	err = explain(err)
+	err = drivers.Explain(err)
 	err = outrider.WithHint(&SourceError{s.conf.Name, err}, outrider.Hint(err))
 	s.failure.Store(&err)
 	return err

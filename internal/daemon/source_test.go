@@ -15,6 +15,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 )
 
 // lines is a log that may be read while it is written.
@@ -65,7 +66,7 @@ func add(t *testing.T, dsn string) (id string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, dialect, err := OpenDB(c.Sources[0])
+	db, dialect, err := drivers.OpenDB(c.Sources[0])
 	if err != nil {
 		t.Fatal(err)
 	}

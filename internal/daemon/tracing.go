@@ -17,6 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/relayotel"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -46,9 +47,9 @@ func (d *Daemon) traceSinks(ctx context.Context, c *config.Config, sinks map[str
 	for _, dest := range targets {
 		cfg := relayotel.Config{TracerProvider: provider, Source: dest.Source}
 		if c.Tracing.MessagingConventions {
-			cfg.MessagingSystem = messagingSystem(dest)
+			cfg.MessagingSystem = dest.MessagingSystem()
 		}
-		for _, cfg.Destination = range []string{dest.Name, deadLetters(dest).Name} {
+		for _, cfg.Destination = range []string{dest.Name, dest.DeadLetters().Name} {
 			if s := sinks[cfg.Destination]; s != nil {
 				sinks[cfg.Destination] = relayotel.Wrap(s, cfg)
 			}
@@ -89,12 +90,12 @@ func (d *Daemon) newSpanExporter(ctx context.Context, t *config.Tracing) (sdktra
 	options := []otlptracehttp.Option{otlptracehttp.WithEndpointURL(endpoint.String())}
 	// A client of our own disables the exporter's environment variables for certificates and timeouts.
 	if t.TLS != nil || slices.ContainsFunc(t.Headers, func(h config.Header) bool { return h.Value.Source() != nil }) {
-		transport, err := newRotatingTransport(t.TLS, t.Headers)
+		transport, err := drivers.NewRotatingTransport(t.TLS, t.Headers)
 		if err != nil {
 			return nil, err
 		}
 		d.cleanups.add("tracing connections", func(context.Context) error {
-			transport.base.CloseIdleConnections()
+			transport.Base.CloseIdleConnections()
 			return nil
 		})
 		options = append(options, otlptracehttp.WithHTTPClient(&http.Client{Transport: transport, Timeout: spanExportTimeout,
@@ -108,23 +109,6 @@ func (d *Daemon) newSpanExporter(ctx context.Context, t *config.Tracing) (sdktra
 		options = append(options, otlptracehttp.WithHeaders(headers))
 	}
 	return otlptracehttp.New(ctx, options...)
-}
-
-func messagingSystem(d config.Destination) string {
-	switch {
-	case d.Kafka != nil:
-		return "kafka"
-	case d.RabbitMQ != nil:
-		return "rabbitmq"
-	case d.NATS != nil:
-		return "nats"
-	case d.Redis != nil:
-		return "redis"
-	case d.HTTP != nil:
-		return "http"
-	default:
-		return "log"
-	}
 }
 
 // loggingExporter logs export errors, which the SDK would print without redaction.

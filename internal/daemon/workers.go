@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/worker"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/relayprom"
@@ -26,19 +26,6 @@ type sourceWorkers struct {
 	pool   atomic.Pointer[worker.Pool] // nil until the table is open
 }
 
-func newTaskSink(w config.Worker) (*httpsink.TaskSink, error) {
-	target := w.Endpoint()
-	base, err := httpConfig(*target.HTTP, target)
-	if err != nil {
-		return nil, err
-	}
-	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable}
-	for _, t := range w.Types {
-		c.Timeouts[t.Name] = t.Timeout
-	}
-	return httpsink.NewTaskSink(c)
-}
-
 // openWorkers creates the workers' HTTP clients and adds them to sinks.
 func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]sink.Sink) error {
 	for _, s := range d.sources {
@@ -47,9 +34,9 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 		}
 		s.workers.config = worker.Config{Relay: o.Config.Relay, Logger: s.log}
 		for _, w := range o.Config.WorkersOf(s.conf.Name) {
-			client, err := newTaskSink(w)
+			client, err := drivers.OpenTaskSink(w)
 			if err == nil && o.Strict {
-				err = checkSink(ctx, client)
+				err = drivers.CheckSink(ctx, client)
 			}
 			if err != nil {
 				return outrider.WithHint(&SourceError{w.Source, fmt.Errorf("worker %s: %w", w.Name, err)}, outrider.Hint(err))

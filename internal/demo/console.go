@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -23,7 +24,7 @@ func (d *demo) startConsole(ctx context.Context) (stop func(), err error) {
 	if err := cfg.EnableAdmin("127.0.0.1:0"); err != nil { //nolint:contextcheck // the port is numeric
 		return nil, err
 	}
-	if d.service, err = daemon.OpenService(ctx, cfg, cfg.Sources[0], silent); err != nil {
+	if d.service, err = drivers.OpenService(ctx, cfg, cfg.Sources[0], silent); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -62,7 +62,7 @@ type demo struct {
 	proxy    *proxy
 	relay    *relay
 	billing  *billing
-	service  *daemon.Service
+	service  *drivers.Service
 	database string
 	dir      string
 	stops    int
@@ -161,7 +161,7 @@ func (d *demo) openShop(ctx context.Context) (func(), error) {
 	if err != nil {
 		return nil, err
 	}
-	db, dialect, err := daemon.OpenDB(cfg.Sources[0])
+	db, dialect, err := drivers.OpenDB(cfg.Sources[0])
 	if err != nil {
 		return nil, err
 	}

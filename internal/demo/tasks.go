@@ -10,7 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -64,7 +64,7 @@ func (s *shop) signUp(ctx context.Context, email string) error {
 // runWorker runs the tasks of a source until ctx ends.
 func runWorker(ctx context.Context, source config.Source) (err error) {
 	source.OfTasks()
-	opened, err := daemon.OpenStore(ctx, source, silent)
+	opened, err := drivers.OpenStore(ctx, source, silent)
 	if err != nil {
 		return err
 	}

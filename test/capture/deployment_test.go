@@ -22,7 +22,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -152,7 +152,7 @@ func (d *deployment) console() string {
 	d.t.Helper()
 	c, err := config.Load(d.path("outrider.yaml"))
 	check(d.t, err)
-	service, err := daemon.OpenService(d.t.Context(), c, c.Sources[0], slog.New(slog.DiscardHandler))
+	service, err := drivers.OpenService(d.t.Context(), c, c.Sources[0], slog.New(slog.DiscardHandler))
 	check(d.t, err)
 	d.t.Cleanup(service.Close)
 	open := func(context.Context) (*ops.Service, error) { return service.Service, nil }

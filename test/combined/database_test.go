@@ -9,7 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/grants"
 	"github.com/outrider-dev/outrider/internal/testdb"
 )
@@ -80,7 +80,7 @@ func (db *database) connect(role grants.Role) *sql.DB {
 	if db.connections[role] == nil {
 		c, err := config.Adhoc(db.dsn(role), "")
 		check(db.t, err)
-		connection, _, err := daemon.OpenDB(c.Sources[0])
+		connection, _, err := drivers.OpenDB(c.Sources[0])
 		check(db.t, err)
 		db.t.Cleanup(func() { connection.Close() })
 		db.connections[role] = connection

@@ -12,7 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -74,7 +74,7 @@ func (d *drill) createDatabase() {
 	}
 	c, err := config.Adhoc(d.dsn, "")
 	d.check(err)
-	d.db, _, err = daemon.OpenDB(c.Sources[0])
+	d.db, _, err = drivers.OpenDB(c.Sources[0])
 	d.check(err)
 	d.db.SetMaxOpenConns(2)
 	d.t.Cleanup(func() { d.db.Close() })

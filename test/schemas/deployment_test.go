@@ -17,7 +17,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testdb"
 )
 
@@ -53,7 +53,7 @@ func deploy(t *testing.T, source, destination string) *deployment {
 	check(t, err)
 	d.expect("migrate up", "exit 0")
 	d.expect("migrate up --set ops", "exit 0")
-	d.db, d.dialect, err = daemon.LookDB(c.Sources[0])
+	d.db, d.dialect, err = drivers.OpenExistingDB(c.Sources[0])
 	check(t, err)
 	t.Cleanup(func() { d.db.Close() })
 	return d

@@ -1,4 +1,4 @@
-package daemon
+package drivers
 
 import (
 	"context"
@@ -35,11 +35,8 @@ func CleanupJobs(c *config.Config, src config.Source) []CleanupJob {
 	}
 	var jobs []CleanupJob
 	if r.CoversEvents() {
-		job := CleanupJob{Source: src, Table: "outbox_events", payloads: r.Payloads, sameNamed: sameNamedSources(c, src),
+		job := CleanupJob{Source: src, Table: tableName(src), payloads: r.Payloads, sameNamed: sameNamedSources(c, src),
 			periods: store.Periods{Published: r.Published, Discarded: r.Discarded}}
-		if src.Table != nil {
-			job.Table = src.Table.Name
-		}
 		// Only a stream sends delivered events again to a new destination.
 		isStream := src.Table == nil && src.MySQL == nil
 		for _, d := range c.Destinations {
@@ -81,7 +78,7 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 	if err := j.checkUnshared(ctx); err != nil {
 		return nil, err
 	}
-	db, dialect, err := LookDB(j.Source)
+	db, dialect, err := OpenExistingDB(j.Source)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +101,7 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 		c.Cleaner, err = ops.NewInboxCleaner(j.inbox, cfg)
 		return c, err
 	}
-	if c.store, err = OpenInspector(ctx, withSmallPool(j.Source), log); err != nil {
+	if c.store, err = OpenInspector(ctx, WithSmallPool(j.Source), log); err != nil {
 		return nil, err
 	}
 	retainer, ok := c.store.(store.Retainer)
@@ -137,4 +134,36 @@ func (j CleanupJob) policy(db *sql.DB) (ops.Policy, error) {
 		p.Archive = a
 	}
 	return p, nil
+}
+
+// WithRetention calls use with the cleanup jobs of a source. It opens no store, so that
+// cleanup can be paused whatever state the tables are in.
+func WithRetention(c *config.Config, src config.Source, use func(*ops.Retention) error) error {
+	db, dialect, err := OpenExistingDB(src)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	cfg := ops.ServiceConfig{DB: db, Dialect: dialect, Source: src.Name, Table: tableName(src), Redact: c.Redact}
+	if src.Retention != nil && src.Retention.Archive != nil {
+		cfg.ArchiveCatalog = newArchiveCatalog(src, db)
+	}
+	retention, err := ops.NewRetention(cfg)
+	if err != nil {
+		return err
+	}
+	return Explain(use(retention))
+}
+
+// describeRetention gives cfg the policy and the archives of a source's table.
+func describeRetention(cfg *ops.ServiceConfig, c *config.Config, src config.Source) {
+	cfg.Retention = &ops.Policy{}
+	for _, job := range CleanupJobs(c, src) { // after OfTasks, the later job has the periods of tasks
+		if job.Table == tableName(src) && (!cfg.Tasks || src.TasksOnly() || src.Retention.Tasks != nil) {
+			*cfg.Retention, _ = job.policy(cfg.DB) // the catalog reports an archive that cannot be opened
+		}
+	}
+	if src.Retention != nil && src.Retention.Archive != nil {
+		cfg.ArchiveCatalog = newArchiveCatalog(src, cfg.DB)
+	}
 }

@@ -1,4 +1,4 @@
-package daemon
+package drivers
 
 import (
 	"cmp"
@@ -25,16 +25,12 @@ type sourceChecks struct {
 	db     *sql.DB // nil if it is unreachable
 }
 
-// hasFile is false for --db, which says nothing about the relays.
+// hasFile is false for --db, which does not describe the relays.
 func (s sourceChecks) hasFile() bool { return len(s.config.Destinations) > 0 || s.source.TasksOnly() }
 
 // isRelay reports whether the daemon uses this connection and table. Go workers have their own DSN.
 func (s sourceChecks) isRelay() bool {
 	return s.hasFile() && (!s.source.IsTasks() || len(s.config.WorkersOf(s.source.Name)) > 0)
-}
-
-func (s sourceChecks) isPostgresStream() bool {
-	return s.source.Postgres != nil && s.source.Table == nil
 }
 
 func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
@@ -49,9 +45,9 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 		return checks
 	}
 	add(true, "schema", s.schema)
-	add(s.isPostgresStream() || s.isRelay() && s.source.SQLite == nil, "privileges", s.privileges)
+	add(isPostgresStream(s.source) || s.isRelay() && s.source.SQLite == nil, "privileges", s.privileges)
 	add(s.source.Postgres != nil, "pooler", s.pooler)
-	add(s.isPostgresStream() && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
+	add(isPostgresStream(s.source) && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
 	add(storeOpen && s.isRelay() && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
 	add(s.source.Captured != nil, "capture setup", s.captureSetup)
 	return checks
@@ -74,7 +70,7 @@ func ConfigFinding(err error) ops.Finding {
 }
 
 func (s sourceChecks) schema(ctx context.Context) ([]ops.Finding, error) {
-	if s.isPostgresStream() && checkRights(ctx, s.db, rights("select", "outbox_migrations")) != nil {
+	if isPostgresStream(s.source) && checkPrivileges(ctx, s.db, grant("select", "outbox_migrations")) != nil {
 		return nil, errors.New("the role cannot read outbox_migrations")
 	}
 	findings, err := s.schemaOf(ctx, TableSet(s.source))
@@ -111,21 +107,19 @@ func (s sourceChecks) schemaOf(ctx context.Context, set migrate.Set) ([]ops.Find
 		Message: fmt.Sprintf("migration set %s is at version %d; the latest is %d", set, state.Version, state.Newest)}}, nil
 }
 
-// streamRights returns an error with a hint if privileges on the PostgreSQL stream are missing.
-func (s sourceChecks) streamRights(ctx context.Context) error {
+// streamPrivileges returns an error with a hint if privileges on the PostgreSQL stream are missing.
+func (s sourceChecks) streamPrivileges(ctx context.Context) error {
 	switch {
-	case !s.isPostgresStream():
+	case !isPostgresStream(s.source):
 		return nil
 	case !s.isRelay() || s.role(ctx) != grants.Relay:
-		return checkRights(ctx, s.db, ToLook)
-	case s.source.Postgres.Doorbell:
-		return checkRights(ctx, s.db, all(toRelay, rights("update", bellSequence)))
+		return checkPrivileges(ctx, s.db, ToInspect)
 	}
-	return checkRights(ctx, s.db, toRelay)
+	return checkPrivileges(ctx, s.db, relayPrivileges(s.source))
 }
 
 func (s sourceChecks) privileges(ctx context.Context) (findings []ops.Finding, _ error) {
-	if err := s.streamRights(ctx); outrider.Hint(err) != "" {
+	if err := s.streamPrivileges(ctx); outrider.Hint(err) != "" {
 		findings = append(findings, ops.ErrorFinding("privileges-missing", err))
 	} else if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package daemon
+package drivers
 
 import (
 	"context"
@@ -28,11 +28,11 @@ func (s sourceChecks) role(ctx context.Context) grants.Role {
 	if dbcheck.DeniesAll(s.stateWrites(), s.executor(ctx)) {
 		return grants.Viewer
 	}
-	if !s.isPostgresStream() { // an operator has all the privileges that are checked
+	if !isPostgresStream(s.source) { // an operator has all the privileges that are checked
 		return grants.Relay
 	}
 	var relay bool
-	if err := s.db.QueryRowContext(ctx, relayOnlySQL).Scan(&relay); err != nil || relay || checkRights(ctx, s.db, toChangeState) != nil {
+	if err := s.db.QueryRowContext(ctx, relayOnlySQL).Scan(&relay); err != nil || relay || checkPrivileges(ctx, s.db, toChangeState) != nil {
 		return grants.Relay
 	}
 	return grants.Operator
@@ -46,7 +46,7 @@ func (s sourceChecks) stateWrites() (writes []dbcheck.Writes) {
 		prefix = "outbox_task_"
 	case s.source.Table != nil:
 		prefix = "outbox_row_"
-	case s.isPostgresStream():
+	case isPostgresStream(s.source):
 		column = "destination"
 	}
 	for _, table := range []string{"leases", "exceptions"} {

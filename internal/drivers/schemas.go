@@ -1,4 +1,4 @@
-package daemon
+package drivers
 
 import (
 	"context"
@@ -12,23 +12,26 @@ import (
 	"github.com/outrider-dev/outrider/schema"
 )
 
-// sourceSchemas are the schemas of one source.
-type sourceSchemas struct {
+// HeartbeatType is the type of heartbeat events, which have no schema.
+const HeartbeatType = "outrider.heartbeat"
+
+// Schemas are the schemas of one source.
+type Schemas struct {
 	config   *config.Schemas
 	dir      *schema.Dir      // optional
-	registry *schema.Registry // optional
+	Registry *schema.Registry // optional
 	catalog  *schema.Catalog
 }
 
-// openSchemas makes no connection.
-func openSchemas(c *config.Schemas) (_ *sourceSchemas, err error) {
-	s := &sourceSchemas{config: c}
+// OpenSchemas opens the schemas of a source. It makes no connection.
+func OpenSchemas(c *config.Schemas) (_ *Schemas, err error) {
+	s := &Schemas{config: c}
 	if c.Registry != nil {
-		if s.registry, err = newSchemaRegistry(c.Registry); err != nil {
+		if s.Registry, err = newSchemaRegistry(c.Registry); err != nil {
 			return nil, fmt.Errorf("schemas.registry: %w", err)
 		}
 	}
-	var source schema.Source = s.registry
+	var source schema.Source = s.Registry
 	if c.Dir != "" {
 		if _, err := os.ReadDir(string(c.Dir)); err != nil {
 			return nil, outrider.WithHint(fmt.Errorf("schemas.dir: %w", err), "create the directory on this host, or correct the path")
@@ -41,35 +44,27 @@ func openSchemas(c *config.Schemas) (_ *sourceSchemas, err error) {
 }
 
 func newSchemaRegistry(c *config.SchemaRegistry) (*schema.Registry, error) {
-	transport, err := newRotatingTransport(c.TLS, c.Headers)
+	transport, err := NewRotatingTransport(c.TLS, c.Headers)
 	if err != nil {
 		return nil, err
 	}
-	transport.base.DisableKeepAlives = true // a Registry is never closed
+	transport.Base.DisableKeepAlives = true // a Registry is never closed
 	return schema.NewRegistry(schema.RegistryConfig{URL: c.URL, Timeout: c.Timeout, Subject: c.Subject, Transport: transport,
 		User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source(), Token: c.Token.Reveal(), TokenSource: c.Token.Source()})
 }
 
-func (s *sourceSchemas) delivery(d *config.Destination) schema.Delivery {
+// Delivery returns the validation and encoding for a destination.
+func (s *Schemas) Delivery(d *config.Destination) schema.Delivery {
 	delivery := schema.Delivery{Catalog: s.catalog}
 	if d.WireFormat != nil {
-		delivery.Encoder = schema.NewEncoder(s.registry, schema.EncoderConfig(*d.WireFormat))
+		delivery.Encoder = schema.NewEncoder(s.Registry, schema.EncoderConfig(*d.WireFormat))
 	}
 	return delivery
 }
 
-// exempts reports whether an event has no schema, or no payload at the destination.
-func (s *sourceSchemas) exempts(d *config.Destination, r *outrider.Record) bool {
-	return r.Type == heartbeatType || !s.config.Match.Match(r) || d.Kafka != nil && isTombstone(d.Kafka, r)
-}
-
-func isTombstone(k *config.Kafka, r *outrider.Record) bool {
-	if d := k.Debezium; d != nil && d.TombstoneOnEmpty {
-		if r.Payload == nil || d.Payload.Type != "bytes" && !slices.ContainsFunc(r.Payload, func(c byte) bool { return c > ' ' }) {
-			return true
-		}
-	}
-	return k.Tombstones != nil && k.Tombstones.Match(r)
+// Exempts reports whether an event has no schema, or no payload at the destination.
+func (s *Schemas) Exempts(d *config.Destination, r *outrider.Record) bool {
+	return r.Type == HeartbeatType || !s.config.Match.Match(r) || d.Kafka != nil && isTombstone(d.Kafka, r)
 }
 
 // previewValidator returns ops.ServiceConfig.NewValidator. Each preview loads the current
@@ -79,7 +74,7 @@ func previewValidator(c *config.Config, src config.Source) func() (ops.ValidateF
 		return nil
 	}
 	return func() (ops.ValidateFunc, error) {
-		s, err := openSchemas(src.Schemas)
+		s, err := OpenSchemas(src.Schemas)
 		if err != nil {
 			return nil, err
 		}
@@ -88,10 +83,10 @@ func previewValidator(c *config.Config, src config.Source) func() (ops.ValidateF
 			if i := slices.IndexFunc(c.Destinations, func(d config.Destination) bool { return d.Name == destination }); i >= 0 {
 				d = &c.Destinations[i]
 			}
-			if s.exempts(d, r) {
+			if s.Exempts(d, r) {
 				return nil
 			}
-			return s.delivery(d).Preview(ctx, r.Event)
+			return s.Delivery(d).Preview(ctx, r.Event)
 		}, nil
 	}
 }
@@ -103,7 +98,7 @@ func (s sourceChecks) eventSchemas(ctx context.Context) (findings []ops.Finding,
 		}
 		return err != nil
 	}
-	schemas, err := openSchemas(s.source.Schemas)
+	schemas, err := OpenSchemas(s.source.Schemas)
 	if report(err, "correct the path in the source's schemas block") {
 		return findings, nil
 	}
@@ -111,8 +106,8 @@ func (s sourceChecks) eventSchemas(ctx context.Context) (findings []ops.Finding,
 		_, err := schemas.dir.LoadAll(ctx)
 		report(err, "correct the file; relays load it without a restart")
 	}
-	if schemas.registry != nil {
-		report(schemas.registry.Check(ctx), "check the registry's URL and credentials, and that it is running")
+	if schemas.Registry != nil {
+		report(schemas.Registry.Check(ctx), "check the registry's URL and credentials, and that it is running")
 	}
 	return findings, nil
 }

@@ -1,9 +1,8 @@
-package daemon
+package drivers
 
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"reflect"
 	"strings"
 
@@ -12,19 +11,11 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// eventTable returns the name of a source's table. The schema can be empty.
-func eventTable(src config.Source) (schema, table string) {
-	if src.Table == nil {
-		return "", "outbox_events"
-	}
-	return rowstore.CutName(src.Table.Name)
-}
-
 // sameNamedSources returns the other sources that may map the table of src.
 func sameNamedSources(c *config.Config, src config.Source) (others []config.Source) {
-	_, table := eventTable(src)
+	_, table := rowstore.CutName(tableName(src))
 	for _, other := range c.Sources {
-		_, name := eventTable(other)
+		_, name := rowstore.CutName(tableName(other))
 		mapped := src.Table != nil || other.Table != nil
 		if mapped && src.Table != &rowstore.OutboxTasks && other.Name != src.Name && other.Dialect() == src.Dialect() && strings.EqualFold(name, table) {
 			others = append(others, other)
@@ -57,24 +48,12 @@ func (j CleanupJob) checkUnshared(ctx context.Context) error {
 	return nil
 }
 
-// locateTable identifies the server, database and schema of a source's table, regardless of
-// how the DSN spells them.
-func locateTable(ctx context.Context, src config.Source) (location string, err error) {
-	db, dialect, err := LookDB(src)
+func locateTable(ctx context.Context, src config.Source) (string, error) {
+	db, _, err := OpenExistingDB(src)
 	if err != nil {
 		return "", err
 	}
 	defer db.Close()
-	switch schema, table := eventTable(src); dialect {
-	case outrider.Postgres:
-		err = db.QueryRowContext(ctx, `select concat_ws('/', extract(epoch from pg_postmaster_start_time()), current_database(),
-			to_regclass(concat_ws('.', quote_ident(nullif($1::text, '')), quote_ident($2::text)))::oid)`, schema, table).Scan(&location)
-	case outrider.MySQL:
-		err = db.QueryRowContext(ctx, `select concat_ws('/', @@hostname, @@port, @@server_id, coalesce(nullif(?, ''), database()))`, schema).Scan(&location)
-	default:
-		if err = db.QueryRowContext(ctx, `select file from pragma_database_list where name = 'main'`).Scan(&location); err == nil {
-			location, err = filepath.EvalSymlinks(location)
-		}
-	}
-	return location, err
+	schema, table := rowstore.CutName(tableName(src))
+	return databaseOf(src).locateTable(ctx, db, schema, table)
 }

@@ -1,21 +1,24 @@
-package daemon
+package drivers
 
 import (
 	"cmp"
 	"context"
 	"database/sql"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/dbcheck"
 	"github.com/outrider-dev/outrider/internal/grants"
 	"github.com/outrider-dev/outrider/internal/pgcdc"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// CaptureAdmin returns an Admin for both modes. db must come from OpenDB or LookDB.
+// CaptureAdmin returns an Admin for both modes. db must come from OpenDB or OpenExistingDB.
 func CaptureAdmin(db *sql.DB, dialect outrider.Dialect) capture.Admin {
 	return capture.Admin{DB: capture.DB{DB: db, Dialect: dialect}, Log: pgcdc.Mechanism{}}
 }
@@ -71,4 +74,23 @@ func captureFindings(found []store.Finding) (findings []ops.Finding) {
 		findings = append(findings, ops.Finding{Code: f.Code, Message: f.Message, Fix: f.Fix})
 	}
 	return findings
+}
+
+// CaptureSpec converts the configuration of a source that has capture.
+func CaptureSpec(src config.Source) capture.Spec {
+	t := src.Captured
+	spec := capture.Spec{Mode: capture.Mode(src.Capture), Mapping: capture.Mapping{
+		ID: t.ID, EventID: t.EventID, AggregateType: t.AggregateType, AggregateID: t.AggregateID, Type: t.Type, Key: t.Key,
+		Payload: t.Payload, ContentType: t.ContentType, Headers: t.Headers, CreatedAt: t.CreatedAt, AvailableAt: t.AvailableAt,
+		Zone: t.Zone, Unit: t.Unit, Unordered: t.Unordered, Order: t.Order,
+	}}
+	spec.Schema, spec.Table = rowstore.CutName(t.Name)
+	for _, h := range t.HeaderColumns {
+		name, column, _ := strings.Cut(h, "=")
+		spec.HeaderColumns = append(spec.HeaderColumns, capture.HeaderColumn{Header: name, Column: cmp.Or(column, name)})
+	}
+	if o := src.CaptureOptions; o != nil {
+		spec.Start, spec.Slot, spec.Publication, spec.MessagePrefixes = capture.Start(o.Start), o.Slot, o.Publication, o.MessagePrefixes
+	}
+	return spec
 }

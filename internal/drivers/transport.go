@@ -1,4 +1,4 @@
-package daemon
+package drivers
 
 import (
 	"net"
@@ -9,15 +9,16 @@ import (
 	"github.com/outrider-dev/outrider/internal/tlsfiles"
 )
 
-// rotatingTransport uses the current header values for each request, and the current
+// RotatingTransport uses the current header values for each request, and the current
 // certificates for each connection.
-type rotatingTransport struct {
-	base    *http.Transport
+type RotatingTransport struct {
+	Base    *http.Transport
 	headers []config.Header
 }
 
-func newRotatingTransport(t *config.TLS, headers []config.Header) (*rotatingTransport, error) {
-	files, err := tlsfiles.Load(encryption(t))
+// NewRotatingTransport loads the files of t, which can be nil.
+func NewRotatingTransport(t *config.TLS, headers []config.Header) (*RotatingTransport, error) {
+	files, err := tlsfiles.Load(TLS(t))
 	if err != nil {
 		return nil, err
 	}
@@ -27,15 +28,15 @@ func newRotatingTransport(t *config.TLS, headers []config.Header) (*rotatingTran
 		TLSHandshakeTimeout: connectTimeout, ForceAttemptHTTP2: true, IdleConnTimeout: 90 * time.Second,
 	}
 	files.Install(base)
-	return &rotatingTransport{base, headers}, nil
+	return &RotatingTransport{base, headers}, nil
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *rotatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *RotatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 	r = r.Clone(ctx)
 	for _, h := range t.headers {
 		r.Header.Set(h.Name, h.Value.Current(ctx))
 	}
-	return t.base.RoundTrip(r)
+	return t.Base.RoundTrip(r)
 }

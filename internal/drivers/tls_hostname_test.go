@@ -1,4 +1,4 @@
-package daemon
+package drivers
 
 import (
 	"context"
@@ -37,7 +37,7 @@ func TestSinksVerifyTheConfiguredHostName(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				s, err := newSink(cfg.Destinations[0], io.Discard, slog.New(slog.DiscardHandler))
+				s, err := OpenSink(cfg.Destinations[0], io.Discard, slog.New(slog.DiscardHandler))
 				if err != nil {
 					t.Fatal(err)
 				}

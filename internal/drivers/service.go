@@ -1,11 +1,14 @@
-package daemon
+package drivers
 
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/worker"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -50,7 +53,7 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 			cfg.DB.Close()
 		}
 	}()
-	if cfg.DB, cfg.Dialect, err = LookDB(src); err != nil {
+	if cfg.DB, cfg.Dialect, err = OpenExistingDB(src); err != nil {
 		return nil, err
 	}
 	cfg.DB.SetMaxIdleConns(1)
@@ -78,4 +81,45 @@ func destinationMatches(c *config.Config, source string) map[string]func(*outrid
 		}
 	}
 	return matches
+}
+
+func destinationSLAs(c *config.Config, source string) (slas []ops.SLA) {
+	for _, d := range c.Destinations {
+		if d.Source != source || d.SLA == nil {
+			continue
+		}
+		slas = append(slas, ops.SLA{Destination: d.Name, MaxAge: d.SLA.MaxAge})
+		for _, t := range d.SLA.EventTypes {
+			slas = append(slas, ops.SLA{Destination: d.Name, Type: t.Type, MaxAge: t.MaxAge})
+		}
+	}
+	return slas
+}
+
+// describeWorkers gives cfg the names and SLAs of a task table's workers.
+func describeWorkers(cfg *ops.ServiceConfig, workers []config.Worker) {
+	limits := map[string]time.Duration{} // by task type; "" is for all others
+	for _, w := range workers {
+		cfg.Workers = append(cfg.Workers, w.Name)
+		if w.SLA == nil {
+			continue
+		}
+		if len(w.Types) == 0 {
+			limits[""] = w.SLA.MaxAge
+		}
+		for _, t := range w.Types {
+			limits[t.Name] = w.SLA.MaxAge
+		}
+		for _, t := range w.SLA.EventTypes {
+			limits[t.Type] = t.MaxAge
+		}
+	}
+	// The queue's name depends on which of the workers existed when it was registered.
+	queues := append([]string{worker.SharedQueue}, cfg.Workers...)
+	slices.Sort(queues)
+	for _, queue := range slices.Compact(queues) {
+		for taskType, maxAge := range limits {
+			cfg.SLAs = append(cfg.SLAs, ops.SLA{Destination: queue, Type: taskType, MaxAge: maxAge})
+		}
+	}
 }

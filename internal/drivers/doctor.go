@@ -1,16 +1,16 @@
-package daemon
+package drivers
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/grants"
 	"github.com/outrider-dev/outrider/migrate"
@@ -25,7 +25,7 @@ func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *s
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	cfg := ops.ServiceConfig{Source: src.Name, Table: tableName(src), Tasks: src.IsTasks(), Logger: log}
-	db, dialect, err := LookDB(src)
+	db, dialect, err := OpenExistingDB(src)
 	if err == nil {
 		defer db.Close()
 		err = db.PingContext(ctx)
@@ -43,7 +43,7 @@ func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *s
 	cfg.DB, cfg.Dialect = db, dialect
 	configureDiagnosis(&cfg, c, src)
 	checks := sourceChecks{config: c, source: src, db: db}
-	if schemaCode(err) == "" && checks.streamRights(ctx) == nil { // those have their own findings
+	if schemaCode(err) == "" && checks.streamPrivileges(ctx) == nil { // those have their own findings
 		cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.FailedCheck("store", "store-unavailable", err))
 	}
 	return use(ops.NewDoctor(cfg))
@@ -55,7 +55,7 @@ func explainConnection(src config.Source, err error) error {
 			return outrider.WithHint(err, "check the path, or create the database: outrider migrate up")
 		}
 	}
-	return explain(err)
+	return Explain(err)
 }
 
 // schemaCode returns the finding for an error of migrate.Check, or "" for another error.
@@ -102,45 +102,53 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 }
 
 func doctorDestination(d config.Destination, log *slog.Logger) ops.DoctorDestination {
-	dest := ops.DoctorDestination{Name: d.Name, MaxBytes: messageLimit(d),
-		Open: func() (sink.Sink, error) { return openSink(d, Options{Stdout: io.Discard}, log) },
+	dest := ops.DoctorDestination{Name: d.Name, MaxBytes: sinkDriverOf(d, nil, log).maxBytes,
+		Open: func() (sink.Sink, error) { return OpenSink(d, io.Discard, log) },
 		Check: func(ctx context.Context) error {
 			if err := reachDestination(ctx, d, log); err != nil || d.DeadLetter == nil {
 				return err
 			}
-			return reachDestination(ctx, deadLetters(d), log)
+			return reachDestination(ctx, d.DeadLetters(), log)
 		},
 	}
-	if rules := Routes(d); len(rules) > 0 {
+	if rules := d.Rules(); len(rules) > 0 {
 		dest.To = rules.To
 	}
 	return dest
 }
 
-func reachDestination(ctx context.Context, d config.Destination, log *slog.Logger) error {
-	if d.Log != nil { // opening would create the file, which the configuration check covers
-		return nil
+// workerChecks returns a doctor check for each worker. They connect, but send no request.
+func workerChecks(workers []config.Worker) (checks []ops.Check) {
+	for _, w := range workers {
+		checks = append(checks, ops.Check{Name: "worker " + w.Name, Run: func(ctx context.Context) (findings []ops.Finding, _ error) {
+			client, err := OpenTaskSink(w)
+			if err == nil {
+				err = CheckSink(ctx, client)
+			}
+			if err != nil {
+				f := ops.ErrorFinding("destination-unavailable", err)
+				f.Destination = w.Name
+				findings = append(findings, f)
+			}
+			return findings, nil
+		}})
 	}
-	s, err := openSink(d, Options{}, log)
-	if err != nil {
-		return err
-	}
-	defer s.Close(ctx) //nolint:errcheck // nothing was sent
-	if webhook, ok := s.(*httpsink.Sink); ok {
-		return explain(webhook.Reach(ctx))
-	}
-	return checkSink(ctx, s)
+	return checks
 }
 
-// messageLimit returns the configured size limit, the broker's default, or 0 if there is none.
-func messageLimit(d config.Destination) int64 {
-	switch {
-	case d.Kafka != nil:
-		return cmp.Or(int64(d.Kafka.MaxMessageBytes), 1<<20)
-	case d.NATS != nil:
-		return 1 << 20
-	case d.RabbitMQ != nil:
-		return 16 << 20
-	}
-	return 0
+// registeredNameCheck compares the destination of a store that serves only one with the
+// configuration. A relay does not start if they differ, for example after a rename.
+func registeredNameCheck(inspector store.Inspector, configured []ops.DoctorDestination) ops.Check {
+	return ops.Check{Name: "destination name", Run: func(ctx context.Context) (findings []ops.Finding, _ error) {
+		status, err := inspector.Status(ctx)
+		for _, registered := range status.Destinations {
+			isConfigured := slices.ContainsFunc(configured, func(d ops.DoctorDestination) bool { return d.Name == registered.Name })
+			if len(registered.Leases) > 0 && !isConfigured {
+				findings = append(findings, ops.Finding{Code: "config-invalid", Destination: configured[0].Name,
+					Message: fmt.Sprintf("the table serves only the destination %q, so a relay with this configuration does not start", registered.Name),
+					Fix:     "use that name in the configuration; to rename the destination instead, run the statement that outrider run prints"})
+			}
+		}
+		return findings, err
+	}}
 }

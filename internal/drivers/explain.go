@@ -1,4 +1,4 @@
-package daemon
+package drivers
 
 import (
 	"context"
@@ -22,8 +22,8 @@ const (
 	sqliteNotADB   = 26
 )
 
-// explain adds advice to an error that carries none, by what it wraps.
-func explain(err error) error {
+// Explain adds a hint to a database or network error that has none.
+func Explain(err error) error {
 	if err == nil || outrider.Hint(err) != "" {
 		return err
 	}
@@ -35,7 +35,7 @@ func explain(err error) error {
 		return pgstore.Explain(err)
 	case errors.As(err, new(*net.DNSError)):
 		return outrider.WithHint(err, "cannot resolve the host name; check its spelling and the DNS settings")
-	case isUnreachable(err):
+	case IsUnreachable(err):
 		return outrider.WithHint(err, "check the address and that the server is running")
 	case errors.As(err, &lite) && lite.Code()&0xff == sqliteNotADB:
 		return outrider.WithHint(err, "the file is not a SQLite database, or is encrypted; check the path")
@@ -47,14 +47,10 @@ func explain(err error) error {
 	return err
 }
 
-// isUnreachable reports whether nobody answered: what a restart would not mend
-// and waiting may.
-func isUnreachable(err error) bool {
+// IsUnreachable reports whether the server did not respond, so that a later attempt can succeed.
+func IsUnreachable(err error) bool {
 	var timeout interface{ Timeout() bool }
 	return errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError)) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) ||
 		errors.As(err, &timeout) && timeout.Timeout()
 }
-
-// Explain adds advice to an error of a database that carries none.
-func Explain(err error) error { return explain(err) }

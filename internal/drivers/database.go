@@ -1,0 +1,135 @@
+package drivers
+
+import (
+	"context"
+	"database/sql"
+	"log/slog"
+	"os"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// database is what differs between the databases of sources.
+type database interface {
+	// openStore opens a mapped table, or the native outbox if table is nil. With inspect, the
+	// store runs no relay and tolerates a transaction pooler.
+	openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error)
+	// openDB does not connect. With create, the first connection creates a missing SQLite file.
+	openDB(create bool) (*sql.DB, error)
+	// names returns the database and the schema that the DSN selects. Either can be empty.
+	names() (database, schema string, err error)
+	// locateTable identifies the server, database and schema of a table, regardless of how the DSN spells them.
+	locateTable(ctx context.Context, db *sql.DB, schema, table string) (string, error)
+}
+
+// OpenStore checks the schema and the privileges of a source, and opens its store for a relay.
+func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
+	return openStore(ctx, s, relayPrivileges(s), false, log)
+}
+
+// OpenInspector is OpenStore for operators, who can connect through a transaction pooler.
+func OpenInspector(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
+	return openStore(ctx, s, ToInspect, true, log)
+}
+
+func openStore(ctx context.Context, s config.Source, want Privileges, inspect bool, log *slog.Logger) (store.Store, error) {
+	if err := checkSchema(ctx, s, want); err != nil {
+		return nil, Explain(err)
+	}
+	st, err := databaseOf(s).openStore(ctx, s.Table, inspect, log)
+	if err != nil {
+		return nil, Explain(err)
+	}
+	return st, nil
+}
+
+func checkSchema(ctx context.Context, s config.Source, want Privileges) error {
+	db, dialect, err := OpenExistingDB(s)
+	if err != nil {
+		return err
+	}
+	defer db.Close() // nothing was written
+	if s.SQLite != nil {
+		if _, err := os.Stat(string(s.SQLite.Path)); err != nil {
+			return outrider.WithHint(err, "check the path, or create the database with: outrider migrate up --db sqlite:"+string(s.SQLite.Path))
+		}
+	}
+	if isPostgresStream(s) {
+		if err := checkPrivileges(ctx, db, want); err != nil {
+			return err
+		}
+	}
+	return migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Set: TableSet(s)})
+}
+
+func isPostgresStream(s config.Source) bool { return s.Postgres != nil && s.Table == nil }
+
+// TableSet returns the migration set that a source needs.
+func TableSet(s config.Source) migrate.Set {
+	if s.Table != nil {
+		return migrate.Set(s.Table.Set())
+	}
+	return migrate.Stream
+}
+
+// tableName returns the table of a source's events, or of its tasks after src.OfTasks.
+func tableName(src config.Source) string {
+	if src.Table != nil {
+		return src.Table.Name
+	}
+	return "outbox_events"
+}
+
+// OpenDB opens a source's database for migrations and plain statements. It creates a missing SQLite file.
+func OpenDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
+	db, err := databaseOf(s).openDB(true)
+	return db, s.Dialect(), err
+}
+
+// OpenExistingDB is like OpenDB, but neither creates a SQLite file nor changes its journal mode.
+func OpenExistingDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
+	db, err := databaseOf(s).openDB(false)
+	return db, s.Dialect(), err
+}
+
+// WithSmallPool returns a copy of a source with the smallest connection pool, for background work.
+func WithSmallPool(s config.Source) config.Source {
+	if s.Postgres != nil {
+		s.Postgres = new(*s.Postgres)
+		s.Postgres.MaxConns = 2
+	}
+	if s.MySQL != nil {
+		s.MySQL = new(*s.MySQL)
+		s.MySQL.MaxConns = 2
+	}
+	return s
+}
+
+// Deployment derives the input of migrate grants from a source of c. It does not connect.
+func Deployment(c *config.Config, s config.Source) (d grants.Deployment, err error) {
+	r, onlyTasks := s.Retention, s.Table == &rowstore.OutboxTasks
+	d = grants.Deployment{Dialect: s.Dialect(), Features: map[grants.Feature]bool{
+		grants.Outbox:     !onlyTasks,
+		grants.Tasks:      onlyTasks || r != nil && r.Tasks != nil || !s.TasksOnly() && len(c.WorkersOf(s.Name)) > 0,
+		grants.Ops:        r != nil || s.Operations != nil || s.Captured != nil,
+		grants.Retention:  r != nil,
+		grants.Inbox:      r != nil && r.Inbox > 0,
+		grants.Insert:     s.Heartbeat != nil,
+		grants.Doorbell:   s.Postgres != nil && s.Postgres.Doorbell,
+		grants.Capture:    s.Captured != nil,
+		grants.LogCapture: s.Captured != nil && s.Capture == "log",
+	}}
+	if s.Captured != nil {
+		d.Captured = s.Captured.Name
+	}
+	if !onlyTasks {
+		d.Table = s.Table
+	}
+	d.Database, d.Schema, err = databaseOf(s).names()
+	return d, err
+}

@@ -1,0 +1,50 @@
+// Package drivers opens what a configuration describes: stores, sinks, archives, schemas and
+// ops.Service. The CLI and the daemon use it, and open no store or sink themselves.
+//
+// Each database has one file (postgres.go, mysql.go, sqlite.go), and each sink has a file
+// sink_NAME.go. This file lists them all; nothing registers itself.
+//
+// To wire in a new sink:
+//
+//  1. Declare its block in internal/config/sink_NAME.go, and add a field to config.Destination.
+//  2. Return its sinkDriver from sink_NAME.go in this package, and add a case to sinkDriverOf.
+package drivers
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+// sinkDriverOf is the list of sinks.
+func sinkDriverOf(d config.Destination, stdout io.Writer, log *slog.Logger) sinkDriver {
+	switch c := d.Sink().(type) {
+	case *config.Kafka:
+		return kafkaDriver(c, d, log)
+	case *config.RabbitMQ:
+		return rabbitMQDriver(c, d)
+	case *config.NATS:
+		return natsDriver(c, d, log)
+	case *config.Redis:
+		return redisDriver(c, d, log)
+	case *config.HTTP:
+		return httpDriver(c, d)
+	case *config.LogSink:
+		return logDriver(c, d, stdout)
+	}
+	return sinkDriver{open: func() (sink.Sink, error) { return nil, fmt.Errorf("destination %s has no sink type", d.Name) }}
+}
+
+// databaseOf is the list of databases.
+func databaseOf(s config.Source) database {
+	switch {
+	case s.MySQL != nil:
+		return mysqlDatabase{s.MySQL}
+	case s.SQLite != nil:
+		return sqliteDatabase{s.SQLite}
+	}
+	return postgresDatabase{s.Postgres}
+}

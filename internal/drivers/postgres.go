@@ -1,0 +1,71 @@
+package drivers
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"log/slog"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/pglogin"
+	"github.com/outrider-dev/outrider/pgstore"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+type postgresDatabase struct{ *config.Postgres }
+
+func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error) {
+	cfg := pgstore.Config{DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
+	if table != nil {
+		return pgstore.OpenTable(ctx, cfg, *table)
+	}
+	cfg.Doorbell, cfg.PartitionSize = c.Doorbell, int64(c.PartitionSize)
+	return pgstore.Open(ctx, cfg)
+}
+
+func (c postgresDatabase) openDB(bool) (*sql.DB, error) {
+	if pglogin.HasUnescapedPassword(c.DSN.Reveal()) {
+		return nil, pgstore.ErrDSN
+	}
+	cfg, err := pgx.ParseConfig(c.DSN.Reveal())
+	if err != nil {
+		return nil, Explain(err)
+	}
+	pglogin.SetDefaults(cfg)
+	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a transaction pooler may not support prepared statements
+	return pglogin.New(c.DSN.Reveal(), c.DSN.Source()).OpenDB(*cfg), nil
+}
+
+func (c postgresDatabase) names() (database, schema string, err error) {
+	parsed, err := pgconn.ParseConfig(c.DSN.Reveal())
+	if err != nil || pglogin.HasUnescapedPassword(c.DSN.Reveal()) {
+		return "", "", pgstore.ErrDSN
+	}
+	return cmp.Or(parsed.Database, parsed.User), firstSchema(parsed.RuntimeParams), nil
+}
+
+// firstSchema returns the first named schema of a DSN's search_path, or "".
+func firstSchema(parameters map[string]string) string {
+	_, option, _ := strings.Cut(parameters["options"], "search_path=")
+	option, _, _ = strings.Cut(option, " ")
+	for name := range strings.SplitSeq(cmp.Or(parameters["search_path"], option), ",") {
+		if name = strings.TrimSpace(name); !strings.HasPrefix(name, `"`) {
+			name = strings.ToLower(name)
+		}
+		if name = strings.Trim(name, `"`); name != "$user" {
+			return name
+		}
+	}
+	return ""
+}
+
+func (postgresDatabase) locateTable(ctx context.Context, db *sql.DB, schema, table string) (location string, err error) {
+	err = db.QueryRowContext(ctx, `select concat_ws('/', extract(epoch from pg_postmaster_start_time()), current_database(),
+			to_regclass(concat_ws('.', quote_ident(nullif($1::text, '')), quote_ident($2::text)))::oid)`, schema, table).Scan(&location)
+	return location, err
+}

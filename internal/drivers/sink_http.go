@@ -1,0 +1,93 @@
+package drivers
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/outrider-dev/outrider/httpsink"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/secret"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+func httpDriver(c *config.HTTP, d config.Destination) sinkDriver {
+	return sinkDriver{
+		open: func() (sink.Sink, error) { return newHTTP(c, d) },
+		reach: func(ctx context.Context) error {
+			s, err := newHTTP(c, d)
+			if err != nil {
+				return err
+			}
+			defer s.Close(ctx) //nolint:errcheck // nothing was sent
+			return s.Reach(ctx)
+		},
+	}
+}
+
+func newHTTP(c *config.HTTP, d config.Destination) (*httpsink.Sink, error) {
+	cfg, err := httpConfig(c, d)
+	if err != nil {
+		return nil, err
+	}
+	return httpsink.New(cfg)
+}
+
+func httpConfig(c *config.HTTP, d config.Destination) (httpsink.Config, error) {
+	cfg := httpsink.Config{
+		URLs: d.Rules(), Format: httpsink.Format(c.Format), Source: c.Source, Headers: map[string]string{},
+		Timeout: c.Timeout, MaxPerHost: c.MaxPerHost, MaxPerSecond: c.MaxPerSecond, MaxInFlight: c.MaxInFlight, TLS: TLS(c.TLS),
+		Success: c.Success, AnswerType: c.AnswerType,
+	}
+	for _, s := range c.Secrets {
+		cfg.Secrets = append(cfg.Secrets, s.Reveal())
+	}
+	for _, h := range c.Headers {
+		cfg.Headers[h.Name] = h.Value.Reveal()
+	}
+	for _, a := range c.Allow {
+		p, err := netip.ParsePrefix(a)
+		if err != nil {
+			return cfg, err
+		}
+		cfg.Allow = append(cfg.Allow, p)
+	}
+	err := followHTTPSecrets(&cfg, c)
+	return cfg, err
+}
+
+// followHTTPSecrets replaces the values in cfg that come from files with their sources.
+func followHTTPSecrets(cfg *httpsink.Config, c *config.HTTP) error {
+	// The sink checks a source only when it sends, but a bad value should prevent startup.
+	if _, err := httpsink.New(httpsink.Config{Secrets: cfg.Secrets, Headers: cfg.Headers}); err != nil {
+		return err
+	}
+	cfg.Secrets, cfg.HeaderSources = nil, map[string]secret.Source{}
+	for _, key := range c.Secrets {
+		if source := key.Source(); source != nil {
+			cfg.SecretSources = append(cfg.SecretSources, source)
+		} else {
+			cfg.Secrets = append(cfg.Secrets, key.Reveal())
+		}
+	}
+	for _, h := range c.Headers {
+		if source := h.Value.Source(); source != nil {
+			cfg.HeaderSources[h.Name] = source
+		}
+	}
+	return nil
+}
+
+// OpenTaskSink returns the HTTP client of a worker. It makes no connection.
+func OpenTaskSink(w config.Worker) (*httpsink.TaskSink, error) {
+	target := w.Endpoint()
+	base, err := httpConfig(target.HTTP, target)
+	if err != nil {
+		return nil, err
+	}
+	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable}
+	for _, t := range w.Types {
+		c.Timeouts[t.Name] = t.Timeout
+	}
+	return httpsink.NewTaskSink(c)
+}

@@ -1,0 +1,114 @@
+package drivers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/debezium"
+	"github.com/outrider-dev/outrider/internal/kafkalogin"
+	"github.com/outrider-dev/outrider/internal/tlsfiles"
+	"github.com/outrider-dev/outrider/kafkasink"
+	"github.com/outrider-dev/outrider/secret"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+func kafkaDriver(c *config.Kafka, d config.Destination, log *slog.Logger) sinkDriver {
+	return sinkDriver{open: func() (sink.Sink, error) { return newKafka(c, d, log) }, maxBytes: cmp.Or(int64(c.MaxMessageBytes), 1<<20)}
+}
+
+func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (sink.Sink, error) {
+	cfg := kafkasink.Config{
+		Brokers: c.Brokers, ClientID: c.ClientID, Topics: d.Rules(), Compression: c.Compression,
+		Linger: c.Linger, DeliveryTimeout: c.DeliveryTimeout, MaxMessageBytes: int(c.MaxMessageBytes),
+		TopicRefresh: c.TopicRefresh, Partitioner: c.Partitioner, Timestamp: c.Timestamp,
+		Format: c.Format, Source: c.Source, Tombstones: c.Tombstones, TLS: TLS(c.TLS), Logger: log,
+	}
+	if err := applyConnectSettings(&cfg, c); err != nil {
+		return nil, err
+	}
+	for _, t := range c.PerTopic {
+		cfg.PerTopic = append(cfg.PerTopic, kafkasink.TopicSettings{Topics: t.Topics, Format: t.Format, Timestamp: t.Timestamp, Partitioner: t.Partitioner})
+	}
+	var err error
+	if cfg.SASL, err = kafkaLogin(c.SASL); err != nil {
+		return nil, err
+	}
+	return kafkasink.New(cfg)
+}
+
+// applyConnectSettings sets the options with which a sink behaves like Kafka Connect.
+func applyConnectSettings(cfg *kafkasink.Config, c *config.Kafka) (err error) {
+	if t := c.CreateTopics; t != nil {
+		cfg.CreateTopics = &kafkasink.TopicCreation{ByBroker: t.ByBroker, Partitions: int32(t.Partitions),
+			ReplicationFactor: int16(t.ReplicationFactor), Configs: map[string]string{}}
+		for _, setting := range t.Configs {
+			name, value, _ := strings.Cut(setting, "=")
+			cfg.CreateTopics.Configs[name] = value
+		}
+	}
+	if c.Debezium != nil {
+		cfg.Encoder, err = debezium.NewEncoder(*c.Debezium)
+	}
+	return err
+}
+
+// kafkaLogin converts a sasl block. It contacts no service.
+func kafkaLogin(c *config.SASL) (*kafkasink.SASL, error) {
+	if c == nil {
+		return nil, nil
+	}
+	login := &kafkasink.SASL{Mechanism: c.Mechanism, User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source()}
+	if c.AWS != nil {
+		login.AWS = awsLogin(c.AWS)
+	}
+	if c.Mechanism == "OAUTHBEARER" {
+		token, err := tokenSource(c)
+		if err != nil {
+			return nil, err
+		}
+		login.OAuth = &kafkasink.OAuth{Token: token, Extensions: map[string]string{}}
+		for _, extension := range c.Extensions {
+			name, value, _ := strings.Cut(extension, "=")
+			login.OAuth.Extensions[name] = value
+		}
+	}
+	return login, nil
+}
+
+func tokenSource(c *config.SASL) (secret.Source, error) {
+	o := c.OAuth
+	if o == nil {
+		return secret.Func(func(ctx context.Context) (string, error) { return c.Token.Current(ctx), nil }), nil
+	}
+	files, err := tlsfiles.Load(TLS(o.TLS))
+	if err != nil {
+		return nil, fmt.Errorf("sasl.oauth: %w", err)
+	}
+	return &kafkalogin.OAuthClient{TokenURL: o.TokenURL, ID: o.ClientID, Secret: o.ClientSecret.Current, Scopes: o.Scopes, Audience: o.Audience, TLS: files}, nil
+}
+
+func awsLogin(c *config.AWSLogin) *kafkasink.AWS {
+	if c.WorkloadRole {
+		return kafkalogin.AWSRole(c.Endpoint)
+	}
+	return &kafkasink.AWS{Credentials: func(ctx context.Context) (kafkasink.AWSCredentials, error) {
+		return kafkasink.AWSCredentials{
+			AccessKeyID: c.AccessKeyID.Current(ctx), SecretAccessKey: c.SecretAccessKey.Current(ctx), SessionToken: c.SessionToken.Current(ctx),
+		}, nil
+	}}
+}
+
+func isTombstone(k *config.Kafka, r *outrider.Record) bool {
+	if d := k.Debezium; d != nil && d.TombstoneOnEmpty {
+		if r.Payload == nil || d.Payload.Type != "bytes" && !slices.ContainsFunc(r.Payload, func(c byte) bool { return c > ' ' }) {
+			return true
+		}
+	}
+	return k.Tombstones != nil && k.Tombstones.Match(r)
+}

@@ -1,0 +1,46 @@
+package drivers
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"path/filepath"
+
+	_ "modernc.org/sqlite" // database/sql's "sqlite"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/sqlitestore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+type sqliteDatabase struct{ *config.SQLite }
+
+func (c sqliteDatabase) openStore(ctx context.Context, table *rowstore.Table, _ bool, log *slog.Logger) (store.Store, error) {
+	cfg := sqlitestore.Config{Path: string(c.Path), MaxReaders: c.MaxReaders, BusyTimeout: c.BusyTimeout, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
+	if table != nil {
+		return sqlitestore.OpenTable(ctx, cfg, *table)
+	}
+	return sqlitestore.OpenStream(ctx, cfg)
+}
+
+// openDB uses the settings that the manual recommends for applications.
+func (c sqliteDatabase) openDB(create bool) (*sql.DB, error) {
+	query := url.Values{"_txlock": {"immediate"}, "_pragma": {"synchronous(full)", fmt.Sprintf("busy_timeout(%d)", c.BusyTimeout.Milliseconds())}}
+	mode := "&mode=rw"
+	if create {
+		mode = "&mode=rwc&_pragma=journal_mode(wal)"
+	}
+	return sql.Open("sqlite", "file:"+(&url.URL{Path: string(c.Path)}).EscapedPath()+"?"+query.Encode()+mode)
+}
+
+func (sqliteDatabase) names() (database, schema string, err error) { return "", "", nil }
+
+func (sqliteDatabase) locateTable(ctx context.Context, db *sql.DB, _, _ string) (file string, err error) {
+	if err := db.QueryRowContext(ctx, `select file from pragma_database_list where name = 'main'`).Scan(&file); err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(file)
+}
