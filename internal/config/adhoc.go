@@ -78,7 +78,7 @@ func adhocSource(db string) (Source, error) {
 	s := Source{Name: "db"}
 	scheme, rest, _ := strings.Cut(db, ":")
 	switch lower := strings.ToLower(scheme); {
-	case lower != scheme && contains([]string{"postgres", "postgresql", "mysql", "mariadb", "sqlite"}, lower):
+	case lower != scheme && slices.Contains([]string{"postgres", "postgresql", "mysql", "mariadb", "sqlite"}, lower):
 		return adhocSource(lower + ":" + rest)
 	case scheme == "postgres", scheme == "postgresql", strings.Contains(db, "dbname="), strings.HasPrefix(db, "host="):
 		pg := defaults[Postgres]()
@@ -118,7 +118,7 @@ func adhocDestination(to string) (Destination, error) {
 	d := defaults[Destination]()
 	d.Name = Dev
 	scheme, rest, ok := strings.Cut(to, ":")
-	i := slices.IndexFunc(new(Destination).sinkBlocks(), func(b sinkBlock) bool { return contains(b.allocate().traits().schemes, scheme) })
+	i := slices.IndexFunc(new(Destination).sinkBlocks(), func(b sinkBlock) bool { return slices.Contains(b.allocate().traits().schemes, scheme) })
 	if !ok || i < 0 {
 		return d, outrider.WithHint(fmt.Errorf("the destination URL %q has a missing or unsupported scheme", RedactDSN(to)), targetForms())
 	}
@@ -172,6 +172,3 @@ func (c *Config) SourceNames() []string {
 	}
 	return names
 }
-
-// Nearest is the name closest to a mistyped one, or "".
-func Nearest(s string, names []string) string { return nearest(s, names) }

@@ -87,7 +87,7 @@ func (k *checker) keysSound(path string, block any, keys ...string) bool {
 		case within(path, b):
 			return false
 		case !ok || strings.ContainsAny(key, ".["):
-		case contains(keys, key) || !contains(known, key):
+		case slices.Contains(keys, key) || !slices.Contains(known, key):
 			return false
 		}
 	}
@@ -241,9 +241,9 @@ func (k *checker) source(path string, d *Destination) {
 		d.Source = names[0]
 	case d.Source == "":
 		k.bad(path, "is required with several sources; use one of: %s", strings.Join(names, ", "))
-	case !contains(names, d.Source):
+	case !slices.Contains(names, d.Source):
 		hint := "configured sources: " + strings.Join(names, ", ")
-		if near := nearest(d.Source, names); near != "" {
+		if near := Nearest(d.Source, names); near != "" {
 			hint = fmt.Sprintf("did you mean %q?", near)
 		}
 		k.bad(path, "unknown source %q; %s", d.Source, hint)

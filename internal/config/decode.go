@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,6 +64,16 @@ func (d *decoder) markMissingVariable(missing bool) {
 	d.problems[len(d.problems)-1].MissingVariable = missing
 }
 
+// expand replaces the variables in a scalar, and reports those that are missing or malformed.
+func (d *decoder) expand(n *node, path string) (text string, ok bool) {
+	text, err := interpolate(n.text, d.lookup)
+	if err != nil {
+		d.fail(n.position, path, "%v", err)
+		d.markMissingVariable(errors.As(err, new(unsetError)))
+	}
+	return text, err == nil
+}
+
 // structure fills a struct from a map. Nothing is the same as an empty map.
 func (d *decoder) structure(n *node, v reflect.Value, path string) {
 	if n.kind != mapping && n.kind != null {
@@ -76,7 +87,7 @@ func (d *decoder) structure(n *node, v reflect.Value, path string) {
 	for _, e := range n.entries {
 		given[e.key] = e.value
 		d.at[join(path, e.key)] = e.position
-		if !contains(names, e.key) {
+		if !slices.Contains(names, e.key) {
 			d.unknown(e, path, names)
 		}
 	}
@@ -107,7 +118,7 @@ func keysOf(t reflect.Type) []string {
 
 func (d *decoder) unknown(e entry, path string, names []string) {
 	hint := "valid keys: " + strings.Join(names, ", ")
-	if near := nearest(e.key, names); near != "" {
+	if near := Nearest(e.key, names); near != "" {
 		hint = fmt.Sprintf("did you mean %q?", near)
 	}
 	d.fail(e.position, join(path, e.key), "unknown key; %s", hint)
@@ -157,10 +168,8 @@ func (d *decoder) field(n *node, v reflect.Value, tag reflect.StructTag, path st
 	case n.kind != scalar:
 		d.wrongKind(n, path, scalar)
 	default:
-		text, err := interpolate(n.text, d.lookup)
-		if err != nil {
-			d.fail(n.position, path, "%v", err)
-			d.markMissingVariable(errors.As(err, new(unsetError)))
+		text, ok := d.expand(n, path)
+		if !ok {
 			return
 		}
 		if w, isVariable := whence(n); text == "" && w != "" && (t.Kind() != reflect.String && isPlain(t) || t == pathType && tag.Get("needed") != "") {
@@ -207,22 +216,16 @@ func (d *decoder) wrongKind(n *node, path string, want kind) {
 
 // secret is a text, {env: NAME} or {file: PATH}.
 func (d *decoder) secret(n *node, v reflect.Value, path string) {
-	var text string
+	text, ok := "", false
 	switch n.kind {
 	case scalar:
-		var err error
-		if text, err = interpolate(n.text, d.lookup); err != nil {
-			d.fail(n.position, path, "%v", err)
-			d.markMissingVariable(errors.As(err, new(unsetError)))
-			return
-		}
+		text, ok = d.expand(n, path)
 	case mapping:
-		var ok bool
-		if text, ok = d.reference(n, path); !ok {
-			return
-		}
+		text, ok = d.reference(n, path)
 	default:
 		d.fail(n.position, path, "is %v; expected {env: NAME} or {file: PATH}", n.kind)
+	}
+	if !ok {
 		return
 	}
 	if text == "" {
@@ -329,7 +332,7 @@ func describe(text string, err error) error {
 func (d *decoder) set(text string, v reflect.Value) error {
 	switch t := v.Type(); {
 	case t == durationType:
-		x, err := parseDuration(text)
+		x, err := ParseDuration(text)
 		if err != nil {
 			return errors.New("expected a duration with a unit, such as 250ms, 5s, 1h30m or 14d")
 		}
@@ -372,11 +375,11 @@ func (d *decoder) set(text string, v reflect.Value) error {
 func inRange(v reflect.Value, tag reflect.StructTag) error {
 	if list := tag.Get("enum"); list != "" {
 		names := strings.Split(list, "|")
-		if contains(names, v.String()) {
+		if slices.Contains(names, v.String()) {
 			return nil
 		}
 		hint := ""
-		if near := nearest(v.String(), names); near != "" {
+		if near := Nearest(v.String(), names); near != "" {
 			hint = fmt.Sprintf("; did you mean %q?", near)
 		}
 		return fmt.Errorf("is %q; expected one of %s%s", v.String(), strings.Join(names, ", "), hint)
@@ -417,13 +420,4 @@ func join(path, name string) string {
 		return name
 	}
 	return path + "." + name
-}
-
-func contains(names []string, name string) bool {
-	for _, n := range names {
-		if n == name {
-			return true
-		}
-	}
-	return false
 }

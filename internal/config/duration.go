@@ -11,9 +11,9 @@ import (
 
 var leadingDays = regexp.MustCompile(`^(\d+(?:\.\d+)?)d(\d.*)?$`)
 
-// parseDuration extends time.ParseDuration with a leading number of days, as in 14d or 1d12h.
+// ParseDuration extends time.ParseDuration with a leading number of days, as in 14d or 1d12h.
 // It also accepts ISO 8601, as in PT24H. A day is always 24 hours.
-func parseDuration(text string) (time.Duration, error) {
+func ParseDuration(text string) (time.Duration, error) {
 	if m := isoDuration.FindStringSubmatch(text); m != nil {
 		return sumISODuration(m[1:])
 	}

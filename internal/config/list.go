@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -50,10 +49,8 @@ func isAddressList(tag reflect.StructTag) bool { return tag.Get("items") == "hos
 
 // split expands the variables in a scalar and returns its comma-separated parts.
 func (d *decoder) split(n *node, tag reflect.StructTag, path string) []*node {
-	text, err := interpolate(n.text, d.lookup)
-	if err != nil {
-		d.fail(n.position, path, "%v", err)
-		d.markMissingVariable(errors.As(err, new(unsetError)))
+	text, ok := d.expand(n, path)
+	if !ok {
 		return nil
 	}
 	// An address with credentials is refused later. If it were split, the error could quote a password.

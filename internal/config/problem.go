@@ -48,9 +48,9 @@ func (e *Error) sort() {
 	})
 }
 
-// nearest is the name closest to a mistyped one, or "" if none is close enough
+// Nearest is the name closest to a mistyped one, or "" if none is close enough
 // to have been meant.
-func nearest(s string, names []string) string {
+func Nearest(s string, names []string) string {
 	best, at := "", max(2, len(s)/3)+1
 	for _, n := range names {
 		if d := distance(strings.ToLower(s), strings.ToLower(n)); d < at {

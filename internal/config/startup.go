@@ -111,7 +111,7 @@ func (k *checker) fanOut(i int) {
 	d := k.Destinations[i]
 	s := k.sourceNamed(d.Source)
 	first := slices.IndexFunc(k.Destinations, func(x Destination) bool { return x.Source == d.Source })
-	if first == i || s.isStream() || s.IsTasks() {
+	if first == i || s.IsStream() || s.IsTasks() {
 		return
 	}
 	kind, fix := "an adopted table", "let the application write to the native outbox, which supports several"
@@ -134,7 +134,7 @@ func (k *checker) sharedTable(path string, s Source, earlier []Source) {
 		case s.Captured != nil && other.Captured != nil && s.Captured.Name != other.Captured.Name:
 			k.bad(path+".capture", "source %q already captures into the outbox of this database, which supports one captured table; "+
 				"keep one, and let the relay poll the other table", other.Name)
-		case !s.isStream() && s.tableName() == other.tableName():
+		case !s.IsStream() && s.tableName() == other.tableName():
 			k.bad(path+".name", "source %q reads the same table, which supports only one destination; remove one of the sources", other.Name)
 		}
 	}
@@ -216,8 +216,8 @@ func (c *Config) sourceNamed(name string) *Source {
 	return &c.Sources[slices.IndexFunc(c.Sources, func(s Source) bool { return s.Name == name })]
 }
 
-// isStream reports whether the source keeps a separate position for each destination.
-func (s *Source) isStream() bool { return s.Table == nil && s.MySQL == nil }
+// IsStream reports whether the source keeps a separate position for each destination.
+func (s *Source) IsStream() bool { return s.Table == nil && s.MySQL == nil }
 
 // tableName is empty for the native outbox.
 func (s *Source) tableName() string {

@@ -18,9 +18,6 @@ import (
 	"github.com/outrider-dev/outrider/sink"
 )
 
-// ConsoleURL returns the address of the console, or "" if admin is not configured.
-func (d *Daemon) ConsoleURL() string { return d.consoleURL }
-
 // serveAdmin starts the admin API and the console if they are configured. They have
 // their own database connections, so they cannot exhaust those of the relays.
 func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {

@@ -55,11 +55,8 @@ func (c *certificates) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c *certificates) Collect(out chan<- prometheus.Metric) {
 	for owner, w := range c.watchers {
-		state, invalid := w.State(), 0.0
-		if state.Invalid {
-			invalid = 1
-		}
-		out <- prometheus.MustNewConstMetric(c.invalid, prometheus.GaugeValue, invalid, owner)
+		state := w.State()
+		out <- prometheus.MustNewConstMetric(c.invalid, prometheus.GaugeValue, boolValue(state.Invalid), owner)
 		if !state.NotAfter.IsZero() {
 			out <- prometheus.MustNewConstMetric(c.start, prometheus.GaugeValue, float64(state.NotBefore.Unix()), owner)
 			out <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, float64(state.NotAfter.Unix()), owner)

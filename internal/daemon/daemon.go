@@ -256,14 +256,7 @@ const watchEvery = 10 * time.Millisecond
 // watch looks until the relays are at work. Those that have nothing to read are
 // seen by nothing else.
 func (d *Daemon) watch(ctx context.Context) {
-	look := time.NewTicker(watchEvery)
-	defer look.Stop()
-	for !d.announce() {
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-			return
-		}
+	for !d.announce() && sleep(ctx, watchEvery) {
 	}
 }
 

@@ -18,25 +18,6 @@ import (
 // of its own and over connections of its own: a scrape never asks, and a slow
 // answer holds up no event.
 //
-//	outrider_oldest_pending_timestamp_seconds{destination}  when the oldest event that should have been delivered was written; 0: none
-//	outrider_oldest_blocked_timestamp_seconds{destination}  the same of those behind a failed or waiting one of their key
-//	outrider_oldest_failed_timestamp_seconds{destination}   the same of those that FAILED
-//	outrider_pending_events{destination}                    not sent yet
-//	outrider_publishing_events{destination}                 sent, their end not known
-//	outrider_stuck_publishing_events{destination}           those of them that no living relay has in hand
-//	outrider_waiting_events{destination}                    for their next attempt
-//	outrider_scheduled_events{destination}                  not to be sent yet
-//	outrider_failed_events{destination,event_type}          given up; a person has to look
-//	outrider_blocked_keys{destination}                      keys that are held back
-//	outrider_count_is_estimate{destination}                 1 if one of these numbers is capped or estimated
-//	outrider_oldest_transaction_timestamp_seconds           when the oldest open transaction that keeps the database from tidying up began; 0: none
-//	outrider_table_bytes                                    of the outbox's tables with their indexes; SQLite: of the file
-//	outrider_dead_tuples                                    about how many dead rows the tables have; PostgreSQL alone, as the next two
-//	outrider_partitions                                     of the events' table
-//	outrider_last_partition_ids                             handed out since the last partition began; -1: none reaches to the end
-//	outrider_collector_errors_total                         times that the database could not be asked
-//	outrider_collector_last_success_timestamp_seconds       when it was asked last
-//
 // The values are omitted once the next collection is overdue; see overdue.
 type databaseGauges struct {
 	open      func(context.Context) (figures, error)
@@ -117,10 +98,8 @@ func (g *databaseGauges) run(ctx context.Context) {
 		if len(g.status.Destinations) == 0 {
 			wait = min(wait, time.Second)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 	}
 }
@@ -244,11 +223,7 @@ func (g *databaseGauges) Collect(ch chan<- prometheus.Metric) {
 			others -= d.FailedByType[t]
 		}
 		gauge(g.failed, float64(max(0, others)), d.Name, relayprom.Other)
-		v := 0.0
-		if estimate {
-			v = 1
-		}
-		gauge(g.isEstimate, v, d.Name)
+		gauge(g.isEstimate, boolValue(estimate), d.Name)
 	}
 }
 

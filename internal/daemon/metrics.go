@@ -18,3 +18,10 @@ func newRegistry(version string) *prometheus.Registry {
 	r.MustRegister(build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
+
+func boolValue(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
+}

@@ -116,11 +116,7 @@ func (g *serviceGauges) addPauses(ctx context.Context, s *gaugeSnapshot, service
 		}
 	}
 	for _, name := range names {
-		value := 0.0
-		if slices.ContainsFunc(pauses, func(p ops.DestinationPause) bool { return p.Destination == name }) {
-			value = 1
-		}
-		s.add(g.paused, value, name)
+		s.add(g.paused, boolValue(slices.ContainsFunc(pauses, func(p ops.DestinationPause) bool { return p.Destination == name })), name)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"log/slog"
 
 	"github.com/outrider-dev/outrider/internal/config"
@@ -67,13 +68,6 @@ func relayDestination(d config.Destination, sinks map[string]sink.Sink) relay.De
 }
 
 func relayRetry(r config.Retry) relay.Retry {
-	return relay.Retry{Immediate: orNever(r.Immediate), Base: r.Base, Cap: r.Cap, MaxAttempts: r.MaxAttempts, MaxAge: max(0, r.MaxAge)}
-}
-
-// orNever spells 0 as the engine wants it, where its zero means the default.
-func orNever(n int) int {
-	if n == 0 {
-		return -1
-	}
-	return n
+	// For the relay, an Immediate of 0 selects the default, and -1 means none.
+	return relay.Retry{Immediate: cmp.Or(r.Immediate, -1), Base: r.Base, Cap: r.Cap, MaxAttempts: r.MaxAttempts, MaxAge: max(0, r.MaxAge)}
 }

@@ -68,10 +68,6 @@ func (m *retentionMetrics) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(max(0, at.Unix())))
 	}
 	for d, set := range map[*prometheus.Desc]bool{m.paused: s.Paused, m.archiveFailing: s.ArchiveError != ""} {
-		value := 0.0
-		if set {
-			value = 1
-		}
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value)
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, boolValue(set))
 	}
 }

@@ -94,10 +94,8 @@ func (s *source) run(ctx context.Context, alone func() bool) error {
 			return err
 		}
 		s.log.Error("source is unavailable and will be retried; other sources are not affected", "error", err, "hint", outrider.Hint(err), "in", wait)
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, wait) {
 			return nil
-		case <-time.After(wait):
 		}
 	}
 }
