@@ -11,7 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -56,7 +56,7 @@ func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Repor
 	}
 	p, err := rowstore.PreviewTable(a.ctx, db, src.Dialect(), r.Table, c.Limit)
 	if err != nil {
-		return daemon.Explain(err)
+		return drivers.Explain(err)
 	}
 	view := adoptPreview{
 		Send: p.Due + p.Later, Due: p.Due, Later: p.Later, Claimed: p.Claimed, Unrecognized: p.Unrecognized,

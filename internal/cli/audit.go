@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -17,7 +17,7 @@ type auditCmd struct {
 	Verify auditVerifyCmd `cmd:"" help:"Check that no entry was modified or deleted, and print the head hash."`
 }
 
-var canReadAudit = capability{daemon.ToReadAudit, errors.New("this source has no audit log")}
+var canReadAudit = capability{drivers.ToReadAudit, errors.New("this source has no audit log")}
 
 type auditListCmd struct {
 	selection

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/capture"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -34,7 +34,7 @@ type captureTarget struct {
 
 func (c *captureFlags) withTarget(a *app, scope capture.Scope, f func(captureTarget) error) error {
 	return exitFor(withLocalService(a, &c.selection, canInspect, func(s *ops.Service) (err error) {
-		t := captureTarget{Admin: daemon.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog}
+		t := captureTarget{Admin: drivers.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog}
 		t.Warn = a.captureWarning
 		if t.status, err = t.DB.Verify(a.ctx, scope); err != nil {
 			return err
@@ -80,7 +80,7 @@ func (c *captureResyncCmd) Run(a *app) error {
 	case c.Yes && strings.TrimSpace(c.Reason) == "":
 		return usagef("--reason is required with --yes")
 	}
-	spec, rows := daemon.CaptureSpec(src), capture.Backfill{Skip: c.NoCopy, Since: since}
+	spec, rows := drivers.CaptureSpec(src), capture.Backfill{Skip: c.NoCopy, Since: since}
 	return c.withTarget(a, capture.Scope{Mapping: &spec.Mapping}, func(t captureTarget) error {
 		repair, err := t.DB.PlanResync(a.ctx, spec, t.status, rows)
 		if err != nil {

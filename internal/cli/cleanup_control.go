@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -39,11 +39,11 @@ func (c *cleanupControl) forEach(a *app, action func(s cleanupService, table str
 		return err
 	}
 	if c.File == "" {
-		return daemon.WithRetention(a.config, sources[0], func(r *ops.Retention) error { return c.forEachRecorded(a, r, action) })
+		return drivers.WithRetention(a.config, sources[0], func(r *ops.Retention) error { return c.forEachRecorded(a, r, action) })
 	}
 	configured := cleanupSelection{File: c.File, Source: c.Source, Table: c.Table}
-	return configured.forEach(a, sources, func(job daemon.CleanupJob) error {
-		return daemon.WithRetention(a.config, job.Source, func(r *ops.Retention) error { return action(r, job.Table) })
+	return configured.forEach(a, sources, func(job drivers.CleanupJob) error {
+		return drivers.WithRetention(a.config, job.Source, func(r *ops.Retention) error { return action(r, job.Table) })
 	})
 }
 

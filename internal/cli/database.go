@@ -9,7 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/shell"
 )
 
@@ -207,16 +207,16 @@ const openTimeout = 30 * time.Second
 
 // capability is what a command requires of a store and of the database role.
 type capability struct {
-	privileges  daemon.Rights
+	privileges  drivers.Privileges
 	unsupported error // returned if the store lacks the interface
 }
 
 var (
-	canInspect = capability{daemon.ToLook, errors.New("this source does not support inspection")}
-	canOperate = capability{daemon.ToAct, errors.New("this source does not support retry or skip")}
-	canRetire  = capability{daemon.ToRetire, outrider.WithHint(errors.New("this source does not support retire"),
+	canInspect = capability{drivers.ToInspect, errors.New("this source does not support inspection")}
+	canOperate = capability{drivers.ToAct, errors.New("this source does not support retry or skip")}
+	canRetire  = capability{drivers.ToRetire, outrider.WithHint(errors.New("this source does not support retire"),
 		"this outbox has one destination; to rename it, see docs/guides/routing.md")}
-	canRebase = capability{daemon.ToLook, outrider.WithHint(errors.New("this source does not support rebase"),
+	canRebase = capability{drivers.ToInspect, outrider.WithHint(errors.New("this source does not support rebase"),
 		"only Outrider's own tables on PostgreSQL store cluster-specific positions; other sources need no rebase after a restore")}
 )
 
@@ -230,5 +230,5 @@ func withSource[T any](a *app, src config.Source, need capability, f func(T) err
 	if !ok {
 		return need.unsupported
 	}
-	return daemon.ExplainRights(a.ctx, src, need.privileges, f(t))
+	return drivers.ExplainPrivileges(a.ctx, src, need.privileges, f(t))
 }

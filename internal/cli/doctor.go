@@ -7,7 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -71,7 +71,7 @@ func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
 	sources, err := c.sources(a)
 	if errors.As(err, new(*config.Error)) {
 		report := ops.DoctorReport{Checked: []string{"configuration"}}
-		report.Add(daemon.ConfigFinding(err))
+		report.Add(drivers.ConfigFinding(err))
 		view.add(report, "")
 		return nil
 	} else if err != nil {
@@ -83,7 +83,7 @@ func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
 	}
 	for _, src := range a.config.WithTaskTables(sources...) {
 		a.flags = c.ofTable(src, sources).flags()
-		err := daemon.WithDoctor(a.ctx, a.config, src, a.logger(config.Log{Level: "error"}), func(d *ops.Doctor) error {
+		err := drivers.WithDoctor(a.ctx, a.config, src, a.logger(config.Log{Level: "error"}), func(d *ops.Doctor) error {
 			return c.examine(a, d, tests[src.Label()], view)
 		})
 		if err != nil {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
-var canNote = capability{daemon.ToAct, errors.New("this source does not support notes")}
+var canNote = capability{drivers.ToAct, errors.New("this source does not support notes")}
 
 type noteCmd struct {
 	selection

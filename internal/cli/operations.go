@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -21,7 +21,7 @@ type opsCmd struct {
 }
 
 func withOperations(a *app, s *selection, f func(service) error) error {
-	return exitFor(withService(a, s, capability{daemon.ToOperate, errors.New("this source does not support bulk operations")}, f))
+	return exitFor(withService(a, s, capability{drivers.ToOperate, errors.New("this source does not support bulk operations")}, f))
 }
 
 type opsListCmd struct {

@@ -7,11 +7,11 @@ import (
 	"io"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
-var canPause = capability{daemon.ToPause, errors.New("this source does not support pausing")}
+var canPause = capability{drivers.ToPause, errors.New("this source does not support pausing")}
 
 // pauseFlags are the arguments of pause and resume.
 type pauseFlags struct {

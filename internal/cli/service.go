@@ -5,7 +5,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -79,7 +79,7 @@ func withSourceService(a *app, src config.Source, need capability, f func(*ops.S
 	if err != nil {
 		return err
 	}
-	local, err := daemon.NewService(a.config, src, st, log)
+	local, err := drivers.NewService(a.config, src, st, log)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func withSourceService(a *app, src config.Source, need capability, f func(*ops.S
 	if _, ok := st.(store.Inspector); !ok {
 		return need.unsupported
 	}
-	return daemon.ExplainRights(a.ctx, src, need.privileges, f(local.Service))
+	return drivers.ExplainPrivileges(a.ctx, src, need.privileges, f(local.Service))
 }
 
 // withAuditedStore calls f with the selected store, as a T, and with its service for the audit log.
