@@ -25,20 +25,21 @@ func setOutput() (statements string) {
 
 // missingRows returns the FROM and WHERE clauses that select rows without an event, and their sort key.
 func (p *Plan) missingRows(rows Backfill, compareContent bool) (from, order string) {
-	list := p.fieldList()
+	fields, event := p.fieldSQL(), p.eventSQL()
+	list := fields.selectList()
 	var keys []string
 	for i, name := range p.sortColumns() {
 		keys = append(keys, fmt.Sprint("f_order_", i))
-		list += ", " + p.column(name) + " as " + keys[i]
+		list += ", " + fields.column(name) + " as " + keys[i]
 	}
-	isCopy := "copied.event_id = " + p.plainID()
+	isCopy := "copied.event_id = " + event.plainID()
 	if compareContent {
-		isCopy += " and (" + p.isUUID("lower(f_id)") + " or " + p.sameContent(contentOf("copied"), p.rowContent()) + ")"
+		isCopy += " and (" + event.isUUID("lower(f_id)") + " or " + event.sameContent(contentOf("copied"), event.rowContent()) + ")"
 	}
 	from = fmt.Sprintf(` from (select %s from %s as new%s) f where not exists (select 1 from %s as copied where %s)`,
 		list, p.QuotedTable(), p.DB.choose(" offset 0", ""), p.own("outbox_events"), isCopy)
 	if p.ContentIDs() {
-		from += fmt.Sprintf(` and not exists (select 1 from %s as renamed where renamed.event_id = %s)`, p.own("outbox_events"), p.eventID())
+		from += fmt.Sprintf(` and not exists (select 1 from %s as renamed where renamed.event_id = %s)`, p.own("outbox_events"), event.eventID())
 	}
 	if !rows.Since.IsZero() {
 		from += fmt.Sprintf(" and (f_created is null or f_created >= %d)", rows.Since.UnixMicro())
@@ -79,8 +80,9 @@ func (p *Plan) surveyRows(ctx context.Context, rows Backfill) (several bool, con
 			return err
 		}
 		from, _ := p.missingRows(rows, true)
+		event := p.eventSQL()
 		return tx.QueryRowContext(ctx, fmt.Sprintf("select count(*)%s and exists (select 1 from %s as earlier where earlier.event_id = %s and %s)",
-			from, p.own("outbox_events"), p.plainID(), p.provesReuse("earlier", p.rowContent()))).Scan(&conflicts)
+			from, p.own("outbox_events"), event.plainID(), event.provesReuse("earlier", event.rowContent()))).Scan(&conflicts)
 	})
 	return several, conflicts, err
 }
@@ -118,7 +120,7 @@ func (p *Plan) CopyRows(ctx context.Context, tx Execer, rows Backfill) (int64, e
 		return 0, err
 	}
 	from, order := p.missingRows(rows, p.comparesContent())
-	result, err := tx.ExecContext(ctx, "insert into "+p.own("outbox_events")+" ("+EventColumns+") select "+p.eventValues("null")+from+" order by "+order)
+	result, err := tx.ExecContext(ctx, "insert into "+p.own("outbox_events")+" ("+EventColumns+") select "+p.eventSQL().values("null")+from+" order by "+order)
 	if err != nil {
 		return 0, p.explainCopyError(ctx, fmt.Errorf("copy the rows of %s: %w", p.QuotedTable(), err))
 	}

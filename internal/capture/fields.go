@@ -15,134 +15,141 @@ import (
 // field is a named expression over the row "new".
 type field struct{ name, sqlType, expression string }
 
-func (p *Plan) fields() []field {
-	text, micros := p.DB.choose("text", "longtext character set utf8mb4 collate utf8mb4_bin"), p.DB.choose("numeric", "decimal(40)")
-	id, key := p.text(p.ID), p.text(p.Key)
-	if p.EventID != "" {
-		id = "coalesce(" + p.text(p.EventID) + ", " + id + ")"
+// fieldSQL generates the expressions that convert a row's columns to fields.
+type fieldSQL struct {
+	Mapping
+	db              DB
+	columns         map[string]Column
+	headersFunction string // quoted; PostgreSQL only
+}
+
+func (p *Plan) fieldSQL() fieldSQL {
+	return fieldSQL{p.Mapping, p.DB, p.Columns, p.own("outbox_capture_headers")}
+}
+
+func (s fieldSQL) fields() []field {
+	text, micros := s.db.choose("text", "longtext character set utf8mb4 collate utf8mb4_bin"), s.db.choose("numeric", "decimal(40)")
+	id, key := s.text(s.ID), s.text(s.Key)
+	if s.EventID != "" {
+		id = "coalesce(" + s.text(s.EventID) + ", " + id + ")"
 	}
-	if p.Unordered {
+	if s.Unordered {
 		key = "''"
 	}
 	fields := []field{
 		{"f_id", text, id},
-		{"f_aggregate_type", text, p.text(p.AggregateType)},
-		{"f_aggregate_id", text, p.text(p.AggregateID)},
-		{"f_type", text, p.text(p.Type)},
+		{"f_aggregate_type", text, s.text(s.AggregateType)},
+		{"f_aggregate_id", text, s.text(s.AggregateID)},
+		{"f_type", text, s.text(s.Type)},
 		{"f_key", text, key},
-		{"f_content_type", text, p.text(p.ContentType)},
-		{"f_payload", p.DB.choose("bytea", "longblob"), p.payload()},
-		{"f_headers", p.DB.choose("jsonb", text), p.headerObject()},
-		{"f_created", micros, p.micros(p.CreatedAt)},
-		{"f_available", micros, p.micros(p.AvailableAt)},
+		{"f_content_type", text, s.text(s.ContentType)},
+		{"f_payload", s.db.choose("bytea", "longblob"), s.payload()},
+		{"f_headers", s.db.choose("jsonb", text), s.headerObject()},
+		{"f_created", micros, s.micros(s.CreatedAt)},
+		{"f_available", micros, s.micros(s.AvailableAt)},
 	}
-	for i, h := range p.HeaderColumns {
-		fields = append(fields, field{headerField(i), text, p.text(h.Column)})
+	for i, h := range s.HeaderColumns {
+		fields = append(fields, field{headerField(i), text, s.text(h.Column)})
 	}
 	return fields
 }
 
 func headerField(i int) string { return fmt.Sprint("f_header_", i) }
 
-// fieldList is the fields as a select list.
-func (p *Plan) fieldList() string {
+// selectList is the fields as a select list.
+func (s fieldSQL) selectList() string {
 	var list []string
-	for _, f := range p.fields() {
+	for _, f := range s.fields() {
 		list = append(list, f.expression+" as "+f.name)
 	}
 	return strings.Join(list, ",\n")
 }
 
-func (p *Plan) column(name string) string { return "new." + p.DB.Quote(name) }
+func (s fieldSQL) column(name string) string { return "new." + s.db.Quote(name) }
 
-// apply replaces each @ in the dialect's template with an expression.
-func (p *Plan) apply(expression, postgres, mysql string) string {
-	return strings.ReplaceAll(p.DB.choose(postgres, mysql), "@", expression)
-}
-
-func (p *Plan) text(name string) string {
+func (s fieldSQL) text(name string) string {
 	if constant, ok := strings.CutPrefix(name, "="); ok {
-		return p.DB.literal(constant)
+		return s.db.literal(constant)
 	}
-	switch kind := p.Columns[name].Kind; {
+	switch kind := s.columns[name].Kind; {
 	case name == "":
-		return p.DB.choose("null::text", "convert(null using utf8mb4) collate utf8mb4_bin")
+		return s.db.choose("null::text", "convert(null using utf8mb4) collate utf8mb4_bin")
 	case kind == Boolean:
-		return p.ifType(name, "boolean", `@::text`, p.output(name))
-	case kind == Bytes && p.DB.Dialect == outrider.Postgres:
-		return p.ifType(name, "bytea", `case when length(@) = 16 then encode(@, 'hex')::uuid::text else encode(@, 'hex') end`, p.output(name))
+		return s.ifType(name, "boolean", `@::text`, s.output(name))
+	case kind == Bytes && s.db.Dialect == outrider.Postgres:
+		return s.ifType(name, "bytea", `case when length(@) = 16 then encode(@, 'hex')::uuid::text else encode(@, 'hex') end`, s.output(name))
 	case kind == Bytes:
 		return fmt.Sprintf(`convert(lower(if(length(%[1]s) = 16, insert(insert(insert(insert(hex(%[1]s), 21, 0, '-'), 17, 0, '-'), 13, 0, '-'), 9, 0, '-'),
-			hex(%[1]s))) using utf8mb4) collate utf8mb4_bin`, p.column(name))
+			hex(%[1]s))) using utf8mb4) collate utf8mb4_bin`, s.column(name))
 	}
-	return p.output(name)
+	return s.output(name)
 }
 
 // output is a column's text form. Unlike a cast, concat uses the type's output function, as logical replication does.
-func (p *Plan) output(name string) string {
-	return p.apply(p.column(name), `case when num_nulls(@) = 0 then concat(@) collate "C" end`, `convert(@ using utf8mb4) collate utf8mb4_bin`)
+func (s fieldSQL) output(name string) string {
+	return s.db.apply(s.column(name), `case when num_nulls(@) = 0 then concat(@) collate "C" end`, `convert(@ using utf8mb4) collate utf8mb4_bin`)
 }
 
 // typed is a column as a built-in PostgreSQL type, and the column itself on MySQL. It converts the text form, because
 // the table's owner could change the column's type and define a cast, which the trigger would run with its own privileges.
-func (p *Plan) typed(name, postgresType string) string {
-	return p.DB.choose("("+p.output(name)+")::"+postgresType, p.column(name))
+func (s fieldSQL) typed(name, postgresType string) string {
+	return s.db.choose("("+s.output(name)+")::"+postgresType, s.column(name))
 }
 
 // ifType applies a template if the column has a PostgreSQL type, which can change while a trigger is installed.
 // COALESCE reduces a domain to its base type.
-func (p *Plan) ifType(name, postgresType, template, otherwise string) string {
+func (s fieldSQL) ifType(name, postgresType, template, otherwise string) string {
 	return fmt.Sprintf("case when pg_typeof(coalesce(%s, null)) = '%s'::regtype then %s else %s end",
-		p.column(name), postgresType, strings.ReplaceAll(template, "@", p.typed(name, postgresType)), otherwise)
+		s.column(name), postgresType, strings.ReplaceAll(template, "@", s.typed(name, postgresType)), otherwise)
 }
 
-func (p *Plan) payload() string {
+func (s fieldSQL) payload() string {
 	switch {
-	case p.Payload == "":
-		return p.DB.choose("null::bytea", "null")
-	case p.Columns[p.Payload].Kind == Bytes:
-		return p.DB.choose(p.ifType(p.Payload, "bytea", `@`, "convert_to("+p.output(p.Payload)+", 'UTF8')"), p.column(p.Payload))
-	case p.DB.Dialect == outrider.Postgres:
-		return p.ifType(p.Payload, "bytea", `@`, "convert_to("+p.text(p.Payload)+", 'UTF8')")
+	case s.Payload == "":
+		return s.db.choose("null::bytea", "null")
+	case s.columns[s.Payload].Kind == Bytes:
+		return s.db.choose(s.ifType(s.Payload, "bytea", `@`, "convert_to("+s.output(s.Payload)+", 'UTF8')"), s.column(s.Payload))
+	case s.db.Dialect == outrider.Postgres:
+		return s.ifType(s.Payload, "bytea", `@`, "convert_to("+s.text(s.Payload)+", 'UTF8')")
 	}
 	// VARBINARY counts as text elsewhere, but need not be valid UTF-8.
-	return fmt.Sprintf(`if(charset(%[1]s) = 'binary', cast(%[1]s as binary), cast(%[2]s as binary))`, p.column(p.Payload), p.text(p.Payload))
+	return fmt.Sprintf(`if(charset(%[1]s) = 'binary', cast(%[1]s as binary), cast(%[2]s as binary))`, s.column(s.Payload), s.text(s.Payload))
 }
 
-func (p *Plan) headerObject() string {
+func (s fieldSQL) headerObject() string {
 	switch {
-	case p.Headers == "":
-		return p.DB.choose("null::jsonb", p.text(""))
-	case p.DB.Dialect == outrider.Postgres:
-		return p.own("outbox_capture_headers") + "(" + p.text(p.Headers) + ")"
+	case s.Headers == "":
+		return s.db.choose("null::jsonb", s.text(""))
+	case s.db.Dialect == outrider.Postgres:
+		return s.headersFunction + "(" + s.text(s.Headers) + ")"
 	}
 	return fmt.Sprintf(`case when coalesce(%[1]s, '') in ('', 'null') then null
 		when if(json_valid(%[1]s), json_type(%[1]s) = 'OBJECT', false) then %[1]s
-		else concat('{"headers":', json_quote(%[1]s), '}') end`, p.text(p.Headers))
+		else concat('{"headers":', json_quote(%[1]s), '}') end`, s.text(s.Headers))
 }
 
 // micros is a time in microseconds since 1970.
-func (p *Plan) micros(name string) string {
-	switch kind := p.Columns[name].Kind; {
+func (s fieldSQL) micros(name string) string {
+	switch kind := s.columns[name].Kind; {
 	case name == "":
 		return "cast(null as decimal(40))"
 	case kind == integer:
-		return fmt.Sprintf("cast(%s as decimal(40)) * %d", p.typed(name, "numeric"), p.MicrosPerUnit())
+		return fmt.Sprintf("cast(%s as decimal(40)) * %d", s.typed(name, "numeric"), s.MicrosPerUnit())
 	case kind == localTime:
-		return p.apply(p.fromZone(p.typed(name, "timestamp")), `extract(epoch from @) * 1000000`, `timestampdiff(microsecond, '1970-01-01 00:00:00', @)`)
+		return s.db.apply(s.fromZone(s.typed(name, "timestamp")), `extract(epoch from @) * 1000000`, `timestampdiff(microsecond, '1970-01-01 00:00:00', @)`)
 	}
-	return p.apply(p.typed(name, "timestamptz"), `extract(epoch from @) * 1000000`, `unix_timestamp(@) * 1000000`)
+	return s.db.apply(s.typed(name, "timestamptz"), `extract(epoch from @) * 1000000`, `unix_timestamp(@) * 1000000`)
 }
 
 // fromZone interprets a timestamp in the mapping's zone.
-func (p *Plan) fromZone(value string) string {
-	zone := p.DB.literal(p.Zone)
+func (s fieldSQL) fromZone(value string) string {
+	zone := s.db.literal(s.Zone)
 	switch {
-	case p.Zone == "UTC":
+	case s.Zone == "UTC":
 		return value
-	case p.DB.Dialect == outrider.MySQL:
+	case s.db.Dialect == outrider.MySQL:
 		return "convert_tz(" + value + ", " + zone + ", '+00:00')"
-	case strings.ContainsAny(p.Zone[:1], "+-"): // as text, an offset would have the POSIX sign
+	case strings.ContainsAny(s.Zone[:1], "+-"): // as text, an offset would have the POSIX sign
 		zone += "::interval"
 	}
 	return "timezone(" + zone + ", " + value + ")"

@@ -42,7 +42,7 @@ func (db DB) PlanResync(ctx context.Context, spec Spec, status *Status, rows Bac
 	if r.Rows, err = p.CountMissing(ctx, rows); err != nil {
 		return nil, err
 	}
-	if r.Reused, err = p.countReuse(ctx); err != nil {
+	if r.Reused, err = p.reuseSearch().countAll(ctx); err != nil {
 		return nil, err
 	}
 	if status.Health != Lost && r.Rows+r.Reused == 0 {
@@ -92,7 +92,7 @@ func (a Admin) Resync(ctx context.Context, spec Spec, rows Backfill) (r Result, 
 		}
 		a.dropMovedTrigger(ctx, status)
 		if repair.ContentIDs() {
-			r.Reissued, err = repair.copyReused(ctx)
+			r.Reissued, err = repair.reuseSearch().reissue(ctx)
 		}
 		r.Changed = err == nil
 		return err

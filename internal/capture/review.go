@@ -128,7 +128,7 @@ func (p *Plan) checkID(ctx context.Context, rows Backfill) (warning string, _ er
 		return "", nil
 	}
 	if !refuse && !rows.Skip && p.Start != FromSlot {
-		id := p.text(p.idColumn())
+		id := p.fieldSQL().text(p.idColumn())
 		query := fmt.Sprintf("select count(%[1]s) > count(distinct %[1]s) from %[2]s as new", id, p.QuotedTable())
 		if err := p.reading(ctx, func(tx *sql.Tx) error { return tx.QueryRowContext(ctx, query).Scan(&refuse) }); err != nil {
 			return "", err

@@ -40,6 +40,11 @@ func (db DB) choose(postgres, mysql string) string {
 	return mysql
 }
 
+// apply replaces each @ in the dialect's template with an expression.
+func (db DB) apply(expression, postgres, mysql string) string {
+	return strings.ReplaceAll(db.choose(postgres, mysql), "@", expression)
+}
+
 // Quote returns a qualified identifier. It omits empty parts.
 func (db DB) Quote(parts ...string) string {
 	var quoted []string
@@ -155,4 +160,4 @@ func (s *State) outdated(spec Spec) bool {
 }
 
 // fingerprint is the digest of the mapping, followed by that of its SQL, which depends on the column types.
-func (p *Plan) fingerprint() string { return p.digest() + digest(p.fieldList()) }
+func (p *Plan) fingerprint() string { return p.digest() + digest(p.fieldSQL().selectList()) }

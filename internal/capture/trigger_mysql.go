@@ -88,7 +88,7 @@ func (p *Plan) mysqlTriggers(ctx context.Context, previous *State) ([]string, er
 // mysqlDefinition reads each field separately, so that the others survive a dropped column.
 func (p *Plan) mysqlDefinition(name string) string {
 	var declarations, assignments strings.Builder
-	for _, f := range p.fields() {
+	for _, f := range p.fieldSQL().fields() {
 		fmt.Fprintf(&declarations, "declare %s %s;\n", f.name, f.sqlType)
 		fmt.Fprintf(&assignments, "set %s = %s;\n", f.name, f.expression)
 	}
@@ -100,12 +100,12 @@ func (p *Plan) mysqlDefinition(name string) string {
 			%s
 		end;
 		insert into %s (%s) values (%s);
-	end`, p.DB.Quote(p.Schema, name), p.QuotedTable(), &declarations, &assignments, p.own("outbox_events"), EventColumns, p.eventValues("failure"))
+	end`, p.DB.Quote(p.Schema, name), p.QuotedTable(), &declarations, &assignments, p.own("outbox_events"), EventColumns, p.eventSQL().values("failure"))
 }
 
 func (p *Plan) checkMySQLZone(ctx context.Context) error {
 	var known bool
-	if err := p.DB.QueryRowContext(ctx, "select "+p.fromZone("now()")+" is not null").Scan(&known); err != nil || known {
+	if err := p.DB.QueryRowContext(ctx, "select "+p.fieldSQL().fromZone("now()")+" is not null").Scan(&known); err != nil || known {
 		return err
 	}
 	return outrider.WithHint(fmt.Errorf("the server does not know the time zone %s", p.Zone),

@@ -69,7 +69,7 @@ begin
 	end;
 	insert into %[1]s (%[6]s) values (%[3]s);
 	return null;
-end`, p.own("outbox_events"), p.eventValues("null"), variables, p.fieldList(), p.postgresFallback(variables), EventColumns)
+end`, p.own("outbox_events"), p.eventSQL().values("null"), variables, p.fieldSQL().selectList(), p.postgresFallback(variables), EventColumns)
 	settings := "set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan"
 	for _, s := range OutputSettings {
 		settings += fmt.Sprintf(" set %s = '%s'", s[0], s[1])
@@ -89,7 +89,7 @@ const postgresRowQuery = `select format('select convert_to(json_strip_nulls(json
 // It uses EXECUTE, because a session keeps the plans that it made before ALTER COLUMN TYPE.
 func (p *Plan) postgresFallback(variables string) string {
 	var declarations, assignments strings.Builder
-	for _, f := range p.fields() {
+	for _, f := range p.fieldSQL().fields() {
 		fmt.Fprintf(&declarations, "%s %s;\n", f.name, f.sqlType)
 		fmt.Fprintf(&assignments, "begin execute %s into %s using new; exception when %s then failure := sqlerrm; end;\n",
 			p.DB.literal("select "+f.expression+" from (select ($1).*) as new"), f.name, postgresMappingErrors)
@@ -104,7 +104,7 @@ func (p *Plan) postgresFallback(variables string) string {
 			f_content_type := 'application/json';
 		end if;
 		select %s into %s;
-	end;`, &declarations, &assignments, postgresRowQuery, p.eventValues("failure"), variables)
+	end;`, &declarations, &assignments, postgresRowQuery, p.eventSQL().values("failure"), variables)
 }
 
 func (postgresTrigger) Detach(ctx context.Context, db DB, _ *State) error {
