@@ -214,12 +214,12 @@ func (k *checker) destinations() {
 		k.name(path+".name", d.Name, seen)
 		k.source(path+".source", d)
 		used[d.Source] = true
-		var blocks kinds
+		blocks, keys := kinds{}, []string{}
 		for _, b := range d.sinkBlocks() {
-			blocks = append(blocks, kinds{{b.key, !b.field.IsNil()}}...)
+			blocks, keys = append(blocks, kinds{{b.key, !b.field.IsNil()}}...), append(keys, b.key)
 		}
 		k.oneOf(path, *d, blocks)
-		k.routes(path, d)
+		k.routes(path, d, keys)
 		k.retry(path, d)
 		k.cloudEvents(path, d)
 		for _, b := range d.givenSinks() {
@@ -231,10 +231,7 @@ func (k *checker) destinations() {
 }
 
 func (k *checker) source(path string, d *Destination) {
-	var names []string
-	for _, s := range k.Sources {
-		names = append(names, s.Name)
-	}
+	names := k.SourceNames()
 	switch {
 	case !k.sound("sources", path):
 	case d.Source == "" && len(names) == 1:
@@ -250,13 +247,10 @@ func (k *checker) source(path string, d *Destination) {
 	}
 }
 
-func (k *checker) routes(path string, d *Destination) {
-	keys, sinks := []string{"to", "routes"}, d.givenSinks()
-	for _, b := range d.sinkBlocks() {
-		keys = append(keys, b.key)
-	}
+func (k *checker) routes(path string, d *Destination, sinkKeys []string) {
+	sinks := d.givenSinks()
 	switch {
-	case !k.keysSound(path, *d, keys...):
+	case !k.keysSound(path, *d, append(sinkKeys, "to", "routes")...):
 	case d.To != nil && len(d.Routes) > 0:
 		k.bad(path+".to", "cannot be combined with routes; remove one of them")
 	case d.To == nil && len(d.Routes) == 0 && !slices.ContainsFunc(sinks, func(b sinkBlock) bool { return b.traits().optionalTarget }):

@@ -2,7 +2,7 @@
 //
 // An unknown key, a wrong type, a missing or impossible value is an error that
 // names the line and the key; all that is wrong is told at once. Each field's comment and
-// tags are its reference: docs/reference/configuration.md is generated from this file.
+// tags are its reference: docs/reference/configuration.md is generated from them.
 package config
 
 import (

@@ -44,11 +44,6 @@ type sinkTraits struct {
 	advise     func(k *checker, path string, d Destination) // adds warnings; path is that of the destination
 }
 
-// sinkFields are the fields of Destination that hold a Sink.
-var sinkFields = slices.DeleteFunc(reflect.VisibleFields(reflect.TypeFor[Destination]()), func(f reflect.StructField) bool {
-	return !f.Type.Implements(reflect.TypeFor[Sink]())
-})
-
 // sinkBlock is a Sink and the field of Destination that holds it.
 type sinkBlock struct {
 	Sink
@@ -58,10 +53,11 @@ type sinkBlock struct {
 
 // sinkBlocks returns all sinks that d can have. Those that it does not have are nil pointers.
 func (d *Destination) sinkBlocks() (blocks []sinkBlock) {
-	for _, f := range sinkFields {
-		field := reflect.ValueOf(d).Elem().FieldByIndex(f.Index)
-		s, _ := reflect.TypeAssert[Sink](field)
-		blocks = append(blocks, sinkBlock{s, f.Tag.Get("yaml"), field})
+	v := reflect.ValueOf(d).Elem()
+	for i := range v.NumField() {
+		if s, ok := reflect.TypeAssert[Sink](v.Field(i)); ok {
+			blocks = append(blocks, sinkBlock{s, v.Type().Field(i).Tag.Get("yaml"), v.Field(i)})
+		}
 	}
 	return blocks
 }

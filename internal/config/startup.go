@@ -134,7 +134,7 @@ func (k *checker) sharedTable(path string, s Source, earlier []Source) {
 		case s.Captured != nil && other.Captured != nil && s.Captured.Name != other.Captured.Name:
 			k.bad(path+".capture", "source %q already captures into the outbox of this database, which supports one captured table; "+
 				"keep one, and let the relay poll the other table", other.Name)
-		case !s.IsStream() && s.tableName() == other.tableName():
+		case !s.IsStream() && s.TableName() == other.TableName():
 			k.bad(path+".name", "source %q reads the same table, which supports only one destination; remove one of the sources", other.Name)
 		}
 	}
@@ -219,8 +219,8 @@ func (c *Config) sourceNamed(name string) *Source {
 // IsStream reports whether the source keeps a separate position for each destination.
 func (s *Source) IsStream() bool { return s.Table == nil && s.MySQL == nil }
 
-// tableName is empty for the native outbox.
-func (s *Source) tableName() string {
+// TableName is the name of the mapped table. It is empty for the native outbox.
+func (s *Source) TableName() string {
 	if s.Table == nil {
 		return ""
 	}

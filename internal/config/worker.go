@@ -140,6 +140,11 @@ func (w Worker) Endpoint() Destination {
 	}}
 }
 
+// DestinationsOf returns the destinations of a source.
+func (c *Config) DestinationsOf(source string) []Destination {
+	return slices.DeleteFunc(slices.Clone(c.Destinations), func(d Destination) bool { return d.Source != source })
+}
+
 // WorkersOf returns the workers of a source.
 func (c *Config) WorkersOf(source string) []Worker {
 	return slices.DeleteFunc(slices.Clone(c.Workers), func(w Worker) bool { return w.Source != source })

@@ -41,9 +41,7 @@ func (m *captureMetrics) count(events, unmappable int) {
 
 // Describe implements prometheus.Collector.
 func (m *captureMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.events.Desc(), m.unmappable.Desc(), m.active, m.lost, m.lagSeconds, m.lagBytes, m.retained, m.headroom} {
-		out <- d
-	}
+	describe(out, m.events.Desc(), m.unmappable.Desc(), m.active, m.lost, m.lagSeconds, m.lagBytes, m.retained, m.headroom)
 }
 
 // Collect implements prometheus.Collector.
@@ -56,16 +54,11 @@ func (m *captureMetrics) Collect(out chan<- prometheus.Metric) {
 }
 
 func (m *captureMetrics) gauges() map[*prometheus.Desc]float64 {
-	values := map[*prometheus.Desc]float64{m.active: 0, m.lost: 0}
 	s := m.status.Load()
-	switch {
-	case s == nil:
-		return values
-	case s.Health == capture.Active:
-		values[m.active] = 1
-	case s.Health == capture.Lost:
-		values[m.lost] = 1
+	if s == nil {
+		return map[*prometheus.Desc]float64{m.active: 0, m.lost: 0}
 	}
+	values := map[*prometheus.Desc]float64{m.active: boolValue(s.Health == capture.Active), m.lost: boolValue(s.Health == capture.Lost)}
 	if s.Mode == capture.Log {
 		values[m.lagSeconds], values[m.lagBytes], values[m.retained] = s.Lag.Seconds(), float64(s.LagBytes), float64(s.Slot.RetainedBytes)
 	}

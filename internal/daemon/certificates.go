@@ -47,9 +47,7 @@ func (c *certificates) run(ctx context.Context) {
 
 // Describe implements prometheus.Collector.
 func (c *certificates) Describe(out chan<- *prometheus.Desc) {
-	out <- c.invalid
-	out <- c.start
-	out <- c.expiry
+	describe(out, c.invalid, c.start, c.expiry)
 }
 
 // Collect implements prometheus.Collector.

@@ -165,13 +165,9 @@ func (g *databaseGauges) figures(ctx context.Context) (s store.Status, err error
 
 // Describe implements prometheus.Collector.
 func (g *databaseGauges) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
-		g.oldestPending, g.oldestBlocked, g.oldestFailed, g.pending, g.publishing, g.waiting, g.scheduled, g.failed,
+	describe(ch, g.oldestPending, g.oldestBlocked, g.oldestFailed, g.pending, g.publishing, g.waiting, g.scheduled, g.failed,
 		g.blockedKeys, g.isEstimate, g.oldestTransaction, g.errorsTotal, g.lastSuccess,
-		g.stuck, g.tableBytes, g.deadTuples, g.partitions, g.lastPartition,
-	} {
-		ch <- d
-	}
+		g.stuck, g.tableBytes, g.deadTuples, g.partitions, g.lastPartition)
 }
 
 // Collect implements prometheus.Collector. It asks no database.

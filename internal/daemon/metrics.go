@@ -25,3 +25,9 @@ func boolValue(set bool) float64 {
 	}
 	return 0
 }
+
+func describe(out chan<- *prometheus.Desc, all ...*prometheus.Desc) {
+	for _, d := range all {
+		out <- d
+	}
+}

@@ -143,9 +143,7 @@ func (g *serviceGauges) addOperations(ctx context.Context, s *gaugeSnapshot, ser
 
 // Describe implements prometheus.Collector.
 func (g *serviceGauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{g.slaMaxAge, g.slaAge, g.oldestPublishing, g.partitionsEnd, g.clockSkew, g.paused, g.remaining} {
-		out <- d
-	}
+	describe(out, g.slaMaxAge, g.slaAge, g.oldestPublishing, g.partitionsEnd, g.clockSkew, g.paused, g.remaining)
 }
 
 // Collect implements prometheus.Collector. It omits stale values.

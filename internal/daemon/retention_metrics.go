@@ -50,9 +50,7 @@ func (m *retentionMetrics) recordProgress(r ops.Run) {
 
 // Describe implements prometheus.Collector.
 func (m *retentionMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.deleted.Desc(), m.erased.Desc(), m.failures.Desc(), m.lastRun, m.paused, m.lastVerified, m.archiveFailing} {
-		out <- d
-	}
+	describe(out, m.deleted.Desc(), m.erased.Desc(), m.failures.Desc(), m.lastRun, m.paused, m.lastVerified, m.archiveFailing)
 }
 
 // Collect implements prometheus.Collector.

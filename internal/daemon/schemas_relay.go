@@ -25,8 +25,8 @@ func (s *source) addValidation(c *config.Config, registry *prometheus.Registry) 
 		return nil
 	}
 	validating := map[string]*config.Destination{}
-	for _, d := range c.Destinations {
-		if d.Source == s.conf.Name && d.Validates() {
+	for _, d := range c.DestinationsOf(s.conf.Name) {
+		if d.Validates() {
 			validating[d.Name] = &d
 		}
 	}

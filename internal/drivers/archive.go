@@ -40,7 +40,10 @@ type archiveCatalog struct {
 	err     error // from opening it
 }
 
-func newArchiveCatalog(src config.Source, db *sql.DB) archiveCatalog {
+func newArchiveCatalog(src config.Source, db *sql.DB) ops.ArchiveCatalog {
+	if src.Retention == nil || src.Retention.Archive == nil {
+		return nil
+	}
 	a, err := OpenArchive(src, src.Retention.Archive, db)
 	return archiveCatalog{a, err}
 }

@@ -1,6 +1,7 @@
 package drivers
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"log/slog"
@@ -78,12 +79,7 @@ func TableSet(s config.Source) migrate.Set {
 }
 
 // tableName returns the table of a source's events, or of its tasks after src.OfTasks.
-func tableName(src config.Source) string {
-	if src.Table != nil {
-		return src.Table.Name
-	}
-	return "outbox_events"
-}
+func tableName(src config.Source) string { return cmp.Or(src.TableName(), "outbox_events") }
 
 // OpenDB opens a source's database for migrations and plain statements. It creates a missing SQLite file.
 func OpenDB(s config.Source) (*sql.DB, outrider.Dialect, error) {

@@ -81,28 +81,24 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	cfg.Redact, cfg.Doctor.RelayRole = c.Redact, checks.isRelay()
 	cfg.Doctor.ReadOnlyRole = func(ctx context.Context) bool { return checks.role(ctx) == grants.Viewer }
 	cfg.Doctor.Checks = checks.list(cfg.Store != nil)
-	if cfg.Tasks {
-		cfg.Doctor.Checks = append(cfg.Doctor.Checks, workerChecks(c.WorkersOf(src.Name))...)
-	}
 	if checks.hasFile() && cfg.DB != nil {
 		describeRetention(cfg, c, src)
 	}
 	cfg.Doctor.DeletesDelivered = src.Table != nil && src.Table.Delivered == "delete"
-	for _, d := range c.Destinations {
-		if d.Source != src.Name || cfg.Tasks {
-			continue
-		}
-		dest := doctorDestination(d, cfg.Logger)
-		dest.FromNow = d.From == "now" && c.HasFrom(d)
-		cfg.Doctor.Destinations = append(cfg.Doctor.Destinations, dest)
+	if cfg.Tasks {
+		cfg.Doctor.Checks = append(cfg.Doctor.Checks, workerChecks(c.WorkersOf(src.Name))...)
+		return
+	}
+	for _, d := range c.DestinationsOf(src.Name) {
+		cfg.Doctor.Destinations = append(cfg.Doctor.Destinations, doctorDestination(c, d, cfg.Logger))
 	}
 	if inspector, ok := cfg.Store.(store.Inspector); ok && len(cfg.Doctor.Destinations) > 0 && !cfg.Store.Capabilities().FanOut {
 		cfg.Doctor.Checks = append(cfg.Doctor.Checks, registeredNameCheck(inspector, cfg.Doctor.Destinations))
 	}
 }
 
-func doctorDestination(d config.Destination, log *slog.Logger) ops.DoctorDestination {
-	dest := ops.DoctorDestination{Name: d.Name, MaxBytes: sinkDriverOf(d, nil, log).maxBytes,
+func doctorDestination(c *config.Config, d config.Destination, log *slog.Logger) ops.DoctorDestination {
+	dest := ops.DoctorDestination{Name: d.Name, MaxBytes: sinkDriverOf(d, nil, log).maxBytes, FromNow: d.From == "now" && c.HasFrom(d),
 		Open: func() (sink.Sink, error) { return OpenSink(d, io.Discard, log) },
 		Check: func(ctx context.Context) error {
 			if err := reachDestination(ctx, d, log); err != nil || d.DeadLetter == nil {

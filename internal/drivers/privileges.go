@@ -87,11 +87,10 @@ func checkPrivileges(ctx context.Context, db *sql.DB, want Privileges) error {
 		}
 		of[p.object] = append(of[p.object], p.name)
 	}
-	names := make([]string, len(objects))
-	granted := make([]string, len(objects))
-	for i, o := range objects {
-		names[i] = strings.ToUpper(strings.Join(of[o], ", ")) + " on " + o
-		granted[i] = fmt.Sprintf("grant %s on %s to %s", strings.Join(of[o], ", "), o, role)
+	var names, granted []string
+	for _, o := range objects {
+		names = append(names, strings.ToUpper(strings.Join(of[o], ", "))+" on "+o)
+		granted = append(granted, fmt.Sprintf("grant %s on %s to %s", strings.Join(of[o], ", "), o, role))
 	}
 	text := strings.Join(names[:min(3, len(names))], ", ")
 	if len(names) > 3 {

@@ -32,12 +32,11 @@ type CleanupJob struct {
 }
 
 // CleanupJobs returns a job for each table of a source that has a retention period.
-func CleanupJobs(c *config.Config, src config.Source) []CleanupJob {
+func CleanupJobs(c *config.Config, src config.Source) (jobs []CleanupJob) {
 	r := src.Retention
 	if r == nil {
 		return nil
 	}
-	var jobs []CleanupJob
 	if r.CoversEvents() {
 		job := CleanupJob{Source: src, Table: tableName(src), payloads: r.Payloads, sameNamed: sameNamedSources(c, src),
 			periods: store.Periods{Published: r.Published, Discarded: r.Discarded}}
@@ -147,10 +146,7 @@ func WithRetention(c *config.Config, src config.Source, use func(*ops.Retention)
 		return err
 	}
 	defer db.Close()
-	cfg := ops.ServiceConfig{DB: db, Dialect: dialect, Source: src.Name, Table: tableName(src), Redact: c.Redact}
-	if src.Retention != nil && src.Retention.Archive != nil {
-		cfg.ArchiveCatalog = newArchiveCatalog(src, db)
-	}
+	cfg := ops.ServiceConfig{DB: db, Dialect: dialect, Source: src.Name, Table: tableName(src), Redact: c.Redact, ArchiveCatalog: newArchiveCatalog(src, db)}
 	retention, err := ops.NewRetention(cfg)
 	if err != nil {
 		return err
@@ -166,9 +162,7 @@ func describeRetention(cfg *ops.ServiceConfig, c *config.Config, src config.Sour
 			*cfg.Retention, _ = job.policy(cfg.DB) // the catalog reports an archive that cannot be opened
 		}
 	}
-	if src.Retention != nil && src.Retention.Archive != nil {
-		cfg.ArchiveCatalog = newArchiveCatalog(src, cfg.DB)
-	}
+	cfg.ArchiveCatalog = newArchiveCatalog(src, cfg.DB)
 }
 
 // sameNamedSources returns the other sources that may map the table of src.

@@ -33,29 +33,23 @@ func OpenService(ctx context.Context, c *config.Config, src config.Source, log *
 
 // NewService is OpenService for an open store. It takes ownership of st, even if it fails.
 func NewService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (_ *Service, err error) {
-	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Tasks: src.IsTasks(), Logger: log}
+	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Table: src.TableName(), Tasks: src.IsTasks(), Logger: log}
 	if c != nil && !cfg.Tasks {
-		cfg.Matches = destinationMatches(c, src.Name)
-		cfg.SLAs = destinationSLAs(c, src.Name)
+		describeDestinations(&cfg, c.DestinationsOf(src.Name))
 		cfg.NewValidator = previewValidator(c, src)
 	} else if c != nil {
 		describeWorkers(&cfg, c.WorkersOf(src.Name))
 	}
-	if src.Table != nil {
-		cfg.Table = src.Table.Name
+	if cfg.DB, cfg.Dialect, err = OpenExistingDB(src); err != nil {
+		_ = st.Close() // err is the error to report
+		return nil, err
 	}
 	defer func() {
-		if err == nil {
-			return
-		}
-		_ = cfg.Store.Close() // err is the error to report
-		if cfg.DB != nil {
+		if err != nil {
+			_ = st.Close() // err is the error to report
 			cfg.DB.Close()
 		}
 	}()
-	if cfg.DB, cfg.Dialect, err = OpenExistingDB(src); err != nil {
-		return nil, err
-	}
 	cfg.DB.SetMaxIdleConns(1)
 	cfg.Policy = src.Operations.Policy()
 	if r := src.Retention; r != nil && r.Archive != nil {
@@ -63,9 +57,7 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 			return nil, err
 		}
 	}
-
 	configureDiagnosis(&cfg, c, src)
-
 	service, err := ops.NewService(cfg)
 	if err != nil {
 		return nil, err
@@ -73,27 +65,20 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 	return &Service{service}, nil
 }
 
-func destinationMatches(c *config.Config, source string) map[string]func(*outrider.Record) bool {
-	matches := map[string]func(*outrider.Record) bool{}
-	for _, d := range c.Destinations {
-		if d.Source == source && d.Match.String() != "" {
-			matches[d.Name] = d.Match.Match
+// describeDestinations gives cfg the filters and SLAs of an event table's destinations.
+func describeDestinations(cfg *ops.ServiceConfig, destinations []config.Destination) {
+	cfg.Matches = map[string]func(*outrider.Record) bool{}
+	for _, d := range destinations {
+		if d.Match.String() != "" {
+			cfg.Matches[d.Name] = d.Match.Match
+		}
+		if d.SLA != nil {
+			cfg.SLAs = append(cfg.SLAs, ops.SLA{Destination: d.Name, MaxAge: d.SLA.MaxAge})
+			for _, t := range d.SLA.EventTypes {
+				cfg.SLAs = append(cfg.SLAs, ops.SLA{Destination: d.Name, Type: t.Type, MaxAge: t.MaxAge})
+			}
 		}
 	}
-	return matches
-}
-
-func destinationSLAs(c *config.Config, source string) (slas []ops.SLA) {
-	for _, d := range c.Destinations {
-		if d.Source != source || d.SLA == nil {
-			continue
-		}
-		slas = append(slas, ops.SLA{Destination: d.Name, MaxAge: d.SLA.MaxAge})
-		for _, t := range d.SLA.EventTypes {
-			slas = append(slas, ops.SLA{Destination: d.Name, Type: t.Type, MaxAge: t.MaxAge})
-		}
-	}
-	return slas
 }
 
 // describeWorkers gives cfg the names and SLAs of a task table's workers.

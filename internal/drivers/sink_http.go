@@ -37,13 +37,22 @@ func httpConfig(c *config.HTTP, d config.Destination) (httpsink.Config, error) {
 	cfg := httpsink.Config{
 		URLs: d.Rules(), Format: httpsink.Format(c.Format), Source: c.Source, Headers: map[string]string{},
 		Timeout: c.Timeout, MaxPerHost: c.MaxPerHost, MaxPerSecond: c.MaxPerSecond, MaxInFlight: c.MaxInFlight, TLS: TLS(c.TLS),
-		Success: c.Success, AnswerType: c.AnswerType,
+		Success: c.Success, AnswerType: c.AnswerType, HeaderSources: map[string]secret.Source{},
 	}
-	for _, s := range c.Secrets {
-		cfg.Secrets = append(cfg.Secrets, s.Reveal())
+	loaded := httpsink.Config{Headers: cfg.Headers}
+	for _, key := range c.Secrets {
+		loaded.Secrets = append(loaded.Secrets, key.Reveal())
+		if source := key.Source(); source != nil {
+			cfg.SecretSources = append(cfg.SecretSources, source)
+		} else {
+			cfg.Secrets = append(cfg.Secrets, key.Reveal())
+		}
 	}
 	for _, h := range c.Headers {
 		cfg.Headers[h.Name] = h.Value.Reveal()
+		if source := h.Value.Source(); source != nil {
+			cfg.HeaderSources[h.Name] = source
+		}
 	}
 	for _, a := range c.Allow {
 		p, err := netip.ParsePrefix(a)
@@ -52,30 +61,9 @@ func httpConfig(c *config.HTTP, d config.Destination) (httpsink.Config, error) {
 		}
 		cfg.Allow = append(cfg.Allow, p)
 	}
-	err := followHTTPSecrets(&cfg, c)
-	return cfg, err
-}
-
-// followHTTPSecrets replaces the values in cfg that come from files with their sources.
-func followHTTPSecrets(cfg *httpsink.Config, c *config.HTTP) error {
 	// The sink checks a source only when it sends, but a bad value should prevent startup.
-	if _, err := httpsink.New(httpsink.Config{Secrets: cfg.Secrets, Headers: cfg.Headers}); err != nil {
-		return err
-	}
-	cfg.Secrets, cfg.HeaderSources = nil, map[string]secret.Source{}
-	for _, key := range c.Secrets {
-		if source := key.Source(); source != nil {
-			cfg.SecretSources = append(cfg.SecretSources, source)
-		} else {
-			cfg.Secrets = append(cfg.Secrets, key.Reveal())
-		}
-	}
-	for _, h := range c.Headers {
-		if source := h.Value.Source(); source != nil {
-			cfg.HeaderSources[h.Name] = source
-		}
-	}
-	return nil
+	_, err := httpsink.New(loaded)
+	return cfg, err
 }
 
 // OpenTaskSink returns the HTTP client of a worker. It makes no connection.

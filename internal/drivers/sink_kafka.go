@@ -22,28 +22,13 @@ func kafkaDriver(c *config.Kafka, d config.Destination, log *slog.Logger) sinkDr
 	return sinkDriver{open: func() (sink.Sink, error) { return newKafka(c, d, log) }, maxBytes: cmp.Or(int64(c.MaxMessageBytes), 1<<20)}
 }
 
-func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (sink.Sink, error) {
+func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (_ sink.Sink, err error) {
 	cfg := kafkasink.Config{
 		Brokers: c.Brokers, ClientID: c.ClientID, Topics: d.Rules(), Compression: c.Compression,
 		Linger: c.Linger, DeliveryTimeout: c.DeliveryTimeout, MaxMessageBytes: int(c.MaxMessageBytes),
 		TopicRefresh: c.TopicRefresh, Partitioner: c.Partitioner, Timestamp: c.Timestamp,
 		Format: c.Format, Source: c.Source, Tombstones: c.Tombstones, TLS: TLS(c.TLS), Logger: log,
 	}
-	if err := applyConnectSettings(&cfg, c); err != nil {
-		return nil, err
-	}
-	for _, t := range c.PerTopic {
-		cfg.PerTopic = append(cfg.PerTopic, kafkasink.TopicSettings{Topics: t.Topics, Format: t.Format, Timestamp: t.Timestamp, Partitioner: t.Partitioner})
-	}
-	var err error
-	if cfg.SASL, err = kafkaLogin(c.SASL); err != nil {
-		return nil, err
-	}
-	return kafkasink.New(cfg)
-}
-
-// applyConnectSettings sets the options with which a sink behaves like Kafka Connect.
-func applyConnectSettings(cfg *kafkasink.Config, c *config.Kafka) (err error) {
 	if t := c.CreateTopics; t != nil {
 		cfg.CreateTopics = &kafkasink.TopicCreation{ByBroker: t.ByBroker, Partitions: int32(t.Partitions),
 			ReplicationFactor: int16(t.ReplicationFactor), Configs: map[string]string{}}
@@ -52,10 +37,18 @@ func applyConnectSettings(cfg *kafkasink.Config, c *config.Kafka) (err error) {
 			cfg.CreateTopics.Configs[name] = value
 		}
 	}
-	if c.Debezium != nil {
-		cfg.Encoder, err = debezium.NewEncoder(*c.Debezium)
+	for _, t := range c.PerTopic {
+		cfg.PerTopic = append(cfg.PerTopic, kafkasink.TopicSettings{Topics: t.Topics, Format: t.Format, Timestamp: t.Timestamp, Partitioner: t.Partitioner})
 	}
-	return err
+	if c.Debezium != nil {
+		if cfg.Encoder, err = debezium.NewEncoder(*c.Debezium); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.SASL, err = kafkaLogin(c.SASL); err != nil {
+		return nil, err
+	}
+	return kafkasink.New(cfg)
 }
 
 // kafkaLogin converts a sasl block. It contacts no service.
