@@ -3,9 +3,11 @@ package rowstore
 import (
 	"context"
 	"database/sql"
-	"fmt"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/query"
 )
 
 // Preview describes what a relay would do with the rows of a table. Each row is counted once.
@@ -32,76 +34,16 @@ type PreviewRow struct {
 	Err error
 }
 
-const previewPayload = 1 << 20
-
 // PreviewTable counts all rows of a table and reads up to limit due rows. It only runs queries, and
 // needs no migration. It does not consider failures that a relay has stored in its own tables.
 func PreviewTable(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table, limit int) (*Preview, error) {
-	d := &db{pool: pool, dialect: dialects[kind], prefix: adoptedPrefix, errs: plainErrors{}}
-	e, err := d.compile(ctx, t)
+	p, err := query.PreviewTable(ctx, sqldb.New(pool, kind, sqldb.Options{Prefix: mapping.AdoptedPrefix}), t.spec(), limit)
 	if err != nil {
 		return nil, err
 	}
-	if e.Delivered == byNote {
-		done, err := d.columns(ctx, adoptedPrefix+"done")
-		if err != nil {
-			return nil, err
-		}
-		if len(done) == 0 { // no delivery is recorded yet, so every row is pending
-			e.Delivered = byDelete
-			e.conditions()
-		}
+	preview := &Preview{Due: p.Due, Later: p.Later, Claimed: p.Claimed, Delivered: p.Delivered, Failed: p.Failed, Excluded: p.Excluded, Unrecognized: p.Unrecognized}
+	for _, r := range p.First {
+		preview.First = append(preview.First, PreviewRow{Record: r.Record, Large: r.Large, Err: r.Unreadable})
 	}
-	p := &Preview{}
-	if err = p.count(ctx, d, e); err == nil {
-		err = p.readFirst(ctx, d, e, limit)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("rowstore: preview table %s: %w", t.Name, explainLargeObject(err))
-	}
-	return p, nil
-}
-
-// dueNow is the condition that a row is pending and has no time in the future.
-func (e *events) dueNow() string {
-	where := e.pending
-	for _, name := range nonEmpty(e.AvailableAt, e.NextAttempt) {
-		where += ` and coalesce(` + e.micros(e.columns[name]) + `, 0) <= ` + e.now
-	}
-	return where
-}
-
-func (p *Preview) count(ctx context.Context, d *db, e *events) error {
-	state := `case when ` + e.dueNow() + ` then 'DUE'`
-	if len(e.IgnoreStatus) > 0 {
-		state += ` when ` + e.isAny(e.IgnoreStatus) + ` then 'EXCLUDED'`
-	}
-	counters := map[string]*int64{
-		"DUE": &p.Due, "PENDING": &p.Later, "PUBLISHING": &p.Claimed, "PUBLISHED": &p.Delivered, "FAILED": &p.Failed,
-		"HELD": &p.Excluded, "DISCARDED": &p.Excluded, "EXCLUDED": &p.Excluded, "OTHER": &p.Unrecognized,
-	}
-	return d.rows(ctx, func(r *sql.Rows) error {
-		var state string
-		var n int64
-		if err := r.Scan(&state, &n); err != nil {
-			return err
-		}
-		*counters[state] += n
-		return nil
-	}, `select `+state+` else `+e.shownState()+` end, count(*) from `+e.table+` group by 1`)
-}
-
-// readFirst selects the ids first, so that only the returned payloads are read.
-func (p *Preview) readFirst(ctx context.Context, d *db, e *events, limit int) error {
-	id, order := e.col(e.ID), ` order by `+e.inOrder()
-	first := `select * from (select ` + id + ` from ` + e.scan + ` where ` + e.dueNow() + order + ` limit ?) head`
-	return d.rows(ctx, func(r *sql.Rows) error {
-		var w row
-		err := scanner{events: e}.scan(r, &w)
-		if w.storedID == "" && e.id.class == integer {
-			w.rec.ID = ""
-		}
-		p.First = append(p.First, PreviewRow{Record: w.rec, Large: w.large, Err: w.unreadable})
-		return err
-	}, `select `+e.record+` from `+e.table+e.once+` where `+id+` in (`+first+`)`+order, previewPayload, max(limit, 0))
+	return preview, nil
 }

@@ -1,6 +1,10 @@
 package rowstore
 
-import "time"
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+)
 
 // Table maps the columns of an existing table to event fields and delivery state. Spell column
 // names as the database does. Where `=TEXT` is allowed, it sets a constant for all events,
@@ -154,14 +158,11 @@ var OutboxTasks = Table{
 
 // Set is the set of migrations that makes the tables beside it.
 func (t Table) Set() string {
-	if t.native() {
+	if t.prefix != "" {
 		return "tasks"
 	}
 	return "rows"
 }
-
-// native reports whether it is OutboxTasks, of which no relay has anything in hand.
-func (t Table) native() bool { return t.prefix != "" }
 
 // Status maps the values of the delivery status column. Write SQL NULL as `"NULL"`, in quotes.
 // Rows with an unmapped value are reported, but not sent or changed. If that value clearly
@@ -188,39 +189,15 @@ type Status struct {
 	Discarded string `yaml:"discarded" means:"same as published"`
 }
 
-// How delivered rows are told from others.
-const (
-	byMark   = "mark"
-	byDelete = "delete"
-	byNote   = "note"
-)
-
-func (t Table) withDefaults() Table {
-	def := func(s *string, to string) {
-		if *s == "" {
-			*s = to
-		}
+func (t Table) spec() mapping.Spec {
+	return mapping.Spec{
+		Name: t.Name, ID: t.ID, EventID: t.EventID, AggregateType: t.AggregateType, AggregateID: t.AggregateID, Type: t.Type, Key: t.Key,
+		Payload: t.Payload, LargeObjects: t.LargeObjects, ContentType: t.ContentType, Headers: t.Headers,
+		CreatedAt: t.CreatedAt, AvailableAt: t.AvailableAt, PublishedAt: t.PublishedAt, Zone: t.Zone, Unit: t.Unit,
+		Attempts: t.Attempts, AttemptsCount: t.AttemptsCount, Error: t.Error, Result: t.Result, NextAttempt: t.NextAttempt,
+		ClaimedBy: t.ClaimedBy, ClaimedAt: t.ClaimedAt, Version: t.Version, Delivered: t.Delivered,
+		Order: t.Order, ClaimOrder: t.ClaimOrder, HeaderColumns: t.HeaderColumns, Except: t.Except, AlsoPending: t.AlsoPending, IgnoreStatus: t.IgnoreStatus,
+		Status: (*mapping.Status)(t.Status), StuckAfter: t.StuckAfter, Unordered: t.Unordered, NoPayload: t.NoPayload, Workers: t.Workers,
+		NativeTasks: t.prefix != "",
 	}
-	def(&t.ID, "id")
-	def(&t.AggregateID, t.ID)
-	def(&t.ContentType, "=application/json")
-	def(&t.Zone, "UTC")
-	def(&t.Unit, "ms")
-	def(&t.AttemptsCount, "failures")
-	if t.StuckAfter == 0 {
-		t.StuckAfter = 5 * time.Minute
-	}
-	if t.Status != nil {
-		s := *t.Status
-		def(&s.Column, "status")
-		def(&s.Pending, "PENDING")
-		def(&s.Published, "PUBLISHED")
-		def(&s.Discarded, s.Published)
-		t.Status = &s
-	}
-	if t.Status == nil && t.PublishedAt == "" {
-		def(&t.Delivered, byNote)
-	}
-	def(&t.Delivered, byMark)
-	return t
 }

@@ -1,0 +1,81 @@
+package rowstore
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/tasks"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ClassDeferred is the class of an outcome that postpones a task because its handler is busy or
+// unavailable. It is recorded like a failure, but its delay can be shorter than the retry delay.
+const ClassDeferred = state.ClassDeferred
+
+// Tasks serves the table's rows as tasks. Each is claimed in a short transaction, and no lock or
+// connection is held while it runs. The mapping needs status.publishing, status.failed, claimed_at
+// and attempts.
+//
+// claimed_at is written when a task is claimed, and again when it fails: without next_attempt, the
+// retry delay counts from that time. With claimed_by, which then identifies the owner, Renew writes
+// it too. Without claimed_by, a worker has StuckAfter to finish a task, and its outcome is not
+// written if the version, or else claimed_at, has changed since the claim.
+type Tasks struct{ queue *tasks.Queue }
+
+var _ store.Tasks = (*Tasks)(nil)
+
+// Tasks returns the table's tasks for a destination. rest is the minimum delay before a failed task
+// is retried.
+func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duration) (*Tasks, error) {
+	queue, err := tasks.New(ctx, s.outbox, s.survey, s.security, s.reuse, destination, rest)
+	if err != nil {
+		return nil, err
+	}
+	return &Tasks{queue}, nil
+}
+
+// Take implements store.Tasks.
+func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+	return q.queue.Take(ctx, p)
+}
+
+// Renew implements store.Tasks.
+func (q *Tasks) Renew(ctx context.Context, task *store.Task) (time.Time, error) {
+	return q.queue.Renew(ctx, task)
+}
+
+// Complete implements store.Tasks.
+func (q *Tasks) Complete(ctx context.Context, to outrider.Execer, task *store.Task, result string) error {
+	return q.queue.Complete(ctx, to, task, result)
+}
+
+// End implements store.Tasks.
+func (q *Tasks) End(ctx context.Context, task *store.Task, o store.Outcome) error {
+	return q.queue.End(ctx, task, o)
+}
+
+// Clean implements store.Tasks. It needs published_at, which holds the time of completion.
+func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
+	return q.queue.Clean(ctx, keep)
+}
+
+// Types returns up to limit types that have pending or running tasks. With an index on the
+// status and type, as in OutboxTasks, it reads one entry per type.
+func (q *Tasks) Types(ctx context.Context, limit int) ([]string, error) {
+	return q.queue.Types(ctx, limit)
+}
+
+// Warnings reports conditions that need an operator, such as rows whose status the mapping does
+// not know. Workers of package task log them.
+func (q *Tasks) Warnings(ctx context.Context) ([]string, error) { return q.queue.Warnings(ctx) }
+
+// FollowPause calls apply every second with whether an operator has paused the destination that was
+// passed to Store.Tasks, until stop is called or ctx ends. It returns after the first successful
+// read, or at once if the ops tables are absent or the role cannot read them. A task.Worker calls
+// it when it runs.
+func (q *Tasks) FollowPause(ctx context.Context, log *slog.Logger, apply func(paused bool)) (stop func()) {
+	return q.queue.FollowPause(ctx, log, apply)
+}
