@@ -15,9 +15,10 @@ GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(GO) run github.com/golangci/
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
 CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-clients test-spring test-examples lint compile drills crash
+CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-clients test-spring test-examples lint compile drills crash model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
+drills crash model bite: export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
 
