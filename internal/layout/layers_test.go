@@ -1,0 +1,99 @@
+package layout
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A layer is a set of packages, given as a regular expression that matches their whole paths.
+type layer struct{ name, packages string }
+
+func (l layer) has(name string) bool {
+	return regexp.MustCompile("^(" + l.packages + ")$").MatchString(name)
+}
+
+// layers are in order from the top. A package can import from its own layer and those below it.
+// docs/internals/architecture.md has the same list.
+var layers = []layer{
+	{"main", `cmd/outrider`},
+	{"commands", `internal/(cli|demo)`},
+	{"daemon", `internal/daemon`},
+	{"drivers", `internal/drivers`},
+	{"program", `internal/(adopt(/.+)?|worker|pgcdc|debezium(/.+)?|follow|grants|kafkalogin)`},
+	{"configuration", `internal/config`},
+	{"admin", `admin(/.+)?`},
+	{"operate", `ops|archive|relayprom|relayotel|internal/(opsdb|filter|timeseries)`},
+	{"engine", `relay|task|schema|[a-z]+store|[a-z]+sink|rowstore/internal/.+`},
+	{"support", `migrate|internal/(sqldb|storekit|streamscan|expiry|override|deliverylog|dbcheck|capture(/header)?|pauses|refusal|tlsfiles|pglogin|` +
+		`buildinfo|cause|completion|dburl|errtext|idfile|readahead|shell|textfile|words)`},
+	{"contract", `store|sink|route|secret|inbox|outriderpgx|internal/redact`},
+	{"root", `\.`},
+}
+
+// rowStoreGroups are in order from the top. A package can import only from the groups below it.
+var rowStoreGroups = []layer{
+	{"public", `rowstore`},
+	{"operator actions", `rowstore/internal/(operate|retention)`},
+	{"delivery and queries", `rowstore/internal/(delivery|tasks|query)`},
+	{"shared services", `rowstore/internal/(history|partition|tablecheck)`},
+	{"state", `rowstore/internal/state`},
+	{"mapping", `rowstore/internal/mapping`},
+}
+
+var testSupport = layer{"test support", `storetest|sinktest|internal/(testdb|testtls|faults|doctest|layout|capture/capturetest)`}
+
+func isProduct(name string) bool { return !isFree(name) && !testSupport.has(name) }
+
+func levelOf(list []layer, name string) int {
+	return slices.IndexFunc(list, func(l layer) bool { return l.has(name) })
+}
+
+// ownImports returns the packages of this module that p imports.
+func ownImports(p pkg) (names []string) {
+	for _, path := range p.Imports {
+		if strings.HasPrefix(path, module) {
+			names = append(names, short(path))
+		}
+	}
+	return names
+}
+
+func TestImportsFollowTheLayers(t *testing.T) {
+	t.Parallel()
+	for name, p := range packages(t) {
+		if !isProduct(name) {
+			continue
+		}
+		level := levelOf(layers, name)
+		if level < 0 {
+			t.Errorf("%s has no layer; add it to layers", name)
+			continue
+		}
+		for _, imported := range ownImports(p) {
+			if other := levelOf(layers, imported); other < level {
+				t.Errorf("%s (layer %s) must not import %s, which is not in that layer or a lower one", name, layers[level].name, imported)
+			}
+		}
+	}
+}
+
+func TestRowStoreImportsFollowTheGroups(t *testing.T) {
+	t.Parallel()
+	for name, p := range packages(t) {
+		if !strings.HasPrefix(name, "rowstore") {
+			continue
+		}
+		level := levelOf(rowStoreGroups, name)
+		if level < 0 {
+			t.Errorf("%s has no group; add it to rowStoreGroups", name)
+			continue
+		}
+		for _, imported := range ownImports(p) {
+			if strings.HasPrefix(imported, "rowstore") && levelOf(rowStoreGroups, imported) <= level {
+				t.Errorf("%s (group %s) must not import %s, which is not in a lower group", name, rowStoreGroups[level].name, imported)
+			}
+		}
+	}
+}
