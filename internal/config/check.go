@@ -16,19 +16,20 @@ import (
 
 var nameForm = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 
-// checker looks at what fields have to do with each other.
-type checker struct {
+// report collects the problems of a configuration.
+type report struct {
 	*Config
 	problems []Problem
-	warnings []Warning
-	// broken are the paths of what could not be read: what is compared with
-	// them would be found wrong for no reason of its own.
+	// broken lists the paths of invalid values. Checks skip them, so that one mistake is reported once.
 	broken []string
 }
 
+// checker validates the relationships between the fields of a decoded file.
+type checker struct{ *report }
+
 // check compares what was read, but for what has problems already.
 func (c *Config) check(known []Problem) []Problem {
-	k := &checker{Config: c}
+	k := &checker{&report{Config: c}}
 	for _, p := range known {
 		k.broken = append(k.broken, p.Path)
 	}
@@ -44,25 +45,24 @@ func (c *Config) check(known []Problem) []Problem {
 	return k.problems
 }
 
-// bad notes a problem at the line of the path, or of the nearest one around it
-// that is in the file.
-func (k *checker) bad(path, format string, args ...any) {
-	k.problems = append(k.problems, k.problemAt(path, fmt.Sprintf(format, args...)))
+// bad records a problem at the line of path, or of its nearest ancestor in the file.
+func (r *report) bad(path, format string, args ...any) {
+	r.problems = append(r.problems, r.problemAt(path, fmt.Sprintf(format, args...)))
 }
 
-func (k *checker) problemAt(path, message string) Problem {
-	at, ok := k.at[path]
+func (c *Config) problemAt(path, message string) Problem {
+	at, ok := c.at[path]
 	for p := path; !ok && p != ""; {
 		p = p[:max(0, strings.LastIndexAny(p, ".["))]
-		at, ok = k.at[p]
+		at, ok = c.at[p]
 	}
 	return Problem{Line: max(1, at.line), Column: at.column, Path: path, Message: message}
 }
 
-// sound reports whether all of some blocks or values could be read.
-func (k *checker) sound(paths ...string) bool {
+// sound reports whether the blocks or values at paths were decoded without problems.
+func (r *report) sound(paths ...string) bool {
 	for _, p := range paths {
-		for _, b := range k.broken {
+		for _, b := range r.broken {
 			if within(b, p) || within(p, b) {
 				return false
 			}
@@ -77,11 +77,11 @@ func within(path, block string) bool {
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 }
 
-// keysSound reports whether some keys of a block are what they should be: one
-// that is misspelt is not missing as well.
-func (k *checker) keysSound(path string, block any, keys ...string) bool {
+// keysSound reports whether the given keys of a block are valid and the block has no
+// unknown key. A misspelled key must not also be reported as missing.
+func (r *report) keysSound(path string, block any, keys ...string) bool {
 	known := keysOf(reflect.TypeOf(block))
-	for _, b := range k.broken {
+	for _, b := range r.broken {
 		key, ok := strings.CutPrefix(b, path+".")
 		switch {
 		case within(path, b):

@@ -20,103 +20,124 @@ import (
 	"github.com/outrider-dev/outrider/route"
 )
 
+// hostChecker validates the files and directories that a configuration names on this host.
+type hostChecker struct {
+	*report
+	advice *advisor
+}
+
+// run runs a check of local files. If its problems are tolerated, they become warnings.
+func (h hostChecker) run(tolerated bool, check func()) {
+	before := len(h.problems)
+	check()
+	for _, p := range h.problems[before:] {
+		h.broken = append(h.broken, p.Path)
+		if tolerated {
+			h.advice.warn(CodeConflict, p.Path, p.Message, "correct it on the hosts that run a relay")
+		}
+	}
+	if tolerated {
+		h.problems = h.problems[:before]
+	}
+}
+
 // databaseFiles checks the sources' files and DSNs. parseDSN is how the driver reads a DSN;
 // only errors known to omit the password are shown.
-func (k *checker) databaseFiles(parseDSN func(Source) error) {
-	for i, s := range k.Sources {
-		k.sourceOnHost(fmt.Sprintf("sources[%d].%s", i, s.Dialect()), s, parseDSN)
+func (h hostChecker) databaseFiles(parseDSN func(Source) error) {
+	for i, s := range h.Sources {
+		h.sourceOnHost(fmt.Sprintf("sources[%d].%s", i, s.Dialect()), s, parseDSN)
 	}
 }
 
 // relayFiles checks the other files and directories that a relay opens.
-func (k *checker) relayFiles() {
-	for _, t := range k.TLSBlocks() {
+func (h hostChecker) relayFiles() {
+	for _, t := range h.TLSBlocks() {
 		if !strings.HasSuffix(t.Path, ".mysql.tls") { // databaseFiles checks those
-			k.tlsFiles(t.Path, t.TLS)
+			h.tlsFiles(t.Path, t.TLS)
 		}
 	}
-	if a := k.Admin; a != nil && a.TLS != nil && (a.TLS.CertFile == "" || a.TLS.KeyFile == "") {
-		k.bad("admin.tls", "has an empty path; set cert_file and key_file to a PEM certificate and its unencrypted key")
+	if a := h.Admin; a != nil && a.TLS != nil && (a.TLS.CertFile == "" || a.TLS.KeyFile == "") {
+		h.bad("admin.tls", "has an empty path; set cert_file and key_file to a PEM certificate and its unencrypted key")
 	}
-	for i, s := range k.Sources {
-		k.directories(fmt.Sprintf("sources[%d]", i), s)
+	for i, s := range h.Sources {
+		h.directories(fmt.Sprintf("sources[%d]", i), s)
 	}
-	for i, d := range k.Destinations {
+	for i, d := range h.Destinations {
 		if check := d.Sink().traits().checkFiles; check != nil {
-			check(k, fmt.Sprintf("destinations[%d].%s", i, d.sinkKey()))
+			check(h, fmt.Sprintf("destinations[%d].%s", i, d.sinkKey()))
 		}
 	}
 }
 
 // directories checks those of schemas and archives. Only validation needs one in order to start.
-func (k *checker) directories(path string, s Source) {
+func (h hostChecker) directories(path string, s Source) {
 	if s.Schemas != nil && s.Schemas.Dir != "" {
 		const fix = "create the directory on this host, or correct the path"
 		switch _, err := os.ReadDir(string(s.Schemas.Dir)); {
 		case err == nil:
-		case slices.ContainsFunc(k.Destinations, func(d Destination) bool { return d.Source == s.Name && d.Validates() }):
-			k.bad(path+".schemas.dir", "%v; %s", err, fix)
+		case slices.ContainsFunc(h.Destinations, func(d Destination) bool { return d.Source == s.Name && d.Validates() }):
+			h.bad(path+".schemas.dir", "%v; %s", err, fix)
 		default:
-			k.warn(CodeConflict, path+".schemas.dir", err.Error()+", so previews cannot validate events", fix)
+			h.advice.warn(CodeConflict, path+".schemas.dir", err.Error()+", so previews cannot validate events", fix)
 		}
 	}
 	if r := s.Retention; r != nil && r.Archive != nil && r.Archive.Dir != "" {
 		if info, err := os.Stat(string(r.Archive.Dir)); err == nil && !info.IsDir() || errors.Is(err, syscall.ENOTDIR) {
-			k.warn(CodeConflict, path+".retention.archive.dir", "is not a directory, so cleanup cannot archive and deletes nothing", "correct the path")
+			h.advice.warn(CodeConflict, path+".retention.archive.dir", "is not a directory, so cleanup cannot archive and deletes nothing", "correct the path")
 		}
 	}
 }
 
 // sourceOnHost checks a source's files and DSN. path is that of its database block.
-func (k *checker) sourceOnHost(path string, s Source, parseDSN func(Source) error) {
+func (h hostChecker) sourceOnHost(path string, s Source, parseDSN func(Source) error) {
 	if s.SQLite != nil {
-		k.writable(path+".path", string(s.SQLite.Path))
+		h.writable(path+".path", string(s.SQLite.Path))
 		return
 	}
 	if s.MySQL != nil {
-		before := len(k.problems)
-		if k.tlsFiles(path+".tls", s.MySQL.TLS); len(k.problems) > before {
+		before := len(h.problems)
+		if h.tlsFiles(path+".tls", s.MySQL.TLS); len(h.problems) > before {
 			return // parseDSN would report the same files
 		}
 	}
 	switch err := parseDSN(s); {
 	case err == nil:
 	case s.MySQL != nil && outrider.Hint(err) != "": // from mystore.ParseDSN
-		k.bad(path+".dsn", "%v; %s", err, outrider.Hint(err))
+		h.bad(path+".dsn", "%v; %s", err, outrider.Hint(err))
 	default:
-		k.bad(path+".dsn", "cannot be parsed; use %s://USER:PASSWORD@HOST:PORT/DATABASE and percent-encode special characters in the password (@ is %%40)", s.Dialect())
+		h.bad(path+".dsn", "cannot be parsed; use %s://USER:PASSWORD@HOST:PORT/DATABASE and percent-encode special characters in the password (@ is %%40)", s.Dialect())
 	}
 }
 
-// writable finds out whether a file can be written or made, without making it.
-func (k *checker) writable(path, file string) {
+// writable checks that a file can be written or created. It does not create the file.
+func (h hostChecker) writable(path, file string) {
 	switch info, err := os.Stat(file); {
 	case err == nil && info.IsDir():
-		k.bad(path, "%s is a directory; expected a file", file)
+		h.bad(path, "%s is a directory; expected a file", file)
 	case err == nil && info.Mode().IsRegular():
 		if err := mayWrite(file); err != nil {
-			k.bad(path, "cannot be written: %v", err)
+			h.bad(path, "cannot be written: %v", err)
 		}
 	case err == nil: // a pipe or a device: opening one may do something
 	case errors.Is(err, fs.ErrNotExist):
-		k.folder(path, filepath.Dir(file))
+		h.folder(path, filepath.Dir(file))
 	default:
-		k.bad(path, "cannot be written: %v", err)
+		h.bad(path, "cannot be written: %v", err)
 	}
 }
 
-func (k *checker) folder(path, dir string) {
+func (h hostChecker) folder(path, dir string) {
 	switch info, err := os.Stat(dir); {
 	case err != nil:
-		k.bad(path, "cannot be created: %v", err)
+		h.bad(path, "cannot be created: %v", err)
 	case !info.IsDir():
-		k.bad(path, "cannot be created: %s is not a directory", dir)
+		h.bad(path, "cannot be created: %s is not a directory", dir)
 	case info.Mode().Perm()&0o222 == 0:
-		k.bad(path, "cannot be created: the directory %s is not writable", dir)
+		h.bad(path, "cannot be created: the directory %s is not writable", dir)
 	}
 }
 
-func (k *checker) readable(path string, file Path) []byte {
+func (h hostChecker) readable(path string, file Path) []byte {
 	if file == "" {
 		return nil
 	}
@@ -125,24 +146,24 @@ func (k *checker) readable(path string, file Path) []byte {
 	}
 	data, err := os.ReadFile(string(file))
 	if err != nil {
-		k.bad(path, "%v", err)
+		h.bad(path, "%v", err)
 	}
 	return data
 }
 
-func (k *checker) tlsFiles(path string, t *TLS) {
+func (h hostChecker) tlsFiles(path string, t *TLS) {
 	if t == nil {
 		return
 	}
-	if ca := k.readable(path+".ca_file", t.CAFile); ca != nil && !x509.NewCertPool().AppendCertsFromPEM(ca) {
-		k.bad(path+".ca_file", "%s contains no PEM certificate", t.CAFile)
+	if ca := h.readable(path+".ca_file", t.CAFile); ca != nil && !x509.NewCertPool().AppendCertsFromPEM(ca) {
+		h.bad(path+".ca_file", "%s contains no PEM certificate", t.CAFile)
 	}
-	cert, key := k.readable(path+".cert_file", t.CertFile), k.readable(path+".key_file", t.KeyFile)
+	cert, key := h.readable(path+".cert_file", t.CertFile), h.readable(path+".key_file", t.KeyFile)
 	if cert == nil || key == nil {
 		return
 	}
 	if _, err := tls.X509KeyPair(cert, key); err != nil {
-		k.bad(path+".cert_file", "does not form a valid key pair with key_file: %v", err)
+		h.bad(path+".cert_file", "does not form a valid key pair with key_file: %v", err)
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 )
 
 // payloadAdvice reports a mapping that sends empty messages without saying so.
-func (k *checker) payloadAdvice(path string, s Source) {
+func (a *advisor) payloadAdvice(path string, s Source) {
 	if t := cmp.Or(s.Captured, s.Table); t != nil && t.Payload == "" && !t.NoPayload && !s.IsTasks() {
-		k.warn(CodeConflict, path+".table", "has no payload, so every message is empty",
+		a.warn(CodeConflict, path+".table", "has no payload, so every message is empty",
 			"set payload to the column with the message body, or no_payload: true if that is intended")
 	}
 }

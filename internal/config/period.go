@@ -54,7 +54,7 @@ func (s *Source) Periods() (periods []Period) {
 	return periods
 }
 
-func (k *checker) shortPeriods(path string, s Source) {
+func (a *advisor) shortPeriods(path string, s Source) {
 	periods := s.Periods()
 	if o := s.Operations; o != nil {
 		periods = append(periods, Period{"operations.history", o.History, "the results of finished operations are deleted after " + words.Duration(o.History)})
@@ -62,10 +62,10 @@ func (k *checker) shortPeriods(path string, s Source) {
 	for _, p := range periods {
 		key := join(path, p.Key)
 		switch n := int(p.Length.Minutes()); {
-		case k.at[key].inMinutes && n <= mostMonths:
-			k.warn(CodeShortRetention, key, p.Effect, fmt.Sprintf("m means minutes; if you meant months, write %dd", (n*365+11)/12))
+		case a.at[key].inMinutes && n <= mostMonths:
+			a.warn(CodeShortRetention, key, p.Effect, fmt.Sprintf("m means minutes; if you meant months, write %dd", (n*365+11)/12))
 		case p.Length < shortPeriod:
-			k.warn(CodeShortRetention, key, p.Effect, "if that is too soon, set a longer period, such as 14d")
+			a.warn(CodeShortRetention, key, p.Effect, "if that is too soon, set a longer period, such as 14d")
 		}
 	}
 }

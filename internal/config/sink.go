@@ -40,8 +40,8 @@ type sinkTraits struct {
 	targetIsURL    bool                        // the target is the whole --to URL, not its path
 	targetProblem  func(route.Template) string // returns why a target is invalid, or ""
 
-	checkFiles func(k *checker, path string)                // checks the block's files, other than those of tls
-	advise     func(k *checker, path string, d Destination) // adds warnings; path is that of the destination
+	checkFiles func(h hostChecker, path string)             // checks the block's files, other than those of tls
+	advise     func(a *advisor, path string, d Destination) // adds warnings; path is that of the destination
 }
 
 // sinkBlock is a Sink and the field of Destination that holds it.

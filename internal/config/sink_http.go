@@ -88,13 +88,13 @@ func (c *HTTP) check(k *checker, path string, _ *Destination) {
 	k.tls(path+".tls", c.TLS)
 }
 
-func (c *HTTP) advise(k *checker, path string, d Destination) {
+func (c *HTTP) advise(a *advisor, path string, d Destination) {
 	if d.To == nil || len(c.Allow) > 0 {
 		return
 	}
 	if u, err := url.Parse(constantOrigin.FindString(d.To.String())); err == nil {
 		if network, ok := privateNetwork(u); ok {
-			k.warn(CodeConflict, path+".to", u.Hostname()+" is not a public address, so the relay sends nothing to it",
+			a.warn(CodeConflict, path+".to", u.Hostname()+" is not a public address, so the relay sends nothing to it",
 				fmt.Sprintf(`to permit it, add allow: ["%s"] under http`, network))
 		}
 	}

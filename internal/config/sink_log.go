@@ -12,9 +12,9 @@ func (c *LogSink) traits() sinkTraits {
 		starter: `# One JSON line per event, in a file or on standard output.
     log: {{if .File}}{file: {{path .File}}}{{else}}{}{{end}}`,
 		optionalTarget: true,
-		checkFiles: func(k *checker, path string) {
+		checkFiles: func(h hostChecker, path string) {
 			if c.File != "" {
-				k.writable(path+".file", string(c.File))
+				h.writable(path+".file", string(c.File))
 			}
 		},
 	}

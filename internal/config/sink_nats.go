@@ -59,9 +59,9 @@ func (c *NATS) traits() sinkTraits {
 		starter: `nats:
       urls: {{list .URLs}}{{template "login" .}}`,
 		tls: &c.TLS, password: c.Password, timeoutKey: "ack_timeout", timeout: c.AckTimeout, targetProblem: natsSubjectProblem,
-		checkFiles: func(k *checker, path string) {
-			k.readable(path+".nkey_file", c.NKeyFile)
-			k.readable(path+".creds_file", c.CredsFile)
+		checkFiles: func(h hostChecker, path string) {
+			h.readable(path+".nkey_file", c.NKeyFile)
+			h.readable(path+".creds_file", c.CredsFile)
 		},
 	}
 }

@@ -84,9 +84,9 @@ func (c *Redis) check(k *checker, path string, _ *Destination) {
 	k.tls(path+".tls", c.TLS)
 }
 
-func (c *Redis) advise(k *checker, path string, _ Destination) {
+func (c *Redis) advise(a *advisor, path string, _ Destination) {
 	if c.MaxLen > 0 {
-		k.warn(CodeConflict, path+".redis.max_len", "makes Redis delete old stream entries even if they have not been read",
+		a.warn(CodeConflict, path+".redis.max_len", "makes Redis delete old stream entries even if they have not been read",
 			"remove it, or keep it well above the consumers' largest backlog")
 	}
 }

@@ -41,9 +41,10 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	if c.file == "" { // Adhoc has already checked its arguments
 		return nil, nil
 	}
-	k := &checker{Config: c}
-	k.onHost(p != ToValidate && len(c.Sources) > 1, func() { k.databaseFiles(d.DSN) })
-	k.onHost(p == ToMigrate, k.relayFiles)
+	k := startupChecker{&report{Config: c}, &advisor{Config: c}}
+	host := hostChecker{k.report, k.advice}
+	host.run(p != ToValidate && len(c.Sources) > 1, func() { host.databaseFiles(d.DSN) })
+	host.run(p == ToMigrate, host.relayFiles)
 	k.ports()
 	for i, s := range c.Sources {
 		path := fmt.Sprintf("sources[%d]", i)
@@ -61,31 +62,22 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 		w.HTTP.TLS = nil // relayFiles has checked it
 		k.driverError(fmt.Sprintf("workers[%d].http", i), d.Worker(w))
 	}
-	k.advise()
-	slices.SortStableFunc(k.warnings, func(a, b Warning) int { return a.Line - b.Line })
+	k.advice.advise()
+	slices.SortStableFunc(k.advice.warnings, func(a, b Warning) int { return a.Line - b.Line })
 	if len(k.problems) > 0 {
-		return k.warnings, c.invalid(k.problems)
+		return k.advice.warnings, c.invalid(k.problems)
 	}
-	return k.warnings, nil
+	return k.advice.warnings, nil
 }
 
-// onHost runs a check of local files. If its problems are tolerated, they become warnings.
-func (k *checker) onHost(tolerated bool, check func()) {
-	before := len(k.problems)
-	check()
-	for _, p := range k.problems[before:] {
-		k.broken = append(k.broken, p.Path)
-		if tolerated {
-			k.warn(CodeConflict, p.Path, p.Message, "correct it on the hosts that run a relay")
-		}
-	}
-	if tolerated {
-		k.problems = k.problems[:before]
-	}
+// startupChecker finds the settings that Load accepts but that prevent a relay from starting.
+type startupChecker struct {
+	*report
+	advice *advisor
 }
 
 // ports refuses two endpoints that spell the same address differently.
-func (k *checker) ports() {
+func (k startupChecker) ports() {
 	if k.Admin == nil || k.Listen == Off {
 		return
 	}
@@ -107,7 +99,7 @@ func (k *checker) ports() {
 }
 
 // fanOut refuses each further destination of a table that stores one delivery state per row.
-func (k *checker) fanOut(i int) {
+func (k startupChecker) fanOut(i int) {
 	d := k.Destinations[i]
 	s := k.sourceNamed(d.Source)
 	first := slices.IndexFunc(k.Destinations, func(x Destination) bool { return x.Source == d.Source })
@@ -127,7 +119,7 @@ func (k *checker) fanOut(i int) {
 
 // sharedTable refuses a second source for a table that supports only one. It recognizes a database
 // only by an identical DSN; the store refuses the remaining cases when the relay starts.
-func (k *checker) sharedTable(path string, s Source, earlier []Source) {
+func (k startupChecker) sharedTable(path string, s Source, earlier []Source) {
 	for _, other := range earlier {
 		switch {
 		case s.IsTasks() || other.IsTasks() || !s.sameDatabase(other):
@@ -141,7 +133,7 @@ func (k *checker) sharedTable(path string, s Source, earlier []Source) {
 }
 
 // mapping checks what is wrong with a table block regardless of the table's columns.
-func (k *checker) mapping(path string, s Source) {
+func (k startupChecker) mapping(path string, s Source) {
 	t := s.Captured
 	if t == nil {
 		if t = s.Table; t == nil {
@@ -159,14 +151,14 @@ func (k *checker) mapping(path string, s Source) {
 	case err != nil && s.Captured != nil:
 		k.bad(path+".zone", "is the unknown zone %q; %s", t.Zone, fix)
 	case err != nil: // the server converts the times, and can know more names
-		k.warn(CodeConflict, path+".zone", fmt.Sprintf("%q is not an IANA time zone, so the relay starts only if the database knows it", t.Zone), fix)
+		k.advice.warn(CodeConflict, path+".zone", fmt.Sprintf("%q is not an IANA time zone, so the relay starts only if the database knows it", t.Zone), fix)
 	}
 }
 
 var zoneOffset = regexp.MustCompile(`^[+-]\d\d:\d\d$`)
 
 // destinationDriver reports the error of a sink at the target or the block that causes it.
-func (k *checker) destinationDriver(path string, d Destination, check func(Destination) error) {
+func (k startupChecker) destinationDriver(path string, d Destination, check func(Destination) error) {
 	block, d := path+"."+d.sinkKey(), d.withoutTLS()
 	if !k.sound(block) || check(d) == nil {
 		return
@@ -195,7 +187,7 @@ var (
 
 // driverError reports err in the block at path. If it begins with the name of a field, such as
 // InboxPrefix or status.failed, it is reported at the line of that key.
-func (k *checker) driverError(path string, err error) {
+func (k startupChecker) driverError(path string, err error) {
 	if err == nil {
 		return
 	}

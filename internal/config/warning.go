@@ -29,13 +29,19 @@ func (w Warning) Finding() string {
 
 func (w Warning) String() string { return w.Finding() + "; " + w.Fix }
 
-func (k *checker) warn(code, path, message, fix string) {
-	k.warnings = append(k.warnings, Warning{
-		Problem: k.problemAt(path, k.Redact(message)), Code: code, File: k.file, Fix: fix, Source: k.sourceOfKey(path),
+// advisor collects the warnings about a configuration.
+type advisor struct {
+	*Config
+	warnings []Warning
+}
+
+func (a *advisor) warn(code, path, message, fix string) {
+	a.warnings = append(a.warnings, Warning{
+		Problem: a.problemAt(path, a.Redact(message)), Code: code, File: a.file, Fix: fix, Source: a.sourceOfKey(path),
 	})
 }
 
-func (k *checker) sourceOfKey(path string) string {
+func (a *advisor) sourceOfKey(path string) string {
 	var i int
 	inList := func(name string) bool {
 		_, err := fmt.Sscanf(path, name+"[%d]", &i)
@@ -43,64 +49,64 @@ func (k *checker) sourceOfKey(path string) string {
 	}
 	switch {
 	case inList("sources"):
-		return k.Sources[i].Name
+		return a.Sources[i].Name
 	case inList("destinations"):
-		return k.Destinations[i].Source
+		return a.Destinations[i].Source
 	case inList("workers"):
-		return k.Workers[i].Source
+		return a.Workers[i].Source
 	}
 	return ""
 }
 
 // advise adds the warnings.
-func (k *checker) advise() {
-	for i, s := range k.Sources {
+func (a *advisor) advise() {
+	for i, s := range a.Sources {
 		path := fmt.Sprintf("sources[%d]", i)
-		k.shortPeriods(path, s)
-		k.payloadAdvice(path, s)
+		a.shortPeriods(path, s)
+		a.payloadAdvice(path, s)
 		if s.Retention != nil {
-			k.archiveAdvice(path+".retention", s.Retention)
-			k.blackoutAdvice(path+".retention.blackouts", s.Retention.Blackouts)
-			k.adoptedRetentionAdvice(path+".retention", s)
+			a.archiveAdvice(path+".retention", s.Retention)
+			a.blackoutAdvice(path+".retention.blackouts", s.Retention.Blackouts)
+			a.adoptedRetentionAdvice(path+".retention", s)
 		}
 		if s.Postgres != nil && s.Postgres.Doorbell && s.Table != nil && !s.IsTasks() {
-			k.warn(CodeConflict, path+".postgres.doorbell", "has no effect, because the relay polls an adopted table", "remove it, or lower idle_poll")
+			a.warn(CodeConflict, path+".postgres.doorbell", "has no effect, because the relay polls an adopted table", "remove it, or lower idle_poll")
 		}
 	}
-	for i, d := range k.Destinations {
+	for i, d := range a.Destinations {
 		path := fmt.Sprintf("destinations[%d]", i)
-		k.destinationAdvice(path, d)
-		k.targetAdvice(path, d)
+		a.destinationAdvice(path, d)
+		a.targetAdvice(path, d)
 		if advise := d.Sink().traits().advise; advise != nil {
-			advise(k, path, d)
+			advise(a, path, d)
 		}
 	}
-	for _, t := range k.TLSBlocks() {
+	for _, t := range a.TLSBlocks() {
 		if t.InsecureSkipVerify && t.CAFile != "" {
-			k.warn(CodeConflict, t.Path+".insecure_skip_verify", "turns off verification, so ca_file has no effect", "remove insecure_skip_verify")
+			a.warn(CodeConflict, t.Path+".insecure_skip_verify", "turns off verification, so ca_file has no effect", "remove insecure_skip_verify")
 		}
 	}
 }
 
-func (k *checker) archiveAdvice(path string, r *Retention) {
+func (a *advisor) archiveAdvice(path string, r *Retention) {
 	if r.Archive == nil {
 		return
 	}
 	const fix = "keep this if erased payloads must not survive anywhere; to replay from the archive, remove the period for payloads"
 	if r.Payloads > 0 {
-		k.warn(CodeConflict, path+".payloads", "makes the archive omit all payloads, so archived events cannot be replayed", fix)
+		a.warn(CodeConflict, path+".payloads", "makes the archive omit all payloads, so archived events cannot be replayed", fix)
 	}
 	if r.Tasks != nil && r.Tasks.Payloads > 0 {
-		k.warn(CodeConflict, path+".tasks.payloads", "makes the archive omit all payloads, so archived tasks cannot be run again", fix)
+		a.warn(CodeConflict, path+".tasks.payloads", "makes the archive omit all payloads, so archived tasks cannot be run again", fix)
 	}
 	if r.Published == 0 && r.Discarded == 0 && (r.Tasks == nil || r.Tasks.Done == 0 && r.Tasks.Discarded == 0) {
-		k.warn(CodeConflict, path+".archive", "stays empty, because only deleted events and tasks are archived, and no period deletes them",
+		a.warn(CodeConflict, path+".archive", "stays empty, because only deleted events and tasks are archived, and no period deletes them",
 			"set published, discarded or tasks.done, or remove archive")
 	}
 }
 
 // blackoutAdvice reports windows that cover the whole week.
-func (k *checker) blackoutAdvice(path string, blackouts []Blackout) {
+func (a *advisor) blackoutAdvice(path string, blackouts []Blackout) {
 	var covers []func(time.Time) bool
 	for _, b := range blackouts {
 		if w, err := b.Window(); err == nil { // Parse has checked it
@@ -113,10 +119,10 @@ func (k *checker) blackoutAdvice(path string, blackouts []Blackout) {
 			return
 		}
 	}
-	k.warn(CodeConflict, path, "cover the whole week, so cleanup never runs", "leave a window open")
+	a.warn(CodeConflict, path, "cover the whole week, so cleanup never runs", "leave a window open")
 }
 
-func (k *checker) adoptedRetentionAdvice(path string, s Source) {
+func (a *advisor) adoptedRetentionAdvice(path string, s Source) {
 	r, t := s.Retention, s.Table
 	if t == nil || t.Set() != "rows" {
 		return
@@ -128,33 +134,33 @@ func (k *checker) adoptedRetentionAdvice(path string, s Source) {
 		return
 	}
 	if err := t.ValidateRetention(payloads > 0); err != nil {
-		k.warn(CodeConflict, path, "cleanup cannot run: "+err.Error(), outrider.Hint(err))
+		a.warn(CodeConflict, path, "cleanup cannot run: "+err.Error(), outrider.Hint(err))
 	}
 	if t.Delivered == "delete" && completed > 0 {
-		k.warn(CodeConflict, key, "has no effect, because delivered: delete removes each row at once, without archiving it",
+		a.warn(CodeConflict, key, "has no effect, because delivered: delete removes each row at once, without archiving it",
 			"remove the period, or set table.delivered to mark or note")
 	}
 }
 
-func (k *checker) destinationAdvice(path string, d Destination) {
-	if s := k.sourceNamed(d.Source); d.From == "now" && k.HasFrom(d) && !s.UsesFrom() && !s.IsTasks() {
-		k.warn(CodeConflict, path+".from", "has no effect on a table that records delivery in its rows, so all pending events are sent",
+func (a *advisor) destinationAdvice(path string, d Destination) {
+	if s := a.sourceNamed(d.Source); d.From == "now" && a.HasFrom(d) && !s.UsesFrom() && !s.IsTasks() {
+		a.warn(CodeConflict, path+".from", "has no effect on a table that records delivery in its rows, so all pending events are sent",
 			"remove it; before the first start, mark the rows that must not be sent as delivered")
 	}
 	t := d.Sink().traits()
 	key := path + "." + d.sinkKey() + "." + t.timeoutKey
-	if _, given := k.at[key]; given && t.timeout > d.PublishTimeout {
-		k.warn(CodeConflict, key, fmt.Sprintf("is %v, but publish_timeout cancels the whole batch after %v", t.timeout, d.PublishTimeout),
+	if _, given := a.at[key]; given && t.timeout > d.PublishTimeout {
+		a.warn(CodeConflict, key, fmt.Sprintf("is %v, but publish_timeout cancels the whole batch after %v", t.timeout, d.PublishTimeout),
 			"raise the destination's publish_timeout")
 	}
 }
 
-func (k *checker) targetAdvice(path string, d Destination) {
+func (a *advisor) targetAdvice(path string, d Destination) {
 	if i := slices.IndexFunc(d.Routes, func(r Route) bool { return r.Match.String() == "" }); i >= 0 && i+1 < len(d.Routes) {
-		k.warn(CodeConflict, fmt.Sprintf("%s.routes[%d].to", path, i+1), "is never used, because an earlier route matches every event",
+		a.warn(CodeConflict, fmt.Sprintf("%s.routes[%d].to", path, i+1), "is never used, because an earlier route matches every event",
 			"move the route without match to the end")
 	}
 	if d.To != nil && d.DeadLetter != nil && d.DeadLetter.String() == d.To.String() {
-		k.warn(CodeConflict, path+".dead_letter", "is the same as to, so consumers receive FAILED events as if they had been delivered", "choose another target")
+		a.warn(CodeConflict, path+".dead_letter", "is the same as to, so consumers receive FAILED events as if they had been delivered", "choose another target")
 	}
 }

@@ -46,13 +46,13 @@ func (k *checker) workers(names map[string]bool) {
 	if !k.sound("workers", "sources") {
 		return
 	}
-	owners := map[[2]string]string{}
+	tasks := taskChecker{k.report, map[[2]string]string{}}
 	for i, w := range k.Workers {
 		path := fmt.Sprintf("workers[%d]", i)
-		k.taskTypes(path, w, owners)
+		tasks.types(path, w)
 		for _, s := range k.Sources {
 			if s.Name == w.Source && s.Table != nil && s.Capture == "" {
-				k.workerMapping(path, w, s.Table)
+				tasks.mapping(path, w, s.Table)
 			}
 		}
 	}
@@ -82,8 +82,14 @@ func (k *checker) workerURL(path string, w *Worker) {
 	}
 }
 
-// taskTypes ensures that each task has one worker. owners maps a source and type to its worker.
-func (k *checker) taskTypes(path string, w Worker, owners map[[2]string]string) {
+// taskChecker validates the task types that are assigned to workers.
+type taskChecker struct {
+	*report
+	owners map[[2]string]string // the worker of each source and task type
+}
+
+// types ensures that each task has one worker.
+func (k taskChecker) types(path string, w Worker) {
 	if len(w.Types) == 0 && len(k.WorkersOf(w.Source)) > 1 {
 		k.bad(path+".types", "is required because source %q has several workers; list the task types of each", w.Source)
 	}
@@ -92,17 +98,17 @@ func (k *checker) taskTypes(path string, w Worker, owners map[[2]string]string) 
 		switch at := fmt.Sprintf("%s.types[%d]", path, i); {
 		case t.Name == "":
 			k.bad(at, "has an empty name")
-		case owners[key] != "":
-			k.bad(at, "%q is already listed by worker %q; list each type once", t.Name, owners[key])
+		case k.owners[key] != "":
+			k.bad(at, "%q is already listed by worker %q; list each type once", t.Name, k.owners[key])
 		case t.Concurrency > w.Concurrency:
 			k.bad(at+".concurrency", "is %d; must not exceed the worker's concurrency (%d)", t.Concurrency, w.Concurrency)
 		}
-		owners[key] = w.Name
+		k.owners[key] = w.Name
 	}
 }
 
-// workerMapping checks a worker's settings against an adopted table.
-func (k *checker) workerMapping(path string, w Worker, table *rowstore.Table) {
+// mapping checks a worker's settings against an adopted table.
+func (k taskChecker) mapping(path string, w Worker, table *rowstore.Table) {
 	checkTimeout := func(path string, timeout time.Duration) {
 		if _, given := k.at[path]; given && table.ClaimedBy == "" && timeout >= table.StuckAfter {
 			k.bad(path, "is %v; must be shorter than the table's stuck_after (%v), because a claim cannot be renewed without claimed_by", timeout, table.StuckAfter)
