@@ -23,7 +23,10 @@ const ClassDeferred = state.ClassDeferred
 // retry delay counts from that time. With claimed_by, which then identifies the owner, Renew writes
 // it too. Without claimed_by, a worker has StuckAfter to finish a task, and its outcome is not
 // written if the version, or else claimed_at, has changed since the claim.
-type Tasks struct{ queue *tasks.Queue }
+type Tasks struct {
+	queue *tasks.Queue
+	set   string
+}
 
 var _ store.Tasks = (*Tasks)(nil)
 
@@ -34,8 +37,11 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	return &Tasks{queue}, nil
+	return &Tasks{queue, s.set}, nil
 }
+
+// Set returns the migration set of the table, as Table.Set does.
+func (q *Tasks) Set() string { return q.set }
 
 // Take implements store.Tasks.
 func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
