@@ -27,8 +27,8 @@ var importRules = []struct{ layer, denied, reason string }{
 	{`internal/storekit`, `.+store|relay.*`, "the stores depend on it"},
 	{`memstore`, `internal/storekit`, "it is an independent reference for the SQL stores"},
 	{`.+sink`, `.*store|relay.*|migrate`, "sinks are independent of storage and the relay"},
-	{`[^/]+`, `internal/(cli|config|daemon|demo|adopt)`, "libraries do not depend on the program"},
-	{`internal/(cli|config|adopt|demo)`, `(pg|my|sqlite)store|.+sink`, "only the daemon opens drivers"},
+	{`[^/]+`, `internal/(cli|config|daemon|drivers|demo|adopt)`, "libraries do not depend on the program"},
+	{`internal/(cli|config|daemon|adopt|demo)`, `(pg|my|sqlite)store|.+sink`, "only internal/drivers opens stores and sinks"},
 }
 
 // free are programs beside the product, which may use any part of it.
@@ -103,7 +103,7 @@ func TestImportDirection(t *testing.T) {
 
 func TestOneClientFamilyPerPackage(t *testing.T) {
 	for name, p := range packages(t) {
-		if isFree(name) || slices.Contains([]string{"internal/daemon", "internal/demo", "internal/cli", "cmd/outrider", "internal/testdb", "internal/capture/capturetest"}, name) {
+		if isFree(name) || slices.Contains([]string{"internal/drivers", "internal/daemon", "internal/demo", "internal/cli", "cmd/outrider", "internal/testdb", "internal/capture/capturetest"}, name) {
 			continue
 		}
 		var found []string
