@@ -32,6 +32,7 @@ import (
 
 // Store is an outbox with one destination. It is safe for concurrent use.
 type Store struct {
+	table     *openTable
 	outbox    *state.Outbox
 	security  *tablecheck.RowSecurity
 	survey    *tablecheck.Survey
@@ -65,7 +66,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, err
 	}
 	o := state.NewOutbox(m, db, background, cfg.Presence, cfg.Logger)
-	s := &Store{outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o), records: history.NewRecords(o),
+	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o), records: history.NewRecords(o),
 		partition: partition.New(o), operator: operate.New(o), set: cfg.Table.Set()}
 	s.reuse = history.NewReuse(o, s.records)
 	s.delivery = delivery.New(o, delivery.Config{BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Moved: cfg.Moved}, s.survey, s.security, s.records, s.reuse)

@@ -201,3 +201,10 @@ func (t Table) spec() mapping.Spec {
 		NativeTasks: t.prefix != "",
 	}
 }
+
+func (t Table) withDefaults() Table {
+	s := t.spec().WithDefaults()
+	t.ID, t.AggregateID, t.ContentType, t.Zone, t.Unit = s.ID, s.AggregateID, s.ContentType, s.Zone, s.Unit
+	t.AttemptsCount, t.StuckAfter, t.Delivered, t.Status = s.AttemptsCount, s.StuckAfter, s.Delivered, (*Status)(s.Status)
+	return t
+}

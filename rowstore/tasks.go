@@ -24,9 +24,12 @@ const ClassDeferred = state.ClassDeferred
 // it too. Without claimed_by, a worker has StuckAfter to finish a task, and its outcome is not
 // written if the version, or else claimed_at, has changed since the claim.
 type Tasks struct {
+	*openTable
 	queue *tasks.Queue
-	set   string
 }
+
+// openTable promotes the fields and methods of Table to Tasks, with the defaults filled in.
+type openTable struct{ Table }
 
 var _ store.Tasks = (*Tasks)(nil)
 
@@ -37,11 +40,8 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	return &Tasks{queue, s.set}, nil
+	return &Tasks{s.table, queue}, nil
 }
-
-// Set returns the migration set of the table, as Table.Set does.
-func (q *Tasks) Set() string { return q.set }
 
 // Take implements store.Tasks.
 func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {

@@ -85,7 +85,7 @@ func receiverName(receiver ast.Expr) (name string) {
 func TestSinksStayInTheirFiles(t *testing.T) {
 	t.Parallel()
 	block := regexp.MustCompile(`\.(Redis|NATS|RabbitMQ)\b`)
-	allowed := regexp.MustCompile(`^internal/(config|drivers)/(sink_(redis|nats|rabbitmq)|sinks?)\.go$`)
+	allowed := regexp.MustCompile(`^internal/(config|drivers)/(sink_(redis|nats|rabbitmq)|drivers)\.go$`)
 	for name, text := range productSources(t) {
 		if found := block.FindString(text); found != "" && strings.HasPrefix(name, "internal/") && !allowed.MatchString(name) {
 			t.Errorf("%s names the block %s; use Destination.Sink, or move the code to that sink's files", name, found[1:])
