@@ -88,6 +88,19 @@ func (f *Fingerprint) hash(payload string) string {
 	return `(` + strings.Join(parts, ` # `) + `)`
 }
 
+// UpdateCanChange reports whether an update of other columns can change a fingerprint, through a
+// trigger, a rule or a generated column. Only PostgreSQL shows all triggers to every role.
+func (f *Fingerprint) UpdateCanChange(q sqldb.Querier) (can bool, err error) {
+	if !f.Tracked || f.table.Kind() != outrider.Postgres || slices.ContainsFunc(f.columns(), func(c *sqldb.Column) bool { return c.Generated }) {
+		return f.Tracked, nil
+	}
+	// Bit 16 of tgtype stands for UPDATE. Internal triggers enforce foreign keys.
+	err = q.Row([]any{&can}, `with recursive tree (id) as (select to_regclass(?)::oid union select inhrelid from pg_inherits join tree on inhparent = id)
+		select exists (select from tree join pg_trigger on tgrelid = id where not tgisinternal and tgtype & 16 <> 0)
+			or exists (select from tree join pg_rewrite on ev_class = id)`, f.table.Quoted)
+	return can, err
+}
+
 // HashText returns the 64-bit FNV-1a hash of a string.
 func HashText(text string) int64 {
 	sum := fnv.New64a()

@@ -111,7 +111,9 @@ func (v *Revisions) compare(t *Tx, rows []*Row, where string, args []any) (uncha
 // IgnoringUpdate runs update, which changes some locked rows, and reads their fingerprints again.
 // A trigger can change them, and the relay's own write must not count as a change.
 func (v *Revisions) IgnoringUpdate(t *Tx, rows []*Row, update func() error) error {
-	if !v.m.Fingerprint.Tracked {
+	if affected, err := v.m.Fingerprint.UpdateCanChange(t); err != nil {
+		return err
+	} else if !affected {
 		return update()
 	}
 	unchanged, _, err := v.compare(t, rows, `1 = 1`, nil)
