@@ -134,18 +134,41 @@ type Settler struct {
 // Insert passes the statements that store records to exec, with ? placeholders.
 func (t *Table) Insert(by Settler, records []Record, exec func(query string, args ...any) (int64, error)) error {
 	const maxRelayName = 255
-	relay := strings.ToValidUTF8(store.CleanText(by.Relay[:min(len(by.Relay), maxRelayName-3)]), "")
-	for chunk := range slices.Chunk(records, 500) {
-		args := make([]any, 0, 10*len(chunk))
-		for _, r := range chunk {
-			args = append(args, t.Source, r.FirstID, r.Nonce, r.LastID, r.Row, by.Destination, r.Marks, r.CreatedFrom, r.CreatedTo, relay)
-		}
-		values := strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+by.Now+`)`, len(chunk))[2:]
-		if _, err := exec(`insert into `+t.Name+` (`+Columns+`) values `+values, args...); err != nil {
+	by.Relay = strings.ToValidUTF8(store.CleanText(by.Relay[:min(len(by.Relay), maxRelayName-3)]), "")
+	size, rows := 500, t.valuesRows
+	if t.Dialect == outrider.Postgres {
+		size, rows = 5000, t.arrayRows
+	}
+	for chunk := range slices.Chunk(records, size) {
+		query, args := rows(by, chunk)
+		if _, err := exec(`insert into `+t.Name+` (`+Columns+`) `+query, args...); err != nil {
 			return fmt.Errorf("write delivery records: %w", err)
 		}
 	}
 	return nil
+}
+
+func (t *Table) valuesRows(by Settler, records []Record) (string, []any) {
+	args := make([]any, 0, 10*len(records))
+	for _, r := range records {
+		args = append(args, t.Source, r.FirstID, r.Nonce, r.LastID, r.Row, by.Destination, r.Marks, r.CreatedFrom, r.CreatedTo, by.Relay)
+	}
+	return `values ` + strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+by.Now+`)`, len(records))[2:], args
+}
+
+// arrayRows passes one array for each column, so that PostgreSQL prepares one statement for
+// batches of all sizes. A table whose IDs are not integers has one record for each event.
+func (t *Table) arrayRows(by Settler, records []Record) (string, []any) {
+	var first, nonce, last, from, to []int64
+	var rows, marks []string
+	for _, r := range records {
+		first, nonce, last = append(first, r.FirstID), append(nonce, r.Nonce), append(last, r.LastID)
+		rows, marks = append(rows, r.Row), append(marks, r.Marks)
+		from, to = append(from, r.CreatedFrom), append(to, r.CreatedTo)
+	}
+	return `select ?::text, first_id, nonce, last_id, row_id, ?::text, marks, created_from, created_to, ?::text, ` + by.Now + `
+		from unnest(?::bigint[], ?::bigint[], ?::bigint[], ?::text[], ?::text[], ?::bigint[], ?::bigint[]) r (first_id, nonce, last_id, row_id, marks, created_from, created_to)`,
+		[]any{t.Source, by.Destination, by.Relay, first, nonce, last, rows, marks, from, to}
 }
 
 // DeleteDestination removes the records of a retired destination, so that they do not
