@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
@@ -79,7 +80,11 @@ func withSourceService(a *app, src config.Source, need capability, f func(*ops.S
 	if err != nil {
 		return err
 	}
-	local, err := drivers.NewService(a.config, src, st, log)
+	newService := drivers.NewService
+	if slices.Equal(need.privileges, drivers.ToInspect) { // too few for a replay
+		newService = drivers.NewInspectionService
+	}
+	local, err := newService(a.config, src, st, log)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,17 @@ func OpenService(ctx context.Context, c *config.Config, src config.Source, log *
 }
 
 // NewService is OpenService for an open store. It takes ownership of st, even if it fails.
-func NewService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (_ *Service, err error) {
+func NewService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (*Service, error) {
+	return newService(c, src, st, log, true)
+}
+
+// NewInspectionService is NewService for commands that replay nothing from an archive.
+// If the archive cannot be opened, it logs a warning and continues.
+func NewInspectionService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (*Service, error) {
+	return newService(c, src, st, log, false)
+}
+
+func newService(c *config.Config, src config.Source, st store.Store, log *slog.Logger, needsArchive bool) (_ *Service, err error) {
 	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Table: src.TableName(), Tasks: src.IsTasks(), Logger: log}
 	if c != nil && !cfg.Tasks {
 		describeDestinations(&cfg, c.DestinationsOf(src.Name))
@@ -53,8 +63,13 @@ func NewService(c *config.Config, src config.Source, st store.Store, log *slog.L
 	cfg.DB.SetMaxIdleConns(1)
 	cfg.Policy = src.Operations.Policy()
 	if r := src.Retention; r != nil && r.Archive != nil {
-		if cfg.Archive, err = OpenArchive(src, r.Archive, cfg.DB); err != nil {
+		switch opened, err := OpenArchive(src, r.Archive, cfg.DB); {
+		case err == nil:
+			cfg.Archive = opened
+		case needsArchive:
 			return nil, err
+		default:
+			log.Warn("cannot open the archive", "source", src.Name, "error", err)
 		}
 	}
 	configureDiagnosis(&cfg, c, src)
