@@ -239,12 +239,11 @@ func (b *freshBuilder) choose(keys []mapping.SortKey, rows map[mapping.SortKey]*
 // skip records that a row waits, and queues it if its key has a burst. The caller holds mu.
 func (b *freshBuilder) skip(row mapping.SortKey, key string) {
 	l := b.l
-	// Sort keys hold times as they are stored. If the query sorts by instant, a burst keeps the query's order.
-	queryOrder := l.o.Times.ReordersRows()
-	if !queryOrder && b.states.Heads[key].Isolated() && b.states.Blocks(key, row) {
+	if b.states.Heads[key].Isolated() && b.states.Blocks(key, row) {
 		l.bursts.end(key) // the burst would overtake the isolated row once that is restored
 	}
-	l.skipped.add(row, key, l.bursts.add(key, row, queryOrder))
+	// Sort keys hold times as they are stored. If the query sorts by instant, a burst keeps the query's order.
+	l.skipped.add(row, key, l.bursts.add(key, row, l.o.Times.ReordersRows()))
 }
 
 // postpone adopts a retry that another publisher has scheduled, so that the row blocks its key.
