@@ -149,23 +149,10 @@ func (d *DB) AuditRowsAfter(ctx context.Context, id int64, limit int) ([]AuditRo
 }
 
 func (d *DB) queryAudit(ctx context.Context, where string, args ...any) ([]AuditRow, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	rows, err := d.db.QueryContext(ctx, d.render(`
+	columns := func(r *AuditRow) []any {
+		return []any{&r.ID, micros{&r.At}, &r.Hash, &r.Table, &r.Actor, &r.Origin, &r.Action, &r.Operation, &r.Destination, &r.Details}
+	}
+	return selectRows(ctx, d, columns, `
 		select id, recorded_at, hash, table_name, actor, origin, action, operation, destination, details
-		from outbox_audit where `+where), args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var entries []AuditRow
-	for rows.Next() {
-		var r AuditRow
-		err := rows.Scan(&r.ID, micros{&r.At}, &r.Hash, &r.Table, &r.Actor, &r.Origin, &r.Action, &r.Operation, &r.Destination, &r.Details)
-		if err != nil {
-			return nil, err
-		}
-		entries = append(entries, r)
-	}
-	return entries, rows.Err()
+		from outbox_audit where `+where, args...)
 }

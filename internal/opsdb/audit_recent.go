@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // LockAudit makes other appends wait until tx ends.
@@ -39,5 +40,5 @@ func (d *DB) RecentRequests(ctx context.Context, tx outrider.Execer, table strin
 	if err != nil {
 		return nil, err
 	}
-	return collectRows(rows, func(r *AuditRow) []any { return []any{&r.Actor, &r.Action, &r.Details} })
+	return sqldb.Collect(rows, func(r *AuditRow) []any { return []any{&r.Actor, &r.Action, &r.Details} })
 }

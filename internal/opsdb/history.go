@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // MaxRuns is how many runs of a job are kept.
@@ -72,28 +73,22 @@ func (l *Lease) saveTotals(ctx context.Context, tx outrider.Execer, t Totals) er
 func (d *DB) History(ctx context.Context, job string, limit int) ([]Run, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	rows, err := d.db.QueryContext(ctx, d.render(`
+	query := d.render(`
 		select r.epoch, r.owner, is_manual, is_resumed, started_at, finished_at, outcome, coalesce(error, ''),
 			deleted, partitions, erased, archived, trimmed, needed, skipped, coalesce(last_archive, ''), j.expires_at <= {now}
 		from outbox_cleanup_runs r join outbox_cleanup_jobs j on j.job = r.job
-		where r.job = ? order by r.epoch desc limit ?`), job, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
+		where r.job = ? order by r.epoch desc limit ?`)
 	var runs []Run
-	for rows.Next() {
+	err := sqldb.Query(ctx, d.db, func(rows *sql.Rows) error {
 		var r Run
 		var expired bool
 		err := rows.Scan(&r.Epoch, &r.Owner, &r.Manual, &r.Resumed, micros{&r.StartedAt}, micros{&r.FinishedAt}, &r.Outcome, &r.Error,
 			&r.Deleted, &r.Partitions, &r.Erased, &r.Archived, &r.Trimmed, &r.Needed, &r.Skipped, &r.LastArchive, &expired)
-		if err != nil {
-			return nil, err
-		}
 		if expired && r.Outcome == Running {
 			r.Outcome = Interrupted
 		}
 		runs = append(runs, r)
-	}
-	return runs, rows.Err()
+		return err
+	}, query, job, limit)
+	return runs, err
 }

@@ -1,23 +1,12 @@
 package opsdb
 
-import "context"
+import (
+	"context"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
 
 // JobNames returns the cleanup jobs that have been run or paused, sorted.
 func (d *DB) JobNames(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	rows, err := d.db.QueryContext(ctx, `select job from outbox_cleanup_jobs order by job`)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var names []string
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return nil, err
-		}
-		names = append(names, name)
-	}
-	return names, rows.Err()
+	return selectRows(ctx, d, sqldb.OneColumn[string], `select job from outbox_cleanup_jobs order by job`)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // ErrFenced reports that an operation was paused, canceled or taken over.
@@ -55,7 +56,7 @@ func (d *DB) Operation(ctx context.Context, source, id string) (Operation, error
 
 // OperationPayload returns the payload of an edit, or nil if it was trimmed.
 func (d *DB) OperationPayload(ctx context.Context, id string) ([]byte, error) {
-	return onlyRow(selectRows(ctx, d, oneColumn[[]byte], `select payload from outbox_operations where id = ?`, id))
+	return onlyRow(selectRows(ctx, d, sqldb.OneColumn[[]byte], `select payload from outbox_operations where id = ?`, id))
 }
 
 // UpdateOperation locks an operation, calls change and saves the result, except for
@@ -96,7 +97,7 @@ func (d *DB) Operations(ctx context.Context, source string, states []string, aft
 
 // UnownedOperations returns the IDs of the operations that need a runner.
 func (d *DB) UnownedOperations(ctx context.Context, source string) ([]string, error) {
-	return selectRows(ctx, d, oneColumn[string],
+	return selectRows(ctx, d, sqldb.OneColumn[string],
 		`select id from outbox_operations where source = ? and state in ('canary', 'running') and expires_at <= {now}`, source)
 }
 
@@ -123,7 +124,7 @@ func (d *DB) ReleaseScope(ctx context.Context, tx *sql.Tx, o *Operation, destina
 
 // OperationPolicy returns the stored policy of a table, or "{}".
 func (d *DB) OperationPolicy(ctx context.Context, source string) (string, error) {
-	return onlyRow(selectRows(ctx, d, oneColumn[string], `select coalesce(max(policy), '{}') from outbox_operation_policies where source = ?`, source))
+	return onlyRow(selectRows(ctx, d, sqldb.OneColumn[string], `select coalesce(max(policy), '{}') from outbox_operation_policies where source = ?`, source))
 }
 
 // SetOperationPolicy replaces the stored policy of a table.
@@ -144,23 +145,8 @@ func selectRows[T any](ctx context.Context, d *DB, columns func(*T) []any, query
 	if err != nil {
 		return nil, err
 	}
-	return collectRows(rows, columns)
+	return sqldb.Collect(rows, columns)
 }
-
-func collectRows[T any](rows *sql.Rows, columns func(*T) []any) ([]T, error) {
-	defer rows.Close()
-	var all []T
-	for rows.Next() {
-		var row T
-		if err := rows.Scan(columns(&row)...); err != nil {
-			return nil, err
-		}
-		all = append(all, row)
-	}
-	return all, rows.Err()
-}
-
-func oneColumn[T any](value *T) []any { return []any{value} }
 
 func onlyRow[T any](rows []T, err error) (row T, _ error) {
 	if err != nil {

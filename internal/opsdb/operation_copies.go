@@ -5,11 +5,12 @@ import (
 	"database/sql"
 
 	"github.com/outrider-dev/outrider/internal/errtext"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // OperationsWithItems returns the IDs of the previews and operations that are not trimmed.
 func (d *DB) OperationsWithItems(ctx context.Context, source string) ([]string, error) {
-	return selectRows(ctx, d, oneColumn[string], `select id from outbox_operations where source = ? and (finished_at = 0 or trim_at > 0)`, source)
+	return selectRows(ctx, d, sqldb.OneColumn[string], `select id from outbox_operations where source = ? and (finished_at = 0 or trim_at > 0)`, source)
 }
 
 // ItemsWithCopies returns the next items that have an error or belong to an edit.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // The states of an item.
@@ -124,12 +125,12 @@ func (d *DB) AppliedItems(ctx context.Context, source string, eventIDs []string)
 
 // CountItemKeys returns the number of distinct ordering keys in an operation.
 func (d *DB) CountItemKeys(ctx context.Context, id string) (int64, error) {
-	return onlyRow(selectRows(ctx, d, oneColumn[int64], `select count(distinct key_hash) from outbox_operation_items where operation = ? and key_hash <> 0`, id))
+	return onlyRow(selectRows(ctx, d, sqldb.OneColumn[int64], `select count(distinct key_hash) from outbox_operation_items where operation = ? and key_hash <> 0`, id))
 }
 
 // MaxItemsPerKey returns the largest number of items that share a destination and an ordering key.
 func (d *DB) MaxItemsPerKey(ctx context.Context, id string) (int64, error) {
-	return onlyRow(selectRows(ctx, d, oneColumn[int64], `select coalesce(max(n), 0) from (select count(*) as n
+	return onlyRow(selectRows(ctx, d, sqldb.OneColumn[int64], `select coalesce(max(n), 0) from (select count(*) as n
 		from outbox_operation_items where operation = ? and key_hash <> 0 group by destination, key_hash) k`, id))
 }
 
@@ -137,7 +138,7 @@ func (d *DB) MaxItemsPerKey(ctx context.Context, id string) (int64, error) {
 func (d *DB) ArchivedEvents(ctx context.Context, items []Item) ([][]byte, error) {
 	var args []any
 	query := `select archived from outbox_operation_items where ` + matchItems(&args, items) + ` order by sort_key`
-	return selectRows(ctx, d, oneColumn[[]byte], query, args...)
+	return selectRows(ctx, d, sqldb.OneColumn[[]byte], query, args...)
 }
 
 // matchItems returns a condition for one or more items of an operation. The range

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -15,7 +16,7 @@ const needsFinishedEvents = `o.verb in ('replay', 'restore') and o.state in ('aw
 
 // HoldsRows reports whether an unfinished operation selects finished events.
 func (d *DB) HoldsRows(ctx context.Context, source string) (bool, error) {
-	ids, err := selectRows(ctx, d, oneColumn[string], `select id from outbox_operations o where source = ? and `+needsFinishedEvents, source)
+	ids, err := selectRows(ctx, d, sqldb.OneColumn[string], `select id from outbox_operations o where source = ? and `+needsFinishedEvents, source)
 	return len(ids) > 0, err
 }
 
@@ -25,7 +26,7 @@ func (d *DB) HeldRows(ctx context.Context, source string, rows []string) ([]stri
 	query := `select row_id from outbox_operation_items i where i.state = 'queued'
 		and ? = (select source from outbox_operations o where o.id = i.operation and ` + needsFinishedEvents + `)
 		and row_id in ` + inList(&args, rows)
-	return selectRows(ctx, d, oneColumn[string], query, args...)
+	return selectRows(ctx, d, sqldb.OneColumn[string], query, args...)
 }
 
 // StoredEdit is an edit operation that still has its payload.
@@ -47,7 +48,7 @@ func (d *DB) EraseEdit(ctx context.Context, tx outrider.Execer, e StoredEdit) er
 // TrimOperations deletes expired previews, and the items and payloads of operations
 // whose history period has passed.
 func (d *DB) TrimOperations(ctx context.Context, source string) error {
-	ids, err := selectRows(ctx, d, oneColumn[string], `select id from outbox_operations where source = ? and trim_at between 1 and {now}`, source)
+	ids, err := selectRows(ctx, d, sqldb.OneColumn[string], `select id from outbox_operations where source = ? and trim_at between 1 and {now}`, source)
 	if err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (d *DB) TrimOperations(ctx context.Context, source string) error {
 // the operation itself if it never started.
 func (d *DB) TrimOperation(ctx context.Context, id string) error {
 	for after := ""; ; {
-		keys, err := selectRows(ctx, d, oneColumn[string],
+		keys, err := selectRows(ctx, d, sqldb.OneColumn[string],
 			`select sort_key from outbox_operation_items where operation = ? and sort_key > ? order by sort_key limit 1000`, id, after)
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // selectPage is selectRows for a query that reads a page in the order of an index. Without
@@ -19,7 +20,7 @@ func selectPage[T any](ctx context.Context, d *DB, columns func(*T) []any, query
 		}
 		rows, err := tx.QueryContext(ctx, d.render(query), args...)
 		if err == nil {
-			page, err = collectRows(rows, columns)
+			page, err = sqldb.Collect(rows, columns)
 		}
 		return err
 	})

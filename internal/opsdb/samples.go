@@ -29,25 +29,10 @@ func (d *DB) AddSample(ctx context.Context, set SampleSet, s Sample) error {
 
 // Samples returns the newest samples after a time, newest first.
 func (d *DB) Samples(ctx context.Context, set SampleSet, after time.Time, limit int) ([]Sample, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	rows, err := d.db.QueryContext(ctx, d.render(`
+	return selectRows(ctx, d, func(s *Sample) []any { return []any{&s.Recorder, micros{&s.End}, &s.Measurements} }, `
 		select recorder, sampled_at, measurements from outbox_samples
-		where table_name = ? and tier = ? and sampled_at > ? order by sampled_at desc limit ?`),
+		where table_name = ? and tier = ? and sampled_at > ? order by sampled_at desc limit ?`,
 		set.Table, set.Tier, after.UnixMicro(), limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var samples []Sample
-	for rows.Next() {
-		var s Sample
-		if err := rows.Scan(&s.Recorder, micros{&s.End}, &s.Measurements); err != nil {
-			return nil, err
-		}
-		samples = append(samples, s)
-	}
-	return samples, rows.Err()
 }
 
 // TrimSamples deletes the samples before a time.

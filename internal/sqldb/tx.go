@@ -88,18 +88,5 @@ func (t *Tx) Row(dest []any, query string, args ...any) error {
 
 // Rows calls scan for each row of a query. If scan is nil, the rows are discarded.
 func (t *Tx) Rows(scan func(*sql.Rows) error, query string, args ...any) error {
-	rows, err := t.Conn.QueryContext(t.Ctx, t.DB.Bind(query), args...)
-	if err != nil {
-		return err
-	}
-	defer rows.Close() // Err reports any failure
-	for rows.Next() {
-		if scan == nil {
-			continue
-		}
-		if err := scan(rows); err != nil {
-			return err
-		}
-	}
-	return rows.Err()
+	return Query(t.Ctx, t.Conn, scan, t.DB.Bind(query), args...)
 }
