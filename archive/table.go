@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // NewTable keeps archives in outbox_archives and outbox_archive_events, which the
@@ -88,16 +89,7 @@ func (t tableStorage) names(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, outrider.WithHint(err, tableHint)
 	}
-	defer rows.Close()
-	var names []string
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return nil, err
-		}
-		names = append(names, name)
-	}
-	return names, rows.Err()
+	return sqldb.Collect(rows, sqldb.OneColumn[string])
 }
 
 func (t tableStorage) remove(ctx context.Context, m Manifest) error {
