@@ -60,17 +60,7 @@ func (l *look) query(query string, f func(*sql.Rows) error) error {
 func (l *look) read(ctx context.Context, query string, f func(*sql.Rows) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience+time.Second)
 	defer cancel()
-	rows, err := l.db.QueryContext(ctx, query)
-	if err != nil {
-		return err
-	}
-	defer rows.Close() // Err below tells
-	for rows.Next() {
-		if err := f(rows); err != nil {
-			return err
-		}
-	}
-	return rows.Err()
+	return sqldb.Query(ctx, l.db, f, query)
 }
 
 // list reads texts.
