@@ -18,30 +18,14 @@ type Row interface {
 // statement has no result.
 type Conn func(ctx context.Context, each func(Row) error, query string, args ...any) error
 
-// Querier is a pool, connection or transaction of database/sql.
-type Querier interface {
-	outrider.Execer
-	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
-}
-
 // SQL adapts database/sql.
-func SQL(q Querier) Conn {
+func SQL(q sqldb.Conn) Conn {
 	return func(ctx context.Context, each func(Row) error, query string, args ...any) error {
 		if each == nil {
 			_, err := q.ExecContext(ctx, query, args...)
 			return err
 		}
-		rows, err := q.QueryContext(ctx, query, args...)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
-			if err := each(rows); err != nil {
-				return err
-			}
-		}
-		return rows.Err()
+		return sqldb.Query(ctx, q, func(rows *sql.Rows) error { return each(rows) }, query, args...)
 	}
 }
 
