@@ -79,20 +79,16 @@ func (t Table) list(ctx context.Context, exists bool) (pauses []Pause, _ error) 
 			return nil, err
 		}
 	}
-	rows, err := t.DB.QueryContext(ctx, t.bind(`select destination, paused_by, reason, paused_at
-		from outbox_pauses where table_name = ? order by destination`), t.Name)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	for rows.Next() {
+	err := sqldb.Query(ctx, t.DB, func(rows *sql.Rows) error {
 		var p Pause
 		var micros int64
 		if err := rows.Scan(&p.Destination, &p.By, &p.Reason, &micros); err != nil {
-			return nil, err
+			return err
 		}
 		p.At = time.UnixMicro(micros).UTC()
 		pauses = append(pauses, p)
-	}
-	return pauses, rows.Err()
+		return nil
+	}, t.bind(`select destination, paused_by, reason, paused_at
+		from outbox_pauses where table_name = ? order by destination`), t.Name)
+	return pauses, err
 }
