@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Privileges are those that a PostgreSQL role needs for a purpose; see docs/guides/privileges.md.
@@ -135,15 +136,11 @@ func missingPrivileges(ctx context.Context, db *sql.DB, want Privileges) (role s
 	if err != nil {
 		return "", nil, err
 	}
-	defer rows.Close()
-	for rows.Next() {
-		var i int
-		if err := rows.Scan(&i); err != nil {
-			return "", nil, err
-		}
+	missing, err := sqldb.Collect(rows, sqldb.OneColumn[int])
+	for _, i := range missing {
 		lacks = append(lacks, want[i])
 	}
-	return role, lacks, rows.Err()
+	return role, lacks, err
 }
 
 // ExplainPrivileges adds the missing GRANT statements to a permission error. want is what the command needs.
