@@ -102,7 +102,7 @@ func (p *Plan) reading(ctx context.Context, queries func(*sql.Tx) error) error {
 }
 
 // configureCopy also clears the search path, so later statements of the transaction must qualify their tables.
-func (p *Plan) configureCopy(ctx context.Context, tx Execer) error {
+func (p *Plan) configureCopy(ctx context.Context, tx outrider.Execer) error {
 	if p.DB.Dialect != outrider.Postgres {
 		return nil
 	}
@@ -112,7 +112,7 @@ func (p *Plan) configureCopy(ctx context.Context, tx Execer) error {
 }
 
 // CopyRows copies existing rows within the server. On PostgreSQL, tx must be a transaction.
-func (p *Plan) CopyRows(ctx context.Context, tx Execer, rows Backfill) (int64, error) {
+func (p *Plan) CopyRows(ctx context.Context, tx outrider.Execer, rows Backfill) (int64, error) {
 	if rows.Skip {
 		return 0, nil
 	}

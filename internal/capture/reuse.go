@@ -93,7 +93,7 @@ func (r reuseSearch) clauses(fromRow int64) (from, newID string) {
 }
 
 // preferIndexes overrides the statistics of an outbox, which are often outdated.
-func (r reuseSearch) preferIndexes(ctx context.Context, tx Execer) error {
+func (r reuseSearch) preferIndexes(ctx context.Context, tx outrider.Execer) error {
 	if r.db.Dialect != outrider.Postgres {
 		return nil
 	}

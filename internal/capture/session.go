@@ -11,7 +11,7 @@ import (
 
 // Querier is a connection pool, a connection or a transaction.
 type Querier interface {
-	Execer
+	outrider.Execer
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 

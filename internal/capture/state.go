@@ -18,12 +18,7 @@ type DB struct {
 	Dialect outrider.Dialect
 }
 
-// Execer is a connection pool, a connection or a transaction.
-type Execer interface {
-	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
-}
-
-func execAll(ctx context.Context, on Execer, statements ...string) error {
+func execAll(ctx context.Context, on outrider.Execer, statements ...string) error {
 	for _, statement := range statements {
 		if _, err := on.ExecContext(ctx, statement); err != nil {
 			return err
@@ -110,7 +105,7 @@ func (db DB) State(ctx context.Context) (*State, error) {
 }
 
 // Save records that the plan is in effect through a slot or trigger, and fences any capturing relay.
-func (p *Plan) Save(ctx context.Context, on Execer, object string, lsn int64) error {
+func (p *Plan) Save(ctx context.Context, on outrider.Execer, object string, lsn int64) error {
 	args := []any{string(p.Mode), p.Schema, p.Table, object, p.fingerprint()}
 	if p.DB.Dialect == outrider.MySQL {
 		_, err := on.ExecContext(ctx, `replace into outbox_capture (mode, table_schema, table_name, object_name, mapping) values (?, ?, ?, ?, ?)`, args...)
