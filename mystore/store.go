@@ -43,6 +43,7 @@ type Config struct {
 	Logger *slog.Logger
 }
 
+// withDefaults leaves the defaults of the poll intervals and the logger to rowstore.Open.
 func (c Config) withDefaults() (Config, error) {
 	if c.DSN == "" {
 		return c, errors.New("mystore: Config.DSN is required")
@@ -52,15 +53,6 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.MaxConns == 0 {
 		c.MaxConns = 8
-	}
-	if c.BusyPoll == 0 {
-		c.BusyPoll = 2 * time.Millisecond
-	}
-	if c.IdlePoll == 0 {
-		c.IdlePoll = max(50*time.Millisecond, c.BusyPoll)
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	return c, nil
 }
