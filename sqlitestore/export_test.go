@@ -132,3 +132,16 @@ func Writes(s store.Session, sl store.Lease) bool {
 	l.writing.Unlock()
 	return false
 }
+
+// kill ends the membership as the death of the process does.
+func (b *member) kill() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.left {
+		return
+	}
+	b.left = true
+	if b.file != nil {
+		_ = b.file.Close()
+	}
+}

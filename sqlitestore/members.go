@@ -341,19 +341,6 @@ func (b *member) Leave(ctx context.Context) error {
 	return nil
 }
 
-// kill ends the membership as the death of the process does.
-func (b *member) kill() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.left {
-		return
-	}
-	b.left = true
-	if b.file != nil {
-		_ = b.file.Close()
-	}
-}
-
 func (b *member) hasLeft() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
