@@ -203,9 +203,6 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 	return s.prepare()
 }
 
-// Address is where the endpoint listens; "" if there is none.
-func (d *Daemon) Address() string { return d.address }
-
 // Run relays until ctx ends, then stops softly and closes everything. It ends
 // early with an error if none of the sources can be served. Call it once.
 func (d *Daemon) Run(ctx context.Context) error {

@@ -67,7 +67,7 @@ func (m *monitoredDaemon) enqueue(eventType, traceparent string) {
 }
 
 func (m *monitoredDaemon) checkMetricsAreDocumented() {
-	response, err := http.Get("http://" + m.Address() + "/metrics")
+	response, err := http.Get("http://" + m.address + "/metrics")
 	m.check(err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)

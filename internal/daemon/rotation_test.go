@@ -100,7 +100,7 @@ sources: [{name: s, sqlite: {path: DIR/outbox.db}}]
 destinations: [{name: orders, log: {}, from: earliest}]`, r.server.URL, r.tls(), r.secret))
 	r.verify(func() { d.enqueue("Placed", sampledTrace) })
 
-	response, err := http.Get("http://" + d.Address() + "/metrics")
+	response, err := http.Get("http://" + d.address + "/metrics")
 	d.check(err)
 	defer response.Body.Close()
 	metrics, err := io.ReadAll(response.Body)
