@@ -43,7 +43,6 @@ type Store struct {
 	query     *query.Inspector
 	operator  *operate.Operator
 	retainer  *retention.Retainer
-	set       string // the migration set of the table
 }
 
 var (
@@ -67,7 +66,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	o := state.NewOutbox(m, db, background, cfg.Presence, cfg.Logger)
 	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o), records: history.NewRecords(o),
-		partition: partition.New(o), operator: operate.New(o), set: cfg.Table.Set()}
+		partition: partition.New(o), operator: operate.New(o)}
 	s.reuse = history.NewReuse(o, s.records)
 	s.delivery = delivery.New(o, delivery.Config{BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Moved: cfg.Moved}, s.survey, s.security, s.records, s.reuse)
 	s.query = query.New(o, s.survey, s.partition, s.records, s.reuse)
