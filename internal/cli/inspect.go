@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -282,12 +283,7 @@ func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
 	if r.Traceparent != "" {
 		rows = append(rows, []string{"trace", r.Traceparent})
 	}
-	names := make([]string, 0, len(r.Headers))
-	for name := range r.Headers {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
 		rows = append(rows, []string{"header", line(name+": "+r.Headers[name], 200)})
 	}
 	rows = append(rows, []string{"payload", payload})

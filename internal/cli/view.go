@@ -20,42 +20,25 @@ type statusView struct {
 type sourceView struct {
 	Source       string            `json:"source"`
 	Destinations []destinationView `json:"destinations"`
-	Relays       []relayView       `json:"relays"`
+	Relays       []ops.RelayStatus `json:"relays"`
 	Warnings     []string          `json:"warnings,omitempty"`
 	monitorView
 }
 
 type destinationView struct {
-	Name          string           `json:"name"`
-	OldestPending float64          `json:"oldest_pending_seconds"`
-	OldestBlocked float64          `json:"oldest_blocked_seconds"`
-	OldestFailed  float64          `json:"oldest_failed_seconds"`
-	Pending       store.Count      `json:"pending"`
-	Publishing    store.Count      `json:"publishing"`
-	Waiting       store.Count      `json:"waiting"`
-	Scheduled     store.Count      `json:"scheduled"`
-	Failed        store.Count      `json:"failed"`
-	FailedByType  map[string]int64 `json:"failed_by_type,omitempty"`
-	BlockedKeys   store.Count      `json:"blocked_keys"`
-	Excluded      store.Count      `json:"excluded,omitzero"`
-	Leases        []leaseView      `json:"leases"`
-}
-
-type leaseView struct {
-	ID      string  `json:"id"`
-	Lanes   int     `json:"lanes"`
-	Owner   string  `json:"owner,omitempty"`
-	Epoch   string  `json:"epoch"`
-	Expires float64 `json:"expires_seconds"` // negative: since then
-	// Held: its owner lives. Gone: its owner's process or connection has ended.
-	Held bool `json:"held"`
-	Gone bool `json:"gone,omitempty"`
-}
-
-type relayView struct {
-	Name string  `json:"name"`
-	Seen float64 `json:"seen_seconds"`
-	Gone bool    `json:"gone,omitempty"`
+	Name          string            `json:"name"`
+	OldestPending float64           `json:"oldest_pending_seconds"`
+	OldestBlocked float64           `json:"oldest_blocked_seconds"`
+	OldestFailed  float64           `json:"oldest_failed_seconds"`
+	Pending       store.Count       `json:"pending"`
+	Publishing    store.Count       `json:"publishing"`
+	Waiting       store.Count       `json:"waiting"`
+	Scheduled     store.Count       `json:"scheduled"`
+	Failed        store.Count       `json:"failed"`
+	FailedByType  map[string]int64  `json:"failed_by_type,omitempty"`
+	BlockedKeys   store.Count       `json:"blocked_keys"`
+	Excluded      store.Count       `json:"excluded,omitzero"`
+	Leases        []ops.LeaseStatus `json:"leases"`
 }
 
 type entryView struct {
@@ -120,21 +103,23 @@ func stateOf(e ops.Event) store.State {
 }
 
 func viewStatus(source string, s ops.SourceStatus) sourceView {
-	v := sourceView{Source: source, Destinations: []destinationView{}, Relays: []relayView{}, Warnings: s.Warnings}
+	v := sourceView{Source: source, Destinations: []destinationView{}, Relays: []ops.RelayStatus{}, Warnings: s.Warnings}
 	for _, d := range s.Destinations {
 		dv := destinationView{
 			Name: d.Name, OldestPending: seconds(duration(d.OldestPendingSeconds)), OldestBlocked: seconds(duration(d.OldestBlockedSeconds)),
 			OldestFailed: seconds(duration(d.OldestFailedSeconds)), Pending: d.Pending, Publishing: d.Publishing,
 			Waiting: d.Waiting, Scheduled: d.Scheduled, Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys,
-			Excluded: d.Excluded, Leases: []leaseView{},
+			Excluded: d.Excluded, Leases: []ops.LeaseStatus{},
 		}
 		for _, l := range d.Leases {
-			dv.Leases = append(dv.Leases, leaseView{l.ID, l.Lanes, l.Owner, l.Epoch, seconds(duration(l.ExpiresSeconds)), l.Held, l.Gone})
+			l.ExpiresSeconds = seconds(duration(l.ExpiresSeconds))
+			dv.Leases = append(dv.Leases, l)
 		}
 		v.Destinations = append(v.Destinations, dv)
 	}
 	for _, r := range s.Relays {
-		v.Relays = append(v.Relays, relayView{r.Name, seconds(duration(r.SeenSeconds)), r.Gone})
+		r.SeenSeconds = seconds(duration(r.SeenSeconds))
+		v.Relays = append(v.Relays, r)
 	}
 	return v
 }
