@@ -41,6 +41,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/words"
 )
 
 // SyntaxError is what is wrong with a Match or a Template.
@@ -112,30 +113,9 @@ func parseField(input, name string, column int) (field, error) {
 func nearest(s string, names []string) string {
 	best, at := "", max(2, len(s)/3)+1
 	for _, n := range names {
-		if d := distance(strings.ToLower(s), n); d < at {
+		if d := words.Distance(strings.ToLower(s), n); d < at {
 			best, at = n, d
 		}
 	}
 	return best
-}
-
-// distance is the number of bytes to insert, remove or replace.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sort"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/words"
 )
 
 // Problem is one thing that is wrong with a file.
@@ -53,30 +55,9 @@ func (e *Error) sort() {
 func Nearest(s string, names []string) string {
 	best, at := "", max(2, len(s)/3)+1
 	for _, n := range names {
-		if d := distance(strings.ToLower(s), strings.ToLower(n)); d < at {
+		if d := words.Distance(strings.ToLower(s), strings.ToLower(n)); d < at {
 			best, at = n, d
 		}
 	}
 	return best
-}
-
-// distance is how many bytes are to be inserted, removed or replaced.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

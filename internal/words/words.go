@@ -1,4 +1,5 @@
-// Package words spells out values whose abbreviations are easily misread.
+// Package words spells out values whose abbreviations are easily misread, and measures how
+// close a mistyped name is to a valid one.
 package words
 
 import (
@@ -23,4 +24,25 @@ func Duration(d time.Duration) string {
 		d %= unit.length
 	}
 	return strings.Join(parts, " ")
+}
+
+// Distance returns the number of bytes to insert, remove or replace to change a into b.
+func Distance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			cost := diagonal
+			if a[i] != b[j] {
+				cost++
+			}
+			diagonal = row[j+1]
+			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
 }
