@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -121,9 +122,7 @@ func (t *topics) lookup(ctx context.Context, kc *kgo.Client, names ...string) (m
 	var err error
 	for try := range lookupTries {
 		if try > 0 {
-			select {
-			case <-time.After(lookupPause):
-			case <-ctx.Done():
+			if !ctxtime.Sleep(ctx, lookupPause) {
 				return nil, ctx.Err()
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // A migration that follows the first describes itself in comment lines:
@@ -95,10 +96,8 @@ func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*s
 		if attempt == lockAttempts {
 			return outrider.WithHint(err, "a long operation, such as pg_dump or a vacuum, is using the tables; run the command again when it has ended")
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, lockPause) {
 			return errors.Join(err, ctx.Err())
-		case <-time.After(lockPause):
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -92,9 +93,6 @@ func (e *execution) probe(ctx context.Context) (reason string, err error) {
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	ctxtime.Sleep(ctx, d)
 	return ctx.Err()
 }

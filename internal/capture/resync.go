@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // catchUpTimeout limits how long a resync waits for a relay to empty the slot.
@@ -135,10 +136,8 @@ func (p *Plan) awaitCheckpoint(ctx context.Context, target int64) error {
 		if s, err := p.DB.State(ctx); err != nil || s != nil && s.LSN >= target {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 100*time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 	return outrider.WithHint(fmt.Errorf("capture did not catch up within %v, so no rows were copied", catchUpTimeout),

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -93,10 +94,8 @@ func (w operationWait) poll(ctx context.Context) (ops.Operation, error) {
 		if err != nil || !op.State.Runnable() {
 			return op, err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, operationPoll) {
 			return op, ctx.Err()
-		case <-time.After(operationPoll):
 		}
 	}
 }

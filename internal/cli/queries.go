@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -84,10 +85,7 @@ func (r *refreshing) repeat(a *app, poll func(context.Context) error) error {
 		case err != nil:
 			a.say("warning: the output is out of date, retrying: %s", line(a.redact(err.Error()), 500))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(r.Interval):
-		}
+		ctxtime.Sleep(ctx, r.Interval)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -37,9 +38,7 @@ func (c *skipCmd) skip(ctx context.Context, a *app, svc service, by ops.Actor, r
 		if first && !a.json {
 			fmt.Fprintf(a.err, "waiting up to %v for the current attempt to end\n", c.Wait)
 		}
-		select {
-		case <-time.After(skipPoll):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, skipPoll) {
 			return result, ctx.Err()
 		}
 		result, err = svc.Skip(ctx, by, r)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // drainTimeout is how long requests can continue after their daemon has stopped.
@@ -47,7 +49,7 @@ func (d *drainer) drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	for d.active.Load() > 0 && ctx.Err() == nil {
-		sleep(ctx, watchEvery)
+		ctxtime.Sleep(ctx, watchEvery)
 	}
 	return nil
 }

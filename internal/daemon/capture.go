@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/pgcdc"
 )
@@ -61,7 +62,7 @@ func (s *captureService) run(ctx context.Context) {
 		running.Go(func() { pgcdc.Run(ctx, s.config) })
 	}
 	reported := ""
-	for again := true; again; again = sleep(ctx, s.interval) {
+	for again := true; again; again = ctxtime.Sleep(ctx, s.interval) {
 		switch err := s.observe(ctx); {
 		case err == nil:
 			reported = ""

@@ -17,6 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/sink"
@@ -253,7 +254,7 @@ const watchEvery = 10 * time.Millisecond
 // watch looks until the relays are at work. Those that have nothing to read are
 // seen by nothing else.
 func (d *Daemon) watch(ctx context.Context) {
-	for !d.announce() && sleep(ctx, watchEvery) {
+	for !d.announce() && ctxtime.Sleep(ctx, watchEvery) {
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -98,7 +99,7 @@ func (g *databaseGauges) run(ctx context.Context) {
 		if len(g.status.Destinations) == 0 {
 			wait = min(wait, time.Second)
 		}
-		if !sleep(ctx, wait) {
+		if !ctxtime.Sleep(ctx, wait) {
 			return
 		}
 	}

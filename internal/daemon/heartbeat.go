@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/relay"
 )
@@ -57,7 +58,7 @@ func (h *heartbeat) observe(c *relay.Config) {
 // run writes heartbeats until ctx ends.
 func (h *heartbeat) run(ctx context.Context, db *sql.DB, dialect outrider.Dialect, log *slog.Logger) {
 	warn := rate.Sometimes{Interval: 10 * time.Minute}
-	for running := true; running; running = sleep(ctx, h.every) {
+	for running := true; running; running = ctxtime.Sleep(ctx, h.every) {
 		if err := h.write(ctx, db, dialect); err != nil && ctx.Err() == nil {
 			warn.Do(func() {
 				log.Warn("cannot write the heartbeat event", "error", err, "hint", "the relay needs the privileges of an application that enqueues events")

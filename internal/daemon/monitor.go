@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -58,7 +59,7 @@ func (m *monitor) run(ctx context.Context) {
 		if err := m.serve(ctx); ctx.Err() == nil {
 			m.source.log.Warn("monitoring cannot start and will be retried; delivery is not affected", "error", err, "in", delay)
 		}
-		sleep(ctx, delay)
+		ctxtime.Sleep(ctx, delay)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
@@ -45,7 +46,7 @@ type operationService struct {
 
 func (s operationService) run(ctx context.Context) {
 	reported := ""
-	for again := true; again; again = sleep(ctx, operationsRecheck) {
+	for again := true; again; again = ctxtime.Sleep(ctx, operationsRecheck) {
 		if !s.migrated(ctx) {
 			continue
 		}

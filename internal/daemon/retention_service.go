@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 )
 
@@ -49,7 +50,7 @@ func (r *retentionService) run(ctx context.Context) {
 		}
 		r.metrics.failures.Inc()
 		r.log.Error("cleanup cannot start and will be retried; delivery is not affected", "error", err, "hint", outrider.Hint(err), "in", delay)
-		if !sleep(ctx, delay) {
+		if !ctxtime.Sleep(ctx, delay) {
 			return
 		}
 	}
@@ -57,7 +58,7 @@ func (r *retentionService) run(ctx context.Context) {
 
 // waitForRelay waits until the relay has registered its destinations.
 func (s *source) waitForRelay(ctx context.Context) bool {
-	for sleep(ctx, 100*time.Millisecond) {
+	for ctxtime.Sleep(ctx, 100*time.Millisecond) {
 		if health, _ := s.stands(); health.Running {
 			return true
 		}
@@ -77,7 +78,7 @@ func (r *retentionService) serve(ctx context.Context) error {
 	}
 	var running sync.WaitGroup
 	running.Go(func() { c.Run(ctx) })
-	for r.statusEvery > 0 && sleep(ctx, r.statusEvery) {
+	for r.statusEvery > 0 && ctxtime.Sleep(ctx, r.statusEvery) {
 		_ = r.readStatus(ctx, c) // Run reads the same row and reports the failure
 	}
 	running.Wait()
@@ -92,14 +93,4 @@ func (r *retentionService) readStatus(ctx context.Context, c *drivers.Cleaner) e
 		r.metrics.status.Store(&status)
 	}
 	return err
-}
-
-// sleep reports whether d passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

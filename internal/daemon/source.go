@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/relayprom"
@@ -94,7 +95,7 @@ func (s *source) run(ctx context.Context, alone func() bool) error {
 			return err
 		}
 		s.log.Error("source is unavailable and will be retried; other sources are not affected", "error", err, "hint", outrider.Hint(err), "in", wait)
-		if !sleep(ctx, wait) {
+		if !ctxtime.Sleep(ctx, wait) {
 			return nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/buildinfo"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // pollEvery is how often a follower reads the pauses.
@@ -44,7 +45,7 @@ func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply 
 	running.Go(func() { f.reporter.run(ctx) })
 	f.awaitFirstRead(ctx)
 	running.Go(func() {
-		for sleep(ctx) {
+		for ctxtime.Sleep(ctx, pollEvery) {
 			f.warn(ctx, f.poll(ctx))
 		}
 	})
@@ -66,7 +67,7 @@ func processName() string {
 
 func (f *follower) awaitFirstRead(ctx context.Context) {
 	var loggedAt time.Time
-	for running := true; running; running = sleep(ctx) {
+	for running := true; running; running = ctxtime.Sleep(ctx, pollEvery) {
 		err := f.poll(ctx)
 		if err == nil || forbidden(err) {
 			f.warn(ctx, err)
@@ -107,14 +108,4 @@ func (f *follower) poll(ctx context.Context) error {
 		f.reporter.change(next)
 	}
 	return err
-}
-
-// sleep waits for the next poll, and reports whether ctx is still active.
-func sleep(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(pollEvery):
-		return true
-	}
 }

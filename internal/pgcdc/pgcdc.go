@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 const (
@@ -44,7 +45,7 @@ func Run(ctx context.Context, c Config) {
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	var lastError string
 	var loggedAt time.Time
-	for again := true; again; again = sleep(ctx, c.Interval) {
+	for again := true; again; again = ctxtime.Sleep(ctx, c.Interval) {
 		err := captureIfFree(ctx, c)
 		if err == nil || ctx.Err() != nil || capture.SQLState(err) == codeInUse {
 			continue
@@ -89,14 +90,4 @@ func (c Config) checkIntact(ctx context.Context) (*capture.Status, error) {
 		return status, err
 	}
 	return status, errors.Join(status.Err(), err)
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -134,7 +135,7 @@ func (s *session) publicationGap(ctx context.Context) error {
 // sendStatus keeps the slot even while a slow write blocks the other goroutines.
 // The requested reply carries the server's position.
 func (s *session) sendStatus(ctx context.Context) error {
-	for sleep(ctx, s.Interval) {
+	for ctxtime.Sleep(ctx, s.Interval) {
 		update := pglogrepl.StandbyStatusUpdate{WALWritePosition: pglogrepl.LSN(s.writer.confirmed.Load()), ReplyRequested: true}
 		if err := pglogrepl.SendStandbyStatusUpdate(ctx, s.stream, update); err != nil {
 			return fmt.Errorf("confirm the position of slot %s: %w", s.state.Object, err)
@@ -145,7 +146,7 @@ func (s *session) sendStatus(ctx context.Context) error {
 
 // watchPublication detects the changes of the table and the publication that the stream does not report.
 func (s *session) watchPublication(ctx context.Context) error {
-	for sleep(ctx, 5*s.Interval) {
+	for ctxtime.Sleep(ctx, 5*s.Interval) {
 		if _, err := s.checkIntact(ctx); errors.Is(err, capture.ErrLost) || errors.Is(err, capture.ErrMismatch) {
 			return err
 		}

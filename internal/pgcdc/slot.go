@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -179,7 +180,7 @@ func dropSlot(ctx context.Context, db capture.DB, name string) error {
 		if capture.SQLState(err) != codeInUse {
 			return err
 		}
-		if !sleep(ctx, 200*time.Millisecond) {
+		if !ctxtime.Sleep(ctx, 200*time.Millisecond) {
 			return outrider.WithHint(err, "stop the program that reads the slot, then repeat the command")
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
@@ -138,9 +139,7 @@ func (d *DB) Write(ctx context.Context, f func(*Tx) error) error {
 		if attempt == writeAttempts || !d.IsLockConflict(err) {
 			return d.Explain(err)
 		}
-		select {
-		case <-time.After(rand.N(time.Duration(attempt) * 5 * time.Millisecond)):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, rand.N(time.Duration(attempt)*5*time.Millisecond)) {
 			return d.Explain(err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/dbcheck"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -126,9 +127,7 @@ func (s postgres) alter(ctx context.Context, f func(*sqldb.Tx) error) error {
 		if err == nil || attempt == attempts || !s.DB.IsLockConflict(err) {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}
