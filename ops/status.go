@@ -66,11 +66,7 @@ func (c *Cleaner) History(ctx context.Context, limit int) ([]Run, error) {
 	if err != nil {
 		return nil, c.explain(ctx, "read the cleanup history", err)
 	}
-	runs := make([]Run, len(rows))
-	for i, r := range rows {
-		runs[i] = c.describe(r)
-	}
-	return runs, nil
+	return convertAll(rows, c.describe), nil
 }
 
 // Status is the durable state of a job, which is the same in all processes.
