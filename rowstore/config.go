@@ -90,17 +90,9 @@ func (c Config) withDefaults() (Config, error) {
 	if c.BusyPoll < 0 || c.IdlePoll < 0 {
 		return c, errors.New("rowstore: Config.BusyPoll and IdlePoll cannot be negative")
 	}
-	if c.Prefix == "" {
-		c.Prefix = cmp.Or(c.Table.prefix, mapping.AdoptedPrefix)
-	}
-	if c.BusyPoll == 0 {
-		c.BusyPoll = 2 * time.Millisecond
-	}
-	if c.IdlePoll == 0 {
-		c.IdlePoll = max(50*time.Millisecond, c.BusyPoll)
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Prefix = cmp.Or(c.Prefix, c.Table.prefix, mapping.AdoptedPrefix)
+	c.BusyPoll = cmp.Or(c.BusyPoll, 2*time.Millisecond)
+	c.IdlePoll = cmp.Or(c.IdlePoll, max(50*time.Millisecond, c.BusyPoll))
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c, nil
 }

@@ -4,11 +4,15 @@ package history
 
 import (
 	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/deliverylog"
 	"github.com/outrider-dev/outrider/internal/override"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -93,4 +97,104 @@ func (r *Records) Diagnose(ctx context.Context) ([]store.Finding, error) {
 
 func (r *Records) deleteAll(t *state.Tx) error {
 	return r.log.DeleteDestination(t.Ctx, override.SQL(t.Conn), state.OnlyDestination)
+}
+
+// Delivery records are stored by row ID. If the application makes a delivered row pending again, or
+// reuses its ID, the row can hold another message than the one that was confirmed.
+
+// maxReportedRows bounds the row IDs in one log record.
+const maxReportedRows = 10
+
+// ReportRequeued logs the rows of a claim that were confirmed earlier and not replayed. highestID
+// belongs to the lease, and holds the highest row ID that was claimed or has a record. No records
+// are read for rows above it.
+func (r *Records) ReportRequeued(ctx context.Context, highestID *atomic.Int64, kind store.Kind, rows []state.Row) (err error) {
+	o := r.o
+	if !o.Fingerprint.Tracked || o.IDColumn.Class != sqldb.Integer || o.Delivered == mapping.ByDelete ||
+		kind == store.Due && o.AvailableAt == "" { // only retries and the rest of a key's backlog
+		return nil
+	}
+	highest := highestID.Load()
+	if highest == 0 {
+		if highest, err = r.log.LastID(ctx, through(o.DB.Read)); err != nil {
+			return err
+		}
+	}
+	var entries []store.Entry
+	next := highest
+	for i := range rows {
+		row := &rows[i]
+		id, _ := o.Keys.ID(row.Key).(int64)
+		if next = max(next, id); id <= highest && row.State == nil {
+			entries = append(entries, store.Entry{Row: row.Record.Row, State: store.Pending, CreatedAt: row.Record.CreatedAt})
+		}
+	}
+	highestID.Store(next)
+	_, requeued, err := r.readChecked(ctx, entries)
+	if len(requeued) > 0 {
+		o.Log.Warn("delivered row is pending again; unless its event ID was changed, a consumer that drops duplicates misses any new content",
+			"table", o.Name, "count", len(requeued), "rows", strings.Join(requeued[:min(len(requeued), maxReportedRows)], ","),
+			"hint", "insert a new row for each event, or change a mapped event_id together with the row")
+	}
+	return err
+}
+
+// readChecked reads the records of entries. For a row that is undelivered or was last filtered out,
+// it changes confirmations to unknown unless a replay followed them, and lists the row in requeued.
+func (r *Records) readChecked(ctx context.Context, entries []store.Entry) (records [][]store.DeliveryRecord, requeued []string, err error) {
+	if records, err = r.log.Read(ctx, through(r.o.DB.Read), entries); err != nil || !r.o.Fingerprint.Tracked {
+		return records, nil, err
+	}
+	undelivered := []store.State{store.Pending, store.Scheduled, store.InHand, store.Waiting, store.Failed, store.Discarded}
+	confirmed := func(record store.DeliveryRecord) bool { return record.Delivery == store.DeliveryConfirmed }
+	var suspects []int
+	var ids []any
+	for i := range entries {
+		if !slices.ContainsFunc(records[i], confirmed) ||
+			!slices.Contains(undelivered, entries[i].State) && records[i][len(records[i])-1].Delivery != store.DeliveryFiltered {
+			continue
+		}
+		if id, ok := r.o.Keys.ParseID(entries[i].Row); ok {
+			suspects, ids = append(suspects, i), append(ids, id)
+		}
+	}
+	replayed, err := r.replayTimes(ctx, ids)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, i := range suspects {
+		at := replayed[entries[i].Row]
+		if !slices.ContainsFunc(records[i], func(record store.DeliveryRecord) bool { return confirmed(record) && record.SettledAt.UnixMicro() > at }) {
+			continue
+		}
+		requeued = append(requeued, entries[i].Row)
+		for j, record := range records[i] {
+			if confirmed(record) {
+				records[i][j].Delivery = store.DeliveryUnknown
+			}
+		}
+	}
+	return records, requeued, nil
+}
+
+// replayTimes returns when rows were last replayed, in microseconds, by row ID.
+func (r *Records) replayTimes(ctx context.Context, ids []any) (map[string]int64, error) {
+	o, times := r.o, map[string]int64{}
+	for chunk := range slices.Chunk(ids, mapping.MaxBatch) {
+		err := o.DB.Read(ctx, func(t *state.Tx) error {
+			keys, err := o.Keys.Lookup(t, chunk)
+			if err != nil {
+				return err
+			}
+			flags, err := o.Flags.Read(t, keys)
+			for key, flag := range flags {
+				times[o.Keys.RowID(key)] = flag.ReplayedAt
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return times, nil
 }

@@ -2,12 +2,15 @@ package mapping
 
 import (
 	"database/sql"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // AnySize is a payload limit that every payload is within.
@@ -99,4 +102,139 @@ func (r *Records) Reread(q sqldb.Querier, key SortKey) (row Row, err error) {
 	err = r.Each(q, func(found *Row) { row = *found },
 		`select `+r.Full+` from `+r.table.ByID+r.Join+` where `+in, append([]any{maxPayload}, args...)...)
 	return row, err
+}
+
+// Reader scans the rows of one query that selects Records.Full or Records.Bare.
+type Reader struct {
+	// Number and Fingerprint are copied to each row. Add them to the destinations if the query selects them.
+	Number, Fingerprint int64
+
+	table *Table
+	keys  *Keys
+	dest  []any
+
+	key                                                         KeyScanner
+	eventID, aggregateType, aggregateID, eventType, orderingKey sql.NullString
+	contentType, unresolved                                     sql.NullString
+	created, available, next, size                              sql.NullInt64
+	version                                                     int64
+	attempts                                                    int
+	headers, payload                                            []byte
+	headerColumns                                               []sql.NullString
+}
+
+// Reader returns a Reader. number is the outbox's number, from which event IDs are derived. extra
+// are the destinations of further columns.
+func (r *Records) Reader(number int64, extra ...any) *Reader {
+	s := &Reader{Number: number, table: r.table, keys: r.keys, key: r.keys.Scanner(), headerColumns: make([]sql.NullString, len(r.table.HeaderColumns))}
+	s.dest = s.key.Dest(&s.eventID, &s.aggregateType, &s.aggregateID, &s.eventType, &s.orderingKey, &s.contentType, &s.created, &s.available,
+		&s.version, &s.attempts, &s.next, &s.unresolved, &s.headers)
+	for i := range s.headerColumns {
+		s.dest = append(s.dest, &s.headerColumns[i])
+	}
+	s.Also(&s.size, &s.payload)
+	s.Also(extra...)
+	return s
+}
+
+// Also adds the destinations of further columns.
+func (s *Reader) Also(dest ...any) { s.dest = append(s.dest, dest...) }
+
+// Scan reads the current row.
+func (s *Reader) Scan(rows *sql.Rows, out *Row) error {
+	if err := rows.Scan(s.dest...); err != nil {
+		if out.Unreadable, err = s.scanReadable(rows, err); err != nil {
+			return err
+		}
+	}
+	if out.Unresolved = s.unresolved.Valid; out.Unresolved {
+		out.Unreadable = Content{s.table}.UnresolvedError(s.unresolved.String)
+	}
+	out.Key, out.NextAttempt, out.StoredID = s.key.Key(), s.next.Int64, s.eventID.String
+	out.Fingerprint, out.Number, out.Version = s.Fingerprint, s.Number, s.version
+	s.fillRecord(&out.Record, s.keys.ID(out.Key))
+	out.Size = out.Record.Size()
+	if s.payload == nil && s.size.Int64 > 0 {
+		out.Size, out.Large = out.Size+int(s.size.Int64), true
+	}
+	return nil
+}
+
+func (s *Reader) fillRecord(rec *outrider.Record, id any) {
+	t := s.table
+	number, numeric := id.(int64)
+	switch rec.Row = FormatID(id); {
+	case s.eventID.Valid:
+		rec.ID = s.text(t.EventID, s.eventID)
+	case numeric:
+		rec.ID = DerivedID(s.Number, number)
+	default:
+		rec.ID = rec.Row
+	}
+	rec.AggregateType, rec.Type, rec.ContentType = s.text(t.AggregateType, s.aggregateType), s.text(t.Type, s.eventType), s.contentType.String
+	rec.AggregateID = s.text(t.AggregateID, s.aggregateID)
+	rec.Key = rec.AggregateID
+	if s.orderingKey.Valid {
+		rec.Key = s.text(t.Key, s.orderingKey)
+	}
+	switch rec.Unordered = rec.Key == ""; {
+	case !rec.Unordered:
+		rec.Lane = outrider.Lane(rec.Key)
+	case numeric:
+		rec.Lane = int(uint64(number) % outrider.Lanes)
+	default:
+		rec.Lane = outrider.Lane(rec.Row)
+	}
+	store.DecodeHeaders(s.headers, rec)
+	for i, value := range s.headerColumns {
+		if !value.Valid {
+			continue
+		}
+		if rec.Headers == nil {
+			rec.Headers = map[string]string{}
+		}
+		header, column := splitHeader(t.HeaderColumns[i])
+		rec.Headers[header] = s.text(column, value)
+	}
+	if s.created.Valid {
+		rec.CreatedAt = time.UnixMicro(s.created.Int64).UTC()
+	}
+	if s.available.Valid {
+		rec.AvailableAt = time.UnixMicro(s.available.Int64).UTC()
+	}
+	rec.Payload = s.payload
+	rec.Attempts = min(max(s.attempts, 0), math.MaxInt32-2) // callers add to it and store 32 bits
+}
+
+// text formats the value of a column. Binary values are formatted like IDs.
+func (s *Reader) text(column string, v sql.NullString) string {
+	if c := s.table.Columns[column]; c != nil && c.Class == sqldb.Binary && v.Valid {
+		return FormatID([]byte(v.String))
+	}
+	return v.String
+}
+
+// scanReadable scans a row again after Scan failed with cause. Numbers and times that cannot
+// be converted are read as zero, and unreadable names such a column. If another column is at
+// fault, err is cause.
+func (s *Reader) scanReadable(rows *sql.Rows, cause error) (unreadable, err error) {
+	t := s.table
+	s.created, s.available, s.next, s.version, s.attempts = sql.NullInt64{}, sql.NullInt64{}, sql.NullInt64{}, 0, 0
+	names := map[any]string{&s.created: t.CreatedAt, &s.available: t.AvailableAt, &s.next: t.NextAttempt, &s.version: t.Version, &s.attempts: t.Attempts}
+	for i, dest := range s.dest {
+		one := slices.Repeat([]any{new(any)}, len(s.dest))
+		one[i] = dest
+		if rows.Scan(one...) == nil {
+			continue
+		}
+		name, ok := names[dest]
+		if !ok {
+			return nil, cause
+		}
+		if n, ok := dest.(*sql.NullInt64); ok {
+			n.Valid = false
+		}
+		unreadable = fmt.Errorf("column %s does not contain a 64-bit integer", name)
+	}
+	return unreadable, nil
 }

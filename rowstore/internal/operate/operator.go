@@ -1,12 +1,15 @@
 // Package operate changes rows on an operator's request: it retries, discards, restores and replays
-// events and tasks. operation.go runs the transaction. failed.go has the actions on failed rows,
+// events and tasks. operator.go runs the transaction. failed.go has the actions on failed rows,
 // and finished.go those on delivered and discarded rows.
 package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -54,4 +57,137 @@ func (p *Operator) applyToTarget(ctx context.Context, command string, action sto
 		err = fmt.Errorf("rowstore: %s: %w", command, err)
 	}
 	return len(changed), err
+}
+
+// operation is one call of Apply, Retry or Skip.
+type operation struct {
+	store.ApplyParams
+	o      *state.Outbox
+	record store.ApplyFunc
+
+	keys  []mapping.SortKey // the rows that the caller named
+	where string            // selects the delivery state rows for Redrive and Discard; "" if no row was found
+	args  []any
+
+	erased          string           // selects the rows that Restore and Replay skip
+	rejectedInPlace state.Rejections // rows that also rejected a retry in place
+}
+
+// prepare checks the parameters of Apply and finds the rows.
+func (op *operation) prepare(ctx context.Context) (err error) {
+	switch {
+	case op.Destination == "":
+		return errors.New("a destination is required")
+	case op.Action == store.Redrive, op.Action == store.Discard:
+	case op.Action != store.Restore && op.Action != store.Replay:
+		return fmt.Errorf("unknown action %d", op.Action)
+	case op.o.Delivered == mapping.ByDelete:
+		return op.o.Unsupported("delivered and discarded rows are deleted, so they cannot be restored or replayed",
+			"enqueue the event again; to keep future rows, use delivered: mark or note")
+	default:
+		if op.erased, err = op.o.Content.Erased(op.o.DB.With(ctx)); err != nil {
+			return err
+		}
+	}
+	return op.findRows(ctx)
+}
+
+// findTarget selects the rows of a target.
+func (op *operation) findTarget(ctx context.Context, target store.Target) error {
+	switch {
+	case target.Key != "": // the first row that blocks the key, if it has failed
+		op.where = `state = 'FAILED' and row_id = (select * from (select row_id from {exceptions}
+			where source = ? and live = 1 and holds = 1 and event_key = ? order by row_id limit 1) head)`
+		op.args = []any{op.o.Source, []byte(target.Key)}
+		return nil
+	case target.Rows != nil:
+		return op.findRows(ctx)
+	}
+	return op.findID(ctx, target.ID)
+}
+
+// findRows selects op.Rows.
+func (op *operation) findRows(ctx context.Context) error {
+	if err := (store.Target{Rows: make([]string, len(op.Rows))}).Check(); err != nil {
+		return err
+	}
+	keys, err := op.o.Keys.Lookup(op.o.DB.With(ctx), op.o.Keys.ParseIDs(op.Rows))
+	op.selectRows(keys)
+	return err
+}
+
+// findID selects the rows that have a row ID or event ID.
+func (op *operation) findID(ctx context.Context, id string) error {
+	o := op.o
+	var number int64
+	if err := o.DB.Row(ctx, []any{&number}, `select coalesce((select number from {sources} where source = ?), 0)`, o.Source); err != nil {
+		return err
+	}
+	where, args := o.Keys.Named(id, number)
+	if where == "" {
+		return nil
+	}
+	keys, err := o.Keys.Select(o.DB.With(ctx), o.Quoted+` where `+where+` limit 1000`, args...)
+	op.selectRows(slices.Compact(keys))
+	return err
+}
+
+func (op *operation) selectRows(keys []mapping.SortKey) {
+	if len(keys) == 0 {
+		return
+	}
+	accepted := `state = 'FAILED'`
+	if op.Named {
+		accepted = `state in ('FAILED', 'WAITING')`
+	}
+	in, args := op.o.States.In(keys)
+	op.keys, op.where, op.args = keys, accepted+` and `+in, args
+}
+
+// run performs the operation in one transaction and returns the IDs of the changed rows.
+func (op *operation) run(ctx context.Context) ([]string, error) {
+	o := op.o
+	var changed []mapping.SortKey
+	rejected, err := o.DB.WriteRows(ctx, func(t *state.Tx) (err error) {
+		if changed, err = op.change(t); err != nil {
+			return err
+		}
+		slices.Sort(changed)
+		if err := o.Announce(t, changed, op.Overrides); err != nil || op.record == nil {
+			return err
+		}
+		return op.record(ctx, t.Conn, o.Keys.RowIDs(changed))
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range changed { // retried in place
+		delete(rejected.Rows, key)
+	}
+	return o.Keys.RowIDs(changed), rejected.Err(o.Mapping)
+}
+
+func (op *operation) change(t *state.Tx) ([]mapping.SortKey, error) {
+	if ok, err := op.destinationMatches(t); err != nil || !ok || op.where == "" {
+		return nil, err
+	}
+	switch op.Action {
+	case store.Redrive:
+		return op.redrive(t)
+	case store.Discard:
+		return op.discard(t)
+	case store.Restore:
+		return op.restore(t)
+	}
+	return op.replay(t)
+}
+
+// destinationMatches reports whether the table is delivered to op.Destination. "" matches any.
+func (op *operation) destinationMatches(t *state.Tx) (bool, error) {
+	if op.Destination == "" || op.o.HasWorkers() && op.Destination == state.DefaultTaskDestination {
+		return true, nil
+	}
+	var n int
+	err := t.Row([]any{&n}, `select count(*) from {sources} where source = ? and destination = ?`, op.o.Source, op.Destination)
+	return n > 0, err
 }

@@ -1,11 +1,15 @@
 package state
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -77,4 +81,109 @@ func (r *Rejections) Err(m *mapping.Mapping) error {
 	return outrider.WithHint(fmt.Errorf("table %s, %s: %w: %w", m.Name, m.Keys.Describe(keys), store.ErrRowRejected, r.Rows[keys[0]].err),
 		"correct the row, wait until a conflicting row is processed, or change the constraint or trigger that rejects it; "+
 			"deleting an undelivered row loses its event or task")
+}
+
+// DB is a sqldb.DB whose transactions can continue without the rows that the database rejects.
+type DB struct{ *sqldb.DB }
+
+// Tx is a transaction of a DB.
+type Tx struct {
+	*sqldb.Tx
+	// Rejected is nil unless WriteRows began the transaction. A rejected row then fails the transaction.
+	Rejected *Rejections
+}
+
+// Read is sqldb.DB.Read.
+func (d *DB) Read(ctx context.Context, f func(*Tx) error) error {
+	return d.DB.Read(ctx, func(t *sqldb.Tx) error { return f(&Tx{Tx: t}) })
+}
+
+// Write is sqldb.DB.Write.
+func (d *DB) Write(ctx context.Context, f func(*Tx) error) error {
+	return d.DB.Write(ctx, func(t *sqldb.Tx) error { return f(&Tx{Tx: t}) })
+}
+
+// ErrRestart rolls back a transaction of WriteRows and repeats it without the rejected rows. It
+// may be returned only after a rejection was added, which bounds the number of restarts.
+var ErrRestart = errors.New("restart the transaction without the rejected rows")
+
+// WriteRows is like Write, but a row that the database rejects is left unchanged and returned. A
+// transaction without such a row runs no additional statement.
+func (d *DB) WriteRows(ctx context.Context, f func(*Tx) error) (*Rejections, error) {
+	rejected := &Rejections{}
+	for {
+		committing := false
+		err := d.Write(ctx, func(t *Tx) (err error) {
+			t.Rejected = rejected
+			if rejected.Searching && d.Kind() == outrider.Postgres {
+				err = t.Control(`set constraints all immediate`)
+			}
+			if err == nil {
+				err = f(t)
+			}
+			committing = err == nil
+			return err
+		})
+		switch {
+		case errors.Is(err, ErrRestart):
+		case d.IsRowRejection(err) && !rejected.Searching:
+			rejected.Searching = true
+		case err != nil && committing && !d.IsRowRejection(err) && !errors.Is(err, storekit.ErrAmbiguous):
+			// A COMMIT that was canceled, or whose session was terminated, can still take effect.
+			return rejected, fmt.Errorf("%w: %w", storekit.ErrAmbiguous, err)
+		default:
+			return rejected, err
+		}
+	}
+}
+
+// inChunks runs a statement on rows of the event table.
+func (t *Tx) inChunks(keys []mapping.SortKey, statement func([]mapping.SortKey) error) error {
+	size, run := mapping.MaxBatch, statement
+	if t.Rejected != nil && t.Rejected.Searching {
+		keys = t.Rejected.Others(keys)
+		run = func(chunk []mapping.SortKey) error { return t.bisect(chunk, statement) }
+		if t.Kind() == outrider.SQLite { // a rejection can roll back the whole transaction
+			size = 1
+		}
+	}
+	for chunk := range slices.Chunk(keys, size) {
+		if err := run(chunk); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bisect runs a statement under a savepoint. If it is rejected, bisect repeats it for each half
+// of the rows, down to the rows at fault.
+func (t *Tx) bisect(keys []mapping.SortKey, statement func([]mapping.SortKey) error) error {
+	if err := t.Control(`savepoint outrider_rows`); err != nil {
+		return err
+	}
+	cause := statement(keys)
+	if cause == nil {
+		return t.Control(`release savepoint outrider_rows`)
+	}
+	if !t.DB.IsRowRejection(cause) {
+		return cause
+	}
+	err := t.Control(`rollback to savepoint outrider_rows`)
+	if err == nil {
+		err = t.Control(`release savepoint outrider_rows`)
+	}
+	if len(keys) == 1 {
+		t.Rejected.Add(keys[0], cause)
+		if err != nil {
+			return ErrRestart
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := t.bisect(keys[:len(keys)/2], statement); err != nil {
+		return err
+	}
+	return t.bisect(keys[len(keys)/2:], statement)
 }

@@ -126,7 +126,7 @@ func (r *recorder) addFailure(change *state.Change, outcome *store.Outcome) {
 	switch outcome.Class {
 	case "": // the handler has only postponed the task
 		change.After(r.o.NextAttempt, outcome.Due)
-	case ClassDeferred:
+	case state.ClassDeferred:
 		change.Failure(outcome)
 	default:
 		outcome.Due = max(outcome.Due, r.retryDelay)

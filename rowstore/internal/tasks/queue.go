@@ -27,10 +27,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// ClassDeferred is the class of an outcome that postpones a task because its handler is busy or
-// unavailable. It is recorded like a failure, but its delay can be shorter than the retry delay.
-const ClassDeferred = state.ClassDeferred
-
 // Queue implements store.Tasks for one table.
 type Queue struct {
 	*claimer  // Take
