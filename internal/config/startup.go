@@ -42,7 +42,7 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 		return nil, nil
 	}
 	k := startupChecker{&report{Config: c}, &advisor{Config: c}}
-	host := hostChecker{k.report, k.advice}
+	host := hostChecker(k)
 	host.run(p != ToValidate && len(c.Sources) > 1, func() { host.databaseFiles(d.DSN) })
 	host.run(p == ToMigrate, host.relayFiles)
 	k.ports()
