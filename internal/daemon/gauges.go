@@ -120,9 +120,8 @@ func (g *databaseGauges) overdue(collected time.Time) bool {
 func (g *databaseGauges) ask(ctx context.Context) (pause time.Duration) {
 	limited, cancel := context.WithTimeout(ctx, g.timeout())
 	defer cancel()
-	began := time.Now()
-	s, err := g.figures(limited)
-	pause = max(g.every, 20*time.Since(began)) // an adopted table may have no index for the queries
+	s, took, err := g.figures(limited)
+	pause = max(g.every, 20*took) // an adopted table may have no index for the queries
 	if err != nil {
 		if ctx.Err() == nil {
 			g.countError(err)
@@ -152,16 +151,18 @@ func (g *databaseGauges) countError(err error) {
 	log("cannot collect database metrics", "error", err)
 }
 
-// figures opens the database if it is not open, and asks it.
-func (g *databaseGauges) figures(ctx context.Context) (s store.Status, err error) {
+// figures opens the database if it is not open, and reads its status. took excludes the time to connect.
+func (g *databaseGauges) figures(ctx context.Context) (s store.Status, took time.Duration, err error) {
 	if g.inspector == nil {
 		i, err := g.open(ctx)
 		if err != nil {
-			return s, err
+			return s, 0, err
 		}
 		g.inspector = i
 	}
-	return g.inspector.Status(ctx)
+	began := time.Now()
+	s, err = g.inspector.Status(ctx)
+	return s, time.Since(began), err
 }
 
 // Describe implements prometheus.Collector.
