@@ -169,7 +169,7 @@ func notOperated(ctx context.Context, svc service, s *selection, t *target) erro
 		return noEvent(t.ID, s)
 	}
 	var states []string
-	var first ops.Event // that which needs somebody most
+	var first ops.Event // the entry that most needs an operator
 	hint := "start a " + s.processor() + " first, then check: outrider status" + s.flags()
 	for _, d := range events {
 		for _, e := range d.Destinations {
