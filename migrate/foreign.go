@@ -4,13 +4,12 @@ import (
 	"context"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // hasForeignEvents reports whether a MySQL database has an application's own outbox_events.
 // Once another set has created outbox_migrations, only the columns distinguish that table
 // from one that an interrupted migration left.
-func (m *migrator) hasForeignEvents(ctx context.Context, q sqldb.Conn) (foreign bool, err error) {
+func (m *migrator) hasForeignEvents(ctx context.Context, q querier) (foreign bool, err error) {
 	if m.Dialect != outrider.MySQL || m.Set != Stream {
 		return false, nil
 	}

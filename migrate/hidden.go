@@ -8,12 +8,11 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // explainHidden replaces a drift error that is caused by missing privileges. MySQL's catalog omits
 // the tables on which the user has no privilege, so they appear to have been dropped.
-func (m *migrator) explainHidden(ctx context.Context, q sqldb.Conn, s *state, drift error) error {
+func (m *migrator) explainHidden(ctx context.Context, q querier, s *state, drift error) error {
 	if m.Dialect != outrider.MySQL || !errors.Is(drift, ErrDrift) || len(s.drift) == 0 {
 		return drift
 	}

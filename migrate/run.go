@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // dialect is what databases differ in.
@@ -32,6 +31,13 @@ type dialect interface {
 	// transaction; "" where they can't anyway, or nothing can.
 	lockTable(table string) string
 	placeholders() string
+}
+
+// querier is what *sql.DB and *sql.Conn have in common.
+type querier interface {
+	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
 // applied is a row of outbox_migrations.
@@ -60,7 +66,7 @@ func (s *state) version() int {
 }
 
 // read gathers the state with plain reads.
-func (m *migrator) read(ctx context.Context, q sqldb.Conn) (*state, error) {
+func (m *migrator) read(ctx context.Context, q querier) (*state, error) {
 	s, err := m.history(ctx, q)
 	if err != nil {
 		return nil, err
@@ -95,7 +101,7 @@ func (m *migrator) read(ctx context.Context, q sqldb.Conn) (*state, error) {
 }
 
 // history reads outbox_migrations alone.
-func (m *migrator) history(ctx context.Context, q sqldb.Conn) (*state, error) {
+func (m *migrator) history(ctx context.Context, q querier) (*state, error) {
 	s := &state{}
 	var n int
 	if err := q.QueryRowContext(ctx, m.exists("outbox_migrations")).Scan(&n); err != nil {
@@ -271,7 +277,7 @@ func (m *migrator) refuseRows(ctx context.Context, c *sql.Conn, table string) er
 	return outrider.WithHint(fmt.Errorf("%w: table %s %s", ErrPending, table, m.set.lost), m.set.advice)
 }
 
-func (m *migrator) stepOf(ctx context.Context, q sqldb.Conn, version int) (*Step, error) {
+func (m *migrator) stepOf(ctx context.Context, q querier, version int) (*Step, error) {
 	s, err := m.history(ctx, q)
 	if err != nil {
 		return nil, err

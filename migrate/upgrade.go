@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // A migration that follows the first describes itself in comment lines:
@@ -96,8 +95,10 @@ func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*s
 		if attempt == lockAttempts {
 			return outrider.WithHint(err, "a long operation, such as pg_dump or a vacuum, is using the tables; run the command again when it has ended")
 		}
-		if !ctxtime.Sleep(ctx, lockPause) {
+		select {
+		case <-ctx.Done():
 			return errors.Join(err, ctx.Err())
+		case <-time.After(lockPause):
 		}
 	}
 }
