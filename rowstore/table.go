@@ -178,7 +178,7 @@ type Status struct {
 	// Value for claimed rows. Other publishers that recognize it do not send these rows.
 	Publishing string `yaml:"publishing" means:"none"`
 
-	// Value for delivered rows.
+	// Value for delivered rows, and for rows that `match` filters out.
 	Published string `yaml:"published" default:"PUBLISHED"`
 
 	// Value for FAILED rows, which an operator must retry or skip.
