@@ -69,6 +69,10 @@ type Table struct {
 	// `tenant=tenant_id`.
 	HeaderColumns []string `yaml:"header_columns" means:"none"`
 
+	// Column with the message's target. It is sent as the header `topic`, so the destination can
+	// use `to: "{header.topic}"`.
+	Topic string `yaml:"topic"`
+
 	// Column with the row's creation time.
 	CreatedAt string `yaml:"created_at"`
 
@@ -89,6 +93,18 @@ type Table struct {
 	// List of columns that exclude a row from delivery: a boolean column while it is true, any
 	// other column while it is not NULL.
 	Except []string `yaml:"except" means:"none"`
+
+	// SQL condition that a row must meet to be pending, such as `saga_status = 'CREATED'`. Other
+	// rows are not sent or changed, and do not block their key.
+	Where string `yaml:"where" means:"none"`
+
+	// Column with a deadline. A row that is still pending after that time is counted as expired,
+	// and is not sent. If it is NULL, the row does not expire.
+	ExpiresAt string `yaml:"expires_at"`
+
+	// Age of `created_at` that a row must reach before it is sent. Use it if the application sends
+	// events itself after the commit, and the relay is its fallback.
+	MinAge time.Duration `yaml:"min_age" means:"none" max:"168h"`
 
 	// Delivery status column and its values.
 	Status *Status `yaml:"status"`
@@ -139,6 +155,10 @@ type Table struct {
 	// How delivery is recorded. `mark` sets `status` or `published_at`. `delete` deletes the row.
 	// `note` leaves the row unchanged and stores its ID in `outbox_row_done`.
 	Delivered string `yaml:"delivered" means:"mark if status or published_at is mapped, otherwise note" enum:"mark|delete|note"`
+
+	// Further columns that the relay writes when it marks a row as delivered, each with a value or
+	// a SQL expression, as in `{saga_status: STARTED, updated_at: {sql: "now()"}}`.
+	OnDelivery map[string]string `yaml:"on_delivery" means:"none"`
 
 	// Workers declares that task workers process the rows, so Status does not expect a relay.
 	// Without NextAttempt, a delay beyond the retry delay is then stored by advancing ClaimedAt.
@@ -198,6 +218,7 @@ func (t Table) spec() mapping.Spec {
 		ClaimedBy: t.ClaimedBy, ClaimedAt: t.ClaimedAt, Version: t.Version, Delivered: t.Delivered,
 		Order: t.Order, ClaimOrder: t.ClaimOrder, HeaderColumns: t.HeaderColumns, Except: t.Except, AlsoPending: t.AlsoPending, IgnoreStatus: t.IgnoreStatus,
 		Status: (*mapping.Status)(t.Status), StuckAfter: t.StuckAfter, Unordered: t.Unordered, NoPayload: t.NoPayload, Workers: t.Workers,
+		Where: t.Where, ExpiresAt: t.ExpiresAt, MinAge: t.MinAge, Topic: t.Topic, OnDelivery: t.OnDelivery,
 		NativeTasks: t.prefix != "",
 	}
 }

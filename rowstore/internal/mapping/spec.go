@@ -31,11 +31,13 @@ type Spec struct {
 	CreatedAt, AvailableAt, PublishedAt, Zone, Unit          string
 	Attempts, AttemptsCount, Error, Result, NextAttempt      string
 	ClaimedBy, ClaimedAt, Version, Delivered                 string
+	Where, ExpiresAt, Topic                                  string
 
 	Order, ClaimOrder, HeaderColumns, Except, AlsoPending, IgnoreStatus []string
 
 	Status                        *Status
-	StuckAfter                    time.Duration
+	OnDelivery                    map[string]string
+	StuckAfter, MinAge            time.Duration
 	Unordered, NoPayload, Workers bool
 
 	// NativeTasks is true for the task table that Outrider's migrations create.

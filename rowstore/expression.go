@@ -1,0 +1,14 @@
+package rowstore
+
+import "github.com/outrider-dev/outrider/rowstore/internal/mapping"
+
+// SQL returns a value for a field of Table that uses a SQL expression instead of a column:
+//
+//	Payload: rowstore.SQL("content::json ->> 'Value'")
+//
+// The expression runs with the relay's privileges. Never build it from untrusted input.
+func SQL(expression string) string { return mapping.SQL(expression) }
+
+// Expression returns the SQL expression in a field of Table. It reports false if the value was
+// not made by SQL.
+func Expression(value string) (expression string, ok bool) { return mapping.Expression(value) }
