@@ -65,7 +65,8 @@ func (d *DB) Sibling(pool *sql.DB) *DB {
 // Stateless reports whether the DB was opened with Options.Setup.
 func (d *DB) Stateless() bool { return d.setup != "" }
 
-// Bind replaces {table} names and ? placeholders in a query. It leaves quoted text unchanged.
+// Bind replaces {table} names and ? placeholders in a query. It leaves quoted text and each
+// Fragment unchanged.
 func (d *DB) Bind(query string) string {
 	var b strings.Builder
 	b.Grow(len(query) + 32)
@@ -82,6 +83,10 @@ func (d *DB) Bind(query string) string {
 			}
 			b.WriteString(query[i:min(end+1, len(query))])
 			i = end
+		case c == verbatim:
+			fragment, _, _ := strings.Cut(query[i+1:], string(verbatim))
+			b.WriteString(fragment)
+			i += len(fragment) + 1
 		case c == '{':
 			b.WriteString(d.Prefix)
 		case c == '}':
