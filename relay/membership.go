@@ -23,6 +23,9 @@ type membership struct {
 	wg    sync.WaitGroup // workers
 	// releasing is set at shutdown, when renewals are expected to report lost leases.
 	releasing atomic.Bool
+	// renewing has an element during a renewal. A renewal that overlapped Leave would register the
+	// relay again.
+	renewing chan struct{}
 
 	lastRenewal time.Duration // owned by renew
 	renewFails  int           // consecutive; owned by renew
@@ -72,7 +75,7 @@ type leaseChange struct {
 }
 
 func newMembership(r *Relay, sess store.Session) *membership {
-	m := &membership{relay: r, sess: sess, next: make(chan store.Session, 1),
+	m := &membership{relay: r, sess: sess, next: make(chan store.Session, 1), renewing: make(chan struct{}, 1),
 		waker: newWaker(), held: map[int64]*heldLease{}, lastRenewal: r.now()}
 	for _, d := range r.dests {
 		m.dests = append(m.dests, &leaseBalance{d: d})

@@ -61,12 +61,28 @@ func (m *membership) renew(ctx context.Context) {
 	t := time.NewTicker(every)
 	defer t.Stop()
 	for {
+		select {
+		case m.renewing <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
 		m.renewOnce(ctx)
+		<-m.renewing
 		select {
 		case <-t.C:
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// stopRenewing waits for the current renewal, for at most patience, and prevents further ones.
+func (m *membership) stopRenewing(patience time.Duration) {
+	t := time.NewTimer(patience)
+	defer t.Stop()
+	select {
+	case m.renewing <- struct{}{}:
+	case <-t.C:
 	}
 }
 

@@ -169,6 +169,8 @@ func (m *membership) releaseAll(all []*worker) error {
 			errs = append(errs, fmt.Errorf("relay: cannot release a lease: %w", err))
 		}
 	}
+	deadline, _ := ctx.Deadline()
+	m.stopRenewing(time.Until(deadline) / 2)
 	if err := m.sess.Leave(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("relay: cannot deregister from the store: %w", err))
 	}
