@@ -41,6 +41,7 @@ func TestLSE12_RestartUnderTheSameName(t *testing.T) {
 // kill ends a relay as the death of its process does: nothing more is written,
 // its connection ends.
 func (w *world) kill(r *running) {
+	synctest.Wait() // die stops only the workers that exist, so a takeover at this instant must finish first
 	for _, s := range w.store.Sessions() {
 		w.store.Kill(s)
 	}

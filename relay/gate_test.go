@@ -197,6 +197,7 @@ type suspectAway struct {
 	w, other *world
 	suspect  []string
 	hang     atomic.Bool // the suspect, until its process dies
+	hung     atomic.Int64 // calls that have hung
 	away     atomic.Bool
 	atStart  atomic.Bool // it goes away when the suspect is started, not when it is sent
 	sending  atomic.Bool
@@ -210,6 +211,7 @@ func inSuspectAway(t *testing.T, atStart bool, f func(s *suspectAway)) {
 	s.atStart.Store(atStart)
 	inWorld(t, memsink.Config{Decide: func(ctx context.Context, m sink.Message) sink.Result {
 		if s.hang.Load() {
+			s.hung.Add(1)
 			<-ctx.Done()
 			return answer(sink.Unknown, sink.ClassStopped)
 		}
@@ -250,9 +252,11 @@ func (s *suspectAway) begin() {
 	})
 	s.hang.Store(true)
 	s.suspect = s.w.add("a")
-	for range 2 { // deaths
+	for death := range int64(2) {
 		r := s.w.start(s.change)
-		time.Sleep(4 * time.Second)
+		for s.hung.Load() <= death {
+			time.Sleep(100 * time.Millisecond)
+		}
 		s.w.kill(r)
 	}
 	s.hang.Store(false)
