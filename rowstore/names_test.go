@@ -71,7 +71,7 @@ func TestMappingsThatDoNotFit(t *testing.T) {
 		`status.pending: column short cannot be NULL`:                        status(rowstore.Status{Column: "short", Pending: "NULL", Published: "1"}),
 		`status.publishing: "NEW" is already used for pending`:               status(rowstore.Status{Column: "state", Pending: "NEW", Publishing: "NEW", Published: "SENT"}),
 		`claimed_by and claimed_at require status.publishing`:                {ClaimedBy: "payload"},
-		`unordered: cannot be combined with key or order`:                    {Unordered: true, Key: "short"},
+		`unordered: cannot be combined with key`:                             {Unordered: true, Key: "short"},
 		`attempts_count: claims requires status.publishing`:                  {Attempts: "n", AttemptsCount: "claims"},
 		`delivered: no column is mapped`:                                     {Delivered: "mark"},
 		`delivered: note requires a table without a status`:                  {Delivered: "note", Status: &rowstore.Status{Column: "state", Pending: "NEW", Published: "SENT"}},

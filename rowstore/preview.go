@@ -12,12 +12,14 @@ import (
 
 // Preview describes what a relay would do with the rows of a table. Each row is counted once.
 type Preview struct {
-	// Due rows are pending, and Later rows are pending with a time in the future.
+	// Due rows are pending, and Later rows are pending with a time in the future, or younger than MinAge.
 	Due, Later int64
 	// Claimed rows have the status Status.Publishing.
 	Claimed int64
-	// These rows are left alone. Excluded covers Except, IgnoreStatus and Status.Discarded.
+	// These rows are left alone. Excluded covers Except, Where, IgnoreStatus and Status.Discarded.
 	Delivered, Failed, Excluded int64
+	// Expired rows are not sent, because their ExpiresAt has passed.
+	Expired int64
 	// Unrecognized rows have a status that the mapping does not name.
 	Unrecognized int64
 	// First holds the first due rows, in the table's order.
@@ -41,7 +43,8 @@ func PreviewTable(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Ta
 	if err != nil {
 		return nil, err
 	}
-	preview := &Preview{Due: p.Due, Later: p.Later, Claimed: p.Claimed, Delivered: p.Delivered, Failed: p.Failed, Excluded: p.Excluded, Unrecognized: p.Unrecognized}
+	preview := &Preview{Due: p.Due, Later: p.Later, Claimed: p.Claimed, Delivered: p.Delivered, Failed: p.Failed, Excluded: p.Excluded,
+		Expired: p.Expired, Unrecognized: p.Unrecognized}
 	for _, r := range p.First {
 		preview.First = append(preview.First, PreviewRow{Record: r.Record, Large: r.Large, Err: r.Unreadable})
 	}

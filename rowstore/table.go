@@ -43,7 +43,8 @@ type Table struct {
 	// aggregate ID is used.
 	Key string `yaml:"key" means:"the aggregate ID"`
 
-	// Disables ordering, so that no event waits for another.
+	// Disables ordering, so that no event waits for another. Rows are still read in the order of
+	// `order`, or else of `created_at`.
 	Unordered bool `yaml:"unordered" default:"false"`
 
 	// Column with the message body.

@@ -127,6 +127,9 @@ type DestinationStatus struct {
 	// Excluded counts the stored events that are older than the destination's
 	// start position.
 	Excluded Count `json:"excluded,omitzero"`
+	// Expired counts the rows of an adopted table that are not sent because their
+	// deadline has passed.
+	Expired Count `json:"expired,omitzero"`
 	// IncludeSQL is a statement that makes the excluded events pending, to be run
 	// while the relays are stopped. It is empty for a Retirer, whose destination
 	// is retired and added again instead.
@@ -136,6 +139,18 @@ type DestinationStatus struct {
 // ReasonUnmappedStatus is the Entry.Reason of a row whose status in an adopted
 // table corresponds to no State.
 const ReasonUnmappedStatus = "its status is a word that is not mapped"
+
+// Values of Entry.Reason for the rows of an adopted table.
+const (
+	// ReasonWhere is the reason of an unsent row that does not meet the mapping's
+	// condition. Its State is Unchanged.
+	ReasonWhere = "it does not meet the condition in where"
+	// ReasonExpired is the reason of an unsent row whose deadline has passed. Its
+	// State is Unchanged.
+	ReasonExpired = "expired before it was sent"
+	// ReasonMinAge is the reason of a row that is Scheduled because it is too young.
+	ReasonMinAge = "younger than min_age"
+)
 
 // ReasonBeforeStart is the Entry.Reason of an Excluded event.
 const ReasonBeforeStart = "written before the destination started"

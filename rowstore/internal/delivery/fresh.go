@@ -15,6 +15,7 @@ import (
 type freshBuilder struct {
 	builder
 	postponed []*state.DeliveryState // of rows for which another publisher has scheduled a retry
+	young     youngRows
 
 	// These fields describe one call of fill.
 	category state.Category  // the lowest that is wanted
@@ -66,7 +67,7 @@ func (b *freshBuilder) build(ctx context.Context) error {
 	if err := b.readBlockers(ctx); err != nil {
 		return err
 	}
-	if b.l.o.NextAttempt != "" {
+	if b.l.o.NextAttempt != "" || b.l.o.MinAge > 0 {
 		if err := b.readClock(ctx); err != nil {
 			return err
 		}
@@ -178,7 +179,10 @@ func (b *freshBuilder) known(row mapping.SortKey) bool {
 	switch w, skipped := b.l.skipped.waiting[row]; {
 	case !skipped:
 		return false
-	case b.unmapped.Blocks(w.key, row):
+	case w.aged > b.now:
+		b.young.add(b.l.o.Keys, w.key, row)
+		return true
+	case b.unmapped.Blocks(w.key, row), b.young.blocks(b.l.o.Keys, w.key, row):
 		return true
 	case b.mustWait(w.key, row) && w.burst == b.l.bursts[w.key]:
 		b.reportWait(w.key)
@@ -214,7 +218,9 @@ func (b *freshBuilder) choose(keys []mapping.SortKey, rows map[mapping.SortKey]*
 		switch key := r.Record.Key; {
 		case !l.Lanes.Has(r.Record.Lane):
 			l.skipped.addOtherLane(row)
-		case b.unmapped.Blocks(key, row):
+		case l.o.Where.UntilAged(&r.Row, b.now) > 0:
+			b.skipYoung(r)
+		case b.unmapped.Blocks(key, row), b.young.blocks(l.o.Keys, key, row):
 			l.skipped.add(row, key, nil)
 		case b.mustWait(key, row):
 			b.skip(row, key)

@@ -62,7 +62,7 @@ func (s *stuckRows) release(ctx context.Context) error {
 	}
 	began := time.Now()
 	defer func() { s.searched, s.took = time.Now(), time.Since(began) }()
-	stuck := o.Where.Claimed + ` and ` + o.Times.Compare(o.ClaimedAt, `<`, `?`)
+	stuck := o.Where.Claimed + o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<`, `?`)
 	for n := state.MaintenanceBatch; n >= state.MaintenanceBatch; {
 		err := o.Isolation.Write(ctx, o.Background, func(t *state.Tx) error {
 			owned, err := o.Claims.Owned(t)

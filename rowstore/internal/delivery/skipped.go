@@ -21,6 +21,7 @@ type skippedRows struct {
 type waitingRow struct {
 	key   string
 	burst *burst // the burst to which it was added, or nil
+	aged  int64  // the time at which it reaches min_age, in microseconds, or 0
 }
 
 func newSkippedRows() skippedRows {
@@ -31,7 +32,7 @@ func (s *skippedRows) len() int { return len(s.waiting) + len(s.otherLanes) }
 
 // add records a row that waits. in is the burst that contains it, or nil.
 func (s *skippedRows) add(row mapping.SortKey, key string, in *burst) {
-	s.waiting[row] = waitingRow{key, in}
+	s.waiting[row] = waitingRow{key: key, burst: in}
 }
 
 func (s *skippedRows) remove(row mapping.SortKey) { delete(s.waiting, row) }

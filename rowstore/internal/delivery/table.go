@@ -70,7 +70,7 @@ func (m mappedTable) firstPending(ctx context.Context, limit, payloadLimit int, 
 
 func (m mappedTable) firstAvailable(ctx context.Context, limit int) ([]mapping.SortKey, error) {
 	o := m.o
-	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `<=`, `0`), ByTime: o.AvailableAt}, limit)
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `<=`, `0`) + o.Where.Aged, ByTime: o.AvailableAt}, limit)
 	return o.Keys.Select(o.DB.With(ctx), from, args...)
 }
 

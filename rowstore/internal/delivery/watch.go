@@ -100,7 +100,7 @@ var checksums = map[outrider.Dialect]string{
 }
 
 func summaryQuery(m *mapping.Mapping) (string, []any) {
-	from, args := m.Where.FirstPending(mapping.PendingQuery{Where: m.Where.Undelayed(), Stored: true}, 1000)
+	from, args := m.Where.FirstPending(mapping.PendingQuery{Where: m.Where.Undelayed() + m.Where.Aged, Stored: true}, 1000)
 	lastID := `0`
 	if m.IDColumn.Class == sqldb.Integer {
 		lastID = `coalesce((` + newestQuery(m) + `), 0)`

@@ -76,6 +76,9 @@ func bestStatusIndex(t *Table, indexes map[string][]string) (best string) {
 	if t.AvailableAt != "" {
 		want = append(want, t.AvailableAt)
 	}
+	if t.OldestFirst() {
+		want = append(want, t.CreatedAt)
+	}
 	for _, c := range t.OrderColumns {
 		want = append(want, c.Name)
 	}

@@ -20,14 +20,14 @@ func Validate(spec Spec, d sqldb.Dialect) error {
 	if i := slices.Index(names, ""); i >= 0 {
 		return fmt.Errorf("header_columns: %q names no column; expected COLUMN or HEADER=COLUMN", t.HeaderColumns[i])
 	}
-	if names = append(names, t.ID, t.Payload, t.Headers); t.Status != nil {
+	if names = append(slices.Concat(names, t.deliveryColumns()), t.ID, t.Payload, t.Headers); t.Status != nil {
 		names = append(names, t.Status.Column)
 	}
 	for _, name := range names {
 		t.Columns[name] = &sqldb.Column{Name: name, Nullable: true, Unique: true, Class: sqldb.Text}
 	}
 	c := checker{t}
-	return cmp.Or(c.status(), c.combinations(), c.overwrites(), c.content())
+	return cmp.Or(c.status(), c.combinations(), c.onDelivery(), c.overwrites(), c.content())
 }
 
 // ValidateRetention returns the reason why retention cannot work, if it is known without a
@@ -52,7 +52,7 @@ func (c checker) all() error {
 	if err := c.columnTypes(); err != nil {
 		return err
 	}
-	return errors.Join(c.status(), c.combinations(), c.generated(), c.overwrites(), c.content(), c.uniqueID())
+	return errors.Join(c.status(), c.combinations(), c.onDelivery(), c.generated(), c.overwrites(), c.content(), c.uniqueID())
 }
 
 // columnTypes checks that each mapped column exists and has a suitable type.
@@ -79,6 +79,7 @@ func (c checker) columnTypes() error {
 		{"headers", c.Headers, false, classes{sqldb.Text, sqldb.Other, sqldb.Binary}},
 		{"created_at", c.CreatedAt, false, times},
 		{"available_at", c.AvailableAt, false, times},
+		{"expires_at", c.ExpiresAt, false, times},
 		{"published_at", c.PublishedAt, false, times},
 		{"next_attempt", c.NextAttempt, false, times},
 		{"claimed_at", c.ClaimedAt, false, times},
@@ -220,19 +221,28 @@ func (c checker) status() error {
 	}
 	column, seen := c.Columns[s.Column], map[string]string{}
 	for _, w := range settings {
-		switch null := w.value == "NULL"; {
-		case null && !column.Nullable:
-			return fmt.Errorf("%s: column %s cannot be NULL", w.key, s.Column)
-		case !null && len(column.EnumValues) > 0 && !slices.Contains(column.EnumValues, w.value):
-			return outrider.WithHint(fmt.Errorf("%s: %q is not a valid value for column %s", w.key, w.value, s.Column), "use one of: "+strings.Join(column.EnumValues, ", "))
-		case !null && column.Length > 0 && len([]rune(w.value)) > column.Length:
-			return fmt.Errorf("%s: %q does not fit column %s of type %s", w.key, w.value, s.Column, column.Type)
-		case !null && (column.Class == sqldb.Integer || column.Class == sqldb.Boolean) && !isNumber(w.value) && w.value != "true" && w.value != "false":
-			return fmt.Errorf("%s: %q is not a valid value for column %s of type %s", w.key, w.value, s.Column, column.Type)
-		case seen[w.value] != "":
+		if err := valueFits(w.key, column, w.value); err != nil {
+			return err
+		}
+		if seen[w.value] != "" {
 			return fmt.Errorf("%s: %q is already used for %s", w.key, w.value, seen[w.value])
 		}
 		seen[w.value] = strings.TrimPrefix(w.key, "status.")
+	}
+	return nil
+}
+
+// valueFits checks that a column can hold a constant. "NULL" stands for SQL NULL.
+func valueFits(key string, column *sqldb.Column, value string) error {
+	switch null := value == "NULL"; {
+	case null && !column.Nullable:
+		return fmt.Errorf("%s: column %s cannot be NULL", key, column.Name)
+	case !null && len(column.EnumValues) > 0 && !slices.Contains(column.EnumValues, value):
+		return outrider.WithHint(fmt.Errorf("%s: %q is not a valid value for column %s", key, value, column.Name), "use one of: "+strings.Join(column.EnumValues, ", "))
+	case !null && column.Length > 0 && len([]rune(value)) > column.Length:
+		return fmt.Errorf("%s: %q does not fit column %s of type %s", key, value, column.Name, column.Type)
+	case !null && (column.Class == sqldb.Integer || column.Class == sqldb.Boolean) && !isNumber(value) && value != "true" && value != "false":
+		return fmt.Errorf("%s: %q is not a valid value for column %s of type %s", key, value, column.Name, column.Type)
 	}
 	return nil
 }
@@ -254,8 +264,12 @@ func (c checker) combinations() error {
 		return outrider.WithHint(errors.New("delivered: note requires a table without a status"), "set delivered to mark or delete")
 	case c.NoPayload && c.Payload != "":
 		return errors.New("no_payload: cannot be combined with payload")
-	case c.Unordered && (c.Key != "" || len(c.Order) > 0):
-		return errors.New("unordered: cannot be combined with key or order")
+	case c.Unordered && c.Key != "":
+		return errors.New("unordered: cannot be combined with key")
+	case c.MinAge < 0:
+		return errors.New("min_age: cannot be negative")
+	case c.MinAge > 0 && c.CreatedAt == "":
+		return errors.New("min_age: requires created_at, the column with the row's creation time")
 	case c.CountsClaims() && c.Attempts != "" && !c.MarksClaims():
 		return errors.New("attempts_count: claims requires status.publishing; set it, or use attempts_count: failures")
 	}

@@ -16,18 +16,26 @@ const (
 	Failed     = "FAILED"
 	Discarded  = "DISCARDED"
 	Published  = "PUBLISHED"
-	Held       = "HELD"     // a column in Spec.Except excludes the row
-	Excluded   = "EXCLUDED" // the row existed before a destination that starts at the end of the table
-	Unmapped   = "OTHER"    // the mapping does not name the row's status value
+	Held       = "HELD"      // a column in Spec.Except excludes the row
+	Unmatched  = "UNMATCHED" // the row is open, but does not meet Spec.Where
+	Expired    = "EXPIRED"   // the row is open, and its Spec.ExpiresAt has passed
+	Excluded   = "EXCLUDED"  // the row existed before a destination that starts at the end of the table
+	Unmapped   = "OTHER"     // the mapping does not name the row's status value
 )
+
+// IsUnselected reports whether a value of Conditions.State is Unmatched or Expired.
+func IsUnselected(state string) bool { return state == Unmatched || state == Expired }
 
 // ExcludedAt is the done_at of Excluded rows in {done}.
 const ExcludedAt = `0`
 
 // Conditions has the SQL that selects rows by their state.
 type Conditions struct {
-	// Open rows are neither sent nor claimed. Pending rows are the open ones that Spec.Except allows.
+	// Open rows are neither sent nor claimed. Pending rows are the open ones that Spec.Except and
+	// Selection.Selected allow. They can be younger than Spec.MinAge.
 	Open, Pending string
+	// Expired rows would be pending without their deadline. It is empty unless Spec.ExpiresAt is mapped.
+	Expired string
 	// Claimed is empty unless Spec.MarksClaims is true.
 	Claimed string
 	// Unfinished rows are open, claimed or failed.
@@ -35,13 +43,15 @@ type Conditions struct {
 	// State is an expression with one of the values above, except Excluded. ShownState can also be Excluded.
 	State, ShownState string
 
+	Selection
+
 	table *Table
 	times *Times
 	keys  *Keys
 }
 
-func newConditions(t *Table, times *Times, keys *Keys) *Conditions {
-	c := &Conditions{table: t, times: times, keys: keys}
+func newConditions(t *Table, times *Times, keys *Keys, selection Selection) *Conditions {
+	c := &Conditions{Selection: selection, table: t, times: times, keys: keys}
 	switch {
 	case t.Status != nil:
 		c.Open = c.StatusIn(t.PendingValues())
@@ -52,10 +62,17 @@ func newConditions(t *Table, times *Times, keys *Keys) *Conditions {
 	default:
 		c.Open = `1 = 1`
 	}
-	c.Pending = c.Open + c.notExcepted()
+	c.Pending = c.Open + c.allowed()
 	published, others, unfinished := `not (`+c.Open+`)`, ``, c.Open
+	if t.ExpiresAt != "" {
+		c.Expired = c.Open + c.notExcepted() + c.Matching + ` and ` + Unless(c.Unexpired)
+		others += ` when ` + c.Expired + ` then 'EXPIRED'`
+	}
+	if t.Where != "" {
+		others += ` when ` + c.Open + c.notExcepted() + ` then 'UNMATCHED'`
+	}
 	if len(t.Except) > 0 {
-		others = ` when ` + c.Open + ` then 'HELD'`
+		others += ` when ` + c.Open + ` then 'HELD'`
 	}
 	if t.Status != nil {
 		published = c.StatusIs(t.Status.Published)
@@ -85,7 +102,7 @@ func newConditions(t *Table, times *Times, keys *Keys) *Conditions {
 func (c *Conditions) WithoutDoneTable() *Conditions {
 	t, spec := *c.table, *c.table.Spec
 	spec.Delivered, t.Spec = ByDelete, &spec
-	return newConditions(&t, c.times, c.keys)
+	return newConditions(&t, c.times, c.keys, c.Selection)
 }
 
 // DoneEntry returns the FROM and WHERE clauses that select a row's entry in {done}, as d. The
@@ -97,8 +114,12 @@ func (c *Conditions) DoneEntry() string {
 
 // StatusLiteral returns a status value as a literal of the column's type.
 func (c *Conditions) StatusLiteral(value string) string {
-	t := c.table
-	class := t.Columns[t.Status.Column].Class
+	return c.table.valueLiteral(c.table.Status.Column, value)
+}
+
+// valueLiteral returns a value that valueFits accepts as a literal of a column's type.
+func (t *Table) valueLiteral(column, value string) string {
+	class := t.Columns[column].Class
 	switch numeric := class == sqldb.Integer || class == sqldb.Boolean && t.Kind() != outrider.Postgres; {
 	case value == "NULL":
 		return `null`
@@ -159,6 +180,9 @@ func (c *Conditions) notExcepted() (where string) {
 	return where
 }
 
+// allowed returns the end of a condition that an open row is pending.
+func (c *Conditions) allowed() string { return c.notExcepted() + c.Selected() }
+
 // Claimable returns the condition that a row is pending, or has the claimed status and is one of
 // inPlace, the rows that wait for a retry in place.
 func (c *Conditions) Claimable(inPlace []SortKey) (where string, args []any) {
@@ -166,7 +190,7 @@ func (c *Conditions) Claimable(inPlace []SortKey) (where string, args []any) {
 		return c.Pending, nil
 	}
 	in, args := c.keys.In(inPlace)
-	return `(` + c.Open + ` or ` + c.Claimed + ` and ` + in + `)` + c.notExcepted(), args
+	return `(` + c.Open + ` or ` + c.Claimed + ` and ` + in + `)` + c.allowed(), args
 }
 
 // NeverExpires returns the condition that a row is claimed, and that its claim time is unknown or
@@ -174,10 +198,10 @@ func (c *Conditions) Claimable(inPlace []SortKey) (where string, args []any) {
 func (c *Conditions) NeverExpires() string {
 	t := c.table
 	if t.ClaimedAt == "" {
-		return c.Claimed
+		return c.Claimed + c.Owned
 	}
 	at := `(` + c.times.Micros(t.ClaimedAt) + `)`
-	return c.Claimed + ` and (` + at + ` is null or ` + at + ` > ` + t.Now() + ` + ` + strconv.FormatInt(t.StuckAfter.Microseconds(), 10) + `)`
+	return c.Claimed + c.Owned + ` and (` + at + ` is null or ` + at + ` > ` + t.Now() + ` + ` + strconv.FormatInt(t.StuckAfter.Microseconds(), 10) + `)`
 }
 
 // PendingRanges splits Pending by status value. An index on the status returns the rows of one
@@ -188,7 +212,7 @@ func (c *Conditions) PendingRanges() []string {
 	}
 	var ranges []string
 	for _, value := range c.table.PendingValues() {
-		ranges = append(ranges, c.StatusIs(value)+c.notExcepted())
+		ranges = append(ranges, c.StatusIs(value)+c.allowed())
 	}
 	return ranges
 }
@@ -217,6 +241,8 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 	var sorted []*sqldb.Column
 	if q.ByTime != "" {
 		sorted = append(sorted, t.Columns[q.ByTime])
+	} else if t.OldestFirst() {
+		sorted = append(sorted, t.Columns[t.CreatedAt])
 	}
 	if !q.TimeOnly {
 		sorted = append(append(sorted, t.OrderColumns...), t.IDColumn)

@@ -73,6 +73,13 @@ func (t *Table) HasFixedCreationTime() bool {
 	return t.CreatedAt != "" && !t.Columns[t.CreatedAt].AutoUpdated
 }
 
+// OldestFirst reports whether a relay sends rows in the order of created_at instead of their sort
+// keys. That needs no key and no configured order. The sort keys are stored, so they stay as they are.
+func (t *Table) OldestFirst() bool {
+	keyless := t.Unordered || t.Key == "" && t.AggregateID == t.ID
+	return keyless && len(t.Order) == 0 && t.HasFixedCreationTime() && t.CreatedAt != t.ID && !t.Builtin && !t.HasWorkers()
+}
+
 // Mapping is a compiled mapping. It does not change after Compile.
 type Mapping struct {
 	*Table
@@ -82,6 +89,7 @@ type Mapping struct {
 	Content     Content
 	Records     *Records
 	Fingerprint *Fingerprint
+	OnDelivery  []Assignment
 }
 
 // ReadColumns returns the columns of a table in order, or none if the table does not exist.
@@ -109,7 +117,14 @@ func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
 		}
 	}
 	m.Keys = &Keys{table: t, times: m.Times}
-	m.Where = newConditions(t, m.Times, m.Keys)
+	selection, err := newSelection(t, m.Times)
+	if err != nil {
+		return nil, err
+	}
+	if m.OnDelivery, err = newOnDelivery(t); err != nil {
+		return nil, err
+	}
+	m.Where = newConditions(t, m.Times, m.Keys, selection)
 	m.Records = newRecords(t, m.Times, m.Keys)
 	m.Fingerprint = newFingerprint(t, m.Records)
 	return m, refuseReusedIDs(ctx, db, t)

@@ -105,6 +105,11 @@ func (s *Spec) Written() []Setting {
 	if s.Status != nil && s.Delivered != ByDelete {
 		written = append(written, Setting{"status.column", s.Status.Column})
 	}
+	for _, name := range s.deliveryColumns() {
+		if !slices.ContainsFunc(written, func(w Setting) bool { return w.Column == name }) {
+			written = append(written, Setting{"on_delivery." + name, name})
+		}
+	}
 	return slices.DeleteFunc(written, func(w Setting) bool { return w.Column == "" })
 }
 

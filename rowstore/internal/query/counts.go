@@ -40,6 +40,9 @@ func countDestination(ctx context.Context, s *snapshot, orphans []mapping.SortKe
 	if err == nil {
 		err = c.countExcluded(ctx)
 	}
+	if err == nil {
+		err = c.countUnselected(ctx)
+	}
 	return c.total, err
 }
 
@@ -144,6 +147,40 @@ func (c *counter) countFailed(ctx context.Context) error {
 		}
 		return err
 	}, `select `+o.Text(o.Type)+`, `+o.Times.Micros(o.CreatedAt)+` from `+o.ByStatus+` where `+o.Where.StatusIs(o.Status.Failed)+` limit ?`, countCap+1)
+}
+
+// countUnselected sets Expired. It also adds the rows that are FAILED only in their delivery state,
+// and that countUnfinished has missed because they have expired or do not match.
+func (c *counter) countUnselected(ctx context.Context) error {
+	o := c.snap.o
+	if o.Where.Selected() == `` {
+		return nil
+	}
+	failed, err := state.ReadKeys(o.DB.With(ctx), `select row_id from `+o.States.ByLive()+` where source = ? and live = 1 and state = ? limit ?`,
+		o.Source, state.Failed, mapping.MaxBatch)
+	if err != nil {
+		return err
+	}
+	expired, args := o.Where.Expired, []any(nil)
+	if len(failed) > 0 {
+		var in string
+		in, args = o.Keys.In(failed)
+		rows, err := c.snap.entries(ctx, o.Records.Bare, o.ByID+` where `+o.Narrow(in, o.Where.Open+` and `+mapping.Unless(o.Where.Selected())), args...)
+		if err != nil {
+			return err
+		}
+		for i := range rows {
+			c.add(&rows[i])
+		}
+		expired += ` and not (` + in + `)`
+	}
+	if o.ExpiresAt == "" {
+		return nil
+	}
+	var n int64
+	err = o.DB.Row(ctx, []any{&n}, `select count(*) from (select 1 as one from `+o.ByStatus+` where `+expired+` limit ?) x`, append(args, countCap+1)...)
+	c.total.Expired = store.Count{N: min(n, countCap), Estimate: n > countCap}
+	return err
 }
 
 // countExcluded sets Excluded and IncludeSQL.

@@ -69,14 +69,16 @@ func (s *snapshot) entry(r *mapping.Row, status *rowStatus, x *state.DeliverySta
 // setState sets State, Reason and DueIn. The first case that applies takes precedence.
 func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x *state.DeliveryState) {
 	rec, shown := &r.Record, status.state
+	open := shown == mapping.Pending || mapping.IsUnselected(shown)
+	young := s.o.Where.UntilAged(r, s.now)
 	switch head := s.live.Heads[rec.Key]; {
-	case x.Is(state.Discarded) && shown != mapping.Pending, shown == mapping.Discarded:
+	case x.Is(state.Discarded) && !open, shown == mapping.Discarded:
 		e.State = store.Discarded
 	case shown == mapping.Excluded:
 		e.State, e.Reason = store.Excluded, store.ReasonBeforeStart
 	case shown == mapping.Published:
 		e.State, e.Reason = store.Published, status.result.String
-	case shown == mapping.Failed, x.Is(state.Failed) && shown == mapping.Pending, x.Isolated():
+	case shown == mapping.Failed, x.Is(state.Failed) && open, x.Isolated():
 		e.State = store.Failed
 	case shown == mapping.Held:
 		e.Reason = "kept back by " + strings.Join(s.o.Except, " or ")
@@ -84,6 +86,10 @@ func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x
 		e.Reason = store.ReasonUnmappedStatus
 	case s.inFlight[r.Key], x.Is(state.Publishing) && x.Slow, shown == mapping.Publishing && !x.Is(state.Publishing) && !x.InPlace():
 		e.State = store.InHand
+	case shown == mapping.Unmatched:
+		e.Reason = store.ReasonWhere
+	case shown == mapping.Expired:
+		e.Reason = store.ReasonExpired
 	case x.Is(state.Waiting), x.Is(state.Publishing):
 		e.State, e.Reason, e.DueIn = store.Waiting, "retry", max(0, mapping.Duration(x.Due-s.now))
 	case r.NextAttempt > s.now && rec.Attempts == 0 && e.Class != state.ClassDeferred:
@@ -91,7 +97,9 @@ func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x
 	case r.NextAttempt > s.now:
 		e.State, e.Reason, e.DueIn = store.Waiting, "retry", mapping.Duration(r.NextAttempt-s.now)
 	case rec.AvailableAt.UnixMicro() > s.now:
-		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", mapping.Duration(rec.AvailableAt.UnixMicro()-s.now)
+		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", max(young, mapping.Duration(rec.AvailableAt.UnixMicro()-s.now))
+	case young > 0:
+		e.State, e.Reason, e.DueIn = store.Scheduled, store.ReasonMinAge, young
 	case s.live.Blocks(rec.Key, r.Key) && head.Key != r.Key:
 		e.State, e.Reason = store.Pending, "held behind "+s.o.Keys.RowID(head.Key)
 	case s.unmapped != nil && s.unmapped.Blocks(rec.Key, r.Key):

@@ -15,7 +15,7 @@ const previewPayload = 1 << 20
 
 // Preview describes what a relay would do with the rows of a table. rowstore.Preview documents the counters.
 type Preview struct {
-	Due, Later, Claimed, Delivered, Failed, Excluded, Unrecognized int64
+	Due, Later, Claimed, Delivered, Failed, Excluded, Expired, Unrecognized int64
 	// First holds the first due rows, in the table's order. A record has no ID if the ID would be
 	// derived from a numeric row ID.
 	First []*mapping.Row
@@ -47,9 +47,9 @@ func PreviewTable(ctx context.Context, db *sqldb.DB, spec mapping.Spec, limit in
 	return p, nil
 }
 
-// dueNow returns the condition that a row is pending and has no time in the future.
+// dueNow returns the condition that a row is pending, is old enough and has no time in the future.
 func dueNow(m *mapping.Mapping) string {
-	where := m.Where.Pending
+	where := m.Where.Pending + m.Where.Aged
 	for _, name := range tablecheck.NonEmpty(m.AvailableAt, m.NextAttempt) {
 		where += ` and coalesce(` + m.Times.Micros(name) + `, 0) <= ` + m.Now()
 	}
@@ -64,6 +64,7 @@ func (p *Preview) count(q sqldb.Querier, m *mapping.Mapping) error {
 	counters := map[string]*int64{
 		"DUE": &p.Due, mapping.Pending: &p.Later, mapping.Publishing: &p.Claimed, mapping.Published: &p.Delivered, mapping.Failed: &p.Failed,
 		mapping.Held: &p.Excluded, mapping.Discarded: &p.Excluded, mapping.Excluded: &p.Excluded, mapping.Unmapped: &p.Unrecognized,
+		mapping.Unmatched: &p.Excluded, mapping.Expired: &p.Expired,
 	}
 	return q.Rows(func(r *sql.Rows) error {
 		var shown string
@@ -79,6 +80,9 @@ func (p *Preview) count(q sqldb.Querier, m *mapping.Mapping) error {
 // readFirst selects the IDs first, so that only the returned payloads are read.
 func (p *Preview) readFirst(q sqldb.Querier, m *mapping.Mapping, limit int) error {
 	id, order := m.Quote(m.ID), ` order by `+m.Keys.OrderBy()
+	if m.OldestFirst() {
+		order = ` order by ` + m.Times.SortBy(m.CreatedAt) + `, ` + m.Keys.OrderBy()
+	}
 	first := `select * from (select ` + id + ` from ` + m.ByStatus + ` where ` + dueNow(m) + order + ` limit ?) head`
 	return m.Records.Each(q, func(r *mapping.Row) {
 		if r.StoredID == "" && m.IDColumn.Class == sqldb.Integer {

@@ -245,6 +245,9 @@ func (p *plan) addState(ctx context.Context, wanted store.State, inFlight map[ma
 	case store.Scheduled:
 		p.addWithTime(o.Where.Pending, o.NextAttempt)
 		p.addWithTime(o.Where.Pending, o.AvailableAt)
+		if o.MinAge > 0 {
+			p.addRange(o.ByStatus, o.Where.Pending+` and `+mapping.Unless(o.Where.Aged))
+		}
 	default:
 		p.addStatus(o.Where.Pending)
 	}

@@ -130,8 +130,16 @@ func (c *Change) Failure(o *store.Outcome) *Change {
 	return c
 }
 
-// Finish marks a row as Published or Discarded.
-func (c *Change) Finish(state store.State) *Change { return c.Status(state).Now(c.m.PublishedAt) }
+// Finish marks a row as Published or Discarded. Spec.OnDelivery comes first, so that on MySQL too its
+// expressions see the status and time from before the update.
+func (c *Change) Finish(state store.State) *Change {
+	if state == store.Published {
+		for _, a := range c.m.OnDelivery {
+			c.Set(a.Column, a.Value)
+		}
+	}
+	return c.Status(state).Now(c.m.PublishedAt)
+}
 
 // Owner is the claimed_by value of a lease. It outlives the relay that holds the lease.
 func Owner(lease int64) string { return fmt.Sprint("outrider-", lease) }

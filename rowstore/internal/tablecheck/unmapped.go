@@ -234,5 +234,5 @@ func (s statusSearch) findBlockers(ids string, blockers map[string]mapping.SortK
 		if first, ok := blockers[r.Record.Key]; r.Record.Key != "" && (!ok || s.Keys.Precedes(r.Key, first)) {
 			blockers[r.Record.Key] = r.Key
 		}
-	}, `select `+s.Records.Bare+` from `+s.ByID+` where `+s.Quote(s.ID)+` in (select * from (`+ids+`) retries)`, maxBlockers)
+	}, `select `+s.Records.Bare+` from `+s.ByID+` where `+s.Quote(s.ID)+` in (select * from (`+ids+`) retries)`+s.Where.Owned+s.Where.Unexpired, maxBlockers)
 }

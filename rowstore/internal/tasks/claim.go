@@ -58,7 +58,7 @@ func (c *claimer) claimNext(t *state.Tx, allowed filter, rates []store.Rate) (ta
 	if err != nil || start.wait() > 0 {
 		return nil, start.wait(), err
 	}
-	key, expired, err := c.find(t, allowed)
+	key, expired, err := c.findSelected(t, allowed)
 	if err != nil || key == "" {
 		return nil, 0, err
 	}
@@ -79,6 +79,27 @@ func (c *claimer) claimNext(t *state.Tx, allowed filter, rates []store.Rate) (ta
 		return nil, 0, err
 	}
 	return &store.Task{Record: &claimed.row.Record, Again: expired, Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed}, 0, nil
+}
+
+// findSelected is find, except that it releases an expired claim instead of returning it if the task
+// has expired or does not match. The task can then match as a pending one.
+func (c *claimer) findSelected(t *state.Tx, allowed filter) (key mapping.SortKey, expired bool, err error) {
+	o := c.o
+	for {
+		if key, expired, err = c.find(t, allowed); err != nil || !expired || o.Where.Selected() == `` {
+			return key, expired, err
+		}
+		change, before := o.Rows.Change().Status(store.Pending), t.Affected
+		if !o.CountsClaims() {
+			change.Set(o.Attempts, state.Increment(o.Mapping, o.Attempts, o.Quote(o.Attempts)))
+		}
+		switch err := o.Rows.Update(t, []mapping.SortKey{key}, change, mapping.Unless(o.Where.Selected())); {
+		case t.Rejected.Has(key):
+			return "", false, state.ErrRestart
+		case err != nil, t.Affected == before:
+			return key, true, err
+		}
+	}
 }
 
 // find is finder.next without the isolated tasks.

@@ -62,6 +62,7 @@ func claimOrderTerms(m *mapping.Mapping) (terms string) {
 func (f *finder) next(t *state.Tx, allowed filter) (key mapping.SortKey, expired bool, err error) {
 	m := f.m
 	where, args := allowed.where(m)
+	where += m.Where.Aged
 	if f.claimOrder != "" {
 		return f.nextInClaimOrder(t, where, args)
 	}
@@ -107,7 +108,7 @@ func (f *finder) nextInClaimOrder(t *state.Tx, where string, args []any) (key ma
 
 // expiredClaims returns the condition for expired claims. Its last placeholder is for withAge.
 func (f *finder) expiredClaims(where string) string {
-	return f.m.Where.Claimed + where + ` and ` + f.m.Times.Compare(f.m.ClaimedAt, `<=`, `?`)
+	return f.m.Where.Claimed + f.m.Where.Owned + where + ` and ` + f.m.Times.Compare(f.m.ClaimedAt, `<=`, `?`)
 }
 
 // withAge returns a copy of args with the argument of Times.Compare for times at least age ago.

@@ -67,6 +67,9 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 
 // checkMapping refuses a mapping that lacks what tasks need.
 func checkMapping(s *mapping.Spec) error {
+	if _, written := s.OnDelivery[s.ClaimedBy]; written {
+		return fmt.Errorf("rowstore: table %s: on_delivery.%s: workers need claimed_by to recognize the tasks that they have completed", s.Name, s.ClaimedBy)
+	}
 	var missing []string
 	for _, need := range []struct {
 		key    string
