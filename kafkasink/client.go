@@ -76,14 +76,9 @@ func newClient(cfg Config, tc *tlsfiles.Loader, limit func(topic string) int, on
 		kgo.WithLogger(c),
 		kgo.ProducerBatchMaxBytesFn(func(topic string) int32 { return int32(c.batchLimit(topic)) }),
 		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := cfg.dial(ctx, network, address)
+			conn, err := cfg.connect(ctx, tc, network, address)
 			if err != nil {
 				return nil, err
-			}
-			if tc != nil {
-				if conn, err = tc.Handshake(ctx, conn, address); err != nil {
-					return nil, err
-				}
 			}
 			return &fencedConn{Conn: conn, c: c}, nil
 		}),
@@ -91,6 +86,15 @@ func newClient(cfg Config, tc *tlsfiles.Loader, limit func(topic string) int, on
 	var err error
 	c.kc, err = kgo.NewClient(opts...)
 	return c, err
+}
+
+// connect opens a connection to a broker. It uses TLS unless tc is nil.
+func (c *Config) connect(ctx context.Context, tc *tlsfiles.Loader, network, address string) (net.Conn, error) {
+	conn, err := c.dial(ctx, network, address)
+	if err != nil || tc == nil {
+		return conn, err
+	}
+	return tc.Handshake(ctx, conn, address)
 }
 
 // batchLimit is the largest batch of a topic as this client has it.

@@ -19,11 +19,7 @@ func (s *Sink) handOver(c *call) {
 	c.client = cl
 	c.writes, c.answers, c.lost = cl.writes.Load(), cl.answers.Load(), cl.lost.Load()
 	places := s.destinations(c)
-	if s.cfg.Encoder != nil {
-		c.encode()
-	} else {
-		c.layOut()
-	}
+	c.buildRecords()
 	var solo *client
 	for i := range c.slots {
 		sl := &c.slots[i]
@@ -44,6 +40,19 @@ func (s *Sink) handOver(c *call) {
 	if solo != nil {
 		solo.stop()
 	}
+}
+
+// buildRecords fills the records of a call, whose topics must be set.
+func (c *call) buildRecords() {
+	if c.s.cfg.Encoder != nil {
+		c.encode()
+	} else {
+		c.layOut()
+	}
+}
+
+func (s *Sink) lacksCloudEventType(sl *slot) bool {
+	return sl.message().Type == "" && s.cfg.of(sl.rec.Topic).Format != "headers"
 }
 
 // warmUp waits until the library has loaded the partitions of a topic whose
@@ -101,7 +110,7 @@ func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone,
 	case !sl.call.b.MaySend():
 		s.refuse(sl, sink.LeaseExpired())
 		return false, false
-	case sl.message().Type == "" && s.cfg.of(topic).Format != "headers":
+	case s.lacksCloudEventType(sl):
 		s.refuse(sl, sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: sink.ErrCloudEventType})
 		return false, false
 	case s.refuseEncoded(sl, ti):

@@ -76,17 +76,24 @@ func (s *Sink) entry(m *sink.Message, body *payload) (*redis.XAddArgs, error) {
 		return nil, errNoName
 	}
 	values := make([]any, 0, 2*(10+len(m.Headers)))
+	fields(m, func(name, value string) { values = append(values, name, value) })
+	values = append(values, payloadField, body)
+	return &redis.XAddArgs{Stream: stream, MaxLen: s.cfg.MaxLen, Approx: s.cfg.MaxLen > 0, Values: values}, nil
+}
+
+const payloadField = "payload"
+
+// fields calls f for each field of a message's entry, except the payload.
+func fields(m *sink.Message, f func(name, value string)) {
 	sink.Headers(m, func(name, value string) {
-		if name == "payload" {
+		if name == payloadField {
 			name = sink.HeaderPrefix + name
 		}
-		values = append(values, name, value)
+		f(name, value)
 	})
 	if m.Key != "" {
-		values = append(values, "key", m.Key)
+		f("key", m.Key)
 	}
-	values = append(values, "payload", body)
-	return &redis.XAddArgs{Stream: stream, MaxLen: s.cfg.MaxLen, Approx: s.cfg.MaxLen > 0, Values: values}, nil
 }
 
 // send sends a wave, and tells what became of each message.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/verify/messages"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -24,6 +25,8 @@ type sinkDriver struct {
 	reach func(context.Context) error
 	// maxBytes is the configured size limit of a message, the broker's default, or 0 if there is none.
 	maxBytes int64
+	// compared is set if the sink implements readback.Sink. It names the sink's settings.
+	compared *messages.Keys
 }
 
 // OpenSink opens a destination's sink. A log destination without a file writes to stdout.

@@ -13,13 +13,17 @@ import (
 	"github.com/outrider-dev/outrider/internal/debezium"
 	"github.com/outrider-dev/outrider/internal/kafkalogin"
 	"github.com/outrider-dev/outrider/internal/tlsfiles"
+	"github.com/outrider-dev/outrider/internal/verify/messages"
 	"github.com/outrider-dev/outrider/kafkasink"
 	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 func kafkaDriver(c *config.Kafka, d config.Destination, log *slog.Logger) sinkDriver {
-	return sinkDriver{open: func() (sink.Sink, error) { return newKafka(c, d, log) }, maxBytes: cmp.Or(int64(c.MaxMessageBytes), 1<<20)}
+	return sinkDriver{
+		open: func() (sink.Sink, error) { return newKafka(c, d, log) }, maxBytes: cmp.Or(int64(c.MaxMessageBytes), 1<<20),
+		compared: &messages.Keys{Partitioner: "kafka.partitioner", Format: "kafka.format", EventSource: "kafka.event_source", Tombstones: "kafka.tombstones"},
+	}
 }
 
 func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (_ sink.Sink, err error) {

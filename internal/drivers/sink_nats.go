@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/verify/messages"
 	"github.com/outrider-dev/outrider/natssink"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -15,5 +16,5 @@ func natsDriver(c *config.NATS, d config.Destination, log *slog.Logger) sinkDriv
 		Token: c.Token.Reveal(), TokenSource: c.Token.Source(), TLSFirst: c.TLSFirst,
 		NKeyFile: string(c.NKeyFile), CredsFile: string(c.CredsFile), InboxPrefix: c.InboxPrefix, TLS: TLS(c.TLS), Logger: log,
 	}
-	return sinkDriver{open: func() (sink.Sink, error) { return natssink.New(cfg) }, validate: cfg.Validate, maxBytes: 1 << 20}
+	return sinkDriver{open: func() (sink.Sink, error) { return natssink.New(cfg) }, validate: cfg.Validate, maxBytes: 1 << 20, compared: &messages.Keys{}}
 }

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/verify/messages"
 	"github.com/outrider-dev/outrider/redissink"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -16,6 +17,7 @@ func redisDriver(c *config.Redis, d config.Destination, log *slog.Logger) sinkDr
 		Streams: d.Rules(), MaxLen: int64(c.MaxLen), Replicas: c.Replicas, Timeout: c.Timeout, MaxInFlight: c.MaxInFlight, TLS: TLS(c.TLS),
 	}
 	return sinkDriver{
+		compared: &messages.Keys{},
 		open: func() (sink.Sink, error) {
 			redissink.LogTo(log) // applies to the whole process, so validate omits it
 			return redissink.New(cfg)

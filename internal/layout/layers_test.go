@@ -21,13 +21,13 @@ var layers = []layer{
 	{"commands", `internal/(cli|demo)`},
 	{"daemon", `internal/daemon`},
 	{"drivers", `internal/drivers`},
-	{"program", `internal/(adopt(/.+)?|worker|pgcdc|debezium(/.+)?|follow|grants|kafkalogin)`},
+	{"program", `internal/(adopt(/.+)?|worker|pgcdc|debezium(/.+)?|follow|verify(/.+)?|grants|kafkalogin)`},
 	{"configuration", `internal/config`},
 	{"admin", `admin(/.+)?`},
 	{"operate", `ops|archive|relayprom|relayotel|internal/(opsdb|filter|timeseries)`},
 	{"engine", `relay|task|schema|[a-z]+store|[a-z]+sink|rowstore/internal/.+`},
 	{"support", `migrate|internal/(sqldb|storekit|streamscan|expiry|override|deliverylog|dbcheck|capture(/header)?|pauses|refusal|tlsfiles|pglogin|` +
-		`buildinfo|cause|completion|ctxtime|dburl|errtext|idfile|readahead|shell|textfile)`},
+		`buildinfo|cause|completion|ctxtime|dburl|errtext|idfile|readahead|readback|shell|textfile)`},
 	{"contract", `store|sink|route|secret|inbox|outriderpgx|internal/(redact|words)`},
 	{"root", `\.`},
 }

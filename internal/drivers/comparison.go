@@ -1,0 +1,76 @@
+package drivers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/readback"
+	"github.com/outrider-dev/outrider/internal/verify/messages"
+	"github.com/outrider-dev/outrider/schema"
+)
+
+// OpenComparison starts to compare the messages of a destination with those of another
+// publisher. It returns messages.ErrUnreadable if the destination's broker cannot be read.
+func OpenComparison(ctx context.Context, src config.Source, d config.Destination, o messages.Options, log *slog.Logger) (_ *messages.Comparison, err error) {
+	driver := sinkDriverOf(d, io.Discard, log)
+	if driver.compared == nil {
+		return nil, messages.ErrUnreadable
+	}
+	destination := messages.Destination{Match: d.Match, Routes: d.Rules(), Dialect: src.Dialect(), Keys: *driver.compared}
+	if d.Validates() && d.Validate != "warn" {
+		schemas, err := OpenSchemas(src.Schemas)
+		if err != nil {
+			return nil, err
+		}
+		destination.Encode = newReadOnlyEncoder(schemas, d).encode
+	}
+	if destination.Sink, err = driver.open(); err != nil {
+		return nil, Explain(err)
+	}
+	comparison, err := messages.Open(ctx, destination, o)
+	if err != nil {
+		_ = destination.Sink.Close(ctx) // nothing was sent
+		return nil, Explain(err)
+	}
+	return comparison, nil
+}
+
+// readOnlyEncoder applies a destination's schemas, but registers none.
+type readOnlyEncoder struct {
+	schemas     *Schemas
+	destination *config.Destination
+	delivery    schema.Delivery
+}
+
+func newReadOnlyEncoder(schemas *Schemas, d config.Destination) readOnlyEncoder {
+	if d.WireFormat != nil {
+		format := *d.WireFormat
+		format.Register = false
+		d.WireFormat = &format
+	}
+	return readOnlyEncoder{schemas, &d, schemas.Delivery(&d)}
+}
+
+func (e readOnlyEncoder) encode(ctx context.Context, r *outrider.Record, target string) (*outrider.Record, error) {
+	if e.schemas.Exempts(e.destination, r) {
+		return r, nil
+	}
+	for ctx.Err() == nil {
+		encoded, err := e.delivery.Validate(r, target)
+		switch {
+		case err == nil:
+			return encoded, nil
+		case errors.Is(err, schema.ErrLoading): // Validate has already waited briefly
+		case errors.As(err, new(*schema.UnavailableError)):
+			return nil, fmt.Errorf("cannot encode row %s: %w", r.Row, err)
+		default:
+			return nil, &readback.RejectedError{Err: err}
+		}
+	}
+	return nil, ctx.Err()
+}
