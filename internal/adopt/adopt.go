@@ -1,224 +1,150 @@
-// Package adopt looks at a table of events that a team has already, and works out how the
-// relay can serve it: which column is what, and what will go wrong. It changes nothing.
+// Package adopt infers the mapping of an existing outbox table, asks what the evidence cannot
+// decide, and reports risks. It changes nothing in the database.
+//
+// Package sample reads the table. An inference builds a draft from the Facts and the evidence,
+// and a review produces the findings for an inferred or configured mapping.
 package adopt
 
 import (
 	"cmp"
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// Report is what was found out about a table.
+// Report is the mapping of a table, with the open questions and the findings.
 type Report struct {
 	Table   rowstore.Table
 	Target  Target
-	Lines   []Line   // of the mapping, in order, with what speaks for each
-	Preset  string   // the library whose table it is; "": none that is known
-	Tasks   bool     // its rows ask for work, and have nothing to send: they are not for a relay
-	Notes   []string // what is kept beside the table, and what keeps two from sending an event
-	Rows    int64    // of a large table, how many of its rows were looked at; 0: all
+	Lines   []Line   // of the mapping, in order
+	Preset  string   // the library that owns the table, or ""
+	Tasks   bool     // the rows are tasks for a worker, not messages for a relay
+	Notes   []string // remarks on the mapping as a whole
+	Rows    int64    // the size of the sample, or 0 if it contains all rows
 	Finding []Finding
 
-	zoneAssumed bool // no row confirms Table.Zone
+	questions []Question
+	table     *sample.Table
+	facts     Facts // including the answers so far
 }
 
-// Line is one of the mapping.
-type Line struct {
-	Key, Value, Why string
-
-	list bool // Value is a YAML sequence
-}
-
-// Finding is a danger sign, with what it was seen by.
+// Finding is a risk, with its evidence.
 type Finding struct {
-	// Name identifies its kind, as no-index.
+	// Name identifies its kind, such as no-index.
 	Name string `json:"name"`
 	// What is wrong, and why that matters.
 	What string `json:"what"`
-	// Evidence is what was seen.
+	// Evidence is what was observed.
 	Evidence string `json:"evidence"`
-	// Fix is what to do; a statement, where there is one.
+	// Fix is what to do, as a statement if possible.
 	Fix string `json:"fix,omitempty"`
 }
 
-// look is what is known of a table while it is looked at.
-type look struct {
-	ctx      context.Context
-	db       *sql.DB
-	dialect  outrider.Dialect
-	name     string
-	schema   string // an expression, for MySQL
-	bare     string // the name without its schema
-	table    string // quoted
-	kind     string // table, partitioned or view
-	columns  []rowstore.Column
-	indexes  []index
-	slow     int  // queries that were ended
-	removed  bool // something removes rows
-	given    bool // the mapping was, and not worked out
-	used     map[string]bool
-	keepers  []keeper
-	sampled  rowSet
-	counters []string // columns that count attempts, mapped or not
-	// ambiguous is set if the user must choose the column that marks delivery.
-	ambiguous bool
-	// failedGuessed says that no row shows a word for failures: another column may tell of them.
-	failedGuessed bool
-	Report
+// Infer proposes a mapping from the facts, the table's definition and a bounded sample of its
+// rows. Report.Answer uses ctx and db again.
+func Infer(ctx context.Context, db *sql.DB, dialect outrider.Dialect, name string, facts Facts) (*Report, error) {
+	table, err := sample.Open(ctx, db, dialect, name)
+	if err != nil {
+		return nil, err
+	}
+	id, _ := chooseID(table.Columns)
+	if err := table.ReadRows(cmp.Or(facts.Table.ID, id)); err != nil {
+		return nil, fmt.Errorf("inspect table %s: %w", name, err)
+	}
+	r, err := propose(table, withLibrary(facts.clone(), table))
+	switch {
+	case err != nil:
+		return nil, err
+	case !r.HasMessages() && r.Table.Status == nil:
+		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s: no payload, event type or status column was recognized", name), "check the table name, or write the mapping manually; see docs/guides/adopting.md")
+	case facts.Tasks && r.Table.Status == nil && !r.asksForMarker():
+		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s for a worker: no status column was recognized", name), "omit --tasks to send the rows to an http destination")
+	}
+	return r, nil
 }
 
-// Look reads a table's definition and a bounded sample of its rows. An error says that it
-// is not there, or that nothing in it could be events.
+// Look is Infer without facts.
 func Look(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table string) (*Report, error) {
-	return inspect(ctx, db, dialect, table, false)
+	return Infer(ctx, db, dialect, table, Facts{})
 }
 
 // LookTasks is Look for a table whose rows are known to be tasks.
 func LookTasks(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table string) (*Report, error) {
-	return inspect(ctx, db, dialect, table, true)
+	return Infer(ctx, db, dialect, table, Facts{Tasks: true})
 }
 
-func inspect(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table string, tasks bool) (*Report, error) {
-	l, err := newLook(ctx, db, dialect, table)
-	if err != nil {
-		return nil, err
-	}
-	l.Tasks = tasks
-	if err := l.infer(); err != nil {
-		return nil, fmt.Errorf("inspect table %s: %w", table, err)
-	}
-	if !l.HasMessages() && l.Table.Status == nil {
-		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s: no payload, event type or status column was recognized", table), "check the table name, or write the mapping manually; see docs/guides/adopting.md")
-	}
-	if tasks && l.Table.Status == nil && !l.ambiguous {
-		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s for a worker: no status column was recognized", table), "omit --tasks to send the rows to an http destination")
-	}
-	return l.report()
+// propose infers and reviews a mapping from a sample that was already read.
+func propose(table *sample.Table, facts Facts) (*Report, error) {
+	r := &Report{table: table, facts: facts, Table: facts.clone().Table, Preset: facts.Library, Tasks: facts.Tasks,
+		Notes: slices.Clone(facts.Notes), Finding: slices.Clone(facts.Findings)}
+	r.Table.Name = table.Name
+	in := newInference(r)
+	in.run()
+	r.Lines = mappingLines(&r.Table, in.draft.reasons, r.questions)
+	return r, reviewReport(r, in.evidence, in.exclusions)
 }
 
-// Judge looks for danger signs of a mapping that there is, with its defaults filled in.
+// Judge reports the risks of a configured mapping, whose defaults must be filled in.
 func Judge(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore.Table) (*Report, error) {
-	l, err := newLook(ctx, db, dialect, t.Name)
+	table, err := sample.Open(ctx, db, dialect, t.Name)
 	if err != nil {
 		return nil, err
 	}
 	if err := rowstore.Check(ctx, db, dialect, t); err != nil {
 		return nil, err
 	}
-	l.Table, l.Tasks, l.given = t, t.Workers, true
-	for _, name := range named(&t) {
-		l.used[name] = true
-	}
-	if err := l.readSample(); err != nil {
+	if err := table.ReadRows(t.ID); err != nil {
 		return nil, fmt.Errorf("inspect table %s: %w", t.Name, err)
 	}
-	l.findKeepers()
-	return l.report()
+	r := &Report{table: table, Table: t, Tasks: t.Workers}
+	e := newEvidence(table, &r.Table)
+	e.configured = true
+	t.Except = nil // these columns are reviewed as exclusions
+	p := newPicker(e, mappedColumns(&t, table.Columns))
+	s := t.Status
+	return r, reviewReport(r, e, findExclusions(p, s != nil && s.Failed != "", s != nil && s.Publishing != ""))
 }
 
-// Same reports whether two names mean one table: one may be without the schema.
-func Same(ctx context.Context, db *sql.DB, dialect outrider.Dialect, one, other string) bool {
+// Same reports whether two names refer to one table. Either can omit the schema.
+func Same(ctx context.Context, pool *sql.DB, dialect outrider.Dialect, one, other string) bool {
 	if one == other || dialect == outrider.SQLite {
 		_, a := rowstore.CutName(one)
 		_, b := rowstore.CutName(other)
 		return strings.EqualFold(a, b)
 	}
-	l := &look{ctx: ctx, db: db, dialect: dialect}
+	db := sample.NewDB(ctx, pool, dialect)
 	if dialect == outrider.Postgres {
-		return l.number(`select (to_regclass(`+l.text(l.quoteTable(one))+`) = to_regclass(`+l.text(l.quoteTable(other))+`))::int`) == 1
+		return db.Number(`select (to_regclass(`+db.Literal(db.QuoteTable(one))+`) = to_regclass(`+db.Literal(db.QuoteTable(other))+`))::int`) == 1
 	}
-	schemas, _ := l.list(`select database()`) // without an answer they are two
-	whole := func(name string) string {
+	schemas, _ := db.Strings(`select database()`) // after an error, the names count as different
+	qualified := func(name string) string {
 		schema, table := rowstore.CutName(name)
 		return cmp.Or(schema, strings.Join(schemas, "")) + "." + table
 	}
-	return len(schemas) == 1 && whole(one) == whole(other)
+	return len(schemas) == 1 && qualified(one) == qualified(other)
 }
 
-func newLook(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table string) (*look, error) {
-	columns, err := rowstore.Columns(ctx, db, dialect, table)
-	if err != nil {
-		return nil, err
-	}
-	if len(columns) == 0 {
-		return nil, outrider.WithHint(fmt.Errorf("table %s does not exist, or this user cannot read it", table), "use SCHEMA.TABLE with the exact letter case, quote a name that contains a dot, and check the SELECT privilege")
-	}
-	l := &look{ctx: ctx, db: db, dialect: dialect, name: table, schema: "database()", columns: columns, used: map[string]bool{}}
-	l.table = l.quoteTable(table)
-	schema, bare := rowstore.CutName(table)
-	if l.bare = bare; schema != "" {
-		l.schema = l.text(schema)
-	}
-	l.Table.Name = table
-	for _, c := range columns {
-		if isNumber(c) && attemptsRole.names(c.Name) {
-			l.counters = append(l.counters, c.Name)
-		}
-	}
-	if err := errors.Join(l.readKind(), l.readIndexes()); err != nil {
-		return nil, fmt.Errorf("inspect table %s: %w", table, err)
-	}
-	return l, nil
+// HasMessages reports whether the rows have a payload or an event type to send.
+func (r *Report) HasMessages() bool {
+	return r.Table.Payload != "" || r.Table.Type != "" || r.Table.NoPayload || r.asks("payload") || r.asks("type")
 }
 
-func (l *look) report() (*Report, error) {
-	if err := l.findings(); err != nil {
-		return nil, fmt.Errorf("inspect table %s: %w", l.name, err)
-	}
-	l.Notes = slices.Concat(l.Notes, l.notes(), l.discardNote(), l.leftOut())
-	return &l.Report, nil
+// Configured reports whether the mapping came from a configuration instead of being inferred.
+func (r *Report) Configured() bool { return len(r.Lines) == 0 }
+
+// marksClaims reports whether claimed rows have their own status, even if its value is unknown.
+func (r *Report) marksClaims() bool {
+	s := r.Table.Status
+	return s != nil && (s.Publishing != "" || r.asks("status.publishing"))
 }
 
-// note puts a line into the mapping.
-func (l *look) note(key, value, why string) {
-	if value != "" {
-		l.Lines = append(l.Lines, Line{Key: key, Value: value, Why: why})
-	}
-}
-
-// find is the first column that bears one of some names and is of a kind that serves. An ending
-// _utc says what zone it is in, not what it is.
-func (l *look) find(serves func(rowstore.Column) bool, names ...string) *rowstore.Column {
-	for _, name := range names {
-		if c := l.first(func(c rowstore.Column) bool {
-			return strings.TrimSuffix(plain(c.Name), "utc") == name && (serves == nil || serves(c))
-		}); c != nil {
-			return c
-		}
-	}
-	return nil
-}
-
-// first is the first column that serves, of those that are nothing else.
-func (l *look) first(serves func(rowstore.Column) bool) *rowstore.Column {
-	for i := range l.columns {
-		c := &l.columns[i]
-		if !l.used[c.Name] && !strings.HasSuffix(c.Type, "[]") && serves(*c) {
-			l.used[c.Name] = true
-			return c
-		}
-	}
-	return nil
-}
-
-// plain is a name without what styles differ in: EventType, event_type and eventtype are one.
-func plain(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
-
-func isNumber(c rowstore.Column) bool { return c.Is("number") }
-func isText(c rowstore.Column) bool   { return c.Is("text") }
-
-// isTime reports whether a column can hold one. SQLite has no type for them.
-func (l *look) isTime(c rowstore.Column) bool {
-	return c.Is("time") || c.Is("number") || l.dialect == outrider.SQLite && c.Is("text")
-}
-
-func isID(c rowstore.Column) bool {
-	return c.Is("text") || c.Is("uuid") || c.Is("bytes")
+// holdsTasks reports whether rows are claimed and retried but have no message to send.
+func (r *Report) holdsTasks() bool {
+	return !r.HasMessages() && r.marksClaims() && r.Table.Attempts != ""
 }

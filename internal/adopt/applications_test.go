@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -69,7 +70,7 @@ func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file s
 	for _, match := range expectation.FindAllStringSubmatch(string(text), -1) {
 		want[match[1]] = match[2]
 	}
-	execScript(t, db, "drop table if exists "+(&look{dialect: dialect}).quote(want["table"])+";\n"+expectation.ReplaceAllString(string(text), ""))
+	execScript(t, db, "drop table if exists "+sqldb.For(dialect).Quote(want["table"])+";\n"+expectation.ReplaceAllString(string(text), ""))
 	r, err := Look(t.Context(), db, dialect, want["table"])
 	if err != nil {
 		t.Fatal(err)

@@ -2,296 +2,299 @@ package adopt
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"regexp"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-func (l *look) found(name, what, evidence, fix string) {
-	l.Finding = append(l.Finding, Finding{name, what, evidence, fix})
+// review produces the findings and notes for a mapping.
+type review struct {
+	subject
+	evidence   *evidence
+	report     *Report
+	exclusions []exclusion
+	cleaned    bool // a trigger or scheduled job deletes rows
 }
 
-// findings looks for danger signs, each by something that can be shown.
-func (l *look) findings() error {
-	t := &l.Table
-	if l.kind == "view" {
-		l.found("view", "the relay cannot use a view, because a view does not enforce unique ids", l.name+" is a view", "adopt the underlying table")
+func reviewReport(r *Report, e *evidence, exclusions []exclusion) error {
+	rv := &review{subject: e.subject, evidence: e, report: r, exclusions: exclusions}
+	if err := rv.run(); err != nil {
+		return fmt.Errorf("inspect table %s: %w", r.Table.Name, err)
+	}
+	r.Notes = slices.Concat(r.Notes, rv.notes(), rv.discardNote())
+	return nil
+}
+
+// NullPayloads names the finding for rows without a payload, which may stand for deletions.
+const NullPayloads = "null-payloads"
+
+func (rv *review) add(name, what, evidence, fix string) {
+	rv.report.Finding = append(rv.report.Finding, Finding{name, what, evidence, fix})
+}
+
+// run looks for danger signs, each by something that can be shown.
+func (rv *review) run() error {
+	t := rv.mapping
+	if rv.table.Kind == "view" {
+		rv.add("view", "the relay cannot use a view, because a view does not enforce unique ids", rv.table.Name+" is a view", "adopt the underlying table")
 		return nil
 	}
-	rows := int64(len(l.sampled))
-	if rows >= sampleRows {
-		l.Rows = rows
+	rows := int64(len(rv.table.Rows))
+	if rows >= sample.MaxRows {
+		rv.report.Rows = rows
 	}
-	if err := l.findRowSecurity(); err != nil {
+	if err := rv.findRowSecurity(); err != nil {
 		return err
 	}
-	l.findApplicationData()
-	l.findLargeObjects()
-	l.findTasks()
-	l.findNullPayloads()
-	l.findIndex()
-	l.findTwins()
-	l.findAgain()
-	if t.Status == nil && t.PublishedAt == "" && t.Delivered != "delete" && !l.ambiguous {
-		l.found("no-state", "no column records delivery, so every poll scans all rows", "columns: "+l.names(), l.insertOnlyAdvice())
+	rv.findApplicationData()
+	rv.findLargeObjects()
+	rv.findTasks()
+	rv.findNullPayloads()
+	rv.findIndex()
+	rv.findDuplicateIDs()
+	rv.findReusedIDs()
+	if t.Status == nil && t.PublishedAt == "" && t.Delivered != "delete" && !rv.report.asksForMarker() {
+		rv.add("no-state", "no column records delivery, so every poll scans all rows", "columns: "+rv.table.ColumnList(), rv.insertOnlyAdvice())
 	}
-	l.findHistory(rows)
+	rv.findHistory(rows)
 	if t.Attempts == "" {
-		l.found("no-attempts", "no attempt counter is mapped; the relay counts attempts in its own table", "columns: "+l.names(), "")
+		rv.add("no-attempts", "no attempt counter is mapped; the relay counts attempts in its own table", "columns: "+rv.table.ColumnList(), "")
 	}
-	if err := l.findWords(); err != nil {
+	if err := rv.findUnknownValues(); err != nil {
 		return err
 	}
-	l.findAmbiguousFailed()
-	l.findAbandoned()
-	l.findExcept()
-	l.findStuck()
-	if err := l.findJobs(); err != nil {
+	rv.findAmbiguousFailed()
+	rv.findAbandoned()
+	rv.findExcept()
+	rv.findStuck()
+	if err := rv.findJobs(); err != nil {
 		return err
 	}
-	l.findOld()
-	l.findGaps()
-	l.findOrder()
-	for _, c := range l.columns {
+	rv.findOldRows()
+	rv.findGaps()
+	rv.findOrder()
+	for _, c := range rv.table.Columns {
 		if c.Name == t.Payload && strings.EqualFold(c.Type, "jsonb") {
-			l.found("jsonb", "jsonb normalizes numbers, whitespace and key order, which invalidates signatures over the original text", c.Name+" has type jsonb", "if payloads are signed, use type json or text")
+			rv.add("jsonb", "jsonb normalizes numbers, whitespace and key order, which invalidates signatures over the original text", c.Name+" has type jsonb", "if payloads are signed, use type json or text")
 		}
 	}
-	l.findZone()
-	if err := l.findBonds(); err != nil {
+	rv.findZone()
+	if err := rv.findConstraints(); err != nil {
 		return err
 	}
-	if l.slow > 0 {
-		evidence := fmt.Sprintf("queries canceled after %[2]v: %[1]d", l.slow, patience)
-		if l.slow >= mostSlow {
+	if rv.db.Canceled > 0 {
+		evidence := fmt.Sprintf("queries canceled after %[2]v: %[1]d", rv.db.Canceled, sample.Timeout)
+		if rv.db.Canceled >= sample.MaxCanceled {
 			evidence += "; the remaining queries were skipped"
 		}
-		l.found("not-seen", "this report is incomplete, because the table is locked or too slow to read", evidence, "run adopt again when the database is less busy")
+		rv.add("not-seen", "this report is incomplete, because the table is locked or too slow to read", evidence, "run adopt again when the database is less busy")
 	}
 	return nil
 }
 
-// findTwins looks whether two rows can have one id.
-func (l *look) findTwins() {
-	i := slices.IndexFunc(l.columns, func(c rowstore.Column) bool { return c.Name == l.Table.ID })
-	if i < 0 || l.columns[i].Unique {
+// findDuplicateIDs looks whether two rows can have one id.
+func (rv *review) findDuplicateIDs() {
+	i := slices.IndexFunc(rv.table.Columns, func(c rowstore.Column) bool { return c.Name == rv.mapping.ID })
+	if i < 0 || rv.table.Columns[i].Unique {
 		return
 	}
-	id := l.quote(l.Table.ID)
-	fix := fmt.Sprintf("create unique index %s%s on %s (%s)", l.concurrently(), l.indexName("_id"), l.table, id)
+	id := rv.db.Quote(rv.mapping.ID)
+	fix := fmt.Sprintf("create unique index %s%s on %s (%s)", rv.concurrently(), rv.indexName("_id"), rv.table.Quoted, id)
 	switch {
-	case l.kind == "partitioned":
+	case rv.table.Kind == "partitioned":
 		fix = "create a unique index on " + id + " and the partition key"
-	case l.columns[i].Key:
+	case rv.table.Columns[i].Key:
 		fix = "set id to a column with its own unique index, or add an auto-increment column"
 	}
-	l.found("not-unique", "the relay refuses an id that is not unique, because marking one row could also mark another", "no single-column unique index on "+l.Table.ID, fix)
+	rv.add("not-unique", "the relay refuses an id that is not unique, because marking one row could also mark another", "no single-column unique index on "+rv.mapping.ID, fix)
 }
 
-// findAgain looks whether SQLite gives the ids of deleted rows to new ones. Where the mapping is
+// findReusedIDs looks whether SQLite gives the ids of deleted rows to new ones. Where the mapping is
 // there already and the first row is, too, nobody deletes any.
-func (l *look) findAgain() {
-	t := &l.Table
+func (rv *review) findReusedIDs() {
+	t := rv.mapping
 	rowid := func(c rowstore.Column) bool {
 		return c.Name == t.ID && c.Key && c.Unique && strings.EqualFold(c.Type, "integer")
 	}
-	if l.dialect != outrider.SQLite || t.EventID != "" || !slices.ContainsFunc(l.columns, rowid) ||
-		l.number(`select count(*) from sqlite_master where name = `+l.text(l.bare)+` collate nocase and sql like '%autoincrement%'`) > 0 ||
-		l.given && l.number(`select min(`+l.quote(t.ID)+`) from `+l.table) == 1 {
+	if rv.db.Dialect != outrider.SQLite || t.EventID != "" || !slices.ContainsFunc(rv.table.Columns, rowid) ||
+		rv.db.Number(`select count(*) from sqlite_master where name = `+rv.db.Literal(rv.table.BareName)+` collate nocase and sql like '%autoincrement%'`) > 0 ||
+		rv.evidence.configured && rv.db.Number(`select min(`+rv.db.Quote(t.ID)+`) from `+rv.table.Quoted) == 1 {
 		return
 	}
-	l.found("ids-again", "SQLite can reuse the id of a deleted row; consumers then drop the new event as a duplicate, and it inherits the old event's failures",
+	rv.add("ids-again", "SQLite can reuse the id of a deleted row; consumers then drop the new event as a duplicate, and it inherits the old event's failures",
 		t.ID+" is integer primary key without autoincrement, and event_id is not mapped", "map a column with unique event ids as event_id, or declare "+t.ID+" integer primary key autoincrement")
 }
 
-func (l *look) names() string {
-	var out []string
-	for _, c := range l.columns {
-		out = append(out, c.Name)
-	}
-	return strings.Join(out, ", ")
-}
-
-// findStuck looks for rows that somebody has had in hand for long. Where nobody wrote since
-// when, it was not before they were made.
-func (l *look) findStuck() {
-	t := &l.Table
-	if t.Status == nil || t.Status.Publishing == "" {
-		l.findLeft()
-		return
-	}
-	tell := func(age string, long int, seen, fix string) {
-		if n, among := l.inHand(age, long); n > 0 {
-			l.found("stuck", "rows were claimed but never completed, probably because a publisher crashed", countRows(n)+" "+seen+among, fix)
-		}
-	}
-	status := l.quote(t.Status.Column) + " = "
-	back := "stop all publishers, then run: update " + l.table + " set " + status + l.text(cmp.Or(t.Status.Pending, "...")) + " where " + status + l.text(t.Status.Publishing)
-	if t.ClaimedAt == "" {
-		tell(l.age(t.CreatedAt), 3600, "in status "+t.Status.Publishing+", created more than an hour ago", "the relay cannot recover these rows without claimed_at; "+back)
-		return
-	}
-	tell(l.age(t.ClaimedAt), 600, "in status "+t.Status.Publishing+" for more than ten minutes", "none needed: the relay recovers a row once claimed_at is older than stuck_after")
-	unknown := l.quote(t.ClaimedAt) + " is null"
-	tell("case when "+unknown+" then "+l.age(t.CreatedAt)+" end", 600, "in status "+t.Status.Publishing+" with no "+t.ClaimedAt+", created more than ten minutes ago", "the relay does not recover a row that has no claim time; "+back+" and "+unknown)
-}
-
-// inHand counts the rows in hand for which an age is greater than so many seconds.
-func (l *look) inHand(age string, long int) (n int64, among string) {
-	s := l.Table.Status
-	publishing := l.text(l.stored(s.Publishing))
-	from := fmt.Sprintf("(select %s as age from %s where %s = %s limit %d) s", age, l.table, l.quote(s.Column), publishing, sampleRows)
-	if !l.leads(s.Column) {
-		from, among = l.sample("case when "+l.word()+" = "+publishing+" then "+age+" end as age"), l.among()
-	}
-	return l.number(fmt.Sprintf("select count(*) from %s where age > %d", from, long)), among
-}
-
-// findLeft looks for rows that a column says somebody has in hand, though he has died.
-func (l *look) findLeft() {
-	for _, k := range l.keepers {
-		if !k.hand || !slices.Contains(l.Table.Except, k.Name) || !l.isTime(k.Column) {
-			continue
-		}
-		n := l.number(`select count(*) from ` + l.sample("case when "+l.pending()+" then "+l.age(k.Name)+" end as age") + ` where age > 600`)
-		if n > 0 {
-			l.found("stuck", "the relay skips rows that are still marked as claimed, probably by a publisher that crashed", fmt.Sprintf("%s is older than ten minutes in %s%s", k.Name, countRows(n), l.among()),
-				"set "+k.Name+" to NULL in rows that no publisher is processing")
-		}
-	}
-}
-
-// findOld looks for rows that were delivered long ago: if they are there, nobody cleans up.
-func (l *look) findOld() {
-	t := &l.Table
-	if t.CreatedAt == "" || l.removed {
-		return
-	}
-	const month = 30 * 86400
-	old := l.number(`select max(age) from ` + l.sample("case when "+l.delivered()+" then "+l.age(t.CreatedAt)+" end as age"))
-	if old > month {
-		l.found("no-retention", "no cleanup of delivered rows was found, so the table may grow without limit", fmt.Sprintf("a delivered row is %d days old%s", old/86400, l.among()), "choose a retention period, and delete older delivered rows in batches of about 1,000")
-	}
-}
-
-// findGaps looks for ids that are missing. Those that are not counted up, but made of the
-// time, are far apart.
-func (l *look) findGaps() {
-	i := slices.IndexFunc(l.columns, func(c rowstore.Column) bool { return c.Name == l.Table.ID && c.Is("number") })
-	if i < 0 || l.removed || l.Table.Delivered == "delete" || !l.leads(l.Table.ID) || l.outOfOrder(l.Table.ID, l.counted()) != "" {
-		return
-	}
-	id := l.quote(l.Table.ID)
-	steps := fmt.Sprintf("(select id - lag(id) over (order by id) as step from (select %s as id from %s order by %[1]s desc limit %[3]d) s) s", id, l.table, sampleRows)
-	rows := l.number("select count(*) from " + steps)
-	missing := l.number("select sum(step) / min(step) - count(step) from " + steps)
-	if missing > l.reserved(rows) && missing < 1000*rows {
-		l.found("gaps", "the ids have gaps, caused by deleted rows, rollbacks or ids allocated in blocks", fmt.Sprintf("%d missing among the %d highest ids", missing, rows), "verify that no job deletes undelivered rows")
-	}
-}
-
-// reserved is how many ids may be missing among so many rows though nothing was deleted. MySQL
-// takes them in blocks for an INSERT ... SELECT, each twice as large as the last: fewer are left
-// over than rows were written. Of the first block that is seen, most rows may be out of sight.
-func (l *look) reserved(rows int64) int64 {
-	const largest = 1<<16 - 1
-	switch {
-	case l.dialect != outrider.MySQL:
-		return 0
-	case rows >= sampleRows:
-		return rows + largest
-	}
-	return rows
-}
-
-// now is the default of a column that many rows have in common.
-var now = regexp.MustCompile(`(?i)\b(?:now\(\)|current_timestamp|localtimestamp|transaction_timestamp)`)
-
 // findOrder says where the order of events cannot be promised.
-func (l *look) findOrder() {
-	t := &l.Table
+func (rv *review) findOrder() {
+	t := rv.mapping
 	key := cmp.Or(t.Key, t.AggregateID, t.ID)
 	if t.Unordered || key == t.ID || strings.HasPrefix(key, "=") {
 		return
 	}
-	l.findIDOrder()
+	rv.findIDOrder()
 	if len(t.Order) == 0 {
-		if !slices.ContainsFunc(l.columns, func(c rowstore.Column) bool { return c.Name == t.ID && c.Is("number") }) {
-			l.found("no-order", "no column defines the order, so events with the same key can be delivered out of order", t.ID+" is not a sequential number, and order is not set",
+		if !slices.ContainsFunc(rv.table.Columns, func(c rowstore.Column) bool { return c.Name == t.ID && c.Is("number") }) {
+			rv.add("no-order", "no column defines the order, so events with the same key can be delivered out of order", t.ID+" is not a sequential number, and order is not set",
 				"add an identity or auto-increment column, and set order to it")
 		}
 		return
 	}
 	evidence := ""
-	if n := l.number(`select count(*) from (select k, o from ` + l.sample(l.quote(key)+" as k, "+l.quote(t.Order[0])+" as o") + ` group by k, o having count(*) > 1) x`); n > 0 {
-		evidence = fmt.Sprintf("duplicate (%s, %s) pairs: %d%s", key, t.Order[0], n, l.among())
-	} else if value := l.defaultOf(t.Order[0]); now.MatchString(value) {
+	if n := rv.db.Number(`select count(*) from (select k, o from ` + rv.table.Subquery(rv.db.Quote(key)+" as k, "+rv.db.Quote(t.Order[0])+" as o") + ` group by k, o having count(*) > 1) x`); n > 0 {
+		evidence = fmt.Sprintf("duplicate (%s, %s) pairs: %d%s", key, t.Order[0], n, rv.table.Scope())
+	} else if value := rv.table.Default(t.Order[0]); currentTime.MatchString(value) {
 		evidence = t.Order[0] + " is " + value + " by default, which is the same for all rows of a statement"
-		if l.dialect == outrider.Postgres {
+		if rv.db.Dialect == outrider.Postgres {
 			evidence = t.Order[0] + " is " + value + " by default, which is the same for all rows of a transaction"
 		}
 	}
 	if evidence != "" {
-		l.found("ties", "events with the same key can have equal order values; they are then delivered in id order, which may differ from insertion order", evidence, "add an identity or auto-increment column, and set order to it")
+		rv.add("ties", "events with the same key can have equal order values; they are then delivered in id order, which may differ from insertion order", evidence, "add an identity or auto-increment column, and set order to it")
 	}
 }
 
-// defaultOf is what the database gives to a column.
-func (l *look) defaultOf(column string) string {
-	query := `select dflt_value from pragma_table_xinfo(` + l.text(l.bare) + `) where name = ` + l.text(column)
-	switch l.dialect {
-	case outrider.Postgres:
-		query = `select pg_get_expr(d.adbin, d.adrelid) from pg_attrdef d join pg_attribute a on a.attrelid = d.adrelid and a.attnum = d.adnum
-			where d.adrelid = to_regclass(` + l.text(l.table) + `) and a.attname = ` + l.text(column)
-	case outrider.MySQL:
-		query = `select column_default from information_schema.columns where table_schema = ` + l.schema + ` and table_name = ` + l.text(l.bare) + ` and column_name = ` + l.text(column)
+// findIDOrder reports a mapping that orders events by a number that may not increase.
+func (rv *review) findIDOrder() {
+	t := rv.mapping
+	var evidence string
+	switch {
+	case len(t.Order) > 0 && t.Order[0] != t.ID:
+		evidence = rv.table.SequenceBlocks(t.Order[0])
+	case !isNumber(rv.table.Column(t.ID)):
+	case len(t.Order) > 0: // the user has confirmed that the application's ids increase
+		evidence = rv.evidence.outOfOrder(t.ID, rv.table.AutoIncrement())
+	default:
+		evidence = rv.evidence.orderDoubt(t.ID, rv.table.AutoIncrement())
 	}
-	values, _ := l.list(query) // what cannot be looked at is no finding
-	return strings.Join(values, "")
+	if evidence != "" {
+		rv.add("id-order", "events are ordered by a number that may not increase with each insert, so events with the same key can be delivered out of order", evidence,
+			"set order to a per-aggregate version or the creation time; if the application assigns increasing ids, set order: "+flowList(t.ID))
+	}
 }
 
-// notes say what is kept beside the table, what keeps two from sending an event, and what has
-// to be as it was for the outcome to be written.
-func (l *look) notes() []string {
-	t := &l.Table
-	if l.Tasks {
-		return l.taskNotes()
+// findNullPayloads ignores delivered rows whose payload may have been erased: all of them, unless
+// their event type never has a payload while another does.
+func (rv *review) findNullPayloads() {
+	t := rv.mapping
+	if t.Payload == "" || rv.report.Tasks {
+		return
 	}
-	var missing []string
-	for _, x := range [][2]string{{t.Attempts, "attempts"}, {t.Error, "error"}, {t.NextAttempt, "next_attempt"}, {t.ClaimedBy, "claimed_by"}, {t.ClaimedAt, "claimed_at"}} {
-		if x[0] == "" {
-			missing = append(missing, x[1])
+	isNull := func(r sample.Row) bool { _, set := r[t.Payload]; return !set }
+	rows := rv.evidence.pendingRows().Where(isNull)
+	if len(rows) == 0 && len(rv.table.Rows.Where(isNull)) < len(rv.table.Rows) {
+		for _, ofType := range rv.table.Rows.GroupBy(t.Type) {
+			if len(ofType.Where(isNull)) == len(ofType) {
+				rows = append(rows, ofType...)
+			}
 		}
 	}
-	var notes []string
-	if len(missing) > 0 {
-		notes = append(notes, "The mapping has no column for "+strings.Join(missing, ", ")+". The relay stores this state in outbox_row_exceptions and outbox_row_claims.")
+	if len(rows) == 0 {
+		return
 	}
-	renews, fence := "expires_at in outbox_row_relays", "the row is still pending"
-	if t.ClaimedAt != "" {
-		renews += " and " + t.ClaimedAt
+	evidence, filter := t.Payload+" is NULL in "+countRows(int64(len(rows)))+rv.table.Scope(), "a filter that selects them"
+	if types := slices.Sorted(maps.Keys(rows.GroupBy(t.Type))); types[0] != "" {
+		evidence += "; event types: " + strings.Join(types[:min(len(types), 5)], ", ")
+		filter = fmt.Sprintf("a filter such as %q", "type:"+types[0])
 	}
-	switch {
-	case t.ClaimedBy != "":
-		fence = t.ClaimedBy + " still identifies that lease"
-	case t.Status != nil && t.Status.Publishing != "":
-		fence = t.Status.Column + " is still " + t.Status.Publishing
-	case t.Version != "":
-		fence = t.Version + " is unchanged"
-	}
-	return append(notes, "During delivery, the relay renews "+renews+". It records the result only if it still holds its lease in outbox_row_leases and "+fence+".")
+	rv.add(NullPayloads, "a row without a payload is sent with an empty body, which does not delete its key from a compacted Kafka topic", evidence,
+		"are these rows deletions? If so, set kafka.tombstones in the destination to "+filter)
 }
 
-// discardNote points out that a discarded row looks delivered unless it has a status of its own.
-func (l *look) discardNote() []string {
-	s := l.Table.Status
-	if s == nil || s.Published == "" || l.Table.Delivered == "delete" || s.Discarded != "" && s.Discarded != s.Published {
+// findRowSecurity reports policies that restrict the relay. A configured mapping is checked with
+// the relay's own role; otherwise that role is unknown.
+func (rv *review) findRowSecurity() error {
+	if rv.db.Dialect != outrider.Postgres || rv.db.Number(`select relrowsecurity::int from pg_class where oid = to_regclass(`+rv.db.Literal(rv.table.Quoted)+`)`) == 0 {
 		return nil
 	}
-	return []string{"outrider skip and discard set " + s.Column + " to " + s.Published + ", as if the row had been delivered. " +
-		"If the column accepts another value, map it as status.discarded."}
+	switch err := rowstore.CheckRowSecurity(rv.db.Context, rv.db.Pool, *rv.mapping); {
+	case errors.Is(err, rowstore.ErrRowSecurity):
+		rv.add("row-security", "row-level security restricts this role, so the relay cannot deliver all events and this report may be incomplete", err.Error(), outrider.Hint(err))
+	case err != nil:
+		return err
+	case !rv.evidence.configured:
+		rv.add("row-security", "row-level security is enabled; it does not restrict this role, but may restrict the relay's role", "pg_class.relrowsecurity is true for "+rv.table.Name,
+			"run adopt --check -c FILE with the relay's role; if that role is restricted: alter role ROLE bypassrls")
+	}
+	return nil
+}
+
+func (rv *review) findLargeObjects() {
+	if mode := rv.mapping.LargeObjects; mode == "read" || mode == "none" {
+		return
+	}
+	if column, _ := rv.evidence.largeObjectColumn(); column != "" {
+		rv.add("large-object", "column "+column+" appears to refer to large objects; the relay refuses to send such references", "some of its values are in pg_largeobject_metadata",
+			"set large_objects: read to send the objects' content, or large_objects: none if the numbers are the data")
+	}
+}
+
+func countRows(n int64) string {
+	if n == 1 {
+		return "1 row"
+	}
+	return fmt.Sprintf("%d rows", n)
+}
+
+// findTasks looks for rows that ask for work rather than have something to send.
+func (rv *review) findTasks() {
+	t := rv.mapping
+	if lib := known(rv.table.Columns); lib.jobs {
+		rv.add("jobs", "the rows are "+lib.name+" jobs; the relay would send them to a destination and mark them as done without running them",
+			"columns: "+rv.table.ColumnList(), "adopt this table only if the consumer runs the jobs")
+		return
+	}
+	if rv.report.Tasks || t.NoPayload || t.Payload != "" || !rv.evidence.configured && rv.report.HasMessages() {
+		return
+	}
+	const what = "a relay would send empty messages and mark the rows as delivered"
+	if rv.report.Tasks = rv.report.holdsTasks(); !rv.report.Tasks {
+		rv.add("no-payload", "no payload column was recognized; "+what, "columns: "+rv.table.ColumnList(), "set payload to the column that holds the message, or no_payload: true to send empty messages; if the rows are tasks, see docs/guides/tasks.md")
+		return
+	}
+	fix := "process them with a workers section or the Go package task, not with a destination; see docs/guides/tasks.md"
+	if t.Status.Failed == "" || t.ClaimedAt == "" {
+		fix += "; the mapping must include status.failed and claimed_at"
+	}
+	rv.add("tasks", "the rows are tasks, not messages; "+what, "no payload or event type among the columns "+rv.table.ColumnList(), fix)
+}
+
+// findZone tells of times without zone: where the mapping is given, if it has another one than
+// they seem to be in.
+func (rv *review) findZone() {
+	const what = "timestamps without a time zone are misread unless zone matches the zone that the application writes"
+	better := map[outrider.Dialect]string{outrider.Postgres: "; use timestamptz for new tables", outrider.MySQL: "; use timestamp for new tables"}
+	for _, x := range rv.report.Lines {
+		if x.Key == "zone" && x.Value != "" && len(rv.evidence.timeColumns("naive")) > 0 {
+			rv.add("no-zone", what, x.Why, "verify the zone setting"+better[rv.db.Dialect])
+		}
+	}
+	if names := rv.evidence.timeColumns("naive"); rv.evidence.configured && len(names) > 0 {
+		if zone, why, support := rv.evidence.zone(names); rv.db.UTCOffset(zone) > rv.db.UTCOffset(rv.mapping.Zone) || support != zoneLowerBound && rv.db.UTCOffset(zone) != rv.db.UTCOffset(rv.mapping.Zone) {
+			rv.add("no-zone", what+"; the mapping uses "+rv.mapping.Zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why, "if the application writes times in "+zone+", set zone to that value")
+		}
+	}
+}
+
+// findApplicationData checks the written columns of a configured mapping.
+func (rv *review) findApplicationData() {
+	t := rv.mapping
+	for _, x := range []struct{ role, column string }{
+		{"published_at", t.PublishedAt}, {"attempts", t.Attempts}, {"error", t.Error}, {"next_attempt", t.NextAttempt},
+		{"claimed_by", t.ClaimedBy}, {"claimed_at", t.ClaimedAt}, {"version", t.Version},
+	} {
+		if !rv.evidence.configured || x.column == "" {
+			continue
+		}
+		if reason := rv.evidence.applicationData(x.role, rv.table.Column(x.column)); reason != "" {
+			rv.add("application-data", "the relay overwrites column "+x.column+", which appears to hold application data", reason,
+				"remove "+x.role+" from the mapping, unless the column only tracks delivery")
+		}
+	}
 }

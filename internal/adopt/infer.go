@@ -4,160 +4,213 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// infer works out the mapping: names that people give such columns, types that could serve,
-// and for the status the words that there are.
-func (l *look) infer() error {
-	t := &l.Table
-	l.note("name", l.name, "")
-	l.inferID()
-	if err := l.readSample(); err != nil {
-		return err
+// inference completes a mapping from the facts, the column names and the evidence.
+type inference struct {
+	subject
+	evidence   *evidence
+	picker     *picker
+	draft      *draft
+	report     *Report
+	exclusions []exclusion
+}
+
+func newInference(r *Report) *inference {
+	e := newEvidence(r.table, &r.Table)
+	used := mappedColumns(&r.Table, r.table.Columns)
+	for name := range r.facts.Ignored {
+		used[name] = true
 	}
-	l.inferEventID()
-	orderLine, counted := len(l.Lines), l.counted()
+	return &inference{subject: e.subject, evidence: e, picker: newPicker(e, used), report: r,
+		draft: &draft{report: r, facts: &r.facts, reasons: r.facts.clone().Why}}
+}
+
+// run infers the roles in an order that lets the most distinctive ones pick their columns first.
+func (in *inference) run() {
+	t := in.mapping
+	for _, q := range in.draft.facts.Questions {
+		in.draft.add(q)
+	}
+	in.inferID()
+	in.inferEventID()
+	counted := in.table.AutoIncrement()
 	for _, name := range counted {
-		l.used[name] = true
+		in.picker.used[name] = true
 	}
-	l.inferTarget()
-	l.inferSubject()
-	l.inferPayload()
-	l.take(&t.ContentType, "content_type", "", contentTypeRole, ofType(isText))
-	l.take(&t.Headers, "headers", "JSON object of message headers", headersRole, l.asHeaders)
-	l.inferCreationTime()
-	lib := known(l.columns)
-	l.Preset = lib.name
-	l.inferState(lib)
-	l.inferThing()
-	if t.AggregateID == "" && t.Key == "" {
-		t.Key = l.Target.RoutingKey
-		l.note("key", t.Key, "events with the same key are delivered in order")
+	in.inferTarget()
+	in.inferSubject()
+	in.inferPayload()
+	in.take("content_type", "", contentTypeRole, ofType(isText))
+	in.take("headers", "JSON object of message headers", headersRole, in.picker.asHeaders)
+	in.inferCreationTime()
+	in.inferState()
+	in.inferEntity()
+	if routingKey := in.report.Target.RoutingKey; t.AggregateID == "" && !t.Unordered {
+		in.set("key", routingKey, keyComment)
 	}
-	l.inferRemainingPayload()
-	l.inferBinaryContent()
-	l.inferLargeObjects()
-	if column, why := l.chooseOrder(counted); column != "" {
+	in.inferRemainingPayload()
+	in.inferBinaryContent()
+	in.inferLargeObjects()
+	if column, why := in.chooseOrder(counted); column != "" && in.draft.open("order") {
 		t.Order = []string{column}
-		l.Lines = slices.Insert(l.Lines, orderLine, Line{Key: "order", Value: flowList(column), Why: why, list: true})
+		in.draft.explain("order", why)
 	}
-	l.takeWritten(&t.Version, "version", "optimistic lock; the relay increments it with each update", versionRole, func(c rowstore.Column) bool {
+	in.takeWritten("version", "optimistic lock; the relay increments it with each update", versionRole, func(c rowstore.Column) bool {
 		return isNumber(c) && !strings.HasPrefix(plain(c.Name), "event") && !strings.HasPrefix(plain(c.Name), "message")
 	})
-	if t.AggregateID == "" && t.Key == "" {
-		why := "events may be delivered in any order: no ordering key was recognized" + l.maybeKeys()
-		t.Unordered = true
-		t.Order = nil
-		l.Lines = slices.DeleteFunc(l.Lines, func(x Line) bool { return x.Key == "order" })
-		l.note("unordered", "true", why)
-		l.findNoKey()
-	}
-	l.askForTaskState()
-	l.inferTimes()
-	return nil
+	in.inferUnordered()
+	in.askForTaskState()
+	in.inferTimes()
+	in.draft.sortQuestions()
 }
 
-func (l *look) inferEventID() {
+// set maps a key that names a column, unless the key is known or the value is empty.
+func (in *inference) set(key, value, why string) {
+	if value != "" && in.draft.open(key) {
+		*settingOf(key).column(in.mapping) = value
+		in.picker.used[value] = true
+		in.draft.explain(key, why)
+	}
+}
+
+// take maps the best column for a role that the relay only reads.
+func (in *inference) take(key, why string, r role, weigh weigher) {
+	if !in.draft.open(key) {
+		return
+	}
+	if c := in.picker.pick(r, weigh); c != nil {
+		in.set(key, c.Name, r.qualify(c.Name, why))
+	}
+}
+
+func (in *inference) inferID() {
+	id, why := chooseID(in.table.Columns)
+	in.set("id", id, why)
+}
+
+// chooseID returns the column that identifies a row, and why.
+func chooseID(columns []rowstore.Column) (name, why string) {
+	keys := 0
+	for _, c := range columns {
+		if c.Key {
+			keys++
+		}
+	}
+	// A part of a composite key, such as a tenant, can be equal in many rows.
+	for _, rule := range []struct {
+		why   string
+		match func(rowstore.Column) bool
+	}{
+		{"primary key", func(c rowstore.Column) bool { return c.Key && keys == 1 }},
+		{"part of the primary key", func(c rowstore.Column) bool { return c.Key && c.Unique && plain(c.Name) == "id" }},
+		{"unique and NOT NULL", func(c rowstore.Column) bool { return c.Unique && !c.Null && (isNumber(c) || isID(c)) }},
+		{"part of the primary key", func(c rowstore.Column) bool { return c.Key && plain(c.Name) == "id" }},
+		{"part of the primary key", func(c rowstore.Column) bool { return c.Key }},
+	} {
+		if i := slices.IndexFunc(columns, rule.match); i >= 0 {
+			return columns[i].Name, rule.why + " (" + columns[i].Type + ")"
+		}
+	}
+	for _, name := range []string{"id", "eventid", "messageid"} {
+		if i := slices.IndexFunc(columns, func(c rowstore.Column) bool { return plain(c.Name) == name }); i >= 0 {
+			return columns[i].Name, "the table has no primary key; this column needs a unique index"
+		}
+	}
+	return "", ""
+}
+
+func (in *inference) inferEventID() {
 	const why = "consumers use it to detect duplicates"
-	t := &l.Table
-	l.take(&t.EventID, "event_id", why, eventIDRole, l.asEventID)
-	if t.EventID == "" && isNumber(l.column(t.ID)) {
-		l.take(&t.EventID, "event_id", why, idempotencyRole, ofType(func(c rowstore.Column) bool { return c.Unique && isID(c) }))
+	t := in.mapping
+	in.take("event_id", why, eventIDRole, in.picker.asEventID)
+	if t.EventID == "" && isNumber(in.table.Column(t.ID)) {
+		in.take("event_id", why, idempotencyRole, ofType(func(c rowstore.Column) bool { return c.Unique && isID(c) }))
 	}
 }
 
-func (l *look) inferCreationTime() {
-	t := &l.Table
-	if l.take(&t.CreatedAt, "created_at", "", createdRole, l.asCreationTime); t.CreatedAt != "" {
+func (in *inference) inferCreationTime() {
+	if in.take("created_at", "", createdRole, in.picker.asCreationTime); in.mapping.CreatedAt != "" || !in.draft.open("created_at") {
 		return
 	}
 	// Some libraries regard an event as sent once the application has stored it.
-	if c := l.find(func(c rowstore.Column) bool { return l.isTime(c) && (!c.Null || known(l.columns).name != "") }, "publicationdate", "senttime"); c != nil {
-		t.CreatedAt = c.Name
-		l.note("created_at", c.Name, "")
+	onInsert := func(c rowstore.Column) bool { return in.table.CanHoldTime(c) && (!c.Null || in.report.Preset != "") }
+	if c := in.picker.find(onInsert, "publicationdate", "senttime"); c != nil {
+		in.set("created_at", c.Name, "")
 	}
 }
 
-func (l *look) inferID() {
-	take := func(why string, serves func(rowstore.Column) bool) bool {
-		i := slices.IndexFunc(l.columns, serves)
-		if i >= 0 {
-			c := l.columns[i]
-			l.Table.ID, l.used[c.Name] = c.Name, true
-			l.note("id", c.Name, why+" ("+c.Type+")")
-		}
-		return i >= 0
+// inferState maps the columns that record the progress of delivery.
+func (in *inference) inferState() {
+	t := in.mapping
+	for _, c := range in.table.Columns {
+		in.picker.used[c.Name] = in.picker.used[c.Name] || c.Generated // the relay writes the following roles
 	}
-	single := 0
-	for _, c := range l.columns {
-		if c.Key {
-			single++
-		}
-	}
-	// Part of a key is the same in many rows, as a tenant's number is.
-	if single == 1 && take("primary key", func(c rowstore.Column) bool { return c.Key }) ||
-		take("part of the primary key", func(c rowstore.Column) bool { return c.Key && c.Unique && plain(c.Name) == "id" }) ||
-		take("unique and NOT NULL", func(c rowstore.Column) bool { return c.Unique && !c.Null && (isNumber(c) || isID(c)) }) ||
-		take("part of the primary key", func(c rowstore.Column) bool { return c.Key && plain(c.Name) == "id" }) ||
-		take("part of the primary key", func(c rowstore.Column) bool { return c.Key }) {
-		return
-	}
-	if c := l.find(nil, "id", "eventid", "messageid"); c != nil {
-		l.Table.ID = c.Name
-		l.note("id", c.Name, "the table has no primary key; this column needs a unique index")
-	}
-}
-
-// counted are the columns that the database itself counts up. In SQLite that is the id alone.
-func (l *look) counted() []string {
-	var query string
-	switch l.dialect {
-	case outrider.Postgres:
-		query = `select a.attname from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
-			where a.attrelid = to_regclass(` + l.text(l.table) + `) and a.attnum > 0 and (a.attidentity <> '' or pg_get_expr(d.adbin, d.adrelid) like 'nextval(%')`
-	case outrider.MySQL:
-		query = `select column_name from information_schema.columns where table_schema = ` + l.schema + ` and table_name = ` + l.text(l.bare) + ` and extra like '%auto_increment%'`
-	default:
-		if i := slices.IndexFunc(l.columns, l.isRowID); i >= 0 {
-			return []string{l.columns[i].Name}
-		}
-		return nil
-	}
-	names, _ := l.list(query) // without an answer names of columns tell
-	return names
-}
-
-// inferState finds what tells of an event's state. lib is the library whose table it is.
-func (l *look) inferState(lib library) {
-	t := &l.Table
-	for _, c := range l.columns {
-		l.used[c.Name] = l.used[c.Name] || c.Generated // what follows is written to
-	}
-	l.inferMarker(lib)
-	l.askForRunningStatus(lib)
-	attempts := l.takeWritten(&t.Attempts, "attempts", "the relay writes the attempt count", attemptsRole, isNumber)
-	if attempts != nil && l.marksClaims() && strings.Contains(plain(attempts.Name), "attempt") {
+	status := &statusInference{subject: in.subject, evidence: in.evidence, picker: in.picker, draft: in.draft}
+	in.inferDeliveryTime(status.run())
+	in.askForRunningStatus()
+	in.takeWritten("attempts", "the relay writes the attempt count", attemptsRole, isNumber)
+	if in.report.marksClaims() && strings.Contains(plain(t.Attempts), "attempt") && in.draft.open("attempts_count") {
 		t.AttemptsCount = "claims"
-		l.note("attempts_count", "claims", "assumes that every attempt is counted; use failures if only failed attempts are")
+		in.draft.explain("attempts_count", "assumes that every attempt is counted; use failures if only failed attempts are")
 	}
-	l.takeWritten(&t.Error, "error", "the relay writes the last delivery error", errorRole, isText)
+	in.takeWritten("error", "the relay writes the last delivery error", errorRole, isText)
 	const retry = "the relay writes the time of the next retry"
-	if l.takeWritten(&t.NextAttempt, "next_attempt", retry, nextAttemptRole, l.isTime) == nil && attempts != nil {
-		l.takeWritten(&t.NextAttempt, "next_attempt", retry, availableRole, func(c rowstore.Column) bool {
-			return l.isTime(c) && plain(c.Name) == "runat" || l.isRetryTime(c)
+	if in.takeWritten("next_attempt", retry, nextAttemptRole, in.table.CanHoldTime); t.NextAttempt == "" && t.Attempts != "" {
+		in.takeWritten("next_attempt", retry, availableRole, func(c rowstore.Column) bool {
+			return in.table.CanHoldTime(c) && plain(c.Name) == "runat" || in.picker.isRetryTime(c)
 		})
 	}
-	l.take(&t.AvailableAt, "available_at", "earliest delivery time", availableRole, l.asSchedule)
-	if l.marksClaims() {
-		l.takeWritten(&t.ClaimedBy, "claimed_by", "the relay writes its lease id when it claims a row", claimedByRole, isText)
-		l.takeWritten(&t.ClaimedAt, "claimed_at", "the relay writes the claim time", claimedAtRole, l.isTime)
+	in.take("available_at", "earliest delivery time", availableRole, in.picker.asSchedule)
+	if in.report.marksClaims() {
+		in.takeWritten("claimed_by", "the relay writes its lease id when it claims a row", claimedByRole, isText)
+		in.takeWritten("claimed_at", "the relay writes the claim time", claimedAtRole, in.table.CanHoldTime)
 	}
-	l.inferExcept()
-	l.askForHiddenState()
-	if t.Status == nil && t.PublishedAt == "" && !l.ambiguous {
+	in.inferExcept(t.Status != nil && t.Status.Failed != "" && !status.failedAssumed)
+	status.askForHiddenState()
+	if t.Status == nil && t.PublishedAt == "" && !in.report.asksForMarker() && in.draft.open("delivered") {
 		t.Delivered = "note"
-		l.note("delivered", "note", "no column records delivery, so the relay stores delivered ids in its own table; use delete to remove delivered rows instead")
+		in.draft.explain("delivered", "no column records delivery, so the relay stores delivered ids in its own table; use delete to remove delivered rows instead")
+	}
+}
+
+func (in *inference) inferExcept(statusFails bool) {
+	if !in.draft.open("except") {
+		return
+	}
+	in.exclusions = findExclusions(in.picker, statusFails, in.report.marksClaims())
+	for _, x := range in.exclusions {
+		if x.usable() {
+			in.mapping.Except = append(in.mapping.Except, x.Name)
+			in.draft.explain("except."+x.Name, x.why)
+		}
+	}
+}
+
+// inferTimes sets the zone of timestamps without one, and the unit of numeric times.
+func (in *inference) inferTimes() {
+	t, client := in.mapping, in.draft.facts.clientZone
+	switch names := in.evidence.timeColumns("naive"); {
+	case !in.draft.open("zone"):
+	case len(names) > 0:
+		zone, why, support := in.evidence.zone(names)
+		t.Zone, why = zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why
+		in.draft.explain("zone", why)
+		q := Question{Key: "zone", Text: "In which time zone does the application write timestamps?", Evidence: []string{why}, Choices: []Choice{{Answer: yamlValue(zone)}}}
+		if support == zoneAssumed && client != "" && client != zone {
+			q.Text, q.Default = q.Text+" The JDBC URL names "+client+".", yamlValue(client)
+			q.Choices = append(q.Choices, Choice{Answer: q.Default})
+		}
+		if support == zoneLowerBound || q.Default != "" {
+			in.draft.ask(q)
+		}
+	case client != "":
+		t.Zone = "UTC"
+		in.draft.explain("zone", "the JDBC URL names "+client+", but no mapped column stores a local time")
+	}
+	if names := in.evidence.timeColumns("number"); len(names) > 0 && in.draft.open("unit") {
+		t.Unit = in.evidence.unitOf(names[0])
+		in.draft.explain("unit", "assumed unit of the Unix time in "+strings.Join(names, ", "))
 	}
 }

@@ -3,6 +3,7 @@ package adopt
 import (
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -51,4 +52,21 @@ func known(columns []rowstore.Column) (best library) {
 		}
 	}
 	return best
+}
+
+// withLibrary adds what is known about the library that owns a table.
+func withLibrary(facts Facts, table *sample.Table) Facts {
+	lib := known(table.Columns)
+	facts.Library = lib.name
+	if lib.status != nil && facts.Table.Status == nil {
+		facts.Table.Status = lib.status
+		facts.None = append(facts.None, "status.publishing")
+		facts.Why["status"] = "status values of " + lib.name
+	}
+	for _, c := range table.Columns {
+		if plain(c.Name) == lib.lock {
+			facts.Table.Version, facts.Why["version"] = c.Name, "optimistic lock; the relay increments it with each update"
+		}
+	}
+	return facts
 }

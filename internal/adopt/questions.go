@@ -1,31 +1,77 @@
 package adopt
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
 
-// required begins the comment of a line that the user must complete.
-const required = "required: "
+// None is the answer that leaves a key without a value.
+const None = "none"
 
-// ask adds a line without a value, which makes the configuration invalid until it is completed.
-func (l *look) ask(key, question string) {
-	l.Lines = append(l.Lines, Line{Key: key, Why: required + question})
+// Question is a part of the mapping that the evidence cannot decide.
+type Question struct {
+	// Key is the mapping key that takes the answer, such as where or status.pending. A report has
+	// at most one question per key.
+	Key string `json:"key"`
+	// Text is the question.
+	Text string `json:"text"`
+	// Evidence has one line per observation, with counts and shortened sample values.
+	Evidence []string `json:"evidence,omitempty"`
+	// Choices are the likely answers. Any other value of the key is also accepted.
+	Choices []Choice `json:"choices,omitempty"`
+	// Default is the Answer of the most likely choice, or "" if there is none.
+	Default string `json:"default,omitempty"`
 }
 
-// Questions returns the lines of the mapping that the user must complete.
-func (r *Report) Questions() []Line {
-	return slices.DeleteFunc(slices.Clone(r.Lines), func(x Line) bool { return x.Value != "" || x.Key == "status" || x.Key == "except" })
+// Choice is a possible answer to a question.
+type Choice struct {
+	// Answer is the key's value in YAML, or None. Pass it to Report.Answer.
+	Answer string `json:"answer"`
+	// Label describes the effect.
+	Label string `json:"label,omitempty"`
+	// Mapping is the line that the choice yields.
+	Mapping string `json:"mapping"`
+}
+
+// Questions returns the open questions, in the order in which they should be asked.
+func (r *Report) Questions() []Question { return slices.Clone(r.questions) }
+
+// Answer sets a key and infers the rest of the report again, which can remove and add questions.
+// The answer is None or the key's value as in a configuration file; a condition needs no quotes.
+// If the answer is invalid, the report is unchanged. Changes that the caller made to it are lost.
+func (r *Report) Answer(key, answer string) error {
+	facts := r.facts.clone()
+	if err := facts.set(key, strings.TrimSpace(answer), r.table); err != nil {
+		return fmt.Errorf("invalid answer for %s: %w", key, err)
+	}
+	facts.Why[key] = "your answer"
+	facts.Questions = slices.DeleteFunc(slices.Clone(facts.Questions), func(q Question) bool { return q.Key == key })
+	return r.revise(facts)
+}
+
+// ConsiderClientZone adjusts an inferred mapping to the time zone that a JDBC URL names, if any.
+// A configuration with such a URL must set zone.
+func (r *Report) ConsiderClientZone(zone string) error {
+	if zone == "" || r.Configured() {
+		return nil
+	}
+	facts := r.facts.clone()
+	facts.clientZone = zone
+	return r.revise(facts)
+}
+
+func (r *Report) revise(facts Facts) error {
+	revised, err := propose(r.table, facts)
+	if err == nil {
+		*r = *revised
+	}
+	return err
 }
 
 func (r *Report) asks(key string) bool {
-	return slices.ContainsFunc(r.Questions(), func(x Line) bool { return strings.TrimSpace(x.Key) == key })
+	return slices.ContainsFunc(r.questions, func(q Question) bool { return q.Key == key })
 }
 
-// HasMessages reports whether the rows have a payload or an event type to send.
-func (r *Report) HasMessages() bool {
-	return r.Table.Payload != "" || r.Table.Type != "" || r.asks("payload")
-}
-
-// Configured reports whether the mapping came from a configuration instead of being inferred.
-func (r *Report) Configured() bool { return len(r.Lines) == 0 }
+// asksForMarker reports whether the user must choose the column that records delivery.
+func (r *Report) asksForMarker() bool { return r.asks("status.column") || r.asks("published_at") }

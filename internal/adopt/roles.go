@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -57,115 +58,129 @@ var (
 	topicValue    = regexp.MustCompile(`^[A-Za-z]\w*(?:[.:_-][A-Za-z]\w*)+$`)
 )
 
-// allValues reports whether a column has sampled values and all of them match.
-func (l *look) allValues(c rowstore.Column, pattern *regexp.Regexp) bool {
-	rows := l.sampled.where(func(r sampleRow) bool { return r.has(c.Name) })
-	return len(rows) > 0 && !slices.ContainsFunc(rows, func(r sampleRow) bool { return !pattern.MatchString(r[c.Name]) })
+// asUnnamedStatus accepts a column of any name if its default, values and index all fit a status.
+// SENT is not enough, because it also describes invoices and parcels.
+func (p *picker) asUnnamedStatus(c rowstore.Column) int {
+	if !isText(c) || !p.table.Indexed(c) || stateOf(p.table.DefaultValue(c.Name)) != "pending" {
+		return contradicts
+	}
+	values := slices.Concat(c.Words, p.table.Values(c.Name))
+	if slices.ContainsFunc(values, func(value string) bool { return stateOf(value) == "" }) ||
+		!slices.ContainsFunc(values, func(value string) bool { return strings.Contains(plain(value), "publish") }) {
+		return contradicts
+	}
+	return proves
 }
 
-func (l *look) holdsDocuments(c rowstore.Column) bool {
-	return isJSON(c) || l.allValues(c, documentValue)
-}
-
-func (l *look) indexed(c rowstore.Column) bool {
-	return slices.ContainsFunc(l.indexes, func(x index) bool { return slices.Contains(x.columns, c.Name) }) || l.inPredicate(c)
-}
-
-// inPredicate reports whether the condition of a partial index refers to a column.
-func (l *look) inPredicate(c rowstore.Column) bool {
-	name := regexp.MustCompile(`\b` + regexp.QuoteMeta(c.Name) + `\b`)
-	return slices.ContainsFunc(l.indexes, func(x index) bool { return name.MatchString(x.where) })
+func (p *picker) asPayload(c rowstore.Column) int {
+	switch {
+	case !isScalar(c), c.Is("uuid"):
+		return contradicts
+	case p.evidence.holdsDocuments(c):
+		return proves
+	case !payloadRole.names(c.Name) && (isLarge(c) || isText(c)) && !p.table.AllMatch(c, labelValue):
+		return supports
+	}
+	return 0
 }
 
 func isScalar(c rowstore.Column) bool { return !c.Is("time") && !c.Is("truth") }
 
 // asEventID rejects repeated values, because consumers would drop those events as duplicates.
-func (l *look) asEventID(c rowstore.Column) int {
+func (p *picker) asEventID(c rowstore.Column) int {
 	if !isID(c) {
 		return contradicts
 	}
-	rows := l.sampled.where(func(r sampleRow) bool { _, ok := r[c.Name]; return ok })
-	if len(rows.groupBy(c.Name)) < len(rows) {
+	rows := p.table.Rows.Where(func(r sample.Row) bool { _, ok := r[c.Name]; return ok })
+	if len(rows.GroupBy(c.Name)) < len(rows) {
 		return contradicts
 	}
 	return 0
 }
 
 // asLabel weighs a column as the name of a type.
-func (l *look) asLabel(c rowstore.Column) int {
+func (p *picker) asLabel(c rowstore.Column) int {
 	switch {
 	case isNumber(c): // an enumeration stored by position
 		return -tieBreak
-	case !isText(c), l.holdsDocuments(c):
+	case !isText(c), p.evidence.holdsDocuments(c):
 		return contradicts
-	case !c.Unique && !strings.HasSuffix(plain(c.Name), "name") && (len(c.Words) > 0 || l.allValues(c, labelValue)):
+	case !c.Unique && !strings.HasSuffix(plain(c.Name), "name") && (len(c.Words) > 0 || p.table.AllMatch(c, labelValue)):
 		return supports
 	}
 	return 0
 }
 
-func (l *look) asTopic(c rowstore.Column) int {
+func (p *picker) asTopic(c rowstore.Column) int {
 	switch {
-	case !isText(c), l.holdsDocuments(c):
+	case !isText(c), p.evidence.holdsDocuments(c):
 		return contradicts
-	case !c.Unique && l.allValues(c, topicValue):
+	case !c.Unique && p.table.AllMatch(c, topicValue):
 		return supports
 	}
 	return 0
 }
 
-func (l *look) asHeaders(c rowstore.Column) int {
-	if isText(c) || c.Is("bytes") && l.holdsDocuments(c) {
+func (p *picker) asHeaders(c rowstore.Column) int {
+	if isText(c) || c.Is("bytes") && p.evidence.holdsDocuments(c) {
 		return 0
 	}
 	return contradicts
 }
 
-func (l *look) asCreationTime(c rowstore.Column) int {
+func (p *picker) asCreationTime(c rowstore.Column) int {
 	switch {
-	case !l.isTime(c):
+	case !p.table.CanHoldTime(c):
 		return contradicts
 	case c.Touched:
 		return 0
-	case now.MatchString(l.defaultOf(c.Name)):
+	case currentTime.MatchString(p.table.Default(c.Name)):
 		return proves
 	}
 	return 0
 }
 
 // asSchedule rejects names such as due_date, which usually belong to the aggregate.
-func (l *look) asSchedule(c rowstore.Column) int {
-	if name := plain(c.Name); !l.isTime(c) || strings.HasSuffix(name, "date") && !strings.Contains(name, "available") {
+func (p *picker) asSchedule(c rowstore.Column) int {
+	if name := plain(c.Name); !p.table.CanHoldTime(c) || strings.HasSuffix(name, "date") && !strings.Contains(name, "available") {
 		return contradicts
 	}
 	return 0
 }
 
 // asDeliveryTime distinguishes a send_time that records delivery from one that schedules it.
-func (l *look) asDeliveryTime(c rowstore.Column) int {
+func (p *picker) asDeliveryTime(c rowstore.Column) int {
 	tokens := tokenize(c.Name, vocabulary)
-	if !l.isTime(c) || !c.Is("time") && !slices.Contains(tokens, "time") || slices.Contains(tokens, unknownToken) {
+	if !p.table.CanHoldTime(c) || !c.Is("time") && !slices.Contains(tokens, "time") || slices.Contains(tokens, unknownToken) {
 		return contradicts
 	}
-	set := l.sampled.where(func(r sampleRow) bool { return r.has(c.Name) })
-	unset := l.sampled.where(func(r sampleRow) bool { return !r.has(c.Name) })
-	prompt := set.where(func(r sampleRow) bool {
-		at, _ := r.seconds(c.Name)
-		created, ok := r.seconds(l.Table.CreatedAt)
+	set := p.table.Rows.Where(func(r sample.Row) bool { return r.Has(c.Name) })
+	unset := p.table.Rows.Where(func(r sample.Row) bool { return !r.Has(c.Name) })
+	prompt := set.Where(func(r sample.Row) bool {
+		at, _ := r.Seconds(c.Name)
+		created, ok := r.Seconds(p.mapping.CreatedAt)
 		return ok && at >= created && at-created < time.Minute.Seconds()
 	})
-	if 2*len(prompt) > len(set) && l.isBacklog(l.unattempted(unset), set, nil) {
+	if 2*len(prompt) > len(set) && p.evidence.isBacklog(p.evidence.unattempted(unset), set, nil) {
 		return supports
 	}
 	return 0
 }
 
 // isRetryTime reports whether a column such as available_at only ever delays retries.
-func (l *look) isRetryTime(c rowstore.Column) bool {
-	fresh := l.unattempted(l.sampled)
-	return l.isTime(c) && len(fresh) > 0 && !slices.ContainsFunc(fresh, func(r sampleRow) bool {
-		at, set := r.seconds(c.Name)
-		created, _ := r.seconds(l.Table.CreatedAt)
+func (p *picker) isRetryTime(c rowstore.Column) bool {
+	fresh := p.evidence.unattempted(p.table.Rows)
+	return p.table.CanHoldTime(c) && len(fresh) > 0 && !slices.ContainsFunc(fresh, func(r sample.Row) bool {
+		at, set := r.Seconds(c.Name)
+		created, _ := r.Seconds(p.mapping.CreatedAt)
 		return !set || at > created+1 || at < created-1
 	})
+}
+
+// asKey rejects a unique key if there is an aggregate, whose events it would leave unordered.
+func (p *picker) asKey(c rowstore.Column) int {
+	if !isScalar(c) || c.Unique && p.mapping.AggregateID != "" {
+		return contradicts
+	}
+	return 0
 }

@@ -27,11 +27,52 @@ type role struct {
 	fillers string // tokens that do not change the meaning
 }
 
-// evidence scores a column's type, default, indexes and sampled values.
-type evidence func(rowstore.Column) int
+// weigher scores a column's type, default, indexes and sampled values.
+type weigher func(rowstore.Column) int
+
+// find is the first column that bears one of some names and is of a kind that serves. An ending
+// _utc says what zone it is in, not what it is.
+func (p *picker) find(serves func(rowstore.Column) bool, names ...string) *rowstore.Column {
+	for _, name := range names {
+		if c := p.first(func(c rowstore.Column) bool {
+			return strings.TrimSuffix(plain(c.Name), "utc") == name && (serves == nil || serves(c))
+		}); c != nil {
+			return c
+		}
+	}
+	return nil
+}
+
+// first is the first column that serves, of those that are nothing else.
+func (p *picker) first(serves func(rowstore.Column) bool) *rowstore.Column {
+	for i := range p.table.Columns {
+		c := &p.table.Columns[i]
+		if !p.used[c.Name] && !strings.HasSuffix(c.Type, "[]") && serves(*c) {
+			p.used[c.Name] = true
+			return c
+		}
+	}
+	return nil
+}
+
+// prefer returns the columns that match, or all of them if none does.
+func prefer(columns []rowstore.Column, match func(rowstore.Column) bool) []rowstore.Column {
+	if kept := slices.DeleteFunc(slices.Clone(columns), func(c rowstore.Column) bool { return !match(c) }); len(kept) > 0 {
+		return kept
+	}
+	return columns
+}
+
+func alternatives(columns []rowstore.Column) string {
+	var names []string
+	for _, c := range columns {
+		names = append(names, c.Name)
+	}
+	return strings.Join(names, " or ")
+}
 
 // ofType is evidence that considers only the type.
-func ofType(fits func(rowstore.Column) bool) evidence {
+func ofType(fits func(rowstore.Column) bool) weigher {
 	return func(c rowstore.Column) int {
 		if fits(c) {
 			return 0
@@ -81,10 +122,21 @@ func (r role) phraseScore(tokens []string, phrase string, score int) int {
 // names reports whether a name clearly denotes the role.
 func (r role) names(name string) bool { return r.nameScore(name) >= accepted }
 
+// picker scores columns for roles, and gives each column at most one role.
+type picker struct {
+	subject
+	evidence *evidence
+	used     map[string]bool
+}
+
+func newPicker(e *evidence, used map[string]bool) *picker {
+	return &picker{subject: e.subject, evidence: e, used: used}
+}
+
 // best returns the unused columns that share the highest sufficient score for a role.
-func (l *look) best(r role, weigh evidence) (columns []rowstore.Column) {
+func (p *picker) best(r role, weigh weigher) (columns []rowstore.Column) {
 	top := accepted
-	for _, c := range l.unused() {
+	for _, c := range p.unused() {
 		score := r.nameScore(c.Name)
 		switch {
 		case score >= accepted:
@@ -103,29 +155,21 @@ func (l *look) best(r role, weigh evidence) (columns []rowstore.Column) {
 }
 
 // pick marks the best column for a role as used and returns it, or nil.
-func (l *look) pick(r role, weigh evidence) *rowstore.Column {
-	columns := l.best(r, weigh)
+func (p *picker) pick(r role, weigh weigher) *rowstore.Column {
+	columns := p.best(r, weigh)
 	if len(columns) == 0 {
 		return nil
 	}
-	l.used[columns[0].Name] = true
+	p.used[columns[0].Name] = true
 	return &columns[0]
 }
 
 // pickAll is like pick for all candidates, best first.
-func (l *look) pickAll(r role, weigh evidence) (columns []rowstore.Column) {
-	for c := l.pick(r, weigh); c != nil; c = l.pick(r, weigh) {
+func (p *picker) pickAll(r role, weigh weigher) (columns []rowstore.Column) {
+	for c := p.pick(r, weigh); c != nil; c = p.pick(r, weigh) {
 		columns = append(columns, *c)
 	}
 	return columns
-}
-
-// take maps the best column for a role that the relay only reads.
-func (l *look) take(to *string, key, why string, r role, weigh evidence) {
-	if c := l.pick(r, weigh); c != nil {
-		*to = c.Name
-		l.note(key, c.Name, r.qualify(c.Name, why))
-	}
 }
 
 // qualify extends the comment on a column that was not chosen by its name.
@@ -136,16 +180,6 @@ func (r role) qualify(column, why string) string {
 	return strings.TrimPrefix(why+"; assumed from its definition and values", "; ")
 }
 
-func (l *look) unused() []rowstore.Column {
-	return slices.DeleteFunc(slices.Clone(l.columns), func(c rowstore.Column) bool { return l.used[c.Name] || strings.HasSuffix(c.Type, "[]") })
-}
-
-// columnFor returns the first column whose name denotes a role, even if it is used, or "".
-func (l *look) columnFor(r role) string {
-	for _, c := range l.columns {
-		if r.names(c.Name) {
-			return c.Name
-		}
-	}
-	return ""
+func (p *picker) unused() []rowstore.Column {
+	return slices.DeleteFunc(slices.Clone(p.table.Columns), func(c rowstore.Column) bool { return p.used[c.Name] || strings.HasSuffix(c.Type, "[]") })
 }

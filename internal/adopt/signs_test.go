@@ -229,42 +229,17 @@ func TestDeliveredNames(t *testing.T) {
 	}
 }
 
-// Rows of which nobody knows whether they were delivered are told of, and so are the columns
-// that were not understood.
+// Rows of which nobody knows whether they were delivered are reported.
 func TestHistory(t *testing.T) {
 	db, dialect := open(t, "sqlite")
 	f := sign(t, db, dialect, `create table t (id integer primary key, payload text, gone text, shipment_ref text, invoice_no text); insert into t (payload) values (''), ('')`, "history")
 	if f == nil || f.Evidence != "the table has 2 rows" {
 		t.Errorf("%+v", f)
 	}
-	r, err := Look(t.Context(), db, dialect, "t")
-	if err != nil || !strings.Contains(strings.Join(r.Notes, "\n"), ": gone, shipment_ref, invoice_no.") {
-		t.Errorf("%+v, %v", r, err)
-	}
 	if f := sign(t, db, dialect, `delete from t`, "history"); f != nil {
 		t.Errorf("of an empty table: %+v", f)
 	}
 	if f := sign(t, db, dialect, `insert into t (payload) values (''); alter table t add sent_on timestamp`, "history"); f != nil {
 		t.Errorf("of one that tells: %+v", f)
-	}
-}
-
-// Where no key is known, it is said what that means, and what could be one.
-func TestMaybeKeys(t *testing.T) {
-	db, dialect := open(t, "sqlite")
-	for columns, want := range map[string]string{
-		"id text primary key, created_at text, order_no text":                                "if order_no groups related events, replace this line with key: COLUMN and order: [created_at]",
-		"id integer primary key, shipment_ref text, invoiceNo int, note text, trace_id text": "if shipment_ref or invoiceNo groups related events, replace this line with key: COLUMN",
-		"id integer primary key, note text, message_id text":                                 "no ordering key was recognized",
-	} {
-		sign(t, db, dialect, `drop table if exists t; create table t (`+columns+`, payload text, sent_at text)`, "")
-		r, err := Look(t.Context(), db, dialect, "t")
-		if err != nil {
-			t.Fatal(err)
-		}
-		i := slices.IndexFunc(r.Lines, func(x Line) bool { return x.Key == "unordered" })
-		if i < 0 || !strings.HasPrefix(r.Lines[i].Why, "events may be delivered in any order") || !strings.HasSuffix(r.Lines[i].Why, want) {
-			t.Errorf("%s: %+v, want %q", columns, r.Lines, want)
-		}
 	}
 }

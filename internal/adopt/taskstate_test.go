@@ -19,8 +19,8 @@ func TestIdleTaskTable(t *testing.T) {
 func TestTasksAskForWhatWorkersNeed(t *testing.T) {
 	db, dialect := open(t, "postgres")
 	for _, x := range []struct{ columns, rows, want string }{
-		{"state text, attempts int, started_at timestamptz", "(1,'[]','succeeded',1,now()), (2,'[]','queued',0,null)", "publishing"},
-		{"state text check (state in ('queued','running','done'))", "(1,'[]','queued')", "failed attempts claimed_at"},
+		{"state text, attempts int, started_at timestamptz", "(1,'[]','succeeded',1,now()), (2,'[]','queued',0,null)", "status.publishing"},
+		{"state text check (state in ('queued','running','done'))", "(1,'[]','queued')", "status.failed attempts claimed_at"},
 	} {
 		execScript(t, db, "drop table if exists t;\ncreate table t (id int primary key, args json, "+x.columns+");\ninsert into t values "+x.rows)
 		r, err := LookTasks(t.Context(), db, dialect, "t")

@@ -1,58 +1,147 @@
 package adopt
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// WriteMapping writes the mapping as the block `table` of a source, each line with what
-// speaks for it.
+// Line is a line of the mapping. The Key of a nested line is indented.
+type Line struct {
+	Key, Value, Why string
+
+	formatted bool     // Value is already YAML
+	details   []string // comments below the line
+}
+
+// required begins the comment of a line that the user must complete.
+const required = "required: "
+
+// mappingLines returns the lines of a mapping. The key of a question has no value, which makes
+// the configuration invalid until the user completes it.
+func mappingLines(t *rowstore.Table, reasons map[string]string, questions []Question) (lines []Line) {
+	inStatus := false
+	for _, s := range settings {
+		x := Line{Key: s.key, Value: s.format(t), Why: reasons[s.key], formatted: true}
+		if value := s.scalar(t); value != "" && x.Value == yamlValue(value) && !strings.HasPrefix(x.Value, "{") {
+			x.Value, x.formatted = value, false
+		}
+		i := slices.IndexFunc(questions, func(q Question) bool { return q.Key == s.key })
+		switch {
+		case i >= 0:
+			x = Line{Key: s.key, Why: required + questions[i].Text, details: questionDetails(questions[i])}
+		case x.Value == "":
+			continue
+		case s.key == "except":
+			lines = append(lines, Line{Key: s.key, Why: cmp.Or(x.Why, "columns that exclude a row from delivery")})
+			for _, name := range t.Except {
+				lines = append(lines, Line{Key: "  -", Value: name, Why: reasons["except."+name]})
+			}
+			continue
+		}
+		if key, nested := strings.CutPrefix(s.key, "status."); nested {
+			if x.Key = "  " + key; !inStatus {
+				lines, inStatus = append(lines, Line{Key: "status", Why: reasons["status"]}), true
+			}
+		}
+		lines = append(lines, x)
+	}
+	return lines
+}
+
+func questionDetails(q Question) []string {
+	details := slices.Clone(q.Evidence)
+	for _, c := range q.Choices {
+		text := "- " + c.Answer
+		if c.Label != "" {
+			text += "  (" + c.Label + ")"
+		}
+		if c.Answer == q.Default {
+			text += "  [likely]"
+		}
+		details = append(details, text)
+	}
+	return details
+}
+
+// WriteMapping writes the table block of a source, with the reason for each line as a comment.
 func (r *Report) WriteMapping(w io.Writer, indent string) {
+	const maxWidth = 48
 	width := 0
 	for _, x := range r.Lines {
-		width = max(width, len(line(x)))
+		if n := len(x.yaml()); n <= maxWidth {
+			width = max(width, n)
+		}
 	}
 	fmt.Fprintf(w, "%stable:\n", indent)
 	for _, x := range r.Lines {
-		text := line(x)
 		if x.Why == "" {
-			fmt.Fprintf(w, "%s  %s\n", indent, text)
-			continue
+			fmt.Fprintf(w, "%s  %s\n", indent, x.yaml())
+		} else {
+			fmt.Fprintf(w, "%s  %-*s # %s\n", indent, width, x.yaml(), Comment(x.Why))
 		}
-		fmt.Fprintf(w, "%s  %-*s # %s\n", indent, width, text, Comment(x.Why))
+		for _, detail := range x.details {
+			fmt.Fprintf(w, "%s  %*s #   %s\n", indent, width, "", Comment(detail))
+		}
 	}
 }
 
-// plainForm is what YAML takes without quotes as the text it is.
-var plainForm = regexp.MustCompile(`^[A-Za-z_=][A-Za-z0-9_.=/-]*$`)
-
-func line(x Line) string {
-	key, value := x.Key+": ", x.Value
-	if strings.HasSuffix(x.Key, "-") { // of a list
+func (x Line) yaml() string {
+	key := x.Key + ": "
+	if strings.HasSuffix(x.Key, "-") { // an item of a list
 		key = x.Key + " "
 	}
 	switch {
-	case value == "":
+	case x.Value == "":
 		return x.Key + ":"
-	case x.list, value == "true" && !strings.HasPrefix(x.Key, " "), plainForm.MatchString(value) && !isWord(value):
-		return key + value
+	case x.formatted:
+		return key + x.Value
 	}
-	return key + strconv.Quote(value)
+	return key + yamlValue(x.Value)
+}
+
+// plainForm matches the texts that need no quotes, except for keywords.
+var plainForm = regexp.MustCompile(`^[A-Za-z_=][A-Za-z0-9_.=/-]*$`)
+
+// yamlValue formats a text, an expression, or a header that has an expression.
+func yamlValue(value string) string {
+	if expression, ok := rowstore.Expression(value); ok {
+		return "{sql: " + strconv.Quote(expression) + "}"
+	}
+	name, source, _ := strings.Cut(value, "=")
+	if expression, ok := rowstore.Expression(source); ok {
+		return "{name: " + yamlValue(name) + ", sql: " + strconv.Quote(expression) + "}"
+	}
+	if plainForm.MatchString(value) && !isKeyword(value) {
+		return value
+	}
+	return strconv.Quote(value)
 }
 
 // flowList formats values as a YAML sequence on one line.
 func flowList(values ...string) string {
 	items := make([]string, len(values))
 	for i, value := range values {
-		if items[i] = value; !plainForm.MatchString(value) || isWord(value) {
-			items[i] = strconv.Quote(value)
-		}
+		items[i] = yamlValue(value)
 	}
 	return "[" + strings.Join(items, ", ") + "]"
+}
+
+// flowMap formats values as a YAML mapping on one line.
+func flowMap(values map[string]string) string {
+	var items []string
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		items = append(items, yamlValue(key)+": "+yamlValue(values[key]))
+	}
+	return "{" + strings.Join(items, ", ") + "}"
 }
 
 // Comment replaces line breaks and control characters, so that text from the database cannot
@@ -66,11 +155,11 @@ func Comment(text string) string {
 	}, text)
 }
 
-// isWord reports whether YAML would take a text for something else.
-func isWord(s string) bool {
+// isKeyword reports whether a text has a special meaning without quotes.
+func isKeyword(s string) bool {
 	switch strings.ToLower(s) {
 	case "true", "false", "yes", "no", "on", "off", "null", "y", "n":
 		return true
 	}
-	return false
+	return s == None
 }

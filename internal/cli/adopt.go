@@ -69,7 +69,9 @@ func (c *adoptCmd) Run(a *app) error {
 		r.Finding = slices.DeleteFunc(r.Finding, func(f adopt.Finding) bool { return f.Name == adopt.NullPayloads })
 	}
 	if src.MySQL != nil {
-		r.ConsiderClientZone(dburl.LocalZone(c.DB))
+		if err := r.ConsiderClientZone(dburl.LocalZone(c.DB)); err != nil {
+			return drivers.Explain(err)
+		}
 	}
 	section, err := c.section(r)
 	if err != nil {

@@ -14,10 +14,9 @@ const maxMethods = 50
 
 // largeTypes exceed maxMethods. Lower a limit when its type shrinks, and never raise it.
 var largeTypes = map[string]int{
-	"internal/adopt.look": 182,
-	"pgstore.Store":       67,
-	"pgstore.lease":       51,
-	"internal/opsdb.DB":   62,
+	"pgstore.Store":     67,
+	"pgstore.lease":     51,
+	"internal/opsdb.DB": 62,
 }
 
 // productSources returns the Go files of the product, without tests, by path.

@@ -1,0 +1,150 @@
+package adopt
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/parser"
+
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// requiredKeys cannot be answered with None.
+var requiredKeys = []string{"name", "id", "zone", "unit", "delivered", "status.pending", "status.published"}
+
+// set records an answer as a fact.
+func (f *Facts) set(key, answer string, table *sample.Table) error {
+	s, t := settingOf(key), &f.Table
+	switch {
+	case s.key == "":
+		return errors.New("the mapping has no such key")
+	case answer == "", answer == None && slices.Contains(requiredKeys, key):
+		return errors.New("a value is required")
+	case answer == None:
+		f.None = append(f.None, key)
+		return nil
+	}
+	value, err := parseAnswer(key, answer)
+	if err != nil {
+		return err
+	}
+	if s.status != nil && t.Status == nil {
+		t.Status = &rowstore.Status{}
+	}
+	switch {
+	case key == "on_delivery":
+		t.OnDelivery, err = value.assignments()
+	case key == "min_age":
+		t.MinAge, err = time.ParseDuration(answer)
+	case s.list != nil:
+		*s.list(t), err = value.list()
+	case key == "status.pending":
+		var values []string
+		if values, err = value.list(); err == nil {
+			t.Status.Pending, t.AlsoPending = values[0], values[1:]
+		}
+	case s.status != nil:
+		*s.status(t.Status), err = value.text()
+	case s.column != nil:
+		*s.column(t), err = value.text()
+	case s.text != nil:
+		*s.text(t), err = value.text()
+	default:
+		err = errors.New("set this key in the configuration file")
+	}
+	if err != nil {
+		return err
+	}
+	return checkColumns(s, t, table)
+}
+
+// checkColumns reports a column in a key's value that the table does not have.
+func checkColumns(s setting, t *rowstore.Table, table *sample.Table) error {
+	var names []string
+	switch {
+	case s.column != nil, s.key == "status.column":
+		names = []string{s.scalar(t)}
+	case s.key == "on_delivery":
+		names = slices.Sorted(maps.Keys(t.OnDelivery))
+	case s.key == "header_columns":
+		for _, header := range t.HeaderColumns {
+			names = append(names, header[strings.IndexByte(header, '=')+1:])
+		}
+	case s.key == "order", s.key == "except":
+		names = *s.list(t)
+	}
+	for _, name := range names {
+		if _, isSQL := rowstore.Expression(name); !isSQL && !strings.HasPrefix(name, "=") && table.Column(name).Name == "" {
+			return fmt.Errorf("column %s does not exist; the columns are %s", name, table.ColumnList())
+		}
+	}
+	return nil
+}
+
+// answerValue is an answer parsed as YAML.
+type answerValue struct{ node ast.Node }
+
+func parseAnswer(key, answer string) (answerValue, error) {
+	if _, err := strconv.Unquote(answer); key == "where" && err != nil {
+		answer = strconv.Quote(answer)
+	}
+	file, err := parser.ParseBytes([]byte(answer), 0)
+	if err != nil || len(file.Docs) != 1 || file.Docs[0].Body == nil {
+		return answerValue{}, errors.New("write the value as in a configuration file")
+	}
+	return answerValue{file.Docs[0].Body}, nil
+}
+
+// text returns a scalar, an expression, or a header that has an expression.
+func (v answerValue) text() (string, error) {
+	if scalar, ok := v.node.(ast.ScalarNode); ok && scalar.GetToken().Value != "" {
+		return scalar.GetToken().Value, nil
+	}
+	switch fields, _ := v.assignments(); { // after an error, there are no fields
+	case fields["sql"] == "":
+		return "", errors.New(`expected a single value or {sql: "..."}`)
+	case fields["name"] != "":
+		return fields["name"] + "=" + rowstore.SQL(fields["sql"]), nil
+	default:
+		return rowstore.SQL(fields["sql"]), nil
+	}
+}
+
+// list returns at least one value.
+func (v answerValue) list() (values []string, err error) {
+	items := []ast.Node{v.node}
+	if sequence, ok := v.node.(*ast.SequenceNode); ok && len(sequence.Values) > 0 {
+		items = sequence.Values
+	}
+	for _, item := range items {
+		text, err := answerValue{item}.text()
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, text)
+	}
+	return values, nil
+}
+
+func (v answerValue) assignments() (map[string]string, error) {
+	mapping, ok := v.node.(*ast.MappingNode)
+	if !ok || len(mapping.Values) == 0 {
+		return nil, errors.New("expected {COLUMN: VALUE}")
+	}
+	values := map[string]string{}
+	for _, pair := range mapping.Values {
+		text, err := answerValue{pair.Value}.text()
+		if err != nil {
+			return nil, err
+		}
+		values[pair.Key.GetToken().Value] = text
+	}
+	return values, nil
+}

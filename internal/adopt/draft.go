@@ -1,0 +1,66 @@
+package adopt
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// draft records the decisions of an inference in a report: reasons, questions and notes.
+type draft struct {
+	report  *Report
+	facts   *Facts
+	reasons map[string]string // the comment for each key
+}
+
+// open reports whether a key is still to be inferred.
+func (d *draft) open(key string) bool { return !d.facts.knows(key) && !d.report.asks(key) }
+
+// explain sets the comment for a key that was inferred.
+func (d *draft) explain(key, why string) {
+	if !d.facts.knows(key) {
+		d.reasons[key] = why
+	}
+}
+
+// ask adds a question, unless its key is known or already asked for.
+func (d *draft) ask(q Question) {
+	if d.open(q.Key) {
+		d.add(q)
+	}
+}
+
+func (d *draft) add(q Question) {
+	q.Choices = slices.Clone(q.Choices)
+	for i, c := range q.Choices {
+		q.Choices[i].Mapping = cmp.Or(c.Mapping, q.Key+": "+c.Answer)
+	}
+	d.report.questions = append(d.report.questions, q)
+}
+
+// omit records why a candidate for a written role is not mapped.
+func (d *draft) omit(role, column, reason string) {
+	d.report.Notes = append(d.report.Notes, fmt.Sprintf("Column %s is not mapped as %s: %s. Map it only if the relay may overwrite it.", column, role, reason))
+}
+
+func columnChoices(columns []rowstore.Column) (choices []Choice) {
+	for _, c := range columns {
+		choices = append(choices, Choice{Answer: yamlValue(c.Name)})
+	}
+	return choices
+}
+
+// firstQuestions are asked before all others, whose evidence depends on their answers.
+var firstQuestions = []string{"status.column", "published_at", "delivered", "status.pending", "status.published", "where", "payload"}
+
+func (d *draft) sortQuestions() {
+	rank := func(q Question) int {
+		if i := slices.Index(firstQuestions, q.Key); i >= 0 {
+			return i
+		}
+		return len(firstQuestions)
+	}
+	slices.SortStableFunc(d.report.questions, func(a, b Question) int { return rank(a) - rank(b) })
+}

@@ -1,0 +1,99 @@
+package adopt
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// subject is a table together with its mapping, which is incomplete during inference.
+type subject struct {
+	db      *sample.DB
+	table   *sample.Table
+	mapping *rowstore.Table
+}
+
+// evidence interprets the sample according to the mapping. It changes neither.
+type evidence struct {
+	subject
+	counters   []string // columns that count attempts, mapped or not
+	configured bool     // the mapping comes from a configuration, so a relay may have used it
+}
+
+func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {
+	e := &evidence{subject: subject{table.DB, table, mapping}}
+	for _, c := range table.Columns {
+		if isNumber(c) && attemptsRole.names(c.Name) {
+			e.counters = append(e.counters, c.Name)
+		}
+	}
+	return e
+}
+
+// now is the default of a column that many rows have in common.
+var currentTime = regexp.MustCompile(`(?i)\b(?:now\(\)|current_timestamp|localtimestamp|transaction_timestamp)`)
+
+// attemptLimit returns a column such as max_retries, or "".
+func (e *evidence) attemptLimit() string {
+	for _, c := range e.table.Columns {
+		if rest, ok := strings.CutPrefix(plain(c.Name), "max"); ok && isNumber(c) && attemptsRole.names(rest) {
+			return c.Name
+		}
+	}
+	return ""
+}
+
+// plain is a name without what styles differ in: EventType, event_type and eventtype are one.
+func plain(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+
+func isNumber(c rowstore.Column) bool { return c.Is("number") }
+
+func isText(c rowstore.Column) bool { return c.Is("text") }
+
+func isID(c rowstore.Column) bool {
+	return c.Is("text") || c.Is("uuid") || c.Is("bytes")
+}
+
+func isLarge(c rowstore.Column) bool {
+	kind := strings.ToLower(c.Type)
+	return sample.IsJSON(c) || strings.HasSuffix(kind, "blob") || strings.HasSuffix(kind, "text") || slices.Contains([]string{"bytea", "oid", "lo"}, kind)
+}
+
+func (e *evidence) holdsDocuments(c rowstore.Column) bool {
+	return sample.IsJSON(c) || e.table.AllMatch(c, documentValue)
+}
+
+func (e *evidence) deliveredRows() sample.Rows {
+	if s := e.mapping.Status; s != nil {
+		return e.table.RowsWith(s.Column, s.Published)
+	}
+	return e.table.Rows.Where(func(r sample.Row) bool { return r.Has(e.mapping.PublishedAt) })
+}
+
+func (e *evidence) pendingRows() sample.Rows {
+	if s := e.mapping.Status; s != nil {
+		return e.table.RowsWith(s.Column, s.Pending)
+	}
+	return e.table.Rows.Where(func(r sample.Row) bool { return !r.Has(e.mapping.PublishedAt) })
+}
+
+// unattempted returns the rows that record no delivery attempt.
+func (e *evidence) unattempted(rows sample.Rows) sample.Rows {
+	for _, name := range e.counters {
+		rows = rows.Where(func(r sample.Row) bool { return r.Integer(name) == 0 })
+	}
+	return rows
+}
+
+// columnFor returns the first column whose name denotes a role, even if it is used, or "".
+func (e *evidence) columnFor(r role) string {
+	for _, c := range e.table.Columns {
+		if r.names(c.Name) {
+			return c.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,124 @@
+package adopt
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// sendConditions select the rows that the relay sends, in a form that an index supports.
+func (e *evidence) sendConditions() (conditions []string) {
+	t := e.mapping
+	if s := t.Status; s != nil {
+		var pending []string
+		for _, value := range append([]string{s.Pending}, t.AlsoPending...) {
+			if value == "NULL" {
+				pending = append(pending, e.db.Quote(s.Column)+" is null")
+			} else {
+				pending = append(pending, e.db.Quote(s.Column)+" = "+e.statusLiteral(value))
+			}
+		}
+		conditions = append(conditions, "("+strings.Join(pending, " or ")+")")
+	} else if t.PublishedAt != "" {
+		conditions = append(conditions, e.pendingSQL())
+	}
+	for _, name := range t.Except {
+		if c := e.table.Column(name); c.Is("truth") {
+			conditions = append(conditions, e.db.Quote(name)+" is not true")
+		} else {
+			conditions = append(conditions, e.db.Quote(name)+" is null")
+		}
+	}
+	return conditions
+}
+
+// statusLiteral returns a status value as SQL.
+func (e *evidence) statusLiteral(value string) string {
+	if c := e.table.Column(e.mapping.Status.Column); c.Is("truth") && (value == "true" || value == "false") {
+		return value
+	}
+	return e.db.Literal(value)
+}
+
+// marker is the column that says whether an event is to be sent, and what it has then.
+func (e *evidence) marker() (column, word string) {
+	if s := e.mapping.Status; s != nil {
+		return s.Column, s.Pending
+	}
+	return e.mapping.PublishedAt, "null"
+}
+
+// age is an expression: seconds since the time in a column.
+func (e *evidence) age(column string) string {
+	i := slices.IndexFunc(e.table.Columns, func(x rowstore.Column) bool { return x.Name == column })
+	if i < 0 {
+		return "null"
+	}
+	t, zone := e.db.Quote(column), e.mapping.Zone
+	switch c := e.table.Columns[i]; {
+	case c.Is("number"):
+		now := map[outrider.Dialect]string{outrider.Postgres: "extract(epoch from now())", outrider.MySQL: "unix_timestamp()", outrider.SQLite: "unixepoch()"}
+		unit := map[string]string{"s": "1", "us": "1000000"}[e.mapping.Unit]
+		return now[e.db.Dialect] + " - " + t + " / " + cmp.Or(unit, "1000")
+	case !c.Is("naive") || zone == "" || zone == "UTC":
+	case e.db.Dialect == outrider.Postgres:
+		t = "(" + t + " at time zone " + e.db.ZoneLiteral(zone) + ")"
+	case e.db.Dialect == outrider.MySQL:
+		t = "convert_tz(" + t + ", " + e.db.Literal(zone) + ", '+00:00')"
+	default:
+		t += " || " + e.db.Literal(zone)
+	}
+	return "-(" + e.db.SecondsAhead(t) + ")"
+}
+
+// statusText is the status as a text, and NULL as the word that it is.
+func (e *evidence) statusText() string {
+	c := e.table.Readable(e.mapping.Status.Column)
+	switch e.db.Dialect {
+	case outrider.Postgres:
+		c += "::text"
+	case outrider.MySQL:
+		c = "concat(" + c + ")" // of an ENUM, not its number
+	default:
+		c = "cast(" + c + " as text)"
+	}
+	return "coalesce(" + c + ", 'NULL')"
+}
+
+// storedValue is a word of the mapping as word has it: other databases than PostgreSQL keep a
+// truth as a number.
+func (e *evidence) storedValue(word string) string {
+	if e.db.Dialect != outrider.Postgres {
+		switch word {
+		case "true":
+			return "1"
+		case "false":
+			return "0"
+		}
+	}
+	return word
+}
+
+// pendingSQL is the condition that a row is to be sent, as far as the table tells, and delivered
+// that it was.
+func (e *evidence) pendingSQL() string {
+	return e.stateSQL("null", func(s *rowstore.Status) string { return s.Pending })
+}
+
+func (e *evidence) deliveredSQL() string {
+	return e.stateSQL("not null", func(s *rowstore.Status) string { return s.Published })
+}
+
+func (e *evidence) stateSQL(marked string, word func(*rowstore.Status) string) string {
+	t := e.mapping
+	switch {
+	case t.Status != nil:
+		return e.statusText() + " = " + e.db.Literal(e.storedValue(word(t.Status)))
+	case t.PublishedAt != "":
+		return e.db.Quote(t.PublishedAt) + " is " + marked
+	}
+	return "1 = 1"
+}

@@ -1,0 +1,72 @@
+package adopt
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// Facts are what is known about the publisher from its query, its library or the user's answers.
+// Inference starts from them, never overrides them, and does not ask about them.
+type Facts struct {
+	// Table holds the known settings. Zero fields, including those of Status, are inferred.
+	Table rowstore.Table
+	// None lists the keys that are known to have no value, such as "key" or "status.failed".
+	None []string
+	// Why holds the comment for each known key, such as "where" or "status.pending".
+	Why map[string]string
+	// Ignored explains, by column, why a column needs no mapping.
+	Ignored map[string]string
+
+	// Selected lists the columns that the publisher reads. If it is not nil, no other column is
+	// considered as part of a message.
+	Selected []string
+	// Filtered means that Table has the publisher's whole pending condition, so no other column
+	// decides whether a row is sent.
+	Filtered bool
+	// Exact means that Table is the whole mapping. Only the ID, the time zone, the time unit,
+	// large objects and missing status values are inferred.
+	Exact bool
+
+	Library string // the library that owns the table
+	Tasks   bool   // the rows are tasks for a worker
+
+	// Questions, Notes and Findings are added to the report. A question is dropped once its key is known.
+	Questions []Question
+	Notes     []string
+	Findings  []Finding
+
+	clientZone string // the time zone that a JDBC URL names
+}
+
+var (
+	// filterKeys decide which rows are pending, in addition to the status.
+	filterKeys = []string{"where", "except", "expires_at", "min_age", "available_at"}
+	// environmentKeys depend on the installation, so even exact facts can omit them.
+	environmentKeys = []string{"id", "zone", "unit", "large_objects", "status.pending", "status.published"}
+)
+
+// knows reports whether a key has a known value, or is known to have none.
+func (f *Facts) knows(key string) bool {
+	return slices.Contains(f.None, key) || settingOf(key).format(&f.Table) != "" ||
+		f.Exact && !slices.Contains(environmentKeys, key) || f.Filtered && slices.Contains(filterKeys, key)
+}
+
+// clone returns a copy whose mapping can be changed independently.
+func (f *Facts) clone() Facts {
+	c := *f
+	t := &c.Table
+	if t.Status != nil {
+		status := *t.Status
+		t.Status = &status
+	}
+	for _, list := range []*[]string{&c.None, &t.Order, &t.HeaderColumns, &t.Except, &t.AlsoPending, &t.IgnoreStatus} {
+		*list = slices.Clone(*list)
+	}
+	t.OnDelivery = maps.Clone(t.OnDelivery)
+	c.Why, c.Ignored = map[string]string{}, map[string]string{}
+	maps.Copy(c.Why, f.Why)
+	maps.Copy(c.Ignored, f.Ignored)
+	return c
+}

@@ -1,0 +1,157 @@
+package adopt
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// findOldRows looks for rows that were delivered long ago: if they are there, nobody cleans up.
+func (rv *review) findOldRows() {
+	t := rv.mapping
+	if t.CreatedAt == "" || rv.cleaned {
+		return
+	}
+	const month = 30 * 86400
+	old := rv.db.Number(`select max(age) from ` + rv.table.Subquery("case when "+rv.evidence.deliveredSQL()+" then "+rv.evidence.age(t.CreatedAt)+" end as age"))
+	if old > month {
+		rv.add("no-retention", "no cleanup of delivered rows was found, so the table may grow without limit", fmt.Sprintf("a delivered row is %d days old%s", old/86400, rv.table.Scope()), "choose a retention period, and delete older delivered rows in batches of about 1,000")
+	}
+}
+
+// findGaps looks for ids that are missing. Those that are not counted up, but made of the
+// time, are far apart.
+func (rv *review) findGaps() {
+	i := slices.IndexFunc(rv.table.Columns, func(c rowstore.Column) bool { return c.Name == rv.mapping.ID && c.Is("number") })
+	if i < 0 || rv.cleaned || rv.mapping.Delivered == "delete" || !rv.table.LeadsIndex(rv.mapping.ID) || rv.evidence.outOfOrder(rv.mapping.ID, rv.table.AutoIncrement()) != "" {
+		return
+	}
+	id := rv.db.Quote(rv.mapping.ID)
+	steps := fmt.Sprintf("(select id - lag(id) over (order by id) as step from (select %s as id from %s order by %[1]s desc limit %[3]d) s) s", id, rv.table.Quoted, sample.MaxRows)
+	rows := rv.db.Number("select count(*) from " + steps)
+	missing := rv.db.Number("select sum(step) / min(step) - count(step) from " + steps)
+	if missing > rv.reserved(rows) && missing < 1000*rows {
+		rv.add("gaps", "the ids have gaps, caused by deleted rows, rollbacks or ids allocated in blocks", fmt.Sprintf("%d missing among the %d highest ids", missing, rows), "verify that no job deletes undelivered rows")
+	}
+}
+
+// reserved is how many ids may be missing among so many rows though nothing was deleted. MySQL
+// takes them in blocks for an INSERT ... SELECT, each twice as large as the last: fewer are left
+// over than rows were written. Of the first block that is seen, most rows may be out of sight.
+func (rv *review) reserved(rows int64) int64 {
+	const largest = 1<<16 - 1
+	switch {
+	case rv.db.Dialect != outrider.MySQL:
+		return 0
+	case rows >= sample.MaxRows:
+		return rows + largest
+	}
+	return rows
+}
+
+// takes reports whether a condition is about a column and lets through those of its rows that
+// have a word: it names that, or leaves out others.
+func selects(condition, column, word string) bool {
+	text, name := strings.ToLower(condition), regexp.QuoteMeta(strings.ToLower(column))
+	names := strings.Contains(text, strings.ToLower(word)) || word == "false" && strings.Contains(text, "0")
+	not := regexp.MustCompile(`\bnot\s+\(?["` + "`" + `]?` + name + `\b|\b` + name + `["` + "`" + `)]*(?:::[\w ]+)?\s*(?:<>|!=|(?:is\s+)?not\b)`)
+	return strings.Contains(text, strings.ToLower(column)) && names != not.MatchString(text)
+}
+
+// findIndex looks for one by which the next events are found: it begins with what says that
+// they are to be sent, or has no others. One that is in their order alone leads over all that
+// were ever sent.
+func (rv *review) findIndex() {
+	t := rv.mapping
+	marker, pending := rv.evidence.marker()
+	if marker == "" {
+		return
+	}
+	var names []string
+	for _, x := range rv.table.Indexes {
+		names = append(names, x.String())
+		if x.Where == "" && x.Columns[0] == marker || x.Where != "" && len(t.AlsoPending) == 0 && selects(x.Where, marker, pending) {
+			return
+		}
+	}
+	evidence := "the table has no index"
+	if len(names) > 0 {
+		evidence = "existing indexes: " + strings.Join(names, "; ")
+	}
+	quoted := []string{rv.db.Quote(marker)}
+	for _, c := range append(append([]string{}, t.Order...), t.ID) {
+		quoted = append(quoted, rv.db.Quote(c))
+	}
+	fix := fmt.Sprintf("create index %s%s on %s (%s)", rv.concurrently(), rv.indexName("_pending"), rv.table.Quoted, strings.Join(quoted, ", "))
+	if rv.db.Dialect == outrider.Postgres && rv.table.Kind == "partitioned" {
+		fix += "; to avoid blocking writes, first create the same index concurrently on each partition"
+	}
+	rv.add("no-index", "no index selects the pending rows, so every poll scans the whole table", evidence, fix)
+}
+
+// concurrently keeps an index from being in the way of writers while it is made. PostgreSQL
+// refuses it for a table that is partitioned.
+func (rv *review) concurrently() string {
+	if rv.db.Dialect == outrider.Postgres && rv.table.Kind == "table" {
+		return "concurrently "
+	}
+	return ""
+}
+
+// indexName names an index after its table.
+func (rv *review) indexName(end string) string {
+	return rv.db.Quote(strings.NewReplacer(".", "_", `"`, "", "`", "").Replace(rv.table.Name) + end)
+}
+
+// findJobs looks for what removes rows: triggers and scheduled statements.
+func (rv *review) findJobs() error {
+	jobs, err := rv.table.Jobs()
+	if err != nil {
+		return err
+	}
+	// Only a statement that deletes from the table, not one that speaks of it.
+	removes := regexp.MustCompile("(?i)\\b(?:delete\\s+(?:\\w+\\s+){0,2}from|truncate(?:\\s+table)?)\\s+(?:only\\s+)?[\\w\"`.]*\\b" + regexp.QuoteMeta(rv.table.BareName) + `\b`)
+	marker, _ := rv.evidence.marker()
+	for _, job := range jobs {
+		if !removes.MatchString(job) {
+			continue
+		}
+		rv.cleaned = true
+		switch s := rv.mapping.Status; {
+		case marker != "" && !strings.Contains(strings.ToLower(job), strings.ToLower(marker)):
+			rv.add("deletes", "a trigger or scheduled job deletes rows regardless of their status, so undelivered events can be lost", oneLine(job), "restrict the statement to delivered rows")
+		case s != nil && s.Failed != "" && selects(job, s.Column, s.Failed):
+			rv.add("failed-deleted", "a trigger or scheduled job deletes failed events, so they cannot be investigated or retried", oneLine(job), "keep failed rows until an operator retries or skips them")
+		default:
+			rv.add("deletes", "a trigger or scheduled job deletes rows; verify that it keeps undelivered events", oneLine(job), "")
+		}
+	}
+	return nil
+}
+
+// findConstraints looks at what stands in the way of partitions, and of deleting.
+func (rv *review) findConstraints() error {
+	for _, x := range rv.table.Indexes {
+		if x.Unique && !x.Primary && rv.table.Kind == "table" {
+			rv.add("unique", "a unique index prevents partitioning by time, and no longer rejects a duplicate once the original row is deleted", "index "+x.String(), "")
+		}
+	}
+	keys, err := rv.table.ForeignKeys()
+	for _, k := range keys {
+		rv.add("foreign-key", "a foreign key can make deletions fail or cascade", oneLine(k), "")
+	}
+	return err
+}
+
+func oneLine(s string) string {
+	s = strings.Join(strings.Fields(s), " ")
+	if r := []rune(s); len(r) > 200 {
+		return string(r[:200]) + "..."
+	}
+	return s
+}

@@ -1,0 +1,183 @@
+package adopt
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+var (
+	// entityID is the id of something else: order_id, websiteId.
+	entityID = regexp.MustCompile(`^(.+?)(?:_id|_ID|Id)$`)
+	// keyForm is what else people call such a thing by: shipment_ref, invoiceNo.
+	keyForm = regexp.MustCompile(`_(?i:id|uuid|ref|reference|no|nr|num|number|key|code)$|[a-z](?:Id|ID|Uuid|UUID|Ref|Reference|No|Nr|Num|Number|Key|Code)$`)
+	// passing are ids of what happens to an event, not of what it is of.
+	contextID = regexp.MustCompile(`(?i)event|message|correlation|causation|conversation|trace|span|transaction|request|session|tenant|schema|parent|process|instance|worker|workflow|job|batch|lock|claim`)
+	// outcome is in the names of texts that are written when a row was worked on.
+	outcome = regexp.MustCompile(`(?i)err|fail|result|reason|note|comment|log|trace`)
+)
+
+// neverWritten reports whether a column is NULL in all rows. A few such rows may be tombstones.
+func (in *inference) neverWritten(c rowstore.Column) bool {
+	const minRows = 5
+	return c.Null && len(in.table.Rows) >= minRows && len(in.table.RowsWith(c.Name, "NULL")) == len(in.table.Rows)
+}
+
+// inferBinaryContent keeps binary payloads from being labeled as JSON.
+func (in *inference) inferBinaryContent() {
+	t := in.mapping
+	binary := func(r sample.Row) bool {
+		return strings.ContainsFunc(r[t.Payload], func(c rune) bool { return c < ' ' && !strings.ContainsRune("\t\r\n", c) })
+	}
+	if c := in.table.Column(t.Payload); t.ContentType == "" && c.Is("bytes") && 2*len(in.table.Rows.Where(binary)) > len(in.table.Rows) {
+		in.set("content_type", "=application/octet-stream", "the payloads are not text")
+	}
+}
+
+func (in *inference) inferLargeObjects() {
+	if column, allRows := in.evidence.largeObjectColumn(); allRows && in.draft.open("large_objects") {
+		in.mapping.LargeObjects = "read"
+		in.draft.explain("large_objects", column+" refers to large objects; the relay sends their content and needs SELECT on them")
+	}
+}
+
+// inferEntity takes for what an event is of the one id of something else that there is, where
+// no column is called so.
+func (in *inference) inferEntity() {
+	t := in.mapping
+	if t.AggregateID != "" || t.Key != "" || t.Unordered || !in.draft.open("aggregate_id") {
+		return
+	}
+	var found []rowstore.Column
+	for _, c := range in.table.Columns {
+		if entityID.MatchString(c.Name) && !contextID.MatchString(c.Name) && !in.picker.used[c.Name] && (isNumber(c) || isID(c)) {
+			found = append(found, c)
+		}
+	}
+	why := "the only column that refers to another entity"
+	if named := prefer(found, func(c rowstore.Column) bool {
+		return strings.HasPrefix(plain(in.table.BareName), strings.TrimSuffix(plain(c.Name), "id"))
+	}); len(found) > 1 && len(named) == 1 {
+		found, why = named, "refers to the entity that the table is named after"
+	}
+	if len(found) > 1 {
+		why = "the only unique column that refers to another entity"
+		found = slices.DeleteFunc(found, func(c rowstore.Column) bool { return !c.Unique })
+	}
+	if len(found) != 1 {
+		return
+	}
+	in.set("aggregate_id", found[0].Name, why)
+	if t.AggregateType == "" {
+		in.set("aggregate_type", "="+strings.ToLower(entityID.FindStringSubmatch(t.AggregateID)[1]), "a constant, derived from the name "+t.AggregateID)
+	}
+}
+
+const keyComment = "events with the same key are delivered in order"
+
+// inferTarget exposes the target columns as headers, which a to template can refer to.
+func (in *inference) inferTarget() {
+	t := in.mapping
+	header := func(name string, r role, weigh weigher) string {
+		for _, known := range t.HeaderColumns {
+			if before, _, _ := strings.Cut(known, "="); before == name {
+				return known[strings.IndexByte(known, '=')+1:]
+			}
+		}
+		if in.draft.facts.Exact {
+			return ""
+		}
+		c := in.picker.pick(r, weigh)
+		if c == nil {
+			return ""
+		}
+		if c.Name != name {
+			name += "=" + c.Name
+		}
+		t.HeaderColumns = append(t.HeaderColumns, name)
+		return c.Name
+	}
+	target := &in.report.Target
+	if target.Topic = t.Topic; t.Topic == "" {
+		target.Topic = header("topic", topicRole, in.picker.asTopic)
+	}
+	target.Exchange = header("exchange", exchangeRole, ofType(isText))
+	target.RoutingKey = header("routing_key", routingKeyRole, ofType(isText))
+	if target.Template() != "" {
+		in.draft.explain("header_columns", `each row names its target; in the destination, use to: "`+target.Template()+`"`)
+	}
+}
+
+// inferSubject maps the aggregate, the event type and the ordering key.
+func (in *inference) inferSubject() {
+	const typeComment, idComment = "type of the entity that the event describes", "id of the entity; the default ordering key"
+	t := in.mapping
+	if in.take("aggregate_type", typeComment, aggregateTypeRole, in.picker.asLabel); t.AggregateType == "" {
+		in.set("aggregate_type", in.report.Target.Topic, typeComment)
+	}
+	if t.AggregateType == "" {
+		if c := in.picker.find(isText, "listenerid"); c != nil {
+			in.set("aggregate_type", c.Name, typeComment)
+		}
+	}
+	if in.take("aggregate_id", idComment, aggregateIDRole, ofType(isScalar)); t.AggregateID == "" && in.draft.open("aggregate_id") {
+		if c := in.picker.find(func(c rowstore.Column) bool { return !c.Unique }, "partitionkey", "outboxid"); c != nil {
+			in.set("aggregate_id", c.Name, idComment)
+		}
+	}
+	in.take("type", "event type", typeRole, in.picker.asLabel)
+	in.take("key", keyComment, keyRole, in.picker.asKey)
+}
+
+// inferUnordered disables ordering in a mapping without a key.
+func (in *inference) inferUnordered() {
+	t, r := in.mapping, in.report
+	if t.AggregateID != "" || t.Key != "" || r.asks("key") {
+		return
+	}
+	t.Unordered, t.Order = true, nil
+	in.draft.explain("unordered", "events may be delivered in any order: no ordering key was recognized")
+	if r.HasMessages() && !r.Tasks && in.draft.open("key") {
+		r.Finding = append(r.Finding, Finding{"no-key", "messages are sent without a key and in any order", "no column was recognized as the ordering key",
+			"if your publisher sets a key, replace unordered with key: COLUMN; for a field of the payload, add a generated column"})
+	}
+}
+
+// inferPayload maps the message body, or asks for it if several columns are equally likely.
+func (in *inference) inferPayload() {
+	switch columns := in.picker.best(payloadRole, in.picker.asPayload); {
+	case in.mapping.NoPayload:
+	case len(columns) > 1:
+		in.askForPayload(alternatives(columns)+" could hold the message body", columns)
+	case len(columns) == 1 && in.neverWritten(columns[0]) && !in.report.Tasks:
+		in.askForPayload(columns[0].Name+" is NULL in every row, so the messages would be empty", columns)
+	default:
+		in.take("payload", "message body", payloadRole, in.picker.asPayload)
+	}
+}
+
+func (in *inference) askForPayload(doubt string, columns []rowstore.Column) {
+	in.draft.ask(Question{Key: "payload", Text: "What does your publisher send as the message body?", Evidence: []string{doubt},
+		Choices: append(columnChoices(columns), Choice{Answer: None, Label: "send empty messages"})})
+}
+
+// inferRemainingPayload runs after the other roles are assigned, if no payload was recognized.
+func (in *inference) inferRemainingPayload() {
+	t := in.mapping
+	t.NoPayload = t.NoPayload || slices.Contains(in.draft.facts.None, "payload")
+	if t.Payload != "" || t.NoPayload || !in.draft.open("payload") {
+		return
+	}
+	large := slices.DeleteFunc(in.picker.unused(), func(c rowstore.Column) bool {
+		return !isLarge(c) || outcome.MatchString(c.Name) || !sample.IsJSON(c) && in.table.AllMatch(c, labelValue)
+	})
+	switch {
+	case len(large) == 1 && (t.Status != nil || t.PublishedAt != ""):
+		in.set("payload", large[0].Name, "assumed: the only remaining text, JSON or binary column")
+	case t.Type != "" && !in.report.Tasks:
+		in.askForPayload("no column appears to hold the message body", large)
+	}
+}

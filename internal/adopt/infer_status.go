@@ -1,0 +1,210 @@
+package adopt
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// retryValues returns the status values, other than s.Pending, whose rows wait for a retry.
+func (si *statusInference) retryValues(s *rowstore.Status, values []string) (retries []string) {
+	for _, value := range values {
+		if !slices.Contains([]string{s.Pending, s.Publishing, s.Published, s.Failed}, value) && (isRetry(value) || mayBePending(value) && si.evidence.retryScheduled(si.table.RowsWith(s.Column, value))) {
+			retries = append(retries, value)
+		}
+	}
+	return retries
+}
+
+// proposeRetriedFailures maps a value such as FAILED as pending if its rows wait for a retry and
+// another value marks permanent failures, or if the index of pending rows includes it.
+func (si *statusInference) proposeRetriedFailures(s *rowstore.Status, values []string) {
+	dead := ""
+	if i := slices.IndexFunc(values, isDead); i >= 0 {
+		dead = values[i]
+	}
+	for _, value := range values {
+		if value == s.Pending || !isFailure(value) {
+			continue
+		}
+		rows := si.table.RowsWith(s.Column, value)
+		polled := slices.ContainsFunc(si.table.Indexes, func(x sample.Index) bool {
+			return !x.Unique && strings.Contains(x.Where, si.db.Literal(s.Pending)) && strings.Contains(x.Where, si.db.Literal(value)) && selects(x.Where, s.Column, value)
+		})
+		if polled || dead != "" && (si.evidence.retryScheduled(rows) || si.evidence.fewerAttempts(rows, si.table.RowsWith(s.Column, dead))) {
+			si.mapping.AlsoPending = append(si.mapping.AlsoPending, value)
+			s.Failed = dead
+		}
+	}
+}
+
+// proposePending considers the one status value that has no other meaning, and returns a comment
+// for the pending line. It sets s.Pending only if the rows with that value look like a backlog.
+func (si *statusInference) proposePending(s *rowstore.Status, values []string, times []rowstore.Column) string {
+	remaining := slices.DeleteFunc(slices.Clone(values), func(value string) bool {
+		return value == s.Published || !mayBePending(value) || slices.Contains(si.mapping.AlsoPending, value)
+	})
+	if s.Published == "" || len(remaining) != 1 {
+		return ""
+	}
+	value := remaining[0]
+	if value == `"NULL"` {
+		value = "NULL"
+	}
+	if !si.evidence.isBacklog(si.table.RowsWith(s.Column, value), si.table.RowsWith(s.Column, s.Published), times) {
+		return ""
+	}
+	s.Pending = value
+	return "the only remaining value, found only in the newest rows; verify that these rows should be sent"
+}
+
+// inferValues finds the table's words: they are the library's, or among those of the type, of
+// a check and of a sample.
+func (si *statusInference) inferValues(c rowstore.Column, times []rowstore.Column) {
+	there, all := slices.Clone(c.Words), true // whether there can be no others
+	if len(there) == 0 {
+		checked := si.table.CheckValues(c.Name)
+		there, all = si.table.FrequentValues(c.Name), len(checked) > 0
+		for _, word := range checked {
+			if !slices.Contains(there, word) {
+				there = append(there, word)
+			}
+		}
+	}
+	first := si.table.DefaultValue(c.Name)
+	waits := func(word string) bool { return word == "0" || word == "false" || stateOf(word) == "pending" }
+	if first == "" && !slices.ContainsFunc(there, waits) && si.table.HasNull(c.Name) {
+		there = append(there, `"NULL"`) // as the mapping has it
+	}
+	if c.Is("truth") || c.Is("number") {
+		si.inferCodes(c, first, there, times)
+		return
+	}
+	if si.inferFlag(c, first, there, times) {
+		return
+	}
+	s := si.knownStatus(c.Name)
+	assignValues(s, first, there)
+	remarks := map[string]string{}
+	if s.Pending != "" && !slices.Contains(there, s.Pending) {
+		remarks["pending"] = "the column default"
+	}
+	if s.Published == "" {
+		si.decode(s, times, remarks)
+	}
+	si.mapping.AlsoPending = si.retryValues(s, there)
+	si.proposeRetriedFailures(s, there)
+	if s.Pending == "" {
+		remarks["pending"] = si.proposePending(s, there, times)
+	}
+	why := "values found: " + strings.Join(there, ", ")
+	if len(there) == 0 {
+		why = "no values found; verify the values below against the application"
+	}
+	if !all {
+		si.assumeValues(s, c.Length, there, remarks)
+		if s.Failed == "" {
+			why += "; add failed if the application has a status for permanent failures"
+		}
+	}
+	if n := len(si.table.RowsWith(c.Name, s.Failed)); n > 0 && isFailure(s.Failed) {
+		remarks["failed"] = countRows(int64(n)) + " will not be sent; if your publisher retries this value, move it to the pending list"
+	}
+	si.setStatus(s, why, remarks)
+}
+
+// assumeValues takes the usual words for states that no row has yet, so that the relay can write
+// them. It takes none where rows have a word that nobody knows: that may be the one.
+func (si *statusInference) assumeValues(s *rowstore.Status, length int, there []string, remarks map[string]string) {
+	like := cmp.Or(s.Published, s.Pending, s.Publishing, s.Failed)
+	guess := func(to *string, state string) {
+		if *to != "" {
+			return
+		}
+		if *to = usualValue(state, like, length); *to != "" {
+			remarks[state] = "assumed: no row has this value yet"
+		}
+	}
+	strange := func(word string) bool {
+		return stateOf(word) == "" && word != s.Pending && !slices.Contains(si.mapping.AlsoPending, word) && !slices.Contains(heldBack, plain(word))
+	}
+	if !slices.ContainsFunc(there, strange) {
+		guess(&s.Pending, "pending")
+		guess(&s.Published, "published")
+		if si.failsByStatus() && !slices.ContainsFunc(si.mapping.AlsoPending, isFailure) {
+			guess(&s.Failed, "failed")
+			si.failedAssumed = remarks["failed"] != "" && !si.draft.facts.knows("status.failed")
+		}
+	}
+	if si.recordsClaims(s, len(there) == 0) {
+		guess(&s.Publishing, "publishing")
+	}
+}
+
+// failsByStatus reports whether failures may have a word: a truth beside it would tell of them.
+func (si *statusInference) failsByStatus() bool {
+	return !slices.ContainsFunc(si.table.Columns, func(c rowstore.Column) bool {
+		return c.Is("truth") && slices.Contains(givenUp, strings.TrimPrefix(plain(c.Name), "is"))
+	})
+}
+
+// recordsClaims reports whether rows are taken in hand: then there is a word for it, though none
+// may have it now. A time alone says so only as long as no row tells otherwise.
+func (si *statusInference) recordsClaims(s *rowstore.Status, empty bool) bool {
+	return slices.ContainsFunc(si.table.Columns, func(c rowstore.Column) bool {
+		name := plain(c.Name)
+		return claimedByRole.names(c.Name) && si.evidence.recordsClaim(c, s, false) || empty && (name == "lockedat" || name == "claimedat")
+	})
+}
+
+// setStatus completes the inferred status with the known values, records it, and asks for the
+// values that a relay cannot work without.
+func (si *statusInference) setStatus(s *rowstore.Status, why string, remarks map[string]string) {
+	facts := si.draft.facts
+	known := facts.Table.AlsoPending
+	for _, x := range settings {
+		if x.status != nil && x.key != "status.column" && facts.knows(x.key) {
+			known = append(slices.Clone(known), x.scalar(&facts.Table))
+		}
+	}
+	for _, x := range settings {
+		switch {
+		case x.status == nil, x.key == "status.column":
+		case facts.knows(x.key):
+			*x.status(s) = x.scalar(&facts.Table)
+		case slices.Contains(known, *x.status(s)):
+			*x.status(s) = ""
+		default:
+			si.draft.explain(x.key, remarks[strings.TrimPrefix(x.key, "status.")])
+		}
+	}
+	if facts.knows("status.pending") {
+		si.mapping.AlsoPending = slices.Clone(facts.Table.AlsoPending)
+	} else if retries := si.mapping.AlsoPending; len(retries) > 0 {
+		si.draft.explain("status.pending", strings.TrimPrefix(remarks["pending"]+"; rows with status "+strings.Join(retries, " or ")+" are waiting for a retry", "; "))
+	}
+	if !facts.knows("status.pending") || !facts.knows("status.published") {
+		si.draft.explain("status", why)
+	}
+	si.mapping.Status = s
+	si.askForValues(s)
+}
+
+func (si *statusInference) askForValues(s *rowstore.Status) {
+	if s.Pending == "" {
+		si.draft.ask(Question{Key: "status.pending", Text: "Which status do rows have while they wait to be sent?"})
+	}
+	if s.Published == "" {
+		si.draft.ask(Question{Key: "status.published", Text: "Which status does your publisher set when it has sent a row?"})
+	}
+}
+
+// knownStatus returns a copy of the status values among the facts.
+func (si *statusInference) knownStatus(column string) *rowstore.Status {
+	s := *cmp.Or(si.draft.facts.Table.Status, &rowstore.Status{})
+	s.Column = column
+	return &s
+}

@@ -1,0 +1,62 @@
+package adopt
+
+import (
+	"cmp"
+	"strings"
+)
+
+// notes say what is kept beside the table, what keeps two from sending an event, and what has
+// to be as it was for the outcome to be written.
+func (rv *review) notes() []string {
+	t := rv.mapping
+	if rv.report.Tasks {
+		return rv.taskNotes()
+	}
+	var missing []string
+	for _, x := range [][2]string{{t.Attempts, "attempts"}, {t.Error, "error"}, {t.NextAttempt, "next_attempt"}, {t.ClaimedBy, "claimed_by"}, {t.ClaimedAt, "claimed_at"}} {
+		if x[0] == "" {
+			missing = append(missing, x[1])
+		}
+	}
+	var notes []string
+	if len(missing) > 0 {
+		notes = append(notes, "The mapping has no column for "+strings.Join(missing, ", ")+". The relay stores this state in outbox_row_exceptions and outbox_row_claims.")
+	}
+	renews, fence := "expires_at in outbox_row_relays", "the row is still pending"
+	if t.ClaimedAt != "" {
+		renews += " and " + t.ClaimedAt
+	}
+	switch {
+	case t.ClaimedBy != "":
+		fence = t.ClaimedBy + " still identifies that lease"
+	case t.Status != nil && t.Status.Publishing != "":
+		fence = t.Status.Column + " is still " + t.Status.Publishing
+	case t.Version != "":
+		fence = t.Version + " is unchanged"
+	}
+	return append(notes, "During delivery, the relay renews "+renews+". It records the result only if it still holds its lease in outbox_row_leases and "+fence+".")
+}
+
+// discardNote points out that a discarded row looks delivered unless it has a status of its own.
+func (rv *review) discardNote() []string {
+	s := rv.mapping.Status
+	if s == nil || s.Published == "" || rv.mapping.Delivered == "delete" || s.Discarded != "" && s.Discarded != s.Published {
+		return nil
+	}
+	return []string{"outrider skip and discard set " + s.Column + " to " + s.Published + ", as if the row had been delivered. " +
+		"If the column accepts another value, map it as status.discarded."}
+}
+
+// taskNotes are notes for package task.
+func (rv *review) taskNotes() []string {
+	t := rv.mapping
+	note := "Claims are not renewed, so a task must finish within stuck_after."
+	if t.ClaimedBy != "" {
+		note = "While a task runs, the worker renews " + t.ClaimedAt + "."
+	}
+	note += " The worker records the result only if " + cmp.Or(t.ClaimedBy, t.Version, t.ClaimedAt, "the status") + " has not changed since the claim."
+	if t.NextAttempt == "" && t.ClaimedAt != "" {
+		note += " The retry delay is measured from " + t.ClaimedAt + "."
+	}
+	return []string{note}
+}

@@ -1,0 +1,191 @@
+package sample
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// check finds checks in the definition of a table.
+var check = regexp.MustCompile(`(?i)\bcheck\s*\((?:[^()]|\([^()]*\))*\)`)
+
+var (
+	quotedForm = regexp.MustCompile(`^'([^']+)'`)
+	numberForm = regexp.MustCompile(`^-?\d+$`)
+	bareForm   = regexp.MustCompile(`^[\w -]+$`)
+)
+
+// literal is a text in the definition of a check, which MySQL escapes once more.
+var literal = regexp.MustCompile(`'([^'\\]+)\\?'`)
+
+// CanHoldTime reports whether a column can hold one. SQLite has no type for them.
+func (t *Table) CanHoldTime(c rowstore.Column) bool {
+	return c.Is("time") || c.Is("number") || t.DB.Dialect == outrider.SQLite && c.Is("text")
+}
+
+func (t *Table) ColumnList() string {
+	var out []string
+	for _, c := range t.Columns {
+		out = append(out, c.Name)
+	}
+	return strings.Join(out, ", ")
+}
+
+// Default is what the database gives to a column.
+func (t *Table) Default(column string) string {
+	query := `select dflt_value from pragma_table_xinfo(` + t.DB.Literal(t.BareName) + `) where name = ` + t.DB.Literal(column)
+	switch t.DB.Dialect {
+	case outrider.Postgres:
+		query = `select pg_get_expr(d.adbin, d.adrelid) from pg_attrdef d join pg_attribute a on a.attrelid = d.adrelid and a.attnum = d.adnum
+			where d.adrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) and a.attname = ` + t.DB.Literal(column)
+	case outrider.MySQL:
+		query = `select column_default from information_schema.columns where table_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName) + ` and column_name = ` + t.DB.Literal(column)
+	}
+	values, _ := t.DB.Strings(query) // what cannot be looked at is no finding
+	return strings.Join(values, "")
+}
+
+// readKind finds out what it is: a table, one that is partitioned, or a view.
+func (t *Table) readKind() error {
+	query := `select type from sqlite_master where name = ` + t.DB.Literal(t.BareName)
+	switch t.DB.Dialect {
+	case outrider.Postgres:
+		query = `select case relkind when 'r' then 'table' when 'p' then 'partitioned' else 'view' end from pg_class where oid = to_regclass(` + t.DB.Literal(t.Quoted) + `)`
+	case outrider.MySQL:
+		query = `select case when table_type like '%VIEW' then 'view' when create_options like '%partitioned%' then 'partitioned' else 'table' end from information_schema.tables
+			where table_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName)
+	}
+	kinds, err := t.DB.Strings(query)
+	if len(kinds) > 0 {
+		t.Kind = kinds[0]
+	}
+	return err
+}
+
+// AutoIncrement are the columns that the database itself counts up. In SQLite that is the id alone.
+func (t *Table) AutoIncrement() []string {
+	var query string
+	switch t.DB.Dialect {
+	case outrider.Postgres:
+		query = `select a.attname from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
+			where a.attrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) and a.attnum > 0 and (a.attidentity <> '' or pg_get_expr(d.adbin, d.adrelid) like 'nextval(%')`
+	case outrider.MySQL:
+		query = `select column_name from information_schema.columns where table_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName) + ` and extra like '%auto_increment%'`
+	default:
+		if i := slices.IndexFunc(t.Columns, t.IsRowID); i >= 0 {
+			return []string{t.Columns[i].Name}
+		}
+		return nil
+	}
+	names, _ := t.DB.Strings(query) // without an answer names of columns tell
+	return names
+}
+
+// SequenceBlocks describes a column's PostgreSQL sequence if it hands out blocks of values.
+func (t *Table) SequenceBlocks(column string) string {
+	if t.DB.Dialect != outrider.Postgres {
+		return ""
+	}
+	settings, _ := t.DB.Strings(`select s.seqrelid::regclass || ' has INCREMENT ' || s.seqincrement || ' and CACHE ' || s.seqcache
+		from pg_attribute a left join pg_attrdef f on f.adrelid = a.attrelid and f.adnum = a.attnum
+		join pg_sequence s on s.seqrelid = to_regclass(pg_get_serial_sequence(a.attrelid::regclass::text, a.attname))
+			or s.seqrelid in (select refobjid from pg_depend where classid = 'pg_attrdef'::regclass and objid = f.oid and refclassid = 'pg_class'::regclass)
+		where a.attrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) and a.attname = ` + t.DB.Literal(column) + ` and (s.seqincrement <> 1 or s.seqcache > 1)`) // the rows are checked as well
+	if len(settings) == 0 {
+		return ""
+	}
+	return "sequence " + settings[0] + ", so writers can take values of " + column + " in blocks"
+}
+
+// Jobs are the triggers and scheduled statements that speak of the table, whosever they are.
+func (t *Table) Jobs() ([]string, error) {
+	name := t.DB.Literal("%" + t.BareName + "%")
+	switch t.DB.Dialect {
+	case outrider.Postgres:
+		out, err := t.DB.Strings(`select pg_get_triggerdef(t.oid) || ': ' || p.prosrc from pg_trigger t join pg_proc p on p.oid = t.tgfoid where not t.tgisinternal and p.prosrc ilike ` + name)
+		if err != nil || t.DB.Number(`select count(*) from pg_class where oid = to_regclass('cron.job')`) == 0 {
+			return out, err
+		}
+		cron, _ := t.DB.Strings(`select command from cron.job`) // not for everybody to see
+		return append(out, cron...), nil
+	case outrider.MySQL: // another schema's has to name this one
+		return t.DB.Strings(`select concat('event ', event_name, ': ', event_definition) from information_schema.events
+				where event_definition like ` + name + ` and (event_schema = ` + t.Schema + ` or event_definition like concat('%', ` + t.Schema + `, '%'))
+			union all select concat('trigger ', trigger_name, ': ', action_statement) from information_schema.triggers
+				where action_statement like ` + name + ` and (event_object_schema = ` + t.Schema + ` or action_statement like concat('%', ` + t.Schema + `, '%'))`)
+	}
+	return t.DB.Strings(`select sql from sqlite_master where type = 'trigger'`)
+}
+
+// checks are the definitions of the table's.
+func (t *Table) checks() ([]string, error) {
+	switch t.DB.Dialect {
+	case outrider.Postgres:
+		return t.DB.Strings(`select pg_get_constraintdef(oid) from pg_constraint where contype = 'c' and conrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) order by conname`)
+	case outrider.MySQL: // a name is the schema's, and in MariaDB the table's
+		return t.DB.Strings(`select check_clause from information_schema.check_constraints natural join information_schema.table_constraints
+			where constraint_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName) + ` order by constraint_name`)
+	}
+	tables, err := t.DB.Strings(`select sql from sqlite_master where type = 'table' and name = ` + t.DB.Literal(t.BareName))
+	if err != nil {
+		return nil, err
+	}
+	return check.FindAllString(strings.Join(tables, "\n"), -1), nil
+}
+
+func (t *Table) ForeignKeys() ([]string, error) {
+	name := t.DB.Literal(t.BareName)
+	switch t.DB.Dialect {
+	case outrider.Postgres:
+		table := `to_regclass(` + t.DB.Literal(t.Quoted) + `)`
+		return t.DB.Strings(`select conname || ' on ' || conrelid::regclass || ': ' || pg_get_constraintdef(oid) from pg_constraint
+			where contype = 'f' and (conrelid = ` + table + ` or confrelid = ` + table + `) order by 1`)
+	case outrider.MySQL:
+		return t.DB.Strings(`select concat(constraint_name, ' on ', table_name, ' references ', referenced_table_name) from information_schema.referential_constraints
+			where constraint_schema = ` + t.Schema + ` and table_name = ` + name + ` or unique_constraint_schema = ` + t.Schema + ` and referenced_table_name = ` + name + ` order by 1`)
+	}
+	return t.DB.Strings(`select m.name || ' references ' || k."table" from sqlite_master m, pragma_foreign_key_list(m.name) k where m.type = 'table' and ` + name + ` in (m.name, k."table") order by 1`)
+}
+
+func IsJSON(c rowstore.Column) bool { return strings.HasPrefix(strings.ToLower(c.Type), "json") }
+
+// Column returns the named column, or the zero Column.
+func (t *Table) Column(name string) rowstore.Column {
+	if i := slices.IndexFunc(t.Columns, func(c rowstore.Column) bool { return c.Name == name }); i >= 0 {
+		return t.Columns[i]
+	}
+	return rowstore.Column{}
+}
+
+// DefaultValue is the word that a column has in a new row; "": none.
+func (t *Table) DefaultValue(column string) string {
+	value := t.Default(column)
+	if text := quotedForm.FindStringSubmatch(value); text != nil {
+		return text[1]
+	}
+	if numberForm.MatchString(value) || t.DB.Dialect == outrider.MySQL && bareForm.MatchString(value) && !strings.EqualFold(value, "null") {
+		return value // MariaDB writes quotes
+	}
+	return ""
+}
+
+// CheckValues are what checks of the table let a column hold.
+func (t *Table) CheckValues(column string) (words []string) {
+	checks, err := t.checks()
+	if err != nil {
+		return nil // old servers have none
+	}
+	named := regexp.MustCompile(`(?i)\b` + regexp.QuoteMeta(column) + `\b`)
+	for _, check := range checks {
+		if !named.MatchString(check) {
+			continue
+		}
+		for _, w := range literal.FindAllStringSubmatch(check, -1) {
+			words = append(words, w[1])
+		}
+	}
+	return words
+}

@@ -1,0 +1,146 @@
+package sample
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// Subquery is a part of the table to select from: the rows with the least ids and with the
+// greatest, or any where no index has them in order.
+func (t *Table) Subquery(columns string) string {
+	id := "null"
+	if t.id != "" {
+		id = t.DB.Quote(t.id)
+	}
+	rows := fmt.Sprintf("select %s as row_id, %s from %s", id, columns, t.Quoted)
+	if !t.LeadsIndex(t.id) && !t.IsRowID(t.Column(t.id)) {
+		return fmt.Sprintf("(%s limit %d) s", rows, MaxRows)
+	}
+	return fmt.Sprintf("(select * from (%[1]s order by %[2]s limit %[3]d) a union select * from (%[1]s order by %[2]s desc limit %[3]d) b) s", rows, id, MaxRows/2)
+}
+
+// Scope says of which rows something is known, unless they are all.
+func (t *Table) Scope() string {
+	if !t.Partial() {
+		return ""
+	}
+	return fmt.Sprintf(" (in a sample of %d rows)", len(t.Rows))
+}
+
+// AllMatch reports whether a column has sampled values and all of them match.
+func (t *Table) AllMatch(c rowstore.Column, pattern *regexp.Regexp) bool {
+	rows := t.Rows.Where(func(r Row) bool { return r.Has(c.Name) })
+	return len(rows) > 0 && !slices.ContainsFunc(rows, func(r Row) bool { return !pattern.MatchString(r[c.Name]) })
+}
+
+// ReadRows reads the rows that serve as evidence for the purpose of each column.
+func (t *Table) ReadRows(id string) error {
+	t.id = id
+	var denied, names, terms []string
+	if t.DB.Dialect == outrider.Postgres {
+		var err error
+		denied, err = t.DB.Strings(`select attname from pg_attribute where attrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) and not has_column_privilege(attrelid, attnum, 'select')`)
+		if err != nil {
+			return err
+		}
+	}
+	for i, c := range t.Columns {
+		if !slices.Contains(denied, c.Name) {
+			names, terms = append(names, c.Name), append(terms, t.sampleTerm(c)+" as sampled_"+strconv.Itoa(i))
+		}
+	}
+	if len(terms) == 0 {
+		terms = []string{"1"} // let the server report the missing privilege
+	}
+	values := make([]sql.NullString, len(terms)+1) // row_id comes first
+	dest := make([]any, len(values))
+	for i := range values {
+		dest[i] = &values[i]
+	}
+	err := t.DB.Query(`select * from `+t.Subquery(strings.Join(terms, ", ")), func(rows *sql.Rows) error {
+		if err := rows.Scan(dest...); err != nil {
+			return err
+		}
+		r := Row{}
+		for i, name := range names {
+			if v := values[i+1]; v.Valid {
+				r[name] = v.String
+			}
+		}
+		t.Rows = append(t.Rows, r)
+		return nil
+	})
+	// A policy that reads an unset parameter fails the query. Report the cause, not the symptom.
+	if err != nil && t.DB.Dialect == outrider.Postgres {
+		if cause := rowstore.CheckRowSecurity(t.DB.Context, t.DB.Pool, rowstore.Table{Name: t.Name, ID: id}); errors.Is(cause, rowstore.ErrRowSecurity) {
+			return errors.Join(cause, err)
+		}
+	}
+	return err
+}
+
+// sampleTerm is the SQL expression for a column's value in a Row.
+func (t *Table) sampleTerm(c rowstore.Column) string {
+	name := t.DB.Quote(c.Name)
+	switch {
+	case c.Is("truth") && t.DB.Dialect == outrider.MySQL: // TINYINT(1) also holds other numbers
+		return "case " + name + " + 0 when 0 then 'false' when 1 then 'true' else concat(" + name + " + 0) end"
+	case c.Is("truth"):
+		return "case when " + name + " then 'true' when not " + name + " then 'false' end"
+	case IsJSON(c): // converting a document to text would read all of it
+		return "case when " + name + " is not null then 'json' end"
+	case c.Is("bytes"):
+		return "substr(" + name + ", 1, 200)"
+	case t.DB.Dialect == outrider.Postgres && c.Is("time"):
+		return "extract(epoch from " + name + ")::text"
+	case t.DB.Dialect == outrider.Postgres:
+		return "substr(" + name + "::text, 1, 200)"
+	case t.DB.Dialect == outrider.MySQL && c.Is("time"):
+		return "timestampdiff(microsecond, '1970-01-01', " + name + ") / 1000000"
+	case t.DB.Dialect == outrider.MySQL:
+		return "substr(" + name + ", 1, 200)"
+	}
+	return "coalesce(case when " + name + " glob '????-??-??*' then unixepoch(" + name + ", 'subsec') end, substr(" + name + ", 1, 200))"
+}
+
+func (t *Table) RowsWith(column, value string) Rows {
+	return t.Rows.Where(func(r Row) bool { return r.Status(column) == value })
+}
+
+// Values returns the distinct sampled values of a column, without NULL.
+func (t *Table) Values(column string) []string {
+	groups := t.Rows.GroupBy(column)
+	delete(groups, "")
+	return slices.Sorted(maps.Keys(groups))
+}
+
+// FrequentValues are what a column holds, most frequent first.
+func (t *Table) FrequentValues(column string) []string {
+	words, err := t.DB.Strings(`select w from ` + t.Subquery(t.Readable(column)+" as w") + ` where w is not null group by w order by count(*) desc, w limit 20`)
+	if err != nil {
+		return nil
+	}
+	return words
+}
+
+// Readable quotes a column, and converts MySQL's BIT(1) from a byte to a number.
+func (t *Table) Readable(column string) string {
+	if c := t.Column(column); c.Is("truth") && t.DB.Dialect == outrider.MySQL {
+		return t.DB.Quote(column) + " + 0"
+	}
+	return t.DB.Quote(column)
+}
+
+// HasNull reports whether a column is NULL in some rows.
+func (t *Table) HasNull(column string) bool {
+	return len(t.RowsWith(column, "NULL")) > 0
+}

@@ -1,0 +1,86 @@
+package sample
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// ServerZone is the one that the database gives to a time, and how that is known.
+func (d *DB) ServerZone() (zone, why string) {
+	var query string
+	switch d.Dialect {
+	case outrider.Postgres:
+		query = `select setting || ' (' || source || ')' from pg_settings where name = 'TimeZone' union all select name from pg_timezone_names where name = current_setting('TimeZone')`
+	case outrider.MySQL:
+		query = `select concat(@@global.time_zone, if(@@global.time_zone = 'SYSTEM', concat(' (', @@system_time_zone, ')'), '')) union all select @@global.time_zone from dual where @@global.time_zone <> 'SYSTEM'`
+	default:
+		return "UTC", "SQLite's date functions use UTC"
+	}
+	found, err := d.Strings(query)
+	if err != nil || len(found) == 0 {
+		return "UTC", "the server's time zone is unknown, so UTC is assumed"
+	}
+	why = "the server's time zone is " + found[0]
+	switch east := d.UTCOffset(""); {
+	case len(found) > 1 && !strings.HasSuffix(found[1], "UTC"):
+		return found[1], why
+	case east != 0: // it has no name that it would know again
+		return FormatOffset(east), why
+	}
+	return "UTC", why
+}
+
+// UTCOffset is how many seconds a zone is before UTC now; "": the database's own.
+func (d *DB) UTCOffset(zone string) int64 {
+	switch d.Dialect {
+	case outrider.Postgres:
+		if zone == "" {
+			return d.Number(`select extract(epoch from localtimestamp) - extract(epoch from now())`)
+		}
+		return d.Number(`select extract(epoch from now() at time zone ` + d.ZoneLiteral(zone) + `) - extract(epoch from now())`)
+	case outrider.MySQL:
+		to := `@@global.time_zone`
+		if zone != "" {
+			to = d.Literal(zone)
+		}
+		return d.Number(`select timestampdiff(second, t, convert_tz(t, '+00:00', ` + to + `)) from (select utc_timestamp() as t) s`)
+	}
+	var h, m int64
+	if n, _ := fmt.Sscanf(zone, "%3d:%d", &h, &m); n == 2 {
+		if zone[0] == '-' {
+			m = -m
+		}
+		return h*3600 + m*60
+	}
+	return 0
+}
+
+// ZoneLiteral is a zone as SQL takes it: PostgreSQL reads the sign of a text the other way round.
+func (d *DB) ZoneLiteral(zone string) string {
+	if d.Dialect == outrider.Postgres && strings.ContainsAny(zone[:1], "+-") {
+		return "interval " + d.Literal(zone)
+	}
+	return d.Literal(zone)
+}
+
+// offset is a zone that is so many seconds east of UTC.
+func FormatOffset(east int64) string {
+	sign := '+'
+	if east < 0 {
+		sign, east = '-', -east
+	}
+	return fmt.Sprintf("%c%02d:%02d", sign, east/3600, east%3600/60)
+}
+
+// SecondsAhead is an expression: how many seconds a time without zone is to come, in UTC.
+func (d *DB) SecondsAhead(t string) string {
+	switch d.Dialect {
+	case outrider.Postgres:
+		return "extract(epoch from " + t + ") - extract(epoch from now())"
+	case outrider.MySQL:
+		return "timestampdiff(second, utc_timestamp(), " + t + ")"
+	}
+	return "unixepoch(" + t + ") - unixepoch()"
+}

@@ -1,0 +1,122 @@
+package adopt
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// What people call an event that is not to be sent: givenUp one that has failed for good, heldBack
+// any other, until somebody has looked or for ever. A column has one as it is, with is_ or with _at.
+var (
+	givenUp  = []string{"blocked", "dead", "deadletter", "deadlettered", "failed", "givenup", "abandoned", "rejected", "poison", "poisoned", "quarantined"}
+	heldBack = []string{"parked", "paused", "suspended", "onhold", "disabled", "cancelled", "canceled", "discarded", "ignored", "skipped", "expired", "archived", "deleted"}
+)
+
+// publishName matches names and status values that refer to publishing. Others, such as
+// "completed" and "delivered", describe an order as well as they describe an event.
+var publishName = regexp.MustCompile(`outbox|publi|relay|sent|send|processed`)
+
+var (
+	// retryValue matches status values of rows that wait for another attempt.
+	retryValue = regexp.MustCompile(`^(?:to|will|needs?|pending|awaiting|waiting|failed|error|scheduled)?(?:for)?(?:retry|retrying|retryable|retriable|requeued?|resend|backoff)(?:pending|wait|waiting|scheduled|later|required|failure|error)?$`)
+	// stoppedValue matches status values of rows that must not be sent without a decision.
+	stoppedValue = regexp.MustCompile(`fail|err|dead|dlq|exhaust|exceed|max|gaveup|giveup|noretry|abort|invalid|broken|fatal|cancel|skip|hold|draft|review|approval`)
+	// failureValue matches status values that some publishers retry and others treat as final.
+	failureValue = regexp.MustCompile(`^(?:send|publish|delivery)?(?:fail|failed|failure|error|errored)$`)
+	// deadValue matches status values of rows that have no attempts left.
+	deadValue  = regexp.MustCompile(`^(?:dead|deadletter|deadlettered|dlq|permanent(?:ly)?fail(?:ed|ure)|failedpermanent(?:ly)?)$`)
+	separators = regexp.MustCompile(`[ .-]`)
+)
+
+// statusVocabulary maps the words of status values to states, or to "not", "to" or "filler".
+var statusVocabulary = synonyms(
+	"pending new ready created scheduled waiting wait awaiting available init initial initialized queued todo incomplete",
+	"publishing processing progress sending locked running claimed flight dispatching delivering relaying leased",
+	"published completed complete done sent succeeded succeed success successful processed delivered finished dispatched relayed produced",
+	"failed fail failure error errored dead dlq discarded unsuccessful",
+	"not un false", "to be for",
+	"filler send publish process dispatch delivery relay in letter lettered permanent permanently event message outbox status kafka broker mq",
+)
+
+// words are the usual values of each state, in order of preference.
+var usualValues = map[string][]string{
+	"pending":    {"pending", "new"},
+	"publishing": {"publishing", "sending", "locked"},
+	"published":  {"published", "done"},
+	"failed":     {"failed", "error", "dead"},
+}
+
+func plainStatus(value string) string { return separators.ReplaceAllString(plain(value), "") }
+
+func isRetry(value string) bool { return retryValue.MatchString(plainStatus(value)) }
+
+func isFailure(value string) bool { return failureValue.MatchString(plainStatus(value)) }
+
+func isDead(value string) bool { return deadValue.MatchString(plainStatus(value)) }
+
+// mayBePending reports whether a status value has no known meaning that rules out sending.
+func mayBePending(value string) bool {
+	name := plainStatus(value)
+	return name != "" && stateOf(name) == "" && !stoppedValue.MatchString(name) && !slices.Contains(givenUp, name) && !slices.Contains(heldBack, name)
+}
+
+// stateOf returns the state that a status value such as SEND_SUCCESS or NotPublished denotes, or "".
+func stateOf(value string) string {
+	tokens := tokenize(value, statusVocabulary)
+	has := func(token string) bool { return slices.Contains(tokens, token) }
+	switch {
+	case len(tokens) == 0, has(unknownToken):
+		return ""
+	case has("not"):
+		if has("published") {
+			return "pending"
+		}
+		return ""
+	case has("failed"):
+		return "failed"
+	case has("pending"), tokens[0] == "to":
+		return "pending"
+	case has("published"):
+		return "published"
+	case has("publishing"):
+		return "publishing"
+	}
+	return ""
+}
+
+// usual is the word that most people have for a state, of those that fit, spelled like another
+// of the table; "": none fits.
+func usualValue(state, like string, length int) string {
+	for _, word := range usualValues[state] {
+		switch {
+		case length > 0 && len(word) > length:
+		case like == strings.ToUpper(like):
+			return strings.ToUpper(word)
+		case like[:1] == strings.ToLower(like[:1]):
+			return word
+		default:
+			return strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return ""
+}
+
+// place finds the word for each state among those that are there. first is what a new row has,
+// which waits to be sent unless its name says something else.
+func assignValues(s *rowstore.Status, first string, there []string) {
+	if s.Pending == "" && stateOf(first) == "pending" {
+		s.Pending = first
+	}
+	to := map[string]*string{"pending": &s.Pending, "publishing": &s.Publishing, "published": &s.Published, "failed": &s.Failed}
+	for _, word := range there {
+		if at := to[stateOf(word)]; at != nil && *at == "" {
+			*at = word
+		}
+	}
+	if s.Pending == "" && stateOf(first) == "" {
+		s.Pending = first
+	}
+}
