@@ -21,6 +21,10 @@ import (
 // readTimeout limits each request of a reader.
 const readTimeout = 30 * time.Second
 
+// unknownLookback is the number of records that are read from the end of a partition that was
+// missing or unavailable when the reader was opened.
+const unknownLookback = 50_000
+
 const hintRead = "grant the user the Read and Describe ACL operations on the topic; no consumer group is used"
 
 // reader implements readback.Reader. It assigns partitions itself, without a consumer group.
@@ -36,7 +40,8 @@ type reader struct {
 func (s *Sink) OpenReader(ctx context.Context, lookback int) (readback.Reader, error) {
 	r := &reader{sink: s, lookback: int64(lookback), next: map[string]map[int32]int64{}, topics: map[string]*topicInfo{}}
 	var err error
-	if r.opened, err = r.stableOffsets(ctx); err != nil {
+	// Unrelated topics can be unavailable, for example while they are created or deleted.
+	if r.opened, err = r.stableOffsets(ctx); err != nil && !errors.As(err, new(*kadm.ShardErrors)) {
 		return nil, checkError("cannot list the offsets of topics", err, hintUnreachable)
 	}
 	return r, nil
@@ -163,12 +168,16 @@ func (r *reader) unread(ctx context.Context, topic string) (map[int32]int64, err
 	if err = errors.Join(err, starts.Error(), stable.Error()); err != nil {
 		return nil, err
 	}
-	if r.next[topic] == nil {
+	first := r.next[topic] == nil
+	if first {
 		r.next[topic] = map[int32]int64{}
 	}
 	next, ends := r.next[topic], map[int32]int64{}
 	for partition, end := range stable[topic] {
 		next[partition] = max(next[partition], starts[topic][partition].Offset, r.opened[topic][partition].Offset-r.lookback)
+		if opened, known := r.opened[topic][partition]; first && (!known || opened.Err != nil) {
+			next[partition] = max(next[partition], end.Offset-unknownLookback)
+		}
 		if next[partition] < end.Offset {
 			ends[partition] = end.Offset
 		}
@@ -189,20 +198,22 @@ func (r *reader) fetch(ctx context.Context, topic string, ends map[int32]int64, 
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // a transaction marker is often the last record before the end offset
+		kgo.KeepRetryableFetchErrors(),
 		kgo.FetchMaxBytes(4<<20), kgo.MaxConcurrentFetches(2), kgo.FetchMaxWait(250*time.Millisecond), kgo.DisableFetchSessions(),
 	)...)
 	if err != nil {
 		return err
 	}
 	defer consumer.Close()
-	for len(ends) > 0 {
-		limited, cancel := context.WithTimeout(ctx, readTimeout)
+	for progress := time.Now(); len(ends) > 0; {
+		limited, cancel := context.WithDeadline(ctx, progress.Add(readTimeout))
 		fetches := consumer.PollFetches(limited)
 		cancel()
-		if err := fetches.Err(); err != nil {
+		if err := fetches.Err(); err != nil && !isTemporary(err) {
 			return err
 		}
 		for record := range fetches.RecordsAll() {
+			progress = time.Now()
 			if next[record.Partition] = record.Offset + 1; next[record.Partition] >= ends[record.Partition] {
 				delete(ends, record.Partition)
 			}
@@ -217,4 +228,9 @@ func (r *reader) fetch(ctx context.Context, topic string, ends map[int32]int64, 
 		}
 	}
 	return nil
+}
+
+// isTemporary reports whether a fetch can succeed later. The client would also wait for a deleted topic.
+func isTemporary(err error) bool {
+	return kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }

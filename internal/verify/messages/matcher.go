@@ -31,7 +31,8 @@ const (
 	targetBody               // the key differs
 	bodyID                   // the target differs
 	keyBody                  // the target differs
-	targetContent            // one body is a part of the other, or is another column of the row
+	targetContent            // the body is a member of the payload, or another column of the row
+	targetEnvelope           // the payload is a member of the body
 	distinctiveBody          // the target and the key differ
 	targetKey                // the body differs
 	evidenceKinds
@@ -96,6 +97,7 @@ func rowClues(e *expected, distinctive bool) (clues []clue) {
 			clues = append(clues, clue{targetContent, e.Target, "", digestOf(text)})
 		}
 	}
+	clues = append(clues, clue{targetEnvelope, e.Target, "", digestOf(r.Payload)})
 	addContent(nil, r.Payload)
 	visitMembers(r.Payload, nil, addContent)
 	for _, value := range e.row.Columns {
@@ -136,8 +138,8 @@ func messageClues(o *observed) []clue {
 			clue{targetContent, o.Target, "", body}, clue{distinctiveBody, "", "", body})
 	}
 	visitMembers(o.Body, nil, func(_ []string, text []byte) {
-		if isContent(text) && text[0] == '{' { // an envelope
-			clues = append(clues, clue{targetContent, o.Target, "", digestOf(text)})
+		if isContent(text) {
+			clues = append(clues, clue{targetEnvelope, o.Target, "", digestOf(text)})
 		}
 	})
 	return clues

@@ -17,7 +17,8 @@ const (
 	// The limits of the search in other logs.
 	maxOtherLogs     = 100
 	maxOtherMessages = 20_000
-	maxOtherTime     = 30 * time.Second
+	maxOtherTime     = time.Minute
+	maxOtherLogTime  = 10 * time.Second
 
 	pollInterval = 250 * time.Millisecond
 )
@@ -126,9 +127,11 @@ func (s *search) readOtherLogs(parent context.Context, mapped []string) error {
 			s.addNote("Only %d of %d other targets were searched.", i, len(logs))
 			break
 		}
-		if err := s.readLog(ctx, log, maxOtherMessages); err != nil {
+		limited, cancel := context.WithTimeout(ctx, maxOtherLogTime)
+		if err := s.readLog(limited, log, maxOtherMessages); err != nil {
 			s.addNote("%s was not searched completely: %v.", log, err)
 		}
+		cancel()
 	}
 	return parent.Err()
 }
