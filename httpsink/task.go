@@ -3,6 +3,7 @@ package httpsink
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -43,6 +44,11 @@ type TaskConfig struct {
 	// Unavailable lists the statuses which mean that the application is down. Default if nil:
 	// 502 and 503. After 504 the application may have run the task.
 	Unavailable []int
+
+	// SendIDs replaces an empty JSON payload with an object that identifies the task. Its members are
+	// id and row, and aggregate_type, aggregate_id and type unless they are empty. The signature
+	// covers the body, but not the headers that have the same values.
+	SendIDs bool
 }
 
 // TaskSink sends tasks to an application's endpoint, for example through task.Send. It differs
@@ -50,7 +56,7 @@ type TaskConfig struct {
 //
 //   - Requests also have the headers Idempotency-Key, Outrider-Attempt and Outrider-Row.
 //   - Fields in a URL are percent-encoded.
-//   - An empty JSON payload is sent as {}.
+//   - An empty JSON payload is sent as {}, or as the object that TaskConfig.SendIDs describes.
 //   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
 //     is the receipt.
 //   - A status in TaskConfig.Unavailable, 401, 403, 407 and a forbidden address are NotSent, which
@@ -59,6 +65,7 @@ type TaskSink struct {
 	webhook     *Sink
 	timeouts    map[string]time.Duration
 	unavailable []int
+	sendIDs     bool
 }
 
 // NewTaskSink returns a TaskSink. It does not connect.
@@ -74,7 +81,7 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	if c.Unavailable == nil {
 		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable}
 	}
-	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable)}, nil
+	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs}, nil
 }
 
 // Capabilities implements sink.Sink.
@@ -163,7 +170,9 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	}
 	if len(m.Payload) == 0 && m.ContentType == "application/json" { // JSON middleware rejects an empty body
 		m.Record = new(*m.Record)
-		m.Payload = []byte("{}")
+		if m.Payload, err = s.emptyBody(m.Record); err != nil {
+			return nil, err
+		}
 	}
 	req, err := s.webhook.request(ctx, &m, u)
 	if err != nil {
@@ -178,6 +187,20 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	setLowercase(req.Header, "outrider-attempt", strconv.Itoa(m.Attempts))
 	setLowercase(req.Header, "outrider-row", escape(m.Row))
 	return req, nil
+}
+
+// emptyBody returns the body of a task that has no payload.
+func (s *TaskSink) emptyBody(r *outrider.Record) ([]byte, error) {
+	if !s.sendIDs {
+		return []byte("{}"), nil
+	}
+	return json.Marshal(struct {
+		ID            string `json:"id"`
+		Row           string `json:"row"`
+		AggregateType string `json:"aggregate_type,omitempty"`
+		AggregateID   string `json:"aggregate_id,omitempty"`
+		Type          string `json:"type,omitempty"`
+	}{r.ID, r.Row, r.AggregateType, r.AggregateID, r.Type})
 }
 
 // setLowercase replaces every spelling of a header.

@@ -34,7 +34,7 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 		}
 		s.workers.config = worker.Config{Relay: o.Config.Relay, Logger: s.log}
 		for _, w := range o.Config.WorkersOf(s.conf.Name) {
-			client, err := drivers.OpenTaskSink(w)
+			client, err := drivers.OpenTaskSink(w, s.conf.Table)
 			if err == nil && o.Strict {
 				err = drivers.CheckSink(ctx, client)
 			}

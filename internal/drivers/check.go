@@ -15,7 +15,7 @@ func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Wa
 		Archive:     checkArchiveSettings,
 		Destination: func(d config.Destination) error { return checkSinkSettings(ctx, d) },
 		Worker: func(w config.Worker) error {
-			_, err := OpenTaskSink(w)
+			_, err := OpenTaskSink(w, nil)
 			return err
 		},
 	}, p)

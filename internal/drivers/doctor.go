@@ -117,7 +117,7 @@ func doctorDestination(c *config.Config, d config.Destination, log *slog.Logger)
 func workerChecks(workers []config.Worker) (checks []ops.Check) {
 	for _, w := range workers {
 		checks = append(checks, ops.Check{Name: "worker " + w.Name, Run: func(ctx context.Context) (findings []ops.Finding, _ error) {
-			client, err := OpenTaskSink(w)
+			client, err := OpenTaskSink(w, nil)
 			if err == nil {
 				err = CheckSink(ctx, client)
 			}

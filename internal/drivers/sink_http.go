@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -66,14 +67,16 @@ func httpConfig(c *config.HTTP, d config.Destination) (httpsink.Config, error) {
 	return cfg, err
 }
 
-// OpenTaskSink returns the HTTP client of a worker. It makes no connection.
-func OpenTaskSink(w config.Worker) (*httpsink.TaskSink, error) {
+// OpenTaskSink returns the HTTP client of a worker. It makes no connection. table is the mapping of
+// its source, and may be nil.
+func OpenTaskSink(w config.Worker, table *rowstore.Table) (*httpsink.TaskSink, error) {
 	target := w.Endpoint()
 	base, err := httpConfig(target.HTTP, target)
 	if err != nil {
 		return nil, err
 	}
 	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable}
+	c.SendIDs = table != nil && table.Payload == "" && !table.NoPayload
 	for _, t := range w.Types {
 		c.Timeouts[t.Name] = t.Timeout
 	}
