@@ -186,6 +186,9 @@ func stateReason(e store.Entry) StateReason {
 	case store.Waiting:
 		return StateReason{"retry", "Its next attempt is due " + due + "." + lastErrorText(e)}
 	case store.Scheduled:
+		if e.Reason == store.ReasonMinAge {
+			return StateReason{"scheduled", "It is younger than the mapping's min_age, and is due " + due + "."}
+		}
 		return StateReason{"scheduled", "It was delayed, and is due " + due + "."}
 	case store.Pending:
 		if strings.HasPrefix(e.Reason, "held behind ") {
@@ -193,7 +196,10 @@ func stateReason(e store.Entry) StateReason {
 		}
 		return StateReason{"queued", "It is due, and waits to be claimed. If this persists, check the backlog and the destination's health."}
 	}
-	return StateReason{"unmapped", "The table mapping does not select it for delivery: " + e.Reason + "."}
+	if e.Reason == store.ReasonExpired {
+		return StateReason{"expired", "Its deadline in expires_at has passed, so it is not sent." + lastErrorText(e)}
+	}
+	return StateReason{"unmapped", "The table mapping does not select it for delivery: " + e.Reason + "." + lastErrorText(e)}
 }
 
 func lastErrorText(e store.Entry) string {

@@ -45,6 +45,7 @@ type DestinationStatus struct {
 	FailedByType         map[string]int64 `json:"failed_by_type,omitempty"`
 	BlockedKeys          store.Count      `json:"blocked_keys"`
 	Excluded             store.Count      `json:"excluded"`
+	Expired              store.Count      `json:"expired,omitzero"`
 	IncludeSQL           string           `json:"include_sql,omitempty"`
 	Leases               []LeaseStatus    `json:"leases"`
 }
@@ -119,6 +120,7 @@ func newDestinationStatus(d store.DestinationStatus) DestinationStatus {
 		OldestBlockedSeconds: d.OldestBlocked.Seconds(), OldestFailedSeconds: d.OldestFailed.Seconds(),
 		Pending: d.Pending, Publishing: d.Publishing, Stuck: d.Stuck, Waiting: d.Waiting, Scheduled: d.Scheduled,
 		Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys, Excluded: d.Excluded, IncludeSQL: d.IncludeSQL,
+		Expired: d.Expired,
 		Leases: convertAll(d.Leases, func(l store.LeaseStatus) LeaseStatus {
 			return LeaseStatus{
 				ID: strconv.FormatInt(l.ID, 10), Lanes: l.Count, Owner: l.Owner, Epoch: strconv.FormatInt(l.Epoch, 10),
@@ -146,6 +148,7 @@ func (d DestinationStatus) storeStatus() store.DestinationStatus {
 		OldestBlocked: secondsToDuration(d.OldestBlockedSeconds), OldestFailed: secondsToDuration(d.OldestFailedSeconds),
 		Pending: d.Pending, Publishing: d.Publishing, Stuck: d.Stuck, Waiting: d.Waiting, Scheduled: d.Scheduled,
 		Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys, Excluded: d.Excluded, IncludeSQL: d.IncludeSQL,
+		Expired: d.Expired,
 		Leases: convertAll(d.Leases, func(l LeaseStatus) store.LeaseStatus {
 			id, _ := strconv.ParseInt(l.ID, 10, 64) // formatted by newDestinationStatus
 			epoch, _ := strconv.ParseInt(l.Epoch, 10, 64)

@@ -147,7 +147,7 @@ const (
 	ReasonWhere = "it does not meet the condition in where"
 	// ReasonExpired is the reason of an unsent row whose deadline has passed. Its
 	// State is Unchanged.
-	ReasonExpired = "expired before it was sent"
+	ReasonExpired = "expired"
 	// ReasonMinAge is the reason of a row that is Scheduled because it is too young.
 	ReasonMinAge = "younger than min_age"
 )

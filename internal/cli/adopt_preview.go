@@ -24,6 +24,7 @@ type adoptPreview struct {
 	Delivered    int64 `json:"delivered"`
 	Failed       int64 `json:"failed"`
 	Excluded     int64 `json:"excluded"`
+	Expired      int64 `json:"expired,omitempty"`
 	Claimed      int64 `json:"claimed"`
 	Unrecognized int64 `json:"unrecognized"`
 
@@ -60,7 +61,7 @@ func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Repor
 	}
 	view := adoptPreview{
 		Send: p.Due + p.Later, Due: p.Due, Later: p.Later, Claimed: p.Claimed, Unrecognized: p.Unrecognized,
-		LeftAlone: p.Delivered + p.Failed + p.Excluded, Delivered: p.Delivered, Failed: p.Failed, Excluded: p.Excluded,
+		LeftAlone: p.Delivered + p.Failed + p.Excluded + p.Expired, Delivered: p.Delivered, Failed: p.Failed, Excluded: p.Excluded, Expired: p.Expired,
 		Messages: []previewMessage{}, Findings: append([]adopt.Finding{}, r.Finding...),
 	}
 	for _, row := range p.First {
@@ -127,9 +128,13 @@ func (m previewMessage) summary() string {
 }
 
 func (v adoptPreview) write(w io.Writer) {
+	expired := ""
+	if v.Expired > 0 {
+		expired = fmt.Sprintf(", %d expired", v.Expired)
+	}
 	counts := [][]string{
 		{"will be sent", fmt.Sprintf("%d (%d now, %d when due)", v.Send, v.Due, v.Later)},
-		{"left alone", fmt.Sprintf("%d (%d delivered, %d failed, %d excluded)", v.LeftAlone, v.Delivered, v.Failed, v.Excluded)},
+		{"left alone", fmt.Sprintf("%d (%d delivered, %d failed, %d excluded%s)", v.LeftAlone, v.Delivered, v.Failed, v.Excluded, expired)},
 		{"unrecognized", fmt.Sprint(v.Unrecognized)},
 	}
 	if v.Claimed > 0 {

@@ -48,3 +48,13 @@ func (c *statusCmd) excludedWarnings(a *app, source string, s ops.SourceStatus) 
 	}
 	return out
 }
+
+// expiredWarnings reports the rows that have passed their deadline.
+func expiredWarnings(s ops.SourceStatus) (warnings []string) {
+	for _, d := range s.Destinations {
+		if d.Expired.N > 0 {
+			warnings = append(warnings, fmt.Sprintf("%s: %s expired (past expires_at, not sent). Retention keeps these rows; delete or skip them.", d.Name, count(d.Expired)))
+		}
+	}
+	return warnings
+}

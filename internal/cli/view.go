@@ -38,6 +38,7 @@ type destinationView struct {
 	FailedByType  map[string]int64  `json:"failed_by_type,omitempty"`
 	BlockedKeys   store.Count       `json:"blocked_keys"`
 	Excluded      store.Count       `json:"excluded,omitzero"`
+	Expired       store.Count       `json:"expired,omitzero"`
 	Leases        []ops.LeaseStatus `json:"leases"`
 }
 
@@ -109,7 +110,7 @@ func viewStatus(source string, s ops.SourceStatus) sourceView {
 			Name: d.Name, OldestPending: seconds(duration(d.OldestPendingSeconds)), OldestBlocked: seconds(duration(d.OldestBlockedSeconds)),
 			OldestFailed: seconds(duration(d.OldestFailedSeconds)), Pending: d.Pending, Publishing: d.Publishing,
 			Waiting: d.Waiting, Scheduled: d.Scheduled, Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys,
-			Excluded: d.Excluded, Leases: []ops.LeaseStatus{},
+			Excluded: d.Excluded, Expired: d.Expired, Leases: []ops.LeaseStatus{},
 		}
 		for _, l := range d.Leases {
 			l.ExpiresSeconds = seconds(duration(l.ExpiresSeconds))

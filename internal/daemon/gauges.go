@@ -31,7 +31,7 @@ type databaseGauges struct {
 	oldestPending, oldestBlocked, oldestFailed        *prometheus.Desc
 	pending, publishing, waiting, scheduled, failed   *prometheus.Desc
 	blockedKeys, isEstimate, errorsTotal, lastSuccess *prometheus.Desc
-	oldestTransaction, stuck                          *prometheus.Desc
+	oldestTransaction, stuck, expired                 *prometheus.Desc
 	tableBytes, deadTuples, partitions, lastPartition *prometheus.Desc
 
 	// collected passes each status to serviceGauges, unless they are behind.
@@ -73,6 +73,7 @@ func newDatabaseGauges(source string, open func(context.Context) (figures, error
 	g.stuck = of("stuck_publishing_events", "Claimed events that no running relay is sending: the lease expired, its owner disconnected, or the claim can never expire.", by)
 	g.waiting = of("waiting_events", "Events waiting for a retry.", by)
 	g.scheduled = of("scheduled_events", "Events scheduled for later delivery.", by)
+	g.expired = of("expired_events", "Rows of an adopted table that are not sent because their expires_at has passed.", by)
 	g.failed = of("failed_events", "FAILED events, which an operator must retry or skip.", by, "event_type")
 	g.blockedKeys = of("blocked_keys", "Keys whose later events are blocked by an undelivered event.", by)
 	g.isEstimate = of("count_is_estimate", "1 if any event count of the destination is capped or estimated, otherwise 0.", by)
@@ -167,7 +168,7 @@ func (g *databaseGauges) figures(ctx context.Context) (s store.Status, took time
 
 // Describe implements prometheus.Collector.
 func (g *databaseGauges) Describe(ch chan<- *prometheus.Desc) {
-	describe(ch, g.oldestPending, g.oldestBlocked, g.oldestFailed, g.pending, g.publishing, g.waiting, g.scheduled, g.failed,
+	describe(ch, g.oldestPending, g.oldestBlocked, g.oldestFailed, g.pending, g.publishing, g.waiting, g.scheduled, g.expired, g.failed,
 		g.blockedKeys, g.isEstimate, g.oldestTransaction, g.errorsTotal, g.lastSuccess,
 		g.stuck, g.tableBytes, g.deadTuples, g.partitions, g.lastPartition)
 }
@@ -209,7 +210,7 @@ func (g *databaseGauges) Collect(ch chan<- prometheus.Metric) {
 			count store.Count
 		}{
 			{g.pending, d.Pending}, {g.publishing, d.Publishing}, {g.stuck, d.Stuck}, {g.waiting, d.Waiting},
-			{g.scheduled, d.Scheduled}, {g.blockedKeys, d.BlockedKeys},
+			{g.scheduled, d.Scheduled}, {g.expired, d.Expired}, {g.blockedKeys, d.BlockedKeys},
 		} {
 			gauge(c.desc, float64(c.count.N), d.Name)
 			estimate = estimate || c.count.Estimate

@@ -15,6 +15,7 @@ import (
 type dueBuilder struct {
 	builder
 	queued map[mapping.SortKey]string // the ordering keys of the rows that come from bursts
+	lapsed []mapping.SortKey          // due retries whose rows are no longer pending
 }
 
 // claimDue marks delivery state rows as claimed before it returns, so that a concurrent operator
@@ -60,6 +61,9 @@ func (b *dueBuilder) build(ctx context.Context) error {
 	}
 	if err == nil && !full {
 		full, err = b.offer(ctx, b.burstRows())
+	}
+	if o := b.l.o; err == nil && len(b.lapsed) > 0 && o.Where.Selected() != `` { // frees their keys without waiting for maintenance
+		err = o.Reconciler.Rows(ctx, o.DB, b.lapsed)
 	}
 	if err != nil {
 		return err
@@ -166,6 +170,9 @@ func (b *dueBuilder) offer(ctx context.Context, keys []mapping.SortKey) (full bo
 	for _, row := range keys {
 		r := rows[row]
 		if r == nil { // no longer pending
+			if b.states.Rows[row].Is(state.Waiting) {
+				b.lapsed = append(b.lapsed, row)
+			}
 			b.dequeue(row)
 			continue
 		}

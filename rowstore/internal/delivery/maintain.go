@@ -21,7 +21,7 @@ func (s *Service) Maintain(ctx context.Context) error {
 	if err := s.rowSecurity.Check(ctx); err != nil {
 		return fmt.Errorf("rowstore: maintain: %w", err)
 	}
-	if err := o.States.Reconcile(ctx, o.Background); err != nil {
+	if err := o.Reconciler.All(ctx, o.Background); err != nil {
 		return fmt.Errorf("rowstore: remove the delivery state of deleted rows: %w", err)
 	}
 	if err := s.stuck.release(ctx); err != nil {

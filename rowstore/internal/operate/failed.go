@@ -24,7 +24,10 @@ func (op *operation) lockFailed(t *state.Tx) (keys, stranded []mapping.SortKey, 
 		orphans, err = op.o.Claims.Orphans(t, op.keys, t.ForUpdate())
 		stranded = append(stranded, orphans...)
 	}
-	return mapping.Without(keys, stranded), stranded, err
+	if err == nil && op.Named {
+		keys, err = op.appendUnselected(t, keys)
+	}
+	return mapping.Without(keys, slices.Concat(stranded, op.unselected)), mapping.Without(stranded, op.unselected), err
 }
 
 // appendByStatus locks and adds the rows whose failure only the status column records, such as
@@ -39,6 +42,21 @@ func (op *operation) appendByStatus(t *state.Tx, keys []mapping.SortKey) ([]mapp
 		where = `(` + where + ` or ` + o.Where.Pending + `)`
 	}
 	found, err := o.Keys.Filter(t, op.keys, where, t.ForUpdate())
+	return append(keys, mapping.Without(found, keys)...), err
+}
+
+// appendUnselected locks and adds open rows that are not sent. An expired row can be discarded. A
+// row that does not match can be retried, which succeeds if it only had too many attempts.
+func (op *operation) appendUnselected(t *state.Tx, keys []mapping.SortKey) ([]mapping.SortKey, error) {
+	w := op.o.Where
+	where := w.Expired
+	if op.Action == store.Redrive && w.Selected() != `` {
+		where = w.Open + ` and ` + mapping.Unless(w.Selected())
+	}
+	if where == `` {
+		return keys, nil
+	}
+	found, err := op.o.Keys.Filter(t, op.keys, where, t.ForUpdate())
 	return append(keys, mapping.Without(found, keys)...), err
 }
 
@@ -61,12 +79,17 @@ func (op *operation) redrive(t *state.Tx) ([]mapping.SortKey, error) {
 		return nil, err
 	}
 	op.rejectedInPlace.Searching = true
-	inPlace, err := retryInPlace(&state.Tx{Tx: t.Tx, Rejected: &op.rejectedInPlace}, op.o, t.Rejected.Keys())
+	inPlace, err := retryInPlace(&state.Tx{Tx: t.Tx, Rejected: &op.rejectedInPlace}, op.o, mapping.Without(t.Rejected.Keys(), op.unselected))
 	return append(t.Rejected.Others(slices.Concat(keys, stranded)), inPlace...), err
 }
 
 // resetFailed makes failed rows pending, with no attempts. A task that waits for a retry becomes due.
 func resetFailed(t *state.Tx, o *state.Outbox, keys []mapping.SortKey) error {
+	if reset := o.Rows.Change().ResetAttempts(); o.Where.Matching != `` && !reset.Empty() { // the condition can limit the attempts
+		if err := o.Rows.Update(t, keys, reset, o.Where.Open+` and `+mapping.Unless(o.Where.Matching)); err != nil {
+			return err
+		}
+	}
 	if o.NativeTasks {
 		if err := o.Rows.Update(t, keys, o.Rows.Change().Set(o.NextAttempt, `null`), o.Where.Pending); err != nil {
 			return err
@@ -118,7 +141,7 @@ func (op *operation) discard(t *state.Tx) ([]mapping.SortKey, error) {
 	if err := o.Finisher.Finish(t, stranded, store.Discarded, o.Where.Unfinished); err != nil {
 		return nil, err
 	}
-	unclaimed := o.Where.Pending // leaves a row unchanged that has since been claimed or delivered
+	unclaimed := o.Where.Open // leaves a row unchanged that has since been claimed or delivered
 	if o.HasFailedStatus() {
 		unclaimed = `(` + unclaimed + ` or ` + o.Where.StatusIs(o.Status.Failed) + `)`
 	}

@@ -23,7 +23,7 @@ func (op *operation) lockFinished(t *state.Tx, states ...string) (rows []*state.
 	}
 	erased, err := o.Keys.Filter(t, op.keys, op.erased, ``)
 	for _, r := range locked {
-		if slices.Contains(states, r.Shown) && !slices.Contains(erased, r.Key) {
+		if slices.Contains(states, r.Shown) && !slices.Contains(erased, r.Key) && !slices.Contains(op.unselected, r.Key) {
 			rows = append(rows, &r.Row)
 		}
 	}

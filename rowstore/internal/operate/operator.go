@@ -69,8 +69,9 @@ type operation struct {
 	where string            // selects the delivery state rows for Redrive and Discard; "" if no row was found
 	args  []any
 
-	erased          string           // selects the rows that Restore and Replay skip
-	rejectedInPlace state.Rejections // rows that also rejected a retry in place
+	erased          string            // selects the rows that Restore and Replay skip
+	rejectedInPlace state.Rejections  // rows that also rejected a retry in place
+	unselected      []mapping.SortKey // rows that are left unchanged because they would not be sent
 }
 
 // prepare checks the parameters of Apply and finds the rows.
@@ -152,6 +153,9 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 		if changed, err = op.change(t); err != nil {
 			return err
 		}
+		if err := op.refuseUnselected(t, changed); err != nil {
+			return err
+		}
 		slices.Sort(changed)
 		if err := o.Announce(t, changed, op.Overrides); err != nil || op.record == nil {
 			return err
@@ -161,10 +165,24 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, key := range changed { // retried in place
+	for _, key := range slices.Concat(changed, op.unselected) { // a retry in place was accepted
 		delete(rejected.Rows, key)
 	}
-	return o.Keys.RowIDs(changed), rejected.Err(o.Mapping)
+	return o.Keys.RowIDs(changed), errors.Join(rejected.Err(o.Mapping), state.UnselectedError(o.Mapping, op.unselected))
+}
+
+// refuseUnselected restarts the transaction without the requeued rows that would not be sent. Only the
+// updated row shows that, because the mapping's condition can read the columns that a redrive resets.
+func (op *operation) refuseUnselected(t *state.Tx, changed []mapping.SortKey) error {
+	if op.Action != store.Redrive && op.Action != store.Replay {
+		return nil
+	}
+	keys, err := state.Unselected(t, op.o.Mapping, changed)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	op.unselected = append(op.unselected, keys...)
+	return state.ErrRestart
 }
 
 func (op *operation) change(t *state.Tx) ([]mapping.SortKey, error) {

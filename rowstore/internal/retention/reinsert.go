@@ -57,6 +57,10 @@ func (r *reinserter) insertAll(t *state.Tx, events []store.Retained, overrides m
 	if _, err := r.Finisher.Reopen(t, keys, r.Rows.Change().Reset()); err != nil {
 		return nil, err
 	}
+	unselected, err := state.Unselected(t, r.Mapping, keys)
+	if err = errors.Join(err, state.UnselectedError(r.Mapping, unselected)); err != nil {
+		return nil, err
+	}
 	if err := r.Flags.PutReplays(t, inserted); err != nil {
 		return nil, err
 	}

@@ -24,16 +24,17 @@ type Outbox struct {
 	DB, Background *DB
 	Log            *slog.Logger
 
-	Rows      *EventRows      // the event table
-	States    *DeliveryStates // {exceptions}
-	Flags     *Flags          // {exceptions} under another source, and outbox_overrides
-	Done      *DoneTable      // {done}
-	Claims    *Claims         // {claims}
-	Sources   *Sources        // {sources}
-	Relays    *Relays         // {relays}
-	Finisher  *Finisher
-	Revisions *Revisions
-	Isolation *Isolation
+	Rows       *EventRows      // the event table
+	States     *DeliveryStates // {exceptions}
+	Flags      *Flags          // {exceptions} under another source, and outbox_overrides
+	Done       *DoneTable      // {done}
+	Claims     *Claims         // {claims}
+	Sources    *Sources        // {sources}
+	Relays     *Relays         // {relays}
+	Finisher   *Finisher
+	Revisions  *Revisions
+	Isolation  *Isolation
+	Reconciler *Reconciler
 }
 
 // NewOutbox connects the writers of a table. presence may be nil.
@@ -47,6 +48,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.Revisions = &Revisions{m: m, rows: o.Rows, flags: o.Flags, log: log}
 	o.Finisher = &Finisher{m, o.Rows, o.States, o.Flags, o.Done, o.Revisions}
 	o.Isolation = &Isolation{m, o.Rows, o.States, o.Flags, o.Finisher, log}
+	o.Reconciler = &Reconciler{m, o.States, o.Sources, log}
 	return o
 }
 

@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"database/sql"
+	"log/slog"
 	"maps"
 	"slices"
 
@@ -13,96 +14,145 @@ import (
 // because some columns round to whole seconds.
 const dueTolerance = 1_500_000
 
-// Reconcile brings the delivery state in line with changes that others have made to event rows. It
+// Reconciler brings the delivery state in line with changes that others have made to event rows. It
 // deletes the state of rows that were deleted, finished or given another status, so that no key
-// waits for them, and it copies a changed next_attempt.
-func (s *DeliveryStates) Reconcile(ctx context.Context, db *DB) error {
+// waits for them, and it copies a changed next_attempt. A row that has expired or no longer matches
+// stops blocking its key: it is not retried, and if it has failed, it stays FAILED.
+type Reconciler struct {
+	m       *mapping.Mapping
+	states  *DeliveryStates
+	sources *Sources
+	log     *slog.Logger
+}
+
+// corrections are the changes to one batch of delivery state rows.
+type corrections struct {
+	obsolete    []mapping.SortKey
+	abandoned   []mapping.SortKey // retries of unselected rows
+	unblocked   []*DeliveryState  // FAILED states of unselected rows
+	rescheduled map[mapping.SortKey]int64
+}
+
+// All reconciles every delivery state row.
+func (r *Reconciler) All(ctx context.Context, db *DB) error {
 	for after := mapping.SortKey(""); ; {
-		keys, err := s.batchAfter(db.With(ctx), after)
+		keys, err := r.states.batchAfter(db.With(ctx), after)
 		if err != nil || len(keys) == 0 {
 			return err
 		}
-		if err := db.Write(ctx, func(t *Tx) error { return s.reconcile(t, keys) }); err != nil || len(keys) < MaintenanceBatch {
+		if err := r.Rows(ctx, db, keys); err != nil || len(keys) < MaintenanceBatch {
 			return err
 		}
 		after = keys[len(keys)-1]
 	}
 }
 
-func (s *DeliveryStates) reconcile(t *Tx, keys []mapping.SortKey) error {
-	states := map[mapping.SortKey]*DeliveryState{}
-	in, args := s.In(keys)
-	err := t.Rows(func(r *sql.Rows) error {
-		var key []byte
-		x := &DeliveryState{}
-		err := r.Scan(&key, &x.State, &x.Due, &x.Class, &x.EventKey)
-		states[mapping.SortKey(key)] = x
-		return err
-	}, `select row_id, state, due_at, class, event_key from {exceptions} where source = ? and `+in+t.SkipLocked(), append([]any{s.source}, args...)...)
-	if err != nil || len(states) == 0 {
-		return err
+// Rows reconciles the state of some rows, except those that another transaction has locked.
+func (r *Reconciler) Rows(ctx context.Context, db *DB, keys []mapping.SortKey) error {
+	var c corrections
+	err := db.Write(ctx, func(t *Tx) error {
+		c = corrections{rescheduled: map[mapping.SortKey]int64{}}
+		states, err := r.states.Read(t, keys, t.SkipLocked())
+		if err != nil || len(states) == 0 {
+			return err
+		}
+		if err := r.compare(t, states, &c); err != nil {
+			return err
+		}
+		return r.write(t, &c)
+	})
+	if err == nil && len(c.abandoned) > 0 {
+		r.log.Warn("event is not retried, because its row has expired or no longer meets the condition in where",
+			"table", r.m.Name, "rows", r.m.Keys.Describe(c.abandoned))
 	}
-	obsolete, rescheduled, err := s.compare(t, states)
-	if err != nil {
-		return err
-	}
-	for key, due := range rescheduled {
-		if err := s.Update(t, []mapping.SortKey{key}, `due_at = ?`, due); err != nil {
+	return err
+}
+
+func (r *Reconciler) write(t *Tx, c *corrections) error {
+	for key, due := range c.rescheduled {
+		if err := r.states.Update(t, []mapping.SortKey{key}, `due_at = ?`, due); err != nil {
 			return err
 		}
 	}
-	return s.Delete(t, obsolete)
+	if err := r.states.Put(t, c.unblocked); err != nil {
+		return err
+	}
+	if err := r.states.Delete(t, c.obsolete); err != nil || len(c.abandoned)+len(c.unblocked) == 0 {
+		return err
+	}
+	return r.sources.wakeRelays(t) // polling does not show that a key is free
 }
 
-// compare returns the states that their event rows contradict, and the new times of rescheduled rows.
-func (s *DeliveryStates) compare(t *Tx, states map[mapping.SortKey]*DeliveryState) (obsolete []mapping.SortKey, rescheduled map[mapping.SortKey]int64, err error) {
-	m, keys := s.m, slices.Sorted(maps.Keys(states))
-	current, rescheduled := map[mapping.SortKey]bool{}, map[mapping.SortKey]int64{}
+// compare finds the states that their event rows contradict.
+func (r *Reconciler) compare(t *Tx, states map[mapping.SortKey]*DeliveryState, c *corrections) error {
+	m, keys := r.m, slices.Sorted(maps.Keys(states))
+	current := map[mapping.SortKey]bool{}
 	var status string
 	var due sql.NullInt64
+	var selected, owned bool
 	scanner := m.Keys.Scanner()
-	dest := scanner.Dest(&status, &due)
+	dest := scanner.Dest(&status, &due, &selected, &owned)
 	in, args := m.Keys.In(keys)
-	err = t.Rows(func(r *sql.Rows) error {
-		if err := r.Scan(dest...); err != nil {
+	err := t.Rows(func(rows *sql.Rows) error {
+		if err := rows.Scan(dest...); err != nil {
 			return err
 		}
 		key := scanner.Key()
 		x := states[key]
 		if x == nil { // an order column has changed
-			x = &DeliveryState{}
+			return nil
 		}
-		current[key] = s.agrees(x, status)
-		if shift := due.Int64 - x.Due; m.NextAttempt != "" && x.State == Waiting && max(shift, -shift) > dueTolerance {
-			rescheduled[key] = due.Int64 // NULL means at once
+		switch current[key] = r.agrees(x, status); {
+		case x.State == Waiting && mapping.IsUnselected(status):
+			c.abandoned = append(c.abandoned, key)
+		case !current[key]:
+		case x.InPlace() && !selected: // it cannot become pending, so it is isolated again
+			c.abandoned = append(c.abandoned, key)
+			c.unblock(m.Spec, x)
+		case x.State == Failed && x.BlocksKey && (!owned || mapping.IsUnselected(status)):
+			c.unblock(m.Spec, x)
+		case m.NextAttempt != "" && x.State == Waiting && max(due.Int64-x.Due, x.Due-due.Int64) > dueTolerance:
+			c.rescheduled[key] = due.Int64 // NULL means at once
 		}
 		return nil
-	}, `select `+m.Keys.Columns()+`, `+m.Where.State+`, `+m.Times.Micros(m.NextAttempt)+` from `+m.ByID+` where `+in, args...)
+	}, `select `+m.Keys.Columns()+`, `+m.Where.State+`, `+m.Times.Micros(m.NextAttempt)+`, case when 1 = 1`+m.Where.Selected()+` then 1 else 0 end,
+		case when 1 = 1`+m.Where.Owned+m.Where.Unexpired+` then 1 else 0 end from `+m.ByID+` where `+in, args...)
 	if err == nil && m.Fingerprint.Tracked {
 		var rows []*mapping.Row
 		rows, err = ReadPending(t, m, keys)
-		for _, r := range rows { // a row with another ordering key has reused the ID, or its message was replaced
-			if x := states[r.Key]; (x.State == Failed || x.State == Waiting) && !x.Isolated() && x.EventKey != "" && x.EventKey != r.Record.Key {
-				current[r.Key] = false
+		for _, row := range rows { // a row with another ordering key has reused the ID, or its message was replaced
+			if x := states[row.Key]; (x.State == Failed || x.State == Waiting) && !x.Isolated() && x.EventKey != "" && x.EventKey != row.Record.Key {
+				current[row.Key] = false
 			}
 		}
 	}
-	return slices.DeleteFunc(keys, func(key mapping.SortKey) bool { return current[key] }), rescheduled, err
+	c.obsolete = slices.DeleteFunc(keys, func(key mapping.SortKey) bool { return current[key] })
+	return err
+}
+
+// unblock makes a state FAILED without blocking its key.
+func (c *corrections) unblock(spec *mapping.Spec, x *DeliveryState) {
+	x.State, x.Due = Failed, 0
+	x.SetBlocking(spec, true)
+	x.Live = x.Live || x.Isolated()
+	c.unblocked = append(c.unblocked, x)
 }
 
 // agrees reports whether a delivery state is possible for a row with a value of mapping.Conditions.State.
-func (s *DeliveryStates) agrees(x *DeliveryState, status string) bool {
+func (r *Reconciler) agrees(x *DeliveryState, status string) bool {
 	open := status == mapping.Pending || status == mapping.Publishing
 	switch {
-	case x.Isolated() && (open || status == mapping.Held):
+	case x.Isolated() && (open || status == mapping.Held || mapping.IsUnselected(status)):
 		return true
-	case x.State == Discarded && !s.m.HasDiscardedStatus(): // only the delivery state records the discard
+	case x.State == Discarded && !r.m.HasDiscardedStatus(): // only the delivery state records the discard
 		return status == mapping.Published
 	case status == mapping.Published:
 		return false
-	case x.State == Failed && s.m.HasFailedStatus():
+	case x.State == Failed && r.m.HasFailedStatus():
 		return status == mapping.Failed
-	case x.State == Failed, x.State == Waiting:
+	case x.State == Failed:
+		return open || mapping.IsUnselected(status)
+	case x.State == Waiting:
 		return open
 	}
 	return true

@@ -44,9 +44,12 @@ func FutureWarning(ctx context.Context, o *state.Outbox) (string, error) {
 		"check that zone (%s) and unit match what the application writes, and check its clock", o.Name, o.CreatedAt, ahead.Round(time.Minute), o.Zone), nil
 }
 
-// SortWarning recommends an expression index if every claim sorts a large SQLite backlog, and
+// SortWarning recommends an index if every claim sorts a large backlog by time, and
 // otherwise returns "". unset is a column that is NULL in the rows that are claimed first, or empty.
 func SortWarning(ctx context.Context, o *state.Outbox, unset string) (string, error) {
+	if o.OldestFirst() && o.Delivered != mapping.ByNote {
+		return ageIndexWarning(ctx, o)
+	}
 	if !o.Times.ReordersRows() || len(o.ClaimOrder) > 0 || o.Delivered == mapping.ByNote {
 		return "", nil
 	}

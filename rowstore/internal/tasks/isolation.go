@@ -37,7 +37,7 @@ func (s *isolation) recheck(ctx context.Context) {
 	// The application may have locked an isolated row; other tasks must not wait for it.
 	ctx, cancel := context.WithTimeout(ctx, recheckInterval/2)
 	defer cancel()
-	err := o.States.Reconcile(ctx, o.Background)
+	err := o.Reconciler.All(ctx, o.Background)
 	if err == nil {
 		err = o.Isolation.Recheck(ctx, o.Background, recheckBatch)
 	}
