@@ -1,6 +1,13 @@
 package rowstore
 
-import "github.com/outrider-dev/outrider/rowstore/internal/mapping"
+import (
+	"context"
+	"database/sql"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+)
 
 // SQL returns a value for a field of Table that uses a SQL expression instead of a column:
 //
@@ -12,3 +19,16 @@ func SQL(expression string) string { return mapping.SQL(expression) }
 // Expression returns the SQL expression in a field of Table. It reports false if the value was
 // not made by SQL.
 func Expression(value string) (expression string, ok bool) { return mapping.Expression(value) }
+
+// SQLError is a mistake in the SQL of a mapping. Key is its configuration key, such as payload,
+// header_columns[0] or on_delivery.sent_at, and Err is the cause.
+type SQLError = mapping.SQLError
+
+// HasSQL reports whether the mapping has Where or a SQL expression.
+func (t Table) HasSQL() bool { return len(t.spec().WithDefaults().SQLSettings()) > 0 }
+
+// CheckSQL lets the database check the SQL of a mapping, in a read-only transaction, as Open does.
+// A mistake is reported as a *SQLError. Any other error means that the SQL could not be checked.
+func CheckSQL(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table) error {
+	return mapping.CheckSQL(ctx, sqldb.New(pool, kind, sqldb.Options{}), t.spec())
+}

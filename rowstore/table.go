@@ -28,30 +28,31 @@ type Table struct {
 	ClaimOrder []string
 
 	// Column with the event ID, which consumers use to drop duplicates.
-	EventID string `yaml:"event_id" means:"the id column, converted to a UUID if numeric"`
+	EventID string `yaml:"event_id" sql:"value" means:"the id column, converted to a UUID if numeric"`
 
 	// Column with the type of entity that the event describes, or `=TEXT`.
-	AggregateType string `yaml:"aggregate_type" means:"empty"`
+	AggregateType string `yaml:"aggregate_type" sql:"value" means:"empty"`
 
 	// Column with the ID of the entity that the event describes.
-	AggregateID string `yaml:"aggregate_id" means:"the id column"`
+	AggregateID string `yaml:"aggregate_id" sql:"value" means:"the id column"`
 
 	// Column with the event type, or `=TEXT`.
-	Type string `yaml:"type" means:"empty"`
+	Type string `yaml:"type" sql:"value" means:"empty"`
 
 	// Column with the ordering key. Events of one key are sent in order. If it is NULL, the
 	// aggregate ID is used.
-	Key string `yaml:"key" means:"the aggregate ID"`
+	Key string `yaml:"key" sql:"value" means:"the aggregate ID"`
 
 	// Disables ordering, so that no event waits for another. Rows are still read in the order of
 	// `order`, or else of `created_at`.
 	Unordered bool `yaml:"unordered" default:"false"`
 
 	// Column with the message body.
-	Payload string `yaml:"payload" means:"empty"`
+	Payload string `yaml:"payload" sql:"value" means:"empty"`
 
 	// Confirms that messages have no body. Without it or `payload`, the relay warns, and it refuses
-	// to send rows if an unmapped column with a name such as payload or body has content.
+	// to send rows if an unmapped column with a name such as payload or body has content. With a SQL
+	// expression as `payload`, it allows the expression to return NULL.
 	NoPayload bool `yaml:"no_payload" default:"false"`
 
 	// Meaning of a number in the payload or headers column on PostgreSQL. With `read`, it refers
@@ -61,18 +62,18 @@ type Table struct {
 	LargeObjects string `yaml:"large_objects" means:"auto" enum:"auto|read|none"`
 
 	// Column with the payload's content type, or `=TEXT`.
-	ContentType string `yaml:"content_type" default:"=application/json"`
+	ContentType string `yaml:"content_type" sql:"value" default:"=application/json"`
 
 	// Column with a JSON object whose members are sent as headers.
-	Headers string `yaml:"headers"`
+	Headers string `yaml:"headers" sql:"value"`
 
 	// List of columns to send as headers. To rename one, write `HEADER=COLUMN`, as in
 	// `tenant=tenant_id`.
-	HeaderColumns []string `yaml:"header_columns" means:"none"`
+	HeaderColumns []string `yaml:"header_columns" sql:"header" means:"none"`
 
-	// Column with the message's target. It is sent as the header `topic`, so the destination can
-	// use `to: "{header.topic}"`.
-	Topic string `yaml:"topic"`
+	// Column with the message's target, or `=TEXT`. It is sent as the header `topic`, so the
+	// destination can use `to: "{header.topic}"`.
+	Topic string `yaml:"topic" sql:"value"`
 
 	// Column with the row's creation time.
 	CreatedAt string `yaml:"created_at"`
@@ -159,7 +160,7 @@ type Table struct {
 
 	// Further columns that the relay writes when it marks a row as delivered, each with a value or
 	// a SQL expression, as in `{saga_status: STARTED, updated_at: {sql: "now()"}}`.
-	OnDelivery map[string]string `yaml:"on_delivery" means:"none"`
+	OnDelivery map[string]string `yaml:"on_delivery" sql:"value" means:"none"`
 
 	// Workers declares that task workers process the rows, so Status does not expect a relay.
 	// Without NextAttempt, a delay beyond the retry delay is then stored by advancing ClaimedAt.

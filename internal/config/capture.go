@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // CaptureOptions adjusts `capture`. All keys except `start` require `capture: log`.
@@ -56,6 +57,10 @@ func (k *checker) capturedTable(path string, s *Source) {
 		if _, given := k.at[join(path, key)]; given {
 			k.bad(join(path, key), "cannot be used with capture, which sends every inserted row and never changes the table; remove it")
 		}
+	}
+	k.refuseCapturedSQL(path)
+	if strings.HasPrefix(s.Table.Topic, "=") {
+		k.bad(path+".topic", "cannot be a constant with capture; set the target in the destination's to")
 	}
 	if s.Table.LargeObjects == "read" {
 		k.bad(path+".large_objects", "cannot be read with capture; remove capture, so that the relay polls the table")

@@ -67,6 +67,9 @@ func (d *decoder) markMissingVariable(missing bool) {
 // expand replaces the variables in a scalar, and reports those that are missing or malformed.
 func (d *decoder) expand(n *node, path string) (text string, ok bool) {
 	text, err := interpolate(n.text, d.lookup)
+	if strings.ContainsRune(text, 0) { // rowstore.SQL marks an expression with it
+		err = errors.New("contains a NUL character")
+	}
 	if err != nil {
 		d.fail(n.position, path, "%v", err)
 		d.markMissingVariable(errors.As(err, new(unsetError)))
@@ -163,6 +166,10 @@ func (d *decoder) field(n *node, v reflect.Value, tag reflect.StructTag, path st
 		d.structure(n, v, path)
 	case t.Kind() == reflect.Slice:
 		d.list(n, v, tag, path)
+	case t.Kind() == reflect.Map:
+		d.columnValues(n, v, tag, path)
+	case n.kind == mapping && tag.Get("sql") != "":
+		d.expression(n, v, tag, path)
 	case n.kind == null:
 		d.fail(n.position, path, "has no value; %s", adviceForNoValue(path, tag))
 	case n.kind != scalar:
@@ -204,6 +211,10 @@ func adviceForNoValue(path string, tag reflect.StructTag) string {
 }
 
 func (d *decoder) wrongKind(n *node, path string, want kind) {
+	if child(n, "sql") != nil && !strings.HasSuffix(path, ".header_columns") {
+		d.refuseExpression(n, path)
+		return
+	}
 	hint := ""
 	if want == scalar && n.kind == mapping {
 		hint = "; put a value that begins with { in quotes"

@@ -77,6 +77,10 @@ func (e *explainer) walk(n *node, t reflect.Type, tag reflect.StructTag, key str
 		for i, item := range n.items {
 			e.walk(expandShorthand(item, t), t, "", fmt.Sprintf("%s[%d]", key, i))
 		}
+	case n.kind == mapping && (t.Kind() == reflect.Map || t.Kind() == reflect.String): // on_delivery, or a SQL expression
+		for _, entry := range n.entries {
+			e.walk(entry.value, reflect.TypeFor[string](), "", join(key, entry.key))
+		}
 	case t.Kind() == reflect.Slice: // written as a single value
 		e.walk(expandShorthand(n, t.Elem()), t.Elem(), tag, key)
 	default:

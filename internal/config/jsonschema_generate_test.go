@@ -94,7 +94,10 @@ func valueDefinitions() map[string]jsonSchema {
 		"digits":   anyOf(matching(integerForm.String()), variable),
 		"boolean":  anyOf(ofType("boolean"), inAnyCase(slices.Sorted(maps.Keys(booleans))), variable),
 		"size":     anyOf(ofType("integer"), matching(sizeForm.String()), variable),
-		"secret":   anyOf(reference("env"), reference("file"), text),
+		"sql":      reference("sql"),
+		"header_sql": {Type: []string{"object"}, Required: []string{"name", "sql"}, Additional: new(false),
+			Properties: map[string]jsonSchema{"name": text, "sql": text}},
+		"secret": anyOf(reference("env"), reference("file"), text),
 		"duration": anyOf(matching(`^\+?(0|([\d.]+(ns|us|µs|μs|ms|s|m|h|d))+)$`), matching(isoDuration.String()), variable,
 			jsonSchema{Type: []string{"integer"}, Minimum: "0", Maximum: "0"}),
 	}
@@ -149,7 +152,13 @@ func (g *jsonSchemaGenerator) forms(t reflect.Type, tag reflect.StructTag) []jso
 	case t.Kind() == reflect.Pointer:
 		return g.forms(t.Elem(), tag)
 	case t.Kind() == reflect.Slice:
-		return g.listForms(t.Elem())
+		return g.listForms(t.Elem(), itemTag(tag))
+	case t.Kind() == reflect.Map:
+		return []jsonSchema{{Type: []string{"object"}, Patterns: map[string]jsonSchema{"^": anyOf(g.forms(t.Elem(), itemTag(tag))...)}}}
+	case tag.Get("sql") == unnamedSQL:
+		return []jsonSchema{definition("text"), definition("sql")}
+	case tag.Get("sql") == namedSQL:
+		return []jsonSchema{definition("text"), definition("header_sql")}
 	case tag.Get("enum") != "":
 		return []jsonSchema{definition("variable")}
 	case t.Kind() == reflect.Int && named[t] == "":
@@ -165,8 +174,8 @@ func (g *jsonSchemaGenerator) forms(t reflect.Type, tag reflect.StructTag) []jso
 	return []jsonSchema{definition(cmp.Or(named[t], "text"))}
 }
 
-func (g *jsonSchemaGenerator) listForms(element reflect.Type) []jsonSchema {
-	list := jsonSchema{Type: []string{"array"}, Items: new(anyOf(g.forms(element, "")...))}
+func (g *jsonSchemaGenerator) listForms(element reflect.Type, tag reflect.StructTag) []jsonSchema {
+	list := jsonSchema{Type: []string{"array"}, Items: new(anyOf(g.forms(element, tag)...))}
 	switch {
 	case element == secretType:
 		return []jsonSchema{list, definition("secret")}

@@ -35,7 +35,7 @@ func (d *decoder) list(n *node, v reflect.Value, tag reflect.StructTag, path str
 	for i, item := range items {
 		at := fmt.Sprintf("%s[%d]", path, i)
 		d.at[at] = item.position
-		d.field(expandShorthand(item, element), v.Index(i), "", at)
+		d.field(expandShorthand(item, element), v.Index(i), itemTag(tag), at)
 	}
 }
 

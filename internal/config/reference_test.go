@@ -178,6 +178,12 @@ func limits(f reflect.StructField) string {
 	if word, meaning, ok := strings.Cut(tag.Get("special"), ": "); ok {
 		parts = append(parts, fmt.Sprintf("`%s`: %s.", word, meaning))
 	}
+	switch {
+	case tag.Get("sql") == namedSQL:
+		parts = append(parts, "An item can be `{name: HEADER, sql: EXPRESSION}`.")
+	case tag.Get("sql") != "" && f.Type.Kind() == reflect.String:
+		parts = append(parts, "Can be `{sql: EXPRESSION}`.")
+	}
 	if len(parts) == 0 {
 		return ""
 	}

@@ -89,6 +89,9 @@ func CaptureSpec(src config.Source) capture.Spec {
 		name, column, _ := strings.Cut(h, "=")
 		spec.HeaderColumns = append(spec.HeaderColumns, capture.HeaderColumn{Header: name, Column: cmp.Or(column, name)})
 	}
+	if t.Topic != "" {
+		spec.HeaderColumns = append(spec.HeaderColumns, capture.HeaderColumn{Header: "topic", Column: t.Topic})
+	}
 	if o := src.CaptureOptions; o != nil {
 		spec.Start, spec.Slot, spec.Publication, spec.MessagePrefixes = capture.Start(o.Start), o.Slot, o.Publication, o.MessagePrefixes
 	}

@@ -35,15 +35,16 @@ type DB struct {
 	// Guard, if set, runs before each query or transaction and can refuse it.
 	Guard func(context.Context) error
 
-	errs   Errors
-	setup  string
-	writer chan struct{} // holds a value while a transaction writes; nil unless the database is SQLite
-	pools  *[]*sql.DB    // of this DB and its siblings
+	errs     Errors
+	setup    string
+	writer   chan struct{} // holds a value while a transaction writes; nil unless the database is SQLite
+	pools    *[]*sql.DB    // of this DB and its siblings
+	rewriter *Rewriter     // shared with the siblings
 }
 
 // New returns a DB for a pool. kind must be a known database.
 func New(pool *sql.DB, kind outrider.Dialect, o Options) *DB {
-	d := &DB{Dialect: For(kind), Pool: pool, Prefix: o.Prefix, errs: o.Errors, setup: o.Setup, pools: &[]*sql.DB{pool}}
+	d := &DB{Dialect: For(kind), Pool: pool, Prefix: o.Prefix, errs: o.Errors, setup: o.Setup, pools: &[]*sql.DB{pool}, rewriter: new(Rewriter)}
 	if d.errs == nil {
 		d.errs = plainErrors{}
 	}
@@ -68,6 +69,7 @@ func (d *DB) Stateless() bool { return d.setup != "" }
 // Bind replaces {table} names and ? placeholders in a query. It leaves quoted text and each
 // Fragment unchanged.
 func (d *DB) Bind(query string) string {
+	query = d.rewrite(query)
 	var b strings.Builder
 	b.Grow(len(query) + 32)
 	kind, args := d.Kind(), 0
@@ -103,12 +105,24 @@ func (d *DB) Bind(query string) string {
 
 // Row runs a query that returns one row.
 func (d *DB) Row(ctx context.Context, dest []any, query string, args ...any) error {
-	return d.Read(ctx, func(t *Tx) error { return t.Row(dest, query, args...) })
+	return Repeat(func() error { return d.Read(ctx, func(t *Tx) error { return t.Row(dest, query, args...) }) })
 }
 
 // Rows calls scan for each row of a query. If scan is nil, the rows are discarded.
 func (d *DB) Rows(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
-	return d.Read(ctx, func(t *Tx) error { return t.Rows(scan, query, args...) })
+	for attempt, scanned := 1, false; ; attempt++ {
+		err := d.Read(ctx, func(t *Tx) error {
+			return t.Rows(func(r *sql.Rows) error {
+				if scanned = scan != nil; !scanned {
+					return nil
+				}
+				return scan(r)
+			}, query, args...)
+		})
+		if scanned || attempt == writeAttempts || !isRecovered(err) {
+			return err
+		}
+	}
 }
 
 // Read runs queries that do not need a common transaction.
@@ -123,7 +137,22 @@ func (d *DB) Read(ctx context.Context, f func(*Tx) error) error {
 	if d.NeedsReconnect(err) {
 		d.DiscardIdle(ctx)
 	}
-	return err
+	return d.recover(ctx, err)
+}
+
+// ReadOnly runs f in a read-only transaction.
+func (d *DB) ReadOnly(ctx context.Context, f func(*Tx) error) error {
+	tx, err := d.Pool.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() // there is nothing to commit
+	if d.setup != "" {
+		if _, err := tx.ExecContext(ctx, d.setup); err != nil {
+			return err
+		}
+	}
+	return f(d.On(ctx, tx))
 }
 
 func (d *DB) guard(ctx context.Context) error {
@@ -141,7 +170,7 @@ const writeAttempts = 10
 func (d *DB) Write(ctx context.Context, f func(*Tx) error) error {
 	for attempt := 1; ; attempt++ {
 		err := d.WriteOnce(ctx, f)
-		if attempt == writeAttempts || !d.IsLockConflict(err) {
+		if attempt == writeAttempts || !d.IsLockConflict(err) && !isRecovered(err) {
 			return d.Explain(err)
 		}
 		if !ctxtime.Sleep(ctx, rand.N(time.Duration(attempt)*5*time.Millisecond)) {
@@ -151,7 +180,11 @@ func (d *DB) Write(ctx context.Context, f func(*Tx) error) error {
 }
 
 // WriteOnce is Write without retries and hints.
-func (d *DB) WriteOnce(ctx context.Context, f func(*Tx) error) (err error) {
+func (d *DB) WriteOnce(ctx context.Context, f func(*Tx) error) error {
+	return d.recover(ctx, d.transact(ctx, f))
+}
+
+func (d *DB) transact(ctx context.Context, f func(*Tx) error) (err error) {
 	if err := d.guard(ctx); err != nil {
 		return err
 	}

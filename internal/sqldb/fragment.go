@@ -24,6 +24,8 @@ type Fragment struct {
 type Name struct {
 	Text   string
 	Quoted bool
+	// Qualifier is the identifier before a dot that precedes the name. It is not a Name itself.
+	Qualifier string
 }
 
 // Matches reports whether a database resolves the identifier to a column name.
@@ -61,15 +63,16 @@ func ParseFragment(kind outrider.Dialect, text string) (Fragment, error) {
 	case body == "":
 		return Fragment{}, errors.New("the SQL is empty")
 	}
-	return Fragment{SQL: string(verbatim) + `(` + body + `)` + string(verbatim), Names: p.names}, nil
+	return Fragment{SQL: Verbatim(`(` + body + `)`), Names: p.names}, nil
 }
 
 // fragmentParser collects the tokens of a Fragment.
 type fragmentParser struct {
-	out   strings.Builder
-	names []Name
-	open  []string // brackets
-	ended bool     // by a semicolon
+	out       strings.Builder
+	names     []Name
+	open      []string // brackets
+	qualifier string   // of the next name
+	ended     bool     // by a semicolon
 }
 
 // add appends a token. rest is the text that follows it.
@@ -88,9 +91,9 @@ func (p *fragmentParser) add(t token, rest string) error {
 		t.text = ` E` + mysql{}.Literal(t.text[tag:len(t.text)-tag])
 	case t.class == nameToken:
 		mark := t.text[len(t.text)-1:]
-		p.names = append(p.names, Name{Text: strings.ReplaceAll(t.text[1:len(t.text)-1], mark+mark, mark), Quoted: true})
+		p.addName(Name{Text: strings.ReplaceAll(t.text[1:len(t.text)-1], mark+mark, mark), Quoted: true}, rest)
 	case t.class == wordToken && !p.isFunctionOrType(rest):
-		p.names = append(p.names, Name{Text: t.text})
+		p.addName(Name{Text: t.text}, rest)
 	case t.class == symbolToken:
 		if err := p.nest(t.text); err != nil {
 			return err
@@ -98,6 +101,17 @@ func (p *fragmentParser) add(t token, rest string) error {
 	}
 	p.out.WriteString(t.text)
 	return nil
+}
+
+func (p *fragmentParser) addName(n Name, rest string) {
+	if strings.HasPrefix(rest, ".") && !strings.HasPrefix(rest, ".*") {
+		p.qualifier = n.Text
+		return
+	}
+	if strings.HasSuffix(p.out.String(), ".") {
+		n.Qualifier = p.qualifier
+	}
+	p.names, p.qualifier = append(p.names, n), ""
 }
 
 func (p *fragmentParser) isFunctionOrType(rest string) bool {

@@ -61,8 +61,8 @@ func TestFragmentRefusals(t *testing.T) {
 
 func TestFragmentNames(t *testing.T) {
 	t.Parallel()
-	f, err := ParseFragment(outrider.Postgres, `lower("A""b") || Content::text || 'status' -- key`)
-	if want := []Name{{`A"b`, true}, {"Content", false}}; err != nil || !slices.Equal(f.Names, want) {
+	f, err := ParseFragment(outrider.Postgres, `lower("A""b") || Content::text || 'status' || t.id || (meta).x -- key`)
+	if want := []Name{{`A"b`, true, ""}, {"Content", false, ""}, {"id", false, "t"}, {"meta", false, ""}, {"x", false, ""}}; err != nil || !slices.Equal(f.Names, want) {
 		t.Errorf("got %v, %v; want %v", f.Names, err, want)
 	}
 }

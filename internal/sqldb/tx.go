@@ -18,6 +18,7 @@ type Conn interface {
 type Querier interface {
 	Row(dest []any, query string, args ...any) error
 	Rows(scan func(*sql.Rows) error, query string, args ...any) error
+	Try(scan func(*sql.Rows) error, query string, args ...any) error
 }
 
 // With returns a Querier that runs each query on the pool, under a context.
@@ -83,12 +84,14 @@ func (t *Tx) Insert(generated, query string, args ...any) (n int64, err error) {
 
 // Row runs a query that returns one row.
 func (t *Tx) Row(dest []any, query string, args ...any) error {
-	return t.Conn.QueryRowContext(t.Ctx, t.DB.Bind(query), args...).Scan(dest...)
+	return t.DB.rewritten(query, func(query string) error {
+		return t.Conn.QueryRowContext(t.Ctx, t.DB.Bind(query), args...).Scan(dest...)
+	})
 }
 
 // Rows calls scan for each row of a query. If scan is nil, the rows are discarded.
 func (t *Tx) Rows(scan func(*sql.Rows) error, query string, args ...any) error {
-	return Query(t.Ctx, t.Conn, scan, t.DB.Bind(query), args...)
+	return t.DB.rewritten(query, func(query string) error { return Query(t.Ctx, t.Conn, scan, t.DB.Bind(query), args...) })
 }
 
 // Query calls scan for each row of a query, which it sends unchanged. If scan is nil, the rows are

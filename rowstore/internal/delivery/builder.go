@@ -63,9 +63,13 @@ func (b *builder) readRows(ctx context.Context, keys, inPlace []mapping.SortKey,
 	return found.rows, b.check(ctx, found)
 }
 
-// check refuses rows with an unmapped payload or a reused ID, and applies the flags of the others.
+// check evaluates the SQL expressions, refuses rows with an unmapped payload or a reused ID, and
+// applies the flags of the others.
 func (b *builder) check(ctx context.Context, found rowSet) error {
 	ses, o := b.l.ses, b.l.o
+	if err := o.Evaluate(o.DB.With(ctx), found.rows); err != nil {
+		return err
+	}
 	if err := ses.payloads.Check(ctx, found.rows); err != nil {
 		return err
 	}
@@ -83,12 +87,15 @@ func (b *builder) readLargePayloads(ctx context.Context) error {
 	var keys []mapping.SortKey
 	index := map[mapping.SortKey]int{}
 	for i := range c.rows {
-		if r := &c.rows[i]; r.Large {
+		if r := &c.rows[i]; r.Large && r.Unreadable == nil {
 			keys, index[r.Key] = append(keys, r.Key), i
 		}
 	}
 	deleted := setOf(keys)
 	err := l.table.readPayloads(ctx, keys, func(key mapping.SortKey, payload []byte, unreadable error) {
+		if payload == nil && unreadable == nil {
+			unreadable = l.o.Records.NullPayloadError()
+		}
 		if i, ok := index[key]; ok {
 			if c.Records[i].Payload = payload; unreadable != nil {
 				c.rows[i].Unreadable = unreadable

@@ -27,7 +27,8 @@ func Validate(spec Spec, d sqldb.Dialect) error {
 		t.Columns[name] = &sqldb.Column{Name: name, Nullable: true, Unique: true, Class: sqldb.Text}
 	}
 	c := checker{t}
-	return cmp.Or(c.status(), c.combinations(), c.onDelivery(), c.overwrites(), c.content())
+	_, err := parseExpressions(t)
+	return cmp.Or(err, c.status(), c.combinations(), c.onDelivery(), c.overwrites(), c.content())
 }
 
 // ValidateRetention returns the reason why retention cannot work, if it is known without a
@@ -36,6 +37,8 @@ func (s *Spec) ValidateRetention(erase bool) error {
 	switch {
 	case erase && s.Payload == "":
 		return outrider.WithHint(errors.New("no payload column is mapped, so there is nothing to erase"), "map payload, or remove the period for payloads")
+	case erase && IsExpression(s.Payload):
+		return outrider.WithHint(errErasedExpression, "map a column as payload, or remove the period for payloads")
 	case erase && s.identifies(s.Payload):
 		return outrider.WithHint(fmt.Errorf("column %s cannot be erased because it also identifies or orders the event", s.Payload), "remove the period for payloads")
 	case s.Status != nil && s.PublishedAt == "" && s.ClaimedAt == "" && s.CreatedAt == "":
@@ -74,6 +77,7 @@ func (c checker) columnTypes() error {
 		{"aggregate_id", c.AggregateID, true, nil},
 		{"type", c.Type, true, nil},
 		{"key", c.Key, false, nil},
+		{"topic", c.Topic, true, nil},
 		{"payload", c.Payload, false, nil},
 		{"content_type", c.ContentType, true, nil},
 		{"headers", c.Headers, false, classes{sqldb.Text, sqldb.Other, sqldb.Binary}},
@@ -89,6 +93,9 @@ func (c checker) columnTypes() error {
 		{"error", c.Error, false, text},
 		{"result", c.Result, false, text},
 	} {
+		if IsExpression(s.name) && slices.Contains(slices.Concat(c.fields(), c.contents()), Setting{s.key, s.name}) {
+			continue
+		}
 		if err := c.column(s.key, s.name, s.constant, s.classes...); err != nil {
 			return err
 		}
@@ -115,7 +122,7 @@ func (c checker) columnTypes() error {
 			return err
 		}
 	}
-	for _, name := range c.headerSources() {
+	for _, name := range slices.DeleteFunc(c.headerSources()[:len(c.HeaderColumns)], IsExpression) {
 		if err := c.column("header_columns", name, false); err != nil {
 			return err
 		}
@@ -132,6 +139,9 @@ var classNames = map[sqldb.Class]string{
 func (c checker) column(key, name string, constant bool, classes ...sqldb.Class) error {
 	if name == "" || constant && strings.HasPrefix(name, "=") {
 		return nil
+	}
+	if IsExpression(name) {
+		return fmt.Errorf("%s: must be a column, not a SQL expression", key)
 	}
 	column := c.Columns[name]
 	if column == nil {
@@ -168,6 +178,7 @@ func (c checker) overwrites() error {
 	data := []Setting{
 		{"id", c.ID}, {"event_id", c.EventID}, {"key", c.Key}, {"aggregate_id", c.AggregateID}, {"aggregate_type", c.AggregateType},
 		{"type", c.Type}, {"payload", c.Payload}, {"content_type", c.ContentType}, {"headers", c.Headers}, {"created_at", c.CreatedAt},
+		{"topic", c.Topic},
 	}
 	for _, name := range c.Order {
 		data = append(data, Setting{"order", name})
@@ -178,6 +189,9 @@ func (c checker) overwrites() error {
 	}
 	for _, w := range written {
 		for _, d := range data {
+			if IsExpression(d.Column) && slices.Contains(c.sql.columnsOf(d.Column), w.Column) {
+				return &SQLError{d.Key, fmt.Errorf("reads column %s, which the relay writes as %s, so a message would change between attempts", w.Column, w.Key)}
+			}
 			if w.Column == d.Column {
 				return outrider.WithHint(fmt.Errorf("%s: column %s would be overwritten, but it is also mapped as %s", w.Key, w.Column, d.Key),
 					"if the column holds the application's data, remove "+w.Key+" from the mapping; otherwise map another column as "+d.Key)
@@ -262,7 +276,7 @@ func (c checker) combinations() error {
 		return fmt.Errorf("delivered: note supports ids of up to 255 characters, but column %s has type %s", c.ID, c.Columns[c.ID].Type)
 	case c.Delivered == ByNote && c.Status != nil:
 		return outrider.WithHint(errors.New("delivered: note requires a table without a status"), "set delivered to mark or delete")
-	case c.NoPayload && c.Payload != "":
+	case c.NoPayload && c.Payload != "" && !IsExpression(c.Payload):
 		return errors.New("no_payload: cannot be combined with payload")
 	case c.Unordered && c.Key != "":
 		return errors.New("unordered: cannot be combined with key")
@@ -289,8 +303,16 @@ func (c checker) content() error {
 			return outrider.WithHint(fmt.Errorf("column %s is an array of large object references", name), "map a column that holds the content or a single reference")
 		}
 	}
+	for _, h := range c.HeaderColumns {
+		switch header, _ := splitHeader(h); {
+		case IsExpression(h):
+			return errors.New("header_columns: a SQL expression needs a header name")
+		case header == topicHeader && c.Topic != "":
+			return errors.New("topic: header_columns also sets the header topic; remove one of them")
+		}
+	}
 	for _, name := range c.headerSources() {
-		if c.Columns[name].BaseType == "oid" && c.LargeObjects != "none" {
+		if column := c.Columns[name]; column != nil && column.BaseType == "oid" && c.LargeObjects != "none" {
 			return outrider.WithHint(fmt.Errorf("header_columns: column %s holds large object references", name), "remove it, or set large_objects: none to send the number")
 		}
 	}

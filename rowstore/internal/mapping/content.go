@@ -20,6 +20,8 @@ func (c Content) Bytes(name string) string {
 	t := c.table
 	column, col := t.Columns[name], t.Quote(name)
 	switch {
+	case IsExpression(name):
+		return t.sql.values[name].sql
 	case column == nil:
 	case c.ReadsLargeObjects(name):
 		oid := c.reference(name)
@@ -102,6 +104,8 @@ func ExplainLargeObject(err error) error {
 // ErasureHint is the fix for a payload column that cannot be emptied.
 const ErasureHint = "make the column nullable, or turn off payload erasure for this source"
 
+var errErasedExpression = errors.New("payload is a SQL expression, so there is no column to erase")
+
 // Erasure describes how retention empties the payload column.
 type Erasure struct {
 	Value   string // the expression that replaces the payload
@@ -115,6 +119,9 @@ func (c Content) Erasure(q sqldb.Querier) (*Erasure, error) {
 	const turnOff = "turn off payload erasure for this source"
 	t := c.table
 	column, col := t.Columns[t.Payload], t.Quote(t.Payload)
+	if IsExpression(t.Payload) {
+		return nil, outrider.WithHint(errErasedExpression, "map a column as payload, or "+turnOff)
+	}
 	if column == nil {
 		return nil, outrider.WithHint(errors.New("payload: no column is mapped, so there is nothing to erase"), "map payload, or "+turnOff)
 	}
@@ -129,7 +136,7 @@ func (c Content) Erasure(q sqldb.Querier) (*Erasure, error) {
 	switch {
 	case column.Generated:
 		return refuse("is generated", turnOff)
-	case column.PrimaryKey || column.Unique || t.identifies(column.Name):
+	case column.PrimaryKey || column.Unique || t.identifies(column.Name) || t.selectsBy(column.Name):
 		return refuse("also identifies or orders the event", turnOff)
 	case c.ReadsLargeObjects(column.Name):
 		return refuse("refers to large objects, which other rows may share", turnOff)

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"slices"
 	"strings"
 
@@ -41,8 +42,12 @@ func newFingerprint(t *Table, records *Records) *Fingerprint {
 func (f *Fingerprint) columns() (columns []*sqldb.Column) {
 	t := f.table
 	names := []string{t.ID, t.EventID, t.AggregateType, t.AggregateID, t.Type, t.Key, t.ContentType, t.Headers, t.Payload}
-	for _, name := range t.headerSources() {
-		if !t.IsControlColumn(name) && !t.Columns[name].Class.IsTime() {
+	inputs := t.headerSources()
+	for _, x := range t.sql.values {
+		inputs = append(inputs, x.columns...)
+	}
+	for _, name := range inputs {
+		if c := t.Columns[name]; c != nil && !t.IsControlColumn(name) && !c.Class.IsTime() {
 			names = append(names, name)
 		}
 	}
@@ -65,7 +70,7 @@ func (f *Fingerprint) hash(payload string) string {
 		if c.Name == t.Payload && payload != "" {
 			col = payload
 		}
-		switch large := c.Name == t.Payload || c.Name == t.Headers; {
+		switch large := slices.Contains(t.sql.columnsOf(t.Payload), c.Name) || slices.Contains(t.sql.columnsOf(t.Headers), c.Name); {
 		case kind == outrider.SQLite:
 			col = `typeof(` + col + `) || hex(` + col + `)`
 		case kind == outrider.MySQL && large:
@@ -159,5 +164,5 @@ func (f *Fingerprint) Read(q sqldb.Querier, ids []any, where string, args []any,
 			return nil, err
 		}
 	}
-	return found, nil
+	return found, f.records.Evaluate(q, slices.Collect(maps.Values(found))...)
 }

@@ -53,11 +53,14 @@ func (k *Keys) Scanner() KeyScanner {
 func (k *Keys) Select(q sqldb.Querier, from string, args ...any) (keys []SortKey, err error) {
 	s := k.Scanner()
 	dest := s.Dest()
-	err = q.Rows(func(r *sql.Rows) error {
-		err := r.Scan(dest...)
-		keys = append(keys, s.Key())
-		return err
-	}, `select `+k.Columns()+` from `+from, args...)
+	err = sqldb.Repeat(func() error {
+		keys = nil
+		return q.Rows(func(r *sql.Rows) error {
+			err := r.Scan(dest...)
+			keys = append(keys, s.Key())
+			return err
+		}, `select `+k.Columns()+` from `+from, args...)
+	})
 	return keys, err
 }
 
@@ -228,6 +231,16 @@ func (k *Keys) Named(id string, number int64) (where string, args []any) {
 			return byRowID, []any{derivedFrom}
 		}
 		return where, args
+	}
+	if IsExpression(t.EventID) {
+		if derivedFrom != 0 {
+			return byRowID, []any{derivedFrom}
+		}
+		byEventID, event := t.TextEquals(t.EventID, id)
+		if where == "" {
+			return byEventID, event
+		}
+		return `(` + where + ` or ` + byEventID + `)`, append(args, event...)
 	}
 	col, event, ok := t.Quote(t.EventID), any(id), true
 	switch c := t.Columns[t.EventID]; {

@@ -33,13 +33,20 @@ type Table struct {
 
 	// ByStatus and ByID are Quoted with the index hint for finding pending rows, and rows by ID.
 	ByStatus, ByID string
+
+	sql    expressions
+	guards *guards
 }
 
 // Qualified returns a quoted column with the table's name.
 func (t *Table) Qualified(name string) string { return t.Quoted + `.` + t.Quote(name) }
 
-// Text returns the expression for a setting as text. The setting is a column, =CONSTANT or empty.
+// Text returns the expression for a setting as text. The setting is a column, =CONSTANT, a SQL
+// expression or empty. A SQL expression is NULL for a row on which it fails.
 func (t *Table) Text(setting string) string {
+	if x := t.sql.values[setting]; x != nil {
+		return t.guards.of(x).value
+	}
 	if constant, ok := strings.CutPrefix(setting, "="); ok {
 		return t.Literal(constant)
 	}
@@ -117,20 +124,19 @@ func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
 		}
 	}
 	m.Keys = &Keys{table: t, times: m.Times}
-	selection, err := newSelection(t, m.Times)
-	if err != nil {
-		return nil, err
-	}
-	if m.OnDelivery, err = newOnDelivery(t); err != nil {
-		return nil, err
-	}
-	m.Where = newConditions(t, m.Times, m.Keys, selection)
+	t.guards = newGuards(t, m.Keys, db)
+	m.OnDelivery = newOnDelivery(t)
+	m.Where = newConditions(t, m.Times, m.Keys, newSelection(t, m.Times))
+	t.guards.unfinished = m.Where.Unfinished
 	m.Records = newRecords(t, m.Times, m.Keys)
 	m.Fingerprint = newFingerprint(t, m.Records)
+	m.Records.fingerprint = m.Fingerprint
+	_ = t.FindConditionFailures(ctx) // the delivery state tables may not exist yet; maintenance reports any other error
 	return m, refuseReusedIDs(ctx, db, t)
 }
 
-func readTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
+// newTable reads the columns of a table, and does not check the Spec.
+func newTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
 	list, err := ReadColumns(ctx, db, spec.Name)
 	if err != nil {
 		return nil, db.Explain(err)
@@ -145,7 +151,21 @@ func readTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
 	for i := range list {
 		t.Columns[list[i].Name] = &list[i]
 	}
-	if err := (checker{t}).all(); err != nil {
+	return t, nil
+}
+
+func readTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
+	t, err := newTable(ctx, db, spec)
+	if err != nil {
+		return nil, err
+	}
+	if t.sql, err = parseExpressions(t); err == nil {
+		err = checker{t}.all()
+	}
+	if err == nil {
+		err = t.sql.check(ctx, db, t)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, err)
 	}
 	t.IDColumn = t.Columns[t.ID]

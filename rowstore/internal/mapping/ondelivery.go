@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Assignment is a column and the SQL for its new value.
@@ -18,21 +17,16 @@ func (s *Spec) deliveryColumns() []string { return slices.Sorted(maps.Keys(s.OnD
 
 // newOnDelivery compiles Spec.OnDelivery. Expressions precede constants, because on MySQL an
 // expression sees the values that earlier assignments have written.
-func newOnDelivery(t *Table) ([]Assignment, error) {
+func newOnDelivery(t *Table) []Assignment {
 	var expressions, constants []Assignment
 	for _, name := range t.deliveryColumns() {
-		text, ok := Expression(t.OnDelivery[name])
-		if !ok {
+		if IsExpression(t.OnDelivery[name]) { // they are parsed in the same order
+			expressions = append(expressions, Assignment{name, t.sql.onDelivery[len(expressions)].sql})
+		} else {
 			constants = append(constants, Assignment{name, t.valueLiteral(name, t.OnDelivery[name])})
-			continue
 		}
-		value, err := sqldb.ParseFragment(t.Kind(), text)
-		if err != nil {
-			return nil, fmt.Errorf("rowstore: table %s: on_delivery.%s: %w", t.Name, name, err)
-		}
-		expressions = append(expressions, Assignment{name, value.SQL})
 	}
-	return append(expressions, constants...), nil
+	return append(expressions, constants...)
 }
 
 // onDelivery checks that the columns of OnDelivery can be written together with the mark of a delivery.

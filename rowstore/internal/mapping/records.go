@@ -1,12 +1,14 @@
 package mapping
 
 import (
+	"cmp"
 	"database/sql"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -28,15 +30,19 @@ type Row struct {
 	Unreadable error
 	// Unresolved means that the cause of Unreadable is a large object reference.
 	Unresolved bool
+	// Stale means that Records.Evaluate found the row deleted, or not to meet Spec.Where.
+	Stale bool
 
 	Version     int64  // the version column, or with ByNote the creation stamp
 	NextAttempt int64  // in microseconds since 1970, or 0
 	StoredID    string // the event ID column
 	Number      int64  // of the outbox, when the row was read
 	Fingerprint int64  // 0 unless the query selected it
+
+	unevaluated unevaluated
 }
 
-// Records has the select lists from which a Reader makes rows.
+// Records has the select lists from which a Reader makes rows. Evaluate must complete the rows.
 type Records struct {
 	// Full has one placeholder, for the largest payload to return. Omitting larger payloads bounds
 	// the memory of a query. The table in FROM must be followed by Join.
@@ -46,15 +52,41 @@ type Records struct {
 	// Inputs lists the columns that a subquery must provide for Full.
 	Inputs string
 
-	table *Table
-	keys  *Keys
+	table       *Table
+	times       *Times
+	keys        *Keys
+	fingerprint *Fingerprint
 }
 
 // joinedPayload is the column of Records.Join, with which PostgreSQL converts a payload only once.
 const joinedPayload = `outrider_payload`
 
 func newRecords(t *Table, times *Times, keys *Keys) *Records {
-	r, content := &Records{table: t, keys: keys, Inputs: strings.Join(t.quoteAll(t.RecordColumns()), `, `)}, Content{t}
+	r := &Records{table: t, times: times, keys: keys, Inputs: strings.Join(t.quoteAll(t.RecordColumns()), `, `)}
+	list := r.build(func(*expression) bool { return false })
+	r.Full, r.Bare, r.Join = list.full, list.bare, list.join
+	if len(t.sql.values) > 0 { // Evaluate reads the content, with the limit that is selected in place of the size
+		r.Full, r.Join = strings.TrimSuffix(list.bare, `null, null`)+`cast(? as `+t.Bigint()+`), null`, ``
+	}
+	return r
+}
+
+// selectLists are the values of Records.Full, Records.Bare and Records.Join.
+type selectLists struct{ full, bare, join string }
+
+// build returns select lists with the SQL expressions that evaluated accepts, and NULL for the others.
+func (r *Records) build(evaluated func(*expression) bool) (list selectLists) {
+	t, times, content := r.table, r.times, Content{r.table}
+	value := func(setting string, column func(string) string) string {
+		switch x := t.sql.values[setting]; {
+		case x == nil:
+			return column(setting)
+		case evaluated(x):
+			return x.sql
+		}
+		return `null`
+	}
+	text := func(setting string) string { return value(setting, t.Text) }
 	key, version := t.Key, t.Number(t.Version)
 	if t.Unordered {
 		key = "="
@@ -62,37 +94,52 @@ func newRecords(t *Table, times *Times, keys *Keys) *Records {
 	if t.Delivered == ByNote {
 		version = times.CreationStamp("")
 	}
-	head := []string{keys.Columns(), t.Text(t.EventID), t.Text(t.AggregateType), t.Text(t.AggregateID), t.Text(t.Type), t.Text(key),
-		t.Text(t.ContentType), times.Micros(t.CreatedAt), times.Micros(t.AvailableAt), version, t.Number(t.Attempts), times.Micros(t.NextAttempt)}
-	headers := []string{content.Unresolved(), content.Bytes(t.Headers)}
+	head := []string{r.keys.Columns(), text(t.EventID), text(t.AggregateType), text(t.AggregateID), text(t.Type), text(key),
+		text(t.ContentType), times.Micros(t.CreatedAt), times.Micros(t.AvailableAt), version, t.Number(t.Attempts), times.Micros(t.NextAttempt)}
+	if x := t.sql.condition; x != nil {
+		head = append(head, `case when `+t.guards.of(x).failed+` then 1 else 0 end`)
+	}
+	headers := []string{content.Unresolved(), value(t.Headers, content.Bytes)}
 	for _, name := range t.headerSources() {
-		headers = append(headers, t.Text(name))
+		headers = append(headers, text(name))
 	}
 	size, payload := `null`, `case when ? < 0 then 'x' end` // the placeholder is always present
-	if t.Payload != "" {
-		payload = content.Bytes(t.Payload)
-		if t.Kind() == outrider.Postgres && strings.HasPrefix(t.Columns[t.Payload].Type, "json") || content.ReadsLargeObjects(t.Payload) {
-			r.Join = ` cross join lateral (select ` + payload + ` as ` + joinedPayload + ` offset 0) once`
+	if bytes := value(t.Payload, content.Bytes); bytes != `null` {
+		payload = bytes
+		if t.Kind() == outrider.Postgres && (IsExpression(t.Payload) || strings.HasPrefix(t.Columns[t.Payload].Type, "json")) || content.ReadsLargeObjects(t.Payload) {
+			list.join = ` cross join lateral (select ` + payload + ` as ` + joinedPayload + ` offset 0) once`
 			payload = joinedPayload
 		}
 		size = `octet_length(` + payload + `)`
 		payload = `case when ` + size + ` <= ? then ` + payload + ` end`
 	}
-	r.Full = strings.Join(slices.Concat(head, headers, []string{size, payload}), `, `)
-	r.Bare = strings.Join(head, `, `) + strings.Repeat(`, null`, len(headers)+2)
-	return r
+	list.full = strings.Join(slices.Concat(head, headers, []string{size, payload}), `, `)
+	list.bare = strings.Join(head, `, `) + strings.Repeat(`, null`, len(headers)+2)
+	return list
 }
 
 // Each calls f for each row of a query that selects Full or Bare. It is for callers that do not
 // use derived event IDs, because it does not know the outbox's number.
 func (r *Records) Each(q sqldb.Querier, f func(*Row), query string, args ...any) error {
+	var rows []*Row
 	reader := r.Reader(0)
-	return q.Rows(func(rows *sql.Rows) error {
-		row := &Row{}
-		err := reader.Scan(rows, row)
-		f(row)
+	err := sqldb.Repeat(func() error {
+		rows = nil
+		return q.Rows(func(result *sql.Rows) error {
+			rows = append(rows, &Row{})
+			return reader.Scan(result, rows[len(rows)-1])
+		}, query, args...)
+	})
+	if err == nil {
+		err = r.Evaluate(q, rows...)
+	}
+	if err != nil {
 		return err
-	}, query, args...)
+	}
+	for _, row := range rows {
+		f(row)
+	}
+	return nil
 }
 
 // Reread reads a row in any state, without a large payload. A deleted row is the zero value.
@@ -109,9 +156,11 @@ type Reader struct {
 	// Number and Fingerprint are copied to each row. Add them to the destinations if the query selects them.
 	Number, Fingerprint int64
 
-	table *Table
-	keys  *Keys
-	dest  []any
+	table     *Table
+	keys      *Keys
+	dest      []any
+	evaluated bool // the query has the SQL expressions
+	omitted   bool // the query has omitted Spec.Where for the row
 
 	key                                                         KeyScanner
 	eventID, aggregateType, aggregateID, eventType, orderingKey sql.NullString
@@ -121,14 +170,19 @@ type Reader struct {
 	attempts                                                    int
 	headers, payload                                            []byte
 	headerColumns                                               []sql.NullString
+	headerNames                                                 []string
 }
 
 // Reader returns a Reader. number is the outbox's number, from which event IDs are derived. extra
 // are the destinations of further columns.
 func (r *Records) Reader(number int64, extra ...any) *Reader {
-	s := &Reader{Number: number, table: r.table, keys: r.keys, key: r.keys.Scanner(), headerColumns: make([]sql.NullString, len(r.table.HeaderColumns))}
+	s := &Reader{Number: number, table: r.table, keys: r.keys, key: r.keys.Scanner(), headerColumns: make([]sql.NullString, len(r.table.singleHeaders())), headerNames: r.table.singleHeaders()}
 	s.dest = s.key.Dest(&s.eventID, &s.aggregateType, &s.aggregateID, &s.eventType, &s.orderingKey, &s.contentType, &s.created, &s.available,
-		&s.version, &s.attempts, &s.next, &s.unresolved, &s.headers)
+		&s.version, &s.attempts, &s.next)
+	if r.table.sql.condition != nil {
+		s.Also(&s.omitted)
+	}
+	s.Also(&s.unresolved, &s.headers)
 	for i := range s.headerColumns {
 		s.dest = append(s.dest, &s.headerColumns[i])
 	}
@@ -154,7 +208,16 @@ func (s *Reader) Scan(rows *sql.Rows, out *Row) error {
 	out.Fingerprint, out.Number, out.Version = s.Fingerprint, s.Number, s.version
 	s.fillRecord(&out.Record, s.keys.ID(out.Key))
 	out.Size = out.Record.Size()
-	if s.payload == nil && s.size.Int64 > 0 {
+	if !s.evaluated {
+		out.unevaluated = unevaluated{values: len(s.table.sql.values) > 0, payloadLimit: noContent, condition: s.omitted}
+	}
+	if out.Incomplete() {
+		out.Unreadable = cmp.Or(out.Unreadable, errUnevaluated)
+	}
+	switch {
+	case out.unevaluated.values && s.size.Valid:
+		out.unevaluated.payloadLimit = int(s.size.Int64)
+	case s.payload == nil && s.size.Int64 > 0:
 		out.Size, out.Large = out.Size+int(s.size.Int64), true
 	}
 	return nil
@@ -193,7 +256,7 @@ func (s *Reader) fillRecord(rec *outrider.Record, id any) {
 		if rec.Headers == nil {
 			rec.Headers = map[string]string{}
 		}
-		header, column := splitHeader(t.HeaderColumns[i])
+		header, column := splitHeader(s.headerNames[i])
 		rec.Headers[header] = s.text(column, value)
 	}
 	if s.created.Valid {
@@ -209,6 +272,9 @@ func (s *Reader) fillRecord(rec *outrider.Record, id any) {
 // text formats the value of a column. Binary values are formatted like IDs.
 func (s *Reader) text(column string, v sql.NullString) string {
 	if c := s.table.Columns[column]; c != nil && c.Class == sqldb.Binary && v.Valid {
+		return FormatID([]byte(v.String))
+	}
+	if x := s.table.sql.values[column]; x != nil && v.Valid && (x.binary || !utf8.ValidString(v.String)) {
 		return FormatID([]byte(v.String))
 	}
 	return v.String

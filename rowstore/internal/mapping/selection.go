@@ -1,12 +1,10 @@
 package mapping
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
@@ -26,7 +24,7 @@ type Selection struct {
 	minAge int64 // in microseconds
 }
 
-func newSelection(t *Table, times *Times) (Selection, error) {
+func newSelection(t *Table, times *Times) Selection {
 	s := Selection{minAge: storekit.CeilMicros(t.MinAge)}
 	if t.ExpiresAt != "" {
 		s.Unexpired = ` and (` + t.Quote(t.ExpiresAt) + ` is null or ` + times.Compare(t.ExpiresAt, `>`, `0`) + `)`
@@ -35,13 +33,10 @@ func newSelection(t *Table, times *Times) (Selection, error) {
 		s.Aged = ` and coalesce(` + times.Micros(t.CreatedAt) + `, 0) <= ` + t.Now() + ` - ` + strconv.FormatInt(s.minAge, 10)
 	}
 	if t.Where == "" {
-		return s, nil
+		return s
 	}
-	where, err := sqldb.ParseFragment(t.Kind(), t.Where)
-	if err != nil {
-		return s, fmt.Errorf("rowstore: table %s: where: %w", t.Name, err)
-	}
-	s.Matching = ` and ` + where.SQL
+	where := t.sql.condition
+	s.Matching = ` and ` + t.guards.of(where).value
 	claimWrites := []string{t.ClaimedBy, t.ClaimedAt, t.Version}
 	if t.Status != nil {
 		claimWrites = append(claimWrites, t.Status.Column)
@@ -49,12 +44,10 @@ func newSelection(t *Table, times *Times) (Selection, error) {
 	if t.CountsClaims() {
 		claimWrites = append(claimWrites, t.Attempts)
 	}
-	if !slices.ContainsFunc(where.Names, func(n sqldb.Name) bool {
-		return slices.ContainsFunc(claimWrites, func(column string) bool { return n.Matches(t.Kind(), column) })
-	}) {
+	if !slices.ContainsFunc(where.columns, func(column string) bool { return slices.Contains(claimWrites, column) }) {
 		s.Owned = s.Matching
 	}
-	return s, nil
+	return s
 }
 
 // Selected is the end of a condition that a row matches and has not expired.

@@ -120,9 +120,11 @@ func (s *Spec) IsControlColumn(name string) bool {
 
 // RecordColumns returns the columns from which a record is made, sorted by name. Queries read no
 // others, because the role may lack the privilege.
-func (s *Spec) RecordColumns() []string {
-	names := slices.Concat([]string{s.ID, s.EventID, s.AggregateType, s.AggregateID, s.Type, s.Key, s.ContentType, s.CreatedAt, s.AvailableAt,
-		s.Version, s.Attempts, s.NextAttempt, s.Headers, s.Payload}, s.Order, s.headerSources())
+func (t *Table) RecordColumns() []string {
+	names := append([]string{t.ID, t.CreatedAt, t.AvailableAt, t.Version, t.Attempts, t.NextAttempt}, t.Order...)
+	for _, s := range slices.Concat(t.fields(), t.contents()) {
+		names = append(names, t.sql.columnsOf(s.Column)...)
+	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" || strings.HasPrefix(name, "=") })
 }
@@ -132,10 +134,22 @@ func (s *Spec) identifies(name string) bool {
 	return slices.Contains(slices.Concat([]string{s.ID, s.EventID, s.AggregateType, s.AggregateID, s.Type, s.Key, s.CreatedAt}, s.Order, s.Except), name)
 }
 
-// headerSources returns the columns of HeaderColumns.
+// topicHeader is the header that carries Spec.Topic.
+const topicHeader = "topic"
+
+// singleHeaders returns HeaderColumns, followed by Topic in the same form.
+func (s *Spec) singleHeaders() []string {
+	if s.Topic == "" {
+		return s.HeaderColumns
+	}
+	return append(slices.Clip(s.HeaderColumns), topicHeader+"="+s.Topic)
+}
+
+// headerSources returns the settings for the values of singleHeaders.
 func (s *Spec) headerSources() []string {
-	names := make([]string, len(s.HeaderColumns))
-	for i, h := range s.HeaderColumns {
+	headers := s.singleHeaders()
+	names := make([]string, len(headers))
+	for i, h := range headers {
 		_, names[i] = splitHeader(h)
 	}
 	return names

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -117,7 +118,10 @@ func readRecords(ctx context.Context, s *snapshot, rows []entryRow, maxPayload i
 		records[r.Key] = r
 		return err
 	}, `select `+o.Records.Full+` from `+o.ByID+o.Records.Join+` where `+in, append([]any{maxPayload}, args...)...)
-	return records, err
+	if err != nil {
+		return nil, err
+	}
+	return records, o.Records.Evaluate(o.DB.With(ctx), slices.Collect(maps.Values(records))...)
 }
 
 // findErased returns the rows whose payload retention has erased.

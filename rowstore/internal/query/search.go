@@ -300,11 +300,21 @@ func keyCondition(t *mapping.Table, key string) (string, []any) {
 	if own == "" {
 		return "", nil
 	}
-	return `(` + own + ` or ` + t.Quote(t.Key) + ` is null and ` + aggregate + `)`, append(ownArgs, args...)
+	return `(` + own + ` or ` + keyValue(t) + ` is null and ` + aggregate + `)`, append(ownArgs, args...)
+}
+
+func keyValue(t *mapping.Table) string {
+	if mapping.IsExpression(t.Key) {
+		return t.Text(t.Key)
+	}
+	return t.Quote(t.Key)
 }
 
 // columnEquals compares a column with a value in the column's type. It is "" if that is not possible.
 func columnEquals(t *mapping.Table, column, text string) (string, []any) {
+	if mapping.IsExpression(column) && text != "" {
+		return t.TextEquals(column, text)
+	}
 	c := t.Columns[column]
 	if c == nil || text == "" || len(c.EnumValues) > 0 || !slices.Contains([]sqldb.Class{sqldb.Text, sqldb.Integer, sqldb.UUID, sqldb.Binary}, c.Class) {
 		return "", nil

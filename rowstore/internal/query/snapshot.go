@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
@@ -91,7 +92,7 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	var statuses []rowStatus
 	var status rowStatus
 	reader := o.Records.Reader(s.number, &status.state, &status.lastError, &status.result, &status.attemptEnd)
-	err := o.DB.Rows(ctx, func(r *sql.Rows) error {
+	scan := func(r *sql.Rows) error {
 		if len(rows) == cap(rows) { // append would grow by a quarter, and copy each large element five times
 			rows = slices.Grow(rows, len(rows))
 		}
@@ -99,8 +100,19 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 		err := reader.Scan(r, &rows[len(rows)-1].Row)
 		statuses = append(statuses, status)
 		return err
-	}, `select `+columns+`, `+statusColumns(o.Mapping)+` from `+from, args...)
+	}
+	err := sqldb.Repeat(func() error {
+		rows, statuses = nil, nil
+		return o.DB.Rows(ctx, scan, `select `+columns+`, `+statusColumns(o.Mapping)+` from `+from, args...)
+	})
 	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	read := make([]*mapping.Row, len(rows))
+	for i := range rows {
+		read[i] = &rows[i].Row
+	}
+	if err := o.Records.Evaluate(o.DB.With(ctx), read...); err != nil {
 		return nil, err
 	}
 	pendingKeys := map[string]bool{}

@@ -104,7 +104,26 @@ func (r segmentReader) fetch(ctx context.Context, batch []listedRow, maxPayload 
 		row.columns, found[row.Record.Row] = r.columnMap(values), row
 		return nil
 	}, `select `+strings.Join(terms, `, `)+` from `+r.ByID+r.Records.Join+` where `+where, append([]any{maxPayload}, args...)...)
-	return found, err
+	if err != nil {
+		return nil, err
+	}
+	return found, r.evaluate(ctx, found)
+}
+
+// evaluate completes rows. One on which a SQL expression fails is archived without that value,
+// because its columns are archived too.
+func (r segmentReader) evaluate(ctx context.Context, found map[string]*completeRow) error {
+	var rows []*mapping.Row
+	for _, row := range found {
+		if row != nil && row.Incomplete() {
+			rows = append(rows, &row.Row)
+		}
+	}
+	err := r.Records.Evaluate(r.DB.With(ctx), rows...)
+	if err == nil && slices.ContainsFunc(rows, func(row *mapping.Row) bool { return row.Stale || row.Unresolved }) {
+		return store.ErrSegmentChanged
+	}
+	return err
 }
 
 // denseIDs reports whether n ascending IDs are integers that fill at least half of their range.

@@ -97,6 +97,9 @@ func (r *reinserter) find(t *state.Tx, rec *outrider.Record) (row *state.Row, er
 		row = &state.Row{}
 		return r.Records.Reader(r.number).Scan(rows, &row.Row)
 	}, `select `+r.Records.Bare+` from `+r.ByID+` where `+in, args...)
+	if err == nil && row != nil {
+		err = r.Records.Evaluate(t, &row.Row)
+	}
 	if err == nil && row != nil && row.Record.ID != rec.ID {
 		err = outrider.WithHint(fmt.Errorf("the row ID belongs to event %s, not %s", row.Record.ID, rec.ID), foreignArchiveHint)
 	}

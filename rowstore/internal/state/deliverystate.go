@@ -270,7 +270,14 @@ func (s *DeliveryStates) Lock(t *Tx, keys []mapping.SortKey) (rows []*LockedRow,
 		rows = append(rows, r)
 		return err
 	}, `select `+m.Records.Bare+`, `+m.Where.ShownState+` from `+m.ByID+` where `+in+` order by `+m.Qualified(m.ID)+eventLock(m), args...)
-	return rows, err
+	if err != nil {
+		return nil, err
+	}
+	read := make([]*mapping.Row, len(rows))
+	for i, r := range rows {
+		read[i] = &r.Row.Row
+	}
+	return rows, m.Records.Evaluate(t, read...)
 }
 
 // eventLock is the locking clause for event rows. A ByNote table can be read-only, so it has none.

@@ -39,7 +39,7 @@ func FindUnmappedPayloads(ctx context.Context, o *state.Outbox) (UnmappedPayload
 		return p, nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Columns)) {
-		mapped := slices.Contains(o.RecordColumns(), name) || slices.Contains(o.Except, name) || o.IsControlColumn(name)
+		mapped := o.MapsColumn(name) || slices.Contains(o.Except, name) || o.IsControlColumn(name)
 		if mapped || !slices.Contains([]sqldb.Class{sqldb.Text, sqldb.Binary, sqldb.Other}, o.Columns[name].Class) ||
 			!payloadName.MatchString(strings.ToLower(strings.ReplaceAll(name, "_", ""))) {
 			continue

@@ -67,6 +67,9 @@ func (c *claimer) claimNext(t *state.Tx, allowed filter, rates []store.Rate) (ta
 	}
 	claimed := &claim{}
 	if err = c.read(t, key, &claimed.row); err == nil {
+		if ok, err := c.stillAllowed(t, &claimed.row, allowed); !ok {
+			return nil, 0, err
+		}
 		err = c.mark(t, claimed, expired)
 	}
 	if t.Rejected.Has(key) {
@@ -122,6 +125,9 @@ func (c *claimer) read(t *state.Tx, key mapping.SortKey, row *state.Row) error {
 	err := t.Rows(func(r *sql.Rows) error { return reader.Scan(r, row) },
 		`select `+reader.Columns+` from `+o.ByID+o.Records.Join+` where `+in, append([]any{mapping.AnySize}, args...)...)
 	if err == nil {
+		err = o.Records.Evaluate(t, &row.Row)
+	}
+	if err == nil {
 		within := func(f func(*state.Tx) error) error { return f(t) }
 		err = c.reuse.Check(map[mapping.SortKey]*state.Row{key: row}, within, within)
 	}
@@ -136,6 +142,19 @@ func (c *claimer) read(t *state.Tx, key mapping.SortKey, row *state.Row) error {
 	}
 	t.Rejected.Add(key, row.Unreadable)
 	return row.Unreadable
+}
+
+// stillAllowed reports whether a task that was read can be claimed. It may have been selected only
+// because SQL failed on it before the application corrected it.
+func (c *claimer) stillAllowed(t *state.Tx, row *state.Row, allowed filter) (bool, error) {
+	m := c.o.Mapping
+	where, args := allowed.where(m)
+	if row.Stale || !mapping.IsExpression(m.Type) || where == `` {
+		return !row.Stale, nil
+	}
+	in, id := m.Keys.In([]mapping.SortKey{row.Key})
+	keys, err := m.Keys.Select(t, m.ByID+` where `+in+where, append(id, args...)...)
+	return len(keys) > 0, err
 }
 
 // mark writes a claim to its row. If the attempts column counts failures, an expired claim is one.

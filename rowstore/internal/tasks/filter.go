@@ -38,12 +38,12 @@ func (f filter) where(m *mapping.Mapping) (where string, args []any) {
 		where = ` and not (` + where + `)`
 	}
 	if f.onlyType != "" {
-		return where + ` and ` + m.Qualified(m.Type) + ` = ?`, append(args, f.onlyType)
+		return where + ` and ` + m.OrFailed(m.Type, m.Value(m.Type)+` = ?`), append(args, f.onlyType)
 	}
 	if len(f.exceptTypes) == 0 {
 		return where, args
 	}
-	column := m.Qualified(m.Type)
+	column := m.Value(m.Type)
 	if m.Kind() == outrider.Postgres { // the column can be an enum
 		column = `cast(` + column + ` as text)`
 	}

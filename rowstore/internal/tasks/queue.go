@@ -109,6 +109,9 @@ func (q *Queue) Types(ctx context.Context, limit int) (types []string, err error
 		return []string{constant}, nil
 	}
 	column := o.Quote(o.Type)
+	if mapping.IsExpression(o.Type) {
+		column = o.Text(o.Type)
+	}
 	for _, status := range []string{o.Where.Pending, o.Where.Claimed} {
 		for last, compare := "", ` >= ?`; len(types) < limit; compare = ` > ?` {
 			err := o.DB.Row(ctx, []any{&last}, `select `+column+` from `+o.Quoted+` where `+status+` and `+column+compare+` order by `+column+` limit 1`, last)
