@@ -19,7 +19,9 @@ type inference struct {
 
 func newInference(r *Report) *inference {
 	e := newEvidence(r.table, &r.Table)
-	used := mappedColumns(&r.Table, r.table.Columns)
+	roles := r.Table
+	roles.Where, roles.Order = "", nil // their columns can also be the type, the key or the creation time
+	used := mappedColumns(&roles, r.table.Columns)
 	for name := range r.facts.Ignored {
 		used[name] = true
 	}
@@ -144,8 +146,9 @@ func (in *inference) inferCreationTime() {
 // inferState maps the columns that record the progress of delivery.
 func (in *inference) inferState() {
 	t := in.mapping
+	mapped := mappedColumns(t, in.table.Columns)
 	for _, c := range in.table.Columns {
-		in.picker.used[c.Name] = in.picker.used[c.Name] || c.Generated // the relay writes the following roles
+		in.picker.used[c.Name] = in.picker.used[c.Name] || mapped[c.Name] || c.Generated // the relay writes the following roles
 	}
 	status := &statusInference{subject: in.subject, evidence: in.evidence, picker: in.picker, draft: in.draft}
 	in.inferDeliveryTime(status.run())

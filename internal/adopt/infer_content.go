@@ -138,7 +138,9 @@ func (in *inference) inferUnordered() {
 	if t.AggregateID != "" || t.Key != "" || r.asks("key") {
 		return
 	}
-	t.Unordered, t.Order = true, nil
+	if t.Unordered = true; in.draft.open("order") {
+		t.Order = nil
+	}
 	in.draft.explain("unordered", "events may be delivered in any order: no ordering key was recognized")
 	if r.HasMessages() && !r.Tasks && in.draft.open("key") {
 		r.Finding = append(r.Finding, Finding{"no-key", "messages are sent without a key and in any order", "no column was recognized as the ordering key",

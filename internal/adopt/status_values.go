@@ -57,6 +57,9 @@ func isFailure(value string) bool { return failureValue.MatchString(plainStatus(
 
 func isDead(value string) bool { return deadValue.MatchString(plainStatus(value)) }
 
+// IsClaimedStatus reports whether a status value, such as PROCESSING, denotes a claimed row.
+func IsClaimedStatus(value string) bool { return stateOf(value) == "publishing" }
+
 // mayBePending reports whether a status value has no known meaning that rules out sending.
 func mayBePending(value string) bool {
 	name := plainStatus(value)
