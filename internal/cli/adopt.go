@@ -10,10 +10,12 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/adopt/pollquery"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/dburl"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 type adoptCmd struct {
@@ -23,6 +25,8 @@ type adoptCmd struct {
 	To      string `placeholder:"URL" help:"Print a complete configuration for this destination, such as kafka://host:9092/topic. Omit the topic if the table has a topic column. For tasks, the application's HTTP endpoint."`
 	Preview bool   `help:"Count the rows that would be sent, left alone or not recognized, and show the first messages. Uses the table's mapping in FILE if there is one."`
 	Limit   int    `default:"5" placeholder:"N" help:"Number of messages that --preview shows, up to 100. Default: 5."`
+	Query   string `placeholder:"SQL" help:"The statement with which your publisher selects pending rows, or @FILE, or - for standard input. The pending condition and the order are derived from it, and the rows that both select are compared. The statement is not run."`
+	NoInput bool   `help:"Do not ask questions on a terminal. Write them to the output as required keys."`
 }
 
 // adoptView is the report as JSON.
@@ -33,6 +37,7 @@ type adoptView struct {
 	Notes    []string        `json:"notes,omitempty"`
 	Rows     int64           `json:"rows_seen,omitempty"`
 	Findings []adopt.Finding `json:"findings"`
+	publisherView
 }
 
 type mappingView struct {
@@ -61,7 +66,12 @@ func (c *adoptCmd) Run(a *app) error {
 		return outrider.WithHint(errors.New("cannot adopt outbox_events: it is Outrider's own table and needs no mapping"),
 			"outrider dev"+c.flags()+" --to URL, or outrider run -c FILE")
 	}
-	r, err := c.inspect(a, db, src)
+	d := c.dialog(a)
+	q, err := c.readQuery(a, db, dialect, d)
+	if err != nil {
+		return err
+	}
+	r, err := c.inspect(a, db, src, q)
 	if err != nil {
 		return drivers.Explain(err)
 	}
@@ -73,6 +83,13 @@ func (c *adoptCmd) Run(a *app) error {
 			return drivers.Explain(err)
 		}
 	}
+	if d != nil {
+		d.complete(r, func(t rowstore.Table) error { return rowstore.Check(a.ctx, db, dialect, t) })
+	}
+	publisher, err := c.examinePublisher(a, db, dialect, q, r)
+	if err != nil {
+		return drivers.Explain(err)
+	}
 	section, err := c.section(r)
 	if err != nil {
 		return err
@@ -80,23 +97,20 @@ func (c *adoptCmd) Run(a *app) error {
 	if c.Preview {
 		return c.preview(a, db, src, r, section)
 	}
-	return c.print(a, src, r, section)
+	return c.print(a, src, r, section, publisher)
 }
 
-func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source) (*adopt.Report, error) {
+func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source, q *pollquery.Query) (*adopt.Report, error) {
 	if src.Captured != nil {
 		table := *src.Captured
 		table.Delivered = "delete" // like capture, this treats every row as an event and needs no state
 		src.Table = &table
 	}
-	switch dialect := src.Dialect(); {
-	case (c.Check || c.Preview) && src.Table != nil && adopt.Same(a.ctx, db, dialect, src.Table.Name, c.Table):
+	dialect := src.Dialect()
+	if (c.Check || c.Preview) && src.Table != nil && adopt.Same(a.ctx, db, dialect, src.Table.Name, c.Table) {
 		return adopt.Judge(a.ctx, db, dialect, *src.Table)
-	case c.Tasks:
-		return adopt.LookTasks(a.ctx, db, dialect, c.Table)
-	default:
-		return adopt.Look(a.ctx, db, dialect, c.Table)
 	}
+	return c.infer(a, db, dialect, q)
 }
 
 func (c *adoptCmd) next(r *adopt.Report) string {
@@ -112,8 +126,8 @@ func (c *adoptCmd) next(r *adopt.Report) string {
 	return "outrider migrate up --set rows" + c.flags() + " (creates the relay's tables); then add a destination with from: earliest; see docs/guides/adopting.md"
 }
 
-func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section config.Section) (err error) {
-	view := adoptView{Library: r.Preset, Rows: r.Rows, Findings: append([]adopt.Finding{}, r.Finding...)}
+func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section config.Section, publisher publisherView) (err error) {
+	view := adoptView{Library: r.Preset, Rows: r.Rows, Findings: append([]adopt.Finding{}, r.Finding...), publisherView: publisher}
 	if !c.Check {
 		var text strings.Builder
 		c.writeAdopted(&text, src, r, section)
@@ -126,6 +140,7 @@ func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section con
 		err = a.print(view, nil, c.next(r))
 	} else { // the findings are comments, because the output is a configuration file
 		fmt.Fprint(a.out, view.Config)
+		publisher.write(a.out, c.Check)
 		err = writeFindings(a.out, r, c.next(r))
 	}
 	if err == nil && c.Check && len(r.Finding) > 0 {

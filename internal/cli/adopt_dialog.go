@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/adopt/pollquery"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+const skipAnswer = "skip"
+
+// dialog asks questions on standard error, so that standard output can be redirected to a file.
+type dialog struct {
+	answers *bufio.Scanner
+	out     io.Writer
+	ended   bool // the input has ended
+}
+
+// dialog returns nil if the command must not ask.
+func (c *adoptCmd) dialog(a *app) *dialog {
+	in, inIsFile := a.in.(*os.File)
+	out, outIsFile := a.err.(*os.File)
+	if c.NoInput || c.Check || a.json || !inIsFile || !outIsFile || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {
+		return nil
+	}
+	return &dialog{answers: bufio.NewScanner(in), out: out}
+}
+
+func (d *dialog) printf(format string, args ...any) {
+	fmt.Fprintln(d.out, adopt.Comment(fmt.Sprintf(format, args...))) // the texts contain values from the table
+}
+
+// prompt repeats until accept takes an answer. It reports false after skip or at the end of the input.
+func (d *dialog) prompt(label string, accept func(answer string) error) bool {
+	for !d.ended {
+		fmt.Fprint(d.out, adopt.Comment(label)+"> ")
+		if d.ended = !d.answers.Scan(); d.ended {
+			fmt.Fprintln(d.out)
+			break
+		}
+		answer := strings.TrimSpace(d.answers.Text())
+		if answer == skipAnswer {
+			break
+		}
+		err := accept(answer)
+		if err == nil {
+			return true
+		}
+		d.printf("%s", line(err.Error(), 500))
+	}
+	return false
+}
+
+// bindPlaceholders asks for the value of each placeholder, until one is skipped.
+func (d *dialog) bindPlaceholders(q *pollquery.Query) {
+	for open := q.Placeholders(); len(open) > 0; open = q.Placeholders() {
+		fmt.Fprintln(d.out)
+		d.printf("Which value does the publisher pass in %s?", open[0].Condition)
+		d.printf("  Write it in SQL, such as 'PENDING', 5 or current_timestamp. Write a time relative to current_timestamp.")
+		if !d.prompt(open[0].Name, q.Bind) {
+			return
+		}
+	}
+}
+
+// complete asks each open question once. An answer can add and remove questions. check compares a
+// mapping with its table.
+func (d *dialog) complete(r *adopt.Report, check func(rowstore.Table) error) {
+	var asked []string
+	for !d.ended {
+		open := slices.DeleteFunc(r.Questions(), func(q adopt.Question) bool { return slices.Contains(asked, q.Key) })
+		if len(open) == 0 {
+			break
+		}
+		if len(asked) == 0 {
+			d.printf("Answer with the number of a choice, or with a value as in a configuration file. To answer later in the file, type %s.", skipAnswer)
+		}
+		asked = append(asked, open[0].Key)
+		d.ask(r, open[0], check)
+	}
+	var keys []string
+	for _, q := range r.Questions() {
+		keys = append(keys, q.Key)
+	}
+	if len(keys) > 0 {
+		d.printf("Still required in the output: %s.", strings.Join(keys, ", "))
+	}
+}
+
+func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Table) error) {
+	fmt.Fprintln(d.out)
+	d.printf("%s", q.Text)
+	for _, evidence := range q.Evidence {
+		d.printf("  %s", evidence)
+	}
+	label := q.Key
+	for i, choice := range q.Choices {
+		text := choice.Answer
+		if choice.Label != "" {
+			text += "  (" + choice.Label + ")"
+		}
+		d.printf("  %d) %s", i+1, text)
+	}
+	if i := slices.IndexFunc(q.Choices, func(c adopt.Choice) bool { return c.Answer == q.Default }); i >= 0 {
+		label += fmt.Sprintf(" [%d]", i+1)
+	} else if q.Default != "" {
+		label += " [" + q.Default + "]"
+	}
+	d.prompt(label, func(typed string) error {
+		answer, err := resolveAnswer(q, typed)
+		if err != nil {
+			return err
+		}
+		revised := *r
+		if err := revised.Answer(q.Key, answer); err != nil {
+			return err
+		}
+		// The mapping can still be incomplete, so only an error about this key counts.
+		if err := check(revised.Table); err != nil && answer != adopt.None && (strings.Contains(err.Error(), q.Key+": ") || strings.Contains(err.Error(), q.Key+` "`)) {
+			return err
+		}
+		*r = revised
+		d.printf("  %s: %s", q.Key, answer)
+		return nil
+	})
+}
+
+// resolveAnswer replaces an empty answer with the default, and a number with its choice.
+func resolveAnswer(q adopt.Question, typed string) (string, error) {
+	n, err := strconv.ParseUint(typed, 10, 31)
+	switch {
+	case typed == "" && q.Default == "":
+		return "", errors.New("this question has no default; enter an answer, or " + skipAnswer)
+	case typed == "":
+		return q.Default, nil
+	case len(q.Choices) == 0 || err != nil:
+		return typed, nil //nolint:nilerr // the answer is a value, not the number of a choice
+	case n < 1 || int(n) > len(q.Choices):
+		return "", fmt.Errorf("there is no choice %d; to enter this number as a value, type \"%d\"", n, n)
+	}
+	return q.Choices[n-1].Answer, nil
+}

@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"database/sql"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/adopt/pollquery"
+	"github.com/outrider-dev/outrider/internal/adopt/statements"
+)
+
+const maxQueryFile = 256 << 10
+
+// publisherView is what the statements of the existing publisher show.
+type publisherView struct {
+	Query      *pollquery.Comparison  `json:"query,omitempty"`
+	Statistics *statements.Statistics `json:"statistics,omitempty"`
+}
+
+// readQuery returns the query of --query with values for all its placeholders, or nil without that flag.
+func (c *adoptCmd) readQuery(a *app, db *sql.DB, dialect outrider.Dialect, d *dialog) (*pollquery.Query, error) {
+	if !a.given["query"] {
+		return nil, nil
+	}
+	text := c.Query
+	if path, isFile := strings.CutPrefix(text, "@"); isFile || text == "-" {
+		data, err := readFlagFile(a, "query", path, maxQueryFile)
+		if err != nil {
+			return nil, err
+		}
+		text = string(data)
+	}
+	table, err := pollquery.ReadTable(a.ctx, db, dialect, c.Table)
+	if err != nil {
+		return nil, err
+	}
+	q, err := pollquery.Parse(text, table)
+	if err != nil {
+		return nil, usageOf(err)
+	}
+	if d != nil {
+		d.bindPlaceholders(q)
+	}
+	if err := q.RequireValues(); err != nil {
+		return nil, usageOf(err)
+	}
+	return q, q.Check(a.ctx, db)
+}
+
+// infer proposes a mapping. With a query, a first inference finds the roles of the columns that it uses.
+func (c *adoptCmd) infer(a *app, db *sql.DB, dialect outrider.Dialect, q *pollquery.Query) (*adopt.Report, error) {
+	r, err := adopt.Infer(a.ctx, db, dialect, c.Table, adopt.Facts{Tasks: c.Tasks})
+	if err != nil || q == nil {
+		return r, err
+	}
+	facts := q.Facts(r)
+	facts.Tasks = c.Tasks
+	return adopt.Infer(a.ctx, db, dialect, c.Table, facts)
+}
+
+// examinePublisher compares the mapping with the query. Without one, it looks for the query in the
+// server's statistics.
+func (c *adoptCmd) examinePublisher(a *app, db *sql.DB, dialect outrider.Dialect, q *pollquery.Query, r *adopt.Report) (v publisherView, err error) {
+	switch {
+	case q != nil:
+		v.Query = q.Compare(a.ctx, db, r)
+	case !c.Check && !c.Preview:
+		table, err := pollquery.ReadTable(a.ctx, db, dialect, c.Table)
+		if err != nil {
+			return v, err
+		}
+		v.Statistics = statements.Read(a.ctx, db, table)
+	}
+	return v, nil
+}
+
+// write prints YAML comments.
+func (v publisherView) write(w io.Writer, check bool) {
+	if q := v.Query; q != nil && check {
+		fmt.Fprintf(w, "# Rows selected by both the query and the mapping: %d. By the query only: %d. By the mapping only: %d.\n", q.Both, q.OnlyQuery, q.OnlyMapping)
+	}
+	s := v.Statistics
+	if s == nil {
+		return
+	}
+	scope := ""
+	if s.Partial {
+		scope = " (those of other roles require pg_read_all_stats)"
+	}
+	switch {
+	case s.Unavailable != "":
+		fmt.Fprintf(w, "# The publisher's statements cannot be read from %s: %s. To use its query, pass --query.\n", s.Source, line(s.Unavailable, 200))
+		return
+	case len(s.Statements) == 0:
+		fmt.Fprintf(w, "# %s has no statements on this table%s. To use the publisher's query, pass --query.\n", s.Source, scope)
+		return
+	}
+	fmt.Fprintf(w, "# Statements on this table in %s%s:\n", s.Source, scope)
+	for _, statement := range s.Statements {
+		fmt.Fprintf(w, "#   %s: %s\n", plural(int(statement.Calls), "call", "calls"), elideMiddle(statement.Text, 240))
+	}
+	if s.Omitted > 0 {
+		fmt.Fprintf(w, "#   and %d more\n", s.Omitted)
+	}
+	if s.Poll != "" {
+		fmt.Fprintf(w, "# The publisher probably polls with this query. To use it, run adopt again with this flag, and supply the values in its WHERE clause:\n#   --query %s\n", quote(s.Poll))
+	}
+}
+
+// elideMiddle shortens a statement, but keeps its end, which has the condition.
+func elideMiddle(text string, limit int) string {
+	runes := []rune(text)
+	if len(runes) <= limit {
+		return text
+	}
+	return string(runes[:limit/4]) + "…" + string(runes[len(runes)-(limit-limit/4-1):])
+}
