@@ -149,6 +149,7 @@ func connect(cfg Config, conns int) (*sql.DB, error) {
 	if c.WriteTimeout == 0 {
 		c.WriteTimeout = answerTimeout
 	}
+	c.MultiStatements = true // for pipeline; sqldb.ParseFragment keeps semicolons out of a mapping's SQL
 	pool, err := openDB(c)
 	if err != nil {
 		return nil, err

@@ -97,7 +97,7 @@ func open(ctx context.Context, cfg Config, set migrate.Set, rc rowstore.Config) 
 		return nil, errors.Join(err, pool.Close())
 	}
 	rc.Dialect, rc.Pool, rc.Aside, rc.Errors = outrider.MySQL, pool, aside, serverErrors{}
-	rc.BusyPoll, rc.IdlePoll, rc.Logger = cfg.BusyPoll, cfg.IdlePoll, cfg.Logger
+	rc.Pipeline, rc.BusyPoll, rc.IdlePoll, rc.Logger = pipeline, cfg.BusyPoll, cfg.IdlePoll, cfg.Logger
 	var s *rowstore.Store
 	if err = check(ctx, pool, set); err == nil {
 		s, err = rowstore.Open(ctx, rc)

@@ -44,7 +44,7 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 	}
 	pool, aside := openPool(login, conn, cfg.MaxConns), openPool(login, conn, 0)
 	s, err := rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: aside, Errors: serverErrors{}, Table: t,
-		InspectSetup: inspectSetup, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
+		InspectSetup: inspectSetup, Pipeline: pipeline, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
 	if err != nil {
 		return nil, errors.Join(Explain(fmt.Errorf("pgstore: %w", err)), pool.Close(), aside.Close())
 	}

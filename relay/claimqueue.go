@@ -16,6 +16,7 @@ type claimQueue struct {
 	due      *activeClaim
 	detached []*activeClaim // settled, except for their detached records
 	dueFirst bool           // Fresh and Due claims take turns to be sent
+	stale    bool           // the store refused a start, so the unstarted claims must be forgotten
 
 	spare   []*activeClaim
 	scratch []*activeClaim // the result of all
@@ -197,6 +198,14 @@ func (q *claimQueue) addStarts(c *commit, mayStart func(*activeClaim, *commit) b
 	if cl := q.due; cl != nil && cl.stage == stageFetched && mayStart(cl, c) {
 		c.addStart(cl)
 	}
+}
+
+// refused returns claims whose start was refused to the fetched stage, from which they are forgotten.
+func (q *claimQueue) refused(starts []*activeClaim) {
+	for _, cl := range starts {
+		cl.stage = stageFetched
+	}
+	q.stale = true
 }
 
 // removeUnstarted removes and returns the claims of a kind that were only fetched, in order.

@@ -16,8 +16,9 @@ type commit struct {
 	events int // records in first
 
 	// Set by storeClient.
-	err  error
-	took time.Duration
+	err   error
+	took  time.Duration
+	stale bool // the store refused the starts, and only the settlements were committed
 }
 
 func (c *commit) addFirstSettlement(cl *activeClaim) {

@@ -11,7 +11,8 @@ type fetch struct {
 	kind        store.Kind
 	seq         int64
 	share       share
-	settlements int // fetchSchedule.settlements when it began
+	settlements int  // fetchSchedule.settlements when it began
+	tentative   bool // see store.ClaimParams
 
 	// Set by storeClient.
 	claim *store.Claim

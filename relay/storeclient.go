@@ -33,7 +33,7 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 	params := store.ClaimParams{
 		Lease: lease, Kind: f.kind,
 		MaxRecords: f.share.records, MaxBytes: f.share.bytes, KeyShare: cfg.KeyShare,
-		MaxExceptions: cfg.MaxExceptions, OrderSkip: s.dest.Order == Skip,
+		MaxExceptions: cfg.MaxExceptions, OrderSkip: s.dest.Order == Skip, Tentative: f.tentative,
 	}
 	s.fetcher.run(&s.relay.storeCalls, func() {
 		began := s.relay.now()
@@ -55,20 +55,26 @@ func (s *storeClient) startCommit(ctx, sendCtx context.Context, c *commit) {
 		}
 		began := s.relay.now()
 		c.err = s.commit(ctx, c.params)
+		if c.stale = errors.Is(c.err, store.ErrStaleClaim); c.stale {
+			if c.err = nil; len(c.params.Settle) > 0 {
+				c.err = s.commit(ctx, store.CommitParams{Lease: c.params.Lease, Settle: c.params.Settle})
+			}
+		}
 		c.took = s.relay.now() - began
 		s.mailbox.sendCommit(c)
 	})
 }
 
-// commit retries until the store accepts or fences the commit, or ctx ends. The parameters
+// commit retries until the store accepts, refuses or fences the commit, or ctx ends. The parameters
 // never change, so the store can recognize the repetition of an ambiguous commit.
 func (s *storeClient) commit(ctx context.Context, params store.CommitParams) error {
 	for attempt := 0; ; attempt++ {
 		callCtx, cancel := context.WithTimeout(ctx, s.relay.cfg.LeaseTTL)
 		err := s.session.Commit(callCtx, params)
 		cancel()
-		if err == nil || errors.Is(err, store.ErrFenced) || ctx.Err() != nil {
-			if s.commitFailing.Swap(false) && err == nil {
+		answered := err == nil || errors.Is(err, store.ErrStaleClaim)
+		if answered || errors.Is(err, store.ErrFenced) || ctx.Err() != nil {
+			if s.commitFailing.Swap(false) && answered {
 				s.relay.storeError(s.dest.Name, "settle", nil)
 			}
 			return err

@@ -3,7 +3,9 @@ package relay
 import "github.com/outrider-dev/outrider/store"
 
 // claimsSuspended reports whether the worker must neither fetch nor start claims.
-func (w *worker) claimsSuspended() bool { return w.drain.draining || w.dest.paused.Load() }
+func (w *worker) claimsSuspended() bool {
+	return w.drain.draining || w.dest.paused.Load() || w.claims.stale
+}
 
 // forgetUnstarted drops the claims that were only fetched.
 func (w *worker) forgetUnstarted() {
@@ -21,6 +23,10 @@ func (w *worker) forgetUnstarted() {
 		}
 		w.expireBlocks()
 		w.fetches.request(kind)
+	}
+	if w.claims.stale {
+		w.claims.stale = false
+		w.mailbox.waker.signal() // this step has already skipped its fetch
 	}
 }
 

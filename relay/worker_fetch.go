@@ -36,7 +36,9 @@ func (w *worker) startFetch(kind store.Kind) bool {
 		w.fetches.budgetRefused()
 		return false
 	}
-	w.store.startFetch(w.ctx, w.fetches.begin(kind, reserved), w.lease)
+	f := w.fetches.begin(kind, reserved)
+	f.tentative = !w.late.reconciling() // a reconciliation does not forget claims
+	w.store.startFetch(w.ctx, f, w.lease)
 	return true
 }
 

@@ -65,6 +65,9 @@ func (w *worker) finishCommit(c *commit) {
 	for _, cl := range c.starts {
 		cl.stage = stageStarted
 	}
+	if c.stale {
+		w.claims.refused(c.starts)
+	}
 	for i, cl := range c.first {
 		w.finishFirstSettlement(cl, c.params.Settle[i].Outcomes)
 	}

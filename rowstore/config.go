@@ -2,6 +2,7 @@ package rowstore
 
 import (
 	"cmp"
+	"context"
 	"database/sql"
 	"errors"
 	"log/slog"
@@ -29,6 +30,12 @@ type Config struct {
 	// that keep no session state. Every query then runs in a transaction that starts
 	// with these statements, and Join and Tasks are refused.
 	InspectSetup string
+
+	// Pipeline, if set, runs statements on a connection of Pool as one transaction, in one round
+	// trip, and discards their results. args has the arguments of each statement. It must commit
+	// only if all statements succeed, and leave no transaction open. Without it, and on SQLite,
+	// each statement of a commit takes a round trip.
+	Pipeline func(ctx context.Context, conn *sql.Conn, statements []string, args [][]any) error
 
 	// Presence detects the end of a relay's process if the database cannot. Without it, other
 	// relays wait for the leases to expire.

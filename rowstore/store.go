@@ -3,7 +3,7 @@
 //
 // Such a table has no position that a relay could advance without missing a late commit. Each claim
 // therefore starts at the first pending row, and the relay remembers which rows are in flight. The
-// state of the few rows that wait or have failed is kept in separate tables. Every claim reads
+// state of the few rows that wait or have failed is kept in separate tables. Every claim checks
 // them, so an operator's action takes effect at once.
 //
 // Open a Store with pgstore.OpenTable, mystore.OpenTable or sqlitestore.OpenTable. This package
@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/delivery"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
+	"github.com/outrider-dev/outrider/rowstore/internal/maintenance"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/operate"
 	"github.com/outrider-dev/outrider/rowstore/internal/partition"
@@ -27,6 +28,7 @@ import (
 	"github.com/outrider-dev/outrider/rowstore/internal/retention"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+	"github.com/outrider-dev/outrider/rowstore/internal/watch"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -39,7 +41,9 @@ type Store struct {
 	records   *history.Records
 	reuse     *history.Reuse
 	partition *partition.Manager
+	watcher   *watch.Watcher
 	delivery  *delivery.Service
+	upkeep    *maintenance.Service
 	query     *query.Inspector
 	operator  *operate.Operator
 	retainer  *retention.Retainer
@@ -58,7 +62,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	db := sqldb.New(cfg.Pool, cfg.Dialect, sqldb.Options{Prefix: cfg.Prefix, Errors: cfg.Errors, Setup: cfg.InspectSetup})
+	db := sqldb.New(cfg.Pool, cfg.Dialect, sqldb.Options{Prefix: cfg.Prefix, Errors: cfg.Errors, Setup: cfg.InspectSetup, Pipeline: cfg.Pipeline})
 	background := db.Sibling(cfg.Aside)
 	m, err := mapping.Compile(ctx, db, cfg.Table.spec())
 	if err != nil {
@@ -68,7 +72,9 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o), records: history.NewRecords(o),
 		partition: partition.New(o), operator: operate.New(o)}
 	s.reuse = history.NewReuse(o, s.records)
-	s.delivery = delivery.New(o, delivery.Config{BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Moved: cfg.Moved}, s.survey, s.security, s.records, s.reuse)
+	s.watcher = watch.New(o, cfg.BusyPoll, cfg.IdlePoll)
+	s.delivery = delivery.New(o, cfg.Moved, s.watcher, s.survey, s.records, s.reuse)
+	s.upkeep = maintenance.New(o, s.survey, s.security, s.reuse)
 	s.query = query.New(o, s.survey, s.partition, s.records, s.reuse)
 	s.retainer = retention.New(o, s.security, s.partition)
 	if cfg.Dialect == outrider.Postgres {
@@ -95,13 +101,13 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 // Watch implements store.Watcher. It polls the first pending rows, at an interval between
 // BusyPoll and IdlePoll that follows the arrival rate.
 func (s *Store) Watch(ctx context.Context, notify func()) error {
-	return s.delivery.Watch(ctx, notify)
+	return s.watcher.Watch(ctx, notify)
 }
 
 // Maintain implements store.Maintainer. It removes the delivery state of rows that others have
 // deleted or finished, so that no key waits for them, and releases the expired claims of other publishers.
 func (s *Store) Maintain(ctx context.Context) error {
-	if err := s.delivery.Maintain(ctx); err != nil {
+	if err := s.upkeep.Maintain(ctx); err != nil {
 		return err
 	}
 	return s.TrimDeliveryRecords(ctx)

@@ -25,6 +25,12 @@ import (
 // under it is no longer the caller's.
 var ErrFenced = errors.New("the lease is no longer held")
 
+// ErrStaleClaim is returned by Commit if a record of a claim in Start was taken, locked
+// or changed by another writer after it was read. Nothing was written. The caller commits
+// its settlements without Start, forgets the claims and claims again. Only a claim made
+// with ClaimParams.Tentative can be stale.
+var ErrStaleClaim = errors.New("the claim's events have changed since they were read")
+
 // Store is one outbox.
 type Store interface {
 	// Capabilities says what the driver promises; constant over its life.
@@ -240,6 +246,10 @@ type ClaimParams struct {
 	// OrderSkip reports that the destination has order: skip. A row of an adopted
 	// table that has an unmapped status then never blocks its key.
 	OrderSkip bool
+
+	// Tentative reports that the caller handles ErrStaleClaim. The store may then postpone
+	// reserving the records of a Fresh claim until the Commit that starts it.
+	Tentative bool
 }
 
 // Claim is a number of records handed out together.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -22,6 +23,8 @@ type Proxy struct {
 	// refused is how many connections were turned away.
 	refused int
 	wg      sync.WaitGroup
+
+	roundTrips atomic.Int64
 }
 
 // NewProxy listens on a free loopback port and forwards to target (host:port)
@@ -75,6 +78,9 @@ func (p *Proxy) Refused() int {
 	return p.refused
 }
 
+// RoundTrips returns how often the server has begun to respond to a request, on all connections.
+func (p *Proxy) RoundTrips() int { return int(p.roundTrips.Load()) }
+
 // Cut breaks every connection; new ones are served.
 func (p *Proxy) Cut() {
 	p.mu.Lock()
@@ -118,6 +124,7 @@ func (p *Proxy) serve(client net.Conn) {
 	defer p.leave(client, server)
 	swallow := make(chan struct{})
 	var once sync.Once
+	var requested atomic.Bool
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -127,6 +134,9 @@ func (p *Proxy) serve(client net.Conn) {
 			if err != nil {
 				_ = client.Close()
 				return
+			}
+			if requested.Swap(false) {
+				p.roundTrips.Add(1)
 			}
 			select {
 			case <-swallow: // answered, and nobody hears it
@@ -149,6 +159,7 @@ func (p *Proxy) serve(client net.Conn) {
 		if p.loses(buf[:n]) {
 			once.Do(func() { close(swallow) })
 		}
+		requested.Store(true)
 		if _, err := server.Write(buf[:n]); err != nil {
 			break
 		}

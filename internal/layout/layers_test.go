@@ -36,8 +36,8 @@ var layers = []layer{
 var rowStoreGroups = []layer{
 	{"public", `rowstore`},
 	{"operator actions", `rowstore/internal/(operate|retention)`},
-	{"delivery and queries", `rowstore/internal/(delivery|tasks|query)`},
-	{"shared services", `rowstore/internal/(history|partition|tablecheck)`},
+	{"delivery and queries", `rowstore/internal/(delivery|maintenance|tasks|query)`},
+	{"shared services", `rowstore/internal/(history|partition|tablecheck|watch)`},
 	{"state", `rowstore/internal/state`},
 	{"mapping", `rowstore/internal/mapping`},
 }

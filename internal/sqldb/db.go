@@ -25,6 +25,8 @@ type Options struct {
 	// Setup, if set, runs at the start of every transaction, and every query then runs in a
 	// transaction. It is for connections that keep no session state.
 	Setup string
+	// Pipeline, if set, lets the DB send a Batch. SQLite has none.
+	Pipeline Pipeline
 }
 
 // DB runs statements on a connection pool.
@@ -37,6 +39,7 @@ type DB struct {
 
 	errs     Errors
 	setup    string
+	pipeline Pipeline
 	writer   chan struct{} // holds a value while a transaction writes; nil unless the database is SQLite
 	pools    *[]*sql.DB    // of this DB and its siblings
 	rewriter *Rewriter     // shared with the siblings
@@ -50,6 +53,8 @@ func New(pool *sql.DB, kind outrider.Dialect, o Options) *DB {
 	}
 	if kind == outrider.SQLite {
 		d.writer = make(chan struct{}, 1)
+	} else if !d.Stateless() {
+		d.pipeline = o.Pipeline
 	}
 	return d
 }

@@ -31,6 +31,16 @@ func (mysql) Upsert(_ string, columns ...string) string {
 	return ` on duplicate key update ` + assignments(columns, `values(`, `)`)
 }
 
+// assertion fails because its subquery returns two rows. DO would turn the error into a warning.
+func (mysql) assertion(condition string) string {
+	return `select (select 1 union all select 1 from dual where (` + condition + `) is not true) into @outrider_assertion`
+}
+
+func (d mysql) assertAffected(b *Batch, statement string, args []any, n int) {
+	b.add(statement, args)
+	b.add(d.assertion(`row_count() = ?`), []any{n})
+}
+
 func (mysql) columnsQuery(table string) (string, []any) {
 	schema, name := SplitName(table)
 	return `select column_name, column_type, is_nullable = 'YES', '', column_key = 'PRI',

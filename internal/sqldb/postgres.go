@@ -1,6 +1,10 @@
 package sqldb
 
-import "github.com/outrider-dev/outrider"
+import (
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+)
 
 type postgres struct{ standard }
 
@@ -40,6 +44,15 @@ func typed[T any](values []any) []T {
 // otherwise scan an index of all pending rows, for example, and compare each with a list of IDs.
 func (postgres) Narrow(indexed, filter string) string {
 	return indexed + ` and coalesce(` + filter + `, false)`
+}
+
+// assertion casts a text that is not a number, so that the text appears in the server's log.
+func (postgres) assertion(condition string) string {
+	return `select (case when ` + condition + ` then '0' else 'outrider: rows have changed; the relay repeats this transaction step by step' end)::int`
+}
+
+func (d postgres) assertAffected(b *Batch, statement string, args []any, n int) {
+	b.add(`with outrider_written as (`+statement+` returning 1) `+d.assertion(`count(*) = ?`)+` from outrider_written`, append(slices.Clip(args), n))
 }
 
 func (d postgres) columnsQuery(table string) (string, []any) {

@@ -45,6 +45,8 @@ type Tx struct {
 	Conn Conn
 	// Affected is the total number of rows that calls of Exec have matched.
 	Affected int64
+
+	batch *Batch // see DB.Record
 }
 
 // On returns a Tx for a connection or transaction that the caller manages.
@@ -54,6 +56,10 @@ func (d *DB) On(ctx context.Context, conn Conn) *Tx {
 
 // Exec runs a statement and returns the number of rows that it matched.
 func (t *Tx) Exec(query string, args ...any) (int64, error) {
+	if t.batch != nil {
+		t.batch.add(query, args)
+		return -1, nil
+	}
 	result, err := t.Conn.ExecContext(t.Ctx, t.DB.Bind(query), args...)
 	if err != nil {
 		return 0, err

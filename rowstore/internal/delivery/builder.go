@@ -21,22 +21,17 @@ type builder struct {
 	unmapped *tablecheck.Unmapped
 }
 
-func (b *builder) readClock(ctx context.Context) error {
-	return b.l.o.DB.Row(ctx, []any{&b.now}, `select `+b.l.o.Now())
+func (b *builder) readUnmapped(ctx context.Context) (err error) {
+	b.unmapped, err = b.l.ses.svc.survey.Latest(ctx, b.p.OrderSkip)
+	return err
 }
 
-// readBlockers sets unmapped and states.
-func (b *builder) readBlockers(ctx context.Context) (err error) {
-	l, o := b.l, b.l.o
-	if b.unmapped, err = l.ses.svc.survey.Latest(ctx, b.p.OrderSkip); err != nil {
-		return err
+func (b *builder) readStates(ctx context.Context) (err error) {
+	l := b.l
+	if b.states, err = l.live.Read(l.o.DB.With(ctx)); err == nil && l.live.Checksum != "" {
+		l.states.Store(b.states)
 	}
-	b.states = state.NewStateSet(o.Keys)
-	return o.States.EachLive(o.DB.With(ctx), func(x *state.DeliveryState) {
-		if l.Lanes.Has(x.Lane) {
-			b.states.Add(x)
-		}
-	}, ``)
+	return err
 }
 
 // unavailable reports whether the tracker or the delivery state rules out claiming a row as a

@@ -24,6 +24,7 @@ type claim struct {
 	burstKeys []string       // the keys whose bursts it has started
 
 	marked           bool // the database shows some of its rows as claimed
+	tentative        bool // its rows will be marked when it is started
 	started, settled bool
 	slow             int // deliveries that continue after it was settled
 }
@@ -80,7 +81,6 @@ func (s *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Claim,
 	build := l.claimDue
 	if p.Kind != store.Due {
 		build = l.claimFresh
-		defer s.svc.busy.begin()()
 	}
 	c, err := build(ctx, p)
 	if errors.Is(err, history.ErrRenumbered) {

@@ -18,9 +18,6 @@ func (s *session) Commit(ctx context.Context, p store.CommitParams) error {
 	if l == nil {
 		return store.ErrFenced
 	}
-	if hasFreshClaim(p) {
-		defer s.svc.busy.begin()()
-	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.resolve(ctx); err != nil {
@@ -33,16 +30,11 @@ func (s *session) Commit(ctx context.Context, p store.CommitParams) error {
 	if err := m.plan(p); err != nil {
 		return fmt.Errorf("rowstore: %w", err)
 	}
-	if err := l.write(ctx, &storekit.Write{Params: p, Apply: m.apply}, m.writeEvents, m.writeStates, m.writeRecords, m.startClaims); err != nil {
+	if err := l.writeBatch(ctx, &storekit.Write{Params: p, Apply: m.apply}, m.writeEvents, m.writeStates, m.writeRecords, m.startClaims); err != nil {
 		return err
 	}
 	s.svc.reuse.Remember(ctx, slices.DeleteFunc(m.delivered, func(r *state.Row) bool { return m.isResent(r.Key) }))
 	return nil
-}
-
-func hasFreshClaim(p store.CommitParams) bool {
-	return slices.ContainsFunc(p.Start, func(c *store.Claim) bool { return c.Kind == store.Fresh }) ||
-		slices.ContainsFunc(p.Settle, func(s store.Settlement) bool { return s.Claim.Kind == store.Fresh })
 }
 
 // commit has the changes of one call of Commit.
@@ -60,6 +52,8 @@ type commit struct {
 	// Set by writeEvents.
 	resent    []state.ChangedRow     // delivered rows that have changed and must be sent again
 	exhausted []*state.DeliveryState // of those that have changed too often
+
+	marked map[*claim][]*state.Row // set by startClaims: the rows of tentative claims
 }
 
 // result is the outcome of one row.
@@ -237,34 +231,15 @@ func (m *commit) writeRecords(t *state.Tx) error {
 	})
 }
 
-// startClaims records that claims are about to be sent.
-func (m *commit) startClaims(t *state.Tx) (err error) {
-	o, lease := m.l.o, m.l.ID
-	for _, c := range m.started {
-		if o.MarksClaims() { // marking has stored the claim
-			err = o.Claims.Start(t, lease, c.number, c.Alone)
-		} else {
-			keys := make([]mapping.SortKey, len(c.rows))
-			for i := range c.rows {
-				keys[i] = c.rows[i].Key
-			}
-			err = o.Claims.Insert(t, lease, c.number, true, c.Alone, keys)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // apply updates the tracker after the transaction has committed.
 func (m *commit) apply() {
 	l := m.l
 	defer l.o.Revisions.Report(m.resent)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, c := range m.started {
-		c.started = true
+	m.applyStarts()
+	if len(m.states)+len(m.exhausted)+len(m.cleared) > 0 {
+		l.states.Store(nil)
 	}
 	for _, c := range m.resent {
 		l.pauseKey(c.Sent.Record.Key)

@@ -46,10 +46,13 @@ func (l *lease) claimDue(ctx context.Context, p store.ClaimParams) (*claim, erro
 }
 
 func (b *dueBuilder) build(ctx context.Context) error {
-	if err := b.readClock(ctx); err != nil {
+	if err := b.l.o.DB.Row(ctx, []any{&b.now}, `select `+b.l.o.Now()); err != nil {
 		return err
 	}
-	if err := b.readBlockers(ctx); err != nil {
+	if err := b.readUnmapped(ctx); err != nil {
+		return err
+	}
+	if err := b.readStates(ctx); err != nil {
 		return err
 	}
 	full, err := b.offer(ctx, b.retries())

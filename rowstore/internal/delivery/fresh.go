@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,6 +17,9 @@ type freshBuilder struct {
 	builder
 	postponed []*state.DeliveryState // of rows for which another publisher has scheduled a retry
 	young     youngRows
+
+	// unchecked means that states is from an earlier claim. The first query that finds a row checks it.
+	unchecked bool
 
 	// These fields describe one call of fill.
 	category state.Category  // the lowest that is wanted
@@ -41,12 +45,18 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, er
 		l.abandon(c)
 		return nil, fmt.Errorf("rowstore: read lease %d: %w", l.ID, l.o.DB.Explain(err))
 	}
-	l.ses.svc.backlog.Store(c.More)
+	l.ses.svc.watcher.Claimed(c.More)
+	if c.tentative = b.mayBeTentative(); len(c.rows) > 0 {
+		l.backoff.claimed()
+	}
 	l.mu.Lock()
 	if l.claims.open(c); l.bursts.hasRows() {
 		c.NextDue = dueNow
 	}
 	l.mu.Unlock()
+	if c.tentative {
+		return c, nil
+	}
 	m := newMarking(c, b.postponed)
 	if !m.needed() {
 		return c, nil
@@ -60,19 +70,36 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, er
 	return c, nil
 }
 
-// build fills the claim from the highest category that has rows to send. Rows that were in flight
-// at a crash come first, unless an earlier row has the same key. They add no delivery state, so
-// they are sent even at the limit of MaxExceptions.
+// errStatesChanged reports that the delivery state of an earlier claim is out of date.
+var errStatesChanged = errors.New("the delivery state has changed")
+
+// build fills the claim. It reads the delivery state only if that has changed.
 func (b *freshBuilder) build(ctx context.Context) error {
-	if err := b.readBlockers(ctx); err != nil {
+	if err := b.readUnmapped(ctx); err != nil {
 		return err
 	}
-	if b.l.o.NextAttempt != "" || b.l.o.MinAge > 0 {
-		if err := b.readClock(ctx); err != nil {
+	if b.states = b.l.states.Load(); b.states != nil && !b.atLimit() { // at the limit, no query may follow
+		b.unchecked = true
+		if err := b.fillByCategory(ctx); !errors.Is(err, errStatesChanged) {
 			return err
 		}
+		b.unchecked = false
 	}
-	atLimit := b.p.MaxExceptions > 0 && b.states.Count >= b.p.MaxExceptions
+	if err := b.readStates(ctx); err != nil {
+		return err
+	}
+	return b.fillByCategory(ctx)
+}
+
+func (b *freshBuilder) atLimit() bool {
+	return b.p.MaxExceptions > 0 && b.states.Count >= b.p.MaxExceptions
+}
+
+// fillByCategory fills the claim from the highest category that has rows to send. Rows that were in
+// flight at a crash come first, unless an earlier row has the same key. They add no delivery state,
+// so they are sent even at the limit of MaxExceptions.
+func (b *freshBuilder) fillByCategory(ctx context.Context) error {
+	atLimit := b.atLimit()
 	for _, category := range []state.Category{state.Crashed, state.Released, state.New} {
 		last := b.states.Last[category]
 		switch {
@@ -117,13 +144,26 @@ func (b *freshBuilder) fill(ctx context.Context, last mapping.SortKey) error {
 func (b *freshBuilder) listPending(ctx context.Context, last mapping.SortKey, want int) (keys []mapping.SortKey, rows map[mapping.SortKey]*state.Row, complete bool, err error) {
 	l := b.l
 	l.mu.Lock()
-	limit := want + l.skipped.len() + len(b.states.Rows)
+	limit := want + l.skipped.len() + len(b.states.Rows) + l.claims.unmarked()
 	if !l.o.MarksClaims() { // claimed rows look pending
 		limit += len(l.claims.rows)
 	}
 	l.mu.Unlock()
 	mostlyNew := want == b.p.MaxRecords+1 && limit <= want+want/16
-	keys, found, err := l.table.firstPending(ctx, limit, b.payloadLimit(), mostlyNew)
+	var checksum int64
+	var also extraColumns
+	if b.unchecked {
+		also.add(l.live.Checksum, &checksum)
+	}
+	if b.now == 0 && (l.o.NextAttempt != "" || l.o.MinAge > 0) { // one time for the whole claim
+		also.add(l.o.Now(), &b.now)
+	}
+	keys, found, err := l.table.firstPending(ctx, limit, b.payloadLimit(), mostlyNew, also)
+	if err == nil && b.unchecked && len(keys) > 0 {
+		if b.unchecked = false; checksum != b.states.Checksum {
+			err = errStatesChanged
+		}
+	}
 	if err == nil && found.rows != nil {
 		err = b.check(ctx, found)
 	}
@@ -258,6 +298,7 @@ func (b *freshBuilder) postpone(r *state.Row) {
 	x.State, x.Due = state.Waiting, r.NextAttempt
 	x.SetBlocking(b.l.o.Spec, false)
 	b.postponed = append(b.postponed, x)
+	b.l.states.Store(nil) // the set no longer matches its checksum
 	b.states.Add(x)
 	b.c.dueIn(mapping.Duration(x.Due - b.now))
 }

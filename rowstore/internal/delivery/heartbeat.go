@@ -23,7 +23,7 @@ type heartbeat struct {
 	o      *state.Outbox
 	params store.JoinParams
 	relay  int64
-	moved  func() error // Config.Moved
+	moved  func() error // may be nil
 	leases *storekit.Registry[lease]
 
 	mu          sync.Mutex // guards the fields below

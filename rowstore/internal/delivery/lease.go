@@ -26,13 +26,20 @@ type lease struct {
 	writing sync.Mutex
 	writes  storekit.WriteTracker
 
+	backoff backoff
+
+	// states is the last result of live.Read, or nil if the lease has changed the rows since.
+	// Others can have changed them too.
+	live   *state.LiveStates
+	states atomic.Pointer[state.StateSet]
+
 	highestID atomic.Int64 // see history.Records.ReportRequeued
 }
 
 // newLease returns a lease like held, with other lanes. writes is the counter in its row.
 func (s *session) newLease(held store.Lease, lanes store.LaneSet, writes int64) *lease {
 	held.Lanes = lanes
-	l := &lease{Lease: held, tracker: newTracker(), ses: s, o: s.o, table: s.svc.table}
+	l := &lease{Lease: held, tracker: newTracker(), ses: s, o: s.o, table: s.svc.table, live: s.o.States.Live(lanes)}
 	l.writes.SetCount(writes)
 	return l
 }
@@ -43,10 +50,16 @@ func (l *lease) resolve(ctx context.Context) error {
 	return l.writes.Resolve(ctx, l.Epoch, l.readBack)
 }
 
-// readBack implements storekit.ReadBack. The COMMIT may still be in transit. Its transaction
-// has locked the lease row, so a locking read waits until it has committed or rolled back.
+// readBack implements storekit.ReadBack. The write may still be in transit. If it has locked the
+// lease row, the update waits for its end. Otherwise the update changes the counter, so that the
+// write fails.
 func (l *lease) readBack(ctx context.Context) (count, epoch int64, err error) {
-	err = l.o.DB.Row(ctx, []any{&count, &epoch}, `select writes, epoch from {leases} where lease = ?`+l.o.ForUpdate(), l.ID)
+	err = l.o.DB.Write(ctx, func(t *state.Tx) error {
+		if _, err := t.Exec(`update {leases} set writes = writes + 2 where lease = ? and epoch = ? and writes = ?`, l.ID, l.Epoch, l.writes.Count()); err != nil {
+			return err
+		}
+		return t.Row([]any{&count, &epoch}, `select writes, epoch from {leases} where lease = ?`+t.ForUpdate(), l.ID)
+	})
 	if errors.Is(err, sql.ErrNoRows) {
 		return 0, 0, store.ErrFenced // merged into another lease
 	}
@@ -60,13 +73,46 @@ func (l *lease) readBack(ctx context.Context) (count, epoch int64, err error) {
 // applied when the commit is known to have succeeded, now or in resolve. The caller holds writing.
 func (l *lease) write(ctx context.Context, w *storekit.Write, steps ...func(*state.Tx) error) error {
 	l.writes.Begin(w)
-	return l.finishWrite(l.o.Isolation.Write(ctx, l.o.DB, func(t *state.Tx) error {
+	return l.finishWrite(l.o.Isolation.Write(ctx, l.o.DB, l.fenced(steps)))
+}
+
+// writeBatch is like write, but first tries to run the steps in one round trip. That fails if they
+// need the result of a query, or if a statement does not have its usual effect.
+func (l *lease) writeBatch(ctx context.Context, w *storekit.Write, steps ...func(*state.Tx) error) error {
+	if l.backoff.active() {
+		return l.write(ctx, w, steps...)
+	}
+	batch := l.o.DB.Record(ctx, l.fenced(steps))
+	if batch == nil {
+		return l.write(ctx, w, steps...)
+	}
+	l.writes.Begin(w)
+	cause := batch.Send(ctx)
+	if !errors.Is(cause, storekit.ErrAmbiguous) {
+		return l.finishWrite(cause)
+	}
+	if err := l.resolve(ctx); errors.Is(err, store.ErrFenced) {
+		return err
+	} else if err != nil {
+		return l.finishWrite(cause)
+	}
+	if w.Recovered() {
+		return nil
+	}
+	l.backoff.failed()
+	l.o.Log.Debug("batch rolled back; repeating its statements one at a time", "table", l.o.Name, "lease", l.ID, "error", cause)
+	return l.write(ctx, w, steps...)
+}
+
+// fenced returns a transaction that runs steps after the fence.
+func (l *lease) fenced(steps []func(*state.Tx) error) func(*state.Tx) error {
+	return func(t *state.Tx) error {
 		err := l.fence(t)
 		for i := 0; i < len(steps) && err == nil; i++ {
 			err = steps[i](t)
 		}
 		return err
-	}))
+	}
 }
 
 // writeOverlapping is like write, but its first step can run concurrently with the lease's other
@@ -108,8 +154,11 @@ func (l *lease) writeOverlapping(ctx context.Context, w *storekit.Write, first, 
 
 // fence returns store.ErrFenced if another relay has taken over the lease.
 func (l *lease) fence(t *state.Tx) error {
-	n, err := t.Exec(`update {leases} set writes = writes + 1 where lease = ? and epoch = ? and writes = ?`, l.ID, l.Epoch, l.writes.Count())
-	if err == nil && n == 0 {
+	held, err := t.Expect(1, func() error {
+		_, err := t.Exec(`update {leases} set writes = writes + 1 where lease = ? and epoch = ? and writes = ?`, l.ID, l.Epoch, l.writes.Count())
+		return err
+	})
+	if err == nil && !held {
 		err = store.ErrFenced
 	}
 	return err

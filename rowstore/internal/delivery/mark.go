@@ -147,6 +147,9 @@ func (m *marking) apply() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c.marked = len(m.retries)+len(m.rows) > 0
+	if len(m.retries) > 0 {
+		l.states.Store(nil)
+	}
 	for _, r := range m.rows {
 		r.Version++
 	}

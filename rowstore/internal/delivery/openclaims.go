@@ -71,6 +71,16 @@ func (o *openClaims) removeFrom(c *claim) (removed []*claim) {
 	return removed
 }
 
+// unmarked returns the number of rows in tentative claims.
+func (o *openClaims) unmarked() (n int) {
+	for _, c := range o.fresh {
+		if c.tentative {
+			n += len(c.rows)
+		}
+	}
+	return n
+}
+
 func (o *openClaims) hasRow(row mapping.SortKey) bool { _, ok := o.rows[row]; return ok }
 
 // hasKey reports whether a row of an ordering key is claimed. It is false for the empty key.

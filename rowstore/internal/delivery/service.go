@@ -1,5 +1,5 @@
-// Package delivery serves relays: it implements their sessions, leases, claims and commits, and
-// wakes them when there is work. fresh.go does the main job, which is to fill a claim with pending rows.
+// Package delivery serves relays: it implements their sessions, leases, claims and commits.
+// fresh.go does the main job, which is to fill a claim with pending rows.
 //
 // A table has no position, because any position would miss rows that commit late. Each claim
 // therefore reads from the first pending row, and a tracker remembers in memory which rows are
@@ -11,50 +11,33 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+	"github.com/outrider-dev/outrider/rowstore/internal/watch"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Config has the settings of rowstore.Config that only relays use.
-type Config struct {
-	// BusyPoll and IdlePoll are the shortest and the longest interval of Watch. Both are required.
-	BusyPoll, IdlePoll time.Duration
-	// Moved returns an error if the pools no longer lead to the database that others use. It may be nil.
-	Moved func() error
-}
-
 // Service is what the relays of one table share. It is safe for concurrent use.
 type Service struct {
-	o           *state.Outbox
-	cfg         Config
-	table       eventTable
-	survey      *tablecheck.Survey
-	rowSecurity *tablecheck.RowSecurity
-	records     *history.Records
-	reuse       *history.Reuse
-
-	busy    busyTimer
-	backlog atomic.Bool // the last Fresh claim could not hold all pending rows
+	o       *state.Outbox
+	moved   func() error
+	watcher *watch.Watcher
+	table   eventTable
+	survey  *tablecheck.Survey
+	records *history.Records
+	reuse   *history.Reuse
 
 	// overlapping limits the transactions that may wait for other transactions, which need
 	// connections to finish, to half of the pool. It is nil on SQLite, which has one writer.
 	overlapping chan struct{}
-
-	// maintaining serializes Maintain, which every relay calls. It guards stuck.
-	maintaining sync.Mutex
-	stuck       stuckRows
 }
 
-// New returns the Service of a table.
-func New(o *state.Outbox, cfg Config, survey *tablecheck.Survey, rowSecurity *tablecheck.RowSecurity, records *history.Records, reuse *history.Reuse) *Service {
-	s := &Service{o: o, cfg: cfg, table: mappedTable{o}, survey: survey, rowSecurity: rowSecurity, records: records, reuse: reuse, stuck: stuckRows{o: o}}
+// New returns the Service of a table. moved is rowstore.Config.Moved, and may be nil.
+func New(o *state.Outbox, moved func() error, watcher *watch.Watcher, survey *tablecheck.Survey, records *history.Records, reuse *history.Reuse) *Service {
+	s := &Service{o: o, moved: moved, watcher: watcher, table: mappedTable{o}, survey: survey, records: records, reuse: reuse}
 	if o.Kind() != outrider.SQLite {
 		s.overlapping = make(chan struct{}, o.DB.Pool.Stats().MaxOpenConnections/2)
 	}
@@ -83,7 +66,7 @@ func (s *Service) Join(ctx context.Context, p store.JoinParams) (store.Session, 
 		return nil, fmt.Errorf("rowstore: join: %w", o.DB.Explain(err))
 	}
 	ses := &session{svc: s, o: o, params: p, relay: rand.Int64N(1<<62) + 1, payloads: payloads}
-	ses.heartbeat = &heartbeat{o: o, params: p, relay: ses.relay, moved: s.cfg.Moved, leases: &ses.leases}
+	ses.heartbeat = &heartbeat{o: o, params: p, relay: ses.relay, moved: s.moved, leases: &ses.leases}
 	err = o.DB.Write(ctx, func(t *state.Tx) error {
 		for _, d := range p.Destinations {
 			if _, err := o.Sources.Register(t, d); err != nil {

@@ -17,7 +17,7 @@ import (
 type eventTable interface {
 	// firstPending lists up to limit pending rows without available_at, in order. mostlyNew means
 	// that nearly all of them will be claimed. It may then read them too; otherwise found is zero.
-	firstPending(ctx context.Context, limit, payloadLimit int, mostlyNew bool) (keys []mapping.SortKey, found rowSet, err error)
+	firstPending(ctx context.Context, limit, payloadLimit int, mostlyNew bool, also extraColumns) (keys []mapping.SortKey, found rowSet, err error)
 	// firstAvailable lists up to limit pending rows whose available_at has passed, the earliest first.
 	firstAvailable(ctx context.Context, limit int) ([]mapping.SortKey, error)
 	// nextAvailableAt returns the earliest future available_at of a pending row, in microseconds.
@@ -46,26 +46,48 @@ type rowSet struct {
 	lastFlag mapping.SortKey // see state.SendReader
 }
 
+// extraColumns are selected with each row, so that they need no query and see the same snapshot.
+type extraColumns struct {
+	list string // each expression follows a comma
+	dest []any
+}
+
+func (e *extraColumns) add(expression string, dest *int64) {
+	e.list, e.dest = e.list+`, `+expression, append(e.dest, dest)
+}
+
 // mappedTable is the eventTable that builds its SQL from the mapping.
 type mappedTable struct{ o *state.Outbox }
 
-func (m mappedTable) firstPending(ctx context.Context, limit, payloadLimit int, mostlyNew bool) (keys []mapping.SortKey, found rowSet, err error) {
+func (m mappedTable) firstPending(ctx context.Context, limit, payloadLimit int, mostlyNew bool, also extraColumns) (keys []mapping.SortKey, found rowSet, err error) {
 	o := m.o
 	withRows := mostlyNew && o.Kind() == outrider.Postgres // other servers would sort or copy the whole rows
 	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed(), Records: withRows}, limit)
 	if !withRows {
-		keys, err = o.Keys.Select(o.DB.With(ctx), from, args...)
+		scanner := o.Keys.Scanner()
+		dest := scanner.Dest(also.dest...)
+		err = o.DB.Rows(ctx, func(result *sql.Rows) error {
+			err := result.Scan(dest...)
+			keys = append(keys, scanner.Key())
+			return err
+		}, `select `+o.Keys.Columns()+also.list+` from `+from, args...)
 		return keys, rowSet{}, err
 	}
-	rows, reader := make(map[mapping.SortKey]*state.Row, limit), o.NewSendReader()
+	var list []*state.Row
+	reader := o.NewSendReader()
+	reader.Also(also.list, also.dest...)
 	// The limit is in a subquery, because building a record costs more than finding its row.
 	err = o.DB.Rows(ctx, func(result *sql.Rows) error {
 		r := &state.Row{}
 		err := reader.Scan(result, r)
-		keys, rows[r.Key] = append(keys, r.Key), r
+		list = append(list, r)
 		return err
 	}, `select `+reader.Columns+` from (select `+o.Records.Inputs+` from `+from+`) head`+o.Records.Join, append([]any{payloadLimit}, args...)...)
-	return keys, rowSet{rows, reader.LastFlag()}, err
+	rows := make(map[mapping.SortKey]*state.Row, len(list))
+	for _, r := range list {
+		rows[r.Key] = r
+	}
+	return state.KeysOf(list), rowSet{rows, reader.LastFlag()}, err
 }
 
 func (m mappedTable) firstAvailable(ctx context.Context, limit int) ([]mapping.SortKey, error) {
@@ -157,15 +179,15 @@ func (m mappedTable) claim(t *state.Tx, lease int64, rows []*state.Row) (map[map
 // lock locks the rows that satisfy a condition and have the version that was read, and returns them.
 // Usually all do. It then only counts them, and returns nil.
 func (m mappedTable) lock(t *state.Tx, rows []*state.Row, where string, args []any) (map[mapping.SortKey]bool, error) {
-	queries, total := m.lockQueries(rows, where, args), 0
+	queries, all := m.lockQueries(rows, where, args), true
 	for _, q := range queries {
-		var n int
-		if err := t.Row([]any{&n}, `select count(*) from (select 1 from `+q.from+`) those`, q.args...); err != nil {
+		holds, err := t.Holds(`(select count(*) from (select 1 from `+q.from+`) those) = ?`, append(slices.Clip(q.args), q.rows)...)
+		if err != nil {
 			return nil, err
 		}
-		total += n
+		all = all && holds
 	}
-	if total == len(rows) {
+	if all {
 		return nil, nil //nolint:nilnil // nil means all rows
 	}
 	var locked []mapping.SortKey
@@ -183,6 +205,7 @@ func (m mappedTable) lock(t *state.Tx, rows []*state.Row, where string, args []a
 type lockQuery struct {
 	from string
 	args []any
+	rows int // that it names
 }
 
 // lockQueries returns a query for each batch of rows with the same version.
@@ -204,7 +227,7 @@ func (m mappedTable) lockQueries(rows []*state.Row, where string, whereArgs []an
 			if args = slices.Concat(args, whereArgs); o.Version != "" {
 				args = append(args, version)
 			}
-			queries = append(queries, lockQuery{o.ByID + ` where ` + o.Narrow(in, where) + o.SkipLocked(), args})
+			queries = append(queries, lockQuery{o.ByID + ` where ` + o.Narrow(in, where) + o.SkipLocked(), args, len(chunk)})
 		}
 	}
 	return queries

@@ -25,7 +25,7 @@ func (y *youngRows) blocks(keys *mapping.Keys, eventKey string, row mapping.Sort
 }
 
 // skipYoung records that a row is too young, so that it is not read again before it is old enough.
-// Service.Watch wakes the relay at that time. The caller holds mu.
+// The watcher wakes the relay at that time. The caller holds mu.
 func (b *freshBuilder) skipYoung(r *state.Row) {
 	o := b.l.o
 	b.young.add(o.Keys, r.Record.Key, r.Key)

@@ -93,6 +93,8 @@ type StateSet struct {
 	Count int
 	// Last has, for each category, the last pending row of that or a higher category.
 	Last [Crashed + 1]mapping.SortKey
+	// Checksum is set by LiveStates.Read. Add does not update it.
+	Checksum int64
 
 	keys *mapping.Keys
 }
@@ -136,15 +138,20 @@ const stateColumns = `row_id, event_key, lane, state, live, holds, slow, due_at,
 
 // each calls f for each row that follows FROM in a query.
 func (s *DeliveryStates) each(q sqldb.Querier, f func(*DeliveryState), from string, args []any) error {
-	return q.Rows(func(r *sql.Rows) error {
+	return q.Rows(scanStates(f), `select `+stateColumns+` from `+from, append([]any{s.source}, args...)...)
+}
+
+// scanStates returns a function that scans stateColumns and further columns, and calls f.
+func scanStates(f func(*DeliveryState), more ...any) func(*sql.Rows) error {
+	return func(r *sql.Rows) error {
 		x := &DeliveryState{}
 		var key, eventKey []byte
-		err := r.Scan(&key, &eventKey, &x.Lane, &x.State, &x.Live, &x.BlocksKey, &x.Slow, &x.Due, &x.Attempts, &x.Waited, &x.Starts, &x.RecoveryBatch,
-			&x.Redeliver, &x.Class, &x.Message, &x.LastFailure)
+		err := r.Scan(append([]any{&key, &eventKey, &x.Lane, &x.State, &x.Live, &x.BlocksKey, &x.Slow, &x.Due, &x.Attempts, &x.Waited, &x.Starts,
+			&x.RecoveryBatch, &x.Redeliver, &x.Class, &x.Message, &x.LastFailure}, more...)...)
 		x.Key, x.EventKey = mapping.SortKey(key), string(eventKey)
 		f(x)
 		return err
-	}, `select `+stateColumns+` from `+from, append([]any{s.source}, args...)...)
+	}
 }
 
 // ByLive returns {exceptions} with the hint for its index on source and live. MySQL otherwise

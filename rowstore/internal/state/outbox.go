@@ -115,6 +115,12 @@ func (o *Outbox) NewSendReader() *SendReader {
 	return s
 }
 
+// Also adds columns, which begin with a comma, and their destinations.
+func (s *SendReader) Also(columns string, dest ...any) {
+	s.Columns += columns
+	s.reader.Also(dest...)
+}
+
 // Scan reads the current row.
 func (s *SendReader) Scan(rows *sql.Rows, out *Row) error { return s.reader.Scan(rows, &out.Row) }
 

@@ -103,6 +103,11 @@ func (d *DB) Write(ctx context.Context, f func(*Tx) error) error {
 	return d.DB.Write(ctx, func(t *sqldb.Tx) error { return f(&Tx{Tx: t}) })
 }
 
+// Record is sqldb.DB.Record for a function that WriteRows can also run.
+func (d *DB) Record(ctx context.Context, f func(*Tx) error) *sqldb.Batch {
+	return d.DB.Record(ctx, func(t *sqldb.Tx) error { return f(&Tx{Tx: t, Rejected: &Rejections{}}) })
+}
+
 // ErrRestart rolls back a transaction of WriteRows and repeats it without the rejected rows. It
 // may be returned only after a rejection was added, which bounds the number of restarts.
 var ErrRestart = errors.New("restart the transaction without the rejected rows")

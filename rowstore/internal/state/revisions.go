@@ -72,18 +72,16 @@ func (v *Revisions) CompleteUnchanged(t *Tx, rows []*Row, where string, args []a
 		return nil, complete(rows, where, args)
 	}
 	if t.Kind() != outrider.SQLite && v.m.Delivered != mapping.ByNote {
-		before := t.Affected
+		all := true
 		for chunk := range slices.Chunk(rows, mapping.MaxBatch) {
-			fingerprints := make([]int64, len(chunk))
-			for i, r := range chunk {
-				fingerprints[i] = r.Fingerprint
-			}
-			same, list := v.m.Fingerprint.In(fingerprints)
-			if err := complete(chunk, where+` and `+same, slices.Concat(args, list)); err != nil {
+			same, list := v.unchanged(chunk)
+			matched, err := t.Expect(len(chunk), func() error { return complete(chunk, where+` and `+same, slices.Concat(args, list)) })
+			if err != nil {
 				return nil, err
 			}
+			all = all && matched
 		}
-		if t.Affected-before == int64(len(rows)) {
+		if all {
 			return nil, nil
 		}
 	}
@@ -92,6 +90,15 @@ func (v *Revisions) CompleteUnchanged(t *Tx, rows []*Row, where string, args []a
 		return nil, err
 	}
 	return changed, complete(unchanged, where, args)
+}
+
+// unchanged returns the condition that one of some rows has the fingerprint that was read.
+func (v *Revisions) unchanged(rows []*Row) (string, []any) {
+	fingerprints := make([]int64, len(rows))
+	for i, r := range rows {
+		fingerprints[i] = r.Fingerprint
+	}
+	return v.m.Fingerprint.In(fingerprints)
 }
 
 // compare locks the rows that satisfy a condition, and compares them with what was read. Rows that
@@ -111,6 +118,12 @@ func (v *Revisions) compare(t *Tx, rows []*Row, where string, args []any) (uncha
 // IgnoringUpdate runs update, which changes some locked rows, and reads their fingerprints again.
 // A trigger can change them, and the relay's own write must not count as a change.
 func (v *Revisions) IgnoringUpdate(t *Tx, rows []*Row, update func() error) error {
+	if t.Batched() {
+		if err := update(); err != nil {
+			return err
+		}
+		return v.assertUnchanged(t, rows)
+	}
 	if affected, err := v.m.Fingerprint.UpdateCanChange(t); err != nil {
 		return err
 	} else if !affected {
@@ -127,6 +140,17 @@ func (v *Revisions) IgnoringUpdate(t *Tx, rows []*Row, update func() error) erro
 	for _, c := range changed {
 		c.Sent.Fingerprint = c.Current.Fingerprint
 	}
+	return err
+}
+
+// assertUnchanged makes a batch fail unless rows have the fingerprints that were read.
+func (v *Revisions) assertUnchanged(t *Tx, rows []*Row) error {
+	if !v.m.Fingerprint.Tracked {
+		return nil
+	}
+	in, ids := v.m.Keys.In(KeysOf(rows))
+	same, list := v.unchanged(rows)
+	_, err := t.Holds(`(select count(*) from `+v.m.ByID+` where `+t.Narrow(in, same)+`) = ?`, slices.Concat(ids, list, []any{len(rows)})...)
 	return err
 }
 

@@ -1,15 +1,17 @@
-package delivery
+// Package watch polls a table, and wakes its relays when there may be work.
+package watch
 
 import (
 	"context"
 	"database/sql"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
 const (
@@ -17,23 +19,35 @@ const (
 	// the database. slowPause applies during a backlog, when relays read on without a signal.
 	pollPause = 9
 	slowPause = 49
-	// workPause is the same for claims and commits. Each has a dozen statements and up to three
-	// transactions, for one row as for thousands, so under load there should be fewer and larger ones.
-	workPause = 3
 
-	// maxThrottle limits how far expensive polls and claims lengthen the interval.
+	// maxThrottle limits how far expensive polls lengthen the interval.
 	maxThrottle = 50 * time.Millisecond
 	// maxPollGap limits the time between slow polls.
 	maxPollGap = 10 * time.Second
 )
 
-// Watch implements store.Watcher. It polls the first pending rows, at an interval between
-// BusyPoll and IdlePoll that follows the arrival rate.
-func (s *Service) Watch(ctx context.Context, notify func()) error {
-	p := poller{idle: s.cfg.IdlePoll, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
+// Watcher watches one table. It is safe for concurrent use.
+type Watcher struct {
+	o          *state.Outbox
+	busy, idle time.Duration
+	backlog    atomic.Bool // the last Fresh claim could not hold all pending rows
+}
+
+// New returns a Watcher. busy and idle are its shortest and its longest interval.
+func New(o *state.Outbox, busy, idle time.Duration) *Watcher {
+	return &Watcher{o: o, busy: busy, idle: idle}
+}
+
+// Claimed records the result of a Fresh claim.
+func (w *Watcher) Claimed(more bool) { w.backlog.Store(more) }
+
+// Watch implements store.Watcher. It polls the first pending rows, at an interval that follows the
+// arrival rate.
+func (w *Watcher) Watch(ctx context.Context, notify func()) error {
+	p := poller{idle: w.idle, pacer: storekit.NewPollPacer(w.busy, w.idle)}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	query, args := summaryQuery(s.o.Mapping)
+	query, args := summaryQuery(w.o.Mapping)
 	var polled time.Time
 	var took time.Duration
 	var newest sql.NullString
@@ -43,14 +57,14 @@ func (s *Service) Watch(ctx context.Context, notify func()) error {
 			return ctx.Err()
 		case <-timer.C:
 		}
-		if s.backlog.Load() && time.Since(polled) < min(slowPause*took, maxPollGap) {
+		if w.backlog.Load() && time.Since(polled) < min(slowPause*took, maxPollGap) {
 			timer.Reset(p.wait)
 			continue
 		}
 		began := time.Now()
 		if began.Sub(polled) < min(pollPause*took, maxPollGap) {
 			var row sql.NullString
-			if err := s.o.Background.Row(ctx, []any{&row}, newestQuery(s.o.Mapping)); err == nil && row != newest {
+			if err := w.o.Background.Row(ctx, []any{&row}, newestQuery(w.o.Mapping)); err == nil && row != newest {
 				newest = row
 				notify()
 			}
@@ -58,14 +72,14 @@ func (s *Service) Watch(ctx context.Context, notify func()) error {
 			continue
 		}
 		var seen summary
-		err := s.o.Background.Row(ctx, []any{&seen.lastID, &seen.changes, &seen.pending, &seen.checksum}, query, args...)
+		err := w.o.Background.Row(ctx, []any{&seen.lastID, &seen.changes, &seen.pending, &seen.checksum}, query, args...)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		seen.changes += s.o.Revisions.Resends()
+		seen.changes += w.o.Revisions.Resends()
 		polled = time.Now()
 		took = polled.Sub(began)
-		if p.observe(polled, seen, took, s.busy.take(), err) {
+		if p.observe(polled, seen, took, err) {
 			notify()
 		}
 		timer.Reset(p.wait)
@@ -111,16 +125,15 @@ func summaryQuery(m *mapping.Mapping) (string, []any) {
 
 // poller compares consecutive polls, and lengthens the interval while nothing is committed.
 type poller struct {
-	idle     time.Duration // Config.IdlePoll
+	idle     time.Duration
 	pacer    storekit.PollPacer
 	previous summary
 	begun    bool
 	wait     time.Duration // until the next poll
 }
 
-// observe records a poll and reports whether the leases should read. took is the duration
-// of the poll, and busy that of the claims and commits since the previous one.
-func (p *poller) observe(now time.Time, seen summary, took, busy time.Duration, err error) bool {
+// observe records a poll and reports whether the leases should read. took is its duration.
+func (p *poller) observe(now time.Time, seen summary, took time.Duration, err error) bool {
 	if err != nil {
 		p.wait = p.idle
 		return true // the next claim reports the error
@@ -134,42 +147,6 @@ func (p *poller) observe(now time.Time, seen summary, took, busy time.Duration, 
 		arrivals = max(1, seen.lastID-before.lastID, int64(seen.pending-before.pending))
 	}
 	p.pacer.Observe(now, arrivals)
-	p.wait = max(p.pacer.Interval(), min(max(pollPause*took, workPause*busy), maxThrottle, p.idle))
+	p.wait = max(p.pacer.Interval(), min(pollPause*took, maxThrottle, p.idle))
 	return first || changed
-}
-
-// busyTimer adds up the time spent on Fresh claims and their commits. Due claims do not count:
-// polling less often would not make them cheaper, and a redrive would delay new events.
-type busyTimer struct {
-	mu      sync.Mutex
-	running int
-	since   time.Time
-	total   time.Duration
-}
-
-func (b *busyTimer) begin() (end func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.running++; b.running == 1 {
-		b.since = time.Now()
-	}
-	return func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if b.running--; b.running == 0 {
-			b.total += time.Since(b.since)
-		}
-	}
-}
-
-// take returns the busy time since the previous call.
-func (b *busyTimer) take() time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	total := b.total
-	if b.total = 0; b.running > 0 {
-		now := time.Now()
-		total, b.since = total+now.Sub(b.since), now
-	}
-	return total
 }

@@ -1,14 +1,34 @@
-package delivery
+// Package maintenance runs the periodic checks and repairs of a relay's table.
+package maintenance
 
 import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 )
+
+// Service maintains one table. It is safe for concurrent use.
+type Service struct {
+	o           *state.Outbox
+	survey      *tablecheck.Survey
+	rowSecurity *tablecheck.RowSecurity
+	reuse       *history.Reuse
+
+	// maintaining serializes Maintain, which every relay calls. It guards stuck.
+	maintaining sync.Mutex
+	stuck       stuckRows
+}
+
+// New returns the Service of a table.
+func New(o *state.Outbox, survey *tablecheck.Survey, rowSecurity *tablecheck.RowSecurity, reuse *history.Reuse) *Service {
+	return &Service{o: o, survey: survey, rowSecurity: rowSecurity, reuse: reuse, stuck: stuckRows{o: o}}
+}
 
 // Maintain does the work of store.Maintainer, except for trimming the delivery records. It removes
 // the state of rows that others have deleted or finished, so that no key waits for them, and it

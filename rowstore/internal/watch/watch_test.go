@@ -1,4 +1,4 @@
-package delivery
+package watch
 
 import (
 	"testing"
@@ -21,7 +21,7 @@ func TestPollerSignalsOnlyPossibleWork(t *testing.T) {
 		{"a delayed row", summary{lastID: 6}, true},
 		{"an operator's change", summary{lastID: 6, changes: 1}, true},
 	} {
-		if got := p.observe(time.Time{}, step.seen, 0, 0, nil); got != step.want {
+		if got := p.observe(time.Time{}, step.seen, 0, nil); got != step.want {
 			t.Errorf("%s: signaled %t, want %t", step.name, got, step.want)
 		}
 	}
