@@ -76,7 +76,9 @@ func (q *Queries) maskEntries(ctx context.Context, entries []*store.Entry) error
 	var rows []string
 	for _, e := range entries {
 		summary := errtext.Summary(e.Message)
-		if summary != e.Message && !strings.Contains(e.Message, cause.LastError) { // that is another event's error
+		// These errors quote another event, or a value that is missing from the event.
+		foreign := strings.Contains(e.Message, cause.LastError) || strings.Contains(e.Message, errtext.ExpressionFailed)
+		if summary != e.Message && !foreign {
 			messages[entryKey{e.Row, e.Destination}], rows = e.Message, append(rows, e.Row)
 		}
 		e.Message = summary

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // Purpose is what a command is about to do with a configuration. It decides whether a file that
@@ -26,8 +28,9 @@ const (
 	ToMigrate
 )
 
-// Drivers apply the validation of the packages that the daemon links. They do not connect.
+// Drivers apply the validation of the packages that the daemon links. Only SQL connects.
 type Drivers struct {
+	SQL         func(Source) error
 	DSN         func(Source) error
 	Archive     func(Source) error
 	Destination func(Destination) error
@@ -36,7 +39,8 @@ type Drivers struct {
 
 // Check finds what would prevent a relay from starting, and settings that are probably mistakes.
 // The error is an *Error. Check is separate from Load, so that an operator can still inspect and
-// repair an outbox with a file that a relay refuses. It creates nothing and makes no connection.
+// repair an outbox with a file that a relay refuses. It creates nothing, and connects only to check
+// the SQL of a mapping.
 func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	if c.file == "" { // Adhoc has already checked its arguments
 		return nil, nil
@@ -49,6 +53,7 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	for i, s := range c.Sources {
 		path := fmt.Sprintf("sources[%d]", i)
 		k.mapping(path+".table", s)
+		k.mappingSQL(path, s, d.SQL)
 		k.sharedTable(path, s, c.Sources[:i])
 		if s.Retention != nil && s.Retention.Archive != nil {
 			k.driverError(path+".retention.archive", d.Archive(s))
@@ -190,6 +195,9 @@ var (
 func (k startupChecker) driverError(path string, err error) {
 	if err == nil {
 		return
+	}
+	if mistake, ok := errors.AsType[*rowstore.SQLError](err); ok {
+		path, err = join(path, mistake.Key), mistake.Err
 	}
 	message := driverPrefix.ReplaceAllString(err.Error(), "")
 	if m := leadingField.FindStringSubmatch(message); m != nil {

@@ -2,15 +2,18 @@ package drivers
 
 import (
 	"context"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // Check is the check that config validate, doctor, migrate up, run and a reload share.
 // See config.Config.Check.
 func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Warning, error) {
 	return c.Check(config.Drivers{
+		SQL:         func(s config.Source) error { return checkSQL(ctx, s) },
 		DSN:         checkDSN,
 		Archive:     checkArchiveSettings,
 		Destination: func(d config.Destination) error { return checkSinkSettings(ctx, d) },
@@ -50,4 +53,19 @@ func checkDSN(s config.Source) error {
 		return err
 	}
 	return db.Close()
+}
+
+// sqlCheckTimeout keeps an unreachable database from delaying the other sources for long.
+const sqlCheckTimeout = 10 * time.Second
+
+// checkSQL lets the database of a source check the SQL of its mapping.
+func checkSQL(ctx context.Context, s config.Source) error {
+	ctx, cancel := context.WithTimeout(ctx, sqlCheckTimeout)
+	defer cancel()
+	db, dialect, err := OpenExistingDB(s)
+	if err != nil {
+		return err
+	}
+	defer db.Close() // nothing was written
+	return rowstore.CheckSQL(ctx, db, dialect, *s.Table)
 }

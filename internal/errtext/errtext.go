@@ -18,6 +18,10 @@ const (
 	Masked = "[masked]"
 	// Erased replaces the error of an event whose payload was erased.
 	Erased = "[erased]"
+	// ExpressionFailed precedes a database's error, which can quote any column of the row.
+	ExpressionFailed = "the SQL expression failed on this row"
+	// ExpressionNull describes a payload expression without a result.
+	ExpressionNull = "the SQL expression returned NULL"
 )
 
 // httpPrefix starts the errors of the HTTP sink and of HTTP workers.
@@ -25,7 +29,7 @@ const httpPrefix = "the endpoint returned "
 
 // phrases name faults of networks, TLS and brokers.
 var phrases = []string{
-	Erased, "the endpoint sent a malformed or incomplete HTTP response",
+	Erased, ExpressionFailed, ExpressionNull, "the endpoint sent a malformed or incomplete HTTP response",
 	"connection refused", "connection reset", "broken pipe", "no such host", "no route to host", "network is unreachable",
 	"connection lost before the response", "connection lost before the publisher confirm", "connection lost before the acknowledgment",
 	"i/o timeout", "context deadline exceeded", "timed out", "unexpected EOF",

@@ -124,7 +124,7 @@ func (d *DB) Rows(ctx context.Context, scan func(*sql.Rows) error, query string,
 				return scan(r)
 			}, query, args...)
 		})
-		if scanned || attempt == writeAttempts || !isRecovered(err) {
+		if scanned || attempt == writeAttempts || !IsRecovered(err) {
 			return err
 		}
 	}
@@ -175,7 +175,7 @@ const writeAttempts = 10
 func (d *DB) Write(ctx context.Context, f func(*Tx) error) error {
 	for attempt := 1; ; attempt++ {
 		err := d.WriteOnce(ctx, f)
-		if attempt == writeAttempts || !d.IsLockConflict(err) && !isRecovered(err) {
+		if attempt == writeAttempts || !d.IsLockConflict(err) && !IsRecovered(err) {
 			return d.Explain(err)
 		}
 		if !ctxtime.Sleep(ctx, rand.N(time.Duration(attempt)*5*time.Millisecond)) {

@@ -56,13 +56,13 @@ func (d *DB) recover(ctx context.Context, err error) error {
 	}
 	recovered, failure := (*d.rewriter).Recover(ctx, e.query, e.sent)
 	if e.examined, e.recovered = true, recovered; failure != nil {
-		return fmt.Errorf("%w; %w", err, failure)
+		return fmt.Errorf("find the rows on which the SQL of the mapping fails: %w", failure)
 	}
 	return err
 }
 
-// isRecovered reports whether the Rewriter has removed the cause of an error.
-func isRecovered(err error) bool {
+// IsRecovered reports whether the Rewriter has removed the cause of an error.
+func IsRecovered(err error) bool {
 	e, ok := errors.AsType[*fragmentError](err)
 	return ok && e.recovered
 }
@@ -71,7 +71,7 @@ func isRecovered(err error) bool {
 // discard the rows of an earlier call.
 func Repeat(read func() error) error {
 	for attempt := 1; ; attempt++ {
-		if err := read(); attempt == writeAttempts || !isRecovered(err) {
+		if err := read(); attempt == writeAttempts || !IsRecovered(err) {
 			return err
 		}
 	}

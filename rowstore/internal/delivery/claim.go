@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -83,7 +84,7 @@ func (s *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Claim,
 		build = l.claimFresh
 	}
 	c, err := build(ctx, p)
-	if errors.Is(err, history.ErrRenumbered) {
+	if errors.Is(err, history.ErrRenumbered) || sqldb.IsRecovered(err) {
 		c, err = build(ctx, p)
 	}
 	if err != nil {

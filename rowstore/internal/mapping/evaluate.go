@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -151,7 +152,7 @@ func (r *Records) NullPayloadError() error {
 	if !IsExpression(r.table.Payload) || r.table.NoPayload {
 		return nil
 	}
-	return errors.New("payload: the SQL expression returned NULL; correct the row or the expression, or set no_payload: true to send such messages without a body")
+	return errors.New("payload: " + errtext.ExpressionNull + "; correct the row or the expression, or set no_payload: true to send such messages without a body")
 }
 
 // complete copies the message of a row that was read with its expressions. The row keeps its
@@ -198,7 +199,7 @@ func (k *Keys) bisect(q sqldb.Querier, x *expression, keys []SortKey) (map[SortK
 		return failures, cause
 	case len(keys) == 1:
 		// The cause is not wrapped, so that it is not taken for the failure of a statement.
-		failures[keys[0]] = errors.New(x.key + ": the SQL expression failed on this row: " + cause.Error())
+		failures[keys[0]] = errors.New(x.key + ": " + errtext.ExpressionFailed + ": " + cause.Error())
 		return failures, nil
 	}
 	for half := range slices.Chunk(keys, (len(keys)+1)/2) {

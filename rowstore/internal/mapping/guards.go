@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -25,8 +26,9 @@ type guards struct {
 	unfinished string // the condition for the rows that are examined first
 	list       []*guard
 
-	searching sync.Mutex
-	mu        sync.Mutex // protects the failures and ids of each guard
+	searching  sync.Mutex
+	nextSearch time.Time  // protected by searching
+	mu         sync.Mutex // protects the failures and ids of each guard
 }
 
 // guard is the state of one expression.
@@ -206,16 +208,36 @@ func (g *guards) recheckCondition(q sqldb.Querier, rows []*Row) error {
 	return nil
 }
 
-// FindConditionFailures evaluates Spec.Where on the unfinished rows of a MySQL or MariaDB table.
-// These servers report some invalid values only as warnings, so that no statement fails.
-func (t *Table) FindConditionFailures(ctx context.Context) error {
-	g := t.guards
-	if t.sql.condition == nil || t.Kind() != outrider.MySQL {
+// FindSilentFailures evaluates Spec.Where, and further settings that are used in conditions, on the
+// unfinished rows of a MySQL or MariaDB table. These servers report some invalid values only as
+// warnings, so that no statement fails. After a search, calls return at once for at least pause.
+func (t *Table) FindSilentFailures(ctx context.Context, pause time.Duration, settings ...string) error {
+	const pauseFactor = 20 // limits the share of time that searches take
+	g, began := t.guards, time.Now()
+	if t.Kind() != outrider.MySQL || len(g.list) == 0 || !g.searching.TryLock() {
 		return nil
 	}
-	g.searching.Lock()
 	defer g.searching.Unlock()
-	return g.search(g.db.With(ctx), g.of(t.sql.condition), g.unfinished)
+	if began.Before(g.nextSearch) {
+		return nil
+	}
+	defer func() { g.nextSearch = time.Now().Add(max(pause, pauseFactor*time.Since(began))) }()
+	for _, one := range g.list {
+		if one.key != whereKey && !slices.ContainsFunc(settings, func(s string) bool { return t.sql.values[s] == one.expression }) {
+			continue
+		}
+		if err := g.search(g.db.With(ctx), one, g.unfinished); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// start finds the silent failures of Spec.Where, so that a new process counts the same rows as a relay.
+func (g *guards) start(ctx context.Context, unfinished string) {
+	g.unfinished = unfinished
+	_ = g.table.FindSilentFailures(ctx, 0) // the delivery state tables may not exist yet; maintenance reports other errors
+	g.nextSearch = time.Time{}
 }
 
 // Value returns a column or an expression for use in a condition. Unlike Text, it does not convert a column.

@@ -127,11 +127,10 @@ func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
 	t.guards = newGuards(t, m.Keys, db)
 	m.OnDelivery = newOnDelivery(t)
 	m.Where = newConditions(t, m.Times, m.Keys, newSelection(t, m.Times))
-	t.guards.unfinished = m.Where.Unfinished
+	t.guards.start(ctx, m.Where.Unfinished)
 	m.Records = newRecords(t, m.Times, m.Keys)
 	m.Fingerprint = newFingerprint(t, m.Records)
 	m.Records.fingerprint = m.Fingerprint
-	_ = t.FindConditionFailures(ctx) // the delivery state tables may not exist yet; maintenance reports any other error
 	return m, refuseReusedIDs(ctx, db, t)
 }
 

@@ -31,6 +31,9 @@ func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, ti
 	if !ok {
 		return nil, 0, nil
 	}
+	if err := c.o.FindSilentFailures(ctx, recheckInterval, c.o.Type); err != nil {
+		return nil, 0, fmt.Errorf("rowstore: evaluate the SQL that selects tasks: %w", err)
+	}
 	c.isolation.recheck(ctx)
 	for {
 		var task *store.Task

@@ -1,0 +1,36 @@
+package config
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// codeCheckFailed is doctor's code for a check that could not run.
+const codeCheckFailed = "check-failed"
+
+// mappingSQL lets the database check the SQL of a table block that has no other problem.
+//
+// A missing privilege is only a warning, because migrations run as another role than relays. A
+// relay repeats the check when it opens the source.
+func (k startupChecker) mappingSQL(path string, s Source, check func(Source) error) {
+	reported := func(p Problem) bool { return within(p.Path, path) }
+	if s.Table == nil || !s.Table.HasSQL() || slices.ContainsFunc(k.problems, reported) {
+		return
+	}
+	err := check(s)
+	if err == nil {
+		return
+	}
+	path += ".table"
+	if mistake, ok := errors.AsType[*rowstore.SQLError](err); ok {
+		if path, err = join(path, mistake.Key), mistake.Err; !strings.Contains(err.Error(), "denied") {
+			k.bad(path, "%v", err)
+			return
+		}
+	}
+	k.advice.warn(codeCheckFailed, path, "the SQL was not checked: "+err.Error(),
+		"run outrider config validate with the relay's role, on a host that reaches the table")
+}
