@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/gob"
+	"errors"
 	"slices"
 	"time"
 
@@ -153,6 +154,12 @@ func (r *operationRun) reinsert(ctx context.Context, batch []opsdb.Item, overrid
 		changes, err = r.saveReinserted(ctx, tx, batch, rows)
 		return err
 	})
+	if errors.Is(err, store.ErrRowRejected) { // another attempt would fail too
+		for range batch {
+			r.recent.add(true, err.Error())
+		}
+		return r.settleUnchanged(ctx, batch, opsdb.ItemFailed, "its batch was not inserted: "+err.Error())
+	}
 	if err == nil {
 		r.committed(changes)
 	}

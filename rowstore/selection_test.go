@@ -98,7 +98,7 @@ func TestSelection(t *testing.T) {
 			"matching": testOnlyMatchingRowsAreSent, "limited": testAttemptLimitInWhere, "failed": testFailedRowStopsMatching,
 			"inplace": testRetryInPlaceStopsMatching, "foreign_claims": testForeignClaimsAreLeftAlone, "expiring": testExpiredRows,
 			"young": testMinAge, "oldest": testOldestFirst, "written": testOnDelivery, "worked": testSelectedTasks, "unindexed": testOldestFirstWithoutIndex,
-			"retained": testRetentionKeepsUnselectedRows,
+			"interrupted": testInterruptedRetryExpires, "retained": testRetentionKeepsUnselectedRows,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, newSagas(t, db, "s_"+name)) })
 		}
@@ -221,6 +221,18 @@ func testExpiredRows(t *testing.T, s *sagas) {
 	s.expect("status", "DISCARDED PENDING PUBLISHED")
 }
 
+func testInterruptedRetryExpires(t *testing.T, s *sagas) {
+	s.table.ExpiresAt = "expires_at"
+	s.run(`insert into TABLE (id) values (1), (2)`)
+	opened, o := s.start()
+	o.settleFirst(store.Outcome{State: store.Waiting, Attempts: 1, Class: "refused"})
+	noError(t, o.Commit(t.Context(), store.CommitParams{Lease: o.lease, Start: []*store.Claim{o.claimOneDue()}}))
+	s.run(`update TABLE set expires_at = 1 where id = 1`)
+	noError(t, o.Leave(t.Context()))
+	newLeaseOwner(t, opened).expectDelivery("2")
+	expectReason(t, opened, "1", store.ReasonExpired)
+}
+
 func testMinAge(t *testing.T, s *sagas) {
 	s.table.MinAge = time.Hour
 	s.run(`insert into TABLE (id, k, created_at) values (1, 'a', NOW), (2, 'a', 1), (3, 'b', 1), (4, 'b', null), (5, 'b', NOW)`)
@@ -304,6 +316,14 @@ func testOnDelivery(t *testing.T, s *sagas) {
 	s.expect("runs", "0 1 1")
 	s.expect("coalesce(previous, '-')", "- PENDING PENDING")
 	expectNotRequeued(t, opened, store.Replay, "2")
+
+	if s.dialect == outrider.Postgres { // the others convert the value
+		s.table.OnDelivery = map[string]string{"runs": rowstore.SQL("saga")}
+		_, err := s.open(t, s.table).Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Destinations: []store.Destination{{Name: "main"}}})
+		if err == nil || !strings.Contains(err.Error(), `"runs" is of type integer`) {
+			t.Fatalf("a relay that cannot write on_delivery started: %v", err)
+		}
+	}
 }
 
 func testSelectedTasks(t *testing.T, s *sagas) {

@@ -33,6 +33,7 @@ func TestScenario(t *testing.T) {
 			s.redrive()
 			s.cleanUp()
 			s.replayFromArchive()
+			s.selectRows()
 			s.checkHealth()
 		})
 	}

@@ -42,7 +42,7 @@ func (s *Service) recoverRows(t *state.Tx, lease int64, lanes store.LaneSet, cra
 		return err
 	}
 	for chunk := range slices.Chunk(sent, mapping.MaxBatch) {
-		rows, err := state.ReadPending(t, o.Mapping, chunk)
+		rows, err := state.ReadOpen(t, o.Mapping, chunk)
 		if err != nil {
 			return err
 		}

@@ -187,7 +187,7 @@ func (e *expression) compile(tx *sqldb.Tx, t *Table) error {
 		where += ` is null`
 	}
 	err := tx.Rows(nil, `select 1 from `+t.Quoted+` where `+where+` limit 0`)
-	if err != nil || e.key == whereKey || t.Kind() != outrider.Postgres {
+	if err != nil || e.key == whereKey || slices.Contains(t.sql.onDelivery, e) || t.Kind() != outrider.Postgres {
 		return err
 	}
 	// With a second branch, CASE resolves a domain to its base type.

@@ -82,12 +82,12 @@ func ReadKeys(q sqldb.Querier, query string, args ...any) (keys []mapping.SortKe
 	return keys, err
 }
 
-// ReadPending reads those of some rows that are pending, without their content, in the order of keys.
-func ReadPending(q sqldb.Querier, m *mapping.Mapping, keys []mapping.SortKey) (rows []*mapping.Row, err error) {
+// ReadOpen reads those of some rows that are open, without their content, in the order of keys.
+func ReadOpen(q sqldb.Querier, m *mapping.Mapping, keys []mapping.SortKey) (rows []*mapping.Row, err error) {
 	in, args := m.Keys.In(keys)
 	found := map[mapping.SortKey]*mapping.Row{}
 	err = m.Records.Each(q, func(r *mapping.Row) { found[r.Key] = r },
-		`select `+m.Records.Bare+` from `+m.ByID+` where `+m.Narrow(in, m.Where.Pending), args...)
+		`select `+m.Records.Bare+` from `+m.ByID+` where `+m.Narrow(in, m.Where.Open), args...)
 	for _, key := range keys {
 		if r := found[key]; r != nil {
 			rows = append(rows, r)

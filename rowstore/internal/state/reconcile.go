@@ -119,7 +119,7 @@ func (r *Reconciler) compare(t *Tx, states map[mapping.SortKey]*DeliveryState, c
 		case when 1 = 1`+m.Where.Owned+m.Where.Unexpired+` then 1 else 0 end from `+m.ByID+` where `+in, args...)
 	if err == nil && m.Fingerprint.Tracked {
 		var rows []*mapping.Row
-		rows, err = ReadPending(t, m, keys)
+		rows, err = ReadOpen(t, m, keys)
 		for _, row := range rows { // a row with another ordering key has reused the ID, or its message was replaced
 			if x := states[row.Key]; (x.State == Failed || x.State == Waiting) && !x.Isolated() && x.EventKey != "" && x.EventKey != row.Record.Key {
 				current[row.Key] = false

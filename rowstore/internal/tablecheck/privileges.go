@@ -6,6 +6,7 @@ package tablecheck
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -17,7 +18,11 @@ import (
 func MayWrite(ctx context.Context, o *state.Outbox) error {
 	var set []string
 	for _, w := range o.Written() {
-		set = append(set, o.Quote(w.Column)+` = `+o.Quote(w.Column))
+		value := o.Quote(w.Column)
+		if i := slices.IndexFunc(o.OnDelivery, func(a mapping.Assignment) bool { return a.Column == w.Column }); i >= 0 {
+			value = o.OnDelivery[i].Value // it must have a type that the column accepts
+		}
+		set = append(set, o.Quote(w.Column)+` = `+value)
 	}
 	statement := `update ` + o.Quoted + ` set ` + strings.Join(set, `, `)
 	if o.Delivered == mapping.ByDelete {

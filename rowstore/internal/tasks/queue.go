@@ -48,6 +48,11 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	if err := checkMapping(o.Spec); err != nil {
 		return nil, err
 	}
+	if len(o.OnDelivery) > 0 {
+		if err := tablecheck.MayWrite(ctx, o); err != nil {
+			return nil, fmt.Errorf("rowstore: tasks: %w", err)
+		}
+	}
 	err := o.DB.Write(ctx, func(t *state.Tx) error {
 		_, err := o.Sources.Register(t, store.Destination{Name: destination, FromEarliest: true})
 		return err

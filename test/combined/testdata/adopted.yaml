@@ -12,6 +12,10 @@ sources:
       created_at: created_at
       published_at: published_at
       claimed_at: claimed_at
+      where: "approved and attempts < 100"
+      expires_at: expires_at
+      min_age: 10ms
+      on_delivery: {saga: STARTED, handled: {sql: "handled + 1"}}
       attempts: attempts
       error: last_error
       status: {publishing: SENDING, failed: FAILED, discarded: DROPPED}
