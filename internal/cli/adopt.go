@@ -20,13 +20,14 @@ import (
 
 type adoptCmd struct {
 	selection
-	Table   string `required:"" placeholder:"TABLE" help:"The existing outbox table. Use SCHEMA.TABLE for a table in another schema."`
+	Table   string `placeholder:"TABLE" help:"The existing outbox table. Use SCHEMA.TABLE for a table in another schema. Required, except with --verify."`
 	Check   bool   `help:"Print only the findings, and exit with status 1 if there are any. Checks the table's mapping in FILE if there is one."`
 	To      string `placeholder:"URL" help:"Print a complete configuration for this destination, such as kafka://host:9092/topic. Omit the topic if the table has a topic column. For tasks, the application's HTTP endpoint."`
 	Preview bool   `help:"Count the rows that would be sent, left alone or not recognized, and show the first messages. Uses the table's mapping in FILE if there is one."`
 	Limit   int    `default:"5" placeholder:"N" help:"Number of messages that --preview shows, up to 100. Default: 5."`
 	Query   string `placeholder:"SQL" help:"The statement with which your publisher selects pending rows, or @FILE, or - for standard input. The pending condition and the order are derived from it, and the rows that both select are compared. The statement is not run."`
 	NoInput bool   `help:"Do not ask questions on a terminal. Write them to the output as required keys."`
+	verifyFlags
 }
 
 // adoptView is the report as JSON.
@@ -47,7 +48,14 @@ type mappingView struct {
 }
 
 func (c *adoptCmd) Run(a *app) error {
+	if err := c.verifyFlags.check(a); err != nil {
+		return err
+	}
 	switch {
+	case c.Verify:
+		return c.verify(a)
+	case c.Table == "":
+		return usagef("missing flags: --table=TABLE")
 	case c.Check && (c.Preview || c.To != ""):
 		return usagef("--check cannot be used with --preview or --to")
 	case c.Limit < 0 || c.Limit > 100:

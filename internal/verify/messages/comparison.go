@@ -66,6 +66,9 @@ type Row struct {
 	// Columns has the text of each column that is not NULL. It is optional, and lets a Fix name
 	// the column that the publisher uses.
 	Columns map[string]string
+	// Optional means that the publisher may not have sent the row. Its message is compared only if
+	// strong evidence identifies it, and is never reported as missing.
+	Optional bool
 }
 
 // Comparison collects rows and compares their messages. Its methods are for one goroutine.

@@ -90,7 +90,7 @@ func headersNamed(m *readback.Message, name string) (found []readback.Header) {
 // rowAspects returns the differences of a row after the search.
 func (d differ) rowAspects(e *expected) []aspect {
 	switch {
-	case e.excluded && e.found == nil:
+	case (e.excluded || e.row.Optional) && e.found == nil:
 		return nil
 	case e.excluded:
 		return []aspect{{kind: Filtered}}
@@ -119,6 +119,7 @@ func summarize(rows []*expected, d differ, a adviser) (r Report) {
 			continue
 		}
 		r.Compared++
+		r.Found = append(r.Found, e.row.Record.Row)
 		if len(aspects) == 0 {
 			r.Agreed++
 		}

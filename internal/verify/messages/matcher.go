@@ -64,7 +64,7 @@ func newMatcher(rows []*expected, d differ) *matcher {
 		bodies[e.body]++
 	}
 	for _, e := range rows {
-		m.clues[e] = rowClues(e, bodies[e.body] == 1 && len(e.Body) >= minDistinctive)
+		m.clues[e] = rowClues(e, bodies[e.body] == 1)
 		for _, c := range m.clues[e] {
 			m.kept[c] = nil
 		}
@@ -72,17 +72,20 @@ func newMatcher(rows []*expected, d differ) *matcher {
 	return m
 }
 
-func rowClues(e *expected, distinctive bool) (clues []clue) {
+func rowClues(e *expected, uniqueBody bool) (clues []clue) {
 	key, r := string(e.Key), &e.row.Record
 	for _, id := range []string{r.ID, r.Row} {
 		if id = strings.ToLower(id); id != "" {
 			clues = append(clues, clue{targetID, e.Target, id, digest{}}, clue{bodyID, "", id, e.body})
 		}
 	}
-	if distinctive {
+	if uniqueBody && len(e.Body) >= minDistinctive {
 		clues = append(clues, clue{distinctiveBody, "", "", e.body})
 	}
-	if !e.sendable() { // weaker evidence could be the message of another row
+	if e.row.Optional && uniqueBody {
+		clues = append(clues, clue{targetKeyBody, e.Target, key, e.body})
+	}
+	if !e.sendable() || e.row.Optional { // weaker evidence could be the message of another row
 		return clues
 	}
 	clues = append(clues, clue{targetKeyBody, e.Target, key, e.body}, clue{targetBody, e.Target, "", e.body})
@@ -185,7 +188,7 @@ func (m *matcher) assignEqual() (complete bool) {
 				break
 			}
 		}
-		complete = complete && e.found != nil
+		complete = complete && (e.found != nil || e.row.Optional)
 	}
 	return complete
 }

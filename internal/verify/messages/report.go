@@ -26,6 +26,8 @@ type Report struct {
 	Excluded int
 	// Read is the number of messages that were read from the broker.
 	Read int
+	// Found has the Record.Row of each row whose message was found.
+	Found []string
 
 	Differences []Difference
 

@@ -1,0 +1,230 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/verify"
+	"github.com/outrider-dev/outrider/internal/verify/messages"
+	"github.com/outrider-dev/outrider/internal/words"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// progressInterval is the time between two progress lines of one phase.
+const progressInterval = 5 * time.Second
+
+// verifyFlags are the flags of adopt --verify.
+type verifyFlags struct {
+	Verify       bool          `help:"While your publisher runs, compare its rows, columns and messages with the mapping in FILE. Writes nothing. Exits with status 0 only if something was compared and everything agreed."`
+	Rows         int           `default:"200" placeholder:"N" help:"Number of rows that --verify collects, up to 1500. Default: 200."`
+	Duration     time.Duration `default:"2m" placeholder:"DURATION" help:"Longest time for which --verify collects rows. Default: 2m."`
+	Patience     time.Duration `default:"30s" placeholder:"DURATION" help:"Time that --verify gives the publisher to finish a row. It must exceed the polling interval. Default: 30s."`
+	IgnoreHeader []string      `placeholder:"NAME" help:"Header of the publisher that --verify does not compare. * matches any text. Repeatable."`
+	Destination  string        `placeholder:"NAME" help:"Destination whose messages --verify compares, if a captured table has several."`
+}
+
+func (f *verifyFlags) check(a *app) error {
+	others := []string{"check", "preview", "to", "query", "limit"}
+	if !f.Verify {
+		others = []string{"rows", "duration", "patience", "ignore-header", "destination"}
+	}
+	switch i := slices.IndexFunc(others, func(name string) bool { return a.given[name] }); {
+	case i >= 0 && f.Verify:
+		return usagef("--verify cannot be used with --%s", others[i])
+	case i >= 0:
+		return usagef("--%s requires --verify", others[i])
+	case f.Rows < 1 || f.Rows > verify.MaxRows:
+		return usagef("--rows must be between 1 and %d", verify.MaxRows)
+	case f.Duration <= 0 || f.Patience <= 0:
+		return usagef("--duration and --patience must be positive")
+	}
+	return nil
+}
+
+// verifyView is the result of adopt --verify.
+type verifyView struct {
+	Table string `json:"table"`
+	*verify.Report
+	// MessagesSkipped is the reason why the broker was not read.
+	MessagesSkipped string `json:"messages_skipped,omitempty"`
+}
+
+func (c *adoptCmd) verify(a *app) error {
+	src, err := c.one(a)
+	if err != nil {
+		return err
+	}
+	mapped := cmp.Or(src.Captured, src.Table)
+	if mapped == nil || mapped == &rowstore.OutboxTasks {
+		return outrider.WithHint(usagef("--verify requires a configuration file whose source has a table mapping"),
+			"create one with: outrider adopt --db DSN --table TABLE --to URL > outrider.yaml")
+	}
+	db, dialect, err := drivers.OpenExistingDB(src)
+	if err != nil {
+		return err
+	}
+	defer db.Close() // nothing was written
+	if c.Table != "" && !adopt.Same(a.ctx, db, dialect, mapped.Name, c.Table) {
+		return usagef("source %s maps the table %s, not %s", src.Name, mapped.Name, c.Table)
+	}
+	view := verifyView{Table: mapped.Name}
+	settings := verify.Config{DB: db, Dialect: dialect, Table: *mapped, Captured: src.Captured != nil,
+		Rows: c.Rows, Duration: c.Duration, Patience: c.Patience, Progress: c.progress(a, mapped.Name)}
+	if a.config.Admin != nil {
+		settings.Mask = a.config.Admin.Mask.Rules()
+	}
+	if settings.Messages, view.MessagesSkipped, err = c.openMessages(a, src); err != nil {
+		return err
+	}
+	if settings.Messages != nil {
+		defer settings.Messages.Close(context.WithoutCancel(a.ctx)) //nolint:errcheck // nothing was sent
+	}
+	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the process
+	if view.Report, err = verify.Run(ctx, settings); err != nil {
+		return drivers.Explain(err)
+	}
+	for i, note := range view.Notes { // they can quote the broker's errors
+		view.Notes[i] = a.redact(note)
+	}
+	if err := a.print(view, view.write, view.next()); err != nil || view.Verdict == verify.Agreed {
+		return err
+	}
+	return &ended{nil, exitFailed}
+}
+
+// openMessages connects to the source's destination, or returns the reason why it has no messages to read.
+func (f *verifyFlags) openMessages(a *app, src config.Source) (_ *messages.Comparison, skipped string, err error) {
+	found := slices.DeleteFunc(slices.Clone(a.config.Destinations), func(d config.Destination) bool {
+		return d.Source != src.Name || f.Destination != "" && d.Name != f.Destination
+	})
+	switch {
+	case len(found) == 0 && f.Destination != "":
+		return nil, "", usagef("source %s has no destination named %q", src.Name, f.Destination)
+	case len(found) > 1:
+		return nil, "", usagef("source %s has several destinations: select one with --destination", src.Name)
+	case len(found) == 0 && len(a.config.WorkersOf(src.Name)) > 0:
+		return nil, "the requests of task workers cannot be read", nil
+	case len(found) == 0:
+		return nil, "the source has no destination", nil
+	}
+	comparison, err := drivers.OpenComparison(a.ctx, src, found[0], messages.Options{IgnoreHeaders: f.IgnoreHeader, Wait: min(f.Patience, 10*time.Second)},
+		a.logger(config.Log{Level: "warn"}))
+	if errors.Is(err, messages.ErrUnreadable) {
+		return nil, "only Kafka, NATS JetStream and Redis Streams can be read", nil
+	}
+	return comparison, "", err
+}
+
+// progress returns a function that prints each new phase, and the counts periodically.
+func (f *verifyFlags) progress(a *app, table string) func(verify.Progress) {
+	var last time.Time
+	phase := verify.Collecting
+	return func(p verify.Progress) {
+		switch {
+		case last.IsZero():
+			a.say("Watching %s for %s or %s. Nothing is written. Press Ctrl-C to end early.", table, plural(f.Rows, "row", "rows"), words.Duration(f.Duration))
+		case p.Phase == phase && time.Since(last) < progressInterval:
+			return
+		case p.Phase == verify.Comparing:
+			a.say("Reading messages.")
+		case p.Phase == verify.Waiting && p.Unfinished+p.LeftAlone > 0:
+			a.say("%d finished; waiting to see whether the publisher finishes %d more.", p.Finished, p.Unfinished+p.LeftAlone)
+		default:
+			a.say("%d finished, %d unfinished, %d left alone.", p.Finished, p.Unfinished, p.LeftAlone)
+		}
+		last, phase = time.Now(), p.Phase
+	}
+}
+
+func (v verifyView) next() string {
+	switch v.Verdict {
+	case verify.Agreed:
+		return "switch publishers; see docs/guides/adopting.md"
+	case verify.Different:
+		return "correct the mapping, and verify again"
+	default:
+		return "resolve the undecided findings, and verify again"
+	}
+}
+
+func (v verifyView) write(w io.Writer) {
+	n := v.Counts
+	counts := [][]string{{"finished by the publisher", fmt.Sprintf("%d (%d also seen pending)", n.Finished, n.SeenPending)}}
+	if n.LeftAlone > 0 {
+		counts = append(counts, []string{"left alone by both", fmt.Sprint(n.LeftAlone)})
+	}
+	if n.Unfinished > 0 {
+		counts = append(counts, []string{"unfinished at the end", fmt.Sprint(n.Unfinished)})
+	}
+	compared := fmt.Sprint(n.Messages)
+	if v.MessagesSkipped != "" {
+		compared = "none: " + v.MessagesSkipped
+	}
+	table(w, append(counts, []string{"messages compared", compared})...)
+	writeVerifyFindings(w, "DIFFERENCE", v.Differences)
+	writeVerifyFindings(w, "UNDECIDED", v.Undecided)
+	fmt.Fprintln(w)
+	for _, note := range v.Notes {
+		fmt.Fprintln(w, line(note, 500))
+	}
+	switch {
+	case v.Verdict == verify.Different:
+		fmt.Fprintln(w, "The mapping differs from the publisher.")
+	case v.Verdict == verify.Undecided:
+		fmt.Fprintln(w, "The mapping is not verified.")
+	case v.MessagesSkipped != "":
+		fmt.Fprintln(w, "The compared rows agree. Messages were not compared.")
+	default:
+		fmt.Fprintln(w, "The compared rows and messages agree.")
+	}
+}
+
+// writeVerifyFindings writes one row for each finding, with its example and its fix below it.
+func writeVerifyFindings(w io.Writer, heading string, findings []verify.Finding) {
+	if len(findings) == 0 {
+		return
+	}
+	rows := [][]string{{"ROWS", heading}}
+	for _, f := range findings {
+		number := "-"
+		if f.Rows > 0 {
+			number = fmt.Sprint(f.Rows)
+		}
+		rows = append(rows, []string{number, line(f.What, 200)})
+		if f.Row != "" {
+			rows = append(rows, []string{"", "  row " + line(strings.TrimSuffix(f.Row+": "+f.Example, ": "), 300)})
+		}
+		rows = append(rows, []string{"", "  fix: " + line(fixText(f), 500)})
+	}
+	fmt.Fprintln(w)
+	table(w, rows...)
+}
+
+func fixText(f verify.Finding) string {
+	fix := f.Key
+	switch {
+	case f.Value != "" && f.Key == messages.IgnoreFlag:
+		fix += " " + quote(f.Value)
+	case f.Value != "":
+		fix += ": " + f.Value
+	}
+	if fix == "" || f.Advice == "" {
+		return fix + f.Advice
+	}
+	return fix + " (" + f.Advice + ")"
+}

@@ -1,0 +1,188 @@
+// Package verify watches a table while another publisher serves it, and compares what that
+// publisher does with what a relay would do under a mapping. It writes nothing.
+//
+// Run has three phases. It collects new rows, then waits until the publisher has had time to
+// finish them, and finally searches the broker for their messages and judges the evidence.
+package verify
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/verify/messages"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+const (
+	reviewInterval = 250 * time.Millisecond
+	// compareTimeout limits the search for messages, which also follows an interruption.
+	compareTimeout = 2 * time.Minute
+)
+
+// Config describes a verification. Rows, Duration and Patience must be positive.
+type Config struct {
+	DB      *sql.DB
+	Dialect outrider.Dialect
+	Table   rowstore.Table
+	// Captured means that a relay would capture the table's inserts instead of polling it.
+	Captured bool
+	// Messages is nil if the destination cannot be read.
+	Messages *messages.Comparison
+	Mask     ops.Mask
+
+	// The collection of rows ends when it has Rows rows, or after Duration.
+	Rows     int
+	Duration time.Duration
+	// Patience is how long the publisher can take to finish a row.
+	Patience time.Duration
+
+	// Progress is called when the watch has begun, and then several times per second.
+	Progress func(Progress)
+}
+
+// Phase is a part of a verification.
+type Phase int
+
+// The phases, in order.
+const (
+	Collecting Phase = iota
+	Waiting
+	Comparing
+)
+
+// Progress is the state of a running verification.
+type Progress struct {
+	Phase Phase
+	Counts
+}
+
+// Run watches the table and returns the comparison. If ctx ends during the watch, it compares what
+// it has seen until then.
+func Run(ctx context.Context, c Config) (*Report, error) {
+	if c.Captured {
+		c.Table.Delivered = "note"
+	}
+	table, err := rowstore.Observe(ctx, c.DB, c.Dialect, c.Table)
+	if err != nil {
+		return nil, err
+	}
+	v := &verification{Config: c, base: evidence{table: table.Table, columns: table.Columns, patience: c.Patience, captured: c.Captured,
+		shown: display{table: table.Table, mask: c.Mask, quote: sqldb.For(c.Dialect).Quote}}}
+	if v.base.triggered, err = table.HasUpdateTrigger(ctx); err != nil {
+		return nil, err
+	}
+	v.relay = table.HasRelay(ctx)
+	if v.watcher, err = startWatcher(ctx, table); err != nil {
+		return nil, err
+	}
+	if err := v.watch(ctx); err != nil && ctx.Err() == nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), compareTimeout)
+	defer cancel()
+	return v.judge(ctx)
+}
+
+// verification is one call of Run.
+type verification struct {
+	Config
+	base    evidence // without rows
+	watcher *watcher
+	relay   bool // an Outrider relay was registered for the table
+}
+
+func (v *verification) evidence() *evidence { return v.base.at(time.Now(), v.watcher.rows) }
+
+// watch runs the first two phases.
+func (v *verification) watch(ctx context.Context) error {
+	w := v.watcher
+	phase, began := Collecting, time.Now()
+	for review := began; ; {
+		if now := time.Now(); !now.Before(review) {
+			e := v.evidence()
+			counts, elapsed := e.counts(), now.Sub(began)
+			// Rows that were seen pending show what the publisher writes.
+			watched := len(e.watched()) >= enough || counts.Finished == 0
+			switch {
+			case phase == Collecting && (elapsed >= v.Duration || w.full() || watched && max(w.counts[created], counts.Finished) >= v.Rows):
+				phase, began, w.phase = Waiting, now, witness
+			case phase == Waiting && (elapsed >= min(e.longestExpectedWait(), 3*v.Patience) || e.settled() && (watched || !w.full())):
+				return nil
+			}
+			v.Progress(Progress{phase, counts})
+			review = time.Now().Add(reviewInterval)
+		}
+		next, err := w.step(ctx)
+		if err != nil {
+			return err
+		}
+		if !ctxtime.Sleep(ctx, time.Until(next)) {
+			return nil
+		}
+	}
+}
+
+func (v *verification) judge(ctx context.Context) (*Report, error) {
+	if err := v.watcher.refresh(ctx); err != nil {
+		return nil, err
+	}
+	e, r := v.evidence(), &Report{Differences: []Finding{}, Undecided: []Finding{}, Notes: []string{}}
+	v.relay = v.relay || v.watcher.table.HasRelay(ctx) || slices.ContainsFunc(e.all, func(h *history) bool {
+		return h.origin != existing && strings.HasPrefix(h.last.Values[e.table.ClaimedBy], "outrider-")
+	})
+	if v.Messages != nil && len(e.rows) > 0 {
+		v.Progress(Progress{Comparing, e.counts()})
+		if err := e.compareMessages(ctx, v.Messages, r); err != nil {
+			return nil, fmt.Errorf("read messages: %w", err)
+		}
+	}
+	e.judgeRows(r)
+	e.judgeUnreadable(r)
+	v.judgeCoverage(e, r)
+	r.decide()
+	return r, nil
+}
+
+// judgeCoverage reports what prevents the conclusion that everything agrees.
+func (v *verification) judgeCoverage(e *evidence, r *Report) {
+	if v.relay {
+		r.add(false, nil, Finding{Name: "relay", What: "Outrider itself is serving this table, so the mapping may have been compared with itself",
+			Advice: "stop it, and verify while only your publisher runs"})
+	}
+	unseen := filter(e.rows, func(h *history) bool { return h.is(rowstore.RowUnrecognized) })
+	switch {
+	case len(r.Differences) > 0:
+	case r.Counts.Finished == 0 && len(unseen) > 0:
+		r.add(false, unseen, Finding{Name: "nothing-compared", What: "no row was finished, and rows have a status that the mapping does not name",
+			Example: e.shown.assignment(unseen[0].last, e.statusColumn()), Key: "table.status", Advice: "check the pending and published values"})
+	case r.Counts.Finished == 0:
+		r.add(false, nil, Finding{Name: "nothing-compared", What: "the publisher was not seen to finish any row",
+			Advice: "verify while the publisher runs and the application creates events, or increase --duration"})
+	case v.Messages != nil && r.Counts.Messages == 0:
+		r.add(false, nil, Finding{Name: "no-messages", What: "no message was found for any row", Key: "to", Advice: "check the target and the broker, and verify while new rows are created"})
+	case e.table.Status != nil && len(e.watched()) == 0 && len(r.Undecided) == 0:
+		r.add(false, nil, Finding{Name: "never-pending", What: "no row was seen pending, so the pending status and the written columns were not compared",
+			Key: "table.status.pending", Advice: "check the value, and increase --duration or pause the publisher for a moment"})
+	}
+	w := v.watcher
+	if w.table.Recency == "" && !w.newest.complete {
+		r.Notes = append(r.Notes, "Only pending rows and a sample of the other new rows were seen. Map created_at to see all new rows.")
+	}
+	if w.newest.overflowed {
+		r.Notes = append(r.Notes, "Rows were inserted faster than they were read, so some were not seen.")
+	}
+	if e.table.Delivered == "delete" {
+		r.Notes = append(r.Notes, "Rows that the publisher deleted between two reads were not seen.")
+	}
+	if e.table.Delivered == "note" {
+		r.Notes = append(r.Notes, "The table does not record delivery, so only new rows were compared. The destination's from decides whether existing rows are sent again.")
+	}
+}

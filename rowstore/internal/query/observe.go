@@ -1,0 +1,260 @@
+package query
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+)
+
+// observedLength is the number of characters that an Observer reads of each column.
+const observedLength = 2048
+
+// Filter is one condition, apart from the status, that a row must meet to be sent.
+type Filter struct {
+	Key, Text string
+	Columns   []string
+}
+
+// Observation is a row at one moment. rowstore.Observation documents the fields.
+type Observation struct {
+	mapping.Row
+	State    string
+	At       time.Time
+	Values   map[string]string
+	Times    map[string]time.Time
+	Rejected []Filter
+}
+
+// Observer reads a table that another publisher serves. It needs no migration, and reads rows only
+// in read-only transactions.
+type Observer struct {
+	// Columns are the columns that the role can read.
+	Columns []sqldb.Column
+	// Recency is the column by which Newest sorts, or "" if no column shows which rows are new.
+	Recency string
+
+	db      *sqldb.DB
+	m       *mapping.Mapping
+	filters []Filter
+	times   []string // the columns of Observation.Times
+	list    string   // the select list that follows a record
+}
+
+// Observe returns an Observer. db must have the prefix of the state tables of adopted tables.
+func Observe(ctx context.Context, db *sqldb.DB, spec mapping.Spec) (*Observer, error) {
+	m, err := compileUnmigrated(ctx, db, spec)
+	if err != nil {
+		return nil, err
+	}
+	columns, err := mapping.ReadColumns(ctx, db, spec.Name)
+	if err != nil {
+		return nil, err
+	}
+	o := &Observer{db: db, m: m, Recency: recencyColumn(m)}
+	o.Columns = slices.DeleteFunc(columns, func(c sqldb.Column) bool { // privileges can be limited to some columns
+		return db.Rows(ctx, nil, `select `+m.Quote(c.Name)+` from `+m.Quoted+` where 1 = 0`) != nil
+	})
+	list := []string{previewState(m), m.Now()}
+	for _, c := range o.Columns {
+		list = append(list, o.excerpt(c))
+		if c.Class.IsTime() || slices.Contains([]string{m.PublishedAt, m.AvailableAt, m.ExpiresAt}, c.Name) {
+			o.times = append(o.times, c.Name)
+		}
+	}
+	for _, name := range o.times {
+		list = append(list, m.Times.Micros(name))
+	}
+	addFilter := func(f Filter, condition string) {
+		o.filters, list = append(o.filters, f), append(list, `case when `+condition+` then 0 else 1 end`)
+	}
+	for _, name := range m.Except {
+		addFilter(Filter{"except", name, []string{name}}, m.Where.Unset(name))
+	}
+	if m.Spec.Where != "" {
+		for _, term := range sqldb.Conjuncts(m.Kind(), m.Spec.Where) {
+			addFilter(Filter{"where", term, m.ColumnsIn(term)}, m.Embed(term))
+		}
+	}
+	o.list = strings.Join(list, `, `)
+	return o, nil
+}
+
+// recencyColumn returns a column whose largest values are those of the newest rows.
+func recencyColumn(m *mapping.Mapping) string {
+	switch {
+	case len(m.OrderColumns) > 0 && (m.OrderColumns[0].Class == sqldb.Integer && m.OrderColumns[0].Unique || m.OrderColumns[0].Class.IsTime()):
+		return m.OrderColumns[0].Name
+	case m.IDColumn.Class == sqldb.Integer:
+		return m.ID
+	}
+	return m.CreatedAt
+}
+
+// excerpt returns the expression for the beginning of a column's value.
+func (o *Observer) excerpt(c sqldb.Column) string {
+	value := o.m.Quote(c.Name)
+	switch kind := o.m.Kind(); {
+	case c.Class == sqldb.Binary:
+	case kind != outrider.MySQL:
+		value = `cast(` + value + ` as text)`
+	case c.Class == sqldb.Boolean:
+		value += ` + 0`
+	}
+	return `substr(` + value + `, 1, ` + strconv.Itoa(observedLength) + `)`
+}
+
+func (o *Observer) readOnly(ctx context.Context, f func(sqldb.Querier) error) error {
+	tx, err := o.db.Pool.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
+	if err == nil {
+		defer tx.Rollback() // there is nothing to commit
+		err = f(o.db.On(ctx, tx))
+	}
+	if err != nil {
+		return fmt.Errorf("rowstore: read table %s: %w", o.m.Name, mapping.ExplainLargeObject(err))
+	}
+	return nil
+}
+
+// Newest returns the IDs of the rows with the largest values of Recency, in descending order, and
+// those values. Without Recency, it returns the largest IDs, and all values are 0.
+func (o *Observer) Newest(ctx context.Context, limit int) (ids []string, ranks []int64, err error) {
+	m := o.m
+	rank, where, order := `0`, ``, m.Qualified(m.ID)+` desc`
+	if o.Recency != "" {
+		rank, where = m.Times.Micros(o.Recency), ` where `+m.Quote(o.Recency)+` is not null`
+		if m.Columns[o.Recency].Class == sqldb.Integer {
+			rank = `cast(` + m.Quote(o.Recency) + ` as ` + m.Bigint() + `)`
+		}
+		order = m.Qualified(o.Recency) + ` desc` // without a tie-breaker, an index on the column suffices
+	}
+	key, value := m.Keys.Scanner(), sql.NullInt64{}
+	err = o.readOnly(ctx, func(q sqldb.Querier) error {
+		return q.Rows(func(r *sql.Rows) error {
+			if err := r.Scan(key.Dest(&value)...); err != nil {
+				return err
+			}
+			ids, ranks = append(ids, m.Keys.RowID(key.Key())), append(ranks, value.Int64)
+			return nil
+		}, `select `+m.Keys.Columns()+`, `+rank+` from `+m.Quoted+where+` order by `+order+` limit ?`, limit)
+	})
+	return ids, ranks, err
+}
+
+// Due returns the IDs of the first rows that a relay would send now.
+func (o *Observer) Due(ctx context.Context, limit int) (ids []string, err error) {
+	m := o.m
+	err = o.readOnly(ctx, func(q sqldb.Querier) error {
+		keys, err := m.Keys.Select(q, m.ByStatus+` where `+dueNow(m)+` order by `+m.Keys.OrderBy()+` limit ?`, limit)
+		ids = m.Keys.RowIDs(keys)
+		return err
+	})
+	return ids, err
+}
+
+// Read returns those of some rows that exist. There must be at least one ID. Unless content is
+// true, the records have no payload and no headers.
+func (o *Observer) Read(ctx context.Context, rowIDs []string, content bool) (found []Observation, err error) {
+	m := o.m
+	ids := make([]any, len(rowIDs))
+	for i, text := range rowIDs {
+		ids[i], _ = m.Keys.ParseListedID(text) // Newest or Due has formatted it
+	}
+	in, args := m.Keys.InIDs(ids)
+	query := `select ` + m.Records.Bare + `, ` + o.list + ` from ` + m.ByID
+	if content {
+		query, args = `select `+m.Records.Full+`, `+o.list+` from `+m.ByID+m.Records.Join, append([]any{previewPayload}, args...)
+	}
+	s := o.newScanner()
+	err = o.readOnly(ctx, func(q sqldb.Querier) error {
+		return q.Rows(func(r *sql.Rows) error {
+			row, err := s.scan(r)
+			found = append(found, row)
+			return err
+		}, query+` where `+in, args...)
+	})
+	return found, err
+}
+
+// observationScanner scans a record and Observer.list.
+type observationScanner struct {
+	o        *Observer
+	reader   *mapping.Reader
+	state    string
+	now      int64
+	values   []sql.NullString
+	times    []sql.NullInt64
+	rejected []bool
+}
+
+func (o *Observer) newScanner() *observationScanner {
+	s := &observationScanner{o: o, values: make([]sql.NullString, len(o.Columns)), times: make([]sql.NullInt64, len(o.times)), rejected: make([]bool, len(o.filters))}
+	s.reader = o.m.Records.Reader(0, &s.state, &s.now)
+	for i := range s.values {
+		s.reader.Also(&s.values[i])
+	}
+	for i := range s.times {
+		s.reader.Also(&s.times[i])
+	}
+	for i := range s.rejected {
+		s.reader.Also(&s.rejected[i])
+	}
+	return s
+}
+
+func (s *observationScanner) scan(r *sql.Rows) (row Observation, err error) {
+	if err := s.reader.Scan(r, &row.Row); err != nil {
+		return row, err
+	}
+	omitDerivedID(s.o.m, &row.Row)
+	row.State, row.At, row.Values, row.Times = s.state, time.UnixMicro(s.now), map[string]string{}, map[string]time.Time{}
+	for i, c := range s.o.Columns {
+		switch value := s.values[i]; {
+		case value.Valid && c.Class == sqldb.Binary && len(value.String) == 16:
+			row.Values[c.Name] = mapping.FormatUUID([]byte(value.String))
+		case value.Valid:
+			row.Values[c.Name] = value.String
+		}
+	}
+	for i, name := range s.o.times {
+		if s.times[i].Valid {
+			row.Times[name] = time.UnixMicro(s.times[i].Int64)
+		}
+	}
+	for i, f := range s.o.filters {
+		if s.rejected[i] {
+			row.Rejected = append(row.Rejected, f)
+		}
+	}
+	return row, nil
+}
+
+// HasRelay reports whether a relay is registered for the table. It reports false if the table of
+// relays does not exist or the role cannot read it.
+func (o *Observer) HasRelay(ctx context.Context) bool {
+	var n int
+	err := o.db.Row(ctx, []any{&n}, `select count(*) from {relays} where source = ? and gone_at = 0 and expires_at > `+o.m.Now(), o.m.Source)
+	return err == nil && n > 0
+}
+
+// HasUpdateTrigger reports whether the role can see a trigger that runs when a row is updated.
+func (o *Observer) HasUpdateTrigger(ctx context.Context) (found bool, err error) {
+	schema, table := sqldb.SplitName(o.m.Name)
+	query, args := `select 1 from sqlite_master where type = 'trigger' and tbl_name = ? collate nocase and sql like '%update%'`, []any{table}
+	switch o.m.Kind() {
+	case outrider.Postgres:
+		query, args = `select 1 from pg_trigger where tgrelid = to_regclass(?) and not tgisinternal and tgtype & 16 <> 0`, []any{o.m.Quoted}
+	case outrider.MySQL:
+		query, args = `select 1 from information_schema.triggers where event_object_schema = coalesce(nullif(?, ''), database())
+			and event_object_table = ? and event_manipulation = 'UPDATE'`, []any{schema, table}
+	}
+	err = o.db.Row(ctx, []any{&found}, `select exists (`+query+`)`, args...)
+	return found, err
+}
