@@ -16,8 +16,9 @@ import (
 type Observer struct {
 	// Table is the mapping with its defaults.
 	Table Table
-	// Columns are the columns that the role can read.
+	// Columns are the columns that the role can read, and Denied the names of the others.
 	Columns []Column
+	Denied  []string
 	// Recency is the column by which Newest sorts, or "" if no column shows which rows are new.
 	Recency string
 
@@ -71,7 +72,7 @@ func Observe(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table) 
 	if err != nil {
 		return nil, err
 	}
-	return &Observer{Table: t.withDefaults(), Columns: publicColumns(reader.Columns), Recency: reader.Recency, reader: reader}, nil
+	return &Observer{Table: t.withDefaults(), Columns: publicColumns(reader.Columns), Denied: reader.Denied, Recency: reader.Recency, reader: reader}, nil
 }
 
 // Newest returns the IDs of the rows with the largest values of Recency, in descending order, and

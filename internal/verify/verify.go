@@ -173,6 +173,9 @@ func (v *verification) judgeCoverage(e *evidence, r *Report) {
 			Key: "table.status.pending", Advice: "check the value, and increase --duration or pause the publisher for a moment"})
 	}
 	w := v.watcher
+	if len(w.table.Denied) > 0 {
+		r.Notes = append(r.Notes, "The role cannot read these columns, so they were not compared: "+strings.Join(w.table.Denied, ", ")+".")
+	}
 	if w.table.Recency == "" && !w.newest.complete {
 		r.Notes = append(r.Notes, "Only pending rows and a sample of the other new rows were seen. Map created_at to see all new rows.")
 	}

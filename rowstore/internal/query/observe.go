@@ -36,8 +36,9 @@ type Observation struct {
 // Observer reads a table that another publisher serves. It needs no migration, and reads rows only
 // in read-only transactions.
 type Observer struct {
-	// Columns are the columns that the role can read.
+	// Columns are the columns that the role can read, and Denied the names of the others.
 	Columns []sqldb.Column
+	Denied  []string
 	// Recency is the column by which Newest sorts, or "" if no column shows which rows are new.
 	Recency string
 
@@ -59,9 +60,13 @@ func Observe(ctx context.Context, db *sqldb.DB, spec mapping.Spec) (*Observer, e
 		return nil, err
 	}
 	o := &Observer{db: db, m: m, Recency: recencyColumn(m)}
-	o.Columns = slices.DeleteFunc(columns, func(c sqldb.Column) bool { // privileges can be limited to some columns
-		return db.Rows(ctx, nil, `select `+m.Quote(c.Name)+` from `+m.Quoted+` where 1 = 0`) != nil
-	})
+	for _, c := range columns {
+		if db.Rows(ctx, nil, `select `+m.Quote(c.Name)+` from `+m.Quoted+` where 1 = 0`) == nil {
+			o.Columns = append(o.Columns, c)
+		} else {
+			o.Denied = append(o.Denied, c.Name)
+		}
+	}
 	list := []string{previewState(m), m.Now()}
 	for _, c := range o.Columns {
 		list = append(list, o.excerpt(c))
