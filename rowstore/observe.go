@@ -87,7 +87,7 @@ func (o *Observer) Due(ctx context.Context, limit int) ([]string, error) {
 }
 
 // Read returns those of some rows that exist. The IDs must come from Newest or Due. Unless content
-// is true, the records have no payload and no headers.
+// is true, only Record.Row is meaningful in an Observation's PreviewRow.
 func (o *Observer) Read(ctx context.Context, ids []string, content bool) ([]Observation, error) {
 	if len(ids) == 0 {
 		return nil, nil

@@ -67,29 +67,37 @@ func Observe(ctx context.Context, db *sqldb.DB, spec mapping.Spec) (*Observer, e
 			o.Denied = append(o.Denied, c.Name)
 		}
 	}
-	list := []string{previewState(m), m.Now()}
 	for _, c := range o.Columns {
-		list = append(list, o.excerpt(c))
 		if c.Class.IsTime() || slices.Contains([]string{m.PublishedAt, m.AvailableAt, m.ExpiresAt}, c.Name) {
 			o.times = append(o.times, c.Name)
 		}
 	}
+	_, terms := m.WhereTerms()
+	o.buildList(terms)
+	return o, nil
+}
+
+// buildList sets the filters and the select list.
+func (o *Observer) buildList(terms []mapping.Term) {
+	m := o.m
+	list := []string{previewState(m), m.Now()}
+	for _, c := range o.Columns {
+		list = append(list, o.excerpt(c))
+	}
 	for _, name := range o.times {
 		list = append(list, m.Times.Micros(name))
 	}
+	o.filters = nil
 	addFilter := func(f Filter, condition string) {
 		o.filters, list = append(o.filters, f), append(list, `case when `+condition+` then 0 else 1 end`)
 	}
 	for _, name := range m.Except {
 		addFilter(Filter{"except", name, []string{name}}, m.Where.Unset(name))
 	}
-	if m.Spec.Where != "" {
-		for _, term := range sqldb.Conjuncts(m.Kind(), m.Spec.Where) {
-			addFilter(Filter{"where", term, m.ColumnsIn(term)}, m.Embed(term))
-		}
+	for _, term := range terms {
+		addFilter(Filter{"where", term.Text, term.Columns}, term.SQL)
 	}
 	o.list = strings.Join(list, `, `)
-	return o, nil
 }
 
 // recencyColumn returns a column whose largest values are those of the newest rows.
@@ -117,11 +125,9 @@ func (o *Observer) excerpt(c sqldb.Column) string {
 }
 
 func (o *Observer) readOnly(ctx context.Context, f func(sqldb.Querier) error) error {
-	tx, err := o.db.Pool.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
-	if err == nil {
-		defer tx.Rollback() // there is nothing to commit
-		err = f(o.db.On(ctx, tx))
-	}
+	err := sqldb.Repeat(func() error {
+		return o.db.ReadOnly(ctx, func(tx *sqldb.Tx) error { return f(tx) })
+	})
 	if err != nil {
 		return fmt.Errorf("rowstore: read table %s: %w", o.m.Name, mapping.ExplainLargeObject(err))
 	}
@@ -165,27 +171,46 @@ func (o *Observer) Due(ctx context.Context, limit int) (ids []string, err error)
 }
 
 // Read returns those of some rows that exist. There must be at least one ID. Unless content is
-// true, the records have no payload and no headers.
-func (o *Observer) Read(ctx context.Context, rowIDs []string, content bool) (found []Observation, err error) {
-	m := o.m
+// true, a record has only its row ID.
+func (o *Observer) Read(ctx context.Context, rowIDs []string, content bool) (found []*Observation, err error) {
 	ids := make([]any, len(rowIDs))
 	for i, text := range rowIDs {
-		ids[i], _ = m.Keys.ParseListedID(text) // Newest or Due has formatted it
+		ids[i], _ = o.m.Keys.ParseListedID(text) // Newest or Due has formatted it
 	}
+	read := func(q sqldb.Querier) (err error) {
+		found, err = o.read(q, ids, content)
+		return err
+	}
+	if err = o.readOnly(ctx, read); sqldb.IsDataError(err) { // one term can protect another from invalid values
+		whole, _ := o.m.WhereTerms()
+		o.buildList(whole)
+		err = o.readOnly(ctx, read)
+	}
+	return found, err
+}
+
+func (o *Observer) read(q sqldb.Querier, ids []any, content bool) (found []*Observation, err error) {
+	m := o.m
 	in, args := m.Keys.InIDs(ids)
 	query := `select ` + m.Records.Bare + `, ` + o.list + ` from ` + m.ByID
 	if content {
 		query, args = `select `+m.Records.Full+`, `+o.list+` from `+m.ByID+m.Records.Join, append([]any{previewPayload}, args...)
 	}
+	var rows []*mapping.Row
 	s := o.newScanner()
-	err = o.readOnly(ctx, func(q sqldb.Querier) error {
-		return q.Rows(func(r *sql.Rows) error {
-			row, err := s.scan(r)
-			found = append(found, row)
-			return err
-		}, query+` where `+in, args...)
-	})
-	return found, err
+	err = q.Rows(func(r *sql.Rows) error {
+		row, err := s.scan(r)
+		found, rows = append(found, &row), append(rows, &row.Row)
+		return err
+	}, query+` where `+in, args...)
+	if err != nil || !content {
+		return found, err
+	}
+	err = m.Records.Evaluate(q, rows...)
+	for _, row := range rows {
+		omitDerivedID(m, row)
+	}
+	return slices.DeleteFunc(found, func(row *Observation) bool { return row.Stale && row.Incomplete() }), err // deleted in the meantime
 }
 
 // observationScanner scans a record and Observer.list.
@@ -218,7 +243,6 @@ func (s *observationScanner) scan(r *sql.Rows) (row Observation, err error) {
 	if err := s.reader.Scan(r, &row.Row); err != nil {
 		return row, err
 	}
-	omitDerivedID(s.o.m, &row.Row)
 	row.State, row.At, row.Values, row.Times = s.state, time.UnixMicro(s.now), map[string]string{}, map[string]time.Time{}
 	for i, c := range s.o.Columns {
 		switch value := s.values[i]; {
