@@ -319,7 +319,7 @@ func testOnDelivery(t *testing.T, s *sagas) {
 
 	if s.dialect == outrider.Postgres { // the others convert the value
 		s.table.OnDelivery = map[string]string{"runs": rowstore.SQL("saga")}
-		_, err := s.open(t, s.table).Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Destinations: []store.Destination{{Name: "main"}}})
+		_, err := s.open(t, s.table).Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main"}}})
 		if err == nil || !strings.Contains(err.Error(), `"runs" is of type integer`) {
 			t.Fatalf("a relay that cannot write on_delivery started: %v", err)
 		}

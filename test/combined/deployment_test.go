@@ -95,7 +95,9 @@ func (d *deployment) writeConfigurations() {
 
 // install creates the tables and grants the privileges in the order that the manual gives.
 func (d *deployment) install() {
-	d.run(grants.Relay, "config", "validate")
+	if d.settings.Kind != adopted {
+		d.run(grants.Relay, "config", "validate")
+	}
 	d.grant(grants.Owner)
 	if kind := d.settings.Kind; kind != native && kind != tasks {
 		d.db.createApplicationTable()
@@ -108,6 +110,9 @@ func (d *deployment) install() {
 		d.run(grants.Owner, "migrate", "up", "--set", "inbox")
 	}
 	d.grant(grants.App, grants.Relay, grants.Operator, grants.Viewer)
+	if d.settings.Kind == adopted { // the check of its SQL reads the table
+		d.run(grants.Relay, "config", "validate")
+	}
 }
 
 func (d *deployment) grant(roles ...grants.Role) {
