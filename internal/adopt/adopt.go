@@ -28,6 +28,7 @@ type Report struct {
 	Notes   []string // remarks on the mapping as a whole
 	Rows    int64    // the size of the sample, or 0 if it contains all rows
 	Finding []Finding
+	Columns []ColumnUse // empty for a configured mapping
 
 	questions []Question
 	table     *sample.Table

@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"flag"
@@ -52,15 +53,16 @@ func TestPublishedTables(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := rowstore.Check(t.Context(), db, dialect, r.Table); err != nil {
-				t.Errorf("the store refuses the mapping: %v", err)
-			}
 			var b strings.Builder
 			fmt.Fprintf(&b, "library: %s\n", r.Preset)
 			r.WriteMapping(&b, "")
 			fmt.Fprintln(&b, strings.Join(r.Notes, "\n"))
 			for _, f := range r.Finding {
 				fmt.Fprintf(&b, "%s: %s\n  evidence: %s\n  fix: %s\n", f.Name, f.What, f.Evidence, f.Fix)
+			}
+			answerDefaults(t, r)
+			if err := rowstore.Check(t.Context(), db, dialect, r.Table); err != nil {
+				t.Errorf("the store refuses the mapping: %v", err)
 			}
 			if again := judge(t, dialect, db, r); !slices.Equal(again, names(r.Finding)) {
 				t.Errorf("of the mapping as it is written %v is found, before it was %v", again, names(r.Finding))
@@ -233,6 +235,20 @@ func TestNoEvents(t *testing.T) {
 	for _, table := range []string{"users", "nothing"} {
 		if r, err := Look(context.Background(), db, dialect, table); err == nil || outrider.Hint(err) == "" {
 			t.Errorf("%s: %+v, %v", table, r, err)
+		}
+	}
+}
+
+// answerDefaults answers every question with its default, or else with its last choice.
+func answerDefaults(t *testing.T, r *Report) {
+	t.Helper()
+	for len(r.Questions()) > 0 {
+		q := r.Questions()[0]
+		if len(q.Choices) == 0 {
+			t.Fatalf("no choices in %+v", q)
+		}
+		if err := r.Answer(q.Key, cmp.Or(q.Default, q.Choices[len(q.Choices)-1].Answer)); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

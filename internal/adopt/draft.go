@@ -10,9 +10,10 @@ import (
 
 // draft records the decisions of an inference in a report: reasons, questions and notes.
 type draft struct {
-	report  *Report
-	facts   *Facts
-	reasons map[string]string // the comment for each key
+	report     *Report
+	facts      *Facts
+	reasons    map[string]string   // the comment for each key
+	considered map[string][]string // by column, the keys for which it is a candidate
 }
 
 // open reports whether a key is still to be inferred.
@@ -25,8 +26,13 @@ func (d *draft) explain(key, why string) {
 	}
 }
 
-// ask adds a question, unless its key is known or already asked for.
-func (d *draft) ask(q Question) {
+// ask adds a question about some columns, unless its key is known or already asked for.
+func (d *draft) ask(q Question, columns ...rowstore.Column) {
+	for _, c := range columns {
+		if !slices.Contains(d.considered[c.Name], q.Key) {
+			d.considered[c.Name] = append(d.considered[c.Name], q.Key)
+		}
+	}
 	if d.open(q.Key) {
 		d.add(q)
 	}

@@ -33,7 +33,7 @@ func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {
 	return e
 }
 
-// now is the default of a column that many rows have in common.
+// currentTime matches a default that gives all rows of a statement or transaction the same time.
 var currentTime = regexp.MustCompile(`(?i)\b(?:now\(\)|current_timestamp|localtimestamp|transaction_timestamp)`)
 
 // attemptLimit returns a column such as max_retries, or "".
@@ -46,7 +46,7 @@ func (e *evidence) attemptLimit() string {
 	return ""
 }
 
-// plain is a name without what styles differ in: EventType, event_type and eventtype are one.
+// plain removes case and underscores, so that EventType and event_type are equal.
 func plain(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 
 func isNumber(c rowstore.Column) bool { return c.Is("number") }

@@ -43,7 +43,7 @@ func (e *evidence) statusLiteral(value string) string {
 	return e.db.Literal(value)
 }
 
-// marker is the column that says whether an event is to be sent, and what it has then.
+// marker returns the column that records delivery, and its value in pending rows.
 func (e *evidence) marker() (column, word string) {
 	if s := e.mapping.Status; s != nil {
 		return s.Column, s.Pending
@@ -51,7 +51,7 @@ func (e *evidence) marker() (column, word string) {
 	return e.mapping.PublishedAt, "null"
 }
 
-// age is an expression: seconds since the time in a column.
+// age returns SQL for the seconds since the time in a column.
 func (e *evidence) age(column string) string {
 	i := slices.IndexFunc(e.table.Columns, func(x rowstore.Column) bool { return x.Name == column })
 	if i < 0 {
@@ -74,9 +74,9 @@ func (e *evidence) age(column string) string {
 	return "-(" + e.db.SecondsAhead(t) + ")"
 }
 
-// statusText is the status as a text, and NULL as the word that it is.
+// statusText returns SQL for the status as text, with NULL spelled out.
 func (e *evidence) statusText() string {
-	c := e.table.Readable(e.mapping.Status.Column)
+	c := e.table.ValueSQL(e.mapping.Status.Column)
 	switch e.db.Dialect {
 	case outrider.Postgres:
 		c += "::text"
@@ -88,8 +88,7 @@ func (e *evidence) statusText() string {
 	return "coalesce(" + c + ", 'NULL')"
 }
 
-// storedValue is a word of the mapping as word has it: other databases than PostgreSQL keep a
-// truth as a number.
+// storedValue converts a status value to the form of statusText. Only PostgreSQL has real booleans.
 func (e *evidence) storedValue(word string) string {
 	if e.db.Dialect != outrider.Postgres {
 		switch word {
@@ -102,8 +101,7 @@ func (e *evidence) storedValue(word string) string {
 	return word
 }
 
-// pendingSQL is the condition that a row is to be sent, as far as the table tells, and delivered
-// that it was.
+// pendingSQL returns the condition that a row has the pending status.
 func (e *evidence) pendingSQL() string {
 	return e.stateSQL("null", func(s *rowstore.Status) string { return s.Pending })
 }

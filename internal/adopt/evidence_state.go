@@ -13,6 +13,9 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
+// usualAttempts is the lowest limit on attempts that publishers commonly have.
+const usualAttempts = 3
+
 var claimName = regexp.MustCompile(`lock|lease|claim|attempted|processing`)
 
 func (e *evidence) hasPublishValues(c rowstore.Column) bool {
@@ -59,14 +62,13 @@ func (e *evidence) fewerAttempts(rows, others sample.Rows) bool {
 // mayHaveAttemptsLeft returns the failed rows that have fewer attempts than their limit, than
 // another row, or than publishers usually allow.
 func (e *evidence) mayHaveAttemptsLeft(failed sample.Rows) sample.Rows {
-	const usualLimit = 3
 	attempts, limit := e.mapping.Attempts, e.attemptLimit()
 	if attempts == "" || len(failed) == 0 {
 		return nil
 	}
 	_, most := e.table.Rows.Bounds(attempts)
 	return failed.Where(func(r sample.Row) bool {
-		return r.Integer(attempts) > 0 && r.Integer(attempts) < cmp.Or(r.Integer(limit), max(most, usualLimit))
+		return r.Integer(attempts) > 0 && r.Integer(attempts) < cmp.Or(r.Integer(limit), max(most, usualAttempts))
 	})
 }
 

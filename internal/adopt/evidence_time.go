@@ -17,7 +17,7 @@ const (
 	zoneLowerBound             // the application's offset is at least this large
 )
 
-// timeColumns are the columns of the mapping that hold one, and are of a kind.
+// timeColumns returns the mapped time columns that have a kind of type.
 func (e *evidence) timeColumns(kind string) (names []string) {
 	t := e.mapping
 	for _, name := range []string{t.CreatedAt, t.PublishedAt, t.NextAttempt, t.AvailableAt, t.ClaimedAt, t.ExpiresAt} {
@@ -30,7 +30,7 @@ func (e *evidence) timeColumns(kind string) (names []string) {
 	return names
 }
 
-// unitOf guesses that of a time that is a number, by its size.
+// unitOf derives the unit of a numeric time from its magnitude.
 func (e *evidence) unitOf(column string) string {
 	n := e.db.Number(`select max(t) from ` + e.table.Subquery(e.db.Quote(column)+" as t"))
 	switch {
@@ -42,22 +42,21 @@ func (e *evidence) unitOf(column string) string {
 	return "ms"
 }
 
-// zone works out that of times which have none: the database gives them its own, unless an
-// application does, as the newest of them shows. In a busy table that is of this moment.
-// If usable is false, zone is only a lower bound.
+// zone determines the zone of timestamps that have none. It is the server's zone unless the
+// newest timestamp, which is recent in a busy table, indicates another.
 func (e *evidence) zone(names []string) (zone, why string, support zoneSupport) {
 	zone, why = e.db.ServerZone()
 	if i := slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(plain(name), "utc") }); i >= 0 {
 		zone, why = "UTC", "the name "+names[i]+" indicates UTC"
 	}
 	const slack, busy, farthest = 60, 900, 14 * 3600 // seconds
-	newest, ahead := "", int64(0)                    // of the clock in UTC
+	newest, ahead := "", int64(0)                    // seconds ahead of UTC
 	for _, name := range names {
 		if name == e.mapping.NextAttempt || name == e.mapping.AvailableAt || name == e.mapping.ExpiresAt {
-			continue // these are to come
+			continue // these can be in the future
 		}
 		n, ok := e.db.Scalar(`select ` + e.db.SecondsAhead("max(t)") + ` from ` + e.table.Subquery(e.db.Quote(name)+" as t"))
-		if ok && n <= farthest+slack && (newest == "" || n > ahead) { // in no zone is it later
+		if ok && n <= farthest+slack && (newest == "" || n > ahead) { // no zone is further east
 			newest, ahead = name, n
 		}
 	}
@@ -69,7 +68,7 @@ func (e *evidence) zone(names []string) (zone, why string, support zoneSupport) 
 		return zone, why + ", and the newest " + newest + " matches it", zoneConfirmed
 	case fits(0):
 		return "UTC", "the newest " + newest + " matches the current time in UTC, although " + why, zoneConfirmed
-	case ahead > east+slack: // no time is to come, and zones differ by quarters of an hour
+	case ahead > east+slack: // the time cannot be in the future, and offsets are multiples of 15 minutes
 		bound := int64(math.Ceil(float64(ahead-slack)/busy)) * busy
 		if justWritten := bound%1800 == 0 && bound-ahead <= 3*slack; !justWritten { // common zones differ by half hours
 			support = zoneLowerBound

@@ -70,3 +70,8 @@ func (f *Facts) clone() Facts {
 	maps.Copy(c.Ignored, f.Ignored)
 	return c
 }
+
+// selects reports whether the publisher may read a column.
+func (f *Facts) selects(column string) bool {
+	return f.Selected == nil || slices.Contains(f.Selected, column)
+}

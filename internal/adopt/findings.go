@@ -38,7 +38,7 @@ func (rv *review) add(name, what, evidence, fix string) {
 	rv.report.Finding = append(rv.report.Finding, Finding{name, what, evidence, fix})
 }
 
-// run looks for danger signs, each by something that can be shown.
+// run adds the findings.
 func (rv *review) run() error {
 	t := rv.mapping
 	if rv.table.Kind == "view" {
@@ -98,7 +98,7 @@ func (rv *review) run() error {
 	return nil
 }
 
-// findDuplicateIDs looks whether two rows can have one id.
+// findDuplicateIDs reports an ID column without a unique index.
 func (rv *review) findDuplicateIDs() {
 	i := slices.IndexFunc(rv.table.Columns, func(c rowstore.Column) bool { return c.Name == rv.mapping.ID })
 	if i < 0 || rv.table.Columns[i].Unique {
@@ -115,8 +115,8 @@ func (rv *review) findDuplicateIDs() {
 	rv.add("not-unique", "the relay refuses an id that is not unique, because marking one row could also mark another", "no single-column unique index on "+rv.mapping.ID, fix)
 }
 
-// findReusedIDs looks whether SQLite gives the ids of deleted rows to new ones. Where the mapping is
-// there already and the first row is, too, nobody deletes any.
+// findReusedIDs reports that SQLite can reuse the IDs of deleted rows. It skips a configured table
+// that still has its first row.
 func (rv *review) findReusedIDs() {
 	t := rv.mapping
 	rowid := func(c rowstore.Column) bool {
@@ -131,7 +131,7 @@ func (rv *review) findReusedIDs() {
 		t.ID+" is integer primary key without autoincrement, and event_id is not mapped", "map a column with unique event ids as event_id, or declare "+t.ID+" integer primary key autoincrement")
 }
 
-// findOrder says where the order of events cannot be promised.
+// findOrder reports why the order within a key is not guaranteed.
 func (rv *review) findOrder() {
 	t := rv.mapping
 	key := cmp.Or(t.Key, t.AggregateID, t.ID)
@@ -242,7 +242,7 @@ func countRows(n int64) string {
 	return fmt.Sprintf("%d rows", n)
 }
 
-// findTasks looks for rows that ask for work rather than have something to send.
+// findTasks reports rows that are tasks or jobs instead of messages.
 func (rv *review) findTasks() {
 	t := rv.mapping
 	if lib := known(rv.table.Columns); lib.jobs {
@@ -265,8 +265,8 @@ func (rv *review) findTasks() {
 	rv.add("tasks", "the rows are tasks, not messages; "+what, "no payload or event type among the columns "+rv.table.ColumnList(), fix)
 }
 
-// findZone tells of times without zone: where the mapping is given, if it has another one than
-// they seem to be in.
+// findZone reports timestamps without a zone. For a configured mapping, it does so only if they
+// contradict the configured zone.
 func (rv *review) findZone() {
 	const what = "timestamps without a time zone are misread unless zone matches the zone that the application writes"
 	better := map[outrider.Dialect]string{outrider.Postgres: "; use timestamptz for new tables", outrider.MySQL: "; use timestamp for new tables"}

@@ -11,7 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// findOldRows looks for rows that were delivered long ago: if they are there, nobody cleans up.
+// findOldRows reports old delivered rows, which indicate that there is no cleanup.
 func (rv *review) findOldRows() {
 	t := rv.mapping
 	if t.CreatedAt == "" || rv.cleaned {
@@ -24,8 +24,7 @@ func (rv *review) findOldRows() {
 	}
 }
 
-// findGaps looks for ids that are missing. Those that are not counted up, but made of the
-// time, are far apart.
+// findGaps reports missing IDs. It ignores IDs that are far apart, such as those derived from time.
 func (rv *review) findGaps() {
 	i := slices.IndexFunc(rv.table.Columns, func(c rowstore.Column) bool { return c.Name == rv.mapping.ID && c.Is("number") })
 	if i < 0 || rv.cleaned || rv.mapping.Delivered == "delete" || !rv.table.LeadsIndex(rv.mapping.ID) || rv.evidence.outOfOrder(rv.mapping.ID, rv.table.AutoIncrement()) != "" {
@@ -40,9 +39,9 @@ func (rv *review) findGaps() {
 	}
 }
 
-// reserved is how many ids may be missing among so many rows though nothing was deleted. MySQL
-// takes them in blocks for an INSERT ... SELECT, each twice as large as the last: fewer are left
-// over than rows were written. Of the first block that is seen, most rows may be out of sight.
+// reserved returns how many IDs can be missing without a deletion. For INSERT ... SELECT, MySQL
+// allocates blocks of doubling size, so it skips fewer IDs than it inserts rows. Most of the
+// oldest block can be outside the sample.
 func (rv *review) reserved(rows int64) int64 {
 	const largest = 1<<16 - 1
 	switch {
@@ -54,8 +53,8 @@ func (rv *review) reserved(rows int64) int64 {
 	return rows
 }
 
-// takes reports whether a condition is about a column and lets through those of its rows that
-// have a word: it names that, or leaves out others.
+// selects reports whether a condition refers to a column and accepts a value, by naming it or by
+// excluding other values.
 func selects(condition, column, word string) bool {
 	text, name := strings.ToLower(condition), regexp.QuoteMeta(strings.ToLower(column))
 	names := strings.Contains(text, strings.ToLower(word)) || word == "false" && strings.Contains(text, "0")
@@ -63,9 +62,7 @@ func selects(condition, column, word string) bool {
 	return strings.Contains(text, strings.ToLower(column)) && names != not.MatchString(text)
 }
 
-// findIndex looks for one by which the next events are found: it begins with what says that
-// they are to be sent, or has no others. One that is in their order alone leads over all that
-// were ever sent.
+// findIndex reports the lack of an index that begins with the marker or covers only pending rows.
 func (rv *review) findIndex() {
 	t := rv.mapping
 	marker, pending := rv.evidence.marker()
@@ -94,8 +91,8 @@ func (rv *review) findIndex() {
 	rv.add("no-index", "no index selects the pending rows, so every poll scans the whole table", evidence, fix)
 }
 
-// concurrently keeps an index from being in the way of writers while it is made. PostgreSQL
-// refuses it for a table that is partitioned.
+// concurrently returns the option that builds an index without blocking writes. PostgreSQL does not
+// allow it for a partitioned table.
 func (rv *review) concurrently() string {
 	if rv.db.Dialect == outrider.Postgres && rv.table.Kind == "table" {
 		return "concurrently "
@@ -108,13 +105,13 @@ func (rv *review) indexName(end string) string {
 	return rv.db.Quote(strings.NewReplacer(".", "_", `"`, "", "`", "").Replace(rv.table.Name) + end)
 }
 
-// findJobs looks for what removes rows: triggers and scheduled statements.
+// findJobs reports triggers and scheduled statements that delete rows.
 func (rv *review) findJobs() error {
 	jobs, err := rv.table.Jobs()
 	if err != nil {
 		return err
 	}
-	// Only a statement that deletes from the table, not one that speaks of it.
+	// Only a statement that deletes from the table, not one that mentions it.
 	removes := regexp.MustCompile("(?i)\\b(?:delete\\s+(?:\\w+\\s+){0,2}from|truncate(?:\\s+table)?)\\s+(?:only\\s+)?[\\w\"`.]*\\b" + regexp.QuoteMeta(rv.table.BareName) + `\b`)
 	marker, _ := rv.evidence.marker()
 	for _, job := range jobs {
@@ -134,7 +131,7 @@ func (rv *review) findJobs() error {
 	return nil
 }
 
-// findConstraints looks at what stands in the way of partitions, and of deleting.
+// findConstraints reports constraints that interfere with partitioning or deletion.
 func (rv *review) findConstraints() error {
 	for _, x := range rv.table.Indexes {
 		if x.Unique && !x.Primary && rv.table.Kind == "table" {

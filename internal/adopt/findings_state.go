@@ -20,7 +20,7 @@ const overtakenAfter = 3600
 func (rv *review) findAbandoned() {
 	t := rv.mapping
 	stale := rv.staleCondition()
-	if stale == "" || len(rv.report.Questions()) > 0 ||
+	if stale == "" || t.Where != "" || rv.report.asksForMarker() || rv.report.asks("where") || t.Status != nil && (t.Status.Pending == "" || t.Status.Published == "") ||
 		rv.evidence.configured && rv.db.Number(`select count(*) from (select 1 as x from outbox_row_exceptions limit 1) s`) > 0 { // the relay's own failures look the same
 		return
 	}
@@ -33,7 +33,7 @@ func (rv *review) findAbandoned() {
 	if n == 0 {
 		return
 	}
-	fix := fmt.Sprintf("to keep them back, add abandoned to except after you run: alter table %s add column abandoned boolean; update %[1]s set abandoned = true where %s", rv.table.Quoted, where)
+	fix := "to keep them back, add the condition of your publisher's query as where"
 	if s := t.Status; s != nil && s.Failed != "" {
 		fix = fmt.Sprintf("to keep them back, run: update %s set %s = %s where %s", rv.table.Quoted, rv.db.Quote(s.Column), rv.evidence.statusLiteral(s.Failed), where)
 	}
@@ -83,8 +83,8 @@ func (rv *review) insertOnlyAdvice() string {
 	return "if the table is insert-only, add " + mode + " to the source and remove delivered (see docs/guides/capture.md); if your publisher deletes sent rows, set delivered: delete"
 }
 
-// findHistory tells of rows that may have been delivered, where nothing says so. Once a relay
-// has noted what it delivers, that does.
+// findHistory reports existing rows in a table that does not record delivery, unless a relay has
+// already recorded deliveries in its own table.
 func (rv *review) findHistory(rows int64) {
 	t := rv.mapping
 	if rv.report.asksForMarker() || t.Status != nil || t.PublishedAt != "" || t.Delivered == "delete" || rows == 0 ||
@@ -99,10 +99,10 @@ func (rv *review) findHistory(rows int64) {
 		"map the column that records delivery as status or published_at; if there is none, delete the delivered rows before starting the relay")
 }
 
-// findExcept looks for keepers that the mapping does not go by.
+// findExcept reports exclusions that the mapping does not list.
 func (rv *review) findExcept() {
 	for _, k := range rv.exclusions {
-		// One may have been made of it, as the fix does.
+		// The fix adds a generated column with this prefix.
 		if slices.ContainsFunc(rv.mapping.Except, func(name string) bool { return strings.HasPrefix(name, k.Name) }) {
 			continue
 		}
@@ -118,8 +118,7 @@ func (rv *review) findExcept() {
 	}
 }
 
-// findStuck looks for rows that somebody has had in hand for long. Where nobody wrote since
-// when, it was not before they were made.
+// findStuck reports rows that were claimed long ago. Without a claim time, it uses the creation time.
 func (rv *review) findStuck() {
 	t := rv.mapping
 	if t.Status == nil || t.Status.Publishing == "" {
@@ -142,7 +141,7 @@ func (rv *review) findStuck() {
 	tell("case when "+unknown+" then "+rv.evidence.age(t.CreatedAt)+" end", 600, "in status "+t.Status.Publishing+" with no "+t.ClaimedAt+", created more than ten minutes ago", "the relay does not recover a row that has no claim time; "+back+" and "+unknown)
 }
 
-// countClaimed counts the rows in hand for which an age is greater than so many seconds.
+// countClaimed counts the claimed rows whose age exceeds a number of seconds.
 func (rv *review) countClaimed(age string, long int) (n int64, among string) {
 	s := rv.mapping.Status
 	publishing := rv.db.Literal(rv.evidence.storedValue(s.Publishing))
@@ -153,7 +152,7 @@ func (rv *review) countClaimed(age string, long int) (n int64, among string) {
 	return rv.db.Number(fmt.Sprintf("select count(*) from %s where age > %d", from, long)), among
 }
 
-// findStaleClaims looks for rows that a column says somebody has in hand, though he has died.
+// findStaleClaims reports rows that an old claim in an except column holds back.
 func (rv *review) findStaleClaims() {
 	for _, k := range rv.exclusions {
 		if !k.claim || !slices.Contains(rv.mapping.Except, k.Name) || !rv.table.CanHoldTime(k.Column) {
@@ -190,7 +189,7 @@ func (rv *review) findAmbiguousFailed() {
 	}
 }
 
-// findUnknownValues looks for rows in a state that the mapping has no word for.
+// findUnknownValues reports status values that the mapping does not name.
 func (rv *review) findUnknownValues() error {
 	s := rv.mapping.Status
 	if s == nil {

@@ -26,7 +26,7 @@ func newInference(r *Report) *inference {
 		used[name] = true
 	}
 	return &inference{subject: e.subject, evidence: e, picker: newPicker(e, used), report: r,
-		draft: &draft{report: r, facts: &r.facts, reasons: r.facts.clone().Why}}
+		draft: &draft{report: r, facts: &r.facts, reasons: r.facts.clone().Why, considered: map[string][]string{}}}
 }
 
 // run infers the roles in an order that lets the most distinctive ones pick their columns first.
@@ -46,6 +46,7 @@ func (in *inference) run() {
 	in.inferPayload()
 	in.take("content_type", "", contentTypeRole, ofType(isText))
 	in.take("headers", "JSON object of message headers", headersRole, in.picker.asHeaders)
+	in.inferTraceContext()
 	in.inferCreationTime()
 	in.inferState()
 	in.inferEntity()
@@ -62,9 +63,13 @@ func (in *inference) run() {
 	in.takeWritten("version", "optimistic lock; the relay increments it with each update", versionRole, func(c rowstore.Column) bool {
 		return isNumber(c) && !strings.HasPrefix(plain(c.Name), "event") && !strings.HasPrefix(plain(c.Name), "message")
 	})
-	in.inferUnordered()
 	in.askForTaskState()
+	if in.report.HasMessages() || in.report.Tasks {
+		in.askForDelivered()
+	}
 	in.inferTimes()
+	in.report.Columns = accountForColumns(in.evidence, in.draft)
+	in.inferUnordered()
 	in.draft.sortQuestions()
 }
 
@@ -82,7 +87,13 @@ func (in *inference) take(key, why string, r role, weigh weigher) {
 	if !in.draft.open(key) {
 		return
 	}
-	if c := in.picker.pick(r, weigh); c != nil {
+	read := func(c rowstore.Column) int {
+		if key != "created_at" && !in.draft.facts.selects(c.Name) {
+			return contradicts
+		}
+		return weigh(c)
+	}
+	if c := in.picker.pick(r, read); c != nil {
 		in.set(key, c.Name, r.qualify(c.Name, why))
 	}
 }
@@ -172,10 +183,6 @@ func (in *inference) inferState() {
 	}
 	in.inferExcept(t.Status != nil && t.Status.Failed != "" && !status.failedAssumed)
 	status.askForHiddenState()
-	if t.Status == nil && t.PublishedAt == "" && !in.report.asksForMarker() && in.draft.open("delivered") {
-		t.Delivered = "note"
-		in.draft.explain("delivered", "no column records delivery, so the relay stores delivered ids in its own table; use delete to remove delivered rows instead")
-	}
 }
 
 func (in *inference) inferExcept(statusFails bool) {

@@ -75,6 +75,8 @@ func (si *statusInference) inferFlag(c rowstore.Column, first string, values []s
 		s.Pending, s.Published, why = s.Published, s.Pending, "a flag that marks pending rows"
 	case initial == "true", initial == "1", initial == "b'1'":
 		s.Pending, s.Published, why = "", "", "the flag is set by default, so its meaning is unclear"
+	case isNumber(c) && statusRole.names(c.Name) && !slices.Contains(values, s.Published):
+		remarks["published"] = "assumed: the usual value of a flag"
 	case c.Is("truth") && si.table.HasNull(c.Name) && !slices.Contains(values, "false") && initial != "false" && initial != "0":
 		s.Pending, why = "", why+"; some rows are NULL and none is false"
 		remarks["pending"] = si.proposePending(s, []string{`"NULL"`}, times)
@@ -112,7 +114,7 @@ func (si *statusInference) inferCodes(c rowstore.Column, first string, values []
 	if s.Pending != "" && s.Published == "" {
 		si.proposePublished(s, remarks)
 	}
-	si.setStatus(s, "values found: "+strings.Join(values, ", ")+"; verify their meaning, and add publishing and failed if the application uses them", remarks)
+	si.setStatus(s, "values found: "+showValues(values)+"; verify their meaning, and add publishing and failed if the application uses them", remarks)
 }
 
 // proposePublished takes the value that most rows end with, if newer rows are pending.

@@ -5,18 +5,23 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
 var (
-	// entityID is the id of something else: order_id, websiteId.
+	// entityID matches the ID of another entity: order_id, websiteId.
 	entityID = regexp.MustCompile(`^(.+?)(?:_id|_ID|Id)$`)
-	// keyForm is what else people call such a thing by: shipment_ref, invoiceNo.
+	// keyForm matches other references to an entity: shipment_ref, invoiceNo.
 	keyForm = regexp.MustCompile(`_(?i:id|uuid|ref|reference|no|nr|num|number|key|code)$|[a-z](?:Id|ID|Uuid|UUID|Ref|Reference|No|Nr|Num|Number|Key|Code)$`)
-	// passing are ids of what happens to an event, not of what it is of.
+	// contextID matches IDs that describe an event's context instead of its entity.
 	contextID = regexp.MustCompile(`(?i)event|message|correlation|causation|conversation|trace|span|transaction|request|session|tenant|schema|parent|process|instance|worker|workflow|job|batch|lock|claim`)
-	// outcome is in the names of texts that are written when a row was worked on.
+	// deliveryID matches the IDs of an event or of its delivery, which cannot group events.
+	deliveryID = regexp.MustCompile(`(?i)event|message|causation|trace|span|request|instance|worker|owner|status|http`)
+	// traceparentValue matches a W3C trace context.
+	traceparentValue = regexp.MustCompile(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
+	// outcome matches the names of columns that record the outcome of an attempt.
 	outcome = regexp.MustCompile(`(?i)err|fail|result|reason|note|comment|log|trace`)
 )
 
@@ -44,8 +49,7 @@ func (in *inference) inferLargeObjects() {
 	}
 }
 
-// inferEntity takes for what an event is of the one id of something else that there is, where
-// no column is called so.
+// inferEntity maps the only column that refers to another entity as the subject of a task.
 func (in *inference) inferEntity() {
 	t := in.mapping
 	if t.AggregateID != "" || t.Key != "" || t.Unordered || !in.draft.open("aggregate_id") {
@@ -67,7 +71,7 @@ func (in *inference) inferEntity() {
 		why = "the only unique column that refers to another entity"
 		found = slices.DeleteFunc(found, func(c rowstore.Column) bool { return !c.Unique })
 	}
-	if len(found) != 1 {
+	if len(found) != 1 || in.report.HasMessages() && !in.report.Tasks { // only the publisher knows its message key
 		return
 	}
 	in.set("aggregate_id", found[0].Name, why)
@@ -123,7 +127,7 @@ func (in *inference) inferSubject() {
 			in.set("aggregate_type", c.Name, typeComment)
 		}
 	}
-	if in.take("aggregate_id", idComment, aggregateIDRole, ofType(isScalar)); t.AggregateID == "" && in.draft.open("aggregate_id") {
+	if in.take("aggregate_id", idComment, aggregateIDRole, in.picker.asEntityID); t.AggregateID == "" && in.draft.open("aggregate_id") {
 		if c := in.picker.find(func(c rowstore.Column) bool { return !c.Unique }, "partitionkey", "outboxid"); c != nil {
 			in.set("aggregate_id", c.Name, idComment)
 		}
@@ -135,16 +139,47 @@ func (in *inference) inferSubject() {
 // inferUnordered disables ordering in a mapping without a key.
 func (in *inference) inferUnordered() {
 	t, r := in.mapping, in.report
-	if t.AggregateID != "" || t.Key != "" || r.asks("key") {
+	if (t.AggregateID != "" || t.Key != "") && !slices.Contains(in.draft.facts.None, "key") || r.asks("key") {
 		return
 	}
-	if t.Unordered = true; in.draft.open("order") {
-		t.Order = nil
+	t.Unordered, t.Order = true, slices.Clone(in.draft.facts.Table.Order)
+	in.draft.explain("unordered", "messages have no key; the oldest rows go first, but order is not guaranteed")
+	if r.HasMessages() && !r.Tasks && in.draft.open("key") && !in.draft.facts.Table.Unordered {
+		r.Finding = append(r.Finding, Finding{"no-key", "messages are sent without a key, and their order is not guaranteed", "no column or payload member looks like a key",
+			`if your publisher sets a key, replace unordered with key: COLUMN or key: {sql: "..."}`})
 	}
-	in.draft.explain("unordered", "events may be delivered in any order: no ordering key was recognized")
-	if r.HasMessages() && !r.Tasks && in.draft.open("key") {
-		r.Finding = append(r.Finding, Finding{"no-key", "messages are sent without a key and in any order", "no column was recognized as the ordering key",
-			"if your publisher sets a key, replace unordered with key: COLUMN; for a field of the payload, add a generated column"})
+}
+
+// inferTraceContext sends the columns that hold a W3C trace context as its headers.
+func (in *inference) inferTraceContext() {
+	t := in.mapping
+	if !in.draft.open("header_columns") {
+		return
+	}
+	for _, c := range in.picker.unused() {
+		name := plain(c.Name)
+		switch {
+		case !isText(c), !in.draft.facts.selects(c.Name):
+			continue
+		case in.table.AllMatch(c, traceparentValue):
+			name = "traceparent"
+		case (strings.Contains(name, "trac") || strings.Contains(name, "otel")) && slices.ContainsFunc(in.table.Documents(c), func(d sample.Document) bool { return d.Text("traceparent") != "" }):
+			if t.Headers == "" {
+				in.set("headers", c.Name, "JSON object with the trace context")
+			} else {
+				t.HeaderColumns, in.picker.used[c.Name] = append(t.HeaderColumns, "traceparent="+rowstore.SQL(in.table.MemberSQL(c, "traceparent"))), true
+			}
+			continue
+		case name != "traceparent" && name != "tracestate" && name != "baggage":
+			continue
+		}
+		if slices.ContainsFunc(t.HeaderColumns, func(header string) bool { return header == name || strings.HasPrefix(header, name+"=") }) {
+			continue
+		}
+		if c.Name != name {
+			name += "=" + c.Name
+		}
+		t.HeaderColumns, in.picker.used[c.Name] = append(t.HeaderColumns, name), true
 	}
 }
 
@@ -162,8 +197,21 @@ func (in *inference) inferPayload() {
 }
 
 func (in *inference) askForPayload(doubt string, columns []rowstore.Column) {
-	in.draft.ask(Question{Key: "payload", Text: "What does your publisher send as the message body?", Evidence: []string{doubt},
-		Choices: append(columnChoices(columns), Choice{Answer: None, Label: "send empty messages"})})
+	q := Question{Key: "payload", Text: "What does your publisher send as the message body?", Evidence: []string{doubt}, Choices: columnChoices(columns)}
+	var members []string
+	for _, c := range in.picker.unused() {
+		if (isText(c) || isNumber(c) || c.Is("uuid")) && memberName.MatchString(c.Name) && !in.neverWritten(c) && !nameHas(c.Name, "status", "time", "error", "retry", "attempt") {
+			members = append(members, "'"+c.Name+"', "+in.db.Identifier(c.Name))
+		}
+	}
+	if function := "json_object("; len(members) > 0 {
+		if in.db.Dialect == outrider.Postgres {
+			function = "json_build_object("
+		}
+		q.Choices = append(q.Choices, Choice{Answer: yamlValue(rowstore.SQL(function + strings.Join(members, ", ") + ")")), Label: "an object of the remaining columns"})
+	}
+	q.Choices = append(q.Choices, Choice{Answer: None, Label: "send empty messages"})
+	in.draft.ask(q, columns...)
 }
 
 // inferRemainingPayload runs after the other roles are assigned, if no payload was recognized.

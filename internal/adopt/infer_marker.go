@@ -72,9 +72,15 @@ const deliveryTimeComment = "the relay writes the delivery time"
 func (si *statusInference) askForMarker(key, doubt string, columns []rowstore.Column) {
 	r := si.draft.report
 	r.Finding = append(r.Finding, Finding{"ambiguous-state", "cannot determine which column marks an event as delivered", doubt,
-		"set status.column or published_at to the column that your publisher updates; if it updates none, remove both status and published_at"})
-	si.draft.ask(Question{Key: key, Text: "Which column does your publisher update when it has sent a row?", Evidence: []string{doubt},
-		Choices: append(columnChoices(columns), Choice{Answer: None, Label: "none of these"})})
+		"set status.column or published_at to the column that your publisher updates, or to none"})
+	q := Question{Key: key, Text: "Which column does your publisher update when it has sent a row?", Evidence: []string{doubt},
+		Choices: append(columnChoices(columns), Choice{Answer: None, Label: "none of these"})}
+	for _, c := range columns {
+		if len(si.table.Rows) > 0 {
+			q.Evidence = append(q.Evidence, c.Name+": "+summarize(si.table.Rows, c)+si.table.Scope())
+		}
+	}
+	si.draft.ask(q, columns...)
 }
 
 // askForHiddenState refuses to treat a table as insert-only while a column may record delivery.
@@ -100,7 +106,7 @@ func (si *statusInference) askForHiddenState() {
 	key, doubt := keyFor(columns[0]), alternatives(columns)+" may record delivery"
 	si.askForMarker(key, doubt, slices.DeleteFunc(columns, func(c rowstore.Column) bool { return keyFor(c) != key }))
 	if key == "status.column" {
-		si.askForValues(&rowstore.Status{Column: columns[0].Name})
+		si.askForValues(&rowstore.Status{Column: columns[0].Name}, nil)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
+const unseenValue = "assumed: no row has this value yet"
+
 // retryValues returns the status values, other than s.Pending, whose rows wait for a retry.
 func (si *statusInference) retryValues(s *rowstore.Status, values []string) (retries []string) {
 	for _, value := range values {
@@ -61,51 +63,50 @@ func (si *statusInference) proposePending(s *rowstore.Status, values []string, t
 	return "the only remaining value, found only in the newest rows; verify that these rows should be sent"
 }
 
-// inferValues finds the table's words: they are the library's, or among those of the type, of
-// a check and of a sample.
+// inferValues maps the status values, from the column's type, its checks and the sample.
 func (si *statusInference) inferValues(c rowstore.Column, times []rowstore.Column) {
-	there, all := slices.Clone(c.Words), true // whether there can be no others
-	if len(there) == 0 {
+	values, all := slices.Clone(c.Words), true // all: the definition allows no other values
+	if len(values) == 0 {
 		checked := si.table.CheckValues(c.Name)
-		there, all = si.table.FrequentValues(c.Name), len(checked) > 0
-		for _, word := range checked {
-			if !slices.Contains(there, word) {
-				there = append(there, word)
+		values, all = si.table.FrequentValues(c.Name), len(checked) > 0
+		for _, value := range checked {
+			if !slices.Contains(values, value) {
+				values = append(values, value)
 			}
 		}
 	}
 	first := si.table.DefaultValue(c.Name)
-	waits := func(word string) bool { return word == "0" || word == "false" || stateOf(word) == "pending" }
-	if first == "" && !slices.ContainsFunc(there, waits) && si.table.HasNull(c.Name) {
-		there = append(there, `"NULL"`) // as the mapping has it
+	waits := func(value string) bool { return value == "0" || value == "false" || stateOf(value) == "pending" }
+	if first == "" && !slices.ContainsFunc(values, waits) && si.table.HasNull(c.Name) {
+		values = append(values, `"NULL"`) // as a mapping spells it
 	}
 	if c.Is("truth") || c.Is("number") {
-		si.inferCodes(c, first, there, times)
+		si.inferCodes(c, first, values, times)
 		return
 	}
-	if si.inferFlag(c, first, there, times) {
+	if si.inferFlag(c, first, values, times) {
 		return
 	}
 	s := si.knownStatus(c.Name)
-	assignValues(s, first, there)
+	assignValues(s, first, values)
 	remarks := map[string]string{}
-	if s.Pending != "" && !slices.Contains(there, s.Pending) {
+	if s.Pending != "" && !slices.Contains(values, s.Pending) {
 		remarks["pending"] = "the column default"
 	}
 	if s.Published == "" {
 		si.decode(s, times, remarks)
 	}
-	si.mapping.AlsoPending = si.retryValues(s, there)
-	si.proposeRetriedFailures(s, there)
+	si.mapping.AlsoPending = si.retryValues(s, values)
+	si.proposeRetriedFailures(s, values)
 	if s.Pending == "" {
-		remarks["pending"] = si.proposePending(s, there, times)
+		remarks["pending"] = si.proposePending(s, values, times)
 	}
-	why := "values found: " + strings.Join(there, ", ")
-	if len(there) == 0 {
+	why := "values found: " + showValues(values)
+	if len(values) == 0 {
 		why = "no values found; verify the values below against the application"
 	}
 	if !all {
-		si.assumeValues(s, c.Length, there, remarks)
+		si.assumeValues(s, c.Length, values, remarks)
 		if s.Failed == "" {
 			why += "; add failed if the application has a status for permanent failures"
 		}
@@ -116,22 +117,22 @@ func (si *statusInference) inferValues(c rowstore.Column, times []rowstore.Colum
 	si.setStatus(s, why, remarks)
 }
 
-// assumeValues takes the usual words for states that no row has yet, so that the relay can write
-// them. It takes none where rows have a word that nobody knows: that may be the one.
-func (si *statusInference) assumeValues(s *rowstore.Status, length int, there []string, remarks map[string]string) {
+// assumeValues uses the usual values for states that no row has yet. It assumes no required value
+// if rows have an unrecognized one, which may be the real value.
+func (si *statusInference) assumeValues(s *rowstore.Status, length int, values []string, remarks map[string]string) {
 	like := cmp.Or(s.Published, s.Pending, s.Publishing, s.Failed)
 	guess := func(to *string, state string) {
 		if *to != "" {
 			return
 		}
 		if *to = usualValue(state, like, length); *to != "" {
-			remarks[state] = "assumed: no row has this value yet"
+			remarks[state] = unseenValue
 		}
 	}
-	strange := func(word string) bool {
-		return stateOf(word) == "" && word != s.Pending && !slices.Contains(si.mapping.AlsoPending, word) && !slices.Contains(heldBack, plain(word))
+	strange := func(value string) bool {
+		return stateOf(value) == "" && value != s.Pending && !slices.Contains(si.mapping.AlsoPending, value) && !slices.Contains(heldBack, plain(value))
 	}
-	if !slices.ContainsFunc(there, strange) {
+	if !slices.ContainsFunc(values, strange) {
 		guess(&s.Pending, "pending")
 		guess(&s.Published, "published")
 		if si.failsByStatus() && !slices.ContainsFunc(si.mapping.AlsoPending, isFailure) {
@@ -139,20 +140,20 @@ func (si *statusInference) assumeValues(s *rowstore.Status, length int, there []
 			si.failedAssumed = remarks["failed"] != "" && !si.draft.facts.knows("status.failed")
 		}
 	}
-	if si.recordsClaims(s, len(there) == 0) {
+	if si.recordsClaims(s, len(values) == 0) {
 		guess(&s.Publishing, "publishing")
 	}
 }
 
-// failsByStatus reports whether failures may have a word: a truth beside it would tell of them.
+// failsByStatus reports whether failures may have a status value instead of a boolean column.
 func (si *statusInference) failsByStatus() bool {
 	return !slices.ContainsFunc(si.table.Columns, func(c rowstore.Column) bool {
 		return c.Is("truth") && slices.Contains(givenUp, strings.TrimPrefix(plain(c.Name), "is"))
 	})
 }
 
-// recordsClaims reports whether rows are taken in hand: then there is a word for it, though none
-// may have it now. A time alone says so only as long as no row tells otherwise.
+// recordsClaims reports whether the publisher claims rows, and thus has a status value for that.
+// A claim time alone counts only if no status values are known.
 func (si *statusInference) recordsClaims(s *rowstore.Status, empty bool) bool {
 	return slices.ContainsFunc(si.table.Columns, func(c rowstore.Column) bool {
 		name := plain(c.Name)
@@ -190,16 +191,7 @@ func (si *statusInference) setStatus(s *rowstore.Status, why string, remarks map
 		si.draft.explain("status", why)
 	}
 	si.mapping.Status = s
-	si.askForValues(s)
-}
-
-func (si *statusInference) askForValues(s *rowstore.Status) {
-	if s.Pending == "" {
-		si.draft.ask(Question{Key: "status.pending", Text: "Which status do rows have while they wait to be sent?"})
-	}
-	if s.Published == "" {
-		si.draft.ask(Question{Key: "status.published", Text: "Which status does your publisher set when it has sent a row?"})
-	}
+	si.askForValues(s, remarks)
 }
 
 // knownStatus returns a copy of the status values among the facts.

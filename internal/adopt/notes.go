@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// notes say what is kept beside the table, what keeps two from sending an event, and what has
-// to be as it was for the outcome to be written.
+// notes describe the state that the relay stores outside the table, and how it fences its writes.
 func (rv *review) notes() []string {
 	t := rv.mapping
 	if rv.report.Tasks {
@@ -47,7 +46,7 @@ func (rv *review) discardNote() []string {
 		"If the column accepts another value, map it as status.discarded."}
 }
 
-// taskNotes are notes for package task.
+// taskNotes describe how a worker claims rows and records results.
 func (rv *review) taskNotes() []string {
 	t := rv.mapping
 	note := "Claims are not renewed, so a task must finish within stuck_after."

@@ -15,7 +15,7 @@ var (
 	eventIDRole       = role{clear: "event id, event uuid; message id; uuid", fillers: "domain"}
 	idempotencyRole   = role{clear: "idempotency key, idempotency id"}
 	aggregateTypeRole = role{clear: "aggregate type; aggregate name, aggregate kind, aggregate class; resource type, stream type", vague: "aggregate, domain, domain type"}
-	aggregateIDRole   = role{clear: "aggregate id, aggregate uuid, aggregate key; stream id, resource id, resource key, resource uuid", fillers: "resource"}
+	aggregateIDRole   = role{clear: "aggregate id, aggregate uuid, aggregate key; stream id, resource id, resource key, resource uuid", vague: "aggregate", fillers: "resource"}
 	keyRole           = role{clear: "partition key, broker key; key; group key, message group id", fillers: "broker topic"}
 	typeRole          = role{
 		clear: "event type; message type; type; event name, message name, payload type, task type, task name; kind; name; class; action",
@@ -23,7 +23,7 @@ var (
 	}
 	payloadRole     = role{clear: "payload; body, data, content, json; args, envelope", vague: "message, event, value, detail", fillers: "json text data body content domain task broker"}
 	contentTypeRole = role{clear: "content type, media type", fillers: "payload data body"}
-	headersRole     = role{clear: "header; metadata; properties", fillers: "json bag data broker"}
+	headersRole     = role{clear: "header; metadata; properties", fillers: "json bag data payload broker"}
 	createdRole     = role{clear: "create; occur; time", fillers: "time"}
 	availableRole   = role{
 		clear:   "available, schedule, not before, delay until, send after, run after, start after; send time; lock until; enqueue time, run time",
@@ -103,7 +103,7 @@ func (p *picker) asLabel(c rowstore.Column) int {
 	switch {
 	case isNumber(c): // an enumeration stored by position
 		return -tieBreak
-	case !isText(c), p.evidence.holdsDocuments(c):
+	case !isText(c), p.evidence.holdsDocuments(c), p.table.AllMatch(c, uuidValue):
 		return contradicts
 	case !c.Unique && !strings.HasSuffix(plain(c.Name), "name") && (len(c.Words) > 0 || p.table.AllMatch(c, labelValue)):
 		return supports
@@ -179,8 +179,19 @@ func (p *picker) isRetryTime(c rowstore.Column) bool {
 
 // asKey rejects a unique key if there is an aggregate, whose events it would leave unordered.
 func (p *picker) asKey(c rowstore.Column) int {
-	if !isScalar(c) || c.Unique && p.mapping.AggregateID != "" {
+	if !isScalar(c) || c.Unique && p.mapping.AggregateID != "" || p.evidence.holdsDocuments(c) {
 		return contradicts
+	}
+	return 0
+}
+
+// asEntityID lets UUIDs confirm a name such as aggregate_root.
+func (p *picker) asEntityID(c rowstore.Column) int {
+	switch {
+	case !isScalar(c), p.evidence.holdsDocuments(c):
+		return contradicts
+	case c.Is("uuid"), p.table.AllMatch(c, uuidValue):
+		return supports
 	}
 	return 0
 }

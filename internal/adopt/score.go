@@ -30,8 +30,7 @@ type role struct {
 // weigher scores a column's type, default, indexes and sampled values.
 type weigher func(rowstore.Column) int
 
-// find is the first column that bears one of some names and is of a kind that serves. An ending
-// _utc says what zone it is in, not what it is.
+// find picks the first column that has one of the names and a suitable type. It ignores the suffix utc.
 func (p *picker) find(serves func(rowstore.Column) bool, names ...string) *rowstore.Column {
 	for _, name := range names {
 		if c := p.first(func(c rowstore.Column) bool {
@@ -43,7 +42,7 @@ func (p *picker) find(serves func(rowstore.Column) bool, names ...string) *rowst
 	return nil
 }
 
-// first is the first column that serves, of those that are nothing else.
+// first picks the first unused column that matches.
 func (p *picker) first(serves func(rowstore.Column) bool) *rowstore.Column {
 	for i := range p.table.Columns {
 		c := &p.table.Columns[i]
@@ -71,7 +70,7 @@ func alternatives(columns []rowstore.Column) string {
 	return strings.Join(names, " or ")
 }
 
-// ofType is evidence that considers only the type.
+// ofType returns a weigher that considers only the type.
 func ofType(fits func(rowstore.Column) bool) weigher {
 	return func(c rowstore.Column) int {
 		if fits(c) {

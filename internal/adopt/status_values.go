@@ -8,8 +8,8 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// What people call an event that is not to be sent: givenUp one that has failed for good, heldBack
-// any other, until somebody has looked or for ever. A column has one as it is, with is_ or with _at.
+// Names for rows that must not be sent: givenUp after a permanent failure, heldBack for any other
+// reason. They occur as status values, and in column names with is_ or _at.
 var (
 	givenUp  = []string{"blocked", "dead", "deadletter", "deadlettered", "failed", "givenup", "abandoned", "rejected", "poison", "poisoned", "quarantined"}
 	heldBack = []string{"parked", "paused", "suspended", "onhold", "disabled", "cancelled", "canceled", "discarded", "ignored", "skipped", "expired", "archived", "deleted"}
@@ -41,7 +41,7 @@ var statusVocabulary = synonyms(
 	"filler send publish process dispatch delivery relay in letter lettered permanent permanently event message outbox status kafka broker mq",
 )
 
-// words are the usual values of each state, in order of preference.
+// usualValues are the common values of each state, in order of preference.
 var usualValues = map[string][]string{
 	"pending":    {"pending", "new"},
 	"publishing": {"publishing", "sending", "locked"},
@@ -90,33 +90,33 @@ func stateOf(value string) string {
 	return ""
 }
 
-// usual is the word that most people have for a state, of those that fit, spelled like another
-// of the table; "": none fits.
+// usualValue returns the most common value for a state that fits the length, in the letter case of
+// another value, or "".
 func usualValue(state, like string, length int) string {
-	for _, word := range usualValues[state] {
+	for _, value := range usualValues[state] {
 		switch {
-		case length > 0 && len(word) > length:
+		case length > 0 && len(value) > length:
 		case like == strings.ToUpper(like):
-			return strings.ToUpper(word)
+			return strings.ToUpper(value)
 		case like[:1] == strings.ToLower(like[:1]):
-			return word
+			return value
 		default:
-			return strings.ToUpper(word[:1]) + word[1:]
+			return strings.ToUpper(value[:1]) + value[1:]
 		}
 	}
 	return ""
 }
 
-// place finds the word for each state among those that are there. first is what a new row has,
-// which waits to be sent unless its name says something else.
-func assignValues(s *rowstore.Status, first string, there []string) {
+// assignValues assigns the existing values to states. first is the column's default, which is
+// pending unless its name denotes another state.
+func assignValues(s *rowstore.Status, first string, values []string) {
 	if s.Pending == "" && stateOf(first) == "pending" {
 		s.Pending = first
 	}
 	to := map[string]*string{"pending": &s.Pending, "publishing": &s.Publishing, "published": &s.Published, "failed": &s.Failed}
-	for _, word := range there {
-		if at := to[stateOf(word)]; at != nil && *at == "" {
-			*at = word
+	for _, value := range values {
+		if at := to[stateOf(value)]; at != nil && *at == "" {
+			*at = value
 		}
 	}
 	if s.Pending == "" && stateOf(first) == "" {

@@ -29,7 +29,7 @@ var vocabulary = synonyms(
 	"delivery", "processing", "completion finish", "pending unsent unpublished unprocessed undelivered",
 	"attempt attempts try tries", "attempted", "retry retries retried", "count cnt counter num number no times", "current total",
 	"error errors err exception", "fail failed failure failures", "reason cause", "last latest", "next",
-	"available visible", "schedule scheduled due", "after from", "until expires expire expiry expiration", "not", "before",
+	"available visible", "schedule scheduled due", "after from", "until expires expire expiry expiration deadline", "not", "before",
 	"delay delayed backoff", "run execute execution executions", "start started", "enqueue",
 	"lock locked lease leased", "claim claimed", "owner", "instance", "code", "version optlock",
 	// These words belong to no role, so a name that contains one is never a candidate.

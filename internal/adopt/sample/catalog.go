@@ -9,7 +9,7 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// check finds checks in the definition of a table.
+// check matches the check constraints in a CREATE TABLE statement.
 var check = regexp.MustCompile(`(?i)\bcheck\s*\((?:[^()]|\([^()]*\))*\)`)
 
 var (
@@ -18,14 +18,15 @@ var (
 	bareForm   = regexp.MustCompile(`^[\w -]+$`)
 )
 
-// literal is a text in the definition of a check, which MySQL escapes once more.
+// literal matches a string in a check constraint, whose quotes MySQL escapes.
 var literal = regexp.MustCompile(`'([^'\\]+)\\?'`)
 
-// CanHoldTime reports whether a column can hold one. SQLite has no type for them.
+// CanHoldTime reports whether a column can store a time. SQLite has no time type.
 func (t *Table) CanHoldTime(c rowstore.Column) bool {
 	return c.Is("time") || c.Is("number") || t.DB.Dialect == outrider.SQLite && c.Is("text")
 }
 
+// ColumnList returns the column names, separated by commas.
 func (t *Table) ColumnList() string {
 	var out []string
 	for _, c := range t.Columns {
@@ -34,7 +35,7 @@ func (t *Table) ColumnList() string {
 	return strings.Join(out, ", ")
 }
 
-// Default is what the database gives to a column.
+// Default returns the default expression of a column, or "".
 func (t *Table) Default(column string) string {
 	query := `select dflt_value from pragma_table_xinfo(` + t.DB.Literal(t.BareName) + `) where name = ` + t.DB.Literal(column)
 	switch t.DB.Dialect {
@@ -44,11 +45,11 @@ func (t *Table) Default(column string) string {
 	case outrider.MySQL:
 		query = `select column_default from information_schema.columns where table_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName) + ` and column_name = ` + t.DB.Literal(column)
 	}
-	values, _ := t.DB.Strings(query) // what cannot be looked at is no finding
+	values, _ := t.DB.Strings(query) // after an error, the default is unknown
 	return strings.Join(values, "")
 }
 
-// readKind finds out what it is: a table, one that is partitioned, or a view.
+// readKind sets Kind.
 func (t *Table) readKind() error {
 	query := `select type from sqlite_master where name = ` + t.DB.Literal(t.BareName)
 	switch t.DB.Dialect {
@@ -65,7 +66,7 @@ func (t *Table) readKind() error {
 	return err
 }
 
-// AutoIncrement are the columns that the database itself counts up. In SQLite that is the id alone.
+// AutoIncrement returns the columns whose values the database increments. In SQLite that is the rowid.
 func (t *Table) AutoIncrement() []string {
 	var query string
 	switch t.DB.Dialect {
@@ -80,7 +81,7 @@ func (t *Table) AutoIncrement() []string {
 		}
 		return nil
 	}
-	names, _ := t.DB.Strings(query) // without an answer names of columns tell
+	names, _ := t.DB.Strings(query) // after an error, the column names decide
 	return names
 }
 
@@ -100,7 +101,7 @@ func (t *Table) SequenceBlocks(column string) string {
 	return "sequence " + settings[0] + ", so writers can take values of " + column + " in blocks"
 }
 
-// Jobs are the triggers and scheduled statements that speak of the table, whosever they are.
+// Jobs returns the triggers and scheduled statements, in any schema, that mention the table.
 func (t *Table) Jobs() ([]string, error) {
 	name := t.DB.Literal("%" + t.BareName + "%")
 	switch t.DB.Dialect {
@@ -109,9 +110,9 @@ func (t *Table) Jobs() ([]string, error) {
 		if err != nil || t.DB.Number(`select count(*) from pg_class where oid = to_regclass('cron.job')`) == 0 {
 			return out, err
 		}
-		cron, _ := t.DB.Strings(`select command from cron.job`) // not for everybody to see
+		cron, _ := t.DB.Strings(`select command from cron.job`) // this needs a privilege
 		return append(out, cron...), nil
-	case outrider.MySQL: // another schema's has to name this one
+	case outrider.MySQL: // a statement in another schema must name this schema
 		return t.DB.Strings(`select concat('event ', event_name, ': ', event_definition) from information_schema.events
 				where event_definition like ` + name + ` and (event_schema = ` + t.Schema + ` or event_definition like concat('%', ` + t.Schema + `, '%'))
 			union all select concat('trigger ', trigger_name, ': ', action_statement) from information_schema.triggers
@@ -120,12 +121,12 @@ func (t *Table) Jobs() ([]string, error) {
 	return t.DB.Strings(`select sql from sqlite_master where type = 'trigger'`)
 }
 
-// checks are the definitions of the table's.
+// checks returns the definitions of the table's check constraints.
 func (t *Table) checks() ([]string, error) {
 	switch t.DB.Dialect {
 	case outrider.Postgres:
 		return t.DB.Strings(`select pg_get_constraintdef(oid) from pg_constraint where contype = 'c' and conrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) order by conname`)
-	case outrider.MySQL: // a name is the schema's, and in MariaDB the table's
+	case outrider.MySQL: // constraint names are unique per schema, and in MariaDB per table
 		return t.DB.Strings(`select check_clause from information_schema.check_constraints natural join information_schema.table_constraints
 			where constraint_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName) + ` order by constraint_name`)
 	}
@@ -136,6 +137,7 @@ func (t *Table) checks() ([]string, error) {
 	return check.FindAllString(strings.Join(tables, "\n"), -1), nil
 }
 
+// ForeignKeys describes the foreign keys from and to the table.
 func (t *Table) ForeignKeys() ([]string, error) {
 	name := t.DB.Literal(t.BareName)
 	switch t.DB.Dialect {
@@ -150,6 +152,7 @@ func (t *Table) ForeignKeys() ([]string, error) {
 	return t.DB.Strings(`select m.name || ' references ' || k."table" from sqlite_master m, pragma_foreign_key_list(m.name) k where m.type = 'table' and ` + name + ` in (m.name, k."table") order by 1`)
 }
 
+// IsJSON reports whether a column has a JSON type.
 func IsJSON(c rowstore.Column) bool { return strings.HasPrefix(strings.ToLower(c.Type), "json") }
 
 // Column returns the named column, or the zero Column.
@@ -160,7 +163,7 @@ func (t *Table) Column(name string) rowstore.Column {
 	return rowstore.Column{}
 }
 
-// DefaultValue is the word that a column has in a new row; "": none.
+// DefaultValue returns the default of a column if it is a constant, or "".
 func (t *Table) DefaultValue(column string) string {
 	value := t.Default(column)
 	if text := quotedForm.FindStringSubmatch(value); text != nil {
@@ -172,7 +175,7 @@ func (t *Table) DefaultValue(column string) string {
 	return ""
 }
 
-// CheckValues are what checks of the table let a column hold.
+// CheckValues returns the strings in the check constraints on a column.
 func (t *Table) CheckValues(column string) (words []string) {
 	checks, err := t.checks()
 	if err != nil {

@@ -29,20 +29,20 @@ func NewDB(ctx context.Context, pool *sql.DB, dialect outrider.Dialect) *DB {
 }
 
 const (
-	// MaxRows bounds what is read of the table at a time.
+	// MaxRows is the size of a sample.
 	MaxRows = 10_000
-	// Timeout is how long a query may take: the table is at work. After some that took longer
-	// it is left alone.
-	Timeout     = 5 * time.Second
+	// Timeout limits each query.
+	Timeout = 5 * time.Second
+	// MaxCanceled is the number of canceled queries after which the table is no longer read.
 	MaxCanceled = 3
 )
 
-// Quote is a name as the database takes it.
+// Quote quotes an identifier.
 func (d *DB) Quote(name string) string {
 	return sqldb.For(d.Dialect).Quote(name)
 }
 
-// QuoteTable is the same of a table's, with its schema if it has one.
+// QuoteTable quotes a table name, including its schema if any.
 func (d *DB) QuoteTable(name string) string {
 	if d.Dialect == outrider.SQLite { // CREATE INDEX takes the schema before the index name instead
 		_, table := sqldb.SplitName(name)
@@ -51,18 +51,18 @@ func (d *DB) QuoteTable(name string) string {
 	return sqldb.For(d.Dialect).QuoteTable(name)
 }
 
-// Literal is a literal.
+// Literal returns a text as a SQL literal.
 func (d *DB) Literal(s string) string {
 	return sqldb.For(d.Dialect).Literal(s)
 }
 
-// Query calls f with each row that a query finds. One that takes too long is ended, as if it
-// had found no more, and told of.
+// Query calls f for each row. A query that exceeds Timeout is canceled and counted in Canceled,
+// but returns no error.
 func (d *DB) Query(query string, f func(*sql.Rows) error) error {
 	if d.Canceled >= MaxCanceled && strings.Contains(query, "from "+d.table) {
 		return nil
 	}
-	if d.Dialect == outrider.MySQL { // its servers go on when nobody waits any more. MariaDB reads the first comment, MySQL the second
+	if d.Dialect == outrider.MySQL { // the server continues a query after the client cancels it. MariaDB reads the first comment, MySQL the second
 		query = strings.Replace(query, "select", fmt.Sprintf("/*M! set statement max_statement_time=%.0f for */ select /*+ max_execution_time(%d) */", Timeout.Seconds(), Timeout.Milliseconds()), 1)
 	}
 	began := time.Now()
@@ -97,14 +97,14 @@ func (d *DB) Strings(query string) (out []string, err error) {
 	return out, err
 }
 
-// Scalar reads a number, unless it is NULL or the query cannot be run.
+// Scalar returns a number. It reports false if the result is NULL or the query fails.
 func (d *DB) Scalar(query string) (int64, bool) {
 	var n sql.NullFloat64
 	err := d.Query(query, func(rows *sql.Rows) error { return rows.Scan(&n) })
 	return int64(n.Float64), err == nil && n.Valid
 }
 
-// Number is scalar for what cannot be looked at, and is no finding then: 0.
+// Number is like Scalar, but returns 0 for NULL and for a query that fails.
 func (d *DB) Number(query string) int64 {
 	n, _ := d.Scalar(query)
 	return n

@@ -11,11 +11,11 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// index is one of the table by which rows are found in order.
+// Index is an index that returns rows in order.
 type Index struct {
 	Name    string
 	Columns []string
-	Where   string // the condition of a partial one
+	Where   string // the condition of a partial index
 	Unique  bool
 	Primary bool
 }
@@ -59,7 +59,7 @@ func (t *Table) readIndexes() error {
 	})
 }
 
-// LeadsIndex reports whether an index has all rows in the order of a column.
+// LeadsIndex reports whether a column is the first of an index that is not partial.
 func (t *Table) LeadsIndex(column string) bool {
 	return slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.Where == "" && x.Columns[0] == column })
 }
@@ -69,6 +69,7 @@ func (t *Table) IsRowID(c rowstore.Column) bool {
 	return t.DB.Dialect == outrider.SQLite && c.Key && strings.EqualFold(c.Type, "integer") && !slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.Primary })
 }
 
+// Indexed reports whether an index contains a column or refers to it in its condition.
 func (t *Table) Indexed(c rowstore.Column) bool {
 	return slices.ContainsFunc(t.Indexes, func(x Index) bool { return slices.Contains(x.Columns, c.Name) }) || t.InPredicate(c)
 }

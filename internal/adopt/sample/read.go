@@ -14,8 +14,11 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// Subquery is a part of the table to select from: the rows with the least ids and with the
-// greatest, or any where no index has them in order.
+// MaxValueLength is the length at which a Row truncates values.
+const MaxValueLength = 200
+
+// Subquery returns a FROM item with the sample: the rows with the lowest and the highest IDs, or
+// arbitrary rows if the ID has no index.
 func (t *Table) Subquery(columns string) string {
 	id := "null"
 	if t.id != "" {
@@ -28,7 +31,7 @@ func (t *Table) Subquery(columns string) string {
 	return fmt.Sprintf("(select * from (%[1]s order by %[2]s limit %[3]d) a union select * from (%[1]s order by %[2]s desc limit %[3]d) b) s", rows, id, MaxRows/2)
 }
 
-// Scope says of which rows something is known, unless they are all.
+// Scope returns a remark on the size of the sample, or "" if it contains all rows.
 func (t *Table) Scope() string {
 	if !t.Partial() {
 		return ""
@@ -45,16 +48,16 @@ func (t *Table) AllMatch(c rowstore.Column, pattern *regexp.Regexp) bool {
 // ReadRows reads the rows that serve as evidence for the purpose of each column.
 func (t *Table) ReadRows(id string) error {
 	t.id = id
-	var denied, names, terms []string
+	var names, terms []string
 	if t.DB.Dialect == outrider.Postgres {
 		var err error
-		denied, err = t.DB.Strings(`select attname from pg_attribute where attrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) and not has_column_privilege(attrelid, attnum, 'select')`)
+		t.denied, err = t.DB.Strings(`select attname from pg_attribute where attrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) and not has_column_privilege(attrelid, attnum, 'select')`)
 		if err != nil {
 			return err
 		}
 	}
 	for i, c := range t.Columns {
-		if !slices.Contains(denied, c.Name) {
+		if t.Readable(c.Name) {
 			names, terms = append(names, c.Name), append(terms, t.sampleTerm(c)+" as sampled_"+strconv.Itoa(i))
 		}
 	}
@@ -90,7 +93,7 @@ func (t *Table) ReadRows(id string) error {
 
 // sampleTerm is the SQL expression for a column's value in a Row.
 func (t *Table) sampleTerm(c rowstore.Column) string {
-	name := t.DB.Quote(c.Name)
+	name, limit := t.DB.Quote(c.Name), strconv.Itoa(MaxValueLength)
 	switch {
 	case c.Is("truth") && t.DB.Dialect == outrider.MySQL: // TINYINT(1) also holds other numbers
 		return "case " + name + " + 0 when 0 then 'false' when 1 then 'true' else concat(" + name + " + 0) end"
@@ -99,19 +102,20 @@ func (t *Table) sampleTerm(c rowstore.Column) string {
 	case IsJSON(c): // converting a document to text would read all of it
 		return "case when " + name + " is not null then 'json' end"
 	case c.Is("bytes"):
-		return "substr(" + name + ", 1, 200)"
+		return "substr(" + name + ", 1, " + limit + ")"
 	case t.DB.Dialect == outrider.Postgres && c.Is("time"):
 		return "extract(epoch from " + name + ")::text"
 	case t.DB.Dialect == outrider.Postgres:
-		return "substr(" + name + "::text, 1, 200)"
+		return "substr(" + name + "::text, 1, " + limit + ")"
 	case t.DB.Dialect == outrider.MySQL && c.Is("time"):
 		return "timestampdiff(microsecond, '1970-01-01', " + name + ") / 1000000"
 	case t.DB.Dialect == outrider.MySQL:
-		return "substr(" + name + ", 1, 200)"
+		return "substr(" + name + ", 1, " + limit + ")"
 	}
-	return "coalesce(case when " + name + " glob '????-??-??*' then unixepoch(" + name + ", 'subsec') end, substr(" + name + ", 1, 200))"
+	return "coalesce(case when " + name + " glob '????-??-??*' then unixepoch(" + name + ", 'subsec') end, substr(" + name + ", 1, " + limit + "))"
 }
 
+// RowsWith returns the sampled rows that have a value in a column. "NULL" stands for NULL.
 func (t *Table) RowsWith(column, value string) Rows {
 	return t.Rows.Where(func(r Row) bool { return r.Status(column) == value })
 }
@@ -123,17 +127,17 @@ func (t *Table) Values(column string) []string {
 	return slices.Sorted(maps.Keys(groups))
 }
 
-// FrequentValues are what a column holds, most frequent first.
+// FrequentValues returns up to 20 values of a column, most frequent first.
 func (t *Table) FrequentValues(column string) []string {
-	words, err := t.DB.Strings(`select w from ` + t.Subquery(t.Readable(column)+" as w") + ` where w is not null group by w order by count(*) desc, w limit 20`)
+	words, err := t.DB.Strings(`select w from ` + t.Subquery(t.ValueSQL(column)+" as w") + ` where w is not null group by w order by count(*) desc, w limit 20`)
 	if err != nil {
 		return nil
 	}
 	return words
 }
 
-// Readable quotes a column, and converts MySQL's BIT(1) from a byte to a number.
-func (t *Table) Readable(column string) string {
+// ValueSQL quotes a column, and converts MySQL's BIT(1) from a byte to a number.
+func (t *Table) ValueSQL(column string) string {
 	if c := t.Column(column); c.Is("truth") && t.DB.Dialect == outrider.MySQL {
 		return t.DB.Quote(column) + " + 0"
 	}
@@ -144,3 +148,6 @@ func (t *Table) Readable(column string) string {
 func (t *Table) HasNull(column string) bool {
 	return len(t.RowsWith(column, "NULL")) > 0
 }
+
+// Readable reports whether the user can read a column, and the sample therefore has its values.
+func (t *Table) Readable(column string) bool { return !slices.Contains(t.denied, column) }

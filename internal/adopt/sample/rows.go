@@ -12,15 +12,16 @@ type Row map[string]string
 // Rows is a part of the sample.
 type Rows []Row
 
+// Has reports whether a column is neither NULL nor empty.
 func (r Row) Has(column string) bool { return r[column] != "" }
 
-// integer returns a column's value, or 0 if it is NULL or not an integer.
+// Integer returns a column's value, or 0 if it is NULL or not an integer.
 func (r Row) Integer(column string) int64 {
 	n, _ := strconv.ParseInt(r[column], 10, 64)
 	return n
 }
 
-// seconds returns a time column's value. The unit of a numeric time follows from its magnitude.
+// Seconds returns a time column's value. The unit of a numeric time follows from its magnitude.
 func (r Row) Seconds(column string) (float64, bool) {
 	n, err := strconv.ParseFloat(r[column], 64)
 	switch {
@@ -32,7 +33,7 @@ func (r Row) Seconds(column string) (float64, bool) {
 	return n, err == nil
 }
 
-// status returns a column's value as a mapping spells it.
+// Status returns a column's value as a mapping spells it.
 func (r Row) Status(column string) string {
 	if value, ok := r[column]; ok {
 		return value
@@ -40,6 +41,7 @@ func (r Row) Status(column string) string {
 	return "NULL"
 }
 
+// Where returns the rows that match.
 func (s Rows) Where(match func(Row) bool) (out Rows) {
 	for _, r := range s {
 		if match(r) {
@@ -49,12 +51,12 @@ func (s Rows) Where(match func(Row) bool) (out Rows) {
 	return out
 }
 
-// countSet counts the rows in which a column is not NULL, empty or zero.
+// CountSet counts the rows in which a column is not NULL, empty or zero.
 func (s Rows) CountSet(column string) int {
 	return len(s.Where(func(r Row) bool { return r.Has(column) && r[column] != "0" }))
 }
 
-// bounds returns the minimum and maximum of an integer column. The set must not be empty.
+// Bounds returns the minimum and maximum of an integer column. There must be at least one row.
 func (s Rows) Bounds(column string) (low, high int64) {
 	low, high = s[0].Integer(column), s[0].Integer(column)
 	for _, r := range s {
@@ -63,6 +65,7 @@ func (s Rows) Bounds(column string) (low, high int64) {
 	return low, high
 }
 
+// GroupBy groups the rows by the values of some columns.
 func (s Rows) GroupBy(columns ...string) map[string]Rows {
 	groups := map[string]Rows{}
 	values := make([]string, len(columns))
@@ -74,4 +77,9 @@ func (s Rows) GroupBy(columns ...string) map[string]Rows {
 		groups[key] = append(groups[key], r)
 	}
 	return groups
+}
+
+// CountPresent counts the rows in which a column is not NULL or empty.
+func (s Rows) CountPresent(column string) int {
+	return len(s.Where(func(r Row) bool { return r.Has(column) }))
 }

@@ -24,7 +24,8 @@ type Table struct {
 	Indexes  []Index
 	Rows     Rows // empty until ReadRows is called
 
-	id string // the column by which the sample is selected
+	denied []string // columns that the user cannot read
+	id     string   // the column by which the sample is selected
 }
 
 // Open reads the definition of a table. All later queries also use ctx.

@@ -7,7 +7,7 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-// ServerZone is the one that the database gives to a time, and how that is known.
+// ServerZone returns the server's time zone, and how it was determined.
 func (d *DB) ServerZone() (zone, why string) {
 	var query string
 	switch d.Dialect {
@@ -26,13 +26,13 @@ func (d *DB) ServerZone() (zone, why string) {
 	switch east := d.UTCOffset(""); {
 	case len(found) > 1 && !strings.HasSuffix(found[1], "UTC"):
 		return found[1], why
-	case east != 0: // it has no name that it would know again
+	case east != 0: // the server has no usable name for its zone
 		return FormatOffset(east), why
 	}
 	return "UTC", why
 }
 
-// UTCOffset is how many seconds a zone is before UTC now; "": the database's own.
+// UTCOffset returns the current offset of a zone in seconds east of UTC. "" is the server's zone.
 func (d *DB) UTCOffset(zone string) int64 {
 	switch d.Dialect {
 	case outrider.Postgres:
@@ -57,7 +57,7 @@ func (d *DB) UTCOffset(zone string) int64 {
 	return 0
 }
 
-// ZoneLiteral is a zone as SQL takes it: PostgreSQL reads the sign of a text the other way round.
+// ZoneLiteral returns a zone as SQL. PostgreSQL would invert the sign of an offset given as text.
 func (d *DB) ZoneLiteral(zone string) string {
 	if d.Dialect == outrider.Postgres && strings.ContainsAny(zone[:1], "+-") {
 		return "interval " + d.Literal(zone)
@@ -65,7 +65,7 @@ func (d *DB) ZoneLiteral(zone string) string {
 	return d.Literal(zone)
 }
 
-// offset is a zone that is so many seconds east of UTC.
+// FormatOffset formats seconds east of UTC as +HH:MM.
 func FormatOffset(east int64) string {
 	sign := '+'
 	if east < 0 {
@@ -74,7 +74,7 @@ func FormatOffset(east int64) string {
 	return fmt.Sprintf("%c%02d:%02d", sign, east/3600, east%3600/60)
 }
 
-// SecondsAhead is an expression: how many seconds a time without zone is to come, in UTC.
+// SecondsAhead returns SQL for the seconds by which a timestamp without a zone is ahead of UTC now.
 func (d *DB) SecondsAhead(t string) string {
 	switch d.Dialect {
 	case outrider.Postgres:

@@ -1,0 +1,106 @@
+package adopt
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// ColumnUse accounts for one column of the table.
+type ColumnUse struct {
+	// Name is the column's name.
+	Name string `json:"name"`
+	// Use is mapped, asked or unused.
+	Use string `json:"use"`
+	// Why lists the keys of the open questions, or explains why the column is unused.
+	Why string `json:"why,omitempty"`
+}
+
+// accounting gives every column that inference left unmapped a question or a reason.
+type accounting struct {
+	subject
+	evidence *evidence
+	profile  *profile
+	draft    *draft
+	mapped   map[string]bool
+	unmapped []rowstore.Column // except those that the facts explain
+}
+
+// accountForColumns asks the remaining questions and returns the use of each column.
+func accountForColumns(e *evidence, d *draft) []ColumnUse {
+	a := &accounting{subject: e.subject, evidence: e, profile: newProfile(e), draft: d, mapped: mappedColumns(e.mapping, e.table.Columns)}
+	a.unmapped = slices.DeleteFunc(slices.Clone(a.table.Columns), func(c rowstore.Column) bool { return a.mapped[c.Name] || d.facts.Ignored[c.Name] != "" })
+	if !d.facts.Exact {
+		(&filterQuestions{a}).ask()
+		(&messageQuestions{a}).ask()
+	}
+	uses := make([]ColumnUse, len(a.table.Columns))
+	for i, c := range a.table.Columns {
+		if uses[i] = a.use(c); uses[i].Use == "unused" {
+			d.report.Notes = append(d.report.Notes, "Column "+c.Name+" is not used: "+uses[i].Why+".")
+		}
+	}
+	return uses
+}
+
+func (a *accounting) use(c rowstore.Column) ColumnUse {
+	facts, keys := a.draft.facts, a.draft.considered[c.Name]
+	open := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !a.draft.report.asks(key) })
+	switch {
+	case len(open) > 0:
+		return ColumnUse{c.Name, "asked", strings.Join(open, ", ")}
+	case a.mapped[c.Name]:
+		return ColumnUse{c.Name, "mapped", ""}
+	case facts.Ignored[c.Name] != "":
+		return ColumnUse{c.Name, "unused", facts.Ignored[c.Name]}
+	case facts.Exact:
+		return ColumnUse{c.Name, "unused", "it is not part of the mapping for " + cmp.Or(facts.Library, "this publisher")}
+	}
+	return ColumnUse{c.Name, "unused", cmp.Or(a.notContent(c), "your publisher does not use it for "+strings.Join(keys, " or "))}
+}
+
+// content returns the unmapped columns that may contribute to a message.
+func (a *accounting) content() []rowstore.Column {
+	return filter(a.unmapped, func(c rowstore.Column) bool { return a.notContent(c) == "" })
+}
+
+// notContent returns why a column adds nothing to the messages, or "".
+func (a *accounting) notContent(c rowstore.Column) string {
+	p, all := a.profile, fmt.Sprintf("all %d rows%s", len(a.table.Rows), a.table.Scope())
+	switch {
+	case !a.draft.facts.selects(c.Name):
+		return "your publisher does not read it"
+	case p.empty(c):
+		return "it is NULL or empty in " + all
+	case c.Touched:
+		return "the database sets it on each update"
+	}
+	for _, other := range a.table.Columns {
+		if a.mapped[other.Name] && p.repeats(c, other) {
+			return "it equals " + other.Name + " in " + all
+		}
+	}
+	switch {
+	case p.constant(c) && !c.Is("time") && !c.Is("bytes"):
+		return "it is " + showValue(c.Name, a.table.Rows[0].Status(c.Name)) + " in " + all
+	case a.isBookkeeping(c) && p.setByPublisher(c):
+		return "it is set only after an attempt, so it belongs to the previous publisher"
+	case a.isBookkeeping(c):
+		return "by its name it belongs to the previous publisher, and no new row has a value in it"
+	}
+	return ""
+}
+
+// isBookkeeping reports whether a column records a publisher's attempts, errors or claims.
+func (a *accounting) isBookkeeping(c rowstore.Column) bool {
+	named := nameHas(c.Name, "error", "fail", "lock", "claim", "attempt", "attempted", "retry", "sent", "send", "processing") || stoppedValue.MatchString(plain(c.Name)) && nameHas(c.Name, "reason")
+	return named && (c.Null || a.table.DefaultValue(c.Name) == "0" || a.profile.setByPublisher(c)) && a.profile.fresh.CountSet(c.Name) == 0
+}
+
+// filter returns the columns that match.
+func filter(columns []rowstore.Column, match func(rowstore.Column) bool) []rowstore.Column {
+	return slices.DeleteFunc(slices.Clone(columns), func(c rowstore.Column) bool { return !match(c) })
+}

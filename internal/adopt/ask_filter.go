@@ -1,0 +1,328 @@
+package adopt
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// filterQuestions asks which rows the publisher sends, and what else it writes to them.
+type filterQuestions struct{ *accounting }
+
+func (f *filterQuestions) ask() {
+	f.askForTimes()
+	f.askForCondition()
+	f.askForWrites()
+}
+
+// askForTimes asks about columns that may hold a deadline or a schedule.
+func (f *filterQuestions) askForTimes() {
+	var deadlines, schedules []rowstore.Column
+	for _, c := range f.unmapped {
+		if !c.Is("time") && !(f.table.CanHoldTime(c) && nameHas(c.Name, "time", "until")) || c.Touched || nameHas(c.Name, "lock", "claim") {
+			continue
+		}
+		future, _ := f.profile.countFuture(f.profile.pending, c)
+		deliveredEarly, _ := f.profile.countFuture(f.profile.delivered, c)
+		switch {
+		case nameHas(c.Name, "until"), deliveredEarly > 0 && !nameHas(c.Name, "retry", "next"):
+			deadlines = append(deadlines, c)
+		case future > 0, nameHas(c.Name, "schedule", "after", "available", "next") && !f.profile.empty(c):
+			schedules = append(schedules, c)
+		}
+	}
+	if f.mapping.AvailableAt != "" { // only the other key is left
+		deadlines, schedules = append(deadlines, filter(schedules, func(c rowstore.Column) bool { return !f.draft.facts.knows("available_at") })...), nil
+	}
+	f.askForTime("expires_at", "Does your publisher skip rows that are past a deadline?", "send rows however old they are", deadlines)
+	f.askForTime("available_at", "Does your publisher wait for a time in the row before it sends it?", "send rows at once", schedules)
+}
+
+func (f *filterQuestions) askForTime(key, text, none string, columns []rowstore.Column) {
+	if len(columns) == 0 {
+		return
+	}
+	q := Question{Key: key, Text: text, Choices: append(columnChoices(columns), Choice{Answer: None, Label: none})}
+	for _, c := range columns {
+		future, past := f.profile.countFuture(f.profile.pending, c)
+		q.Evidence = append(q.Evidence, fmt.Sprintf("%s is in the past in %d and in the future in %d of %d undelivered rows%s", c.Name, past, future, len(f.profile.pending), f.table.Scope()))
+	}
+	if c := columns[0]; len(columns) == 1 {
+		switch {
+		case len(f.profile.delivered) > 0 && f.profile.setByPublisher(c):
+			q.Default, q.Evidence = None, append(q.Evidence, c.Name+" is set only after an attempt, so it may serve cleanup")
+		case nameHas(c.Name, "until", "schedule", "after", "available", "next"):
+			q.Default = yamlValue(c.Name)
+		}
+	}
+	f.draft.ask(q, columns...)
+}
+
+// isState reports whether a column may hold a second state.
+func (f *filterQuestions) isState(c rowstore.Column) bool {
+	if c.Is("time") || sample.IsJSON(c) || c.Unique || f.profile.distinct(c) > maxStates || nameHas(c.Name, "id", "key", "version", "attempt", "last", "error", "response") {
+		return false
+	}
+	values := slices.Concat(c.Words, f.table.Values(c.Name), []string{f.table.DefaultValue(c.Name)})
+	return c.Is("truth") || nameHas(c.Name, "status", "is", "pending") || nameHas(c.Name, "sent") && !nameHas(c.Name, "time", "by", "count") ||
+		slices.ContainsFunc(values, func(value string) bool { return stateOf(value) != "" })
+}
+
+// askForCondition asks about columns that may decide whether a pending row is sent.
+func (f *filterQuestions) askForCondition() {
+	q := Question{Key: "where", Text: "Does your publisher send only those undelivered rows that meet a condition? Join several with AND."}
+	var columns []rowstore.Column
+	var likely []string
+	add := func(c rowstore.Column, evidence string, conditions []string, best string) {
+		columns, q.Evidence = append(columns, c), append(q.Evidence, evidence)
+		for _, condition := range conditions {
+			q.Choices = append(q.Choices, Choice{Answer: strconv.Quote(condition)})
+		}
+		likely = append(likely, best)
+	}
+	t, overtaken := f.mapping, f.profile.overtaken()
+	for _, c := range f.table.Columns {
+		unmapped := slices.ContainsFunc(f.unmapped, func(x rowstore.Column) bool { return x.Name == c.Name })
+		skipped := f.skippedValues(c, overtaken)
+		switch {
+		case len(skipped) > 0 && (unmapped || slices.Contains([]string{t.Type, t.AggregateType, f.draft.report.Target.Topic}, c.Name)):
+			conditions, _ := f.stateConditions(c)
+			if !f.isState(c) {
+				conditions = nil
+			}
+			add(c, f.profile.describeByState(c)+"; newer rows were delivered first", append(conditions, f.compare(c, "<>", skipped...)), undecided)
+		case !unmapped, f.profile.empty(c), f.draft.report.asksForMarker() && len(f.draft.considered[c.Name]) > 0:
+		case f.isState(c) && !f.mirrorsMarker(c):
+			conditions, best := f.stateConditions(c)
+			add(c, f.profile.describeByState(c), conditions, best)
+		case f.table.InPredicate(c) && len(f.draft.considered[c.Name]) == 0 && !f.isState(c) && !f.isBookkeeping(c):
+			add(c, f.profile.describeByState(c)+"; the condition of a partial index refers to it", nil, undecided)
+		}
+	}
+	if c, evidence, condition, best := f.attemptsCap(overtaken); condition != "" {
+		add(c, evidence, []string{condition}, best)
+	}
+	if len(columns) == 0 {
+		return
+	}
+	if conditions := slices.DeleteFunc(likely, func(s string) bool { return s == "" }); !slices.Contains(conditions, undecided) {
+		if q.Default = None; len(conditions) > 0 {
+			q.Default = strconv.Quote(strings.Join(conditions, " AND "))
+		}
+		if len(conditions) > 1 {
+			q.Choices = append(q.Choices, Choice{Answer: q.Default})
+		}
+	}
+	q.Choices = append(q.Choices, Choice{Answer: None, Label: "send all " + fmt.Sprint(len(f.profile.pending)) + " undelivered rows and all new ones"})
+	f.draft.ask(q, columns...)
+}
+
+// undecided stands for the most likely condition on a column if the evidence favors none.
+const undecided = "?"
+
+// skippedValues returns the values of overtaken rows that no delivered row has.
+func (f *filterQuestions) skippedValues(c rowstore.Column, overtaken sample.Rows) (values []string) {
+	if len(overtaken) == 0 || len(f.profile.delivered) < minEvidence || c.Is("time") || !f.profile.comparable(c) || f.isBookkeeping(c) ||
+		f.profile.distinct(c) > min(maxStates, len(f.table.Rows)/2) || f.isState(c) && f.profile.changesOnDelivery(c) {
+		return nil
+	}
+	delivered := countValues(f.profile.delivered, c.Name)
+	for _, x := range countValues(f.evidence.unattempted(overtaken), c.Name) {
+		if isOffered(c, x.value) && x.value != "NULL" && !slices.ContainsFunc(delivered, func(d valueCount) bool { return d.value == x.value }) {
+			values = append(values, x.value)
+		}
+	}
+	return values
+}
+
+// isOffered reports whether a choice can contain a value of a column.
+func isOffered(c rowstore.Column, value string) bool {
+	return simpleValue.MatchString(value) && !privateName.MatchString(c.Name)
+}
+
+// mirrorsMarker reports whether a column has one value in pending rows and another in all others.
+func (f *filterQuestions) mirrorsMarker(c rowstore.Column) bool {
+	p := f.profile
+	return p.informative() && c.Is("truth") && len(countValues(p.pending, c.Name)) == 1 && len(countValues(p.delivered, c.Name)) == 1 && p.changesOnDelivery(c)
+}
+
+// stateConditions returns a condition for each value of a state column, and the most likely one,
+// which is "" if the column does not appear to matter.
+func (f *filterQuestions) stateConditions(c rowstore.Column) (conditions []string, best string) {
+	values := []string{"true", "false"}
+	pending := countValues(f.profile.pending, c.Name)
+	if !c.Is("truth") {
+		values = nil
+		for _, x := range pending {
+			values = append(values, x.value)
+		}
+		if len(values) == 0 {
+			values = slices.Concat([]string{f.table.DefaultValue(c.Name)}, c.Words)
+		}
+	}
+	var waiting []string
+	for _, value := range values {
+		if condition := f.compare(c, "=", value); isOffered(c, value) && !slices.Contains(conditions, condition) {
+			if conditions = append(conditions, condition); stateOf(value) == "pending" {
+				waiting = append(waiting, condition)
+			}
+		}
+	}
+	switch {
+	case len(pending) == 1 && f.profile.informative():
+		return conditions, ""
+	case len(pending) > 1 && len(waiting) == 1:
+		return conditions, waiting[0]
+	}
+	return conditions, undecided
+}
+
+// compare returns the SQL condition that a column has one of the values (=), or none of them (<>).
+func (f *filterQuestions) compare(c rowstore.Column, operator string, values ...string) string {
+	name, literals := f.db.Identifier(c.Name), slices.Clone(values)
+	for i, value := range values {
+		if !isNumber(c) && !c.Is("truth") {
+			literals[i] = "'" + value + "'" // isOffered allows no special characters
+		}
+	}
+	condition := name + " " + operator + " " + literals[0]
+	switch {
+	case values[0] == "NULL":
+		return name + " IS NULL"
+	case len(values) > 1:
+		condition = name + " NOT IN (" + strings.Join(literals, ", ") + ")"
+	}
+	if operator == "<>" && f.table.HasNull(c.Name) {
+		return "(" + name + " IS NULL OR " + condition + ")"
+	}
+	return condition
+}
+
+// attemptsCap returns a condition with which the publisher may give up on failed rows, or "".
+func (f *filterQuestions) attemptsCap(overtaken sample.Rows) (c rowstore.Column, evidence, condition, best string) {
+	t, p := f.mapping, f.profile
+	counter := t.Attempts
+	if counter == "" && len(f.evidence.counters) > 0 {
+		counter = f.evidence.counters[0]
+	}
+	if counter == "" {
+		if n := overtaken.CountSet(t.Error); n > 0 {
+			condition = f.db.Identifier(t.Error) + " IS NULL"
+			return f.table.Column(t.Error), t.Error + " is set in " + countRows(int64(n)) + " that newer rows have overtaken", condition, undecided
+		}
+		return c, "", "", ""
+	}
+	attempts := f.db.Identifier(counter)
+	if f.table.HasNull(counter) {
+		attempts = "coalesce(" + attempts + ", 0)"
+	}
+	hasFailedStatus := t.Status != nil && len(f.table.RowsWith(t.Status.Column, t.Status.Failed)) > 0
+	if limit := f.evidence.attemptLimit(); limit != "" {
+		spent := p.pending.Where(func(r sample.Row) bool { return r.Has(limit) && r.Integer(counter) >= r.Integer(limit) })
+		if condition = attempts + " < " + f.db.Identifier(limit); len(spent) > 0 || !hasFailedStatus {
+			best = condition
+		}
+		return f.table.Column(limit), fmt.Sprintf("%s has reached %s in %d of %d undelivered rows", counter, limit, len(spent), len(p.pending)), condition, best
+	}
+	candidates := overtaken
+	if t.Status == nil || t.Status.Failed == "" { // the counter is the only way to give up
+		candidates = p.pending
+	}
+	stopped := candidates.Where(func(r sample.Row) bool {
+		return r.Integer(counter) >= usualAttempts && !f.evidence.retryScheduled(sample.Rows{r})
+	})
+	if len(stopped) == 0 {
+		return c, "", "", ""
+	}
+	_, most := stopped.Bounds(counter)
+	condition = fmt.Sprintf("%s < %d", attempts, most)
+	return f.table.Column(counter), f.profile.describeByState(f.table.Column(counter)), condition, condition
+}
+
+// askForWrites asks about further columns that the publisher may set when it has sent a row.
+func (f *filterQuestions) askForWrites() {
+	t := *f.mapping
+	if t.Status == nil && t.PublishedAt == "" || t.Delivered == "delete" || f.draft.report.asksForMarker() {
+		return
+	}
+	t.Where = "" // a column in the condition can also be written
+	mapped := mappedColumns(&t, f.table.Columns)
+	q := Question{Key: "on_delivery", Text: "Does your publisher set other columns when it has sent a row?"}
+	var columns []rowstore.Column
+	all := map[string]string{}
+	for _, c := range f.table.Columns {
+		if mapped[c.Name] || c.Generated || c.Touched || f.draft.facts.Ignored[c.Name] != "" {
+			continue
+		}
+		value, written := f.deliveryValue(c)
+		if !written {
+			continue
+		}
+		columns, q.Evidence = append(columns, c), append(q.Evidence, f.profile.describeByState(c))
+		if value != "" {
+			all[c.Name] = value
+			q.Choices = append(q.Choices, Choice{Answer: flowMap(map[string]string{c.Name: value})})
+		}
+	}
+	if len(all) > 1 {
+		q.Choices = append(q.Choices, Choice{Answer: flowMap(all)})
+	}
+	if len(all) == 0 {
+		q.Text += " Write {COLUMN: VALUE}."
+	} else if len(all) == len(columns) && !slices.ContainsFunc(columns, func(c rowstore.Column) bool { return f.isState(c) && !f.mirrorsMarker(c) }) {
+		q.Default = flowMap(all)
+	}
+	if q.Choices = append(q.Choices, Choice{Answer: None, Label: "leave them unchanged"}); len(columns) > 0 {
+		f.draft.ask(q, columns...)
+	}
+}
+
+// deliveryValue reports whether the publisher may write a column on delivery, and the value if known.
+func (f *filterQuestions) deliveryValue(c rowstore.Column) (value string, written bool) {
+	p := f.profile
+	switch {
+	case p.empty(c) && len(p.delivered) > 0, nameHas(c.Name, "lock", "claim", "until"):
+		return "", false
+	case c.Is("time") || f.db.Dialect == outrider.SQLite && isText(c) && nameHas(c.Name, "time"):
+		if len(p.delivered) > 0 && (p.repeats(c, f.table.Column(f.mapping.CreatedAt)) || p.delivered.CountSet(c.Name) < len(p.delivered)) {
+			return "", false
+		}
+		named := updateName.MatchString(c.Name) || nameHas(c.Name, "sent") && c.Null
+		return rowstore.SQL(f.currentTimeSQL(c)), named || len(p.delivered) > 0 && p.setByPublisher(c)
+	case !f.isState(c):
+		return "", false
+	case len(p.delivered) == 0:
+		return "", true
+	}
+	if value = countValues(p.delivered, c.Name)[0].value; !isOffered(c, value) {
+		value = ""
+	}
+	return value, p.changesOnDelivery(c)
+}
+
+var updateName = regexp.MustCompile(`(?i)updat|modif|changed`)
+
+// currentTimeSQL returns the current time as the application would store it in a column.
+func (f *filterQuestions) currentTimeSQL(c rowstore.Column) string {
+	zone := cmp.Or(f.mapping.Zone, "UTC")
+	switch dialect := f.db.Dialect; {
+	case dialect == outrider.SQLite:
+		return "current_timestamp"
+	case dialect == outrider.Postgres && c.Is("naive"):
+		return "now() AT TIME ZONE " + f.db.ZoneLiteral(zone)
+	case dialect == outrider.Postgres:
+		return "now()"
+	case !c.Is("naive"):
+		return "now(6)"
+	case zone == "UTC":
+		return "utc_timestamp(6)"
+	}
+	return "convert_tz(utc_timestamp(6), '+00:00', " + f.db.ZoneLiteral(zone) + ")"
+}
