@@ -60,7 +60,7 @@ func TestPublishedTables(t *testing.T) {
 			for _, f := range r.Finding {
 				fmt.Fprintf(&b, "%s: %s\n  evidence: %s\n  fix: %s\n", f.Name, f.What, f.Evidence, f.Fix)
 			}
-			answerDefaults(t, r)
+			answerAll(t, r, nil)
 			if err := rowstore.Check(t.Context(), db, dialect, r.Table); err != nil {
 				t.Errorf("the store refuses the mapping: %v", err)
 			}
@@ -239,16 +239,22 @@ func TestNoEvents(t *testing.T) {
 	}
 }
 
-// answerDefaults answers every question with its default, or else with its last choice.
-func answerDefaults(t *testing.T, r *Report) {
+// answerAll answers every question, and returns their keys. A question that answers lacks gets its
+// default, or else its last choice.
+func answerAll(t *testing.T, r *Report, answers map[string]string) string {
 	t.Helper()
+	var keys []string
 	for len(r.Questions()) > 0 {
 		q := r.Questions()[0]
-		if len(q.Choices) == 0 {
-			t.Fatalf("no choices in %+v", q)
+		t.Logf("%+v", q)
+		answer := cmp.Or(answers[q.Key], q.Default)
+		if answer == "" && len(q.Choices) > 0 {
+			answer = q.Choices[len(q.Choices)-1].Answer
 		}
-		if err := r.Answer(q.Key, cmp.Or(q.Default, q.Choices[len(q.Choices)-1].Answer)); err != nil {
-			t.Fatal(err)
+		if err := r.Answer(q.Key, answer); err != nil || slices.Contains(keys, q.Key) {
+			t.Fatalf("%s: %s after %v: %v", q.Key, answer, keys, err)
 		}
+		keys = append(keys, q.Key)
 	}
+	return strings.Join(keys, " ")
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // requiredKeys cannot be answered with None.
-var requiredKeys = []string{"name", "id", "zone", "unit", "delivered", "status.pending", "status.published"}
+var requiredKeys = []string{"name", "id", "zone", "unit", "delivered", "status.pending"}
 
 // set records an answer as a fact.
 func (f *Facts) set(key, answer string, table *sample.Table) error {
@@ -27,6 +27,9 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 		return errors.New("the mapping has no such key")
 	case answer == "", answer == None && slices.Contains(requiredKeys, key):
 		return errors.New("a value is required")
+	case answer == None && key == "status.published":
+		t.Delivered, f.Why["delivered"] = "delete", "your answer"
+		return nil
 	case answer == None:
 		f.None = append(f.None, key)
 		return nil

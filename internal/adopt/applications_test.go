@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,8 +22,8 @@ var expectation = regexp.MustCompile(`(?m)^-- (\w+): (.*)\n`)
 // Each file restates the outbox table of a public application, with synthetic rows. Its header
 // credits the source and gives the publisher's behavior, model-labelled from the application's code:
 // the rows that it sends, how it marks them, and the type, key, topic and origin header of row 15.
-// Where a mapping cannot be inferred, "differs" lists the differences and "reports" the question or
-// finding that adopt must give instead.
+// "asks" lists the questions that adopt may ask, in order. An "answer" line answers one of them
+// as a person who knows the publisher would; the others get their default.
 func TestApplications(t *testing.T) {
 	for _, kind := range []string{"postgres", "mysql"} {
 		files, err := filepath.Glob("testdata/applications/" + kind + "/*.sql")
@@ -66,34 +65,23 @@ func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file s
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]string{}
+	want, answers := map[string]string{}, map[string]string{}
 	for _, match := range expectation.FindAllStringSubmatch(string(text), -1) {
-		want[match[1]] = match[2]
+		if want[match[1]] = match[2]; match[1] == "answer" {
+			key, answer, _ := strings.Cut(match[2], ": ")
+			answers[key] = answer
+		}
 	}
 	execScript(t, db, "drop table if exists "+sqldb.For(dialect).Quote(want["table"])+";\n"+expectation.ReplaceAllString(string(text), ""))
 	r, err := Look(t.Context(), db, dialect, want["table"])
 	if err != nil {
 		t.Fatal(err)
 	}
-	var mapping strings.Builder
-	r.WriteMapping(&mapping, "")
-	reports := names(r.Finding)
-	for _, question := range r.Questions() {
-		reports = append(reports, strings.TrimSpace(question.Key))
-	}
-	t.Log(&mapping, reports)
-	for report := range strings.FieldsSeq(want["reports"]) {
-		if !slices.Contains(reports, report) {
-			t.Errorf("%s is not reported", report)
-		}
-	}
-	if incomplete := len(r.Questions()) > 0; incomplete != (want["differs"] == "incomplete") {
-		t.Fatalf("the mapping is incomplete: %t", incomplete)
-	} else if incomplete {
-		return
+	if asked := answerAll(t, r, answers); asked != want["asks"] {
+		t.Errorf("adopt asks for %q, want %q", asked, want["asks"])
 	}
 	for aspect, got := range behavior(t, db, dialect, r) {
-		if want[aspect] != "" && (got != want[aspect]) != strings.Contains(want["differs"], aspect) {
+		if want[aspect] != "" && got != want[aspect] {
 			t.Errorf("%s: got %q; the application has %q", aspect, got, want[aspect])
 		}
 	}
@@ -116,9 +104,6 @@ func behavior(t *testing.T, db *sql.DB, dialect outrider.Dialect, r *Report) map
 		if sent = append(sent, fmt.Sprint(payload.N)); payload.N == 15 {
 			last = row.Record
 		}
-	}
-	if r.Table.Unordered {
-		slices.Sort(sent)
 	}
 	marks := cmp.Or(r.Table.PublishedAt, "nothing")
 	if s := r.Table.Status; s != nil {

@@ -22,6 +22,7 @@ func (m *messageQuestions) ask() {
 		return isID(c) && m.profile.distinct(c) == m.table.Rows.CountPresent(c.Name)
 	})
 	m.askForRival("aggregate_type", "Which column holds the type of the entity?", aggregateTypeRole, m.isLabel)
+	m.askForCreationTime()
 	m.askForHeaderObject()
 	m.askForHeaders()
 }
@@ -112,9 +113,12 @@ func (m *messageQuestions) askForTopic(members []member) {
 		return isText(c) && !sample.IsJSON(c) && targetName.MatchString(c.Name) && !nameHas(c.Name, "id", "type", "version")
 	})
 	members = matchMembers(members, func(x member) bool { return x.isScalar() && x.depth == 1 && topicRole.names(x.name) })
+	q := Question{Key: "topic", Text: `Does each row name its topic or queue? If so, also use to: "{header.topic}" in the destination.`, Default: None}
+	if named := filter(columns, func(c rowstore.Column) bool { return m.table.AllMatch(c, topicValue) }); len(named) > 0 {
+		q.Default = yamlValue(named[0].Name)
+	}
 	if len(columns)+len(members) > 0 {
-		m.choose(Question{Key: "topic", Text: `Does each row name its topic or queue? If so, also use to: "{header.topic}" in the destination.`},
-			columns, members, "the destination names the target")
+		m.choose(q, columns, members, "the destination names the target")
 	}
 }
 
@@ -157,6 +161,9 @@ func (m *messageQuestions) askForKey(members []member) {
 	case len(entities)+len(members) == 0:
 		q.Default = None
 	}
+	if len(m.table.Rows) == 0 && len(columns) == 0 {
+		q.Evidence = []string{"the table has no rows, so the key may be a member of the payload"}
+	}
 	if current == "" && t.ID != "" {
 		q.Choices = []Choice{{Answer: yamlValue(t.ID), Label: "each message has its own key"}}
 	}
@@ -173,6 +180,16 @@ func (m *messageQuestions) askForEnvelope(members []member) {
 		return
 	}
 	m.choose(Question{Key: "payload", Text: "What does your publisher send as the message body?", Default: yamlValue(m.mapping.Payload)}, rivals, bodies, "")
+}
+
+// askForCreationTime asks for a time by which the oldest rows can go first, if none was recognized.
+func (m *messageQuestions) askForCreationTime() {
+	columns := m.candidates("created_at", func(c rowstore.Column) bool {
+		return c.Is("time") && !c.Touched && !updateName.MatchString(c.Name) && len(m.draft.considered[c.Name]) == 0 && m.table.Rows.CountPresent(c.Name) == len(m.table.Rows)
+	})
+	if m.mapping.CreatedAt == "" && len(columns) > 0 {
+		m.choose(Question{Key: "created_at", Text: "Which column holds the time at which a row was inserted?", Default: yamlValue(columns[0].Name)}, columns, nil, "none of these")
+	}
 }
 
 // askForHeaderObject asks for headers if the mapped column does not hold JSON objects, or has a rival.

@@ -43,14 +43,20 @@ func (si *statusInference) askForValues(s *rowstore.Status, remarks map[string]s
 	if q.Choices = append(q.Choices, retried...); s.Pending == "" || si.onlyAssumed(remarks["pending"]) || len(retried) > 0 {
 		si.draft.ask(q)
 	}
-	if s.Published == "" || si.onlyAssumed(remarks["published"]) {
+	if si.mapping.Delivered != "delete" && (s.Published == "" || si.onlyAssumed(remarks["published"])) {
 		q = Question{Key: "status.published", Text: "Which status does your publisher set when it has sent a row?", Evidence: evidence}
 		q.Choices, q.Default = choices(s.Published, func(value string) bool { return mayBePending(value) || stateOf(value) == "published" })
+		if len(si.table.RowsWith(s.Column, s.Published)) == 0 {
+			q.Choices = append(q.Choices, Choice{Answer: None, Label: "it deletes the row"})
+		}
 		si.draft.ask(q)
 	}
 	if s.Failed == "" && s.Pending != "" && s.Published != "" {
 		q = Question{Key: "status.failed", Text: "Which status do rows have that your publisher has given up on?", Evidence: evidence}
 		if q.Choices, _ = choices("", func(value string) bool { return value != "NULL" && !slices.Contains(heldBack, plain(value)) }); len(q.Choices) > 0 {
+			if len(q.Choices) == 1 {
+				q.Default = q.Choices[0].Answer
+			}
 			q.Choices = append(q.Choices, Choice{Answer: None, Label: "the relay records failures in its own table"})
 			si.draft.ask(q)
 		}

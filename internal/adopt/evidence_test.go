@@ -10,7 +10,8 @@ import (
 )
 
 // mappingCase is a table t and the expected lines of its mapping. In want, "key=value" is a
-// line, "key=" is a line that the user must complete, and "-key" is an absent line.
+// line, "key=" is a line that the user must complete, "key=?value" is a question with that
+// default, and "-key" is an absent line.
 type mappingCase struct{ name, columns, rows, want string }
 
 func checkMappings(t *testing.T, kind string, cases []mappingCase) {
@@ -30,8 +31,16 @@ func checkMappings(t *testing.T, kind string, cases []mappingCase) {
 			for want := range strings.FieldsSeq(x.want) {
 				key, value, present := strings.Cut(strings.TrimPrefix(want, "-"), "=")
 				i := slices.IndexFunc(r.Lines, func(l Line) bool { return strings.TrimSpace(l.Key) == key })
-				if present != (i >= 0) || present && strings.ReplaceAll(r.Lines[i].Value, " ", "") != value {
-					t.Errorf("want %s in %v", want, r.Lines)
+				if likely, asked := strings.CutPrefix(value, "?"); asked {
+					if !slices.ContainsFunc(r.Questions(), func(q Question) bool {
+						return strings.TrimPrefix(q.Key, "status.") == key && strings.Trim(q.Default, `"`) == likely
+					}) {
+						t.Errorf("want %s in %+v", want, r.Questions())
+					}
+				} else if present != (i >= 0) || present && strings.ReplaceAll(r.Lines[i].Value, " ", "") != value {
+					var mapping strings.Builder
+					r.WriteMapping(&mapping, "")
+					t.Errorf("want %s in\n%s", want, &mapping)
 				}
 			}
 		})
@@ -154,7 +163,7 @@ func TestFailedRowsWithRetryTime(t *testing.T) {
 		{"dead row", columns, rows + dead, want},
 		{"more failed than dead rows", columns, rows + dead + ", (5,'','FAILED',2,now())", want},
 		{"dead in a constraint", columns + ", check (status in ('PENDING','SENT','FAILED','DEAD'))", rows, want},
-		{"no final status", columns, rows, "pending=PENDING failed=FAILED"},
+		{"no final status", columns, rows, "pending= failed=FAILED"},
 	})
 
 	db, dialect := open(t, "postgres")
@@ -218,6 +227,7 @@ func TestStatusValuesStayInsideComments(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	answerAll(t, r, nil)
 	judge(t, dialect, db, r) // fails if the mapping does not parse
 }
 

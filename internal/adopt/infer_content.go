@@ -185,6 +185,7 @@ func (in *inference) inferTraceContext() {
 
 // inferPayload maps the message body, or asks for it if several columns are equally likely.
 func (in *inference) inferPayload() {
+	in.mapping.NoPayload = in.mapping.NoPayload || slices.Contains(in.draft.facts.None, "payload")
 	switch columns := in.picker.best(payloadRole, in.picker.asPayload); {
 	case in.mapping.NoPayload:
 	case len(columns) > 1:
@@ -217,7 +218,6 @@ func (in *inference) askForPayload(doubt string, columns []rowstore.Column) {
 // inferRemainingPayload runs after the other roles are assigned, if no payload was recognized.
 func (in *inference) inferRemainingPayload() {
 	t := in.mapping
-	t.NoPayload = t.NoPayload || slices.Contains(in.draft.facts.None, "payload")
 	if t.Payload != "" || t.NoPayload || !in.draft.open("payload") {
 		return
 	}

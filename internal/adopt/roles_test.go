@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -75,9 +76,9 @@ func TestCombinedEvidence(t *testing.T) {
 			{"status by index", body + "stage varchar(9) default 'NEW'", "(1,'','PUBLISHED'); create index i on t (stage)", "column=stage pending=NEW"},
 			{"inverted flag", body + "is_pending boolean default true", "", "pending=true published=false"},
 			{"letter flag", body + "sent_yn char(1) default 'N'", "", "pending=N published=Y"},
-			{"code by time", marked + "payload text, state int", "(1," + at + ",'',2), (2,null,'',1), (3,null,'',0)", "pending=0 published=2"},
+			{"code by time", marked + "payload text, state int", "(1," + at + ",'',2), (2,null,'',1), (3,null,'',0)", "pending=?0 published=2"},
 			{"letter by time", marked + "payload text, state char(1)", "(1," + at + ",'','P'), (2,null,'','W')", "pending=W published=P"},
-			{"code by frequency", body + "state int", history.String() + "(20,'',1), (21,'',0)", "pending=0 published=2"},
+			{"code by frequency", body + "state int", history.String() + "(20,'',1), (21,'',0)", "pending=?0 published=?2"},
 			{"send time", body + "create_time timestamp null, send_time timestamp null", "(1,''," + at + "," + at + "), (2,''," + at + ",null)", "published_at=send_time"},
 			{"retry time", body + "status text, attempts int, created_at timestamp null, available_at timestamp null", "(1,'','NEW',0," + at + "," + at + ")", "next_attempt=available_at -available_at"},
 			{"failed before dead", body + "status text, attempts int", "(1,'','NEW',0), (2,'','FAILED',1), (3,'','DEAD',5)", "pending=[NEW,FAILED] failed=DEAD"},
@@ -85,7 +86,7 @@ func TestCombinedEvidence(t *testing.T) {
 	}
 	checkMappings(t, "mysql", []mappingCase{
 		{"comment", body + "status tinyint comment '1: pending, 2: sent, 3: failed'", "", "pending=1 published=2 failed=3"},
-		{"three values in a boolean", body + "status tinyint(1)", "(1,'',2), (2,'',1), (3,'',0)", "pending=0 published="},
+		{"three values in a boolean", body + "status tinyint(1)", "(1,'',2), (2,'',1), (3,'',0)", "pending=?0 published="},
 		{"binary payload", id + "payload blob", "(1,x'0801')", "content_type==application/octet-stream"},
 		{"zone of an idle table", body + "created_at datetime", "(1,'',utc_timestamp() + interval 340 minute)", "zone="},
 		{"zone of a busy table", body + "created_at datetime", "(1,'',utc_timestamp() + interval 538 minute)", "zone=+09:00"},
@@ -96,19 +97,21 @@ func TestCombinedEvidence(t *testing.T) {
 }
 
 func TestAbandonedRows(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"postgres", "mysql", "sqlite"} {
 		db, dialect := open(t, kind)
 		for _, x := range []struct{ column, pending, sent string }{
 			{"processed_at timestamp null", "null", "current_timestamp"}, {"status varchar(9)", "'NEW'", "'SENT'"}, {"sent boolean", "false", "true"},
 		} {
-			f := sign(t, db, dialect, fmt.Sprintf(`drop table if exists t; create table t (id int primary key, payload text, created_at timestamp null, retry_count int, %s); `+
-				`insert into t values (1,'','2020-01-01',5,%s), (2,'','2020-01-01',0,%[2]s), (3,'',current_timestamp,1,%[2]s), (4,'',current_timestamp,0,%s)`, x.column, x.pending, x.sent), "abandoned")
-			if f == nil || !strings.HasPrefix(f.Evidence, "1 row ") {
-				t.Fatalf("%s, %s: got %+v, want one row", kind, x.column, f)
+			r := inferScript(t, db, dialect, fmt.Sprintf(`create table t (id int primary key, payload text, created_at timestamp null, retry_count int, %s); `+
+				`insert into t values (1,'1','2020-01-01',5,%s), (2,'2','2020-01-01',0,%[2]s), (3,'3',current_timestamp,1,%[2]s), (4,'4',current_timestamp,0,%s)`, x.column, x.pending, x.sent))
+			ignored := *r
+			if answerAll(t, &ignored, map[string]string{"where": None}); !slices.Contains(names(ignored.Finding), "abandoned") {
+				t.Errorf("%s, %s: without a condition, the findings are %v", kind, x.column, names(ignored.Finding))
 			}
-			_, fix, _ := strings.Cut(f.Fix, "run: ")
-			if f := sign(t, db, dialect, fix, "abandoned"); f != nil {
-				t.Errorf("%s, %s: after the fix: %+v", kind, x.column, f)
+			answerAll(t, r, nil)
+			if got := previewRows(t, db, dialect, r.Table); got != "2 3" {
+				t.Errorf("%s, %s: rows %s are sent with where: %s", kind, x.column, got, r.Table.Where)
 			}
 		}
 	}

@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func TestWordsOfExamples(t *testing.T) {
 }
 
 // wordsCase is a status column, the words that rows have, and those of the mapping: pending,
-// published and failed. "-" is one that is to be filled in.
+// published and failed. "?" marks one that adopt asks for.
 type wordsCase struct{ column, rows, want string }
 
 // A word that no row has is the usual one, spelled like the others, unless something speaks
@@ -51,22 +50,22 @@ func TestWordsNotSeen(t *testing.T) {
 	checkWords(t, "postgres", []wordsCase{
 		{"status text", "new sent", "new sent failed"},
 		{"status text", "New Sent", "New Sent Failed"},
-		{"status text", "SENT", "PENDING SENT FAILED"},
-		{"status text", "SENT CANCELLED", "PENDING SENT FAILED"},
-		{"status varchar(5) default 'new'", "", "new done error"},
-		{"status char(1)", "", "- - "},
+		{"status text", "SENT", "PENDING? SENT FAILED"},
+		{"status text", "SENT CANCELLED", "PENDING? SENT FAILED"},
+		{"status varchar(5) default 'new'", "", "new done? error"},
+		{"status char(1)", "", "? ? "},
 		{"status text", "NEW SENT BROKEN", "NEW SENT "},
-		{"status text", "OPEN SENT", "- SENT "},
+		{"status text", "OPEN SENT", "? SENT "},
 		{"status text default 'OPEN'", "SENT", "OPEN SENT FAILED"},
-		{"status text", "NULL SENT", "- SENT "},
-		{"status text", "NULL NEW SENT", "NEW SENT FAILED"},
+		{"status text", "NULL SENT", "? SENT "},
+		{"status text", "NULL NEW SENT", "NEW? SENT FAILED"},
 		{"status text check (status in ('NEW', 'SENT'))", "", "NEW SENT "},
-		{"status text check (status in ('A', 'B'))", "", "- - "},
-		{"status text, payment_status text check (payment_status in ('A', 'B'))", "", "PENDING PUBLISHED FAILED"},
+		{"status text check (status in ('A', 'B'))", "", "? ? "},
+		{"status text, payment_status text check (payment_status in ('A', 'B'))", "", "PENDING? PUBLISHED? FAILED"},
 		{"status text, is_dead boolean", "NEW SENT", "NEW SENT "},
 		{"status text, failed_at timestamptz", "NEW SENT", "NEW SENT FAILED"},
 		{"sent boolean", "true", "false true "},
-		{"sent boolean", "NULL true", "- true "},
+		{"sent boolean", "NULL true", "? true "},
 	})
 }
 
@@ -110,15 +109,15 @@ func TestNumbersOfStates(t *testing.T) {
 	for _, kind := range []string{"postgres", "mysql", "mariadb", "sqlite"} {
 		t.Run(kind, func(t *testing.T) {
 			checkWords(t, kind, []wordsCase{
-				{"status int", "", "0 1 "},
+				{"status int", "", "0 1? "},
 				{"status int", "1", "0 1 "},
-				{"status int", "0 1 2", "0 - "},
-				{"status int", "-1 1 2", "- - "},
-				{"status int", "0 2", "0 - "},
-				{"status int", "NULL 1", "- - "},
-				{"status int default 0", "-1 1 2", "0 - "},
-				{"status int default 1", "-1 1 2", "1 - "},
-				{"status int default 1", "", "1 - "},
+				{"status int", "0 1 2", "0? ? "},
+				{"status int", "-1 1 2", "? ? "},
+				{"status int", "0 2", "0? ? "},
+				{"status int", "NULL 1", "? ? "},
+				{"status int default 0", "-1 1 2", "0 ? "},
+				{"status int default 1", "-1 1 2", "1 ? "},
+				{"status int default 1", "", "1 ? "},
 			})
 		})
 	}
@@ -141,27 +140,14 @@ func checkWords(t *testing.T, kind string, cases []wordsCase) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var b strings.Builder
-		b.WriteString("sources:\n  - name: x\n    postgres:\n      dsn: postgres://x/x\n")
-		r.WriteMapping(&b, "    ")
-		b.WriteString("destinations: [{name: out, log: {}}]\n")
 		got := []string{r.Table.Status.Pending, r.Table.Status.Published, r.Table.Status.Failed}
-		for i, key := range []string{"pending", "published"} {
-			if got[i] == "" && strings.Contains(b.String(), "        "+key+":  ") {
-				got[i] = "-"
+		for i, key := range []string{"status.pending", "status.published"} {
+			if r.asks(key) {
+				got[i] += "?"
 			}
 		}
 		if got := strings.Join(got, " "); got != x.want {
-			t.Errorf("%s with rows %q: the words are %q, want %q", x.column, x.rows, got, x.want)
-		}
-		// What is to be filled in is asked for.
-		file := filepath.Join(t.TempDir(), "x.yaml")
-		if err := os.WriteFile(file, []byte(b.String()), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		_, err = config.Load(file)
-		if missing := strings.Contains(x.want, "- "); missing != (err != nil) || missing && !strings.Contains(err.Error(), "status.p") {
-			t.Errorf("%s with rows %q: %v, of\n%s", x.column, x.rows, err, b.String())
+			t.Errorf("%s with rows %q: the values are %q, want %q", x.column, x.rows, got, x.want)
 		}
 	}
 }

@@ -22,10 +22,11 @@ type position struct {
 // are expanded, and there are no tags.
 type node struct {
 	position
-	kind    kind
-	text    string // of a scalar
-	entries []entry
-	items   []*node
+	kind     kind
+	text     string // of a scalar
+	unquoted bool   // the scalar is a string without quotes
+	entries  []entry
+	items    []*node
 }
 
 type entry struct {
@@ -140,7 +141,7 @@ func (c *converter) convert(n ast.Node, depth int) (*node, *Problem) {
 	out := &node{position: positionOf(n.GetToken())}
 	switch n := n.(type) {
 	case *ast.StringNode:
-		out.text = n.Value
+		out.text, out.unquoted = n.Value, n.Token.Type == token.StringType
 	case *ast.LiteralNode:
 		out.text = n.Value.Value
 	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode, *ast.InfinityNode, *ast.NanNode:

@@ -12,6 +12,13 @@ type Section struct {
 	Destination Destination // zero for a worker
 }
 
+// orderSetting states the default, because many publishers continue after a failed event.
+const orderSetting = `
+    # With block, a FAILED event holds back the later events of its key until you retry or skip it,
+    # even if it was copied to dead_letter. If your publisher continues after a failure, use skip.
+    order: block
+`
+
 // DestinationSection returns the destinations section for a URL, as for Adhoc.
 func DestinationSection(to string) (Section, error) {
 	s, err := sectionStarter(to)
@@ -19,7 +26,7 @@ func DestinationSection(to string) (Section, error) {
 		return Section{}, err
 	}
 	text, err := s.render("destinations")
-	return Section{string(text) + "\n", s.variables, *s.Destination}, err
+	return Section{string(text) + orderSetting, s.variables, *s.Destination}, err
 }
 
 // WorkerSection returns the workers section for an HTTP endpoint. If to is "", the URL is left empty.

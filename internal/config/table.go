@@ -2,6 +2,7 @@ package config
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -12,6 +13,7 @@ var tableType = reflect.TypeFor[*rowstore.Table]()
 // becomes Status.Pending and the others Table.AlsoPending.
 func (d *decoder) table(n *node, path string) *rowstore.Table {
 	t := &rowstore.Table{}
+	none := d.answers(n, path, "")
 	status, at := child(n, "status"), join(path, "status.pending")
 	switch pending := child(status, "pending"); {
 	case pending == nil:
@@ -30,12 +32,14 @@ func (d *decoder) table(n *node, path string) *rowstore.Table {
 		}
 		*pending = *pending.items[0]
 	}
-	d.requireValue(child(status, "published"), join(path, "status.published"), "the status value of delivered rows")
-	d.requireValue(child(status, "column"), join(path, "status.column"), "the column that holds a row's delivery status")
-	d.requireValue(child(n, "published_at"), join(path, "published_at"), "the column that is set when a row is delivered")
-	d.requireValue(child(n, "payload"), join(path, "payload"), "the column that holds the message body")
 	d.requireValue(child(n, "zone"), join(path, "zone"), "the time zone in which the application writes timestamps, such as Asia/Seoul or +09:00")
+	d.requireValue(child(n, "delivered"), join(path, "delivered"), "delete to delete delivered rows, or note to keep them")
 	d.structure(n, reflect.ValueOf(t).Elem(), path)
+	if slices.Contains(none, "status.published") && t.Status != nil {
+		t.Delivered = "delete"
+	}
+	t.NoPayload = t.NoPayload || slices.Contains(none, "payload")
+	t.Unordered = t.Unordered || slices.Contains(none, "key")
 	return t
 }
 

@@ -4,6 +4,7 @@
 -- sends: 14 15
 -- marks: State=2
 -- type: Placed
+-- asks: status.pending status.published status.failed key
 create table "IntegrationEventLog" ("EventId" uuid primary key, "EventTypeName" text not null, "State" int not null, "TimesSent"
     int not null, "CreationTime" timestamptz not null, "Content" text not null, "TransactionId" uuid not null);
 insert into "IntegrationEventLog" select md5(body)::uuid, 'Placed', case when i <= 12 then 2 when i = 13 then 3 else 0 end, case

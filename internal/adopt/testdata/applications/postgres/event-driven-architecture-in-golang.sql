@@ -6,6 +6,7 @@
 -- type: Placed
 -- topic: mall.events.Order
 -- origin: shop
+-- asks: created_at
 create table outbox (id text primary key, name text not null, subject text not null, data bytea not null, metadata bytea not null,
     sent_at timestamptz not null, published_at timestamptz);
 create index on outbox (published_at) where published_at is null;

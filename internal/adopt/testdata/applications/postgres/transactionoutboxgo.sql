@@ -4,6 +4,7 @@
 -- sends: 13 14 15
 -- marks: status=PUBLISHED
 -- type: Placed
+-- asks: topic header_columns
 create table order_outbox (id uuid primary key, idempotency_key text not null unique, aggregate_type text not null default
     'order', http_method text, route text, payload jsonb, headers jsonb, status text default 'NEW', retry_count int default 0,
     last_error text, created_at timestamptz, published_at timestamptz, next_retry_at timestamptz, event_type text not null,
