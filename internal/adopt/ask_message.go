@@ -13,7 +13,10 @@ import (
 type messageQuestions struct{ *accounting }
 
 func (m *messageQuestions) ask() {
-	members := readMembers(m.table, m.table.Column(m.mapping.Payload))
+	var members []member
+	for _, c := range columnsOf(m.mapping.Payload, m.table.Columns) {
+		members = append(members, readMembers(m.table, c)...)
+	}
 	m.askForEnvelope(members)
 	m.askForType(members)
 	m.askForTopic(members)

@@ -20,8 +20,8 @@ type inference struct {
 func newInference(r *Report) *inference {
 	e := newEvidence(r.table, &r.Table)
 	roles := r.Table
-	roles.Where, roles.Order = "", nil // their columns can also be the type, the key or the creation time
-	used := mappedColumns(&roles, r.table.Columns)
+	roles.Where, roles.Order, roles.Key, roles.HeaderColumns = "", nil, "", nil // their columns can have another role too
+	used := namedColumns(&roles)
 	for name := range r.facts.Ignored {
 		used[name] = true
 	}

@@ -88,7 +88,9 @@ func (in *inference) inferTarget() {
 	header := func(name string, r role, weigh weigher) string {
 		for _, known := range t.HeaderColumns {
 			if before, _, _ := strings.Cut(known, "="); before == name {
-				return known[strings.IndexByte(known, '=')+1:]
+				column := known[strings.IndexByte(known, '=')+1:]
+				in.picker.used[column] = true
+				return column
 			}
 		}
 		if in.draft.facts.Exact {
@@ -105,7 +107,7 @@ func (in *inference) inferTarget() {
 		return c.Name
 	}
 	target := &in.report.Target
-	if target.Topic = t.Topic; t.Topic == "" {
+	if target.Topic = t.Topic; t.Topic == "" && !slices.Contains(in.draft.facts.None, "topic") {
 		target.Topic = header("topic", topicRole, in.picker.asTopic)
 	}
 	target.Exchange = header("exchange", exchangeRole, ofType(isText))

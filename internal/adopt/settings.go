@@ -108,9 +108,9 @@ func (s setting) format(t *rowstore.Table) string {
 	return ""
 }
 
-// mappedColumns returns the columns that a mapping names or that its SQL refers to.
-func mappedColumns(t *rowstore.Table, columns []rowstore.Column) map[string]bool {
-	values := slices.Concat(t.Order, t.Except, slices.Collect(maps.Keys(t.OnDelivery)), []string{rowstore.SQL(t.Where), settingOf("status.column").scalar(t)})
+// namedColumns returns the values of the keys that name columns. They include constants and SQL.
+func namedColumns(t *rowstore.Table) map[string]bool {
+	values := slices.Concat(t.Order, t.Except, slices.Collect(maps.Keys(t.OnDelivery)), []string{settingOf("status.column").scalar(t)})
 	for _, s := range settings {
 		if s.column != nil {
 			values = append(values, *s.column(t))
@@ -119,16 +119,29 @@ func mappedColumns(t *rowstore.Table, columns []rowstore.Column) map[string]bool
 	for _, header := range t.HeaderColumns {
 		values = append(values, header[strings.IndexByte(header, '=')+1:])
 	}
-	mapped := map[string]bool{}
+	named := map[string]bool{}
 	for _, value := range values {
-		expression, isSQL := rowstore.Expression(value)
-		for _, c := range columns {
-			if c.Name == value || isSQL && mentions(expression, c.Name) {
-				mapped[c.Name] = true
-			}
+		named[value] = true
+	}
+	return named
+}
+
+// mappedColumns returns the columns that a mapping names or that its SQL refers to.
+func mappedColumns(t *rowstore.Table, columns []rowstore.Column) map[string]bool {
+	named, mapped := namedColumns(t), map[string]bool{}
+	named[rowstore.SQL(t.Where)] = true
+	for value := range named {
+		for _, c := range columnsOf(value, columns) {
+			mapped[c.Name] = true
 		}
 	}
 	return mapped
+}
+
+// columnsOf returns the column that a value names, or those that it refers to if it is SQL.
+func columnsOf(value string, columns []rowstore.Column) []rowstore.Column {
+	expression, isSQL := rowstore.Expression(value)
+	return filter(columns, func(c rowstore.Column) bool { return c.Name == value || isSQL && mentions(expression, c.Name) })
 }
 
 var stringLiteral = regexp.MustCompile(`'[^']*'`)
