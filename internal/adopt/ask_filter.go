@@ -52,7 +52,11 @@ func (f *filterQuestions) askForTime(key, text, none string, columns []rowstore.
 	q := Question{Key: key, Text: text, Choices: append(columnChoices(columns), Choice{Answer: None, Label: none})}
 	for _, c := range columns {
 		future, past := f.profile.countFuture(f.profile.pending, c)
-		q.Evidence = append(q.Evidence, fmt.Sprintf("%s is in the past in %d and in the future in %d of %d undelivered rows%s", c.Name, past, future, len(f.profile.pending), f.table.Scope()))
+		evidence := f.profile.describeByState(c)
+		if future+past > 0 {
+			evidence = fmt.Sprintf("%s is in the past in %d and in the future in %d of %d undelivered rows%s", c.Name, past, future, len(f.profile.pending), f.table.Scope())
+		}
+		q.Evidence = append(q.Evidence, evidence)
 	}
 	if c := columns[0]; len(columns) == 1 {
 		switch {
@@ -120,7 +124,7 @@ func (f *filterQuestions) askForCondition() {
 			q.Choices = append(q.Choices, Choice{Answer: q.Default})
 		}
 	}
-	q.Choices = append(q.Choices, Choice{Answer: None, Label: "send all " + fmt.Sprint(len(f.profile.pending)) + " undelivered rows and all new ones"})
+	q.Choices = append(q.Choices, Choice{Answer: None, Label: "send all undelivered rows"})
 	f.draft.ask(q, columns...)
 }
 
@@ -231,13 +235,11 @@ func (f *filterQuestions) attemptsCap(overtaken sample.Rows) (c rowstore.Column,
 		}
 		return f.table.Column(limit), fmt.Sprintf("%s has reached %s in %d of %d undelivered rows", counter, limit, len(spent), len(p.pending)), condition, best
 	}
-	candidates := overtaken
+	stopped := overtaken.Where(func(r sample.Row) bool { return !f.evidence.retryScheduled(sample.Rows{r}) })
 	if t.Status == nil || t.Status.Failed == "" { // the counter is the only way to give up
-		candidates = p.pending
+		stopped = p.pending
 	}
-	stopped := candidates.Where(func(r sample.Row) bool {
-		return r.Integer(counter) >= usualAttempts && !f.evidence.retryScheduled(sample.Rows{r})
-	})
+	stopped = stopped.Where(func(r sample.Row) bool { return r.Integer(counter) >= usualAttempts })
 	if len(stopped) == 0 {
 		return c, "", "", ""
 	}

@@ -95,7 +95,7 @@ func (m *messageQuestions) askForType(members []member) {
 		return
 	}
 	q, none := Question{Key: "type", Text: "What does your publisher send as the event type?"}, ""
-	if varying := filter(rivals, varies); weak && len(varying) == 1 {
+	if varying := filter(rivals, varies); weak && len(varying) == 1 && (current.Name == "" || typeRole.names(varying[0].Name)) {
 		q.Default = yamlValue(varying[0].Name)
 	} else if current.Name != "" {
 		q.Default = yamlValue(current.Name)
@@ -127,7 +127,7 @@ func (m *messageQuestions) askForTopic(members []member) {
 
 // mayBeKey reports whether a name can denote an entity whose events belong together.
 func mayBeKey(name string) bool {
-	return keyRole.names(name) || aggregateIDRole.names(name) ||
+	return keyRole.names(name) || aggregateIDRole.names(name) || nameHas(name, "partition", "group") ||
 		keyForm.MatchString(name) && !nameHas(name, "idempotency", "lock", "claim", "error", "schema", "attempt") && !deliveryID.MatchString(name)
 }
 
@@ -143,7 +143,8 @@ func (m *messageQuestions) askForKey(members []member) {
 		case !isNumber(c) && !isID(c), sample.IsJSON(c), m.profile.repeats(c, m.table.Column(current)):
 			return false
 		case current != "":
-			return keyRole.names(c.Name) && !c.Unique || t.Key == "" && aggregateIDRole.names(c.Name) || mayBeKey(c.Name) && m.profile.constant(m.table.Column(current)) && m.profile.distinct(c) > 1
+			return (keyRole.names(c.Name) || t.Key == "" && isText(c) && nameHas(c.Name, "partition", "group")) && !c.Unique ||
+				t.Key == "" && aggregateIDRole.names(c.Name) || mayBeKey(c.Name) && m.profile.constant(m.table.Column(current)) && m.profile.distinct(c) > 1
 		}
 		return mayBeKey(c.Name) || !nameHas(c.Name, "other", "idempotency") && (c.Is("uuid") || m.table.AllMatch(c, uuidValue)) && !c.Unique
 	})

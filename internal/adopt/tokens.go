@@ -13,7 +13,7 @@ var vocabulary = synonyms(
 	"event evt", "message msg record row", "outbox integration", "domain", "task job command",
 	"aggregate agg entity root", "resource object model business biz reference ref related", "source", "target", "stream", "subject",
 	"id identifier", "uuid guid uid ulid", "key", "idempotency idempotent idempotence dedup dedupe deduplication",
-	"partition partitioning shard sharding ordering", "group", "routing route",
+	"partition partitioning shard sharding ordering segment", "group", "routing route",
 	"type", "name", "kind", "class clazz clr", "action operation",
 	"payload", "body", "data", "content contents", "value", "args arguments params parameters", "envelope invocation handler",
 	"json jsonb serialized raw bytes blob", "text description desc info log", "detail details",

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -61,11 +62,17 @@ func (a *adoption) value(t *testing.T, query string) string {
 	return value.String
 }
 
-// configure writes the unedited output of adopt, and a destination, to a file.
+// likelyAnswer matches a required key, and its comments up to the choice that is marked as likely.
+var likelyAnswer = regexp.MustCompile(`: +# required: .*\n(?: +#.*\n)*? +#   - (.*?)(?:  \(.*\))?  \[likely\]`)
+
+// answerLikely completes the output of adopt with the default answers.
+func answerLikely(text string) string { return likelyAnswer.ReplaceAllString(text, ": $1") }
+
+// configure writes the output of adopt, with the default answers, and a destination to a file.
 func (a *adoption) configure(t *testing.T) string {
 	t.Helper()
 	setenv(t, "OUTRIDER_DSN", a.dsn)
-	source := mustRun(t, "adopt", "--db", a.dsn, "--table", a.table)
+	source := answerLikely(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table))
 	t.Log(source)
 	return writeConfig(t, "listen: \"off\"\n"+source+"destinations: [{name: out, log: {}, from: earliest}]\n")
 }

@@ -48,7 +48,7 @@ type previewMessage struct {
 
 func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Report, section config.Section) error {
 	if questions := r.Questions(); len(questions) > 0 {
-		return outrider.WithHint(fmt.Errorf("cannot preview an incomplete mapping: %s is required: %s", questions[0].Key, line(questions[0].Text, 500)),
+		return outrider.WithHint(fmt.Errorf("cannot preview an incomplete mapping: %s is required: %s", questions[0].Key, line(questions[0].Text+" "+strings.Join(questions[0].Evidence, "; "), 500)),
 			"run adopt without --preview, complete the file, and preview it with -c FILE")
 	}
 	d, err := c.previewDestination(a, src, r, section)

@@ -12,7 +12,7 @@ import (
 
 const shopOutbox = `create table shop_outbox (id int primary key, aggregate_id text, topic text, message_body text, status text, next_retry_at timestamp null);
 	insert into shop_outbox values (1, 'o1', 'sales', '1', 'SENT', null), (2, 'o1', 'sales', '2', 'NEW', null), (3, 'o2', null, '3', 'NEW', null),
-		(4, 'o3', 'sales', '4', 'NEW', '2037-01-01'), (5, 'o4', 'sales', '5', 'ODD', null), (6, 'o5', 'sales', '6', 'FAILED', null)`
+		(4, 'o3', 'sales', '4', 'NEW', '2037-01-01'), (5, 'o4', 'sales', '5', 'CANCELLED', null), (6, 'o5', 'sales', '6', 'FAILED', null)`
 
 func TestAdoptPreview(t *testing.T) {
 	t.Parallel()
@@ -66,7 +66,7 @@ func TestAdoptToKeepsSecretsOut(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "sqlite", "shop_outbox", shopOutbox)
 	text := mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", "amqp://u:hunter2@127.0.0.1/shop")
-	if strings.Contains(text, "hunter2") || !strings.Contains(text, `to: "shop/{header.topic}"`) {
+	if strings.Contains(text, "hunter2") || !strings.Contains(text, `to: "shop/{header.topic}"`) || !strings.Contains(text, "use skip.\n    order: block\n") {
 		t.Error(text)
 	}
 	setenv(t, "OUTRIDER_BROKER_PASSWORD", "hunter2")

@@ -14,7 +14,7 @@ func TestAdoptWithTheApplicationsURL(t *testing.T) {
 	setenv(t, "OUTRIDER_DSN", "")
 	adopt := func() string { return mustRun(t, "adopt", "--table", a.table) }
 
-	mustRun(t, "config", "validate", "-c", writeConfig(t, adopt()+"destinations: [{name: d, log: {}, from: earliest}]\n"))
+	mustRun(t, "config", "validate", "-c", writeConfig(t, answerLikely(adopt())+"destinations: [{name: d, log: {}, from: earliest}]\n"))
 
 	a.exec(t, "alter table t modify created_at datetime")
 	if text := adopt(); !regexp.MustCompile(`zone: +# required: .*Asia/Seoul`).MatchString(text) {
