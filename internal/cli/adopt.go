@@ -32,12 +32,14 @@ type adoptCmd struct {
 
 // adoptView is the report as JSON.
 type adoptView struct {
-	Library  string          `json:"library,omitempty"`
-	Mapping  []mappingView   `json:"mapping,omitempty"`
-	Config   string          `json:"config,omitempty"`
-	Notes    []string        `json:"notes,omitempty"`
-	Rows     int64           `json:"rows_seen,omitempty"`
-	Findings []adopt.Finding `json:"findings"`
+	Library   string            `json:"library,omitempty"`
+	Mapping   []mappingView     `json:"mapping,omitempty"`
+	Config    string            `json:"config,omitempty"`
+	Notes     []string          `json:"notes,omitempty"`
+	Rows      int64             `json:"rows_seen,omitempty"`
+	Findings  []adopt.Finding   `json:"findings"`
+	Questions []adopt.Question  `json:"questions,omitempty"`
+	Columns   []adopt.ColumnUse `json:"columns,omitempty"`
 	publisherView
 }
 
@@ -140,6 +142,7 @@ func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section con
 		var text strings.Builder
 		c.writeAdopted(&text, src, r, section)
 		view.Notes, view.Config = r.Notes, text.String()
+		view.Questions, view.Columns = r.Questions(), r.Columns
 		for _, x := range r.Lines {
 			view.Mapping = append(view.Mapping, mappingView{x.Key, x.Value, x.Why})
 		}

@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestAdoptQuestionsLeadToTheRightRows(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, "postgres", "visit_outbox", `create table visit_outbox (id serial primary key, aggregate_id text, payload text, processed boolean, saga_status text, updated_at timestamp);
+		insert into visit_outbox values (1, 'a', '1', true, 'COMPLETED', now()), (2, 'b', '2', false, 'COMPENSATED', null), (3, 'c', '3', false, 'FAILED', null), (4, 'd', '4', false, 'CREATED', null)`)
+	var view adoptView
+	if err := json.Unmarshal([]byte(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--output=json")), &view); err != nil {
+		t.Fatal(err)
+	}
+	if len(view.Questions) != 2 || view.Questions[0].Default != `"saga_status = 'CREATED'"` || len(view.Columns) != 6 || view.Columns[4].Why != "where, on_delivery" {
+		t.Fatalf("%+v\n%+v", view.Questions, view.Columns)
+	}
+	setenv(t, "OUTRIDER_DSN", a.dsn)
+	source := strings.Replace(view.Config, "on_delivery: ", `on_delivery: {saga_status: STARTED, updated_at: {sql: "now()"}}`, 1)
+	file := writeConfig(t, "listen: \"off\"\n"+answerLikely(source)+"destinations: [{name: out, log: {}, from: earliest}]\n")
+	mustRun(t, "migrate", "up", "-c", file)
+	if got := a.deliver(t, file, "saga_status = 'CREATED'"); got != "4" {
+		t.Errorf("delivered %q", got)
+	}
+	if got := a.value(t, `select string_agg(id::text, ' ') from visit_outbox where processed and saga_status = 'STARTED' and updated_at is not null`); got != "4" {
+		t.Errorf("rows %q are started", got)
+	}
+}
