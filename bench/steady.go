@@ -15,30 +15,32 @@ import (
 // idleWarmUp lets a relay reach its longest polling interval before it is measured.
 const idleWarmUp = 12 * time.Second
 
+// steadyTargets are the targets of one table. A figure without one is only reported.
+type steadyTargets struct{ cpu100, p50At100, cpu2000, p50At2000, p99At2000 target }
+
 // steadyScenarios compare the CPU time and latency of a relay with those of a polling
-// loop at everyday load. Only the native PostgreSQL outbox has targets.
+// loop at everyday load.
 func steadyScenarios() []scenario {
 	var all []scenario
 	for _, table := range []struct {
 		prefix, name string
 		needs        needs
 		relay, loop  openSteadyTable
+		targets      steadyTargets
 	}{
-		{"", "PostgreSQL", needsPostgres, nativePostgres, plainPostgres},
-		{"table-", "an adopted table", needsPostgres, adoptedPostgres, plainPostgres},
-		{"mysql-", "MySQL", needsMySQL, nativeMySQL, plainMySQL},
+		{"", "PostgreSQL", needsPostgres, nativePostgres, plainPostgres,
+			steadyTargets{cpu100: atMost(1.5), p50At100: atMost(0.5), cpu2000: atMost(1.1), p50At2000: atMost(1.5)}},
+		{"table-", "an adopted table", needsPostgres, adoptedPostgres, plainPostgres,
+			steadyTargets{cpu100: atMost(1.5), p50At2000: atMost(3), p99At2000: atMost(3)}},
+		{"mysql-", "MySQL", needsMySQL, nativeMySQL, plainMySQL, steadyTargets{}},
 	} {
 		add := func(name, what string, rate int, run time.Duration, figures ...figure) {
-			if table.prefix != "" {
-				for i := range figures {
-					figures[i].target = reported
-				}
-			}
 			all = append(all, scenario{table.prefix + name, table.name + " to Kafka, " + what, table.needs | needsKafka,
 				side{"outrider", steady(table.relay, rate, run)}, side{"polling loop", steady(table.loop, rate, run)}, figures})
 		}
-		add("steady100", "100/s", 100, 30*time.Second, figure{totalCPU, ratio, atMost(1.5)}, figure{p50, ratio, atMost(0.5)})
-		add("steady2000", "2,000/s", 2000, 20*time.Second, figure{totalCPU, ratio, atMost(1.1)}, figure{p50, ratio, atMost(1.5)})
+		add("steady100", "100/s", 100, 30*time.Second, figure{totalCPU, ratio, table.targets.cpu100}, figure{p50, ratio, table.targets.p50At100})
+		add("steady2000", "2,000/s", 2000, 20*time.Second, figure{totalCPU, ratio, table.targets.cpu2000},
+			figure{p50, ratio, table.targets.p50At2000}, figure{p99, ratio, table.targets.p99At2000})
 		add("idle", "no events", 0, 20*time.Second, figure{totalCPU, ratio, reported})
 	}
 	return all
