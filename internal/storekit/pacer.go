@@ -44,6 +44,9 @@ func (p *PollPacer) Interval() time.Duration {
 	return max(p.busy, min(mean, p.idle))
 }
 
+// Gap returns the estimated time between events, or 0 before the first one.
+func (p *PollPacer) Gap() time.Duration { return p.gap }
+
 // Silence returns the time since an event arrived.
 func (p *PollPacer) Silence() time.Duration { return p.silence }
 

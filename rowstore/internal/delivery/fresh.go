@@ -45,7 +45,7 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, er
 		l.abandon(c)
 		return nil, fmt.Errorf("rowstore: read lease %d: %w", l.ID, l.o.DB.Explain(err))
 	}
-	l.ses.svc.watcher.Claimed(c.More)
+	l.ses.svc.watcher.Claimed(len(c.rows), c.More)
 	if c.tentative = b.mayBeTentative(); len(c.rows) > 0 {
 		l.backoff.claimed()
 	}

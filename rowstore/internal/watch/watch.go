@@ -24,13 +24,18 @@ const (
 	maxThrottle = 50 * time.Millisecond
 	// maxPollGap limits the time between slow polls.
 	maxPollGap = 10 * time.Second
+
+	// streamFactor is the longest time between the events of a stream, and between its claims, as a
+	// multiple of the busy interval.
+	streamFactor = 8
 )
 
 // Watcher watches one table. It is safe for concurrent use.
 type Watcher struct {
 	o          *state.Outbox
 	busy, idle time.Duration
-	backlog    atomic.Bool // the last Fresh claim could not hold all pending rows
+	backlog    atomic.Bool  // the last Fresh claim could not hold all pending rows
+	claimed    atomic.Int64 // the rows of all Fresh claims
 }
 
 // New returns a Watcher. busy and idle are its shortest and its longest interval.
@@ -39,23 +44,33 @@ func New(o *state.Outbox, busy, idle time.Duration) *Watcher {
 }
 
 // Claimed records the result of a Fresh claim.
-func (w *Watcher) Claimed(more bool) { w.backlog.Store(more) }
+func (w *Watcher) Claimed(rows int, more bool) {
+	w.claimed.Add(int64(rows))
+	w.backlog.Store(more)
+}
 
 // Watch implements store.Watcher. It polls the first pending rows, at an interval that follows the
-// arrival rate.
+// arrival rate. During a steady stream of events, it signals without polling.
 func (w *Watcher) Watch(ctx context.Context, notify func()) error {
-	p := poller{idle: w.idle, pacer: storekit.NewPollPacer(w.busy, w.idle)}
+	p := newPoller(w.busy, w.idle)
+	claimed := w.claimed.Load()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	query, args := summaryQuery(w.o.Mapping)
 	var polled time.Time
-	var took time.Duration
+	var took, lastTook time.Duration
 	var newest sql.NullString
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timer.C:
+		}
+		rows := w.claimed.Load() - claimed
+		if claimed += rows; !w.backlog.Load() && p.skip(time.Now(), rows) {
+			notify()
+			timer.Reset(p.wait)
+			continue
 		}
 		if w.backlog.Load() && time.Since(polled) < min(slowPause*took, maxPollGap) {
 			timer.Reset(p.wait)
@@ -78,7 +93,7 @@ func (w *Watcher) Watch(ctx context.Context, notify func()) error {
 		}
 		seen.changes += w.o.Revisions.Resends()
 		polled = time.Now()
-		took = polled.Sub(began)
+		took, lastTook = min(polled.Sub(began), lastTook), polled.Sub(began) // one slow poll does not show a slow query
 		if p.observe(polled, seen, took, err) {
 			notify()
 		}
@@ -126,20 +141,46 @@ func summaryQuery(m *mapping.Mapping) (string, []any) {
 // poller compares consecutive polls, and lengthens the interval while nothing is committed.
 type poller struct {
 	idle     time.Duration
+	stream   time.Duration // see streamFactor
 	pacer    storekit.PollPacer
 	previous summary
 	begun    bool
+	skipped  bool          // since previous
 	wait     time.Duration // until the next poll
+}
+
+func newPoller(busy, idle time.Duration) *poller {
+	return &poller{idle: idle, stream: min(streamFactor*busy, idle), pacer: storekit.NewPollPacer(busy, idle)}
+}
+
+// skip reports whether events arrive so often that the next claim can take the place of a poll.
+// claimed is the number of rows that were claimed since the previous call. The interval then spans
+// about two events, so that few claims are empty.
+func (p *poller) skip(now time.Time, claimed int64) bool {
+	if p.skipped {
+		p.pacer.Observe(now, claimed)
+	} else if claimed == 0 { // the polls have counted the arrivals, but the rows may be another relay's
+		return false
+	}
+	gap := p.pacer.Gap()
+	if gap == 0 || max(gap, p.pacer.Silence()) >= p.stream {
+		return false
+	}
+	p.skipped, p.wait = true, max(p.pacer.Interval(), min(2*gap, p.stream))
+	return true
 }
 
 // observe records a poll and reports whether the leases should read. took is its duration.
 func (p *poller) observe(now time.Time, seen summary, took time.Duration, err error) bool {
 	if err != nil {
-		p.wait = p.idle
+		p.wait, p.begun, p.skipped = p.idle, p.begun && !p.skipped, false
 		return true // the next claim reports the error
 	}
 	before, first := p.previous, !p.begun
-	p.previous, p.begun = seen, true
+	if p.skipped { // the claims have counted the arrivals, and any pending row can be new
+		before = summary{lastID: seen.lastID, changes: before.changes}
+	}
+	p.previous, p.begun, p.skipped = seen, true, false
 	// The last pending rows disappear when a relay claims or settles them.
 	changed := seen != before && (seen.pending > 0 || seen.lastID != before.lastID || seen.changes != before.changes)
 	var arrivals int64

@@ -26,3 +26,50 @@ func TestPollerSignalsOnlyPossibleWork(t *testing.T) {
 		}
 	}
 }
+
+// pollsAndClaims simulates a relay for ten seconds in which an event arrives after each gap.
+func pollsAndClaims(p *poller, gap time.Duration) (polls, claims int) {
+	var done, claimed int64
+	for now := time.Duration(0); now < 10*time.Second; now += p.wait {
+		at, arrived := time.Unix(1, 0).Add(now), int64(now/gap)
+		signaled := p.skip(at, claimed)
+		if !signaled {
+			polls++
+			signaled = p.observe(at, summary{lastID: arrived, pending: int(arrived - done)}, 0, nil)
+		}
+		if claimed = 0; signaled {
+			claims++
+			claimed, done = arrived-done, arrived
+		}
+	}
+	return polls, claims
+}
+
+func TestStreamOfEventsNeedsNoPolls(t *testing.T) {
+	t.Parallel()
+	for _, load := range []struct {
+		rate, maxPolls, minClaims, maxClaims int
+	}{
+		{rate: 2000, maxPolls: 10, minClaims: 4900, maxClaims: 5000},
+		{rate: 100, maxPolls: 10, minClaims: 600, maxClaims: 650},
+		{rate: 10, maxPolls: 1100, minClaims: 99, maxClaims: 105},
+	} {
+		polls, claims := pollsAndClaims(newPoller(2*time.Millisecond, 50*time.Millisecond), time.Second/time.Duration(load.rate))
+		if polls > load.maxPolls || claims < load.minClaims || claims > load.maxClaims {
+			t.Errorf("%d polls and %d claims, want %+v", polls, claims, load)
+		}
+	}
+}
+
+func TestPollingResumesAfterAStream(t *testing.T) {
+	t.Parallel()
+	p := newPoller(2*time.Millisecond, 50*time.Millisecond)
+	pollsAndClaims(p, time.Millisecond)
+	if p.skip(time.Unix(11, 0).Add(20*time.Millisecond), 0) {
+		t.Fatal("20 ms after the last event, the poller still does not poll")
+	}
+	p.previous.pending = 1
+	if !p.observe(time.Unix(12, 0), p.previous, 0, nil) {
+		t.Error("a pending row was compared with a poll from before the stream")
+	}
+}
