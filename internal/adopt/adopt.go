@@ -58,7 +58,11 @@ func Infer(ctx context.Context, db *sql.DB, dialect outrider.Dialect, name strin
 	if err := table.ReadRows(cmp.Or(facts.Table.ID, id)); err != nil {
 		return nil, fmt.Errorf("inspect table %s: %w", name, err)
 	}
-	r, err := propose(table, withLibrary(facts.clone(), table))
+	facts = facts.clone()
+	if err := facts.addLibrary(table); err != nil {
+		return nil, fmt.Errorf("inspect table %s: %w", name, err)
+	}
+	r, err := propose(table, facts)
 	switch {
 	case err != nil:
 		return nil, err

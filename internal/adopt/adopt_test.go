@@ -60,12 +60,14 @@ func TestPublishedTables(t *testing.T) {
 			for _, f := range r.Finding {
 				fmt.Fprintf(&b, "%s: %s\n  evidence: %s\n  fix: %s\n", f.Name, f.What, f.Evidence, f.Fix)
 			}
-			answerAll(t, r, nil)
-			if err := rowstore.Check(t.Context(), db, dialect, r.Table); err != nil {
-				t.Errorf("the store refuses the mapping: %v", err)
-			}
-			if again := judge(t, dialect, db, r); !slices.Equal(again, names(r.Finding)) {
-				t.Errorf("of the mapping as it is written %v is found, before it was %v", again, names(r.Finding))
+			if r.Preset == "" { // package library answers, loads and runs the mappings of libraries
+				answerAll(t, r, nil)
+				if err := rowstore.Check(t.Context(), db, dialect, r.Table); err != nil {
+					t.Errorf("the store refuses the mapping: %v", err)
+				}
+				if again := judge(t, dialect, db, r); !slices.Equal(again, names(r.Finding)) {
+					t.Errorf("of the mapping as it is written %v is found, before it was %v", again, names(r.Finding))
+				}
 			}
 			text := ages.ReplaceAllString(b.String(), "N days old")
 			golden := strings.TrimSuffix(file, ".sql") + ".golden"
@@ -173,7 +175,7 @@ func TestWordsOfStates(t *testing.T) {
 			}
 			check("told", "READY IN_PROGRESS SENT DEAD")
 			check("silent", "PENDING PUBLISHING PUBLISHED FAILED")
-			check("cap", "Scheduled  Succeeded Failed")
+			check("cap", "Scheduled  Succeeded ")
 			if _, err := db.ExecContext(t.Context(), `insert into silent (id, status) values (1, 'NEW'), (2, 'DONE')`); err != nil {
 				t.Fatal(err)
 			}

@@ -32,6 +32,7 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 		return nil
 	case answer == None:
 		f.None = append(f.None, key)
+		s.assign(t, &rowstore.Table{})
 		return nil
 	}
 	value, err := parseAnswer(key, answer)

@@ -54,6 +54,9 @@ func (rv *review) run() error {
 	}
 	rv.findApplicationData()
 	rv.findLargeObjects()
+	if err := rv.findLibraryRisks(); err != nil {
+		return err
+	}
 	rv.findTasks()
 	rv.findNullPayloads()
 	rv.findIndex()
@@ -183,7 +186,7 @@ func (rv *review) findIDOrder() {
 // their event type never has a payload while another does.
 func (rv *review) findNullPayloads() {
 	t := rv.mapping
-	if t.Payload == "" || rv.report.Tasks {
+	if rv.table.Column(t.Payload).Name == "" || rv.report.Tasks { // the sample has no values of expressions
 		return
 	}
 	isNull := func(r sample.Row) bool { _, set := r[t.Payload]; return !set }
@@ -245,11 +248,6 @@ func countRows(n int64) string {
 // findTasks reports rows that are tasks or jobs instead of messages.
 func (rv *review) findTasks() {
 	t := rv.mapping
-	if lib := known(rv.table.Columns); lib.jobs {
-		rv.add("jobs", "the rows are "+lib.name+" jobs; the relay would send them to a destination and mark them as done without running them",
-			"columns: "+rv.table.ColumnList(), "adopt this table only if the consumer runs the jobs")
-		return
-	}
 	if rv.report.Tasks || t.NoPayload || t.Payload != "" || !rv.evidence.configured && rv.report.HasMessages() {
 		return
 	}

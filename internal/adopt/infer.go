@@ -148,7 +148,7 @@ func (in *inference) inferCreationTime() {
 		return
 	}
 	// Some libraries regard an event as sent once the application has stored it.
-	onInsert := func(c rowstore.Column) bool { return in.table.CanHoldTime(c) && (!c.Null || in.report.Preset != "") }
+	onInsert := func(c rowstore.Column) bool { return in.table.CanHoldTime(c) && !c.Null }
 	if c := in.picker.find(onInsert, "publicationdate", "senttime"); c != nil {
 		in.set("created_at", c.Name, "")
 	}
