@@ -7,6 +7,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 
 // SQL returns a value for a field of Table that uses a SQL expression instead of a column:
@@ -22,7 +23,7 @@ func Expression(value string) (expression string, ok bool) { return mapping.Expr
 
 // SQLError is a mistake in the SQL of a mapping. Key is its configuration key, such as payload,
 // header_columns[0] or on_delivery.sent_at, and Err is the cause.
-type SQLError = mapping.SQLError
+type SQLError = usersql.Error
 
 // HasSQL reports whether the mapping has Where or a SQL expression.
 func (t Table) HasSQL() bool { return len(t.spec().WithDefaults().SQLSettings()) > 0 }

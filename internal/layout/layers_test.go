@@ -37,9 +37,10 @@ var rowStoreGroups = []layer{
 	{"public", `rowstore`},
 	{"operator actions", `rowstore/internal/(operate|retention)`},
 	{"delivery and queries", `rowstore/internal/(delivery|maintenance|tasks|query)`},
-	{"shared services", `rowstore/internal/(history|partition|tablecheck|watch)`},
+	{"shared services", `rowstore/internal/(erasure|history|partition|tablecheck|watch)`},
 	{"state", `rowstore/internal/state`},
 	{"mapping", `rowstore/internal/mapping`},
+	{"values", `rowstore/internal/(rowid|usersql)`},
 }
 
 var testSupport = layer{"test support", `storetest|sinktest|internal/(testdb|testtls|faults|doctest|layout|capture/capturetest)`}

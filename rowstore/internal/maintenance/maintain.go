@@ -41,7 +41,7 @@ func (s *Service) Maintain(ctx context.Context) error {
 	if err := s.rowSecurity.Check(ctx); err != nil {
 		return fmt.Errorf("rowstore: maintain: %w", err)
 	}
-	if err := o.FindSilentFailures(ctx, 0); err != nil {
+	if err := o.FindSilentFailures(ctx, 0, ""); err != nil {
 		return fmt.Errorf("rowstore: evaluate where: %w", err)
 	}
 	if err := o.Reconciler.All(ctx, o.Background); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 
 // Validate returns the first error of a Spec that is wrong for any table of a database.
@@ -38,7 +39,7 @@ func (s *Spec) ValidateRetention(erase bool) error {
 	case erase && s.Payload == "":
 		return outrider.WithHint(errors.New("no payload column is mapped, so there is nothing to erase"), "map payload, or remove the period for payloads")
 	case erase && IsExpression(s.Payload):
-		return outrider.WithHint(errErasedExpression, "map a column as payload, or remove the period for payloads")
+		return outrider.WithHint(ErrErasedExpression, "map a column as payload, or remove the period for payloads")
 	case erase && s.identifies(s.Payload):
 		return outrider.WithHint(fmt.Errorf("column %s cannot be erased because it also identifies or orders the event", s.Payload), "remove the period for payloads")
 	case s.Status != nil && s.PublishedAt == "" && s.ClaimedAt == "" && s.CreatedAt == "":
@@ -47,6 +48,9 @@ func (s *Spec) ValidateRetention(erase bool) error {
 	}
 	return nil
 }
+
+// ErrErasedExpression refuses to erase a payload that is not stored.
+var ErrErasedExpression = errors.New("payload is a SQL expression, so there is no column to erase")
 
 // checker compares a Spec with the columns of its table.
 type checker struct{ *Table }
@@ -190,7 +194,7 @@ func (c checker) overwrites() error {
 	for _, w := range written {
 		for _, d := range data {
 			if IsExpression(d.Column) && slices.Contains(c.sql.columnsOf(d.Column), w.Column) {
-				return &SQLError{d.Key, fmt.Errorf("reads column %s, which the relay writes as %s, so a message would change between attempts", w.Column, w.Key)}
+				return &usersql.Error{Key: d.Key, Err: fmt.Errorf("reads column %s, which the relay writes as %s, so a message would change between attempts", w.Column, w.Key)}
 			}
 			if w.Column == d.Column {
 				return outrider.WithHint(fmt.Errorf("%s: column %s would be overwritten, but it is also mapped as %s", w.Key, w.Column, d.Key),

@@ -1,15 +1,16 @@
 package mapping
 
 import (
+	"cmp"
 	"database/sql"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 
 // errUnevaluated keeps a row from being sent without the values of its expressions.
@@ -46,7 +47,7 @@ func (r *Records) Evaluate(q sqldb.Querier, rows ...*Row) error {
 			return fmt.Errorf("evaluate the SQL expressions: %w", err)
 		}
 	}
-	return r.table.guards.recheckCondition(q, conditions)
+	return r.recheckCondition(q, conditions)
 }
 
 // Incomplete reports whether Records.Evaluate has anything to do for the row.
@@ -60,7 +61,7 @@ type evaluation struct {
 	payloadLimit int
 }
 
-func (e evaluation) expressions() []*expression {
+func (e evaluation) expressions() []*usersql.Expression {
 	t := e.table
 	if e.payloadLimit == noContent {
 		return t.sql.valuesOf(t.fields())
@@ -79,15 +80,15 @@ func (e evaluation) run(rows []*Row) error {
 	if !sqldb.IsDataError(err) {
 		return err
 	}
-	failed, causes := map[SortKey][]*expression{}, map[SortKey]error{}
+	failed, causes := map[SortKey][]*usersql.Expression{}, map[SortKey]error{}
 	for _, x := range e.expressions() {
-		failures, err := e.keys.findFailures(e.q, x, keysOf(rows))
+		failures, err := e.table.guards.Failures(e.q, x, e.keys.IDs(keysOf(rows)))
 		if err != nil {
 			return err
 		}
-		for key, cause := range failures {
-			if failed[key] = append(failed[key], x); causes[key] == nil {
-				causes[key] = cause
+		for i, cause := range failures {
+			if key := rows[i].Key; cause != nil {
+				failed[key], causes[key] = append(failed[key], x), cmp.Or(causes[key], cause)
 			}
 		}
 	}
@@ -109,11 +110,12 @@ func (e evaluation) run(rows []*Row) error {
 }
 
 // read completes rows, with NULL in place of some expressions. If it fails, the rows are unchanged.
-func (e evaluation) read(query func(func(*sql.Rows) error, string, ...any) error, rows []*Row, omitted []*expression) error {
+func (e evaluation) read(query func(func(*sql.Rows) error, string, ...any) error, rows []*Row, omitted []*usersql.Expression) error {
 	t, reader := e.table, e.Reader(rows[0].Number)
 	reader.evaluated = true
-	in, args := e.keys.In(keysOf(rows))
-	list := e.build(func(x *expression) bool { return !slices.Contains(omitted, x) })
+	ids := e.keys.IDs(keysOf(rows))
+	in, args := e.keys.InIDs(ids)
+	list := e.build(func(x *usersql.Expression) bool { return !slices.Contains(omitted, x) })
 	columns, join := list.bare, ``
 	if e.payloadLimit != noContent {
 		columns, join, args = list.full+`, `+e.fingerprint.Stored, list.join, append([]any{e.payloadLimit}, args...)
@@ -140,7 +142,7 @@ func (e evaluation) read(query func(func(*sql.Rows) error, string, ...any) error
 	}
 	for _, x := range e.expressions() {
 		if !slices.Contains(omitted, x) {
-			t.guards.forget(x, keysOf(rows))
+			t.guards.Forget(x, ids)
 		}
 	}
 	return nil
@@ -178,45 +180,42 @@ func keysOf(rows []*Row) []SortKey {
 	return keys
 }
 
-// findFailures returns the error of each of some rows on which an expression fails.
-func (k *Keys) findFailures(q sqldb.Querier, x *expression, keys []SortKey) (map[SortKey]error, error) {
-	// An error without any row, such as a dropped column, is not the fault of a row.
-	if err := q.Try(nil, `select `+x.probe()+` from `+k.table.Quoted+` limit 0`); err != nil {
-		return nil, fmt.Errorf("%s: %w", x.key, err)
+// recheckCondition evaluates Spec.Where on rows for which a query has omitted it.
+func (r *Records) recheckCondition(q sqldb.Querier, rows []*Row) error {
+	if len(rows) == 0 {
+		return nil
 	}
-	return k.bisect(q, x, keys)
-}
-
-func (k *Keys) bisect(q sqldb.Querier, x *expression, keys []SortKey) (map[SortKey]error, error) {
-	failures := map[SortKey]error{}
-	if len(keys) == 0 {
-		return failures, nil
+	where, guards := r.table.sql.condition, r.table.guards
+	failures, err := guards.Failures(q, where, r.keys.IDs(keysOf(rows)))
+	if err != nil {
+		return err
 	}
-	in, args := k.In(keys)
-	cause := q.Try(nil, `select max(`+x.probe()+`) from `+k.table.ByID+` where `+in, args...)
-	switch {
-	case !sqldb.IsDataError(cause):
-		return failures, cause
-	case len(keys) == 1:
-		// The cause is not wrapped, so that it is not taken for the failure of a statement.
-		failures[keys[0]] = errors.New(x.key + ": " + errtext.ExpressionFailed + ": " + cause.Error())
-		return failures, nil
-	}
-	for half := range slices.Chunk(keys, (len(keys)+1)/2) {
-		found, err := k.bisect(q, x, half)
-		if err != nil {
-			return nil, err
+	var corrected []*Row
+	for i, row := range rows {
+		if row.unevaluated.condition = false; failures[i] != nil {
+			row.Unreadable = failures[i]
+		} else {
+			corrected = append(corrected, row)
 		}
-		maps.Copy(failures, found)
 	}
-	return failures, nil
+	matching, err := r.keys.Filter(q, keysOf(corrected), where.SQL, ``)
+	if err != nil {
+		return err
+	}
+	guards.Forget(where, r.keys.IDs(keysOf(corrected)))
+	for _, row := range corrected {
+		if row.Stale = row.Stale || !slices.Contains(matching, row.Key); errors.Is(row.Unreadable, errUnevaluated) {
+			row.Unreadable = nil
+		}
+	}
+	return nil
 }
 
 // TextEquals returns the condition that an expression has a value, which is its one argument.
 func (t *Table) TextEquals(setting, text string) (string, []any) {
 	value := t.Text(setting)
 	switch x := t.sql.values[setting]; {
-	case x.binary:
+	case x.Binary:
 		id, ok := t.ParseValue(&sqldb.Column{Class: sqldb.Binary}, text)
 		if !ok {
 			return `1 = 0`, nil

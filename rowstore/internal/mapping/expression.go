@@ -2,15 +2,14 @@ package mapping
 
 import (
 	"context"
-	"database/sql"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 
 // expressionPrefix marks a setting as a SQL expression. No column name contains a NUL character.
@@ -29,15 +28,6 @@ func Expression(setting string) (expression string, ok bool) {
 
 // IsExpression reports whether a setting is a SQL expression.
 func IsExpression(setting string) bool { return strings.HasPrefix(setting, expressionPrefix) }
-
-// SQLError is a mistake in the SQL of a setting.
-type SQLError struct {
-	Key string
-	Err error
-}
-
-func (e *SQLError) Error() string { return e.Key + ": " + e.Err.Error() }
-func (e *SQLError) Unwrap() error { return e.Err }
 
 // fields returns the settings for the parts of a message that Records.Bare provides.
 func (s *Spec) fields() []Setting {
@@ -69,52 +59,51 @@ func (s *Spec) SQLSettings() []Setting {
 
 const whereKey = "where"
 
-// expression is the compiled SQL of a setting.
-type expression struct {
-	key     string
-	sql     string   // for a part of a message, it returns text or bytes
-	columns []string // those of the table that it reads
-	binary  bool     // it has the PostgreSQL type bytea
-}
-
-// probe returns SQL that evaluates the expression and returns a number.
-func (e *expression) probe() string {
-	if e.key == whereKey {
-		return `case when ` + e.sql + ` then 1 else 0 end`
-	}
-	return `octet_length(` + e.sql + `)`
-}
-
 // expressions holds all SQL of a mapping.
 type expressions struct {
-	values     map[string]*expression // the parts of a message, by setting
-	condition  *expression            // Spec.Where, or nil
-	onDelivery []*expression
+	all        []*usersql.Expression
+	values     map[string]*usersql.Expression // the parts of a message, by setting
+	condition  *usersql.Expression            // Spec.Where, or nil
+	onDelivery []*usersql.Expression
+	columns    map[*usersql.Expression][]string // those of the table that each reads
 }
 
 // parseExpressions checks what can be checked without the database.
 func parseExpressions(t *Table) (x expressions, err error) {
-	x.values = map[string]*expression{}
+	x.values, x.columns = map[string]*usersql.Expression{}, map[*usersql.Expression][]string{}
 	for _, s := range t.SQLSettings() {
 		text, _ := Expression(s.Column)
-		f, err := sqldb.ParseFragment(t.Kind(), text)
-		if err != nil {
-			return x, &SQLError{s.Key, err}
-		}
-		switch e := (&expression{key: s.Key, sql: f.SQL, columns: t.columnsIn(f)}); {
-		case s.Key == whereKey:
+		use := useOf(s.Key)
+		e, err := usersql.Parse(t.Kind(), s.Key, text, use)
+		switch {
+		case err != nil:
+			return x, err
+		case use == usersql.Condition:
 			x.condition = e
-		case strings.HasPrefix(s.Key, "on_delivery."):
+		case use == usersql.Assignment:
 			x.onDelivery = append(x.onDelivery, e)
 		case x.values[s.Column] == nil:
 			x.values[s.Column] = e
 		}
+		x.all, x.columns[e] = append(x.all, e), t.columnsIn(e)
 	}
 	return x, nil
 }
 
+func useOf(key string) usersql.Use {
+	switch {
+	case key == whereKey:
+		return usersql.Condition
+	case strings.HasPrefix(key, "on_delivery."):
+		return usersql.Assignment
+	case key == "payload", key == "headers":
+		return usersql.Content
+	}
+	return usersql.Field
+}
+
 // valuesOf returns the distinct expressions among some settings.
-func (x expressions) valuesOf(settings []Setting) (list []*expression) {
+func (x expressions) valuesOf(settings []Setting) (list []*usersql.Expression) {
 	for _, s := range settings {
 		if e := x.values[s.Column]; e != nil && !slices.Contains(list, e) {
 			list = append(list, e)
@@ -126,82 +115,60 @@ func (x expressions) valuesOf(settings []Setting) (list []*expression) {
 // columnsOf returns the columns that a setting reads.
 func (x expressions) columnsOf(setting string) []string {
 	if e := x.values[setting]; e != nil {
-		return e.columns
+		return x.columns[e]
 	}
 	return []string{setting}
 }
 
-// columnsIn returns the columns of the table that a fragment names, sorted. A reference to the
+// columnsIn returns the columns of the table that an expression names, sorted. A reference to the
 // whole row stands for the columns that the relay does not write.
-func (t *Table) columnsIn(f sqldb.Fragment) []string {
+func (t *Table) columnsIn(e *usersql.Expression) []string {
 	_, table := sqldb.SplitName(t.Name)
-	names := func(column string) bool {
-		return slices.ContainsFunc(f.Names, func(n sqldb.Name) bool {
-			return n.Matches(t.Kind(), column) && (n.Qualifier == "" || strings.EqualFold(n.Qualifier, table))
-		})
-	}
-	wholeRow := names(table) && t.Columns[table] == nil
+	wholeRow := e.Names(t.Kind(), table, table) && t.Columns[table] == nil
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.Columns)), func(column string) bool {
-		return !names(column) && (!wholeRow || t.IsControlColumn(column))
+		return !e.Names(t.Kind(), table, column) && (!wholeRow || t.IsControlColumn(column))
 	})
 }
 
-// checkSample is the number of rows on which the check evaluates the SQL that a relay only reads.
-const checkSample = 10
-
-// check lets the database compile each expression in a read-only transaction, and completes those
-// for the parts of a message. An error that depends on a row is not a mistake of the mapping.
-func (x expressions) check(ctx context.Context, db *sqldb.DB, t *Table) error {
-	read := x.valuesOf(slices.Concat(t.fields(), t.contents()))
-	if x.condition != nil {
-		read = append(read, x.condition)
-	}
-	if len(read)+len(x.onDelivery) == 0 {
-		return nil
-	}
-	return db.ReadOnly(ctx, func(tx *sqldb.Tx) error {
-		for _, e := range slices.Concat(read, x.onDelivery) {
-			err := e.compile(tx, t)
-			if err == nil && slices.Contains(read, e) {
-				if err = tx.Try(nil, `select `+e.probe()+` from `+t.Quoted+` limit ?`, checkSample); sqldb.IsDataError(err) {
-					err = nil
-				}
+// newGuards describes the table to package usersql.
+func newGuards(ctx context.Context, db *sqldb.DB, m *Mapping) *usersql.Guards {
+	id := m.Qualified(m.ID)
+	return usersql.NewGuards(ctx, db, &usersql.Table{
+		Dialect: m.Dialect, Quoted: m.Quoted, ID: m.Quote(m.ID),
+		Among: func(ids []any) (string, []any) {
+			in, args := m.Keys.InIDs(ids)
+			return m.ByID + ` where ` + in, args
+		},
+		Page: func(q sqldb.Querier, where string, after any) ([]any, error) {
+			args := []any{MaxBatch}
+			if after != nil {
+				where, args = where+` and `+id+` > `+m.Placeholder(m.IDColumn), []any{after, MaxBatch}
 			}
-			if sqldb.IsStatementError(err) || errors.Is(err, errLargeObjectExpression) {
-				return &SQLError{e.key, err}
-			} else if err != nil {
-				return fmt.Errorf("check the SQL of %s: %w", e.key, db.Explain(err))
-			}
-		}
-		return nil
-	})
+			keys, err := m.Keys.Select(q, m.Quoted+` where `+where+` order by `+id+` limit ?`, args...)
+			return m.Keys.IDs(keys), err
+		},
+	}, m.sql.all, m.Where.Unfinished)
 }
 
-var errLargeObjectExpression = errors.New("the expression has type oid; use lo_get to send the large object, or cast it to text to send the number")
+// FindSilentFailures is usersql.Guards.FindSilent for Spec.Where and another setting, which may be empty.
+func (t *Table) FindSilentFailures(ctx context.Context, pause time.Duration, setting string) error {
+	return t.guards.FindSilent(ctx, pause, t.sql.values[setting])
+}
 
-// compile runs the expression on no row. It is in WHERE, which does not allow aggregates, window
-// functions or functions that return several rows.
-func (e *expression) compile(tx *sqldb.Tx, t *Table) error {
-	where := e.sql
-	if e.key != whereKey {
-		where += ` is null`
+// Value returns a column or an expression for use in a condition. Unlike Text, it does not convert a column.
+func (t *Table) Value(setting string) string {
+	if IsExpression(setting) {
+		return t.Text(setting)
 	}
-	err := tx.Rows(nil, `select 1 from `+t.Quoted+` where `+where+` limit 0`)
-	if err != nil || e.key == whereKey || slices.Contains(t.sql.onDelivery, e) || t.Kind() != outrider.Postgres {
-		return err
+	return t.Qualified(setting)
+}
+
+// OrFailed extends a condition on the Value of a setting to the rows on which its expression fails.
+func (t *Table) OrFailed(setting, condition string) string {
+	if e := t.sql.values[setting]; e != nil {
+		return `(` + condition + ` or ` + e.Omitted() + `)`
 	}
-	// With a second branch, CASE resolves a domain to its base type.
-	var name sql.NullString
-	if err := tx.Row([]any{&name}, `select pg_typeof((select case when true then `+e.sql+` else null end from `+t.Quoted+` limit 0))::text`); err != nil {
-		return err
-	}
-	if name.String == "oid" && (e.key == "payload" || e.key == "headers") {
-		return errLargeObjectExpression
-	}
-	if e.binary = name.String == "bytea"; !e.binary {
-		e.sql += `::text`
-	}
-	return nil
+	return condition
 }
 
 // CheckSQL checks only the SQL of a mapping against its table.
@@ -213,16 +180,14 @@ func CheckSQL(ctx context.Context, db *sqldb.DB, spec Spec) error {
 	if t.sql, err = parseExpressions(t); err != nil {
 		return err
 	}
-	return t.sql.check(ctx, db, t)
+	return usersql.Check(ctx, db, t.Quoted, t.sql.all)
 }
 
-// selectsBy reports whether SQL that identifies or selects events reads a column.
-func (t *Table) selectsBy(column string) bool {
-	list := t.sql.valuesOf(t.fields())
-	if t.sql.condition != nil {
-		list = append(list, t.sql.condition)
-	}
-	return slices.ContainsFunc(list, func(e *expression) bool { return slices.Contains(e.columns, column) })
+// Identifies reports whether a column identifies, orders or selects events, by itself or through SQL.
+func (t *Table) Identifies(column string) bool {
+	return t.identifies(column) || slices.ContainsFunc(append(t.sql.valuesOf(t.fields()), t.sql.condition), func(e *usersql.Expression) bool {
+		return slices.Contains(t.sql.columns[e], column)
+	})
 }
 
 // MapsColumn reports whether a column itself is part of a record. It is false for a column from

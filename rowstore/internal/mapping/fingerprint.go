@@ -44,7 +44,7 @@ func (f *Fingerprint) columns() (columns []*sqldb.Column) {
 	names := []string{t.ID, t.EventID, t.AggregateType, t.AggregateID, t.Type, t.Key, t.ContentType, t.Headers, t.Payload}
 	inputs := t.headerSources()
 	for _, x := range t.sql.values {
-		inputs = append(inputs, x.columns...)
+		inputs = append(inputs, t.sql.columns[x]...)
 	}
 	for _, name := range inputs {
 		if c := t.Columns[name]; c != nil && !t.IsControlColumn(name) && !c.Class.IsTime() {

@@ -3,11 +3,15 @@ package mapping
 import (
 	"database/sql"
 	"encoding/binary"
+	"encoding/hex"
+	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 )
 
 // Keys selects, sorts and names rows by their sort keys and IDs. An ID of type any is a query
@@ -149,7 +153,7 @@ func (k *Keys) IDs(keys []SortKey) []any {
 }
 
 // RowID returns the ID in a sort key as operators see it.
-func (k *Keys) RowID(key SortKey) string { return FormatID(k.ID(key)) }
+func (k *Keys) RowID(key SortKey) string { return rowid.Format(k.ID(key)) }
 
 // RowIDs returns the RowID of each key.
 func (k *Keys) RowIDs(keys []SortKey) []string {
@@ -205,7 +209,7 @@ func (k *Keys) ParseIDs(texts []string) (ids []any) {
 	return ids
 }
 
-// ParseListedID is the inverse of FormatID. Unlike ParseID, it does not normalize or validate text.
+// ParseListedID is the inverse of rowid.Format. Unlike ParseID, it does not normalize or validate text.
 func (k *Keys) ParseListedID(text string) (id any, ok bool) {
 	if class := k.table.IDColumn.Class; class == sqldb.Text || class == sqldb.UUID {
 		return text, true
@@ -221,10 +225,10 @@ func (k *Keys) Named(id string, number int64) (where string, args []any) {
 	if row, ok := k.ParseID(id); ok {
 		where, args = byRowID, []any{row}
 	}
-	u, isUUID := ParseUUID(id)
+	u, isUUID := rowid.ParseUUID(id)
 	var derivedFrom int64
 	if isUUID && t.IDColumn.Class == sqldb.Integer {
-		derivedFrom = rowOfDerivedID(number, u)
+		derivedFrom = rowid.OfDerived(number, u)
 	}
 	if t.EventID == "" {
 		if derivedFrom != 0 {
@@ -261,4 +265,27 @@ func (k *Keys) Named(id string, number int64) (where string, args []any) {
 		return col + ` = ?`, []any{event}
 	}
 	return `(` + where + ` or ` + col + ` = ?)`, append(args, event)
+}
+
+// ParseValue converts text to a query argument of a column's type.
+func (t *Table) ParseValue(c *sqldb.Column, text string) (value any, ok bool) {
+	switch c.Class {
+	case sqldb.Integer:
+		n, err := strconv.ParseInt(text, 10, 64)
+		if errors.Is(err, strconv.ErrRange) && t.Kind() == outrider.MySQL {
+			n, err := strconv.ParseUint(text, 10, 64)
+			return n, err == nil
+		}
+		return n, err == nil
+	case sqldb.Binary:
+		if id, err := outrider.ParseID(text); err == nil {
+			text = strings.ReplaceAll(id, "-", "")
+		}
+		b, err := hex.DecodeString(text)
+		return b, err == nil && text != ""
+	case sqldb.UUID:
+		id, err := outrider.ParseID(text)
+		return id, err == nil
+	}
+	return text, text != ""
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 
 // MaxBatch is the number of rows that one statement names. With many more, a server stops looking
@@ -35,7 +36,7 @@ type Table struct {
 	ByStatus, ByID string
 
 	sql    expressions
-	guards *guards
+	guards *usersql.Guards
 }
 
 // Qualified returns a quoted column with the table's name.
@@ -45,7 +46,7 @@ func (t *Table) Qualified(name string) string { return t.Quoted + `.` + t.Quote(
 // expression or empty. A SQL expression is NULL for a row on which it fails.
 func (t *Table) Text(setting string) string {
 	if x := t.sql.values[setting]; x != nil {
-		return t.guards.of(x).value
+		return x.Guarded()
 	}
 	if constant, ok := strings.CutPrefix(setting, "="); ok {
 		return t.Literal(constant)
@@ -124,10 +125,9 @@ func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
 		}
 	}
 	m.Keys = &Keys{table: t, times: m.Times}
-	t.guards = newGuards(t, m.Keys, db)
 	m.OnDelivery = newOnDelivery(t)
 	m.Where = newConditions(t, m.Times, m.Keys, newSelection(t, m.Times))
-	t.guards.start(ctx, m.Where.Unfinished)
+	t.guards = newGuards(ctx, db, m)
 	m.Records = newRecords(t, m.Times, m.Keys)
 	m.Fingerprint = newFingerprint(t, m.Records)
 	m.Records.fingerprint = m.Fingerprint
@@ -162,7 +162,7 @@ func readTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
 		err = checker{t}.all()
 	}
 	if err == nil {
-		err = t.sql.check(ctx, db, t)
+		err = usersql.Check(ctx, db, t.Quoted, t.sql.all)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, err)

@@ -21,7 +21,7 @@ func newOnDelivery(t *Table) []Assignment {
 	var expressions, constants []Assignment
 	for _, name := range t.deliveryColumns() {
 		if IsExpression(t.OnDelivery[name]) { // they are parsed in the same order
-			expressions = append(expressions, Assignment{name, t.sql.onDelivery[len(expressions)].sql})
+			expressions = append(expressions, Assignment{name, t.sql.onDelivery[len(expressions)].SQL})
 		} else {
 			constants = append(constants, Assignment{name, t.valueLiteral(name, t.OnDelivery[name])})
 		}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
+	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -63,7 +65,7 @@ const joinedPayload = `outrider_payload`
 
 func newRecords(t *Table, times *Times, keys *Keys) *Records {
 	r := &Records{table: t, times: times, keys: keys, Inputs: strings.Join(t.quoteAll(t.RecordColumns()), `, `)}
-	list := r.build(func(*expression) bool { return false })
+	list := r.build(func(*usersql.Expression) bool { return false })
 	r.Full, r.Bare, r.Join = list.full, list.bare, list.join
 	if len(t.sql.values) > 0 { // Evaluate reads the content, with the limit that is selected in place of the size
 		r.Full, r.Join = strings.TrimSuffix(list.bare, `null, null`)+`cast(? as `+t.Bigint()+`), null`, ``
@@ -75,14 +77,14 @@ func newRecords(t *Table, times *Times, keys *Keys) *Records {
 type selectLists struct{ full, bare, join string }
 
 // build returns select lists with the SQL expressions that evaluated accepts, and NULL for the others.
-func (r *Records) build(evaluated func(*expression) bool) (list selectLists) {
+func (r *Records) build(evaluated func(*usersql.Expression) bool) (list selectLists) {
 	t, times, content := r.table, r.times, Content{r.table}
 	value := func(setting string, column func(string) string) string {
 		switch x := t.sql.values[setting]; {
 		case x == nil:
 			return column(setting)
 		case evaluated(x):
-			return x.sql
+			return x.SQL
 		}
 		return `null`
 	}
@@ -97,7 +99,7 @@ func (r *Records) build(evaluated func(*expression) bool) (list selectLists) {
 	head := []string{r.keys.Columns(), text(t.EventID), text(t.AggregateType), text(t.AggregateID), text(t.Type), text(key),
 		text(t.ContentType), times.Micros(t.CreatedAt), times.Micros(t.AvailableAt), version, t.Number(t.Attempts), times.Micros(t.NextAttempt)}
 	if x := t.sql.condition; x != nil {
-		head = append(head, `case when `+t.guards.of(x).failed+` then 1 else 0 end`)
+		head = append(head, `case when `+x.Omitted()+` then 1 else 0 end`)
 	}
 	headers := []string{content.Unresolved(), value(t.Headers, content.Bytes)}
 	for _, name := range t.headerSources() {
@@ -226,11 +228,11 @@ func (s *Reader) Scan(rows *sql.Rows, out *Row) error {
 func (s *Reader) fillRecord(rec *outrider.Record, id any) {
 	t := s.table
 	number, numeric := id.(int64)
-	switch rec.Row = FormatID(id); {
+	switch rec.Row = rowid.Format(id); {
 	case s.eventID.Valid:
 		rec.ID = s.text(t.EventID, s.eventID)
 	case numeric:
-		rec.ID = DerivedID(s.Number, number)
+		rec.ID = rowid.Derive(s.Number, number)
 	default:
 		rec.ID = rec.Row
 	}
@@ -272,10 +274,10 @@ func (s *Reader) fillRecord(rec *outrider.Record, id any) {
 // text formats the value of a column. Binary values are formatted like IDs.
 func (s *Reader) text(column string, v sql.NullString) string {
 	if c := s.table.Columns[column]; c != nil && c.Class == sqldb.Binary && v.Valid {
-		return FormatID([]byte(v.String))
+		return rowid.Format([]byte(v.String))
 	}
-	if x := s.table.sql.values[column]; x != nil && v.Valid && (x.binary || !utf8.ValidString(v.String)) {
-		return FormatID([]byte(v.String))
+	if x := s.table.sql.values[column]; x != nil && v.Valid && (x.Binary || !utf8.ValidString(v.String)) {
+		return rowid.Format([]byte(v.String))
 	}
 	return v.String
 }

@@ -36,7 +36,7 @@ func newSelection(t *Table, times *Times) Selection {
 		return s
 	}
 	where := t.sql.condition
-	s.Matching = ` and ` + t.guards.of(where).value
+	s.Matching = ` and ` + where.Guarded()
 	claimWrites := []string{t.ClaimedBy, t.ClaimedAt, t.Version}
 	if t.Status != nil {
 		claimWrites = append(claimWrites, t.Status.Column)
@@ -44,7 +44,7 @@ func newSelection(t *Table, times *Times) Selection {
 	if t.CountsClaims() {
 		claimWrites = append(claimWrites, t.Attempts)
 	}
-	if !slices.ContainsFunc(where.columns, func(column string) bool { return slices.Contains(claimWrites, column) }) {
+	if !slices.ContainsFunc(t.sql.columns[where], func(column string) bool { return slices.Contains(claimWrites, column) }) {
 		s.Owned = s.Matching
 	}
 	return s

@@ -1,6 +1,9 @@
 package mapping
 
-import "github.com/outrider-dev/outrider/internal/sqldb"
+import (
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
+)
 
 // Term is Spec.Where, or one of the conditions that AND joins in it.
 type Term struct {
@@ -16,9 +19,9 @@ func (t *Table) WhereTerms() (whole, divided []Term) {
 	if x == nil {
 		return nil, nil
 	}
-	whole = []Term{{t.Where, t.guards.of(x).value, x.columns}}
+	whole = []Term{{t.Where, x.Guarded(), t.sql.columns[x]}}
 	for _, text := range sqldb.Conjuncts(t.Kind(), t.Where) {
-		f, err := sqldb.ParseFragment(t.Kind(), text)
+		f, err := usersql.Parse(t.Kind(), whereKey, text, usersql.Condition)
 		if err != nil {
 			return whole, whole
 		}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/outrider-dev/outrider/rowstore/internal/erasure"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -86,7 +87,7 @@ func (op *operation) prepare(ctx context.Context) (err error) {
 		return op.o.Unsupported("delivered and discarded rows are deleted, so they cannot be restored or replayed",
 			"enqueue the event again; to keep future rows, use delivered: mark or note")
 	default:
-		if op.erased, err = op.o.Content.Erased(op.o.DB.With(ctx)); err != nil {
+		if op.erased, err = erasure.Erased(op.o.DB.With(ctx), op.o.Mapping); err != nil {
 			return err
 		}
 	}

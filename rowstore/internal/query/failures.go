@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider/internal/streamscan"
-	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -40,7 +40,7 @@ func (in *Inspector) sampleFailures(ctx context.Context, destination string) (ro
 	// The bound is inclusive, so the last row is read again. One more row shows that some are omitted.
 	q.from, q.after, q.params.Descending = q.after, nil, true
 	newest, err := q.step(ctx, half+2)
-	repeated := mapping.FormatID(q.from)
+	repeated := rowid.Format(q.from)
 	newest = slices.DeleteFunc(newest, func(r entryRow) bool { return r.Record.Row == repeated })
 	return append(rows, newest[:min(len(newest), half)]...), q.after != nil, err
 }

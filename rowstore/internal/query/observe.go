@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 )
 
 // observedLength is the number of characters that an Observer reads of each column.
@@ -247,7 +248,7 @@ func (s *observationScanner) scan(r *sql.Rows) (row Observation, err error) {
 	for i, c := range s.o.Columns {
 		switch value := s.values[i]; {
 		case value.Valid && c.Class == sqldb.Binary && len(value.String) == 16:
-			row.Values[c.Name] = mapping.FormatUUID([]byte(value.String))
+			row.Values[c.Name] = rowid.FormatUUID([]byte(value.String))
 		case value.Valid:
 			row.Values[c.Name] = value.String
 		}

@@ -10,7 +10,9 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/erasure"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -40,7 +42,7 @@ func (in *Inspector) List(ctx context.Context, p store.ListParams) (store.Page, 
 	if err != nil {
 		return store.Page{}, in.wrap("list", err)
 	}
-	page := store.Page{Entries: make([]store.Entry, len(rows)), Next: mapping.FormatID(q.after)}
+	page := store.Page{Entries: make([]store.Entry, len(rows)), Next: rowid.Format(q.after)}
 	for i := range rows {
 		page.Entries[i] = rows[i].entry
 	}
@@ -68,7 +70,7 @@ func (in *Inspector) scanPage(ctx context.Context, p store.ScanParams) (page sto
 	if err != nil {
 		return page, err
 	}
-	page = store.ScanPage{Now: time.UnixMicro(q.snap.now).UTC(), Next: mapping.FormatID(q.after)}
+	page = store.ScanPage{Now: time.UnixMicro(q.snap.now).UTC(), Next: rowid.Format(q.after)}
 	records, n, err := readContent(ctx, q.snap, rows, p.Content)
 	if err != nil {
 		return page, err
@@ -135,7 +137,7 @@ func findErased(q sqldb.Querier, m *mapping.Mapping, rows []entryRow) ([]mapping
 	if len(finished) == 0 {
 		return nil, nil
 	}
-	erased, err := m.Content.Erased(q)
+	erased, err := erasure.Erased(q, m)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/errtext"
 	streams "github.com/outrider-dev/outrider/internal/expiry"
+	"github.com/outrider-dev/outrider/rowstore/internal/erasure"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -21,9 +22,9 @@ import (
 type expiry struct {
 	*state.Outbox
 	periods store.Periods
-	from    string           // the table, with a hint for the index on its ID
-	keep    []string         // conditions under which a finished row is kept
-	erasure *mapping.Erasure // nil if rows are deleted
+	from    string          // the table, with a hint for the index on its ID
+	keep    []string        // conditions under which a finished row is kept
+	erasure *erasure.Method // nil if rows are deleted
 }
 
 // agedRow is a row that is older than the shortest period.
@@ -170,7 +171,7 @@ func (x *expiry) eraseRows(t *state.Tx, keys []mapping.SortKey) error {
 	in, args := x.Keys.In(keys)
 	n, err := t.Exec(`update `+x.from+` set `+x.eraseAssignments()+` where `+in, args...)
 	if t.DB.IsRowRejection(err) {
-		return outrider.WithHint(fmt.Errorf("payload: column %s does not accept %s: %w", x.Payload, x.erasure.Value, err), mapping.ErasureHint)
+		return outrider.WithHint(fmt.Errorf("payload: column %s does not accept %s: %w", x.Payload, x.erasure.Value, err), erasure.Hint)
 	}
 	if err != nil {
 		return err
@@ -184,7 +185,7 @@ func (x *expiry) eraseRows(t *state.Tx, keys []mapping.SortKey) error {
 	}
 	if n > 0 {
 		return outrider.WithHint(fmt.Errorf("payload: erasing column %s left %d rows pending or not empty, and was rolled back", x.Payload, n),
-			"check the table's triggers, "+mapping.ErasureHint)
+			"check the table's triggers, "+erasure.Hint)
 	}
 	states, err := x.States.Read(t, keys, ``)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/erasure"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -19,7 +19,7 @@ const foreignArchiveHint = "replay an archive into the table from which it was w
 // reinserter is the inverse of segmentReader.
 type reinserter struct {
 	*archiveLayout
-	erasure *mapping.Erasure // nil if payloads cannot be erased
+	erasure *erasure.Method // nil if payloads cannot be erased
 }
 
 func newReinserter(ctx context.Context, o *state.Outbox, destination string, events int) (*reinserter, error) {
@@ -36,8 +36,8 @@ func newReinserter(ctx context.Context, o *state.Outbox, destination string, eve
 	if destination != layout.destination {
 		return nil, outrider.WithHint(fmt.Errorf("the table has no destination %q", destination), "outrider status shows its destination")
 	}
-	erasure, err := o.Content.PossibleErasure(o.DB.With(ctx))
-	return &reinserter{layout, erasure}, err
+	method, err := erasure.Possible(o.DB.With(ctx), o.Mapping)
+	return &reinserter{layout, method}, err
 }
 
 // insertAll inserts events and makes them pending. It returns the row ID of each, or "" if it was omitted.

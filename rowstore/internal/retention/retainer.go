@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/erasure"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/partition"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -61,7 +62,7 @@ func (r *Retainer) newExpiry(ctx context.Context, periods store.Periods, payload
 		x.keep = append(x.keep, column+` is not null`)
 	}
 	if payloads {
-		x.erasure, err = o.Content.Erasure(o.DB.With(ctx))
+		x.erasure, err = erasure.Choose(o.DB.With(ctx), o.Mapping)
 		return x, err
 	}
 	if err := r.catalog.checkVisible(ctx); err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -78,7 +79,7 @@ func (x *expiry) window(t *state.Tx, cursor string) (where string, args []any, n
 		return where, args, "", err
 	}
 	end := x.Keys.ID(last[0])
-	if next = rowCursor + hex.EncodeToString([]byte(mapping.FormatID(end))); next == cursor { // possible on SQLite
+	if next = rowCursor + hex.EncodeToString([]byte(rowid.Format(end))); next == cursor { // possible on SQLite
 		return "", nil, "", fmt.Errorf("id: column %s holds values that are not of type %s", x.ID, x.IDColumn.Type)
 	}
 	return where + ` and ` + id + ` <= ?`, append(args, end), next, nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 )
 
 // DoneTable lists the delivered rows of a table that the relay does not change (delivered: note).
@@ -22,7 +23,7 @@ func (d *DoneTable) entryID(key mapping.SortKey) string {
 	if b, ok := id.([]byte); ok {
 		return hex.EncodeToString(b)
 	}
-	return mapping.FormatID(id)
+	return rowid.Format(id)
 }
 
 // Where returns the condition for the entries of some rows.

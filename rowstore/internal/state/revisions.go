@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -53,7 +54,7 @@ func (r *Row) LastRevision() bool { return (r.Revision-r.Confirmed+1)%MaxRevisio
 func (r *Row) revise(revision int) {
 	r.Revision = revision
 	rec := &r.Record
-	if _, isUUID := mapping.ParseUUID(rec.ID); !isUUID || revision == 0 {
+	if _, isUUID := rowid.ParseUUID(rec.ID); !isUUID || revision == 0 {
 		return
 	}
 	headers := map[string]string{originalIDHeader: rec.ID}
@@ -61,7 +62,7 @@ func (r *Row) revise(revision int) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", rec.ID, revision))
 	sum[6], sum[8] = sum[6]&0x0f|0x80, sum[8]&0x3f|0x80 // version 8
 	r.Size += len(originalIDHeader) + len(rec.ID)
-	rec.ID, rec.Headers = mapping.FormatUUID(sum[:16]), headers
+	rec.ID, rec.Headers = rowid.FormatUUID(sum[:16]), headers
 }
 
 // CompleteUnchanged calls complete for the rows that satisfy a condition and still hold what was
@@ -219,7 +220,7 @@ func (v *Revisions) Report(changed []ChangedRow) {
 	v.resends.Add(1)
 	var exhausted, renamed, same []mapping.SortKey
 	for _, c := range changed {
-		switch _, isUUID := mapping.ParseUUID(c.Sent.Record.ID); {
+		switch _, isUUID := rowid.ParseUUID(c.Sent.Record.ID); {
 		case c.Exhausted():
 			exhausted = append(exhausted, c.Sent.Key)
 		case isUUID || c.Current.StoredID != c.Sent.StoredID:
