@@ -60,7 +60,7 @@ type Observation struct {
 	At time.Time
 	// Values has the first 2,048 characters of each column that is not NULL.
 	Values map[string]string
-	// Times has the timestamp columns, and PublishedAt, AvailableAt and ExpiresAt, unless they are NULL.
+	// Times has the columns that are timestamps or are mapped as times, unless they are NULL.
 	Times map[string]time.Time
 	// Rejected lists the filters that the row does not meet, whatever its status.
 	Rejected []Filter

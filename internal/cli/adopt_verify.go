@@ -145,7 +145,7 @@ func (f *verifyFlags) progress(a *app, table string) func(verify.Progress) {
 		case p.Phase == verify.Waiting && p.Unfinished+p.LeftAlone > 0:
 			a.say("%d finished; waiting to see whether the publisher finishes %d more.", p.Finished, p.Unfinished+p.LeftAlone)
 		default:
-			a.say("%d finished, %d unfinished, %d left alone.", p.Finished, p.Unfinished, p.LeftAlone)
+			a.say("%d finished, %d unfinished, %d excluded.", p.Finished, p.Unfinished, p.LeftAlone)
 		}
 		last, phase = time.Now(), p.Phase
 	}
@@ -166,7 +166,7 @@ func (v verifyView) write(w io.Writer) {
 	n := v.Counts
 	counts := [][]string{{"finished by the publisher", fmt.Sprintf("%d (%d also seen pending)", n.Finished, n.SeenPending)}}
 	if n.LeftAlone > 0 {
-		counts = append(counts, []string{"left alone by both", fmt.Sprint(n.LeftAlone)})
+		counts = append(counts, []string{"excluded and not finished", fmt.Sprint(n.LeftAlone)})
 	}
 	if n.Unfinished > 0 {
 		counts = append(counts, []string{"unfinished at the end", fmt.Sprint(n.Unfinished)})

@@ -228,6 +228,10 @@ func TestVerifyRows(t *testing.T) {
 			want: []string{"column table.on_delivery {saga: RUNNING}", "column table.version"}}},
 		{"mysql", verifyCase{name: "deletes", finish: `delete from orders_out`, want: []string{"deleted table.delivered delete"}}},
 		{"postgres", verifyCase{name: "both delete", finish: `delete from orders_out`, mapping: `, delivered: delete`}},
+		{"postgres", verifyCase{name: "creation zone", replace: []string{"published_at: sent_at", `zone: "-05:00"`}, finish: `update orders_out set status = 'SENT'`,
+			want: []string{`zone table.zone "+00:00"`}}},
+		{"postgres", verifyCase{name: "failing expression", replace: []string{"key: order_id", `key: {sql: "1 / (kind = 'order')::int"}`}, want: []string{"unreadable table"}}},
+		{"postgres", verifyCase{name: "failing condition", mapping: `, where: "1 / (kind = 'order')::int = 1 and id <> ''"`, want: []string{"unreadable table"}}},
 		{"postgres", verifyCase{name: "marks", mapping: `, delivered: delete`, want: []string{"marked table.delivered mark"}}},
 	} {
 		for kind := range strings.FieldsSeq(c.kinds) {
@@ -244,10 +248,11 @@ func TestVerifyMessages(t *testing.T) {
 	unchanged := func(*kgo.Record, string) {}
 	for i, c := range []verifyCase{
 		{name: "agreement", edit: unchanged, fast: true},
+		{name: "expression", edit: func(r *kgo.Record, customer string) { r.Key = []byte("k" + customer) }, replace: []string{"key: order_id", `key: {sql: "concat('k', customer)"}`}},
 		{name: "deleting", edit: unchanged, finish: `delete from orders_out`, mapping: `, delivered: delete`},
 		{name: "key", edit: func(r *kgo.Record, customer string) { r.Key = []byte(customer) }, want: []string{"key table.key customer"}},
 		{name: "body", edit: func(r *kgo.Record, _ string) { r.Value = append(r.Value[:len(r.Value)-1], `,"v":2}`...) },
-			config: `admin: {mask: {fields: [card]}, tokens: [{name: ops, role: viewer, token: 0123456789abcdef0123456789abcdef}]}`, want: []string{"body table.payload"}},
+			config: `admin: {mask: {fields: [card]}, tokens: [{name: ops, role: viewer, hash: "sha256:` + strings.Repeat("1", 64) + `"}]}`, want: []string{"body table.payload"}},
 		{name: "topic", edit: func(r *kgo.Record, _ string) { r.Topic += "-other" }, want: []string{"target to TOPIC-other"}},
 		{name: "narrow filter", edit: unchanged, mapping: `, where: "kind = 'order'"`, fast: true, want: []string{"not-selected table.where"}},
 		{name: "missing filter", edit: unchanged, where: `kind = 'order'`, want: []string{`passed-over table.where "kind = 'order'"`}},

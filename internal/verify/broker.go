@@ -38,7 +38,9 @@ func (e *evidence) compareMessages(ctx context.Context, c *messages.Comparison, 
 	}
 	r.note("The message was not compared, because the row is too large, is unreadable or was read only after the publisher changed it", skipped)
 	r.note("No message was found for some rows that existed at the start; it can precede the start",
-		len(filter(e.rows, func(h *history) bool { return h.origin == existing && h.searched && !h.sent && e.finished(h) })))
+		len(filter(e.rows, func(h *history) bool {
+			return h.origin == existing && h.pending == nil && h.searched && !h.sent && e.finished(h)
+		})))
 	if len(result.AddedHeaders) > 0 {
 		r.Notes = append(r.Notes, "Outrider adds these headers: "+strings.Join(result.AddedHeaders, ", ")+".")
 	}
@@ -55,7 +57,9 @@ func (e *evidence) expectsMessage(h *history) bool {
 	if e.table.Delivered == "note" {
 		return h.pending != nil && (h.deleted || e.idle(h) >= e.patience)
 	}
-	return h.origin == created && e.finished(h) && e.exclusionOf(h) == exclusion{}
+	// Unless the publisher deletes rows, the application or a cleanup job has deleted this one.
+	recorded := !h.deleted || e.table.Delivered == "delete"
+	return (h.origin == created || h.pending != nil) && recorded && e.finished(h) && e.exclusionOf(h) == exclusion{}
 }
 
 // rewritesContent reports whether the publisher changes a column of the message as it marks a row.

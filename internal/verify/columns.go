@@ -8,9 +8,6 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// zoneStep divides the offsets of all time zones.
-const zoneStep = 15 * time.Minute
-
 // judgeColumns compares the columns that the publisher and a relay write when they mark a row.
 func (e *evidence) judgeColumns(r *Report) {
 	t := e.table
@@ -34,7 +31,7 @@ func (e *evidence) judgeColumns(r *Report) {
 			if len(changed) == 0 && len(watched) > 0 {
 				r.add(true, watched, e.notWritten(c.Name, watched[0]))
 			}
-		case len(changed) == 0, c.Touched, c.Generated, slices.Contains([]string{e.statusColumn(), t.ClaimedBy, t.ClaimedAt}, c.Name):
+		case len(changed) == 0, c.Touched, c.Generated, slices.Contains([]string{e.statusColumn(), t.ClaimedBy, t.ClaimedAt, t.Result}, c.Name):
 		case c.Is("time") && e.triggered:
 			r.note("Column "+c.Name+" was not compared, because an update trigger may set it", len(changed))
 		case 2*len(changed) <= len(watched): // a retry, or the application
@@ -69,8 +66,8 @@ func (e *evidence) observedAssignment(c rowstore.Column, rows []*history) string
 	case e.shown.hides(c.Name):
 	case c.Is("number") && all(func(h *history) bool { return isIncrement(h, c.Name) }):
 		return fmt.Sprintf("{sql: %q}", e.shown.identifier(c.Name)+" + 1")
-	case c.Is("time") && all(func(h *history) bool { offset, ok := clockOffset(h, c.Name); return ok && offset == 0 }):
-		return `{sql: "current_timestamp"}`
+	case c.Is("time") && e.currentTime(c) != "" && all(func(h *history) bool { offset, ok := clockOffset(h, c.Name); return ok && offset == 0 }):
+		return fmt.Sprintf("{sql: %q}", e.currentTime(c))
 	case len(constant) <= excerptLength && all(func(h *history) bool { return valueOf(h.last, c.Name) == constant }):
 		return e.shown.yamlValues(c.Name, constant)[0]
 	}
@@ -122,50 +119,4 @@ func (e *evidence) judgeAssignment(r *Report, c rowstore.Column, value string, m
 		f.Value = "{" + c.Name + ": " + observed + "}"
 	}
 	r.add(len(others) >= enough, others, f)
-}
-
-// clockOffset returns by how much the time in a column of a marked row differs from the time at
-// which the mark was seen, rounded to a possible offset of a time zone.
-func clockOffset(h *history, column string) (offset time.Duration, ok bool) {
-	at, ok := h.last.Times[column]
-	return at.Sub(h.last.At).Round(zoneStep), ok
-}
-
-func (e *evidence) judgePublishedAt(r *Report, marked []*history) {
-	column := e.table.PublishedAt
-	unset := filter(marked, func(h *history) bool { _, ok := h.last.Values[column]; return !ok })
-	shifted := filter(marked, func(h *history) bool { offset, ok := clockOffset(h, column); return ok && offset != 0 })
-	switch {
-	case 2*len(unset) > len(marked):
-		r.add(true, unset, Finding{Name: "column", What: "the relay would write " + column + ", but the publisher does not",
-			Example: column + " = NULL", Key: "table.published_at", Advice: "remove the key, or map another column"})
-	case 2*len(shifted) > len(marked):
-		r.add(true, shifted, e.shiftedTime(shifted[0]))
-	default:
-		r.note("Column "+column+" does not have the time of delivery in some delivered rows", len(unset)+len(shifted))
-	}
-}
-
-// shiftedTime describes a published_at that is not the time of delivery.
-func (e *evidence) shiftedTime(h *history) Finding {
-	t := e.table
-	offset, _ := clockOffset(h, t.PublishedAt)
-	f := Finding{Name: "zone", What: "the publisher writes another time to " + t.PublishedAt, Key: "table.published_at",
-		Example: e.shown.assignment(h.last, t.PublishedAt) + " at " + h.last.At.UTC().Format(time.TimeOnly) + " UTC"}
-	i := slices.IndexFunc(e.columns, func(c rowstore.Column) bool { return c.Name == t.PublishedAt })
-	switch c := e.columns[i]; {
-	case c.Is("number"):
-		f.Key, f.Value = "table.unit", map[int]string{10: "s", 13: "ms", 16: "us"}[len(h.last.Values[c.Name])]
-	case offset.Abs() > 26*time.Hour:
-	case !c.Is("time") || c.Is("naive"):
-		// The stored text is the time on the publisher's wall clock.
-		text := h.last.Values[c.Name]
-		if f.Key = "table.zone"; len(text) >= len(time.DateTime) {
-			if wall, err := time.Parse(time.DateTime, text[:10]+" "+text[11:len(time.DateTime)]); err == nil {
-				zone := time.FixedZone("", int(wall.Sub(h.last.At).Round(zoneStep).Seconds()))
-				f.Value, f.Advice = h.last.At.In(zone).Format(`"-07:00"`), "use the zone's name if it has daylight saving time"
-			}
-		}
-	}
-	return f
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/errtext"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -17,9 +18,9 @@ const excerptLength = 60
 
 // display formats the values of columns, and applies the masking rules to them.
 type display struct {
-	table rowstore.Table
-	mask  ops.Mask
-	quote func(identifier string) string
+	table   rowstore.Table
+	mask    ops.Mask
+	dialect sqldb.Dialect
 }
 
 // hides reports whether a column is masked like a field of that name, or supplies a masked header
@@ -83,7 +84,7 @@ func (d display) identifier(column string) string {
 	if plainIdentifier.MatchString(column) {
 		return column
 	}
-	return d.quote(column)
+	return d.dialect.Quote(column)
 }
 
 // yamlValues returns values of a column for use in a configuration file.

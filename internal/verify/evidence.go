@@ -60,6 +60,12 @@ func (e *evidence) statusColumn() string {
 	return e.table.Status.Column
 }
 
+// selects reports whether the mapping can be wrong about which undelivered rows are pending.
+func (e *evidence) selects() bool {
+	t := e.table
+	return t.Status != nil || t.Where != "" || t.ExpiresAt != "" || len(t.Except) > 0
+}
+
 // changes returns the columns that differ between two observations.
 func (e *evidence) changes(before, after *rowstore.Observation) (names []string) {
 	for _, c := range e.columns {
@@ -138,4 +144,6 @@ func (e *evidence) judgeRows(r *Report) {
 	e.judgeDelay(r)
 	e.judgeExcluded(r)
 	e.judgeColumns(r)
+	e.judgeCreatedAt(r)
+	e.judgeNextAttempt(r)
 }

@@ -106,7 +106,7 @@ func (e *evidence) filterExclusion(f rowstore.Filter) exclusion {
 	return reason
 }
 
-// transientExclusion returns the status or the filter that keeps an unfinished row from being pending.
+// transientExclusion returns the status, the filter or the deadline that keeps an unfinished row from being pending.
 func (e *evidence) transientExclusion(o *rowstore.Observation) exclusion {
 	column := e.statusColumn()
 	if status := valueOf(o, column); column != "" && !slices.ContainsFunc(e.pendingValues(), func(v string) bool { return sameValue(v, status) }) {
@@ -114,6 +114,9 @@ func (e *evidence) transientExclusion(o *rowstore.Observation) exclusion {
 	}
 	if len(o.Rejected) > 0 {
 		return e.filterExclusion(o.Rejected[0])
+	}
+	if at, ok := o.Times[e.table.ExpiresAt]; ok && !at.After(o.At) {
+		return exclusion{key: "table.expires_at", column: e.table.ExpiresAt, transient: true}
 	}
 	return exclusion{}
 }

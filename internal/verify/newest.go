@@ -16,10 +16,12 @@ const (
 // a cursor, it depends on no clock and finds rows that are committed out of order.
 type newestRows struct {
 	list func(ctx context.Context, limit int) (ids []string, ranks []int64, err error)
+	// ranked is false if the list is sorted by random IDs.
+	ranked bool
 
 	known    map[string]bool // the last long list, and the IDs found since
 	complete bool            // the last long list had all rows of the table
-	highest  int64           // rank in the last long list
+	lowest   int64           // rank in the last long list
 
 	// overflowed means that more than longList rows were inserted between two polls.
 	overflowed bool
@@ -38,7 +40,7 @@ func (n *newestRows) reset(ids []string, ranks []int64) {
 		n.known[id] = true
 	}
 	if len(ranks) > 0 {
-		n.highest = ranks[0]
+		n.lowest = ranks[len(ranks)-1]
 	}
 }
 
@@ -52,13 +54,13 @@ func (n *newestRows) poll(ctx context.Context, long bool) (added []string, err e
 	if err != nil {
 		return nil, err
 	}
-	// An unknown row below all known ones can be an old row that moved up as others were deleted.
-	aboveKnown := n.complete
+	// An unknown row at the end of the list can be an old one, which moves up as others are deleted.
+	aboveKnown := false
 	for i, id := range slices.Backward(ids) {
 		switch {
 		case n.known[id]:
 			aboveKnown = true
-		case aboveKnown || ranks[i] > n.highest:
+		case n.complete, n.ranked && ranks[i] > n.lowest, !n.ranked && aboveKnown:
 			added, n.known[id] = append(added, id), true
 		}
 	}

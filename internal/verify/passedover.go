@@ -13,7 +13,7 @@ import (
 func (e *evidence) judgePassedOver(r *Report) {
 	var latest time.Time // when the newest finished row was found
 	for _, h := range e.all {
-		if e.closedByPublisher(h) && h.found.After(latest) {
+		if h.origin != existing && e.closedByPublisher(h) && h.found.After(latest) {
 			latest = h.found
 		}
 	}
@@ -38,11 +38,21 @@ func (e *evidence) judgePassedOver(r *Report) {
 	separators := e.separators(filter(e.all, e.closedByPublisher))
 	for {
 		best, rows := bestSeparator(separators, passed)
+		established := len(rows) > 0 && !best.retries
+		if len(rows) == 0 {
+			best, rows = bestSeparator(separators, doubtful)
+		}
 		if len(rows) == 0 {
 			break
 		}
-		r.add(!best.retries, rows, Finding{Name: "passed-over", What: "the mapping would send rows that the publisher passes over",
-			Example: e.shown.assignment(rows[0].last, best.column), Key: best.key, Value: best.value, Advice: best.advice(e.table)})
+		f := Finding{Name: "passed-over", What: "the mapping would send rows that the publisher passes over",
+			Example: e.shown.assignment(rows[0].last, best.column), Key: best.key, Value: best.value}
+		if !established {
+			f.What, f.Advice = "the mapping would send rows that the publisher may be passing over", "if it sends these rows later, increase --patience"
+		} else if best.key == "table.where" && e.table.Where != "" {
+			f.Advice = "add it to the present condition"
+		}
+		r.add(established, rows, f)
 		passed = filter(passed, func(h *history) bool { return !best.excludes(h.last) })
 		doubtful = filter(doubtful, func(h *history) bool { return !best.excludes(h.last) })
 	}

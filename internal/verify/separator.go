@@ -22,16 +22,6 @@ type separator struct {
 	retries bool
 }
 
-func (s separator) advice(t rowstore.Table) string {
-	switch {
-	case s.retries:
-		return "use the limit in the publisher's query; if it retries these rows later, increase --patience"
-	case s.key == "table.where" && t.Where != "":
-		return "add it to the present condition"
-	}
-	return ""
-}
-
 // bestSeparator returns the first of the separators that exclude the most rows, and those rows.
 func bestSeparator(separators []separator, rows []*history) (best separator, excluded []*history) {
 	for _, s := range separators {

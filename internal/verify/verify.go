@@ -75,7 +75,7 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 		return nil, err
 	}
 	v := &verification{Config: c, base: evidence{table: table.Table, columns: table.Columns, patience: c.Patience, captured: c.Captured,
-		shown: display{table: table.Table, mask: c.Mask, quote: sqldb.For(c.Dialect).Quote}}}
+		shown: display{table: table.Table, mask: c.Mask, dialect: sqldb.For(c.Dialect)}}}
 	if v.base.triggered, err = table.HasUpdateTrigger(ctx); err != nil {
 		return nil, err
 	}
@@ -168,9 +168,12 @@ func (v *verification) judgeCoverage(e *evidence, r *Report) {
 			Advice: "verify while the publisher runs and the application creates events, or increase --duration"})
 	case v.Messages != nil && r.Counts.Messages == 0:
 		r.add(false, nil, Finding{Name: "no-messages", What: "no message was found for any row", Key: "to", Advice: "check the target and the broker, and verify while new rows are created"})
-	case e.table.Status != nil && len(e.watched()) == 0 && len(r.Undecided) == 0:
-		r.add(false, nil, Finding{Name: "never-pending", What: "no row was seen pending, so the pending status and the written columns were not compared",
-			Key: "table.status.pending", Advice: "check the value, and increase --duration or pause the publisher for a moment"})
+	case e.selects() && len(e.watched()) == 0 && len(r.Undecided) == 0:
+		r.add(false, nil, Finding{Name: "never-pending", What: "no row was seen pending, so the pending condition and the written columns were not compared",
+			Advice: "check status.pending and where, and increase --duration or pause the publisher for a moment"})
+	}
+	if r.Counts.Finished > 0 && len(unseen) > 0 {
+		r.note("The relay would not send rows whose status the mapping does not name, such as "+e.shown.assignment(unseen[0].last, e.statusColumn()), len(unseen))
 	}
 	w := v.watcher
 	if len(w.table.Denied) > 0 {

@@ -44,7 +44,7 @@ type watcher struct {
 }
 
 func startWatcher(ctx context.Context, table *rowstore.Observer) (*watcher, error) {
-	w := &watcher{table: table, newest: newestRows{list: table.Newest}, byID: map[string]*history{}, counts: map[origin]int{}}
+	w := &watcher{table: table, newest: newestRows{list: table.Newest, ranked: table.Recency != ""}, byID: map[string]*history{}, counts: map[origin]int{}}
 	w.tasks = []*task{
 		{interval: 10 * time.Millisecond, run: func(ctx context.Context) error { return w.findNew(ctx, false) }},
 		{interval: time.Second, run: func(ctx context.Context) error { return w.findNew(ctx, true) }},

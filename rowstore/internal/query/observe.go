@@ -69,7 +69,7 @@ func Observe(ctx context.Context, db *sqldb.DB, spec mapping.Spec) (*Observer, e
 		}
 	}
 	for _, c := range o.Columns {
-		if c.Class.IsTime() || slices.Contains([]string{m.PublishedAt, m.AvailableAt, m.ExpiresAt}, c.Name) {
+		if c.Class.IsTime() || slices.Contains([]string{m.CreatedAt, m.PublishedAt, m.AvailableAt, m.ExpiresAt, m.NextAttempt}, c.Name) {
 			o.times = append(o.times, c.Name)
 		}
 	}
