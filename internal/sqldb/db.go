@@ -146,7 +146,8 @@ func (d *DB) Read(ctx context.Context, f func(*Tx) error) error {
 }
 
 // ReadOnly runs f in a read-only transaction.
-func (d *DB) ReadOnly(ctx context.Context, f func(*Tx) error) error {
+func (d *DB) ReadOnly(ctx context.Context, f func(*Tx) error) (err error) {
+	defer func() { err = d.recover(ctx, err) }() // after the rollback
 	tx, err := d.Pool.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
 	if err != nil {
 		return err
