@@ -25,7 +25,8 @@ import (
 const (
 	verifiedTable = `create table orders_out (id varchar(36) primary key, order_id varchar(20), customer varchar(20), kind varchar(20), body text,
 		status varchar(20), saga varchar(20), tries int not null default 0, deadline TIME_TYPE null, created_at TIME_TYPE null, sent_at TIME_TYPE null)`
-	verifiedMapping = `name: orders_out, key: order_id, payload: body, created_at: created_at, published_at: sent_at, status: {pending: NEW, published: SENT}`
+	verifiedMapping = `name: orders_out, key: order_id, payload: body, created_at: created_at` + statusMapping
+	statusMapping   = `, published_at: sent_at, status: {pending: NEW, published: SENT}`
 	markSent        = `update orders_out set status = 'SENT', sent_at = NOW`
 )
 
@@ -41,8 +42,8 @@ type verifyCase struct {
 	fast bool
 	// edit changes a message, and enables Kafka.
 	edit func(r *kgo.Record, customer string)
-	// config is added to the configuration file.
-	config string
+	// source is added to the source, and config to the configuration file.
+	source, config string
 	// want has "NAME KEY VALUE" for each difference.
 	want []string
 }
@@ -93,7 +94,7 @@ func (s *oldSystem) configFile(t *testing.T, dsn string) string {
 		destination = fmt.Sprintf("kafka: {brokers: [%q]}, to: %s", testdb.Kafka(t), s.topic)
 	}
 	return writeConfig(t, fmt.Sprintf("sources: [{name: shop, %s, table: {%s}}]\ndestinations: [{name: events, from: earliest, %s}]\n%s\n",
-		source, strings.NewReplacer(s.replace...).Replace(verifiedMapping)+s.mapping, destination, s.config))
+		source+s.source, strings.NewReplacer(s.replace...).Replace(verifiedMapping)+s.mapping, destination, s.config))
 }
 
 func (s *oldSystem) sql(text string) string {
@@ -249,6 +250,7 @@ func TestVerifyMessages(t *testing.T) {
 	for i, c := range []verifyCase{
 		{name: "agreement", edit: unchanged, fast: true},
 		{name: "expression", edit: func(r *kgo.Record, customer string) { r.Key = []byte("k" + customer) }, replace: []string{"key: order_id", `key: {sql: "concat('k', customer)"}`}},
+		{name: "capture", edit: unchanged, source: ", capture: trigger", finish: `delete from orders_out`, replace: []string{statusMapping, ""}},
 		{name: "deleting", edit: unchanged, finish: `delete from orders_out`, mapping: `, delivered: delete`},
 		{name: "key", edit: func(r *kgo.Record, customer string) { r.Key = []byte(customer) }, want: []string{"key table.key customer"}},
 		{name: "body", edit: func(r *kgo.Record, _ string) { r.Value = append(r.Value[:len(r.Value)-1], `,"v":2}`...) },
@@ -257,7 +259,7 @@ func TestVerifyMessages(t *testing.T) {
 		{name: "narrow filter", edit: unchanged, mapping: `, where: "kind = 'order'"`, fast: true, want: []string{"not-selected table.where"}},
 		{name: "missing filter", edit: unchanged, where: `kind = 'order'`, want: []string{`passed-over table.where "kind = 'order'"`}},
 		{name: "published value", edit: unchanged, replace: []string{"SENT", "DONE"}, want: []string{"delivery-mark table.status.published SENT"}},
-		{name: "unmapped status", edit: unchanged, replace: []string{", published_at: sent_at, status: {pending: NEW, published: SENT}", ""},
+		{name: "unmapped status", edit: unchanged, replace: []string{statusMapping, ""},
 			want: []string{"delivery-mark table.status"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -17,7 +17,10 @@ func (e *evidence) judgeColumns(r *Report) {
 	marked := filter(e.rows, func(h *history) bool { return h.is(rowstore.RowDelivered) })
 	// Only these rows show what the publisher has changed.
 	watched := filter(e.watched(), func(h *history) bool { return h.is(rowstore.RowDelivered) })
-	if len(marked) > 0 && len(watched) == 0 && t.Status == nil {
+	if compared := filter(watched, func(h *history) bool { return h.origin != witness }); len(compared) >= enough {
+		watched = compared
+	}
+	if len(marked) > 0 && len(watched) == 0 && !e.selects() {
 		r.Notes = append(r.Notes, "No row was seen while it was pending, so columns that the mapping does not name were not compared.")
 	}
 	for _, c := range e.columns {

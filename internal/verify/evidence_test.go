@@ -25,7 +25,7 @@ func second(n float64) time.Time {
 // row adds a row from observations such as "0 status=NEW" and "1.5 status=SENT tries=1". A column
 // keeps its value until another is given.
 func (l *timeline) row(from origin, steps ...string) {
-	states := map[string]rowstore.RowState{"NEW": rowstore.RowDue, "SENT": rowstore.RowDelivered}
+	states := map[string]rowstore.RowState{"NEW": rowstore.RowDue, "SENT": rowstore.RowDelivered, "FAILED": rowstore.RowFailed}
 	values := map[string]string{"kind": "order", "tries": "0"}
 	var h *history
 	for _, step := range steps {
@@ -94,6 +94,8 @@ func TestTimingIsNoDifference(t *testing.T) {
 		{"claim status", promptly, [][]string{{"0 status=NEW", "1 status=BUSY", "2 status=SENT"}, {"0 status=BUSY", "1 status=SENT"}}, ""},
 		{"draft", promptly, [][]string{{"0 status=DRAFT", "1 status=SENT"}}, "not-selected? [NEW, DRAFT]"},
 		{"second pending status", promptly, slices.Repeat([][]string{{"0 status=READY", "1 status=SENT"}}, 3), "not-selected [NEW, READY]"},
+		{"failed rows are retried", promptly, slices.Repeat([][]string{{"0 status=NEW", "1 status=FAILED", "9 status=SENT"}}, 3), "not-selected"},
+		{"failed rows are requeued", promptly, [][]string{{"0 status=FAILED", "1 status=NEW", "2 status=SENT"}, {"0 status=FAILED", "2 status=SENT"}}, ""},
 		{"cancelled", promptly, [][]string{{"0 status=NEW", "1 status=CANCELLED"}}, ""},
 	} {
 		var l timeline

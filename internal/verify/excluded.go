@@ -48,6 +48,8 @@ func (e *evidence) judgeExcluded(r *Report) {
 		case "table.status.pending":
 			f.Value = "[" + strings.Join(e.shown.yamlValues(reason.column, append(e.pendingValues(), reason.text)...), ", ") + "]"
 			f.Advice = "if the publisher sets this status while it sends, map it as status.publishing instead"
+		case "table.status.failed":
+			f.Advice = "if the publisher retries these rows, move the value to the status.pending list"
 		default:
 			f.Advice = "remove the key, or correct table.zone"
 		}
@@ -79,6 +81,9 @@ func (e *evidence) exclusionOf(h *history) exclusion {
 	t, before := e.table, h.before()
 	if at, ok := before.Times[t.AvailableAt]; ok && !e.volatile[t.AvailableAt] && at.After(h.last.At.Add(clockSkew)) {
 		return exclusion{key: "table.available_at", column: t.AvailableAt}
+	}
+	if before.State == rowstore.RowFailed && !h.deleted {
+		return exclusion{key: "table.status.failed", column: e.statusColumn(), transient: true}
 	}
 	if h.pending != nil {
 		return exclusion{}
@@ -134,6 +139,9 @@ func (e *evidence) isStable(reason exclusion, rows []*history) bool {
 // a draft, a claim or a pause before a retry.
 func (e *evidence) isPassage(reason exclusion) bool {
 	return slices.ContainsFunc(e.all, func(h *history) bool {
+		if reason.key == "table.status.failed" {
+			return h.requeued
+		}
 		return h.pending != nil && h.aside != nil && e.transientExclusion(h.aside) == reason
 	})
 }
@@ -141,7 +149,7 @@ func (e *evidence) isPassage(reason exclusion) bool {
 // wouldHaveSeenPending reports whether it is implausible that some rows were all pending between
 // two reads, given how many of the other finished rows were seen pending.
 func (e *evidence) wouldHaveSeenPending(rows, finished []*history) bool {
-	seen := len(filter(finished, func(h *history) bool { return h.pending != nil }))
+	seen := len(filter(finished, func(h *history) bool { return h.pending != nil && !slices.Contains(rows, h) }))
 	missed := 1 - float64(seen)/float64(len(finished)-len(rows)+1)
 	return len(rows) >= enough && math.Pow(missed, float64(len(rows))) < 0.001
 }

@@ -36,8 +36,9 @@ type history struct {
 	// waited is how long the row was due and unchanged before it left that state.
 	waited time.Duration
 
-	retried bool // a column changed while the row stayed pending, or it became pending again
-	deleted bool
+	retried  bool // a column changed while the row stayed pending, or it became pending again
+	requeued bool // it became pending after it had failed
+	deleted  bool
 	// searched means that the broker was searched for the row's message, and sent that it was found.
 	searched, sent bool
 }
@@ -63,6 +64,7 @@ func (h *history) update(o *rowstore.Observation, now time.Time) (modified bool)
 	}
 	if h.deleted = o == nil; !h.deleted {
 		h.retried = h.retried || modified && h.pending != nil && isPending(o)
+		h.requeued = h.requeued || h.last.State == rowstore.RowFailed && isPending(o)
 		h.remember(o)
 	}
 	return modified

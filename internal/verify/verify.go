@@ -179,7 +179,12 @@ func (v *verification) judgeCoverage(e *evidence, r *Report) {
 	if len(w.table.Denied) > 0 {
 		r.Notes = append(r.Notes, "The role cannot read these columns, so they were not compared: "+strings.Join(w.table.Denied, ", ")+".")
 	}
-	if w.table.Recency == "" && !w.newest.complete {
+	switch t := e.table; {
+	case w.table.Recency != "" || w.newest.complete:
+	case t.Where != "" || t.ExpiresAt != "" || len(t.Except) > 0:
+		r.add(false, nil, Finding{Name: "sampled", What: "new rows that the mapping excludes cannot be found in this table, so the publisher may send them",
+			Key: "table.created_at", Advice: "map a column that shows which rows are new"})
+	default:
 		r.Notes = append(r.Notes, "Only pending rows and a sample of the other new rows were seen. Map created_at to see all new rows.")
 	}
 	if w.newest.overflowed {

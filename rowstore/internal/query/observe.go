@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -101,7 +102,8 @@ func (o *Observer) buildList(terms []mapping.Term) {
 	o.list = strings.Join(list, `, `)
 }
 
-// recencyColumn returns a column whose largest values are those of the newest rows.
+// recencyColumn returns a column whose largest values are those of the newest rows, or else of the
+// rows that were finished last.
 func recencyColumn(m *mapping.Mapping) string {
 	switch {
 	case len(m.OrderColumns) > 0 && (m.OrderColumns[0].Class == sqldb.Integer && m.OrderColumns[0].Unique || m.OrderColumns[0].Class.IsTime()):
@@ -109,7 +111,7 @@ func recencyColumn(m *mapping.Mapping) string {
 	case m.IDColumn.Class == sqldb.Integer:
 		return m.ID
 	}
-	return m.CreatedAt
+	return cmp.Or(m.CreatedAt, m.PublishedAt)
 }
 
 // excerpt returns the expression for the beginning of a column's value.
