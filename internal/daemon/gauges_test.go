@@ -61,7 +61,7 @@ func TestDatabaseGauges(t *testing.T) {
 		Storage: store.Storage{Bytes: 1 << 30, Partitions: 3, DeadRows: 70, LastPartitionIDs: 500}, Destinations: []store.DestinationStatus{{
 			Name: "kafka", OldestPending: 90 * time.Second, OldestFailed: time.Hour,
 			Pending: store.Count{N: 1000, Estimate: true}, Publishing: store.Count{N: 2}, Stuck: store.Count{N: 1}, Waiting: store.Count{N: 3},
-			Scheduled: store.Count{N: 4}, Failed: store.Count{N: 5},
+			Scheduled: store.Count{N: 4}, Expired: store.Count{N: 6}, Failed: store.Count{N: 5},
 			FailedByType: map[string]int64{"Paid": 3, "Lost": 1, "other": 1}, BlockedKeys: store.Count{N: 6},
 		}}}}
 	g := newDatabaseGauges("shop", always(i), config.Metrics{
@@ -82,6 +82,7 @@ func TestDatabaseGauges(t *testing.T) {
 		fmt.Sprintf("outrider_collector_last_success_timestamp_seconds{source=shop} %v", unix(asked)),
 		"outrider_count_is_estimate{destination=kafka,source=shop} 1",
 		"outrider_dead_tuples{source=shop} 70",
+		"outrider_expired_events{destination=kafka,source=shop} 6",
 		"outrider_failed_events{destination=kafka,event_type=Paid,source=shop} 3",
 		"outrider_failed_events{destination=kafka,event_type=Sent,source=shop} 0",
 		"outrider_failed_events{destination=kafka,event_type=other,source=shop} 2",
