@@ -40,7 +40,7 @@ var rowStoreGroups = []layer{
 	{"shared services", `rowstore/internal/(erasure|history|partition|tablecheck|watch)`},
 	{"state", `rowstore/internal/state`},
 	{"mapping", `rowstore/internal/mapping`},
-	{"values", `rowstore/internal/(rowid|usersql)`},
+	{"values", `rowstore/internal/(catalog|rowid|usersql)`},
 }
 
 var testSupport = layer{"test support", `storetest|sinktest|internal/(testdb|testtls|faults|doctest|layout|capture/capturetest)`}

@@ -2,56 +2,19 @@ package mapping
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
-	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 )
-
-// sourceName returns the canonical name of a table. It includes the schema if the delivery state
-// tables are in another one. Two relays with different names for one table would each send every row.
-func sourceName(ctx context.Context, db *sqldb.DB, table string) (string, error) {
-	schema, name := sqldb.SplitName(table)
-	query, args := `select 'main', name, true from sqlite_master where name = ? collate nocase`, []any{name}
-	switch db.Kind() {
-	case outrider.MySQL:
-		query = `select table_schema, table_name, table_schema = database() from information_schema.tables where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?`
-		args = []any{schema, name}
-	case outrider.Postgres: // both names are resolved through the search path
-		query = `select n.nspname, c.relname, n.nspname = coalesce((select x.nspname from pg_class o join pg_namespace x on x.oid = o.relnamespace where o.oid = to_regclass(?)), n.nspname)
-			from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = to_regclass(?)`
-		args = []any{db.Prefix + "sources", db.QuoteTable(table)}
-	}
-	var sameSchema bool
-	if err := db.Row(ctx, []any{&schema, &name, &sameSchema}, query, args...); err != nil {
-		return "", fmt.Errorf("rowstore: find the schema of table %s: %w", table, db.Explain(err))
-	}
-	if strings.Contains(name, ".") {
-		name = `"` + name + `"`
-	}
-	if sameSchema {
-		return name, nil
-	}
-	return schema + "." + name, nil
-}
 
 // addIndexHints sets t.ByID and t.ByStatus for MySQL. Its statistics lag behind an outbox, and
 // the wrong index reads every row that was ever sent.
 func addIndexHints(ctx context.Context, db *sqldb.DB, t *Table) error {
-	schema, table := sqldb.SplitName(t.Name)
-	indexes := map[string][]string{}
-	err := db.Rows(ctx, func(r *sql.Rows) error {
-		var index string
-		var column sql.NullString
-		err := r.Scan(&index, &column)
-		indexes[index] = append(indexes[index], column.String)
-		return err
-	}, `select index_name, column_name from information_schema.statistics
-		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by index_name, seq_in_index`, schema, table)
+	indexes, err := catalog.ReadIndexes(ctx, db, t.Name)
 	if err != nil {
-		return fmt.Errorf("rowstore: read the indexes of %s: %w", t.Name, db.Explain(err))
+		return err
 	}
 	if p := indexes["PRIMARY"]; len(p) > 0 && p[0] == t.ID {
 		t.ByID = t.ForceIndex(t.Quoted, `primary`)
@@ -68,7 +31,7 @@ func addIndexHints(ctx context.Context, db *sqldb.DB, t *Table) error {
 
 // bestStatusIndex returns the index with the longest prefix of the columns by which pending rows
 // are selected and sorted, or "".
-func bestStatusIndex(t *Table, indexes map[string][]string) (best string) {
+func bestStatusIndex(t *Table, indexes catalog.Indexes) string {
 	want := []string{t.PublishedAt}
 	if t.Status != nil {
 		want[0] = t.Status.Column
@@ -83,17 +46,7 @@ func bestStatusIndex(t *Table, indexes map[string][]string) (best string) {
 		want = append(want, c.Name)
 	}
 	want = append(want, t.ID)
-	length := 0
-	for name, columns := range indexes {
-		n := 0
-		for n < min(len(columns), len(want)) && columns[n] == want[n] {
-			n++
-		}
-		if n > length || n == length && n > 0 && name < best {
-			best, length = name, n
-		}
-	}
-	return best
+	return indexes.Best(want)
 }
 
 // refuseReusedIDs refuses a SQLite table in which a new event could be taken for an old one.

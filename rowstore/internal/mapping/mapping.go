@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 
@@ -173,6 +174,6 @@ func readTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
 			t.OrderColumns = append(t.OrderColumns, t.Columns[name])
 		}
 	}
-	t.Source, err = sourceName(ctx, db, t.Name)
+	t.Source, err = catalog.SourceName(ctx, db, t.Name)
 	return t, err
 }

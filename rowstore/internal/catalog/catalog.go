@@ -1,0 +1,75 @@
+// Package catalog reads the canonical name and the indexes of a table from the database's catalog.
+package catalog
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+// SourceName returns the canonical name of a table. It includes the schema if the delivery state
+// tables are in another one. Two relays with different names for one table would each send every row.
+func SourceName(ctx context.Context, db *sqldb.DB, table string) (string, error) {
+	schema, name := sqldb.SplitName(table)
+	query, args := `select 'main', name, true from sqlite_master where name = ? collate nocase`, []any{name}
+	switch db.Kind() {
+	case outrider.MySQL:
+		query = `select table_schema, table_name, table_schema = database() from information_schema.tables where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?`
+		args = []any{schema, name}
+	case outrider.Postgres: // both names are resolved through the search path
+		query = `select n.nspname, c.relname, n.nspname = coalesce((select x.nspname from pg_class o join pg_namespace x on x.oid = o.relnamespace where o.oid = to_regclass(?)), n.nspname)
+			from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = to_regclass(?)`
+		args = []any{db.Prefix + "sources", db.QuoteTable(table)}
+	}
+	var sameSchema bool
+	if err := db.Row(ctx, []any{&schema, &name, &sameSchema}, query, args...); err != nil {
+		return "", fmt.Errorf("rowstore: find the schema of table %s: %w", table, db.Explain(err))
+	}
+	if strings.Contains(name, ".") {
+		name = `"` + name + `"`
+	}
+	if sameSchema {
+		return name, nil
+	}
+	return schema + "." + name, nil
+}
+
+// Indexes has the columns of each index, by its name.
+type Indexes map[string][]string
+
+// ReadIndexes returns the indexes of a MySQL table.
+func ReadIndexes(ctx context.Context, db *sqldb.DB, name string) (Indexes, error) {
+	schema, table := sqldb.SplitName(name)
+	indexes := Indexes{}
+	err := db.Rows(ctx, func(r *sql.Rows) error {
+		var index string
+		var column sql.NullString
+		err := r.Scan(&index, &column)
+		indexes[index] = append(indexes[index], column.String)
+		return err
+	}, `select index_name, column_name from information_schema.statistics
+		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by index_name, seq_in_index`, schema, table)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: read the indexes of %s: %w", name, db.Explain(err))
+	}
+	return indexes, nil
+}
+
+// Best returns the index that begins with the longest prefix of some columns, or "".
+func (indexes Indexes) Best(want []string) (best string) {
+	length := 0
+	for name, columns := range indexes {
+		n := 0
+		for n < min(len(columns), len(want)) && columns[n] == want[n] {
+			n++
+		}
+		if n > length || n == length && n > 0 && name < best {
+			best, length = name, n
+		}
+	}
+	return best
+}
