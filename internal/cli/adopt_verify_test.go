@@ -327,6 +327,8 @@ func TestVerifyNoticesRelay(t *testing.T) {
 	if code, out := runVerify(t, file, "--rows=5", "--duration=1s"); code != exitFailed || !strings.Contains(out, "Outrider itself") {
 		t.Errorf("exit %d:\n%s", code, out)
 	}
+	relay.signal(t, os.Interrupt)
+	relay.end(t)
 }
 
 func TestVerifyUsage(t *testing.T) {
