@@ -23,7 +23,7 @@ var findingCodes = map[Severity][]string{
 		"schema-missing", "schema-incompatible", "schema-drift", "read-only", "binlog-format", "table-not-durable",
 		"position-invalid", "partition-missing", "failed-rows-deleted", "archive-missing",
 		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
-		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs",
+		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs", "adopted-library-rows",
 		"capture-missing", "capture-unavailable", "capture-mismatch", "capture-inactive", "capture-lost",
 	},
 	SeverityWarning: {

@@ -43,6 +43,11 @@ func (f *Facts) addLibrary(table *sample.Table) error {
 	for _, d := range m.Differences {
 		f.Findings = append(slices.Clip(f.Findings), Finding(d))
 	}
+	mapped := mappedColumns(&m.Table, table.Columns)
+	if added := filter(table.Columns, func(c rowstore.Column) bool { return !mapped[c.Name] && m.Unused[c.Name] == "" }); len(added) > 0 {
+		f.Findings = append(slices.Clip(f.Findings), Finding{"added-columns", "the mapping ignores columns that the known versions of " + l.Name + " do not use",
+			"columns: " + (&sample.Table{Columns: added}).ColumnList(), "if they decide which rows are sent or what a message contains, add them to the mapping"})
+	}
 	maps.Copy(f.Ignored, m.Unused)
 	f.Exact = true
 	return nil

@@ -112,11 +112,21 @@ func (c scenario) adopt(t *testing.T, s server) *adopt.Report {
 		}
 	}
 	for _, name := range c.differences {
-		if !slices.ContainsFunc(report.Finding, func(f adopt.Finding) bool { return f.Name == name }) {
+		if finding(report, name) == nil {
 			t.Errorf("%s is not among the findings %+v", name, report.Finding)
 		}
 	}
+	if f := finding(report, "added-columns"); f != nil {
+		t.Errorf("columns of the library are not accounted for: %s", f.Evidence)
+	}
 	return report
+}
+
+func finding(report *adopt.Report, name string) *adopt.Finding {
+	if i := slices.IndexFunc(report.Finding, func(f adopt.Finding) bool { return f.Name == name }); i >= 0 {
+		return &report.Finding[i]
+	}
+	return nil
 }
 
 func (c scenario) compare(t *testing.T, sent []sink.Message) {

@@ -1,11 +1,6 @@
 package library
 
-import (
-	"slices"
-	"strings"
-
-	"github.com/outrider-dev/outrider/rowstore"
-)
+import "github.com/outrider-dev/outrider/rowstore"
 
 // MassTransit 8.5.8: BusOutboxDeliveryService, EntityFrameworkOutboxExtensions, OutboxMessage,
 // OutboxState, OutboxMessageSendPipe, RabbitMqMessageSendContext and RabbitMqSendTransportContext.
@@ -51,8 +46,7 @@ func describeMassTransitTarget(d *draft) {
 	if d.exists(s.containsAny(properties, "RMQ-RoutingKey")) {
 		d.addHeader("routing_key", rowstore.SQL(s.field(properties, "RMQ-RoutingKey")))
 	}
-	addresses := d.distinct(d.ref("destinationaddress"), d.Table.Where)
-	if others := slices.DeleteFunc(addresses, func(address string) bool { return strings.HasPrefix(address, "rabbitmq") }); len(others) > 0 {
-		d.ask("topic", "What is the target of each message?", "", "only the RabbitMQ transport is mapped", "other addresses: "+list(others))
+	if others := d.distinct(d.ref("destinationaddress"), d.Table.Where+" and "+s.field(properties, "RMQ-Exchange")+" is null"); len(others) > 0 {
+		d.ask("topic", "What is the target of each message?", "", "only the RabbitMQ transport is mapped", "addresses of rows without an exchange: "+list(others))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -31,6 +32,15 @@ func describeWatermillLog(d *draft) {
 	describeWatermillMessage(d)
 	d.Table.Delivered = "note"
 	d.Reasons["delivered"] = "other consumer groups read the same rows"
+
+	if offset := findColumn(d.source.Columns, "offset"); !offset.Unique {
+		d.differ(Difference{
+			Name:     "row-id",
+			What:     "the relay identifies a row by its offset alone, and needs a unique index on it",
+			Evidence: "Watermill's primary key also contains the transaction ID",
+			Fix:      "create unique index concurrently on " + d.source.Quoted + " (" + d.ref("offset") + ")",
+		})
+	}
 
 	offsets := d.sibling(watermillPrefix + "offsets_" + strings.TrimPrefix(d.source.BareName, watermillPrefix))
 	if offsets == "" {
@@ -88,7 +98,10 @@ func describeWatermillMessage(d *draft) {
 	} else {
 		body := "coalesce(" + s.field(payload, "payload") + ", '')"
 		t.EventID, t.Topic = rowstore.SQL(s.field(payload, "uuid")), rowstore.SQL(s.field(payload, "destination_topic"))
-		t.Payload = rowstore.SQL(s.choose("decode("+body+", 'base64')", "from_base64("+body+")", "base64("+body+")"))
+		t.Payload = rowstore.SQL(s.choose("decode("+body+", 'base64')", "from_base64("+body+")", body))
+		if s.Kind() == outrider.SQLite {
+			d.ask("payload", "What is the message body?", "", "the Forwarder's envelope has it in Base64, which SQLite cannot decode")
+		}
 		t.Headers = rowstore.SQL("nullif(" + s.member(payload, "metadata") + ", 'null')")
 		d.Reasons["payload"] = "the message in the Forwarder's envelope"
 		d.leave("it belongs to the envelope, which is not sent", "uuid", "metadata")
