@@ -9,8 +9,8 @@ import (
 )
 
 // CAP 10.0.1: IDataStorage.PostgreSql.cs, IStorageInitializer.PostgreSql.cs and .MySql.cs,
-// IMessageSender.Default.cs, IDispatcher.Default.cs, ISerializer.JsonUtf8.cs, ITransport.Kafka.cs,
-// ITransport.RabbitMQ.cs and CAP.Options.cs.
+// IMessageSender.Default.cs, IDispatcher.Default.cs, ISerializer.JsonUtf8.cs, CAP.Options.cs,
+// and the transports for Kafka and RabbitMQ.
 var dotnetCAP = Library{
 	Name:     "CAP",
 	columns:  []string{"id", "name", "content", "retries", "added", "expiresat", "statusname"},
