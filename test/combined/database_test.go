@@ -16,7 +16,7 @@ import (
 
 const (
 	eventColumns = `aggregate_type varchar(50), aggregate_id varchar(50), event_key varchar(50), event_type varchar(50), payload text`
-	stateColumns = `status varchar(20) not null default 'PENDING', attempts int not null default 0, last_error text, ` + selectionColumns
+	stateColumns = `status varchar(20) not null default 'PENDING', attempts int not null default 0, last_error text, ` + selectionColumns + `, ` + expressionColumns
 )
 
 var dialectColumns = map[string]string{

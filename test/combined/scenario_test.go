@@ -34,6 +34,7 @@ func TestScenario(t *testing.T) {
 			s.cleanUp()
 			s.replayFromArchive()
 			s.selectRows()
+			s.correctExpression()
 			s.checkHealth()
 		})
 	}

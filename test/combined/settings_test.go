@@ -28,6 +28,8 @@ type settings struct {
 	BlackoutDay               string
 	// Corrected is false while the file mistakenly leaves out the type OrderShipped.
 	Corrected bool
+	// TextRegions is true once the expression for the topic accepts any region.
+	TextRegions bool
 }
 
 // Has reports whether the variant has a destination.

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -165,6 +167,10 @@ func isolationWarning(m *mapping.Mapping, live *state.StateSet) string {
 	if len(keys) == 0 {
 		return ""
 	}
+	message := live.Rows[keys[0]].Message
+	if key, _, ok := strings.Cut(message, errtext.ExpressionFailed); ok { // the rest can quote the row, and warnings are not masked
+		message = key + errtext.ExpressionFailed
+	}
 	return fmt.Sprintf("table %s, %s: isolated as FAILED after a read or write error; correct the cause, then retry or skip; first error: %s",
-		m.Name, m.Keys.Describe(keys), live.Rows[keys[0]].Message)
+		m.Name, m.Keys.Describe(keys), message)
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -64,7 +65,7 @@ func (s *Isolation) Write(ctx context.Context, db *DB, f func(*Tx) error) error 
 	}
 	for _, x := range isolated {
 		s.log.Error("row isolated as FAILED; correct the cause, then retry or skip it",
-			"table", s.m.Name, "row", s.m.Keys.RowID(x.Key), "class", x.Class, "error", x.Message)
+			"table", s.m.Name, "row", s.m.Keys.RowID(x.Key), "class", x.Class, "error", errtext.Logged(x.Message))
 	}
 	return nil
 }

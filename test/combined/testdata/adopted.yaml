@@ -9,6 +9,7 @@ sources:
       key: event_key
       type: event_type
       payload: payload
+      topic: {sql: "{{.TopicSQL}}"}
       created_at: created_at
       published_at: published_at
       claimed_at: claimed_at
