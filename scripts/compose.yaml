@@ -27,6 +27,7 @@ services:
       - -cmax_wal_senders=20
       - -cmax_replication_slots=20
       - -cmax_prepared_transactions=50
+      - -cshared_preload_libraries=pg_stat_statements
     environment:
       POSTGRES_DB: outrider
       POSTGRES_HOST_AUTH_METHOD: trust

@@ -75,6 +75,17 @@ func TestAdoptDialog(t *testing.T) {
 	}
 }
 
+func TestAdoptDialogTakesDefault(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, "sqlite", "t", `create table t (id integer primary key, aggregate_id text, payload text); insert into t values (1, 'a', '{}')`)
+	for typed, want := range map[string]string{"\n": "delivered: note", "1\n": "delivered: delete"} {
+		out, shown, code := adoptOnTerminal(t, a, typed)
+		if code != exitOK || !strings.Contains(shown, "delivered [2]> ") || !strings.Contains(out, want) {
+			t.Errorf("after %q: exit %d:\n%s\n%s", typed, code, out, shown)
+		}
+	}
+}
+
 func TestResolveAnswer(t *testing.T) {
 	t.Parallel()
 	choices := adopt.Question{Choices: []adopt.Choice{{Answer: "a"}, {Answer: "b"}}, Default: "b"}

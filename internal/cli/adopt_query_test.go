@@ -88,7 +88,8 @@ func TestAdoptQuery(t *testing.T) {
 			if err := os.WriteFile(path, []byte(`select * from visit_outbox where status = 'NEW' and id <> 3`), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			view, message = adoptJSON(t, "", "-c", writeConfig(t, view.Config), "--table", a.table, "--check", "--query", "@"+path)
+			file := writeConfig(t, "listen: \"off\"\n"+view.Config)
+			view, message = adoptJSON(t, "", "-c", file, "--table", a.table, "--check", "--query", "@"+path)
 			if evidenceOf(view, "query-unsent") != "3 rows, such as ID 6" || evidenceOf(view, "query-extra") != "2 rows, such as ID 3" {
 				t.Errorf("%+v %s", view, message)
 			}
@@ -101,6 +102,13 @@ func TestAdoptQuery(t *testing.T) {
 				if _, message := adoptJSON(t, "", "--db", a.dsn, "--table", a.table, "--query="+query); !strings.Contains(message, want) {
 					t.Errorf("%s: got %q, want %q", query, message, want)
 				}
+			}
+			if kind != "sqlite" {
+				return // a relay is costly, and does the same on each database
+			}
+			mustRun(t, "migrate", "up", "-c", file)
+			if got := a.deliver(t, file, "id in (2, 3, 4) and status <> 'SENT'"); strings.Replace(strings.Replace(got, "4 ", "", 1), " 4", "", 1) != "3 2" {
+				t.Errorf("the relay sent %s; want 3 before 2, and 4", got)
 			}
 		})
 	}
@@ -149,13 +157,13 @@ func TestAdoptShowsStatements(t *testing.T) {
 				t.Skip("the server keeps no statement statistics; restart it with scripts/servers")
 			}
 			mustRun(t, append(args, "--preview")...)
-			mustRun(t, append(args, "--query", "select * from shop_outbox where status = 'NEW'")...)
+			mustRun(t, append(args, "--query", "select * from shop_outbox where status = 'NEW' and topic <> 'x'")...)
 			mark := map[string]string{"postgres": `"`, "mysql": "`", "mariadb": "`"}[kind]
 			for statement, calls := range map[string]int{
-				"update shop_outbox set status = 'SENT' where id = 99":                                       4,
-				"select o.id from shop_outbox o -- poll\n where o.status = 'NEW' order by o.id limit 10":     3,
-				"select topic as " + mark + "x\nlisten: \x1b" + mark + " from shop_outbox where topic = 'x'": 1,
-				"select id from shop_outbox_archive order by id limit 1":                                     5,
+				"update shop_outbox set status = 'SENT' where id = 99": 4,
+				"select o.id from shop_outbox o -- poll\n where o.status = 'NEW' and (o.next_retry_at is null or o.next_retry_at < current_timestamp) order by o.id limit 10": 3,
+				"select topic as " + mark + "x\nlisten: \x1b" + mark + " from shop_outbox where topic = 'x'":                                                                  1,
+				"select id from shop_outbox_archive order by id limit 1":                                                                                                      5,
 			} {
 				for range calls {
 					a.exec(t, statement)

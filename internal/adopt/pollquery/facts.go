@@ -25,7 +25,7 @@ type translation struct {
 // Facts returns what the query shows about the publisher. guess is the report that was inferred
 // without the query. All placeholders must have values.
 func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
-	tr := &translation{Query: q, guess: guess.Table, facts: adopt.Facts{Filtered: true, Why: map[string]string{}}}
+	tr := &translation{Query: q, guess: guess.Table, facts: adopt.Facts{Filtered: guess.Preset == "", Why: map[string]string{}}}
 	if q.deletes {
 		tr.facts.Table.Delivered, tr.facts.Why["delivered"] = "delete", "the query deletes the rows that it takes"
 	}
@@ -35,6 +35,10 @@ func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
 		}
 	}
 	if len(tr.where) > 0 {
+		if guess.Preset != "" { // a library also filters rows after it has read them
+			library, _ := tokenize(guess.Table.Where, q.table.Dialect) // the mapping's check reports invalid SQL
+			tr.where = append(library.conjuncts(), tr.where...)
+		}
 		tr.facts.Table.Where, tr.facts.Why["where"] = joinConditions(tr.where), "from the query; other rows are not sent or changed"
 	}
 	tr.translateOrder()

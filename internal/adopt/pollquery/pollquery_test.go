@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 const (
@@ -196,13 +197,13 @@ func TestFacts(t *testing.T) {
 			"o where o.status = 'NEW' and exists (select 1 from orders r where r.id = o.aggregate_id)":                      `where: exists (select 1 from orders r where r.id = "outbox".aggregate_id)`,
 		},
 		keylessTable: {
-			"where not shipped order by created_at":                             "column: shipped|pending: false|published: true|order: [created_at]|unordered: true|!ask status",
+			"where not shipped order by created_at":                             "column: shipped|pending: false|published: true|order: [created_at]|!ask status",
 			"where shipped <> true and coalesce(deliver_after, now()) <= now()": "pending: false|available_at: deliver_after|!where",
 		},
 		plainTable: {
-			"order by id limit 5": "delivered: note|!status",
+			"order by id limit 5": "ask delivered|!status",
 			"where region = 'eu'": "where: region = 'eu'|ask status.column",
-			"DELETE from outbox where id in (select id from outbox where region = 'eu' limit 5) returning *": "delivered: delete|where: region = 'eu'|!ask",
+			"DELETE from outbox where id in (select id from outbox where region = 'eu' limit 5) returning *": "delivered: delete|where: region = 'eu'|!ask status|!ask delivered",
 		},
 	} {
 		db, table := openTable(t, definition)
@@ -229,6 +230,22 @@ func TestFacts(t *testing.T) {
 					t.Errorf("%s: want %s in\n%q", sql, item, got)
 				}
 			}
+		}
+	}
+}
+
+func TestFactsKeepTheFilterOfALibrary(t *testing.T) {
+	t.Parallel()
+	_, table := openTable(t, statusTable)
+	guess := &adopt.Report{Preset: "a library", Table: rowstore.Table{PublishedAt: "published_at", Where: "event_type = 'A' or event_type = 'B'"}}
+	for condition, want := range map[string]string{"": "", " and saga = 'X'": "(event_type = 'A' or event_type = 'B') and saga = 'X'"} {
+		q, err := parse("select * from outbox where published_at is null"+condition, table)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// Without Filtered and Where, the library supplies its own condition.
+		if facts := q.Facts(guess); facts.Filtered || facts.Table.Where != want {
+			t.Errorf("%q: %+v", condition, facts)
 		}
 	}
 }

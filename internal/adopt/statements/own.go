@@ -13,14 +13,14 @@ var (
 	// ownForms match Outrider's statements in lower case, without spaces and quotes. The servers do
 	// not record which program ran a statement, and MySQL removes comments.
 	ownForms = regexp.MustCompile(strings.Join([]string{
-		`outbox_(?:row|task)_|outrider_|asrow_id,`,                                        // its tables and aliases
-		`^select.*from\(select.*\)(?:s|head|sample|branch|merged)(?:$|where|group|order)`, // samples and merged batches
-		`notisfinite\(|timestampdiff\(microsecond,|octet_length\(|^select\w+,\?,`,         // records
-		`hashtextextended\(|sha2\(concat_ws\(|=any\(\(select\?::|forceindex\(primary`,     // guarded updates
+		`outbox_(?:row|task)_|outrider_|asrow_id,`,                                              // its tables and aliases
+		`^select.*from\(select.*\)(?:s|head|sample|branch|merged)(?:$|where|group|order)`,       // samples and merged batches
+		`notisfinite\(|timestampdiff\(microsecond,|octet_length\(|^select\w+,\?,|^selectsubstr`, // records
+		`hashtextextended\(|sha2\(concat_ws\(|=any\(\(select\?::|forceindex\(primary`,           // guarded updates
 		`statement_timestamp\(\)\+\?\*interval|utc_timestamp\(\?\)\+interval-?\?microsecond`,
-		`^selectmax\(\w+\)from[\w.]+$|where\?=\?(?:$|orderby)`, // probes
-		`^select\w+from[\w.]+where[^.]*orderby\w+\.`,           // IDs, with a qualifier only in ORDER BY
-		`^selectcasewhen.*,count\(\*\)from`,                    // counts by state
+		`^select(?:min|max)\(\w+\)from[\w.]+$|where\?=\?(?:$|orderby)`,  // probes
+		`^select[^.*]+from[\w.]+(?:where.*)?orderby\w+\.`,               // columns that are qualified in ORDER BY, but not in the select list
+		`^select(?:max\()?casewhen|^select\?from.*limit\?$|pg_typeof\(`, // counts by state, and checks of SQL in a mapping
 	}, "|"))
 )
 
