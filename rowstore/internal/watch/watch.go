@@ -57,7 +57,7 @@ func (w *Watcher) Watch(ctx context.Context, notify func()) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	query, args := summaryQuery(w.o.Mapping)
-	var polled time.Time
+	var polled, nextNewest time.Time
 	var took, lastTook time.Duration
 	var newest sql.NullString
 	for {
@@ -78,12 +78,15 @@ func (w *Watcher) Watch(ctx context.Context, notify func()) error {
 		}
 		began := time.Now()
 		if began.Sub(polled) < min(pollPause*took, maxPollGap) {
-			var row sql.NullString
-			if err := w.o.Background.Row(ctx, []any{&row}, newestQuery(w.o.Mapping)); err == nil && row != newest {
-				newest = row
-				notify()
+			if !began.Before(nextNewest) { // without an index, this query is slow too, and must not postpone the poll
+				var row sql.NullString
+				if err := w.o.Background.Row(ctx, []any{&row}, newestQuery(w.o.Mapping)); err == nil && row != newest {
+					newest = row
+					notify()
+				}
+				nextNewest = time.Now().Add(min(pollPause*time.Since(began), maxPollGap))
 			}
-			timer.Reset(min(max(p.wait, pollPause*time.Since(began)), maxPollGap))
+			timer.Reset(p.wait)
 			continue
 		}
 		var seen summary
