@@ -84,20 +84,21 @@ func (a *accounting) notContent(c rowstore.Column) string {
 		}
 	}
 	switch {
-	case p.constant(c) && !c.Is("time") && !c.Is("bytes"):
+	case p.constant(c) && !c.Is("time") && !c.Is("bytes") && !headerName.MatchString(c.Name):
 		return "it is " + showValue(c.Name, a.table.Rows[0].Status(c.Name)) + " in " + all
 	case a.isBookkeeping(c) && p.setByPublisher(c):
 		return "it is set only after an attempt, so it belongs to the previous publisher"
 	case a.isBookkeeping(c):
-		return "by its name it belongs to the previous publisher, and no new row has a value in it"
+		return "its name denotes the attempts or claims of the previous publisher, and no value contradicts that"
 	}
 	return ""
 }
 
 // isBookkeeping reports whether a column records a publisher's attempts, errors or claims.
 func (a *accounting) isBookkeeping(c rowstore.Column) bool {
-	named := nameHas(c.Name, "error", "fail", "lock", "claim", "attempt", "attempted", "retry", "sent", "send", "processing") || stoppedValue.MatchString(plain(c.Name)) && nameHas(c.Name, "reason")
-	return named && (c.Null || a.table.DefaultValue(c.Name) == "0" || a.profile.setByPublisher(c)) && a.profile.fresh.CountSet(c.Name) == 0
+	named := nameHas(c.Name, "error", "fail", "lock", "claim", "attempt", "attempted", "retry", "sent", "send", "processing", "last") || stoppedValue.MatchString(plain(c.Name)) && nameHas(c.Name, "reason")
+	return named && (c.Null || a.table.DefaultValue(c.Name) == "0" || a.profile.setByPublisher(c)) &&
+		a.profile.fresh.CountSet(c.Name) == 0 && !a.evidence.neverZero(c.Name)
 }
 
 // filter returns the columns that match.

@@ -90,6 +90,8 @@ func TestQuestionsAboutRows(t *testing.T) {
 	}{
 		{"second state", base + `processed boolean, saga_status varchar(20)); insert into t values (1,'a','1',true,'COMPLETED'), (2,'b','2',false,'COMPENSATED'), (3,'c','3',false,'FAILED'), (4,'d','4',false,'CREATED')`,
 			map[string]string{"on_delivery": "{saga_status: STARTED}"}, "where on_delivery", "COMPENSATED (1), CREATED (1), FAILED (1)", "4"},
+		{"two markers", base + `processed boolean, status varchar(20)); insert into t values (1,'a','1',true,'DONE'), (2,'b','2',false,'NEW'), (3,'c','3',true,'NEW')`,
+			map[string]string{"status.column": "status", "where": "processed = false", "on_delivery": "{processed: true}"}, "status.column where on_delivery", "could hold the delivery status", "2"},
 		{"irrelevant state", base + `processed boolean, order_status varchar(20)); insert into t values (1,'a','1',true,'PAID'), (2,'b','2',false,'PAID'), (3,'c','3',false,'OPEN')`,
 			map[string]string{"where": None}, "where", "OPEN (1), PAID (1)", "2 3"},
 		{"deadline", base + `expires_at timestamp null, sent_at timestamp null); insert into t values (1,'a','1','2020-01-01',null), (2,'b','2','2037-01-01',null)`,
@@ -104,6 +106,8 @@ func TestQuestionsAboutRows(t *testing.T) {
 			map[string]string{"where": `"type <> 'Local'"`}, "where", "newer rows were delivered first", "6"},
 		{"unknown status", base + `status varchar(9)); insert into t values (1,'a','1','SENT'), (2,'b','2','NEW'), (3,'c','3','AGAIN')`,
 			map[string]string{"status.pending": "[NEW, AGAIN]"}, "status.pending status.failed", "AGAIN (1)", "2 3"},
+		{"retried failures", base + `status varchar(9), attempts int); insert into t values (1,'a','1','SENT',0), (2,'b','2','FAILED',1), (3,'c','3','NEW',0)`,
+			nil, "status.pending", "[NEW, FAILED]", "3"},
 		{"deleted after sending", base + `status varchar(9)); insert into t values (1,'a','1','NEW')`,
 			map[string]string{"status.published": None}, "status.published", "NEW (1)", "1"},
 		{"no key", `create table t (id varchar(9) primary key, user_id int, payload text, created_at timestamp null, sent_at timestamp null); insert into t values ('c',1,'1','2024-01-01',null), ('a',2,'2','2024-01-02',null), ('b',3,'3','2024-01-03',null)`,

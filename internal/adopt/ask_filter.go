@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -102,7 +101,7 @@ func (f *filterQuestions) askForCondition() {
 				conditions = nil
 			}
 			add(c, f.profile.describeByState(c)+"; newer rows were delivered first", append(conditions, f.compare(c, "<>", skipped...)), undecided)
-		case !unmapped, f.profile.empty(c), f.draft.report.asksForMarker() && len(f.draft.considered[c.Name]) > 0:
+		case !unmapped, f.profile.empty(c), t.Status == nil && slices.Contains(f.draft.considered[c.Name], "status.column") && f.draft.report.asksForMarker():
 		case f.isState(c) && !f.mirrorsMarker(c):
 			conditions, best := f.stateConditions(c)
 			add(c, f.profile.describeByState(c), conditions, best)
@@ -179,7 +178,9 @@ func (f *filterQuestions) stateConditions(c rowstore.Column) (conditions []strin
 			}
 		}
 	}
-	switch {
+	switch delivered := countValues(f.profile.delivered, c.Name); {
+	case len(pending) > 1 && len(delivered) == 1 && len(f.profile.delivered) >= minEvidence && !f.profile.changesOnDelivery(c) && isOffered(c, delivered[0].value):
+		return conditions, f.compare(c, "=", delivered[0].value)
 	case len(pending) == 1 && f.profile.informative():
 		return conditions, ""
 	case len(pending) > 1 && len(waiting) == 1:
@@ -251,7 +252,7 @@ func (f *filterQuestions) attemptsCap(overtaken sample.Rows) (c rowstore.Column,
 // askForWrites asks about further columns that the publisher may set when it has sent a row.
 func (f *filterQuestions) askForWrites() {
 	t := *f.mapping
-	if t.Status == nil && t.PublishedAt == "" || t.Delivered == "delete" || f.draft.report.asksForMarker() {
+	if t.Status == nil && t.PublishedAt == "" || t.Delivered == "delete" {
 		return
 	}
 	t.Where = "" // a column in the condition can also be written
@@ -313,7 +314,7 @@ var updateName = regexp.MustCompile(`(?i)updat|modif|changed`)
 
 // currentTimeSQL returns the current time as the application would store it in a column.
 func (f *filterQuestions) currentTimeSQL(c rowstore.Column) string {
-	zone := cmp.Or(f.mapping.Zone, "UTC")
+	zone := f.profile.zone()
 	switch dialect := f.db.Dialect; {
 	case dialect == outrider.SQLite:
 		return "current_timestamp"

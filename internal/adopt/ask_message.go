@@ -117,7 +117,9 @@ func (m *messageQuestions) askForTopic(members []member) {
 	})
 	members = matchMembers(members, func(x member) bool { return x.isScalar() && x.depth == 1 && topicRole.names(x.name) })
 	q := Question{Key: "topic", Text: `Does each row name its topic or queue? If so, also use to: "{header.topic}" in the destination.`, Default: None}
-	if named := filter(columns, func(c rowstore.Column) bool { return m.table.AllMatch(c, topicValue) }); len(named) > 0 {
+	if named := filter(columns, func(c rowstore.Column) bool {
+		return m.table.AllMatch(c, topicValue) || nameHas(c.Name, "topic", "queue", "destination")
+	}); len(named) > 0 {
 		q.Default = yamlValue(named[0].Name)
 	}
 	if len(columns)+len(members) > 0 {
@@ -146,7 +148,8 @@ func (m *messageQuestions) askForKey(members []member) {
 			return (keyRole.names(c.Name) || t.Key == "" && isText(c) && nameHas(c.Name, "partition", "group")) && !c.Unique ||
 				t.Key == "" && aggregateIDRole.names(c.Name) || mayBeKey(c.Name) && m.profile.constant(m.table.Column(current)) && m.profile.distinct(c) > 1
 		}
-		return mayBeKey(c.Name) || !nameHas(c.Name, "other", "idempotency") && (c.Is("uuid") || m.table.AllMatch(c, uuidValue)) && !c.Unique
+		unknownName := keyRole.nameScore(c.Name) == 0 && !c.Unique && m.profile.distinct(c) > 1 && !m.evidence.holdsDocuments(c) && !nameHas(c.Name, "event", "message")
+		return mayBeKey(c.Name) || unknownName && isText(c) || !nameHas(c.Name, "other", "idempotency") && (c.Is("uuid") || m.table.AllMatch(c, uuidValue)) && !c.Unique
 	})
 	members = matchMembers(members, func(x member) bool {
 		return current == "" && x.isScalar() && (mayBeKey(x.name) || plain(x.name) == "id")
@@ -155,7 +158,9 @@ func (m *messageQuestions) askForKey(members []member) {
 		return
 	}
 	q := Question{Key: "key", Text: "What does your publisher use as the message key? Events with the same key are delivered in order."}
-	switch entities := filter(columns, func(c rowstore.Column) bool { return !contextID.MatchString(c.Name) }); {
+	switch entities := filter(columns, func(c rowstore.Column) bool {
+		return !contextID.MatchString(c.Name) && (mayBeKey(c.Name) || c.Is("uuid"))
+	}); {
 	case current != "":
 		if q.Default = yamlValue(current); t.Key == "" {
 			columns = append(filter(m.table.Columns, func(c rowstore.Column) bool { return c.Name == current }), columns...)
@@ -179,7 +184,9 @@ func (m *messageQuestions) askForEnvelope(members []member) {
 	bodies := matchMembers(members, func(x member) bool {
 		return x.depth == 1 && x.nested && x.universal && payloadRole.nameScore(x.name) >= vagueName
 	})
-	rivals := m.candidates("payload", func(c rowstore.Column) bool { return payloadRole.names(c.Name) && isLarge(c) })
+	rivals := m.candidates("payload", func(c rowstore.Column) bool {
+		return payloadRole.names(c.Name) && isLarge(c) && !m.table.AllMatch(c, labelValue)
+	})
 	if m.mapping.Payload == "" || len(bodies)+len(rivals) == 0 || m.draft.report.Tasks {
 		return
 	}

@@ -104,18 +104,26 @@ func (si *statusInference) retriedChoices(s *rowstore.Status, others []string) (
 		choices = append(choices, Choice{Answer: with(others...)})
 	}
 	if isFailure(s.Failed) && si.failedRowsWait(s) {
-		choices = append(choices, Choice{Answer: with(s.Failed), Label: "some of these rows have attempts left; in a file, also remove status.failed"})
+		choices = append(choices, Choice{Answer: with(s.Failed), Label: "failed rows are retried; in a file, also remove status.failed"})
 	}
 	return choices
 }
 
-// failedRowsWait reports whether a failed row has a future retry time or is below its own limit.
+// failedRowsWait reports whether the publisher may retry the rows that have the failed status.
 func (si *statusInference) failedRowsWait(s *rowstore.Status) bool {
-	retry, limit, current := si.evidence.retryTimeColumn(), si.evidence.attemptLimit(), float64(time.Now().Unix())
-	return slices.ContainsFunc(si.table.RowsWith(s.Column, s.Failed), func(r sample.Row) bool {
-		at, _ := r.Seconds(retry)
-		return at > current+1 || len(si.evidence.counters) > 0 && r.Integer(si.evidence.counters[0]) < r.Integer(limit)
-	})
+	e, failed := si.evidence, si.table.RowsWith(s.Column, s.Failed)
+	retry, current := e.retryTimeColumn(), float64(time.Now().Unix())
+	scheduled := func(r sample.Row) bool { at, _ := r.Seconds(retry); return at > current+1 }
+	pollsOnlyPending := func(x sample.Index) bool {
+		return selects(x.Where, s.Column, s.Pending) && !selects(x.Where, s.Column, s.Failed)
+	}
+	switch pending := si.table.RowsWith(s.Column, s.Pending); {
+	case slices.ContainsFunc(failed, scheduled):
+		return true
+	case len(failed) == 0, slices.ContainsFunc(si.table.Indexes, pollsOnlyPending), len(e.unattempted(pending)) < len(pending), len(si.mapping.AlsoPending) > 0:
+		return false // retries have another status
+	}
+	return len(e.counters) == 0 || len(e.mayHaveAttemptsLeft(failed, e.counters[0])) > 0
 }
 
 // askForDelivered asks how to record delivery in a table that has no column for it.

@@ -30,7 +30,16 @@ func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {
 			e.counters = append(e.counters, c.Name)
 		}
 	}
+	// A counter that is never 0 belongs to the application if another one starts there.
+	if starting := slices.DeleteFunc(slices.Clone(e.counters), e.neverZero); len(starting) > 0 {
+		e.counters = starting
+	}
 	return e
+}
+
+// neverZero reports whether the table has rows, and a column is set in all of them.
+func (e *evidence) neverZero(column string) bool {
+	return len(e.table.Rows) > 0 && e.table.Rows.CountSet(column) == len(e.table.Rows)
 }
 
 // currentTime matches a default that gives all rows of a statement or transaction the same time.

@@ -61,8 +61,8 @@ func (e *evidence) fewerAttempts(rows, others sample.Rows) bool {
 
 // mayHaveAttemptsLeft returns the failed rows that have fewer attempts than their limit, than
 // another row, or than publishers usually allow.
-func (e *evidence) mayHaveAttemptsLeft(failed sample.Rows) sample.Rows {
-	attempts, limit := e.mapping.Attempts, e.attemptLimit()
+func (e *evidence) mayHaveAttemptsLeft(failed sample.Rows, attempts string) sample.Rows {
+	limit := e.attemptLimit()
 	if attempts == "" || len(failed) == 0 {
 		return nil
 	}

@@ -67,6 +67,7 @@ func TestWrittenColumnsNeedEvidence(t *testing.T) {
 			{"owner of a claim", statusColumns + "owner text", "('a','k','','NEW',null), ('b','k','','SENDING','host')", "claimed_by=owner"},
 			{"start time", statusColumns + "started_at timestamp null", "('a','k','','NEW','2020-01-01'), ('b','k','','SENDING','2020-01-01')", "-claimed_at -except"},
 			{"retry budget", statusColumns + "retries int default 3", "", "-attempts"},
+			{"two counters", statusColumns + "last_error text, attempt_no int, delivery_attempts int", "('a','k','','NEW',null,2,0)", "attempts=delivery_attempts"},
 			{"login attempt", statusColumns + "attempt int", "('a','k','','NEW',1), ('b','k','','NEW',2)", "-attempts"},
 			{"payment error", statusColumns + "retry_count int, failure_reason text", "('a','k','','NEW',0,'declined')", "attempts=retry_count -error"},
 			{"delivery error", statusColumns + "retry_count int, failure_reason text", "('a','k','','NEW',1,'timeout')", "error=failure_reason"},

@@ -180,7 +180,7 @@ func (rv *review) findAmbiguousFailed() {
 	})
 	sign := " with a recent or future " + column
 	if len(waiting) == 0 && !rv.evidence.configured {
-		waiting, sign = rv.evidence.mayHaveAttemptsLeft(rv.table.RowsWith(s.Column, s.Failed)), " with a low "+rv.mapping.Attempts
+		waiting, sign = rv.evidence.mayHaveAttemptsLeft(rv.table.RowsWith(s.Column, s.Failed), rv.mapping.Attempts), " with a low "+rv.mapping.Attempts
 	}
 	if len(waiting) > 0 {
 		rv.add("ambiguous-failed", "cannot determine whether "+s.Failed+" in column "+s.Column+" is final; the relay does not retry these rows, and later events can overtake them",

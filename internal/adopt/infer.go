@@ -69,6 +69,7 @@ func (in *inference) run() {
 	}
 	in.inferTimes()
 	in.report.Columns = accountForColumns(in.evidence, in.draft)
+	in.inferFallbackZone()
 	in.inferUnordered()
 	in.draft.sortQuestions()
 }
@@ -215,12 +216,33 @@ func (in *inference) inferTimes() {
 		if support == zoneLowerBound || q.Default != "" {
 			in.draft.ask(q)
 		}
-	case client != "":
-		t.Zone = "UTC"
-		in.draft.explain("zone", "the JDBC URL names "+client+", but no mapped column stores a local time")
 	}
 	if names := in.evidence.timeColumns("number"); len(names) > 0 && in.draft.open("unit") {
 		t.Unit = in.evidence.unitOf(names[0])
 		in.draft.explain("unit", "assumed unit of the Unix time in "+strings.Join(names, ", "))
+	}
+}
+
+// inferFallbackZone sets the zone of a mapping that has no local time yet. An answer in the file
+// can add one, and a JDBC URL with a zone requires the key.
+func (in *inference) inferFallbackZone() {
+	t, client := in.mapping, in.draft.facts.clientZone
+	if t.Zone != "" || !in.draft.open("zone") {
+		return
+	}
+	asked := filter(in.table.Columns, func(c rowstore.Column) bool {
+		return c.Is("naive") && slices.ContainsFunc(in.draft.considered[c.Name], func(key string) bool { return strings.HasSuffix(key, "_at") && in.report.asks(key) })
+	})
+	switch {
+	case len(asked) > 0:
+		zone, why := in.db.ServerZone()
+		if client != "" {
+			zone, why = client, "the JDBC URL names "+client
+		}
+		t.Zone = zone
+		in.draft.explain("zone", "assumed for "+alternatives(asked)+"; "+why)
+	case client != "":
+		t.Zone = "UTC"
+		in.draft.explain("zone", "the JDBC URL names "+client+", but no mapped column stores a local time")
 	}
 }

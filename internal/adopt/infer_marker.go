@@ -80,6 +80,12 @@ func (si *statusInference) askForMarker(key, doubt string, columns []rowstore.Co
 			q.Evidence = append(q.Evidence, c.Name+": "+summarize(si.table.Rows, c)+si.table.Scope())
 		}
 	}
+	if s := si.mapping.Status; s != nil && len(columns) > 1 {
+		q.Evidence = append(q.Evidence, "the proposed status values are those of "+s.Column)
+	}
+	if len(columns) == 1 && (key == "status.column" || si.evidence.notDeliveryTime(columns[0]) == "") {
+		q.Default = yamlValue(columns[0].Name)
+	}
 	si.draft.ask(q, columns...)
 }
 

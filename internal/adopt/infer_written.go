@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
@@ -46,6 +47,9 @@ func (in *inference) missingEvidence(role string, c rowstore.Column) string {
 			return "nothing shows that it is an optimistic lock"
 		}
 	case "attempts":
+		if !slices.Contains(in.evidence.counters, c.Name) {
+			return "it is 0 in no row, unlike " + in.evidence.counters[0]
+		}
 		pending := in.evidence.pendingRows()
 		if len(pending) > 0 && in.table.Rows.CountSet(c.Name) == len(in.table.Rows) && in.evidence.columnFor(errorRole)+in.evidence.columnFor(nextAttemptRole) == "" {
 			return "it is 0 in no row, and no other column records failures"

@@ -27,6 +27,8 @@ const (
 var (
 	// privateName matches the columns and members whose values are never shown.
 	privateName = regexp.MustCompile(`(?i)pass|secret|token|credential|auth|mail|phone|mobile|address|recipient|iban|card|ssn|birth|(?:first|last|full|user|customer)_?name`)
+	// privateValue matches e-mail addresses, URLs and documents.
+	privateValue = regexp.MustCompile(`@|://|^\s*[{\[<]`)
 	// simpleValue matches the values that a choice can contain.
 	simpleValue = regexp.MustCompile(`^[\w .:-]{1,40}$`)
 	uuidValue   = regexp.MustCompile(`^(?i)[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}$`)
@@ -57,7 +59,7 @@ func showValue(name, value string) string {
 	switch {
 	case value == "NULL":
 		return value
-	case privateName.MatchString(name), strings.Contains(value, "@"), strings.Contains(value, "://"):
+	case privateName.MatchString(name), privateValue.MatchString(value):
 		return "(hidden)"
 	case !utf8.ValidString(value), Comment(value) != value:
 		return "(not printable)"
@@ -72,8 +74,12 @@ func showValue(name, value string) string {
 // summarize describes the values of a column in some rows.
 func summarize(rows sample.Rows, c rowstore.Column) string {
 	counts := countValues(rows, c.Name)
-	if c.Is("time") || c.Is("bytes") || sample.IsJSON(c) || privateName.MatchString(c.Name) {
-		return fmt.Sprintf("set in %d of %s", rows.CountPresent(c.Name), countRows(int64(len(rows))))
+	present := fmt.Sprintf("set in %d of %s", rows.CountPresent(c.Name), countRows(int64(len(rows))))
+	switch {
+	case c.Is("time"), c.Is("bytes"), sample.IsJSON(c):
+		return present
+	case privateName.MatchString(c.Name), slices.ContainsFunc(counts, func(x valueCount) bool { return privateValue.MatchString(x.value) }):
+		return fmt.Sprintf("%s; distinct values: %d", present, len(counts))
 	}
 	var parts []string
 	shown := shownValues
@@ -197,11 +203,20 @@ func (p *profile) overtaken() sample.Rows {
 	})
 }
 
+// zone returns the time zone of timestamps that have none.
+func (p *profile) zone() string {
+	if p.mapping.Zone != "" {
+		return p.mapping.Zone
+	}
+	zone, _ := p.db.ServerZone()
+	return zone
+}
+
 // countFuture counts the rows in which a time has not yet come, and those in which it has.
 func (p *profile) countFuture(rows sample.Rows, c rowstore.Column) (future, past int) {
 	current := float64(time.Now().Unix())
 	if c.Is("naive") {
-		current += float64(p.db.UTCOffset(cmp.Or(p.mapping.Zone, "UTC")))
+		current += float64(p.db.UTCOffset(p.zone()))
 	}
 	for _, r := range rows {
 		if at, ok := r.Seconds(c.Name); ok && at > current+1 {

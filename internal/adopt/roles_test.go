@@ -88,6 +88,7 @@ func TestCombinedEvidence(t *testing.T) {
 		{"comment", body + "status tinyint comment '1: pending, 2: sent, 3: failed'", "", "pending=1 published=2 failed=3"},
 		{"three values in a boolean", body + "status tinyint(1)", "(1,'',2), (2,'',1), (3,'',0)", "pending=?0 published="},
 		{"binary payload", id + "payload blob", "(1,x'0801')", "content_type==application/octet-stream"},
+		{"zone for an answer", body + "sent boolean, expires_at datetime", "", "expires_at= zone=UTC"},
 		{"zone of an idle table", body + "created_at datetime", "(1,'',utc_timestamp() + interval 340 minute)", "zone="},
 		{"zone of a busy table", body + "created_at datetime", "(1,'',utc_timestamp() + interval 538 minute)", "zone=+09:00"},
 	})
