@@ -122,8 +122,10 @@ func (si *statusInference) failedRowsWait(s *rowstore.Status) bool {
 		return true
 	case len(failed) == 0, slices.ContainsFunc(si.table.Indexes, pollsOnlyPending), len(e.unattempted(pending)) < len(pending), len(si.mapping.AlsoPending) > 0:
 		return false // retries have another status
+	case len(e.counters) == 0:
+		return retry == "" || failed.CountPresent(retry) > 0
 	}
-	return len(e.counters) == 0 || len(e.mayHaveAttemptsLeft(failed, e.counters[0])) > 0
+	return len(e.mayHaveAttemptsLeft(failed, e.counters[0])) > 0
 }
 
 // askForDelivered asks how to record delivery in a table that has no column for it.

@@ -5,7 +5,7 @@
 -- marks: outbox_status=COMPLETED
 -- type: Placed
 -- key: 00000000-0000-0000-0000-000000000015
--- asks: where on_delivery key
+-- asks: status.pending where on_delivery key
 create type progress as enum ('STARTED', 'COMPLETED', 'FAILED');
 create type saga as enum ('STARTED', 'SUCCEEDED', 'COMPENSATING');
 create type purchase as enum ('PENDING', 'PAID');
