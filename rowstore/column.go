@@ -47,15 +47,12 @@ func (c *Column) Is(kind string) bool {
 // Columns returns the columns of a table in order, or none if the table does not exist.
 func Columns(ctx context.Context, pool *sql.DB, kind outrider.Dialect, table string) ([]Column, error) {
 	list, err := mapping.ReadColumns(ctx, sqldb.New(pool, kind, sqldb.Options{}), table)
-	return publicColumns(list), err
-}
-
-func publicColumns(list []sqldb.Column) (columns []Column) {
+	var columns []Column
 	for _, c := range list {
 		columns = append(columns, Column{Name: c.Name, Type: c.Type, Null: c.Nullable, Length: c.Length, Words: c.EnumValues,
 			Key: c.PrimaryKey, Unique: c.Unique, Generated: c.Generated, Touched: c.AutoUpdated, class: c.Class})
 	}
-	return columns
+	return columns, err
 }
 
 // CutName splits shop.outbox into the schema shop and the table outbox. A part that contains a dot

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -14,9 +15,9 @@ func (e *evidence) judgeColumns(r *Report) {
 	if t.Delivered != "mark" {
 		return
 	}
-	marked := filter(e.rows, func(h *history) bool { return h.is(rowstore.RowDelivered) })
+	marked := filter(e.rows, func(h *history) bool { return h.is(observed.Delivered) })
 	// Only these rows show what the publisher has changed.
-	watched := filter(e.watched(), func(h *history) bool { return h.is(rowstore.RowDelivered) })
+	watched := filter(e.watched(), func(h *history) bool { return h.is(observed.Delivered) })
 	if compared := filter(watched, func(h *history) bool { return h.origin != witness }); len(compared) >= enough {
 		watched = compared
 	}

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // judgeCompletion compares how the publisher and a relay record a delivery. It reports whether the
 // mapping takes the publisher's finished rows for pending ones.
 func (e *evidence) judgeCompletion(r *Report) (resends bool) {
 	t := e.table
-	marked := filter(e.rows, func(h *history) bool { return h.is(rowstore.RowDelivered) })
+	marked := filter(e.rows, func(h *history) bool { return h.is(observed.Delivered) })
 	deleted := filter(e.rows, func(h *history) bool { return h.deleted && e.finished(h) })
 	kept := filter(e.rows, func(h *history) bool { return !h.deleted && e.idle(h) >= e.patience })
 	switch {
@@ -29,7 +29,7 @@ func (e *evidence) judgeCompletion(r *Report) (resends bool) {
 		if t.Delivered == "note" {
 			return updated(h) && (h.sent || !h.searched)
 		}
-		return !h.closed() && (h.sent || updated(h) && !h.is(rowstore.RowFailed))
+		return !h.closed() && (h.sent || updated(h) && !h.is(observed.Failed))
 	})
 	if len(marked)+len(deleted) > 0 {
 		r.note("Not compared, because the row has a state that the mapping does not call delivered",

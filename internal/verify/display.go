@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/errtext"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -51,7 +52,7 @@ func (d display) conceals(column, value string) bool {
 }
 
 // value returns an excerpt of a column.
-func (d display) value(o *rowstore.Observation, column string) string {
+func (d display) value(o *observed.Row, column string) string {
 	switch value, ok := o.Values[column]; {
 	case !ok:
 		return "NULL"
@@ -67,7 +68,7 @@ func (d display) value(o *rowstore.Observation, column string) string {
 }
 
 // assignment returns a column with its value, or "" if column is empty.
-func (d display) assignment(o *rowstore.Observation, column string) string {
+func (d display) assignment(o *observed.Row, column string) string {
 	if column == "" {
 		return ""
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -42,7 +43,7 @@ func (e evidence) at(now time.Time, all []*history) *evidence {
 		e.volatile[name] = true
 	}
 	for _, h := range all {
-		for _, before := range []*rowstore.Observation{h.firstPending, h.aside, h.unfinished} {
+		for _, before := range []*observed.Row{h.firstPending, h.aside, h.unfinished} {
 			if before != nil && before != h.last {
 				for _, name := range e.changes(before, h.last) {
 					e.volatile[name] = true
@@ -67,7 +68,7 @@ func (e *evidence) selects() bool {
 }
 
 // changes returns the columns that differ between two observations.
-func (e *evidence) changes(before, after *rowstore.Observation) (names []string) {
+func (e *evidence) changes(before, after *observed.Row) (names []string) {
 	for _, c := range e.columns {
 		if differs(before, after, c.Name) {
 			names = append(names, c.Name)
@@ -82,7 +83,7 @@ func (e *evidence) idle(h *history) time.Duration { return e.now.Sub(h.changed) 
 // finished reports whether the publisher has processed a row. A deleted row that the mapping
 // excludes may have been removed by a cleanup job.
 func (e *evidence) finished(h *history) bool {
-	return h.sent || h.is(rowstore.RowDelivered) || h.deleted && (h.pending != nil || h.last.State == rowstore.RowClaimed)
+	return h.sent || h.is(observed.Delivered) || h.deleted && (h.pending != nil || h.last.State == observed.Claimed)
 }
 
 func (e *evidence) counts() (c Counts) {
@@ -96,7 +97,7 @@ func (e *evidence) counts() (c Counts) {
 			if h.pending != nil {
 				c.SeenPending++
 			}
-		case h.deleted, h.is(rowstore.RowExcluded), h.is(rowstore.RowUnrecognized):
+		case h.deleted, h.is(observed.Excluded), h.is(observed.Unrecognized):
 			c.LeftAlone++
 		default:
 			c.Unfinished++
@@ -117,7 +118,7 @@ func (e *evidence) settled() bool {
 		switch {
 		case h.closed():
 			return false
-		case h.is(rowstore.RowFailed), h.retried:
+		case h.is(observed.Failed), h.retried:
 			return e.now.Sub(h.found) < e.patience
 		}
 		return e.idle(h) < limit

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -25,7 +26,7 @@ func second(n float64) time.Time {
 // row adds a row from observations such as "0 status=NEW" and "1.5 status=SENT tries=1". A column
 // keeps its value until another is given.
 func (l *timeline) row(from origin, steps ...string) {
-	states := map[string]rowstore.RowState{"NEW": rowstore.RowDue, "SENT": rowstore.RowDelivered, "FAILED": rowstore.RowFailed}
+	states := map[string]observed.State{"NEW": observed.Due, "SENT": observed.Delivered, "FAILED": observed.Failed}
 	values := map[string]string{"kind": "order", "tries": "0"}
 	var h *history
 	for _, step := range steps {
@@ -36,7 +37,7 @@ func (l *timeline) row(from origin, steps ...string) {
 			column, value, _ := strings.Cut(assignment, "=")
 			values[column] = value
 		}
-		o := &rowstore.Observation{State: rowstore.RowUnrecognized, At: second(at), Values: values}
+		o := &observed.Row{State: observed.Unrecognized, At: second(at), Values: values}
 		if state, ok := states[values["status"]]; ok {
 			o.State = state
 		}
@@ -140,7 +141,7 @@ func TestNewestRows(t *testing.T) {
 func TestDisplayMasks(t *testing.T) {
 	t.Parallel()
 	d := display{table: rowstore.Table{Payload: rowstore.SQL("content ->> 'v'"), HeaderColumns: []string{"auth=token"}}, mask: ops.Mask{Fields: []string{"email"}, Headers: []string{"auth"}}}
-	o := &rowstore.Observation{Values: map[string]string{"content": "secret", "token": "secret", "email": "secret", "meta": `{"email":"secret"}`, "kind": "shown"}}
+	o := &observed.Row{Values: map[string]string{"content": "secret", "token": "secret", "email": "secret", "meta": `{"email":"secret"}`, "kind": "shown"}}
 	for column, value := range o.Values {
 		if got := d.value(o, column); strings.Contains(got, "secret") || value == "shown" && got != value {
 			t.Errorf("%s is shown as %s", column, got)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // clockSkew is the tolerated difference between the clocks of the publisher and the database.
@@ -65,7 +65,7 @@ func (e *evidence) judgeExcluded(r *Report) {
 }
 
 // before returns the last observation of a row before it was marked, or else the marked row.
-func (h *history) before() *rowstore.Observation {
+func (h *history) before() *observed.Row {
 	if h.unfinished != nil {
 		return h.unfinished
 	}
@@ -82,7 +82,7 @@ func (e *evidence) exclusionOf(h *history) exclusion {
 	if at, ok := before.Times[t.AvailableAt]; ok && !e.volatile[t.AvailableAt] && at.After(h.last.At.Add(clockSkew)) {
 		return exclusion{key: "table.available_at", column: t.AvailableAt}
 	}
-	if before.State == rowstore.RowFailed && !h.deleted {
+	if before.State == observed.Failed && !h.deleted {
 		return exclusion{key: "table.status.failed", column: e.statusColumn(), transient: true}
 	}
 	if h.pending != nil {
@@ -97,13 +97,13 @@ func (e *evidence) exclusionOf(h *history) exclusion {
 			return reason
 		}
 	}
-	if h.unfinished == nil || before.State == rowstore.RowClaimed || before.State == rowstore.RowFailed {
+	if h.unfinished == nil || before.State == observed.Claimed || before.State == observed.Failed {
 		return exclusion{}
 	}
 	return e.transientExclusion(before)
 }
 
-func (e *evidence) filterExclusion(f rowstore.Filter) exclusion {
+func (e *evidence) filterExclusion(f observed.Filter) exclusion {
 	reason := exclusion{key: "table." + f.Key, text: f.Text, transient: slices.ContainsFunc(f.Columns, func(name string) bool { return e.volatile[name] })}
 	if len(f.Columns) > 0 {
 		reason.column = f.Columns[0]
@@ -112,7 +112,7 @@ func (e *evidence) filterExclusion(f rowstore.Filter) exclusion {
 }
 
 // transientExclusion returns the status, the filter or the deadline that keeps an unfinished row from being pending.
-func (e *evidence) transientExclusion(o *rowstore.Observation) exclusion {
+func (e *evidence) transientExclusion(o *observed.Row) exclusion {
 	column := e.statusColumn()
 	if status := valueOf(o, column); column != "" && !slices.ContainsFunc(e.pendingValues(), func(v string) bool { return sameValue(v, status) }) {
 		return exclusion{key: "table.status.pending", column: column, text: status, transient: true}
@@ -128,10 +128,10 @@ func (e *evidence) transientExclusion(o *rowstore.Observation) exclusion {
 
 // isStable reports whether the publisher is known not to make rows fail a filter as it finishes them.
 func (e *evidence) isStable(reason exclusion, rows []*history) bool {
-	rejected := func(f rowstore.Filter) bool { return f.Text == reason.text }
+	rejected := func(f observed.Filter) bool { return f.Text == reason.text }
 	return slices.ContainsFunc(rows, func(h *history) bool { return h.unfinished != nil }) ||
 		slices.ContainsFunc(e.all, func(h *history) bool {
-			return h.is(rowstore.RowDelivered) && !slices.ContainsFunc(h.last.Rejected, rejected)
+			return h.is(observed.Delivered) && !slices.ContainsFunc(h.last.Rejected, rejected)
 		})
 }
 
@@ -155,7 +155,7 @@ func (e *evidence) wouldHaveSeenPending(rows, finished []*history) bool {
 }
 
 // valueOf returns the value of a column as a mapping writes it.
-func valueOf(o *rowstore.Observation, column string) string {
+func valueOf(o *observed.Row, column string) string {
 	if value, ok := o.Values[column]; ok {
 		return value
 	}

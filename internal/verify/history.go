@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // origin is the phase in which a row was found.
@@ -22,13 +22,13 @@ type history struct {
 	id     string
 	origin origin
 	// content is the last record that was read before the row was finished, or else the first one.
-	content rowstore.PreviewRow
+	content observed.Content
 
-	last *rowstore.Observation
+	last *observed.Row
 	// pending is the last observation in which the row was pending, aside the last in which it was
 	// excluded or unrecognized, and unfinished the last in which it was not delivered. Each can be nil.
-	pending, aside, unfinished *rowstore.Observation
-	firstPending               *rowstore.Observation
+	pending, aside, unfinished *observed.Row
+	firstPending               *observed.Row
 
 	found time.Time
 	// changed is when the state or a column was last seen to change, or found.
@@ -43,55 +43,55 @@ type history struct {
 	searched, sent bool
 }
 
-func newHistory(o *rowstore.Observation, from origin, now time.Time) *history {
-	h := &history{id: o.Record.Row, origin: from, content: o.PreviewRow, found: now, changed: now}
+func newHistory(o *observed.Row, from origin, now time.Time) *history {
+	h := &history{id: o.Record.Row, origin: from, content: o.Content, found: now, changed: now}
 	h.remember(o)
 	return h
 }
 
-func isPending(o *rowstore.Observation) bool {
-	return o.State == rowstore.RowDue || o.State == rowstore.RowLater
+func isPending(o *observed.Row) bool {
+	return o.State == observed.Due || o.State == observed.Later
 }
 
 // update adds an observation, which is nil if the row no longer exists. It reports whether a column changed.
-func (h *history) update(o *rowstore.Observation, now time.Time) (modified bool) {
+func (h *history) update(o *observed.Row, now time.Time) (modified bool) {
 	modified = o == nil || !maps.Equal(o.Values, h.last.Values)
 	if modified || o.State != h.last.State {
-		if h.last.State == rowstore.RowDue {
+		if h.last.State == observed.Due {
 			h.waited = now.Sub(h.changed)
 		}
 		h.changed = now
 	}
 	if h.deleted = o == nil; !h.deleted {
 		h.retried = h.retried || modified && h.pending != nil && isPending(o)
-		h.requeued = h.requeued || h.last.State == rowstore.RowFailed && isPending(o)
+		h.requeued = h.requeued || h.last.State == observed.Failed && isPending(o)
 		h.remember(o)
 	}
 	return modified
 }
 
-func (h *history) remember(o *rowstore.Observation) {
-	o.PreviewRow = rowstore.PreviewRow{} // content has it
+func (h *history) remember(o *observed.Row) {
+	o.Content = observed.Content{} // content has it
 	h.last = o
 	if isPending(o) {
 		h.pending, h.firstPending = o, cmp.Or(h.firstPending, o)
 	}
-	if o.State == rowstore.RowExcluded || o.State == rowstore.RowUnrecognized {
+	if o.State == observed.Excluded || o.State == observed.Unrecognized {
 		h.aside = o
 	}
-	if o.State != rowstore.RowDelivered {
+	if o.State != observed.Delivered {
 		h.unfinished = o
 	}
 }
 
 // is reports whether the row exists and has a state.
-func (h *history) is(state rowstore.RowState) bool { return !h.deleted && h.last.State == state }
+func (h *history) is(state observed.State) bool { return !h.deleted && h.last.State == state }
 
 // closed reports whether the row is marked as delivered or deleted.
-func (h *history) closed() bool { return h.deleted || h.is(rowstore.RowDelivered) }
+func (h *history) closed() bool { return h.deleted || h.is(observed.Delivered) }
 
 // differs reports whether a column has different values in two observations.
-func differs(a, b *rowstore.Observation, column string) bool {
+func differs(a, b *observed.Row, column string) bool {
 	x, hasX := a.Values[column]
 	y, hasY := b.Values[column]
 	return x != y || hasX != hasY

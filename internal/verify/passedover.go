@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // judgePassedOver reports the rows that a relay would send, but that the publisher leaves pending.
@@ -25,13 +25,13 @@ func (e *evidence) judgePassedOver(r *Report) {
 		}
 		key, overtaken := h.content.Record.Key, latest.After(h.changed)
 		switch {
-		case !h.is(rowstore.RowDue):
+		case !h.is(observed.Due):
 		case overtaken && e.idle(h) >= limit && !h.retried && !blocked[key]:
 			passed = append(passed, h)
 		case e.idle(h) >= e.patience, overtaken && e.idle(h) >= time.Second && !h.retried:
 			doubtful = append(doubtful, h)
 		}
-		if key != "" && (h.retried || h.is(rowstore.RowLater) || h.is(rowstore.RowClaimed)) {
+		if key != "" && (h.retried || h.is(observed.Later) || h.is(observed.Claimed)) {
 			blocked[key] = true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -17,7 +18,7 @@ const maxCategories = 8
 type separator struct {
 	column     string
 	key, value string
-	excludes   func(*rowstore.Observation) bool
+	excludes   func(*observed.Row) bool
 	// retries means that the column records failures, so the publisher may only be waiting to retry.
 	retries bool
 }
@@ -40,7 +41,7 @@ func (e *evidence) separators(finished []*history) []separator {
 		if slices.Contains([]string{t.ID, t.CreatedAt, t.Key, t.AggregateID, t.Payload}, c.Name) || c.Touched || e.shown.hides(c.Name) {
 			continue
 		}
-		var samples []*rowstore.Observation
+		var samples []*observed.Row
 		for _, h := range finished {
 			if h.pending != nil {
 				samples = append(samples, h.pending)
@@ -66,9 +67,9 @@ func (e *evidence) separators(finished []*history) []separator {
 }
 
 // timeSeparators treats a column as a deadline, or as the earliest time of delivery.
-func timeSeparators(column string, samples []*rowstore.Observation) []separator {
-	past := func(o *rowstore.Observation) bool { at, ok := o.Times[column]; return ok && at.Before(o.At) }
-	future := func(o *rowstore.Observation) bool { return o.Times[column].After(o.At) }
+func timeSeparators(column string, samples []*observed.Row) []separator {
+	past := func(o *observed.Row) bool { at, ok := o.Times[column]; return ok && at.Before(o.At) }
+	future := func(o *observed.Row) bool { return o.Times[column].After(o.At) }
 	switch {
 	case !slices.ContainsFunc(samples, future):
 		return []separator{{column: column, key: "table.available_at", value: column, excludes: future}}
@@ -79,7 +80,7 @@ func timeSeparators(column string, samples []*rowstore.Observation) []separator 
 }
 
 // valueSeparators returns the conditions on a column's value that all samples satisfy.
-func (e *evidence) valueSeparators(c rowstore.Column, samples []*rowstore.Observation) (found []separator) {
+func (e *evidence) valueSeparators(c rowstore.Column, samples []*observed.Row) (found []separator) {
 	values, nulls := map[string]bool{}, 0
 	for _, o := range samples {
 		if value, ok := o.Values[c.Name]; ok {
@@ -90,7 +91,7 @@ func (e *evidence) valueSeparators(c rowstore.Column, samples []*rowstore.Observ
 	}
 	add := func(condition string, excludes func(value string, null bool) bool) {
 		found = append(found, separator{column: c.Name, key: "table.where", value: strconv.Quote(e.shown.identifier(c.Name) + condition),
-			excludes: func(o *rowstore.Observation) bool { value, ok := o.Values[c.Name]; return excludes(value, !ok) }})
+			excludes: func(o *observed.Row) bool { value, ok := o.Values[c.Name]; return excludes(value, !ok) }})
 	}
 	if nulls == len(samples) {
 		add(" is null", func(_ string, null bool) bool { return !null })

@@ -15,6 +15,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/verify/messages"
 	"github.com/outrider-dev/outrider/ops"
@@ -74,7 +75,12 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &verification{Config: c, base: evidence{table: table.Table, columns: table.Columns, patience: c.Patience, captured: c.Captured,
+	columns, err := rowstore.Columns(ctx, c.DB, c.Dialect, c.Table.Name)
+	if err != nil {
+		return nil, err
+	}
+	columns = slices.DeleteFunc(columns, func(c rowstore.Column) bool { return slices.Contains(table.Denied, c.Name) })
+	v := &verification{Config: c, base: evidence{table: table.Table, columns: columns, patience: c.Patience, captured: c.Captured,
 		shown: display{table: table.Table, mask: c.Mask, dialect: sqldb.For(c.Dialect)}}}
 	if v.base.triggered, err = table.HasUpdateTrigger(ctx); err != nil {
 		return nil, err
@@ -157,7 +163,7 @@ func (v *verification) judgeCoverage(e *evidence, r *Report) {
 		r.add(false, nil, Finding{Name: "relay", What: "Outrider itself is serving this table, so the mapping may have been compared with itself",
 			Advice: "stop it, and verify while only your publisher runs"})
 	}
-	unseen := filter(e.rows, func(h *history) bool { return h.is(rowstore.RowUnrecognized) })
+	unseen := filter(e.rows, func(h *history) bool { return h.is(observed.Unrecognized) })
 	switch {
 	case len(r.Differences) > 0:
 	case r.Counts.Finished == 0 && len(unseen) > 0:

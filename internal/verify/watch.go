@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/verify/messages"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -71,7 +72,7 @@ func (w *watcher) findExisting(ctx context.Context, ids []string) error {
 	}
 	var unfinished []string
 	for _, o := range found {
-		if o.State != rowstore.RowDelivered {
+		if o.State != observed.Delivered {
 			unfinished = append(unfinished, o.Record.Row)
 		}
 	}
@@ -193,7 +194,7 @@ func (w *watcher) reread(ctx context.Context, open []*history) error {
 			}
 			for id, o := range found {
 				if isPending(o) {
-					w.byID[id].content = o.PreviewRow
+					w.byID[id].content = o.Content
 				}
 			}
 		}
@@ -206,13 +207,13 @@ func (w *watcher) refresh(ctx context.Context) error {
 	return w.reread(ctx, filter(w.rows, func(h *history) bool { return !h.closed() }))
 }
 
-func (w *watcher) read(ctx context.Context, rows []*history, content bool) (map[string]*rowstore.Observation, error) {
+func (w *watcher) read(ctx context.Context, rows []*history, content bool) (map[string]*observed.Row, error) {
 	ids := make([]string, len(rows))
 	for i, h := range rows {
 		ids[i] = h.id
 	}
 	found, err := w.table.Read(ctx, ids, content)
-	byID := make(map[string]*rowstore.Observation, len(found))
+	byID := make(map[string]*observed.Row, len(found))
 	for _, o := range found {
 		byID[o.Record.Row] = &o
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
@@ -19,35 +20,25 @@ import (
 // observedLength is the number of characters that an Observer reads of each column.
 const observedLength = 2048
 
-// Filter is one condition, apart from the status, that a row must meet to be sent.
-type Filter struct {
-	Key, Text string
-	Columns   []string
-}
-
-// Observation is a row at one moment. rowstore.Observation documents the fields.
-type Observation struct {
-	mapping.Row
-	State    string
-	At       time.Time
-	Values   map[string]string
-	Times    map[string]time.Time
-	Rejected []Filter
+// observedStates has the states of previewState that are not observed.Excluded.
+var observedStates = map[string]observed.State{
+	Due: observed.Due, mapping.Pending: observed.Later, mapping.Publishing: observed.Claimed, mapping.Published: observed.Delivered,
+	mapping.Failed: observed.Failed, mapping.Unmapped: observed.Unrecognized,
 }
 
 // Observer reads a table that another publisher serves. It needs no migration, and reads rows only
 // in read-only transactions.
 type Observer struct {
-	// Columns are the columns that the role can read, and Denied the names of the others.
-	Columns []sqldb.Column
-	Denied  []string
+	// Denied are the columns that the role cannot read.
+	Denied []string
 	// Recency is the column by which Newest sorts, or "" if no column shows which rows are new.
 	Recency string
 
 	db      *sqldb.DB
 	m       *mapping.Mapping
-	filters []Filter
-	times   []string // the columns of Observation.Times
+	columns []sqldb.Column // those that the role can read
+	filters []observed.Filter
+	times   []string // the columns of observed.Row.Times
 	list    string   // the select list that follows a record
 }
 
@@ -64,12 +55,12 @@ func Observe(ctx context.Context, db *sqldb.DB, spec mapping.Spec) (*Observer, e
 	o := &Observer{db: db, m: m, Recency: recencyColumn(m)}
 	for _, c := range columns {
 		if db.Rows(ctx, nil, `select `+m.Quote(c.Name)+` from `+m.Quoted+` where 1 = 0`) == nil {
-			o.Columns = append(o.Columns, c)
+			o.columns = append(o.columns, c)
 		} else {
 			o.Denied = append(o.Denied, c.Name)
 		}
 	}
-	for _, c := range o.Columns {
+	for _, c := range o.columns {
 		if c.Class.IsTime() || slices.Contains([]string{m.CreatedAt, m.PublishedAt, m.AvailableAt, m.ExpiresAt, m.NextAttempt}, c.Name) {
 			o.times = append(o.times, c.Name)
 		}
@@ -83,21 +74,21 @@ func Observe(ctx context.Context, db *sqldb.DB, spec mapping.Spec) (*Observer, e
 func (o *Observer) buildList(terms []mapping.Term) {
 	m := o.m
 	list := []string{previewState(m), m.Now()}
-	for _, c := range o.Columns {
+	for _, c := range o.columns {
 		list = append(list, o.excerpt(c))
 	}
 	for _, name := range o.times {
 		list = append(list, m.Times.Micros(name))
 	}
 	o.filters = nil
-	addFilter := func(f Filter, condition string) {
+	addFilter := func(f observed.Filter, condition string) {
 		o.filters, list = append(o.filters, f), append(list, `case when `+condition+` then 0 else 1 end`)
 	}
 	for _, name := range m.Except {
-		addFilter(Filter{"except", name, []string{name}}, m.Where.Unset(name))
+		addFilter(observed.Filter{Key: "except", Text: name, Columns: []string{name}}, m.Where.Unset(name))
 	}
 	for _, term := range terms {
-		addFilter(Filter{"where", term.Text, term.Columns}, term.SQL)
+		addFilter(observed.Filter{Key: "where", Text: term.Text, Columns: term.Columns}, term.SQL)
 	}
 	o.list = strings.Join(list, `, `)
 }
@@ -173,9 +164,12 @@ func (o *Observer) Due(ctx context.Context, limit int) (ids []string, err error)
 	return ids, err
 }
 
-// Read returns those of some rows that exist. There must be at least one ID. Unless content is
-// true, a record has only its row ID.
-func (o *Observer) Read(ctx context.Context, rowIDs []string, content bool) (found []*Observation, err error) {
+// Read returns those of some rows that exist. The IDs must come from Newest or Due. Unless
+// content is true, a record has only its row ID.
+func (o *Observer) Read(ctx context.Context, rowIDs []string, content bool) (found []observed.Row, err error) {
+	if len(rowIDs) == 0 {
+		return nil, nil
+	}
 	ids := make([]any, len(rowIDs))
 	for i, text := range rowIDs {
 		ids[i], _ = o.m.Keys.ParseListedID(text) // Newest or Due has formatted it
@@ -192,28 +186,34 @@ func (o *Observer) Read(ctx context.Context, rowIDs []string, content bool) (fou
 	return found, err
 }
 
-func (o *Observer) read(q sqldb.Querier, ids []any, content bool) (found []*Observation, err error) {
+func (o *Observer) read(q sqldb.Querier, ids []any, content bool) (found []observed.Row, err error) {
 	m := o.m
 	in, args := m.Keys.InIDs(ids)
 	query := `select ` + m.Records.Bare + `, ` + o.list + ` from ` + m.ByID
 	if content {
 		query, args = `select `+m.Records.Full+`, `+o.list+` from `+m.ByID+m.Records.Join, append([]any{previewPayload}, args...)
 	}
-	var rows []*mapping.Row
+	var records []*mapping.Row
+	var rows []observed.Row
 	s := o.newScanner()
 	err = q.Rows(func(r *sql.Rows) error {
-		row, err := s.scan(r)
-		found, rows = append(found, &row), append(rows, &row.Row)
+		record := &mapping.Row{}
+		row, err := s.scan(r, record)
+		rows, records = append(rows, row), append(records, record)
 		return err
 	}, query+` where `+in, args...)
-	if err != nil || !content {
-		return found, err
+	if err == nil && content {
+		err = m.Records.Evaluate(q, records...)
 	}
-	err = m.Records.Evaluate(q, rows...)
-	for _, row := range rows {
-		omitDerivedID(m, row)
+	for i, record := range records {
+		if record.Stale && record.Incomplete() { // deleted in the meantime
+			continue
+		}
+		omitDerivedID(m, record)
+		rows[i].Content = observed.Content{Record: record.Record, Large: record.Large, Err: record.Unreadable}
+		found = append(found, rows[i])
 	}
-	return slices.DeleteFunc(found, func(row *Observation) bool { return row.Stale && row.Incomplete() }), err // deleted in the meantime
+	return found, err
 }
 
 // observationScanner scans a record and Observer.list.
@@ -228,7 +228,7 @@ type observationScanner struct {
 }
 
 func (o *Observer) newScanner() *observationScanner {
-	s := &observationScanner{o: o, values: make([]sql.NullString, len(o.Columns)), times: make([]sql.NullInt64, len(o.times)), rejected: make([]bool, len(o.filters))}
+	s := &observationScanner{o: o, values: make([]sql.NullString, len(o.columns)), times: make([]sql.NullInt64, len(o.times)), rejected: make([]bool, len(o.filters))}
 	s.reader = o.m.Records.Reader(0, &s.state, &s.now)
 	for i := range s.values {
 		s.reader.Also(&s.values[i])
@@ -242,12 +242,13 @@ func (o *Observer) newScanner() *observationScanner {
 	return s
 }
 
-func (s *observationScanner) scan(r *sql.Rows) (row Observation, err error) {
-	if err := s.reader.Scan(r, &row.Row); err != nil {
+func (s *observationScanner) scan(r *sql.Rows, record *mapping.Row) (row observed.Row, err error) {
+	if err := s.reader.Scan(r, record); err != nil {
 		return row, err
 	}
-	row.State, row.At, row.Values, row.Times = s.state, time.UnixMicro(s.now), map[string]string{}, map[string]time.Time{}
-	for i, c := range s.o.Columns {
+	row.State = cmp.Or(observedStates[s.state], observed.Excluded)
+	row.At, row.Values, row.Times = time.UnixMicro(s.now), map[string]string{}, map[string]time.Time{}
+	for i, c := range s.o.columns {
 		switch value := s.values[i]; {
 		case value.Valid && c.Class == sqldb.Binary && len(value.String) == 16:
 			row.Values[c.Name] = rowid.FormatUUID([]byte(value.String))
