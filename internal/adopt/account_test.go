@@ -234,7 +234,7 @@ func TestSampleValuesAreShortAndStayInComments(t *testing.T) {
 			t.Errorf("the output contains %q:\n%s", unwanted, text)
 		}
 	}
-	if _, err := loadMapping(t, regexp.MustCompile(`: +# required`).ReplaceAllString(text, ": none #")); err != nil {
+	if _, err := loadMapping(t, regexp.MustCompile(`: +# required`).ReplaceAllString(text, ": (none) #")); err != nil {
 		t.Errorf("%v in\n%s", err, text)
 	}
 }

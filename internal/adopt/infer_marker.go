@@ -72,7 +72,7 @@ const deliveryTimeComment = "the relay writes the delivery time"
 func (si *statusInference) askForMarker(key, doubt string, columns []rowstore.Column) {
 	r := si.draft.report
 	r.Finding = append(r.Finding, Finding{"ambiguous-state", "cannot determine which column marks an event as delivered", doubt,
-		"set status.column or published_at to the column that your publisher updates, or to none"})
+		"set status.column or published_at to the column that your publisher updates, or to " + None})
 	q := Question{Key: key, Text: "Which column does your publisher update when it has sent a row?", Evidence: []string{doubt},
 		Choices: append(columnChoices(columns), Choice{Answer: None, Label: "none of these"})}
 	for _, c := range columns {

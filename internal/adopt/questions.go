@@ -7,7 +7,7 @@ import (
 )
 
 // None is the answer that leaves a key without a value.
-const None = "none"
+const None = "(none)"
 
 // Question is a part of the mapping that the evidence cannot decide.
 type Question struct {

@@ -68,7 +68,7 @@ func TestCombinedEvidence(t *testing.T) {
 			{"repeated event id", body + "event_id text", "(1,'','concert'), (2,'','concert')", "-event_id"},
 			{"time by default", body + "stamp timestamp default current_timestamp", "", "created_at=stamp"},
 			{"broker subject", body + "subject text", "(1,'','orders.placed')", "header_columns=[topic=subject]"},
-			{"mail subject", body + "subject text", "(1,'','Your order')", "topic=?none"},
+			{"mail subject", body + "subject text", "(1,'','Your order')", "topic=?(none)"},
 			{"routing key", body + "aggregate_id text, routing_key text", "", "header_columns=[routing_key] -key"},
 			{"unknown flag", body + "shipped boolean", "", "column= -delivered"},
 			{"unknown time", body + "acked timestamp null", "", "published_at= -delivered"},

@@ -161,5 +161,5 @@ func isKeyword(s string) bool {
 	case "true", "false", "yes", "no", "on", "off", "null", "y", "n":
 		return true
 	}
-	return s == None
+	return false
 }

@@ -143,6 +143,8 @@ func resolveAnswer(q adopt.Question, typed string) (string, error) {
 		return "", errors.New("this question has no default; enter an answer, or " + skipAnswer)
 	case typed == "":
 		return q.Default, nil
+	case typed == "none" && !slices.ContainsFunc(q.Choices, func(c adopt.Choice) bool { return c.Answer == typed }):
+		return adopt.None, nil
 	case len(q.Choices) == 0 || err != nil:
 		return typed, nil //nolint:nilerr // the answer is a value, not the number of a choice
 	case n < 1 || int(n) > len(q.Choices):

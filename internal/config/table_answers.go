@@ -2,7 +2,10 @@ package config
 
 import "slices"
 
-// optionalAnswers describes the keys of a mapping that adopt can ask for and that accept none.
+// noValue answers a question of adopt. The parentheses distinguish it from a column or status named none.
+const noValue = "(none)"
+
+// optionalAnswers describes the keys of a mapping that adopt can ask for and that accept noValue.
 var optionalAnswers = map[string]string{
 	"type":           "the column that holds the event type",
 	"topic":          "the column that holds the topic",
@@ -22,7 +25,7 @@ var optionalAnswers = map[string]string{
 	"status.failed":    "the status value of rows that are no longer retried",
 }
 
-// answers removes the keys of a mapping that are set to none, and reports those that adopt left
+// answers removes the keys of a mapping that are set to noValue, and reports those that adopt left
 // for the user to fill in. It returns the names of the former.
 func (d *decoder) answers(n *node, path, prefix string) (none []string) {
 	if n == nil {
@@ -37,9 +40,9 @@ func (d *decoder) answers(n *node, path, prefix string) (none []string) {
 		case !optional:
 			return false
 		case e.value.kind == null:
-			d.fail(e.value.position, join(path, key), "has no value; enter %s, or none", want)
+			d.fail(e.value.position, join(path, key), "has no value; enter %s, or %s", want, noValue)
 			return true
-		case e.value.unquoted && e.value.text == "none":
+		case e.value.unquoted && e.value.text == noValue:
 			none = append(none, key)
 			return true
 		}

@@ -59,7 +59,7 @@ func askModulithRouting(d *draft, types []string) {
 	d.ask("topic", "Which target does the @Externalized annotation of each event name?", "",
 		"without one, it is the class name without the application's package; on RabbitMQ, it is the exchange", "example: "+byType("'TARGET'", ""))
 	d.ask("key", "Which key follows :: in the @Externalized annotation of each event?", "",
-		"return '' for an event without one, or enter none if no event has one; on RabbitMQ, this is the routing key", "example: "+byType(key, " else ''"))
+		"return '' for an event without one, or enter (none) if no event has one; on RabbitMQ, this is the routing key", "example: "+byType(key, " else ''"))
 }
 
 // describeModulithCompletion follows spring.modulith.events.completion-mode.

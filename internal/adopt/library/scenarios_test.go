@@ -63,7 +63,7 @@ var modulithScenarios = []scenario{{
 		(` + id(3) + `, ` + externalizer + `, 'E', '3', ` + past + `, null, null, null, null),
 		(` + id(4) + `, ` + externalizer21 + `, 'E', '4', ` + past + `, ` + later + `, 'COMPLETED', 1, ` + past + `),
 		(` + id(5) + `, 'shop.Mails.on(E)', 'E', '5', ` + past + `, null, 'PROCESSING', 1, ` + past + `)`,
-	answers:  map[string]string{"topic": `{sql: "'events'"}`, "key": "none"},
+	answers:  map[string]string{"topic": `{sql: "'events'"}`, "key": "(none)"},
 	messages: []message{{uuid(1), "", "1", topic("events")}, {uuid(2), "", "2", topic("events")}, {uuid(3), "", "3", topic("events")}},
 	state:    `select [SERIALIZED_EVENT] from [PUBLICATIONS] where [STATUS] = 'COMPLETED' and [COMPLETION_DATE] is not null`, want: "1 2 3 4",
 }, {
@@ -72,7 +72,7 @@ var modulithScenarios = []scenario{{
 		create table moved_archive (` + modulithColumns + `);
 		insert into moved_archive values (` + id(1) + `, ` + externalizer + `, 'E', '1', ` + past + `, ` + later + `);
 		insert into moved values (` + id(2) + `, ` + externalizer + `, 'E', '2', ` + past + `, null), (` + id(3) + `, 'Mails.on', 'E', '3', ` + past + `, null)`,
-	answers:     map[string]string{"topic": "event_type", "key": "none"},
+	answers:     map[string]string{"topic": "event_type", "key": "(none)"},
 	differences: []string{"completion-mode"},
 	messages:    []message{{uuid(2), "", "2", topic("E")}},
 	state:       `select serialized_event from moved`, want: "3",
@@ -80,7 +80,7 @@ var modulithScenarios = []scenario{{
 	name: "modulith-own-listener", library: "Spring Modulith", servers: "postgres", table: "listened",
 	script: `create table listened (` + modulithColumns + `);
 		insert into listened values (` + id(1) + `, 'Sender.on', 'E', '1', ` + past + `, null), (` + id(2) + `, 'Mails.on', 'E', '2', ` + past + `, null)`,
-	answers:  map[string]string{"where": "listener_id = 'Sender.on'", "topic": "event_type", "key": "none"},
+	answers:  map[string]string{"where": "listener_id = 'Sender.on'", "topic": "event_type", "key": "(none)"},
 	messages: []message{{uuid(1), "", "1", topic("E")}},
 	state:    `select serialized_event from listened where completion_date is null`, want: "2",
 }}
