@@ -27,7 +27,7 @@ const (
 
 	// streamFactor is the longest time between the events of a stream, and between its claims, as a
 	// multiple of the busy interval.
-	streamFactor = 8
+	streamFactor = 10
 )
 
 // Watcher watches one table. It is safe for concurrent use.

@@ -51,7 +51,7 @@ func TestStreamOfEventsNeedsNoPolls(t *testing.T) {
 		rate, maxPolls, minClaims, maxClaims int
 	}{
 		{rate: 2000, maxPolls: 10, minClaims: 4900, maxClaims: 5000},
-		{rate: 100, maxPolls: 10, minClaims: 600, maxClaims: 650},
+		{rate: 100, maxPolls: 10, minClaims: 480, maxClaims: 530},
 		{rate: 10, maxPolls: 1100, minClaims: 99, maxClaims: 105},
 	} {
 		polls, claims := pollsAndClaims(newPoller(2*time.Millisecond, 50*time.Millisecond), time.Second/time.Duration(load.rate))
@@ -65,8 +65,8 @@ func TestPollingResumesAfterAStream(t *testing.T) {
 	t.Parallel()
 	p := newPoller(2*time.Millisecond, 50*time.Millisecond)
 	pollsAndClaims(p, time.Millisecond)
-	if p.skip(time.Unix(11, 0).Add(20*time.Millisecond), 0) {
-		t.Fatal("20 ms after the last event, the poller still does not poll")
+	if p.skip(time.Unix(11, 0).Add(30*time.Millisecond), 0) {
+		t.Fatal("30 ms after the last event, the poller still does not poll")
 	}
 	p.previous.pending = 1
 	if !p.observe(time.Unix(12, 0), p.previous, 0, nil) {
