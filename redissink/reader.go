@@ -63,7 +63,7 @@ func readError(what string, err error) error {
 
 // Render implements readback.Reader.
 func (r *reader) Render(_ context.Context, m *sink.Message) (readback.Message, error) {
-	message := readback.Message{Target: m.To, Partition: readback.NoPartition, Body: append([]byte{}, m.Payload...)}
+	message := readback.Message{Target: m.To, Partition: readback.NoPartition, BodyField: payloadField, Body: append([]byte{}, m.Payload...)}
 	fields(m, func(name, value string) {
 		message.Headers = append(message.Headers, readback.Header{Name: name, Value: value})
 	})

@@ -181,12 +181,15 @@ func TestComparisonChecksTheFilter(t *testing.T) {
 	inverted := openComparison(t, "match: 'type:OrderPaid', "+p.destination(""))
 	unroutable := openComparison(t, strings.Replace(p.destination(""), p.name, `"{header.topic}"`, 1))
 	p.send(append(placed, placed...), nil)
+	p.send(rows[1:2], func(r messages.Row, k *kgo.Record) {
+		k.Key, k.Value = nil, fmt.Appendf(nil, `{"cause":%q}`, r.Record.ID)
+	})
 
 	if report := expectDifferences(t, right, p.name, rows); report.Agreed != 6 || report.Excluded != 6 {
 		t.Errorf("got %+v", report)
 	}
-	expectDifferences(t, wide, p.name, rows, "missing 6 table.where")
-	expectDifferences(t, inverted, p.name, rows, "filtered 6 match", "missing 6 table.where")
+	expectDifferences(t, wide, p.name, rows[2:], "missing 5 table.where")
+	expectDifferences(t, inverted, p.name, rows[2:], "filtered 5 match", "missing 5 table.where")
 	expectDifferences(t, unroutable, p.name, placed, "unsendable 6 to NAME")
 }
 

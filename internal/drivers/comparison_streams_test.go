@@ -3,6 +3,7 @@ package drivers
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -117,7 +118,9 @@ func TestComparisonReadsRedisStreams(t *testing.T) {
 	for i, row := range fieldRows {
 		fieldRows[i].Record.Headers = map[string]string{"data": row.Columns["payload"]}
 	}
-	expectDifferences(t, mapped, name, fieldRows)
+	if report := expectDifferences(t, mapped, name, fieldRows); !slices.Contains(report.AddedHeaders, "payload") {
+		t.Errorf("got the added fields %v", report.AddedHeaders)
+	}
 
 	publishWithOutrider(t, to(name+".own"), rows)
 	if report := expectDifferences(t, own, name, rows); len(report.AddedHeaders) > 0 {

@@ -48,7 +48,9 @@ type Message struct {
 	Target string
 	// Key is nil if the message has none, and Body is nil for a tombstone.
 	Key, Body []byte
-	// FieldsOnly marks a stream entry without the field in which the sink sends the body.
+	// BodyField is the field of a stream entry in which the sink sends the body. Render sets it.
+	BodyField string
+	// FieldsOnly marks a stored entry without that field.
 	FieldsOnly bool
 	Headers    []Header
 	// Partition is NoPartition if the broker has none, or if the sink would choose any.

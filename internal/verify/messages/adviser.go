@@ -183,9 +183,17 @@ func (a adviser) fixPartition() Fix {
 func (a adviser) fixKey() Fix {
 	samples := a.samples(func(o *observed) []byte { return o.Key })
 	if !slices.ContainsFunc(samples, func(s sample) bool { return s.value != nil }) {
-		return Fix{Key: "table.unordered", Value: "true", Advice: "the publisher sends no key"}
+		return Fix{Key: "table.unordered", Value: "true", Advice: "the publisher sends no key; also remove table.key"}
 	}
-	return Fix{Key: "table.key", Value: a.setting(samples, sameBytes)}
+	return a.keyFix(samples)
+}
+
+func (a adviser) keyFix(samples []sample) Fix {
+	fix := Fix{Key: "table.key", Value: a.setting(samples, sameBytes)}
+	if !slices.ContainsFunc(samples, func(s sample) bool { return s.row.Record.Key != "" }) {
+		fix.Advice = "also remove table.unordered"
+	}
+	return fix
 }
 
 func (a adviser) fixBody(kind Kind, rows []*expected) Fix {
@@ -256,6 +264,8 @@ func (a adviser) fixHeader(name string, rows []*expected) Fix {
 		return Fix{Key: a.keys.EventSource, Value: constant}
 	case key == "created_at":
 		return Fix{Key: "table.created_at", Advice: "Outrider sends this time in UTC with six decimals; if consumers accept that, use " + IgnoreFlag + " " + name}
+	case key == "key":
+		return a.keyFix(samples)
 	case key != "":
 		return Fix{Key: "table." + key, Value: a.setting(samples, sameBytes)}
 	case column == name:

@@ -128,6 +128,9 @@ func summarize(rows []*expected, d differ, a adviser) (r Report) {
 				added[h.Name] = true
 			}
 		}
+		if e.found.FieldsOnly {
+			added[e.BodyField] = true
+		}
 		for _, h := range e.found.Headers {
 			if d.ignores(h.Name) {
 				ignored[h.Name] = true

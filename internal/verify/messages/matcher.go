@@ -76,7 +76,10 @@ func rowClues(e *expected, uniqueBody bool) (clues []clue) {
 	key, r := string(e.Key), &e.row.Record
 	for _, id := range []string{r.ID, r.Row} {
 		if id = strings.ToLower(id); id != "" {
-			clues = append(clues, clue{targetID, e.Target, id, digest{}}, clue{bodyID, "", id, e.body})
+			clues = append(clues, clue{bodyID, "", id, e.body})
+			if !e.excluded { // the message of a later event can refer to an event that was never sent
+				clues = append(clues, clue{targetID, e.Target, id, digest{}})
+			}
 		}
 	}
 	if uniqueBody && len(e.Body) >= minDistinctive {

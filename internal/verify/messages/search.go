@@ -118,7 +118,7 @@ func (s *search) readOtherLogs(parent context.Context, mapped []string) error {
 	defer cancel()
 	logs, err := s.reader.Active(ctx)
 	if err != nil {
-		s.addNote("Other targets were not searched: %v.", err)
+		s.addNote("Not all other targets were searched: %v.", err)
 	}
 	logs = slices.DeleteFunc(logs, func(log string) bool { return slices.Contains(mapped, log) })
 	slices.Sort(logs)
