@@ -193,6 +193,14 @@ func TestComparisonChecksTheFilter(t *testing.T) {
 	expectDifferences(t, unroutable, p.name, placed, "unsendable 6 to NAME")
 }
 
+func TestComparisonNeedsOneMessageForEachOfIdenticalRows(t *testing.T) {
+	t.Parallel()
+	p := newOldProducer(t, []string{""})
+	comparison, rows := openComparison(t, p.destination("")), orderRows(p.name)
+	p.send(rows, nil) // includes rows with the same keys that are not compared
+	expectDifferences(t, comparison, p.name, slices.Concat(rows[:4], rows[:4]), "missing 4 table.where")
+}
+
 func TestComparisonReadsOnlyCommittedRecords(t *testing.T) {
 	t.Parallel()
 	p := newOldProducer(t, []string{""}, kgo.TransactionalID(uniqueName()))

@@ -23,8 +23,13 @@ type evidence struct {
 	triggered bool
 	// captured means that the relay would capture the table's inserts, and change no row.
 	captured bool
+	// internal reports whether a row is a library's work for the application, such as a call of
+	// an event listener. It can be nil.
+	internal func(values map[string]string) bool
 
 	now time.Time
+	// internalRows is the number of such rows that the mapping excludes. They are not compared.
+	internalRows int
 	// rows are compared. all also has the witnesses.
 	rows, all []*history
 	// volatile has the columns that the relay writes, and those that were seen to change.
@@ -33,6 +38,11 @@ type evidence struct {
 
 // at returns the evidence of some rows at a moment.
 func (e evidence) at(now time.Time, all []*history) *evidence {
+	total := len(all)
+	all = filter(all, func(h *history) bool {
+		return e.internal == nil || len(h.last.Rejected) == 0 || !e.internal(h.last.Values)
+	})
+	e.internalRows = total - len(all)
 	e.now, e.all, e.rows = now, all, filter(all, func(h *history) bool { return h.origin != witness })
 	t := e.table
 	e.volatile = map[string]bool{e.statusColumn(): true}
@@ -139,6 +149,7 @@ func (e *evidence) longestExpectedWait() time.Duration {
 // judgeRows compares the rows and the written columns.
 func (e *evidence) judgeRows(r *Report) {
 	r.Counts = e.counts()
+	r.note("Not compared, because the row belongs to a listener of the application and the mapping leaves it alone", e.internalRows)
 	if !e.judgeCompletion(r) {
 		e.judgePassedOver(r)
 	}

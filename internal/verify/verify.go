@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt/library"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -81,7 +82,8 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	}
 	columns = slices.DeleteFunc(columns, func(c rowstore.Column) bool { return slices.Contains(table.Denied, c.Name) })
 	v := &verification{Config: c, base: evidence{table: table.Table, columns: columns, patience: c.Patience, captured: c.Captured,
-		shown: display{table: table.Table, mask: c.Mask, dialect: sqldb.For(c.Dialect)}}}
+		internal: library.InternalRows(columns),
+		shown:    display{table: table.Table, mask: c.Mask, dialect: sqldb.For(c.Dialect)}}}
 	if v.base.triggered, err = table.HasUpdateTrigger(ctx); err != nil {
 		return nil, err
 	}

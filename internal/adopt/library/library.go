@@ -29,6 +29,9 @@ type Library struct {
 	// accepts is a further test for column names that other tables have too. It can be nil.
 	accepts  func([]rowstore.Column) bool
 	describe func(*draft)
+	// internal reports whether a row is work of the application. Its argument returns the value of a
+	// column with a normalized name. It can be nil.
+	internal func(value func(column string) string) bool
 }
 
 var libraries = []*Library{
@@ -47,6 +50,19 @@ func Recognize(columns []rowstore.Column) (best *Library) {
 		}
 	}
 	return best
+}
+
+// InternalRows returns a test for the rows that a library's table holds for the application itself,
+// which the application completes without a message. The test takes a row's values by column name.
+// It is nil if the table has no such rows.
+func InternalRows(columns []rowstore.Column) func(values map[string]string) bool {
+	l := Recognize(columns)
+	if l == nil || l.internal == nil {
+		return nil
+	}
+	return func(values map[string]string) bool {
+		return l.internal(func(column string) string { return values[findColumn(columns, column).Name] })
+	}
 }
 
 // Describe returns the mapping for a table that Recognize attributed to l.

@@ -1,6 +1,7 @@
 package library
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -14,15 +15,23 @@ var modulith = Library{
 	Shared:   true,
 	columns:  []string{"id", "listenerid", "eventtype", "serializedevent", "publicationdate", "completiondate"},
 	describe: describeModulith,
+	internal: func(value func(string) string) bool {
+		return !slices.ContainsFunc(modulithExternalizers, func(name string) bool { return strings.Contains(value("listenerid"), name) })
+	},
 }
+
+// modulithExternalizers are parts of the listener IDs under which events are sent to a broker.
+var modulithExternalizers = []string{"DelegatingEventExternalizer.externalize", "EventExternalizerModuleListener.externalize"}
 
 func describeModulith(d *draft) {
 	t := &d.Table
 	t.ID, t.Type, t.Payload = d.name("id"), d.name("eventtype"), d.name("serializedevent")
 	t.CreatedAt, t.Order = d.name("publicationdate"), []string{d.name("publicationdate")}
 	d.Reasons["payload"] = "the event as JSON; if EventExternalizationConfiguration has a mapping or headers, express them in SQL"
+	d.addHeader("__TypeId__", t.Type)
+	d.Reasons["header_columns"] = "Spring's JSON message converter sends the event's class, from which consumers choose the type"
 
-	t.Where = d.sql.containsAny(d.ref("listenerid"), "DelegatingEventExternalizer.externalize", "EventExternalizerModuleListener.externalize")
+	t.Where = d.sql.containsAny(d.ref("listenerid"), modulithExternalizers...)
 	d.Reasons["where"] = "each listener has its own row, and only the externalizer's row is for the broker"
 	types := d.distinct(d.ref("eventtype"), t.Where)
 	if listeners := d.distinct(d.ref("listenerid"), ""); len(types) == 0 && len(listeners) > 0 {
@@ -33,7 +42,7 @@ func describeModulith(d *draft) {
 	describeModulithCompletion(d)
 
 	t.MinAge = time.Minute
-	d.Reasons["min_age"] = "the application sends each event itself after the commit; remove this line when it no longer does"
+	d.Reasons["min_age"] = "the application sends each event itself after the commit; lower this when it no longer does"
 	d.differ(Difference{
 		Name:     "library-sends",
 		What:     "the application keeps sending after each commit, and the relay sends only what is still incomplete after min_age",

@@ -203,7 +203,8 @@ func (m *matcher) assignClosest(first, last evidence) {
 		// A message goes to the row that it resembles most, even if an earlier row has no other.
 		var pairs []rankedPair
 		for _, e := range m.rows {
-			if e.found == nil {
+			// If a row's body is on the broker but belongs to an identical row, the body is not what differs.
+			if e.found == nil && (kind != targetKey || len(m.kept[clue{targetKeyBody, e.Target, string(e.Key), e.body}]) == 0) {
 				pairs = append(pairs, m.rank(e, kind))
 			}
 		}
