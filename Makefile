@@ -15,7 +15,7 @@ GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(GO) run github.com/golangci/
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
 CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-clients test-spring test-examples lint compile drills crash model bite race
+CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-clients test-spring test-examples test-publishers lint compile drills crash model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 drills crash model bite: export CGO_ENABLED := 0
@@ -113,6 +113,11 @@ test-examples: example-tools ## lint the Spring, Node.js and Python examples, te
 .PHONY: test-spring
 test-spring: example-tools
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run SpringWebsites
+
+.PHONY: test-publishers
+test-publishers: servers ## verify and replace a Spring Modulith publisher and a JPA poller under load
+	@scripts/need javac:openjdk-17-jdk-headless mvn:maven
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/publishers/run -v $(ARGS)
 
 .PHONY: bench-workers
 bench-workers: example-tools ## measure the throughput and the shared rate of HTTP workers
@@ -219,7 +224,7 @@ lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, 
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
 	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
-	shellcheck scripts/test scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run
+	shellcheck scripts/test scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run test/publishers/run
 
 .PHONY: lint-js
 lint-js: node_modules

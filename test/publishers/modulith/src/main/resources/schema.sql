@@ -1,0 +1,1 @@
+create table if not exists purchase_order (id bigint primary key, customer text not null);
