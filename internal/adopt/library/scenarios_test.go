@@ -35,6 +35,11 @@ const (
 	modulithColumns = `id $UUID primary key, listener_id varchar(512), event_type varchar(512), serialized_event varchar(4000), publication_date $INSTANT, completion_date $INSTANT`
 )
 
+// typed returns the headers of a Spring Modulith event.
+func typed(class, target string) map[string]string {
+	return map[string]string{"__TypeId__": class, "topic": target}
+}
+
 var modulithScenarios = []scenario{{
 	name: "modulith-1", library: "Spring Modulith", servers: "postgres", table: "event_publication",
 	script: `create table event_publication (` + modulithColumns + `);
@@ -50,7 +55,7 @@ var modulithScenarios = []scenario{{
 	},
 	differences: []string{"library-sends", "completion-mode"},
 	messages: []message{
-		{uuid(2), "7", `{"room":7,"n":1}`, topic("bookings")}, {uuid(1), "7", `{"room":7,"n":2}`, topic("bookings")}, {uuid(3), "", `{}`, topic("Opened")},
+		{uuid(2), "7", `{"room":7,"n":1}`, typed("shop.Booked", "bookings")}, {uuid(1), "7", `{"room":7,"n":2}`, typed("shop.Booked", "bookings")}, {uuid(3), "", `{}`, typed("shop.Opened", "Opened")},
 	},
 	state: `select serialized_event from event_publication where completion_date is null`, want: "listener recent",
 }, {
@@ -64,7 +69,7 @@ var modulithScenarios = []scenario{{
 		(` + id(4) + `, ` + externalizer21 + `, 'E', '4', ` + past + `, ` + later + `, 'COMPLETED', 1, ` + past + `),
 		(` + id(5) + `, 'shop.Mails.on(E)', 'E', '5', ` + past + `, null, 'PROCESSING', 1, ` + past + `)`,
 	answers:  map[string]string{"topic": `{sql: "'events'"}`, "key": "(none)"},
-	messages: []message{{uuid(1), "", "1", topic("events")}, {uuid(2), "", "2", topic("events")}, {uuid(3), "", "3", topic("events")}},
+	messages: []message{{uuid(1), "", "1", typed("E", "events")}, {uuid(2), "", "2", typed("E", "events")}, {uuid(3), "", "3", typed("E", "events")}},
 	state:    `select [SERIALIZED_EVENT] from [PUBLICATIONS] where [STATUS] = 'COMPLETED' and [COMPLETION_DATE] is not null`, want: "1 2 3 4",
 }, {
 	name: "modulith-archive", library: "Spring Modulith", servers: "postgres", table: "moved",
@@ -74,14 +79,14 @@ var modulithScenarios = []scenario{{
 		insert into moved values (` + id(2) + `, ` + externalizer + `, 'E', '2', ` + past + `, null), (` + id(3) + `, 'Mails.on', 'E', '3', ` + past + `, null)`,
 	answers:     map[string]string{"topic": "event_type", "key": "(none)"},
 	differences: []string{"completion-mode"},
-	messages:    []message{{uuid(2), "", "2", topic("E")}},
+	messages:    []message{{uuid(2), "", "2", typed("E", "E")}},
 	state:       `select serialized_event from moved`, want: "3",
 }, {
 	name: "modulith-own-listener", library: "Spring Modulith", servers: "postgres", table: "listened",
 	script: `create table listened (` + modulithColumns + `);
 		insert into listened values (` + id(1) + `, 'Sender.on', 'E', '1', ` + past + `, null), (` + id(2) + `, 'Mails.on', 'E', '2', ` + past + `, null)`,
 	answers:  map[string]string{"where": "listener_id = 'Sender.on'", "topic": "event_type", "key": "(none)"},
-	messages: []message{{uuid(1), "", "1", topic("E")}},
+	messages: []message{{uuid(1), "", "1", typed("E", "E")}},
 	state:    `select serialized_event from listened where completion_date is null`, want: "2",
 }}
 
