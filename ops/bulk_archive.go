@@ -154,16 +154,27 @@ func (r *operationRun) reinsert(ctx context.Context, batch []opsdb.Item, overrid
 		changes, err = r.saveReinserted(ctx, tx, batch, rows)
 		return err
 	})
-	if errors.Is(err, store.ErrRowRejected) { // another attempt would fail too
-		for range batch {
-			r.recent.add(true, err.Error())
-		}
-		return r.settleUnchanged(ctx, batch, opsdb.ItemFailed, "its batch was not inserted: "+err.Error())
-	}
-	if err == nil {
+	switch {
+	case err == nil:
 		r.committed(changes)
+		return nil
+	case !errors.Is(err, store.ErrRowRejected):
+		return wrap("insert archived events", err)
+	case len(batch) > 1:
+		return r.reinsertEach(ctx, batch, overrides)
 	}
-	return wrap("insert archived events", err)
+	r.recent.add(true, err.Error())
+	return r.settleUnchanged(ctx, batch, opsdb.ItemFailed, err.Error())
+}
+
+// reinsertEach repeats a batch that was rolled back, so that only its rejected events fail.
+func (r *operationRun) reinsertEach(ctx context.Context, batch []opsdb.Item, overrides map[string]store.Override) error {
+	for one := range slices.Chunk(batch, 1) {
+		if err := r.reinsert(ctx, one, overrides); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *operationRun) saveReinserted(ctx context.Context, tx outrider.Execer, batch []opsdb.Item, rows []string) (opsdb.ItemChanges, error) {

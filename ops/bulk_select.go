@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -104,7 +103,7 @@ func (s *selector) add(ctx context.Context, e selectedEvent) error {
 // current rule, or nil.
 func ineligibility(verb Verb, e store.Scanned, match func(*outrider.Record) bool) string {
 	switch {
-	case !slices.Contains(verb.states(), e.State):
+	case !verb.accepts(e.Entry):
 		return "the event is " + e.State.String()
 	case e.Erased && verb != VerbDiscard:
 		return "the payload is not stored"

@@ -130,7 +130,7 @@ func (o *Operations) checkEligible(ctx context.Context, verb Verb, items []opsdb
 	for _, i := range items {
 		if e, found := entries[i.Row]; !found {
 			return staleToken(i, "was deleted")
-		} else if !slices.Contains(verb.states(), e.State) {
+		} else if !verb.accepts(e) {
 			return staleToken(i, "became "+e.State.String())
 		}
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/store"
@@ -34,7 +35,12 @@ func (v Verb) action() store.Action {
 	return 0
 }
 
-// states returns the states of the events that the verb accepts.
+// accepts reports whether the verb can change an event.
+func (v Verb) accepts(e store.Entry) bool {
+	return slices.Contains(v.states(), e.State) || v == VerbDiscard && e.State == store.Unchanged && e.Reason == store.ReasonExpired
+}
+
+// states returns the states that the verb selects unless the filter has states or IDs.
 func (v Verb) states() []store.State {
 	switch v {
 	case VerbRestore:

@@ -31,7 +31,7 @@ var findingCodes = map[Severity][]string{
 		"schema-outdated", "ops-tables-missing", "replica-identity", "doorbell-missing", "doorbell-queue-full",
 		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "partitions-low", "payload-oversize",
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
-		"row-ids-reused", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
+		"rows-expired", "row-ids-reused", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"config-conflict", "privileges-unverified", "retention-short",
 		"archive-failed", "archive-unavailable", "archives-unrecorded", "event-schemas-unavailable",

@@ -106,6 +106,8 @@ func (d *Doctor) backlogFindings(s store.DestinationStatus) (findings []Finding)
 		}
 	}
 	report("failed-events", s.Failed, "FAILED rows", "find the cause, then redrive or discard them: outrider failures")
+	report("rows-expired", s.Expired, "rows that are past expires_at and were not sent",
+		"set a later deadline, or discard them: outrider discard --where state:expired --dry-run")
 	report("stuck-publishing", s.Stuck, "rows claimed by a process that has stopped",
 		"start a relay or worker to take them over; to see them: outrider list --state publishing")
 	if s.OldestBlocked > DefaultMaxAge { // a key is also blocked during an ordinary retry

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -50,6 +52,18 @@ func visibleError(ctx context.Context, message string) string {
 	return errtext.Summary(message)
 }
 
+// visibleRejection removes the database's text, which can quote the row, from a store.ErrRowRejected.
+func visibleRejection(ctx context.Context, err error) error {
+	if !errors.Is(err, store.ErrRowRejected) || !maskOf(ctx).hasRules() {
+		return err
+	}
+	rows, _, found := strings.Cut(err.Error(), store.ErrRowRejected.Error()+": ")
+	if !found {
+		return err
+	}
+	return outrider.WithHint(fmt.Errorf("%s%w: %s", rows, store.ErrRowRejected, errtext.Masked), outrider.Hint(err))
+}
+
 // maskSamples masks the errors in relays' samples in place.
 func maskSamples(ctx context.Context, samples []timeseries.Sample) {
 	if !maskOf(ctx).hasRules() {
@@ -77,7 +91,8 @@ func (q *Queries) maskEntries(ctx context.Context, entries []*store.Entry) error
 	for _, e := range entries {
 		summary := errtext.Summary(e.Message)
 		// These errors quote another event, or a value that is missing from the event.
-		foreign := strings.Contains(e.Message, cause.LastError) || strings.Contains(e.Message, errtext.ExpressionFailed)
+		foreign := strings.Contains(e.Message, cause.LastError) || strings.Contains(e.Message, errtext.ExpressionFailed) ||
+			errtext.IsDatabaseClass(e.Class)
 		if summary != e.Message && !foreign {
 			messages[entryKey{e.Row, e.Destination}], rows = e.Message, append(rows, e.Row)
 		}

@@ -20,7 +20,9 @@ type ScanParams struct {
 	Destination string
 	// States are alternatives. Pending does not include Waiting or Scheduled.
 	States []State
-	Key    string
+	// Expired allows a store to omit the rows whose reason is not ReasonExpired.
+	Expired bool
+	Key     string
 	// Rows are at most MaxRows row IDs. Unknown and malformed IDs match nothing.
 	Rows []string
 	// FromRow and ToRow are inclusive bounds of the row ID.

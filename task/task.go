@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/refusal"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -389,7 +390,9 @@ func (w *Worker) clean(ctx context.Context) {
 			var err error
 			n, err = w.cfg.Tasks.Clean(cleaning, w.cfg.Keep)
 			cancel()
-			if err != nil && ctx.Err() == nil {
+			if errors.Is(err, store.ErrRowRejected) { // the database can quote the row
+				w.cfg.Logger.Warn("the database rejects the deletion of completed tasks", "error", errtext.Logged(err.Error()))
+			} else if err != nil && ctx.Err() == nil {
 				w.cfg.Logger.Warn("cannot delete completed tasks", "error", err)
 			}
 		}

@@ -290,7 +290,7 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 			log.Warn("task outcome discarded because its row was modified while the handler was running")
 			return false
 		case errors.Is(err, store.ErrRowRejected):
-			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", err)
+			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", errtext.Logged(err.Error()))
 			return false
 		}
 		if !pause(ctx, rest) {

@@ -50,10 +50,11 @@ func (c *statusCmd) excludedWarnings(a *app, source string, s ops.SourceStatus) 
 }
 
 // expiredWarnings reports the rows that have passed their deadline.
-func expiredWarnings(s ops.SourceStatus) (warnings []string) {
+func expiredWarnings(s ops.SourceStatus, flags string) (warnings []string) {
 	for _, d := range s.Destinations {
 		if d.Expired.N > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s: %s expired (past expires_at, not sent). Retention keeps these rows; delete or skip them.", d.Name, count(d.Expired)))
+			warnings = append(warnings, fmt.Sprintf("%s: %s expired (past expires_at, not sent). Retention keeps these rows until you discard them: "+
+				"outrider discard --where state:expired --dry-run%s", d.Name, count(d.Expired), flags))
 		}
 	}
 	return warnings

@@ -229,6 +229,8 @@ func instead(e ops.Event, s *selection) string {
 			"to leave it and unblock its key, add the value to ignore_status; or change the status of this row in the table"
 	case e.Reason == store.ReasonWhere:
 		return "the row is not processed or changed while it does not meet the condition in the mapping's where"
+	case e.Reason == store.ReasonExpired:
+		return "the row has expired; to process it, set a later deadline in the column that the mapping's expires_at names"
 	case stateOf(e) == store.Unchanged:
 		return "the row is not processed while a column in the mapping's except list is set; to process it, clear that column"
 	case blockedBy(e) != "":

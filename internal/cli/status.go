@@ -59,7 +59,7 @@ func (c *statusCmd) Run(a *app) error {
 			}
 			s.Warnings = append(s.Warnings, c.findings(s, forget, c.named(a, src.Name))...)
 			s.Warnings = append(s.Warnings, c.excludedWarnings(a, src.Name, s)...)
-			s.Warnings = append(s.Warnings, expiredWarnings(s)...)
+			s.Warnings = append(s.Warnings, expiredWarnings(s, a.flags)...)
 			monitored := viewMonitor(overview)
 			if err := overview.ReportErr; err != nil {
 				s.Warnings = append(s.Warnings, "SLAs, breakers or pauses may be missing: "+err.Error())

@@ -24,6 +24,19 @@ const (
 	ExpressionNull = "the SQL expression returned NULL"
 )
 
+// Error classes of rows that the database could not read or update. Their messages have the
+// database's error, which can quote any column of the row.
+const (
+	ClassClaimRejected      = "claim_rejected"
+	ClassUpdateRejected     = "update_rejected"
+	ClassCompletionRejected = "completion_rejected"
+)
+
+// IsDatabaseClass reports whether the errors of a class come from the database.
+func IsDatabaseClass(class string) bool {
+	return class == ClassClaimRejected || class == ClassUpdateRejected || class == ClassCompletionRejected
+}
+
 // httpPrefix starts the errors of the HTTP sink and of HTTP workers.
 const httpPrefix = "the endpoint returned "
 

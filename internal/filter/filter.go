@@ -27,6 +27,7 @@ type value struct {
 	text     string // canonical form
 	pattern  Pattern
 	state    store.State
+	expired  bool // only the rows of the state that have expired
 	id       string
 	from, to string // inclusive row IDs; empty is unbounded
 	since    instant
@@ -110,7 +111,7 @@ func (f Filter) Match(e *store.Entry, headers map[string]string, now time.Time) 
 func (t *term) matches(e *store.Entry, headers map[string]string, now time.Time) bool {
 	switch t.field {
 	case "state":
-		return t.hasState(e.State)
+		return t.some(func(v *value) bool { return v.state == e.State && (!v.expired || e.Reason == store.ReasonExpired) })
 	case "id", "row":
 		return t.some(func(v *value) bool {
 			return v.hasRow(e.Row) || t.field == "id" && v.id != "" && sameID(v.id, e.EventID)
@@ -147,8 +148,9 @@ func (t *term) hasText(s string) bool {
 	return t.some(func(v *value) bool { return v.pattern.Match(s) })
 }
 
+// hasState reports whether t lists a state. A negated term must list all rows of the state.
 func (t *term) hasState(s store.State) bool {
-	return t.some(func(v *value) bool { return v.state == s })
+	return t.some(func(v *value) bool { return v.state == s && (!v.expired || !t.negated) })
 }
 
 // Text returns the value of a field that is compared with one string of the event.

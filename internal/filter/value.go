@@ -21,7 +21,7 @@ func syntaxOf(field string) syntax {
 	const aTime = "an age (90s, 2h, 7d), a date (2026-01-31) or a time (2026-01-31T09:00:00Z)"
 	switch field {
 	case "state":
-		return syntax{"*", stateValue, "a state (" + strings.Join(stateNames[1:], ", ") + ")"}
+		return syntax{"*", stateValue, "a state (" + strings.Join(stateNames[1:], ", ") + ", expired)"}
 	case "delivery":
 		return syntax{"*", deliveryValue, "confirmed, filtered, not_delivered, unknown or not_recorded"}
 	case "id", "row":
@@ -61,6 +61,9 @@ func ParseState(name string) (store.State, bool) {
 }
 
 func stateValue(parts []string) (value, bool) {
+	if strings.EqualFold(parts[0], "expired") {
+		return value{text: "expired", state: store.Unchanged, expired: true}, len(parts) == 1
+	}
 	s, ok := ParseState(parts[0])
 	return value{text: StateName(s), state: s}, ok && len(parts) == 1
 }

@@ -34,6 +34,8 @@ func TestScenario(t *testing.T) {
 			s.cleanUp()
 			s.replayFromArchive()
 			s.selectRows()
+			s.discardExpired()
+			s.rejectCompletion()
 			s.correctExpression()
 			s.checkHealth()
 		})

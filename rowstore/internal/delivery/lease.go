@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -100,7 +101,7 @@ func (l *lease) writeBatch(ctx context.Context, w *storekit.Write, steps ...func
 		return nil
 	}
 	l.backoff.failed()
-	l.o.Log.Debug("batch rolled back; repeating its statements one at a time", "table", l.o.Name, "lease", l.ID, "error", cause)
+	l.o.Log.Debug("batch rolled back; repeating its statements one at a time", "table", l.o.Name, "lease", l.ID, "error", errtext.Logged(fmt.Sprint(cause)))
 	return l.write(ctx, w, steps...)
 }
 

@@ -24,7 +24,7 @@ func (op *operation) lockFailed(t *state.Tx) (keys, stranded []mapping.SortKey, 
 		orphans, err = op.o.Claims.Orphans(t, op.keys, t.ForUpdate())
 		stranded = append(stranded, orphans...)
 	}
-	if err == nil && op.Named {
+	if err == nil && (op.Named || op.Action == store.Discard) {
 		keys, err = op.appendUnselected(t, keys)
 	}
 	return mapping.Without(keys, slices.Concat(stranded, op.unselected)), mapping.Without(stranded, op.unselected), err

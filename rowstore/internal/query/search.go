@@ -207,6 +207,10 @@ func (p *plan) build(ctx context.Context, inFlight map[mapping.SortKey]bool) err
 			in, args := o.Keys.InIDs(ids)
 			p.ranges = []rowRange{{o.ByID, in, args}}
 		}
+	case p.params.Expired:
+		if o.ExpiresAt != "" {
+			p.addStatus(o.Where.Expired)
+		}
 	case len(states) == 0 || slices.ContainsFunc(states, inHistory):
 		p.windowed = p.timed() && p.params.Key == ""
 		p.addRange(o.ByID, `1 = 1`)

@@ -167,10 +167,12 @@ func isolationWarning(m *mapping.Mapping, live *state.StateSet) string {
 	if len(keys) == 0 {
 		return ""
 	}
-	message := live.Rows[keys[0]].Message
-	if key, _, ok := strings.Cut(message, errtext.ExpressionFailed); ok { // the rest can quote the row, and warnings are not masked
-		message = key + errtext.ExpressionFailed
+	// Warnings are not masked, so they omit the database's error, which can quote the row.
+	first := live.Rows[keys[0]]
+	cause := first.Class
+	if key, _, ok := strings.Cut(first.Message, errtext.ExpressionFailed); ok && first.Class == state.ClassClaimRejected {
+		cause = key + errtext.ExpressionFailed
 	}
-	return fmt.Sprintf("table %s, %s: isolated as FAILED after a read or write error; correct the cause, then retry or skip; first error: %s",
-		m.Name, m.Keys.Describe(keys), message)
+	return fmt.Sprintf("table %s, %s: isolated as FAILED after a read or write error (first: %s); read the error with outrider show ROW, "+
+		"correct the cause, then retry or skip", m.Name, m.Keys.Describe(keys), cause)
 }

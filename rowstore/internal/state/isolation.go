@@ -12,9 +12,9 @@ import (
 
 // Error classes of isolated rows.
 const (
-	ClassClaimRejected      = "claim_rejected"      // not sent
-	ClassUpdateRejected     = "update_rejected"     // a failure or a release was not written
-	ClassCompletionRejected = "completion_rejected" // delivered, but not marked or deleted
+	ClassClaimRejected      = errtext.ClassClaimRejected      // not sent
+	ClassUpdateRejected     = errtext.ClassUpdateRejected     // a failure or a release was not written
+	ClassCompletionRejected = errtext.ClassCompletionRejected // delivered, but not marked or deleted
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 
 // Isolated reports whether x describes an isolated row. x may be nil.
 func (x *DeliveryState) Isolated() bool {
-	return x.Is(Failed) && (x.Class == ClassClaimRejected || x.Class == ClassUpdateRejected || x.Class == ClassCompletionRejected)
+	return x.Is(Failed) && errtext.IsDatabaseClass(x.Class)
 }
 
 // InPlace reports whether x describes a row that waits for a retry in place. x may be nil.

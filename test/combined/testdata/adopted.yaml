@@ -16,7 +16,7 @@ sources:
       where: "approved and attempts < 100"
       expires_at: expires_at
       min_age: 10ms
-      on_delivery: {saga: STARTED, handled: {sql: "handled + 1"}}
+      on_delivery: {saga: STARTED, handled: {sql: "handled + cast(step as {{if eq .Dialect "mysql"}}signed{{else}}integer{{end}})"}}
       attempts: attempts
       error: last_error
       status: {publishing: SENDING, failed: FAILED, discarded: DROPPED}
