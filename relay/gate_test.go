@@ -196,7 +196,7 @@ func TestSuspectOfADeadDestinationMakesWay(t *testing.T) {
 type suspectAway struct {
 	w, other *world
 	suspect  []string
-	hang     atomic.Bool // the suspect, until its process dies
+	hang     atomic.Bool  // the suspect, until its process dies
 	hung     atomic.Int64 // calls that have hung
 	away     atomic.Bool
 	atStart  atomic.Bool // it goes away when the suspect is started, not when it is sent

@@ -88,7 +88,7 @@ func TestExpressions(t *testing.T) {
 	})
 }
 
-func expressEveryPart(t *testing.T, db *database) {
+func expressEveryPart(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	large := strings.Repeat("x", 20_000) // too large to be read with its row
 	db.addEnvelopes(t, 1, "a:one", "b:"+large, "!:other")
 	db.exec(t, `update envelopes set state = case when id < 3 then 'eu' end`)
@@ -123,7 +123,7 @@ func expressEveryPart(t *testing.T, db *database) {
 	}
 }
 
-func isolateFailingExpressions(t *testing.T, db *database) {
+func isolateFailingExpressions(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	db.addEnvelopes(t, 1, "a:1", "a:!", "a:3", "!:4", "b:5", "!:!", "c:7")
 	table := db.envelopes()
 	table.Status.Publishing, table.ClaimedAt = "PUBLISHING", "claimed_at"
@@ -157,7 +157,7 @@ func isolateFailingExpressions(t *testing.T, db *database) {
 	expectFailed(t, operator)
 }
 
-func refuseNullPayload(t *testing.T, db *database) {
+func refuseNullPayload(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	db.addEnvelopes(t, 1, "a:1")
 	table := db.envelopes()
 	table.Payload = rowstore.SQL(db.member("content", "value"))
@@ -172,7 +172,7 @@ func refuseNullPayload(t *testing.T, db *database) {
 	newLeaseOwner(t, s).expectDelivery("1")
 }
 
-func isolateFailingWhere(t *testing.T, db *database) {
+func isolateFailingWhere(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	table := rowstore.Table{Name: "envelopes", Payload: "content", Status: &rowstore.Status{}, Where: db.member("source", "k") + ` = 'a'`}
 	s := db.open(t, table)
 	o := newLeaseOwner(t, s)
@@ -196,7 +196,7 @@ func isolateFailingWhere(t *testing.T, db *database) {
 	expectFailed(t, db.open(t, table))
 }
 
-func isolateFailingTasks(t *testing.T, db *database) {
+func isolateFailingTasks(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	db.addEnvelopes(t, 1, "!:1", "a:!", "b:3", "a:4", "a:5")
 	db.exec(t, `update envelopes set state = case when id = 4 then '{' else '{"go": "y"}' end`)
 	table := db.envelopes()
@@ -223,7 +223,7 @@ func isolateFailingTasks(t *testing.T, db *database) {
 	}
 }
 
-func resendChangedInput(t *testing.T, db *database) {
+func resendChangedInput(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	db.addEnvelopes(t, 1, "a:old", "b:same")
 	table := db.envelopes()
 	table.Status.Publishing = "PUBLISHING"
@@ -238,7 +238,7 @@ func resendChangedInput(t *testing.T, db *database) {
 	}
 }
 
-func archiveExpressions(t *testing.T, db *database) {
+func archiveExpressions(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	db.addEnvelopes(t, 1, "a:1", "b:!")
 	db.exec(t, `update envelopes set status = 'PUBLISHED'`)
 	table := db.envelopes()
@@ -258,7 +258,7 @@ func archiveExpressions(t *testing.T, db *database) {
 	expectFailed(t, s, "2:claim_rejected")
 }
 
-func keepRowsOnStatementError(t *testing.T, db *database) {
+func keepRowsOnStatementError(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	db.addEnvelopes(t, 1, "a:1")
 	db.exec(t, `create table names (name text)`)
 	table := db.envelopes()
@@ -273,7 +273,7 @@ func keepRowsOnStatementError(t *testing.T, db *database) {
 	o.expectDelivery("1")
 }
 
-func refuseMistakenSQL(t *testing.T, db *database) {
+func refuseMistakenSQL(t *testing.T, db *database) { //nolint:thelper // the body of a subtest
 	db.addEnvelopes(t, 1, "a:1")
 	mistakes := []struct {
 		key    string

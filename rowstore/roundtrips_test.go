@@ -52,7 +52,11 @@ func (l *proxiedLease) join(s store.Store) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(l.session.(interface{ Kill() }).Kill)
+	killer, ok := l.session.(interface{ Kill() })
+	if !ok {
+		t.Fatalf("%T cannot be killed", l.session)
+	}
+	t.Cleanup(killer.Kill)
 	leases, err := l.session.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})
 	if err != nil {
 		t.Fatal(err)

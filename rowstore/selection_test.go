@@ -105,7 +105,7 @@ func TestSelection(t *testing.T) {
 	})
 }
 
-func testOnlyMatchingRowsAreSent(t *testing.T, s *sagas) {
+func testOnlyMatchingRowsAreSent(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.Where = "saga = 'CREATED' or saga = 'WHY?' -- a comment"
 	s.run(`insert into TABLE (id, saga) values (1, 'DRAFT'), (2, null), (3, 'CREATED'), (4, 'WHY?')`)
 	opened, o := s.start()
@@ -131,7 +131,7 @@ func testOnlyMatchingRowsAreSent(t *testing.T, s *sagas) {
 	o.expectDelivery("4")
 }
 
-func testAttemptLimitInWhere(t *testing.T, s *sagas) {
+func testAttemptLimitInWhere(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.Where = "attempts < 5"
 	s.run(`insert into TABLE (id) values (1), (2)`)
 	opened, o := s.start()
@@ -143,7 +143,7 @@ func testAttemptLimitInWhere(t *testing.T, s *sagas) {
 	o.expectDelivery("1")
 }
 
-func testFailedRowStopsMatching(t *testing.T, s *sagas) {
+func testFailedRowStopsMatching(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.Where = "attempts < 5 and saga = 'CREATED'"
 	s.run(`insert into TABLE (id) values (1), (2)`)
 	opened, o := s.start()
@@ -160,7 +160,7 @@ func testFailedRowStopsMatching(t *testing.T, s *sagas) {
 	o.claimOneDue()
 }
 
-func testRetryInPlaceStopsMatching(t *testing.T, s *sagas) {
+func testRetryInPlaceStopsMatching(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.markClaims()
 	s.table.Where = "saga = 'CREATED'"
 	s.run(s.byDialect(`create unique index TABLE_idx on TABLE (k) where status = 'PENDING'`,
@@ -183,7 +183,7 @@ func testRetryInPlaceStopsMatching(t *testing.T, s *sagas) {
 	o.expectDelivery("2")
 }
 
-func testForeignClaimsAreLeftAlone(t *testing.T, s *sagas) {
+func testForeignClaimsAreLeftAlone(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.markClaims()
 	s.table.Where = "saga = 'CREATED'"
 	s.run(`insert into TABLE (id, saga, status, claimed_at) values (1, 'OTHER', 'PUBLISHING', 1), (2, 'CREATED', 'PUBLISHING', 1)`)
@@ -195,7 +195,7 @@ func testForeignClaimsAreLeftAlone(t *testing.T, s *sagas) {
 	s.expect("status", "PENDING PENDING")
 }
 
-func testExpiredRows(t *testing.T, s *sagas) {
+func testExpiredRows(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.ExpiresAt, s.table.Status.Discarded = "expires_at", "DISCARDED"
 	s.run(`insert into TABLE (id, expires_at) values (1, NOW - 1000), (2, NOW + 9000000), (3, null)`)
 	opened, o := s.start()
@@ -221,7 +221,7 @@ func testExpiredRows(t *testing.T, s *sagas) {
 	s.expect("status", "DISCARDED PENDING PUBLISHED")
 }
 
-func testInterruptedRetryExpires(t *testing.T, s *sagas) {
+func testInterruptedRetryExpires(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.ExpiresAt = "expires_at"
 	s.run(`insert into TABLE (id) values (1), (2)`)
 	opened, o := s.start()
@@ -233,7 +233,7 @@ func testInterruptedRetryExpires(t *testing.T, s *sagas) {
 	expectReason(t, opened, "1", store.ReasonExpired)
 }
 
-func testMinAge(t *testing.T, s *sagas) {
+func testMinAge(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.MinAge = time.Hour
 	s.run(`insert into TABLE (id, k, created_at) values (1, 'a', NOW), (2, 'a', 1), (3, 'b', 1), (4, 'b', null), (5, 'b', NOW)`)
 	opened, o := s.start()
@@ -257,7 +257,7 @@ func testMinAge(t *testing.T, s *sagas) {
 	}
 }
 
-func testOldestFirst(t *testing.T, s *sagas) {
+func testOldestFirst(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.Unordered, s.table.AlsoPending = true, []string{"RETRY"}
 	s.run(`insert into TABLE (id, created_at, runs, status) values (1, 30, 2, 'PENDING'), (2, 10, 3, 'RETRY'), (3, 20, 1, 'PENDING')`)
 	p, err := rowstore.PreviewTable(t.Context(), s.DB, s.dialect, s.table, 1)
@@ -274,7 +274,7 @@ func testOldestFirst(t *testing.T, s *sagas) {
 	o.expectDelivery("3 1 2")
 }
 
-func testOldestFirstWithoutIndex(t *testing.T, s *sagas) {
+func testOldestFirstWithoutIndex(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.Unordered = true
 	s.run(`insert into TABLE (id) values (1)`)
 	for n := 1; n <= 5000; n *= 2 {
@@ -300,7 +300,7 @@ func testOldestFirstWithoutIndex(t *testing.T, s *sagas) {
 	}
 }
 
-func testOnDelivery(t *testing.T, s *sagas) {
+func testOnDelivery(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.Where = "saga = 'CREATED'"
 	s.table.OnDelivery = map[string]string{"saga": "STARTED", "attempts": "0", "expires_at": "NULL", "runs": rowstore.SQL("runs + 1"), "previous": rowstore.SQL("status")}
 	s.run(`insert into TABLE (id, k, attempts, expires_at) values (1, 'a', 2, 7), (2, 'b', 2, 7), (3, 'c', 2, 7)`)
@@ -326,7 +326,7 @@ func testOnDelivery(t *testing.T, s *sagas) {
 	}
 }
 
-func testSelectedTasks(t *testing.T, s *sagas) {
+func testSelectedTasks(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.markClaims()
 	s.table.Workers, s.table.Where, s.table.ExpiresAt, s.table.MinAge = true, "saga = 'CREATED'", "expires_at", time.Hour
 	s.table.OnDelivery = map[string]string{"saga": "STARTED"}
@@ -343,7 +343,7 @@ func testSelectedTasks(t *testing.T, s *sagas) {
 	s.expect("saga", "OTHER CREATED CREATED STARTED OTHER CREATED STARTED")
 }
 
-func testRetentionKeepsUnselectedRows(t *testing.T, s *sagas) {
+func testRetentionKeepsUnselectedRows(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.Status, s.table.PublishedAt, s.table.Where, s.table.ExpiresAt = nil, "done_at", "saga = 'CREATED'", "expires_at"
 	s.run(`insert into TABLE (id, saga, expires_at, done_at) values (1, 'OTHER', null, null), (2, null, null, null), (3, 'CREATED', 1, null),
 		(0, 'STARTED', 1, 1000000000000)`)

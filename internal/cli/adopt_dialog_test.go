@@ -42,8 +42,8 @@ func TestAdoptDialog(t *testing.T) {
 		insert into t values (1, 'a', '{}', true), (2, 'a', '{}', false)`)
 	const question = "Which column does your publisher update"
 
-	out, shown, code := adoptOnTerminal(t, a, "7\nshiped\n1\n"+strings.Repeat("\n", 3), "--to=log:")
-	for _, want := range []string{question, "shipped may record delivery", "1) shipped", "there is no choice 7", "column shiped does not exist", "status.column: shipped"} {
+	out, shown, code := adoptOnTerminal(t, a, "7\nmissing\n1\n"+strings.Repeat("\n", 3), "--to=log:")
+	for _, want := range []string{question, "shipped may record delivery", "1) shipped", "there is no choice 7", "column missing does not exist", "status.column: shipped"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("the terminal did not show %q:\n%s", want, shown)
 		}

@@ -61,7 +61,7 @@ func (e readOnlyEncoder) encode(ctx context.Context, r *outrider.Record, target 
 		return r, nil
 	}
 	for ctx.Err() == nil {
-		encoded, err := e.delivery.Validate(r, target)
+		encoded, err := e.delivery.Validate(r, target) //nolint:contextcheck // it waits only briefly, and the loop checks ctx
 		switch {
 		case err == nil:
 			return encoded, nil

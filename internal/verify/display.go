@@ -31,7 +31,7 @@ func (d display) hides(column string) bool {
 		name, source, renamed := strings.Cut(setting, "=")
 		return (reads(source, column) || !renamed && name == column) && d.hidesHeader(name)
 	}
-	field, _ := json.Marshal(map[string]int{column: 0}) //nolint:errcheck // a map of strings is always valid
+	field, _ := json.Marshal(map[string]int{column: 0}) // a map of strings is always valid
 	return d.mask.Preview(field, 0).Masked || slices.ContainsFunc(d.table.HeaderColumns, maskedHeader) ||
 		len(d.mask.Fields) > 0 && reads(d.table.Payload, column) || len(d.mask.Headers) > 0 && reads(d.table.Headers, column)
 }

@@ -55,7 +55,7 @@ func describeRiver(d *draft) {
 	t.Status = &rowstore.Status{Column: d.name("state"), Pending: "available", Published: "completed"}
 	t.AlsoPending = []string{"retryable", "scheduled"}
 	states := findColumn(d.source.Columns, "state").Words
-	for _, state := range []string{"pending", "running", "cancelled", "discarded"} { //nolint:misspell // River's spelling
+	for _, state := range []string{"pending", "running", "cancelled", "discarded"} {
 		if len(states) == 0 || slices.Contains(states, state) { // older versions lack pending
 			t.IgnoreStatus = append(t.IgnoreStatus, state)
 		}
