@@ -20,6 +20,8 @@ func TestSpecHasEveryFieldOfTable(t *testing.T) {
 			value.SetBool(true)
 		case reflect.Slice:
 			value.Set(reflect.ValueOf([]string{"set"}))
+		case reflect.Map:
+			value.Set(reflect.ValueOf(map[string]string{"set": "set"}))
 		case reflect.Pointer:
 			value.Set(reflect.New(field.Type.Elem()))
 		default:

@@ -39,7 +39,7 @@ func TestEntryState(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o := &state.Outbox{Mapping: &mapping.Mapping{Table: &mapping.Table{Spec: &mapping.Spec{}}}}
+			o := &state.Outbox{Mapping: &mapping.Mapping{Table: &mapping.Table{Spec: &mapping.Spec{}}, Where: &mapping.Conditions{}}}
 			s := &snapshot{o: o, now: now, live: state.NewStateSet(nil), inFlight: map[mapping.SortKey]bool{"row": c.inFlight}}
 			row := &mapping.Row{Key: "row", NextAttempt: c.nextAttempt, Record: outrider.Record{Attempts: c.attempts}}
 			e := s.entry(row, &rowStatus{state: c.shown, lastError: sql.NullString{String: c.lastError}}, c.delivery)
