@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/outrider-dev/outrider/internal/kafkakey"
 	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
@@ -68,6 +69,19 @@ type Config struct {
 	// Default "java". A message without a key, of an unordered event, goes to
 	// one partition until a batch is full and then to another, in all three.
 	Partitioner string
+
+	// KeyFormat is how the key of an event becomes the key of its record:
+	//
+	//	text   the key unchanged
+	//	bytes  the bytes that the key spells as hexadecimal digits or as a UUID
+	//	int64  a decimal key as 8 big-endian bytes, like Kafka's LongSerializer
+	//	int32  a decimal key as 4 big-endian bytes, like Kafka's IntegerSerializer
+	//	none   no key
+	//
+	// Default "text". Partitioner hashes the result. With none, it hashes the text, so that
+	// the events of a key stay in order. A key that cannot be converted rejects its message.
+	// An Encoder requires text, and Tombstones cannot be combined with none.
+	KeyFormat string
 
 	// Timestamp says what a record's timestamp is, from which on its topic keeps
 	// it for retention.ms:
@@ -152,6 +166,7 @@ func (c Config) withDefaults() Config {
 	if c.Partitioner == "" {
 		c.Partitioner = "java"
 	}
+	c.KeyFormat = cmp.Or(c.KeyFormat, kafkakey.Text)
 	if c.Timestamp == "" {
 		c.Timestamp = "sent"
 	}
@@ -209,6 +224,14 @@ func (c Config) validate() error {
 			bad(at+"Format", "is %q; expected headers, cloudevents or cloudevents-json", t.Format)
 		}
 	}
+	switch {
+	case !slices.Contains(kafkakey.Formats, c.KeyFormat):
+		bad("KeyFormat", "is %q; expected text, bytes, int64, int32 or none", c.KeyFormat)
+	case c.KeyFormat != kafkakey.Text && c.Encoder != nil:
+		bad("KeyFormat", "cannot be combined with Encoder, which builds the key")
+	case c.KeyFormat == kafkakey.None && c.Tombstones != nil:
+		bad("KeyFormat", "is none, but Tombstones need a key")
+	}
 	if _, err := url.Parse(c.Source); err != nil {
 		bad("Source", "is %q; expected a URI", c.Source)
 	}
@@ -264,6 +287,9 @@ func (p perTopic) ForTopic(topic string) kgo.TopicPartitioner {
 	byKey := partitioners[p.of(topic).Partitioner]().ForTopic(topic)
 	if p.Encoder != nil {
 		return pinning{byKey}
+	}
+	if p.KeyFormat == kafkakey.None {
+		return byEventKey{pinning{byKey}}
 	}
 	return byKey
 }

@@ -92,7 +92,8 @@ func (b *buffers) copyHeaders(headers []Header) []kgo.RecordHeader {
 	return slices.Clip(b.headers[len(b.headers)-len(headers):])
 }
 
-// refuseEncoded reports a message whose Encoder failed or chose a partition that does not exist.
+// refuseEncoded reports a message whose record could not be built, or whose Encoder chose a
+// partition that does not exist.
 func (s *Sink) refuseEncoded(sl *slot, topic *topicInfo) (refused bool) {
 	switch {
 	case sl.invalid != nil:

@@ -30,7 +30,7 @@ type slot struct {
 	alone     *client      // the client of its own that it was sent with
 	id        string       // the event's, which outlives the call
 	key       string       // the event's, which an Encoder may send in another form
-	invalid   error        // why the Encoder failed
+	invalid   error        // why the record could not be built
 	pinned    bool         // the Encoder chose the partition pin
 	pin       int
 }
@@ -99,7 +99,7 @@ func (c *call) layOut() {
 	bytes, headers := 0, 0
 	for i := range c.b.Messages {
 		m := &c.b.Messages[i]
-		bytes += len(m.Key) + len(m.Payload)
+		bytes += max(len(m.Key), 8) + len(m.Payload) // an int64 can be longer than its text
 		c.s.headers(c.s.cfg.of(c.slots[i].rec.Topic).Format, m, func(_, value string) {
 			headers++
 			bytes += len(value)
@@ -116,9 +116,7 @@ func (c *call) layOut() {
 		sl := &c.slots[i]
 		m, set := sl.message(), c.s.cfg.of(sl.rec.Topic)
 		sl.id, sl.key = m.ID, m.Key
-		if m.Key != "" {
-			sl.rec.Key, a = keep(a, m.Key)
-		}
+		a = sl.setKey(a, c.s.cfg.KeyFormat)
 		switch from := len(a); {
 		case c.s.isTombstone(m):
 			sl.rec.Value = nil

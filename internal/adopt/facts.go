@@ -37,7 +37,8 @@ type Facts struct {
 	Notes     []string
 	Findings  []Finding
 
-	clientZone string // the time zone that a JDBC URL names
+	clientZone  string // the time zone that a JDBC URL names
+	partitioner string // that matches the library's Kafka client
 }
 
 var (

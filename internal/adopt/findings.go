@@ -59,6 +59,7 @@ func (rv *review) run() error {
 	}
 	rv.findTasks()
 	rv.findNullPayloads()
+	rv.findBinaryKey()
 	rv.findIndex()
 	rv.findDuplicateIDs()
 	rv.findReusedIDs()

@@ -49,7 +49,7 @@ func (f *Facts) addLibrary(table *sample.Table) error {
 			"columns: " + (&sample.Table{Columns: added}).ColumnList(), "if they decide which rows are sent or what a message contains, add them to the mapping"})
 	}
 	maps.Copy(f.Ignored, m.Unused)
-	f.Exact = true
+	f.Exact, f.partitioner = true, m.Partitioner
 	return nil
 }
 

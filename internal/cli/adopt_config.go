@@ -20,7 +20,11 @@ func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) 
 		r.Lines = append(r.Lines, adopt.Line{Key: "stuck_after", Value: "5m", Why: "when an abandoned task runs again; use your scheduler's processing timeout"})
 	case c.To != "":
 		to := r.Target.Complete(c.To)
-		section, err = config.DestinationSection(to)
+		kafka := r.KafkaSettings()
+		section, err = config.DestinationSection(to, kafka.KeyFormat, kafka.Partitioner)
+		if section.Destination.Kafka != nil {
+			r.ResolveKafkaFindings()
+		}
 		if template := r.Target.Template(); template != "" && section.Destination.To != nil && !strings.Contains(to, "{header.") {
 			r.Finding = append(r.Finding, adopt.Finding{Name: "target-ignored", What: "each row names its target, but the destination does not use it",
 				Evidence: "header_columns: " + strings.Join(r.Table.HeaderColumns, ", "), Fix: "to send each row to its own target, use " + template + " in to"})

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/kafkakey"
 	"github.com/outrider-dev/outrider/internal/redact"
 	"github.com/outrider-dev/outrider/route"
 )
@@ -118,6 +119,7 @@ func (d Destination) DeadLetters() Destination {
 	if d.Kafka != nil { // these would drop the dead_letter_* headers or the payload
 		d.Kafka = new(*d.Kafka)
 		d.Kafka.Debezium, d.Kafka.Tombstones = nil, nil
+		d.Kafka.KeyFormat = kafkakey.Text // the event may have failed because its key cannot be converted
 	}
 	return d
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/kafkakey"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -34,6 +35,11 @@ type Kafka struct {
 	// Hash that assigns keys to partitions. `java` (murmur2) is compatible with the Java client
 	// and Debezium, `fnv` with Sarama, and `crc32` with the default of librdkafka.
 	Partitioner string `yaml:"partitioner" default:"java" enum:"java|fnv|crc32"`
+
+	// Serialization of the record key. `bytes` decodes the hexadecimal or UUID text of a binary column.
+	// `int64` and `int32` match Kafka's LongSerializer and IntegerSerializer. `none` sends no key, but
+	// keeps the events of a key in order on one partition. An event whose key cannot be converted becomes FAILED.
+	KeyFormat string `yaml:"key_format" default:"text" enum:"text|bytes|int64|int32|none"`
 
 	// Record timestamp: the time of sending, or the event's creation time. Topic retention counts
 	// from it, so with `created`, Kafka can delete old events right after delivery, for example
@@ -91,6 +97,14 @@ func (c *Kafka) traits() sinkTraits {
 		schemes: []string{"kafka"}, urlForm: "kafka://host:9092/topic",
 		starter: `kafka:
       brokers: {{list .Brokers}}
+{{- if eq .KeyFormat "bytes"}}
+      # The key column is binary. With text, its bytes would be sent as hexadecimal digits.
+      key_format: bytes
+{{- end}}
+{{- if and .Partitioner (ne .Partitioner "java")}}
+      # Sends each key to the same partition as the publisher's Kafka client.
+      partitioner: {{.Partitioner}}
+{{- end}}
       # tls: {}
       # sasl: {mechanism: SCRAM-SHA-512, user: outrider, password: {env: KAFKA_PASSWORD}}`,
 		tls: &c.TLS, timeoutKey: "delivery_timeout", timeout: c.DeliveryTimeout, targetProblem: kafkaTopicProblem,
@@ -104,6 +118,13 @@ func (c *Kafka) check(k *checker, path string, d *Destination) {
 	k.topicCreation(path+".create_topics", c.CreateTopics)
 	k.tls(path+".tls", c.TLS)
 	k.debezium(path+".debezium", d)
+	switch key := path + ".key_format"; {
+	case !k.sound(key):
+	case c.KeyFormat != kafkakey.Text && c.Debezium != nil:
+		k.bad(key, "cannot be combined with debezium; use debezium.key_converter")
+	case c.KeyFormat == kafkakey.None && c.Tombstones != nil:
+		k.bad(key, "is none, but tombstones need a key")
+	}
 }
 
 func (c *Kafka) applyURL(u sinkURL) error {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -19,11 +20,15 @@ const orderSetting = `
     order: block
 `
 
-// DestinationSection returns the destinations section for a URL, as for Adhoc.
-func DestinationSection(to string) (Section, error) {
+// DestinationSection returns the destinations section for a URL, as for Adhoc. keyFormat and
+// partitioner apply only to Kafka, and are empty for the default.
+func DestinationSection(to, keyFormat, partitioner string) (Section, error) {
 	s, err := sectionStarter(to)
 	if err != nil {
 		return Section{}, err
+	}
+	if k := s.Destination.Kafka; k != nil {
+		k.KeyFormat, k.Partitioner = cmp.Or(keyFormat, k.KeyFormat), cmp.Or(partitioner, k.Partitioner)
 	}
 	text, err := s.render("destinations")
 	return Section{string(text) + orderSetting, s.variables, *s.Destination}, err

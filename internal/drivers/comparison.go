@@ -22,6 +22,7 @@ func OpenComparison(ctx context.Context, src config.Source, d config.Destination
 		return nil, messages.ErrUnreadable
 	}
 	destination := messages.Destination{Match: d.Match, Routes: d.Rules(), Dialect: src.Dialect(), Keys: *driver.compared}
+	destination.Current = currentSettings(src, d, destination.Keys)
 	if d.Validates() && d.Validate != "warn" {
 		schemas, err := OpenSchemas(src.Schemas)
 		if err != nil {
@@ -38,6 +39,25 @@ func OpenComparison(ctx context.Context, src config.Source, d config.Destination
 		return nil, Explain(err)
 	}
 	return comparison, nil
+}
+
+// currentSettings returns the values of the settings for which a comparison can suggest another.
+func currentSettings(src config.Source, d config.Destination, keys messages.Keys) messages.Settings {
+	s := messages.Settings{Destination: map[string]string{}}
+	if src.Table != nil {
+		s.Table = *src.Table
+	}
+	if d.To != nil {
+		s.Destination["to"] = d.To.String()
+	}
+	if k := d.Kafka; k != nil {
+		s.Destination[keys.Partitioner], s.Destination[keys.KeyFormat] = k.Partitioner, k.KeyFormat
+		s.Destination[keys.Format], s.Destination[keys.EventSource] = k.Format, k.Source
+		if k.Tombstones != nil {
+			s.Destination[keys.Tombstones] = k.Tombstones.String()
+		}
+	}
+	return s
 }
 
 // readOnlyEncoder applies a destination's schemas, but registers none.

@@ -92,12 +92,12 @@ func TestComparisonFindsKafkaDifferences(t *testing.T) {
 		want   []string
 	}{
 		"key in a column": {edit: func(r row, k *kgo.Record) { k.Key = []byte(r.Columns["tenant"]) }, want: []string{"key 12 table.key tenant"}},
-		"no key":          {edit: func(_ row, k *kgo.Record) { k.Key = nil }, want: []string{"key 12 table.unordered true"}},
+		"no key":          {edit: func(_ row, k *kgo.Record) { k.Key = nil }, want: []string{"key 12 kafka.key_format none"}},
 		"key in the body": {edit: func(_ row, k *kgo.Record) { k.Key = k.Value[len(k.Value)-5 : len(k.Value)-3] },
 			want: []string{`key 12 table.key {sql: "payload::json #>> '{customer,id}'"}`}},
 		"body in a column": {edit: func(r row, k *kgo.Record) { k.Value = []byte(r.Columns["summary"]) }, want: []string{"body 12 table.payload summary"}},
 		"envelope without a key": {edit: func(_ row, k *kgo.Record) { k.Key, k.Value = nil, fmt.Appendf(nil, `{"data":%s}`, k.Value) },
-			want: []string{"key 12 table.unordered true", "body 12 table.payload"}},
+			want: []string{"key 12 kafka.key_format none", "body 12 table.payload"}},
 		"changed body": {edit: func(_ row, k *kgo.Record) { k.Value = fmt.Appendf(nil, `{"v":2,%s`, k.Value[1:]) }, want: []string{"body 12 table.payload"}},
 		"formatting":   {edit: func(_ row, k *kgo.Record) { k.Value = []byte(strings.ReplaceAll(string(k.Value), ":", ": ")) }, want: []string{"body-bytes 12 table.payload"}},
 		"topic":        {topics: []string{".v1"}, edit: func(_ row, k *kgo.Record) { k.Topic += ".v1" }, want: []string{"target 12 to NAME.v1"}},

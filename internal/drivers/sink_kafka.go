@@ -20,9 +20,13 @@ import (
 )
 
 func kafkaDriver(c *config.Kafka, d config.Destination, log *slog.Logger) sinkDriver {
+	keys := messages.Keys{Partitioner: "kafka.partitioner", Format: "kafka.format", EventSource: "kafka.event_source", Tombstones: "kafka.tombstones"}
+	if c.Debezium == nil {
+		keys.KeyFormat = "kafka.key_format"
+	}
 	return sinkDriver{
 		open: func() (sink.Sink, error) { return newKafka(c, d, log) }, maxBytes: cmp.Or(int64(c.MaxMessageBytes), 1<<20),
-		compared: &messages.Keys{Partitioner: "kafka.partitioner", Format: "kafka.format", EventSource: "kafka.event_source", Tombstones: "kafka.tombstones"},
+		compared: &keys,
 	}
 }
 
@@ -30,7 +34,7 @@ func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (_ sink.S
 	cfg := kafkasink.Config{
 		Brokers: c.Brokers, ClientID: c.ClientID, Topics: d.Rules(), Compression: c.Compression,
 		Linger: c.Linger, DeliveryTimeout: c.DeliveryTimeout, MaxMessageBytes: int(c.MaxMessageBytes),
-		TopicRefresh: c.TopicRefresh, Partitioner: c.Partitioner, Timestamp: c.Timestamp,
+		TopicRefresh: c.TopicRefresh, Partitioner: c.Partitioner, KeyFormat: c.KeyFormat, Timestamp: c.Timestamp,
 		Format: c.Format, Source: c.Source, Tombstones: c.Tombstones, TLS: TLS(c.TLS), Logger: log,
 	}
 	if t := c.CreateTopics; t != nil {

@@ -12,6 +12,8 @@ type Mapping struct {
 	Unused      map[string]string
 	Questions   []Question
 	Differences []Difference
+	// Partitioner matches the library's Kafka client. It is empty for the relay's default.
+	Partitioner string
 }
 
 // Question asks for a setting that is in the application's code or configuration.
@@ -42,6 +44,7 @@ func (m *Mapping) addHeader(name, value string) {
 
 // needPartitioner reports that a library's Kafka client does not hash keys as the relay does by default.
 func (m *Mapping) needPartitioner(client, partitioner string) {
+	m.Partitioner = partitioner
 	m.differ(Difference{
 		Name:     "partitioner",
 		What:     "on Kafka, the relay's default partitioner sends a key to another partition than the library does",

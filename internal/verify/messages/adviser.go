@@ -4,10 +4,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/kafkakey"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/route"
 )
@@ -17,12 +17,13 @@ import (
 type adviser struct {
 	dialect  outrider.Dialect
 	keys     Keys
+	current  *Settings
 	compared []*expected
 	routeKey string
 }
 
 func newAdviser(d Destination, rows []*expected) adviser {
-	a := adviser{dialect: d.Dialect, keys: d.Keys, routeKey: "to"}
+	a := adviser{dialect: d.Dialect, keys: d.Keys, current: &d.Current, routeKey: "to"}
 	if len(d.Routes) > 1 {
 		a.routeKey = "routes"
 	}
@@ -36,6 +37,16 @@ func newAdviser(d Destination, rows []*expected) adviser {
 
 // fix returns the Fix for the rows that have a difference.
 func (a adviser) fix(what aspect, rows []*expected) Fix {
+	fix := a.propose(what, rows)
+	if fix.Value == "" || !a.current.has(fix) {
+		return fix
+	}
+	fix.Value = ""
+	fix.addAdvice("the value that fits is already set; another setting overrides it, or the relay formats it differently, as it does with binary values")
+	return fix
+}
+
+func (a adviser) propose(what aspect, rows []*expected) Fix {
 	switch what.kind {
 	case Unsendable:
 		return a.fixUnsendable(rows[0])
@@ -84,15 +95,18 @@ func (a adviser) setting(samples []sample, same func(a, b []byte) bool) string {
 	case column != "":
 		return yamlText(column)
 	case sql != "":
-		return "{sql: " + strconv.Quote(sql) + "}"
+		return expression(sql)
 	}
 	return ""
 }
 
 func (a adviser) fixUnsendable(e *expected) Fix {
 	fix := Fix{Key: "table"}
-	if errors.As(e.rejected, new(routingError)) {
+	switch {
+	case errors.As(e.rejected, new(routingError)):
 		fix = a.fixTarget()
+	case errors.Is(e.rejected, kafkakey.ErrInvalid):
+		fix = a.fixKey()
 	}
 	fix.Advice = strings.TrimSuffix(e.rejected.Error()+"; "+fix.Advice, "; ")
 	return fix
@@ -180,22 +194,6 @@ func (a adviser) fixPartition() Fix {
 	}
 }
 
-func (a adviser) fixKey() Fix {
-	samples := a.samples(func(o *observed) []byte { return o.Key })
-	if !slices.ContainsFunc(samples, func(s sample) bool { return s.value != nil }) {
-		return Fix{Key: "table.unordered", Value: "true", Advice: "the publisher sends no key; also remove table.key"}
-	}
-	return a.keyFix(samples)
-}
-
-func (a adviser) keyFix(samples []sample) Fix {
-	fix := Fix{Key: "table.key", Value: a.setting(samples, sameBytes)}
-	if !slices.ContainsFunc(samples, func(s sample) bool { return s.row.Record.Key != "" }) {
-		fix.Advice = "also remove table.unordered"
-	}
-	return fix
-}
-
 func (a adviser) fixBody(kind Kind, rows []*expected) Fix {
 	e := rows[0]
 	if a.keys.Tombstones != "" && (e.Body == nil || e.found.Body == nil) {
@@ -273,7 +271,7 @@ func (a adviser) fixHeader(name string, rows []*expected) Fix {
 	case column != "":
 		return Fix{Key: "table.header_columns", Value: yamlText(name + "=" + column)}
 	case sql != "":
-		return Fix{Key: "table.header_columns", Value: "{name: " + yamlText(name) + ", sql: " + strconv.Quote(sql) + "}"}
+		return Fix{Key: "table.header_columns", Value: headerExpression(name, sql)}
 	}
 	return Fix{Key: "table.header_columns", Advice: "no column has this value; write a SQL expression, or use " + IgnoreFlag + " " + name + " if consumers do not need it"}
 }

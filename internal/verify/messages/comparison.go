@@ -54,10 +54,11 @@ type Destination struct {
 	// Dialect is that of the source, for suggested SQL expressions.
 	Dialect outrider.Dialect
 	Keys    Keys
+	Current Settings
 }
 
 // Keys are the configuration keys of a sink's settings. A key is empty if the sink lacks it.
-type Keys struct{ Partitioner, Format, EventSource, Tombstones string }
+type Keys struct{ Partitioner, KeyFormat, Format, EventSource, Tombstones string }
 
 // Row is a row that the publisher has finished.
 type Row struct {

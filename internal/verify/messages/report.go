@@ -71,5 +71,12 @@ type Fix struct {
 	Advice string
 }
 
+func (f *Fix) addAdvice(advice string) {
+	if f.Advice != "" {
+		f.Advice += "; "
+	}
+	f.Advice += advice
+}
+
 // IgnoreFlag is the command-line flag that sets Options.IgnoreHeaders.
 const IgnoreFlag = "--ignore-header"
