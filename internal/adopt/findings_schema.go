@@ -82,7 +82,9 @@ func (rv *review) findIndex() {
 	}
 	quoted := []string{rv.db.Quote(marker)}
 	for _, c := range append(append([]string{}, t.Order...), t.ID) {
-		quoted = append(quoted, rv.db.Quote(c))
+		if name := rv.db.Quote(c); !slices.Contains(quoted, name) {
+			quoted = append(quoted, name)
+		}
 	}
 	fix := fmt.Sprintf("create index %s%s on %s (%s)", rv.concurrently(), rv.indexName("_pending"), rv.table.Quoted, strings.Join(quoted, ", "))
 	if rv.db.Dialect == outrider.Postgres && rv.table.Kind == "partitioned" {

@@ -124,16 +124,17 @@ func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source, q *pollquery.Q
 }
 
 func (c *adoptCmd) next(r *adopt.Report) string {
-	const start = "outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
+	const start = "outrider adopt --verify -c FILE while your publisher runs; stop your publisher; " +
+		"outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
 	switch {
 	case c.Check:
 		return ""
 	case len(r.Questions()) > 0, r.Tasks && c.To == "":
 		return "save this output as FILE and complete the lines marked as required; " + start
 	case c.To != "":
-		return "save this output as FILE and stop your publisher; " + start
+		return "save this output as FILE; " + start
 	}
-	return "outrider migrate up --set rows" + c.flags() + " (creates the relay's tables); then add a destination with from: earliest; see docs/guides/adopting.md"
+	return "save this output as FILE and add a destination with from: earliest; " + start
 }
 
 func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section config.Section, publisher publisherView) (err error) {
