@@ -184,6 +184,14 @@ func TestAdoptShowsStatements(t *testing.T) {
 			if view, message := adoptJSON(t, "", append(args[1:], "--query", query)...); view.Query == nil || view.Query.Both != 2 {
 				t.Errorf("%s: %+v %s", query, view, message)
 			}
+
+			file := writeConfig(t, answerLikely(text)+"listen: \"off\"\n")
+			mustRun(t, "migrate", "up", "-c", file)
+			a.deliver(t, file, "id in (2, 3) and status = 'NEW'")
+			view, _ = adoptJSON(t, "", args[1:]...)
+			if s := view.Statistics; len(s.Statements) != 4 { // deliver adds one
+				t.Errorf("statements of the relay are listed: %+v", s)
+			}
 		})
 	}
 }

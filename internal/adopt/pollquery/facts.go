@@ -41,6 +41,7 @@ func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
 		}
 		tr.facts.Table.Where, tr.facts.Why["where"] = joinConditions(tr.where), "from the query; other rows are not sent or changed"
 	}
+	tr.translateClaim()
 	tr.translateOrder()
 	tr.protectWhere()
 	return tr.facts
@@ -185,7 +186,7 @@ func (tr *translation) translateOrder() {
 func (tr *translation) canOrder(c *rowstore.Column) bool {
 	g, name := tr.guess, strings.ToLower(c.Name)
 	written := slices.Concat(tr.assigned, []string{g.Attempts, g.NextAttempt, g.ClaimedAt, g.PublishedAt, g.Error, g.Version, statusColumn(g), statusColumn(tr.facts.Table)})
-	changes := c.Touched || slices.Contains(written, c.Name) || strings.Contains(name, "updated") || strings.Contains(name, "modified")
+	changes := c.Touched || slices.Contains(written, c.Name) || isUpdateTime(name)
 	return !changes && !strings.Contains(name, "prio") && slices.ContainsFunc([]string{"number", "time", "text", "uuid", "bytes"}, c.Is)
 }
 

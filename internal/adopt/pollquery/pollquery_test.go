@@ -21,6 +21,7 @@ const (
 		valid_to timestamp, created_at timestamp not null default current_timestamp, published_at timestamp);
 		insert into outbox (aggregate_id, event_type, payload, status) values ('a', 'A', '{}', 'SENT'), ('a', 'B', '{}', 'NEW'), ('b', 'A', '{}', 'FAILED')`
 	keylessTable = `create table outbox (id text primary key, payload text, shipped boolean not null, deliver_after timestamp, created_at timestamp not null)`
+	claimTable   = `create table outbox (id integer primary key, payload text, status text, pod text, began timestamp, updated_at timestamp)`
 	plainTable   = `create table outbox (id integer primary key, aggregate_id text, payload text, region text)`
 )
 
@@ -64,6 +65,10 @@ var statementForms = []string{
 	"with batch as materialized (select id from outbox where status = 'NEW' order by created_at limit 5) update outbox o set locked_at = now() from batch b where o.id = b.id returning o.*",
 	"with b as (select id from outbox where status = 'NEW' order by created_at limit 5), c as (update outbox set locked_at = now() where id in (select id from b) returning *) select * from c order by id",
 	"delete from outbox where id = (select id from outbox where status = 'NEW' order by created_at limit 1) returning payload",
+	"Hibernate: \n    select o1_0.id, o1_0.created_at as at from outbox o1_0 where o1_0.status = 'NEW' order by 2",
+	"2024-05-01 10:00:00.1 DEBUG 7 --- [it's-1] org.hibernate.SQL : /* poll */ select * from outbox where status = 'NEW' order by created_at",
+	"==>  Preparing: SELECT * FROM outbox WHERE status = 'NEW' ORDER BY created_at",
+	"-- was: select 1\nselect * from outbox where status = 'NEW' order by created_at",
 	"delete from outbox where ctid in (select ctid from outbox where status = 'NEW' order by created_at limit 1) returning payload",
 	"delete from outbox using (select id from outbox where status = 'NEW' order by created_at limit 5) q where q.id = outbox.id returning outbox.*",
 }
@@ -196,6 +201,13 @@ func TestFacts(t *testing.T) {
 			"where status = 'NEW' order by id desc":                                                                         "!order|finding query-order",
 			"o where o.status = 'NEW' and exists (select 1 from orders r where r.id = o.aggregate_id)":                      `where: exists (select 1 from orders r where r.id = "outbox".aggregate_id)`,
 		},
+		claimTable: {
+			"where status = 'NEW' order by 1": "order: [id]|!finding query-order",
+			"where status = 'NEW' order by 9": "finding query-order",
+			"UPDATE outbox set status = 'PROCESSING' where id in (select id from outbox where status = 'NEW' limit 5)":  "publishing: PROCESSING|!claimed_by",
+			"UPDATE outbox set status = 'PROCESSING', updated_at = now(), began = now(), pod = $1 where status = 'NEW'": "publishing: PROCESSING|claimed_at: began|claimed_by: pod",
+			"UPDATE outbox set status = 'SENT', began = now() where status = 'NEW' returning *":                         "!publishing|!claimed_at",
+		},
 		keylessTable: {
 			"where not shipped order by created_at":                             "column: shipped|pending: false|published: true|order: [created_at]|!ask status",
 			"where shipped <> true and coalesce(deliver_after, now()) <= now()": "pending: false|available_at: deliver_after|!where",
@@ -212,7 +224,7 @@ func TestFacts(t *testing.T) {
 			t.Fatal(err)
 		}
 		for sql, want := range cases {
-			if !strings.HasPrefix(sql, "DELETE") {
+			if !strings.HasPrefix(sql, "DELETE") && !strings.HasPrefix(sql, "UPDATE") {
 				sql = "select * from outbox " + sql
 			}
 			q, err := parse(sql, table)

@@ -12,7 +12,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -27,13 +29,14 @@ type Query struct {
 	batched    bool     // it has a limit or a locking clause
 	selects    bool     // it returns rows, and not an aggregate of them
 	assigned   []string // the columns of SET
+	values     []tokens // their new values
 }
 
 const sqlHint = "pass the SQL that the database receives, as shown by the application's SQL log or by adopt without --query"
 
 // Parse reads a SELECT statement, or an UPDATE or DELETE statement that claims rows.
 func Parse(sql string, table Table) (*Query, error) {
-	all, err := tokenize(sql, table.Dialect)
+	all, err := tokenize(cutLogPrefix(sql, table.Dialect), table.Dialect)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +101,7 @@ func (q *Query) read(ts tokens, ctes map[string]tokens) error {
 	for _, assignment := range c.set.split(",") {
 		if target := assignment.before("="); len(target) > 0 {
 			if column := q.table.column(target[len(target)-1:]); column != nil {
-				q.assigned = append(q.assigned, column.Name)
+				q.assigned, q.values = append(q.assigned, column.Name), append(q.values, assignment.after("="))
 			}
 		}
 	}
@@ -110,9 +113,50 @@ func (q *Query) read(ts tokens, ctes map[string]tokens) error {
 	if len(q.order) > 0 { // a subquery has chosen the batch
 		return nil
 	}
-	order, err := q.unqualify(c.order, from.aliases)
-	q.order = order.split(",")
-	return err
+	for _, term := range c.order.split(",") {
+		if term, err = q.unqualify(q.resolvePosition(term, c), from.aliases); err != nil {
+			return err
+		}
+		q.order = append(q.order, term)
+	}
+	return nil
+}
+
+// resolvePosition replaces the number in a term such as ORDER BY 1 with that item of the select list.
+func (q *Query) resolvePosition(term tokens, c clauses) tokens {
+	position, err := strconv.Atoi(term.before("asc", "desc", "nulls").String())
+	if err != nil {
+		return term
+	}
+	var items []tokens
+	for _, item := range c.selected.split(",") {
+		if !item.at(len(item) - 1).is("*") {
+			items = append(items, item.before("as"))
+			continue
+		}
+		if len(c.from) > 1 || !q.table.isNamed(c.from[0].qualifiedName()) { // the columns of a subquery are unknown
+			break
+		}
+		for _, column := range q.table.Columns {
+			items = append(items, tokens{{kind: quotedName, source: q.table.quote(column.Name), value: column.Name}})
+		}
+	}
+	if position < 1 || position > len(items) {
+		return term
+	}
+	return slices.Concat(items[position-1], term[1:])
+}
+
+// logPrefix matches the start of a log line, such as "Hibernate: ", and the start of its statement.
+var logPrefix = regexp.MustCompile(`(?i)^\s*[^\n]*?(?::|\]|\s-)\s+((?:select|update|delete|with)\s|/\*)`)
+
+// cutLogPrefix removes the text that a logger has written before a statement.
+func cutLogPrefix(sql string, dialect outrider.Dialect) string {
+	ts, _ := tokenize(sql, dialect) // the first token suffices
+	if match := logPrefix.FindStringSubmatchIndex(sql); match != nil && !ts.at(0).is("select", "update", "delete", "with", "insert", "from", "(") {
+		return sql[match[2]:]
+	}
+	return sql
 }
 
 func (q *Query) readCondition(condition tokens, from sources, ctes map[string]tokens) error {

@@ -21,6 +21,7 @@ var (
 		`^select(?:min|max)\(\w+\)from[\w.]+$|where\?=\?(?:$|orderby)`,  // probes
 		`^select[^.*]+from[\w.]+(?:where.*)?orderby\w+\.`,               // columns that are qualified in ORDER BY, but not in the select list
 		`^select(?:max\()?casewhen|^select\?from.*limit\?$|pg_typeof\(`, // counts by state, and checks of SQL in a mapping
+		`^select\(casewhen|^select\(select\?unionallselect\?from`,       // assertions in a batch
 	}, "|"))
 )
 
