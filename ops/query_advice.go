@@ -89,10 +89,12 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 		return safe("Every attempt was refused or not sent.")
 	case e.State == store.Published:
 		return unsure("Whether it was confirmed or filtered out is not recorded. Replay it if the receiver does not have it.")
+	case e.Reason == store.ReasonUnmappedStatus:
+		return unsure("The mapping does not name its status, and no delivery is recorded.")
 	}
 	// Without delivery records, the last error is no evidence: a retry resets the attempts,
 	// so an earlier one may have arrived.
-	unsent := e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled)
+	unsent := e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled || e.State == store.Unchanged)
 	deferred := e.Class == "deferred" // a deferral uses no attempt, although the handler may have run
 	if unsent && !resent && !deferred {
 		return safe("No attempt is recorded.")

@@ -44,7 +44,7 @@ func (c *explainCmd) Run(a *app) error {
 }
 
 func writeExplanation(w io.Writer, x ops.Explanation) {
-	state := x.Event.State
+	state := stateOf(x.Event).String()
 	if x.Event.Attempts > 0 {
 		state += " after " + plural(x.Event.Attempts, "failed attempt", "failed attempts")
 	}
