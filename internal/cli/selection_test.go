@@ -45,6 +45,10 @@ func TestUnselectedRowsAreExplainedAndDiscarded(t *testing.T) {
 			t.Errorf("row %s is explained as %+v, want %+v", row, x, want)
 		}
 	}
+	for _, row := range []string{"1", "2"} {
+		r.expect(exitOK, "UNCHANGED", "explain", row)
+		r.expect(exitOK, "safe. No attempt is recorded.", "explain", row)
+	}
 	r.expect(exitOK, "does not meet the condition", "list", "--where", "state:unknown !state:expired")
 
 	next := "outrider discard --where state:expired --dry-run -c " + file
@@ -96,5 +100,9 @@ func TestDoctorReportsOtherRowsOfLibrary(t *testing.T) {
 		insert into event_publication values ('a', 'Mails.on', 'E', '{}', '2020-01-01 00:00:00', null)`)
 	const mapping = "table: {name: event_publication, payload: serialized_event, published_at: completion_date"
 	wantFindings(t, "adopted-library-rows", "-c", r.ownerConfig(t, mapping+"}"))
+	p := startRetentionRelay(t, r.ownerConfig(t, mapping+"}"))
+	if p.stop(t); !strings.Contains(p.said(), "code=adopted-library-rows") {
+		t.Error("run logged no warning")
+	}
 	wantFindings(t, "-adopted-library-rows", "-c", r.ownerConfig(t, mapping+`, where: "listener_id like '%Externalizer%'"}`))
 }

@@ -45,6 +45,7 @@ func (s *source) open(ctx context.Context) error {
 		return s.failed(err)
 	}
 	s.store = st
+	drivers.WarnOfLibraryRows(ctx, s.conf, s.log)
 	return nil
 }
 
