@@ -27,7 +27,11 @@ func (t Table) ValidateRetention(erase bool) error {
 	return t.spec().WithDefaults().ValidateRetention(erase)
 }
 
-// Check compares a mapping with its table, as Open does.
+// MismatchError reports the settings of a mapping that do not suit its table.
+type MismatchError = mapping.MismatchError
+
+// Check compares a mapping with its table, as Open does. A mistake in the mapping is reported as a
+// *MismatchError or a *SQLError. Any other error means that the table could not be inspected.
 func Check(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table) error {
 	_, err := mapping.Compile(ctx, sqldb.New(pool, kind, sqldb.Options{}), t.spec())
 	return err

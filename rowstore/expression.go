@@ -1,11 +1,6 @@
 package rowstore
 
 import (
-	"context"
-	"database/sql"
-
-	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
@@ -27,9 +22,3 @@ type SQLError = usersql.Error
 
 // HasSQL reports whether the mapping has Where or a SQL expression.
 func (t Table) HasSQL() bool { return len(t.spec().WithDefaults().SQLSettings()) > 0 }
-
-// CheckSQL lets the database check the SQL of a mapping, in a read-only transaction, as Open does.
-// A mistake is reported as a *SQLError. Any other error means that the SQL could not be checked.
-func CheckSQL(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table) error {
-	return mapping.CheckSQL(ctx, sqldb.New(pool, kind, sqldb.Options{}), t.spec())
-}

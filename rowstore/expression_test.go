@@ -303,7 +303,7 @@ func refuseMistakenSQL(t *testing.T, db *database) { //nolint:thelper // the bod
 	}
 	db.exec(t, `create sequence counter`)
 	for expression, want := range map[string]string{`nextval('counter')`: "read-only", `id::oid`: "lo_get", `generate_series(1, 2)`: "set-returning"} {
-		err := rowstore.CheckSQL(t.Context(), db.DB, db.dialect, rowstore.Table{Name: "envelopes", Payload: rowstore.SQL(expression)})
+		err := rowstore.Check(t.Context(), db.DB, db.dialect, rowstore.Table{Name: "envelopes", Payload: rowstore.SQL(expression)})
 		if _, ok := errors.AsType[*rowstore.SQLError](err); !ok || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", expression, err, want)
 		}

@@ -40,7 +40,7 @@ type Drivers struct {
 // Check finds what would prevent a relay from starting, and settings that are probably mistakes.
 // The error is an *Error. Check is separate from Load, so that an operator can still inspect and
 // repair an outbox with a file that a relay refuses. It creates nothing, and connects only to check
-// the SQL of a mapping.
+// a mapping that has SQL.
 func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	if c.file == "" { // Adhoc has already checked its arguments
 		return nil, nil
@@ -202,6 +202,9 @@ func (k startupChecker) driverError(path string, err error) {
 	message := driverPrefix.ReplaceAllString(err.Error(), "")
 	if m := leadingField.FindStringSubmatch(message); m != nil {
 		key := join(path, strings.ToLower(wordStart.ReplaceAllString(m[1], "${1}_$2")))
+		if strings.HasPrefix(m[1], "on_delivery.") { // the name of a column follows
+			key = join(path, m[1])
+		}
 		if _, given := k.at[key]; given && !strings.HasPrefix(message, m[0]+"and ") {
 			path, message = key, message[len(m[0]):]
 		}

@@ -58,7 +58,7 @@ func checkDSN(s config.Source) error {
 // sqlCheckTimeout keeps an unreachable database from delaying the other sources for long.
 const sqlCheckTimeout = 10 * time.Second
 
-// checkSQL lets the database of a source check the SQL of its mapping.
+// checkSQL compares the mapping of a source with its table, as opening the source does.
 func checkSQL(ctx context.Context, s config.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, sqlCheckTimeout)
 	defer cancel()
@@ -67,5 +67,8 @@ func checkSQL(ctx context.Context, s config.Source) error {
 		return err
 	}
 	defer db.Close() // nothing was written
-	return rowstore.CheckSQL(ctx, db, dialect, *s.Table)
+	if err := rowstore.Check(ctx, db, dialect, *s.Table); err != nil || s.Postgres == nil {
+		return err
+	}
+	return rowstore.CheckRowSecurity(ctx, db, *s.Table)
 }

@@ -67,6 +67,7 @@ func refuseReusedIDs(ctx context.Context, db *sqldb.DB, t *Table) error {
 	if notes {
 		alternative = ""
 	}
-	return outrider.WithHint(fmt.Errorf("rowstore: table %s: id: SQLite can reuse the %s of a deleted row, so a new event could be mistaken for a duplicate", t.Name, t.ID),
+	err = outrider.WithHint(fmt.Errorf("id: SQLite can reuse the %s of a deleted row, so a new event could be mistaken for a duplicate", t.ID),
 		alternative+"declare the column integer primary key autoincrement")
+	return fmt.Errorf("rowstore: table %s: %w", t.Name, mismatch(err))
 }

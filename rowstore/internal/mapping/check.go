@@ -55,11 +55,25 @@ var ErrErasedExpression = errors.New("payload is a SQL expression, so there is n
 // checker compares a Spec with the columns of its table.
 type checker struct{ *Table }
 
+// MismatchError reports settings that do not suit a table. Each mistake begins with its key, if it has one.
+type MismatchError struct{ Mistakes []error }
+
+func (e *MismatchError) Error() string   { return errors.Join(e.Mistakes...).Error() }
+func (e *MismatchError) Unwrap() []error { return e.Mistakes }
+
+// mismatch returns a *MismatchError with the errors that are not nil, or nil if there are none.
+func mismatch(errs ...error) error {
+	if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) == 0 {
+		return nil
+	}
+	return &MismatchError{errs}
+}
+
 func (c checker) all() error {
 	if err := c.columnTypes(); err != nil {
-		return err
+		return mismatch(err)
 	}
-	return errors.Join(c.status(), c.combinations(), c.onDelivery(), c.generated(), c.overwrites(), c.content(), c.uniqueID())
+	return mismatch(c.status(), c.combinations(), c.onDelivery(), c.generated(), c.overwrites(), c.content(), c.uniqueID())
 }
 
 // columnTypes checks that each mapped column exists and has a suitable type.

@@ -171,18 +171,6 @@ func (t *Table) OrFailed(setting, condition string) string {
 	return condition
 }
 
-// CheckSQL checks only the SQL of a mapping against its table.
-func CheckSQL(ctx context.Context, db *sqldb.DB, spec Spec) error {
-	t, err := newTable(ctx, db, spec.WithDefaults())
-	if err != nil {
-		return err
-	}
-	if t.sql, err = parseExpressions(t); err != nil {
-		return err
-	}
-	return usersql.Check(ctx, db, t.Quoted, t.sql.all)
-}
-
 // Identifies reports whether a column identifies, orders or selects events, by itself or through SQL.
 func (t *Table) Identifies(column string) bool {
 	return t.identifies(column) || slices.ContainsFunc(append(t.sql.valuesOf(t.fields()), t.sql.condition), func(e *usersql.Expression) bool {

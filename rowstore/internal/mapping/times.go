@@ -71,7 +71,10 @@ func readZone(ctx context.Context, db *sqldb.DB, name string) (zone, error) {
 		if db.Kind() == outrider.MySQL {
 			hint += "; named zones require the server's time zone tables: see mysql_tzinfo_to_sql"
 		}
-		return z, outrider.WithHint(fmt.Errorf("rowstore: zone %q: %w", name, err), hint)
+		if err = outrider.WithHint(fmt.Errorf("zone %q: %w", name, err), hint); errors.Is(err, errNoZone) {
+			err = mismatch(err)
+		}
+		return z, fmt.Errorf("rowstore: %w", err)
 	}
 	return z, nil
 }

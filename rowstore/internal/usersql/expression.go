@@ -49,6 +49,9 @@ type Expression struct {
 // Parse checks what can be checked without the database. It returns an *Error.
 func Parse(kind outrider.Dialect, key, text string, use Use) (*Expression, error) {
 	f, err := sqldb.ParseFragment(kind, text)
+	if err == nil && slices.Contains(identityKeys, key) {
+		err = refuseVolatile(kind, text)
+	}
 	if err != nil {
 		return nil, &Error{key, err}
 	}
