@@ -28,18 +28,19 @@ const progressInterval = 5 * time.Second
 
 // verifyFlags are the flags of adopt --verify.
 type verifyFlags struct {
-	Verify       bool          `help:"While your publisher runs, compare its rows, columns and messages with the mapping in FILE. Writes nothing. Exits with status 0 only if something was compared and everything agreed."`
-	Rows         int           `default:"200" placeholder:"N" help:"Number of rows that --verify collects, up to 1500. Default: 200."`
-	Duration     time.Duration `default:"2m" placeholder:"DURATION" help:"Longest time for which --verify collects rows. Default: 2m."`
-	Patience     time.Duration `default:"30s" placeholder:"DURATION" help:"Time that --verify gives the publisher to finish a row. It must exceed the polling interval. Default: 30s."`
-	IgnoreHeader []string      `placeholder:"NAME" help:"Header of the publisher that --verify does not compare. * matches any text. Repeatable."`
-	Destination  string        `placeholder:"NAME" help:"Destination whose messages --verify compares, if a captured table has several."`
+	Verify            bool          `help:"While your publisher runs, compare its rows, columns and messages with the mapping in FILE. Writes nothing. Exits with status 0 only if something was compared and everything agreed."`
+	Rows              int           `default:"200" placeholder:"N" help:"Number of rows that --verify collects, up to 1500. Default: 200."`
+	Duration          time.Duration `default:"2m" placeholder:"DURATION" help:"Longest time for which --verify collects rows. Default: 2m."`
+	Patience          time.Duration `default:"30s" placeholder:"DURATION" help:"Time that --verify gives the publisher to finish a row. It must exceed the polling interval. Default: 30s."`
+	IgnoreHeader      []string      `placeholder:"NAME" help:"Header of the publisher that --verify does not compare. * matches any text. Repeatable."`
+	IgnoreUnexplained bool          `help:"Let --verify succeed although the broker has messages that no observed row explains, such as those of other producers."`
+	Destination       string        `placeholder:"NAME" help:"Destination whose messages --verify compares, if a captured table has several."`
 }
 
 func (f *verifyFlags) check(a *app) error {
 	others := []string{"check", "preview", "to", "query", "limit"}
 	if !f.Verify {
-		others = []string{"rows", "duration", "patience", "ignore-header", "destination"}
+		others = []string{"rows", "duration", "patience", "ignore-header", "ignore-unexplained", "destination"}
 	}
 	switch i := slices.IndexFunc(others, func(name string) bool { return a.given[name] }); {
 	case i >= 0 && f.Verify:
@@ -82,6 +83,7 @@ func (c *adoptCmd) verify(a *app) error {
 	}
 	view := verifyView{Table: mapped.Name}
 	settings := verify.Config{DB: db, Dialect: dialect, Table: *mapped, Captured: src.Captured != nil,
+		ErasesPayloads: src.Retention != nil && src.Retention.Payloads > 0, IgnoreUnexplained: c.IgnoreUnexplained,
 		Rows: c.Rows, Duration: c.Duration, Patience: c.Patience, Progress: c.progress(a, mapped.Name)}
 	if a.config.Admin != nil {
 		settings.Mask = a.config.Admin.Mask.Rules()
@@ -189,6 +191,8 @@ func (v verifyView) write(w io.Writer) {
 		fmt.Fprintln(w, "The mapping is not verified.")
 	case v.MessagesSkipped != "":
 		fmt.Fprintln(w, "The compared rows agree. Messages were not compared.")
+	case v.Unexplained > 0:
+		fmt.Fprintf(w, "The compared rows and messages agree. Not compared: %s that the relay may not send.\n", plural(v.Unexplained, "other message", "other messages"))
 	default:
 		fmt.Fprintln(w, "The compared rows and messages agree.")
 	}
@@ -208,6 +212,8 @@ func writeVerifyFindings(w io.Writer, heading string, findings []verify.Finding)
 		rows = append(rows, []string{number, line(f.What, 200)})
 		if f.Row != "" {
 			rows = append(rows, []string{"", "  row " + line(strings.TrimSuffix(f.Row+": "+f.Example, ": "), 300)})
+		} else if f.Example != "" {
+			rows = append(rows, []string{"", "  " + line(f.Example, 300)})
 		}
 		rows = append(rows, []string{"", "  fix: " + line(fixText(f), 500)})
 	}

@@ -189,7 +189,9 @@ func (c verifyCase) check(t *testing.T, kind string) {
 	if len(c.want) == 0 && c.where == "" { // no row stays open, so the command does not wait for it
 		patience = "--patience=1m"
 	}
-	code, out := runVerify(t, s.configFile(t, s.dsn), "--rows=40", patience, "--output=json")
+	// A deleting publisher can remove a row before it is read.
+	ignore := fmt.Sprint("--ignore-unexplained=", strings.HasPrefix(c.finish, "delete"))
+	code, out := runVerify(t, s.configFile(t, s.dsn), "--rows=40", patience, ignore, "--output=json")
 	stop()
 	var r verify.Report
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
@@ -231,8 +233,8 @@ func TestVerifyRows(t *testing.T) {
 		{"postgres", verifyCase{name: "both delete", finish: `delete from orders_out`, mapping: `, delivered: delete`}},
 		{"postgres", verifyCase{name: "creation zone", replace: []string{"published_at: sent_at", `zone: "-05:00"`}, finish: `update orders_out set status = 'SENT'`,
 			want: []string{`zone table.zone "+00:00"`}}},
-		{"postgres", verifyCase{name: "failing expression", replace: []string{"key: order_id", `key: {sql: "1 / (kind = 'order')::int"}`}, want: []string{"unreadable table"}}},
-		{"postgres", verifyCase{name: "failing condition", mapping: `, where: "1 / (kind = 'order')::int = 1 and id <> ''"`, want: []string{"unreadable table"}}},
+		{"postgres", verifyCase{name: "failing expression", replace: []string{"key: order_id", `key: {sql: "1 / (kind = 'order')::int"}`}, want: []string{"unreadable table.key"}}},
+		{"postgres", verifyCase{name: "failing condition", mapping: `, where: "1 / (kind = 'order')::int = 1 and id <> ''"`, want: []string{"unreadable table.where"}}},
 		{"postgres", verifyCase{name: "marks", mapping: `, delivered: delete`, want: []string{"marked table.delivered mark"}}},
 	} {
 		for kind := range strings.FieldsSeq(c.kinds) {
@@ -266,6 +268,22 @@ func TestVerifyMessages(t *testing.T) {
 			t.Parallel()
 			c.check(t, []string{"postgres", "mysql"}[i%2])
 		})
+	}
+}
+
+func TestVerifyUnexplainedMessages(t *testing.T) {
+	t.Parallel()
+	var s *oldSystem
+	s = newOldSystem(t, "postgres", verifyCase{edit: func(r *kgo.Record, customer string) {
+		s.producer.Produce(context.Background(), &kgo.Record{Topic: r.Topic, Key: r.Key, Value: []byte("follow-up for " + customer)}, nil)
+	}})
+	s.run(t)
+	file, flags := s.configFile(t, s.dsn), []string{"--rows=100", "--patience=1m"}
+	if code, out := runVerify(t, file, flags...); code != exitFailed || !strings.Contains(out, "follow-up for") || strings.Contains(out, "DIFFERENCE") {
+		t.Errorf("exit %d:\n%s", code, out)
+	}
+	if code, out := runVerify(t, file, append(flags, "--ignore-unexplained")...); code != exitOK || !strings.Contains(out, "agree. Not compared: ") {
+		t.Errorf("exit %d:\n%s", code, out)
 	}
 }
 

@@ -3,12 +3,12 @@ package verify
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/verify/messages"
-	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // compareMessages searches the broker for the messages of the rows, and records which were sent.
@@ -18,12 +18,16 @@ func (e *evidence) compareMessages(ctx context.Context, c *messages.Comparison, 
 	skipped := 0
 	for _, first := range []bool{true, false} { // finished rows take precedence
 		for _, h := range filter(e.rows, func(h *history) bool { return e.finished(h) == first }) {
-			row := messages.Row{Record: h.content.Record, Columns: h.before().Values, Optional: !e.expectsMessage(h)}
+			row := messages.Row{Record: h.content.Record, Columns: h.before().Values, Optional: !e.expectsMessage(h),
+				Unfinished: !h.closed() && e.table.Delivered != "note"}
 			h.searched = !h.content.Large && h.content.Err == nil && (h.unfinished != nil || !rewritten) && c.Add(row)
 			if byID[h.id] = h; first && !h.searched {
 				skipped++
 			}
 		}
+	}
+	if e.shown.masks() {
+		c.OmitConstants()
 	}
 	result, err := c.Compare(ctx)
 	if err != nil {
@@ -36,6 +40,8 @@ func (e *evidence) compareMessages(ctx context.Context, c *messages.Comparison, 
 		// A publisher that leaves no trace in the table may not have reached the rows yet.
 		r.add(d.Kind != messages.Missing || e.table.Delivered != "note", nil, e.shown.difference(d))
 	}
+	e.judgeUnexplained(r, &result, skipped)
+	r.note("Some messages have the same body and no event ID, so a key or header that belongs to another row would not be noticed", result.Ambiguous)
 	r.note("The message was not compared, because the row is too large, is unreadable or was read only after the publisher changed it", skipped)
 	r.note("No message was found for some rows that existed at the start; it can precede the start",
 		len(filter(e.rows, func(h *history) bool {
@@ -47,7 +53,12 @@ func (e *evidence) compareMessages(ctx context.Context, c *messages.Comparison, 
 	if len(result.IgnoredHeaders) > 0 {
 		r.Notes = append(r.Notes, "These headers were not compared: "+strings.Join(result.IgnoredHeaders, ", ")+".")
 	}
-	r.Notes = append(r.Notes, result.Notes...)
+	for _, note := range result.Notes {
+		if e.shown.secrets.appearIn(note) {
+			note = "The search of a target was incomplete: " + errtext.Masked + "."
+		}
+		r.Notes = append(r.Notes, note)
+	}
 	return nil
 }
 
@@ -73,15 +84,22 @@ func (e *evidence) rewritesContent() bool {
 	})
 }
 
+// failedKey matches the key of the mapping with which the error of an expression begins.
+var failedKey = regexp.MustCompile(`^([a-z_]+)[^:]*: (` + errtext.ExpressionFailed + `|` + errtext.ExpressionNull + `)`)
+
 // judgeUnreadable reports the finished rows that a relay would mark as FAILED.
 func (e *evidence) judgeUnreadable(r *Report) {
 	rows := filter(e.rows, func(h *history) bool { return h.content.Err != nil && e.finished(h) && e.exclusionOf(h) == exclusion{} })
 	if len(rows) == 0 {
 		return
 	}
-	f := Finding{Name: "unreadable", What: "the relay could not read rows that the publisher finishes", Example: errtext.Masked, Key: "table"}
-	if len(e.shown.mask.Fields)+len(e.shown.mask.Headers) == 0 { // the database quotes values in its errors
-		f.Example = rows[0].content.Err.Error()
+	f := Finding{Name: "unreadable", What: "the relay could not read rows that the publisher finishes", Example: rows[0].content.Err.Error(),
+		Key: "table", Advice: "map a column or an expression that has a valid value in these rows"}
+	if match := failedKey.FindStringSubmatch(f.Example); match != nil {
+		f.Key, f.Advice = "table."+match[1], "make the expression return a value for these rows too, for example with case or coalesce"
+	}
+	if e.shown.masks() { // the database quotes values in its errors
+		f.Example = errtext.Summary(f.Example)
 	}
 	r.add(true, rows, f)
 }
@@ -101,28 +119,25 @@ var messageFindings = map[messages.Kind]string{
 func (d display) difference(m messages.Difference) Finding {
 	f := Finding{Name: string(m.Kind), What: cmp.Or(messageFindings[m.Kind], "the header "+m.Header+" differs"), Rows: m.Rows, Row: m.Row,
 		Example: "mapping " + m.Mapping + ", publisher " + m.Publisher, Key: m.Fix.Key, Value: m.Fix.Value, Advice: m.Fix.Advice}
-	if d.hidesDifference(m) {
-		f.Example = errtext.Masked
-		if strings.Contains(f.Value, `sql: "'`) { // a constant
-			f.Value = ""
-		}
+	if !d.masks() {
+		return f
 	}
-	if m.Kind == messages.Unsendable && len(d.mask.Fields) > 0 { // validation errors quote the payload
+	// The publisher can put a masked value into any part of a message, in any encoding.
+	switch m.Kind {
+	case messages.Key, messages.Body, messages.BodyBytes, messages.Header:
+		f.Example = errtext.Masked
+	case messages.Partition:
+	default:
+		f.Example = "mapping " + d.name(m.Mapping) + ", publisher " + d.name(m.Publisher)
+	}
+	if d.secrets.appearIn(f.Value) {
+		f.Value = ""
+	}
+	if d.secrets.appearIn(m.Header) {
+		f.What, f.Advice = "the header "+errtext.Masked+" differs", ""
+	}
+	if m.Kind == messages.Unsendable { // the errors of validation and routing quote the event
 		f.Advice = ""
 	}
 	return f
-}
-
-func (d display) hidesDifference(m messages.Difference) bool {
-	_, computed := rowstore.Expression(d.table.Key)
-	switch m.Kind {
-	case messages.Body, messages.BodyBytes:
-		return len(d.mask.Fields) > 0
-	case messages.Header:
-		return d.hidesHeader(m.Header) || d.hides(m.Header) || len(d.mask.Fields) > 0 && strings.Contains(m.Fix.Value, "sql:")
-	case messages.Key: // it can be a masked field of the payload
-		return d.hides(m.Fix.Value) || d.hides(d.table.Key) || len(d.mask.Fields) > 0 && (computed || m.Fix.Value == "" || strings.Contains(m.Fix.Value, "sql:"))
-	default:
-		return false
-	}
 }

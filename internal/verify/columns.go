@@ -2,6 +2,7 @@ package verify
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -40,9 +41,36 @@ func (e *evidence) judgeColumns(r *Report) {
 			r.note("Column "+c.Name+" was not compared, because an update trigger may set it", len(changed))
 		case 2*len(changed) <= len(watched): // a retry, or the application
 			r.note("Column "+c.Name+", which the relay does not write on delivery, changed in some deliveries", len(changed))
+		case e.suppliesEvent(c.Name):
+			e.judgeOverwritten(r, c.Name, changed)
 		default:
 			r.add(len(changed) >= enough, changed, e.notMapped(c, changed))
 		}
+	}
+}
+
+// suppliesEvent reports whether a column identifies, orders or makes up the event, so that on_delivery cannot write it.
+func (e *evidence) suppliesEvent(column string) bool {
+	t, word := e.table, regexp.MustCompile(`(?i)(^|[^\w'.])(\w+\.)?`+regexp.QuoteMeta(column)+`($|[^\w'(])`)
+	settings := []string{t.ID, t.EventID, t.Key, t.AggregateID, t.AggregateType, t.Type, t.Payload, t.ContentType, t.Headers, t.CreatedAt, t.Topic}
+	return slices.ContainsFunc(append(settings, t.Order...), func(setting string) bool {
+		expression, computed := rowstore.Expression(setting)
+		return setting == column || computed && word.MatchString(expression)
+	})
+}
+
+// judgeOverwritten reports such a column that the publisher changes on delivery.
+func (e *evidence) judgeOverwritten(r *Report, column string, rows []*history) {
+	switch {
+	case column != e.table.Payload:
+		r.note("The publisher overwrites "+column+" on delivery. The relay cannot, because the mapping reads the event from it; "+
+			"if the change is needed, make it in a scheduled job", len(rows))
+	case e.erasesPayloads:
+		r.note("The publisher overwrites "+column+" on delivery. The relay erases it later, according to retention.payloads", len(rows))
+	default:
+		r.add(len(rows) >= enough, rows, Finding{Name: "payload-kept", What: "the publisher overwrites " + column + ", but the relay would keep it",
+			Example: e.shown.assignment(rows[0].last, column), Key: "retention.payloads", Value: "1m",
+			Advice: "set it on the source; retention then erases the payloads of delivered rows, which on_delivery cannot do"})
 	}
 }
 

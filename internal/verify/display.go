@@ -22,9 +22,21 @@ type display struct {
 	table   rowstore.Table
 	mask    ops.Mask
 	dialect sqldb.Dialect
+	secrets secrets
 }
 
-// hides reports whether a column is masked like a field of that name, or supplies a masked header
+// masks reports whether there are masking rules.
+func (d display) masks() bool { return d.mask.All || len(d.mask.Fields)+len(d.mask.Headers) > 0 }
+
+// name returns the name of a target, or a position in it, unless it contains a masked value.
+func (d display) name(text string) string {
+	if d.secrets.appearIn(text) {
+		return errtext.Masked
+	}
+	return text
+}
+
+// hides reports whether a column is masked like a field or header of that name, or supplies a masked header
 // or a payload with masked fields.
 func (d display) hides(column string) bool {
 	maskedHeader := func(setting string) bool {
@@ -32,7 +44,7 @@ func (d display) hides(column string) bool {
 		return (reads(source, column) || !renamed && name == column) && d.hidesHeader(name)
 	}
 	field, _ := json.Marshal(map[string]int{column: 0}) // a map of strings is always valid
-	return d.mask.Preview(field, 0).Masked || slices.ContainsFunc(d.table.HeaderColumns, maskedHeader) ||
+	return d.mask.Preview(field, 0).Masked || d.hidesHeader(column) || slices.ContainsFunc(d.table.HeaderColumns, maskedHeader) ||
 		len(d.mask.Fields) > 0 && reads(d.table.Payload, column) || len(d.mask.Headers) > 0 && reads(d.table.Headers, column)
 }
 
@@ -48,7 +60,7 @@ func reads(setting, column string) bool {
 
 // conceals reports whether a value of a column must not be shown. Any JSON value can have masked fields.
 func (d display) conceals(column, value string) bool {
-	return d.hides(column) || len(d.mask.Fields) > 0 && strings.ContainsAny(value, "{[")
+	return d.hides(column) || d.masks() && strings.ContainsAny(value, "{[") || d.secrets.appearIn(value)
 }
 
 // value returns an excerpt of a column.

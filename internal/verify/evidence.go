@@ -23,6 +23,8 @@ type evidence struct {
 	triggered bool
 	// captured means that the relay would capture the table's inserts, and change no row.
 	captured bool
+	// erasesPayloads and ignoreUnexplained are those of the Config.
+	erasesPayloads, ignoreUnexplained bool
 	// internal reports whether a row is a library's work for the application, such as a call of
 	// an event listener. It can be nil.
 	internal func(values map[string]string) bool
@@ -154,6 +156,7 @@ func (e *evidence) judgeRows(r *Report) {
 		e.judgePassedOver(r)
 	}
 	e.judgeDelay(r)
+	e.judgeMinAge(r)
 	e.judgeExcluded(r)
 	e.judgeColumns(r)
 	e.judgeCreatedAt(r)

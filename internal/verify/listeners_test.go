@@ -1,12 +1,25 @@
 package verify
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/adopt/library"
 	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/rowstore"
 )
+
+func TestRowsOfOtherHandlersAreInternal(t *testing.T) {
+	t.Parallel()
+	var columns []rowstore.Column
+	for name := range strings.FieldsSeq("id record_key record_type payload status created_at completed_at failure_count next_retry_at partition_no handler_id") {
+		columns = append(columns, rowstore.Column{Name: name})
+	}
+	internal, oldSchema := library.InternalRows(columns), library.InternalRows(columns[:len(columns)-1])
+	if !internal(map[string]string{"handler_id": "shop.Mailer#send"}) || internal(map[string]string{"handler_id": "io.KafkaOutboxHandler#handle"}) || oldSchema(nil) {
+		t.Error("only the rows of the application's own handlers are internal")
+	}
+}
 
 func TestRowsOfOtherListenersAreNotCompared(t *testing.T) {
 	t.Parallel()

@@ -20,6 +20,8 @@ type Report struct {
 	// evidence neither shows nor excludes.
 	Differences []Finding `json:"differences"`
 	Undecided   []Finding `json:"undecided"`
+	// Unexplained is the number of messages that no observed row explains, including copies on other targets.
+	Unexplained int `json:"unexplained_messages"`
 	// Notes describe what was not compared.
 	Notes []string `json:"notes"`
 }

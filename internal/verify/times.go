@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/words"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -93,6 +94,18 @@ func (e *evidence) judgeNextAttempt(r *Report) {
 		r.add(false, early, Finding{Name: "early", What: "the publisher finishes rows before " + column + ", for which the relay would wait",
 			Example: e.shown.assignment(early[0].firstPending, column), Key: "table.next_attempt", Advice: "remove the key, or correct table.zone"})
 	}
+}
+
+// judgeMinAge reports the rows that the publisher finishes before a relay would send them. That is
+// no difference if the application keeps sending them, and the relay replaces only its fallback.
+func (e *evidence) judgeMinAge(r *Report) {
+	minAge := e.table.MinAge
+	young := filter(e.rows, func(h *history) bool {
+		at, ok := h.last.Times[e.table.CreatedAt]
+		return ok && minAge > 0 && e.finished(h) && h.last.At.Sub(at) < minAge-min(clockSkew, minAge/2)
+	})
+	r.note("The application sent rows that were younger than min_age, and the relay would send them only after "+words.Duration(minAge)+
+		". Keep table.min_age only if the application continues to send each event itself; otherwise remove or lower it", len(young))
 }
 
 // currentTime returns SQL for the current time in the type of a column, or "" if that depends on the zone.

@@ -39,6 +39,10 @@ type Config struct {
 	// Messages is nil if the destination cannot be read.
 	Messages *messages.Comparison
 	Mask     ops.Mask
+	// ErasesPayloads means that the source's retention erases the payloads of delivered rows.
+	ErasesPayloads bool
+	// IgnoreUnexplained makes messages that no row explains a note instead of a finding.
+	IgnoreUnexplained bool
 
 	// The collection of rows ends when it has Rows rows, or after Duration.
 	Rows     int
@@ -82,6 +86,7 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	}
 	columns = slices.DeleteFunc(columns, func(c rowstore.Column) bool { return slices.Contains(table.Denied, c.Name) })
 	v := &verification{Config: c, base: evidence{table: table.Table, columns: columns, patience: c.Patience, captured: c.Captured,
+		erasesPayloads: c.ErasesPayloads, ignoreUnexplained: c.IgnoreUnexplained,
 		internal: library.InternalRows(columns),
 		shown:    display{table: table.Table, mask: c.Mask, dialect: sqldb.For(c.Dialect)}}}
 	if v.base.triggered, err = table.HasUpdateTrigger(ctx); err != nil {
@@ -105,6 +110,8 @@ type verification struct {
 	base    evidence // without rows
 	watcher *watcher
 	relay   bool // an Outrider relay was registered for the table
+	// counting means that the window for unexplained messages has begun.
+	counting bool
 }
 
 func (v *verification) evidence() *evidence { return v.base.at(time.Now(), v.watcher.rows) }
@@ -119,9 +126,19 @@ func (v *verification) watch(ctx context.Context) error {
 			counts, elapsed := e.counts(), now.Sub(began)
 			// Rows that were seen pending show what the publisher writes.
 			watched := len(e.watched()) >= enough || counts.Finished == 0
+			counting := v.Messages == nil || v.counting
 			switch {
-			case phase == Collecting && (elapsed >= v.Duration || w.full() || watched && max(w.counts[created], counts.Finished) >= v.Rows):
-				phase, began, w.phase = Waiting, now, witness
+			// The delay excludes the messages of rows that were finished just before the start.
+			case phase == Collecting && !counting && elapsed >= reviewInterval:
+				if err := v.Messages.BeginWindow(ctx, e.table.Delivered == "note"); err != nil {
+					return fmt.Errorf("read messages: %w", err)
+				}
+				v.counting = true
+			case phase == Collecting && (elapsed >= v.Duration || w.full() || counting && watched && max(w.counts[created], counts.Finished) >= v.Rows):
+				if err := v.endCollection(ctx); err != nil {
+					return err
+				}
+				phase, began = Waiting, time.Now()
 			case phase == Waiting && (elapsed >= min(e.longestExpectedWait(), 3*v.Patience) || e.settled() && (watched || !w.full())):
 				return nil
 			}
@@ -138,11 +155,31 @@ func (v *verification) watch(ctx context.Context) error {
 	}
 }
 
+// endCollection records the broker's position, and then finds the rows of all messages before it.
+func (v *verification) endCollection(ctx context.Context) error {
+	if v.counting {
+		if err := v.Messages.EndWindow(ctx); err != nil {
+			return fmt.Errorf("read messages: %w", err)
+		}
+		if err := v.watcher.findAll(ctx); err != nil {
+			return err
+		}
+	}
+	v.watcher.phase = witness
+	return nil
+}
+
 func (v *verification) judge(ctx context.Context) (*Report, error) {
+	if v.watcher.phase != witness { // interrupted
+		if err := v.endCollection(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := v.watcher.refresh(ctx); err != nil {
 		return nil, err
 	}
 	e, r := v.evidence(), &Report{Differences: []Finding{}, Undecided: []Finding{}, Notes: []string{}}
+	e.shown.secrets = e.shown.secretsOf(v.watcher.rows)
 	v.relay = v.relay || v.watcher.table.HasRelay(ctx) || slices.ContainsFunc(e.all, func(h *history) bool {
 		return h.origin != existing && strings.HasPrefix(h.last.Values[e.table.ClaimedBy], "outrider-")
 	})

@@ -100,6 +100,14 @@ func (w *watcher) findNew(ctx context.Context, long bool) error {
 	return w.admit(ctx, ids, w.phase)
 }
 
+// findAll finds the rows that have been committed since the last search.
+func (w *watcher) findAll(ctx context.Context) error {
+	if err := w.findNew(ctx, true); err != nil || w.table.Table.Delivered == "note" {
+		return err
+	}
+	return w.findDue(ctx)
+}
+
 // findDue finds the due rows that the list of the newest rows omits.
 func (w *watcher) findDue(ctx context.Context) error {
 	ids, err := w.table.Due(ctx, maxExisting/2)

@@ -61,7 +61,12 @@ func InternalRows(columns []rowstore.Column) func(values map[string]string) bool
 		return nil
 	}
 	return func(values map[string]string) bool {
-		return l.internal(func(column string) string { return values[findColumn(columns, column).Name] })
+		return l.internal(func(column string) string {
+			if c := findColumn(columns, column); c != nil {
+				return values[c.Name]
+			}
+			return ""
+		})
 	}
 }
 

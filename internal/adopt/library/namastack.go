@@ -1,6 +1,11 @@
 package library
 
-import "github.com/outrider-dev/outrider/rowstore"
+import (
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/rowstore"
+)
 
 // namastack-outbox 1.8.0: JdbcOutboxRecordRepository, OutboxService, the record processors,
 // BaseHandlerMethod, OutboxRoute, KafkaOutboxHandler and OutboxCoreSchedulingAutoConfiguration.
@@ -9,7 +14,14 @@ var namastack = Library{
 	Shared:   true,
 	columns:  []string{"id", "recordkey", "recordtype", "payload", "status", "createdat", "completedat", "failurecount", "nextretryat", "partitionno"},
 	describe: describeNamastack,
+	internal: func(value func(string) string) bool {
+		handler := value("handlerid")
+		return handler != "" && !slices.ContainsFunc(namastackSenders, func(name string) bool { return strings.Contains(handler, name) })
+	},
 }
+
+// namastackSenders are parts of the IDs of the handlers that send to a broker.
+var namastackSenders = []string{".KafkaOutboxHandler#", ".RabbitOutboxHandler#"}
 
 func describeNamastack(d *draft) {
 	t := &d.Table
@@ -36,7 +48,7 @@ func describeNamastack(d *draft) {
 // selectNamastackHandler selects the rows of the handler that sends to a broker.
 func selectNamastackHandler(d *draft) {
 	t, handler := &d.Table, d.ref("handlerid")
-	t.Where = d.sql.containsAny(handler, ".KafkaOutboxHandler#", ".RabbitOutboxHandler#")
+	t.Where = d.sql.containsAny(handler, namastackSenders...)
 	d.Reasons["where"] = "each handler has its own row, and only this handler's row is for the broker"
 	all, senders := d.distinct(handler, ""), d.distinct(handler, t.Where)
 	switch {

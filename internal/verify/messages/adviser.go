@@ -20,10 +20,12 @@ type adviser struct {
 	current  *Settings
 	compared []*expected
 	routeKey string
+	// noConstants means that a suggestion must not quote a key, a body or a header value.
+	noConstants bool
 }
 
-func newAdviser(d Destination, rows []*expected) adviser {
-	a := adviser{dialect: d.Dialect, keys: d.Keys, current: &d.Current, routeKey: "to"}
+func newAdviser(d Destination, rows []*expected, noConstants bool) adviser {
+	a := adviser{dialect: d.Dialect, keys: d.Keys, current: &d.Current, routeKey: "to", noConstants: noConstants}
 	if len(d.Routes) > 1 {
 		a.routeKey = "routes"
 	}
@@ -82,8 +84,8 @@ func (a adviser) source(samples []sample, same func(a, b []byte) bool) (column, 
 	case found && o.path == nil:
 		return o.column, ""
 	case found:
-		return "", o.sql(a.dialect)
-	case isConstant:
+		return "", o.sql(a.dialect, lacksValue(samples))
+	case isConstant && !a.noConstants:
 		return "", sqldb.For(a.dialect).Literal(constant)
 	}
 	return "", ""
@@ -257,6 +259,8 @@ func (a adviser) fixHeader(name string, rows []*expected) Fix {
 	switch {
 	case strings.HasPrefix(name, "Nats-") || name == "sequence":
 		return Fix{Key: IgnoreFlag, Value: name, Advice: "a mapping cannot set this header"}
+	case name == "ce_source" && mapped != plain && a.noConstants:
+		return Fix{Key: a.keys.EventSource}
 	case name == "ce_source" && mapped != plain:
 		constant, _ := findConstant(samples)
 		return Fix{Key: a.keys.EventSource, Value: constant}

@@ -70,13 +70,19 @@ type Row struct {
 	// Optional means that the publisher may not have sent the row. Its message is compared only if
 	// strong evidence identifies it, and is never reported as missing.
 	Optional bool
+	// Unfinished means that the table shows no delivery. An equal body on another target is then no
+	// evidence that the publisher sent the row.
+	Unfinished bool
 }
 
 // Comparison collects rows and compares their messages. Its methods are for one goroutine.
 type Comparison struct {
 	destination Destination
 	options     Options
+	sink        readback.Sink
 	reader      readback.Reader
+	window      window
+	noConstants bool
 	rows        []Row
 	rowBytes    int
 }
@@ -98,7 +104,7 @@ func Open(ctx context.Context, d Destination, o Options) (*Comparison, error) {
 		return nil, err
 	}
 	o.Wait = cmp.Or(o.Wait, 5*time.Second)
-	return &Comparison{destination: d, options: o, reader: reader}, nil
+	return &Comparison{destination: d, options: o, sink: readable, reader: reader}, nil
 }
 
 // Close closes the connections to the broker.
@@ -117,6 +123,9 @@ func (c *Comparison) Add(row Row) bool {
 	return true
 }
 
+// OmitConstants keeps the publisher's keys, bodies and header values out of suggested settings.
+func (c *Comparison) OmitConstants() { c.noConstants = true }
+
 // Compare reads the broker and compares the messages of all rows. Call it once.
 func (c *Comparison) Compare(ctx context.Context) (Report, error) {
 	all := make([]*expected, len(c.rows))
@@ -128,12 +137,20 @@ func (c *Comparison) Compare(ctx context.Context) (Report, error) {
 	}
 	differ := differ{ignore: c.options.IgnoreHeaders}
 	search := newSearch(c.reader, newMatcher(all, differ))
-	if err := search.run(ctx, c.options.Wait); err != nil {
+	logs, err := search.locate(ctx)
+	if err != nil {
 		return Report{}, err
 	}
-	report := summarize(all, differ, newAdviser(c.destination, all))
-	report.Read, report.Notes = search.read, search.notes
-	return report, nil
+	if err := search.run(ctx, logs, c.options.Wait, c.window.complete()); err != nil {
+		return Report{}, err
+	}
+	report := summarize(all, differ, newAdviser(c.destination, all, c.noConstants))
+	report.Read, report.Notes, report.Ambiguous = search.read, search.notes, countAmbiguous(all)
+	if report.Counted = c.window.complete(); report.Counted {
+		report.Copies = search.matcher.copies()
+		report.Unexplained, err = c.window.unexplained(ctx, logs, all, differ)
+	}
+	return report, err
 }
 
 // expect computes a row's message in the same steps as the relay.

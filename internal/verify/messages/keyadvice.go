@@ -36,7 +36,7 @@ func (a adviser) fixKeySource(samples []sample) Fix {
 		if _, found := findOrigin(samples, sameKey(format)); !found {
 			continue
 		}
-		fix.Value = a.setting(samples, sameKey(format))
+		fix.Value = a.keySetting(samples, sameKey(format))
 		switch format {
 		case current:
 		case kafkakey.Text: // Row.Columns does not distinguish text from bytes
@@ -51,11 +51,20 @@ func (a adviser) fixKeySource(samples []sample) Fix {
 
 // keyFix returns the Fix for keys that are sent as text.
 func (a adviser) keyFix(samples []sample) Fix {
-	fix := Fix{Key: "table.key", Value: a.setting(samples, sameBytes)}
+	fix := Fix{Key: "table.key", Value: a.keySetting(samples, sameBytes)}
 	if !slices.ContainsFunc(samples, func(s sample) bool { return s.row.Record.Key != "" }) {
 		fix.Advice = "also remove table.unordered"
 	}
 	return fix
+}
+
+// keySetting returns the value of table.key. The relay replaces a NULL key with the aggregate ID,
+// so an event without a key needs an empty one.
+func (a adviser) keySetting(samples []sample, same func(a, b []byte) bool) string {
+	if o, found := findOrigin(samples, same); found && lacksValue(samples) {
+		return expression("coalesce(" + o.sql(a.dialect, true) + ", '')")
+	}
+	return a.setting(samples, same)
 }
 
 // sameKey returns a function that reports whether a text yields a record's key in a format.

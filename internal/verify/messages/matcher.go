@@ -29,10 +29,10 @@ const (
 	targetID                 // the message contains the row's event ID or primary key
 	targetField              // a stream entry without a body has a field that the mapping sends
 	targetBody               // the key differs
-	bodyID                   // the target differs
-	keyBody                  // the target differs
 	targetContent            // the body is a member of the payload, or another column of the row
 	targetEnvelope           // the payload is a member of the body
+	bodyID                   // the target differs
+	keyBody                  // the target differs
 	distinctiveBody          // the target and the key differ
 	targetKey                // the body differs
 	evidenceKinds
@@ -52,6 +52,8 @@ type matcher struct {
 	differ differ
 	clues  map[*expected][]clue
 	kept   map[clue][]*observed // has an entry for each clue of a row
+
+	resemblance resemblance // for the evidence targetKey
 
 	keptBytes int
 	overflow  bool // a message with a clue was dropped
@@ -83,7 +85,12 @@ func rowClues(e *expected, uniqueBody bool) (clues []clue) {
 		}
 	}
 	if uniqueBody && len(e.Body) >= minDistinctive {
-		clues = append(clues, clue{distinctiveBody, "", "", e.body})
+		if e.row.Optional {
+			clues = append(clues, clue{targetBody, e.Target, "", e.body})
+		}
+		if !e.row.Unfinished {
+			clues = append(clues, clue{distinctiveBody, "", "", e.body})
+		}
 	}
 	if e.row.Optional && uniqueBody {
 		clues = append(clues, clue{targetKeyBody, e.Target, key, e.body})
@@ -200,6 +207,9 @@ func (m *matcher) assignEqual() (complete bool) {
 // first to last. Stronger evidence is used first, for all rows.
 func (m *matcher) assignClosest(first, last evidence) {
 	for kind := first; kind <= last; kind++ {
+		if kind == targetKey {
+			m.resemblance = newResemblance(m.rows)
+		}
 		// A message goes to the row that it resembles most, even if an earlier row has no other.
 		var pairs []rankedPair
 		for _, e := range m.rows {
@@ -229,10 +239,10 @@ type rankedPair struct {
 func (m *matcher) rank(e *expected, kind evidence) rankedPair {
 	best, ranked := rankedPair{row: e}, 0
 	for o := range m.candidates(e, kind) {
-		if o.repeats && kind != targetKeyBody && !hasEventID(o, e) {
+		if o.repeats && kind != targetKeyBody && !hasEventID(o, e) || kind == targetKey && !m.resemblance.accepts(e, o) {
 			continue
 		}
-		score := 2 * o.sharedWords(e)
+		score := 2 * o.sharedWords(e.words)
 		if !o.Earlier {
 			score++
 		}

@@ -52,8 +52,8 @@ type observed struct {
 	repeats bool
 }
 
-// sharedWords measures how much of a row's data the message contains.
-func (o *observed) sharedWords(e *expected) (n int) {
+// sharedWords measures how many of a row's words the message contains.
+func (o *observed) sharedWords(row map[string]bool) (n int) {
 	if o.words == nil {
 		words := map[string]bool{}
 		addWords(words, string(o.Key), string(o.Body))
@@ -65,7 +65,7 @@ func (o *observed) sharedWords(e *expected) (n int) {
 		}
 	}
 	for _, word := range o.words {
-		if e.words[word] {
+		if row[word] {
 			n++
 		}
 	}

@@ -38,17 +38,23 @@ func (o origin) read(row *Row) (value []byte) {
 // plainName matches the names that need no quotes in a JSON path or in YAML.
 var plainName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// sql returns the expression that extracts a JSON member as text.
-func (o origin) sql(dialect outrider.Dialect) string {
+// sql returns the expression that reads the value as text. nullable means that some rows have none.
+func (o origin) sql(dialect outrider.Dialect, nullable bool) string {
 	column := o.column
 	if !plainName.MatchString(column) || column != strings.ToLower(column) {
 		column = sqldb.For(dialect).Quote(column)
 	}
 	path := "'$." + strings.Join(o.path, ".") + "'"
-	switch dialect {
-	case outrider.MySQL:
+	switch {
+	case o.path == nil && dialect == outrider.Postgres:
+		return column + "::text"
+	case o.path == nil:
+		return column
+	case dialect == outrider.MySQL && nullable: // json_unquote returns a JSON null as text
+		return "nullif(" + o.sql(dialect, false) + ", 'null')"
+	case dialect == outrider.MySQL:
 		return "json_unquote(json_extract(" + column + ", " + path + "))"
-	case outrider.SQLite:
+	case dialect == outrider.SQLite:
 		return "json_extract(" + column + ", " + path + ")"
 	default:
 		return column + "::json #>> '{" + strings.Join(o.path, ",") + "}'"
@@ -59,6 +65,11 @@ func (o origin) sql(dialect outrider.Dialect) string {
 type sample struct {
 	row   *Row
 	value []byte
+}
+
+// lacksValue reports whether the publisher sent no value for some row.
+func lacksValue(samples []sample) bool {
+	return slices.ContainsFunc(samples, func(s sample) bool { return s.value == nil })
 }
 
 // findOrigin returns the simplest origin that yields the value of every sample.

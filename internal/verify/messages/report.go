@@ -29,7 +29,15 @@ type Report struct {
 	// Found has the Record.Row of each row whose message was found.
 	Found []string
 
+	// Ambiguous is the number of compared rows whose message cannot be told apart from another row's.
+	Ambiguous int
+
 	Differences []Difference
+
+	// Counted means that the Comparison had a window. Unexplained then has the messages on the mapped
+	// targets that belong to no row, and Copies those that repeat a row's body on another target.
+	Counted             bool
+	Unexplained, Copies Surplus
 
 	// AddedHeaders are the headers that only Outrider sends. They are not differences.
 	AddedHeaders []string
@@ -41,6 +49,13 @@ type Report struct {
 
 // OK reports whether at least one message was compared and nothing differed.
 func (r *Report) OK() bool { return r.Compared > 0 && len(r.Differences) == 0 }
+
+// Surplus describes messages that the mapping would not send.
+type Surplus struct {
+	Messages int
+	// Position locates one of them. Row is the row that it copies, and Excerpt can contain payload data.
+	Position, Row, Excerpt string
+}
 
 // Difference is one way in which the messages of one or more rows differ.
 type Difference struct {

@@ -18,6 +18,7 @@ const (
 	maxOtherLogs     = 100
 	maxOtherMessages = 20_000
 	maxOtherTime     = time.Minute
+	maxCopyTime      = 15 * time.Second // if all rows have a message
 	maxOtherLogTime  = 10 * time.Second
 
 	pollInterval = 250 * time.Millisecond
@@ -37,11 +38,8 @@ func newSearch(r readback.Reader, m *matcher) *search {
 	return &search{reader: r, matcher: m, perLog: map[string]int{}}
 }
 
-func (s *search) run(ctx context.Context, wait time.Duration) error {
-	logs, err := s.locate(ctx)
-	if err != nil {
-		return err
-	}
+// run searches the mapped logs. It also reads other logs if a row has no message, or to find copies.
+func (s *search) run(ctx context.Context, logs []string, wait time.Duration, copies bool) error {
 	// The last read starts after the deadline, however long the earlier ones took.
 	for deadline := time.Now().Add(wait); ; {
 		last := time.Now().After(deadline)
@@ -58,8 +56,11 @@ func (s *search) run(ctx context.Context, wait time.Duration) error {
 		}
 	}
 	s.matcher.assignClosest(targetKeyBody, targetField)
-	if s.matcher.unassigned() {
-		if err := s.readOtherLogs(ctx, logs); err != nil {
+	if limit := maxCopyTime; copies || s.matcher.unassigned() {
+		if s.matcher.unassigned() {
+			limit = maxOtherTime
+		}
+		if err := s.readOtherLogs(ctx, logs, limit); err != nil {
 			return err
 		}
 		s.matcher.assignClosest(targetBody, evidenceKinds-1)
@@ -67,7 +68,7 @@ func (s *search) run(ctx context.Context, wait time.Duration) error {
 	if s.matcher.overflow {
 		s.addNote("Too many messages resembled the rows to keep them all; verify for a shorter time.")
 	}
-	if !s.matcher.unassigned() {
+	if !copies && !s.matcher.unassigned() {
 		s.notes = nil
 	}
 	return nil
@@ -113,8 +114,8 @@ func (s *search) readLog(ctx context.Context, log string, limit int) error {
 
 // readOtherLogs searches the logs that the mapping does not use. The destination's user often
 // may not read them, so a failure only limits the search.
-func (s *search) readOtherLogs(parent context.Context, mapped []string) error {
-	ctx, cancel := context.WithTimeout(parent, maxOtherTime)
+func (s *search) readOtherLogs(parent context.Context, mapped []string, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(parent, limit)
 	defer cancel()
 	logs, err := s.reader.Active(ctx)
 	if err != nil {
