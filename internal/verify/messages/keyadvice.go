@@ -52,8 +52,11 @@ func (a adviser) fixKeySource(samples []sample) Fix {
 // keyFix returns the Fix for keys that are sent as text.
 func (a adviser) keyFix(samples []sample) Fix {
 	fix := Fix{Key: "table.key", Value: a.keySetting(samples, sameBytes)}
+	if fix.Value == "" && lacksValue(samples) {
+		fix.addAdvice("for an event without a key, the expression must return '' and not NULL")
+	}
 	if !slices.ContainsFunc(samples, func(s sample) bool { return s.row.Record.Key != "" }) {
-		fix.Advice = "also remove table.unordered"
+		fix.addAdvice("also remove table.unordered")
 	}
 	return fix
 }
