@@ -33,6 +33,7 @@ type accounting struct {
 func accountForColumns(e *evidence, d *draft) []ColumnUse {
 	a := &accounting{subject: e.subject, evidence: e, profile: newProfile(e), draft: d, mapped: mappedColumns(e.mapping, e.table.Columns)}
 	a.unmapped = slices.DeleteFunc(slices.Clone(a.table.Columns), func(c rowstore.Column) bool { return a.mapped[c.Name] || d.facts.Ignored[c.Name] != "" })
+	(&messageQuestions{a}).askForRequiredTopic()
 	if !d.facts.Exact {
 		(&filterQuestions{a}).ask()
 		(&messageQuestions{a}).ask()
@@ -59,7 +60,11 @@ func (a *accounting) use(c rowstore.Column) ColumnUse {
 	case facts.Exact:
 		return ColumnUse{c.Name, "unused", "it is not part of the mapping for " + cmp.Or(facts.Library, "this publisher")}
 	}
-	return ColumnUse{c.Name, "unused", cmp.Or(a.notContent(c), "your publisher does not use it for "+strings.Join(keys, " or "))}
+	why := "the publisher's query does not test it"
+	if answered := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return facts.Why[key] != yourAnswer }); len(answered) > 0 {
+		why = "your publisher does not use it for " + strings.Join(answered, " or ")
+	}
+	return ColumnUse{c.Name, "unused", cmp.Or(a.notContent(c), why)}
 }
 
 // content returns the unmapped columns that may contribute to a message.

@@ -30,6 +30,8 @@ type Report struct {
 	Finding []Finding
 	Columns []ColumnUse // empty for a configured mapping
 
+	Assumptions []Assumption // empty for a configured mapping
+
 	questions []Question
 	table     *sample.Table
 	facts     Facts // including the answers so far
@@ -113,7 +115,7 @@ func Judge(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore
 	t.Except = nil // these columns are reviewed as exclusions
 	p := newPicker(e, mappedColumns(&t, table.Columns))
 	s := t.Status
-	return r, reviewReport(r, e, findExclusions(p, s != nil && s.Failed != "", s != nil && s.Publishing != ""))
+	return r, reviewReport(r, e, findExclusions(p, s != nil && s.Failed != "", s != nil && s.Publishing != "" || slices.ContainsFunc(t.AlsoPending, IsClaimedStatus)))
 }
 
 // Same reports whether two names refer to one table. Either can omit the schema.

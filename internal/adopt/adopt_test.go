@@ -173,7 +173,7 @@ func TestWordsOfStates(t *testing.T) {
 				}
 				return r
 			}
-			check("told", "READY IN_PROGRESS SENT DEAD")
+			check("told", "READY  SENT DEAD")
 			check("silent", "PENDING PUBLISHING PUBLISHED FAILED")
 			check("cap", "Scheduled  Succeeded ")
 			if _, err := db.ExecContext(t.Context(), `insert into silent (id, status) values (1, 'NEW'), (2, 'DONE')`); err != nil {
@@ -183,7 +183,7 @@ func TestWordsOfStates(t *testing.T) {
 			if _, err := db.ExecContext(t.Context(), `insert into told (id, status) values (1, 'READY'), (2, 'OPEN'), (3, 'OPEN'), (4, 'SENT')`); err != nil {
 				t.Fatal(err)
 			}
-			r := check("told", "READY IN_PROGRESS SENT DEAD")
+			r := check("told", "READY  SENT DEAD")
 			if i := slices.IndexFunc(r.Finding, func(f Finding) bool { return f.Name == "unknown-state" }); i < 0 || r.Finding[i].Evidence != "2 OPEN" {
 				t.Errorf("%+v", r.Finding)
 			}

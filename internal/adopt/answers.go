@@ -25,10 +25,10 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 	switch {
 	case s.key == "":
 		return errors.New("the mapping has no such key")
-	case answer == "", answer == None && slices.Contains(requiredKeys, key):
+	case answer == "", answer == None && (slices.Contains(requiredKeys, key) || key == "topic" && f.needsTopic):
 		return errors.New("a value is required")
 	case answer == None && key == "status.published":
-		t.Delivered, f.Why["delivered"] = "delete", "your answer"
+		t.Delivered, f.Why["delivered"] = "delete", yourAnswer
 		return nil
 	case answer == None:
 		f.None = append(f.None, key)

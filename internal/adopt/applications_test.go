@@ -23,7 +23,7 @@ var expectation = regexp.MustCompile(`(?m)^-- (\w+): (.*)\n`)
 // credits the source and gives the publisher's behavior, model-labelled from the application's code:
 // the rows that it sends, how it marks them, and the type, key, topic and origin header of row 15.
 // "asks" lists the questions that adopt may ask, in order. An "answer" line answers one of them
-// as a person who knows the publisher would; the others get their default.
+// as a person who knows the publisher would; the others get their default. "to" is the value of --to.
 func TestApplications(t *testing.T) {
 	for _, kind := range []string{"postgres", "mysql"} {
 		files, err := filepath.Glob("testdata/applications/" + kind + "/*.sql")
@@ -77,6 +77,9 @@ func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file s
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := r.ConsiderDestination(want["to"]); err != nil {
+		t.Fatal(err)
+	}
 	if asked := answerAll(t, r, answers); asked != want["asks"] {
 		t.Errorf("adopt asks for %q, want %q", asked, want["asks"])
 	}
@@ -110,7 +113,7 @@ func behavior(t *testing.T, db *sql.DB, dialect outrider.Dialect, r *Report) map
 		marks = s.Column + "=" + s.Published
 	}
 	return map[string]string{
-		"sends": strings.Join(sent, " "), "marks": marks, "type": last.Type, "key": last.Key,
+		"sends": strings.Join(sent, " "), "marks": marks, "type": last.Type, "key": cmp.Or(last.Key, None),
 		"topic": cmp.Or(last.Headers["topic"], last.Headers["routing_key"]), "origin": last.Headers["origin"],
 	}
 }

@@ -2,12 +2,10 @@ package adopt
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -109,8 +107,8 @@ func (f *filterQuestions) askForCondition() {
 			add(c, f.profile.describeByState(c)+"; the condition of a partial index refers to it", nil, undecided)
 		}
 	}
-	if c, evidence, condition, best := f.attemptsCap(overtaken); condition != "" {
-		add(c, evidence, []string{condition}, best)
+	if limit := f.attemptsLimit(overtaken); len(limit.conditions) > 0 {
+		add(limit.column, limit.evidence, limit.conditions, limit.best)
 	}
 	if len(columns) == 0 {
 		return
@@ -181,7 +179,9 @@ func (f *filterQuestions) stateConditions(c rowstore.Column) (conditions []strin
 	switch delivered := countValues(f.profile.delivered, c.Name); {
 	case len(pending) > 1 && len(delivered) == 1 && len(f.profile.delivered) >= minEvidence && !f.profile.changesOnDelivery(c) && isOffered(c, delivered[0].value):
 		return conditions, f.compare(c, "=", delivered[0].value)
-	case len(pending) == 1 && f.profile.informative():
+	case len(pending) == 1 && f.profile.informative(), len(pending) > 1 && !slices.ContainsFunc(pending, func(x valueCount) bool {
+		return !slices.ContainsFunc(delivered, func(d valueCount) bool { return d.value == x.value })
+	}):
 		return conditions, ""
 	case len(pending) > 1 && len(waiting) == 1:
 		return conditions, waiting[0]
@@ -208,124 +208,4 @@ func (f *filterQuestions) compare(c rowstore.Column, operator string, values ...
 		return "(" + name + " IS NULL OR " + condition + ")"
 	}
 	return condition
-}
-
-// attemptsCap returns a condition with which the publisher may give up on failed rows, or "".
-func (f *filterQuestions) attemptsCap(overtaken sample.Rows) (c rowstore.Column, evidence, condition, best string) {
-	t, p := f.mapping, f.profile
-	counter := t.Attempts
-	if counter == "" && len(f.evidence.counters) > 0 {
-		counter = f.evidence.counters[0]
-	}
-	if counter == "" {
-		if n := overtaken.CountSet(t.Error); n > 0 {
-			condition = f.db.Identifier(t.Error) + " IS NULL"
-			return f.table.Column(t.Error), t.Error + " is set in " + countRows(int64(n)) + " that newer rows have overtaken", condition, undecided
-		}
-		return c, "", "", ""
-	}
-	attempts := f.db.Identifier(counter)
-	if f.table.HasNull(counter) {
-		attempts = "coalesce(" + attempts + ", 0)"
-	}
-	hasFailedStatus := t.Status != nil && len(f.table.RowsWith(t.Status.Column, t.Status.Failed)) > 0
-	if limit := f.evidence.attemptLimit(); limit != "" {
-		spent := p.pending.Where(func(r sample.Row) bool { return r.Has(limit) && r.Integer(counter) >= r.Integer(limit) })
-		if condition = attempts + " < " + f.db.Identifier(limit); len(spent) > 0 || !hasFailedStatus {
-			best = condition
-		}
-		return f.table.Column(limit), fmt.Sprintf("%s has reached %s in %d of %d undelivered rows", counter, limit, len(spent), len(p.pending)), condition, best
-	}
-	stopped := overtaken.Where(func(r sample.Row) bool { return !f.evidence.retryScheduled(sample.Rows{r}) })
-	if t.Status == nil || t.Status.Failed == "" { // the counter is the only way to give up
-		stopped = p.pending
-	}
-	stopped = stopped.Where(func(r sample.Row) bool { return r.Integer(counter) >= usualAttempts })
-	if len(stopped) == 0 {
-		return c, "", "", ""
-	}
-	_, most := stopped.Bounds(counter)
-	condition = fmt.Sprintf("%s < %d", attempts, most)
-	return f.table.Column(counter), f.profile.describeByState(f.table.Column(counter)), condition, condition
-}
-
-// askForWrites asks about further columns that the publisher may set when it has sent a row.
-func (f *filterQuestions) askForWrites() {
-	t := *f.mapping
-	if t.Status == nil && t.PublishedAt == "" || t.Delivered == "delete" {
-		return
-	}
-	t.Where = "" // a column in the condition can also be written
-	mapped := mappedColumns(&t, f.table.Columns)
-	q := Question{Key: "on_delivery", Text: "Does your publisher set other columns when it has sent a row?"}
-	var columns []rowstore.Column
-	all := map[string]string{}
-	for _, c := range f.table.Columns {
-		if mapped[c.Name] || c.Generated || c.Touched || f.draft.facts.Ignored[c.Name] != "" {
-			continue
-		}
-		value, written := f.deliveryValue(c)
-		if !written {
-			continue
-		}
-		columns, q.Evidence = append(columns, c), append(q.Evidence, f.profile.describeByState(c))
-		if value != "" {
-			all[c.Name] = value
-			q.Choices = append(q.Choices, Choice{Answer: flowMap(map[string]string{c.Name: value})})
-		}
-	}
-	if len(all) > 1 {
-		q.Choices = append(q.Choices, Choice{Answer: flowMap(all)})
-	}
-	if len(all) == 0 {
-		q.Text += " Write {COLUMN: VALUE}."
-	} else if len(all) == len(columns) && !slices.ContainsFunc(columns, func(c rowstore.Column) bool { return f.isState(c) && !f.mirrorsMarker(c) }) {
-		q.Default = flowMap(all)
-	}
-	if q.Choices = append(q.Choices, Choice{Answer: None, Label: "leave them unchanged"}); len(columns) > 0 {
-		f.draft.ask(q, columns...)
-	}
-}
-
-// deliveryValue reports whether the publisher may write a column on delivery, and the value if known.
-func (f *filterQuestions) deliveryValue(c rowstore.Column) (value string, written bool) {
-	p := f.profile
-	switch {
-	case p.empty(c) && len(p.delivered) > 0, nameHas(c.Name, "lock", "claim", "until"):
-		return "", false
-	case c.Is("time") || f.db.Dialect == outrider.SQLite && isText(c) && nameHas(c.Name, "time"):
-		if len(p.delivered) > 0 && (p.repeats(c, f.table.Column(f.mapping.CreatedAt)) || p.delivered.CountSet(c.Name) < len(p.delivered)) {
-			return "", false
-		}
-		named := updateName.MatchString(c.Name) || nameHas(c.Name, "sent") && c.Null
-		return rowstore.SQL(f.currentTimeSQL(c)), named || len(p.delivered) > 0 && p.setByPublisher(c)
-	case !f.isState(c):
-		return "", false
-	case len(p.delivered) == 0:
-		return "", true
-	}
-	if value = countValues(p.delivered, c.Name)[0].value; !isOffered(c, value) {
-		value = ""
-	}
-	return value, p.changesOnDelivery(c)
-}
-
-var updateName = regexp.MustCompile(`(?i)updat|modif|changed`)
-
-// currentTimeSQL returns the current time as the application would store it in a column.
-func (f *filterQuestions) currentTimeSQL(c rowstore.Column) string {
-	zone := f.profile.zone()
-	switch dialect := f.db.Dialect; {
-	case dialect == outrider.SQLite:
-		return "current_timestamp"
-	case dialect == outrider.Postgres && c.Is("naive"):
-		return "now() AT TIME ZONE " + f.db.ZoneLiteral(zone)
-	case dialect == outrider.Postgres:
-		return "now()"
-	case !c.Is("naive"):
-		return "now(6)"
-	case zone == "UTC":
-		return "utc_timestamp(6)"
-	}
-	return "convert_tz(utc_timestamp(6), '+00:00', " + f.db.ZoneLiteral(zone) + ")"
 }

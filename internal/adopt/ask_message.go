@@ -13,13 +13,10 @@ import (
 type messageQuestions struct{ *accounting }
 
 func (m *messageQuestions) ask() {
-	var members []member
-	for _, c := range columnsOf(m.mapping.Payload, m.table.Columns) {
-		members = append(members, readMembers(m.table, c)...)
-	}
+	members := m.payloadMembers()
 	m.askForEnvelope(members)
 	m.askForType(members)
-	m.askForTopic(members)
+	m.askForTopic()
 	m.askForKey(members)
 	m.askForRival("event_id", "Which column holds the ID by which consumers detect duplicates?", eventIDRole, func(c rowstore.Column) bool {
 		return isID(c) && m.profile.distinct(c) == m.table.Rows.CountPresent(c.Name)
@@ -30,12 +27,31 @@ func (m *messageQuestions) ask() {
 	m.askForHeaders()
 }
 
+func (m *messageQuestions) payloadMembers() (members []member) {
+	for _, c := range columnsOf(m.mapping.Payload, m.table.Columns) {
+		members = append(members, readMembers(m.table, c)...)
+	}
+	return members
+}
+
+// mappedAs returns the distinct columns that some values of the mapping name.
+func (m *messageQuestions) mappedAs(values ...string) (columns []rowstore.Column) {
+	for i, value := range values {
+		if c := m.table.Column(value); c.Name != "" && !slices.Contains(values[:i], value) {
+			columns = append(columns, c)
+		}
+	}
+	return columns
+}
+
 // choose asks for a key. The choices are the mapped column if any, other columns, members of the
 // payload, and none.
 func (m *messageQuestions) choose(q Question, columns []rowstore.Column, members []member, none string) {
-	if current := m.table.Column(settingOf(q.Key).scalar(m.mapping)); current.Name != "" {
-		columns = append([]rowstore.Column{current}, columns...)
-	}
+	columns = append(m.mappedAs(settingOf(q.Key).scalar(m.mapping)), columns...)
+	m.draft.ask(m.withChoices(q, columns, members, none), columns...)
+}
+
+func (m *messageQuestions) withChoices(q Question, columns []rowstore.Column, members []member, none string) Question {
 	for _, c := range columns {
 		q.Evidence = append(q.Evidence, m.profile.describe(c))
 	}
@@ -47,7 +63,7 @@ func (m *messageQuestions) choose(q Question, columns []rowstore.Column, members
 	if none != "" {
 		q.Choices = append(q.Choices, Choice{Answer: None, Label: none})
 	}
-	m.draft.ask(q, columns...)
+	return q
 }
 
 // candidates returns the unmapped columns that match and have values of their own.
@@ -106,80 +122,8 @@ func (m *messageQuestions) askForType(members []member) {
 	m.choose(q, rivals, members, none)
 }
 
-var targetName = regexp.MustCompile(`(?i)topic|queue|dest|target|rout|channel|subject|stream|exchange`)
-
-func (m *messageQuestions) askForTopic(members []member) {
-	if m.draft.report.Target.Template() != "" || m.draft.report.Tasks {
-		return
-	}
-	columns := m.candidates("topic", func(c rowstore.Column) bool {
-		return isText(c) && !sample.IsJSON(c) && targetName.MatchString(c.Name) && !nameHas(c.Name, "id", "type", "version")
-	})
-	members = matchMembers(members, func(x member) bool { return x.isScalar() && x.depth == 1 && topicRole.names(x.name) })
-	q := Question{Key: "topic", Text: `Does each row name its topic or queue? If so, also use to: "{header.topic}" in the destination.`, Default: None}
-	if named := filter(columns, func(c rowstore.Column) bool {
-		return m.table.AllMatch(c, topicValue) || nameHas(c.Name, "topic", "queue", "destination")
-	}); len(named) > 0 {
-		q.Default = yamlValue(named[0].Name)
-	}
-	if len(columns)+len(members) > 0 {
-		m.choose(q, columns, members, "the destination names the target")
-	}
-}
-
-// mayBeKey reports whether a name can denote an entity whose events belong together.
-func mayBeKey(name string) bool {
-	return keyRole.names(name) || aggregateIDRole.names(name) || nameHas(name, "partition", "group") ||
-		keyForm.MatchString(name) && !nameHas(name, "idempotency", "lock", "claim", "error", "schema", "attempt") && !deliveryID.MatchString(name)
-}
-
-// askForKey asks unless the key is mapped and has no rival, or nothing in the rows could be one.
-func (m *messageQuestions) askForKey(members []member) {
-	t, r := m.mapping, m.draft.report
-	if r.Tasks || !r.HasMessages() || m.draft.facts.Table.Unordered {
-		return
-	}
-	current := cmp.Or(t.Key, t.AggregateID)
-	columns := m.candidates("key", func(c rowstore.Column) bool {
-		switch {
-		case !isNumber(c) && !isID(c), sample.IsJSON(c), m.profile.repeats(c, m.table.Column(current)):
-			return false
-		case current != "":
-			return (keyRole.names(c.Name) || t.Key == "" && isText(c) && nameHas(c.Name, "partition", "group")) && !c.Unique ||
-				t.Key == "" && aggregateIDRole.names(c.Name) || mayBeKey(c.Name) && m.profile.constant(m.table.Column(current)) && m.profile.distinct(c) > 1
-		}
-		unknownName := keyRole.nameScore(c.Name) == 0 && !c.Unique && m.profile.distinct(c) > 1 && !m.evidence.holdsDocuments(c) && !nameHas(c.Name, "event", "message")
-		return mayBeKey(c.Name) || unknownName && isText(c) || !nameHas(c.Name, "other", "idempotency") && (c.Is("uuid") || m.table.AllMatch(c, uuidValue)) && !c.Unique
-	})
-	members = matchMembers(members, func(x member) bool {
-		return current == "" && x.isScalar() && (mayBeKey(x.name) || plain(x.name) == "id")
-	})
-	if len(columns)+len(members) == 0 && (current != "" || len(m.table.Rows) > 0) {
-		return
-	}
-	q := Question{Key: "key", Text: "What does your publisher use as the message key? Events with the same key are delivered in order."}
-	switch entities := filter(columns, func(c rowstore.Column) bool {
-		return !contextID.MatchString(c.Name) && (mayBeKey(c.Name) || c.Is("uuid"))
-	}); {
-	case current != "":
-		if q.Default = yamlValue(current); t.Key == "" {
-			columns = append(filter(m.table.Columns, func(c rowstore.Column) bool { return c.Name == current }), columns...)
-		}
-	case len(entities) == 1:
-		q.Default = yamlValue(entities[0].Name)
-	case len(entities)+len(members) == 0:
-		q.Default = None
-	}
-	if len(m.table.Rows) == 0 && len(columns) == 0 {
-		q.Evidence = []string{"the table has no rows, so the key may be a member of the payload"}
-	}
-	if current == "" && t.ID != "" {
-		q.Choices = []Choice{{Answer: yamlValue(t.ID), Label: "each message has its own key"}}
-	}
-	m.choose(q, columns, members, "no key; the oldest rows go first, but order is not guaranteed")
-}
-
-// askForEnvelope asks for the payload if its documents appear to wrap the message body.
+// askForEnvelope asks for the payload if its documents appear to wrap the message body, or lack
+// the event type, which a publisher may add by wrapping them.
 func (m *messageQuestions) askForEnvelope(members []member) {
 	bodies := matchMembers(members, func(x member) bool {
 		return x.depth == 1 && x.nested && x.universal && payloadRole.nameScore(x.name) >= vagueName
@@ -187,10 +131,23 @@ func (m *messageQuestions) askForEnvelope(members []member) {
 	rivals := m.candidates("payload", func(c rowstore.Column) bool {
 		return payloadRole.names(c.Name) && isLarge(c) && !m.table.AllMatch(c, labelValue)
 	})
-	if m.mapping.Payload == "" || len(bodies)+len(rivals) == 0 || m.draft.report.Tasks {
-		return
+	t := m.mapping
+	q := Question{Key: "payload", Text: "What does your publisher send as the message body?", Default: yamlValue(t.Payload)}
+	if m.mayBeWrapped(members) {
+		parts := slices.Concat(m.mappedAs(cmp.Or(t.EventID, t.ID), t.Type, t.AggregateType, t.AggregateID, t.CreatedAt), m.mappedAs(t.Payload))
+		q.Evidence = []string{"the documents in " + t.Payload + " do not contain the event type"}
+		q.Choices = []Choice{{Answer: yamlValue(m.evidence.objectSQL(parts)), Label: "a template for an envelope: edit its members"}}
 	}
-	m.choose(Question{Key: "payload", Text: "What does your publisher send as the message body?", Default: yamlValue(m.mapping.Payload)}, rivals, bodies, "")
+	if t.Payload != "" && len(bodies)+len(rivals)+len(q.Choices) > 0 && !m.draft.report.Tasks {
+		m.choose(q, rivals, bodies, "")
+	}
+}
+
+// mayBeWrapped reports whether the table stores an event type beside documents that have none.
+func (m *messageQuestions) mayBeWrapped(members []member) bool {
+	payload := m.table.Column(m.mapping.Payload)
+	return m.evidence.needsConfirmation() && len(members) > 0 && m.mapping.Type != "" && memberName.MatchString(payload.Name) && !payload.Is("bytes") &&
+		!slices.ContainsFunc(members, func(x member) bool { return x.depth == 1 && x.universal && typeRole.names(x.name) && x.name != "name" })
 }
 
 // askForCreationTime asks for a time by which the oldest rows can go first, if none was recognized.
@@ -221,11 +178,17 @@ func (m *messageQuestions) askForHeaders() {
 			return slices.Contains(stateKeys, key) || m.draft.report.asks(key) && m.isLikelyAnswer(key, c)
 		})
 	})
-	if len(columns) == 0 {
+	t, known := m.mapping, m.mapping.HeaderColumns
+	var described []string // mapped columns, which a publisher may send under its own header names
+	if m.evidence.needsConfirmation() && t.Type != "" && t.Headers == "" && !m.draft.report.Tasks {
+		for _, c := range m.mappedAs(t.Type, cmp.Or(t.EventID, t.ID)) {
+			described = append(described, c.Name)
+		}
+	}
+	if len(columns)+len(described) == 0 {
 		return
 	}
-	known := m.mapping.HeaderColumns
-	q := Question{Key: "header_columns", Text: "Which of these columns does your publisher send as headers? Rename one with HEADER=COLUMN. Consumers do not receive the others."}
+	q := Question{Key: "header_columns", Text: "Which columns does your publisher send as headers? Rename one with HEADER=COLUMN."}
 	var all, context []string
 	for _, c := range columns {
 		q.Evidence, all = append(q.Evidence, m.profile.describe(c)), append(all, c.Name)
@@ -233,16 +196,20 @@ func (m *messageQuestions) askForHeaders() {
 			context = append(context, c.Name)
 		}
 	}
-	none := Choice{Answer: None, Label: "none of them"}
+	none := Choice{Answer: None, Label: "only Outrider's own headers"}
 	if len(known) > 0 {
-		none.Answer = flowList(known...)
+		none = Choice{Answer: flowList(known...), Label: "no further headers"}
 	}
-	q.Default, q.Choices = none.Answer, []Choice{{Answer: flowList(slices.Concat(known, all)...)}, none}
-	if len(context) > 0 {
+	if q.Default = none.Answer; len(context) > 0 {
 		q.Default = flowList(slices.Concat(known, context)...)
 	}
-	if len(context) > 0 && len(context) < len(all) {
-		q.Choices = slices.Insert(q.Choices, 0, Choice{Answer: q.Default})
+	for _, names := range [][]string{context, all, described} {
+		if choice := (Choice{Answer: flowList(slices.Concat(known, names)...)}); len(names) > 0 && !slices.Contains(q.Choices, choice) {
+			q.Choices = append(q.Choices, choice)
+		}
+	}
+	if q.Choices = append(q.Choices, none); len(described) > 0 {
+		q.Evidence = append(q.Evidence, "Outrider sends the event's ID and type under its own header names; consumers may expect others")
 	}
 	m.draft.ask(q, columns...)
 }

@@ -1,9 +1,9 @@
 package adopt
 
 import (
+	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -12,55 +12,189 @@ import (
 // askForValues asks for the status values that are missing or only assumed, and about rows whose
 // value may mean that they are still to be sent.
 func (si *statusInference) askForValues(s *rowstore.Status, remarks map[string]string) {
-	c := si.table.Column(s.Column)
 	evidence := []string{s.Column + ": the table has no rows"}
 	if len(si.table.Rows) > 0 {
-		evidence = []string{s.Column + ": " + summarize(si.table.Rows, c) + si.table.Scope()}
+		evidence = []string{s.Column + ": " + summarize(si.table.Rows, si.table.Column(s.Column)) + si.table.Scope()}
 	}
-	others := si.unmappedValues(s)
-	choices := func(assumed string, fits func(string) bool) (choices []Choice, likely string) {
-		if assumed != "" {
-			likely = yamlValue(assumed)
-			choices = []Choice{{Answer: likely}}
-		}
-		for _, value := range others {
-			if fits(value) {
-				choices = append(choices, Choice{Answer: yamlValue(value)})
-			}
-		}
-		return choices, likely
-	}
-	mayWait := func(value string) bool { return mayBePending(value) || stateOf(value) == "pending" }
+	si.askForPending(s, si.onlyAssumed(remarks["pending"]), slices.Clip(evidence))
+	si.askForPublished(s, si.onlyAssumed(remarks["published"]), evidence)
+	si.askForFailed(s, evidence)
+}
 
+// valueChoices returns the proposed value, if there is one, and the unmapped values that fit.
+func (si *statusInference) valueChoices(s *rowstore.Status, proposed string, fits func(string) bool) (choices []Choice, likely string) {
+	if proposed != "" {
+		likely = yamlValue(proposed)
+		choices = []Choice{{Answer: likely}}
+	}
+	for _, value := range si.unmappedValues(s) {
+		if fits(value) {
+			choices = append(choices, Choice{Answer: yamlValue(value)})
+		}
+	}
+	return choices, likely
+}
+
+func mayWait(value string) bool { return mayBePending(value) || stateOf(value) == "pending" }
+
+func (si *statusInference) askForPending(s *rowstore.Status, assumed bool, evidence []string) {
 	q := Question{Key: "status.pending", Text: "Which status do rows have while they wait to be sent or retried?", Evidence: evidence}
-	if s.Pending == "" || si.onlyAssumed(remarks["pending"]) {
-		q.Choices, q.Default = choices(s.Pending, mayWait)
+	if assumed = assumed || s.Pending == ""; assumed {
+		q.Choices, q.Default = si.valueChoices(s, s.Pending, mayWait)
 	} else {
 		q.Default = settingOf(q.Key).format(si.mapping)
 		q.Choices = []Choice{{Answer: q.Default}}
 	}
-	retried := si.retriedChoices(s, slices.DeleteFunc(slices.Clone(others), func(value string) bool { return !mayWait(value) && !isFailure(value) }))
-	if q.Choices = append(q.Choices, retried...); s.Pending == "" || si.onlyAssumed(remarks["pending"]) || len(retried) > 0 {
+	initial := len(q.Choices)
+	if s.Pending != "" && s.Published != "" {
+		si.offerClaimedRows(&q, s)
+		si.offerRetriedRows(&q, s)
+	}
+	if assumed || len(q.Choices) > initial {
 		si.draft.ask(q)
 	}
-	if si.mapping.Delivered != "delete" && (s.Published == "" || si.onlyAssumed(remarks["published"])) {
-		q = Question{Key: "status.published", Text: "Which status does your publisher set when it has sent a row?", Evidence: evidence}
-		q.Choices, q.Default = choices(s.Published, func(value string) bool { return mayBePending(value) || stateOf(value) == "published" })
-		if len(si.table.RowsWith(s.Column, s.Published)) == 0 {
-			q.Choices = append(q.Choices, Choice{Answer: None, Label: "it deletes the row"})
+}
+
+// pendingWith returns the pending list with further values.
+func (si *statusInference) pendingWith(s *rowstore.Status, values ...string) string {
+	return flowList(slices.Concat([]string{s.Pending}, si.mapping.AlsoPending, values)...)
+}
+
+// offerClaimedRows proposes to treat claimed rows as pending if no column holds the time of the
+// claim. The relay could otherwise never take over a row that a crashed publisher has left.
+func (si *statusInference) offerClaimedRows(q *Question, s *rowstore.Status) {
+	facts, r := si.draft.facts, si.draft.report
+	timed := slices.ContainsFunc(si.picker.best(claimedAtRole, ofType(si.table.CanHoldTime)), func(c rowstore.Column) bool { return si.evidence.recordsClaim(c, s, true) })
+	if s.Publishing == "" || timed || si.mapping.ClaimedAt != "" || r.Tasks || !r.HasMessages() || facts.knows("status.publishing") || facts.knows(q.Key) {
+		return
+	}
+	claimed := s.Publishing
+	if si.draft.reasons["status.publishing"] == unseenValue {
+		return
+	}
+	q.Default = si.pendingWith(s, claimed)
+	q.Choices[0].Label = "rows left in " + claimed + " are not sent, unless you also map status.publishing and claimed_at"
+	q.Choices = append(q.Choices, Choice{Answer: q.Default, Label: "rows left in " + claimed + " are sent; stop your publisher first"})
+	q.Evidence = append(q.Evidence, "no column was recognized as the time at which a row became "+claimed+", so the relay cannot tell when that claim expires")
+	s.Publishing, si.mapping.AlsoPending = "", append(si.mapping.AlsoPending, claimed)
+}
+
+// offerRetriedRows adds the pending lists that include unmapped values or the failed status.
+func (si *statusInference) offerRetriedRows(q *Question, s *rowstore.Status) {
+	others := slices.DeleteFunc(si.unmappedValues(s), func(value string) bool { return !mayWait(value) && !isFailure(value) })
+	for _, value := range others {
+		q.Choices = append(q.Choices, Choice{Answer: si.pendingWith(s, value)})
+	}
+	if len(others) > 1 {
+		q.Choices = append(q.Choices, Choice{Answer: si.pendingWith(s, others...)})
+	}
+	if !isFailure(s.Failed) {
+		return
+	}
+	failed := si.table.RowsWith(s.Column, s.Failed)
+	retried := Choice{Answer: si.pendingWith(s, s.Failed), Label: "failed rows are retried", inFile: "also remove status.failed"}
+	switch n := len(si.evidence.awaitingRetry(failed)); {
+	case n > 0:
+		q.Default = retried.Answer
+		q.Evidence = append(q.Evidence, si.evidence.retryTimeColumn()+" is in the future in "+countRows(int64(n))+" in status "+s.Failed)
+	case len(failed) == 0, si.retriesHaveAnotherStatus(s):
+		return
+	case si.mayRetry(failed):
+		q.Default = ""
+	case !si.evidence.needsConfirmation():
+		return
+	}
+	q.Choices = append(q.Choices, retried)
+	si.draft.mayRetry = si.draft.open(q.Key)
+}
+
+// retriesHaveAnotherStatus reports whether rows wait for a retry in a status other than the failed one.
+func (si *statusInference) retriesHaveAnotherStatus(s *rowstore.Status) bool {
+	pollsOnlyPending := func(x sample.Index) bool {
+		return selects(x.Where, s.Column, s.Pending) && !selects(x.Where, s.Column, s.Failed)
+	}
+	pending := si.table.RowsWith(s.Column, s.Pending)
+	return slices.ContainsFunc(si.table.Indexes, pollsOnlyPending) || len(si.evidence.unattempted(pending)) < len(pending) ||
+		slices.ContainsFunc(si.mapping.AlsoPending, func(value string) bool { return !IsClaimedStatus(value) })
+}
+
+// mayRetry reports whether nothing shows that failed rows have used up their attempts.
+func (si *statusInference) mayRetry(failed sample.Rows) bool {
+	e := si.evidence
+	if len(e.counters) == 0 {
+		return e.retryTimeColumn() == "" || failed.CountPresent(e.retryTimeColumn()) > 0
+	}
+	return len(e.mayHaveAttemptsLeft(failed, e.counters[0])) > 0
+}
+
+// sentValue matches status values outside the vocabulary that a sent row can have.
+var sentValue = regexp.MustCompile(`publish|send|dispatch|^ack|confirm|consumed|received`)
+
+func mayBeSent(value string) bool {
+	return stateOf(value) == "published" || mayBePending(value) && !isRetry(value) && sentValue.MatchString(plain(value))
+}
+
+// askForPublished asks for the value unless exactly one can mean that a row was sent.
+func (si *statusInference) askForPublished(s *rowstore.Status, assumed bool, evidence []string) {
+	if si.mapping.Delivered == "delete" {
+		return
+	}
+	q := Question{Key: "status.published", Text: "Which status does your publisher set when it has sent a row?", Evidence: evidence}
+	q.Choices, q.Default = si.valueChoices(s, s.Published, func(value string) bool { return mayBePending(value) || stateOf(value) == "published" })
+	for _, value := range slices.Concat(si.unmappedValues(s), si.table.Column(s.Column).Words, si.table.CheckValues(s.Column)) {
+		if !mayBeSent(value) || si.names(s, value) || si.draft.facts.Exact {
+			continue
 		}
+		if assumed, q.Default = true, ""; !slices.Contains(q.Choices, Choice{Answer: yamlValue(value)}) {
+			q.Choices = append(q.Choices, Choice{Answer: yamlValue(value)})
+		}
+	}
+	if len(si.table.RowsWith(s.Column, s.Published)) == 0 {
+		q.Choices = append(q.Choices, Choice{Answer: None, Label: "it deletes the row"})
+	}
+	if assumed || s.Published == "" {
 		si.draft.ask(q)
 	}
-	if s.Failed == "" && s.Pending != "" && s.Published != "" {
-		q = Question{Key: "status.failed", Text: "Which status do rows have that your publisher has given up on?", Evidence: evidence}
-		if q.Choices, _ = choices("", func(value string) bool { return value != "NULL" && !slices.Contains(heldBack, plain(value)) }); len(q.Choices) > 0 {
-			if len(q.Choices) == 1 {
-				q.Default = q.Choices[0].Answer
+}
+
+func (si *statusInference) askForFailed(s *rowstore.Status, evidence []string) {
+	q := Question{Key: "status.failed", Text: "Which status do rows have that your publisher has given up on?", Evidence: evidence}
+	q.Choices, _ = si.valueChoices(s, "", func(value string) bool {
+		return value != "NULL" && !slices.Contains(heldBack, plain(value)) && !mayBeSent(value)
+	})
+	if s.Failed != "" || s.Pending == "" || s.Published == "" || len(q.Choices) == 0 {
+		return
+	}
+	if len(q.Choices) == 1 {
+		q.Default = q.Choices[0].Answer
+	}
+	q.Choices = append(q.Choices, Choice{Answer: None, Label: "the relay records failures in its own table"})
+	si.draft.ask(q)
+}
+
+// askForValuesOf asks for the values of whichever column the user chooses as the status.
+func (si *statusInference) askForValuesOf(columns []rowstore.Column) {
+	var choices []Choice
+	for _, c := range columns {
+		values := slices.Concat(si.table.Values(c.Name), c.Words)
+		if c.Is("truth") {
+			values = []string{"false", "true"}
+		}
+		for _, value := range values[:min(len(values), maxStates)] {
+			if choice := (Choice{Answer: yamlValue(value), Label: "a value of " + c.Name}); isOffered(c, value) && !slices.Contains(choices, choice) {
+				choices = append(choices, choice)
 			}
-			q.Choices = append(q.Choices, Choice{Answer: None, Label: "the relay records failures in its own table"})
-			si.draft.ask(q)
 		}
 	}
+	r := si.draft.report
+	r.questions = slices.DeleteFunc(r.questions, func(q Question) bool { return q.Key == "status.pending" || q.Key == "status.published" })
+	si.draft.ask(Question{Key: "status.pending", Text: "Which value does that column have while a row waits to be sent? List several as [A, B].", Choices: choices})
+	si.draft.ask(Question{Key: "status.published", Text: "Which value does your publisher set in that column when it has sent a row?", Choices: choices})
+}
+
+// names reports whether the mapping gives a status value a meaning.
+func (si *statusInference) names(s *rowstore.Status, value string) bool {
+	return slices.Contains(slices.Concat([]string{s.Pending, s.Publishing, s.Published, s.Failed, s.Discarded}, si.mapping.AlsoPending, si.mapping.IgnoreStatus), value)
 }
 
 // onlyAssumed reports whether a remark marks a value that needs confirmation. The usual values need
@@ -79,53 +213,13 @@ func (si *statusInference) unmappedValues(s *rowstore.Status) (values []string) 
 	if s.Pending == "" || s.Published == "" {
 		values = slices.Concat(values, si.table.Column(s.Column).Words, si.table.CheckValues(s.Column))
 	}
-	named := slices.Concat([]string{s.Pending, s.Publishing, s.Published, s.Failed, s.Discarded}, si.mapping.AlsoPending, si.mapping.IgnoreStatus)
 	var others []string
 	for _, value := range values {
-		if simpleValue.MatchString(value) && !slices.Contains(named, value) && !slices.Contains(others, value) && len(others) < maxStates {
+		if simpleValue.MatchString(value) && !si.names(s, value) && !slices.Contains(others, value) && len(others) < maxStates {
 			others = append(others, value)
 		}
 	}
 	return others
-}
-
-// retriedChoices returns the pending lists that include further values.
-func (si *statusInference) retriedChoices(s *rowstore.Status, others []string) (choices []Choice) {
-	if s.Pending == "" || s.Published == "" {
-		return nil
-	}
-	with := func(values ...string) string {
-		return flowList(slices.Concat([]string{s.Pending}, si.mapping.AlsoPending, values)...)
-	}
-	for _, value := range others {
-		choices = append(choices, Choice{Answer: with(value)})
-	}
-	if len(others) > 1 {
-		choices = append(choices, Choice{Answer: with(others...)})
-	}
-	if isFailure(s.Failed) && si.failedRowsWait(s) {
-		choices = append(choices, Choice{Answer: with(s.Failed), Label: "failed rows are retried; in a file, also remove status.failed"})
-	}
-	return choices
-}
-
-// failedRowsWait reports whether the publisher may retry the rows that have the failed status.
-func (si *statusInference) failedRowsWait(s *rowstore.Status) bool {
-	e, failed := si.evidence, si.table.RowsWith(s.Column, s.Failed)
-	retry, current := e.retryTimeColumn(), float64(time.Now().Unix())
-	scheduled := func(r sample.Row) bool { at, _ := r.Seconds(retry); return at > current+1 }
-	pollsOnlyPending := func(x sample.Index) bool {
-		return selects(x.Where, s.Column, s.Pending) && !selects(x.Where, s.Column, s.Failed)
-	}
-	switch pending := si.table.RowsWith(s.Column, s.Pending); {
-	case slices.ContainsFunc(failed, scheduled):
-		return true
-	case len(failed) == 0, slices.ContainsFunc(si.table.Indexes, pollsOnlyPending), len(e.unattempted(pending)) < len(pending), len(si.mapping.AlsoPending) > 0:
-		return false // retries have another status
-	case len(e.counters) == 0:
-		return retry == "" || failed.CountPresent(retry) > 0
-	}
-	return len(e.mayHaveAttemptsLeft(failed, e.counters[0])) > 0
 }
 
 // askForDelivered asks how to record delivery in a table that has no column for it.
@@ -135,7 +229,11 @@ func (in *inference) askForDelivered() {
 		return
 	}
 	t.Delivered = "note"
-	in.draft.ask(Question{Key: "delivered", Text: "What happens to a row once it is sent?", Default: "note",
+	likely := "delete"
+	if len(in.table.Rows) >= sample.MaxRows { // a publisher that deletes keeps the table small
+		likely = ""
+	}
+	in.draft.ask(Question{Key: "delivered", Text: "What happens to a row once it is sent?", Default: likely,
 		Evidence: []string{"no column records delivery, and the table has " + countRows(int64(len(in.table.Rows))) + in.table.Scope()},
 		Choices:  []Choice{{Answer: "delete", Label: "the relay deletes it"}, {Answer: "note", Label: "it stays, and the relay stores its id in its own table"}}})
 }

@@ -14,6 +14,7 @@ type draft struct {
 	facts      *Facts
 	reasons    map[string]string   // the comment for each key
 	considered map[string][]string // by column, the keys for which it is a candidate
+	mayRetry   bool                // an open question can make the failed rows pending
 }
 
 // open reports whether a key is still to be inferred.
@@ -28,13 +29,18 @@ func (d *draft) explain(key, why string) {
 
 // ask adds a question about some columns, unless its key is known or already asked for.
 func (d *draft) ask(q Question, columns ...rowstore.Column) {
-	for _, c := range columns {
-		if !slices.Contains(d.considered[c.Name], q.Key) {
-			d.considered[c.Name] = append(d.considered[c.Name], q.Key)
-		}
-	}
+	d.consider(q.Key, columns...)
 	if d.open(q.Key) {
 		d.add(q)
+	}
+}
+
+// consider records that some columns are candidates for a key.
+func (d *draft) consider(key string, columns ...rowstore.Column) {
+	for _, c := range columns {
+		if !slices.Contains(d.considered[c.Name], key) {
+			d.considered[c.Name] = append(d.considered[c.Name], key)
+		}
 	}
 }
 

@@ -37,6 +37,22 @@ func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {
 	return e
 }
 
+// conventional reports whether the table has the complete layout of the outbox pattern: a typed
+// aggregate, an event type, a unique event ID or a key, and a status with attempts. Its columns leave
+// little for a publisher to decide in code.
+func (e *evidence) conventional() bool {
+	t := e.mapping
+	return aggregateTypeRole.names(t.AggregateType) && aggregateIDRole.names(t.AggregateID) && t.Type != "" &&
+		(e.table.Column(t.EventID).Unique || e.columnFor(keyRole) != "") &&
+		e.columnFor(statusRole) != "" && e.columnFor(sentTimeRole) != "" && len(e.counters) > 0
+}
+
+// needsConfirmation reports whether adopt asks about the decisions that publishers make in code,
+// instead of listing them as assumptions. The questions need rows for their choices and evidence.
+func (e *evidence) needsConfirmation() bool {
+	return len(e.table.Rows) >= minEvidence && !e.conventional()
+}
+
 // neverZero reports whether the table has rows, and a column is set in all of them.
 func (e *evidence) neverZero(column string) bool {
 	return len(e.table.Rows) > 0 && e.table.Rows.CountSet(column) == len(e.table.Rows)

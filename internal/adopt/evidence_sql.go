@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -119,4 +120,29 @@ func (e *evidence) stateSQL(marked string, word func(*rowstore.Status) string) s
 		return e.db.Quote(t.PublishedAt) + " is " + marked
 	}
 	return "1 = 1"
+}
+
+// objectSQL returns an expression for a JSON object with a member for each column, or "".
+func (e *evidence) objectSQL(columns []rowstore.Column) string {
+	function, document := "json_object(", "json(%s)"
+	switch e.db.Dialect {
+	case outrider.Postgres:
+		function, document = "json_build_object(", "%s::json"
+	case outrider.MySQL:
+		document = "json_extract(%s, '$')"
+	}
+	var members []string
+	for _, c := range columns {
+		value := e.db.Identifier(c.Name)
+		if e.holdsDocuments(c) {
+			value = fmt.Sprintf(document, value)
+		}
+		if memberName.MatchString(c.Name) && !c.Is("bytes") {
+			members = append(members, "'"+c.Name+"', "+value)
+		}
+	}
+	if len(members) == 0 {
+		return ""
+	}
+	return rowstore.SQL(function + strings.Join(members, ", ") + ")")
 }

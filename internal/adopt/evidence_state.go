@@ -94,6 +94,15 @@ func (e *evidence) retryScheduled(rows sample.Rows) bool {
 	})
 }
 
+// awaitingRetry returns the rows whose next attempt is in the future.
+func (e *evidence) awaitingRetry(rows sample.Rows) sample.Rows {
+	column, current := e.retryTimeColumn(), float64(time.Now().Unix())
+	if c := e.table.Column(column); c.Is("naive") && e.mapping.Zone != "" {
+		current += float64(e.db.UTCOffset(e.mapping.Zone))
+	}
+	return rows.Where(func(r sample.Row) bool { at, _ := r.Seconds(column); return at > current+1 })
+}
+
 // isBacklog reports whether rows are unattempted and no delivered row is newer.
 func (e *evidence) isBacklog(rows, delivered sample.Rows, times []rowstore.Column) bool {
 	if len(rows) == 0 || len(e.unattempted(rows)) < len(rows) ||

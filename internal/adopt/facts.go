@@ -38,6 +38,7 @@ type Facts struct {
 	Findings  []Finding
 
 	clientZone  string // the time zone that a JDBC URL names
+	needsTopic  bool   // the destination takes its target from the header topic
 	partitioner string // that matches the library's Kafka client
 }
 

@@ -77,6 +77,7 @@ func (rv *review) run() error {
 	rv.findAbandoned()
 	rv.findExcept()
 	rv.findStuck()
+	rv.findHeldBack()
 	if err := rv.findJobs(); err != nil {
 		return err
 	}

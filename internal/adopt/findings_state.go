@@ -133,6 +133,10 @@ func (rv *review) findStuck() {
 	status := rv.db.Quote(t.Status.Column) + " = "
 	back := "stop all publishers, then run: update " + rv.table.Quoted + " set " + status + rv.db.Literal(cmp.Or(t.Status.Pending, "...")) + " where " + status + rv.db.Literal(t.Status.Publishing)
 	if t.ClaimedAt == "" {
+		if !rv.report.Tasks {
+			rv.add("no-claim-time", "the relay never sends a row that your publisher leaves in status "+t.Status.Publishing+", and later events overtake it",
+				"status.publishing is mapped without claimed_at", "map the time of the claim as claimed_at, or move "+t.Status.Publishing+" from status.publishing to the status.pending list")
+		}
 		tell(rv.evidence.age(t.CreatedAt), 3600, "in status "+t.Status.Publishing+", created more than an hour ago", "the relay cannot recover these rows without claimed_at; "+back)
 		return
 	}
@@ -185,7 +189,7 @@ func (rv *review) findAmbiguousFailed() {
 	if len(waiting) > 0 {
 		rv.add("ambiguous-failed", "cannot determine whether "+s.Failed+" in column "+s.Column+" is final; the relay does not retry these rows, and later events can overtake them",
 			countRows(int64(len(waiting)))+" in status "+s.Failed+sign+rv.table.Scope(),
-			"if your publisher retries these rows, move "+s.Failed+" from status.failed to the status.pending list; if they are final, keep the mapping")
+			"if your publisher retries these rows, move "+s.Failed+" from status.failed to the status.pending list, and add its limit on attempts as where; if they are final, keep the mapping")
 	}
 }
 
@@ -217,4 +221,35 @@ func (rv *review) findUnknownValues() error {
 		rv.add("unknown-state", "rows whose status value is not in the mapping are never sent", strings.Join(others, ", ")+rv.table.Scope(), "if these rows should be sent, add the value to the status.pending list; if they are final, add it to ignore_status")
 	}
 	return err
+}
+
+// HeldBack names the finding for due rows that wait behind a retry of their key.
+const HeldBack = "held-back"
+
+// findHeldBack reports due rows that a publisher which only tests the retry time would send now.
+func (rv *review) findHeldBack() {
+	t := rv.mapping
+	key := rv.table.Column(cmp.Or(t.Key, t.AggregateID)).Name
+	if key == "" || t.Unordered || t.NextAttempt == "" || rv.report.Tasks {
+		return
+	}
+	position := func(r sample.Row) float64 {
+		at, _ := r.Seconds(append(slices.Clone(t.Order), t.ID)[0])
+		return at
+	}
+	held := 0
+	for _, rows := range newProfile(rv.evidence).pending.GroupBy(key) {
+		waiting := rv.evidence.awaitingRetry(rows)
+		if len(waiting) == 0 || !waiting[0].Has(key) {
+			continue
+		}
+		first := position(slices.MinFunc(waiting, func(a, b sample.Row) int { return cmp.Compare(position(a), position(b)) }))
+		later := func(r sample.Row) bool { return position(r) > first }
+		held += len(rows.Where(later)) - len(waiting.Where(later))
+	}
+	if held > 0 {
+		rv.add(HeldBack, "the relay holds back due rows while an earlier row of their key waits for a retry; your publisher may send them at once",
+			countRows(int64(held))+" behind a row with the same "+key+" and a future "+t.NextAttempt+rv.table.Scope(),
+			"none needed if the events of a key must stay in order; otherwise set key: "+None+", which also removes the message key")
+	}
 }

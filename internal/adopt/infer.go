@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,6 +22,11 @@ func newInference(r *Report) *inference {
 	e := newEvidence(r.table, &r.Table)
 	roles := r.Table
 	roles.Where, roles.Order, roles.Key, roles.HeaderColumns = "", nil, "", nil // their columns can have another role too
+	if typeRole.names(roles.Topic) || aggregateTypeRole.names(roles.Topic) {
+		roles.Topic = ""
+	}
+	roles.OnDelivery = maps.Clone(roles.OnDelivery)
+	maps.DeleteFunc(roles.OnDelivery, func(name, value string) bool { return value == "NULL" || attemptsRole.names(name) })
 	used := namedColumns(&roles)
 	for name := range r.facts.Ignored {
 		used[name] = true
@@ -50,9 +56,6 @@ func (in *inference) run() {
 	in.inferCreationTime()
 	in.inferState()
 	in.inferEntity()
-	if routingKey := in.report.Target.RoutingKey; t.AggregateID == "" && !t.Unordered {
-		in.set("key", routingKey, keyComment)
-	}
 	in.inferRemainingPayload()
 	in.inferBinaryContent()
 	in.inferLargeObjects()
@@ -72,6 +75,7 @@ func (in *inference) run() {
 	in.inferFallbackZone()
 	in.inferUnordered()
 	in.draft.sortQuestions()
+	in.report.Assumptions = in.assumptions()
 }
 
 // set maps a key that names a column, unless the key is known or the value is empty.
@@ -158,7 +162,9 @@ func (in *inference) inferCreationTime() {
 // inferState maps the columns that record the progress of delivery.
 func (in *inference) inferState() {
 	t := in.mapping
-	mapped := mappedColumns(t, in.table.Columns)
+	content := *t
+	content.OnDelivery = nil // it can reset a column that has one of these roles
+	mapped := mappedColumns(&content, in.table.Columns)
 	for _, c := range in.table.Columns {
 		in.picker.used[c.Name] = in.picker.used[c.Name] || mapped[c.Name] || c.Generated // the relay writes the following roles
 	}
@@ -166,7 +172,8 @@ func (in *inference) inferState() {
 	in.inferDeliveryTime(status.run())
 	in.askForRunningStatus()
 	in.takeWritten("attempts", "the relay writes the attempt count", attemptsRole, isNumber)
-	if in.report.marksClaims() && strings.Contains(plain(t.Attempts), "attempt") && in.draft.open("attempts_count") {
+	delivered := in.evidence.deliveredRows()
+	if in.report.marksClaims() && strings.Contains(plain(t.Attempts), "attempt") && delivered.CountSet(t.Attempts) == len(delivered) && in.draft.open("attempts_count") {
 		t.AttemptsCount = "claims"
 		in.draft.explain("attempts_count", "assumes that every attempt is counted; use failures if only failed attempts are")
 	}
@@ -190,7 +197,7 @@ func (in *inference) inferExcept(statusFails bool) {
 	if !in.draft.open("except") {
 		return
 	}
-	in.exclusions = findExclusions(in.picker, statusFails, in.report.marksClaims())
+	in.exclusions = findExclusions(in.picker, statusFails, in.report.marksClaims() || slices.ContainsFunc(in.mapping.AlsoPending, IsClaimedStatus))
 	for _, x := range in.exclusions {
 		if x.usable() {
 			in.mapping.Except = append(in.mapping.Except, x.Name)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -21,6 +20,8 @@ var (
 	deliveryID = regexp.MustCompile(`(?i)event|message|causation|trace|span|request|instance|worker|owner|status|http`)
 	// traceparentValue matches a W3C trace context.
 	traceparentValue = regexp.MustCompile(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
+	// outboxName matches the names of tables whose rows are messages, whatever their columns are.
+	outboxName = regexp.MustCompile(`(?i)outbox|event|message`)
 	// outcome matches the names of columns that record the outcome of an attempt.
 	outcome = regexp.MustCompile(`(?i)err|fail|result|reason|note|comment|log|trace`)
 )
@@ -121,8 +122,8 @@ func (in *inference) inferTarget() {
 func (in *inference) inferSubject() {
 	const typeComment, idComment = "type of the entity that the event describes", "id of the entity; the default ordering key"
 	t := in.mapping
-	if in.take("aggregate_type", typeComment, aggregateTypeRole, in.picker.asLabel); t.AggregateType == "" {
-		in.set("aggregate_type", in.report.Target.Topic, typeComment)
+	if in.take("aggregate_type", typeComment, aggregateTypeRole, in.picker.asLabel); t.AggregateType == "" && t.Topic == "" {
+		in.set("aggregate_type", in.report.Target.Topic, "the table has no entity type, so events are grouped by their topic")
 	}
 	if t.AggregateType == "" {
 		if c := in.picker.find(isText, "listenerid"); c != nil {
@@ -201,17 +202,16 @@ func (in *inference) inferPayload() {
 
 func (in *inference) askForPayload(doubt string, columns []rowstore.Column) {
 	q := Question{Key: "payload", Text: "What does your publisher send as the message body?", Evidence: []string{doubt}, Choices: columnChoices(columns)}
-	var members []string
-	for _, c := range in.picker.unused() {
-		if (isText(c) || isNumber(c) || c.Is("uuid")) && memberName.MatchString(c.Name) && !in.neverWritten(c) && !nameHas(c.Name, "status", "time", "error", "retry", "attempt") {
-			members = append(members, "'"+c.Name+"', "+in.db.Identifier(c.Name))
-		}
+	mapped := mappedColumns(in.mapping, in.table.Columns)
+	if in.report.asks("status.column") { // the proposed column may be the application's
+		delete(mapped, settingOf("status.column").scalar(in.mapping))
 	}
-	if function := "json_object("; len(members) > 0 {
-		if in.db.Dialect == outrider.Postgres {
-			function = "json_build_object("
-		}
-		q.Choices = append(q.Choices, Choice{Answer: yamlValue(rowstore.SQL(function + strings.Join(members, ", ") + ")")), Label: "an object of the remaining columns"})
+	data := filter(in.table.Columns, func(c rowstore.Column) bool {
+		return (!mapped[c.Name] || c.Name == in.mapping.AggregateID) && (isText(c) || isNumber(c) || c.Is("uuid")) && !in.neverWritten(c) &&
+			!nameHas(c.Name, "sent", "time", "error", "retry", "attempt")
+	})
+	if object := in.evidence.objectSQL(data); object != "" {
+		q.Choices = append(q.Choices, Choice{Answer: yamlValue(object), Label: "an object of the remaining columns"})
 	}
 	q.Choices = append(q.Choices, Choice{Answer: None, Label: "send empty messages"})
 	in.draft.ask(q, columns...)
@@ -229,7 +229,8 @@ func (in *inference) inferRemainingPayload() {
 	switch {
 	case len(large) == 1 && (t.Status != nil || t.PublishedAt != ""):
 		in.set("payload", large[0].Name, "assumed: the only remaining text, JSON or binary column")
-	case t.Type != "" && !in.report.Tasks:
+	case in.report.Tasks:
+	case t.Type != "", outboxName.MatchString(in.table.BareName) && !in.report.holdsTasks():
 		in.askForPayload("no column appears to hold the message body", large)
 	}
 }

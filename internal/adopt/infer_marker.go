@@ -33,7 +33,7 @@ func (si *statusInference) run() []rowstore.Column {
 	case t.Status == nil && (t.PublishedAt != "" || t.Delivered == "note"):
 		return nil
 	case len(statuses) == 0, !si.draft.open("status.column"):
-		t.Status = nil
+		t.Status, t.AlsoPending = nil, nil
 		si.inferTimeMarker(times)
 		return nil
 	}
@@ -42,6 +42,9 @@ func (si *statusInference) run() []rowstore.Column {
 	si.inferValues(statuses[0], times)
 	if doubt := si.statusDoubt(statuses, times); doubt != "" && !facts.knows("status.pending") {
 		si.askForMarker("status.column", doubt, statuses)
+		if len(statuses) > 1 {
+			si.askForValuesOf(statuses)
+		}
 		return nil
 	}
 	return times
@@ -79,9 +82,6 @@ func (si *statusInference) askForMarker(key, doubt string, columns []rowstore.Co
 		if len(si.table.Rows) > 0 {
 			q.Evidence = append(q.Evidence, c.Name+": "+summarize(si.table.Rows, c)+si.table.Scope())
 		}
-	}
-	if s := si.mapping.Status; s != nil && len(columns) > 1 {
-		q.Evidence = append(q.Evidence, "the proposed status values are those of "+s.Column)
 	}
 	if len(columns) == 1 && (key == "status.column" || si.evidence.notDeliveryTime(columns[0]) == "") {
 		q.Default = yamlValue(columns[0].Name)

@@ -1,13 +1,19 @@
 package adopt
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // None is the answer that leaves a key without a value.
 const None = "(none)"
+
+// yourAnswer is the reason for a key that the user has set.
+const yourAnswer = "your answer"
 
 // Question is a part of the mapping that the evidence cannot decide.
 type Question struct {
@@ -32,6 +38,8 @@ type Choice struct {
 	Label string `json:"label,omitempty"`
 	// Mapping is the line that the choice yields.
 	Mapping string `json:"mapping"`
+
+	inFile string // a further edit that the choice needs in a configuration file
 }
 
 // Questions returns the open questions, in the order in which they should be asked.
@@ -45,9 +53,26 @@ func (r *Report) Answer(key, answer string) error {
 	if err := facts.set(key, strings.TrimSpace(answer), r.table); err != nil {
 		return fmt.Errorf("invalid answer for %s: %w", key, err)
 	}
-	facts.Why[key] = "your answer"
+	facts.Why[key] = yourAnswer
+	if key == "where" {
+		r.keepMarker(&facts)
+	}
 	facts.Questions = slices.DeleteFunc(slices.Clone(facts.Questions), func(q Question) bool { return q.Key == key })
 	return r.revise(facts)
+}
+
+// keepMarker makes the inferred column that records delivery a fact. A column that a condition reads
+// is otherwise not given a role that the relay writes.
+func (r *Report) keepMarker(facts *Facts) {
+	t, known := &r.Table, &facts.Table
+	switch {
+	case r.asksForMarker():
+	case t.Status != nil && mentions(known.Where, t.Status.Column):
+		known.Status = cmp.Or(known.Status, &rowstore.Status{})
+		known.Status.Column = t.Status.Column
+	case t.Status == nil && t.PublishedAt != "" && mentions(known.Where, t.PublishedAt):
+		known.PublishedAt = t.PublishedAt
+	}
 }
 
 // ConsiderClientZone adjusts an inferred mapping to the time zone that a JDBC URL names, if any.
@@ -58,6 +83,16 @@ func (r *Report) ConsiderClientZone(zone string) error {
 	}
 	facts := r.facts.clone()
 	facts.clientZone = zone
+	return r.revise(facts)
+}
+
+// ConsiderDestination asks for the topic if a broker URL leaves it to the rows, and no column holds it.
+func (r *Report) ConsiderDestination(url string) error {
+	if r.Configured() || r.Tasks || !strings.Contains(r.Target.withTopic().Complete(url), "{header.topic}") || r.Target.Topic != "" {
+		return nil
+	}
+	facts := r.facts.clone()
+	facts.needsTopic = true
 	return r.revise(facts)
 }
 

@@ -22,6 +22,14 @@ func (t Target) Template() string {
 	return exchange + name
 }
 
+// withTopic returns the target that results if a topic is mapped for want of any other column.
+func (t Target) withTopic() Target {
+	if t.Template() == "" {
+		t.Topic = "topic"
+	}
+	return t
+}
+
 // Complete appends the template to a broker URL that names no target.
 func (t Target) Complete(url string) string {
 	scheme, rest, ok := strings.Cut(url, "://")

@@ -61,8 +61,8 @@ func questionDetails(q Question) []string {
 	details := slices.Clone(q.Evidence)
 	for _, c := range q.Choices {
 		text := "- " + c.Answer
-		if c.Label != "" {
-			text += "  (" + c.Label + ")"
+		if label := strings.Trim(c.Label+"; "+c.inFile, "; "); label != "" {
+			text += "  (" + label + ")"
 		}
 		if c.Answer == q.Default {
 			text += "  [likely]"

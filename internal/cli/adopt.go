@@ -22,7 +22,7 @@ type adoptCmd struct {
 	selection
 	Table   string `placeholder:"TABLE" help:"The existing outbox table. Use SCHEMA.TABLE for a table in another schema. Required, except with --verify."`
 	Check   bool   `help:"Print only the findings, and exit with status 1 if there are any. Checks the table's mapping in FILE if there is one."`
-	To      string `placeholder:"URL" help:"Print a complete configuration for this destination, such as kafka://host:9092/topic. Omit the topic if the table has a topic column. For tasks, the application's HTTP endpoint."`
+	To      string `placeholder:"URL" help:"Print a complete configuration for this destination, such as kafka://host:9092/topic. Omit the topic if it depends on the row. For tasks, the application's HTTP endpoint."`
 	Preview bool   `help:"Count the rows that would be sent, left alone or not recognized, and show the first messages. Uses the table's mapping in FILE if there is one."`
 	Limit   int    `default:"5" placeholder:"N" help:"Number of messages that --preview shows, up to 100. Default: 5."`
 	Query   string `placeholder:"SQL" help:"The statement with which your publisher selects pending rows, or @FILE, or - for standard input. The pending condition and the order are derived from it, and the rows that both select are compared. The statement is not run."`
@@ -32,14 +32,15 @@ type adoptCmd struct {
 
 // adoptView is the report as JSON.
 type adoptView struct {
-	Library   string            `json:"library,omitempty"`
-	Mapping   []mappingView     `json:"mapping,omitempty"`
-	Config    string            `json:"config,omitempty"`
-	Notes     []string          `json:"notes,omitempty"`
-	Rows      int64             `json:"rows_seen,omitempty"`
-	Findings  []adopt.Finding   `json:"findings"`
-	Questions []adopt.Question  `json:"questions,omitempty"`
-	Columns   []adopt.ColumnUse `json:"columns,omitempty"`
+	Library   string             `json:"library,omitempty"`
+	Mapping   []mappingView      `json:"mapping,omitempty"`
+	Config    string             `json:"config,omitempty"`
+	Notes     []string           `json:"notes,omitempty"`
+	Assumed   []adopt.Assumption `json:"assumptions,omitempty"`
+	Rows      int64              `json:"rows_seen,omitempty"`
+	Findings  []adopt.Finding    `json:"findings"`
+	Questions []adopt.Question   `json:"questions,omitempty"`
+	Columns   []adopt.ColumnUse  `json:"columns,omitempty"`
 	publisherView
 }
 
@@ -93,6 +94,9 @@ func (c *adoptCmd) Run(a *app) error {
 			return drivers.Explain(err)
 		}
 	}
+	if err := r.ConsiderDestination(c.To); err != nil {
+		return drivers.Explain(err)
+	}
 	if d != nil {
 		d.complete(r, func(t rowstore.Table) error { return rowstore.Check(a.ctx, db, dialect, t) })
 	}
@@ -143,7 +147,7 @@ func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section con
 		var text strings.Builder
 		c.writeAdopted(&text, src, r, section)
 		view.Notes, view.Config = r.Notes, text.String()
-		view.Questions, view.Columns = r.Questions(), r.Columns
+		view.Questions, view.Columns, view.Assumed = r.Questions(), r.Columns, r.Assumptions
 		for _, x := range r.Lines {
 			view.Mapping = append(view.Mapping, mappingView{x.Key, x.Value, x.Why})
 		}

@@ -10,7 +10,10 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 )
 
-const adoptedSource = "adopted"
+const (
+	adoptedSource  = "adopted"
+	assumedHeading = "Assumed, because the table cannot show it. Change the key in parentheses if your publisher differs, and test with adopt --verify:"
+)
 
 // section returns what follows the source: a worker for tasks, or the destination of --to.
 func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) {
@@ -56,6 +59,12 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "# "+adopt.Comment(note))
+	}
+	if len(r.Assumptions) > 0 {
+		fmt.Fprintln(w, "# "+assumedHeading)
+	}
+	for _, x := range r.Assumptions {
+		fmt.Fprintf(w, "#   %s (%s)\n", adopt.Comment(x.Text), x.Key)
 	}
 }
 

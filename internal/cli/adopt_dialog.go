@@ -73,14 +73,17 @@ func (d *dialog) bindPlaceholders(q *pollquery.Query) {
 	}
 }
 
-// complete asks each open question once. An answer can add and remove questions. check compares a
-// mapping with its table.
+// complete asks each open question once, and then offers the assumptions. An answer can add and
+// remove questions. check compares a mapping with its table.
 func (d *dialog) complete(r *adopt.Report, check func(rowstore.Table) error) {
 	var asked []string
 	for !d.ended {
 		open := slices.DeleteFunc(r.Questions(), func(q adopt.Question) bool { return slices.Contains(asked, q.Key) })
 		if len(open) == 0 {
-			break
+			if !d.changeAssumption(r, check) {
+				break
+			}
+			continue
 		}
 		if len(asked) == 0 {
 			d.printf("Answer with the number of a choice, or with a value as in a configuration file. To answer later in the file, type %s.", skipAnswer)
@@ -95,6 +98,33 @@ func (d *dialog) complete(r *adopt.Report, check func(rowstore.Table) error) {
 	if len(keys) > 0 {
 		d.printf("Still required in the output: %s.", strings.Join(keys, ", "))
 	}
+}
+
+// changeAssumption lists the assumptions, and reports whether the user chose one to change.
+func (d *dialog) changeAssumption(r *adopt.Report, check func(rowstore.Table) error) bool {
+	if len(r.Assumptions) == 0 {
+		return false
+	}
+	fmt.Fprintln(d.out)
+	d.printf("%s", assumedHeading)
+	for i, x := range r.Assumptions {
+		d.printf("  %d) %s (%s)", i+1, x.Text, x.Key)
+	}
+	chosen := -1
+	d.prompt("Number to change, or Enter to accept all", func(typed string) error {
+		chosen = slices.IndexFunc(r.Assumptions, func(x adopt.Assumption) bool { return x.Key == typed })
+		if n, err := strconv.Atoi(typed); err == nil && n >= 1 && n <= len(r.Assumptions) {
+			chosen = n - 1
+		}
+		if chosen < 0 && typed != "" {
+			return fmt.Errorf("enter a number from 1 to %d", len(r.Assumptions))
+		}
+		return nil
+	})
+	if chosen >= 0 {
+		d.ask(r, r.Assumptions[chosen].Question(), check)
+	}
+	return chosen >= 0
 }
 
 func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Table) error) {

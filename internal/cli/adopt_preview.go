@@ -31,6 +31,8 @@ type adoptPreview struct {
 	Messages []previewMessage `json:"messages"`
 	Notes    []string         `json:"notes,omitempty"`
 	Findings []adopt.Finding  `json:"findings"`
+
+	claimsExpire bool
 }
 
 type previewMessage struct {
@@ -62,7 +64,7 @@ func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Repor
 	view := adoptPreview{
 		Send: p.Due + p.Later, Due: p.Due, Later: p.Later, Claimed: p.Claimed, Unrecognized: p.Unrecognized,
 		LeftAlone: p.Delivered + p.Failed + p.Excluded + p.Expired, Delivered: p.Delivered, Failed: p.Failed, Excluded: p.Excluded, Expired: p.Expired,
-		Messages: []previewMessage{}, Findings: append([]adopt.Finding{}, r.Finding...),
+		Messages: []previewMessage{}, Findings: append([]adopt.Finding{}, r.Finding...), claimsExpire: r.Table.ClaimedAt != "",
 	}
 	for _, row := range p.First {
 		view.Messages = append(view.Messages, viewPreviewRow(row, d))
@@ -137,8 +139,11 @@ func (v adoptPreview) write(w io.Writer) {
 		{"left alone", fmt.Sprintf("%d (%d delivered, %d failed, %d excluded%s)", v.LeftAlone, v.Delivered, v.Failed, v.Excluded, expired)},
 		{"unrecognized", fmt.Sprint(v.Unrecognized)},
 	}
-	if v.Claimed > 0 {
-		counts = append(counts, []string{"claimed", fmt.Sprintf("%d (sent only if claimed_at is older than stuck_after)", v.Claimed)})
+	if fate := "sent only if claimed_at is older than stuck_after"; v.Claimed > 0 {
+		if !v.claimsExpire {
+			fate = "not sent, because the mapping has no claimed_at"
+		}
+		counts = append(counts, []string{"claimed", fmt.Sprintf("%d (%s)", v.Claimed, fate)})
 	}
 	table(w, counts...)
 	if len(v.Messages) > 0 {

@@ -87,6 +87,8 @@ func (q *Query) Compare(ctx context.Context, pool *sql.DB, r *adopt.Report) *Com
 	case c.OnlyCondition.Count+c.OnlyMapping.Count > 0:
 	case c.Both.Count == 0:
 		r.Notes = append(r.Notes, "Neither the query nor the mapping selects a row now, so their agreement on pending rows is untested.")
+	case slices.ContainsFunc(r.Finding, func(f adopt.Finding) bool { return f.Name == adopt.HeldBack }):
+		r.Notes = append(r.Notes, "The query and the mapping agree on which rows are due, but the relay would not send all of them now; see "+adopt.HeldBack+".")
 	default:
 		r.Notes = append(r.Notes, "The query and the mapping select the same rows now: "+describe(c.Both)+".")
 	}

@@ -6,6 +6,8 @@
 -- type: Placed
 -- key: 00000000-0000-0000-0000-000000000015
 -- asks: status.pending where on_delivery key
+-- answer: status.pending: STARTED
+-- answer: key: saga_id
 create type progress as enum ('STARTED', 'COMPLETED', 'FAILED');
 create type saga as enum ('STARTED', 'SUCCEEDED', 'COMPENSATING');
 create type purchase as enum ('PENDING', 'PAID');

@@ -1,0 +1,89 @@
+package adopt
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// limitChoices are the conditions with which a publisher may give up on failed rows.
+type limitChoices struct {
+	column     rowstore.Column
+	evidence   string
+	conditions []string
+	best       string // as in stateConditions
+}
+
+// attemptsLimit returns no conditions if the rows show that the status alone ends the retries.
+func (f *filterQuestions) attemptsLimit(overtaken sample.Rows) limitChoices {
+	t, counter := f.mapping, f.mapping.Attempts
+	if counter == "" && len(f.evidence.counters) > 0 {
+		counter = f.evidence.counters[0]
+	}
+	if counter == "" {
+		if n := overtaken.CountSet(t.Error); n > 0 {
+			return limitChoices{f.table.Column(t.Error), t.Error + " is set in " + countRows(int64(n)) + " that newer rows have overtaken",
+				[]string{f.db.Identifier(t.Error) + " IS NULL"}, undecided}
+		}
+		return limitChoices{}
+	}
+	attempts := f.db.Identifier(counter)
+	if f.table.HasNull(counter) {
+		attempts = "coalesce(" + attempts + ", 0)"
+	}
+	waiting, final := f.profile.pending, sample.Rows(nil)
+	if s := t.Status; s != nil {
+		if final = f.table.RowsWith(s.Column, s.Failed); f.draft.mayRetry {
+			waiting, final = slices.Concat(waiting, final), nil
+		}
+	}
+	limit := f.evidence.attemptLimit()
+	if limit == "" {
+		return f.limitInCode(f.table.Column(counter), attempts, waiting, final)
+	}
+	spent := waiting.Where(func(r sample.Row) bool { return r.Has(limit) && r.Integer(counter) >= r.Integer(limit) })
+	x := limitChoices{column: f.table.Column(limit), conditions: []string{attempts + " < " + f.db.Identifier(limit)},
+		evidence: fmt.Sprintf("%s has reached %s in %d of %d undelivered rows", counter, limit, len(spent), len(waiting))}
+	if len(spent) > 0 || len(final) == 0 {
+		x.best = x.conditions[0]
+	}
+	return x
+}
+
+// limitInCode offers the limits that a publisher may have although no column holds one. waiting are
+// the rows that may be sent, and final those that have a status for permanent failures.
+func (f *filterQuestions) limitInCode(c rowstore.Column, attempts string, waiting, final sample.Rows) limitChoices {
+	most, e, s := highest(waiting, c.Name), f.evidence, f.mapping.Status
+	stopped := f.profile.overtaken().Where(func(r sample.Row) bool { return !e.retryScheduled(sample.Rows{r}) })
+	if s == nil || s.Failed == "" { // the counter is the only way to give up
+		stopped = waiting
+	}
+	reached := most >= usualAttempts && highest(stopped, c.Name) == most
+	endedByStatus := most < highest(final, c.Name)
+	possible := f.draft.mayRetry || slices.ContainsFunc(f.mapping.AlsoPending, isFailure) && len(final) == 0 || e.needsConfirmation() && !endedByStatus
+	if !reached && (!possible || f.draft.report.Tasks || !f.draft.report.HasMessages()) {
+		return limitChoices{}
+	}
+	x := limitChoices{column: c, best: undecided,
+		evidence: fmt.Sprintf("%s is at most %d in the rows that may be sent%s; if your publisher has a limit, also set it as the destination's retry.max_attempts", c.Name, most, f.table.Scope())}
+	for _, limit := range []int64{most, usualAttempts, 5} {
+		if condition := fmt.Sprintf("%s < %d", attempts, limit); limit > 1 && limit >= most && !slices.Contains(x.conditions, condition) {
+			x.conditions = append(x.conditions, condition)
+		}
+	}
+	if reached {
+		x.best = x.conditions[0]
+	}
+	return x
+}
+
+// highest returns the maximum of an integer column, or 0 without rows.
+func highest(rows sample.Rows, column string) int64 {
+	if len(rows) == 0 {
+		return 0
+	}
+	_, high := rows.Bounds(column)
+	return high
+}

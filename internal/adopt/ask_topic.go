@@ -1,0 +1,77 @@
+package adopt
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+var targetName = regexp.MustCompile(`(?i)topic|queue|dest|target|rout|channel|subject|stream|exchange`)
+
+// topicSources returns the columns and payload members that may name a target, and the likely one.
+func (m *messageQuestions) topicSources() (columns []rowstore.Column, members []member, likely string) {
+	columns = m.candidates("topic", func(c rowstore.Column) bool {
+		return isText(c) && !sample.IsJSON(c) && targetName.MatchString(c.Name) && !nameHas(c.Name, "id", "type", "version")
+	})
+	members = matchMembers(m.payloadMembers(), func(x member) bool { return x.isScalar() && x.depth == 1 && topicRole.names(x.name) })
+	if named := filter(columns, func(c rowstore.Column) bool {
+		return m.table.AllMatch(c, topicValue) || nameHas(c.Name, "topic", "queue", "destination")
+	}); len(named) > 0 {
+		likely = yamlValue(named[0].Name)
+	}
+	return columns, members, likely
+}
+
+func (m *messageQuestions) askForTopic() {
+	if m.draft.report.Target.Template() != "" || m.draft.report.Tasks {
+		return
+	}
+	columns, members, likely := m.topicSources()
+	if likely == "" {
+		likely = None
+	}
+	if len(columns)+len(members) > 0 {
+		m.choose(Question{Key: "topic", Text: `Does each row name its topic or queue? If so, also use to: "{header.topic}" in the destination.`, Default: likely},
+			columns, members, "the destination names the target")
+	}
+}
+
+// askForRequiredTopic asks for the topic that the destination refers to. Publishers that have no
+// column for it usually choose it by the event type.
+func (m *messageQuestions) askForRequiredTopic() {
+	t, r := m.mapping, m.draft.report
+	inHeaders := slices.ContainsFunc(m.table.Documents(m.table.Column(t.Headers)), func(d sample.Document) bool { return d.Text("topic") != "" })
+	if !m.draft.facts.needsTopic || r.Target.Topic != "" {
+		return
+	}
+	if r.Target.Topic = "topic"; inHeaders {
+		return
+	}
+	columns, members, likely := m.topicSources()
+	q := Question{Key: "topic", Text: "To which topic does your publisher send a row? Write one topic for all rows as =NAME.", Default: likely}
+	for _, c := range m.mappedAs(t.Type, t.AggregateType) {
+		q.Evidence = append(q.Evidence, m.profile.describe(c))
+		q.Choices = append(q.Choices, Choice{Answer: yamlValue(c.Name), Label: "its value is the topic"})
+		if template := m.topicByValue(c); template != "" {
+			q.Choices = append(q.Choices, Choice{Answer: yamlValue(template), Label: "a template: replace the topic after each then"})
+		}
+	}
+	m.draft.consider(q.Key, columns...)
+	m.draft.add(m.withChoices(q, columns, members, "")) // also for a library, whose mapping is otherwise complete
+}
+
+// topicByValue returns an expression that has a branch for each observed value of a column, or "".
+func (m *messageQuestions) topicByValue(c rowstore.Column) string {
+	const maxBranches = 20
+	values := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.table.Values(c.Name), c.Words))))
+	if !isText(c) || len(values) == 0 || len(values) > maxBranches || slices.ContainsFunc(values, func(value string) bool { return !isOffered(c, value) }) {
+		return ""
+	}
+	for i, value := range values {
+		values[i] = "when '" + value + "' then '" + value + "'" // isOffered allows no special characters
+	}
+	return rowstore.SQL("case " + m.db.Identifier(c.Name) + " " + strings.Join(values, " ") + " end")
+}

@@ -1,0 +1,63 @@
+package adopt
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// Assumption is a decision that the table can neither confirm nor refute, and that needs no answer.
+type Assumption struct {
+	// Key is the mapping key that changes it.
+	Key string `json:"key"`
+	// Text states what is assumed.
+	Text string `json:"text"`
+	// Value is the key's current value in YAML, or None.
+	Value string `json:"value"`
+}
+
+// Question returns the question with which a user can change the assumption.
+func (a Assumption) Question() Question {
+	return Question{Key: a.Key, Text: "Enter the value of " + a.Key + " as in a configuration file.", Evidence: []string{"assumed: " + a.Text}, Default: a.Value}
+}
+
+// assumptions lists what a publisher decides in code, except for the keys that are known or asked.
+func (in *inference) assumptions() (list []Assumption) {
+	t := in.mapping
+	if in.report.Tasks || !in.report.HasMessages() {
+		return nil
+	}
+	add := func(key, text string) {
+		if text != "" && in.draft.open(key) {
+			list = append(list, Assumption{key, text, cmp.Or(settingOf(key).format(t), None)})
+		}
+	}
+	if key := cmp.Or(t.Key, t.AggregateID); key != "" && !t.Unordered {
+		add("key", "the message key is "+yamlValue(key))
+		add("order", "the events of a key are sent in the order of "+cmp.Or(strings.Join(t.Order, ", "), t.ID))
+	}
+	if t.Payload != "" {
+		add("payload", "the body is "+t.Payload+", unchanged and without an envelope")
+	}
+	add("header_columns", "consumers need no headers other than Outrider's own and those in the mapping")
+	if s := t.Status; s != nil && s.Failed != "" {
+		add("status.pending", "rows in status "+s.Failed+" are not retried")
+	}
+	if len(in.evidence.counters) > 0 {
+		add("where", "every pending row is sent, however high its "+in.evidence.counters[0]+" is")
+	} else {
+		add("where", "every pending row is sent")
+	}
+	if t.CreatedAt != "" {
+		add("min_age", "rows are sent at once, because the application does not send them itself after the commit")
+	}
+	var marks []string
+	if s := t.Status; s != nil && s.Published != "" {
+		marks = append(marks, s.Column+" to "+s.Published)
+	}
+	if marks = slices.DeleteFunc(append(marks, t.PublishedAt), func(mark string) bool { return mark == "" }); len(marks) > 0 &&
+		t.Delivered != "delete" && !in.report.asksForMarker() && !in.report.asks("status.published") {
+		add("on_delivery", "delivery sets "+strings.Join(marks, ", and ")+", and no other column")
+	}
+	return list
+}
