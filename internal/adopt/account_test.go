@@ -91,7 +91,7 @@ func TestQuestionsAboutRows(t *testing.T) {
 		{"second state", base + `processed boolean, saga_status varchar(20)); insert into t values (1,'a','1',true,'COMPLETED'), (2,'b','2',false,'COMPENSATED'), (3,'c','3',false,'FAILED'), (4,'d','4',false,'CREATED')`,
 			map[string]string{"on_delivery": "{saga_status: STARTED}"}, "where on_delivery", "COMPENSATED (1), CREATED (1), FAILED (1)", "4"},
 		{"two markers", base + `processed boolean, status varchar(9)); insert into t values (1,'a','1',true,'DONE'), (2,'b','2',false,'NEW'), (3,'c','3',true,'NEW')`,
-			map[string]string{"status.column": "status", "where": "processed = false"}, "status.column where", "could hold the delivery status", "2"},
+			map[string]string{"status.column": "status", "status.pending": "NEW", "status.published": "DONE", "where": "processed = false"}, "status.column status.pending status.published where", "could hold the delivery status", "2"},
 		{"irrelevant state", base + `processed boolean, order_status varchar(20)); insert into t values (1,'a','1',true,'PAID'), (2,'b','2',false,'PAID'), (3,'c','3',false,'OPEN')`,
 			map[string]string{"where": None}, "where", "OPEN (1), PAID (1)", "2 3"},
 		{"deadline", base + `expires_at timestamp null, sent_at timestamp null); insert into t values (1,'a','1','2020-01-01',null), (2,'b','2','2037-01-01',null)`,
@@ -103,11 +103,15 @@ func TestQuestionsAboutRows(t *testing.T) {
 		{"limit per row", base + `sent_at timestamp null, tries int, max_tries int); insert into t values (1,'a','1',null,3,3), (2,'b','2',null,0,5)`,
 			nil, "where", "tries has reached max_tries in 1 of 2", "2"},
 		{"skipped type", base + `sent_at timestamp null, type varchar(9)); insert into t values (0,'k','0',null,'Local'), ` + sent + `'A'), (2,'k','2','2024-01-01','A'), (3,'k','3','2024-01-01','A'), (4,'k','4','2024-01-01','A'), (5,'k','5','2024-01-01','A'), (6,'k','6',null,'A')`,
-			map[string]string{"where": `"type <> 'Local'"`}, "where", "newer rows were delivered first", "6"},
+			map[string]string{"where": `"type <> 'Local'"`}, "where key header_columns", "newer rows were delivered first", "6"},
 		{"unknown status", base + `status varchar(9)); insert into t values (1,'a','1','SENT'), (2,'b','2','NEW'), (3,'c','3','AGAIN')`,
 			map[string]string{"status.pending": "[NEW, AGAIN]"}, "status.pending status.failed", "AGAIN (1)", "2 3"},
 		{"retried failures", base + `status varchar(9), attempts int); insert into t values (1,'a','1','SENT',0), (2,'b','2','FAILED',1), (3,'c','3','NEW',0)`,
-			nil, "status.pending", "[NEW, FAILED]", "3"},
+			map[string]string{"status.pending": "NEW", "where": None}, "status.pending where", "[NEW, FAILED]", "3"},
+		{"claims without a time", base + `status varchar(9)); insert into t values (1,'a','1','SENT'), (2,'b','2','SENDING'), (3,'c','3','NEW')`,
+			nil, "status.pending", "cannot tell when that claim expires", "2 3"},
+		{"two sent values", base + `status varchar(9)); insert into t values (1,'a','1','SUCCESS'), (2,'b','2','PUBLISH'), (3,'c','3','NEW')`,
+			map[string]string{"status.published": "PUBLISH"}, "status.pending status.published", "- SUCCESS\n", "3"},
 		{"deleted after sending", base + `status varchar(9)); insert into t values (1,'a','1','NEW')`,
 			map[string]string{"status.published": None}, "status.published", "NEW (1)", "1"},
 		{"no key", `create table t (id varchar(9) primary key, user_id int, payload text, created_at timestamp null, sent_at timestamp null); insert into t values ('c',1,'1','2024-01-01',null), ('a',2,'2','2024-01-02',null), ('b',3,'3','2024-01-03',null)`,
@@ -168,7 +172,7 @@ func TestValuesOutweighNames(t *testing.T) {
 			script += "; insert into t values (" + n + ", '0af76519-16cd-43dd-8448-eb211c80319" + n + "', 'event', 'Step" + n + `', '{}', '{"a":"b"}', '` + trace + "', null)"
 		}
 		r := inferScript(t, db, dialect, script)
-		if q := r.Questions(); len(q) != 1 || q[0].Key != "type" || len(q[0].Choices) != 2 || q[0].Default != "message_name" {
+		if q := r.Questions(); len(q) == 0 || q[0].Key != "type" || len(q[0].Choices) != 2 || q[0].Default != "message_name" {
 			t.Fatalf("%s: %+v", kind, q)
 		}
 		answerAll(t, r, nil)
@@ -253,6 +257,33 @@ func TestFactsAndInvalidAnswers(t *testing.T) {
 		Table: rowstore.Table{Where: "saga_status = 'A'", Status: &rowstore.Status{Column: "status", Pending: "OPEN", Published: "GONE"}}})
 	if err != nil || len(r.Questions()) > 0 || r.Table.Status.Pending != "OPEN" || r.Table.Status.Published != "GONE" || !r.Table.Unordered {
 		t.Errorf("%v:\n%s", err, mappingText(r))
+	}
+}
+
+func TestConventionalTableListsAssumptions(t *testing.T) {
+	t.Parallel()
+	db, dialect := open(t, "sqlite")
+	script := "create table t (id integer primary key, event_id text unique, aggregate_type text, aggregate_id text, event_type text, payload text, status text, retry_count int, next_retry_at text, published_at text); " +
+		`insert into t values (9, 'e9', 'order', 'o', 'Paid', '{}', 'PENDING', 0, null, null), (8, 'e8', 'order', 'o', 'Placed', '{}', 'PENDING', 4, datetime('now', '+1 hour'), null)`
+	for _, n := range strings.Split("12345", "") {
+		script += "; insert into t values (" + n + ", 'e" + n + `', 'order', 'o', 'Placed', '{"orderId": 1}', 'PUBLISHED', 0, null, '2024-01-01')`
+	}
+	r := inferScript(t, db, dialect, script)
+	assumesKey := func(a Assumption) bool { return a.Key == "key" && a.Text == "the message key is aggregate_id" }
+	heldBack := func(f Finding) bool { return f.Name == HeldBack && strings.HasPrefix(f.Evidence, "1 row behind") }
+	if len(r.Questions()) > 0 || !slices.ContainsFunc(r.Assumptions, assumesKey) || !slices.ContainsFunc(r.Finding, heldBack) {
+		t.Fatalf("%+v\n%+v\n%+v", r.Questions(), r.Assumptions, r.Finding)
+	}
+	if err := r.Answer("key", None); err != nil || slices.ContainsFunc(r.Assumptions, assumesKey) || slices.ContainsFunc(r.Finding, heldBack) {
+		t.Errorf("%v\n%+v\n%+v", err, r.Assumptions, r.Finding)
+	}
+	execScript(t, db, "alter table t add created_at text default '2024-01-01';\nupdate t set status = 'PROCESSING' where id = 9")
+	r.Table.Status.Publishing, r.Table.CreatedAt = "PROCESSING", "created_at"
+	stuck := func(f Finding) bool {
+		return f.Name == "stuck" && strings.Contains(f.Fix, `set "status" = 'PENDING' where "status" = 'PROCESSING'`)
+	}
+	if judged, err := Judge(t.Context(), db, dialect, r.Table); err != nil || !slices.Contains(names(judged.Finding), "no-claim-time") || !slices.ContainsFunc(judged.Finding, stuck) {
+		t.Errorf("a claim without a time is not reported: %+v, %v", judged, err)
 	}
 }
 

@@ -84,7 +84,7 @@ func (f *filterQuestions) resets() (writes []deliveryWrite) {
 		c := f.table.Column(name)
 		datesDelivery := name == t.ClaimedAt && t.PublishedAt == "" // retention reads it
 		if c.Null && p.delivered.CountPresent(name) == 0 && !datesDelivery {
-			writes = append(writes, deliveryWrite{c, "NULL", retried || name == t.ClaimedBy || name == t.ClaimedAt || p.fresh.CountPresent(name) > 0})
+			writes = append(writes, deliveryWrite{c, "NULL", retried || name == t.ClaimedBy || name == t.ClaimedAt || len(p.fresh) > 0 && p.fresh.CountPresent(name) == len(p.fresh)})
 		}
 	}
 	return writes

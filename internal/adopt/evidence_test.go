@@ -64,7 +64,7 @@ func TestWrittenColumnsNeedEvidence(t *testing.T) {
 			{"lock with default", statusColumns + "lock_version int default 0", "", "version=lock_version"},
 			{"owner", statusColumns + "owner text", "('a','k','','NEW','ann')", "-claimed_by -publishing"},
 			{"owner without evidence", statusColumns + "owner text", "", "-claimed_by -publishing"},
-			{"owner of a claim", statusColumns + "owner text", "('a','k','','NEW',null), ('b','k','','SENDING','host')", "claimed_by=owner"},
+			{"owner of a claim", statusColumns + "owner text, locked_at timestamp null", "('a','k','','NEW',null,null), ('b','k','','SENDING','host','2024-01-01')", "claimed_by=owner"},
 			{"start time", statusColumns + "started_at timestamp null", "('a','k','','NEW','2020-01-01'), ('b','k','','SENDING','2020-01-01')", "-claimed_at -except"},
 			{"retry budget", statusColumns + "retries int default 3", "", "-attempts"},
 			{"two counters", statusColumns + "last_error text, attempt_no int, delivery_attempts int", "('a','k','','NEW',null,2,0)", "attempts=delivery_attempts"},

@@ -61,6 +61,30 @@ func (r *Report) Answer(key, answer string) error {
 	return r.revise(facts)
 }
 
+// AnswerProvisionally gives the likely answer, or none, to the questions that only refine a usable
+// mapping. It returns the resulting lines.
+func (r *Report) AnswerProvisionally() (lines []string, err error) {
+	for len(r.questions) > 0 {
+		q, answer := r.questions[0], r.questions[0].Default
+		switch q.Key {
+		case "key", "header_columns", "on_delivery", "where":
+			answer = cmp.Or(answer, None)
+		case "payload", "status.pending":
+			answer = cmp.Or(answer, settingOf(q.Key).format(&r.Table))
+		default:
+			answer = ""
+		}
+		if answer == "" {
+			break
+		}
+		if err := r.Answer(q.Key, answer); err != nil {
+			return nil, err
+		}
+		lines = append(lines, q.Key+": "+answer)
+	}
+	return lines, nil
+}
+
 // keepMarker makes the inferred column that records delivery a fact. A column that a condition reads
 // is otherwise not given a role that the relay writes.
 func (r *Report) keepMarker(facts *Facts) {

@@ -32,8 +32,6 @@ func TestSigns(t *testing.T) {
 		{"one of what was sent", "sqlite", `create table t (id integer primary key, payload text, sent_at text); create index i on t (sent_at) where sent_at is not null`, "no-index", "sent_at is not null", ""},
 		{"a state that is NULL", "sqlite", claims + `insert into t values (1, '', 'PENDING', null), (2, '', null, null)`, "unknown-state", "1 NULL", ""},
 		{"a truth as a number", "mysql", `create table t (id int primary key, payload text, sent boolean, sent_at timestamp null); insert into t values (1, '', false, null), (2, '', true, null)`, "unknown-state", "", ""},
-		{"stuck, and nobody wrote since when", "postgres", claims + `insert into t values (1, '', 'PROCESSING', now() - interval '5 days'), (2, '', 'PROCESSING', now()), (3, '', 'PENDING', now() - interval '5 days')`,
-			"stuck", "1 row in status PROCESSING", `set "status" = 'PENDING' where "status" = 'PROCESSING'`},
 		{"stuck since nobody knows when", "postgres", held + `insert into t values (1, '', 'PUBLISHING', null, now() - interval '11 minutes'), (2, '', 'PUBLISHING', null, now()), (3, '', 'PUBLISHING', now(), now() - interval '11 minutes'), (4, '', 'PENDING', null, now() - interval '11 minutes')`,
 			"stuck", "1 row in status PUBLISHING with no locked_at", `where "status" = 'PUBLISHING' and "locked_at" is null`},
 		{"stuck since nobody knows when", "mysql", held + `insert into t values (1, '', 'PUBLISHING', null, now() - interval 11 minute), (2, '', 'PUBLISHING', null, now()), (3, '', 'PUBLISHING', now(), now() - interval 11 minute), (4, '', 'PENDING', null, now() - interval 11 minute)`,

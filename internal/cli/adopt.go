@@ -100,6 +100,12 @@ func (c *adoptCmd) Run(a *app) error {
 	if d != nil {
 		d.complete(r, func(t rowstore.Table) error { return rowstore.Check(a.ctx, db, dialect, t) })
 	}
+	var provisional []string
+	if c.Preview {
+		if provisional, err = r.AnswerProvisionally(); err != nil {
+			return drivers.Explain(err)
+		}
+	}
 	publisher, err := c.examinePublisher(a, db, dialect, q, r)
 	if err != nil {
 		return drivers.Explain(err)
@@ -109,7 +115,7 @@ func (c *adoptCmd) Run(a *app) error {
 		return err
 	}
 	if c.Preview {
-		return c.preview(a, db, src, r, section)
+		return c.preview(a, db, src, r, section, provisional)
 	}
 	return c.print(a, src, r, section, publisher)
 }

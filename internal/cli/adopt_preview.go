@@ -48,7 +48,7 @@ type previewMessage struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Report, section config.Section) error {
+func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Report, section config.Section, provisional []string) error {
 	if questions := r.Questions(); len(questions) > 0 {
 		return outrider.WithHint(fmt.Errorf("cannot preview an incomplete mapping: %s is required: %s", questions[0].Key, line(questions[0].Text+" "+strings.Join(questions[0].Evidence, "; "), 500)),
 			"run adopt without --preview, complete the file, and preview it with -c FILE")
@@ -68,6 +68,9 @@ func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Repor
 	}
 	for _, row := range p.First {
 		view.Messages = append(view.Messages, viewPreviewRow(row, d))
+	}
+	if len(provisional) > 0 {
+		view.Notes = append(view.Notes, "The preview assumes these answers: "+adopt.Comment(strings.Join(provisional, "; "))+".")
 	}
 	if src.Table = &r.Table; src.UsesFrom() && d.From == "now" {
 		view.Notes = append(view.Notes, "The counts assume from: earliest. With from: now, rows that exist at the first start are not sent.")

@@ -14,6 +14,11 @@ const shopOutbox = `create table shop_outbox (id int primary key, aggregate_id t
 	insert into shop_outbox values (1, 'o1', 'sales', '1', 'SENT', null), (2, 'o1', 'sales', '2', 'NEW', null), (3, 'o2', null, '3', 'NEW', null),
 		(4, 'o3', 'sales', '4', 'NEW', '2037-01-01'), (5, 'o4', 'sales', '5', 'CANCELLED', null), (6, 'o5', 'sales', '6', 'FAILED', null)`
 
+// answerShop answers the questions about shopOutbox.
+func answerShop(config string) string {
+	return answerLikely(strings.NewReplacer(" pending: ", " pending: NEW ", " on_delivery: ", " on_delivery: (none) ").Replace(config))
+}
+
 func TestAdoptPreview(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"postgres", "mysql", "sqlite"} {
@@ -21,7 +26,7 @@ func TestAdoptPreview(t *testing.T) {
 			t.Parallel()
 			a := newAdoption(t, kind, "shop_outbox", shopOutbox)
 			setenv(t, "OUTRIDER_DSN", a.dsn)
-			file := writeConfig(t, mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", "kafka://127.0.0.1:9092"))
+			file := writeConfig(t, answerShop(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", "kafka://127.0.0.1:9092")))
 			for _, source := range []string{"--db=" + a.dsn, "--config=" + file} {
 				var p adoptPreview
 				if err := json.Unmarshal([]byte(mustRun(t, "adopt", source, "--table", a.table, "--preview", "--output=json")), &p); err != nil {
@@ -52,7 +57,7 @@ func TestAdoptRefusals(t *testing.T) {
 	a := newAdoption(t, "sqlite", "t", `create table t (id integer primary key, payload text, shipped boolean)`)
 	for flags, want := range map[string]string{
 		"--preview": "shipped may record delivery", "--check --preview": "cannot be used", "--limit=101": "between",
-		"--to=nats://u:hunter2@127.0.0.1": "needs a host and a target", "--tasks --to=amqp://u:hunter2@127.0.0.1/a/b": "HTTP endpoint",
+		"--to=amqp://u:hunter2@127.0.0.1": "needs a host and a target", "--tasks --to=amqp://u:hunter2@127.0.0.1/a/b": "HTTP endpoint",
 	} {
 		var out strings.Builder
 		code := Run(t.Context(), append([]string{"adopt", "--db", a.dsn, "--table", "t"}, strings.Fields(flags)...), strings.NewReader(""), io.Discard, &out)
@@ -70,7 +75,7 @@ func TestAdoptToKeepsSecretsOut(t *testing.T) {
 		t.Error(text)
 	}
 	setenv(t, "OUTRIDER_BROKER_PASSWORD", "hunter2")
-	mustRun(t, "config", "validate", "-c", writeConfig(t, text))
+	mustRun(t, "config", "validate", "-c", writeConfig(t, answerShop(text)))
 }
 
 func TestAdoptToDeliversUnknownAndFutureTimes(t *testing.T) {

@@ -88,7 +88,7 @@ func TestAdoptQuery(t *testing.T) {
 			if err := os.WriteFile(path, []byte(`select * from visit_outbox where status = 'NEW' and id <> 3`), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			file := writeConfig(t, "listen: \"off\"\n"+view.Config)
+			file := writeConfig(t, "listen: \"off\"\n"+answerLikely(view.Config))
 			view, message = adoptJSON(t, "", "-c", file, "--table", a.table, "--check", "--query", "@"+path)
 			if evidenceOf(view, "query-unsent") != "3 rows, such as ID 6" || evidenceOf(view, "query-extra") != "2 rows, such as ID 3" {
 				t.Errorf("%+v %s", view, message)

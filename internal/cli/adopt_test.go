@@ -39,7 +39,7 @@ func TestAdopt(t *testing.T) {
 	}
 
 	source := mustRun(t, "adopt", "--db", "sqlite:"+path, "--table", "shop_events")
-	file := writeConfig(t, "listen: \"off\"\n"+source+"destinations: [{name: out, log: {}, from: earliest}]\n")
+	file := writeConfig(t, "listen: \"off\"\n"+answerLikely(strings.Replace(source, " where: ", " where: (none) ", 1))+"destinations: [{name: out, log: {}, from: earliest}]\n")
 	mustRun(t, "config", "validate", "-c", file)
 	mustRun(t, "migrate", "up", "-c", file)
 	if got := mustRun(t, "migrate", "status", "-c", file); !strings.Contains(got, "(latest)") {

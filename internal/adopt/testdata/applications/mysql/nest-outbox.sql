@@ -1,11 +1,11 @@
 -- source: https://github.com/alekseishmidko/nest-outbox
 -- publisher: Claims pending and failed rows that are due. Only dead_letter is final.
 -- table: outbox_events
+-- asks: status.pending where payload on_delivery key header_columns
 -- sends: 13 14 15
 -- marks: status=processed
 -- type: Placed
 -- key: 7
--- asks: header_columns
 create table outbox_events (id bigint unsigned auto_increment primary key, event_type varchar(128) not null, aggregate_type
     varchar(64) not null, aggregate_id bigint unsigned not null, payload json not null, status enum('pending', 'processing',
     'processed', 'failed', 'dead_letter') not null default 'pending', attempts int unsigned not null default 0, next_retry_at

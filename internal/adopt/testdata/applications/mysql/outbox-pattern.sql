@@ -1,6 +1,7 @@
 -- source: https://github.com/dochiri0916/outbox-pattern
 -- publisher: Handles PENDING rows. FAILED is final.
 -- table: outbox_event
+-- asks: status.pending payload key header_columns
 -- sends: 14 15
 -- marks: status=COMPLETED
 -- type: Placed

@@ -1,11 +1,11 @@
 -- source: https://github.com/alicanli1995/clean-hexagonal-architecture-kafka-saga-outbox
 -- publisher: Sends rows whose outbox status is STARTED, keyed by saga.
 -- table: payment_outbox
+-- asks: status.pending where payload on_delivery key header_columns
 -- sends: 14 15
 -- marks: outbox_status=COMPLETED
 -- type: Placed
 -- key: 00000000-0000-0000-0000-000000000015
--- asks: status.pending where on_delivery key
 -- answer: status.pending: STARTED
 -- answer: key: saga_id
 create type progress as enum ('STARTED', 'COMPLETED', 'FAILED');

@@ -1,8 +1,8 @@
 -- source: https://github.com/aabelikoff/e-commerce-order-platform
 -- publisher: Sends pending and failed rows with fewer than three attempts. The event type decides the topic and the key.
 -- table: outbox_events
+-- asks: status.pending where payload topic on_delivery key header_columns
 -- to: kafka://localhost:9092
--- asks: x
 -- answer: status.pending: [pending, failed]
 -- answer: where: attempts < 3
 -- answer: topic: {sql: "case event_type when 'order.placed' then 'orders.events' else 'orders.process' end"}

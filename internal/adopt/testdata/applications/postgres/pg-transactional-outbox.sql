@@ -1,11 +1,11 @@
 -- source: https://github.com/Zehelein/pg-transactional-outbox
 -- publisher: Handles rows that are neither processed nor abandoned, in order within each segment.
 -- table: outbox
+-- asks: payload key
 -- sends: 14 15
 -- marks: processed_at
 -- type: Placed
 -- key: s1
--- asks: key
 -- answer: key: segment
 create table outbox (id uuid primary key, aggregate_type text not null, aggregate_id text not null, message_type text not null,
     segment text, concurrency text not null default 'sequential' check (concurrency in ('sequential', 'parallel')), payload jsonb not

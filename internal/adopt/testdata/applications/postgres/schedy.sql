@@ -1,12 +1,12 @@
 -- source: https://github.com/yyykkk32093/schedy
 -- publisher: Dispatches due PENDING rows by routing key. FAILED is final.
 -- table: outbox_events
+-- asks: status.pending payload type key header_columns
 -- sends: 14 15
 -- marks: status=PUBLISHED
 -- type: Placed
 -- key: 7
 -- topic: audit.log
--- asks: type header_columns
 create table outbox_events (id text primary key, idempotency_key text not null unique, aggregate_id text not null, event_name text
     not null, event_type text not null, routing_key text not null, payload jsonb not null, occurred_at timestamp(3) not null,
     published_at timestamp(3), status text not null default 'PENDING', retry_count int not null default 0, next_retry_at

@@ -1,11 +1,11 @@
 -- source: https://github.com/k1networth/servicedesk-lite
 -- publisher: Claims pending rows that are due, keyed by aggregate. It wraps the payload in an envelope, which is not modeled here.
 -- table: outbox
+-- asks: status.pending payload on_delivery key header_columns
 -- sends: 14 15
 -- marks: status=sent
 -- type: Placed
 -- key: 7
--- asks: on_delivery
 create table outbox (id bigserial primary key, aggregate text not null, aggregate_id text not null, event_type text not null, payload
     jsonb not null, status text not null default 'pending', created_at timestamptz not null default now(), sent_at timestamptz,
     processing_started_at timestamptz, attempts int not null default 0, next_retry_at timestamptz not null default now(), last_error

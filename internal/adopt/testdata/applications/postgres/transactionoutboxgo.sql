@@ -1,10 +1,10 @@
 -- source: https://github.com/alonso-machado/TransactionOutboxGo
 -- publisher: Sends NEW and RETRYING rows that are due.
 -- table: order_outbox
+-- asks: where payload on_delivery topic key header_columns
 -- sends: 13 14 15
 -- marks: status=PUBLISHED
 -- type: Placed
--- asks: topic header_columns
 create table order_outbox (id uuid primary key, idempotency_key text not null unique, aggregate_type text not null default
     'order', http_method text, route text, payload jsonb, headers jsonb, status text default 'NEW', retry_count int default 0,
     last_error text, created_at timestamptz, published_at timestamptz, next_retry_at timestamptz, event_type text not null,
