@@ -38,13 +38,13 @@ func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {
 }
 
 // conventional reports whether the table has the complete layout of the outbox pattern: a typed
-// aggregate, an event type, a unique event ID or a key, and a status with attempts. Its columns leave
-// little for a publisher to decide in code.
+// aggregate, an event type, a unique event ID or a key, a status, attempts and published_at. Its
+// columns leave little for a publisher to decide in code.
 func (e *evidence) conventional() bool {
 	t := e.mapping
 	return aggregateTypeRole.names(t.AggregateType) && aggregateIDRole.names(t.AggregateID) && t.Type != "" &&
 		(e.table.Column(t.EventID).Unique || e.columnFor(keyRole) != "") &&
-		e.columnFor(statusRole) != "" && e.columnFor(sentTimeRole) != "" && len(e.counters) > 0
+		e.columnFor(statusRole) != "" && plain(e.columnFor(sentTimeRole)) == "publishedat" && len(e.counters) > 0
 }
 
 // needsConfirmation reports whether adopt asks about the decisions that publishers make in code,
