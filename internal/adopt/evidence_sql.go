@@ -56,7 +56,7 @@ func (e *evidence) marker() (column, word string) {
 func (e *evidence) age(column string) string {
 	i := slices.IndexFunc(e.table.Columns, func(x rowstore.Column) bool { return x.Name == column })
 	if i < 0 {
-		return "null"
+		return "cast(null as decimal)"
 	}
 	t, zone := e.db.Quote(column), e.mapping.Zone
 	switch c := e.table.Columns[i]; {

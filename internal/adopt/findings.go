@@ -100,6 +100,10 @@ func (rv *review) run() error {
 		}
 		rv.add("not-seen", "this report is incomplete, because the table is locked or too slow to read", evidence, "run adopt again when the database is less busy")
 	}
+	if rv.db.Failed > 0 {
+		rv.add("not-seen", "this report is incomplete, because some queries of the table's rows failed", fmt.Sprintf("failed queries: %d", rv.db.Failed),
+			"check that this user can read every column, and run adopt again")
+	}
 	return nil
 }
 
@@ -152,7 +156,10 @@ func (rv *review) findOrder() {
 		return
 	}
 	evidence := ""
-	if n := rv.db.Number(`select count(*) from (select k, o from ` + rv.table.Subquery(rv.db.Quote(key)+" as k, "+rv.db.Quote(t.Order[0])+" as o") + ` group by k, o having count(*) > 1) x`); n > 0 {
+	if n := rv.db.Number(`select count(*) from (select k, o from ` + rv.table.Subquery(rv.db.Value(key)+" as k, "+rv.db.Quote(t.Order[0])+" as o") + ` group by k, o having count(*) > 1) x`); n > 0 {
+		if _, ok := rowstore.Expression(key); ok {
+			key = "key"
+		}
 		evidence = fmt.Sprintf("duplicate (%s, %s) pairs: %d%s", key, t.Order[0], n, rv.table.Scope())
 	} else if value := rv.table.Default(t.Order[0]); currentTime.MatchString(value) {
 		evidence = t.Order[0] + " is " + value + " by default, which is the same for all rows of a statement"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // DB runs read-only queries with a time limit.
@@ -18,6 +19,7 @@ type DB struct {
 	Pool     *sql.DB
 	Dialect  outrider.Dialect
 	Canceled int // queries that exceeded Timeout
+	Failed   int // other queries of the table's rows that failed
 
 	table  string              // quoted; it is not read again after MaxCanceled queries
 	cached map[string][]string // results of Strings, by query
@@ -42,6 +44,19 @@ func (d *DB) Quote(name string) string {
 	return sqldb.For(d.Dialect).Quote(name)
 }
 
+// Value returns the SQL for a setting of a mapping, which is a column or an expression.
+func (d *DB) Value(setting string) string {
+	text, ok := rowstore.Expression(setting)
+	if !ok {
+		return d.Quote(setting)
+	}
+	fragment, err := sqldb.ParseFragment(d.Dialect, text)
+	if err != nil {
+		return "null" // the check of the mapping reports the error
+	}
+	return sqldb.New(d.Pool, d.Dialect, sqldb.Options{}).Bind(fragment.SQL)
+}
+
 // QuoteTable quotes a table name, including its schema if any.
 func (d *DB) QuoteTable(name string) string {
 	if d.Dialect == outrider.SQLite { // CREATE INDEX takes the schema before the index name instead
@@ -59,7 +74,8 @@ func (d *DB) Literal(s string) string {
 // Query calls f for each row. A query that exceeds Timeout is canceled and counted in Canceled,
 // but returns no error.
 func (d *DB) Query(query string, f func(*sql.Rows) error) error {
-	if d.Canceled >= MaxCanceled && strings.Contains(query, "from "+d.table) {
+	readsRows := d.table != "" && strings.Contains(query, "from "+d.table)
+	if d.Canceled >= MaxCanceled && readsRows {
 		return nil
 	}
 	if d.Dialect == outrider.MySQL { // the server continues a query after the client cancels it. MariaDB reads the first comment, MySQL the second
@@ -71,13 +87,25 @@ func (d *DB) Query(query string, f func(*sql.Rows) error) error {
 		d.Canceled++
 		return nil
 	}
+	if err != nil && readsRows {
+		d.Failed++
+	}
 	return err
 }
 
+// read repeats a query once if it fails before its first row, as concurrent DDL can cause.
 func (d *DB) read(ctx context.Context, query string, f func(*sql.Rows) error) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout+time.Second)
 	defer cancel()
-	return sqldb.Query(ctx, d.Pool, f, query)
+	started := false
+	scan := func(rows *sql.Rows) error {
+		started = true
+		return f(rows)
+	}
+	if err := sqldb.Query(ctx, d.Pool, scan, query); err == nil || started || ctx.Err() != nil {
+		return err
+	}
+	return sqldb.Query(ctx, d.Pool, scan, query)
 }
 
 // Strings returns the first column of a query's rows. It runs each query only once.
