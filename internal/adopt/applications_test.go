@@ -80,6 +80,7 @@ func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file s
 	if err := r.ConsiderDestination(want["to"]); err != nil {
 		t.Fatal(err)
 	}
+	checkChoices(t, db, dialect, *r, answers)
 	if asked := answerAll(t, r, answers); asked != want["asks"] {
 		t.Errorf("adopt asks for %q, want %q", asked, want["asks"])
 	}
@@ -115,5 +116,37 @@ func behavior(t *testing.T, db *sql.DB, dialect outrider.Dialect, r *Report) map
 	return map[string]string{
 		"sends": strings.Join(sent, " "), "marks": marks, "type": last.Type, "key": cmp.Or(last.Key, None),
 		"topic": cmp.Or(last.Headers["topic"], last.Headers["routing_key"]), "origin": last.Headers["origin"],
+	}
+}
+
+// checkChoices answers the questions in order, and requires that each choice on the way yields a
+// mapping that fits the table.
+func checkChoices(t *testing.T, db *sql.DB, dialect outrider.Dialect, r Report, answers map[string]string) {
+	t.Helper()
+	answerNext := func(r *Report, answers map[string]string) error {
+		q, last := r.questions[0], None
+		if len(q.Choices) > 0 {
+			last = q.Choices[len(q.Choices)-1].Answer
+		}
+		return r.Answer(q.Key, cmp.Or(answers[q.Key], q.Default, last))
+	}
+	for len(r.questions) > 0 {
+		q := r.questions[0]
+		for _, c := range q.Choices {
+			other := r
+			err := other.Answer(q.Key, c.Answer)
+			for err == nil && len(other.questions) > 0 && (other.asksForMarker() || other.asks("status.pending") || other.asks("status.published") || other.Table.Payload == "") {
+				err = answerNext(&other, nil)
+			}
+			if err == nil {
+				err = rowstore.Check(t.Context(), db, dialect, other.Table)
+			}
+			if err != nil {
+				t.Errorf("choice %s: %v", c.Mapping, err)
+			}
+		}
+		if err := answerNext(&r, answers); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -58,7 +59,7 @@ func (f *filterQuestions) askForTime(key, text, none string, columns []rowstore.
 	if c := columns[0]; len(columns) == 1 {
 		switch {
 		case len(f.profile.delivered) > 0 && f.profile.setByPublisher(c):
-			q.Default, q.Evidence = None, append(q.Evidence, c.Name+" is set only after an attempt, so it may serve cleanup")
+			q.Default, q.Likely, q.Evidence = None, true, append(q.Evidence, c.Name+" is set only after an attempt, so it may serve cleanup")
 		case nameHas(c.Name, "until", "schedule", "after", "available", "next"):
 			q.Default = yamlValue(c.Name)
 		}
@@ -93,6 +94,9 @@ func (f *filterQuestions) askForCondition() {
 		unmapped := slices.ContainsFunc(f.unmapped, func(x rowstore.Column) bool { return x.Name == c.Name })
 		skipped := f.skippedValues(c, overtaken)
 		switch {
+		case slices.ContainsFunc(f.draft.doubtful, func(x exclusion) bool { return x.Name == c.Name }):
+			conditions, best := f.unsetConditions(c)
+			add(c, f.profile.describeByState(c)+"; a row is never sent if the condition excludes it and nothing resets this column", conditions, best)
 		case len(skipped) > 0 && (unmapped || slices.Contains([]string{t.Type, t.AggregateType, f.draft.report.Target.Topic}, c.Name)):
 			conditions, _ := f.stateConditions(c)
 			if !f.isState(c) {
@@ -115,7 +119,7 @@ func (f *filterQuestions) askForCondition() {
 	}
 	if conditions := slices.DeleteFunc(likely, func(s string) bool { return s == "" }); !slices.Contains(conditions, undecided) {
 		if q.Default = None; len(conditions) > 0 {
-			q.Default = strconv.Quote(strings.Join(conditions, " AND "))
+			q.Default, q.Likely = strconv.Quote(strings.Join(conditions, " AND ")), f.profile.informative()
 		}
 		if len(conditions) > 1 {
 			q.Choices = append(q.Choices, Choice{Answer: q.Default})
@@ -123,6 +127,25 @@ func (f *filterQuestions) askForCondition() {
 	}
 	q.Choices = append(q.Choices, Choice{Answer: None, Label: "send all undelivered rows"})
 	f.draft.ask(q, columns...)
+}
+
+// unsetConditions returns the conditions that a lock or failure mark is unset, and that it is unset
+// or old. best is as in stateConditions.
+func (f *filterQuestions) unsetConditions(c rowstore.Column) (conditions []string, best string) {
+	name := f.db.Identifier(c.Name)
+	if slices.ContainsFunc(f.profile.pending, func(r sample.Row) bool { return r.Has(c.Name) && r[c.Name] != "false" }) {
+		best = undecided
+	}
+	unset := name + " IS NULL"
+	switch {
+	case c.Is("truth"):
+		return []string{name + " IS NOT TRUE"}, best
+	case !c.Is("time"):
+		return []string{unset}, best
+	case f.db.Dialect == outrider.SQLite:
+		return []string{unset, "(" + unset + " OR datetime(" + name + ") < datetime('now', '-5 minutes'))"}, best
+	}
+	return []string{unset, "(" + unset + " OR " + name + " < current_timestamp - interval '5' minute)"}, best
 }
 
 // undecided stands for the most likely condition on a column if the evidence favors none.

@@ -30,7 +30,7 @@ func (m *messageQuestions) keyCandidates(current string) []rowstore.Column {
 }
 
 // askForKey asks unless a column is named as the key and has no rival. An aggregate ID is only the
-// likely answer: publishers also use the event's ID, a member of the payload, or no key.
+// default answer: publishers also use the event's ID, a member of the payload, or no key.
 func (m *messageQuestions) askForKey(members []member) {
 	t, r := m.mapping, m.draft.report
 	if r.Tasks || !r.HasMessages() || m.draft.facts.Table.Unordered {

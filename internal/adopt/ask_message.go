@@ -112,7 +112,7 @@ func (m *messageQuestions) askForType(members []member) {
 	}
 	q, none := Question{Key: "type", Text: "What does your publisher send as the event type?"}, ""
 	if varying := filter(rivals, varies); weak && len(varying) == 1 && (current.Name == "" || typeRole.names(varying[0].Name)) {
-		q.Default = yamlValue(varying[0].Name)
+		q.Default, q.Likely = yamlValue(varying[0].Name), true
 	} else if current.Name != "" {
 		q.Default = yamlValue(current.Name)
 	}
@@ -133,14 +133,29 @@ func (m *messageQuestions) askForEnvelope(members []member) {
 	})
 	t := m.mapping
 	q := Question{Key: "payload", Text: "What does your publisher send as the message body?", Default: yamlValue(t.Payload)}
-	if m.mayBeWrapped(members) {
+	if c := m.table.Column(t.Payload); c.Name != "" && !m.evidence.isBody(c) {
+		q.Evidence = []string{"the name and the values of " + c.Name + " do not both indicate a message body"}
+		parts := slices.Concat(m.mappedAs(cmp.Or(t.EventID, t.ID), t.Type, t.AggregateType, t.AggregateID, t.CreatedAt, t.Payload), m.content())
+		if object := m.evidence.objectSQL(parts); object != "" {
+			q.Choices = []Choice{{Answer: yamlValue(object), Label: "a template for an object of the columns: edit its members"}}
+		}
+	} else if m.mayBeWrapped(members) {
 		parts := slices.Concat(m.mappedAs(cmp.Or(t.EventID, t.ID), t.Type, t.AggregateType, t.AggregateID, t.CreatedAt), m.mappedAs(t.Payload))
 		q.Evidence = []string{"the documents in " + t.Payload + " do not contain the event type"}
 		q.Choices = []Choice{{Answer: yamlValue(m.evidence.objectSQL(parts)), Label: "a template for an envelope: edit its members"}}
 	}
-	if t.Payload != "" && len(bodies)+len(rivals)+len(q.Choices) > 0 && !m.draft.report.Tasks {
+	if t.Payload != "" && len(bodies)+len(rivals)+len(q.Evidence) > 0 && !m.draft.report.Tasks {
 		m.choose(q, rivals, bodies, "")
 	}
+}
+
+// isBody reports whether both the name and the values of a column indicate a message body.
+func (e *evidence) isBody(c rowstore.Column) bool {
+	if e.holdsDocuments(c) {
+		return payloadRole.nameScore(c.Name) >= vagueName
+	}
+	identifiers := isNumber(c) || e.table.AllMatch(c, uuidValue) || len(e.table.Rows) >= minEvidence && e.table.AllMatch(c, labelValue)
+	return payloadRole.names(c.Name) && (c.Is("bytes") || !identifiers)
 }
 
 // mayBeWrapped reports whether the table stores an event type beside documents that have none.
@@ -185,10 +200,10 @@ func (m *messageQuestions) askForHeaders() {
 			described = append(described, c.Name)
 		}
 	}
-	if len(columns)+len(described) == 0 {
+	q := Question{Key: "header_columns", Text: "Which columns does your publisher send as headers? Rename one with HEADER=COLUMN."}
+	if m.renamedTargets(&q); len(columns)+len(described)+len(q.Evidence) == 0 {
 		return
 	}
-	q := Question{Key: "header_columns", Text: "Which columns does your publisher send as headers? Rename one with HEADER=COLUMN."}
 	var all, context []string
 	for _, c := range columns {
 		q.Evidence, all = append(q.Evidence, m.profile.describe(c)), append(all, c.Name)

@@ -51,6 +51,7 @@ func (si *statusInference) askForPending(s *rowstore.Status, assumed bool, evide
 		si.offerRetriedRows(&q, s)
 	}
 	if assumed || len(q.Choices) > initial {
+		q.Likely = q.Likely || q.Default != "" && len(q.Choices) == initial && len(si.table.RowsWith(s.Column, s.Pending)) > 0
 		si.draft.ask(q)
 	}
 }
@@ -95,7 +96,7 @@ func (si *statusInference) offerRetriedRows(q *Question, s *rowstore.Status) {
 	retried := Choice{Answer: si.pendingWith(s, s.Failed), Label: "failed rows are retried", inFile: "also remove status.failed"}
 	switch n := len(si.evidence.awaitingRetry(failed)); {
 	case n > 0:
-		q.Default = retried.Answer
+		q.Default, q.Likely = retried.Answer, true
 		q.Evidence = append(q.Evidence, si.evidence.retryTimeColumn()+" is in the future in "+countRows(int64(n))+" in status "+s.Failed)
 	case len(failed) == 0, si.retriesHaveAnotherStatus(s):
 		return
@@ -151,6 +152,8 @@ func (si *statusInference) askForPublished(s *rowstore.Status, assumed bool, evi
 	}
 	if len(si.table.RowsWith(s.Column, s.Published)) == 0 {
 		q.Choices = append(q.Choices, Choice{Answer: None, Label: "it deletes the row"})
+	} else {
+		q.Likely = q.Default != ""
 	}
 	if assumed || s.Published == "" {
 		si.draft.ask(q)

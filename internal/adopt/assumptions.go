@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -58,6 +59,27 @@ func (in *inference) assumptions() (list []Assumption) {
 	if marks = slices.DeleteFunc(append(marks, t.PublishedAt), func(mark string) bool { return mark == "" }); len(marks) > 0 &&
 		t.Delivered != "delete" && !in.report.asksForMarker() && !in.report.asks("status.published") {
 		add("on_delivery", "delivery sets "+strings.Join(marks, ", and ")+", and no other column")
+	}
+	return append(list, in.assumedRoles()...)
+}
+
+// assumedRoles lists the columns that route, describe or hold back a row because of their names.
+func (in *inference) assumedRoles() (list []Assumption) {
+	t, target := in.mapping, in.report.Target
+	for _, x := range []struct{ key, column, text string }{
+		{"topic", in.table.Column(target.Topic).Name, "the topic is the value of %s, unchanged"},
+		{"header_columns", target.Exchange, "the exchange is the value of %s, unchanged"},
+		{"header_columns", target.RoutingKey, "the routing key is the value of %s, unchanged"},
+		{"except", strings.Join(t.Except, " or "), "a row is not sent while %s is set"},
+		{"available_at", t.AvailableAt, "a row is not sent before its %s"},
+		{"next_attempt", t.NextAttempt, "%s is the time of the next attempt"},
+		{"event_id", t.EventID, "the event ID is %s"},
+		{"type", t.Type, "the event type is %s"},
+		{"headers", t.Headers, "the members of %s are sent as headers"},
+	} {
+		if x.column != "" && in.draft.open(x.key) && !in.draft.facts.Exact {
+			list = append(list, Assumption{x.key, fmt.Sprintf(x.text, x.column), cmp.Or(settingOf(x.key).format(t), yamlValue(x.column))})
+		}
 	}
 	return list
 }

@@ -14,6 +14,7 @@ type draft struct {
 	facts      *Facts
 	reasons    map[string]string   // the comment for each key
 	considered map[string][]string // by column, the keys for which it is a candidate
+	doubtful   []exclusion         // columns that exclude rows only if the user confirms it
 	mayRetry   bool                // an open question can make the failed rows pending
 }
 

@@ -197,9 +197,14 @@ func (in *inference) inferExcept(statusFails bool) {
 	if !in.draft.open("except") {
 		return
 	}
-	in.exclusions = findExclusions(in.picker, statusFails, in.report.marksClaims() || slices.ContainsFunc(in.mapping.AlsoPending, IsClaimedStatus))
-	for _, x := range in.exclusions {
-		if x.usable() {
+	for _, x := range findExclusions(in.picker, statusFails, in.report.marksClaims() || slices.ContainsFunc(in.mapping.AlsoPending, IsClaimedStatus)) {
+		// A publisher can leave a lock or a failure mark set, and still retry the row.
+		transient := x.claim || nameHas(x.Name, "fail") && in.evidence.needsConfirmation()
+		if transient && x.usable() && !in.report.Tasks && !in.draft.facts.Exact {
+			in.draft.doubtful = append(in.draft.doubtful, x)
+			continue
+		}
+		if in.exclusions = append(in.exclusions, x); x.usable() {
 			in.mapping.Except = append(in.mapping.Except, x.Name)
 			in.draft.explain("except."+x.Name, x.why)
 		}

@@ -101,6 +101,9 @@ func (in *inference) inferTarget() {
 		if c == nil {
 			return ""
 		}
+		if name == "topic" && !in.report.Tasks && in.draft.open(name) && in.evidence.mayBeRenamed(*c) {
+			return c.Name // askForTopic maps it
+		}
 		if c.Name != name {
 			name += "=" + c.Name
 		}
@@ -108,12 +111,15 @@ func (in *inference) inferTarget() {
 		return c.Name
 	}
 	target := &in.report.Target
+	if t.Topic != "" {
+		t.HeaderColumns = slices.DeleteFunc(t.HeaderColumns, func(header string) bool { return isHeader(header, "topic") })
+	}
 	if target.Topic = t.Topic; t.Topic == "" && !slices.Contains(in.draft.facts.None, "topic") {
 		target.Topic = header("topic", topicRole, in.picker.asTopic)
 	}
 	target.Exchange = header("exchange", exchangeRole, ofType(isText))
 	target.RoutingKey = header("routing_key", routingKeyRole, ofType(isText))
-	if target.Template() != "" {
+	if target.Template() != "" && len(t.HeaderColumns) > 0 {
 		in.draft.explain("header_columns", `each row names its target; in the destination, use to: "`+target.Template()+`"`)
 	}
 }
@@ -176,7 +182,7 @@ func (in *inference) inferTraceContext() {
 		case name != "traceparent" && name != "tracestate" && name != "baggage":
 			continue
 		}
-		if slices.ContainsFunc(t.HeaderColumns, func(header string) bool { return header == name || strings.HasPrefix(header, name+"=") }) {
+		if slices.ContainsFunc(t.HeaderColumns, func(header string) bool { return isHeader(header, name) }) {
 			continue
 		}
 		if c.Name != name {
@@ -227,7 +233,9 @@ func (in *inference) inferRemainingPayload() {
 		return !isLarge(c) || outcome.MatchString(c.Name) || !sample.IsJSON(c) && in.table.AllMatch(c, labelValue)
 	})
 	switch {
-	case len(large) == 1 && (t.Status != nil || t.PublishedAt != ""):
+	case len(large) == 1 && !in.report.Tasks && (t.Status != nil || t.PublishedAt != "") && (keyForm.MatchString(large[0].Name) || in.table.AllMatch(large[0], uuidValue)):
+		in.askForPayload("no column appears to hold the message body", large)
+	case len(large) == 1 && (t.Status != nil || t.PublishedAt != ""): // askForEnvelope asks for confirmation
 		in.set("payload", large[0].Name, "assumed: the only remaining text, JSON or binary column")
 	case in.report.Tasks:
 	case t.Type != "", outboxName.MatchString(in.table.BareName) && !in.report.holdsTasks():

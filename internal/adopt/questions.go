@@ -24,10 +24,12 @@ type Question struct {
 	Text string `json:"text"`
 	// Evidence has one line per observation, with counts and shortened sample values.
 	Evidence []string `json:"evidence,omitempty"`
-	// Choices are the likely answers. Any other value of the key is also accepted.
+	// Choices are the usual answers. Any other value of the key is also accepted.
 	Choices []Choice `json:"choices,omitempty"`
-	// Default is the Answer of the most likely choice, or "" if there is none.
+	// Default is the Answer that applies if the user enters none, or "".
 	Default string `json:"default,omitempty"`
+	// Likely is true if the sampled rows support Default.
+	Likely bool `json:"likely,omitempty"`
 }
 
 // Choice is a possible answer to a question.
@@ -61,7 +63,7 @@ func (r *Report) Answer(key, answer string) error {
 	return r.revise(facts)
 }
 
-// AnswerProvisionally gives the likely answer, or none, to the questions that only refine a usable
+// AnswerProvisionally gives the default answer, or none, to the questions that only refine a usable
 // mapping. It returns the resulting lines.
 func (r *Report) AnswerProvisionally() (lines []string, err error) {
 	for len(r.questions) > 0 {
@@ -112,7 +114,7 @@ func (r *Report) ConsiderClientZone(zone string) error {
 
 // ConsiderDestination asks for the topic if a broker URL leaves it to the rows, and no column holds it.
 func (r *Report) ConsiderDestination(url string) error {
-	if r.Configured() || r.Tasks || !strings.Contains(r.Target.withTopic().Complete(url), "{header.topic}") || r.Target.Topic != "" {
+	if r.Configured() || r.Tasks || !strings.Contains(r.Target.withTopic().Complete(url), "{header.topic}") || r.Target.Topic != "" && !r.asks("topic") {
 		return nil
 	}
 	facts := r.facts.clone()

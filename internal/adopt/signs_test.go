@@ -38,8 +38,6 @@ func TestSigns(t *testing.T) {
 			"stuck", "1 row in status PUBLISHING with no locked_at", "where `status` = 'PUBLISHING' and `locked_at` is null"},
 		{"stuck since nobody knows when", "sqlite", held + `insert into t values (1, '', 'PUBLISHING', null, datetime('now', '-11 minutes')), (2, '', 'PUBLISHING', null, datetime('now')), (3, '', 'PUBLISHING', datetime('now'), datetime('now', '-11 minutes')), (4, '', 'PENDING', null, datetime('now', '-11 minutes'))`,
 			"stuck", "1 row in status PUBLISHING with no locked_at", `where "status" = 'PUBLISHING' and "locked_at" is null`},
-		{"left in hand without a status", "sqlite", `create table t (id integer primary key, payload text, sent_at text, locked_at text); insert into t values (1, '', null, datetime('now', '-1 day')), (2, '', '2020-01-01', '2020-01-01')`,
-			"stuck", "in 1 row", "set locked_at to NULL"},
 		{"a trigger that speaks of deleting", "postgres", claims + `create table log (what text); create function f() returns trigger language plpgsql as $$ begin insert into log values ('DELETE from ' || tg_table_name || ', not t'); return old; end $$; ` +
 			`create trigger audit after delete on t for each row execute function f()`, "deletes", "", ""},
 		{"one that deletes", "sqlite", claims + `create trigger tidy after insert on t begin delete from t where status = 'PUBLISHED'; end`, "deletes", "delete from t", ""},
@@ -78,6 +76,28 @@ func TestSigns(t *testing.T) {
 				t.Errorf("%+v, want it seen by %q, and fixed by %q", f, x.seen, x.fix)
 			}
 		})
+	}
+}
+
+// A lock column excludes rows only if the user says so. Old locks are then reported.
+func TestOldLock(t *testing.T) {
+	t.Parallel()
+	db, dialect := open(t, "sqlite")
+	execScript(t, db, `create table t (id integer primary key, payload text, sent_at text, locked_at datetime);
+		insert into t values (1, '', null, datetime('now', '-1 day')), (2, '', '2020-01-01', '2020-01-01')`)
+	r, err := Look(t.Context(), db, dialect, "t")
+	if err != nil || len(r.Table.Except) > 0 || !r.asks("where") {
+		t.Fatalf("want a question for where, and no except: %+v, %v", r, err)
+	}
+	checkChoices(t, db, dialect, *r, nil)
+	r.Table.Except = []string{"locked_at"}
+	if r, err = Judge(t.Context(), db, dialect, r.Table); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(r.Finding, func(f Finding) bool {
+		return f.Name == "stuck" && strings.Contains(f.Evidence, "in 1 row") && strings.Contains(f.Fix, "set locked_at to NULL")
+	}) {
+		t.Errorf("no stuck row in %+v", r.Finding)
 	}
 }
 

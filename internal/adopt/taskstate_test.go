@@ -11,7 +11,7 @@ func TestIdleTaskTable(t *testing.T) {
 		checkMappings(t, kind, []mappingCase{
 			{"tasks", columns + "version int", "(1,1,'COMPLETED',1,'2020-01-01',2), (2,2,'PENDING',0,null,0)",
 				"publishing= claimed_at=attempted_at attempts_count=claims version=version"},
-			{"events", columns + "stuff text", "(1,1,'COMPLETED',1,'2020-01-01','<a> b'), (2,2,'PENDING',0,null,'<a> b')", "-publishing payload=stuff"},
+			{"events", columns + "stuff text", "(1,1,'COMPLETED',1,'2020-01-01','<a> b'), (2,2,'PENDING',0,null,'<a> b')", "-publishing payload=?stuff"},
 		})
 	}
 }

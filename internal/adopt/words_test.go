@@ -98,7 +98,7 @@ func TestLockedIsPublishing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := r.Table.Status.Publishing + " " + r.Table.ClaimedAt; got != x.want || x.want == " " && !slices.Equal(r.Table.Except, []string{"locked_at"}) {
+		if got := r.Table.Status.Publishing + " " + r.Table.ClaimedAt; got != x.want || x.want == " " && (len(r.Table.Except) > 0 || !slices.Contains(r.Columns, ColumnUse{"locked_at", "asked", "where"})) {
 			t.Errorf("%s, rows %s: %q and except %q, want %q", x.columns, x.rows, got, r.Table.Except, x.want)
 		}
 	}

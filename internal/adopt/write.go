@@ -64,8 +64,10 @@ func questionDetails(q Question) []string {
 		if label := strings.Trim(c.Label+"; "+c.inFile, "; "); label != "" {
 			text += "  (" + label + ")"
 		}
-		if c.Answer == q.Default {
+		if c.Answer == q.Default && q.Likely {
 			text += "  [likely]"
+		} else if c.Answer == q.Default {
+			text += "  [default]"
 		}
 		details = append(details, text)
 	}

@@ -62,8 +62,8 @@ func (a *adoption) value(t *testing.T, query string) string {
 	return value.String
 }
 
-// likelyAnswer matches a required key, and its comments up to the choice that is marked as likely.
-var likelyAnswer = regexp.MustCompile(`: +# required: .*\n(?: +#.*\n)*? +#   - (.*?)(?:  \(.*\))?  \[likely\]`)
+// likelyAnswer matches a required key, and its comments up to the choice that is marked as likely or default.
+var likelyAnswer = regexp.MustCompile(`: +# required: .*\n(?: +#.*\n)*? +#   - (.*?)(?:  \(.*\))?  \[(?:likely|default)\]`)
 
 // answerLikely completes the output of adopt with the default answers.
 func answerLikely(text string) string { return likelyAnswer.ReplaceAllString(text, ": $1") }

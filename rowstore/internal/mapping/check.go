@@ -241,7 +241,7 @@ func (c checker) status() error {
 	}
 	type setting struct{ key, value string }
 	settings := []setting{{"status.pending", s.Pending}, {"status.publishing", s.Publishing}, {"status.published", s.Published}, {"status.failed", s.Failed}}
-	settings = slices.DeleteFunc(settings, func(w setting) bool { return w.value == "" })
+	settings = slices.DeleteFunc(settings, func(w setting) bool { return w.value == "" || w.key == "status.published" && c.IsAbsentStatus(w.value) })
 	for _, value := range c.AlsoPending {
 		settings = append(settings, setting{"status.pending", value})
 	}

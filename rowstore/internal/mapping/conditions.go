@@ -133,11 +133,20 @@ func (t *Table) valueLiteral(column, value string) string {
 	return value
 }
 
+// IsAbsentStatus reports whether a value is the default of status.published, the column cannot hold
+// it, and the relay never writes it because it deletes delivered rows.
+func (t *Table) IsAbsentStatus(value string) bool {
+	return t.Delivered == ByDelete && value == Published && value == t.Status.Published && valueFits("", t.Columns[t.Status.Column], value) != nil
+}
+
 // StatusIs returns the condition that the status has a value.
 func (c *Conditions) StatusIs(value string) string {
 	column := c.table.Quote(c.table.Status.Column)
-	if value == "NULL" {
+	switch {
+	case value == "NULL":
 		return column + ` is null`
+	case c.table.IsAbsentStatus(value):
+		return `1 = 0`
 	}
 	return column + ` = ` + c.StatusLiteral(value)
 }

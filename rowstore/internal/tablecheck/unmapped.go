@@ -95,6 +95,7 @@ func (s statusSearch) run() (*Unmapped, error) {
 		return u, nil
 	}
 	known := slices.Concat(s.PendingValues(), NonEmpty(s.Status.Publishing, s.Status.Published, s.Status.Failed, s.Status.Discarded), s.IgnoreStatus)
+	known = slices.DeleteFunc(known, s.IsAbsentStatus)
 	if c := s.Columns[s.Status.Column]; !c.Nullable && len(c.EnumValues) > 0 &&
 		!slices.ContainsFunc(c.EnumValues, func(v string) bool { return !slices.Contains(known, v) }) {
 		return u, nil
