@@ -195,7 +195,7 @@ func (m *messageQuestions) askForHeaders() {
 	})
 	t, known := m.mapping, m.mapping.HeaderColumns
 	var described []string // mapped columns, which a publisher may send under its own header names
-	if m.evidence.needsConfirmation() && t.Type != "" && t.Headers == "" && !m.draft.report.Tasks {
+	if m.evidence.needsConfirmation() && m.draft.report.HasMessages() && t.Headers == "" && !m.draft.report.Tasks {
 		for _, c := range m.mappedAs(t.Type, cmp.Or(t.EventID, t.ID)) {
 			described = append(described, c.Name)
 		}
