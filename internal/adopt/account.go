@@ -19,6 +19,9 @@ type ColumnUse struct {
 	Why string `json:"why,omitempty"`
 }
 
+// note describes an unused column.
+func (u ColumnUse) note() string { return "Column " + u.Name + " is not used: " + u.Why + "." }
+
 // accounting gives every column that inference left unmapped a question or a reason.
 type accounting struct {
 	subject
@@ -41,7 +44,7 @@ func accountForColumns(e *evidence, d *draft) []ColumnUse {
 	uses := make([]ColumnUse, len(a.table.Columns))
 	for i, c := range a.table.Columns {
 		if uses[i] = a.use(c); uses[i].Use == "unused" {
-			d.report.Notes = append(d.report.Notes, "Column "+c.Name+" is not used: "+uses[i].Why+".")
+			d.report.Notes = append(d.report.Notes, uses[i].note())
 		}
 	}
 	return uses

@@ -33,6 +33,7 @@ type Report struct {
 	Assumptions []Assumption // empty for a configured mapping
 
 	questions []Question
+	reasons   map[string]string // the comment for each key
 	table     *sample.Table
 	facts     Facts // including the answers so far
 }
@@ -69,7 +70,7 @@ func Infer(ctx context.Context, db *sql.DB, dialect outrider.Dialect, name strin
 	case err != nil:
 		return nil, err
 	case !r.HasMessages() && r.Table.Status == nil:
-		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s: no payload, event type or status column was recognized", name), "check the table name, or write the mapping manually; see docs/guides/adopting.md")
+		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s: no payload, event type or status column was recognized", name), "check the table name; if its rows are messages, pass --to URL and adopt asks for their body; see docs/guides/adopting.md")
 	case facts.Tasks && r.Table.Status == nil && !r.asksForMarker():
 		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s for a worker: no status column was recognized", name), "omit --tasks to send the rows to an http destination")
 	}
@@ -88,13 +89,20 @@ func LookTasks(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table 
 
 // propose infers and reviews a mapping from a sample that was already read.
 func propose(table *sample.Table, facts Facts) (*Report, error) {
+	r, in := infer(table, facts)
+	r.Lines = mappingLines(&r.Table, r.reasons, r.questions)
+	return r, reviewReport(r, in.evidence, in.exclusions)
+}
+
+// infer returns a report that has no lines and was not reviewed.
+func infer(table *sample.Table, facts Facts) (*Report, *inference) {
 	r := &Report{table: table, facts: facts, Table: facts.clone().Table, Preset: facts.Library, Tasks: facts.Tasks,
 		Notes: slices.Clone(facts.Notes), Finding: slices.Clone(facts.Findings)}
 	r.Table.Name = table.Name
 	in := newInference(r)
 	in.run()
-	r.Lines = mappingLines(&r.Table, in.draft.reasons, r.questions)
-	return r, reviewReport(r, in.evidence, in.exclusions)
+	r.reasons = in.draft.reasons
+	return r, in
 }
 
 // Judge reports the risks of a configured mapping, whose defaults must be filled in.

@@ -86,6 +86,9 @@ func checkColumns(s setting, t *rowstore.Table, table *sample.Table) error {
 	}
 	for _, name := range names {
 		if _, isSQL := rowstore.Expression(name); !isSQL && !strings.HasPrefix(name, "=") && table.Column(name).Name == "" {
+			if s.key == "order" && strings.Contains(name, " ") {
+				return fmt.Errorf("%q is not a column; the relay sends oldest first, and cannot send newest first or by priority", name)
+			}
 			return fmt.Errorf("column %s does not exist; the columns are %s", name, table.ColumnList())
 		}
 	}

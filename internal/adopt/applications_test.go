@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +25,7 @@ var expectation = regexp.MustCompile(`(?m)^-- (\w+): (.*)\n`)
 // the rows that it sends, how it marks them, and the type, key, topic and origin header of row 15.
 // "asks" lists the questions that adopt may ask, in order. An "answer" line answers one of them
 // as a person who knows the publisher would; the others get their default. "to" is the value of --to.
+// "file" lists keys that the written file must require.
 func TestApplications(t *testing.T) {
 	for _, kind := range []string{"postgres", "mysql"} {
 		files, err := filepath.Glob("testdata/applications/" + kind + "/*.sql")
@@ -73,13 +75,14 @@ func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file s
 		}
 	}
 	execScript(t, db, "drop table if exists "+sqldb.For(dialect).Quote(want["table"])+";\n"+expectation.ReplaceAllString(string(text), ""))
-	r, err := Look(t.Context(), db, dialect, want["table"])
+	r, err := Infer(t.Context(), db, dialect, want["table"], Facts{HasDestination: want["to"] != ""})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := r.ConsiderDestination(want["to"]); err != nil {
 		t.Fatal(err)
 	}
+	checkFile(t, *r, answers, strings.Fields(want["file"]))
 	checkChoices(t, db, dialect, *r, answers)
 	if asked := answerAll(t, r, answers); asked != want["asks"] {
 		t.Errorf("adopt asks for %q, want %q", asked, want["asks"])
@@ -87,6 +90,27 @@ func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file s
 	for aspect, got := range behavior(t, db, dialect, r) {
 		if want[aspect] != "" && got != want[aspect] {
 			t.Errorf("%s: got %q; the application has %q", aspect, got, want[aspect])
+		}
+	}
+}
+
+// checkFile requires that the written file asks for some keys, and that it mentions every question
+// of a dialog.
+func checkFile(t *testing.T, dialog Report, answers map[string]string, keys []string) {
+	t.Helper()
+	if err := dialog.ConfirmMessage(); err != nil {
+		t.Fatal(err)
+	}
+	file := dialog
+	file.AddFollowUps()
+	for _, key := range keys {
+		if !file.asks(key) {
+			t.Errorf("the file does not require %s", key)
+		}
+	}
+	for _, key := range append(strings.Fields(answerAll(t, &dialog, answers)), "order") {
+		if !file.asks(key) && !file.facts.knows(key) && !slices.ContainsFunc(file.Assumptions, func(a Assumption) bool { return a.Key == key }) {
+			t.Errorf("the file neither requires nor assumes %s", key)
 		}
 	}
 }

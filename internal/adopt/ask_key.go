@@ -2,10 +2,14 @@ package adopt
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
+
+// unmistakableKeys are the column names that cannot denote a routing key or an event's ID.
+var unmistakableKeys = []string{"messagekey", "partitionkey", "recordkey", "kafkakey"}
 
 // mayBeKey reports whether a name can denote an entity whose events belong together.
 func mayBeKey(name string) bool {
@@ -38,6 +42,7 @@ func (m *messageQuestions) askForKey(members []member) {
 	}
 	current := cmp.Or(t.Key, t.AggregateID)
 	columns := m.keyCandidates(current)
+	confirm := m.draft.facts.confirm && !slices.Contains(unmistakableKeys, plain(current))
 	unconfirmed := m.evidence.needsConfirmation() && !keyRole.names(current)
 	members = matchMembers(members, func(x member) bool {
 		return x.isScalar() && ((current == "" || unconfirmed) && (mayBeKey(x.name) || plain(x.name) == "id") || unconfirmed && x.depth == 1 && typeRole.names(x.name))
@@ -47,6 +52,8 @@ func (m *messageQuestions) askForKey(members []member) {
 	case len(columns)+len(members) > 0, unconfirmed, current == "" && r.Target.RoutingKey != "":
 	case current == "" && len(m.table.Rows) == 0:
 		q.Default, q.Evidence = None, []string{"the table has no rows, so the key may be a member of the payload"}
+	case confirm:
+		q.Default = None
 	default:
 		return
 	}

@@ -144,7 +144,7 @@ func (m *messageQuestions) askForEnvelope(members []member) {
 		q.Evidence = []string{"the documents in " + t.Payload + " do not contain the event type"}
 		q.Choices = []Choice{{Answer: yamlValue(m.evidence.objectSQL(parts)), Label: "a template for an envelope: edit its members"}}
 	}
-	if t.Payload != "" && len(bodies)+len(rivals)+len(q.Evidence) > 0 && !m.draft.report.Tasks {
+	if t.Payload != "" && (len(bodies)+len(rivals)+len(q.Evidence) > 0 || m.draft.facts.confirm) && !m.draft.report.Tasks {
 		m.choose(q, rivals, bodies, "")
 	}
 }

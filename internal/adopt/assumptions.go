@@ -3,8 +3,9 @@ package adopt
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
+
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // Assumption is a decision that the table can neither confirm nor refute, and that needs no answer.
@@ -35,8 +36,8 @@ func (in *inference) assumptions() (list []Assumption) {
 	}
 	if key := cmp.Or(t.Key, t.AggregateID); key != "" && !t.Unordered {
 		add("key", "the message key is "+yamlValue(key))
-		add("order", "the events of a key are sent in the order of "+cmp.Or(strings.Join(t.Order, ", "), t.ID))
 	}
+	add("order", in.assumedOrder()+"; the relay sends oldest first, and cannot send newest first or by priority")
 	if t.Payload != "" {
 		add("payload", "the body is "+t.Payload+", unchanged and without an envelope")
 	}
@@ -52,15 +53,42 @@ func (in *inference) assumptions() (list []Assumption) {
 	if t.CreatedAt != "" {
 		add("min_age", "rows are sent at once, because the application does not send them itself after the commit")
 	}
+	add("on_delivery", in.assumedWrites())
+	return append(list, in.assumedRoles()...)
+}
+
+func (in *inference) assumedOrder() string {
+	t := in.mapping
+	if t.Unordered {
+		return "consumers do not depend on the order of the rows"
+	}
+	return "the events of a key are sent in the order of " + cmp.Or(strings.Join(t.Order, ", "), t.ID)
+}
+
+// assumedWrites describes how delivery changes a row, or returns "" if it updates none.
+func (in *inference) assumedWrites() string {
+	t := in.mapping
 	var marks []string
 	if s := t.Status; s != nil && s.Published != "" {
 		marks = append(marks, s.Column+" to "+s.Published)
 	}
-	if marks = slices.DeleteFunc(append(marks, t.PublishedAt), func(mark string) bool { return mark == "" }); len(marks) > 0 &&
-		t.Delivered != "delete" && !in.report.asksForMarker() && !in.report.asks("status.published") {
-		add("on_delivery", "delivery sets "+strings.Join(marks, ", and ")+", and no other column")
+	if t.PublishedAt != "" {
+		marks = append(marks, t.PublishedAt)
 	}
-	return append(list, in.assumedRoles()...)
+	if in.report.asksForMarker() || in.report.asks("status.published") {
+		marks = []string{"the column that records it"}
+	}
+	if len(marks) == 0 || t.Delivered == "delete" {
+		return ""
+	}
+	text := "delivery sets " + strings.Join(marks, ", and ") + ", and no other column"
+	mapped := mappedColumns(t, in.table.Columns)
+	if times := filter(in.table.Columns, func(c rowstore.Column) bool {
+		return updateName.MatchString(c.Name) && in.table.CanHoldTime(c) && !c.Touched && !mapped[c.Name]
+	}); len(times) > 0 {
+		text += "; it does not set " + alternatives(times)
+	}
+	return text
 }
 
 // assumedRoles lists the columns that route, describe or hold back a row because of their names.

@@ -31,6 +31,8 @@ type Facts struct {
 
 	Library string // the library that owns the table
 	Tasks   bool   // the rows are tasks for a worker
+	// HasDestination means that the user wants the rows sent, even if no column looks like a message.
+	HasDestination bool
 
 	// Questions, Notes and Findings are added to the report. A question is dropped once its key is known.
 	Questions []Question
@@ -39,6 +41,7 @@ type Facts struct {
 
 	clientZone  string // the time zone that a JDBC URL names
 	needsTopic  bool   // the destination takes its target from the header topic
+	confirm     bool   // the key and the body are asked for, not assumed
 	partitioner string // that matches the library's Kafka client
 }
 

@@ -51,6 +51,18 @@ func (si *statusInference) decode(s *rowstore.Status, times []rowstore.Column, r
 	return false
 }
 
+// waitingFlag matches the names of flags that a publisher may clear when it has sent a row.
+var waitingFlag = regexp.MustCompile(`^(?:is)?(?:active|enabled|new|open|ready|dirty|waiting|un|not|need|should|to)`)
+
+// mayMarkPending reports whether the name or the rows contradict the usual meaning of a flag, which s holds.
+func (si *statusInference) mayMarkPending(c rowstore.Column, s *rowstore.Status) bool {
+	if sentFlagRole.names(c.Name) || statusRole.names(c.Name) || si.table.DefaultValue(c.Name) == s.Pending {
+		return false
+	}
+	set, unset := si.table.RowsWith(c.Name, s.Published), si.table.RowsWith(c.Name, s.Pending)
+	return waitingFlag.MatchString(plain(c.Name)) || len(set) > 0 && len(unset) > 0 && si.evidence.isBacklog(set, unset, nil)
+}
+
 // inferFlag maps a column with two values. It reports false if the column may have more.
 func (si *statusInference) inferFlag(c rowstore.Column, first string, values []string, times []rowstore.Column) bool {
 	pairs := [][2]string{{"0", "1"}}
@@ -75,6 +87,8 @@ func (si *statusInference) inferFlag(c rowstore.Column, first string, values []s
 		s.Pending, s.Published, why = s.Published, s.Pending, "a flag that marks pending rows"
 	case initial == "true", initial == "1", initial == "b'1'":
 		s.Pending, s.Published, why = "", "", "the flag is set by default, so its meaning is unclear"
+	case si.mayMarkPending(c, s):
+		s.Pending, s.Published, why = "", "", "the flag may be set in the rows that wait, so its meaning is unclear"
 	case isNumber(c) && statusRole.names(c.Name) && !slices.Contains(values, s.Published):
 		remarks["published"] = "assumed: the usual value of a flag"
 	case c.Is("truth") && si.table.HasNull(c.Name) && !slices.Contains(values, "false") && initial != "false" && initial != "0":

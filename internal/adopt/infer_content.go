@@ -238,7 +238,7 @@ func (in *inference) inferRemainingPayload() {
 	case len(large) == 1 && (t.Status != nil || t.PublishedAt != ""): // askForEnvelope asks for confirmation
 		in.set("payload", large[0].Name, "assumed: the only remaining text, JSON or binary column")
 	case in.report.Tasks:
-	case t.Type != "", outboxName.MatchString(in.table.BareName) && !in.report.holdsTasks():
+	case t.Type != "", (in.draft.facts.HasDestination || outboxName.MatchString(in.table.BareName)) && !in.report.holdsTasks():
 		in.askForPayload("no column appears to hold the message body", large)
 	}
 }

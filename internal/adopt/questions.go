@@ -51,16 +51,25 @@ func (r *Report) Questions() []Question { return slices.Clone(r.questions) }
 // The answer is None or the key's value as in a configuration file; a condition needs no quotes.
 // If the answer is invalid, the report is unchanged. Changes that the caller made to it are lost.
 func (r *Report) Answer(key, answer string) error {
+	facts, err := r.factsWith(key, answer)
+	if err != nil {
+		return err
+	}
+	return r.revise(facts)
+}
+
+// factsWith returns the report's facts and one more answer.
+func (r *Report) factsWith(key, answer string) (Facts, error) {
 	facts := r.facts.clone()
 	if err := facts.set(key, strings.TrimSpace(answer), r.table); err != nil {
-		return fmt.Errorf("invalid answer for %s: %w", key, err)
+		return Facts{}, fmt.Errorf("invalid answer for %s: %w", key, err)
 	}
 	facts.Why[key] = yourAnswer
 	if key == "where" {
 		r.keepMarker(&facts)
 	}
 	facts.Questions = slices.DeleteFunc(slices.Clone(facts.Questions), func(q Question) bool { return q.Key == key })
-	return r.revise(facts)
+	return facts, nil
 }
 
 // AnswerProvisionally gives the default answer, or none, to the questions that only refine a usable
@@ -119,6 +128,16 @@ func (r *Report) ConsiderDestination(url string) error {
 	}
 	facts := r.facts.clone()
 	facts.needsTopic = true
+	return r.revise(facts)
+}
+
+// ConfirmMessage also asks for the key and the body if the report has any question.
+func (r *Report) ConfirmMessage() error {
+	if len(r.questions) == 0 || r.Tasks {
+		return nil
+	}
+	facts := r.facts.clone()
+	facts.confirm = true
 	return r.revise(facts)
 }
 

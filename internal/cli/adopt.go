@@ -97,6 +97,11 @@ func (c *adoptCmd) Run(a *app) error {
 	if err := r.ConsiderDestination(c.To); err != nil {
 		return drivers.Explain(err)
 	}
+	if d != nil || !c.Preview && !c.Check {
+		if err := r.ConfirmMessage(); err != nil {
+			return drivers.Explain(err)
+		}
+	}
 	if d != nil {
 		d.complete(r, func(t rowstore.Table) error { return rowstore.Check(a.ctx, db, dialect, t) })
 	}
@@ -109,6 +114,9 @@ func (c *adoptCmd) Run(a *app) error {
 	publisher, err := c.examinePublisher(a, db, dialect, q, r)
 	if err != nil {
 		return drivers.Explain(err)
+	}
+	if !c.Preview && !c.Check {
+		r.AddFollowUps()
 	}
 	section, err := c.section(r)
 	if err != nil {

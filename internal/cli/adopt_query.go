@@ -52,12 +52,12 @@ func (c *adoptCmd) readQuery(a *app, db *sql.DB, dialect outrider.Dialect, d *di
 
 // infer proposes a mapping. With a query, a first inference finds the roles of the columns that it uses.
 func (c *adoptCmd) infer(a *app, db *sql.DB, dialect outrider.Dialect, q *pollquery.Query) (*adopt.Report, error) {
-	r, err := adopt.Infer(a.ctx, db, dialect, c.Table, adopt.Facts{Tasks: c.Tasks})
+	r, err := adopt.Infer(a.ctx, db, dialect, c.Table, adopt.Facts{Tasks: c.Tasks, HasDestination: c.To != ""})
 	if err != nil || q == nil {
 		return r, err
 	}
 	facts := q.Facts(r)
-	facts.Tasks = c.Tasks
+	facts.Tasks, facts.HasDestination = c.Tasks, c.To != ""
 	return adopt.Infer(a.ctx, db, dialect, c.Table, facts)
 }
 

@@ -167,6 +167,9 @@ func (c checker) column(key, name string, constant bool, classes ...sqldb.Class)
 		if constant {
 			hint += "; to use a constant instead of a column, prefix it with ="
 		}
+		if key == "order" {
+			hint = "order takes column names only: the relay sends oldest first, and cannot send newest first or by priority; " + hint
+		}
 		return outrider.WithHint(fmt.Errorf("%s: column %q does not exist", key, name), hint)
 	}
 	if len(classes) == 0 || slices.Contains(classes, column.Class) {

@@ -1,0 +1,131 @@
+package adopt
+
+import (
+	"slices"
+	"strings"
+)
+
+// maxTrials limits the inferences of AddFollowUps.
+const maxTrials = 80
+
+// markerKeys together decide which rows count as delivered.
+var markerKeys = []string{"status.column", "published_at", "status.pending", "status.published"}
+
+// AddFollowUps adds the questions and assumptions that only an answer would reveal. A written file
+// needs them, because its answers do not lead to another inference.
+func (r *Report) AddFollowUps() {
+	if len(r.questions) == 0 {
+		return
+	}
+	f := followUps{report: r, tried: map[string]bool{}}
+	start := *r
+	r.questions, r.Assumptions, r.Columns = slices.Clone(r.questions), slices.Clone(r.Assumptions), slices.Clone(r.Columns)
+	f.explore(&start, nil)
+	r.Assumptions = slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return r.asks(a.Key) && !start.asks(a.Key) })
+	r.Lines = mappingLines(&r.Table, r.reasons, r.questions)
+}
+
+// followUps tries the choices of a report's questions, and adds what they reveal to the report.
+type followUps struct {
+	report *Report
+	tried  map[string]bool
+}
+
+// explore tries each choice once. It tries the choices for the marker in every combination.
+// marker holds the answers about the marker that led to state.
+func (f *followUps) explore(state *Report, marker []string) {
+	if len(state.questions) == 0 {
+		return
+	}
+	q := state.questions[0]
+	for _, answer := range trialAnswers(q) {
+		given := []string{q.Key + ": " + answer}
+		nextMarker := marker
+		if slices.Contains(markerKeys, q.Key) {
+			given = slices.Concat(marker, given)
+			nextMarker = given
+		}
+		condition := strings.Join(given, ", ")
+		if f.tried[condition] || len(f.tried) >= maxTrials {
+			continue
+		}
+		f.tried[condition] = true
+		if next := state.try(q.Key, answer); next != nil {
+			f.collect(state, next, condition, slices.Contains(next.facts.None, "status.column") || slices.Contains(next.facts.None, "published_at"))
+			f.explore(next, nextMarker)
+		}
+	}
+}
+
+// trialAnswers returns the default, the choices, and None, which skips a question without choices.
+func trialAnswers(q Question) (answers []string) {
+	if q.Default != "" {
+		answers = append(answers, q.Default)
+	}
+	for _, c := range q.Choices {
+		answers = append(answers, c.Answer)
+	}
+	if len(answers) == 0 {
+		return []string{None}
+	}
+	return answers
+}
+
+// try returns the unreviewed report that an answer yields, or nil if the answer is invalid.
+func (r *Report) try(key, answer string) *Report {
+	facts, err := r.factsWith(key, answer)
+	if err != nil {
+		return nil
+	}
+	if s := facts.Table.Status; s != nil && s.Pending != "" && s.Pending == s.Published {
+		return nil
+	}
+	next, _ := infer(r.table, facts)
+	return next
+}
+
+// collect adds what is new in next. A question becomes an assumption if it follows from rejecting
+// the proposed marker, or if the file could not leave its key without a value.
+func (f *followUps) collect(previous, next *Report, condition string, rejected bool) {
+	r := f.report
+	for _, q := range next.questions {
+		switch {
+		case r.asks(q.Key), previous.asks(q.Key):
+		case rejected, !r.canDecline(q):
+			text := "with " + condition + ", also answer: " + q.Text
+			r.Assumptions = append(slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return a.Text == text }), Assumption{q.Key, text, None})
+		default:
+			q.Evidence, q.Likely = append(slices.Clone(q.Evidence), "this was inferred with "+condition), false
+			r.questions = append(r.questions, q)
+			r.markAsked(next.Columns, q.Key)
+		}
+	}
+	for _, a := range next.Assumptions {
+		if !r.asks(a.Key) && !slices.ContainsFunc(r.Assumptions, func(known Assumption) bool { return known.Key == a.Key }) {
+			r.Assumptions = append(r.Assumptions, Assumption{a.Key, "with " + condition + ", " + a.Text, a.Value})
+		}
+	}
+}
+
+// canDecline reports whether the mapping stays valid if a question does not apply.
+func (r *Report) canDecline(q Question) bool {
+	switch q.Key {
+	case "event_id", "aggregate_type", "status.publishing": // the file does not accept None for them
+		return false
+	case "status.failed":
+		return r.Table.Status != nil || r.asks("status.column")
+	case "key":
+		return !r.Table.Unordered
+	}
+	return !slices.Contains(requiredKeys, q.Key) && !slices.Contains(markerKeys, q.Key)
+}
+
+// markAsked records that the unused columns which a follow-up question offers are asked about.
+func (r *Report) markAsked(uses []ColumnUse, key string) {
+	for i, use := range uses {
+		if old := r.Columns[i]; old.Use == "unused" && use.Use == "asked" && slices.Contains(strings.Split(use.Why, ", "), key) {
+			r.Columns[i] = ColumnUse{old.Name, "asked", key}
+			r.Notes = slices.DeleteFunc(slices.Clone(r.Notes), func(note string) bool { return note == old.note() })
+		}
+	}
+}
