@@ -46,10 +46,12 @@ func (s *shop) adopt(table string, answers settings, args ...string) mapping {
 	s.must(json.Unmarshal([]byte(output), &report))
 	given := settings{}
 	for _, q := range report.Questions {
-		key, known := "table."+q.Key, false
-		if given[key], known = answers[key]; !known {
+		key := "table." + q.Key
+		answer, known := answers[key]
+		if !known {
 			s.Fatalf("adopt asked for %s", key)
 		}
+		given[key] = answer
 	}
 	return mapping{s, text + "listen: 127.0.0.1:0\n"}.with(given)
 }
@@ -68,7 +70,11 @@ func (m mapping) with(changes settings) mapping {
 			block = file.Sources[0]
 		}
 		for ; len(names) > 1; names = names[1:] {
-			block = block[names[0]].(map[string]any)
+			inner, ok := block[names[0]].(map[string]any)
+			if !ok {
+				m.shop.Fatalf("the configuration has no block for %s", path)
+			}
+			block = inner
 		}
 		var value any
 		m.shop.must(yaml.Unmarshal([]byte(text), &value))
