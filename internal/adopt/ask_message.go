@@ -226,6 +226,7 @@ func (m *messageQuestions) askForHeaders() {
 	if q.Choices = append(q.Choices, none); len(described) > 0 {
 		q.Evidence = append(q.Evidence, "Outrider sends the event's ID and type under its own header names; consumers may expect others")
 	}
+	q.Evidence = append(q.Evidence, renamedHeaders(slices.Concat(known, all, described))...)
 	m.draft.ask(q, columns...)
 }
 

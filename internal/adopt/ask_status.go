@@ -135,7 +135,8 @@ func mayBeSent(value string) bool {
 	return stateOf(value) == "published" || mayBePending(value) && !isRetry(value) && sentValue.MatchString(plain(value))
 }
 
-// askForPublished asks for the value unless exactly one can mean that a row was sent.
+// askForPublished asks for the value unless exactly one can mean that a row was sent. It also asks
+// if no row has that value, because the publisher may delete sent rows.
 func (si *statusInference) askForPublished(s *rowstore.Status, assumed bool, evidence []string) {
 	if si.mapping.Delivered == "delete" {
 		return
@@ -152,6 +153,7 @@ func (si *statusInference) askForPublished(s *rowstore.Status, assumed bool, evi
 	}
 	if len(si.table.RowsWith(s.Column, s.Published)) == 0 {
 		q.Choices = append(q.Choices, Choice{Answer: None, Label: "it deletes the row"})
+		assumed = assumed || si.evidence.needsConfirmation() && !si.draft.report.Tasks && !si.draft.facts.Exact
 	} else {
 		q.Likely = q.Default != ""
 	}

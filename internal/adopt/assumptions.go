@@ -54,6 +54,9 @@ func (in *inference) assumptions() (list []Assumption) {
 		add("min_age", "rows are sent at once, because the application does not send them itself after the commit")
 	}
 	add("on_delivery", in.assumedWrites())
+	if in.mayDeleteRows() {
+		list = append(list, Assumption{"delivered", "sent rows are marked and kept, although no sampled row is marked; if your publisher deletes them, set delivered: delete", "mark"})
+	}
 	return append(list, in.assumedRoles()...)
 }
 
@@ -62,7 +65,24 @@ func (in *inference) assumedOrder() string {
 	if t.Unordered {
 		return "consumers do not depend on the order of the rows"
 	}
-	return "the events of a key are sent in the order of " + cmp.Or(strings.Join(t.Order, ", "), t.ID)
+	text := "the events of a key are sent in the order of " + cmp.Or(strings.Join(t.Order, ", "), t.ID)
+	if c := in.table.Column(t.CreatedAt); in.report.asks("key") && len(t.Order) == 0 && c.Name != "" && c.Name != t.ID && !c.Touched {
+		text += "; with key: " + None + ", rows are read in the order of " + c.Name + ", and their order is not guaranteed"
+	}
+	return text
+}
+
+// mayDeleteRows reports whether the table has rows but none is marked as delivered, and no fact or
+// question decides whether the publisher marks them.
+func (in *inference) mayDeleteRows() bool {
+	t, d := in.mapping, in.draft
+	if len(in.table.Rows) == 0 || t.Delivered == "delete" || d.facts.Exact || !d.open("delivered") || !d.open("status.published") || in.report.asksForMarker() {
+		return false
+	}
+	if s := t.Status; s != nil {
+		return len(in.table.RowsWith(s.Column, s.Published)) == 0
+	}
+	return t.PublishedAt != "" && in.table.Rows.CountSet(t.PublishedAt) == 0
 }
 
 // assumedWrites describes how delivery changes a row, or returns "" if it updates none.

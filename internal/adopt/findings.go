@@ -27,7 +27,7 @@ func reviewReport(r *Report, e *evidence, exclusions []exclusion) error {
 	if err := rv.run(); err != nil {
 		return fmt.Errorf("inspect table %s: %w", r.Table.Name, err)
 	}
-	r.Notes = slices.Concat(r.Notes, rv.notes(), rv.discardNote())
+	r.Notes = slices.Concat(r.Notes, rv.notes(), rv.discardNote(), rv.renamedHeaderNote())
 	return nil
 }
 

@@ -185,7 +185,9 @@ func (in *inference) inferTraceContext() {
 		if slices.ContainsFunc(t.HeaderColumns, func(header string) bool { return isHeader(header, name) }) {
 			continue
 		}
-		if c.Name != name {
+		if name == "traceparent" { // a plain column would arrive as header.traceparent
+			name += "=" + rowstore.SQL(in.db.Identifier(c.Name))
+		} else if c.Name != name {
 			name += "=" + c.Name
 		}
 		t.HeaderColumns, in.picker.used[c.Name] = append(t.HeaderColumns, name), true

@@ -129,6 +129,10 @@ func TestTargetCompletesURL(t *testing.T) {
 		{Target{}, "kafka://h:1", ""},
 		{Target{RoutingKey: "r"}, "amqp://h/shop", "/{header.routing_key}"},
 		{Target{Exchange: "e", RoutingKey: "r"}, "amqp://h/", "{header.exchange}/{header.routing_key}"},
+		{Target{Exchange: "e", RoutingKey: "r"}, "amqps://h", "/{header.exchange}/{header.routing_key}"},
+		{Target{Exchange: "e", RoutingKey: "r"}, "kafka://h:1", "/{header.routing_key}"},
+		{Target{Exchange: "e", Topic: "t"}, "nats://h:1", "/{header.topic}"},
+		{Target{Exchange: "e"}, "kafka://h:1", "/{header.exchange}"},
 	} {
 		if got := x.target.Complete(x.url); got != x.url+x.suffix {
 			t.Errorf("%+v: got %s, want %s", x.target, got, x.url+x.suffix)

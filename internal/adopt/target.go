@@ -30,6 +30,19 @@ func (t Target) withTopic() Target {
 	return t
 }
 
+// TemplateFor returns the template for a broker URL. Only an AMQP target has an exchange part, so
+// other brokers use the exchange only if no other column names the target.
+func (t Target) TemplateFor(url string) string {
+	switch {
+	case strings.HasPrefix(url, "amqp"), t.Exchange == "":
+	case t.Topic == "" && t.RoutingKey == "":
+		return "{header.exchange}"
+	default:
+		t.Exchange = ""
+	}
+	return t.Template()
+}
+
 // Complete appends the template to a broker URL that names no target.
 func (t Target) Complete(url string) string {
 	scheme, rest, ok := strings.Cut(url, "://")
@@ -43,7 +56,7 @@ func (t Target) Complete(url string) string {
 		}
 		return strings.TrimSuffix(url, "/") + "/" + t.Template()
 	case target == "":
-		return scheme + "://" + hosts + "/" + t.Template()
+		return scheme + "://" + hosts + "/" + t.TemplateFor(url)
 	}
 	return url
 }

@@ -28,7 +28,7 @@ func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) 
 		if section.Destination.Kafka != nil {
 			r.ResolveKafkaFindings()
 		}
-		if template := r.Target.Template(); template != "" && section.Destination.To != nil && !strings.Contains(to, "{header.") {
+		if template := r.Target.TemplateFor(to); template != "" && section.Destination.To != nil && !strings.Contains(to, "{header.") {
 			r.Finding = append(r.Finding, adopt.Finding{Name: "target-ignored", What: "each row names its target, but the destination does not use it",
 				Evidence: "header_columns: " + strings.Join(r.Table.HeaderColumns, ", "), Fix: "to send each row to its own target, use " + template + " in to"})
 		}

@@ -255,10 +255,14 @@ func (s *Reader) fillRecord(rec *outrider.Record, id any) {
 		if !value.Valid {
 			continue
 		}
+		header, column := splitHeader(s.headerNames[i])
+		if header == "traceparent" && IsExpression(column) { // consumers of a plain column rely on header.traceparent
+			rec.Traceparent = s.text(column, value)
+			continue
+		}
 		if rec.Headers == nil {
 			rec.Headers = map[string]string{}
 		}
-		header, column := splitHeader(s.headerNames[i])
 		rec.Headers[header] = s.text(column, value)
 	}
 	if s.created.Valid {
