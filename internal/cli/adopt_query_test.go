@@ -178,14 +178,14 @@ func TestAdoptShowsStatements(t *testing.T) {
 			if !strings.Contains(text, "#   4 calls: ") || !strings.Contains(text, "#   --query '") || strings.Contains(text, "\x1b") || strings.Contains(text, "\nlisten: ") != strings.Contains(view.Config, "\nlisten: ") {
 				t.Error(text)
 			}
-			mustRun(t, "config", "validate", "-c", writeConfig(t, text))
+			mustRun(t, "config", "validate", "-c", writeConfig(t, answerShop(text)))
 
 			query := strings.Replace(strings.Replace(s.Poll, "$1", "?", 1), "?", "'NEW'", 1)
 			if view, message := adoptJSON(t, "", append(args[1:], "--query", query)...); view.Query == nil || view.Query.Both != 2 {
 				t.Errorf("%s: %+v %s", query, view, message)
 			}
 
-			file := writeConfig(t, answerLikely(text)+"listen: \"off\"\n")
+			file := writeConfig(t, answerShop(text)+"listen: \"off\"\n")
 			mustRun(t, "migrate", "up", "-c", file)
 			a.deliver(t, file, "id in (2, 3) and status = 'NEW'")
 			view, _ = adoptJSON(t, "", args[1:]...)
