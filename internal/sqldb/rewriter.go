@@ -19,6 +19,9 @@ type Rewriter interface {
 // SetRewriter sets the Rewriter of d and its siblings. Call it before they are used concurrently.
 func (d *DB) SetRewriter(r Rewriter) { *d.rewriter = r }
 
+// Rewriter returns the value of SetRewriter, or nil.
+func (d *DB) Rewriter() Rewriter { return *d.rewriter }
+
 // Verbatim returns SQL that DB.Bind copies unchanged.
 func Verbatim(sql string) string { return string(verbatim) + sql + string(verbatim) }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
+	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 
 // observedLength is the number of characters that an Observer reads of each column.
@@ -51,6 +52,9 @@ func Observe(ctx context.Context, db *sqldb.DB, spec mapping.Spec) (*Observer, e
 	columns, err := mapping.ReadColumns(ctx, db, spec.Name)
 	if err != nil {
 		return nil, err
+	}
+	if guards, ok := db.Rewriter().(*usersql.Guards); ok {
+		guards.ExamineAllRows() // Read evaluates the mapping on rows that the publisher has finished
 	}
 	o := &Observer{db: db, m: m, Recency: recencyColumn(m)}
 	for _, c := range columns {
@@ -161,6 +165,9 @@ func (o *Observer) Due(ctx context.Context, limit int) (ids []string, err error)
 		ids = m.Keys.RowIDs(keys)
 		return err
 	})
+	if sqldb.IsRecovered(err) { // failing rows arrive faster than they are found; Newest still lists them
+		return nil, nil
+	}
 	return ids, err
 }
 

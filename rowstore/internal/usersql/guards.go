@@ -58,6 +58,10 @@ func NewGuards(ctx context.Context, db *sqldb.DB, t *Table, expressions []*Expre
 	return g
 }
 
+// ExamineAllRows makes every search include finished rows. Otherwise, failing rows that keep arriving
+// can postpone the search for a finished one indefinitely. Call it before any concurrent use.
+func (g *Guards) ExamineAllRows() { g.unfinished = `1 = 1` }
+
 // Rewrite implements sqldb.Rewriter.
 func (g *Guards) Rewrite(query string) string {
 	g.mu.Lock()
