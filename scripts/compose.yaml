@@ -66,7 +66,7 @@ services:
       - --skip-name-resolve
       - --max-connections=800
       - --innodb-buffer-pool-size=256M
-      - --performance-schema=OFF
+      - --performance-schema=ON
       - --mysqlx=OFF
       - --default-authentication-plugin=mysql_native_password
       - --ssl-ca=/certs/ca.pem
@@ -88,7 +88,7 @@ services:
       - --skip-name-resolve
       - --max-connections=800
       - --innodb-buffer-pool-size=256M
-      - --performance-schema=OFF
+      - --performance-schema=ON
       - --server-id=1
       - --log-bin=binlog
       - --binlog-format=ROW

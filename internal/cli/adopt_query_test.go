@@ -154,7 +154,11 @@ func TestAdoptShowsStatements(t *testing.T) {
 				if !strings.Contains(text, "# The publisher's statements cannot be read from p") {
 					t.Error(text)
 				}
-				t.Skip("the server keeps no statement statistics; restart it with scripts/servers")
+				const reason = "the server keeps no statement statistics; restart it with scripts/servers"
+				if os.Getenv("CI") != "" || os.Getenv(testdb.EnvRequire) != "" {
+					t.Fatal(reason)
+				}
+				t.Skip(reason)
 			}
 			mustRun(t, append(args, "--preview")...)
 			mustRun(t, append(args, "--query", "select * from shop_outbox where status = 'NEW' and topic <> 'x'")...)

@@ -16,7 +16,7 @@ type event struct {
 	order int64
 }
 
-// message is what a consumer must receive for an event, whoever sends it.
+// message is the expected Kafka record of an event, from the old publisher or from the relay.
 type message struct {
 	key, body string
 	headers   map[string]string
