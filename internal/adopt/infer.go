@@ -200,7 +200,7 @@ func (in *inference) inferExcept(statusFails bool) {
 	for _, x := range findExclusions(in.picker, statusFails, in.report.marksClaims() || slices.ContainsFunc(in.mapping.AlsoPending, IsClaimedStatus)) {
 		// A publisher can leave a lock or a failure mark set, and still retry the row.
 		transient := x.claim || nameHas(x.Name, "fail") && in.evidence.needsConfirmation()
-		if transient && x.usable() && !in.report.Tasks && !in.draft.facts.Exact {
+		if transient && x.usable() && !in.draft.facts.Exact {
 			in.draft.doubtful = append(in.draft.doubtful, x)
 			continue
 		}

@@ -40,3 +40,20 @@ func TestTasksAskForWhatWorkersNeed(t *testing.T) {
 		t.Errorf("without a status: %v", err)
 	}
 }
+
+func TestTasksAskAboutLocks(t *testing.T) {
+	t.Parallel()
+	db, dialect := open(t, "sqlite")
+	execScript(t, db, "create table t (id int primary key, args json, state text, attempts int, locked_at timestamp);\n"+
+		"insert into t values (1,'[]','succeeded',1,null), (2,'[]','queued',0,null)")
+	r, err := LookTasks(t.Context(), db, dialect, "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Answer("status.publishing", None); err != nil {
+		t.Fatal(err)
+	}
+	if len(r.Table.Except) > 0 || !r.asks("where") || !strings.Contains(mappingText(r), "locked_at IS NULL") {
+		t.Errorf("want a question about locked_at, and no except:\n%s", mappingText(r))
+	}
+}
