@@ -14,6 +14,7 @@ type limitChoices struct {
 	evidence   string
 	conditions []string
 	best       string // as in stateConditions
+	guessed    bool   // the limit in best is only the highest count in the sample
 }
 
 // attemptsLimit returns no conditions if the rows show that the status alone ends the retries.
@@ -25,7 +26,7 @@ func (f *filterQuestions) attemptsLimit(overtaken sample.Rows) limitChoices {
 	if counter == "" {
 		if n := overtaken.CountSet(t.Error); n > 0 {
 			return limitChoices{f.table.Column(t.Error), t.Error + " is set in " + countRows(int64(n)) + " that newer rows have overtaken",
-				[]string{f.db.Identifier(t.Error) + " IS NULL"}, undecided}
+				[]string{f.db.Identifier(t.Error) + " IS NULL"}, undecided, false}
 		}
 		return limitChoices{}
 	}
@@ -56,7 +57,8 @@ func (f *filterQuestions) attemptsLimit(overtaken sample.Rows) limitChoices {
 // the rows that may be sent, and final those that have a status for permanent failures.
 func (f *filterQuestions) limitInCode(c rowstore.Column, attempts string, waiting, final sample.Rows) limitChoices {
 	most, e, s := highest(waiting, c.Name), f.evidence, f.mapping.Status
-	stopped := f.profile.overtaken().Where(func(r sample.Row) bool { return !e.retryScheduled(sample.Rows{r}) })
+	abandoned := f.profile.overtaken().Where(func(r sample.Row) bool { return !e.retryScheduled(sample.Rows{r}) })
+	stopped := abandoned
 	if s == nil || s.Failed == "" { // the counter is the only way to give up
 		stopped = waiting
 	}
@@ -73,10 +75,31 @@ func (f *filterQuestions) limitInCode(c rowstore.Column, attempts string, waitin
 			x.conditions = append(x.conditions, condition)
 		}
 	}
-	if reached {
+	if reached && !f.sentAtLimit(c.Name, most) {
 		x.best = x.conditions[0]
+		x.guessed = len(abandoned) == 0 || slices.ContainsFunc(abandoned, func(r sample.Row) bool { return r.Integer(c.Name) != most }) ||
+			slices.ContainsFunc(f.unmapped, func(other rowstore.Column) bool { return f.isState(other) && f.distinguishes(other, abandoned) })
 	}
 	return x
+}
+
+// sentAtLimit reports whether a row was delivered after its counter had reached a limit.
+func (f *filterQuestions) sentAtLimit(counter string, limit int64) bool {
+	delivered := f.profile.delivered
+	if delivered.CountSet(counter) == len(delivered) { // the successful attempt is counted too
+		limit++
+	}
+	return highest(delivered, counter) >= limit
+}
+
+// distinguishes reports whether the values of a column in some pending rows occur in no other pending or delivered row.
+func (f *filterQuestions) distinguishes(c rowstore.Column, rows sample.Rows) bool {
+	values := map[string]bool{}
+	for _, r := range rows {
+		values[r.Status(c.Name)] = true
+	}
+	alike := slices.Concat(f.profile.pending, f.profile.delivered).Where(func(r sample.Row) bool { return values[r.Status(c.Name)] })
+	return len(alike) == len(rows)
 }
 
 // highest returns the maximum of an integer column, or 0 without rows.

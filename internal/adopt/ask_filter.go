@@ -111,7 +111,8 @@ func (f *filterQuestions) askForCondition() {
 			add(c, f.profile.describeByState(c)+"; the condition of a partial index refers to it", nil, undecided)
 		}
 	}
-	if limit := f.attemptsLimit(overtaken); len(limit.conditions) > 0 {
+	limit := f.attemptsLimit(overtaken)
+	if len(limit.conditions) > 0 {
 		add(limit.column, limit.evidence, limit.conditions, limit.best)
 	}
 	if len(columns) == 0 {
@@ -119,7 +120,7 @@ func (f *filterQuestions) askForCondition() {
 	}
 	if conditions := slices.DeleteFunc(likely, func(s string) bool { return s == "" }); !slices.Contains(conditions, undecided) {
 		if q.Default = None; len(conditions) > 0 {
-			q.Default, q.Likely = strconv.Quote(strings.Join(conditions, " AND ")), f.profile.informative()
+			q.Default, q.Likely = strconv.Quote(strings.Join(conditions, " AND ")), f.profile.informative() && !limit.guessed
 		}
 		if len(conditions) > 1 {
 			q.Choices = append(q.Choices, Choice{Answer: q.Default})
