@@ -220,6 +220,9 @@ func (v *verification) judgeCoverage(e *evidence, r *Report) {
 	if r.Counts.Finished > 0 && len(unseen) > 0 {
 		r.note("The relay would not send rows whose status the mapping does not name, such as "+e.shown.assignment(unseen[0].last, e.statusColumn()), len(unseen))
 	}
+	if !e.table.Unordered && !e.table.Workers {
+		r.Notes = append(r.Notes, "The order of delivery was not compared. Check table.order against the publisher's query.")
+	}
 	w := v.watcher
 	if len(w.table.Denied) > 0 {
 		r.Notes = append(r.Notes, "The role cannot read these columns, so they were not compared: "+strings.Join(w.table.Denied, ", ")+".")
