@@ -23,6 +23,8 @@ var requiredKeys = []string{"name", "id", "zone", "unit", "delivered", "status.p
 func (f *Facts) set(key, answer string, table *sample.Table) error {
 	s, t := settingOf(key), &f.Table
 	switch {
+	case key == keyFormatKey:
+		return f.setKeyFormat(answer)
 	case s.key == "":
 		return errors.New("the mapping has no such key")
 	case answer == "", answer == None && (slices.Contains(requiredKeys, key) || key == "topic" && f.needsTopic):
@@ -46,7 +48,9 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 	case key == "on_delivery":
 		t.OnDelivery, err = value.assignments()
 	case key == "min_age":
-		t.MinAge, err = time.ParseDuration(answer)
+		if t.MinAge, err = time.ParseDuration(answer); err != nil || t.MinAge <= 0 {
+			err = errors.New("expected a positive duration such as 30s or 5m, or " + None)
+		}
 	case s.list != nil:
 		*s.list(t), err = value.list()
 	case key == "status.pending":
@@ -90,6 +94,41 @@ func checkColumns(s setting, t *rowstore.Table, table *sample.Table) error {
 				return fmt.Errorf("%q is not a column; the relay sends oldest first, and cannot send newest first or by priority", name)
 			}
 			return fmt.Errorf("column %s does not exist; the columns are %s", name, table.ColumnList())
+		}
+	}
+	return nil
+}
+
+// checkReads refuses an answer after which a part of the message would read a column that records
+// delivery. answered holds the known settings, including the answer.
+func (r *Report) checkReads(key string, answered *rowstore.Table) error {
+	t := &r.Table
+	pending := map[string]string{} // by written column, what to write instead
+	for name := range answered.OnDelivery {
+		pending[name] = "the value that it has while the row is pending"
+		if updateName.MatchString(name) && t.CreatedAt != "" {
+			pending[name] += ", such as " + t.CreatedAt
+		}
+	}
+	if t.PublishedAt != "" && t.Delivered != "delete" {
+		pending[t.PublishedAt] = "NULL, its value while the row is pending"
+	}
+	if s := t.Status; s != nil && s.Pending != "" && (t.Delivered != "delete" || s.Failed != "" || s.Publishing != "") {
+		value := s.Pending
+		if c := r.table.Column(s.Column); value != "NULL" && !isNumber(c) && !c.Is("truth") {
+			value = "'" + strings.ReplaceAll(value, "'", "''") + "'"
+		}
+		pending[s.Column] = value + ", its value while the row is pending"
+	}
+	for _, part := range []string{"payload", "key", "type", "topic", "headers"} {
+		value := settingOf(part).scalar(answered)
+		if _, isSQL := rowstore.Expression(value); !isSQL || key != part && key != "on_delivery" {
+			continue
+		}
+		for _, c := range columnsOf(value, r.table.Columns) {
+			if instead := pending[c.Name]; instead != "" {
+				return fmt.Errorf("%s reads column %s, which the relay writes, so a message would change between attempts; in %[1]s, replace %[2]s with %[3]s", part, c.Name, instead)
+			}
 		}
 	}
 	return nil

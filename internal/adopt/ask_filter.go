@@ -17,7 +17,17 @@ type filterQuestions struct{ *accounting }
 func (f *filterQuestions) ask() {
 	f.askForTimes()
 	f.askForCondition()
+	f.askForMinAge()
 	f.askForWrites()
+}
+
+// askForMinAge asks whether the publisher leaves new rows to the application, which no table shows.
+func (f *filterQuestions) askForMinAge() {
+	if created := f.mapping.CreatedAt; created != "" && f.draft.confirms() {
+		f.draft.ask(Question{Key: "min_age", Text: "Does your publisher send a row only after it has reached a certain age? Enter that age.", Default: None, routine: true,
+			Evidence: []string{"this is usual if the application sends each event itself after the commit, and polls for those that it missed", "the age is measured from " + created},
+			Choices:  []Choice{{Answer: None, Label: "send rows at once"}, {Answer: "10s"}, {Answer: "5m"}}})
+	}
 }
 
 // askForTimes asks about columns that may hold a deadline or a schedule.
@@ -90,6 +100,7 @@ func (f *filterQuestions) askForCondition() {
 		likely = append(likely, best)
 	}
 	t, overtaken := f.mapping, f.profile.overtaken()
+	selected := f.profile.pending // the rows that are known to meet the likely conditions
 	for _, c := range f.table.Columns {
 		unmapped := slices.ContainsFunc(f.unmapped, func(x rowstore.Column) bool { return x.Name == c.Name })
 		skipped := f.skippedValues(c, overtaken)
@@ -107,6 +118,7 @@ func (f *filterQuestions) askForCondition() {
 		case f.isState(c) && !f.mirrorsMarker(c):
 			conditions, best := f.stateConditions(c)
 			add(c, f.profile.describeByState(c), conditions, best)
+			selected = selected.Where(func(r sample.Row) bool { return best == "" || f.compare(c, "=", r.Status(c.Name)) == best })
 		case f.table.InPredicate(c) && len(f.draft.considered[c.Name]) == 0 && !f.isState(c) && !f.isBookkeeping(c):
 			add(c, f.profile.describeByState(c)+"; the condition of a partial index refers to it", nil, undecided)
 		}
@@ -114,15 +126,21 @@ func (f *filterQuestions) askForCondition() {
 	limit := f.attemptsLimit(overtaken)
 	if len(limit.conditions) > 0 {
 		add(limit.column, limit.evidence, limit.conditions, limit.best)
+		if limit.best != "" {
+			selected = f.evidence.unattempted(selected)
+		}
 	}
-	if len(columns) == 0 {
-		return
+	if q.routine = len(columns) == 0; q.routine {
+		if !f.draft.confirms() {
+			return
+		}
+		q.Evidence = []string{"the table shows none; compare your publisher's query, which may limit the attempts, the event type or the age"}
 	}
 	if conditions := slices.DeleteFunc(likely, func(s string) bool { return s == "" }); !slices.Contains(conditions, undecided) {
-		if q.Default = None; len(conditions) > 0 {
+		if q.Default = None; len(conditions) > 0 && (len(selected) > 0 || len(f.profile.pending) == 0) {
 			q.Default, q.Likely = strconv.Quote(strings.Join(conditions, " AND ")), f.profile.informative() && !limit.guessed
 		}
-		if len(conditions) > 1 {
+		if len(conditions) > 1 && q.Default != None {
 			q.Choices = append(q.Choices, Choice{Answer: q.Default})
 		}
 	}

@@ -18,6 +18,7 @@ func (m *messageQuestions) ask() {
 	m.askForType(members)
 	m.askForTopic()
 	m.askForKey(members)
+	m.askForKeyFormat()
 	m.askForRival("event_id", "Which column holds the ID by which consumers detect duplicates?", eventIDRole, func(c rowstore.Column) bool {
 		return isID(c) && m.profile.distinct(c) == m.table.Rows.CountPresent(c.Name)
 	})

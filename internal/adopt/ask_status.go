@@ -46,12 +46,16 @@ func (si *statusInference) askForPending(s *rowstore.Status, assumed bool, evide
 		q.Choices = []Choice{{Answer: q.Default}}
 	}
 	initial := len(q.Choices)
+	if !assumed && slices.ContainsFunc(si.mapping.AlsoPending, isRetry) && !si.draft.facts.Exact && !si.draft.report.Tasks {
+		q.Choices = append(q.Choices, Choice{Answer: yamlValue(s.Pending), Label: "rows in status " + strings.Join(si.mapping.AlsoPending, " or ") + " are not sent"})
+	}
 	if s.Pending != "" && s.Published != "" {
 		si.offerClaimedRows(&q, s)
 		si.offerRetriedRows(&q, s)
 	}
-	if assumed || len(q.Choices) > initial {
-		q.Likely = q.Likely || q.Default != "" && len(q.Choices) == initial && len(si.table.RowsWith(s.Column, s.Pending)) > 0
+	q.routine = !assumed && len(q.Choices) == initial
+	if !q.routine || si.draft.confirms() {
+		q.Likely = q.Likely || !q.routine && q.Default != "" && len(q.Choices) == initial && len(si.table.RowsWith(s.Column, s.Pending)) > 0
 		si.draft.ask(q)
 	}
 }
@@ -98,11 +102,10 @@ func (si *statusInference) offerRetriedRows(q *Question, s *rowstore.Status) {
 	case n > 0:
 		q.Default, q.Likely = retried.Answer, true
 		q.Evidence = append(q.Evidence, si.evidence.retryTimeColumn()+" is in the future in "+countRows(int64(n))+" in status "+s.Failed)
-	case len(failed) == 0, si.retriesHaveAnotherStatus(s):
-		return
-	case si.mayRetry(failed):
+	case len(failed) > 0 && !si.retriesHaveAnotherStatus(s) && si.mayRetry(failed):
 		q.Default = ""
-	case !si.evidence.needsConfirmation():
+	case si.draft.confirms():
+	case len(failed) == 0, si.retriesHaveAnotherStatus(s), !si.evidence.needsConfirmation():
 		return
 	}
 	q.Choices = append(q.Choices, retried)

@@ -25,7 +25,7 @@ func (f *filterQuestions) askForWrites() {
 	q := Question{Key: "on_delivery", Text: "Does your publisher set other columns when it has sent a row?"}
 	var columns []rowstore.Column
 	all, likely := map[string]string{}, map[string]string{}
-	for _, w := range slices.Concat(f.unmappedWrites(), f.resets()) {
+	for _, w := range slices.Concat(f.unmappedWrites(), f.resets(), f.releasedLeases()) {
 		columns, q.Evidence = append(columns, w.column), append(q.Evidence, f.profile.describeByState(w.column))
 		if w.value == "" {
 			continue
@@ -46,9 +46,25 @@ func (f *filterQuestions) askForWrites() {
 	} else if len(likely) == len(columns) {
 		q.Default = flowMap(likely)
 	}
-	if q.Choices = append(q.Choices, Choice{Answer: None, Label: "leave them unchanged"}); len(columns) > 0 {
+	if q.routine = len(columns) == 0; q.routine {
+		q.Default, q.Evidence = None, []string{`the table shows none; a publisher may clear a column with "NULL", or set one with {sql: "..."}`}
+	}
+	if q.Choices = append(q.Choices, Choice{Answer: None, Label: "leave them unchanged"}); !q.routine || f.draft.confirms() {
 		f.draft.ask(q, columns...)
 	}
+}
+
+// releasedLeases returns the unmapped columns of a claim that are set only in undelivered rows.
+func (f *filterQuestions) releasedLeases() (writes []deliveryWrite) {
+	if !f.draft.confirms() || len(f.profile.delivered) == 0 {
+		return nil
+	}
+	for _, c := range f.unmapped {
+		if nameHas(c.Name, "lock", "claim") && c.Null && !c.Generated && f.profile.delivered.CountPresent(c.Name) == 0 && !f.profile.empty(c) {
+			writes = append(writes, deliveryWrite{c, "NULL", true})
+		}
+	}
+	return writes
 }
 
 func (f *filterQuestions) unmappedWrites() (writes []deliveryWrite) {

@@ -37,6 +37,9 @@ func (in *inference) assumptions() (list []Assumption) {
 	if key := cmp.Or(t.Key, t.AggregateID); key != "" && !t.Unordered {
 		add("key", "the message key is "+yamlValue(key))
 	}
+	if format := in.report.likelyKeyFormat(); in.report.keyFormatVaries() && in.draft.open(keyFormatKey) {
+		list = append(list, Assumption{keyFormatKey, "a Kafka destination sends the key as " + format, format})
+	}
 	add("order", in.assumedOrder()+"; the relay sends oldest first, and cannot send newest first or by priority")
 	if t.Payload != "" {
 		add("payload", "the body is "+t.Payload+", unchanged and without an envelope")

@@ -21,6 +21,9 @@ type draft struct {
 // open reports whether a key is still to be inferred.
 func (d *draft) open(key string) bool { return !d.facts.knows(key) && !d.report.asks(key) }
 
+// confirms reports whether the decisions of the publisher's code are asked for even without evidence.
+func (d *draft) confirms() bool { return d.facts.confirm && !d.facts.Exact && d.report.HasMessages() }
+
 // explain sets the comment for a key that was inferred.
 func (d *draft) explain(key, why string) {
 	if !d.facts.knows(key) {
@@ -65,8 +68,9 @@ func columnChoices(columns []rowstore.Column) (choices []Choice) {
 	return choices
 }
 
-// firstQuestions are asked before all others, whose evidence depends on their answers.
-var firstQuestions = []string{"status.column", "published_at", "delivered", "status.pending", "status.published", "where", "payload"}
+// firstQuestions are asked before all others, whose evidence depends on their answers. The written
+// columns precede the payload, which cannot read them.
+var firstQuestions = []string{"status.column", "published_at", "delivered", "status.pending", "status.published", "where", "min_age", "on_delivery", "payload"}
 
 func (d *draft) sortQuestions() {
 	rank := func(q Question) int {

@@ -41,7 +41,9 @@ type Facts struct {
 
 	clientZone  string // the time zone that a JDBC URL names
 	needsTopic  bool   // the destination takes its target from the header topic
-	confirm     bool   // the key and the body are asked for, not assumed
+	confirm     bool   // what only the publisher's code decides is asked for, not assumed
+	notKafka    bool   // the destination is known, and is not Kafka
+	keyFormat   string // the answer for keyFormatKey
 	partitioner string // that matches the library's Kafka client
 }
 
@@ -54,7 +56,7 @@ var (
 
 // knows reports whether a key has a known value, or is known to have none.
 func (f *Facts) knows(key string) bool {
-	return slices.Contains(f.None, key) || settingOf(key).format(&f.Table) != "" ||
+	return slices.Contains(f.None, key) || key == keyFormatKey && f.keyFormat != "" || settingOf(key).format(&f.Table) != "" ||
 		f.Exact && !slices.Contains(environmentKeys, key) || f.Filtered && slices.Contains(filterKeys, key)
 }
 

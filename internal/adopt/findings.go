@@ -107,6 +107,16 @@ func (rv *review) run() error {
 	return nil
 }
 
+const notUnique = "not-unique"
+
+// RequiredChange returns the change to the table without which the relay refuses it, or "".
+func (r *Report) RequiredChange() string {
+	if i := slices.IndexFunc(r.Finding, func(f Finding) bool { return f.Name == notUnique }); i >= 0 {
+		return r.Finding[i].Fix
+	}
+	return ""
+}
+
 // findDuplicateIDs reports an ID column without a unique index.
 func (rv *review) findDuplicateIDs() {
 	i := slices.IndexFunc(rv.table.Columns, func(c rowstore.Column) bool { return c.Name == rv.mapping.ID })
@@ -121,7 +131,7 @@ func (rv *review) findDuplicateIDs() {
 	case rv.table.Columns[i].Key:
 		fix = "set id to a column with its own unique index, or add an auto-increment column"
 	}
-	rv.add("not-unique", "the relay refuses an id that is not unique, because marking one row could also mark another", "no single-column unique index on "+rv.mapping.ID, fix)
+	rv.add(notUnique, "the relay refuses an id that is not unique, because marking one row could also mark another", "no single-column unique index on "+rv.mapping.ID, fix)
 }
 
 // findReusedIDs reports that SQLite can reuse the IDs of deleted rows. It skips a configured table

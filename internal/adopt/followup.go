@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -20,7 +21,7 @@ func (r *Report) AddFollowUps() {
 	f := followUps{report: r, tried: map[string]bool{}}
 	start := *r
 	r.questions, r.Assumptions, r.Columns = slices.Clone(r.questions), slices.Clone(r.Assumptions), slices.Clone(r.Columns)
-	f.explore(&start, nil)
+	f.explore(&start, nil, true)
 	r.Assumptions = slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return r.asks(a.Key) && !start.asks(a.Key) })
 	r.Lines = mappingLines(&r.Table, r.reasons, r.questions)
 }
@@ -32,8 +33,8 @@ type followUps struct {
 }
 
 // explore tries each choice once. It tries the choices for the marker in every combination.
-// marker holds the answers about the marker that led to state.
-func (f *followUps) explore(state *Report, marker []string) {
+// marker holds the answers about the marker that led to state. usual means that all answers were defaults.
+func (f *followUps) explore(state *Report, marker []string, usual bool) {
 	if len(state.questions) == 0 {
 		return
 	}
@@ -46,19 +47,36 @@ func (f *followUps) explore(state *Report, marker []string) {
 			nextMarker = given
 		}
 		condition := strings.Join(given, ", ")
+		byDefault := usual && answer == q.Default
 		if f.tried[condition] || len(f.tried) >= maxTrials {
 			continue
 		}
 		f.tried[condition] = true
 		if next := state.try(q.Key, answer); next != nil {
+			if !byDefault {
+				next.dropDefaultCondition()
+			}
 			f.collect(state, next, condition, slices.Contains(next.facts.None, "status.column") || slices.Contains(next.facts.None, "published_at"))
-			f.explore(next, nextMarker)
+			f.explore(next, nextMarker, byDefault)
+		}
+	}
+}
+
+// dropDefaultCondition resets the default of where. A condition that was inferred from other answers
+// than the defaults can exclude every row that the defaults select.
+func (r *Report) dropDefaultCondition() {
+	for i, q := range r.questions {
+		if q.Key == "where" && q.Default != "" {
+			r.questions[i].Default, r.questions[i].Likely = None, false
 		}
 	}
 }
 
 // trialAnswers returns the default, the choices, and None, which skips a question without choices.
 func trialAnswers(q Question) (answers []string) {
+	if q.routine {
+		return []string{q.Default}
+	}
 	if q.Default != "" {
 		answers = append(answers, q.Default)
 	}
@@ -89,14 +107,18 @@ func (r *Report) try(key, answer string) *Report {
 func (f *followUps) collect(previous, next *Report, condition string, rejected bool) {
 	r := f.report
 	for _, q := range next.questions {
+		routine := slices.IndexFunc(r.questions, func(known Question) bool { return known.Key == q.Key && known.routine })
 		switch {
+		case routine >= 0 && !q.routine && !rejected && r.canDecline(q):
+			q.Default = cmp.Or(q.Default, r.questions[routine].Default)
+			r.questions[routine] = q.inferredWith(condition)
+			r.markAsked(next.Columns, q.Key)
 		case r.asks(q.Key), previous.asks(q.Key):
 		case rejected, !r.canDecline(q):
 			text := "with " + condition + ", also answer: " + q.Text
 			r.Assumptions = append(slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return a.Text == text }), Assumption{q.Key, text, None})
 		default:
-			q.Evidence, q.Likely = append(slices.Clone(q.Evidence), "this was inferred with "+condition), false
-			r.questions = append(r.questions, q)
+			r.questions = append(r.questions, q.inferredWith(condition))
 			r.markAsked(next.Columns, q.Key)
 		}
 	}
@@ -105,6 +127,11 @@ func (f *followUps) collect(previous, next *Report, condition string, rejected b
 			r.Assumptions = append(r.Assumptions, Assumption{a.Key, "with " + condition + ", " + a.Text, a.Value})
 		}
 	}
+}
+
+func (q Question) inferredWith(condition string) Question {
+	q.Evidence, q.Likely = append(slices.Clone(q.Evidence), "this was inferred with "+condition), false
+	return q
 }
 
 // canDecline reports whether the mapping stays valid if a question does not apply.

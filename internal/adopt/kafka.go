@@ -2,6 +2,8 @@ package adopt
 
 import (
 	"cmp"
+	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,13 +15,73 @@ import (
 // An empty field stands for the default.
 type KafkaSettings struct{ KeyFormat, Partitioner string }
 
-// KafkaSettings returns the settings for a Kafka destination.
+// KafkaSettings returns the settings for a Kafka destination, other than KeyFormatLines.
 func (r *Report) KafkaSettings() KafkaSettings {
 	settings := KafkaSettings{Partitioner: r.facts.partitioner}
-	if c := r.binaryKey(); c != nil && !holdsUUID(c) {
-		settings.KeyFormat = kafkakey.Bytes
+	if len(r.KeyFormatLines()) == 0 {
+		settings.KeyFormat = r.likelyKeyFormat()
 	}
 	return settings
+}
+
+// keyFormatKey is the only question whose answer belongs to the destination.
+const keyFormatKey = "key_format"
+
+var integerValue = regexp.MustCompile(`^-?\d+$`)
+
+func (r *Report) likelyKeyFormat() string {
+	if c := r.binaryKey(); c != nil && !holdsUUID(c) {
+		return kafkakey.Bytes
+	}
+	return kafkakey.Text
+}
+
+// keyFormatVaries reports whether the key can be an integer or a UUID that is sent to Kafka.
+func (r *Report) keyFormatVaries() bool {
+	switch {
+	case r.facts.notKafka, r.Tasks:
+		return false
+	case r.asks("key"):
+		return true
+	}
+	key := cmp.Or(r.Table.Key, r.Table.AggregateID)
+	_, isSQL := rowstore.Expression(key)
+	c := r.table.Column(key)
+	return !r.Table.Unordered && (isSQL || isNumber(c) || c.Is("uuid") || holdsUUID(&c) || isText(c) && r.table.AllMatch(c, integerValue))
+}
+
+func (m *messageQuestions) askForKeyFormat() {
+	r := m.draft.report
+	if !m.draft.confirms() || !r.keyFormatVaries() {
+		return
+	}
+	m.draft.ask(Question{Key: keyFormatKey, Text: "How does your publisher serialize the key for Kafka?", Default: r.likelyKeyFormat(), routine: true,
+		Evidence: []string{"another format changes the key's bytes and its partition"},
+		Choices: []Choice{
+			{Answer: kafkakey.Text, Label: "as StringSerializer or UUIDSerializer; also if there is no key"},
+			{Answer: kafkakey.Int64, Label: "as LongSerializer"},
+			{Answer: kafkakey.Int32, Label: "as IntegerSerializer"},
+			{Answer: kafkakey.Bytes, Label: "the bytes of a UUID or a binary column"},
+		}})
+}
+
+func (f *Facts) setKeyFormat(answer string) error {
+	if !slices.Contains(kafkakey.Formats, answer) {
+		return errors.New("expected one of " + strings.Join(kafkakey.Formats, ", "))
+	}
+	f.keyFormat = answer
+	return nil
+}
+
+// KeyFormatLines returns the open question or the answer for key_format as lines of a Kafka destination.
+func (r *Report) KeyFormatLines() []Line {
+	if i := slices.IndexFunc(r.questions, func(q Question) bool { return q.Key == keyFormatKey }); i >= 0 {
+		return []Line{r.questions[i].line()}
+	}
+	if r.facts.keyFormat == "" {
+		return nil
+	}
+	return []Line{{Key: keyFormatKey, Value: r.facts.keyFormat, Why: yourAnswer}}
 }
 
 // ResolveKafkaFindings removes the findings that a destination with KafkaSettings resolves.
@@ -48,7 +110,7 @@ func holdsUUID(c *rowstore.Column) bool {
 func (rv *review) findBinaryKey() {
 	c := rv.report.binaryKey()
 	switch {
-	case c == nil || rv.evidence.configured:
+	case c == nil, rv.evidence.configured, len(rv.report.KeyFormatLines()) > 0:
 	case holdsUUID(c):
 		rv.add("uuid-key", "the relay sends this binary key as the text of a UUID", c.Name+" has type "+c.Type,
 			"if your publisher sends the 16 bytes to Kafka, set key_format: bytes in the Kafka destination")

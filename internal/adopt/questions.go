@@ -30,6 +30,8 @@ type Question struct {
 	Default string `json:"default,omitempty"`
 	// Likely is true if the sampled rows support Default.
 	Likely bool `json:"likely,omitempty"`
+
+	routine bool // no column or row prompted the question
 }
 
 // Choice is a possible answer to a question.
@@ -64,6 +66,9 @@ func (r *Report) factsWith(key, answer string) (Facts, error) {
 	if err := facts.set(key, strings.TrimSpace(answer), r.table); err != nil {
 		return Facts{}, fmt.Errorf("invalid answer for %s: %w", key, err)
 	}
+	if err := r.checkReads(key, &facts.Table); err != nil {
+		return Facts{}, fmt.Errorf("invalid answer for %s: %w", key, err)
+	}
 	facts.Why[key] = yourAnswer
 	if key == "where" {
 		r.keepMarker(&facts)
@@ -78,7 +83,7 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 	for len(r.questions) > 0 {
 		q, answer := r.questions[0], r.questions[0].Default
 		switch q.Key {
-		case "key", "header_columns", "on_delivery", "where":
+		case "key", "header_columns", "on_delivery", "where", "min_age", keyFormatKey:
 			answer = cmp.Or(answer, None)
 		case "payload", "status.pending":
 			answer = cmp.Or(answer, settingOf(q.Key).format(&r.Table))
@@ -122,16 +127,19 @@ func (r *Report) ConsiderClientZone(zone string) error {
 }
 
 // ConsiderDestination asks for the topic if a broker URL leaves it to the rows, and no column holds it.
+// It omits the format of the key unless the destination can be Kafka.
 func (r *Report) ConsiderDestination(url string) error {
-	if r.Configured() || r.Tasks || !strings.Contains(r.Target.withTopic().Complete(url), "{header.topic}") || r.Target.Topic != "" && !r.asks("topic") {
+	facts := r.facts.clone()
+	facts.needsTopic = strings.Contains(r.Target.withTopic().Complete(url), "{header.topic}") && (r.Target.Topic == "" || r.asks("topic"))
+	facts.notKafka = url != "" && !strings.HasPrefix(url, "kafka")
+	if r.Configured() || r.Tasks || !facts.needsTopic && !facts.notKafka {
 		return nil
 	}
-	facts := r.facts.clone()
-	facts.needsTopic = true
 	return r.revise(facts)
 }
 
-// ConfirmMessage also asks for the key and the body if the report has any question.
+// ConfirmMessage also asks for what only the publisher's code decides, if the report has any question:
+// the rows that it selects, the columns that it writes, the body, and the key and its format.
 func (r *Report) ConfirmMessage() error {
 	if len(r.questions) == 0 || r.Tasks {
 		return nil

@@ -37,7 +37,7 @@ func mappingLines(t *rowstore.Table, reasons map[string]string, questions []Ques
 		i := slices.IndexFunc(questions, func(q Question) bool { return q.Key == s.key })
 		switch {
 		case i >= 0:
-			x = Line{Key: s.key, Why: required + questions[i].Text, details: questionDetails(questions[i])}
+			x = questions[i].line()
 		case x.Value == "":
 			continue
 		case s.key == "except":
@@ -57,7 +57,8 @@ func mappingLines(t *rowstore.Table, reasons map[string]string, questions []Ques
 	return lines
 }
 
-func questionDetails(q Question) []string {
+// line returns the question as a key without a value.
+func (q Question) line() Line {
 	details := slices.Clone(q.Evidence)
 	for _, c := range q.Choices {
 		text := "- " + c.Answer
@@ -71,20 +72,25 @@ func questionDetails(q Question) []string {
 		}
 		details = append(details, text)
 	}
-	return details
+	return Line{Key: q.Key, Why: required + q.Text, details: details}
 }
 
 // WriteMapping writes the table block of a source, with the reason for each line as a comment.
 func (r *Report) WriteMapping(w io.Writer, indent string) {
+	fmt.Fprintf(w, "%stable:\n", indent)
+	WriteLines(w, indent, r.Lines)
+}
+
+// WriteLines writes the lines of a block whose own key has the given indent.
+func WriteLines(w io.Writer, indent string, lines []Line) {
 	const maxWidth = 48
 	width := 0
-	for _, x := range r.Lines {
+	for _, x := range lines {
 		if n := len(x.yaml()); n <= maxWidth {
 			width = max(width, n)
 		}
 	}
-	fmt.Fprintf(w, "%stable:\n", indent)
-	for _, x := range r.Lines {
+	for _, x := range lines {
 		if x.Why == "" {
 			fmt.Fprintf(w, "%s  %s\n", indent, x.yaml())
 		} else {

@@ -142,8 +142,11 @@ func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source, q *pollquery.Q
 }
 
 func (c *adoptCmd) next(r *adopt.Report) string {
-	const start = "outrider adopt --verify -c FILE while your publisher runs; stop your publisher; " +
+	start := "outrider adopt --verify -c FILE while your publisher runs; stop your publisher; " +
 		"outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
+	if change := r.RequiredChange(); change != "" { // --verify also refuses the table without it
+		start = "make the ID unique, which --verify and migrate up require: " + adopt.Comment(change) + "; " + start
+	}
 	switch {
 	case c.Check:
 		return ""

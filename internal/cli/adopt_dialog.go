@@ -24,6 +24,8 @@ type dialog struct {
 	answers *bufio.Scanner
 	out     io.Writer
 	ended   bool // the input has ended
+	// mentionQuery is true until the user has passed --query or was told about it.
+	mentionQuery bool
 }
 
 // dialog returns nil if the command must not ask.
@@ -33,7 +35,7 @@ func (c *adoptCmd) dialog(a *app) *dialog {
 	if c.NoInput || c.Check || a.json || !inIsFile || !outIsFile || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {
 		return nil
 	}
-	return &dialog{answers: bufio.NewScanner(in), out: out}
+	return &dialog{answers: bufio.NewScanner(in), out: out, mentionQuery: !a.given["query"]}
 }
 
 func (d *dialog) printf(format string, args ...any) {
@@ -132,6 +134,10 @@ func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Tabl
 	d.printf("%s", q.Text)
 	for _, evidence := range q.Evidence {
 		d.printf("  %s", evidence)
+	}
+	if d.mentionQuery && slices.Contains([]string{"status.pending", "where", "min_age"}, q.Key) {
+		d.mentionQuery = false
+		d.printf("  To answer all questions about the selected rows at once, run adopt with --query and your publisher's SELECT statement.")
 	}
 	label := q.Key
 	for i, choice := range q.Choices {

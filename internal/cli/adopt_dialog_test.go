@@ -42,7 +42,7 @@ func TestAdoptDialog(t *testing.T) {
 		insert into t values (1, 'a', '{}', true), (2, 'a', '{}', false)`)
 	const question = "Which column does your publisher update"
 
-	out, shown, code := adoptOnTerminal(t, a, "7\nmissing\n1\n"+strings.Repeat("\n", 3), "--to=log:")
+	out, shown, code := adoptOnTerminal(t, a, "7\nmissing\n1\n"+strings.Repeat("\n", 7), "--to=log:")
 	for _, want := range []string{question, "shipped may record delivery", "1) shipped", "there is no choice 7", "column missing does not exist", "status.column: shipped"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("the terminal did not show %q:\n%s", want, shown)
@@ -78,7 +78,7 @@ func TestAdoptDialog(t *testing.T) {
 func TestAdoptDialogTakesDefault(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "sqlite", "t", `create table t (id integer primary key, aggregate_id text, payload text); insert into t values (1, 'a', '{}')`)
-	for typed, want := range map[string]string{"\n\n\n": "delivered: delete", "2\n\n\n": "delivered: note", "\n\n\n9\n1\naggregate_id\n\n": "order: [aggregate_id]"} {
+	for typed, want := range map[string]string{"\n\n\n\n": "delivered: delete", "2\n\n\n\n": "delivered: note", "\n\n\n\n9\n1\naggregate_id\n\n": "order: [aggregate_id]"} {
 		out, shown, code := adoptOnTerminal(t, a, typed)
 		if code != exitOK || !strings.Contains(shown, "delivered [1]> ") || !strings.Contains(shown, "1) the events of a key are sent in the order of id") || !strings.Contains(out, want) {
 			t.Errorf("after %q: exit %d:\n%s\n%s", typed, code, out, shown)

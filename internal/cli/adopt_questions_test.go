@@ -2,9 +2,26 @@ package cli
 
 import (
 	"encoding/json"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
 )
+
+func TestAdoptAsksForKeyFormatAndRequiresUniqueID(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, "sqlite", "t", `create table t (id integer, aggregate_id integer, payload text); insert into t values (1, 7, '{}')`)
+	to := "--to=kafka://" + testdb.Kafka(t) + "/t"
+	out := mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, to)
+	if !strings.Contains(out, "    kafka:\n      key_format: # required: ") || !regexp.MustCompile(`# next: .*create unique index .*outrider migrate up`).MatchString(out) {
+		t.Error(out)
+	}
+	out, shown, code := adoptOnTerminal(t, a, "\n\n\n\nlong\n2\n\n", to)
+	if code != exitOK || !strings.Contains(out, "    kafka:\n      key_format: int64 ") || !strings.Contains(shown, "expected one of text") || strings.Count(shown, "--query") != 1 {
+		t.Errorf("exit %d:\n%s\n%s", code, out, shown)
+	}
+}
 
 func TestAdoptQuestionsLeadToTheRightRows(t *testing.T) {
 	t.Parallel()
@@ -14,7 +31,7 @@ func TestAdoptQuestionsLeadToTheRightRows(t *testing.T) {
 	if err := json.Unmarshal([]byte(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--output=json")), &view); err != nil {
 		t.Fatal(err)
 	}
-	if len(view.Questions) != 4 || view.Questions[0].Default != `"saga_status = 'CREATED'"` || len(view.Columns) != 6 || view.Columns[4].Why != "where, on_delivery" {
+	if len(view.Questions) != 6 || view.Questions[1].Default != `"saga_status = 'CREATED'"` || len(view.Columns) != 6 || view.Columns[4].Why != "where, on_delivery" {
 		t.Fatalf("%+v\n%+v", view.Questions, view.Columns)
 	}
 	setenv(t, "OUTRIDER_DSN", a.dsn)

@@ -18,6 +18,7 @@ var optionalAnswers = map[string]string{
 	"available_at":   "the column that holds the earliest delivery time",
 	"expires_at":     "the column that holds the deadline",
 	"where":          "the condition that a row must meet to be sent",
+	"min_age":        "the age from which a row is sent, such as 5m",
 	"on_delivery":    "the columns to set on delivery, as {COLUMN: VALUE}",
 
 	"status.column":    "the column that holds a row's delivery status",

@@ -211,7 +211,8 @@ func (c checker) overwrites() error {
 	for _, w := range written {
 		for _, d := range data {
 			if IsExpression(d.Column) && slices.Contains(c.sql.columnsOf(d.Column), w.Column) {
-				return &usersql.Error{Key: d.Key, Err: fmt.Errorf("reads column %s, which the relay writes as %s, so a message would change between attempts", w.Column, w.Key)}
+				return &usersql.Error{Key: d.Key, Err: fmt.Errorf("reads column %s, which the relay writes as %s, so a message would change between attempts; "+
+					"replace it with the value that it has while the row is pending", w.Column, w.Key)}
 			}
 			if w.Column == d.Column {
 				return outrider.WithHint(fmt.Errorf("%s: column %s would be overwritten, but it is also mapped as %s", w.Key, w.Column, d.Key),
