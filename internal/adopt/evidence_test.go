@@ -33,7 +33,7 @@ func checkMappings(t *testing.T, kind string, cases []mappingCase) {
 				i := slices.IndexFunc(r.Lines, func(l Line) bool { return strings.TrimSpace(l.Key) == key })
 				if likely, asked := strings.CutPrefix(value, "?"); asked {
 					if !slices.ContainsFunc(r.Questions(), func(q Question) bool {
-						return strings.TrimPrefix(q.Key, "status.") == key && strings.Trim(q.Default, `"`) == likely
+						return strings.TrimPrefix(q.Key, "status.") == key && strings.ReplaceAll(strings.Trim(q.Default, `"`), ", ", ",") == likely
 					}) {
 						t.Errorf("want %s in %+v", want, r.Questions())
 					}
@@ -199,7 +199,7 @@ func TestPendingProposals(t *testing.T) {
 	for _, kind := range []string{"postgres", "mysql", "sqlite"} {
 		checkMappings(t, kind, []mappingCase{
 			{"remaining value", columns, "(1,'','SENT',0,null), (2,'','STARTED',0,null)", "pending=STARTED"},
-			{"retry value", columns, "(1,'','NEW',0,null), (2,'','RETRYING',1,null)", "pending=[NEW,RETRYING]"},
+			{"retry value", columns, "(1,'','NEW',0,null), (2,'','RETRYING',1,null)", "pending=?[NEW,RETRYING]"},
 			{"scheduled retry", columns, "(1,'','NEW',0,null), (2,'','LATER',1,current_timestamp)", "pending=[NEW,LATER]"},
 			{"stale retry time", columns, "(1,'','NEW',0,null), (2,'','BOUNCED',5,'2020-01-01')", "pending=NEW"},
 			{"no retries left", columns, "(1,'','NEW',0,null), (2,'','RETRY_EXHAUSTED',5,current_timestamp)", "pending=NEW"},

@@ -214,7 +214,11 @@ func (in *inference) askForPayload(doubt string, columns []rowstore.Column) {
 	if in.report.asks("status.column") { // the proposed column may be the application's
 		delete(mapped, settingOf("status.column").scalar(in.mapping))
 	}
+	unmarked := in.mapping.Status == nil && in.mapping.PublishedAt == "" && !in.report.asksForMarker()
 	data := filter(in.table.Columns, func(c rowstore.Column) bool {
+		if unmarked && nameHas(c.Name, "status") { // it can still become the status, which a payload cannot read
+			return false
+		}
 		return (!mapped[c.Name] || c.Name == in.mapping.AggregateID) && (isText(c) || isNumber(c) || c.Is("uuid")) && !in.neverWritten(c) &&
 			!nameHas(c.Name, "sent", "time", "error", "retry", "attempt")
 	})
