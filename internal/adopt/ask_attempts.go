@@ -75,6 +75,9 @@ func (f *filterQuestions) limitInCode(c rowstore.Column, attempts string, waitin
 			x.conditions = append(x.conditions, condition)
 		}
 	}
+	if !reached && f.draft.confirms() { // no row suggests a limit
+		x.best = ""
+	}
 	if reached && !f.sentAtLimit(c.Name, most) {
 		x.best = x.conditions[0]
 		x.guessed = len(abandoned) == 0 || slices.ContainsFunc(abandoned, func(r sample.Row) bool { return r.Integer(c.Name) != most }) ||

@@ -104,8 +104,10 @@ func (si *statusInference) offerRetriedRows(q *Question, s *rowstore.Status) {
 		q.Evidence = append(q.Evidence, si.evidence.retryTimeColumn()+" is in the future in "+countRows(int64(n))+" in status "+s.Failed)
 	case len(failed) > 0 && !si.retriesHaveAnotherStatus(s) && si.mayRetry(failed):
 		q.Default = ""
-	case si.draft.confirms():
 	case len(failed) == 0, si.retriesHaveAnotherStatus(s), !si.evidence.needsConfirmation():
+		if si.draft.confirms() {
+			q.Choices = append(q.Choices, retried)
+		}
 		return
 	}
 	q.Choices = append(q.Choices, retried)
