@@ -21,7 +21,6 @@ import (
 // deployment is an application, its database and its Outrider configuration.
 type deployment struct {
 	testing.TB
-	tools   string // contains the binary and the Python environment
 	dir     string // of the application
 	address string // of the application
 	config  string
@@ -33,10 +32,7 @@ type deployment struct {
 // deploy uses the application in dir, and its outrider.yaml.
 func deploy(t testing.TB, dir string, database func(testing.TB) string) *deployment {
 	t.Helper()
-	d := &deployment{TB: t, tools: os.Getenv("OUTRIDER_TEST_EXAMPLES"), dir: dir}
-	if d.tools == "" {
-		t.Skip("run by make test-examples")
-	}
+	d := &deployment{TB: t, dir: dir}
 	d.dsn = database(t)
 	driver, dsn := "pgx", d.dsn
 	if strings.HasPrefix(dsn, "mysql:") {
@@ -94,7 +90,7 @@ func (d *deployment) start(program string, args ...string) process {
 }
 
 func (d *deployment) outrider(args ...string) process {
-	return d.start(filepath.Join(d.tools, "outrider"), append(args, "-c", d.config)...)
+	return d.start(os.Getenv("OUTRIDER_BIN"), append(args, "-c", d.config)...)
 }
 
 func (d *deployment) migrate(args ...string) {
@@ -173,5 +169,21 @@ func (d *deployment) expect(want int, from string) {
 	d.Helper()
 	if got := d.count(from); got != want {
 		d.Errorf("%s: %d rows, want %d", from, got, want)
+	}
+}
+
+// blockWrites makes inserts or updates of a table wait, until killWriter kills a process in mid-transaction.
+func (d *deployment) blockWrites(operation, table string) (killWriter func(process)) {
+	d.exec(`create or replace function block() returns trigger language plpgsql as
+		'begin perform pg_advisory_xact_lock_shared(tg_relid::bigint); return new; end';
+		create trigger block before ` + operation + ` on ` + table + ` for each row execute function block()`)
+	tx, err := d.db.BeginTx(d.Context(), nil)
+	d.must(err)
+	_, err = tx.Exec("select pg_advisory_xact_lock($1::text::regclass::oid::bigint)", table)
+	d.must(err)
+	return func(p process) {
+		d.await(1, "pg_stat_activity where datname = current_database() and wait_event = 'advisory'")
+		p.kill()
+		d.must(tx.Rollback())
 	}
 }

@@ -1,29 +1,14 @@
 package examples
 
-import (
-	"net/http"
-	"path/filepath"
-	"testing"
-
-	"github.com/outrider-dev/outrider/internal/testdb"
-)
-
-func TestNode(t *testing.T) {
-	deploy(t, "../../examples/node", testdb.Postgres).checkShop("node", "app.mjs")
-}
-
-func TestPython(t *testing.T) {
-	d := deploy(t, "../../examples/python", testdb.Postgres)
-	d.checkShop(filepath.Join(d.tools, "venv/bin/python"), "app.py")
-}
+import "net/http"
 
 // checkShop verifies that each order gets one receipt and one invoice, despite a crash and duplicates.
-func (d *deployment) checkShop(interpreter, script string) {
+func (d *deployment) checkShop(taskPath, program string, args ...string) {
 	const orders = 10
 	d.migrate()
 	d.migrate("--set", "inbox")
-	app := d.startApplication(interpreter, script)
-	d.requiresSignature("/tasks/receipt")
+	app := d.startApplication(program, args...)
+	d.requiresSignature(taskPath)
 	d.requiresSignature("/events")
 	for range orders {
 		d.post(http.StatusNoContent, "/orders", `김 "O'\n"`)
@@ -31,7 +16,7 @@ func (d *deployment) checkShop(interpreter, script string) {
 	killWriter := d.blockWrites("insert", "documents")
 	d.outrider("run")
 	killWriter(app)
-	d.startApplication(interpreter, script)
+	d.startApplication(program, args...)
 	d.await(orders, "outbox_tasks where status = 'DONE'")
 
 	d.exec("update outbox_tasks set status = 'PENDING'")

@@ -19,6 +19,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/testdb"
 )
 
+var installSpring = installer("spring")
+
 func (d *deployment) startSpring(args ...string) process {
 	d.Helper()
 	u, err := url.Parse(d.dsn)
@@ -73,8 +75,9 @@ func (c *classifier) totals() (calls, charges int) {
 }
 
 func TestSpringWebsites(t *testing.T) {
+	t.Parallel()
 	const sites, tasks = 30, "website_category_classification_outbox"
-	d := deploy(t, "../../examples/spring/websites", testdb.MySQL)
+	d := deploy(t, filepath.Join(installSpring(t), "websites"), testdb.MySQL)
 	api := &classifier{charges: map[string]bool{}, during: map[int]func(){}}
 	server := httptest.NewServer(api)
 	t.Cleanup(server.Close)
@@ -111,22 +114,6 @@ func TestSpringWebsites(t *testing.T) {
 	}
 }
 
-// blockWrites makes inserts or updates of a table wait, until killWriter kills a process in mid-transaction.
-func (d *deployment) blockWrites(operation, table string) (killWriter func(process)) {
-	d.exec(`create or replace function block() returns trigger language plpgsql as
-		'begin perform pg_advisory_xact_lock_shared(tg_relid::bigint); return new; end';
-		create trigger block before ` + operation + ` on ` + table + ` for each row execute function block()`)
-	tx, err := d.db.BeginTx(d.Context(), nil)
-	d.must(err)
-	_, err = tx.Exec("select pg_advisory_xact_lock($1::text::regclass::oid::bigint)", table)
-	d.must(err)
-	return func(p process) {
-		d.await(1, "pg_stat_activity where datname = current_database() and wait_event = 'advisory'")
-		p.kill()
-		d.must(tx.Rollback())
-	}
-}
-
 func (d *deployment) createTopic() (admin *kadm.Client, topic string) {
 	broker, topic := testdb.Kafka(d), "orders-"+outrider.NewID()
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(broker))
@@ -142,8 +129,9 @@ func (d *deployment) createTopic() (admin *kadm.Client, topic string) {
 }
 
 func TestSpringOrders(t *testing.T) {
+	t.Parallel()
 	const batch = 30
-	d := deploy(t, "../../examples/spring/orders", testdb.Postgres)
+	d := deploy(t, filepath.Join(installSpring(t), "orders"), testdb.Postgres)
 	kafka, topic := d.createTopic()
 	// With a static member ID, the restarted consumer need not wait for a session timeout.
 	consumer := strings.Fields("--spring.kafka.consumer.properties.group.instance.id=billing --spring.kafka.consumer.group-id=" + topic)

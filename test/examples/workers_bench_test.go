@@ -38,7 +38,7 @@ type taskBench struct {
 
 func newTaskBench(b *testing.B, settings string) taskBench {
 	b.Helper()
-	arrivals, dir := make(chan time.Time, 100_000), b.TempDir()
+	arrivals, dir := make(chan time.Time, 100_000), workDir(b)
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { arrivals <- time.Now() }))
 	b.Cleanup(server.Close)
 	text := fmt.Appendf(nil, `sources: [{name: shop, postgres: {dsn: {env: OUTRIDER_DB}}}]

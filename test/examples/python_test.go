@@ -1,0 +1,16 @@
+package examples
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+var installPython = installer("python")
+
+func TestPython(t *testing.T) {
+	t.Parallel()
+	dir := installPython(t)
+	deploy(t, dir, testdb.Postgres).checkShop("/tasks/receipt", filepath.Join(dir, ".venv/bin/python"), "app.py")
+}
