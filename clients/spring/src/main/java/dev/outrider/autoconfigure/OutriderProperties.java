@@ -1,0 +1,127 @@
+package dev.outrider.autoconfigure;
+
+import dev.outrider.jdbc.PayloadColumn;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.util.unit.DataSize;
+
+/** The settings for the Outrider tables and for enqueueing. */
+@ConfigurationProperties("outrider")
+public class OutriderProperties {
+  /** PostgreSQL schema or MySQL database of the Outrider tables. Default: the connection's. */
+  private @Nullable String schema;
+
+  /** Type of the payload column on PostgreSQL, as chosen when the tables were created. */
+  private PayloadColumn payloadColumn = PayloadColumn.BYTEA;
+
+  /** Whether to flush JPA changes before an ordered event, so that row locks order the events. */
+  private boolean flushJpa = true;
+
+  private final Limits limits = new Limits();
+
+  private final Flyway flyway = new Flyway();
+
+  public @Nullable String getSchema() {
+    return schema;
+  }
+
+  public void setSchema(@Nullable String schema) {
+    this.schema = schema;
+  }
+
+  public PayloadColumn getPayloadColumn() {
+    return payloadColumn;
+  }
+
+  public void setPayloadColumn(PayloadColumn payloadColumn) {
+    this.payloadColumn = payloadColumn;
+  }
+
+  public boolean isFlushJpa() {
+    return flushJpa;
+  }
+
+  public void setFlushJpa(boolean flushJpa) {
+    this.flushJpa = flushJpa;
+  }
+
+  public Limits getLimits() {
+    return limits;
+  }
+
+  public Flyway getFlyway() {
+    return flyway;
+  }
+
+  /** The limits for events and tasks. */
+  public static class Limits {
+    /** Maximum size of a payload, or -1 for no limit. */
+    private DataSize maxPayload = DataSize.ofMegabytes(1);
+
+    /** Maximum bytes of a key or aggregate ID, up to 2048. */
+    private int maxKey = 512;
+
+    /** Maximum bytes of a type, aggregate type or content type, or -1 for no limit. */
+    private int maxType = 255;
+
+    /** Maximum number of headers, or -1 for no limit. */
+    private int maxHeaders = 64;
+
+    /** Maximum total size of header names and values, or -1 for no limit. */
+    private DataSize maxHeaderBytes = DataSize.ofKilobytes(16);
+
+    public DataSize getMaxPayload() {
+      return maxPayload;
+    }
+
+    public void setMaxPayload(DataSize maxPayload) {
+      this.maxPayload = maxPayload;
+    }
+
+    public int getMaxKey() {
+      return maxKey;
+    }
+
+    public void setMaxKey(int maxKey) {
+      this.maxKey = maxKey;
+    }
+
+    public int getMaxType() {
+      return maxType;
+    }
+
+    public void setMaxType(int maxType) {
+      this.maxType = maxType;
+    }
+
+    public int getMaxHeaders() {
+      return maxHeaders;
+    }
+
+    public void setMaxHeaders(int maxHeaders) {
+      this.maxHeaders = maxHeaders;
+    }
+
+    public DataSize getMaxHeaderBytes() {
+      return maxHeaderBytes;
+    }
+
+    public void setMaxHeaderBytes(DataSize maxHeaderBytes) {
+      this.maxHeaderBytes = maxHeaderBytes;
+    }
+  }
+
+  /** The settings for the bundled migrations. */
+  public static class Flyway {
+    /** Whether to create and upgrade the Outrider tables at startup. Requires Flyway. */
+    private boolean enabled = false;
+
+    public boolean isEnabled() {
+      return enabled;
+    }
+
+    public void setEnabled(boolean enabled) {
+      this.enabled = enabled;
+    }
+  }
+}

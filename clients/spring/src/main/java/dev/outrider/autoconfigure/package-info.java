@@ -1,0 +1,5 @@
+/** Spring Boot auto-configuration. */
+@NullMarked
+package dev.outrider.autoconfigure;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,126 @@
+package dev.outrider.jdbc;
+
+import java.sql.SQLException;
+import java.util.List;
+import java.util.Objects;
+import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
+import org.springframework.dao.DataAccessException;
+import org.springframework.dao.InvalidDataAccessResourceUsageException;
+import org.springframework.jdbc.core.ConnectionCallback;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.core.RowMapper;
+import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+import org.springframework.jdbc.support.SQLExceptionSubclassTranslator;
+
+/**
+ * The database that holds the Outrider tables. Statements run on the connection of the current
+ * transaction. Declare a bean of this type to select one of several data sources.
+ */
+public final class Database {
+  private final DataSource dataSource;
+  private final @Nullable String schema;
+  private final JdbcTemplate jdbc;
+  private volatile @Nullable Dialect dialect;
+
+  /**
+   * Creates an instance without connecting.
+   *
+   * @param schema the PostgreSQL schema or MySQL database; null or empty for the connection's own
+   */
+  public Database(DataSource dataSource, @Nullable String schema) {
+    // Transaction managers bind the connection to the proxy's target.
+    this.dataSource =
+        dataSource instanceof TransactionAwareDataSourceProxy proxy
+            ? Objects.requireNonNull(proxy.getTargetDataSource())
+            : dataSource;
+    this.schema = schema == null || schema.isEmpty() ? null : schema;
+    this.jdbc = new JdbcTemplate(this.dataSource);
+    this.jdbc.setExceptionTranslator(new SQLExceptionSubclassTranslator());
+  }
+
+  public DataSource dataSource() {
+    return dataSource;
+  }
+
+  public @Nullable String schema() {
+    return schema;
+  }
+
+  /** Returns the dialect, which the first call detects. */
+  public Dialect dialect() {
+    Dialect known = dialect;
+    if (known == null) {
+      known = Objects.requireNonNull(jdbc.execute((ConnectionCallback<Dialect>) Dialect::of));
+      dialect = known;
+    }
+    return known;
+  }
+
+  /** Returns the quoted name of a table, qualified with the schema if one is set. */
+  public String name(Table table) {
+    String name = dialect().quote(table.sqlName);
+    return schema == null ? name : dialect().quote(schema) + "." + name;
+  }
+
+  /**
+   * Requires an open read-write transaction on this data source.
+   *
+   * @param operation the caller's name for the error message, such as "Outbox.publish"
+   * @throws org.springframework.transaction.IllegalTransactionStateException if there is none
+   */
+  public void requireTransaction(String operation) {
+    TransactionGuard.require(dataSource, operation);
+  }
+
+  /** Runs a statement that writes to a table, and returns the driver's row count. */
+  public int update(Table table, String sql, @Nullable Object... arguments) {
+    try {
+      return jdbc.update(
+          sql,
+          statement -> {
+            for (int i = 0; i < arguments.length; i++) {
+              statement.setObject(i + 1, arguments[i]);
+            }
+          });
+    } catch (DataAccessException e) {
+      throw explain(table, e);
+    }
+  }
+
+  /** Runs a query on a table. */
+  public <T> List<T> query(Table table, String sql, RowMapper<T> mapper, Object... arguments) {
+    try {
+      return jdbc.query(sql, mapper, arguments);
+    } catch (DataAccessException e) {
+      throw explain(table, e);
+    }
+  }
+
+  /** Adds the remedy to errors that the set-up causes. Other errors keep their Spring type. */
+  private DataAccessException explain(Table table, DataAccessException error) {
+    if (!(error.getCause() instanceof SQLException cause)) {
+      return error;
+    }
+    String flags = table.migrateFlags + (schema == null ? "" : " --schema " + schema);
+    String code = dialect() == Dialect.MYSQL ? "" + cause.getErrorCode() : "" + cause.getSQLState();
+    String remedy =
+        switch (code) {
+          case "42P01", "3F000", "1146", "1049" ->
+              "create the table: outrider migrate up" + flags
+                  + "; or set outrider.flyway.enabled=true; or check outrider.schema";
+          case "42703", "1054" ->
+              "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
+          case "42804" -> "set outrider.payload-column to the type of the payload column";
+          case "42501", "1044", "1142", "1143" ->
+              "the database user lacks a privilege; see docs/guides/privileges.md";
+          default -> null;
+        };
+    if (remedy == null) {
+      return error;
+    }
+    return new InvalidDataAccessResourceUsageException(
+        "Outrider cannot use " + name(table) + ": " + remedy + " (" + cause.getMessage() + ")",
+        cause);
+  }
+}

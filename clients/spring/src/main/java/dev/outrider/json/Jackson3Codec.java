@@ -1,0 +1,40 @@
+package dev.outrider.json;
+
+import dev.outrider.PayloadCodec;
+import java.lang.reflect.Type;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.core.JacksonException;
+import tools.jackson.databind.json.JsonMapper;
+
+/** Converts payloads with Jackson 3. */
+public final class Jackson3Codec implements PayloadCodec {
+  private final JsonMapper mapper;
+
+  /** Uses a mapper with the modules on the class path and Spring Boot's defaults. */
+  public Jackson3Codec() {
+    this(JsonMapper.builder().findAndAddModules().build());
+  }
+
+  /** Uses the given mapper. */
+  public Jackson3Codec(JsonMapper mapper) {
+    this.mapper = mapper;
+  }
+
+  @Override
+  public byte[] serialize(Object value) {
+    try {
+      return mapper.writeValueAsBytes(value);
+    } catch (JacksonException e) {
+      throw new IllegalArgumentException(e.getMessage(), e);
+    }
+  }
+
+  @Override
+  public @Nullable Object deserialize(byte[] bytes, Type type) {
+    try {
+      return mapper.readValue(bytes, mapper.constructType(type));
+    } catch (JacksonException e) {
+      throw new IllegalArgumentException(e.getMessage(), e);
+    }
+  }
+}
