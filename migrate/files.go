@@ -71,6 +71,9 @@ func newMigrator(o Options) (*migrator, error) {
 	if o.Payload > outrider.PayloadJSON {
 		return nil, fmt.Errorf("migrate: Options.Payload: %s is unknown", o.Payload)
 	}
+	if err := checkSchemaOption(o); err != nil {
+		return nil, err
+	}
 	files, err := readFiles(embedded, o.Dialect.String()+m.set.folder)
 	if err != nil {
 		return nil, err

@@ -86,6 +86,10 @@ type Options struct {
 	// Set of tables. Default: Stream.
 	Set Set
 
+	// Schema is the PostgreSQL schema of the tables, case-sensitive and without quotes. Up creates
+	// it if necessary, and Down never drops it. Default: the connection's search_path.
+	Schema string
+
 	// Payload is the type of the payload column on PostgreSQL. Zero means
 	// bytea where the table is made, and whatever is there elsewhere. It can't
 	// be changed later.
@@ -194,7 +198,7 @@ func Status(ctx context.Context, db *sql.DB, o Options) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	s, err := m.read(ctx, db)
+	s, err := m.readInSchema(ctx, db, m.read)
 	if err != nil {
 		return State{}, m.explain(fmt.Errorf("migrate status: %w", err))
 	}
@@ -214,7 +218,7 @@ func Check(ctx context.Context, db *sql.DB, o Options) error {
 	if err != nil {
 		return err
 	}
-	s, err := m.read(ctx, db)
+	s, err := m.readInSchema(ctx, db, m.read)
 	if err != nil {
 		return m.explain(fmt.Errorf("check the outbox's schema: %w", err))
 	}
@@ -303,6 +307,9 @@ func (m *migrator) whereabouts() string {
 		return "the path of the file"
 	case outrider.MySQL:
 		return "the database name in the DSN"
+	}
+	if m.Schema != "" {
+		return "the connection's database and the schema setting, which is " + m.quotedSchema()
 	}
 	return "the connection's database and search_path, and the role's USAGE privilege on the schema"
 }

@@ -150,6 +150,9 @@ func (m *migrator) up(ctx context.Context, db *sql.DB, last int) (*Step, error) 
 			return err
 		}
 		if !s.recorded {
+			if err := m.createSchema(ctx, c); err != nil {
+				return err
+			}
 			if _, err := c.ExecContext(ctx, m.createMigrations()); err != nil {
 				return fmt.Errorf("create table outbox_migrations: %w", err)
 			}
@@ -309,6 +312,9 @@ func (m *migrator) transact(ctx context.Context, db *sql.DB, fn func(*sql.Conn) 
 			conclude(ctx, c, "rollback")
 		}
 	}()
+	if err := m.enterSchema(ctx, c); err != nil {
+		return err
+	}
 	if err := fn(c); err != nil {
 		return err
 	}

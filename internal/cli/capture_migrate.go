@@ -14,11 +14,11 @@ import (
 
 // installCapture returns nil if the command does not concern capture.
 func (c *migrateUpCmd) installCapture(a *app, src config.Source, db migrateDB) (*capture.Result, error) {
-	if src.Captured == nil || c.Set != "" || c.To != 0 {
+	if src.Captured == nil || c.Set != "" && !c.includesAll() || c.To != 0 {
 		return nil, nil
 	}
 	for _, set := range []migrate.Set{migrate.Capture, migrate.Ops} { // a resync requires the audit log
-		if _, err := migrate.Up(a.ctx, db, migrate.Options{Dialect: src.Dialect(), Set: set}); err != nil {
+		if _, err := migrate.Up(a.ctx, db, migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}); err != nil {
 			return nil, err
 		}
 	}

@@ -19,6 +19,7 @@ type selection struct {
 	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" placeholder:"FILE" help:"Configuration file that defines the database. Alternative to --db."`
 	Source string `name:"source" placeholder:"NAME" help:"Source to use, if the configuration file has several."`
 	Tasks  bool   `name:"tasks" help:"Operate on tasks instead of events."`
+	schemaFlag
 	serverFlags
 
 	tasksOnly bool // the selected source has only tasks, so --tasks is implied
@@ -35,6 +36,9 @@ func (s *selection) flags() string {
 	}
 	if s.File != "" && (s.File != file || db+server != "") {
 		b.WriteString(" -c " + quote(s.File))
+	}
+	if s.File == "" && s.Server == "" {
+		b.WriteString(s.schemaOption())
 	}
 	b.WriteString(s.options())
 	if s.Source != "" {
@@ -140,13 +144,15 @@ func (s *selection) config(a *app) (*config.Config, error) {
 		return nil, usagef("--db and --config cannot be used together")
 	case s.DB != "" && s.Source != "":
 		return nil, usagef("--source requires --config")
+	case s.File != "" && a.given["schema"] && a.command != "outrider migrate grants":
+		return nil, outrider.WithHint(usagef("--schema cannot be used with --config"), "set postgres.schema in the source's configuration")
 	case s.DB == "" && s.File == "":
 		return nil, usagef("no database specified: use --db DSN or --config FILE")
 	}
 	var c *config.Config
 	var err error
 	if s.DB != "" {
-		if c, err = config.Adhoc(s.DB, ""); err != nil {
+		if c, err = config.AdhocInSchema(s.DB, s.Schema, ""); err != nil {
 			return nil, usageOf(err)
 		}
 	} else if c, err = config.Load(s.File); err != nil {

@@ -30,7 +30,7 @@ type schema struct {
 	selection
 	Dialect string `placeholder:"KIND" help:"SQL dialect: postgres, mysql or sqlite. Default: detected from --db or --config."`
 	Payload string `placeholder:"bytea|json" help:"Payload column type on PostgreSQL: bytea (default) accepts any data; json is readable in psql. Must match the existing column, if there is one."`
-	Set     string `enum:",stream,rows,inbox,tasks,ops,capture" default:"" placeholder:"stream|rows|inbox|tasks|ops|capture" help:"Migration set: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue), ops (audit log, bulk operations, pauses, charts and retention) or capture (the state of change data capture). Default: the set that the source uses."`
+	Set     string `placeholder:"SET,..." help:"Migration sets, separated by commas: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue), ops (audit log, bulk operations, pauses, charts and retention), capture (the state of change data capture) or all (stream, tasks, inbox and ops). Default: the set that the source uses."`
 	To      int    `placeholder:"VERSION" help:"Target version. Default: the latest version, or 0 (no tables) for down."`
 
 	absent int // exit code for a file that is not there; 0: as of any error
@@ -40,7 +40,14 @@ func (s *schema) options(a *app) (migrate.Options, error) {
 	if s.To < 0 {
 		return migrate.Options{}, usagef("--to must not be negative, got %d", s.To)
 	}
-	o := migrate.Options{To: s.To, Set: migrate.Set(s.Set)}
+	o := migrate.Options{To: s.To, Schema: s.Schema}
+	sets, err := s.sets()
+	if err != nil {
+		return o, err
+	}
+	if len(sets) > 0 {
+		o.Set = sets[0] // eachSet returns all of them
+	}
 	switch s.Dialect {
 	case "postgres":
 		o.Dialect = outrider.Postgres
@@ -59,10 +66,13 @@ func (s *schema) options(a *app) (migrate.Options, error) {
 		if err != nil {
 			return o, err
 		}
-		o.Dialect = src.Dialect()
+		o.Dialect, o.Schema = src.Dialect(), src.PostgresSchema()
 		if s.Set == "" {
 			o.Set = drivers.TableSet(src)
 		}
+	}
+	if err := config.CheckSchemaFlag(o.Dialect, o.Schema); err != nil {
+		return o, usageOf(err)
 	}
 	switch {
 	case s.Payload == "":
@@ -83,7 +93,7 @@ func (s *schema) flags() string {
 	if s.Set == "" || s.Set == string(migrate.Stream) {
 		return s.selection.flags()
 	}
-	return s.selection.flags() + " --set " + s.Set
+	return s.selection.flags() + option("set", s.Set)
 }
 
 // served is what comes next when tables are there and as they should be: command is
@@ -133,6 +143,7 @@ func (s *schema) open(a *app, by func(config.Source) (*sql.DB, outrider.Dialect,
 	if err != nil {
 		return err
 	}
+	o.Schema = src.PostgresSchema()
 	db, dialect, err := by(src)
 	if err != nil {
 		return err
@@ -153,6 +164,7 @@ type migrateUpView struct {
 	OpsSteps  []stepView      `json:"ops_steps,omitempty"` // applied because the source has retention
 	Capture   *capture.Result `json:"capture,omitempty"`
 	TaskSteps []stepView      `json:"task_steps,omitempty"` // applied because it has destinations and workers
+	Sets      []setStepsView  `json:"sets,omitempty"`       // Steps by set, if --set names several
 }
 
 type stepView struct {
@@ -200,6 +212,9 @@ func (c *migrateUpCmd) Run(a *app) error {
 		return drivers.OpenDB(src)
 	}
 	return c.open(a, checked, func(src config.Source, o migrate.Options, db migrateDB) error {
+		if c.severalSets() {
+			return c.upSeveral(a, src, o, db)
+		}
 		steps, err := migrate.Up(a.ctx, db, o)
 		if errors.Is(err, migrate.ErrNoVersion) {
 			return usageOf(err)
@@ -209,12 +224,12 @@ func (c *migrateUpCmd) Run(a *app) error {
 		}
 		var taskSteps, opsSteps []migrate.Step
 		if c.alsoTasks(a, src) {
-			if taskSteps, err = migrate.Up(a.ctx, db, migrate.Options{Dialect: o.Dialect, Set: migrate.Tasks, Payload: o.Payload}); err != nil {
+			if taskSteps, err = migrate.Up(a.ctx, db, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks, Payload: o.Payload}); err != nil {
 				return err
 			}
 		}
 		if (src.Retention != nil || src.Operations != nil) && c.Set == "" && c.To == 0 {
-			if opsSteps, err = migrate.Up(a.ctx, db, migrate.Options{Dialect: o.Dialect, Set: migrate.Ops}); err != nil {
+			if opsSteps, err = migrate.Up(a.ctx, db, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Ops}); err != nil {
 				return err
 			}
 		}
@@ -222,18 +237,14 @@ func (c *migrateUpCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		next := "outrider status" + c.selection.flags()
-		if c.File != "" {
-			next = "outrider run -c " + quote(c.File)
-		}
-		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured, viewSteps(taskSteps).Steps}, func(w io.Writer) {
+		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured, viewSteps(taskSteps).Steps, nil}, func(w io.Writer) {
 			none := "nothing to do: no migrations to apply"
 			if captured != nil && captured.Changed {
 				none = "the outbox tables are up to date"
 			}
 			writeSteps(w, "applied", slices.Concat(steps, taskSteps, opsSteps), none)
 			writeCaptureInstall(w, src, captured)
-		}, c.served(next))
+		}, c.served(c.afterUp()))
 	})
 }
 
@@ -243,6 +254,9 @@ type migrateDownCmd struct {
 }
 
 func (c *migrateDownCmd) Run(a *app) error {
+	if c.severalSets() {
+		return outrider.WithHint(usagef("migrate down reverts one set at a time"), "name one set with --set; to keep the tables but empty them, use: outrider migrate truncate"+c.selection.flags())
+	}
 	return c.existing(a, func(_ config.Source, o migrate.Options, db migrateDB) error {
 		if err := refuseDropWhileCapturing(a, o, db); err != nil {
 			return err
@@ -298,44 +312,53 @@ type migrateStatusView struct {
 func (c *migrateStatusCmd) Run(a *app) error {
 	c.absent = exitMigrate
 	return c.existing(a, func(src config.Source, o migrate.Options, db migrateDB) error {
-		tasks := migrate.Options{Dialect: o.Dialect, Set: migrate.Tasks}
+		tasks := migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks}
 		if c.alsoTasks(a, src) && migrate.Check(a.ctx, db, o) == nil && migrate.Check(a.ctx, db, tasks) != nil {
 			o = tasks // report the set that needs attention
 		}
-		s, err := migrate.Status(a.ctx, db, o)
-		if err != nil {
-			return err
-		}
-		view := migrateStatusView{Version: s.Version, Newest: s.Newest, Drift: s.Drift, stepsView: viewSteps(s.Steps)}
-		wrong := migrate.Check(a.ctx, db, o)
-		code, next := exitDrift, runnable(outrider.Hint(wrong), a.flags)
-		switch {
-		case wrong == nil && s.Version < s.Newest:
-			view.State, code, next = "ok", exitOK, "upgrade all relays, then: outrider migrate up"+c.flags()
-		case wrong == nil:
-			view.State, code, next = "ok", exitOK, c.served("outrider status"+c.selection.flags())
-		case errors.Is(wrong, migrate.ErrMissing) && s.Version == 0:
-			view.State, code = "missing", exitMigrate
-			if strings.Contains(next, "outrider migrate up") { // otherwise an existing table prevents it
-				next = "outrider migrate up" + c.flags()
+		var all []setStatus
+		for _, options := range c.eachSet(src, o) {
+			status, err := c.statusOf(a, db, options)
+			if err != nil {
+				return err
 			}
-		case errors.Is(wrong, migrate.ErrOlder):
-			view.State, code, next = "older", exitMigrate, "outrider migrate up"+c.flags()
-		case errors.Is(wrong, migrate.ErrNewer):
-			view.State = "newer"
-		case errors.Is(wrong, migrate.ErrDrift):
-			view.State = "changed"
-		default:
-			return wrong
+			all = append(all, status)
 		}
-		if wrong != nil {
-			view.Problem = wrong.Error()
-		}
-		if err := a.print(view, func(w io.Writer) { writeMigrateStatus(w, s, o.Set, wrong) }, next); err != nil || code == exitOK {
-			return err
-		}
-		return &ended{code: code}
+		return c.printStatuses(a, all)
 	})
+}
+
+func (c *migrateStatusCmd) statusOf(a *app, db migrateDB, o migrate.Options) (setStatus, error) {
+	s, err := migrate.Status(a.ctx, db, o)
+	if err != nil {
+		return setStatus{}, err
+	}
+	view := migrateStatusView{Version: s.Version, Newest: s.Newest, Drift: s.Drift, stepsView: viewSteps(s.Steps)}
+	problem := migrate.Check(a.ctx, db, o)
+	code, next := exitDrift, runnable(outrider.Hint(problem), a.flags)
+	switch {
+	case problem == nil && s.Version < s.Newest:
+		view.State, code, next = "ok", exitOK, "upgrade all relays, then: outrider migrate up"+c.flags()
+	case problem == nil:
+		view.State, code, next = "ok", exitOK, c.served("outrider status"+c.selection.flags())
+	case errors.Is(problem, migrate.ErrMissing) && s.Version == 0:
+		view.State, code = "missing", exitMigrate
+		if strings.Contains(next, "outrider migrate up") { // otherwise an existing table prevents it
+			next = "outrider migrate up" + c.flags()
+		}
+	case errors.Is(problem, migrate.ErrOlder):
+		view.State, code, next = "older", exitMigrate, "outrider migrate up"+c.flags()
+	case errors.Is(problem, migrate.ErrNewer):
+		view.State = "newer"
+	case errors.Is(problem, migrate.ErrDrift):
+		view.State = "changed"
+	default:
+		return setStatus{}, problem
+	}
+	if problem != nil {
+		view.Problem = problem.Error()
+	}
+	return setStatus{setStatusView{o.Set, view}, s, problem, code, next}, nil
 }
 
 func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong error) {

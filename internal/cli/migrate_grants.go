@@ -14,9 +14,8 @@ import (
 
 type migrateGrantsCmd struct {
 	selection
-	Role   []string `placeholder:"ROLE[=USER]" help:"Roles to print: owner, app, relay, operator, viewer, worker or consumer. USER defaults to outrider_ROLE; on MySQL it can be NAME@HOST. Default: all roles that apply."`
-	With   []string `enum:"ops,tasks,inbox,retention,insert,doorbell,partitions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, inbox, retention, insert, doorbell or partitions."`
-	Schema string   `placeholder:"NAME" help:"PostgreSQL schema of the tables. Default: the first in the DSN's search_path, or public."`
+	Role []string `placeholder:"ROLE[=USER]" help:"Roles to print: owner, app, relay, operator, viewer, worker or consumer. USER defaults to outrider_ROLE; on MySQL it can be NAME@HOST. Default: all roles that apply."`
+	With []string `enum:"ops,tasks,inbox,retention,insert,doorbell,partitions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, inbox, retention, insert, doorbell or partitions."`
 }
 
 func (*migrateGrantsCmd) Help() string {
@@ -68,13 +67,16 @@ func (c *migrateGrantsCmd) deployment(a *app) (d grants.Deployment, err error) {
 		return d, err
 	case src.SQLite != nil:
 		return d, usagef("SQLite has no grants; give each process write access to the file and its directory")
-	case src.Postgres == nil && (c.Schema != "" || slices.Contains(c.With, string(grants.Doorbell))):
+	case src.Postgres == nil && (a.given["schema"] || slices.Contains(c.With, string(grants.Doorbell))):
 		return d, usagef("--schema and --with doorbell require PostgreSQL")
 	}
 	if d, err = drivers.Deployment(a.config, src); err != nil {
 		return d, err
 	}
-	d.Schema = cmp.Or(c.Schema, d.Schema, "public")
+	if a.given["schema"] {
+		d.Schema = cmp.Or(c.Schema, d.Schema)
+	}
+	d.Schema = cmp.Or(d.Schema, "public")
 	maps.DeleteFunc(d.Features, func(_ grants.Feature, used bool) bool { return !used })
 	for _, feature := range c.With {
 		d.Features[grants.Feature(feature)] = true

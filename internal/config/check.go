@@ -168,6 +168,7 @@ func (k *checker) sources() {
 		if s.Postgres != nil && k.sound(path+".postgres.dsn") {
 			k.dsn(path+".postgres.dsn", s.Postgres.DSN.Reveal())
 		}
+		k.postgresSchema(path+".postgres.schema", s.PostgresSchema())
 		if s.MySQL != nil && k.sound(path+".mysql.dsn") && !mysqlForm.MatchString(s.MySQL.DSN.Reveal()) {
 			k.bad(path+".mysql.dsn", "is not a valid MySQL URL; %s", wantMySQL)
 		}

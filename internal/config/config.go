@@ -220,6 +220,10 @@ type Postgres struct {
 	// refuse to run through a transaction pooler. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	DSN Secret `yaml:"dsn" needed:"true"`
 
+	// Schema of Outrider's tables, case-sensitive and without quotes. `outrider migrate up` creates it.
+	// An unqualified `table.name` still refers to the connection's search_path.
+	Schema string `yaml:"schema" means:"the connection's search_path"`
+
 	// Maximum number of connections for claims and commits. Lease renewal uses one more.
 	MaxConns int `yaml:"max_conns" default:"6" min:"2" max:"1000"`
 

@@ -239,5 +239,5 @@ func (s *Source) sameDatabase(other Source) bool {
 	case s.MySQL != nil:
 		return s.MySQL.DSN.Reveal() == other.MySQL.DSN.Reveal()
 	}
-	return s.Postgres.DSN.Reveal() == other.Postgres.DSN.Reveal()
+	return s.Postgres.DSN.Reveal() == other.Postgres.DSN.Reveal() && s.Postgres.Schema == other.Postgres.Schema
 }

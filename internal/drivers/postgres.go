@@ -38,7 +38,7 @@ func (c postgresDatabase) openDB(bool) (*sql.DB, error) {
 	}
 	pglogin.SetDefaults(cfg)
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a transaction pooler may not support prepared statements
-	return pglogin.New(c.DSN.Reveal(), c.DSN.Source()).OpenDB(*cfg), nil
+	return pglogin.New(c.DSN.Reveal(), c.DSN.Source()).OpenSchema(*cfg, c.Schema), nil
 }
 
 func (c postgresDatabase) names() (database, schema string, err error) {
@@ -46,7 +46,7 @@ func (c postgresDatabase) names() (database, schema string, err error) {
 	if err != nil || pglogin.HasUnescapedPassword(c.DSN.Reveal()) {
 		return "", "", pgstore.ErrDSN
 	}
-	return cmp.Or(parsed.Database, parsed.User), firstSchema(parsed.RuntimeParams), nil
+	return cmp.Or(parsed.Database, parsed.User), cmp.Or(c.Schema, firstSchema(parsed.RuntimeParams)), nil
 }
 
 // firstSchema returns the first named schema of a DSN's search_path, or "".

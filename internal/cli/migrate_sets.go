@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+// sets parses --set. It returns nil if the flag is absent.
+func (s *schema) sets() ([]migrate.Set, error) {
+	if s.Set == "" {
+		return nil, nil
+	}
+	sets, err := migrate.ParseSets(s.Set)
+	switch {
+	case err != nil:
+		return nil, usagef("--set: %w", err)
+	case len(sets) > 1 && s.To != 0:
+		return nil, usagef("--to requires a single set, because each set has its own versions")
+	}
+	return sets, nil
+}
+
+// severalSets reports whether a valid --set names more than one set.
+func (s *schema) severalSets() bool {
+	sets, _ := s.sets() // options reports the error
+	return len(sets) > 1
+}
+
+// includesAll reports whether --set contains the name all.
+func (s *schema) includesAll() bool {
+	return slices.ContainsFunc(strings.Split(s.Set, ","), func(name string) bool { return strings.TrimSpace(name) == "all" })
+}
+
+// eachSet returns a copy of o for each set of --set, or only o if the flag is absent. If src has
+// an adopted table, "all" includes the rows set instead of the stream set. src can be the zero value.
+func (s *schema) eachSet(src config.Source, o migrate.Options) []migrate.Options {
+	list := s.Set
+	switch {
+	case !s.includesAll():
+	case drivers.TableSet(src) == migrate.Rows:
+		list = strings.ReplaceAll(list, "all", "rows,tasks,inbox,ops")
+	case src.Captured != nil:
+		list += ",capture"
+	}
+	sets, err := migrate.ParseSets(list)
+	if err != nil { // the flag is absent, because options has validated it
+		return []migrate.Options{o}
+	}
+	each := make([]migrate.Options, len(sets))
+	for i, set := range sets {
+		each[i] = o
+		each[i].Set = set
+	}
+	return each
+}
+
+type setStepsView struct {
+	Set migrate.Set `json:"set"`
+	stepsView
+}
+
+// upSeveral migrates each set of --set.
+func (c *migrateUpCmd) upSeveral(a *app, src config.Source, o migrate.Options, db migrateDB) error {
+	view := migrateUpView{stepsView: viewSteps(nil)}
+	for _, options := range c.eachSet(src, o) {
+		steps, err := migrate.Up(a.ctx, db, options)
+		if err != nil {
+			return fmt.Errorf("set %s: %w", options.Set, err)
+		}
+		view.Sets = append(view.Sets, setStepsView{options.Set, viewSteps(steps)})
+		view.Steps = append(view.Steps, viewSteps(steps).Steps...)
+	}
+	var err error
+	if view.Capture, err = c.installCapture(a, src, db); err != nil {
+		return err
+	}
+	return a.print(view, func(w io.Writer) {
+		for _, set := range view.Sets {
+			for _, step := range set.Steps {
+				fmt.Fprintf(w, "%s: applied %04d %s\n", set.Set, step.Version, step.Name)
+			}
+			if len(set.Steps) == 0 {
+				fmt.Fprintf(w, "%s: up to date\n", set.Set)
+			}
+		}
+		writeCaptureInstall(w, src, view.Capture)
+	}, c.afterUp())
+}
+
+func (c *migrateUpCmd) afterUp() string {
+	if c.File != "" {
+		return "outrider run -c " + quote(c.File)
+	}
+	return "outrider status" + c.selection.flags()
+}
+
+type setStatusView struct {
+	Set migrate.Set `json:"set"`
+	migrateStatusView
+}
+
+// setStatus is the result of migrate status for one set.
+type setStatus struct {
+	setStatusView
+	state   migrate.State
+	problem error
+	code    int
+	next    string
+}
+
+// printStatuses reports the set with the highest exit code at the top level of the JSON output.
+func (c *migrateStatusCmd) printStatuses(a *app, all []setStatus) error {
+	worst := slices.MaxFunc(all, func(x, y setStatus) int { return x.urgency() - y.urgency() })
+	view := struct {
+		migrateStatusView
+		Sets []setStatusView `json:"sets,omitempty"`
+	}{migrateStatusView: worst.migrateStatusView}
+	if len(all) > 1 {
+		for _, s := range all {
+			view.Sets = append(view.Sets, s.setStatusView)
+		}
+	}
+	err := a.print(view, func(w io.Writer) {
+		for _, s := range all {
+			if len(all) > 1 {
+				fmt.Fprintf(w, "%s: ", s.Set)
+			}
+			writeMigrateStatus(w, s.state, s.Set, s.problem)
+		}
+	}, worst.next)
+	if err != nil || worst.code == exitOK {
+		return err
+	}
+	return &ended{code: worst.code}
+}
+
+// urgency ranks an optional upgrade above a current set, and below any problem.
+func (s setStatus) urgency() int {
+	if s.code == exitOK && s.Version < s.Newest {
+		return 1
+	}
+	return s.code
+}
