@@ -1,0 +1,126 @@
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// Script is one migration in a form that another migration tool can run.
+type Script struct {
+	Set     Set
+	Version int
+	Name    string
+	// Statements have no final semicolon. Send each one as a query, without parameters.
+	Statements []string
+}
+
+// Scripts returns the migrations after version from, up to Options.To, for PostgreSQL or MySQL.
+//
+// A script records itself in outbox_migrations. It changes nothing if its migration is already
+// recorded, and leaves the session's settings as they were. If schema is not empty, the script
+// creates that schema (on MySQL, that database) if necessary, and puts the tables there.
+func Scripts(o Options, schema string, from int) ([]Script, error) {
+	m, err := newMigrator(o)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case m.Dialect == outrider.SQLite:
+		return nil, errors.New("migrate: scripts require PostgreSQL or MySQL")
+	case schema != "" && !scriptSchema.MatchString(schema):
+		return nil, fmt.Errorf("migrate: the schema name %q must have 1 to 63 letters, digits, underscores or hyphens", schema)
+	case from < 0:
+		return nil, fmt.Errorf("%w: %d", ErrNoVersion, from)
+	}
+	if err := m.known(max(from, o.To)); err != nil {
+		return nil, err
+	}
+	var scripts []Script
+	for _, f := range m.files[from:] {
+		if o.To > 0 && f.version > o.To {
+			break
+		}
+		script := Script{Set: m.Set, Version: f.version, Name: f.name}
+		if m.Dialect == outrider.Postgres {
+			script.Statements = []string{m.postgresBlock(f, schema)}
+		} else if script.Statements, err = m.mysqlStatements(f, schema); err != nil {
+			return nil, err
+		}
+		scripts = append(scripts, script)
+	}
+	return scripts, nil
+}
+
+var (
+	// scriptSchema admits no character that needs escaping in SQL or in a tool's file format.
+	scriptSchema = regexp.MustCompile(`^[\pL\pN_-]{1,63}$`)
+	commentLine  = regexp.MustCompile(`(?m)^[ \t]*--.*\n`)
+)
+
+// uncommentedUpSQL omits comment lines, which some tools interpret as directives.
+func (m *migrator) uncommentedUpSQL(f file) string {
+	return strings.TrimSpace(commentLine.ReplaceAllString(m.upSQL(f), ""))
+}
+
+// postgresBlock wraps a migration in one DO statement. It is therefore atomic in any tool,
+// and no tool needs to split function bodies.
+func (m *migrator) postgresBlock(f file, schema string) string {
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	recorded := func(version int) string {
+		return fmt.Sprintf("exists (select from outbox_migrations where set_name = '%s' and version = %d)", m.Set, version)
+	}
+	line("do $outrider$")
+	if schema != "" {
+		line("declare\ncaller_path text := current_setting('search_path');")
+	}
+	line("begin\nperform pg_advisory_xact_lock(%d);", lockKey)
+	// IF NOT EXISTS would require the CREATE privilege even if the object exists.
+	if schema != "" {
+		line("if not exists (select from pg_namespace where nspname = '%s') then\n    create schema \"%[1]s\";\nend if;", schema)
+		line(`perform set_config('search_path', '"%s"', true);`, schema)
+	}
+	line("if (%s) = 0 then\n%s;\nend if;", m.exists("outbox_migrations"), indent(m.createMigrations()))
+	if f.version > 1 {
+		line("if not %s then\n    raise exception 'apply version %d of the Outrider set %s first';\nend if;", recorded(f.version-1), f.version-1, m.Set)
+	}
+	line("if not %s then\nexecute $migration$\n%s\n$migration$;\nend if;", recorded(f.version), m.uncommentedUpSQL(f))
+	if m.Payload != 0 && strings.Contains(f.up, "{{payload}}") {
+		line("if pg_typeof((null::%s).payload) <> '%s'::regtype then\n    raise exception '%[1]s.payload is not of type %[2]s';\nend if;", m.set.first, m.Payload)
+	}
+	if schema != "" {
+		line("perform set_config('search_path', caller_path, true);")
+	}
+	return b.String() + "end $outrider$"
+}
+
+// ownColumns distinguish a set's first table from an application's table of the same name.
+var ownColumns = map[Set]string{Stream: "order_key, done_at", Tasks: "task_type, unique_now", Inbox: "consumer, event_id, handled_at"}
+
+// mysqlStatements qualifies each name, because a script cannot undo USE.
+func (m *migrator) mysqlStatements(f file, database string) ([]string, error) {
+	const create, insert = "create table if not exists ", "insert into "
+	var statements []string
+	qualifier, current := "", "database()"
+	if database != "" {
+		statements = append(statements, "create database if not exists "+backquote(database))
+		qualifier, current = backquote(database)+".", "'"+database+"'"
+	}
+	parts := strings.Split(m.createMigrations()+";\n"+strings.TrimSuffix(m.uncommentedUpSQL(f), ";"), ";\n")
+	for _, part := range parts[:len(parts)-1] {
+		definition, ok := strings.CutPrefix(strings.TrimSpace(part), create)
+		if !ok {
+			return nil, fmt.Errorf("migrate: version %d of the set %s has a statement that cannot be repeated: %.40s", f.version, m.Set, part)
+		}
+		statements = append(statements, create+qualifier+definition)
+		if columns := ownColumns[m.Set]; columns != "" && strings.HasPrefix(definition, m.set.first+" ") {
+			statements = append(statements, fmt.Sprintf("-- Fails if the application has its own table of this name.\ndo (select concat(%s) from %s%s limit 0)", columns, qualifier, m.set.first))
+		}
+	}
+	record := strings.NewReplacer(insert, insert+qualifier, "database()", current).Replace(parts[len(parts)-1])
+	return append(statements, record+"\non duplicate key update set_name = set_name"), nil
+}
