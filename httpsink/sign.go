@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 )
 
@@ -45,7 +46,25 @@ func newSigner(secret string) (signer, error) {
 
 // sign gives the value of webhook-signature.
 func sign(signers []signer, id, timestamp string, body []byte) string {
-	signed := append([]byte(id+"."+timestamp+"."), body...)
+	return signAll(signers, append([]byte(id+"."+timestamp+"."), body...))
+}
+
+// signTask returns the value of Outrider-Signature. It also covers the headers that an endpoint
+// uses for dispatch. Header values cannot contain line breaks, so the encoding is unambiguous.
+func signTask(signers []signer, h http.Header, body []byte) string {
+	signed := []byte("outrider-task\n")
+	for _, name := range []string{"webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id"} {
+		for spelling, values := range h {
+			if strings.EqualFold(spelling, name) {
+				signed = append(signed, values[0]...)
+			}
+		}
+		signed = append(signed, '\n')
+	}
+	return signAll(signers, append(signed, body...))
+}
+
+func signAll(signers []signer, signed []byte) string {
 	out := make([]string, len(signers))
 	for i, s := range signers {
 		out[i] = s(signed)

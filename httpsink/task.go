@@ -46,7 +46,7 @@ type TaskConfig struct {
 	Unavailable []int
 
 	// SendIDs replaces an empty JSON payload with an object that identifies the task. Its members are
-	// id and row, and aggregate_type, aggregate_id and type unless they are empty. The signature
+	// id and row, and aggregate_type, aggregate_id and type unless they are empty. Webhook-Signature
 	// covers the body, but not the headers that have the same values.
 	SendIDs bool
 }
@@ -55,6 +55,9 @@ type TaskConfig struct {
 // from Sink as follows:
 //
 //   - Requests also have the headers Idempotency-Key, Outrider-Attempt and Outrider-Row.
+//   - A signed request in the Webhook format also has Outrider-Signature, which covers the type
+//     and the aggregate ID.
+//   - An aggregate ID that a header cannot carry is sent in Outrider-Aggregate-Id-Encoded.
 //   - Fields in a URL are percent-encoded.
 //   - An empty JSON payload is sent as {}, or as the object that TaskConfig.SendIDs describes.
 //   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
@@ -168,15 +171,30 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	if err != nil {
 		return nil, err
 	}
+	m.Record = new(*m.Record)
 	if len(m.Payload) == 0 && m.ContentType == "application/json" { // JSON middleware rejects an empty body
-		m.Record = new(*m.Record)
 		if m.Payload, err = s.emptyBody(m.Record); err != nil {
 			return nil, err
 		}
 	}
+	// A unique key can be any string. The usual header never has an altered one, which could be
+	// the key of another task.
+	encodedID := ""
+	if checkHeader("outrider-aggregate-id", m.AggregateID) != nil {
+		if m.Key == m.AggregateID {
+			m.Key = ""
+		}
+		encodedID, m.AggregateID = escape(m.AggregateID), ""
+	}
 	req, err := s.webhook.request(ctx, &m, u)
 	if err != nil {
 		return nil, err
+	}
+	if encodedID != "" {
+		setLowercase(req.Header, "outrider-aggregate-id-encoded", encodedID)
+	}
+	if signers := s.webhook.credentials.Load().signers; len(signers) > 0 && s.webhook.cfg.Format == Webhook {
+		setLowercase(req.Header, "outrider-signature", signTask(signers, req.Header, m.Payload))
 	}
 	// net/http silently repeats a request that has one of these headers in its canonical spelling.
 	// That would run a task several times in one attempt, so they are sent in lower case.

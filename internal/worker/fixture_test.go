@@ -3,6 +3,7 @@ package worker_test
 import (
 	"context"
 	"database/sql"
+	"encoding/base64"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -24,6 +25,8 @@ import (
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 )
+
+const signingKey = "the key that signs test requests"
 
 // queue is a SQLite database with outbox_tasks.
 type queue struct {
@@ -79,7 +82,8 @@ func (q queue) start(url string, settings ...string) (pool *worker.Pool, stop fu
 	c := worker.Config{Relay: file.Relay, Logger: slog.New(slog.NewTextHandler(q.Output(), nil)), Ended: func(string, *store.Task, store.Outcome, time.Duration) {}}
 	for _, w := range file.Workers {
 		client, err := httpsink.NewTaskSink(httpsink.TaskConfig{Config: httpsink.Config{
-			URLs: route.Rules{{To: w.URL}}, Timeout: w.Timeout, Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}})
+			URLs: route.Rules{{To: w.URL}}, Secrets: []string{"whsec_" + base64.StdEncoding.EncodeToString([]byte(signingKey))},
+			Timeout: w.Timeout, Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}})
 		q.must(err)
 		c.Endpoints = append(c.Endpoints, worker.Endpoint{Worker: w, Sink: client, Probe: client.Probe})
 	}
