@@ -11,6 +11,10 @@ type Config struct {
 	// Dialect of the database. Needed.
 	Dialect Dialect
 
+	// Schema is the PostgreSQL schema or MySQL database of Table and Tasks, unless they are
+	// qualified. It is one literal name, without quotes. Default: the connection's.
+	Schema string
+
 	// Table into which events are inserted. Default: "outbox_events".
 	//
 	// It may be qualified: "app.outbox_events". Names are taken as they are
@@ -53,6 +57,10 @@ type Config struct {
 	// Validator checks each event in Add before anything is written. The error of
 	// Add wraps both its error and an *EventError. Tasks are not checked. Default: none.
 	Validator Validator
+
+	// TraceContext supplies the Traceparent of events and tasks that have none, from the context
+	// passed to Add or AddTasks. Package outriderotel has one for OpenTelemetry. Default: none.
+	TraceContext TraceContext
 }
 
 // largestKey is what MaxKey may be, and on MySQL MaxType.
@@ -100,6 +108,11 @@ func (c Config) validate() error {
 	case c.Payload == PayloadJSON && c.Dialect != Postgres:
 		return bad("Payload", "%s is supported on PostgreSQL only", c.Payload)
 	}
+	if c.Schema != "" {
+		if _, err := quoteTable(c.Dialect, quoteLiteral(c.Schema)); err != nil {
+			return bad("Schema", "%w", err)
+		}
+	}
 	if _, err := quoteTable(c.Dialect, c.Table); err != nil {
 		return bad("Table", "%w", err)
 	}
@@ -121,6 +134,25 @@ func (c Config) validate() error {
 		}
 	}
 	return nil
+}
+
+// qualify adds Schema to a valid table name that has none.
+func (c Config) qualify(table string) string {
+	if _, after, _ := cutIdentifier(table); c.Schema == "" || after != "" {
+		return table
+	}
+	return quoteLiteral(c.Schema) + "." + table
+}
+
+// quoteLiteral writes a name so that quoteTable reads it as one identifier.
+func quoteLiteral(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+// migrateFlags returns the flags of outrider migrate that select Schema, with a leading space.
+func (c Config) migrateFlags() string {
+	if c.Schema == "" || c.Dialect != Postgres {
+		return ""
+	}
+	return " --schema " + c.Schema
 }
 
 // quoteTable makes an identifier of a name that may be qualified.

@@ -47,17 +47,17 @@ func New(cfg Config) (*Outbox, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	table, err := quoteTable(cfg.Dialect, cfg.Table)
+	table, err := quoteTable(cfg.Dialect, cfg.qualify(cfg.Table))
 	if err != nil {
 		return nil, err
 	}
-	tasks, err := quoteTable(cfg.Dialect, cfg.Tasks)
+	tasks, err := quoteTable(cfg.Dialect, cfg.qualify(cfg.Tasks))
 	if err != nil {
 		return nil, err
 	}
-	o := &Outbox{config: cfg, table: table, maxParams: maxParams(cfg.Dialect), maxBytes: maxStatement(cfg.Dialect), field: "Config.Table"}
+	o := &Outbox{config: cfg, table: table, maxParams: maxParams(cfg.Dialect), maxBytes: maxStatement(cfg.Dialect), field: "Config.Table", migrate: cfg.migrateFlags()}
 	t := *o
-	t.table, t.field, t.migrate = tasks, "Config.Tasks", " --set tasks"
+	t.table, t.field, t.migrate = tasks, "Config.Tasks", " --set tasks"+o.migrate
 	o.tasks = &t
 	return o, nil
 }
@@ -83,6 +83,7 @@ func (o *Outbox) Add(ctx context.Context, tx Execer, events ...Event) error {
 	if isNil(tx) {
 		return errors.New("outrider: the transaction passed to Add is nil")
 	}
+	events = withTraceparent(events, o.config.currentTraceparent(ctx))
 	for i := range events {
 		if r := o.config.check(&events[i]); r != nil {
 			return WithHint(&EventError{Index: i, Field: r.field, Problem: r.problem}, r.hint)

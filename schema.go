@@ -15,11 +15,25 @@ func (e Event) SchemaVersion() string { return e.Headers[SchemaVersionHeader] }
 // WithSchemaVersion returns a copy of e with a schema version, such as "2".
 // It does not modify e.Headers.
 func (e Event) WithSchemaVersion(version string) Event {
-	headers := make(map[string]string, len(e.Headers)+1)
-	maps.Copy(headers, e.Headers)
-	headers[SchemaVersionHeader] = version
-	e.Headers = headers
+	e.Headers = withSchemaVersion(e.Headers, version)
 	return e
+}
+
+// SchemaVersion returns the version of the payload's schema, or "" if there is none.
+func (t Task) SchemaVersion() string { return t.Headers[SchemaVersionHeader] }
+
+// WithSchemaVersion returns a copy of t with a schema version, such as "2".
+// It does not modify t.Headers.
+func (t Task) WithSchemaVersion(version string) Task {
+	t.Headers = withSchemaVersion(t.Headers, version)
+	return t
+}
+
+func withSchemaVersion(original map[string]string, version string) map[string]string {
+	headers := make(map[string]string, len(original)+1)
+	maps.Copy(headers, original)
+	headers[SchemaVersionHeader] = version
+	return headers
 }
 
 // Validator checks the content of events. Package schema provides one.

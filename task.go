@@ -1,6 +1,7 @@
 package outrider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,12 +67,12 @@ func (o *Outbox) AddTasks(ctx context.Context, tx Execer, tasks ...Task) (added 
 	if isNil(tx) {
 		return 0, errors.New("outrider: the transaction passed to AddTasks is nil")
 	}
-	rows := make([]row, len(tasks))
+	rows, traceparent := make([]row, len(tasks)), o.config.currentTraceparent(ctx)
 	for i := range tasks {
 		t := &tasks[i]
 		e := &Event{
 			ID: t.ID, AggregateType: "task", AggregateID: "task", Type: t.Type, Payload: t.Payload, ContentType: t.ContentType,
-			Headers: t.Headers, Traceparent: t.Traceparent, AvailableAt: t.AvailableAt, Delay: t.Delay,
+			Headers: t.Headers, Traceparent: cmp.Or(t.Traceparent, traceparent), AvailableAt: t.AvailableAt, Delay: t.Delay,
 		}
 		r := o.config.check(e)
 		if r == nil {

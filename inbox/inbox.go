@@ -29,18 +29,31 @@ var ErrRetry = errors.New("conflict with a concurrent transaction")
 
 // Inbox knows what was handled. It holds no connection, and may be used by many goroutines.
 type Inbox struct {
-	dialect outrider.Dialect
+	config Config
+	table  string // as it appears in SQL
 
 	mu      sync.Mutex
 	dropped map[string]uint64
 }
 
 // New makes an Inbox for a kind of database.
-func New(d outrider.Dialect) (*Inbox, error) {
-	if insert[d] == "" {
-		return nil, outrider.WithHint(fmt.Errorf("inbox: dialect %s is not supported", d), "use outrider.Postgres, outrider.MySQL or outrider.SQLite")
+func New(d outrider.Dialect) (*Inbox, error) { return NewWithConfig(Config{Dialect: d}) }
+
+// NewWithConfig is New with more settings.
+func NewWithConfig(c Config) (*Inbox, error) {
+	if insert[c.Dialect] == "" {
+		return nil, outrider.WithHint(fmt.Errorf("inbox: dialect %s is not supported", c.Dialect), "use outrider.Postgres, outrider.MySQL or outrider.SQLite")
 	}
-	return &Inbox{dialect: d, dropped: map[string]uint64{}}, nil
+	table, err := c.table()
+	if err != nil {
+		return nil, err
+	}
+	return &Inbox{config: c, table: table, dropped: map[string]uint64{}}, nil
+}
+
+// qualified returns a statement with the table in the configured schema.
+func (i *Inbox) qualified(statement string) string {
+	return strings.ReplaceAll(statement, tableName, i.table)
 }
 
 // longest is how many characters a consumer's name and an event's id may have.
@@ -117,8 +130,8 @@ func SQL(d outrider.Dialect) string { return insert[d] }
 
 // note reports whether the event is new.
 func (i *Inbox) note(ctx context.Context, tx outrider.Execer, consumer, eventID string) (bool, error) {
-	res, err := tx.ExecContext(ctx, insert[i.dialect], consumer, eventID)
-	if i.dialect == outrider.MySQL && err != nil && duplicate.MatchString(err.Error()) {
+	res, err := tx.ExecContext(ctx, i.qualified(insert[i.config.Dialect]), consumer, eventID)
+	if i.config.Dialect == outrider.MySQL && err != nil && duplicate.MatchString(err.Error()) {
 		return false, nil // which breaks no transaction there
 	}
 	if err != nil {
@@ -132,14 +145,14 @@ func (i *Inbox) note(ctx context.Context, tx outrider.Execer, consumer, eventID 
 // transaction, they are forgotten when it commits.
 func (i *Inbox) Forget(ctx context.Context, tx outrider.Execer, consumer string, eventIDs ...string) error {
 	q := `delete from inbox_events where consumer = ? and event_id = ?`
-	if i.dialect == outrider.Postgres {
+	if i.config.Dialect == outrider.Postgres {
 		q = `delete from inbox_events where consumer = $1 and event_id = $2`
 	}
 	for _, id := range eventIDs {
 		if err := check(tx, consumer, id); err != nil {
 			return err
 		}
-		if _, err := tx.ExecContext(ctx, q, consumer, id); err != nil {
+		if _, err := tx.ExecContext(ctx, i.qualified(q), consumer, id); err != nil {
 			return i.explain(fmt.Errorf("inbox: forget event %s for %s: %w", id, consumer, err))
 		}
 	}
@@ -166,7 +179,7 @@ func (i *Inbox) Clean(ctx context.Context, db outrider.Execer, keep time.Duratio
 		return 0, fmt.Errorf("inbox: retention period %v is too short; the minimum is 1s", keep)
 	}
 	for total := 0; ; {
-		res, err := db.ExecContext(ctx, clean[i.dialect], int64(keep.Seconds()))
+		res, err := db.ExecContext(ctx, i.qualified(clean[i.config.Dialect]), int64(keep.Seconds()))
 		if err != nil {
 			return total, i.explain(fmt.Errorf("inbox: clean: %w", err))
 		}
@@ -192,7 +205,7 @@ var (
 	// inTheWay is what drivers say of a deadlock, of a lock that was waited for too long, and
 	// of SQLite's file while others write.
 	inTheWay = regexp.MustCompile(`(?i)\berror (1205|1213)\b|database( table| schema)? is locked`)
-	noTable  = regexp.MustCompile(`(?i)\berror 1146\b|no such table`)
+	noTable  = regexp.MustCompile(`(?i)\berror (1146|1049)\b|no such table`)
 )
 
 // explain marks what passes by itself, and says what is missing.
@@ -205,7 +218,8 @@ func (i *Inbox) explain(err error) error {
 	case state == "40001", state == "40P01", state == "55P03", state == "" && inTheWay.MatchString(err.Error()):
 		return outrider.WithHint(fmt.Errorf("%w: %w", ErrRetry, err), "roll back, and handle the message again")
 	case state == "42P01", state == "" && noTable.MatchString(err.Error()):
-		return outrider.WithHint(err, "create the table in the consumer's database: outrider migrate up --set inbox")
+		hint := "create the table in the consumer's database: " + i.config.migrateCommand()
+		return outrider.WithHint(fmt.Errorf("%w: %s", err, hint), hint)
 	}
 	return err
 }

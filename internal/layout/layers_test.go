@@ -28,7 +28,7 @@ var layers = []layer{
 	{"engine", `relay|task|schema|[a-z]+store|[a-z]+sink|rowstore/internal/.+`},
 	{"support", `migrate|internal/(sqldb|storekit|streamscan|expiry|override|deliverylog|dbcheck|capture(/header)?|pauses|refusal|tlsfiles|pglogin|` +
 		`buildinfo|cause|completion|ctxtime|dburl|errtext|idfile|kafkakey|observed|readahead|readback|shell|textfile)`},
-	{"contract", `store|sink|route|secret|inbox|outriderpgx|internal/(redact|words)`},
+	{"contract", `store|sink|route|secret|inbox|outriderpgx|outriderotel|internal/(redact|words)`},
 	{"root", `\.`},
 }
 
@@ -43,7 +43,7 @@ var rowStoreGroups = []layer{
 	{"values", `rowstore/internal/(catalog|rowid|usersql)`},
 }
 
-var testSupport = layer{"test support", `storetest|sinktest|internal/(testdb|testtls|faults|doctest|layout|capture/capturetest)`}
+var testSupport = layer{"test support", `storetest|sinktest|internal/(vectors|testdb|testtls|faults|doctest|layout|capture/capturetest)`}
 
 func isProduct(name string) bool { return !isFree(name) && !testSupport.has(name) }
 

@@ -1,0 +1,24 @@
+// Package outriderotel stores the current OpenTelemetry span with events and tasks.
+//
+//	outrider.New(outrider.Config{Dialect: outrider.Postgres, TraceContext: outriderotel.CurrentSpan()})
+package outriderotel
+
+import (
+	"context"
+
+	"go.opentelemetry.io/otel/propagation"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// CurrentSpan returns a TraceContext that reads the span in the context passed to Add or AddTasks.
+// It does not depend on the global propagator.
+func CurrentSpan() outrider.TraceContext { return currentSpan{} }
+
+type currentSpan struct{}
+
+func (currentSpan) Traceparent(ctx context.Context) string {
+	headers := propagation.MapCarrier{}
+	propagation.TraceContext{}.Inject(ctx, headers)
+	return headers["traceparent"]
+}
