@@ -1,12 +1,16 @@
 package dev.outrider.autoconfigure;
 
+import dev.outrider.Limits;
+import dev.outrider.Outbox;
 import dev.outrider.PayloadCodec;
 import dev.outrider.jdbc.Database;
+import dev.outrider.jdbc.JdbcOutbox;
 import dev.outrider.jdbc.TransactionGuard;
 import dev.outrider.json.PayloadCodecs;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
@@ -36,5 +40,19 @@ public class OutriderAutoConfiguration {
   @ConditionalOnSingleCandidate(DataSource.class)
   Database outriderDatabase(DataSource dataSource, OutriderProperties properties) {
     return new Database(dataSource, properties.getSchema());
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  @ConditionalOnBean(Database.class)
+  Outbox outriderOutbox(
+      Database database, PayloadCodec codec, OutriderProperties properties, BeanFactory beans) {
+    OutriderProperties.Limits given = properties.getLimits();
+    var limits =
+        new Limits(given.getMaxPayload().toBytes(), given.getMaxKey(), given.getMaxType(),
+            given.getMaxHeaders(), given.getMaxHeaderBytes().toBytes());
+    var options =
+        new JdbcOutbox.Options(limits, properties.getPayloadColumn(), properties.isFlushJpa());
+    return new JdbcOutbox(database, codec, options, new CurrentTrace(beans));
   }
 }

@@ -1,0 +1,122 @@
+package dev.outrider.internal;
+
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.StandardCharsets;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** The JSON handling that must work without Jackson and regardless of its configuration. */
+public final class Json {
+  private static final Pattern SCALAR =
+      Pattern.compile("true|false|null|-?(?:0|[1-9]\\d*+)(?:\\.\\d++)?(?:[eE][+-]?\\d++)?");
+  private static final Pattern ESCAPE = Pattern.compile("[\"\\\\/bfnrt]|u\\p{XDigit}{4}");
+  private static final int MAX_DEPTH = 10_000;
+
+  private final String text;
+  private int position;
+
+  private Json(String text) {
+    this.text = text;
+  }
+
+  /** Writes a map of strings as a JSON object. */
+  public static String object(Map<String, String> members) {
+    var out = new StringBuilder("{");
+    members.forEach((name, value) -> {
+      quote(out.append(out.length() > 1 ? "," : ""), name);
+      quote(out.append(':'), value);
+    });
+    return out.append('}').toString();
+  }
+
+  private static void quote(StringBuilder out, String value) {
+    out.append('"');
+    for (int i = 0; i < value.length(); i++) {
+      char c = value.charAt(i);
+      if (c < ' ') {
+        out.append("\\u%04x".formatted((int) c));
+      } else {
+        out.append(c == '"' || c == '\\' ? "\\" : "").append(c);
+      }
+    }
+    out.append('"');
+  }
+
+  /** Reports whether the bytes are exactly one JSON value in UTF-8. */
+  static boolean isValid(byte[] bytes) {
+    try {
+      var decoded = StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes));
+      return new Json(decoded.toString()).document();
+    } catch (CharacterCodingException e) {
+      return false;
+    }
+  }
+
+  /** Uses an explicit stack of closing brackets, so that deep nesting cannot overflow the JVM's. */
+  private boolean document() {
+    var open = new StringBuilder();
+    do {
+      boolean member = !open.isEmpty() && open.charAt(open.length() - 1) == '}';
+      if (member && !(string() && accept(':'))) {
+        return false;
+      }
+      char closing = accept('{') ? '}' : accept('[') ? ']' : 0;
+      if (closing != 0 && !accept(closing)) {
+        open.append(closing);
+      } else if (closing == 0 && !(peek('"') ? string() : match(SCALAR)) || !endValue(open)) {
+        return false;
+      }
+    } while (!open.isEmpty() && open.length() <= MAX_DEPTH);
+    skipSpace();
+    return open.isEmpty() && position == text.length();
+  }
+
+  private boolean endValue(StringBuilder open) {
+    while (!open.isEmpty() && accept(open.charAt(open.length() - 1))) {
+      open.setLength(open.length() - 1);
+    }
+    return open.isEmpty() || accept(',');
+  }
+
+  private boolean string() {
+    if (!accept('"')) {
+      return false;
+    }
+    while (position < text.length()) {
+      char c = text.charAt(position++);
+      if (c == '"') {
+        return true;
+      }
+      if (c < ' ' || c == '\\' && !match(ESCAPE)) {
+        return false;
+      }
+    }
+    return false;
+  }
+
+  private boolean match(Pattern pattern) {
+    Matcher matcher = pattern.matcher(text).region(position, text.length());
+    boolean found = matcher.lookingAt();
+    position = found ? matcher.end() : position;
+    return found;
+  }
+
+  private boolean accept(char c) {
+    boolean found = peek(c);
+    position += found ? 1 : 0;
+    return found;
+  }
+
+  private boolean peek(char c) {
+    skipSpace();
+    return position < text.length() && text.charAt(position) == c;
+  }
+
+  private void skipSpace() {
+    while (position < text.length() && " \t\r\n".indexOf(text.charAt(position)) >= 0) {
+      position++;
+    }
+  }
+}

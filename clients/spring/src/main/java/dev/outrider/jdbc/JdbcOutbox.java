@@ -1,0 +1,89 @@
+package dev.outrider.jdbc;
+
+import dev.outrider.Event;
+import dev.outrider.Limits;
+import dev.outrider.Outbox;
+import dev.outrider.PayloadCodec;
+import dev.outrider.Task;
+import dev.outrider.internal.Row;
+import dev.outrider.internal.RowEncoder;
+import java.util.Collection;
+import java.util.List;
+import java.util.UUID;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.springframework.util.ClassUtils;
+
+/** Writes events and tasks on the JDBC connection of the current Spring transaction. */
+public final class JdbcOutbox implements Outbox {
+  private static final boolean JPA =
+      present("org.springframework.orm.jpa.EntityManagerHolder")
+          && present("jakarta.persistence.EntityManager");
+
+  /** The settings that {@code outrider.*} properties provide in a Spring Boot application. */
+  public record Options(Limits limits, PayloadColumn payloadColumn, boolean flushJpa) {
+    public static final Options DEFAULT = new Options(Limits.DEFAULT, PayloadColumn.BYTEA, true);
+
+    void requireSupport(Dialect dialect) {
+      if (dialect == Dialect.MYSQL && payloadColumn == PayloadColumn.JSON) {
+        throw new IllegalStateException("outrider.payload-column: json requires PostgreSQL");
+      }
+      // In some SQL modes, MySQL silently truncates text that exceeds the column.
+      if (dialect == Dialect.MYSQL
+          && (limits.maxType() < 0 || limits.maxType() > Limits.LARGEST_KEY)) {
+        throw new IllegalStateException(
+            "outrider.limits.max-type must be between 1 and " + Limits.LARGEST_KEY + " on MySQL");
+      }
+    }
+  }
+
+  private final Database database;
+  private final Options options;
+  private final RowEncoder encoder;
+
+  /** Creates an outbox with the default options and without tracing. */
+  public JdbcOutbox(Database database, PayloadCodec codec) {
+    this(database, codec, Options.DEFAULT, () -> null);
+  }
+
+  /** Creates an outbox that takes the default W3C trace context from {@code currentTrace}. */
+  public JdbcOutbox(
+      Database database, PayloadCodec codec, Options options,
+      Supplier<@Nullable String> currentTrace) {
+    this.database = database;
+    this.options = options;
+    boolean jsonOnly = options.payloadColumn() == PayloadColumn.JSON;
+    this.encoder = new RowEncoder(codec, options.limits(), jsonOnly, currentTrace);
+  }
+
+  @Override
+  public List<UUID> publishAll(Collection<Event> events) {
+    database.requireTransaction("Outbox.publish");
+    List<Row<Event>> rows = encoder.events(events);
+    if (JPA && options.flushJpa() && !events.stream().allMatch(Event::isUnordered)) {
+      JpaFlush.flush();
+    }
+    insert(Table.EVENTS, rows);
+    return rows.stream().map(Row::id).toList();
+  }
+
+  @Override
+  public int enqueueAll(Collection<Task> tasks) {
+    database.requireTransaction("Outbox.enqueue");
+    return insert(Table.TASKS, encoder.tasks(tasks));
+  }
+
+  private int insert(Table table, List<? extends Row<?>> rows) {
+    Dialect dialect = database.dialect();
+    options.requireSupport(dialect);
+    int added = 0;
+    for (Insert insert : Insert.of(dialect, options.payloadColumn(), database.name(table), rows)) {
+      added += insert.added(database.update(table, insert.sql(), insert.arguments()));
+    }
+    return added;
+  }
+
+  private static boolean present(String name) {
+    return ClassUtils.isPresent(name, JdbcOutbox.class.getClassLoader());
+  }
+}
