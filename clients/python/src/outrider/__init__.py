@@ -1,0 +1,50 @@
+"""Outrider's client: enqueue events and tasks in your transaction, serve tasks, and consume events once.
+
+outbox = Outbox()
+with session.begin():
+    session.add(order)
+    outbox.add(session, Event("order", order.id, "OrderPlaced", {"total": order.total}))
+"""
+
+from ._errors import (
+    ConfigurationError,
+    MissingTableError,
+    NotAwaitedError,
+    NoTransactionError,
+    OutriderError,
+    SignatureError,
+    ValidationError,
+)
+from ._handlers import Defer, Fail, Outcome, Retry, TaskRequest
+from ._ids import new_id
+from ._inbox import AsyncInbox, Inbox
+from ._messages import Event, Limits, Task
+from ._outbox import AsyncOutbox, Outbox
+from ._signatures import Webhook, WebhookVerifier
+from ._tasks import Tasks
+
+__all__ = [
+    "AsyncInbox",
+    "AsyncOutbox",
+    "ConfigurationError",
+    "Defer",
+    "Event",
+    "Fail",
+    "Inbox",
+    "Limits",
+    "MissingTableError",
+    "NoTransactionError",
+    "NotAwaitedError",
+    "Outbox",
+    "Outcome",
+    "OutriderError",
+    "Retry",
+    "SignatureError",
+    "Task",
+    "TaskRequest",
+    "Tasks",
+    "ValidationError",
+    "Webhook",
+    "WebhookVerifier",
+    "new_id",
+]

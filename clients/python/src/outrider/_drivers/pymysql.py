@@ -1,0 +1,30 @@
+"""PyMySQL."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from pymysql.constants.SERVER_STATUS import SERVER_STATUS_IN_TRANS
+from pymysql.cursors import Cursor
+
+from .._sql import Syntax
+from .base import Driver, autocommit_error
+
+
+class PyMySQL(Driver):
+    syntax = Syntax.MYSQL
+
+    def __init__(self, conn: Any) -> None:
+        self._conn = conn
+
+    def require_transaction(self) -> None:
+        if self._conn.get_autocommit() and not self._conn.server_status & SERVER_STATUS_IN_TRANS:
+            raise autocommit_error("call connection.begin() first")
+
+    def execute(self, sql: str, args: Sequence[object]) -> int:
+        with self._conn.cursor(Cursor) as cursor:
+            return int(cursor.execute(sql, args))
+
+    def query(self, sql: str) -> Sequence[Sequence[Any]]:
+        with self._conn.cursor(Cursor) as cursor:
+            cursor.execute(sql, ())
+            return list(cursor.fetchall())

@@ -1,0 +1,92 @@
+"""SQLAlchemy's AsyncSession and AsyncConnection, which run the synchronous driver in a greenlet."""
+
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager, suppress
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from sqlalchemy import Connection, event
+from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, SessionTransaction
+
+from .._errors import NotAwaitedError, NoTransactionError
+from .base import AsyncDriver
+from .sqlalchemy import SQLAlchemy
+
+# The calls that have not been awaited, for each session or connection that has the listeners below.
+_unawaited: WeakKeyDictionary[Session | Connection, set[object]] = WeakKeyDictionary()
+
+
+def _before_session_commit(session: Session) -> None:
+    if _unawaited[session]:
+        raise NotAwaitedError
+
+
+def _after_session_transaction(session: Session, transaction: SessionTransaction) -> None:
+    if transaction.parent is None:
+        _unawaited[session].clear()
+
+
+def _before_connection_commit(conn: Connection) -> None:
+    if _unawaited[conn]:
+        _unawaited[conn].clear()
+        conn.connection.rollback()  # SQLAlchemy sends no ROLLBACK after a failed commit
+        raise NotAwaitedError
+
+
+def _before_connection_rollback(conn: Connection) -> None:
+    _unawaited[conn].clear()
+
+
+class AsyncSQLAlchemy(AsyncDriver):
+    def __init__(self, tx: AsyncSession | async_scoped_session[AsyncSession] | AsyncConnection) -> None:
+        self._tx = tx() if isinstance(tx, async_scoped_session) else tx
+
+    def _target(self) -> Session | Connection:
+        target = self._tx.sync_session if isinstance(self._tx, AsyncSession) else self._tx.sync_connection
+        if target is None:
+            raise NoTransactionError("the connection has not been started; use async with engine.begin()")
+        return target
+
+    def guard(self) -> Callable[[], None]:
+        target = self._target()
+        calls = _unawaited.get(target)
+        if calls is None:
+            calls = _unawaited[target] = set()
+            if isinstance(target, Session):
+                event.listen(target, "before_commit", _before_session_commit)
+                event.listen(target, "after_transaction_end", _after_session_transaction)
+            else:
+                event.listen(target, "commit", _before_connection_commit)
+                event.listen(target, "rollback", _before_connection_rollback)
+        call = object()
+        calls.add(call)
+        return lambda: calls.discard(call)
+
+    async def open(self) -> None:
+        self._driver = await self._tx.run_sync(SQLAlchemy)
+        self.syntax = self._driver.syntax
+
+    def require_transaction(self) -> None:
+        self._driver.require_transaction()
+
+    async def execute(self, sql: str, args: Sequence[object]) -> int:
+        return await self._tx.run_sync(lambda _: self._driver.execute(sql, args))
+
+    async def query(self, sql: str) -> Sequence[Sequence[Any]]:
+        return await self._tx.run_sync(lambda _: self._driver.query(sql))
+
+    async def flush(self) -> None:
+        if isinstance(self._tx, AsyncSession):
+            await self._tx.flush()
+
+    @asynccontextmanager
+    async def savepoint(self) -> AsyncIterator[None]:
+        nested = await self._tx.run_sync(lambda _: self._driver.begin_nested())
+        try:
+            yield
+            await self._tx.run_sync(lambda _: nested.commit())
+        except BaseException:
+            with suppress(Exception):  # see SQLAlchemy.savepoint
+                await self._tx.run_sync(lambda _: nested.rollback())
+            raise

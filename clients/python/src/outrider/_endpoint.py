@@ -1,0 +1,98 @@
+"""The task protocol, independent of the web framework."""
+
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from urllib.parse import quote
+
+from ._errors import SignatureError
+from ._handlers import Handler, Outcome, TaskRequest
+from ._signatures import Keys
+
+_STATUS = {"complete": 204, "retry": 500, "defer": 429, "fail": 422}
+_PRINTABLE = bytes(range(0x20, 0x7F))
+_MAX_RESULT = 1000  # characters
+_MAX_MESSAGE = 16_000  # characters; the worker treats a very large response as a transport error
+
+
+@dataclass(frozen=True, slots=True)
+class Response:
+    status: int
+    headers: list[tuple[str, str]]
+    body: bytes = b""
+
+
+def _text(status: int, message: str, *headers: tuple[str, str]) -> Response:
+    body = message[:_MAX_MESSAGE].encode(errors="replace")
+    standard = [("content-type", "text/plain; charset=utf-8"), ("content-length", str(len(body)))]
+    return Response(status, [*standard, ("x-content-type-options", "nosniff"), *headers], body)
+
+
+def _respond(outcome: Outcome) -> Response:
+    if outcome.kind == "complete":
+        result = quote(outcome.message.strip(" ")[:_MAX_RESULT], _PRINTABLE, errors="replace")[:_MAX_RESULT].rstrip(" ")
+        return Response(204, [("outrider-result", result)] if result else [])
+    headers = [] if outcome.retry_after is None else [("retry-after", str(outcome.retry_after))]
+    return _text(_STATUS[outcome.kind], outcome.message, *headers)
+
+
+def content_length(headers: Mapping[str, bytes]) -> int | None:
+    value = headers.get("content-length", b"")
+    return int(value[:20]) if value.isdigit() else None
+
+
+class Endpoint:
+    """Header names are in lower case, and their values are the bytes on the wire."""
+
+    def __init__(self, keys: Keys, handlers: Mapping[str, Handler], max_body: int) -> None:
+        self._keys = keys
+        self._handlers = handlers
+        self.max_body = max_body
+
+    def refusal(self, method: str, size: int | None) -> Response | None:
+        """Return the response to a request whose body must not be read."""
+        if method != "POST":
+            return _text(405, "a task request must use POST", ("allow", "POST"))
+        if size is not None and size > self.max_body:
+            return _text(413, f"the body has more than {self.max_body} bytes; raise max_body")
+        return None
+
+    def _route(self, headers: Mapping[str, bytes], body: bytes) -> Response | tuple[Handler, TaskRequest]:
+        if refusal := self.refusal("POST", len(body)):
+            return refusal
+        try:
+            self._keys.verify_task(headers, body)
+        except SignatureError as error:
+            return _text(401, str(error))
+        text = {name: value.decode(errors="replace") for name, value in headers.items()}
+        task_type, attempt = text.get("outrider-type", ""), headers.get("outrider-attempt", b"")
+        handler = self._handlers.get(task_type)
+        if handler is None:
+            return _text(503, f'no handler is registered for the task type "{task_type}"')
+        return handler, TaskRequest(
+            id=text["webhook-id"],
+            type=task_type,
+            body=body,
+            unique_key=text.get("outrider-aggregate-id") or None,
+            attempt=int(attempt[:18]) if attempt.isdigit() else 1,
+            headers=text,
+        )
+
+    def serve(
+        self,
+        method: str,
+        headers: Mapping[str, bytes],
+        read: Callable[[int], bytes],
+        wait: Callable[[Awaitable[object]], object],
+    ) -> Response:
+        size = content_length(headers)
+        if refusal := self.refusal(method, size):
+            return refusal
+        body, most = bytearray(), self.max_body + 1 if size is None else size
+        while len(body) < most and (chunk := read(most - len(body))):
+            body += chunk
+        route = self._route(headers, bytes(body))
+        return route if isinstance(route, Response) else _respond(route[0].run(route[1], wait))
+
+    async def serve_async(self, headers: Mapping[str, bytes], body: bytes) -> Response:
+        route = self._route(headers, body)
+        return route if isinstance(route, Response) else _respond(await route[0].run_async(route[1]))

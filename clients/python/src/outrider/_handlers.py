@@ -1,0 +1,171 @@
+"""One task handler: its arguments, and the outcome of a call."""
+
+import inspect
+import logging
+import math
+import typing
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any, Literal
+
+from . import _payloads
+from ._errors import ConfigurationError
+from ._tracing import continued_trace
+
+_log = logging.getLogger("outrider")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TaskRequest:
+    """One attempt of a task. The signature covers id, type, unique_key and body."""
+
+    id: str
+    """The same in every attempt. Use it for the inbox, and as the idempotency key of external calls."""
+    type: str
+    body: bytes
+    unique_key: str | None
+    """The unique key, or an adopted table's aggregate ID. None if it is absent or a header cannot carry it."""
+    attempt: int
+    headers: Mapping[str, str]
+    """The request's headers, with names in lower case."""
+
+
+def _seconds(after: timedelta | float) -> int:
+    return max(1, math.ceil(after.total_seconds() if isinstance(after, timedelta) else after))
+
+
+class Retry(Exception):
+    """Raise it to use an attempt and retry, not earlier than after (a timedelta, or seconds)."""
+
+    def __init__(self, message: str, *, after: timedelta | float | None = None) -> None:
+        super().__init__(message)
+        self.seconds = None if after is None else _seconds(after)
+
+
+class Defer(Exception):
+    """Raise it to run the task again after a timedelta or a number of seconds, without using an attempt."""
+
+    def __init__(self, message: str = "deferred by the handler", *, after: timedelta | float) -> None:
+        super().__init__(message)
+        self.seconds = _seconds(after)
+
+
+class Fail(Exception):
+    """Raise it to mark the task FAILED without further attempts."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """How one call of a handler ended."""
+
+    kind: Literal["complete", "retry", "defer", "fail"]
+    message: str = ""
+    """The result of a completed task, or else the error message."""
+    retry_after: int | None = None
+    """In seconds."""
+    error: Exception | None = None
+
+
+def _describe(error: Exception) -> str:
+    return f"{type(error).__name__}: {error}".removesuffix(": ")
+
+
+def _outcome(request: TaskRequest, result: object) -> Outcome:
+    """Interpret what a handler has returned or raised."""
+    if isinstance(result, Retry):
+        return Outcome("retry", str(result), result.seconds, result)
+    if isinstance(result, Defer):
+        return Outcome("defer", str(result), result.seconds, result)
+    if isinstance(result, Fail):
+        return Outcome("fail", str(result), None, result)
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        result = TypeError("the handler returned a generator, so its code has not run")
+    if isinstance(result, Exception):
+        _log.error("task %s of type %s raised an exception", request.id, request.type, exc_info=result)
+        return Outcome("retry", _describe(result), None, result)
+    return Outcome("complete", "" if result is None else str(result))
+
+
+class Handler:
+    def __init__(self, function: Callable[..., object]) -> None:
+        self._function = function
+        self.is_async = inspect.iscoroutinefunction(function)
+        name = getattr(function, "__qualname__", repr(function))
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise ConfigurationError(f"handler {name} is a generator, so a call would not run it")
+        self._arguments: dict[str, _payloads.Decoder | None] = {}  # None stands for the TaskRequest
+        try:
+            for position, parameter in enumerate(inspect.signature(function).parameters.values()):
+                if parameter.kind is parameter.POSITIONAL_ONLY:
+                    raise TypeError(f"{parameter.name} is positional-only")
+                if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
+                    continue
+                has_payload = any(self._arguments.values())
+                if has_payload and parameter.default is not parameter.empty:
+                    continue
+                annotation = _annotation(function, parameter)
+                if annotation is TaskRequest or (has_payload and position == 1 and annotation is Any):
+                    self._arguments[parameter.name] = None
+                elif has_payload:
+                    raise TypeError(f"{parameter.name} is neither the payload nor a TaskRequest")
+                else:
+                    self._arguments[parameter.name] = _payloads.decoder(annotation)
+        except (TypeError, NameError) as error:
+            raise ConfigurationError(f"handler {name}: {error}") from error
+
+    def _call(self, request: TaskRequest) -> object:
+        try:
+            arguments = {name: decode(request.body) if decode else request for name, decode in self._arguments.items()}
+        except (ValueError, TypeError, ArithmeticError, RecursionError) as error:
+            raise Fail(f"the payload cannot be decoded: {error}") from error
+        return self._function(**arguments)
+
+    def run(self, request: TaskRequest, wait: Callable[[Awaitable[object]], object]) -> Outcome:
+        """Run the handler in this thread. wait runs an awaitable to its end."""
+        with continued_trace(request.headers):
+            try:
+                result = self._call(request)
+                while inspect.isawaitable(result):
+                    result = wait(result)
+            except Exception as error:
+                result = error
+            return _outcome(request, result)
+
+    async def run_async(self, request: TaskRequest) -> Outcome:
+        """Run an async handler on this event loop, or another handler in a thread."""
+        import asyncio  # slow to import, and not needed by synchronous applications
+
+        def call() -> object:
+            try:
+                return self._call(request)
+            except StopIteration as error:  # a Future cannot carry it
+                raise RuntimeError("the handler raised StopIteration") from error
+
+        with continued_trace(request.headers):
+            try:
+                result = call() if self.is_async else await asyncio.to_thread(call)
+                while inspect.isawaitable(result):
+                    result = await result
+            except Exception as error:
+                result = error
+            return _outcome(request, result)
+
+
+def _annotation(function: Callable[..., object], parameter: inspect.Parameter) -> Any:
+    """Resolve one annotation. The others may name types that exist only for the type checker."""
+    if parameter.annotation is parameter.empty:
+        return Any
+    holder = type("Holder", (), {"__annotations__": {"value": parameter.annotation}})
+    target = inspect.unwrap(getattr(function, "func", function))  # func: a functools.partial
+    return typing.get_type_hints(holder, getattr(target, "__globals__", {}), {})["value"]
+
+
+async def await_value(awaitable: Awaitable[object]) -> object:
+    return await awaitable
+
+
+def wait_in_new_loop(awaitable: Awaitable[object]) -> object:
+    import asyncio
+
+    return asyncio.run(await_value(awaitable))

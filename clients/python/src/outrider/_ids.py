@@ -1,0 +1,48 @@
+"""Version 7 UUIDs that ascend within a process (RFC 9562, section 6.2, method 3)."""
+
+import os
+import re
+import threading
+import time
+from uuid import UUID
+
+from ._errors import ValidationError
+
+_UUID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
+
+
+class IdSource:
+    def __init__(self) -> None:
+        self._last = 0
+        self._lock = threading.Lock()
+
+    def replace_lock(self) -> None:
+        """Called in a forked child, where the thread that held the lock does not exist."""
+        self._lock = threading.Lock()
+
+    def next(self, unix_ns: int) -> str:
+        milliseconds, rest = divmod(unix_ns, 1_000_000)
+        with self._lock:
+            ticks = self._last = max(milliseconds << 12 | (rest << 12) // 1_000_000, self._last + 1)
+        # Random bytes are not buffered, because forked processes would share the buffer.
+        t, r = f"{ticks:015x}", os.urandom(8).hex()
+        return f"{t[:8]}-{t[8:12]}-7{t[12:]}-{'89ab'[int(r[0], 16) & 3]}{r[1:4]}-{r[4:]}"
+
+
+_source = IdSource()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_source.replace_lock)
+
+
+def new_id() -> str:
+    """Return a UUID that is greater than all earlier ones of this process, even if the clock is set back."""
+    return _source.next(time.time_ns())
+
+
+def parse_id(value: object) -> str:
+    text = str(value) if isinstance(value, UUID) else value
+    if not isinstance(text, str) or not _UUID.fullmatch(text):
+        raise ValidationError("id", "is not a UUID such as 0190163d-8694-739b-aea5-966c26f8ad91")
+    if not text.strip("0-"):
+        raise ValidationError("id", "is the nil UUID; omit it to generate an ID")
+    return text.lower()

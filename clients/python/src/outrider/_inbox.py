@@ -1,0 +1,134 @@
+"""Deduplication in the consumer's transaction."""
+
+import inspect
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any
+from uuid import UUID
+
+from ._drivers import guarded, transaction
+from ._drivers.base import AsyncDriver
+from ._errors import ValidationError
+from ._rows import text_size
+from ._sql import Syntax, Table, error_code
+
+_MYSQL_DUPLICATE = 1062
+
+
+def inbox_key(consumer: str, event_id: str | UUID) -> tuple[str, str]:
+    text_id = str(event_id) if isinstance(event_id, UUID) else event_id
+    for field, text in (("consumer", consumer), ("event_id", text_id)):
+        if not text_size(field, text):
+            raise ValidationError(field, "is empty")
+        if len(text) > 255:
+            raise ValidationError(field, "has more than 255 characters")
+        if text.endswith(" "):  # MySQL ignores trailing spaces in comparisons
+            raise ValidationError(field, "ends with a space")
+    return str.__str__(consumer), str.__str__(text_id)
+
+
+def run_work(work: Callable[[], object]) -> None:
+    """Call synchronous work, and refuse a result which shows that the work has not run."""
+    result = work()
+    if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+        if inspect.iscoroutine(result):
+            result.close()
+        raise TypeError(f"work returned a {type(result).__name__} and has not run; async work needs AsyncInbox")
+
+
+class BaseInbox:
+    def __init__(self, *, schema: str | None = None) -> None:
+        """Create an inbox. schema is the PostgreSQL schema or MySQL database of the table inbox_events."""
+        self._table = Table(schema, "inbox_events", "inbox")
+
+    def _insert(self, syntax: Syntax) -> str:
+        conflict = "" if syntax is Syntax.MYSQL else " on conflict do nothing"
+        return self._table.statement(
+            syntax, "insert into ", f" (consumer, event_id) values (?, ?){conflict}", quote=False
+        )
+
+    def _delete(self, syntax: Syntax) -> str:
+        return self._table.statement(syntax, "delete from ", " where consumer = ? and event_id = ?", quote=False)
+
+    def _raise_unless_duplicate(self, error: Exception) -> None:
+        if error_code(error) != _MYSQL_DUPLICATE:
+            self._table.explain(error)
+            raise error
+
+
+class Inbox(BaseInbox):
+    """Applies each event once, by recording its ID in the transaction that does the work."""
+
+    def once(self, tx: object, consumer: str, event_id: str | UUID, work: Callable[[], object]) -> bool:
+        """Call work and return True, or return False if the consumer has already handled the event.
+
+        work must write through tx and must not commit. Commit afterwards, and then acknowledge the message.
+        If work raises, its writes and the record are undone, even if the caller catches the error and commits.
+        A concurrent call for the same event waits for this transaction to end.
+        """
+        key = inbox_key(consumer, event_id)
+        db = transaction(tx)
+        sql = self._insert(db.syntax)
+        with db.savepoint():
+            try:
+                is_new = db.execute(sql, key) > 0
+            except Exception as error:
+                self._raise_unless_duplicate(error)
+                is_new = False
+            if is_new:
+                run_work(work)
+        return is_new
+
+    def forget(self, tx: object, consumer: str, event_id: str | UUID) -> None:
+        """Let the consumer handle the event again, for example before a replay."""
+        key = inbox_key(consumer, event_id)
+        db = transaction(tx)
+        try:
+            db.execute(self._delete(db.syntax), key)
+        except Exception as error:
+            self._table.explain(error)
+            raise
+
+
+class AsyncInbox(BaseInbox):
+    """Inbox for the connections that AsyncOutbox accepts, with the same protection against a missing await."""
+
+    def once(
+        self, tx: object, consumer: str, event_id: str | UUID, work: Callable[[], Awaitable[object] | None]
+    ) -> Coroutine[Any, Any, bool]:
+        """See Inbox.once. If work returns an awaitable, it is awaited."""
+        key = inbox_key(consumer, event_id)
+
+        async def once(db: AsyncDriver) -> bool:
+            sql = self._insert(db.syntax)
+            async with db.savepoint():
+                try:
+                    is_new = await db.execute(sql, key) > 0
+                except Exception as error:
+                    self._raise_unless_duplicate(error)
+                    is_new = False
+                if is_new:
+                    await run_async_work(work)
+            return is_new
+
+        return guarded(tx, once)
+
+    def forget(self, tx: object, consumer: str, event_id: str | UUID) -> Coroutine[Any, Any, None]:
+        """See Inbox.forget."""
+        key = inbox_key(consumer, event_id)
+
+        async def forget(db: AsyncDriver) -> None:
+            try:
+                await db.execute(self._delete(db.syntax), key)
+            except Exception as error:
+                self._table.explain(error)
+                raise
+
+        return guarded(tx, forget)
+
+
+async def run_async_work(work: Callable[[], Awaitable[object] | None]) -> None:
+    result = work()
+    if inspect.isawaitable(result):
+        await result
+    else:
+        run_work(lambda: result)

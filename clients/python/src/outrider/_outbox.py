@@ -1,0 +1,129 @@
+"""Enqueueing in the caller's transaction."""
+
+from collections.abc import Callable, Coroutine, Iterable
+from typing import Any, Literal, TypeVar
+
+from ._drivers import guarded, transaction
+from ._drivers.base import AsyncDriver
+from ._errors import ConfigurationError
+from ._messages import LARGEST_KEY, Event, Limits, Task
+from ._rows import Row, RowBuilder
+from ._sql import Insert, InsertBuilder, Syntax, Table
+
+_T = TypeVar("_T")
+
+
+class BaseOutbox:
+    def __init__(
+        self,
+        *,
+        schema: str | None = None,
+        payload_column: Literal["bytea", "json"] = "bytea",
+        limits: Limits | None = None,
+    ) -> None:
+        """Create an outbox. It holds no connection, and threads can share it.
+
+        schema is the PostgreSQL schema or MySQL database of the tables; the default is the connection's.
+        payload_column is the type that the migration gave the payload column on PostgreSQL.
+        """
+        if payload_column not in ("bytea", "json"):
+            raise ConfigurationError('payload_column must be "bytea" or "json"')
+        self._limits = limits or Limits()
+        self._json_only = payload_column == "json"
+        self._rows = RowBuilder(self._limits, self._json_only)
+        self._events = InsertBuilder(Table(schema, "outbox_events", "stream"), payload_column)
+        self._tasks = InsertBuilder(Table(schema, "outbox_tasks", "tasks"), payload_column)
+
+    def _statements(self, syntax: Syntax, builder: InsertBuilder, rows: list[Row]) -> list[Insert]:
+        if syntax is Syntax.MYSQL:
+            if self._json_only:
+                raise ConfigurationError('payload_column="json" is supported on PostgreSQL only')
+            if self._limits.max_type is None or self._limits.max_type > LARGEST_KEY:
+                raise ConfigurationError(f"max_type must be at most {LARGEST_KEY}, the column size on MySQL")
+        return builder.statements(syntax, rows)
+
+
+class Outbox(BaseOutbox):
+    """Writes events and tasks in the caller's transaction, and never commits it.
+
+    tx is a psycopg or PyMySQL connection, a SQLAlchemy Session or Connection, or django.db.connection.
+    Change or lock the aggregate's row before you add its event; a Session is flushed for you.
+    After a ValidationError the transaction is still usable. After a database error, roll back.
+    """
+
+    def add(self, tx: object, event: Event) -> str:
+        """Enqueue an event, and return its ID."""
+        rows = self._rows.events((event,))
+        self._write(tx, self._events, rows)
+        return rows[0].id
+
+    def add_all(self, tx: object, events: Iterable[Event]) -> list[str]:
+        """Enqueue events in order, and return their IDs. If one is invalid, none is written."""
+        rows = self._rows.events(events)
+        self._write(tx, self._events, rows)
+        return [row.id for row in rows]
+
+    def add_task(self, tx: object, task: Task) -> bool:
+        """Enqueue a task. Return False if a task with its type and unique key exists."""
+        return self._write(tx, self._tasks, self._rows.tasks((task,))) == 1
+
+    def add_tasks(self, tx: object, tasks: Iterable[Task]) -> int:
+        """Enqueue tasks, and return how many were not duplicates. If one is invalid, none is written."""
+        return self._write(tx, self._tasks, self._rows.tasks(tasks))
+
+    def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
+        db = transaction(tx)
+        statements = self._statements(db.syntax, builder, rows)
+        db.flush()
+        added = 0
+        try:
+            for insert in statements:
+                added += insert.added(db.execute(insert.sql, insert.args))
+        except Exception as error:
+            builder.table.explain(error)
+            raise
+        return added
+
+
+class AsyncOutbox(BaseOutbox):
+    """Outbox for psycopg's AsyncConnection, and SQLAlchemy's AsyncSession and AsyncConnection.
+
+    Await each call before you use tx again. Otherwise the transaction raises NotAwaitedError and does not commit.
+    """
+
+    # These are not "async def", because validation and the commit guard must run even if the call is not awaited.
+
+    def add(self, tx: object, event: Event) -> Coroutine[Any, Any, str]:
+        """See Outbox.add."""
+        rows = self._rows.events((event,))
+        return self._write(tx, self._events, rows, lambda _: rows[0].id)
+
+    def add_all(self, tx: object, events: Iterable[Event]) -> Coroutine[Any, Any, list[str]]:
+        """See Outbox.add_all."""
+        rows = self._rows.events(events)
+        return self._write(tx, self._events, rows, lambda _: [row.id for row in rows])
+
+    def add_task(self, tx: object, task: Task) -> Coroutine[Any, Any, bool]:
+        """See Outbox.add_task."""
+        return self._write(tx, self._tasks, self._rows.tasks((task,)), bool)
+
+    def add_tasks(self, tx: object, tasks: Iterable[Task]) -> Coroutine[Any, Any, int]:
+        """See Outbox.add_tasks."""
+        return self._write(tx, self._tasks, self._rows.tasks(tasks), int)
+
+    def _write(
+        self, tx: object, builder: InsertBuilder, rows: list[Row], result: Callable[[int], _T]
+    ) -> Coroutine[Any, Any, _T]:
+        async def write(db: AsyncDriver) -> _T:
+            statements = self._statements(db.syntax, builder, rows)
+            await db.flush()
+            added = 0
+            try:
+                for insert in statements:
+                    added += insert.added(await db.execute(insert.sql, insert.args))
+            except Exception as error:
+                builder.table.explain(error)
+                raise
+            return result(added)
+
+        return guarded(tx, write)

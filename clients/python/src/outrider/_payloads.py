@@ -1,0 +1,179 @@
+"""Conversion between payloads and Python values."""
+
+import dataclasses
+import json
+import math
+import sys
+import types
+import typing
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from datetime import date, datetime, time
+from decimal import Decimal
+from enum import Enum
+from typing import Any, NoReturn
+from uuid import UUID
+
+from ._errors import ValidationError
+
+Decoder = Callable[[bytes], Any]
+
+
+def _is_model(kind: object) -> bool:
+    pydantic = sys.modules.get("pydantic")
+    return pydantic is not None and isinstance(kind, type) and pydantic.BaseModel in kind.__mro__
+
+
+def _check_values(value: object) -> None:
+    """Refuse values whose meaning JSON would lose. Pydantic writes NaN as null without an error."""
+    if isinstance(value, datetime) and value.utcoffset() is None:
+        raise ValueError("a datetime has no time zone")
+    if (isinstance(value, float) and not math.isfinite(value)) or (
+        isinstance(value, Decimal) and not value.is_finite()
+    ):
+        raise ValueError("a number is NaN or infinite")
+    if isinstance(value, dict):
+        value = list(value.values())
+    if isinstance(value, list | tuple | set | frozenset):
+        for item in value:
+            _check_values(item)
+
+
+def _json_value(value: Any) -> object:
+    if _is_model(type(value)):
+        _check_values(value.model_dump())
+        return value.model_dump(mode="json", by_alias=True)
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if isinstance(value, date | time | Decimal | UUID):
+        _check_values(value)
+        return value.isoformat() if isinstance(value, date | time) else str(value)
+    if isinstance(value, Enum):
+        return value.value
+    if isinstance(value, Mapping):
+        return dict(value)
+    raise TypeError(f"the type {type(value).__name__} has no JSON form")
+
+
+to_json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_json_value).encode
+
+
+def encode(payload: object) -> bytes | None:
+    if payload is None:
+        return None
+    if isinstance(payload, (bytes, bytearray, memoryview)):
+        return bytes(payload)
+    try:
+        return (payload if isinstance(payload, str) else to_json(payload)).encode()
+    except UnicodeEncodeError:
+        raise ValidationError("payload", "is not valid UTF-8; pass binary data as bytes") from None
+    except (TypeError, ValueError, RecursionError) as error:
+        raise ValidationError("payload", f"cannot be encoded as JSON: {error}") from error
+
+
+def _refuse_constant(name: str) -> NoReturn:
+    raise ValueError(f"{name} is not JSON")
+
+
+def from_json(body: bytes) -> Any:
+    return json.loads(body.decode(), parse_constant=_refuse_constant)
+
+
+def is_json(body: bytes) -> bool:
+    try:
+        json.loads(body.decode(), parse_constant=_refuse_constant, parse_int=str)
+    except (ValueError, RecursionError):
+        return False
+    return True
+
+
+def decoder(annotation: Any) -> Decoder:
+    """Return a function that decodes a payload as the given type. Raise TypeError if the type is not supported."""
+    if annotation is bytes:
+        return bytes
+    if annotation is str:
+        return bytes.decode
+    if _is_model(annotation):
+        return typing.cast(Decoder, annotation.model_validate_json)
+    convert = _converter(annotation, {})
+    return lambda body: convert(from_json(body))
+
+
+_Converter = Callable[[Any], Any]
+
+
+def _expect(value: Any, *kinds: type) -> Any:
+    if type(value) not in kinds:
+        raise ValueError(f"expected {kinds[0].__name__}, found {type(value).__name__}")
+    return value
+
+
+def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
+    """Return the inverse of _json_value for one type. known has the dataclasses seen so far, which may be recursive."""
+    if isinstance(kind, str):  # Python 3.10 does not resolve the name in list["Order"]
+        kind = next((seen for seen in known if seen.__name__ == kind), kind)
+    origin, args = typing.get_origin(kind) or kind, typing.get_args(kind)
+    if kind in (Any, object):
+        return lambda value: value
+    if hasattr(kind, "__supertype__"):  # NewType
+        return _converter(kind.__supertype__, known)
+    if kind in (str, int, bool, types.NoneType):
+        return lambda value: _expect(value, kind)
+    if kind is float:
+        return lambda value: float(_expect(value, float, int))
+    if kind in (datetime, date, time):
+        return lambda value: kind.fromisoformat(_expect(value, str).replace("Z", "+00:00"))
+    if kind in (UUID, Decimal):
+        return lambda value: kind(str(_expect(value, str, int, float)))
+    if origin is typing.Literal:
+        return lambda value: args[args.index(value)]
+    if origin in (typing.Union, types.UnionType):
+        return _union([_converter(arg, known) for arg in args])
+    if origin is tuple and args and args[-1] is not ...:
+        items = [_converter(arg, known) for arg in args]
+        return lambda value: tuple(f(v) for f, v in zip(items, _expect(value, list), strict=True))
+    if origin in (list, tuple, Sequence, Iterable):
+        item = _converter(args[0] if args else Any, known)
+        return lambda value: (tuple if origin is tuple else list)(map(item, _expect(value, list)))
+    if origin in (dict, Mapping) or typing.is_typeddict(kind):
+        key: _Converter = int if args and args[0] is int else _converter(args[0] if args else Any, known)
+        member = _converter(args[1] if args else Any, known)
+        return lambda value: {key(k): member(v) for k, v in _expect(value, dict).items()}
+    if _is_model(kind):
+        return lambda value: kind.model_validate_json(to_json(value))
+    if isinstance(kind, type) and issubclass(kind, Enum):
+        return kind
+    if isinstance(kind, type) and dataclasses.is_dataclass(kind):
+        return known.get(kind) or _dataclass(kind, known)
+    raise TypeError(f"a payload cannot be decoded as {kind!r}; use a dataclass, a Pydantic model, dict, str or bytes")
+
+
+def _union(alternatives: list[_Converter]) -> _Converter:
+    def convert(value: Any) -> Any:
+        problems = []
+        for alternative in alternatives:
+            try:
+                return alternative(value)
+            except (ValueError, TypeError, ArithmeticError) as error:
+                problems.append(str(error))
+        raise ValueError("; ".join(problems))
+
+    return convert
+
+
+def _dataclass(kind: type, known: dict[type, _Converter]) -> _Converter:
+    members: dict[str, _Converter] = {}
+
+    def convert(value: Any) -> Any:
+        # Unknown members are ignored, so that a newer producer can add fields.
+        arguments = {}
+        for name in members.keys() & _expect(value, dict).keys():
+            try:
+                arguments[name] = members[name](value[name])
+            except (ValueError, TypeError, ArithmeticError) as error:
+                raise ValueError(f"{name}: {error}") from error
+        return kind(**arguments)
+
+    known[kind] = convert
+    hints = typing.get_type_hints(kind)
+    members.update({f.name: _converter(hints[f.name], known) for f in dataclasses.fields(kind) if f.init})
+    return convert

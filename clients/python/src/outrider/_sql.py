@@ -1,0 +1,170 @@
+"""Table names, placeholders, and the INSERT statements for events and tasks."""
+
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import datetime, timezone
+from enum import Enum
+from functools import lru_cache
+
+from ._errors import ConfigurationError, MissingTableError, ValidationError
+from ._rows import AVAILABLE_AT, CONTENT_TYPE, HEADERS, KEY, MICROSECOND, Row, text_size
+
+EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+
+
+class Syntax(Enum):
+    """A dialect and the driver's placeholders."""
+
+    POSTGRES = "postgres %s"
+    POSTGRES_NUMBERED = "postgres $1"
+    MYSQL = "mysql %s"
+
+
+@dataclass(frozen=True, slots=True)
+class Table:
+    schema: str | None
+    name: str
+    migration_set: str
+
+    def __post_init__(self) -> None:
+        if self.schema is not None:
+            try:
+                if not text_size("schema", self.schema):
+                    raise ValidationError("schema", "is empty; use None for the connection's default")
+            except ValidationError as error:
+                raise ConfigurationError(str(error)) from None
+
+    def statement(self, syntax: Syntax, before: str, after: str, *, quote: bool = True) -> str:
+        """Put the table between two pieces of SQL. Each ? in after becomes a placeholder of the driver."""
+        mark = "`" if syntax is Syntax.MYSQL else '"'
+        name = mark + self.name + mark if quote else self.name
+        if self.schema:
+            if syntax is not Syntax.MYSQL and len(self.schema.encode()) > 63:
+                raise ConfigurationError("schema has more than 63 bytes, and PostgreSQL would truncate it")
+            name = f"{mark}{self.schema.replace(mark, mark * 2)}{mark}.{name}"
+        if syntax is not Syntax.POSTGRES_NUMBERED:
+            return before + name.replace("%", "%%") + after.replace("?", "%s")
+        first, *rest = after.split("?")
+        return before + name + first + "".join(f"${n}{text}" for n, text in enumerate(rest, 1))
+
+    def explain(self, error: Exception) -> None:
+        """Raise an error that names the remedy, if the driver's error has one."""
+        code = error_code(error)
+        if code in ("42P01", "3F000", 1146, 1049):
+            command = "outrider migrate up"
+            if self.migration_set != "stream":
+                command += f" --set {self.migration_set}"
+            if self.schema:
+                command += f" --schema {shlex.quote(self.schema)}"
+            raise MissingTableError(f"{self.name} does not exist or is not visible; create it: {command}") from error
+        if code == "42804":
+            raise ConfigurationError(f"payload_column does not match the type of {self.name}.payload") from error
+
+
+def error_code(error: BaseException) -> str | int | None:
+    """Return PostgreSQL's SQLSTATE or MySQL's error number, also if Django or SQLAlchemy has wrapped the error."""
+    for candidate in (error, error.__cause__):
+        if candidate is None:
+            break
+        if candidate.args and isinstance(candidate.args[0], int):
+            return candidate.args[0]
+        state = getattr(candidate, "sqlstate", None) or getattr(candidate, "pgcode", None)
+        if isinstance(state, str):
+            return state
+    return None
+
+
+_OPTIONAL = ((KEY, "event_key"), (CONTENT_TYPE, "content_type"), (HEADERS, "headers"), (AVAILABLE_AT, "available_at"))
+_MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))"
+
+
+@dataclass(slots=True)
+class Insert:
+    sql: str
+    args: list[object]
+    rows: int
+    counts_duplicates_twice: bool
+
+    def added(self, affected: int) -> int:
+        return 2 * self.rows - affected if self.counts_duplicates_twice else affected
+
+
+class InsertBuilder:
+    def __init__(self, table: Table, payload_column: str) -> None:
+        self.table = table
+        self._tasks = table.migration_set == "tasks"
+        self._payload_column = payload_column
+        self._cached_sql = lru_cache(maxsize=128)(self._sql)
+
+    def statements(self, syntax: Syntax, rows: list[Row]) -> list[Insert]:
+        if len(rows) == 1:
+            return [self._insert(syntax, rows, rows[0].columns)]
+        return [self._insert(syntax, batch, columns) for batch, columns in self._split(syntax, rows)]
+
+    @staticmethod
+    def _split(syntax: Syntax, rows: list[Row]) -> Iterator[tuple[list[Row], int]]:
+        max_params = 32767 if syntax is Syntax.POSTGRES_NUMBERED else 65535  # asyncpg counts in a signed integer
+        max_bytes = 4 << 20 if syntax is Syntax.MYSQL else 8 << 20
+        first = columns = size = 0
+        for i, row in enumerate(rows):
+            params = (i - first + 1) * (5 + (columns | row.columns).bit_count())
+            if i > first and (params > max_params or size + row.size > max_bytes):
+                yield rows[first:i], columns
+                first, columns, size = i, 0, 0
+            columns |= row.columns
+            size += row.size
+        if rows:
+            yield rows[first:], columns
+
+    def _insert(self, syntax: Syntax, rows: list[Row], columns: int) -> Insert:
+        mysql = syntax is Syntax.MYSQL
+        args: list[object] = []
+        delayed = []
+        unique = False
+        for row in rows:
+            row_id = bytes.fromhex(row.id.replace("-", "")) if mysql else row.id
+            payload: bytes | str | None = row.payload
+            if self._payload_column == "json" and row.payload is not None:
+                payload = row.payload.decode()
+            if self._tasks:
+                args += (row_id, row.type, payload, row.unique_key, row.once)
+                unique = unique or row.unique_key is not None
+            else:
+                args += (row_id, row.aggregate_type, row.aggregate_id, row.type, payload)
+            delayed.append(row.delay > 0)
+            if columns & KEY:
+                args.append(row.key)
+            if columns & CONTENT_TYPE:
+                args.append(row.content_type)
+            if columns & HEADERS:
+                args.append(row.headers)
+            if columns & AVAILABLE_AT:
+                at = row.available_at
+                args.append(row.delay or ((at - EPOCH) // MICROSECOND if at and mysql else at))
+        build = self._cached_sql if len(rows) <= 200 else self._sql
+        return Insert(build(syntax, columns, tuple(delayed), unique), args, len(rows), unique and mysql)
+
+    def _sql(self, syntax: Syntax, columns: int, delayed: tuple[bool, ...], unique: bool) -> str:
+        mysql = syntax is Syntax.MYSQL
+        if self._tasks:
+            names = ["task_id", "task_type", "payload", "unique_key", "unique_kept"]
+        else:
+            names = ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"]
+        names += [name for bit, name in _OPTIONAL if columns & bit]
+        # Without the cast, PostgreSQL would read JSON text as bytea and interpret its backslashes.
+        casts = {
+            names[0]: "::uuid",
+            "payload": f"::{self._payload_column}",
+            "unique_key": "::text",
+            "unique_kept": "::boolean",
+            "headers": "::json",
+            "available_at": "::timestamptz",
+        }
+        values = ["?" if mysql else "?" + casts.get(name, "") for name in names]
+        delay = f"{_MYSQL_NOW} + ?" if mysql else "clock_timestamp() + ?::bigint * interval '1 microsecond'"
+        forms = {False: f"({', '.join(values)})", True: f"({', '.join([*values[:-1], delay])})"}
+        after = f" ({', '.join(names)}) VALUES {', '.join(forms[d] for d in delayed)}"
+        if unique:
+            after += " ON DUPLICATE KEY UPDATE asked = asked + 1" if mysql else " ON CONFLICT DO NOTHING"
+        return self.table.statement(syntax, "INSERT INTO ", after)

@@ -1,0 +1,54 @@
+"""The registry of task handlers."""
+
+import re
+from collections.abc import Callable, Iterable
+from typing import TypeVar
+
+from ._asgi import AsgiApplication
+from ._endpoint import Endpoint
+from ._errors import ConfigurationError
+from ._handlers import Handler
+from ._signatures import Keys
+from ._wsgi import WsgiApplication
+
+_Function = TypeVar("_Function", bound=Callable[..., object])
+
+_NOT_A_HEADER_VALUE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udfff]|^[ \t]|[ \t]$")
+
+
+class Tasks:
+    """Verifies a worker's requests, and calls the handler for each task's type.
+
+    secrets are the worker's http.secrets; give several while you rotate them. max_body is in bytes.
+    """
+
+    def __init__(self, secrets: str | Iterable[str], *, max_body: int = 1 << 20) -> None:
+        if max_body < 1:
+            raise ConfigurationError("max_body must be positive")
+        self._handlers: dict[str, Handler] = {}
+        self._endpoint = Endpoint(Keys(secrets), self._handlers, max_body)
+        self.asgi = AsgiApplication(self._endpoint)
+        """The endpoint for FastAPI or Starlette. It runs synchronous handlers in threads."""
+        self.wsgi = WsgiApplication(self._endpoint)
+        """The endpoint for Flask. It runs each call of an async handler on a new event loop."""
+
+    def handler(self, task_type: str) -> Callable[[_Function], _Function]:
+        """Register a function, synchronous or async, for a task type.
+
+        It may take the payload, a TaskRequest, or both. The payload's annotation selects the decoding:
+        bytes, str, a dataclass, a Pydantic model, or JSON by default.
+        Returning completes the task, and stores the value as its result. Raise Retry, Defer or Fail for the
+        other outcomes. Any other exception is a retry.
+        """
+        if not isinstance(task_type, str):
+            raise ConfigurationError('name the task type, as in @tasks.handler("SendReceipt")')
+        if not task_type or _NOT_A_HEADER_VALUE.search(task_type):
+            raise ConfigurationError(f"a worker cannot send the task type {task_type!r} in a header")
+
+        def register(function: _Function) -> _Function:
+            if task_type in self._handlers:
+                raise ConfigurationError(f"the task type {task_type!r} already has a handler")
+            self._handlers[task_type] = Handler(function)
+            return function
+
+        return register

@@ -1,0 +1,282 @@
+"""Test support. Nothing here needs a relay, and the fakes need no database."""
+
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from dataclasses import dataclass, fields
+from datetime import datetime, timedelta, timezone
+from typing import Any, Literal, TypeVar
+from uuid import UUID
+
+from . import _payloads
+from ._drivers import async_driver, driver
+from ._handlers import Handler, Outcome, TaskRequest, wait_in_new_loop
+from ._ids import new_id
+from ._inbox import AsyncInbox, Inbox, inbox_key, run_async_work, run_work
+from ._messages import Limits, Task
+from ._outbox import AsyncOutbox, BaseOutbox, Outbox
+from ._rows import Row
+from ._sql import EPOCH, InsertBuilder, Syntax, Table
+from ._tasks import Tasks
+
+__all__ = [
+    "EnqueuedEvent",
+    "EnqueuedTask",
+    "FakeAsyncInbox",
+    "FakeAsyncOutbox",
+    "FakeInbox",
+    "FakeOutbox",
+    "assert_enqueued",
+    "read_events",
+    "read_events_async",
+    "read_tasks",
+    "read_tasks_async",
+    "run_task",
+    "run_task_async",
+]
+
+_T = TypeVar("_T")
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Enqueued:
+    id: str | None
+    """None only if plain SQL on MySQL has left the ID to the relay."""
+    type: str
+    payload: Any
+    """The decoded JSON, or the bytes if the payload is not JSON."""
+    body: bytes | None
+    content_type: str
+    headers: dict[str, str]
+    """Includes schema_version and traceparent."""
+    available_at: datetime | None
+
+
+@dataclass(frozen=True, kw_only=True)
+class EnqueuedEvent(_Enqueued):
+    aggregate_type: str
+    aggregate_id: str
+    key: str | None
+    """The ordering key in effect, or None for an unordered event."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class EnqueuedTask(_Enqueued):
+    unique_key: str | None
+    once: bool
+
+
+_Item = TypeVar("_Item", EnqueuedEvent, EnqueuedTask)
+
+
+def _common(values: Sequence[Any]) -> dict[str, Any]:
+    row_id, kind, body, content_type, headers, available_at = values
+    if body is not None:
+        body = body.encode() if isinstance(body, str) else bytes(body)
+    is_json = body is not None and "json" in content_type.lower() and _payloads.is_json(body)
+    return {
+        "id": str(UUID(bytes=row_id)) if isinstance(row_id, bytes) else row_id,
+        "type": kind,
+        "payload": _payloads.from_json(body) if is_json else body,
+        "body": body,
+        "content_type": content_type,
+        "headers": _payloads.from_json(headers.encode()) if headers else {},
+        "available_at": None if available_at is None else EPOCH + timedelta(microseconds=available_at),
+    }
+
+
+def _event(values: Sequence[Any]) -> EnqueuedEvent:
+    aggregate_type, aggregate_id, key = values[6:]
+    key = aggregate_id if key is None else key or None
+    return EnqueuedEvent(**_common(values[:6]), aggregate_type=aggregate_type, aggregate_id=aggregate_id, key=key)
+
+
+def _task(values: Sequence[Any]) -> EnqueuedTask:
+    return EnqueuedTask(**_common(values[:6]), unique_key=values[6], once=bool(values[7]))
+
+
+def _select(syntax: Syntax, outbox: BaseOutbox, table: Table) -> str:
+    kind, rest = "event", "aggregate_type, aggregate_id, event_key"
+    if table.migration_set == "tasks":
+        kind, rest = "task", "unique_key, unique_kept"
+    columns = f"{kind}_id, {kind}_type, payload, content_type, headers, available_at"
+    if syntax is not Syntax.MYSQL:  # casts, because drivers decode uuid, json and timestamptz differently
+        payload = "payload::text" if outbox._json_only else "payload"
+        micros = "(extract(epoch from available_at) * 1000000)::bigint"
+        columns = f"{kind}_id::text, {kind}_type, {payload}, content_type, headers::text, {micros}"
+    return table.statement(syntax, f"SELECT {columns}, {rest} FROM ", " ORDER BY id")
+
+
+def _read(tx: object, outbox: BaseOutbox, table: Table) -> Sequence[Sequence[Any]]:
+    db = driver(tx)
+    try:
+        return db.query(_select(db.syntax, outbox, table))
+    except Exception as error:
+        table.explain(error)
+        raise
+
+
+async def _read_async(tx: object, outbox: BaseOutbox, table: Table) -> Sequence[Sequence[Any]]:
+    db = async_driver(tx)
+    await db.open()
+    try:
+        return await db.query(_select(db.syntax, outbox, table))
+    except Exception as error:
+        table.explain(error)
+        raise
+
+
+def read_events(outbox: Outbox | AsyncOutbox, tx: object) -> list[EnqueuedEvent]:
+    """Return the events that tx can see, oldest first: its own, and those that were committed earlier."""
+    return [_event(row) for row in _read(tx, outbox, outbox._events.table)]
+
+
+def read_tasks(outbox: Outbox | AsyncOutbox, tx: object) -> list[EnqueuedTask]:
+    """Return the tasks that tx can see, oldest first."""
+    return [_task(row) for row in _read(tx, outbox, outbox._tasks.table)]
+
+
+async def read_events_async(outbox: Outbox | AsyncOutbox, tx: object) -> list[EnqueuedEvent]:
+    """read_events for an asynchronous connection or session."""
+    return [_event(row) for row in await _read_async(tx, outbox, outbox._events.table)]
+
+
+async def read_tasks_async(outbox: Outbox | AsyncOutbox, tx: object) -> list[EnqueuedTask]:
+    """read_tasks for an asynchronous connection or session."""
+    return [_task(row) for row in await _read_async(tx, outbox, outbox._tasks.table)]
+
+
+def assert_enqueued(items: Iterable[_Item], type: str, **expected: object) -> _Item:
+    """Assert that exactly one event or task has the type and the expected fields, and return it.
+
+    The expected values may have the types that Event and Task accept, such as a dataclass for the payload.
+    """
+    __tracebackhide__ = True
+    known = {field.name for kind in (EnqueuedEvent, EnqueuedTask) for field in fields(kind)}
+    if unknown := expected.keys() - known:
+        raise TypeError(f"unknown fields: {', '.join(sorted(unknown))}")
+    candidates = list(items)
+    matches = [
+        item
+        for item in candidates
+        if item.type == type and all(_matches(item, name, value) for name, value in expected.items())
+    ]
+    if len(matches) != 1:
+        listing = "".join(f"\n  {item!r}" for item in candidates) or " nothing"
+        raise AssertionError(f"expected one {type} with {expected!r}, found {len(matches)}; enqueued:{listing}")
+    return matches[0]
+
+
+def _matches(item: _Enqueued, name: str, expected: object) -> bool:
+    actual = getattr(item, name)
+    if name == "payload":
+        body = _payloads.encode(expected)
+        if body is None or not _payloads.is_json(body):
+            return body == item.body
+        return body == item.body or (item.body is not None and _payloads.from_json(body) == actual)
+    if isinstance(actual, str) and isinstance(expected, int | UUID):
+        return actual == str(expected)
+    return bool(actual == expected)
+
+
+class _Recorder(BaseOutbox):
+    def __init__(self, *, payload_column: Literal["bytea", "json"] = "bytea", limits: Limits | None = None) -> None:
+        super().__init__(payload_column=payload_column, limits=limits)
+        self.events: list[EnqueuedEvent] = []
+        self.tasks: list[EnqueuedTask] = []
+
+    def _record(self, builder: InsertBuilder, rows: list[Row]) -> int:
+        added = 0
+        for row in rows:
+            at = datetime.now(timezone.utc) + timedelta(microseconds=row.delay) if row.delay else row.available_at
+            micros = None if at is None else (at - EPOCH) // timedelta(microseconds=1)
+            values = (row.id, row.type, row.payload, row.content_type, row.headers, micros)
+            if builder is self._events:
+                self.events.append(_event((*values, row.aggregate_type, row.aggregate_id, row.key)))
+            elif row.unique_key and any((t.type, t.unique_key) == (row.type, row.unique_key) for t in self.tasks):
+                continue
+            else:
+                self.tasks.append(_task((*values, row.unique_key, row.once)))
+            added += 1
+        return added
+
+
+class FakeOutbox(_Recorder, Outbox):
+    """Validates like Outbox, and records in the lists events and tasks. It ignores tx, so nothing rolls back."""
+
+    def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
+        return self._record(builder, rows)
+
+
+class FakeAsyncOutbox(_Recorder, AsyncOutbox):
+    """The asynchronous form of FakeOutbox. A call that is not awaited records nothing."""
+
+    async def _write(self, tx: object, builder: InsertBuilder, rows: list[Row], result: Callable[[int], _T]) -> _T:
+        return result(self._record(builder, rows))
+
+
+class FakeInbox(Inbox):
+    """Records pairs of consumer and event ID in the set handled. It ignores tx."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.handled: set[tuple[str, str]] = set()
+
+    def once(self, tx: object, consumer: str, event_id: str | UUID, work: Callable[[], object]) -> bool:
+        key = inbox_key(consumer, event_id)
+        if key in self.handled:
+            return False
+        run_work(work)
+        self.handled.add(key)
+        return True
+
+    def forget(self, tx: object, consumer: str, event_id: str | UUID) -> None:
+        self.handled.discard(inbox_key(consumer, event_id))
+
+
+class FakeAsyncInbox(AsyncInbox):
+    """The asynchronous form of FakeInbox."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.handled: set[tuple[str, str]] = set()
+
+    async def once(
+        self, tx: object, consumer: str, event_id: str | UUID, work: Callable[[], Awaitable[object] | None]
+    ) -> bool:
+        key = inbox_key(consumer, event_id)
+        if key in self.handled:
+            return False
+        await run_async_work(work)
+        self.handled.add(key)
+        return True
+
+    async def forget(self, tx: object, consumer: str, event_id: str | UUID) -> None:
+        self.handled.discard(inbox_key(consumer, event_id))
+
+
+def _attempt(tasks: Tasks, task: Task | EnqueuedTask, attempt: int) -> tuple[Handler, TaskRequest]:
+    if isinstance(task, Task):
+        outbox = FakeOutbox(limits=Limits(max_payload=None))
+        outbox.add_task(None, task)
+        task = outbox.tasks[0]
+    if task.type not in tasks._handlers:
+        raise LookupError(f"no handler is registered for the task type {task.type!r}")
+    return tasks._handlers[task.type], TaskRequest(
+        id=task.id or new_id(),
+        type=task.type,
+        body=task.body or (b"{}" if "json" in task.content_type.lower() else b""),  # as the worker sends it
+        unique_key=task.unique_key,
+        attempt=attempt,
+        headers={"content-type": task.content_type} | {name.lower(): value for name, value in task.headers.items()},
+    )
+
+
+def run_task(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1) -> Outcome:
+    """Call the task's handler once, with the payload encoded and decoded as in production."""
+    handler, request = _attempt(tasks, task, attempt)
+    return handler.run(request, wait_in_new_loop)
+
+
+async def run_task_async(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1) -> Outcome:
+    """run_task for a test that has an event loop."""
+    handler, request = _attempt(tasks, task, attempt)
+    return await handler.run_async(request)

@@ -1,0 +1,213 @@
+"""The task endpoint, mounted in each framework as the guide shows."""
+
+import asyncio
+import base64
+import hmac
+import io
+import threading
+import time
+from dataclasses import dataclass
+from datetime import timedelta
+
+import fastapi
+import flask
+import httpx
+import pytest
+from django.db import connection, transaction
+from django.test import Client, override_settings
+from django.urls import path
+from opentelemetry import trace
+
+from outrider import ConfigurationError, Defer, Fail, Retry, Task, TaskRequest, Tasks
+from outrider.django import task_view
+from outrider.testing import run_task
+from vectors import cases
+
+KEY = bytes(range(32))
+SECRET = "whsec_" + base64.b64encode(KEY).decode()
+
+
+@dataclass
+class Receipt:
+    order: int
+
+
+def signed(task_type, body, *, key=KEY, age=0, unique_key=""):
+    headers = {
+        "webhook-id": "task-1",
+        "webhook-timestamp": str(int(time.time()) - age),
+        "outrider-type": task_type,
+        "outrider-aggregate-id": unique_key,
+    }
+    digest = hmac.digest(key, "\n".join(["outrider-task", *headers.values(), ""]).encode() + body, "sha256")
+    headers |= {"outrider-signature": "v1," + base64.b64encode(digest).decode(), "outrider-attempt": "3"}
+    return {name: value.encode().decode("latin-1") for name, value in headers.items()}
+
+
+def call_fastapi(tasks, method, headers, body):
+    app = fastapi.FastAPI()
+    app.add_route("/tasks", tasks.asgi)
+
+    async def call():
+        async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://test") as client:
+            raw = {name: value.encode("latin-1") for name, value in headers.items()}
+            return await client.request(method, "/tasks", headers=raw, content=body)
+
+    response = asyncio.run(call())
+    return response.status_code, response.headers, response.text
+
+
+def call_flask(tasks, method, headers, body):
+    app = flask.Flask(__name__)
+    app.add_url_rule("/tasks", "tasks", lambda: tasks.wsgi, methods=["POST"])
+    response = app.test_client().open("/tasks", method=method, headers=headers, data=body)
+    return response.status_code, response.headers, response.text
+
+
+def call_django(tasks, method, headers, body):
+    class Urls:
+        urlpatterns = (path("tasks", task_view(tasks)),)
+
+    with override_settings(ROOT_URLCONF=Urls):
+        response = Client(enforce_csrf_checks=True).generic(method, "/tasks", body, headers=headers)
+    return response.status_code, response.headers, response.content.decode()
+
+
+@pytest.fixture(params=[call_fastapi, call_flask, call_django])
+def call(request, databases):
+    return request.param
+
+
+@cases("responses", "outcomes")
+@pytest.mark.parametrize("is_async", [False, True])
+def test_outcome(call, case, is_async):
+    spec, expected, tasks = case["handler"], case["response"], Tasks(SECRET)
+
+    def handle(receipt: Receipt):
+        assert receipt == Receipt(17)
+        after = timedelta(milliseconds=spec["afterMillis"]) if "afterMillis" in spec else None
+        match spec["outcome"]:
+            case "complete":
+                return spec.get("result")
+            case "retry":
+                raise Retry(spec["message"], after=after)
+            case "defer":
+                raise Defer(spec["message"], after=after)
+            case "fail":
+                raise Fail(spec["message"])
+        raise RuntimeError(spec["message"])
+
+    async def handle_async(receipt: Receipt):
+        await asyncio.sleep(0)
+        return handle(receipt)
+
+    tasks.handler("T")(handle_async if is_async else handle)
+    status, headers, body = call(tasks, "POST", signed("T", b'{"order":17}'), b'{"order":17}')
+    assert (status, body.removeprefix("RuntimeError: ")) == (expected["status"], expected["body"])
+    assert {name: headers[name] for name in ("retry-after", "outrider-result") if name in headers} == expected[
+        "headers"
+    ]
+    assert status == 204 or headers["content-type"] == "text/plain; charset=utf-8"
+
+
+@cases("responses", "refusals")
+def test_refusal(call, case):
+    tasks, calls, defect = Tasks(SECRET), [], case["request"]
+
+    @tasks.handler("T")
+    def handle(receipt: Receipt):
+        calls.append(receipt)
+
+    body = {"undecodable": b'{"order":"x"}', "oversized": b" " * (1 << 20) + b"1"}.get(defect, b'{"order":1}')
+    headers = signed(
+        "NoSuchType" if defect == "unknownType" else "T",
+        body,
+        key=KEY[::-1] if defect == "mismatch" else KEY,
+        age=3600 if defect == "stale" else 0,
+    )
+    status, _, text = call(tasks, "GET" if defect == "get" else "POST", {} if defect == "unsigned" else headers, body)
+    assert (status, calls) == (case["response"]["status"], [])
+    assert case["response"]["bodyContains"].lower() in text.lower()
+
+
+def test_request_fields_and_trace(call):
+    tasks, seen = Tasks(SECRET), []
+
+    @tasks.handler("영수증")
+    def handle(payload: bytes, task: "TaskRequest"):
+        seen.append(
+            (payload, task.id, task.unique_key, task.attempt, trace.get_current_span().get_span_context().span_id)
+        )
+
+    headers = signed("영수증", b"\xff\0", unique_key="voilà") | {"traceparent": f"00-{'1' * 32}-{7:016x}-01"}
+    assert call(tasks, "POST", headers, b"\xff\0")[0] == 204
+    assert seen == [(b"\xff\0", "task-1", "voilà", 3, 7)]
+    assert not trace.get_current_span().get_span_context().is_valid
+
+
+def test_synchronous_handler_does_not_block_the_event_loop():
+    tasks = Tasks(SECRET)
+    tasks.handler("T")(lambda: threading.current_thread() is threading.main_thread())
+    assert call_fastapi(tasks, "POST", signed("T", b""), b"")[1]["outrider-result"] == "False"
+
+
+def test_django_handler_controls_its_transaction(postgres):
+    tasks = Tasks(SECRET)
+
+    @tasks.handler("T")
+    @transaction.atomic
+    def handle(receipt: Receipt):
+        assert not connection.savepoint_ids, "ATOMIC_REQUESTS applies to the view"
+        connection.cursor().execute("insert into orders values (%s, 'new')", [receipt.order])
+        raise Retry("later")
+
+    status, _, body = call_django(tasks, "POST", signed("T", b'{"order":1}'), b'{"order":1}')
+    assert (status, body, postgres.run("select * from orders")) == (500, "later", [])
+
+
+async def test_body_without_a_length_is_not_read_beyond_the_limit():
+    tasks, statuses, chunks = Tasks(SECRET, max_body=10), [], []
+    stream = io.BytesIO(bytes(1000))
+    environ = {"REQUEST_METHOD": "POST", "wsgi.input": stream, "wsgi.input_terminated": True}
+    tasks.wsgi(environ, lambda status, _: statuses.append(int(status[:3])))
+
+    async def receive():
+        chunks.append(4)
+        return {"type": "http.request", "body": bytes(4), "more_body": True}
+
+    async def send(message):
+        statuses.append(message.get("status"))
+
+    await tasks.asgi({"type": "http", "method": "POST", "headers": []}, receive, send)
+    assert (statuses[:2], stream.tell(), sum(chunks)) == ([413, 413], 11, 12)
+
+
+def test_handler_that_would_not_run_is_refused():
+    def generator():
+        yield
+
+    def extra(payload, other: int):
+        pass
+
+    def unsupported(payload: complex):
+        pass
+
+    tasks = Tasks(SECRET)
+    tasks.handler("Taken")(lambda: None)
+    for task_type, function in (
+        ("T", generator),
+        ("T", extra),
+        ("T", unsupported),
+        ("Taken", extra),
+        (" T", print),
+        ("a\n", print),
+    ):
+        with pytest.raises(ConfigurationError):
+            tasks.handler(task_type)(function)
+
+
+def test_wrapped_async_handler_is_awaited():
+    tasks = Tasks(SECRET)
+    tasks.handler("T")(lambda: asyncio.sleep(0, "ran"))
+    assert run_task(tasks, Task("T")).message == "ran"
+    assert call_fastapi(tasks, "POST", signed("T", b""), b"")[1]["outrider-result"] == "ran"

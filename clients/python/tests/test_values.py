@@ -1,0 +1,174 @@
+"""Payloads, IDs, trace context and the fakes. These tests need no database."""
+
+import enum
+import os
+import signal
+import subprocess
+import sys
+from dataclasses import dataclass, field
+from datetime import date, datetime, timezone
+from decimal import Decimal
+from pathlib import Path
+from uuid import UUID
+
+import pydantic
+import pytest
+from opentelemetry import trace
+
+import outrider
+from outrider import Defer, Event, Task, TaskRequest, Tasks, ValidationError, new_id
+from outrider.testing import (
+    FakeAsyncInbox,
+    FakeAsyncOutbox,
+    FakeInbox,
+    FakeOutbox,
+    assert_enqueued,
+    run_task,
+    run_task_async,
+)
+from test_tasks import SECRET
+
+NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
+NAIVE = NOW.replace(tzinfo=None)
+
+
+class Status(str, enum.Enum):
+    PAID = "paid"
+
+
+class Price(pydantic.BaseModel):
+    net_amount: float = pydantic.Field(alias="netAmount")
+    at: datetime = NOW
+
+
+@dataclass
+class Order:
+    id: UUID
+    total: Decimal
+    status: Status
+    at: datetime
+    due: date | None
+    prices: dict[int, Price]
+    parts: list["Order"] = field(default_factory=list)
+
+
+PART = Order(UUID(int=2), Decimal("0.10"), Status.PAID, NOW, None, {})
+ORDER = Order(UUID(int=1), Decimal("9.90"), Status.PAID, NOW, NOW.date(), {1: Price(netAmount=1.5)}, [PART])
+
+
+@pytest.mark.parametrize("value", [ORDER, Price(netAmount=2), {"a": [1, None, "🎉"]}, "text\\", b"\xff"])
+def test_payload_reaches_the_handler_unchanged(value):
+    tasks, seen = Tasks(SECRET), []
+
+    @tasks.handler("T")
+    def handle(payload: type(value)):
+        seen.append(payload)
+
+    assert run_task(tasks, Task("T", value)).kind == "complete"
+    assert seen == [value]
+
+
+@pytest.mark.parametrize(
+    "payload",
+    [
+        float("nan"),
+        {"a": [float("inf")]},
+        Decimal("NaN"),
+        Price(netAmount=float("nan")),
+        [Price(netAmount=1, at=NAIVE)],
+        {"at": NAIVE},
+        {"a": "\ud800"},
+        {"a": b"bytes"},
+        object(),
+        Order,
+    ],
+)
+def test_payload_without_a_json_form_is_refused(payload):
+    with pytest.raises(ValidationError, match="payload"):
+        FakeOutbox().add(None, Event("a", 1, "T", payload))
+
+
+@pytest.mark.parametrize(
+    ("event", "problem"),
+    [
+        (Event("a", None, "T"), "aggregate_id is None; .* flush"),
+        (Event("a", 1.5, "T"), "aggregate_id must be"),
+        (Event("a", 1, "T", available_at=NAIVE), "available_at .* time zone"),
+        (Event("a", 1, "T", delay=5), "delay must be a timedelta"),
+        (Event("a", 1, "T", headers={"tenant": 5}), "must be a string"),
+    ],
+)
+def test_wrong_type_is_refused(event, problem):
+    with pytest.raises(ValidationError, match=problem):
+        FakeOutbox().add(None, event)
+
+
+def test_enum_members_are_stored_as_plain_strings():
+    outbox = FakeOutbox()
+    outbox.add(None, Event(Status.PAID, Status.PAID, Status.PAID, key=Status.PAID))
+    [e] = outbox.events
+    assert {(type(v), v) for v in (e.aggregate_type, e.aggregate_id, e.type, e.key)} == {(str, "paid")}
+
+
+def test_current_span_is_the_default_traceparent():
+    outbox, span = FakeOutbox(), trace.NonRecordingSpan(trace.SpanContext(1, 2, False, trace.TraceFlags(1)))
+    with trace.use_span(span):
+        outbox.add_all(None, [Event("a", 1, "T"), Event("a", 1, "T", traceparent="")])
+    outbox.add(None, Event("a", 1, "T"))
+    assert [e.headers for e in outbox.events] == [{"traceparent": f"00-{1:032x}-{2:016x}-01"}, {}, {}]
+
+
+@pytest.mark.filterwarnings("ignore:.*fork")
+def test_forked_child_generates_its_own_ids():
+    reader, writer = os.pipe()
+    with outrider._ids._source._lock:  # as if another thread were generating an ID
+        pid = os.fork()
+        if pid == 0:
+            try:
+                signal.alarm(120)
+                os.write(writer, new_id().encode())
+            finally:
+                os._exit(0)
+    os.close(writer)
+    child = os.read(reader, 36).decode()
+    os.close(reader)
+    os.waitpid(pid, 0)
+    assert UUID(child).version == 7
+    assert child[19:] != new_id()[19:]
+
+
+def test_import_needs_no_other_package():
+    source = Path(outrider.__file__).parents[1]
+    subprocess.run([sys.executable, "-S", "-c", "import outrider, outrider.testing"], cwd=source, check=True)
+
+
+def test_assert_enqueued():
+    outbox = FakeOutbox()
+    event_id = outbox.add(None, Event("order", 42, "Placed", ORDER))
+    outbox.add_all(None, [Event("order", 42, "Twice")] * 2)
+    assert assert_enqueued(outbox.events, "Placed", aggregate_id=42, payload=ORDER).id == event_id
+    for kind, expected in (("Placed", {"payload": PART}), ("Placed", {"key": "1"}), ("Twice", {}), ("Other", {})):
+        with pytest.raises(AssertionError, match=event_id):
+            assert_enqueued(outbox.events, kind, **expected)
+    with pytest.raises(TypeError, match="paylod"):
+        assert_enqueued(outbox.events, "Placed", paylod=1)
+
+
+async def test_enqueued_task_runs_once():
+    outbox, tasks = FakeAsyncOutbox(), Tasks(SECRET)
+
+    @tasks.handler("T")
+    async def handle(payload, task: TaskRequest):
+        raise Defer(f"{payload} {task.unique_key} {task.attempt}", after=0.2)
+
+    assert await outbox.add_tasks(None, [Task("T", unique_key=1)] * 2) == 1
+    outcome = await run_task_async(tasks, assert_enqueued(outbox.tasks, "T"), attempt=2)
+    assert (outcome.kind, outcome.message, outcome.retry_after) == ("defer", "{} 1 2", 1)
+
+
+async def test_fake_inboxes():
+    inbox, async_inbox = FakeInbox(), FakeAsyncInbox()
+    with pytest.raises(ZeroDivisionError):
+        inbox.once(None, "c", "1", lambda: 1 / 0)
+    assert [inbox.once(None, "c", "1", lambda: None) for _ in range(2)] == [True, False]
+    assert [await async_inbox.once(None, "c", "1", lambda: None) for _ in range(2)] == [True, False]
