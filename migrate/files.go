@@ -154,6 +154,9 @@ func indent(s string) string {
 // for tables: if it is interrupted there, run it again. It ends with the INSERT of
 // TextInsert in a comment, followed by that of PlainInsert where binary payloads need it.
 func SQL(o Options) (string, error) {
+	if o.Schema != "" {
+		return sqlInSchema(o, 0)
+	}
 	m, err := newMigrator(o)
 	if err != nil {
 		return "", err
@@ -231,7 +234,7 @@ func PlainInsert(o Options) (string, error) {
 }
 
 func insertStatement(o Options, build func(*migrator) string) (string, error) {
-	m, err := newMigrator(o)
+	m, err := newPrinter(o)
 	if err != nil {
 		return "", err
 	}
@@ -241,7 +244,7 @@ func insertStatement(o Options, build func(*migrator) string) (string, error) {
 	if m.Set == Ops || m.Set == Capture {
 		return "", fmt.Errorf("migrate: the set %s has no insert statement because applications do not write to it", m.Set)
 	}
-	return build(m), nil
+	return m.qualifyInsert(build(m)), nil
 }
 
 func (m *migrator) plainInsert() string {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Script is one migration in a form that another migration tool can run.
@@ -21,18 +22,18 @@ type Script struct {
 // Scripts returns the migrations after version from, up to Options.To, for PostgreSQL or MySQL.
 //
 // A script records itself in outbox_migrations. It changes nothing if its migration is already
-// recorded, and leaves the session's settings as they were. If schema is not empty, the script
-// creates that schema (on MySQL, that database) if necessary, and puts the tables there.
-func Scripts(o Options, schema string, from int) ([]Script, error) {
-	m, err := newMigrator(o)
+// recorded, and leaves the session's settings as they were. It creates Options.Schema if
+// necessary. On MySQL, Options.Schema names a database other than the connection's.
+func Scripts(o Options, from int) ([]Script, error) {
+	m, err := newPrinter(o)
 	if err != nil {
 		return nil, err
 	}
 	switch {
 	case m.Dialect == outrider.SQLite:
 		return nil, errors.New("migrate: scripts require PostgreSQL or MySQL")
-	case schema != "" && !scriptSchema.MatchString(schema):
-		return nil, fmt.Errorf("migrate: the schema name %q must have 1 to 63 letters, digits, underscores or hyphens", schema)
+	case m.Schema != "" && !scriptSchema.MatchString(m.Schema):
+		return nil, fmt.Errorf("migrate: the schema name %q must have 1 to 63 letters, digits, underscores or hyphens", m.Schema)
 	case from < 0:
 		return nil, fmt.Errorf("%w: %d", ErrNoVersion, from)
 	}
@@ -46,13 +47,51 @@ func Scripts(o Options, schema string, from int) ([]Script, error) {
 		}
 		script := Script{Set: m.Set, Version: f.version, Name: f.name}
 		if m.Dialect == outrider.Postgres {
-			script.Statements = []string{m.postgresBlock(f, schema)}
-		} else if script.Statements, err = m.mysqlStatements(f, schema); err != nil {
+			script.Statements = []string{m.postgresBlock(f)}
+		} else if script.Statements, err = m.mysqlStatements(f); err != nil {
 			return nil, err
 		}
 		scripts = append(scripts, script)
 	}
 	return scripts, nil
+}
+
+// newPrinter returns a migrator that only generates SQL, and therefore accepts a schema on MySQL.
+func newPrinter(o Options) (*migrator, error) {
+	schema := o.Schema
+	if o.Dialect == outrider.MySQL {
+		o.Schema = ""
+	}
+	m, err := newMigrator(o)
+	if err == nil {
+		m.Schema = schema
+	}
+	return m, err
+}
+
+// sqlInSchema is UpgradeSQL for options with a schema.
+func sqlInSchema(o Options, from int) (string, error) {
+	scripts, err := Scripts(o, from)
+	if err != nil {
+		return "", err
+	}
+	var b strings.Builder
+	for _, s := range scripts {
+		fmt.Fprintf(&b, "-- Set %s, version %d: %s\n%s;\n\n", s.Set, s.Version, s.Name, strings.Join(s.Statements, ";\n"))
+	}
+	// TextInsert fails for the sets that applications do not write to.
+	if insert, err := TextInsert(o); err == nil && from == 0 {
+		b.WriteString("-- Run this in the application's transaction:\n" + commentedOut(insert))
+	}
+	return b.String(), nil
+}
+
+// qualifyInsert adds the schema to the table of an INSERT statement.
+func (m *migrator) qualifyInsert(statement string) string {
+	if m.Schema == "" {
+		return statement
+	}
+	return strings.Replace(statement, "insert into ", "insert into "+sqldb.For(m.Dialect).Quote(m.Schema)+".", 1)
 }
 
 var (
@@ -68,21 +107,21 @@ func (m *migrator) uncommentedUpSQL(f file) string {
 
 // postgresBlock wraps a migration in one DO statement. It is therefore atomic in any tool,
 // and no tool needs to split function bodies.
-func (m *migrator) postgresBlock(f file, schema string) string {
+func (m *migrator) postgresBlock(f file) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	recorded := func(version int) string {
 		return fmt.Sprintf("exists (select from outbox_migrations where set_name = '%s' and version = %d)", m.Set, version)
 	}
 	line("do $outrider$")
-	if schema != "" {
+	if m.Schema != "" {
 		line("declare\ncaller_path text := current_setting('search_path');")
 	}
 	line("begin\nperform pg_advisory_xact_lock(%d);", lockKey)
 	// IF NOT EXISTS would require the CREATE privilege even if the object exists.
-	if schema != "" {
-		line("if not exists (select from pg_namespace where nspname = '%s') then\n    create schema \"%[1]s\";\nend if;", schema)
-		line(`perform set_config('search_path', '"%s"', true);`, schema)
+	if m.Schema != "" {
+		line("if not exists (select from pg_namespace where nspname = '%s') then\n    create schema \"%[1]s\";\nend if;", m.Schema)
+		line(`perform set_config('search_path', '"%s"', true);`, m.Schema)
 	}
 	line("if (%s) = 0 then\n%s;\nend if;", m.exists("outbox_migrations"), indent(m.createMigrations()))
 	if f.version > 1 {
@@ -92,7 +131,7 @@ func (m *migrator) postgresBlock(f file, schema string) string {
 	if m.Payload != 0 && strings.Contains(f.up, "{{payload}}") {
 		line("if pg_typeof((null::%s).payload) <> '%s'::regtype then\n    raise exception '%[1]s.payload is not of type %[2]s';\nend if;", m.set.first, m.Payload)
 	}
-	if schema != "" {
+	if m.Schema != "" {
 		line("perform set_config('search_path', caller_path, true);")
 	}
 	return b.String() + "end $outrider$"
@@ -102,11 +141,11 @@ func (m *migrator) postgresBlock(f file, schema string) string {
 var ownColumns = map[Set]string{Stream: "order_key, done_at", Tasks: "task_type, unique_now", Inbox: "consumer, event_id, handled_at"}
 
 // mysqlStatements qualifies each name, because a script cannot undo USE.
-func (m *migrator) mysqlStatements(f file, database string) ([]string, error) {
-	const create, insert = "create table if not exists ", "insert into "
+func (m *migrator) mysqlStatements(f file) ([]string, error) {
+	const create = "create table if not exists "
 	var statements []string
 	qualifier, current := "", "database()"
-	if database != "" {
+	if database := m.Schema; database != "" {
 		statements = append(statements, "create database if not exists "+backquote(database))
 		qualifier, current = backquote(database)+".", "'"+database+"'"
 	}
@@ -121,6 +160,6 @@ func (m *migrator) mysqlStatements(f file, database string) ([]string, error) {
 			statements = append(statements, fmt.Sprintf("-- Fails if the application has its own table of this name.\ndo (select concat(%s) from %s%s limit 0)", columns, qualifier, m.set.first))
 		}
 	}
-	record := strings.NewReplacer(insert, insert+qualifier, "database()", current).Replace(parts[len(parts)-1])
+	record := strings.ReplaceAll(m.qualifyInsert(parts[len(parts)-1]), "database()", current)
 	return append(statements, record+"\non duplicate key update set_name = set_name"), nil
 }

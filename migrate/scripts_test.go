@@ -42,7 +42,7 @@ func (s scriptDB) must(err error) {
 
 func (s scriptDB) apply(o migrate.Options, from int) error {
 	o.Dialect = s.dialect
-	scripts, err := migrate.Scripts(o, "", from)
+	scripts, err := migrate.Scripts(o, from)
 	for _, script := range scripts {
 		for _, statement := range script.Statements {
 			if _, err := s.db.ExecContext(s.Context(), statement); err != nil {

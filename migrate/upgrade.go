@@ -109,6 +109,9 @@ func UpgradeSQL(o Options, from int) (string, error) {
 	if from == 0 {
 		return SQL(o)
 	}
+	if o.Schema != "" {
+		return sqlInSchema(o, from)
+	}
 	m, err := newMigrator(o)
 	if err != nil {
 		return "", err

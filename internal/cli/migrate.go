@@ -396,56 +396,6 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 	}
 }
 
-type migrateSQLCmd struct {
-	schema
-	From int `placeholder:"VERSION" help:"Print only the statements that upgrade a database from this version."`
-}
-
-func (c *migrateSQLCmd) Help() string {
-	return "Use this command to apply the schema with your own migration tool. " +
-		"It does not connect to the database. " +
-		"Run the statements in one transaction. " +
-		"On MySQL, where DDL is not transactional, run them again if they are interrupted."
-}
-
-func (c *migrateSQLCmd) Run(a *app) error {
-	o, err := c.options(a)
-	if err != nil {
-		return err
-	}
-	ddl, err := migrate.UpgradeSQL(o, c.From)
-	if errors.Is(err, migrate.ErrNoVersion) {
-		return usageOf(err)
-	}
-	if err != nil {
-		return err
-	}
-	var insert, insertText string
-	if o.Set != migrate.Rows && o.Set != migrate.Ops && o.Set != migrate.Capture { // applications insert nothing into these
-		if insertText, err = migrate.TextInsert(o); err != nil {
-			return err
-		}
-		if insert, err = migrate.PlainInsert(o); err != nil {
-			return err
-		}
-	}
-	view := struct {
-		SQL        string `json:"sql"`
-		Insert     string `json:"insert,omitempty"`
-		InsertText string `json:"insert_text,omitempty"`
-	}{ddl, insert, insertText}
-	next := "outrider migrate status" + c.flags()
-	if c.DB == "" && c.File == "" {
-		next = "outrider migrate status --db DSN" + c.flags()
-	}
-	// What comes next is a comment: the output goes into psql as it is.
-	if a.json {
-		return a.print(view, nil, next)
-	}
-	_, err = fmt.Fprintf(a.out, "%s-- next: %s\n", ddl, next)
-	return err
-}
-
 type migrateBellCmd struct {
 	schema
 	State string `arg:"" optional:"" help:"on creates the trigger; off drops it. Omit to show the current state."`

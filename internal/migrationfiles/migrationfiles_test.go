@@ -159,7 +159,7 @@ func TestScriptsAreStable(t *testing.T) {
 	for _, dialect := range []outrider.Dialect{outrider.Postgres, outrider.MySQL} {
 		for _, set := range []migrate.Set{migrate.Stream, migrate.Rows, migrate.Tasks, migrate.Inbox, migrate.Ops, migrate.Capture} {
 			for _, schema := range []string{"", "outrider"} {
-				scripts, err := migrate.Scripts(migrate.Options{Dialect: dialect, Set: set}, schema, 0)
+				scripts, err := migrate.Scripts(migrate.Options{Dialect: dialect, Set: set, Schema: schema}, 0)
 				must(t, err)
 				for _, s := range scripts {
 					text := strings.Join(s.Statements, ";\n") + ";\n"

@@ -1,0 +1,198 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/migrationfiles"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+type migrateSQLCmd struct {
+	schema
+	From   string `placeholder:"VERSION" help:"Emit only the upgrade from this version. With several sets, name each one: stream=3,ops=6."`
+	Format string `enum:",flyway,liquibase,alembic,django,drizzle" default:"" placeholder:"flyway|liquibase|alembic|django|drizzle" help:"Write migration files for this tool (PostgreSQL and MySQL). Requires --out."`
+	Out    string `placeholder:"DIR" help:"Directory of the tool's migrations. Missing files are added; existing migrations are never changed."`
+	After  string `placeholder:"MIGRATION" help:"Alembic revision, Django migration or Flyway version that the new files follow. Default: the last one in --out; for Flyway, write repeatable migrations."`
+	App    string `placeholder:"LABEL" help:"Django application label. Default: the name of the directory that contains --out."`
+}
+
+func (c *migrateSQLCmd) Help() string {
+	return "Use this command to apply the schema with your own migration tool. " +
+		"It does not connect to the database. " +
+		"Without --format, it prints statements: run them in one transaction. " +
+		"On MySQL, where DDL is not transactional, run them again if they are interrupted. " +
+		"With --dialect mysql, --schema names a separate database for the tables."
+}
+
+// setUpgrade is the range of one set's migrations to emit.
+type setUpgrade struct {
+	migrate.Options
+	from int
+}
+
+func (c *migrateSQLCmd) Run(a *app) error {
+	if err := c.checkFormat(); err != nil {
+		return err
+	}
+	upgrades, err := c.upgrades(a)
+	if err != nil {
+		return err
+	}
+	if c.Format != "" {
+		return c.writeFiles(a, upgrades)
+	}
+	return c.printSQL(a, upgrades)
+}
+
+func (c *migrateSQLCmd) checkFormat() error {
+	switch {
+	case (c.Format == "") != (c.Out == ""):
+		return usagef("--format and --out must be used together")
+	case c.After != "" && !slices.Contains([]string{"flyway", "alembic", "django"}, c.Format):
+		return usagef("--after requires --format flyway, alembic or django")
+	case c.App != "" && c.Format != "django":
+		return usagef("--app requires --format django")
+	}
+	return nil
+}
+
+func (c *migrateSQLCmd) upgrades(a *app) ([]setUpgrade, error) {
+	// A tool connects to the application's database, so only here can --schema name a MySQL database.
+	var database string
+	if c.Dialect == "mysql" {
+		database, c.Schema = c.Schema, ""
+	}
+	o, err := c.options(a)
+	if err != nil {
+		return nil, err
+	}
+	if o.Dialect == outrider.SQLite && c.Format != "" {
+		return nil, usagef("--format requires PostgreSQL or MySQL; for SQLite, omit it or use outrider migrate up")
+	}
+	var src config.Source
+	if c.Dialect == "" {
+		if src, err = c.one(a); err != nil {
+			return nil, err
+		}
+	}
+	var upgrades []setUpgrade
+	for _, each := range c.eachSet(src, o) {
+		each.Set, each.Schema = cmp.Or(each.Set, migrate.Stream), cmp.Or(database, o.Schema)
+		upgrades = append(upgrades, setUpgrade{Options: each})
+	}
+	return upgrades, c.parseFrom(upgrades)
+}
+
+// parseFrom sets each upgrade's first version. A set that --from does not name is emitted in full.
+func (c *migrateSQLCmd) parseFrom(upgrades []setUpgrade) error {
+	if c.From == "" {
+		return nil
+	}
+	for item := range strings.SplitSeq(c.From, ",") {
+		set, version, named := strings.Cut(item, "=")
+		if !named {
+			if len(upgrades) > 1 {
+				return usagef("each set has its own versions; use --from SET=VERSION, such as --from %s=1", upgrades[0].Set)
+			}
+			set, version = string(upgrades[0].Set), item
+		}
+		i := slices.IndexFunc(upgrades, func(u setUpgrade) bool { return string(u.Set) == set })
+		if i < 0 {
+			return usagef("--from names the set %q, which --set does not include", set)
+		}
+		var err error
+		if upgrades[i].from, err = strconv.Atoi(version); err != nil {
+			return usagef("--from must be VERSION or SET=VERSION, got %q", item)
+		}
+	}
+	return nil
+}
+
+func (c *migrateSQLCmd) writeFiles(a *app, upgrades []setUpgrade) error {
+	var scripts []migrate.Script
+	for _, u := range upgrades {
+		more, err := migrate.Scripts(u.Options, u.from)
+		if err != nil {
+			return usageOf(err)
+		}
+		scripts = append(scripts, more...)
+	}
+	target := migrationfiles.Target{Format: c.Format, Dialect: upgrades[0].Dialect, Dir: c.Out, After: c.After, App: c.App, Now: time.Now()}
+	files, err := migrationfiles.Write(target, scripts)
+	if err != nil {
+		return err
+	}
+	view := struct {
+		Files []migrationfiles.File `json:"files"`
+	}{files}
+	return a.print(view, func(w io.Writer) {
+		written := slices.DeleteFunc(slices.Clone(files), func(f migrationfiles.File) bool { return !f.Written })
+		for _, f := range written {
+			fmt.Fprintf(w, "wrote %s\n", f.Path)
+		}
+		if len(written) == 0 {
+			fmt.Fprintf(w, "nothing to do: there are no migrations to add to %s\n", c.Out)
+		}
+	}, "apply the migrations with your tool, then: "+c.statusCommand(upgrades[0]))
+}
+
+type migrateSQLView struct {
+	SQL        string `json:"sql"`
+	Insert     string `json:"insert,omitempty"`
+	InsertText string `json:"insert_text,omitempty"`
+}
+
+func (c *migrateSQLCmd) printSQL(a *app, upgrades []setUpgrade) error {
+	var view migrateSQLView
+	var parts []string
+	for _, u := range upgrades {
+		var err error
+		if view, err = u.view(); errors.Is(err, migrate.ErrNoVersion) {
+			return usageOf(err)
+		} else if err != nil {
+			return err
+		}
+		parts = append(parts, view.SQL)
+	}
+	if len(parts) > 1 { // the other fields describe a single set
+		view = migrateSQLView{SQL: strings.Join(parts, "\n")}
+	}
+	if a.json {
+		return a.print(view, nil, c.statusCommand(upgrades[0]))
+	}
+	// The next step is a comment, so that the output can be piped to psql.
+	_, err := fmt.Fprintf(a.out, "%s-- next: %s\n", view.SQL, c.statusCommand(upgrades[0]))
+	return err
+}
+
+func (u setUpgrade) view() (view migrateSQLView, err error) {
+	if slices.Contains([]migrate.Set{migrate.Stream, migrate.Tasks, migrate.Inbox}, u.Set) {
+		if view.InsertText, err = migrate.TextInsert(u.Options); err != nil {
+			return view, err
+		}
+		if view.Insert, err = migrate.PlainInsert(u.Options); err != nil {
+			return view, err
+		}
+	}
+	view.SQL, err = migrate.UpgradeSQL(u.Options, u.from)
+	return view, err
+}
+
+func (c *migrateSQLCmd) statusCommand(u setUpgrade) string {
+	switch {
+	case u.Dialect == outrider.MySQL && u.Schema != "":
+		return "outrider migrate status --db mysql://USER@HOST/" + u.Schema + optionIfSet("set", c.Set)
+	case c.DB == "" && c.File == "":
+		return "outrider migrate status --db DSN" + c.flags()
+	}
+	return "outrider migrate status" + c.flags()
+}
