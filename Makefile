@@ -15,7 +15,7 @@ GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(GO) run github.com/golangci/
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
 CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-clients test-spring test-examples test-publishers lint compile drills crash model bite race
+CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-plain-sql test-clients test-clients-matrix test-spring test-examples test-publishers lint compile drills crash model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 drills crash model bite: export CGO_ENABLED := 0
@@ -25,7 +25,7 @@ drills crash model bite: export CGO_ENABLED := 0
 .PHONY: help
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1|\2/p' $(MAKEFILE_LIST) | \
-		while IFS='|' read -r name text; do printf '  %-14s %s\n' "$$name" "$$text"; done
+		while IFS='|' read -r name text; do printf '  %-20s %s\n' "$$name" "$$text"; done
 
 # The linters run before the tests, some of which fail if they get too little CPU time.
 .PHONY: test
@@ -41,12 +41,12 @@ IN_TURN = MAKEFLAGS= $(MAKE) --no-print-directory
 # Two runs of apt-get must not overlap, so this installs all that the concurrent checks need.
 .PHONY: install-all
 install-all:
-	@$(IN_TURN) servers node_modules $(if $(EVERYTHING),chromium jdk-and-python)
+	@$(IN_TURN) servers node_modules $(if $(EVERYTHING),chromium client-tools)
 	@NEED_WITH=libc6-dev scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core shellcheck:shellcheck gcc:gcc strace:strace
 
 .PHONY: test-external
 test-external:
-	@$(IN_TURN) -k test-browser test-oidc test-clients test-spring
+	@$(IN_TURN) -k test-browser test-oidc test-plain-sql test-clients test-spring
 
 .PHONY: compile
 compile:
@@ -100,9 +100,27 @@ test-oidc: ## test single sign-on against oidc-provider
 test-api: ## test the admin API against its OpenAPI document with Schemathesis: make test-api EXAMPLES=200
 	@CGO_ENABLED=0 scripts/test-admin api
 
+# The directories in clients/ to test, build or measure: make test-clients CLIENTS=node
+CLIENTS ?= $(patsubst clients/%/run,%,$(wildcard clients/*/run))
+
 .PHONY: test-clients
-test-clients: servers jdk-and-python ## run the documented INSERT from JDBC, psycopg and node-postgres
+test-clients: servers client-tools ## lint, type-check and test the Spring, Node.js and Python clients: make test-clients CLIENTS=node
+	@scripts/clients test $(CLIENTS)
+
+.PHONY: test-clients-matrix
+test-clients-matrix: servers client-tools ## test the clients with other versions of their frameworks
+	@scripts/clients matrix $(CLIENTS)
+
+.PHONY: bench-clients
+bench-clients: servers client-tools ## compare each client with a hand-written INSERT
+	@scripts/clients bench $(CLIENTS)
+
+.PHONY: client-tools
+client-tools: jdk-and-python
 	@scripts/need npm:npm
+
+.PHONY: test-plain-sql
+test-plain-sql: servers client-tools ## run the documented INSERT from JDBC, psycopg and node-postgres
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/clients/run -vet=off
 
 .PHONY: test-examples
@@ -133,8 +151,13 @@ jdk-and-python:
 	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
 
 .PHONY: dist
-dist: ## build archives, deb and rpm packages in dist/ (needs GoReleaser): make dist LINUX_AMD64_ONLY=1
+dist: ## build archives, deb and rpm packages and the clients in dist/ (needs GoReleaser): make dist LINUX_AMD64_ONLY=1
 	goreleaser release --snapshot --clean --timeout 2h --config deploy/goreleaser.yaml
+	@$(MAKE) --no-print-directory dist-clients
+
+.PHONY: dist-clients
+dist-clients: $(if $(CLIENTS),client-tools) ## build the jar, the npm tarball and the wheel in dist/clients/
+	@for client in $(CLIENTS); do clients/$$client/run dist "$(CURDIR)/dist/clients" || exit 1; done
 
 .PHONY: test-packages
 test-packages: ## build, install, test and remove the deb (needs root and micromamba)
@@ -225,6 +248,7 @@ lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, 
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
 	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
+	shellcheck -x scripts/clients clients/*/run
 	shellcheck scripts/test scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run test/publishers/run
 
 .PHONY: lint-js

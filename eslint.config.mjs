@@ -5,7 +5,7 @@ const assets = "admin/internal/console/assets/*.js";
 
 /** @type {import("eslint").Linter.Config[]} */
 export default [
-  { ignores: [".servers/", "dist/", "**/.venv/"] },
+  { ignores: [".servers/", "dist/", "clients/", "**/.venv/"] },
   js.configs.recommended,
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
   { ignores: [assets], languageOptions: { globals: globals.node } },

@@ -16,7 +16,7 @@ import (
 func TestDuckDBReadsArchives(t *testing.T) {
 	clients := os.Getenv("OUTRIDER_TEST_CLIENTS")
 	if clients == "" {
-		t.Skip("make test-clients installs DuckDB and runs this test")
+		t.Skip("make test-plain-sql installs DuckDB and runs this test")
 	}
 	text := store.Retained{
 		Record: outrider.Record{Row: "1", CreatedAt: time.UnixMicro(1767225600123456), Event: outrider.Event{
