@@ -193,6 +193,9 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	if encodedID != "" {
 		setLowercase(req.Header, "outrider-aggregate-id-encoded", encodedID)
 	}
+	if version := m.SchemaVersion(); version != "" && s.webhook.cfg.Format == Webhook { // some servers drop schema_version for its underscore
+		setLowercase(req.Header, "outrider-schema-version", version)
+	}
 	if signers := s.webhook.credentials.Load().signers; len(signers) > 0 && s.webhook.cfg.Format == Webhook {
 		setLowercase(req.Header, "outrider-signature", signTask(signers, req.Header, m.Payload))
 	}

@@ -93,7 +93,7 @@ func TestRequest(t *testing.T) {
 			outrider.Task{Type: "Send", Unique: "42", Payload: []byte("\x00\xff\\"), ContentType: "image/png", Traceparent: traceparent,
 				Headers: map[string]string{"tenant": "acme"}}.WithSchemaVersion("2"), "\x00\xff\\",
 			map[string]string{"Outrider-Type": "Send", "Outrider-Aggregate-Id": "42", "Outrider-Aggregate-Id-Encoded": "", "Outrider-Attempt": "1",
-				"Outrider-Row": "1", "Content-Type": "image/png", "Traceparent": traceparent, "Tenant": "acme", "Schema_version": "2"},
+				"Outrider-Row": "1", "Content-Type": "image/png", "Traceparent": traceparent, "Tenant": "acme", "Schema_version": "2", "Outrider-Schema-Version": "2"},
 		},
 		"non-ASCII": {
 			outrider.Task{Type: "영수증 voilà", Unique: "100% 🎉"}, "{}",
@@ -107,7 +107,6 @@ func TestRequest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h, body := receive(t, c.task)
-			t.Log(h)
 			for name, want := range c.want {
 				if got := h.Get(name); got != want {
 					t.Errorf("%s is %q, want %q", name, got, want)
