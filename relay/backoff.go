@@ -2,8 +2,9 @@ package relay
 
 import (
 	"math"
-	"math/rand/v2"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/backoff"
 )
 
 // delay is how long a message waits after its nth failure behind the immediate
@@ -16,26 +17,11 @@ func (r Retry) delay(n int) time.Duration {
 func (r Retry) backoff(n int) time.Duration { return doubled(r.Base, r.Cap, n-1) }
 
 // doubled is base * 2^n, at most limit, but at least base.
-func doubled(base, limit time.Duration, n int) time.Duration {
-	d := base
-	for ; n > 0 && d > 0 && d < limit; n-- {
-		if d > limit/2 {
-			return limit
-		}
-		d *= 2
-	}
-	return d
-}
+func doubled(base, limit time.Duration, n int) time.Duration { return backoff.Doubled(base, limit, n) }
 
 // jitter adds a tenth to a half, so that what failed together does not come
 // back together. It only adds: a floor stays a floor.
-func jitter(d time.Duration) time.Duration {
-	extra := time.Duration(float64(d) * (0.1 + 0.4*rand.Float64()))
-	if extra < 0 {
-		return math.MaxInt64
-	}
-	return longer(d, extra)
-}
+func jitter(d time.Duration) time.Duration { return backoff.Jitter(d) }
 
 // longer adds up without running over.
 func longer(a, b time.Duration) time.Duration {

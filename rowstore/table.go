@@ -166,6 +166,11 @@ type Table struct {
 	// Without NextAttempt, a delay beyond the retry delay is then stored by advancing ClaimedAt.
 	Workers bool
 
+	// RetryDelays has the retry delay that workers pass to Tasks, by task type; "" stands for all
+	// other types. With Workers and without NextAttempt, reports add it to ClaimedAt to show when
+	// a task is due.
+	RetryDelays map[string]time.Duration
+
 	prefix string // of the tables beside it, where they were made for it alone
 }
 
@@ -221,7 +226,7 @@ func (t Table) spec() mapping.Spec {
 		Order: t.Order, ClaimOrder: t.ClaimOrder, HeaderColumns: t.HeaderColumns, Except: t.Except, AlsoPending: t.AlsoPending, IgnoreStatus: t.IgnoreStatus,
 		Status: (*mapping.Status)(t.Status), StuckAfter: t.StuckAfter, Unordered: t.Unordered, NoPayload: t.NoPayload, Workers: t.Workers,
 		Where: t.Where, ExpiresAt: t.ExpiresAt, MinAge: t.MinAge, Topic: t.Topic, OnDelivery: t.OnDelivery,
-		NativeTasks: t.prefix != "",
+		RetryDelays: t.RetryDelays, NativeTasks: t.prefix != "",
 	}
 }
 

@@ -43,6 +43,10 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 	return &Tasks{s.table, queue}, nil
 }
 
+// StoresDelays reports whether a task can wait for longer than the retry delay. This requires
+// Table.NextAttempt or Table.Workers.
+func (q *Tasks) StoresDelays() bool { return q.NextAttempt != "" || q.Workers }
+
 // Take implements store.Tasks.
 func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
 	return q.queue.Take(ctx, p)

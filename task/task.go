@@ -92,6 +92,9 @@ type Config struct {
 	// kills them: it is tried once more, while its worker does nothing else.
 	MaxAttempts int
 
+	// Backoff increases the delay after each failed attempt. Default: the constant retry delay of Tasks.
+	Backoff Backoff
+
 	// MaxPostponements is how often one task can be postponed while other tasks complete. Each
 	// further Postpone uses an attempt. Default: 20; negative: no limit.
 	MaxPostponements int
@@ -145,6 +148,9 @@ func New(cfg Config) (*Worker, error) {
 		if n < 0 || math.IsNaN(n) {
 			return nil, errors.New("task: numbers and durations in Config must not be negative")
 		}
+	}
+	if err := cfg.Backoff.validate(cfg.Tasks); err != nil {
+		return nil, err
 	}
 	orDefault(&cfg.Concurrency, 1)
 	orDefault(&cfg.Timeout, 5*time.Minute)

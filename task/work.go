@@ -174,6 +174,8 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 		o.Attempts--
 	case why != nil && why.final, h.Attempts >= j.MaxAttempts:
 		o.State = store.Failed
+	default:
+		o.Due = max(o.Due, w.cfg.Backoff.delay(h.Attempts))
 	}
 	return o
 }

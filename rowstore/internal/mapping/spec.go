@@ -37,6 +37,7 @@ type Spec struct {
 
 	Status                        *Status
 	OnDelivery                    map[string]string
+	RetryDelays                   map[string]time.Duration
 	StuckAfter, MinAge            time.Duration
 	Unordered, NoPayload, Workers bool
 
@@ -73,6 +74,22 @@ func (s Spec) WithDefaults() *Spec {
 
 // HasWorkers reports whether task workers process the table, instead of relays.
 func (s *Spec) HasWorkers() bool { return s.Workers || s.NativeTasks }
+
+// DelaysInClaimedAt reports whether a pending task is due at its ClaimedAt plus the retry delay.
+func (s *Spec) DelaysInClaimedAt() bool { return s.Workers && s.NextAttempt == "" }
+
+// RetryDelay returns the entry of RetryDelays for a task type.
+func (s *Spec) RetryDelay(taskType string) time.Duration {
+	return cmp.Or(s.RetryDelays[taskType], s.RetryDelays[""])
+}
+
+// MaxRetryDelay returns the largest of RetryDelays.
+func (s *Spec) MaxRetryDelay() (longest time.Duration) {
+	for _, delay := range s.RetryDelays {
+		longest = max(longest, delay)
+	}
+	return longest
+}
 
 // MarksClaims reports whether a claimed row has its own status value.
 func (s *Spec) MarksClaims() bool { return s.Status != nil && s.Status.Publishing != "" }

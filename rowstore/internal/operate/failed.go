@@ -2,6 +2,7 @@ package operate
 
 import (
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -96,7 +97,11 @@ func resetFailed(t *state.Tx, o *state.Outbox, keys []mapping.SortKey) error {
 		}
 	}
 	if o.Workers {
-		if err := o.Rows.Update(t, keys, o.Rows.Change().Reset(), o.Where.Pending); err != nil {
+		due := o.Rows.Change().Reset()
+		if o.DelaysInClaimedAt() && o.ClaimedAt != "" && !o.Columns[o.ClaimedAt].Nullable { // Reset cannot clear it
+			due.After(o.ClaimedAt, -o.MaxRetryDelay()-time.Second) // the column may round to seconds
+		}
+		if err := o.Rows.Update(t, keys, due, o.Where.Pending); err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,7 @@ type rowStatus struct {
 // statusColumns returns the select list of a rowStatus.
 func statusColumns(m *mapping.Mapping) string {
 	attemptEnd := `null`
-	if m.NativeTasks {
+	if m.NativeTasks || m.DelaysInClaimedAt() {
 		attemptEnd = m.Times.Micros(m.ClaimedAt)
 	}
 	return m.Where.ShownState + `, ` + m.Text(m.Error) + `, ` + m.Text(m.Result) + `, ` + attemptEnd
@@ -56,7 +56,7 @@ func (s *snapshot) entry(r *mapping.Row, status *rowStatus, x *state.DeliverySta
 	if x == nil && shown != mapping.Published || x.Is(state.Discarded) && x.LastFailure == 0 {
 		e.Class, e.Message = splitError(status.lastError.String)
 	}
-	if x == nil && (shown == mapping.Failed || shown == mapping.Pending && e.Message != "") && status.attemptEnd.Valid {
+	if x == nil && (shown == mapping.Failed || shown == mapping.Pending && e.Message != "") && status.attemptEnd.Valid && s.o.NativeTasks {
 		e.LastFailure = time.UnixMicro(status.attemptEnd.Int64).UTC()
 	}
 	if e.Attempts > 0 && s.o.CountsClaims() && (shown == mapping.Published || shown == mapping.Publishing) {
@@ -70,7 +70,10 @@ func (s *snapshot) entry(r *mapping.Row, status *rowStatus, x *state.DeliverySta
 func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x *state.DeliveryState) {
 	rec, shown := &r.Record, status.state
 	open := shown == mapping.Pending || mapping.IsUnselected(shown)
-	young := s.o.Where.UntilAged(r, s.now)
+	young, next := s.o.Where.UntilAged(r, s.now), r.NextAttempt
+	if s.o.DelaysInClaimedAt() && status.attemptEnd.Valid {
+		next = status.attemptEnd.Int64 + s.o.RetryDelay(rec.Type).Microseconds()
+	}
 	switch head := s.live.Heads[rec.Key]; {
 	case x.Is(state.Discarded) && !open, shown == mapping.Discarded:
 		e.State = store.Discarded
@@ -92,10 +95,10 @@ func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x
 		e.Reason = store.ReasonExpired
 	case x.Is(state.Waiting), x.Is(state.Publishing):
 		e.State, e.Reason, e.DueIn = store.Waiting, "retry", max(0, mapping.Duration(x.Due-s.now))
-	case r.NextAttempt > s.now && rec.Attempts == 0 && e.Class != state.ClassDeferred:
-		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", mapping.Duration(r.NextAttempt-s.now)
-	case r.NextAttempt > s.now:
-		e.State, e.Reason, e.DueIn = store.Waiting, "retry", mapping.Duration(r.NextAttempt-s.now)
+	case next > s.now && rec.Attempts == 0 && e.Class != state.ClassDeferred:
+		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", mapping.Duration(next-s.now)
+	case next > s.now:
+		e.State, e.Reason, e.DueIn = store.Waiting, "retry", mapping.Duration(next-s.now)
 	case rec.AvailableAt.UnixMicro() > s.now:
 		e.State, e.Reason, e.DueIn = store.Scheduled, "due later", max(young, mapping.Duration(rec.AvailableAt.UnixMicro()-s.now))
 	case young > 0:

@@ -225,6 +225,10 @@ func (p *plan) build(ctx context.Context, inFlight map[mapping.SortKey]bool) err
 }
 
 func (p *plan) addState(ctx context.Context, wanted store.State, inFlight map[mapping.SortKey]bool) error {
+	dueColumn := p.o.NextAttempt
+	if p.o.DelaysInClaimedAt() {
+		dueColumn = p.o.ClaimedAt
+	}
 	switch o := p.o; wanted {
 	case store.Failed:
 		if !o.HasFailedStatus() {
@@ -244,10 +248,10 @@ func (p *plan) addState(ctx context.Context, wanted store.State, inFlight map[ma
 		p.listed = slices.AppendSeq(p.listed, maps.Keys(inFlight))
 		return p.addListed(ctx, `live = 1 and state = 'PUBLISHING'`)
 	case store.Waiting:
-		p.addWithTime(o.Where.Pending, o.NextAttempt)
+		p.addWithTime(o.Where.Pending, dueColumn)
 		return p.addListed(ctx, `live = 1 and state in ('WAITING', 'PUBLISHING')`)
 	case store.Scheduled:
-		p.addWithTime(o.Where.Pending, o.NextAttempt)
+		p.addWithTime(o.Where.Pending, dueColumn)
 		p.addWithTime(o.Where.Pending, o.AvailableAt)
 		if o.MinAge > 0 {
 			p.addRange(o.ByStatus, o.Where.Pending+` and `+mapping.Unless(o.Where.Aged))

@@ -112,7 +112,7 @@ func (r *recorder) write(t *state.Tx, c *claim, outcome store.Outcome) error {
 	}
 	if outcome.State != store.Pending {
 		var extra time.Duration // without next_attempt, claimed_at carries the delay beyond retryDelay
-		if o.Workers && o.NextAttempt == "" && outcome.State == store.Waiting {
+		if o.DelaysInClaimedAt() && outcome.State == store.Waiting {
 			extra = max(0, outcome.Due-r.retryDelay)
 		}
 		change.After(o.ClaimedAt, extra)
