@@ -57,12 +57,12 @@ func Read(t testing.TB, path string) Page {
 	return Page{Path: path, Text: string(text)}
 }
 
-// Pages returns the pages in the module's root, the manual and the examples.
+// Pages returns the pages in the module's root, the manual, the examples and the clients.
 func Pages(t testing.TB) []Page {
 	t.Helper()
 	root := os.DirFS(moduleRoot(t))
 	var pages []Page
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "examples/*/*.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "examples/*/*.md", "clients/*.md", "clients/*/*.md"} {
 		paths, err := fs.Glob(root, pattern)
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("no page matches %s: %v", pattern, err)

@@ -88,7 +88,7 @@ func TestDocumentedInsert(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, page := range []string{"README.md", "README.ko.md", "docs/guides/enqueueing.md"} {
+	for _, page := range []string{"README.md", "README.ko.md", "docs/guides/plain-sql.md"} {
 		if got := strings.TrimSpace(doctest.SQL(t, page, "enqueue")); got != script {
 			t.Errorf("%s has %q, want %q", page, got, script)
 		}
