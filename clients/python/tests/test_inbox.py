@@ -4,6 +4,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from django.db import connection, transaction
 
 from backends import SESSIONS, done
 from outrider import Inbox
@@ -61,6 +62,19 @@ def test_async_work_is_refused_by_the_synchronous_inbox(postgres):
 
     with postgres.connect() as conn, pytest.raises(TypeError, match="AsyncInbox"):
         Inbox().once(conn, "c", "1", work)
+    assert state(postgres) == ([], [])
+
+
+def test_result_instead_of_a_function_is_refused_for_a_duplicate(postgres):
+    with postgres.connect() as conn:
+        Inbox().once(conn, "c", "1", lambda: None)
+        with pytest.raises(TypeError, match="must be a function"):
+            Inbox().once(conn, "c", "1", None)
+
+
+def test_work_that_django_rolls_back_is_not_reported_as_handled(postgres):
+    with transaction.atomic(), pytest.raises(transaction.TransactionManagementError):
+        Inbox().once(connection, "c", "1", lambda: transaction.set_rollback(True))
     assert state(postgres) == ([], [])
 
 

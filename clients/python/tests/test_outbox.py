@@ -199,6 +199,14 @@ async def test_session_locks_the_aggregate_before_the_event(db):
     assert statements == ["UPDATE", "INSERT"]
 
 
+@pytest.mark.parametrize("db", ["session-psycopg"], indirect=True)
+async def test_after_flush_listener(db):
+    async with db.begin() as session:
+        event.listen(session, "after_flush", lambda s, _: db.Outbox().add(s.connection(), PLACED))
+        session.add(Order(id=1, status="new"))
+    assert counts(db.database) == (1, 1)
+
+
 @never_awaited
 @pytest.mark.parametrize("db", ASYNC, indirect=True)
 async def test_missing_await_prevents_the_commit(db):

@@ -9,6 +9,7 @@ from uuid import UUID
 from ._errors import ValidationError
 
 _UUID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
+_VARIANT = dict(zip("0123456789abcdef", "89ab" * 4, strict=True))  # sets the two high bits of a digit to 10
 
 
 class IdSource:
@@ -26,7 +27,7 @@ class IdSource:
             ticks = self._last = max(milliseconds << 12 | (rest << 12) // 1_000_000, self._last + 1)
         # Random bytes are not buffered, because forked processes would share the buffer.
         t, r = f"{ticks:015x}", os.urandom(8).hex()
-        return f"{t[:8]}-{t[8:12]}-7{t[12:]}-{'89ab'[int(r[0], 16) & 3]}{r[1:4]}-{r[4:]}"
+        return f"{t[:8]}-{t[8:12]}-7{t[12:]}-{_VARIANT[r[0]]}{r[1:4]}-{r[4:]}"
 
 
 _source = IdSource()

@@ -26,6 +26,11 @@ def inbox_key(consumer: str, event_id: str | UUID) -> tuple[str, str]:
     return str.__str__(consumer), str.__str__(text_id)
 
 
+def require_callable(work: object) -> None:
+    if not callable(work):  # the caller has probably run the work already, for duplicates too
+        raise TypeError(f"work must be a function, not {type(work).__name__}")
+
+
 def run_work(work: Callable[[], object]) -> None:
     """Call synchronous work, and refuse a result which shows that the work has not run."""
     result = work()
@@ -65,6 +70,7 @@ class Inbox(BaseInbox):
         If work raises, its writes and the record are undone, even if the caller catches the error and commits.
         A concurrent call for the same event waits for this transaction to end.
         """
+        require_callable(work)
         key = inbox_key(consumer, event_id)
         db = transaction(tx)
         sql = self._insert(db.syntax)
@@ -96,6 +102,7 @@ class AsyncInbox(BaseInbox):
         self, tx: object, consumer: str, event_id: str | UUID, work: Callable[[], Awaitable[object] | None]
     ) -> Coroutine[Any, Any, bool]:
         """See Inbox.once. If work returns an awaitable, it is awaited."""
+        require_callable(work)
         key = inbox_key(consumer, event_id)
 
         async def once(db: AsyncDriver) -> bool:

@@ -34,8 +34,6 @@ class Row:
     id: str
     type: str
     payload: bytes | None
-    size: int
-    """The bytes of the payload and all strings."""
     columns: int = 0
     aggregate_type: str = ""
     aggregate_id: str = ""
@@ -48,6 +46,12 @@ class Row:
     delay: int = 0
     """In microseconds."""
     available_at: datetime | None = None
+
+    def size(self) -> int:
+        """Return the bytes of the payload and all strings."""
+        content_type = self.content_type if self.columns & CONTENT_TYPE else None
+        texts = (self.id, self.type, self.aggregate_type, self.aggregate_id, self.key, self.unique_key, self.headers)
+        return len(self.payload or b"") + len("".join(filter(None, (*texts, content_type))).encode())
 
 
 def text_size(field: str, value: object, limit: int | None = None) -> int:
@@ -69,11 +73,12 @@ def _too_large(field: str, size: int, limit: int) -> ValidationError:
     return ValidationError(field, f"has {size} bytes, at most {limit} are allowed; shorten it, or raise the limit")
 
 
-def _required_size(field: str, value: object, limit: int | None) -> int:
-    size = text_size(field, value, limit)
-    if not size:
+def _required(field: str, value: str, limit: int | None) -> str:
+    if type(value) is str and value.isascii() and 0 < len(value) <= (limit or 0) and "\0" not in value:
+        return value  # the common case, without further calls
+    if not text_size(field, value, limit):
         raise ValidationError(field, "is empty")
-    return size
+    return _plain(value)
 
 
 def _plain(text: str) -> str:
@@ -82,6 +87,8 @@ def _plain(text: str) -> str:
 
 
 def _identifier(field: str, value: object) -> str:
+    if type(value) in (str, int):
+        return str(value)
     if isinstance(value, str):
         return _plain(value)
     if isinstance(value, int) and not isinstance(value, bool):
@@ -119,25 +126,23 @@ class RowBuilder:
 
     def _event(self, event: Event) -> Row:
         limits = self._limits
-        aggregate_id = _identifier("aggregate_id", event.aggregate_id)
-        size = _required_size("aggregate_type", event.aggregate_type, limits.max_type)
-        size += _required_size("aggregate_id", aggregate_id, limits.max_key)
+        aggregate_type = _required("aggregate_type", event.aggregate_type, limits.max_type)
+        aggregate_id = _required("aggregate_id", _identifier("aggregate_id", event.aggregate_id), limits.max_key)
         row = self._common(event)
-        row.aggregate_type, row.aggregate_id = _plain(event.aggregate_type), aggregate_id
+        row.aggregate_type, row.aggregate_id = aggregate_type, aggregate_id
         key = "" if event.key is None else _identifier("key", event.key)
         if key or event.unordered:
             if key and event.unordered:
                 raise ValidationError("key", "cannot be combined with unordered")
-            size += text_size("key", key, limits.max_key)
+            text_size("key", key, limits.max_key)
             row.key = key
             row.columns |= KEY
-        row.size += size
         return row
 
     def _task(self, task: Task) -> Row:
         row = self._common(task)
         unique_key = "" if task.unique_key is None else _identifier("unique_key", task.unique_key)
-        row.size += text_size("unique_key", unique_key)
+        text_size("unique_key", unique_key)
         for field, text in (("type", row.type), ("content_type", row.content_type), ("unique_key", unique_key)):
             if len(text) > _MAX_TASK_TEXT:
                 raise ValidationError(field, f"has {len(text)} characters, at most {_MAX_TASK_TEXT} are allowed")
@@ -148,29 +153,24 @@ class RowBuilder:
 
     def _common(self, message: Event | Task) -> Row:
         limits = self._limits
-        size = 36 + _required_size("type", message.type, limits.max_type)
+        message_type = _required("type", message.type, limits.max_type)
         payload = _payloads.encode(message.payload)
         if payload is not None:
-            size += len(payload)
             if limits.max_payload is not None and len(payload) > limits.max_payload:
                 raise _too_large("payload", len(payload), limits.max_payload)
             if self._json_only and not _payloads.is_json(payload):
                 raise ValidationError("payload", "is not valid JSON, and the payload column has the type json")
         given_id = message.id
-        row = Row(
-            new_id() if given_id is None or given_id == "" else parse_id(given_id), _plain(message.type), payload, size
-        )
+        row = Row(new_id() if given_id is None or given_id == "" else parse_id(given_id), message_type, payload)
         if message.content_type and message.content_type != DEFAULT_CONTENT_TYPE:
-            row.size += text_size("content_type", message.content_type, limits.max_type)
-            if _CONTROL.search(message.content_type):
+            row.content_type = _required("content_type", message.content_type, limits.max_type)
+            if _CONTROL.search(row.content_type):
                 raise ValidationError("content_type", "has control characters")
-            row.content_type = _plain(message.content_type)
             row.columns |= CONTENT_TYPE
         traceparent = current_traceparent() if message.traceparent is None else message.traceparent
         if message.headers or traceparent or message.schema_version is not None:
             row.headers = self._headers(message, traceparent)
             if row.headers:
-                row.size += len(row.headers.encode())
                 row.columns |= HEADERS
         if message.delay is not None or message.available_at is not None:
             row.delay, row.available_at = _schedule(message.delay, message.available_at)

@@ -20,6 +20,8 @@ class Syntax(Enum):
     POSTGRES_NUMBERED = "postgres $1"
     MYSQL = "mysql %s"
 
+    __hash__ = object.__hash__  # Enum's is written in Python, and each statement looks up a cache
+
 
 @dataclass(frozen=True, slots=True)
 class Table:
@@ -108,12 +110,13 @@ class InsertBuilder:
         max_bytes = 4 << 20 if syntax is Syntax.MYSQL else 8 << 20
         first = columns = size = 0
         for i, row in enumerate(rows):
+            row_size = row.size()
             params = (i - first + 1) * (5 + (columns | row.columns).bit_count())
-            if i > first and (params > max_params or size + row.size > max_bytes):
+            if i > first and (params > max_params or size + row_size > max_bytes):
                 yield rows[first:i], columns
                 first, columns, size = i, 0, 0
             columns |= row.columns
-            size += row.size
+            size += row_size
         if rows:
             yield rows[first:], columns
 
@@ -133,6 +136,8 @@ class InsertBuilder:
             else:
                 args += (row_id, row.aggregate_type, row.aggregate_id, row.type, payload)
             delayed.append(row.delay > 0)
+            if not columns:
+                continue
             if columns & KEY:
                 args.append(row.key)
             if columns & CONTENT_TYPE:

@@ -10,7 +10,7 @@ from . import _payloads
 from ._drivers import async_driver, driver
 from ._handlers import Handler, Outcome, TaskRequest, wait_in_new_loop
 from ._ids import new_id
-from ._inbox import AsyncInbox, Inbox, inbox_key, run_async_work, run_work
+from ._inbox import AsyncInbox, Inbox, inbox_key, require_callable, run_async_work, run_work
 from ._messages import Limits, Task
 from ._outbox import AsyncOutbox, BaseOutbox, Outbox
 from ._rows import Row
@@ -221,6 +221,7 @@ class FakeInbox(Inbox):
         self.handled: set[tuple[str, str]] = set()
 
     def once(self, tx: object, consumer: str, event_id: str | UUID, work: Callable[[], object]) -> bool:
+        require_callable(work)
         key = inbox_key(consumer, event_id)
         if key in self.handled:
             return False
@@ -242,6 +243,7 @@ class FakeAsyncInbox(AsyncInbox):
     async def once(
         self, tx: object, consumer: str, event_id: str | UUID, work: Callable[[], Awaitable[object] | None]
     ) -> bool:
+        require_callable(work)
         key = inbox_key(consumer, event_id)
         if key in self.handled:
             return False

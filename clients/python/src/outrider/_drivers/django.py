@@ -39,3 +39,5 @@ class Django(Driver):
     def savepoint(self) -> Iterator[None]:
         with transaction.atomic(using=self._conn.alias):
             yield
+            if self._conn.needs_rollback:  # atomic would undo the block without an error
+                raise transaction.TransactionManagementError("the work caught a database error, so it was rolled back")

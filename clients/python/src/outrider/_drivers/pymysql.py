@@ -21,8 +21,7 @@ class PyMySQL(Driver):
             raise autocommit_error("call connection.begin() first")
 
     def execute(self, sql: str, args: Sequence[object]) -> int:
-        with self._conn.cursor(Cursor) as cursor:
-            return int(cursor.execute(sql, args))
+        return int(self._conn.cursor(Cursor).execute(sql, args))  # without a result set, there is nothing to close
 
     def query(self, sql: str) -> Sequence[Sequence[Any]]:
         with self._conn.cursor(Cursor) as cursor:
