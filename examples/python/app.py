@@ -1,17 +1,26 @@
 """A shop that enqueues an event and a task with each order, and handles both exactly once."""
 
-import json
 import os
+from dataclasses import dataclass
 from pathlib import Path
 
 import psycopg
 from flask import Flask, Response, request
-from standardwebhooks.webhooks import Webhook, WebhookVerificationError
+from outrider import Event, Inbox, Outbox, SignatureError, Task, TaskRequest, Tasks, WebhookVerifier
 
-DSN = os.environ["OUTRIDER_DB"]
-webhook = Webhook(os.environ["WEBHOOK_SECRET"])
+DSN, SECRET = os.environ["OUTRIDER_DB"], os.environ["WEBHOOK_SECRET"]
+INSERT_DOCUMENT = "insert into documents (kind, order_id, customer) values (%s, %s, %s)"
+
+outbox, inbox, tasks, webhooks = Outbox(), Inbox(), Tasks(SECRET), WebhookVerifier(SECRET)
 app = Flask(__name__)
 app.config["MAX_CONTENT_LENGTH"] = 1 << 20
+app.add_url_rule("/tasks", "tasks", lambda: tasks.wsgi, methods=["POST"])
+
+
+@dataclass
+class Order:
+    id: int
+    customer: str
 
 
 @app.post("/orders")
@@ -19,34 +28,29 @@ def place_order() -> Response:
     customer = request.get_data(as_text=True)
     with psycopg.connect(DSN) as db:  # one transaction
         [(order_id,)] = db.execute("insert into orders (customer) values (%s) returning id", [customer])
-        payload = json.dumps({"id": order_id, "customer": customer}).encode()
-        db.execute(
-            """insert into outbox_events (aggregate_type, aggregate_id, event_type, payload)
-               values ('order', %s, 'OrderPlaced', %s)""",
-            [str(order_id), payload],
-        )
-        db.execute("insert into outbox_tasks (task_type, payload) values ('WriteReceipt', %s)", [payload])
+        order = Order(order_id, customer)
+        outbox.add(db, Event("order", order.id, "OrderPlaced", order))
+        outbox.add_task(db, Task("WriteReceipt", order))
     return Response(status=204)
 
 
-@app.post("/tasks/receipt", defaults={"kind": "receipt"}, endpoint="task")
-@app.post("/events", defaults={"kind": "invoice"}, endpoint="event")
-def write_once(kind: str) -> Response:
-    """Verify a request from Outrider and write a document, unless the request is a duplicate."""
-    try:
-        order = webhook.verify(request.get_data(), dict(request.headers))
-    except (WebhookVerificationError, ValueError):
-        return Response(status=401)
+@tasks.handler("WriteReceipt")
+def write_receipt(order: Order, task: TaskRequest) -> None:
+    row = ["receipt", order.id, order.customer]
     with psycopg.connect(DSN) as db:
-        inbox = db.execute(
-            "insert into inbox_events (consumer, event_id) values (%s, %s) on conflict do nothing",
-            [kind, request.headers["webhook-id"]],
-        )
-        if inbox.rowcount == 1:
-            db.execute(
-                "insert into documents (kind, order_id, customer) values (%s, %s, %s)",
-                [kind, order["id"], order["customer"]],
-            )
+        inbox.once(db, "receipts", task.id, lambda: db.execute(INSERT_DOCUMENT, row))
+
+
+@app.post("/events")
+def write_invoice() -> Response:
+    try:
+        event = webhooks.verify(request.headers, request.get_data())
+    except SignatureError as error:
+        return Response(str(error), status=401, mimetype="text/plain")
+    order = Order(**event.json())
+    row = ["invoice", order.id, order.customer]
+    with psycopg.connect(DSN) as db:
+        inbox.once(db, "invoices", event.id, lambda: db.execute(INSERT_DOCUMENT, row))
     return Response(status=204)  # only after the commit
 
 

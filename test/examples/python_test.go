@@ -12,5 +12,5 @@ var installPython = installer("python")
 func TestPython(t *testing.T) {
 	t.Parallel()
 	dir := installPython(t)
-	deploy(t, dir, testdb.Postgres).checkShop("/tasks/receipt", filepath.Join(dir, ".venv/bin/python"), "app.py")
+	deploy(t, dir, testdb.Postgres).checkShop("/tasks", filepath.Join(dir, ".venv/bin/python"), "app.py")
 }

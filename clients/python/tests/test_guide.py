@@ -1,0 +1,35 @@
+"""Runs the code blocks of the guide."""
+
+import base64
+import hmac
+import re
+import time
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+from sqlalchemy.orm import Session
+
+from test_outbox import Order
+from test_tasks import KEY, SECRET
+
+
+@pytest.mark.parametrize("db", ["session-psycopg"], indirect=True)
+def test_guide(db, monkeypatch):
+    monkeypatch.setenv("WEBHOOK_SECRET", SECRET)
+    guide = {"__name__": __name__, "mailer": Mock(), "write_invoice": Mock()}
+    text = (Path(__file__).parents[3] / "docs/guides/python.md").read_text(encoding="utf-8")
+    for block in re.findall(r"```python\n(.*?)```", text, re.DOTALL):
+        exec(block, guide)
+
+    now = str(int(time.time()))
+    signature = base64.b64encode(hmac.digest(KEY, f"e1.{now}.[7]".encode(), "sha256")).decode()
+    headers = {"Webhook-Id": "e1", "Webhook-Timestamp": now, "Webhook-Signature": f"v1,{signature}"}
+    with Session(db.engine()) as session:
+        for _ in range(2):
+            guide["bill"](session, headers, b"[7]")
+        order = Order(id=7, status="new")
+        session.add(order)
+        guide["test_payment"](session, order)
+    guide["write_invoice"].assert_called_once_with(session, [7])
+    guide["mailer"].send.assert_called_once()
