@@ -47,7 +47,7 @@ type watchedTable struct {
 // Watch returns a Watcher for the tables of an Outbox. Call it before the code under test.
 //
 // With a transaction, the Watcher returns what that transaction enqueues, so parallel tests can
-// share a database. On MySQL, this requires REPEATABLE READ, the default. With a *sql.DB or a
+// share a database. On MySQL, this requires REPEATABLE READ, the server's default. With a *sql.DB or a
 // connection, it returns everything that becomes visible there.
 func Watch(t testing.TB, outbox *outrider.Outbox, q Querier) *Watcher {
 	t.Helper()

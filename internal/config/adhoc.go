@@ -61,11 +61,11 @@ func Adhoc(db, to string) (*Config, error) {
 	if to == "" {
 		return &c, nil
 	}
-	d, err := adhocDestination(to)
-	if err != nil {
+	d := defaults[Destination]()
+	if err := d.setURL(to); err != nil {
 		return nil, err
 	}
-	d.Source, d.From = s.Name, "earliest"
+	d.Name, d.Source, d.From = Dev, s.Name, "earliest"
 	c.Destinations = []Destination{d}
 	c.secrets = append(c.secrets, d.Sink().traits().password)
 	for _, p := range c.check(nil) {
@@ -114,13 +114,12 @@ type sinkURL struct {
 	hosts, path string // rest, cut at the first /
 }
 
-func adhocDestination(to string) (Destination, error) {
-	d := defaults[Destination]()
-	d.Name = Dev
+// setURL gives d the sink and the target of a --to URL.
+func (d *Destination) setURL(to string) error {
 	scheme, rest, ok := strings.Cut(to, ":")
 	i := slices.IndexFunc(new(Destination).sinkBlocks(), func(b sinkBlock) bool { return slices.Contains(b.allocate().traits().schemes, scheme) })
 	if !ok || i < 0 {
-		return d, outrider.WithHint(fmt.Errorf("the destination URL %q has a missing or unsupported scheme", RedactDSN(to)), targetForms())
+		return outrider.WithHint(fmt.Errorf("the destination URL %q has a missing or unsupported scheme", RedactDSN(to)), targetForms())
 	}
 	block := d.sinkBlocks()[i].allocate()
 	setDefaults(reflect.ValueOf(block).Elem())
@@ -132,19 +131,19 @@ func adhocDestination(to string) (Destination, error) {
 	}
 	switch {
 	case block.traits().optionalTarget:
-		return d, block.applyURL(u)
+		return block.applyURL(u)
 	case slashInPassword.MatchString(rest):
-		return d, outrider.WithHint(fmt.Errorf("the destination %q is not a valid URL", RedactDSN(to)),
+		return outrider.WithHint(fmt.Errorf("the destination %q is not a valid URL", RedactDSN(to)),
 			"percent-encode special characters in the password (/ is %2F)")
 	case u.hosts == "" || target == "":
-		return d, outrider.WithHint(fmt.Errorf("the destination URL %q needs a host and a target", RedactDSN(to)), targetForms())
+		return outrider.WithHint(fmt.Errorf("the destination URL %q needs a host and a target", RedactDSN(to)), targetForms())
 	}
 	t, err := route.ParseTemplate(target)
 	if err != nil {
-		return d, err
+		return err
 	}
 	d.To = &t
-	return d, block.applyURL(u)
+	return block.applyURL(u)
 }
 
 // servers returns the hosts, each after prefix, and the credentials that precede them.

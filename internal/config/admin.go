@@ -49,6 +49,9 @@ type Admin struct {
 
 	// Values that are hidden even from those who may view payloads.
 	Mask AdminMask `yaml:"mask"`
+
+	mounted bool           // see Mounted
+	access  *access.Config // a Go program's, which replaces the keys above
 }
 
 // AdminTLS is the server's certificate. The files are read for each connection.
@@ -140,6 +143,9 @@ func (m AdminMask) Rules() ops.Mask { return ops.Mask{Fields: m.Fields, Headers:
 
 // Access returns the authentication settings.
 func (a *Admin) Access() access.Config {
+	if a.access != nil {
+		return *a.access
+	}
 	c := access.Config{Tokens: credentials(a.Tokens), Users: credentials(a.Users), Proxy: (*access.Proxy)(a.Proxy), Hosts: a.Hosts, SessionTTL: a.SessionTTL}
 	if o := a.OIDC; o != nil {
 		c.OIDC = &access.OIDC{
@@ -184,6 +190,7 @@ func (c *Config) EnableAdmin(listen string) error {
 func (a *Admin) checkListen() error {
 	host, p, err := net.SplitHostPort(a.Listen)
 	switch {
+	case a.mounted:
 	case err != nil:
 		return fmt.Errorf("%q is not an address; expected host:port, such as 127.0.0.1:9478", a.Listen)
 	case port(p) != "":

@@ -51,6 +51,9 @@ func (r *report) bad(path, format string, args ...any) {
 }
 
 func (c *Config) problemAt(path, message string) Problem {
+	if c.noLines {
+		return Problem{Path: path, Message: message}
+	}
 	at, ok := c.at[path]
 	for p := path; !ok && p != ""; {
 		p = p[:max(0, strings.LastIndexAny(p, ".["))]

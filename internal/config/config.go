@@ -52,10 +52,12 @@ type Config struct {
 	// Workers that run tasks by calling the application over HTTP.
 	Workers []Worker `yaml:"workers"`
 
-	file    string
-	secrets []Secret
-	urls    *strings.Replacer // masks the credentials of configured URLs
-	at      map[string]position
+	file      string
+	inProgram bool // Program.Parse returned it
+	noLines   bool // the Program has no file
+	secrets   []Secret
+	urls      *strings.Replacer // masks the credentials of configured URLs
+	at        map[string]position
 }
 
 // Metrics configures the Prometheus metrics at /metrics.
@@ -308,6 +310,9 @@ type Destination struct {
 
 	// Writes JSON lines to standard output or a file.
 	Log *LogSink `yaml:"log"`
+
+	// Go is the sink that a Go program supplies.
+	Go *GoSink
 
 	// Filter of terms that must all match, such as `type:Order* !header.tenant:acme`. Other events
 	// are not sent to this destination.

@@ -16,8 +16,13 @@ import (
 
 // Parse reads what a file holds; lookup gives environment variables.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, error) {
+	return parseWith(file, data, lookup, nil)
+}
+
+// parseWith calls amend, unless it is nil, between decoding and checking.
+func parseWith(file string, data []byte, lookup func(string) (string, bool), amend func(*decoder, *Config)) (*Config, error) {
 	d := newDecoder(file, lookup)
-	c := &Config{file: file, at: d.at}
+	c := &Config{file: file, at: d.at, noLines: amend != nil && len(data) == 0}
 	if len(data) > maxFile {
 		return nil, &Error{File: file, Problems: []Problem{{Line: 1, Message: fmt.Sprintf("the file exceeds the limit of %d bytes", maxFile)}}}
 	}
@@ -32,8 +37,11 @@ func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Confi
 	root.dropExtensions()
 	d.structure(root, reflect.ValueOf(c).Elem(), "")
 	d.translateURLs(c.Sources)
+	if amend != nil {
+		amend(d, c)
+	}
 	c.secrets = d.secrets
-	c.maskURLs(d.values(root)...)
+	c.maskURLs(append(d.values(root), d.programURLs...)...)
 	d.problems = append(d.problems, c.check(d.problems)...)
 	if len(d.problems) > 0 {
 		return nil, c.invalid(d.problems)
@@ -47,6 +55,8 @@ type decoder struct {
 	problems  []Problem
 	secrets   []Secret
 	at        map[string]position
+
+	programURLs []string // those of a Program, whose credentials must be masked too
 }
 
 func newDecoder(file string, lookup func(string) (string, bool)) *decoder {

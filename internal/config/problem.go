@@ -31,7 +31,10 @@ func (e *Error) Error() string {
 		if i > 0 {
 			b.WriteByte('\n')
 		}
-		fmt.Fprintf(&b, "%s:%d: ", e.File, p.Line)
+		if b.WriteString(e.File); p.Line > 0 {
+			fmt.Fprintf(&b, ":%d", p.Line)
+		}
+		b.WriteString(": ")
 		if p.Path != "" {
 			b.WriteString(p.Path + ": ")
 		}

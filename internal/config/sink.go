@@ -56,8 +56,9 @@ type sinkBlock struct {
 func (d *Destination) sinkBlocks() (blocks []sinkBlock) {
 	v := reflect.ValueOf(d).Elem()
 	for i := range v.NumField() {
-		if s, ok := reflect.TypeAssert[Sink](v.Field(i)); ok {
-			blocks = append(blocks, sinkBlock{s, v.Type().Field(i).Tag.Get("yaml"), v.Field(i)})
+		key := v.Type().Field(i).Tag.Get("yaml")
+		if s, ok := reflect.TypeAssert[Sink](v.Field(i)); ok && (key != "" || d.Go != nil) {
+			blocks = append(blocks, sinkBlock{s, cmp.Or(key, goSinkKey), v.Field(i)})
 		}
 	}
 	return blocks

@@ -65,7 +65,9 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	}
 	for i, w := range c.Workers {
 		w.HTTP.TLS = nil // relayFiles has checked it
-		k.driverError(fmt.Sprintf("workers[%d].http", i), d.Worker(w))
+		if w.Handlers == nil {
+			k.driverError(fmt.Sprintf("workers[%d].http", i), d.Worker(w))
+		}
 	}
 	k.advice.advise()
 	slices.SortStableFunc(k.advice.warnings, func(a, b Warning) int { return a.Line - b.Line })

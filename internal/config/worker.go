@@ -59,6 +59,9 @@ type Worker struct {
 
 	// Polling interval while no task is due.
 	Poll time.Duration `yaml:"poll" default:"250ms" min:"1ms" max:"1h"`
+
+	// Handlers replace URL and HTTP in a Go program.
+	Handlers TaskHandlers
 }
 
 // TaskType selects a type of task and overrides the worker's limits for it.

@@ -39,7 +39,7 @@ func (k *checker) workers(names map[string]bool) {
 		if w.SLA != nil && k.sound(path+".sla") {
 			k.sla(path+".sla", w.SLA)
 		}
-		if k.sound(path+".url", path+".http") {
+		if w.Handlers == nil && k.sound(path+".url", path+".http") {
 			k.workerURL(path, w)
 		}
 	}

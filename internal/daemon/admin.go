@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"path"
 	"slices"
 	"sync"
@@ -38,6 +39,10 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 		return err
 	}
 	requests := newDrainer(handler)
+	if d.console = requests; c.Mounted() {
+		d.cleanups.add("admin requests", requests.drain)
+		return nil
+	}
 	address, err := d.serve(ctx, endpoint{name: "the admin endpoint", address: c.Listen, tls: secure, handler: requests})
 	d.cleanups.add("admin requests", requests.drain)
 	if err != nil {
@@ -49,6 +54,9 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 	d.announceConsole(c, address)
 	return nil
 }
+
+// Console returns the admin API and the console, or nil if the configuration has no admin block.
+func (d *Daemon) Console() http.Handler { return d.console }
 
 func (d *Daemon) announceConsole(c *config.Admin, address string) {
 	scheme := "http://"
@@ -81,7 +89,7 @@ func adminTLS(c *config.AdminTLS) (*tls.Config, error) {
 // delivers no events. ready is called with the console's address.
 func ServeConsole(ctx context.Context, o Options, ready func(url string) error) (err error) {
 	d := &Daemon{log: o.Logger, endpoints: newEndpoints()}
-	defer func() { err = errors.Join(err, d.close(ctx)) }()
+	defer func() { err = errors.Join(err, d.Close(ctx)) }()
 	if err := checkConsoleSources(ctx, o); err != nil {
 		return err
 	}

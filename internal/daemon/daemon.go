@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -74,6 +75,8 @@ type Daemon struct {
 	endpoints    *endpoints
 	activations  []func()
 	consoleURL   string
+	console      http.Handler
+	health       http.Handler
 }
 
 // closeTimeout bounds the clean-ups, over the relays' own budgets.
@@ -94,7 +97,7 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, d.close(ctx))
+			err = errors.Join(err, d.Close(ctx))
 		}
 	}()
 	if err := d.openSources(ctx, o.Config); err != nil {
@@ -120,8 +123,9 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 			return nil, err
 		}
 	}
+	d.health = d.handler(registry)
 	if o.Config.Listen != config.Off {
-		if err := d.listen(ctx, o.Config.Listen, registry); err != nil {
+		if err := d.listen(ctx, o.Config.Listen); err != nil {
 			return nil, err
 		}
 	}
@@ -174,7 +178,7 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 	if err := registry.Register(s.metrics); err != nil {
 		return err
 	}
-	if c.Listen != config.Off && c.Metrics.DatabaseEvery > 0 {
+	if c.ServesMetrics() && c.Metrics.DatabaseEvery > 0 {
 		s.gauges = newDatabaseGauges(s.conf.Label(), s.openFigures, c.Metrics, s.log)
 		if err := registry.Register(s.gauges); err != nil {
 			return err
@@ -236,7 +240,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	running.Go(func() { d.certificates.run(ctx) })
 	running.Go(func() { d.watch(ctx) })
 	running.Wait()
-	errs[len(d.sources)] = d.close(ctx)
+	errs[len(d.sources)] = d.Close(ctx)
 	return errors.Join(errs...)
 }
 
@@ -296,9 +300,8 @@ func (d *Daemon) Cut() {
 	}
 }
 
-// close undoes New under a context of its own, since the caller's may have
-// ended.
-func (d *Daemon) close(ctx context.Context) error {
+// Close undoes New, even if ctx has ended. Run calls it before it returns.
+func (d *Daemon) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	return d.cleanups.run(ctx)

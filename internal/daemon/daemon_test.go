@@ -114,7 +114,7 @@ func startError(t *testing.T, yaml string) string {
 	t.Helper()
 	d, err := New(t.Context(), Options{Config: load(t, yaml), Logger: slog.New(slog.DiscardHandler), Stdout: os.Stderr})
 	if err == nil {
-		_ = d.close(t.Context())
+		_ = d.Close(t.Context())
 		return "started"
 	}
 	return strings.Join(strings.Fields(err.Error()+" | "+outrider.Hint(err)), " ")

@@ -129,6 +129,9 @@ func (d *Daemon) handler(gatherer prometheus.Gatherer) http.Handler {
 	return mux
 }
 
+// Health returns the handler of /healthz, /readyz and /metrics.
+func (d *Daemon) Health() http.Handler { return d.health }
+
 func answer(w http.ResponseWriter, code int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
@@ -138,9 +141,9 @@ func answer(w http.ResponseWriter, code int, v any) {
 }
 
 // listen opens the endpoint, so that a port in use is an error at the start.
-func (d *Daemon) listen(ctx context.Context, address string, gatherer prometheus.Gatherer) error {
+func (d *Daemon) listen(ctx context.Context, address string) error {
 	var err error
-	d.address, err = d.serve(ctx, endpoint{name: "the HTTP endpoint", address: address, handler: d.handler(gatherer)})
+	d.address, err = d.serve(ctx, endpoint{name: "the HTTP endpoint", address: address, handler: d.health})
 	if err != nil {
 		return outrider.WithHint(fmt.Errorf("cannot start the HTTP endpoint: %w", err), "set listen to another address (port 0 selects a free port), or disable the endpoint with listen: off")
 	}

@@ -43,7 +43,7 @@ func TestUnusableDestinations(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%v (%s)", err, outrider.Hint(err))
 			}
-			if err := d.close(t.Context()); err != nil {
+			if err := d.Close(t.Context()); err != nil {
 				t.Error(err)
 			}
 			var warned int
@@ -67,7 +67,7 @@ func TestUnusableDestinations(t *testing.T) {
 			o.Strict = true
 			d, err = New(t.Context(), o)
 			if err == nil {
-				_ = d.close(t.Context())
+				_ = d.Close(t.Context())
 				t.Fatal("started although strict")
 			}
 			if !strings.Contains(err.Error(), "source one: destination bad: ") || !strings.Contains(err.Error(), c.want) ||
@@ -142,7 +142,7 @@ func TestDestinationsAreCheckedSideBySide(t *testing.T) {
 			t.Errorf("destination %d was not called", i)
 		}
 	}
-	if err := d.close(t.Context()); err != nil {
+	if err := d.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
 }

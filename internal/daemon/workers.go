@@ -34,6 +34,10 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 		}
 		s.workers.config = worker.Config{Relay: o.Config.Relay, Logger: s.log}
 		for _, w := range o.Config.WorkersOf(s.conf.Name) {
+			if w.Handlers != nil {
+				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w})
+				continue
+			}
 			client, err := drivers.OpenTaskSink(w, s.conf.Table)
 			if err == nil && o.Strict {
 				err = drivers.CheckSink(ctx, client)

@@ -116,6 +116,9 @@ func doctorDestination(c *config.Config, d config.Destination, log *slog.Logger)
 // workerChecks returns a doctor check for each worker. They connect, but send no request.
 func workerChecks(workers []config.Worker) (checks []ops.Check) {
 	for _, w := range workers {
+		if w.Handlers != nil { // it has no endpoint
+			continue
+		}
 		checks = append(checks, ops.Check{Name: "worker " + w.Name, Run: func(ctx context.Context) (findings []ops.Finding, _ error) {
 			client, err := OpenTaskSink(w, nil)
 			if err == nil {

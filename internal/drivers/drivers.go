@@ -34,6 +34,8 @@ func sinkDriverOf(d config.Destination, stdout io.Writer, log *slog.Logger) sink
 		return httpDriver(c, d)
 	case *config.LogSink:
 		return logDriver(c, d, stdout)
+	case *config.GoSink:
+		return goDriver(c)
 	}
 	return sinkDriver{open: func() (sink.Sink, error) { return nil, fmt.Errorf("destination %s has no sink type", d.Name) }}
 }

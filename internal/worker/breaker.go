@@ -54,7 +54,7 @@ func (b *breaker) wait(ctx context.Context) time.Duration {
 	b.mu.Lock()
 	wait, connected := max(0, time.Until(b.retryAt)), b.connected
 	b.mu.Unlock()
-	if wait > 0 || connected {
+	if wait > 0 || connected || b.probe == nil {
 		return wait
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)

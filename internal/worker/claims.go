@@ -28,6 +28,8 @@ type claims struct {
 	// rateName separates this worker's shared rate from those of the table's other workers.
 	rateName string
 	poll     time.Duration
+	// inProcess is set for Go handlers, whose task.Snooze schedules a task.
+	inProcess bool
 
 	paused  atomic.Bool
 	failing atomic.Pointer[fault]
@@ -56,7 +58,7 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 	if wait = held[p.Type]; wait > 0 && p.Type != "" {
 		return nil, min(wait, c.poll), nil
 	}
-	p.Except = slices.Sorted(maps.Keys(held))
+	p.Except = slices.Concat(p.Except, slices.Sorted(maps.Keys(held)))
 	if len(p.Rates) > 0 && p.Rates[0].Name == "" {
 		p.Rates = slices.Clone(p.Rates)
 		p.Rates[0].Name = c.rateName
@@ -82,7 +84,7 @@ func (c *claims) FollowPause(context.Context, *slog.Logger, func(bool)) (stop fu
 // End implements store.Tasks. It records why a task was deferred, so that the task counts as
 // waiting instead of scheduled.
 func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error {
-	if o.State == store.Waiting && o.Class == "" {
+	if o.State == store.Waiting && o.Class == "" && !c.inProcess {
 		o.Class = rowstore.ClassDeferred
 		if _, cause, ok := strings.Cut(o.Message, ": "); ok { // see deferral
 			o.Message = cause

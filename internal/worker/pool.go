@@ -1,4 +1,4 @@
-// Package worker runs the configured HTTP workers of one task table. Package task schedules the
+// Package worker runs the configured workers of one task table. Package task schedules the
 // tasks; this package adds pauses, outage handling and health reporting.
 package worker
 
@@ -27,7 +27,7 @@ const SharedQueue = "tasks"
 type Endpoint struct {
 	config.Worker
 	Sink sink.Sink
-	// Probe checks that the application accepts connections.
+	// Probe checks that the application accepts connections. Sink and Probe are nil with Handlers.
 	Probe func(context.Context) error
 }
 

@@ -32,18 +32,22 @@ type worker struct {
 
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
-	w.claims = &claims{Tasks: tasks, poll: e.Poll, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims = &claims{Tasks: tasks, poll: e.Poll, inProcess: e.Handlers != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	margin := timeoutMargin
+	if e.Handlers != nil {
+		margin = 0
+	}
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Every: e.Every, Poll: e.Poll,
 		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts,
-		Timeout: e.Timeout + timeoutMargin, Grace: p.cfg.Relay.SoftTimeout + timeoutMargin, Ended: p.ended, Logger: w.log,
+		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + timeoutMargin, Ended: p.ended, Logger: w.log,
 	}
 	for _, t := range e.Types {
-		c.Types[t.Name] = task.Type{Do: w.handle, Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: float64(t.Rate),
-			Timeout: cmp.Or(t.Timeout, e.Timeout) + timeoutMargin, MaxAttempts: t.MaxAttempts}
+		c.Types[t.Name] = task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: float64(t.Rate),
+			Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}
 	}
 	if len(e.Types) == 0 {
-		c.Do = w.handle
+		c.Do = w.handlerOf("")
 	} else {
 		w.claims.rateName = "worker:" + e.Name
 	}
@@ -108,11 +112,8 @@ func (w *worker) refused(t *store.Task, r sink.Result) error {
 }
 
 func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
-	w.pool.inFlight.Add(1)
-	defer w.pool.inFlight.Add(-1)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(w.pool.canceled, cancel)() //nolint:contextcheck // a second cause of cancellation
+	ctx, done := w.pool.begin(ctx)
+	defer done()
 	w.Sink.Publish(ctx, sink.Batch{
 		Messages: []sink.Message{{Record: t.Record, Redelivery: t.Again || t.Attempts > 1}},
 		Report:   func(_ int, r sink.Result) { result = r },

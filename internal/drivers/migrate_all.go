@@ -1,0 +1,72 @@
+package drivers
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+// MigrateAll checks c, and creates or upgrades what its sources need for all features: their
+// tables, the ops tables and capture. payload applies to new tables on PostgreSQL.
+func MigrateAll(ctx context.Context, c *config.Config, payload outrider.PayloadKind, log *slog.Logger) error {
+	if _, err := Check(ctx, c, config.ToMigrate); err != nil {
+		return err
+	}
+	for _, src := range c.Sources {
+		if err := migrateSource(ctx, c, src, payload, log.With("source", src.Name)); err != nil {
+			return fmt.Errorf("migrate source %s: %w", src.Name, Explain(err))
+		}
+	}
+	return nil
+}
+
+func migrateSource(ctx context.Context, c *config.Config, src config.Source, payload outrider.PayloadKind, log *slog.Logger) error {
+	db, dialect, err := OpenDB(src)
+	if err != nil {
+		return err
+	}
+	defer db.Close() // each migration has committed or failed
+	for _, set := range requiredSets(c, src) {
+		o := migrate.Options{Dialect: dialect, Set: set, Schema: src.PostgresSchema()}
+		if dialect == outrider.Postgres && (set == migrate.Stream || set == migrate.Tasks) {
+			o.Payload = payload
+		}
+		// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
+		if state, err := migrate.Versions(ctx, db, o); err == nil && state.Version >= state.Newest {
+			continue
+		}
+		steps, err := migrate.Up(ctx, db, o)
+		if err != nil {
+			return err
+		}
+		if len(steps) > 0 {
+			log.Info("migrations applied", "set", string(set), "version", steps[len(steps)-1].Version)
+		}
+	}
+	if src.Captured == nil {
+		return nil
+	}
+	installer := CaptureAdmin(db, dialect)
+	installer.Warn = func(warning string) { log.Warn("check the capture", "warning", warning) }
+	_, err = installer.Install(ctx, CaptureSpec(src))
+	return err
+}
+
+func requiredSets(c *config.Config, src config.Source) []migrate.Set {
+	sets := []migrate.Set{TableSet(src), migrate.Ops}
+	r := src.Retention
+	if !src.TasksOnly() && (len(c.WorkersOf(src.Name)) > 0 || r != nil && r.Tasks != nil) {
+		sets = append(sets, migrate.Tasks)
+	}
+	if r != nil && r.Inbox > 0 {
+		sets = append(sets, migrate.Inbox)
+	}
+	if src.Captured != nil {
+		sets = append(sets, migrate.Capture)
+	}
+	return sets
+}

@@ -1,0 +1,216 @@
+package service
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/task"
+)
+
+// Config configures a Service. It requires a database, and a destination or a task handler. Each
+// can be set in a field or in a configuration file.
+type Config struct {
+	// Database is a URL as for --db: postgres://user@host:5432/name, mysql://user@host:3306/name
+	// or sqlite:path/to/file.db. The source is named "db". Required unless the file has sources.
+	Database string
+
+	// Schema is the PostgreSQL schema of Outrider's tables in Database, which the migrations
+	// create. Default: the connection's search_path.
+	Schema string
+
+	// Table maps an existing table of Database, which is read instead of the native tables. It
+	// serves either one destination or Tasks.
+	Table *rowstore.Table
+
+	// Retention is how long finished events and tasks stay in Database, at least 1 s. Pending and
+	// FAILED ones are never deleted. Default: forever.
+	Retention time.Duration
+
+	// Destinations receive the events. MySQL and adopted tables support one.
+	Destinations []Destination
+
+	// Tasks are the handlers, by task type. Tasks of other types wait for another worker.
+	// A type's zero fields take their values from Worker.
+	Tasks map[string]task.Type
+
+	// Worker sets the limits for all Tasks.
+	Worker Worker
+
+	// AdminToken is a token with the admin role, for the console's sign-in page and for --server.
+	// It needs at least 16 characters; see access.NewToken. Default: none.
+	AdminToken string
+
+	// Access adds other authentication methods, such as the application's own sign-in.
+	Access access.Config
+
+	// Prefix is the path at which Handler is mounted, such as "/outbox". It is not needed with
+	// http.StripPrefix.
+	Prefix string
+
+	// File is the path of a configuration file as for outrider run. YAML is the content of one,
+	// for example from go:embed. Set at most one of them. The file is read once. The service
+	// listens only on the addresses that it contains as listen and admin.listen.
+	File string
+	YAML []byte
+
+	// Outbox has the limits, the validator, the trace context and the payload type of
+	// Service.Outbox. Its Dialect and Schema are those of the source. Table and Tasks must be empty.
+	Outbox outrider.Config
+
+	// SkipMigrations leaves the tables to outrider migrate up or the application's migration tool.
+	// By default, New creates and upgrades them, which requires the owner's privileges.
+	SkipMigrations bool
+
+	// Logger receives the log records. Default: as the file's log block specifies, or else slog.Default().
+	Logger *slog.Logger
+}
+
+// AnyTask is the key of Config.Tasks for a handler of all task types, such as those of an adopted
+// table without a type. It must be the only key, and only its Do can be set.
+const AnyTask = ""
+
+// Worker sets the limits of Config.Tasks. A zero field takes its value from the file's worker of
+// the same name, which must have no url, or else has the default.
+type Worker struct {
+	// Name identifies the worker in logs and commands. Default: "tasks".
+	Name string
+
+	// Concurrency is the number of tasks that this process runs at once. Default: 1.
+	Concurrency int
+
+	// Every is a fixed delay after each task, in each concurrency slot. Default: none.
+	Every time.Duration
+
+	// Rate limits the tasks that start per second in this process, and SharedRate those that
+	// start in all processes. Default: no limit.
+	Rate, SharedRate float64
+
+	// Timeout limits one attempt. Default: 30 s.
+	Timeout time.Duration
+
+	// RetryDelay is the delay after a failed attempt. Default: 30 s.
+	RetryDelay time.Duration
+
+	// MaxAttempts is the number of attempts after which a task is marked FAILED. Default: 5.
+	MaxAttempts int
+
+	// Poll is the polling interval while no task is due. Default: 250 ms.
+	Poll time.Duration
+}
+
+const minTokenLength = 16
+
+// parse combines the fields and the file.
+func (c Config) parse() (*config.Config, error) {
+	p, err := c.program()
+	if err = cmp.Or(c.validate(), err); err != nil {
+		return nil, fmt.Errorf("service: %w", err)
+	}
+	switch {
+	case c.File != "":
+		data, err := config.Read(c.File)
+		if err != nil {
+			return nil, err
+		}
+		return p.Parse(c.File, data)
+	case len(c.YAML) > 0:
+		return p.Parse("service.Config.YAML", c.YAML)
+	}
+	return p.Parse("service.Config", nil)
+}
+
+func (c Config) validate() error {
+	hasFile := c.File != "" || len(c.YAML) > 0
+	switch {
+	case c.File != "" && len(c.YAML) > 0:
+		return errors.New("Config.File and Config.YAML are both set; keep one of them")
+	case c.Database == "" && !hasFile:
+		return errors.New("Config.Database is empty; set it to a URL such as postgres://user@host:5432/name")
+	case c.Database == "" && (c.Schema != "" || c.Table != nil || c.Retention != 0):
+		return errors.New("Config.Schema, Table and Retention require Config.Database; for the file's sources, use the keys of those names")
+	case len(c.Destinations)+len(c.Tasks) == 0 && !hasFile:
+		return errors.New("Config.Destinations and Config.Tasks are both empty; to only enqueue, use outrider.New")
+	case c.Retention != 0 && c.Retention < time.Second:
+		return fmt.Errorf("Config.Retention is %v; expected at least 1s", c.Retention)
+	case c.AdminToken != "" && len(strings.TrimSpace(c.AdminToken)) < minTokenLength:
+		return fmt.Errorf("Config.AdminToken has fewer than %d characters; generate one with: outrider access token", minTokenLength)
+	case c.Outbox.Schema != "" || c.Outbox.Table != "" || c.Outbox.Tasks != "":
+		return errors.New("Config.Outbox.Schema, Table and Tasks must be empty, because the service reads the source's tables; see Config.Schema")
+	case len(c.Tasks) == 0 && c.Worker != Worker{}:
+		return errors.New("Config.Worker requires Config.Tasks")
+	}
+	return nil
+}
+
+func (c Config) program() (p config.Program, err error) {
+	p = config.Program{Access: c.access(), Prefix: c.Prefix}
+	if c.Database != "" {
+		p.Source = &config.ProgramSource{URL: c.Database, Schema: c.Schema, Table: c.Table, Retention: c.Retention}
+	}
+	for i, d := range c.Destinations {
+		dest, err := d.program(c.Logger)
+		if err != nil {
+			return p, fmt.Errorf("Config.Destinations[%d]: %w", i, err)
+		}
+		p.Destinations = append(p.Destinations, dest)
+	}
+	if len(c.Tasks) > 0 {
+		p.Worker, err = c.worker()
+	}
+	return p, err
+}
+
+// access returns nil if the program has no authentication settings.
+func (c Config) access() *access.Config {
+	a := c.Access
+	if c.AdminToken != "" {
+		admin := access.Principal{Name: "admin", Role: access.Admin}
+		a.Tokens = append(slices.Clone(a.Tokens), access.Credential{Principal: admin, Hash: access.HashToken(strings.TrimSpace(c.AdminToken))})
+	}
+	if reflect.ValueOf(a).IsZero() {
+		return nil
+	}
+	return &a
+}
+
+func (c Config) worker() (*config.Worker, error) {
+	limits := c.Worker
+	w := &config.Worker{
+		Name: cmp.Or(limits.Name, "tasks"), Handlers: config.TaskHandlers{}, Concurrency: limits.Concurrency, Every: limits.Every,
+		InstanceRate: config.Rate(limits.Rate), Rate: config.Rate(limits.SharedRate), Timeout: limits.Timeout,
+		RetryDelay: limits.RetryDelay, MaxAttempts: limits.MaxAttempts, Poll: limits.Poll,
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Tasks)) {
+		t := c.Tasks[name]
+		w.Handlers[name] = t.Do
+		typed := config.TaskType{
+			Name: name, Priority: t.Priority, Concurrency: t.Concurrency, Rate: config.Rate(t.SharedRate), Timeout: t.Timeout, MaxAttempts: t.MaxAttempts,
+		}
+		switch {
+		case t.Do == nil:
+			return nil, fmt.Errorf("Config.Tasks[%q].Do is nil", name)
+		case name != AnyTask:
+			w.Types = append(w.Types, typed)
+		case len(c.Tasks) > 1 || typed != config.TaskType{}:
+			return nil, errors.New("Config.Tasks[AnyTask] must be the only entry and have only Do; set its limits in Config.Worker")
+		}
+	}
+	return w, nil
+}
+
+func (c Config) outboxConfig(src config.Source) outrider.Config {
+	o := c.Outbox
+	o.Dialect, o.Schema = src.Dialect(), src.PostgresSchema()
+	return o
+}

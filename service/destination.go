@@ -1,0 +1,82 @@
+package service
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/tasksink"
+)
+
+// Destination receives events. Set exactly one of Func, Sink and URL.
+//
+// A new destination starts at the earliest stored event. For other settings, such as retry, order
+// or source, give the file a destination of the same name without a sink block.
+type Destination struct {
+	// Name is the name under which delivery progress is stored, so renaming creates a new
+	// destination. Up to 63 lowercase letters, digits, - and _. Required.
+	Name string
+
+	// Func handles events in this process: those of one key in order, and up to 16 keys at once,
+	// for up to 30 s each. For other limits, pass the result of tasksink.New as Sink.
+	Func tasksink.Handler
+
+	// Sink is an open sink. The caller closes it after Run has returned.
+	Sink sink.Sink
+
+	// URL is a URL as for --to, such as kafka://host:9092/{aggregate_type}-events,
+	// https://host/path or log:.
+	URL string
+
+	// To is the template of the target that Sink or Func receives as sink.Message.To, such as a
+	// topic. A URL contains its own target.
+	To string
+
+	// Match selects events, as in "type:Order* !header.tenant:acme". Default: every event.
+	Match string
+}
+
+func (d Destination) program(log *slog.Logger) (p config.ProgramDestination, err error) {
+	p = config.ProgramDestination{Name: d.Name, URL: d.URL, Sink: d.Sink}
+	if err := d.validate(); err != nil {
+		return p, err
+	}
+	if d.To != "" {
+		p.To = new(route.Template)
+		if err := p.To.UnmarshalText([]byte(d.To)); err != nil {
+			return p, fmt.Errorf("invalid To: %w", err)
+		}
+	}
+	if d.Match != "" {
+		p.Match = new(route.Match)
+		if err := p.Match.UnmarshalText([]byte(d.Match)); err != nil {
+			return p, fmt.Errorf("invalid Match: %w", err)
+		}
+	}
+	if d.Func != nil {
+		p.Sink, err = tasksink.New(tasksink.Config{Do: d.Func, Logger: log})
+	}
+	return p, err
+}
+
+func (d Destination) validate() error {
+	given := 0
+	for _, set := range []bool{d.Func != nil, d.Sink != nil, d.URL != ""} {
+		if set {
+			given++
+		}
+	}
+	switch v := reflect.ValueOf(d.Sink); {
+	case given != 1:
+		return errors.New("set exactly one of Func, Sink and URL")
+	case v.Kind() == reflect.Pointer && v.IsNil():
+		return errors.New("the Sink is a nil pointer")
+	case d.URL != "" && d.To != "":
+		return errors.New("a URL contains its target; remove To")
+	}
+	return nil
+}
