@@ -1,6 +1,9 @@
 package dev.outrider.autoconfigure;
 
 import dev.outrider.jdbc.PayloadColumn;
+import dev.outrider.migration.MigrationSet;
+import java.util.EnumSet;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.util.unit.DataSize;
@@ -19,7 +22,7 @@ public class OutriderProperties {
 
   private final Limits limits = new Limits();
 
-  private final Flyway flyway = new Flyway();
+  private final Migrations migrations = new Migrations();
 
   public @Nullable String getSchema() {
     return schema;
@@ -49,8 +52,8 @@ public class OutriderProperties {
     return limits;
   }
 
-  public Flyway getFlyway() {
-    return flyway;
+  public Migrations getMigrations() {
+    return migrations;
   }
 
   /** The limits for events and tasks. */
@@ -112,9 +115,20 @@ public class OutriderProperties {
   }
 
   /** The settings for the bundled migrations. */
-  public static class Flyway {
-    /** Whether to create and upgrade the Outrider tables at startup. Requires Flyway. */
+  public static class Migrations {
+    /** Whether to create and upgrade the Outrider tables at startup. */
     private boolean enabled = false;
+
+    /** Table sets to migrate. Default: all. */
+    private Set<MigrationSet> sets = EnumSet.allOf(MigrationSet.class);
+
+    public Set<MigrationSet> getSets() {
+      return sets;
+    }
+
+    public void setSets(Set<MigrationSet> sets) {
+      this.sets = sets;
+    }
 
     public boolean isEnabled() {
       return enabled;

@@ -63,6 +63,16 @@ public final class Database {
     return schema == null ? name : dialect().quote(schema) + "." + name;
   }
 
+  /** Reports whether a table exists, without an error that would abort the transaction. */
+  public boolean exists(Table table) {
+    if (dialect() == Dialect.POSTGRES) {
+      return jdbc.queryForObject("select to_regclass(?)::text", String.class, name(table)) != null;
+    }
+    String sql = "select 1 from information_schema.tables"
+        + " where table_schema = coalesce(?, database()) and table_name = ?";
+    return !jdbc.queryForList(sql, schema, table.sqlName).isEmpty();
+  }
+
   /**
    * Requires an open read-write transaction on this data source.
    *
@@ -102,13 +112,14 @@ public final class Database {
     if (!(error.getCause() instanceof SQLException cause)) {
       return error;
     }
-    String flags = table.migrateFlags + (schema == null ? "" : " --schema " + schema);
-    String code = dialect() == Dialect.MYSQL ? "" + cause.getErrorCode() : "" + cause.getSQLState();
+    boolean mysql = dialect() == Dialect.MYSQL;
+    String flags = table.migrateFlags + (schema == null || mysql ? "" : " --schema " + schema);
+    String code = mysql ? "" + cause.getErrorCode() : "" + cause.getSQLState();
     String remedy =
         switch (code) {
           case "42P01", "3F000", "1146", "1049" ->
               "create the table: outrider migrate up" + flags
-                  + "; or set outrider.flyway.enabled=true; or check outrider.schema";
+                  + "; or set outrider.migrations.enabled=true; or check outrider.schema";
           case "42703", "1054" ->
               "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
           case "42804" -> "set outrider.payload-column to the type of the payload column";

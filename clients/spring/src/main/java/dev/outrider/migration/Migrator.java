@@ -1,0 +1,128 @@
+package dev.outrider.migration;
+
+import dev.outrider.jdbc.Dialect;
+import dev.outrider.jdbc.PayloadColumn;
+import java.nio.charset.StandardCharsets;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.Collection;
+import java.util.HashSet;
+import java.util.List;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.SingleConnectionDataSource;
+import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.TransactionTemplate;
+import org.springframework.util.DigestUtils;
+
+/**
+ * Applies the missing scripts to one schema. It shares its history table and its lock with {@code
+ * outrider migrate up}, so the two can run in any order or concurrently.
+ */
+final class Migrator {
+  private static final Log LOG = LogFactory.getLog(Migrator.class);
+  private static final long POSTGRES_LOCK = 0x6f75747269646572L;
+
+  private final Connection connection;
+  private final Dialect dialect;
+  private final String schema;
+  private final JdbcTemplate jdbc;
+  private final TransactionTemplate transaction;
+
+  Migrator(Connection connection, String schema) throws SQLException {
+    this.connection = connection;
+    this.dialect = Dialect.of(connection);
+    this.schema = schema;
+    var dataSource = new SingleConnectionDataSource(connection, true);
+    jdbc = new JdbcTemplate(dataSource);
+    transaction = new TransactionTemplate(new JdbcTransactionManager(dataSource));
+  }
+
+  void migrate(Collection<MigrationSet> sets, PayloadColumn payload) throws SQLException {
+    boolean autoCommit = connection.getAutoCommit();
+    connection.setAutoCommit(true);
+    try {
+      List<Script> missing = missing(sets, payload);
+      if (dialect == Dialect.POSTGRES) {
+        missing.forEach(this::applyToPostgres);
+      } else if (!missing.isEmpty()) {
+        applyToMysql(missing);
+      }
+    } finally {
+      connection.setAutoCommit(autoCommit);
+    }
+  }
+
+  /** Reads without a lock, so that a current schema needs no privilege to create objects. */
+  private List<Script> missing(Collection<MigrationSet> sets, PayloadColumn payload) {
+    var applied = new HashSet<String>();
+    if (exists("information_schema.tables where table_name = 'outbox_migrations'"
+        + " and table_schema = ?")) {
+      applied.addAll(jdbc.queryForList("select concat(set_name, ' ', version) from "
+          + dialect.quote(schema) + ".outbox_migrations", String.class));
+    }
+    return sets.stream()
+        .sorted()
+        .flatMap(set -> Script.of(dialect, payload, set).stream())
+        .filter(script -> !applied.contains(script.set() + " " + script.version()))
+        .toList();
+  }
+
+  private void applyToPostgres(Script script) {
+    // The script must see what another instance committed while this one waited for the lock.
+    transaction.setIsolationLevel(TransactionDefinition.ISOLATION_READ_COMMITTED);
+    transaction.executeWithoutResult(status -> {
+      jdbc.execute("set local statement_timeout = 0");
+      jdbc.execute("select pg_advisory_xact_lock(" + POSTGRES_LOCK + ")");
+      // IF NOT EXISTS would require the CREATE privilege even if the schema exists.
+      if (!exists("pg_namespace where nspname = ?")) {
+        jdbc.execute("create schema " + dialect.quote(schema));
+      }
+      jdbc.execute("set local search_path = " + dialect.quote(schema));
+      apply(script);
+    });
+  }
+
+  private void applyToMysql(List<Script> scripts) throws SQLException {
+    String lock = "outrider " + DigestUtils.md5DigestAsHex(schema.getBytes(StandardCharsets.UTF_8));
+    Boolean locked = jdbc.queryForObject("select get_lock(?, 86400)", Boolean.class, lock);
+    if (!Boolean.TRUE.equals(locked)) {
+      throw new IllegalStateException("timed out waiting for another Outrider migration");
+    }
+    String original = connection.getCatalog();
+    try {
+      if (!exists("information_schema.schemata where schema_name = ?")) {
+        jdbc.execute("create database if not exists " + dialect.quote(schema));
+      }
+      connection.setCatalog(schema);
+      scripts.forEach(this::apply);
+    } finally {
+      if (original != null && !original.isEmpty()) {
+        connection.setCatalog(original);
+      }
+      jdbc.update("do release_lock(?)", lock);
+    }
+  }
+
+  private void apply(Script script) {
+    LOG.info("Applying version " + script.version() + " of the Outrider set " + script.set());
+    try (Statement statement = connection.createStatement()) {
+      statement.setEscapeProcessing(false);
+      for (String sql : script.statements(dialect)) {
+        statement.execute(sql);
+      }
+    } catch (SQLException e) {
+      throw new IllegalStateException(
+          "Outrider migration " + script.name() + " failed: " + e.getMessage()
+              + ". If the application has its own table of that name, set outrider.schema or"
+              + " remove " + script.set() + " from outrider.migrations.sets", e);
+    }
+  }
+
+  private boolean exists(String from) {
+    return !jdbc.queryForList("select 1 from " + from, schema).isEmpty();
+  }
+}

@@ -1,0 +1,90 @@
+package dev.outrider.test;
+
+import dev.outrider.Event;
+import dev.outrider.Limits;
+import dev.outrider.Outbox;
+import dev.outrider.PayloadCodec;
+import dev.outrider.Task;
+import dev.outrider.internal.Row;
+import dev.outrider.internal.RowEncoder;
+import dev.outrider.json.PayloadCodecs;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+
+/**
+ * An outbox for tests without a database. It applies the same checks, serialization and unique keys
+ * as the real one. It needs no transaction, and a rollback does not affect it.
+ */
+public final class InMemoryOutbox implements Outbox, RecordedMessages {
+  private final PayloadCodec codec;
+  private final RowEncoder encoder;
+  private final List<RecordedEvent> events = new ArrayList<>();
+  private final List<RecordedTask> tasks = new ArrayList<>();
+  private final Set<List<String>> uniqueKeys = new HashSet<>();
+
+  /** Uses the default limits, and the Jackson version on the class path. */
+  public InMemoryOutbox() {
+    this(PayloadCodecs.standalone(), Limits.DEFAULT);
+  }
+
+  /** Uses the given codec and limits. */
+  public InMemoryOutbox(PayloadCodec codec, Limits limits) {
+    this.codec = codec;
+    this.encoder = new RowEncoder(codec, limits, false, () -> null);
+  }
+
+  @Override
+  public synchronized List<UUID> publishAll(Collection<Event> batch) {
+    List<Row<Event>> rows = encoder.events(batch);
+    for (Row<Event> row : rows) {
+      Event event = row.message();
+      events.add(new RecordedEvent(
+          fields(row), event.getAggregateType(), event.getAggregateId(), row.key()));
+    }
+    return rows.stream().map(Row::id).toList();
+  }
+
+  @Override
+  public synchronized int enqueueAll(Collection<Task> batch) {
+    int before = tasks.size();
+    for (Row<Task> row : encoder.tasks(batch)) {
+      if (row.key() == null || uniqueKeys.add(List.of(row.message().getType(), row.key()))) {
+        tasks.add(new RecordedTask(fields(row), row.key(), row.message().isOnce()));
+      }
+    }
+    return tasks.size() - before;
+  }
+
+  @Override
+  public synchronized List<RecordedEvent> events() {
+    return List.copyOf(events);
+  }
+
+  @Override
+  public synchronized List<RecordedTask> tasks() {
+    return List.copyOf(tasks);
+  }
+
+  @Override
+  public synchronized void clear() {
+    events.clear();
+    tasks.clear();
+    uniqueKeys.clear();
+  }
+
+  private RecordedMessage.Fields fields(Row<?> row) {
+    Instant availableAt = row.delayMicros() > 0
+        ? Instant.now().plus(row.delayMicros(), ChronoUnit.MICROS)
+        : row.availableAt();
+    byte[] payload = row.payload() == null ? null : row.payload().clone();
+    return new RecordedMessage.Fields(
+        row.id(), row.message().getType(), payload, row.contentType(), row.headers(), availableAt,
+        codec);
+  }
+}
