@@ -1,0 +1,66 @@
+package dev.outrider.autoconfigure;
+
+import dev.outrider.PayloadCodec;
+import dev.outrider.task.TaskEndpoint;
+import dev.outrider.task.TaskHandlers;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
+import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.core.Ordered;
+import org.springframework.core.env.Environment;
+
+/** Finds the task handlers, and serves them in a servlet application. */
+@AutoConfiguration(after = OutriderAutoConfiguration.class)
+@EnableConfigurationProperties(OutriderTaskProperties.class)
+public class OutriderTaskAutoConfiguration {
+  @Bean
+  @ConditionalOnMissingBean
+  TaskHandlers outriderTaskHandlers(ConfigurableListableBeanFactory beans, PayloadCodec codec) {
+    return new TaskHandlers(beans, codec);
+  }
+
+  @Bean
+  @ConditionalOnMissingBean(name = "outriderTaskEndpoint")
+  SmartInitializingSingleton outriderUnservedTasksWarning(TaskHandlers handlers) {
+    return () -> {
+      if (!handlers.types().isEmpty()) {
+        LogFactory.getLog(TaskHandlers.class).warn(
+            "The task types " + handlers.types() + " have no endpoint; it requires Spring MVC");
+      }
+    };
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
+  static class Endpoint {
+    /** After the filter that continues the trace, and before form parsing and Spring Security. */
+    private static final int FILTER_ORDER = Ordered.HIGHEST_PRECEDENCE + 10;
+
+    @Bean
+    TaskEndpoint outriderTaskEndpoint(
+        TaskHandlers handlers, OutriderTaskProperties properties, Environment environment) {
+      // A container runs filters only for the paths of a servlet.
+      String servlet = environment.getProperty("spring.mvc.servlet.path", "").replaceAll("/$", "");
+      return new TaskEndpoint(
+          handlers,
+          servlet + properties.getPath(),
+          properties.getSecrets(),
+          properties.getMaxBody().toBytes());
+    }
+
+    @Bean
+    FilterRegistrationBean<TaskEndpoint> outriderTaskEndpointRegistration(TaskEndpoint endpoint) {
+      var registration = new FilterRegistrationBean<>(endpoint);
+      registration.addUrlPatterns(endpoint.path());
+      registration.setOrder(FILTER_ORDER);
+      return registration;
+    }
+  }
+}

@@ -1,0 +1,42 @@
+package dev.outrider.autoconfigure;
+
+import java.util.List;
+import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.util.unit.DataSize;
+
+/** The settings for the endpoint that serves tasks. */
+@ConfigurationProperties("outrider.tasks")
+public class OutriderTaskProperties {
+  /** Path of the endpoint. It follows the context path and spring.mvc.servlet.path. */
+  private String path = "/outrider/tasks";
+
+  /** Secrets (whsec_) or public keys (whpk_) of the worker. Required if there is a handler. */
+  private List<String> secrets = List.of();
+
+  /** Maximum size of a request body. */
+  private DataSize maxBody = DataSize.ofMegabytes(1);
+
+  public String getPath() {
+    return path;
+  }
+
+  public void setPath(String path) {
+    this.path = path;
+  }
+
+  public List<String> getSecrets() {
+    return secrets;
+  }
+
+  public void setSecrets(List<String> secrets) {
+    this.secrets = secrets;
+  }
+
+  public DataSize getMaxBody() {
+    return maxBody;
+  }
+
+  public void setMaxBody(DataSize maxBody) {
+    this.maxBody = maxBody;
+  }
+}

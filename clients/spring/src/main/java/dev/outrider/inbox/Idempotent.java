@@ -1,0 +1,26 @@
+package dev.outrider.inbox;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+
+/**
+ * Skips duplicates in a {@code @KafkaListener}, {@code @RabbitListener} or {@code @TaskHandler}
+ * method, by recording the ID of each event or task in the {@link Inbox}.
+ *
+ * <p>The method runs in a transaction, or joins that of its {@code @Transactional} annotation. Any
+ * exception rolls it back, as does a task outcome other than complete. A message without an ID
+ * causes an exception. Batch listeners and manual acknowledgment are refused at startup.
+ */
+@Documented
+@Target(ElementType.METHOD)
+@Retention(RetentionPolicy.RUNTIME)
+public @interface Idempotent {
+  /**
+   * Returns the consumer name. Methods that must each handle the same event need different names.
+   * After a change of name, redelivered events are handled again.
+   */
+  String value();
+}

@@ -1,0 +1,87 @@
+package dev.outrider.inbox;
+
+import java.lang.reflect.Method;
+import java.util.Objects;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.support.AopUtils;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.transaction.NoTransactionException;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.TransactionStatus;
+import org.springframework.transaction.interceptor.TransactionAspectSupport;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.function.SingletonSupplier;
+
+/** Runs an {@link Idempotent} method and its inbox entry in one transaction. */
+final class IdempotentInterceptor implements MethodInterceptor {
+  private final SingletonSupplier<Inbox> inbox;
+  private final SingletonSupplier<PlatformTransactionManager> transactions;
+
+  IdempotentInterceptor(BeanFactory beans) {
+    inbox = SingletonSupplier.of(() -> beans.getBean(Inbox.class));
+    // With Kafka transactions there are two managers, and the database's has the default name.
+    transactions = SingletonSupplier.of(() -> beans
+        .getBeanProvider(PlatformTransactionManager.class)
+        .getIfUnique(() -> beans.getBean("transactionManager", PlatformTransactionManager.class)));
+  }
+
+  /** Fails if a required bean is missing. */
+  void resolveBeans() {
+    inbox.obtain();
+    transactions.obtain();
+  }
+
+  @Override
+  public @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
+    Class<?> beanClass = AopUtils.getTargetClass(Objects.requireNonNull(invocation.getThis()));
+    Method method = AopUtils.getMostSpecificMethod(invocation.getMethod(), beanClass);
+    String consumer =
+        Objects.requireNonNull(AnnotationUtils.findAnnotation(method, Idempotent.class)).value();
+    CurrentMessage message = CurrentMessage.get();
+    if (message == null) {
+      throw new IllegalStateException(
+          "@Idempotent " + ClassUtils.getQualifiedMethodName(method) + " was called without a"
+              + " message. Batch listeners and containers created after startup must use"
+              + " Inbox.once; in a test, use CurrentMessage.run");
+    }
+    String id = message.id();
+
+    TransactionStatus transaction =
+        transactions.obtain().getTransaction(TransactionDefinition.withDefaults());
+    Object result;
+    try {
+      result = inbox.obtain().record(consumer, id) ? invocation.proceed() : null;
+    } catch (Throwable failure) {
+      try {
+        rollBack(transaction);
+      } catch (RuntimeException e) {
+        failure.addSuppressed(e);
+      }
+      throw failure;
+    }
+    if (message.isHandled(result)) {
+      transactions.obtain().commit(transaction);
+    } else {
+      rollBack(transaction);
+    }
+    return result;
+  }
+
+  private void rollBack(TransactionStatus transaction) {
+    transactions.obtain().rollback(transaction);
+    if (transaction.isNewTransaction()) {
+      return;
+    }
+    // Otherwise @Transactional would try to commit after a checked exception or a returned outcome,
+    // and would replace it with an UnexpectedRollbackException.
+    try {
+      TransactionAspectSupport.currentTransactionStatus().setRollbackOnly();
+    } catch (NoTransactionException expected) {
+      // The transaction has another owner, and is already marked for rollback.
+    }
+  }
+}

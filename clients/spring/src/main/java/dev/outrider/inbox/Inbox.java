@@ -1,0 +1,127 @@
+package dev.outrider.inbox;
+
+import dev.outrider.jdbc.Database;
+import dev.outrider.jdbc.Dialect;
+import dev.outrider.jdbc.Table;
+import java.nio.charset.StandardCharsets;
+import java.sql.SQLException;
+import org.springframework.dao.DataAccessException;
+import org.springframework.transaction.UnexpectedRollbackException;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/**
+ * Records handled events in the transaction that handles them. It protects only the writes of that
+ * transaction; pass the event ID to external APIs as an idempotency key.
+ */
+public final class Inbox {
+  private static final int MAX_CHARACTERS = 255;
+  private static final int MYSQL_DUPLICATE_KEY = 1062;
+
+  private final Database database;
+
+  /** Uses the table {@code inbox_events} of a database. */
+  public Inbox(Database database) {
+    this.database = database;
+  }
+
+  /**
+   * Runs the work in the current transaction, unless the consumer has already handled the event. A
+   * concurrent duplicate waits until this transaction ends. If the work throws, the event does not
+   * count as handled, even if the caller catches the exception and commits.
+   *
+   * @param consumer a stable name for what is done with the event, of at most 255 characters
+   * @param eventId a value that is the same in each delivery, of at most 255 characters
+   * @return true if the work ran, and false for a duplicate
+   * @throws org.springframework.transaction.IllegalTransactionStateException outside a transaction
+   * @throws org.springframework.dao.ConcurrencyFailureException after a deadlock or a serialization
+   *     failure; roll back, and handle the message again
+   */
+  public boolean once(String consumer, String eventId, Runnable work) {
+    if (!record(consumer, eventId)) {
+      return false;
+    }
+    try {
+      work.run();
+    } catch (Throwable failure) { // includes the checked exceptions of Kotlin code
+      undo(consumer, eventId, failure);
+      throw failure;
+    }
+    return true;
+  }
+
+  /** Lets the consumer handle an event again, once the current transaction has committed. */
+  public void forget(String consumer, String eventId) {
+    check("Inbox.forget", consumer, eventId);
+    database.update(Table.INBOX, forgetSql(), consumer, eventId);
+  }
+
+  /** Records an event, and returns false if it is a duplicate. */
+  boolean record(String consumer, String eventId) {
+    check("Inbox.once", consumer, eventId);
+    try {
+      return database.update(Table.INBOX, insertSql(), consumer, eventId) > 0;
+    } catch (DataAccessException e) {
+      if (database.dialect() == Dialect.MYSQL
+          && e.getCause() instanceof SQLException cause
+          && cause.getErrorCode() == MYSQL_DUPLICATE_KEY) {
+        return false;
+      }
+      throw e;
+    }
+  }
+
+  /** Removes the record of an event. If that fails, it prevents the commit. */
+  private void undo(String consumer, String eventId, Throwable failure) {
+    try {
+      database.update(Table.INBOX, forgetSql(), consumer, eventId);
+    } catch (RuntimeException e) {
+      failure.addSuppressed(e);
+      TransactionSynchronizationManager.registerSynchronization(
+          new TransactionSynchronization() {
+            @Override
+            public void beforeCommit(boolean readOnly) {
+              throw new UnexpectedRollbackException(
+                  "event " + eventId + " failed, and its inbox entry cannot be removed", failure);
+            }
+          });
+    }
+  }
+
+  String insertSql() {
+    return "insert into " + table() + " (consumer, event_id) values (?, ?)"
+        + (database.dialect() == Dialect.POSTGRES ? " on conflict do nothing" : "");
+  }
+
+  String forgetSql() {
+    return "delete from " + table() + " where consumer = ? and event_id = ?";
+  }
+
+  private String table() {
+    String schema = database.schema();
+    return (schema == null ? "" : database.dialect().quote(schema) + ".") + "inbox_events";
+  }
+
+  private void check(String operation, String consumer, String eventId) {
+    checkName("consumer", consumer);
+    checkName("eventId", eventId);
+    database.requireTransaction(operation);
+  }
+
+  /** Refuses a value that the database would reject, or would confuse with another. */
+  static void checkName(String field, String value) {
+    String problem;
+    if (value == null || value.isEmpty()) {
+      problem = "is empty";
+    } else if (value.codePointCount(0, value.length()) > MAX_CHARACTERS) {
+      problem = "has more than " + MAX_CHARACTERS + " characters";
+    } else if (value.indexOf(0) >= 0 || !StandardCharsets.UTF_8.newEncoder().canEncode(value)) {
+      problem = "contains a NUL character or invalid Unicode";
+    } else if (value.endsWith(" ")) {
+      problem = "ends with a space, which MySQL ignores in comparisons";
+    } else {
+      return;
+    }
+    throw new IllegalArgumentException("inbox: " + field + " " + problem);
+  }
+}

@@ -1,0 +1,140 @@
+package dev.outrider.task;
+
+import dev.outrider.PayloadCodec;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.lang.reflect.Type;
+import java.lang.reflect.UndeclaredThrowableException;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.support.AopUtils;
+import org.springframework.core.GenericTypeResolver;
+import org.springframework.core.ResolvableType;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
+
+/** A validated {@link TaskHandler} method and the bean on which it runs. */
+final class HandlerMethod {
+  private static final Set<String> RETURN_TYPES =
+      Set.of("void", "java.lang.Void", "kotlin.Unit", TaskOutcome.class.getName());
+  private static final Pattern UNSENDABLE =
+      Pattern.compile("[\\x00-\\x08\\x0a-\\x1f\\x7f]|\\A[ \\t]|[ \\t]\\z");
+  private static final int MAX_CAUSES = 20;
+
+  private final Object bean;
+  private final String name;
+  private final Method method;
+  private final @Nullable Type payloadType;
+  private final String type;
+
+  HandlerMethod(Object bean, Class<?> beanClass, Method declared, TaskHandler annotation) {
+    this.bean = bean;
+    name = ClassUtils.getQualifiedMethodName(declared, beanClass);
+    requireSynchronous(beanClass, declared);
+    require(
+        !AopUtils.isCglibProxy(bean)
+            || (declared.getModifiers() & (Modifier.FINAL | Modifier.STATIC)) == 0,
+        "would bypass the bean's proxy: it must not be final or static (in Kotlin, make it open)");
+    method = AopUtils.selectInvocableMethod(declared, bean.getClass());
+    ReflectionUtils.makeAccessible(method);
+
+    List<Type> payloads =
+        Arrays.stream(declared.getGenericParameterTypes())
+            .filter(parameter -> parameter != TaskContext.class)
+            .toList();
+    require(payloads.size() <= 1, "may take only a payload and a TaskContext");
+    payloadType =
+        payloads.isEmpty() ? null : GenericTypeResolver.resolveType(payloads.get(0), beanClass);
+    type = annotation.value().isEmpty() ? defaultType() : annotation.value();
+    require(
+        !UNSENDABLE.matcher(type).find(),
+        "has a type that an HTTP header cannot carry: remove control characters and outer spaces");
+  }
+
+  private void requireSynchronous(Class<?> beanClass, Method declared) {
+    require(
+        RETURN_TYPES.contains(declared.getReturnType().getName()),
+        "must return void, Unit or TaskOutcome, and must not be a suspending function");
+    require(
+        !AnnotatedElementUtils.hasAnnotation(declared, Async.class)
+            && !AnnotatedElementUtils.hasAnnotation(beanClass, Async.class),
+        "must not be @Async, because the task would complete before it has run");
+  }
+
+  private String defaultType() {
+    if (payloadType == null) {
+      return "";
+    }
+    Class<?> payloadClass = ResolvableType.forType(payloadType).toClass();
+    require(
+        !payloadClass.isArray() && !payloadClass.getPackageName().startsWith("java."),
+        "needs a task type, as in @TaskHandler(\"SendReceipt\")");
+    return payloadClass.getSimpleName();
+  }
+
+  private void require(boolean condition, String problem) {
+    if (!condition) {
+      throw new IllegalStateException("@TaskHandler " + name + " " + problem);
+    }
+  }
+
+  String type() {
+    return type;
+  }
+
+  /** Runs one attempt. Whatever the handler throws becomes an outcome. */
+  TaskOutcome run(TaskContext task, byte[] body, PayloadCodec codec) {
+    Object payload = null;
+    if (payloadType != null) {
+      try {
+        payload = codec.decode(body, payloadType);
+      } catch (IllegalArgumentException e) {
+        return TaskOutcome.fail("cannot decode the payload: " + e.getMessage()).causedBy(e);
+      } catch (RuntimeException e) {
+        return outcomeOf(e);
+      }
+      if (payload == null) {
+        return TaskOutcome.fail("the payload is null; expected " + payloadType.getTypeName());
+      }
+    }
+    Class<?>[] parameters = method.getParameterTypes();
+    Object[] arguments = new Object[parameters.length];
+    for (int i = 0; i < arguments.length; i++) {
+      arguments[i] = parameters[i] == TaskContext.class ? task : payload;
+    }
+    try {
+      Object result = method.invoke(bean, arguments);
+      return result instanceof TaskOutcome outcome ? outcome : TaskOutcome.complete();
+    } catch (InvocationTargetException e) {
+      return outcomeOf(e.getTargetException());
+    } catch (IllegalAccessException e) {
+      return outcomeOf(e);
+    }
+  }
+
+  private static TaskOutcome outcomeOf(Throwable thrown) {
+    Throwable cause = thrown;
+    for (int i = 0; cause != null && i < MAX_CAUSES; i++, cause = cause.getCause()) {
+      if (cause instanceof TaskException chosen) {
+        return chosen.outcome();
+      }
+    }
+    // Proxies wrap the checked exceptions that a method does not declare, as in Kotlin.
+    Throwable error =
+        thrown instanceof UndeclaredThrowableException && thrown.getCause() != null
+            ? thrown.getCause()
+            : thrown;
+    return TaskOutcome.retry(error.toString()).causedBy(error);
+  }
+
+  @Override
+  public String toString() {
+    return name;
+  }
+}

@@ -1,0 +1,42 @@
+package dev.outrider.task;
+
+import java.util.Collections;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.UUID;
+
+/**
+ * Describes one attempt to run a task. The signature covers the ID, the type and the aggregate ID.
+ *
+ * @param id the same on every attempt; use it as an idempotency key
+ * @param type the task type; empty if an adopted table has none
+ * @param aggregateId the unique key, or an adopted table's aggregate ID. It is empty if there is
+ *     none, or if it has a control character or white space at either end.
+ * @param attempt the attempt number, from 1
+ * @param headers the request headers, which include the task's own; names ignore case
+ */
+public record TaskContext(
+    String id, String type, String aggregateId, int attempt, Map<String, String> headers) {
+  /** Copies the headers. */
+  public TaskContext {
+    var copy = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
+    copy.putAll(headers);
+    headers = Collections.unmodifiableMap(copy);
+  }
+
+  /** Returns the first attempt of a new task, for {@link TaskHandlers#run}. */
+  public static TaskContext of(String type) {
+    return new TaskContext(UUID.randomUUID().toString(), type, "", 1, Map.of());
+  }
+
+  /** Returns a copy with another aggregate ID. */
+  public TaskContext withAggregateId(String aggregateId) {
+    return new TaskContext(id, type, aggregateId, attempt, headers);
+  }
+
+  /** Omits the headers, because they contain the signature and may contain credentials. */
+  @Override
+  public String toString() {
+    return "task " + id + " (type \"" + type + "\", attempt " + attempt + ")";
+  }
+}

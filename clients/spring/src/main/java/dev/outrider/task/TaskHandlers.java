@@ -1,0 +1,115 @@
+package dev.outrider.task;
+
+import dev.outrider.PayloadCodec;
+import dev.outrider.inbox.CurrentMessage;
+import java.lang.reflect.Method;
+import java.util.Collections;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
+import org.springframework.aop.scope.ScopedProxyUtils;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.core.MethodIntrospector;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.function.SingletonSupplier;
+
+/**
+ * The {@link TaskHandler} methods of an application. In a test, inject this bean and call {@code
+ * run}, which runs a handler once without HTTP or a worker.
+ */
+public final class TaskHandlers implements SmartInitializingSingleton {
+  private static final Log LOG = LogFactory.getLog(TaskHandlers.class);
+
+  private final PayloadCodec codec;
+  private final SingletonSupplier<Map<String, HandlerMethod>> byType;
+
+  /** Creates an instance that finds the handlers among the beans when they have been created. */
+  public TaskHandlers(ConfigurableListableBeanFactory beans, PayloadCodec codec) {
+    this.codec = codec;
+    this.byType = SingletonSupplier.of(() -> discover(beans));
+  }
+
+  @Override
+  public void afterSingletonsInstantiated() {
+    byType.obtain();
+  }
+
+  /** Returns the task types that have a handler. */
+  public Set<String> types() {
+    return byType.obtain().keySet();
+  }
+
+  /** Runs a new task whose type is the simple name of the payload's class. */
+  public TaskOutcome run(Object payload) {
+    return run(TaskContext.of(payload.getClass().getSimpleName()), payload);
+  }
+
+  /** Runs a task that has no payload. */
+  public TaskOutcome run(TaskContext task) {
+    return run(task, "{}");
+  }
+
+  /**
+   * Runs a task. The payload is encoded and decoded, as it is between the outbox and the handler.
+   *
+   * @throws IllegalArgumentException if the type has no handler
+   */
+  public TaskOutcome run(TaskContext task, Object payload) {
+    HandlerMethod handler = byType.obtain().get(task.type());
+    if (handler == null) {
+      throw new IllegalArgumentException(describeMissing(task.type()));
+    }
+    byte[] body = codec.encode(payload);
+    return CurrentMessage.call(
+        task.id(),
+        result -> !(result instanceof TaskOutcome outcome) || outcome.isComplete(),
+        () -> handler.run(task, body, codec));
+  }
+
+  static String describeMissing(String type) {
+    return type.isEmpty()
+        ? "no handler for tasks without a type; use @TaskHandler without a type or a payload"
+        : "no handler for the task type " + type;
+  }
+
+  private static Map<String, HandlerMethod> discover(ConfigurableListableBeanFactory beans) {
+    var handlers = new TreeMap<String, HandlerMethod>();
+    for (String name : beans.getBeanNamesForType(Object.class)) {
+      Class<?> target = AutoProxyUtils.determineTargetClass(beans, name);
+      if (target == null || ScopedProxyUtils.isScopedTarget(name)) {
+        continue;
+      }
+      Class<?> beanClass = ClassUtils.getUserClass(target);
+      annotatedMethods(beanClass).forEach((method, annotation) -> {
+        var handler = new HandlerMethod(beans.getBean(name), beanClass, method, annotation);
+        HandlerMethod other = handlers.put(handler.type(), handler);
+        if (other != null) {
+          throw new IllegalStateException(
+              "the task type \"%s\" has two handlers: %s and %s"
+                  .formatted(handler.type(), other, handler));
+        }
+      });
+    }
+    return Collections.unmodifiableMap(handlers);
+  }
+
+  private static Map<Method, TaskHandler> annotatedMethods(Class<?> beanClass) {
+    if (beanClass.getName().startsWith("org.springframework.")) {
+      return Map.of();
+    }
+    MethodIntrospector.MetadataLookup<TaskHandler> lookup =
+        method -> AnnotatedElementUtils.findMergedAnnotation(method, TaskHandler.class);
+    try {
+      return MethodIntrospector.selectMethods(beanClass, lookup);
+    } catch (IllegalStateException | LinkageError e) {
+      // A library's bean may have methods that refer to an absent optional dependency.
+      LOG.debug("cannot search " + beanClass.getName() + " for task handlers", e);
+      return Map.of();
+    }
+  }
+}
