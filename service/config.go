@@ -102,6 +102,10 @@ type Worker struct {
 	// RetryDelay is the delay after a failed attempt. Default: 30 s.
 	RetryDelay time.Duration
 
+	// Backoff increases the delay after each failed attempt. If one of its fields is set, Base
+	// defaults to RetryDelay, and Cap to one hour.
+	Backoff task.Backoff
+
 	// MaxAttempts is the number of attempts after which a task is marked FAILED. Default: 5.
 	MaxAttempts int
 
@@ -190,6 +194,9 @@ func (c Config) worker() (*config.Worker, error) {
 		Name: cmp.Or(limits.Name, "tasks"), Handlers: config.TaskHandlers{}, Concurrency: limits.Concurrency, Every: limits.Every,
 		InstanceRate: config.Rate(limits.Rate), Rate: config.Rate(limits.SharedRate), Timeout: limits.Timeout,
 		RetryDelay: limits.RetryDelay, MaxAttempts: limits.MaxAttempts, Poll: limits.Poll,
+	}
+	if b := limits.Backoff; b != (task.Backoff{}) {
+		w.Backoff = &config.TaskBackoff{Base: b.Base, Cap: b.Cap}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Tasks)) {
 		t := c.Tasks[name]

@@ -199,7 +199,11 @@ func (m merger) worker(p Worker) {
 		}
 		m.overlay(&w.Types[j], t, fmt.Sprintf("%s.types[%d]", path, j))
 	}
-	p.Types = nil
+	if p.Backoff != nil {
+		w.Backoff = cmp.Or(w.Backoff, new(defaults[TaskBackoff]()))
+		m.overlay(w.Backoff, *p.Backoff, path+".backoff")
+	}
+	p.Types, p.Backoff = nil, nil
 	m.overlay(w, p, path)
 }
 

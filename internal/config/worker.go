@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -48,8 +49,12 @@ type Worker struct {
 	// Timeout for one attempt, from connecting to the end of the response.
 	Timeout time.Duration `yaml:"timeout" default:"30s" min:"10ms" max:"24h"`
 
-	// Delay after a failed attempt.
+	// Delay after a failed attempt, unless `backoff` is set, and after a deferral without
+	// `Retry-After`.
 	RetryDelay time.Duration `yaml:"retry_delay" default:"30s" min:"10ms" max:"7d"`
+
+	// Exponential backoff after failed attempts, as in `{base: 10s, cap: 1h}`.
+	Backoff *TaskBackoff `yaml:"backoff" means:"a constant retry_delay"`
 
 	// Number of attempts after which a task is marked FAILED.
 	MaxAttempts int `yaml:"max_attempts" default:"5" min:"1" max:"1000000"`
@@ -62,6 +67,37 @@ type Worker struct {
 
 	// Handlers replace URL and HTTP in a Go program.
 	Handlers TaskHandlers
+}
+
+// TaskBackoff configures exponential backoff for tasks. Random jitter adds 10% to 50% to each delay.
+type TaskBackoff struct {
+	// Delay after the first failed attempt. It doubles after each further one.
+	Base time.Duration `yaml:"base" means:"the worker's retry_delay" min:"10ms" max:"7d"`
+
+	// Maximum delay before jitter. Must be at least `base`.
+	Cap time.Duration `yaml:"cap" default:"1h" min:"10ms" max:"7d"`
+}
+
+// FirstRetryDelay returns the minimum delay after a failed attempt.
+func (w Worker) FirstRetryDelay() time.Duration {
+	if w.Backoff == nil {
+		return w.RetryDelay
+	}
+	return cmp.Or(w.Backoff.Base, w.RetryDelay)
+}
+
+// retryDelays returns the value of rowstore.Table.RetryDelays for the workers of a source.
+func retryDelays(workers []Worker) map[string]time.Duration {
+	delays := map[string]time.Duration{}
+	for _, w := range workers {
+		if len(w.Types) == 0 {
+			delays[""] = w.FirstRetryDelay()
+		}
+		for _, t := range w.Types {
+			delays[t.Name] = w.FirstRetryDelay()
+		}
+	}
+	return delays
 }
 
 // TaskType selects a type of task and overrides the worker's limits for it.

@@ -36,6 +36,9 @@ func (k *checker) workers(names map[string]bool) {
 		target.HTTP.check(k, path+".http", &target)
 		k.statusCodes(path+".http.success", w.HTTP.Success, 200, 299)
 		k.statusCodes(path+".http.unavailable", w.HTTP.Unavailable, 300, 599)
+		if w.Backoff != nil && k.sound(path+".retry_delay") {
+			k.delays(path+".backoff", w.FirstRetryDelay(), w.Backoff.Cap)
+		}
 		if w.SLA != nil && k.sound(path+".sla") {
 			k.sla(path+".sla", w.SLA)
 		}
@@ -164,7 +167,7 @@ func (k *checker) selectTaskTable(path string, s *Source) {
 	if s.Table == nil {
 		s.OfTasks()
 	} else {
-		s.Table.Workers = true
+		s.Table.Workers, s.Table.RetryDelays = true, retryDelays(k.WorkersOf(s.Name))
 	}
 	s.tasksOnly = true
 	if t := s.Table; t.Status == nil || slices.Contains([]string{t.Status.Publishing, t.Status.Failed, t.ClaimedAt, t.Attempts}, "") {

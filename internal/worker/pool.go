@@ -77,7 +77,7 @@ func New(ctx context.Context, table Table, c Config) (*Pool, error) {
 	}
 	p := &Pool{cfg: c, queue: cmp.Or(queue, SharedQueue), started: time.Now()}
 	for _, e := range c.Endpoints {
-		tasks, err := table.Tasks(ctx, p.queue, e.RetryDelay)
+		tasks, err := table.Tasks(ctx, p.queue, e.FirstRetryDelay())
 		if err != nil {
 			return nil, err
 		}

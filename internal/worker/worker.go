@@ -42,6 +42,9 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts,
 		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + timeoutMargin, Ended: p.ended, Logger: w.log,
 	}
+	if e.Backoff != nil {
+		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
+	}
 	for _, t := range e.Types {
 		c.Types[t.Name] = task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: float64(t.Rate),
 			Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}

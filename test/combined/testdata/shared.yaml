@@ -87,6 +87,7 @@ admin:
     rate: 1000/s
     poll: 50ms
     retry_delay: 10ms
+    backoff: {cap: 20ms}
     max_attempts: 2
     sla: {max_age: 1h}
 {{end}}
