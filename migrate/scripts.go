@@ -10,6 +10,9 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
+// ErrScriptSchema reports a name in Options.Schema that generated SQL cannot contain.
+var ErrScriptSchema = errors.New("the schema name must have 1 to 63 letters, digits, underscores or hyphens")
+
 // Script is one migration in a form that another migration tool can run.
 type Script struct {
 	Set     Set
@@ -33,7 +36,7 @@ func Scripts(o Options, from int) ([]Script, error) {
 	case m.Dialect == outrider.SQLite:
 		return nil, errors.New("migrate: scripts require PostgreSQL or MySQL")
 	case m.Schema != "" && !scriptSchema.MatchString(m.Schema):
-		return nil, fmt.Errorf("migrate: the schema name %q must have 1 to 63 letters, digits, underscores or hyphens", m.Schema)
+		return nil, fmt.Errorf("%w, got %q", ErrScriptSchema, m.Schema)
 	case from < 0:
 		return nil, fmt.Errorf("%w: %d", ErrNoVersion, from)
 	}

@@ -156,7 +156,7 @@ func (c *migrateSQLCmd) printSQL(a *app, upgrades []setUpgrade) error {
 	var parts []string
 	for _, u := range upgrades {
 		var err error
-		if view, err = u.view(); errors.Is(err, migrate.ErrNoVersion) {
+		if view, err = u.view(); errors.Is(err, migrate.ErrNoVersion) || errors.Is(err, migrate.ErrScriptSchema) {
 			return usageOf(err)
 		} else if err != nil {
 			return err
