@@ -15,7 +15,7 @@ GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(GO) run github.com/golangci/
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
 CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-plain-sql test-clients test-clients-matrix test-spring test-examples test-publishers lint compile drills crash model bite race
+CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-plain-sql test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle lint compile drills crash model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 drills crash model bite: export CGO_ENABLED := 0
@@ -46,7 +46,7 @@ install-all:
 
 .PHONY: test-external
 test-external:
-	@$(IN_TURN) -k test-browser test-oidc test-plain-sql test-clients test-spring
+	@$(IN_TURN) -k test-browser test-oidc test-plain-sql test-clients test-spring test-alembic-drizzle
 
 .PHONY: compile
 compile:
@@ -122,6 +122,14 @@ client-tools: jdk-and-python
 .PHONY: test-plain-sql
 test-plain-sql: servers client-tools ## run the documented INSERT from JDBC, psycopg and node-postgres
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/clients/run -vet=off
+
+.PHONY: test-migration-tools
+test-migration-tools: servers client-tools ## apply the output of migrate sql with Flyway, Liquibase, Alembic, Django and Drizzle
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/migrationtools/run all -v $(ARGS)
+
+.PHONY: test-alembic-drizzle
+test-alembic-drizzle: servers client-tools
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/migrationtools/run quick
 
 .PHONY: test-examples
 test-examples: example-tools ## lint the Spring, Node.js and Python examples, test them with crashes, and test GORM and sqlc
@@ -248,7 +256,7 @@ lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, 
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
 	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
-	shellcheck -x scripts/clients clients/*/run
+	shellcheck -x test/migrationtools/run scripts/clients clients/*/run
 	shellcheck scripts/test scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run test/publishers/run
 
 .PHONY: lint-js
