@@ -19,6 +19,11 @@
 
   <dependencies>
     <dependency>
+      <groupId>io.github.outrider-dev</groupId>
+      <artifactId>outrider-spring-boot-starter</artifactId>
+      <version>0.1.0</version>
+    </dependency>
+    <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-web</artifactId>
     </dependency>

@@ -76,39 +76,40 @@ func (c *classifier) totals() (calls, charges int) {
 
 func TestSpringWebsites(t *testing.T) {
 	t.Parallel()
-	const sites, tasks = 30, "website_category_classification_outbox"
+	const sites, tasks = 30, "outbox_tasks"
 	d := deploy(t, filepath.Join(installSpring(t), "websites"), testdb.MySQL)
 	api := &classifier{charges: map[string]bool{}, during: map[int]func(){}}
 	server := httptest.NewServer(api)
 	t.Cleanup(server.Close)
-	d.env = append(d.env, "CLASSIFIER_URL="+server.URL, "EVERY=10ms", "RETRY_DELAY=100ms", "STUCK_AFTER=15s")
+	d.env = append(d.env, "CLASSIFIER_URL="+server.URL, "EVERY=10ms", "RETRY_DELAY=100ms")
 	app := d.startSpring()
 	d.migrate()
-	d.requiresSignature("/tasks/classify")
+	d.requiresSignature("/outrider/tasks")
 	for i := range sites {
 		d.post(http.StatusOK, fmt.Sprintf("/websites?url=site-%d.example", i), "")
 	}
 	d.post(http.StatusConflict, "/websites?url=site-0.example", "")
-	d.expect(sites, tasks+" where abs(timestampdiff(minute, created_at, now())) < 60")
+	d.expect(sites, tasks)
 
 	api.killDuringCall(d, func() process { return d.outrider("run") })
-	d.expect(1, tasks+" where status = 'PROCESSING'")
+	d.expect(1, tasks+" where status = 'RUNNING'")
+	d.exec("update " + tasks + " set claimed_at = claimed_at - 60000000 where status = 'RUNNING'") // expires the claim
 	api.killDuringCall(d, func() process {
 		d.outrider("run")
 		return app
 	})
 	d.startSpring()
 
-	d.await(sites, tasks+" where status in ('COMPLETED', 'FAILED')")
-	d.expect(sites, tasks+" where status = 'COMPLETED'")
+	d.await(sites, tasks+" where status in ('DONE', 'FAILED')")
+	d.expect(sites, tasks+" where status = 'DONE'")
 	d.expect(sites, "websites where category = concat('about ', url)")
 	calls, charges := api.totals()
 	if charges != sites || calls < sites+2 {
 		t.Errorf("%d charges in %d calls; want %d, with a throttled call and a repeated one", charges, calls, sites)
 	}
 
-	d.exec("update " + tasks + " set status = 'PENDING', attempt_count = 0")
-	d.await(sites, tasks+" where status = 'COMPLETED'")
+	d.exec("update " + tasks + " set status = 'PENDING', attempts = 0")
+	d.await(sites, tasks+" where status = 'DONE'")
 	if after, _ := api.totals(); after != calls {
 		t.Errorf("tasks that already had a result made %d calls", after-calls)
 	}
@@ -145,21 +146,24 @@ func TestSpringOrders(t *testing.T) {
 		d.post(http.StatusBadRequest, "/orders?customer=rolled-back&total=0", "")
 	}
 
-	// The relay dies after it has sent events, and before it has marked them.
+	// The relay dies after it has sent events, and before it has recorded its position.
 	placeOrders()
-	killWriter, relay := d.blockWrites("update", "order_outbox"), d.outrider("run")
+	d.exec(`create function keep_position() returns trigger language plpgsql as 'begin raise ''injected failure''; end';
+		create trigger keep_position before update on outbox_leases for each row when (new.hi > old.hi) execute function keep_position()`)
+	relay := d.outrider("run")
 	d.await(1, "invoices")
-	killWriter(relay)
+	relay.kill()
+	d.exec("drop trigger keep_position on outbox_leases")
 	d.outrider("run")
 
 	// The consumer dies between the inbox entry and the invoice.
-	killWriter = d.blockWrites("insert", "invoices")
+	killWriter := d.blockWrites("insert", "invoices")
 	placeOrders()
 	killWriter(app)
 	d.startSpring(consumer...)
 	placeOrders()
 
-	d.await(3*batch, "order_outbox where status = 'PUBLISHED'")
+	d.await(3*batch, "invoices")
 	ends, err := kafka.ListEndOffsets(t.Context(), topic)
 	d.must(err)
 	messages := ends[topic][0].Offset
@@ -170,7 +174,7 @@ func TestSpringOrders(t *testing.T) {
 	if messages <= 3*batch {
 		t.Errorf("%d messages: the crash caused no duplicate", messages)
 	}
-	d.expect(3*batch, "order_outbox")
+	d.expect(3*batch, "outbox_events")
 	d.expect(3*batch, "invoices")
 	d.expect(3*batch, "orders where (id, total) in (select order_id, total from invoices)")
 }

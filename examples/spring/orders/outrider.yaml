@@ -2,18 +2,7 @@ sources:
   - name: shop
     postgres:
       dsn: {env: OUTRIDER_DB}
-    table:
-      name: order_outbox
-      event_id: event_id
-      aggregate_type: aggregate_type
-      aggregate_id: aggregate_id # also the key: an order's events stay in order
-      type: event_type
-      payload: payload
-      created_at: created_at
-      published_at: published_at
-      status: {failed: FAILED} # and PENDING, PUBLISHED
-      attempts: retry_count
-      next_attempt: next_retry_at
+    retention: {published: 7d, inbox: 30d}
 
 destinations:
   - name: orders

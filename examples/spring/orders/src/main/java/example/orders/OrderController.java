@@ -1,7 +1,6 @@
 package example.orders;
 
-import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.databind.ObjectMapper;
+import dev.outrider.Outbox;
 import jakarta.persistence.EntityManager;
 import java.math.BigDecimal;
 import org.springframework.http.HttpStatus;
@@ -14,23 +13,21 @@ import org.springframework.web.server.ResponseStatusException;
 @RestController
 class OrderController {
   private final EntityManager entities;
-  private final ObjectMapper json;
+  private final Outbox outbox;
 
-  OrderController(EntityManager entities, ObjectMapper json) {
+  OrderController(EntityManager entities, Outbox outbox) {
     this.entities = entities;
-    this.json = json;
+    this.outbox = outbox;
   }
 
-  /** Commits the order and its event together. By default, a checked exception would commit. */
+  /** Commits the order and its event together. */
   @PostMapping("/orders")
-  @Transactional(rollbackFor = Exception.class)
-  OrderPlaced place(@RequestParam String customer, @RequestParam BigDecimal total)
-      throws JsonProcessingException {
+  @Transactional
+  OrderPlaced place(@RequestParam String customer, @RequestParam BigDecimal total) {
     var order = new PurchaseOrder(customer, total);
     entities.persist(order);
     var event = order.placed();
-    entities.persist(
-        new OutboxEvent(event.orderId(), "OrderPlaced", json.writeValueAsString(event)));
+    outbox.publish("order", event.orderId(), event);
     if (total.signum() <= 0) { // checked last to show that a rollback also removes the event
       throw new ResponseStatusException(HttpStatus.BAD_REQUEST, "the total must be positive");
     }
