@@ -1,0 +1,64 @@
+import type { Dialect } from "../config.js";
+import { OutriderError } from "../errors.js";
+import { MAX_PARAMETERS, notATransaction, type Parameter, portable, type Session } from "../session.js";
+import { affectedRows } from "./mysql2.js";
+
+export interface DrizzleDatabase {
+  execute(query: { getSQL(): { toQuery(): { sql: string; params: Parameter[] } } }): Promise<unknown>;
+  /** Only a transaction has this method. */
+  rollback?: unknown;
+  session?: { client?: object };
+}
+
+const ENTITY_KIND = Symbol.for("drizzle:entityKind");
+
+interface DrizzleClass {
+  [ENTITY_KIND]?: string;
+}
+
+/** Returns the dialect of a Drizzle database or transaction, or undefined for any other object. */
+export function drizzleDialect(db: object): Dialect | undefined {
+  for (let type = db.constructor as DrizzleClass | undefined; type?.[ENTITY_KIND]; type = Object.getPrototypeOf(type) as DrizzleClass) {
+    if (type[ENTITY_KIND] === "PgDatabase") return "postgres";
+    if (type[ENTITY_KIND] === "MySqlDatabase") return "mysql";
+  }
+  return undefined;
+}
+
+export class DrizzleSession implements Session {
+  readonly maxParameters = MAX_PARAMETERS;
+
+  /** @param driver the session of the underlying connection, if its driver is supported */
+  constructor(
+    private readonly db: DrizzleDatabase,
+    readonly dialect: Dialect,
+    private readonly driver: Session | undefined,
+  ) {}
+
+  async requireTransaction(): Promise<void> {
+    if (!this.db.rollback) throw notATransaction("a Drizzle database", "pass the tx of db.transaction(async (tx) => ...)");
+    // Drizzle itself accepts statements on a transaction that has ended.
+    await this.driver?.requireTransaction();
+  }
+
+  async execute(sql: string, parameters: Parameter[]): Promise<number> {
+    const result = await this.run(sql, parameters);
+    if (this.dialect === "mysql" && Array.isArray(result)) return affectedRows(result[0]);
+    const counts = result as { rowCount?: number; affectedRows?: number; count?: number };
+    const count = counts.rowCount ?? counts.affectedRows ?? counts.count;
+    if (count === undefined) throw new OutriderError("outrider: this Drizzle driver reports no row count; roll back, and use pg or mysql2");
+    return count;
+  }
+
+  async select(sql: string, parameters: Parameter[]): Promise<unknown[]> {
+    const result = await this.run(sql, parameters);
+    if (!Array.isArray(result)) return (result as { rows: unknown[] }).rows;
+    return (this.dialect === "mysql" ? result[0] : result) as unknown[];
+  }
+
+  /** Passes a compiled query, so that this package need not import drizzle-orm. */
+  private run(sql: string, parameters: Parameter[]): Promise<unknown> {
+    const query = { sql, params: portable(this.dialect, parameters) };
+    return this.db.execute({ getSQL: () => ({ toQuery: () => query }) });
+  }
+}

@@ -1,0 +1,140 @@
+import { invalidOption } from "./config.js";
+import { messageOf, SignatureError } from "./errors.js";
+import type { AnyTasks } from "./message.js";
+import { completion, Fail, failure, isOutcome, textResponse } from "./outcome.js";
+import { decodePayload, JSON_TYPE } from "./payload.js";
+import { type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
+
+/** A handler of the Fetch API, as used by Next.js and Hono. `toExpress` adapts it to Express and node:http. */
+export type FetchHandler = (request: Request) => Promise<Response>;
+
+/** A verified request. The signature covers `id` and the body. */
+export interface Delivery<Payload = unknown> {
+  /** The same on every attempt. Use it for the inbox, and as the idempotency key of external APIs. */
+  id: string;
+  /** Parsed JSON, a string for `text/*`, or else a Buffer. */
+  payload: Payload;
+  body: Buffer;
+  /** Includes custom headers, `schema_version` and `traceparent`. The signature does not cover them. */
+  headers: Headers;
+  /** Aborted if Outrider stops waiting for the response. */
+  signal: AbortSignal;
+}
+
+/** A task to run. The signature also covers `type`. */
+export interface Task<Payload = unknown> extends Delivery<Payload> {
+  type: string;
+  /** The task's unique key, or the `aggregate_id` of an adopted table. It is signed. Undefined if a header cannot carry it. */
+  uniqueKey: string | undefined;
+  /** Starts at 1. */
+  attempt: number;
+}
+
+/**
+ * Does the work. Returning completes it, and a returned string is stored as the task's result.
+ * Throw or return `Retry`, `Defer` or `Fail` for another outcome.
+ * In the object form, `parse` validates the payload first; if it throws, the outcome is `Fail`.
+ */
+export type Handler<Message extends Delivery> =
+  | ((message: Message) => unknown)
+  | { parse(payload: unknown): Message["payload"] | Promise<Message["payload"]>; run(message: Message): unknown };
+
+/** One handler for each task type. */
+export type TaskHandlers<Tasks = AnyTasks> = { [Type in keyof Tasks]: Handler<Task<Tasks[Type]>> };
+
+export interface EndpointOptions {
+  /** The secrets that Outrider signs with. List several during a rotation. */
+  secrets: Secrets;
+  /** A larger body is refused with status 413. Default: 1 MiB. */
+  maxBodyBytes?: number | undefined;
+  /** Receives exceptions other than `Retry`, `Defer` and `Fail`. Default: `console.error`. */
+  onError?: ((error: unknown) => void) | undefined;
+}
+
+/**
+ * Returns the endpoint of an Outrider worker. It verifies each request and calls the handler of its type.
+ * A task without a handler gets status 503, and waits. Throws if a secret is missing or invalid.
+ */
+export function taskEndpoint<Tasks = AnyTasks>(options: EndpointOptions & { handlers: TaskHandlers<Tasks> }): FetchHandler {
+  const handlers = new Map(Object.entries(options.handlers as TaskHandlers));
+  for (const [type, handler] of handlers) {
+    if (/^$|^[ \t]|[ \t]$|[^\t -~\x80-\u{10ffff}]/u.test(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
+    checkHandler(`handlers.${type}`, handler);
+  }
+  return endpoint(TASK, options, async (request, body) => {
+    const { headers } = request;
+    const type = textHeader(headers, "outrider-type");
+    const handler = handlers.get(type);
+    if (!handler) return textResponse(503, `this endpoint has no handler for the task type ${type}`);
+    const uniqueKey = textHeader(headers, "outrider-aggregate-id") || undefined;
+    return run(handler, request, body, { type, uniqueKey, attempt: Number(headers.get("outrider-attempt")) || 1 });
+  });
+}
+
+/** Returns the endpoint of an HTTP destination. It verifies each event webhook and calls the handler. */
+export function webhookEndpoint<Payload = unknown>(options: EndpointOptions & { handler: Handler<Delivery<Payload>> }): FetchHandler {
+  checkHandler("handler", options.handler);
+  return endpoint(WEBHOOK, options, (request, body) => run(options.handler, request, body, {}));
+}
+
+function checkHandler(name: string, handler: unknown): void {
+  const { parse, run } = Object(handler) as { parse?: unknown; run?: unknown };
+  if (typeof handler !== "function" && (typeof parse !== "function" || typeof run !== "function")) {
+    throw invalidOption(name, "must be a function, or an object with the functions parse and run");
+  }
+}
+
+function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (request: Request, body: Buffer) => Promise<Response>): FetchHandler {
+  const { maxBodyBytes = 1 << 20, onError = console.error } = options;
+  if (!(maxBodyBytes > 0)) throw invalidOption("maxBodyBytes", "must be positive");
+  const verifier = new Verifier(scheme, options.secrets);
+  return async (request) => {
+    if (request.method !== "POST") return textResponse(405, "use POST", { allow: "POST" });
+    if (request.bodyUsed) return textResponse(503, "the application has already read the request body; pass the request to this endpoint first");
+    let body: Buffer | undefined;
+    try {
+      verifier.checkHeaders(request.headers);
+      body = await readBody(request, maxBodyBytes);
+      if (!body) return textResponse(413, `the body exceeds this endpoint's maxBodyBytes of ${maxBodyBytes}`);
+      verifier.checkSignature(request.headers, body);
+    } catch (error) {
+      return error instanceof SignatureError ? textResponse(401, error.message) : failure(error);
+    }
+    try {
+      return await dispatch(request, body);
+    } catch (error) {
+      if (!isOutcome(error)) onError(error);
+      return failure(error);
+    }
+  };
+}
+
+/** Returns undefined, and stops reading, as soon as the body is known to exceed the limit. */
+async function readBody(request: Request, limit: number): Promise<Buffer | undefined> {
+  if (Number(request.headers.get("content-length")) > limit) return undefined;
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of (request.body ?? []) as AsyncIterable<Uint8Array>) {
+    size += chunk.length;
+    if (size > limit) return undefined;
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+async function run<Message extends Delivery>(handler: Handler<Message>, request: Request, body: Buffer, details: Omit<Message, keyof Delivery>): Promise<Response> {
+  const { headers, signal } = request;
+  let payload: unknown;
+  try {
+    payload = decodePayload(body, headers.get("content-type") ?? JSON_TYPE);
+    if (typeof handler !== "function") payload = await handler.parse(payload);
+  } catch (error) {
+    throw new Fail(`the payload cannot be decoded: ${messageOf(error)}`);
+  }
+  const message = { id: textHeader(headers, "webhook-id"), payload, body, headers, signal, ...details } as Message;
+  const result = await (typeof handler === "function" ? handler(message) : handler.run(message));
+  if (result instanceof Error) throw result;
+  // Treating it as success would complete a task whose handler meant to report an error status.
+  if (result instanceof Response && !result.ok) throw new Error(`the handler returned a Response with status ${result.status}; throw Retry, Defer or Fail instead`);
+  return completion(result);
+}

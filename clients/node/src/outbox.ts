@@ -1,0 +1,87 @@
+import { channel } from "node:diagnostics_channel";
+import { checkDialect, type Config, configure, type OutboxOptions } from "./config.js";
+import { sessionOf, type Transaction } from "./drivers/index.js";
+import { OutriderError } from "./errors.js";
+import { explain } from "./explain.js";
+import type { AnyTasks, NewEvent, NewTask } from "./message.js";
+import { type Row, RowBuilder } from "./row.js";
+import { Insert, TABLES } from "./statement.js";
+
+/** Announces the rows of each successful call to the recorders of tests. */
+export const enqueued = channel("outrider:enqueued");
+
+export interface Enqueued {
+  outbox: object;
+  schema: string | undefined;
+  rows: readonly Row[];
+}
+
+/**
+ * Writes events and tasks in the caller's transaction. It holds no connection, so one instance can serve an application.
+ *
+ * @typeParam Tasks maps task types to payload types
+ */
+export class Outbox<Tasks = AnyTasks> {
+  private readonly config: Config;
+
+  constructor(options: OutboxOptions = {}) {
+    this.config = configure(options);
+  }
+
+  /**
+   * Enqueues an event, and returns its ID.
+   *
+   * @throws ValidationError before any SQL runs
+   * @throws TransactionRequiredError if `tx` is not an open transaction
+   * @throws DatabaseError if the statement fails
+   */
+  enqueue(tx: Transaction, event: NewEvent): Promise<string>;
+  /** Enqueues events in order, and returns their IDs. One statement holds up to 65,535 parameters and 8 MiB (MySQL: 4 MiB). */
+  enqueue(tx: Transaction, events: readonly NewEvent[]): Promise<string[]>;
+  async enqueue(tx: Transaction, input: NewEvent | readonly NewEvent[]): Promise<string | string[]> {
+    if (!isBatch(input)) {
+      const row = new RowBuilder(this.config, "event", 0).event(input);
+      await this.write(tx, "event", [row]);
+      return row.content.id;
+    }
+    const rows = Array.from(input, (event, i) => new RowBuilder(this.config, "event", i).event(event));
+    await this.write(tx, "event", rows);
+    return rows.map((row) => row.content.id);
+  }
+
+  /**
+   * Enqueues a task, and returns false if its `uniqueKey` is taken. If an open transaction has
+   * taken the key, the call waits for that transaction. It throws the same errors as `enqueue`.
+   */
+  enqueueTask(tx: Transaction, task: NewTask<Tasks>): Promise<boolean>;
+  /** Enqueues tasks, and returns how many were added. */
+  enqueueTask(tx: Transaction, tasks: readonly NewTask<Tasks>[]): Promise<number>;
+  async enqueueTask(tx: Transaction, input: NewTask<Tasks> | readonly NewTask<Tasks>[]): Promise<boolean | number> {
+    const rows = Array.from(isBatch(input) ? input : [input], (task, i) => new RowBuilder(this.config, "task", i).task(task));
+    const added = await this.write(tx, "task", rows);
+    return isBatch(input) ? added : added === 1;
+  }
+
+  /** Inserts checked rows, and returns how many were new. */
+  protected async write(tx: Transaction, kind: Row["kind"], rows: readonly Row[]): Promise<number> {
+    const { config } = this;
+    const session = sessionOf(tx);
+    checkDialect(config, session.dialect);
+    let added = 0;
+    try {
+      await session.requireTransaction();
+      for (const insert of Insert.split(config, session, kind, rows)) {
+        added += insert.added(await session.execute(insert.sql, insert.parameters));
+      }
+    } catch (error) {
+      if (error instanceof OutriderError) throw error;
+      throw explain("insert into", { set: kind === "event" ? "stream" : "tasks", name: TABLES[kind], schema: config.schema }, error);
+    }
+    if (enqueued.hasSubscribers) enqueued.publish({ outbox: this, schema: config.schema, rows } satisfies Enqueued);
+    return added;
+  }
+}
+
+function isBatch<T>(input: T | readonly T[]): input is readonly T[] {
+  return Array.isArray(input);
+}

@@ -1,0 +1,216 @@
+import { isDate } from "node:util/types";
+import type { Config, Limits } from "./config.js";
+import { messageOf, ValidationError } from "./errors.js";
+import { isId, newId } from "./id.js";
+import type { MessageOptions, NewEvent, NewTask } from "./message.js";
+import { asBuffer, JSON_TYPE, parseJson } from "./payload.js";
+import { currentTraceparent, isTraceparent } from "./trace.js";
+
+/** The checked values that events and tasks share. */
+export interface Content {
+  id: string;
+  type: string;
+  payload: Buffer | null;
+  contentType: string;
+  /** A JSON object. */
+  headers: string | null;
+  /** Zero means no delay. */
+  delayMicros: number;
+  availableAt: Date | null;
+}
+
+export interface EventRow {
+  kind: "event";
+  content: Content;
+  aggregateType: string;
+  aggregateId: string;
+  /** Null means the aggregate ID, and an empty string means unordered. */
+  key: string | null;
+}
+
+export interface TaskRow {
+  kind: "task";
+  content: Content;
+  uniqueKey: string | null;
+  once: boolean;
+}
+
+export type Row = EventRow | TaskRow;
+
+const SHARED = ["type", "payload", "id", "contentType", "headers", "schemaVersion", "traceparent", "delayMs", "availableAt"];
+const PROPERTIES = {
+  event: new Set(["aggregateType", "aggregateId", ...SHARED, "key", "unordered"]),
+  task: new Set([...SHARED, "uniqueKey", "once"]),
+};
+const RESERVED_HEADERS = ["id", "type", "aggregate_type", "aggregate_id", "content_type", "created_at", "traceparent", "sequence"];
+const MAX_TASK_CHARACTERS = 255;
+
+/** Returns why a value cannot be stored in a text column, if it cannot. */
+export function textProblem(value: unknown): string | undefined {
+  if (typeof value !== "string") return "is not a string";
+  if (!value.isWellFormed()) return "has a lone surrogate, which UTF-8 cannot represent";
+  return value.includes("\0") ? "has a NUL character" : undefined;
+}
+
+/** Counts code points, as the databases do. */
+export function characters(value: string): number {
+  return Array.from(value).length;
+}
+
+/** Checks one event or task, and converts it to a row. Every method throws ValidationError. */
+export class RowBuilder {
+  constructor(
+    private readonly config: Config,
+    private readonly kind: Row["kind"],
+    private readonly index: number,
+  ) {}
+
+  event(event: NewEvent): EventRow {
+    this.checkProperties(event);
+    const aggregateType = this.required("aggregateType", event.aggregateType, "maxType");
+    const aggregateId = this.required("aggregateId", this.aggregateId(event.aggregateId), "maxKey");
+    const key = this.text("key", event.key ?? "", "maxKey");
+    if (event.unordered && key) this.refuse("key", "cannot be combined with unordered");
+    return { kind: "event", content: this.content(event), aggregateType, aggregateId, key: event.unordered ? "" : key || null };
+  }
+
+  task(task: NewTask): TaskRow {
+    this.checkProperties(task);
+    const content = this.content(task);
+    const uniqueKey = this.text("uniqueKey", task.uniqueKey ?? "");
+    this.checkCharacters("type", content.type);
+    this.checkCharacters("contentType", content.contentType);
+    this.checkCharacters("uniqueKey", uniqueKey);
+    if (task.once && !uniqueKey) this.refuse("once", "requires uniqueKey");
+    return { kind: "task", content, uniqueKey: uniqueKey || null, once: Boolean(task.once) };
+  }
+
+  private refuse(field: string, problem: string): never {
+    throw new ValidationError(`outrider: ${this.kind} ${this.index}: ${field} ${problem}`, field, this.index);
+  }
+
+  /** A misspelled property would otherwise lose a delay or a key without notice. */
+  private checkProperties(message: unknown): void {
+    if (typeof message !== "object" || message === null) this.refuse(this.kind, "is not an object");
+    const known = PROPERTIES[this.kind];
+    for (const name of Object.keys(message)) {
+      if (!known.has(name)) this.refuse(name, `is unknown; use ${[...known].join(", ")}`);
+    }
+  }
+
+  private content(message: MessageOptions & { type: string; payload?: unknown }): Content {
+    const id = this.text("id", message.id ?? "");
+    if (id && !isId(id)) this.refuse("id", "is not a UUID, or is the nil UUID; omit it to generate an ID");
+    const type = this.required("type", message.type, "maxType");
+    const contentType = this.text("contentType", message.contentType ?? "", "maxType");
+    if (/\p{Cc}/u.test(contentType)) this.refuse("contentType", "has control characters");
+    return {
+      id: id ? id.toLowerCase() : newId(),
+      type,
+      payload: this.payload(message.payload),
+      contentType: contentType || JSON_TYPE,
+      headers: this.headers(message),
+      delayMicros: this.delayMicros(message),
+      availableAt: this.availableAt(message.availableAt),
+    };
+  }
+
+  private aggregateId(id: NewEvent["aggregateId"]): string {
+    if (typeof id === "number" && !Number.isSafeInteger(id)) this.refuse("aggregateId", "is not a safe integer; use a string or a bigint");
+    return typeof id === "number" || typeof id === "bigint" ? String(id) : id;
+  }
+
+  private required(field: string, value: string | undefined, limit: keyof Limits): string {
+    if (value === undefined || value === "") this.refuse(field, "is required");
+    return this.text(field, value, limit);
+  }
+
+  private text(field: string, value: string, limit?: keyof Limits): string {
+    if (value === "") return value;
+    const problem = textProblem(value);
+    if (problem) this.refuse(field, problem);
+    if (limit) this.checkSize(field, Buffer.byteLength(value), limit);
+    return value;
+  }
+
+  private checkSize(field: string, size: number, limit: keyof Limits, unit = "bytes"): void {
+    const max = this.config[limit];
+    if (size > max) this.refuse(field, `has ${size} ${unit}, at most ${max} are allowed; reduce it, or raise the option ${limit}`);
+  }
+
+  private checkCharacters(field: string, value: string): void {
+    if (value.length > MAX_TASK_CHARACTERS && characters(value) > MAX_TASK_CHARACTERS) {
+      this.refuse(field, `has ${characters(value)} characters, at most ${MAX_TASK_CHARACTERS} are allowed`);
+    }
+  }
+
+  private payload(value: unknown): Buffer | null {
+    if (value === undefined || value === null) return null;
+    if (typeof value === "string" && !value.isWellFormed()) this.refuse("payload", "has a lone surrogate, which UTF-8 cannot represent");
+    const verbatim = typeof value === "string" ? Buffer.from(value) : asBuffer(value);
+    const bytes = verbatim ?? this.serialize(value);
+    this.checkSize("payload", bytes.length, "maxPayload");
+    if (verbatim && this.config.payloadColumn === "json") {
+      try {
+        parseJson(verbatim);
+      } catch {
+        this.refuse("payload", "is not valid JSON, which the payload column requires");
+      }
+    }
+    return bytes;
+  }
+
+  private serialize(value: unknown): Buffer {
+    // These have a tag, and JSON.stringify would turn them into {}: Promise, Map, Set, Blob and others.
+    const { toJSON, [Symbol.toStringTag]: tag } = value as { toJSON?: unknown; [Symbol.toStringTag]?: string };
+    if ((tag !== undefined && !toJSON) || typeof value === "function") this.refuse("payload", `is a ${tag ?? "function"}, which has no JSON form`);
+    try {
+      return Buffer.from(JSON.stringify(value));
+    } catch (error) {
+      this.refuse("payload", `cannot be converted to JSON: ${messageOf(error)}`);
+    }
+  }
+
+  private headers({ headers, schemaVersion, traceparent = currentTraceparent() }: MessageOptions): string | null {
+    if (!headers && schemaVersion === undefined && !traceparent) return null;
+    if (headers && (typeof headers !== "object" || Symbol.iterator in headers)) this.refuse("headers", "is not a plain object");
+    const all = new Map(Object.entries(headers ?? {}));
+    if (schemaVersion !== undefined && schemaVersion !== "") all.set("schema_version", String(schemaVersion));
+    this.checkSize("headers", all.size, "maxHeaders", "entries");
+    let size = 0;
+    for (const [name, value] of all) {
+      const problem = headerNameProblem(name) ?? textProblem(value);
+      if (problem) this.refuse(`headers[${JSON.stringify(name.slice(0, 80))}]`, problem);
+      size += Buffer.byteLength(name) + Buffer.byteLength(value);
+    }
+    this.checkSize("headers", size, "maxHeaderBytes");
+    if (traceparent) {
+      if (!isTraceparent(traceparent)) this.refuse("traceparent", "is not a W3C trace context such as 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
+      all.set("traceparent", traceparent);
+    }
+    return all.size === 0 ? null : JSON.stringify(Object.fromEntries(all));
+  }
+
+  private delayMicros({ delayMs = 0, availableAt }: MessageOptions): number {
+    if (typeof delayMs !== "number" || delayMs < 0) this.refuse("delayMs", "is negative or is not a number");
+    if (delayMs > 0 && availableAt) this.refuse("delayMs", "cannot be combined with availableAt");
+    const micros = Math.ceil(delayMs * 1000);
+    if (!Number.isSafeInteger(micros)) this.refuse("delayMs", "is out of range");
+    return micros;
+  }
+
+  private availableAt(time: Date | undefined): Date | null {
+    if (time === undefined) return null;
+    if (!isDate(time) || !(time.getUTCFullYear() >= 1 && time.getUTCFullYear() <= 9999)) this.refuse("availableAt", "is not a Date in the years 1 to 9999");
+    return time;
+  }
+}
+
+function headerNameProblem(name: string): string | undefined {
+  if (name === "") return "has an empty name";
+  if (/[\p{Cc}\p{Cs}]/u.test(name)) return "has a name with control characters or a lone surrogate";
+  // Go, which the relay is written in, also lowers the dotted capital I to i.
+  const lower = name.replaceAll("\u0130", "i").toLowerCase();
+  if (lower === "traceparent") return "is reserved; set the property traceparent";
+  return RESERVED_HEADERS.includes(lower) ? `is reserved; sinks set these headers: ${RESERVED_HEADERS.join(", ")}` : undefined;
+}

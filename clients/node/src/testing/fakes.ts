@@ -1,0 +1,58 @@
+import { checkEntry, Inbox } from "../inbox.js";
+import type { AnyTasks } from "../message.js";
+import { Outbox } from "../outbox.js";
+import type { Row } from "../row.js";
+import { assertOne, type Expected, storedEvent, type StoredEvent, storedTask, type StoredTask } from "./stored.js";
+
+/** An Outbox that keeps messages in memory. It applies the limits and unique keys, but ignores transactions and rollbacks. */
+export class FakeOutbox<Tasks = AnyTasks> extends Outbox<Tasks> {
+  readonly events: StoredEvent[] = [];
+  readonly tasks: StoredTask[] = [];
+
+  /** Returns the event that matches. Throws unless exactly one does. */
+  assertEvent(expected: Expected<StoredEvent>): StoredEvent {
+    return assertOne("event", this.events, expected);
+  }
+
+  /** Returns the task that matches. Throws unless exactly one does. */
+  assertTask(expected: Expected<StoredTask>): StoredTask {
+    return assertOne("task", this.tasks, expected);
+  }
+
+  protected override write(_tx: unknown, _kind: Row["kind"], rows: readonly Row[]): Promise<number> {
+    const before = this.events.length + this.tasks.length;
+    for (const row of rows) {
+      if (row.kind === "event") this.events.push(storedEvent(row));
+      else if (!this.tasks.some((task) => task.type === row.content.type && task.uniqueKey === row.uniqueKey)) this.tasks.push(storedTask(row));
+    }
+    return Promise.resolve(this.events.length + this.tasks.length - before);
+  }
+}
+
+/** An Inbox that keeps its records in memory, and ignores transactions and rollbacks. */
+export class FakeInbox extends Inbox {
+  private readonly handled = new Set<string>();
+
+  override async once(_tx: unknown, consumer: string, eventId: string, work: () => unknown): Promise<boolean> {
+    const key = entryKey(consumer, eventId);
+    if (this.handled.has(key)) return false;
+    this.handled.add(key);
+    try {
+      await work();
+    } catch (error) {
+      this.handled.delete(key);
+      throw error;
+    }
+    return true;
+  }
+
+  override forget(_tx: unknown, consumer: string, eventId: string): Promise<void> {
+    this.handled.delete(entryKey(consumer, eventId));
+    return Promise.resolve();
+  }
+}
+
+function entryKey(consumer: string, eventId: string): string {
+  checkEntry(consumer, eventId);
+  return `${consumer}\0${eventId}`;
+}

@@ -1,0 +1,81 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { qualifier } from "../config.js";
+import { sessionOf } from "../drivers/index.js";
+import { enqueued, type Enqueued, type Outbox } from "../outbox.js";
+import type { Row } from "../row.js";
+import { idParameter, TABLES } from "../statement.js";
+import { assertOne, type Expected, storedEvent, type StoredEvent, storedTask, type StoredTask } from "./stored.js";
+
+const IDS_PER_QUERY = 1000;
+
+/**
+ * Lists what an Outbox has enqueued since `record` was called, provided that the rows exist in the database.
+ * Rows that were rolled back and duplicate tasks are therefore absent.
+ *
+ * The argument `db` is the open transaction, or a pool or database object to see only committed rows.
+ */
+export class Recording {
+  private readonly calls: Enqueued[] = [];
+  private readonly listener: (message: unknown) => void;
+
+  constructor(outbox: object) {
+    this.listener = (message) => {
+      const call = message as Enqueued;
+      if (call.outbox === outbox) this.calls.push(call);
+    };
+    subscribe(enqueued.name, this.listener);
+  }
+
+  async events(db: object): Promise<StoredEvent[]> {
+    return (await this.existing(db, "event")).flatMap((row) => (row.kind === "event" ? [storedEvent(row)] : []));
+  }
+
+  async tasks(db: object): Promise<StoredTask[]> {
+    return (await this.existing(db, "task")).flatMap((row) => (row.kind === "task" ? [storedTask(row)] : []));
+  }
+
+  /** Returns the event that matches. Throws unless exactly one does. */
+  async assertEvent(db: object, expected: Expected<StoredEvent>): Promise<StoredEvent> {
+    return assertOne("event", await this.events(db), expected);
+  }
+
+  /** Returns the task that matches. Throws unless exactly one does. */
+  async assertTask(db: object, expected: Expected<StoredTask>): Promise<StoredTask> {
+    return assertOne("task", await this.tasks(db), expected);
+  }
+
+  /** Ends the recording. What it has recorded remains readable. */
+  stop(): void {
+    unsubscribe(enqueued.name, this.listener);
+  }
+
+  private async existing(db: object, kind: Row["kind"]): Promise<Row[]> {
+    const session = sessionOf(db);
+    const { dialect } = session;
+    const rows = this.calls.flatMap((call) => call.rows).filter((row) => row.kind === kind);
+    const ids = [...new Set(rows.map((row) => row.content.id))];
+    const table = qualifier(dialect, this.calls[0]?.schema) + TABLES[kind];
+    const text = dialect === "mysql" ? `lower(hex(${kind}_id))` : `replace(${kind}_id::text, '-', '')`;
+    const counts = new Map<string, number>();
+    for (let start = 0; start < ids.length; start += IDS_PER_QUERY) {
+      const parameters = ids.slice(start, start + IDS_PER_QUERY).map((id) => idParameter(dialect, id));
+      const list = parameters.map((_id, i) => (dialect === "mysql" ? "?" : `$${i + 1}::uuid`)).join(", ");
+      // The prefix prevents plugins from parsing an ID as a number.
+      const found = await session.select(`select concat('x', ${text}) as found from ${table} where ${kind}_id in (${list})`, parameters);
+      for (const { found: key } of found as { found: string }[]) counts.set(key, (counts.get(key) ?? 0) + 1);
+    }
+    // An ID can recur, as in a retried transaction. The latest calls account for the rows that exist.
+    const exists = (row: Row): boolean => {
+      const key = `x${row.content.id.replaceAll("-", "")}`;
+      const count = counts.get(key) ?? 0;
+      counts.set(key, count - 1);
+      return count > 0;
+    };
+    return rows.reverse().filter(exists).reverse();
+  }
+}
+
+/** Starts to record what an Outbox enqueues. Call `stop` after the test. */
+export function record<Tasks>(outbox: Outbox<Tasks>): Recording {
+  return new Recording(outbox);
+}

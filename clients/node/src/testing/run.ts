@@ -1,0 +1,57 @@
+import { randomBytes } from "node:crypto";
+import { configure } from "../config.js";
+import { taskEndpoint, type TaskHandlers } from "../endpoint.js";
+import { OutriderError } from "../errors.js";
+import type { AnyTasks, NewTask } from "../message.js";
+import { RowBuilder } from "../row.js";
+import { hmac, TASK } from "../signature.js";
+import { storedTask, type StoredTask } from "./stored.js";
+
+/** What a worker would conclude from the handler's response. */
+export type TaskOutcome =
+  | { outcome: "complete"; result?: string }
+  | { outcome: "retry" | "defer" | "fail"; message: string; afterMs?: number };
+
+const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fail", 429: "defer", 500: "retry" };
+
+/**
+ * Runs the handler of a task once, through the same code as a worker's request. Throws if the type has no handler.
+ *
+ * @param task a new task, or one from a FakeOutbox or a recording
+ */
+export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, task: NewTask<Tasks> | StoredTask, attempt = 1): Promise<TaskOutcome> {
+  const stored = "body" in task ? task : storedTask(new RowBuilder(configure({ maxPayload: Infinity }), "task", 0).task(task));
+  const key = randomBytes(32);
+  const endpoint = taskEndpoint({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError: () => undefined });
+  const response = await endpoint(signedRequest(key, stored, attempt));
+  if (response.ok) {
+    const result = response.headers.get("outrider-result");
+    return result === null ? { outcome: "complete" } : { outcome: "complete", result };
+  }
+  const message = await response.text();
+  const outcome = OUTCOMES[response.status];
+  if (!outcome) throw new OutriderError(`outrider: ${message}`);
+  const seconds = response.headers.get("retry-after");
+  return seconds === null ? { outcome, message } : { outcome, message, afterMs: Number(seconds) * 1000 };
+}
+
+function signedRequest(key: Buffer, task: StoredTask, attempt: number): Request {
+  const fields = {
+    ...task.headers,
+    "content-type": task.contentType,
+    "webhook-id": task.id,
+    "webhook-timestamp": String(Math.floor(Date.now() / 1000)),
+    "outrider-type": task.type,
+    "outrider-aggregate-id": task.uniqueKey ?? "",
+    "outrider-attempt": String(attempt),
+  };
+  const headers = new Headers();
+  for (const [name, value] of Object.entries(fields)) {
+    // HTTP cannot carry other names and values unchanged.
+    if (/^[\w!#$%&'*+.^`|~-]+$/.test(name) && !/^[ \t]|[ \t]$|[\r\n]/.test(value)) headers.set(name, Buffer.from(value).toString("latin1"));
+  }
+  const body = task.body.length === 0 && task.payload === undefined ? Buffer.from("{}") : task.body;
+  const prefix = TASK.prefix((name) => headers.get(name) ?? "");
+  headers.set(TASK.header, `v1,${hmac(key, prefix, body).toString("base64")}`);
+  return new Request("http://localhost/", { method: "POST", headers, body });
+}

@@ -1,0 +1,28 @@
+interface Span {
+  spanContext(): { traceId: string; spanId: string; traceFlags: number };
+}
+
+interface OpenTelemetry {
+  context?: { active(): { getValue(key: symbol): Span | undefined } };
+}
+
+// All 1.x copies of @opentelemetry/api share their state through these symbols.
+// Reading them needs no optional import, which bundlers would fail to resolve.
+const API = Symbol.for("opentelemetry.js.api.1");
+const SPAN = Symbol.for("OpenTelemetry Context Key SPAN");
+
+/** Returns the W3C trace context of the active OpenTelemetry span, if there is one. */
+export function currentTraceparent(): string | undefined {
+  const span = (globalThis as { [API]?: OpenTelemetry })[API]?.context?.active().getValue(SPAN)?.spanContext();
+  if (!span) return undefined;
+  const value = `00-${span.traceId}-${span.spanId}-${(span.traceFlags & 0xff).toString(16).padStart(2, "0")}`.toLowerCase();
+  return isTraceparent(value) ? value : undefined;
+}
+
+/** Reports whether a string is a W3C trace context. Versions after 00 may have further fields. */
+export function isTraceparent(value: string): boolean {
+  return (
+    /^(?!ff)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}(-[^\p{Cc}\p{Cs}]*)?$/u.test(value) &&
+    (value.startsWith("00") ? value.length === 55 : Buffer.byteLength(value) <= 512)
+  );
+}

@@ -1,0 +1,111 @@
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { createServer, type IncomingMessage, request as httpRequest, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test, type TestContext } from "node:test";
+import express from "express";
+import { type TaskHandlers, taskEndpoint, toExpress, verifyWebhook, webhookEndpoint } from "../src/index.js";
+import { SECRET, taskRequest } from "./request.js";
+
+const endpoint = (handlers: TaskHandlers) => taskEndpoint({ secrets: SECRET, handlers, maxBodyBytes: 100, onError: () => undefined });
+const echo = endpoint({ "청구à": (task) => JSON.stringify([task.id, task.attempt, task.payload]) });
+
+async function listen(t: TestContext, listener: RequestListener): Promise<string> {
+  const server = createServer(listener).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+}
+
+const servers: Record<string, () => RequestListener> = {
+  "node:http": () => toExpress(echo),
+  "Express before a parser": () => express().post("/", toExpress(echo)).use(express.json()),
+  "Express after an unrelated parser": () => express().use(express.urlencoded()).post("/", toExpress(echo)),
+  "Express after express.raw": () => express().use(express.raw({ type: "*/*" })).post("/", toExpress(echo)),
+  "Express with rawBody": () => express().use(express.json({ verify: (request, _response, rawBody) => void Object.assign(request, { rawBody }) })).post("/", toExpress(echo)),
+};
+for (const [name, listener] of Object.entries(servers)) {
+  test(`${name} runs a task`, async (t) => {
+    const url = await listen(t, listener());
+    const response = await fetch(taskRequest({ url, type: "청구à", body: '{ "a": 1 }', headers: { "outrider-attempt": "3" } }));
+    assert.deepEqual([response.status, response.headers.get("outrider-result")], [204, '["17",3,{"a":1}]']);
+  });
+}
+
+test("a consumed body makes the task wait, and names the fix", async (t) => {
+  const url = await listen(t, express().use(express.json()).post("/", toExpress(echo)));
+  const response = await fetch(taskRequest({ url }));
+  assert.equal(response.status, 503);
+  assert.match(await response.text(), /before app.use\(express.json\(\)\)/);
+
+  const read = taskRequest();
+  await read.json();
+  assert.equal((await echo(read)).status, 503);
+  assert.throws(() => verifyWebhook(SECRET, {}, {} as string), /raw body/);
+});
+
+for (const [name, length, body] of [["declared", { "content-length": "1000000000" }, "x"], ["chunked", {}, "x".repeat(101)]] as const) {
+  test(`a ${name} oversized body is refused before it ends`, async (t) => {
+    const request = httpRequest(await listen(t, toExpress(echo)), { method: "POST", headers: { ...Object.fromEntries(taskRequest().headers), ...length } });
+    t.after(() => request.destroy());
+    request.write(body);
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    assert.deepEqual([response.statusCode, response.headers.connection], [413, "close"]);
+  });
+}
+
+test("the signal is aborted when the worker disconnects", async (t) => {
+  const steps = new EventEmitter();
+  const url = await listen(t, toExpress(endpoint({ T: ({ signal }) => (steps.emit("started", signal), once(signal, "abort")) })));
+  const worker = new AbortController();
+  const rejected = assert.rejects(fetch(taskRequest({ url }), { signal: worker.signal }));
+  const [signal] = (await once(steps, "started")) as [AbortSignal];
+  assert.equal(signal.aborted, false);
+  worker.abort();
+  await Promise.all([rejected, once(signal, "abort")]);
+});
+
+test("inherited properties are not handlers", async () => {
+  for (const type of ["constructor", "toString", "__proto__"]) assert.equal((await echo(taskRequest({ type }))).status, 503);
+});
+
+test("unusable handlers are refused at the start", () => {
+  for (const type of ["", " a", "a\n"]) assert.throws(() => endpoint({ [type]: () => undefined }), /header cannot carry/);
+  assert.throws(() => endpoint({ T: undefined as never }), /handlers.T must be a function/);
+});
+
+test("parse validates the payload", async () => {
+  const parse = (payload: unknown) => (typeof payload === "number" ? payload : assert.fail("expected a number"));
+  const typed = taskEndpoint<{ T: number }>({ secrets: SECRET, handlers: { T: { parse, run: (task) => task.payload.toFixed(1) } } });
+  assert.equal((await typed(taskRequest({ body: "7" }))).headers.get("outrider-result"), "7.0");
+  const refused = await typed(taskRequest());
+  assert.deepEqual([refused.status, await refused.text()], [422, "the payload cannot be decoded: expected a number"]);
+});
+
+test("every kind of failure has a message", async () => {
+  const cases: [unknown, string][] = [
+    [new Error("fetch failed", { cause: new Error("refused") }), "fetch failed: refused"],
+    [new RangeError(), "RangeError"],
+    ["a string", "a string"],
+    [{ status: 7 }, "{ status: 7 }"],
+    [undefined, "undefined"],
+  ];
+  for (const [thrown, message] of cases) {
+    const response = await endpoint({ T: () => Promise.reject(thrown) })(taskRequest());
+    assert.deepEqual([response.status, await response.text()], [500, message]);
+  }
+  assert.equal((await endpoint({ T: () => new Response(null, { status: 400 }) })(taskRequest())).status, 500);
+});
+
+test("a long result is truncated", async () => {
+  const response = await endpoint({ T: () => "é".repeat(5000) })(taskRequest());
+  assert.equal(response.headers.get("outrider-result"), "%C3%A9".repeat(200).slice(0, 1000));
+});
+
+test("a webhook endpoint verifies and decodes an event", async () => {
+  const seen: unknown[] = [];
+  const webhook = webhookEndpoint({ secrets: SECRET, handler: ({ id, payload }) => seen.push([id, payload]) });
+  assert.equal((await webhook(taskRequest({ body: "김", headers: { "content-type": "text/plain" } }))).status, 204);
+  assert.equal((await webhook(taskRequest({ headers: { "webhook-id": "18" } }))).status, 401);
+  assert.deepEqual(seen, [["17", "김"]]);
+});

@@ -1,0 +1,258 @@
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { drizzle } from "drizzle-orm/node-postgres";
+import mysql from "mysql2/promise";
+import pg from "pg";
+import { DatabaseError, Inbox, newId, Outbox, type Transaction, TransactionRequiredError, ValidationError } from "../src/index.js";
+import { record } from "../src/testing/index.js";
+import { Database, missing, type Server } from "./database.js";
+import { libraries, type Library, olderMysql, olderPg } from "./libraries.js";
+
+const AWKWARD = `김 🎉 \\ \\' "q" ? $1 :name \n\\x41`;
+const BINARY = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
+const inbox = new Inbox();
+const nothing = (): void => undefined;
+const order = (type: string) => ({ aggregateType: "order", aggregateId: 1, type });
+
+for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
+  describe(server, { skip: missing(server) }, () => {
+    const db = new Database(server);
+    before(() => db.create());
+    after(() => db.drop());
+
+    for (const [name, connect] of Object.entries(libraries[server])) {
+      describe(name, () => {
+        let library: Library;
+        before(() => (library = connect(db.url)));
+        after(() => library.close());
+        testOutbox(db, () => library);
+        testInbox(() => library);
+      });
+    }
+    if (server === "postgres") testPostgres(db);
+    else testMysql(db);
+  });
+}
+
+function testOutbox(db: Database, library: () => Library): void {
+  const outbox = new Outbox();
+  const postgres = db.server === "postgres";
+  const micros = (column: string) => (postgres ? `(extract(epoch from ${column}) * 1000000)::bigint::text` : `cast(${column} as char)`);
+  const events = (type: string) => db.query(`select *, ${micros("available_at")} as micros from outbox_events where event_type = '${type}' order by id`);
+
+  test("values arrive unchanged", async () => {
+    const type = newId();
+    const ids = await library().transaction((tx) =>
+      outbox.enqueue(tx, [
+        { aggregateType: AWKWARD, aggregateId: AWKWARD, type, key: AWKWARD, payload: AWKWARD, headers: { 이름: AWKWARD }, schemaVersion: 2 },
+        { ...order(type), aggregateId: 2n ** 63n, payload: new Uint8Array([9, ...BINARY]).subarray(1), contentType: "image/png", unordered: true },
+        { ...order(type), payload: { text: AWKWARD }, availableAt: new Date("9999-12-31T23:59:59.999Z") },
+        { ...order(type), aggregateId: "2030-01-02T03:04:05.678Z", payload: "", availableAt: new Date(-1) },
+        order(type),
+      ]),
+    );
+    const rows = await events(type);
+    const column = (name: string) => rows.map((row) => row[name]);
+    assert.deepEqual(column("event_id"), postgres ? ids : ids.map((id) => Buffer.from(id.replaceAll("-", ""), "hex")));
+    assert.deepEqual(column("payload"), [Buffer.from(AWKWARD), BINARY, Buffer.from(JSON.stringify({ text: AWKWARD })), Buffer.alloc(0), null]);
+    assert.deepEqual(column("aggregate_id"), [AWKWARD, "9223372036854775808", "1", "2030-01-02T03:04:05.678Z", "1"]);
+    assert.deepEqual(column("event_key"), [AWKWARD, "", null, null, null]);
+    assert.deepEqual(column("micros"), [null, null, "253402300799999000", "-1000", null]);
+    assert.deepEqual(column("content_type").slice(0, 2), ["application/json", "image/png"]);
+    assert.equal(column("aggregate_type")[0], AWKWARD);
+    const [headers] = column("headers");
+    assert.deepEqual(typeof headers === "string" ? JSON.parse(headers) : headers, { 이름: AWKWARD, schema_version: "2" });
+  });
+
+  test("a delay counts from the insert", async () => {
+    const type = newId();
+    const delayMs = 40 * 24 * 3600_000;
+    const start = Date.now();
+    await library().transaction((tx) => outbox.enqueue(tx, { ...order(type), delayMs }));
+    const inserted = Number((await events(type))[0]?.micros) / 1000 - delayMs;
+    assert.ok(inserted >= start - 1000 && inserted <= Date.now() + 1000, `${inserted} is not near ${start}`);
+  });
+
+  test("a rollback discards the rows, and a recording follows it", async (t) => {
+    const type = newId();
+    const enqueued = record(outbox);
+    t.after(() => enqueued.stop());
+    const rolledBack = library().transaction(async (tx) => {
+      await outbox.enqueue(tx, { ...order(type), payload: { total: 7, currency: "KRW" } });
+      await outbox.enqueueTask(tx, [{ type, uniqueKey: "a" }, { type, uniqueKey: "a" }]);
+      await enqueued.assertEvent(tx, { type, payload: { total: 7 } });
+      await enqueued.assertTask(tx, { type, uniqueKey: "a" });
+      assert.deepEqual(await enqueued.events(library().root), []);
+      throw new Error("roll back");
+    });
+    await assert.rejects(rolledBack, /^Error: roll back$/);
+    assert.deepEqual(await events(type), []);
+    assert.deepEqual(await enqueued.tasks(library().root), []);
+  });
+
+  test("duplicate tasks are not counted", async () => {
+    const type = newId();
+    await library().transaction(async (tx) => {
+      assert.equal(await outbox.enqueueTask(tx, { type, uniqueKey: AWKWARD, once: true }), true);
+      assert.equal(await outbox.enqueueTask(tx, { type, uniqueKey: AWKWARD }), false);
+      assert.equal(await outbox.enqueueTask(tx, [{ type, uniqueKey: AWKWARD }, { type, uniqueKey: "b" }, { type, uniqueKey: "b" }, { type }]), 2);
+      assert.equal(await outbox.enqueueTask(tx, [{ type }, { type }]), 2);
+      assert.equal(await outbox.enqueueTask(tx, []), 0);
+    });
+    const rows = await db.query(`select unique_key, unique_kept from outbox_tasks where task_type = '${type}' order by id`);
+    assert.deepEqual(rows.map((row) => [row.unique_key, Boolean(row.unique_kept)]), [[AWKWARD, true], ["b", false], [null, false], [null, false], [null, false]]);
+  });
+
+  test("a batch can exceed one statement", { skip: db.server === "mariadb" && "covered on MySQL" }, async () => {
+    const type = newId();
+    const batch = Array.from({ length: 7300 }, () => ({ ...order(type), key: "k", contentType: "a/b", schemaVersion: 1, delayMs: 1 }));
+    await library().transaction((tx) => outbox.enqueue(tx, batch));
+    const [row] = await db.query(`select count(*) as n from outbox_events where event_type = '${type}'`);
+    assert.equal(Number(row?.n), batch.length);
+  });
+
+  test("a refused batch writes nothing, and leaves the transaction usable", async () => {
+    const type = newId();
+    await library().transaction(async (tx) => {
+      await assert.rejects(outbox.enqueue(tx, [order(type), { ...order(type), headers: { Type: "x" } }]), ValidationError);
+      await outbox.enqueue(tx, order(type));
+    });
+    assert.equal((await events(type)).length, 1);
+  });
+
+  test("the pool or database object is refused", async () => {
+    const root = library().root as Transaction;
+    await assert.rejects(outbox.enqueue(root, order("x")), TransactionRequiredError);
+    await assert.rejects(outbox.enqueueTask(root, { type: "x" }), TransactionRequiredError);
+    await assert.rejects(inbox.once(root, "c", "x", () => assert.fail()), TransactionRequiredError);
+  });
+
+  test("a missing table names the command, and no payload", async () => {
+    const absent = { schema: "absent" };
+    const calls: [string, (tx: Transaction) => Promise<unknown>][] = [
+      ["", (tx) => new Outbox(absent).enqueue(tx, { ...order("x"), payload: "confidential" })],
+      [" --set tasks", (tx) => new Outbox(absent).enqueueTask(tx, { type: "x" })],
+      [" --set inbox", (tx) => new Inbox(absent).once(tx, "c", "x", nothing)],
+    ];
+    for (const [flags, call] of calls) {
+      await assert.rejects(library().transaction(call), (error: Error) => {
+        assert.ok(error instanceof DatabaseError);
+        assert.ok(error.message.endsWith(`outrider migrate up${flags}${postgres ? " --schema absent" : ""}`), error.message);
+        assert.doesNotMatch(error.message, /confidential/);
+        return true;
+      });
+    }
+  });
+}
+
+function testInbox(library: () => Library): void {
+  const once = (consumer: string, id: string) => library().transaction((tx) => inbox.once(tx, consumer, id, nothing));
+
+  test("each consumer handles an event once, until it is forgotten", async () => {
+    const id = AWKWARD + newId();
+    assert.deepEqual([await once("a", id), await once("a", id), await once("A", id)], [true, false, true]);
+    await library().transaction((tx) => inbox.forget(tx, "a", id));
+    assert.deepEqual([await once("a", id), await once("A", id)], [true, false]);
+  });
+
+  test("one of several concurrent copies is handled", async () => {
+    const id = newId();
+    const handled = await Promise.all([once("a", id), once("a", id), once("a", id)]);
+    assert.equal(handled.filter(Boolean).length, 1);
+  });
+
+  test("an event is not handled if its work throws and the caller commits", async () => {
+    const id = AWKWARD + newId();
+    const failure = new Error("failed");
+    await library().transaction((tx) => assert.rejects(inbox.once(tx, "a", id, () => Promise.reject(failure)), (error) => error === failure));
+    assert.equal(await once("a", id), true);
+  });
+
+  test("the error of a failed statement in the work is preserved", async () => {
+    const id = newId();
+    const failing = library().transaction((tx) => inbox.once(tx, "a", id, () => new Outbox({ schema: "absent" }).enqueue(tx, order("x"))));
+    await assert.rejects(failing, (error: Error) => error.message.includes("migrate up") && !error.message.includes("counts as handled"));
+    assert.equal(await once("a", id), true);
+  });
+}
+
+function testPostgres(db: Database): void {
+  const outbox = new Outbox();
+
+  for (const [name, driver] of Object.entries({ pg, "older pg": olderPg })) {
+    test(`${name} is refused before BEGIN and after COMMIT`, async (t) => {
+      const client = new driver.Client(db.url);
+      await client.connect();
+      t.after(() => client.end());
+      await assert.rejects(outbox.enqueue(client, order("x")), TransactionRequiredError);
+      await client.query("begin");
+      await outbox.enqueue(client, order("x"));
+      await client.query("commit");
+      await assert.rejects(outbox.enqueue(client, order("x")), TransactionRequiredError);
+    });
+  }
+
+  test("a Drizzle transaction that has ended is refused", async (t) => {
+    const orm = drizzle(db.url);
+    t.after(() => orm.$client.end());
+    const ended = await orm.transaction((tx) => Promise.resolve(tx));
+    await assert.rejects(outbox.enqueue(ended, order("x")), TransactionRequiredError);
+  });
+
+  test("a json column in another schema works with every library", async (t) => {
+    const other = new Database("postgres");
+    t.after(() => other.drop());
+    await other.create("--payload", "json");
+    await other.query('alter schema public rename to "My.App"');
+    const schema = "My.App";
+    const json = '{"b": 1.0, "a": "\\\\ 🎉"}';
+    for (const connect of Object.values(libraries.postgres)) {
+      const library = connect(other.url);
+      try {
+        const id = await library.transaction((tx) => new Outbox({ schema, payloadColumn: "json" }).enqueue(tx, { ...order("x"), payload: json }));
+        assert.deepEqual(await other.query(`select payload::text from "My.App".outbox_events where event_id = '${id}'`), [{ payload: json }]);
+        assert.equal(await library.transaction((tx) => new Inbox({ schema }).once(tx, "a", id, nothing)), true);
+        await assert.rejects(library.transaction((tx) => new Outbox({ schema }).enqueue(tx, order("x"))), /option payloadColumn/);
+      } finally {
+        await library.close();
+      }
+    }
+  });
+}
+
+function testMysql(db: Database): void {
+  const outbox = new Outbox();
+
+  test("mysql2 is refused outside a transaction, unless autocommit is off", async (t) => {
+    const connection = await mysql.createConnection(db.url);
+    t.after(() => connection.end());
+    const type = newId();
+    await assert.rejects(outbox.enqueue(connection, order(type)), TransactionRequiredError);
+    await connection.query("set autocommit = 0");
+    await outbox.enqueue(connection, order(type));
+    await connection.rollback();
+    assert.deepEqual(await db.query(`select id from outbox_events where event_type = '${type}'`), []);
+  });
+
+  test("older mysql2 reports a missing transaction after the statement", async (t) => {
+    const connection = olderMysql.createConnection(db.url).promise();
+    t.after(() => connection.end());
+    await assert.rejects(outbox.enqueue(connection, order("x")), /committed by itself/);
+    const id = newId();
+    await assert.rejects(inbox.once(connection, "a", id, () => assert.fail()), TransactionRequiredError);
+    assert.deepEqual(await db.query(`select 1 from inbox_events where event_id = '${id}'`), []);
+  });
+
+  test("the victim of a deadlock can retry", async (t) => {
+    const connections = [await mysql.createConnection(db.url), await mysql.createConnection(db.url)];
+    t.after(() => Promise.all(connections.map((connection) => connection.end())));
+    const ids = [newId(), newId()];
+    for (const [i, connection] of connections.entries()) {
+      await connection.beginTransaction();
+      await inbox.once(connection, "a", String(ids[i]), nothing);
+    }
+    const results = await Promise.allSettled(connections.map((connection, i) => inbox.once(connection, "a", String(ids[1 - i]), nothing)));
+    const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason as DatabaseError] : []));
+    assert.deepEqual(errors.map((error) => [error.code, error.retryable]), [["1213", true]]);
+  });
+}

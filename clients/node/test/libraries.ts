@@ -1,0 +1,124 @@
+import { PrismaMariaDb } from "@prisma/adapter-mariadb";
+import { PrismaPg } from "@prisma/adapter-pg";
+import { drizzle as drizzleMysql } from "drizzle-orm/mysql2";
+import { drizzle as drizzlePg } from "drizzle-orm/node-postgres";
+import { CamelCasePlugin, type Dialect, Kysely, MysqlDialect, PostgresDialect } from "kysely";
+import { createRequire } from "node:module";
+import mysql from "mysql2";
+import pg from "pg";
+import type { PrismaClient } from "../node_modules/.generated/postgres/index.js";
+import type { Transaction } from "../src/index.js";
+import type { Server } from "./database.js";
+
+const load = createRequire(__filename);
+export const olderPg = load("pg-older") as typeof pg;
+export const olderMysql = load("mysql2-older") as typeof mysql;
+
+/** A library that is connected to a database. */
+export interface Library {
+  /** The pool or database object, which is not a transaction. */
+  root: object;
+  transaction<T>(work: (tx: Transaction) => Promise<T>): Promise<T>;
+  close(): Promise<void>;
+}
+
+async function manual<T>(run: (sql: string) => Promise<unknown>, work: () => Promise<T>): Promise<T> {
+  await run("begin");
+  try {
+    const result = await work();
+    await run("commit");
+    return result;
+  } catch (error) {
+    await run("rollback");
+    throw error;
+  }
+}
+
+function withPg(driver: typeof pg, url: string): Library {
+  const pool = new driver.Pool({ connectionString: url });
+  return {
+    root: pool,
+    async transaction(work) {
+      const client = await pool.connect();
+      return manual((sql) => client.query(sql), () => work(client)).finally(() => client.release());
+    },
+    close: () => pool.end(),
+  };
+}
+
+/** Returns a pool with the settings that break naive escaping and row counts. */
+function awkwardPool(driver: typeof mysql, uri: string): mysql.Pool {
+  const pool = driver.createPool({ uri, flags: ["-FOUND_ROWS"], charset: "latin1", timezone: "+09:00" });
+  pool.on("connection", (connection) => connection.query("set sql_mode = 'NO_BACKSLASH_ESCAPES'"));
+  return pool;
+}
+
+function withMysql(pool: mysql.Pool, api: "promise" | "callback"): Library {
+  return {
+    root: api === "promise" ? pool.promise() : pool,
+    async transaction(work) {
+      const connection = await pool.promise().getConnection();
+      const tx = api === "promise" ? connection : connection.connection;
+      return manual((sql) => connection.query(sql), () => work(tx)).finally(() => connection.release());
+    },
+    close: () => pool.promise().end(),
+  };
+}
+
+function withDrizzlePg(url: string): Library {
+  const db = drizzlePg(url);
+  return { root: db, transaction: (work) => db.transaction(work), close: () => db.$client.end() };
+}
+
+function withDrizzleMysql(pool: mysql.Pool): Library {
+  const db = drizzleMysql(pool);
+  return { root: db, transaction: (work) => db.transaction(work), close: () => pool.promise().end() };
+}
+
+function withKysely(dialect: Dialect): Library {
+  const db = new Kysely<object>({ dialect, plugins: [new CamelCasePlugin()] });
+  return { root: db, transaction: (work) => db.transaction().execute(work), close: () => db.destroy() };
+}
+
+function prisma(provider: "postgres" | "mysql", adapter: PrismaPg | PrismaMariaDb): PrismaClient {
+  const generated = load(`../../node_modules/.generated/${provider}`) as { PrismaClient: typeof PrismaClient };
+  return new generated.PrismaClient({ adapter, transactionOptions: { maxWait: 600_000, timeout: 600_000 } });
+}
+
+function withPrisma(db: PrismaClient): Library {
+  return { root: db, transaction: (work) => db.$transaction(work), close: () => db.$disconnect() };
+}
+
+function withExtendedPrisma(base: PrismaClient): Library {
+  const db = base.$extends({});
+  return { root: db, transaction: (work) => db.$transaction(work), close: () => db.$disconnect() };
+}
+
+function mariadbAdapter(url: string): PrismaMariaDb {
+  const { hostname, port, username, password, pathname } = new URL(url);
+  const timeouts = { connectTimeout: 120_000, acquireTimeout: 240_000, initializationTimeout: 240_000 };
+  return new PrismaMariaDb({ host: hostname, port: Number(port), user: username, password, database: pathname.slice(1), allowPublicKeyRetrieval: true, ...timeouts });
+}
+
+type Libraries = Record<string, (url: string) => Library>;
+
+const onMysql: Libraries = {
+  mysql2: (url) => withMysql(mysql.createPool(url), "promise"),
+  "older mysql2, callbacks, awkward settings": (url) => withMysql(awkwardPool(olderMysql, url), "callback"),
+  "Drizzle, awkward settings": (url) => withDrizzleMysql(awkwardPool(olderMysql, url)),
+  "Kysely, awkward settings": (url) => withKysely(new MysqlDialect({ pool: awkwardPool(olderMysql, url) as never })),
+  Prisma: (url) => withPrisma(prisma("mysql", mariadbAdapter(url))),
+};
+
+export const libraries: Record<Server, Libraries> = {
+  postgres: {
+    pg: (url) => withPg(pg, url),
+    "older pg": (url) => withPg(olderPg, url),
+    Drizzle: withDrizzlePg,
+    Kysely: (url) => withKysely(new PostgresDialect({ pool: new pg.Pool({ connectionString: url }) })),
+    Prisma: (url) => withPrisma(prisma("postgres", new PrismaPg({ connectionString: url }))),
+    "extended Prisma": (url) => withExtendedPrisma(prisma("postgres", new PrismaPg({ connectionString: url }))),
+  },
+  mysql: onMysql,
+  mariadb: onMysql,
+};

@@ -1,0 +1,32 @@
+import { createHmac } from "node:crypto";
+
+const KEY = Buffer.alloc(32, 7);
+export const SECRET = `whsec_${KEY.toString("base64")}`;
+
+interface Options {
+  url?: string;
+  type?: string;
+  body?: string;
+  ageSeconds?: number;
+  /** Applied after signing. */
+  headers?: Record<string, string>;
+}
+
+/** Returns a request as a worker sends it, with both signatures. */
+export function taskRequest({ url = "http://localhost/", type = "T", body = "{}", ageSeconds = 0, headers }: Options = {}): Request {
+  const timestamp = String(Math.floor(Date.now() / 1000) - ageSeconds);
+  const sign = (text: string) => `v1,${createHmac("sha256", KEY).update(text).digest("base64")}`;
+  return new Request(url, {
+    method: "POST",
+    body,
+    headers: {
+      "content-type": "application/json",
+      "webhook-id": "17",
+      "webhook-timestamp": timestamp,
+      "webhook-signature": sign(`17.${timestamp}.${body}`),
+      "outrider-type": Buffer.from(type).toString("latin1"),
+      "outrider-signature": sign(`outrider-task\n17\n${timestamp}\n${type}\n\n${body}`),
+      ...headers,
+    },
+  });
+}

@@ -1,0 +1,221 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { idGenerator } from "../src/id.js";
+import * as outrider from "../src/index.js";
+import { recordingConnection } from "./connection.js";
+import { SECRET, taskRequest } from "./request.js";
+
+const { Defer, Fail, Inbox, Outbox, Retry, taskEndpoint } = outrider;
+
+/** Reads a file of clients/testdata, and expands its notation for strings and bytes. */
+function load(name: string) {
+  return JSON.parse(readFileSync(join(__dirname, "../../../testdata", `${name}.json`), "utf8"), (_key, value) => {
+    if (value?.repeat !== undefined && value.count !== undefined) return value.repeat.repeat(value.count);
+    if (value?.base64 !== undefined) return Buffer.from(value.base64, "base64");
+    return value?.invalidUnicode ? "\ud800" : value;
+  });
+}
+
+interface Input {
+  config: { dialect: string; payload?: "json" };
+  events?: object[];
+  tasks?: object[];
+}
+
+function toMessage<Message>({ delayMicros, availableAt, ...rest }: { delayMicros?: number; availableAt?: string }): Message {
+  return { ...rest, delayMs: delayMicros && delayMicros / 1000, availableAt: availableAt && new Date(availableAt) } as Message;
+}
+
+/** Returns the statements, and the result or the error. */
+async function enqueue({ config: { dialect, payload, ...rest }, events, tasks }: Input, affected?: number) {
+  const { tx, statements } = recordingConnection(dialect, affected);
+  try {
+    const limits = Object.fromEntries(Object.entries(rest).map(([name, value]) => [name, value === -1 ? Infinity : value]));
+    const outbox = new Outbox({ ...limits, payloadColumn: payload });
+    const result = await (events ? outbox.enqueue(tx, events.map(toMessage<outrider.NewEvent>)) : outbox.enqueueTask(tx, (tasks ?? []).map(toMessage<outrider.NewTask>)));
+    return { statements, result };
+  } catch (error) {
+    return { statements, error };
+  }
+}
+
+const EVENT = { aggregateType: "order", aggregateId: "42", type: "OrderPlaced" };
+const POSTGRES = { dialect: "postgres" };
+
+function assertArgument(actual: unknown, expected: { json?: object; time?: string } | string | number | null): void {
+  if (typeof expected === "string") assert.equal(String(actual), expected);
+  else if (typeof expected === "number") assert.equal(actual, BigInt(expected));
+  else if (expected?.json) assert.deepEqual(JSON.parse(String(actual)), expected.json);
+  else if (expected?.time) assert.deepEqual(new Date(String(actual)), new Date(expected.time));
+  else assert.deepEqual(actual, expected);
+}
+
+describe("statements.json", () => {
+  const { cases, splits, added } = load("statements");
+  for (const c of cases) {
+    test(c.name, async () => {
+      const { statements, error } = await enqueue(c);
+      assert.ifError(error);
+      assert.deepEqual(statements.map(({ sql, args }) => [sql, args.length]), [[c.sql, c.args.length]]);
+      statements[0]?.args.forEach((actual, i) => assertArgument(actual, c.args[i]));
+    });
+  }
+  for (const c of splits) {
+    test(c.name, async () => {
+      const { statements } = await enqueue({ config: c.config, events: Array(c.count).fill(c.event) });
+      assert.deepEqual(statements.map(({ sql }) => sql.split("), (").length), c.rows);
+    });
+  }
+  test("added tasks", async () => {
+    for (const c of added) {
+      const tasks = Array.from({ length: c.tasks }, (_, i) => ({ type: "T", uniqueKey: String(i) }));
+      assert.equal((await enqueue({ config: { dialect: c.dialect }, tasks }, c.rowsAffected)).result, c.added);
+    }
+  });
+});
+
+describe("limits.json", () => {
+  const { cases, configs, reservedHeaders } = load("limits");
+  for (const c of cases) {
+    test(c.name, async () => {
+      const { statements, error } = await enqueue(c);
+      if (!c.refused) return assert.ifError(error);
+      assert.ok(error instanceof outrider.ValidationError);
+      assert.deepEqual({ index: error.index, field: error.field.replace(/\[.*|Ms$/, "") }, c.refused);
+      assert.deepEqual(statements, []);
+    });
+  }
+  for (const c of configs) {
+    test(c.name, async () => {
+      const { error } = await enqueue({ config: c.config, events: [EVENT] });
+      if (c.refused) assert.match(String(error), new RegExp(`the option ${c.refused}`));
+      else assert.ifError(error);
+    });
+  }
+  test("reserved headers", async () => {
+    for (const name of reservedHeaders) {
+      assert.match(String((await enqueue({ config: POSTGRES, events: [{ ...EVENT, headers: { [name.toUpperCase()]: "" } }] })).error), /is reserved/);
+    }
+  });
+});
+
+describe("ids.json", () => {
+  const { pattern, valid, invalid, sequence } = load("ids");
+  test("given IDs", async () => {
+    const withId = (id: string) => enqueue({ config: POSTGRES, events: [{ ...EVENT, id }] });
+    for (const c of valid) assert.deepEqual((await withId(c.input)).result, [c.id]);
+    for (const id of invalid) assert.ok((await withId(id)).error instanceof outrider.ValidationError, id);
+  });
+  test("the sequence", () => {
+    let now = 0;
+    const next = idGenerator(() => now);
+    for (const c of sequence) {
+      now = c.unixMillis;
+      assert.equal(next().slice(0, c.prefix.length), c.prefix);
+    }
+  });
+  test("IDs ascend while the clock stands still", () => {
+    const ids = Array.from({ length: 10_000 }, idGenerator(() => 1718351660692));
+    assert.deepEqual(ids, [...new Set(ids)].sort());
+    for (const id of [...ids, outrider.newId()]) assert.match(id, new RegExp(pattern));
+  });
+});
+
+describe("inbox.json", () => {
+  const { statements: expected, cases } = load("inbox");
+  for (const c of expected) {
+    test(c.name, async () => {
+      const { tx, statements } = recordingConnection(c.config.dialect);
+      const inbox = new Inbox({ schema: c.config.schema });
+      await inbox.once(tx, "a", "1", () => inbox.forget(tx, "a", "1"));
+      assert.deepEqual(statements.map(({ sql, args }) => [sql, ...args.map(String)]), [[c.insert, "a", "1"], [c.forget, "a", "1"]]);
+    });
+  }
+  for (const c of cases) {
+    test(c.name, async () => {
+      const { tx, statements } = recordingConnection("postgres");
+      const handled = new Inbox().once(tx, c.consumer, c.eventId, () => undefined);
+      if (c.refused) await assert.rejects(handled, { field: c.refused });
+      else assert.equal(await handled, true);
+      assert.equal(statements.length, c.refused ? 0 : 1);
+    });
+  }
+});
+
+describe("signatures.json", () => {
+  const { tasks, webhooks, invalidSecrets } = load("signatures");
+  const bodies: Record<string, RegExp> = { unsigned: /is unsigned/, stale: /is stale/, mismatch: /signature is wrong/ };
+  const latin1 = (headers: Record<string, string>) => Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, Buffer.from(value).toString("latin1")]));
+
+  for (const c of tasks) {
+    test(`task: ${c.name}`, async (t) => {
+      t.mock.method(Date, "now", () => c.now * 1000);
+      const seen: unknown[] = [];
+      const type = c.headers["outrider-type"] || "None";
+      const endpoint = taskEndpoint({ secrets: c.secrets, handlers: { [type]: (task: outrider.Task) => seen.push(task.uniqueKey ?? "", task.payload) } });
+      const headers = { ...latin1(c.headers), "content-type": "application/octet-stream" };
+      const response = await endpoint(new Request("http://localhost/", { method: "POST", headers, body: c.body }));
+      if (c.result !== "valid") {
+        assert.deepEqual([response.status, seen], [401, []]);
+        assert.match(await response.text(), bodies[c.result] as RegExp);
+      } else if (type === "None") {
+        assert.equal(response.status, 503);
+      } else {
+        assert.deepEqual([response.status, seen], [204, [c.headers["outrider-aggregate-id"] ?? "", Buffer.from(c.body)]]);
+      }
+    });
+  }
+  for (const c of webhooks) {
+    test(`webhook: ${c.name}`, (t) => {
+      t.mock.method(Date, "now", () => c.now * 1000);
+      for (const headers of [latin1(c.headers), new Headers(latin1(c.headers))]) {
+        const verify = () => outrider.verifyWebhook(c.secrets, headers, c.body);
+        if (c.result === "valid") assert.equal(verify(), c.headers["webhook-id"]);
+        else assert.throws(verify, { reason: c.result });
+      }
+    });
+  }
+  test("invalid secrets", () => {
+    for (const secrets of [...invalidSecrets, undefined, [], [SECRET, undefined]]) {
+      assert.throws(() => taskEndpoint({ secrets, handlers: {} }), /the option secrets/);
+    }
+  });
+});
+
+describe("responses.json", () => {
+  const { outcomes, refusals } = load("responses");
+  for (const { name, handler, response: expected } of outcomes) {
+    test(name, async () => {
+      const { outcome, message, result, afterMillis: afterMs } = handler;
+      const errors: Record<string, Error> = { retry: new Retry(message, { afterMs }), defer: new Defer(message, { afterMs }), fail: new Fail(message), exception: new Error(message) };
+      const error = errors[outcome];
+      for (const T of [() => error ?? result, () => (error ? Promise.reject(error) : Promise.resolve(result))]) {
+        const logged: unknown[] = [];
+        const response = await taskEndpoint({ secrets: SECRET, handlers: { T }, onError: (error) => logged.push(error) })(taskRequest());
+        const { "content-type": contentType, ...headers } = Object.fromEntries(response.headers);
+        assert.deepEqual({ status: response.status, headers, body: await response.text() }, expected);
+        assert.equal(contentType, error && "text/plain; charset=utf-8");
+        assert.deepEqual(logged, outcome === "exception" ? [error] : []);
+      }
+    });
+  }
+
+  const requests: Record<string, () => Request> = {
+    undecodable: () => taskRequest({ body: "{" }),
+    unsigned: () => taskRequest({ headers: { "outrider-signature": "" } }),
+    mismatch: () => taskRequest({ headers: { "webhook-id": "other" } }),
+    stale: () => taskRequest({ ageSeconds: 3600 }),
+    oversized: () => taskRequest({ body: "1".repeat((1 << 20) + 1) }),
+    unknownType: () => taskRequest({ type: "NoSuchType" }),
+    get: () => new Request("http://localhost/"),
+  };
+  for (const c of refusals) {
+    test(c.name, async () => {
+      const response = await taskEndpoint({ secrets: SECRET, handlers: { T: () => undefined } })(requests[c.request]?.() as Request);
+      assert.equal(response.status, c.response.status);
+      assert.match(await response.text(), new RegExp(c.response.bodyContains, "i"));
+    });
+  }
+});
