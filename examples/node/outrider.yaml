@@ -15,7 +15,7 @@ destinations:
 
 workers:
   - name: receipts
-    url: http://127.0.0.1:${PORT:-8080}/tasks/receipt
+    url: http://127.0.0.1:${PORT:-8080}/tasks
     types: [WriteReceipt]
     concurrency: 4
     retry_delay: 5s

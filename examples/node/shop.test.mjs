@@ -1,0 +1,22 @@
+// Needs the database of OUTRIDER_DB with Outrider's tables, but no relay.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { record, runTask } from "@outrider-dev/client/testing";
+import { eq } from "drizzle-orm";
+import { db, documents } from "./db.mjs";
+import { handlers, outbox, placeOrder } from "./shop.mjs";
+
+test("an order gets one receipt", async (t) => {
+  const customer = crypto.randomUUID();
+  const enqueued = record(outbox);
+  t.after(() => enqueued.stop());
+
+  await placeOrder(customer);
+
+  await enqueued.assertEvent(db, { type: "OrderPlaced", payload: { customer } });
+  const task = await enqueued.assertTask(db, { type: "WriteReceipt" });
+  assert.deepEqual(await runTask(handlers, task), { outcome: "complete" });
+
+  await runTask(handlers, task); // a duplicate
+  assert.equal(await db.$count(documents, eq(documents.customer, customer)), 1);
+});
