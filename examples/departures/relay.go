@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"strconv"
 	"sync"
 	"time"
 
@@ -17,10 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/kafkasink"
 	"github.com/outrider-dev/outrider/migrate"
-	"github.com/outrider-dev/outrider/pgstore"
-	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/service"
 )
 
 const (
@@ -57,9 +54,9 @@ func depart(ctx context.Context, o options, flights []flight, out io.Writer) err
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var running sync.WaitGroup
-	for i := range relays {
+	for range relays {
 		running.Go(func() {
-			if err := relayTo(ctx, o, topic, "relay-"+strconv.Itoa(i+1)); err != nil {
+			if err := relayTo(ctx, o, topic); err != nil {
 				stop(err)
 			}
 		})
@@ -86,29 +83,16 @@ func depart(ctx context.Context, o options, flights []flight, out io.Writer) err
 }
 
 // relayTo is one relay, which in other set-ups is a process of its own.
-func relayTo(ctx context.Context, o options, topic, name string) error {
-	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	st, err := pgstore.Open(ctx, pgstore.Config{DSN: o.db, Logger: log})
+func relayTo(ctx context.Context, o options, topic string) error {
+	svc, err := service.New(ctx, service.Config{
+		Database:     o.db,
+		Destinations: []service.Destination{{Name: "kafka", URL: "kafka://" + o.kafka + "/" + topic}},
+		Logger:       slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
+	})
 	if err != nil {
 		return unlessStopped(ctx, err)
 	}
-	defer st.Close() //nolint:errcheck // nothing is left to be written
-	sk, err := kafkasink.New(kafkasink.Config{Brokers: []string{o.kafka}})
-	if err != nil {
-		return err
-	}
-	defer sk.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the same
-	r, err := relay.New(relay.Config{
-		Name: name, Store: st, Logger: log,
-		Destinations: []relay.Destination{{
-			Name: "kafka", Sink: sk, FromEarliest: true,
-			To: func(*outrider.Record) (string, error) { return topic, nil },
-		}},
-	})
-	if err != nil {
-		return err
-	}
-	return r.Run(ctx)
+	return svc.Run(ctx)
 }
 
 func unlessStopped(ctx context.Context, err error) error {

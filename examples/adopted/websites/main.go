@@ -15,9 +15,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/logsink"
-	"github.com/outrider-dev/outrider/migrate"
-	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -39,7 +38,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, args []string, out io.Writer) (err error) {
+func run(ctx context.Context, args []string, out io.Writer) error {
 	f := flag.NewFlagSet("websites", flag.ContinueOnError)
 	dsn := f.String("db", "", "database URL: mysql://user:password@host:3306/name")
 	every := f.Duration("every", time.Second, "interval between tasks")
@@ -47,36 +46,18 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	if err := prepare(ctx, *dsn); err != nil {
-		return err
-	}
-	s, err := mystore.OpenTable(ctx, mystore.Config{DSN: *dsn}, table)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	tasks, err := s.Tasks(ctx, "classifier", *rest)
-	if err != nil {
-		return err
-	}
 	lines, err := logsink.New(logsink.Config{Writer: out}) // stands for the slow API
 	if err != nil {
 		return err
 	}
-	w, err := task.New(task.Config{Tasks: tasks, Do: task.Send(lines, "classifier"), Every: *every, MaxAttempts: 5})
+	svc, err := service.New(ctx, service.Config{
+		Database: *dsn,
+		Table:    &table,
+		Tasks:    map[string]task.Type{"Classify": {Do: task.Send(lines, "classifier")}},
+		Worker:   service.Worker{Name: "classifier", Every: *every, RetryDelay: *rest},
+	})
 	if err != nil {
 		return err
 	}
-	w.Run(ctx)
-	return nil
-}
-
-// prepare makes the tables that are beside the application's.
-func prepare(ctx context.Context, dsn string) error {
-	db, err := mystore.OpenDB(dsn)
-	if err != nil {
-		return err
-	}
-	_, err = migrate.Up(ctx, db, migrate.Options{Dialect: outrider.MySQL, Set: migrate.Rows})
-	return errors.Join(err, db.Close())
+	return svc.Run(ctx)
 }

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
+)
+
+type order struct {
+	ID string `json:"id"`
+}
+
+func orders(db *sql.DB, outbox *outrider.Outbox) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		err := inTransaction(r.Context(), db, func(tx *sql.Tx) error { return placeOrder(r.Context(), tx, outbox, order{r.PathValue("id")}) })
+		if err != nil {
+			slog.Error("cannot place the order", "error", err)
+			http.Error(w, "cannot place the order", http.StatusInternalServerError)
+			return
+		}
+		w.WriteHeader(http.StatusCreated)
+	}
+}
+
+// placeOrder stores an order together with its event and its task.
+func placeOrder(ctx context.Context, tx *sql.Tx, outbox *outrider.Outbox, o order) error {
+	payload, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	if _, err := tx.ExecContext(ctx, `insert into orders (id) values ($1)`, o.ID); err != nil {
+		return err
+	}
+	if err := outbox.Add(ctx, tx, outrider.Event{AggregateType: "order", AggregateID: o.ID, Type: "OrderPlaced", Payload: payload}); err != nil {
+		return err
+	}
+	_, err = outbox.AddTasks(ctx, tx, outrider.Task{Type: "Invoice", Payload: payload})
+	return err
+}
+
+// invoice completes its task in the transaction that records the invoice, so it takes effect once.
+func invoice(db *sql.DB) task.Handler {
+	return func(ctx context.Context, t *store.Task) error {
+		var o order
+		if err := json.Unmarshal(t.Payload, &o); err != nil {
+			return task.Reject(err)
+		}
+		return inTransaction(ctx, db, func(tx *sql.Tx) error {
+			if _, err := tx.ExecContext(ctx, `update orders set invoices = invoices + 1 where id = $1`, o.ID); err != nil {
+				return err
+			}
+			return task.Complete(ctx, tx)
+		})
+	}
+}
+
+func inTransaction(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := work(tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
