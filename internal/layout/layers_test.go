@@ -19,6 +19,7 @@ func (l layer) has(name string) bool {
 var layers = []layer{
 	{"main", `cmd/outrider`},
 	{"commands", `internal/(cli|demo)`},
+	{"embedding", `service`},
 	{"daemon", `internal/daemon`},
 	{"drivers", `internal/drivers`},
 	{"program", `internal/(adopt(/.+)?|worker|pgcdc|debezium(/.+)?|follow|verify(/.+)?|grants|kafkalogin)`},
@@ -43,7 +44,7 @@ var rowStoreGroups = []layer{
 	{"values", `rowstore/internal/(catalog|rowid|usersql)`},
 }
 
-var testSupport = layer{"test support", `storetest|sinktest|internal/(vectors|testdb|testtls|faults|doctest|layout|capture/capturetest)`}
+var testSupport = layer{"test support", `storetest|sinktest|outridertest|internal/(vectors|testdb|testtls|faults|doctest|layout|capture/capturetest)`}
 
 func isProduct(name string) bool { return !isFree(name) && !testSupport.has(name) }
 
