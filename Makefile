@@ -268,7 +268,7 @@ node_modules: package-lock.json
 	npm ci --loglevel=error --no-audit --no-fund --ignore-scripts
 	@touch $@
 
-GO_SOURCES = $(filter-out node_modules/,$(wildcard *.go */))
+GO_SOURCES = $(filter-out node_modules/ clients/,$(wildcard *.go */))
 
 .PHONY: fmt
 fmt: ## format all Go files
