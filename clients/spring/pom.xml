@@ -250,12 +250,21 @@
           <artifactId>spring-boot-starter-amqp</artifactId>
           <scope>test</scope>
         </dependency>
-        <dependency>
-          <groupId>org.springframework.boot</groupId>
-          <artifactId>spring-boot-starter-data-jpa-test</artifactId>
-          <scope>test</scope>
-        </dependency>
       </dependencies>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-surefire-plugin</artifactId>
+            <configuration>
+              <!-- Spring Boot 4 moved DataJpaTest to another package. -->
+              <excludes>
+                <exclude>**/SliceTest*</exclude>
+                <exclude>**/*$*</exclude>
+              </excludes>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
   </profiles>
 </project>

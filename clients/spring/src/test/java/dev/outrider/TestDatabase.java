@@ -60,9 +60,7 @@ public final class TestDatabase implements AutoCloseable {
     return SHARED.computeIfAbsent(server, key -> {
       var database = new TestDatabase(key);
       Runtime.getRuntime().addShutdownHook(new Thread(database::close));
-      database.migrate();
-      database.migrate("--set", "tasks");
-      database.migrate("--set", "inbox");
+      database.migrate("--set", "stream,tasks,inbox");
       return database;
     });
   }

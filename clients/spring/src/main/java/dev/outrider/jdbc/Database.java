@@ -59,8 +59,7 @@ public final class Database {
 
   /** Returns the quoted name of a table, qualified with the schema if one is set. */
   public String name(Table table) {
-    String name = dialect().quote(table.sqlName);
-    return schema == null ? name : dialect().quote(schema) + "." + name;
+    return table.name(dialect(), schema);
   }
 
   /** Reports whether a table exists, without an error that would abort the transaction. */
@@ -115,18 +114,17 @@ public final class Database {
     boolean mysql = dialect() == Dialect.MYSQL;
     String flags = table.migrateFlags + (schema == null || mysql ? "" : " --schema " + schema);
     String code = mysql ? "" + cause.getErrorCode() : "" + cause.getSQLState();
-    String remedy =
-        switch (code) {
-          case "42P01", "3F000", "1146", "1049" ->
-              "create the table: outrider migrate up" + flags
-                  + "; or set outrider.migrations.enabled=true; or check outrider.schema";
-          case "42703", "1054" ->
-              "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
-          case "42804" -> "set outrider.payload-column to the type of the payload column";
-          case "42501", "1044", "1142", "1143" ->
-              "the database user lacks a privilege; see docs/guides/privileges.md";
-          default -> null;
-        };
+    String remedy = switch (code) {
+      case "42P01", "3F000", "1146", "1049" ->
+          "create the table: outrider migrate up" + flags
+              + "; or set outrider.migrations.enabled=true; or check outrider.schema";
+      case "42703", "1054" ->
+          "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
+      case "42804" -> "set outrider.payload-column to the type of the payload column";
+      case "42501", "1044", "1142", "1143" ->
+          "the database user lacks a privilege; see docs/guides/privileges.md";
+      default -> null;
+    };
     if (remedy == null) {
       return error;
     }

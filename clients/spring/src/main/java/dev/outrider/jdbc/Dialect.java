@@ -29,12 +29,12 @@ public enum Dialect {
   /** Quotes an identifier. */
   public String quote(String name) {
     if (name.isEmpty() || name.indexOf(0) >= 0) {
-      throw new IllegalArgumentException("an identifier is empty or has a NUL character");
+      throw new IllegalArgumentException("a schema or table name is empty or has a NUL character");
     }
     if (this == POSTGRES
         && name.getBytes(StandardCharsets.UTF_8).length > MAX_POSTGRES_IDENTIFIER) {
       throw new IllegalArgumentException(
-          name + " is too long; PostgreSQL truncates identifiers to 63 bytes");
+          "the schema or table name " + name + " exceeds PostgreSQL's limit of 63 bytes");
     }
     String quote = this == MYSQL ? "`" : "\"";
     return quote + name.replace(quote, quote + quote) + quote;

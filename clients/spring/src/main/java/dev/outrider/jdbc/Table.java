@@ -1,5 +1,7 @@
 package dev.outrider.jdbc;
 
+import org.jspecify.annotations.Nullable;
+
 /** The tables that an application writes to. */
 public enum Table {
   EVENTS("outbox_events", ""),
@@ -12,5 +14,9 @@ public enum Table {
   Table(String sqlName, String migrateFlags) {
     this.sqlName = sqlName;
     this.migrateFlags = migrateFlags;
+  }
+
+  String name(Dialect dialect, @Nullable String schema) {
+    return (schema == null ? "" : dialect.quote(schema) + ".") + dialect.quote(sqlName);
   }
 }

@@ -1,0 +1,153 @@
+package dev.outrider.jdbc;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.outrider.Event;
+import dev.outrider.InvalidMessageException;
+import dev.outrider.Outbox;
+import dev.outrider.Task;
+import dev.outrider.TestDatabase;
+import dev.outrider.TestDatabase.Server;
+import dev.outrider.json.Jackson2Codec;
+import dev.outrider.test.DatabaseMessages;
+import dev.outrider.test.RecordedEvent;
+import dev.outrider.test.RecordedMessages;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.function.BiConsumer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.springframework.dao.DataAccessException;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.TransactionTemplate;
+
+class JdbcOutboxTest {
+  record Placed(int total) {}
+
+  private static final Jackson2Codec CODEC = new Jackson2Codec();
+
+  @ParameterizedTest
+  @EnumSource
+  void storesEveryFieldUnchanged(Server server) {
+    String text = "C:\\new\\x41 '\"? 🎉 주문";
+    byte[] bytes = new byte[256];
+    for (int i = 0; i < bytes.length; i++) {
+      bytes[i] = (byte) i;
+    }
+    Instant at = Instant.parse("2040-01-02T03:04:05.000006Z");
+    rolledBack(server, (outbox, messages) -> {
+      List<UUID> ids = outbox.publishAll(List.of(
+          Event.of(text, text, text, text).key(text + 1).header(text, text + "\n").availableAt(at.minusNanos(1)),
+          Event.of("a", 1, "Binary", bytes).contentType("image/png").unordered().delay(Duration.ofDays(2)),
+          Event.of("a", 2, "Empty", null)));
+      List<RecordedEvent> events = messages.events();
+      assertThat(events).map(RecordedEvent::getId).isEqualTo(ids);
+      assertThat(events).map(RecordedEvent::getKey).containsExactly(text + 1, "", "2");
+      assertThat(messages).hasEvent(text, text, text, text).hasEvent("a", 1, "Binary", bytes).hasEvent("a", 2, "Empty", null);
+      assertThat(events.get(0).getHeaders()).isEqualTo(Map.of(text, text + "\n"));
+      assertThat(events.get(0).getAvailableAt()).isEqualTo(at);
+      assertThat(events.get(1).getContentType()).isEqualTo("image/png");
+      assertThat(Duration.between(Instant.now(), events.get(1).getAvailableAt()).toHours()).isBetween(47L, 48L);
+      assertThat(events.get(2).getAvailableAt()).isNull();
+    });
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void countsNewTasksWithFoundAndChangedRows(Server server) {
+    for (String option : List.of("&useAffectedRows=false", "&useAffectedRows=true&useServerPrepStmts=true")) {
+      var dataSource = new DriverManagerDataSource(TestDatabase.shared(server).jdbcUrl() + option);
+      var database = new Database(dataSource, null);
+      var outbox = new JdbcOutbox(database, CODEC);
+      Task task = Task.of(new Placed(1));
+      new TransactionTemplate(new JdbcTransactionManager(dataSource)).executeWithoutResult(status -> {
+        status.setRollbackOnly();
+        assertThat(outbox.enqueue(task.unique(1).once())).isTrue();
+        assertThat(outbox.enqueue(task.unique(1))).isFalse();
+        assertThat(outbox.enqueueAll(List.of(task.unique(1), task.unique(2), task.unique(2), task))).isEqualTo(2);
+        assertThat(new DatabaseMessages(database, CODEC).tasks(Placed.class)).hasSize(3);
+      });
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void refusalLeavesTheTransactionUsable(Server server) {
+    rolledBack(server, (outbox, messages) -> {
+      Event event = Event.of("order", 1, new Placed(7));
+      assertThatThrownBy(() -> outbox.publishAll(List.of(event, event.header("ID", "x"))))
+          .isInstanceOf(InvalidMessageException.class).hasMessageStartingWith("event 1: headers");
+      outbox.publish(event);
+      assertThat(messages.events(Placed.class)).containsExactly(new Placed(7));
+    });
+  }
+
+  @Test
+  void splitsABatchAtTheParameterLimit() {
+    rolledBack(Server.POSTGRES, (outbox, messages) -> {
+      List<UUID> ids = outbox.publishAll(Collections.nCopies(13_108, Event.of("a", 1, "T", null)));
+      assertThat(messages.events()).map(RecordedEvent::getId).isEqualTo(ids);
+    });
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void missingTableNamesTheCommand(Server server) {
+    TestDatabase db = TestDatabase.shared(server);
+    var outbox = new JdbcOutbox(new Database(db.dataSource(), db.name() + "_absent"), CODEC);
+    assertThatThrownBy(() -> db.transactions().execute(status -> outbox.enqueue(Task.of("T", null))))
+        .isInstanceOf(DataAccessException.class).hasMessageContaining("outrider migrate up --set tasks");
+  }
+
+  @Test
+  void refusesWritesThatWouldNotBeAtomic() {
+    TestDatabase db = TestDatabase.shared(Server.POSTGRES);
+    var outbox = new JdbcOutbox(new Database(new TransactionAwareDataSourceProxy(db.dataSource()), null), CODEC);
+    assertRefused(outbox, "requires a transaction");
+
+    TransactionTemplate template = db.transactions();
+    template.executeWithoutResult(status -> {
+      status.setRollbackOnly();
+      assertThat(outbox.enqueue(Task.of("T", null))).isTrue();
+    });
+    template.setReadOnly(true);
+    template.executeWithoutResult(status -> assertRefused(outbox, "read-only"));
+    template.setPropagationBehavior(TransactionDefinition.PROPAGATION_SUPPORTS);
+    template.executeWithoutResult(status -> assertRefused(outbox, "requires a transaction"));
+
+    new TransactionTemplate(new JdbcTransactionManager(new DriverManagerDataSource(db.jdbcUrl()))).executeWithoutResult(status -> {
+      assertRefused(outbox, "does not include Outrider's DataSource");
+      new JdbcTemplate(db.dataSource()).execute("select 1"); // binds a connection in autocommit mode
+      assertRefused(outbox, "does not include Outrider's DataSource");
+    });
+  }
+
+  private static void assertRefused(Outbox outbox, String reason) {
+    assertThatThrownBy(() -> outbox.publish("order", 1, new Placed(1)))
+        .isInstanceOf(IllegalTransactionStateException.class).hasMessageContaining(reason);
+    assertThatThrownBy(() -> outbox.enqueue(Task.of("T", null))).hasMessageContaining(reason);
+  }
+
+  private static void rolledBack(Server server, BiConsumer<Outbox, RecordedMessages> test) {
+    TestDatabase db = TestDatabase.shared(server);
+    var database = new Database(db.dataSource(), null);
+    var messages = new DatabaseMessages(database, CODEC);
+    messages.clear();
+    db.transactions().executeWithoutResult(status -> {
+      test.accept(new JdbcOutbox(database, CODEC), messages);
+      status.setRollbackOnly();
+    });
+    assertThat(messages).hasNoEvents();
+  }
+}

@@ -1,0 +1,187 @@
+package dev.outrider.jdbc;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatRuntimeException;
+import static org.assertj.core.api.Assertions.catchThrowableOfType;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import dev.outrider.Event;
+import dev.outrider.InvalidMessageException;
+import dev.outrider.Limits;
+import dev.outrider.Message;
+import dev.outrider.Task;
+import dev.outrider.internal.RowEncoder;
+import dev.outrider.json.Jackson2Codec;
+import java.io.File;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.OffsetDateTime;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.Collections;
+import java.util.List;
+import java.util.Locale;
+import java.util.UUID;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestFactory;
+import org.junit.jupiter.api.function.ThrowingConsumer;
+
+/** Runs the cases of clients/testdata that concern enqueueing. */
+class VectorsTest {
+  private static final ObjectMapper JSON = new ObjectMapper();
+  private static final Jackson2Codec CODEC = new Jackson2Codec();
+
+  @TestFactory
+  Stream<DynamicTest> statements() throws IOException {
+    return cases("statements", "cases", test -> {
+      List<Insert> inserts = inserts(test);
+      assertThat(inserts).hasSize(1);
+      assertThat(inserts.get(0).sql()).isEqualTo(test.get("sql").asText().replaceAll("\\$\\d+", "?"));
+      Object[] arguments = inserts.get(0).arguments();
+      assertThat(arguments).hasSize(test.get("args").size());
+      for (int i = 0; i < arguments.length; i++) {
+        JsonNode expected = test.get("args").get(i);
+        if (expected.has("json")) {
+          assertThat(JSON.readTree((String) arguments[i])).isEqualTo(expected.get("json"));
+        } else if (expected.has("time")) {
+          assertThat((OffsetDateTime) arguments[i]).isEqualTo(expected.get("time").asText());
+        } else {
+          assertThat(arguments[i] instanceof UUID id ? id.toString() : arguments[i]).isEqualTo(value(expected));
+        }
+      }
+    });
+  }
+
+  @TestFactory
+  Stream<DynamicTest> splits() throws IOException {
+    return cases("statements", "splits", test -> {
+      var events = Collections.nCopies(test.get("count").asInt(), event(test.get("event")));
+      assertThat(inserts(test.get("config"), events, null))
+          .map(insert -> insert.sql().split("\\), \\(").length)
+          .isEqualTo(list(test.get("rows"), JsonNode::asInt));
+    });
+  }
+
+  @TestFactory
+  Stream<DynamicTest> added() throws IOException {
+    return cases("statements", "added", test -> {
+      var tasks = Collections.nCopies(test.get("tasks").asInt(), Task.of("T", null).unique("k"));
+      assertThat(inserts(test, null, tasks).get(0).added(test.get("rowsAffected").asInt()))
+          .isEqualTo(test.get("added").asInt());
+    });
+  }
+
+  @TestFactory
+  Stream<DynamicTest> limits() throws IOException {
+    return cases("limits", "cases", test -> {
+      JsonNode refused = test.get("refused");
+      var error = catchThrowableOfType(IllegalArgumentException.class, () -> inserts(test));
+      if (refused.isNull()) {
+        assertThat(error).isNull();
+      } else if (error instanceof InvalidMessageException invalid) {
+        assertThat(invalid.getField()).isEqualTo(refused.get("field").asText());
+        assertThat(invalid.getIndex()).isEqualTo(refused.get("index").asInt());
+      } else {
+        assertThat(refused.get("field").asText()).isEqualTo("id");
+        assertThat(error).hasMessageContaining("UUID");
+      }
+    });
+  }
+
+  @TestFactory
+  Stream<DynamicTest> configs() throws IOException {
+    return cases("limits", "configs", test -> {
+      Runnable use = () -> inserts(test.get("config"), List.of(Event.of("a", 1, "T", "1")), null);
+      if (test.get("refused").isNull()) {
+        use.run();
+      } else {
+        String setting = test.get("refused").asText().replaceAll("[A-Z]", "-$0").toLowerCase(Locale.ROOT);
+        assertThatRuntimeException().isThrownBy(use::run).withMessageContaining(setting);
+      }
+    });
+  }
+
+  @Test
+  void defaults() throws IOException {
+    assertThat(JSON.treeToValue(read("limits").get("defaults"), Limits.class)).isEqualTo(Limits.DEFAULT);
+  }
+
+  private static List<Insert> inserts(JsonNode test) {
+    return test.has("events")
+        ? inserts(test.get("config"), list(test.get("events"), VectorsTest::event), null)
+        : inserts(test.get("config"), null, list(test.get("tasks"), VectorsTest::task));
+  }
+
+  private static List<Insert> inserts(JsonNode config, List<Event> events, List<Task> tasks) {
+    Limits base = Limits.DEFAULT;
+    var limits = new Limits(config.path("maxPayload").asLong(base.maxPayload()),
+        config.path("maxKey").asInt(base.maxKey()), config.path("maxType").asInt(base.maxType()),
+        config.path("maxHeaders").asInt(base.maxHeaders()), config.path("maxHeaderBytes").asLong(base.maxHeaderBytes()));
+    var dialect = Dialect.valueOf(config.get("dialect").asText().toUpperCase(Locale.ROOT));
+    var column = PayloadColumn.valueOf(config.path("payload").asText("bytea").toUpperCase(Locale.ROOT));
+    new JdbcOutbox.Options(limits, column, true).requireSupport(dialect);
+    var encoder = new RowEncoder(CODEC, limits, column == PayloadColumn.JSON, () -> null);
+    String table = (events == null ? Table.TASKS : Table.EVENTS).name(dialect, config.path("schema").textValue());
+    return Insert.of(dialect, column, table, events == null ? encoder.tasks(tasks) : encoder.events(events));
+  }
+
+  private static Event event(JsonNode node) {
+    Event event = Event.of(text(node, "aggregateType"), text(node, "aggregateId"), text(node, "type"), value(node.path("payload")));
+    event = node.has("key") ? event.key(text(node, "key")) : event;
+    return options(node.path("unordered").asBoolean() ? event.unordered() : event, node);
+  }
+
+  private static Task task(JsonNode node) {
+    Task task = Task.of(text(node, "type"), value(node.path("payload")));
+    task = node.has("uniqueKey") ? task.unique(text(node, "uniqueKey")) : task;
+    return options(node.path("once").asBoolean() ? task.once() : task, node);
+  }
+
+  private static <T extends Message<T>> T options(T message, JsonNode node) {
+    for (var header : node.path("headers").properties()) {
+      message = message.header(header.getKey(), (String) value(header.getValue()));
+    }
+    message = node.has("id") ? message.id(UUID.fromString(text(node, "id"))) : message;
+    message = node.has("schemaVersion") ? message.schemaVersion(text(node, "schemaVersion")) : message;
+    message = node.has("contentType") ? message.contentType(text(node, "contentType")) : message;
+    message = node.has("traceparent") ? message.traceparent(text(node, "traceparent")) : message;
+    message = message.delay(Duration.of(node.path("delayMicros").asLong(), ChronoUnit.MICROS));
+    return node.has("availableAt") ? message.availableAt(OffsetDateTime.parse(text(node, "availableAt")).toInstant()) : message;
+  }
+
+  private static String text(JsonNode node, String name) {
+    return (String) value(node.get(name));
+  }
+
+  private static Object value(JsonNode node) {
+    if (node.has("repeat")) {
+      return node.get("repeat").asText().repeat(node.get("count").asInt());
+    } else if (node.has("base64")) {
+      return Base64.getDecoder().decode(node.get("base64").asText());
+    } else if (node.has("invalidUnicode")) {
+      return "\ud800";
+    } else if (node.isNumber()) {
+      return node.asLong();
+    }
+    return node.isBoolean() ? (Object) node.asBoolean() : node.textValue();
+  }
+
+  private static <T> List<T> list(JsonNode array, Function<JsonNode, T> convert) {
+    var list = new ArrayList<T>();
+    array.forEach(node -> list.add(convert.apply(node)));
+    return list;
+  }
+
+  private static JsonNode read(String file) throws IOException {
+    return JSON.readTree(new File("../testdata/" + file + ".json"));
+  }
+
+  private static Stream<DynamicTest> cases(String file, String name, ThrowingConsumer<JsonNode> check) throws IOException {
+    return DynamicTest.stream(read(file).required(name).iterator(), test -> test.path("name").asText(name), check);
+  }
+}

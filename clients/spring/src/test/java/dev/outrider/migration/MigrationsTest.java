@@ -1,0 +1,165 @@
+package dev.outrider.migration;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.outrider.Outbox;
+import dev.outrider.Task;
+import dev.outrider.TestDatabase;
+import dev.outrider.TestDatabase.Server;
+import dev.outrider.autoconfigure.OutriderAutoConfiguration;
+import dev.outrider.autoconfigure.OutriderMigrationAutoConfiguration;
+import dev.outrider.jdbc.Database;
+import dev.outrider.jdbc.Dialect;
+import dev.outrider.jdbc.PayloadColumn;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+import javax.sql.DataSource;
+import org.flywaydb.core.Flyway;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.context.ApplicationContext;
+import org.springframework.util.ClassUtils;
+
+class MigrationsTest {
+  private static final String ENABLED = "outrider.migrations.enabled=true";
+
+  @ParameterizedTest
+  @CsvSource({"POSTGRES,BYTEA", "POSTGRES,JSON", "MYSQL,BYTEA"})
+  void bundledFilesAreCurrent(Dialect dialect, PayloadColumn payload, @TempDir Path directory) throws IOException {
+    TestDatabase.outrider("migrate", "sql", "--set", "all", "--format", "flyway", "--out", directory.toString(),
+        "--dialect", dialect.name().toLowerCase(Locale.ROOT),
+        dialect == Dialect.MYSQL ? "--output=text" : "--payload=" + payload.name().toLowerCase(Locale.ROOT));
+    var generated = new TreeMap<String, String>();
+    try (Stream<Path> files = Files.list(directory)) {
+      for (Path file : files.toList()) {
+        generated.put(file.getFileName().toString(), Files.readString(file));
+      }
+    }
+    var bundled = new TreeMap<String, String>();
+    for (MigrationSet set : MigrationSet.values()) {
+      Script.of(dialect, payload, set).forEach(script -> bundled.put(script.name(), script.sql()));
+    }
+    assertThat(bundled.equals(generated)).as("the bundled SQL is current; if not: clients/spring/run migrations").isTrue();
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void migratesAFreshDatabaseThatTheBinaryThenAccepts(Server server) {
+    try (var db = TestDatabase.empty(server)) {
+      for (int start = 0; start < 2; start++) {
+        application(db, ENABLED).run(context -> assertUsable(db, context));
+      }
+      assertApplicationHistory(db);
+      List<?> history = db.jdbc().queryForList("select * from outbox_migrations order by set_name, version");
+      db.migrate("--set", "all");
+      TestDatabase.outrider("migrate", "status", "--db", db.dsn(), "--set", "all");
+      assertThat(db.jdbc().queryForList("select * from outbox_migrations order by set_name, version")).isEqualTo(history);
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({"POSTGRES,false", "POSTGRES,true", "MYSQL,false"})
+  void upgradesTablesThatTheBinaryCreatedBeforeFlywayRan(Server server, boolean baseline) {
+    try (var db = TestDatabase.empty(server)) {
+      db.migrate("--to", "1");
+      application(db, ENABLED, "outrider.migrations.sets=stream,tasks", "spring.flyway.baseline-on-migrate=" + baseline)
+          .run(context -> assertUsable(db, context));
+      assertApplicationHistory(db);
+      TestDatabase.outrider("migrate", "status", "--db", db.dsn(), "--set", "stream,tasks");
+      assertThat(db.jdbc().queryForList("select distinct set_name from outbox_migrations", String.class))
+          .containsExactlyInAnyOrder("stream", "tasks");
+    }
+  }
+
+  @Test
+  void isOffByDefaultAndKeepsFlywaysCheckForUnknownTables() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      db.migrate("--set", "inbox");
+      db.jdbc().execute("create table legacy (id int)");
+      application(db).run(context -> assertThat(context).getFailure().hasMessageContaining("non-empty schema"));
+      db.jdbc().execute("drop table legacy");
+      application(db).run(context -> assertThat(context).hasNotFailed());
+      assertApplicationHistory(db);
+      assertThat(db.jdbc().queryForList("select set_name from outbox_migrations", String.class)).containsExactly("inbox");
+    }
+  }
+
+  @Test
+  void followsTheApplicationsSchemaAndFlywayClean() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      application(db, ENABLED, "outrider.payload-column=json", "spring.flyway.schemas=app,public", "spring.flyway.clean-disabled=false")
+          .run(context -> {
+            assertUsable(db, context);
+            context.getBean(Flyway.class).clean();
+            context.getBean(Flyway.class).migrate();
+            assertUsable(db, context);
+          });
+      assertThat(db.jdbc().queryForObject("select payload->>'a' from public.outbox_tasks", String.class)).isEqualTo("\\");
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"POSTGRES", "MYSQL"})
+  void createsTheSchemaWithoutFlyway(Server server) {
+    try (var db = TestDatabase.empty(server)) {
+      String schema = db.name() + "_Own";
+      String quoted = new Database(db.dataSource(), null).dialect().quote(schema);
+      try {
+        application(db, ENABLED, "outrider.schema=" + schema, "spring.flyway.enabled=false", "outrider.migrations.sets=stream,tasks")
+            .run(context -> assertUsable(db, context));
+        assertThat(db.jdbc().queryForList("select id from " + quoted + ".outbox_events")).hasSize(1);
+        db.jdbc().execute("create table outbox_events (id int)"); // the pool's default schema is unchanged and empty
+      } finally {
+        db.jdbc().execute("drop schema if exists " + quoted + (server == Server.POSTGRES ? " cascade" : ""));
+      }
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"POSTGRES", "MYSQL"})
+  void instancesCanStartTogether(Server server) {
+    try (var db = TestDatabase.empty(server)) {
+      Runnable start = () -> new Migrations(new Database(db.dataSource(), null), List.of(MigrationSet.TASKS), PayloadColumn.BYTEA).ensureApplied();
+      var first = CompletableFuture.runAsync(start);
+      var second = CompletableFuture.runAsync(start);
+      db.migrate("--set", "tasks");
+      CompletableFuture.allOf(first, second).join();
+      assertThat(db.jdbc().queryForList("select distinct set_name from outbox_migrations", String.class)).containsExactly("tasks");
+    }
+  }
+
+  private static void assertApplicationHistory(TestDatabase db) {
+    assertThat(db.jdbc().queryForList("select script from flyway_schema_history order by installed_rank", String.class))
+        .containsExactly("V0__first.sql", "V1__second.sql");
+  }
+
+  private static void assertUsable(TestDatabase db, ApplicationContext context) {
+    Outbox outbox = context.getBean(Outbox.class);
+    db.transactions().executeWithoutResult(status -> {
+      outbox.publish("order", 1, "Placed", "{}");
+      assertThat(outbox.enqueue(Task.of("Send", "{\"a\":\"\\\\\"}"))).isTrue();
+    });
+  }
+
+  private static ApplicationContextRunner application(TestDatabase db, String... properties) {
+    String boot3 = "org.springframework.boot.autoconfigure.flyway.FlywayAutoConfiguration";
+    String flyway = ClassUtils.isPresent(boot3, null) ? boot3 : "org.springframework.boot.flyway.autoconfigure.FlywayAutoConfiguration";
+    return new ApplicationContextRunner()
+        .withBean(DataSource.class, db::dataSource, definition -> definition.setDestroyMethodName(""))
+        .withConfiguration(AutoConfigurations.of(ClassUtils.resolveClassName(flyway, null),
+            OutriderAutoConfiguration.class, OutriderMigrationAutoConfiguration.class))
+        .withPropertyValues("spring.flyway.locations=classpath:app-migrations")
+        .withPropertyValues(properties);
+  }
+}
