@@ -16,7 +16,7 @@ import org.springframework.transaction.support.TransactionTemplate;
 
 /** Starts an application in a class loader that lacks the optional libraries. */
 class OptionalDependenciesTest {
-  private static final String REQUIRED = "(test-)?classes|(postgresql|HikariCP|slf4j|logback|commons-logging|micrometer-(obs|comm)"
+  private static final String REQUIRED = "(test-)?classes|(postgresql|jspecify|HikariCP|slf4j|logback|commons-logging|micrometer-(obs|comm)"
       + "|spring-(core|jcl|beans|context|aop|expression|jdbc|tx)-|spring-boot-(\\d|autoconfigure|jdbc|sql|transaction|persistence|test-\\d)).*";
 
   @EnableAutoConfiguration

@@ -5,6 +5,7 @@ import dev.outrider.migration.FlywayCallback;
 import dev.outrider.migration.FlywayHistoryInitializer;
 import dev.outrider.migration.Migrations;
 import javax.sql.DataSource;
+import org.flywaydb.core.api.callback.Callback;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
@@ -44,10 +45,10 @@ public class OutriderMigrationAutoConfiguration {
     /** Spring Boot's Flyway manages the primary data source, which may not be Outrider's. */
     @Bean
     @ConditionalOnProperty(ENABLED)
-    @Nullable FlywayCallback outriderFlywayCallback(
+    @Nullable Callback outriderFlywayCallback(
         Migrations migrations, Database database, ObjectProvider<DataSource> dataSources) {
       boolean primary = dataSources.getIfUnique() == database.dataSource();
-      return primary ? new FlywayCallback(migrations) : null;
+      return primary ? FlywayCallback.of(migrations) : null;
     }
   }
 }

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 import org.springframework.http.HttpHeaders;
-import org.springframework.test.web.servlet.request.MockMvcRequestBuilders;
+import org.springframework.mock.web.MockHttpServletRequest;
 import org.springframework.test.web.servlet.setup.MockMvcBuilders;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestBody;
@@ -62,7 +62,10 @@ class SignatureVectorsTest {
   @Test
   void controllerRefusesUnsignedWebhook() throws Exception {
     var mvc = MockMvcBuilders.standaloneSetup(new Webhooks()).build();
-    var result = mvc.perform(MockMvcRequestBuilders.post("/events").content("{}")).andReturn();
+    // The request builders are not binary compatible between Spring 6 and 7.
+    var request = new MockHttpServletRequest("POST", "/events");
+    request.setContent(new byte[] {'{', '}'});
+    var result = mvc.perform(context -> request).andReturn();
     assertThat(result.getResponse().getStatus()).isEqualTo(401);
   }
 
