@@ -31,6 +31,9 @@ var importRules = []struct{ layer, denied, reason string }{
 	{`internal/(cli|config|daemon|adopt|demo)`, `(pg|my|sqlite)store|.+sink`, "only internal/drivers opens stores and sinks"},
 }
 
+// embeddedProgram is the public form of the daemon, so it imports the program and links all drivers.
+const embeddedProgram = "service"
+
 // free are programs beside the product, which may use any part of it.
 var free = []string{"bench", "examples/", "test/"}
 
@@ -89,7 +92,7 @@ func TestImportDirection(t *testing.T) {
 		layer := regexp.MustCompile("^(" + rule.layer + ")$")
 		denied := regexp.MustCompile("^(" + rule.denied + ")$")
 		for name, p := range all {
-			if isFree(name) || !layer.MatchString(name) {
+			if isFree(name) || name == embeddedProgram || !layer.MatchString(name) {
 				continue
 			}
 			for _, path := range p.Imports {
@@ -103,7 +106,7 @@ func TestImportDirection(t *testing.T) {
 
 func TestOneClientFamilyPerPackage(t *testing.T) {
 	for name, p := range packages(t) {
-		if isFree(name) || slices.Contains([]string{"internal/drivers", "internal/daemon", "internal/demo", "internal/cli", "cmd/outrider", "internal/testdb", "internal/capture/capturetest"}, name) {
+		if isFree(name) || slices.Contains([]string{embeddedProgram, "internal/drivers", "internal/daemon", "internal/demo", "internal/cli", "cmd/outrider", "internal/testdb", "internal/capture/capturetest"}, name) {
 			continue
 		}
 		var found []string

@@ -38,7 +38,7 @@ func TestGoSnippetsCompile(t *testing.T) {
 			source := "package snippet\n"
 			for _, p := range importable {
 				used := regexp.MustCompile(`(?m)^[^/\n]*\b` + path.Base(strings.TrimSuffix(p, "/v5")) + `\.[A-Z]`) // not in a comment
-				if !strings.Contains(p, "/cmd/") && !strings.Contains(p, "/internal/") && used.MatchString(b.Code) {
+				if !strings.Contains(p, "/cmd/") && !strings.Contains(p, "/examples/") && !strings.Contains(p, "/internal/") && used.MatchString(b.Code) {
 					source += fmt.Sprintf("import %q\n", p)
 				}
 			}
