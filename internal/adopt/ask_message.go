@@ -202,7 +202,7 @@ func (m *messageQuestions) askForHeaders() {
 		}
 	}
 	q := Question{Key: "header_columns", Text: "Which columns does your publisher send as headers? Rename one with HEADER=COLUMN."}
-	if m.renamedTargets(&q); len(columns)+len(described)+len(q.Evidence) == 0 {
+	if m.renamedTargets(&q); len(columns)+len(described)+len(q.Evidence) == 0 && !m.draft.confirms() {
 		return
 	}
 	var all, context []string

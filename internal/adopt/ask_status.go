@@ -93,12 +93,15 @@ func (si *statusInference) offerRetriedRows(q *Question, s *rowstore.Status) {
 	if len(others) > 1 {
 		q.Choices = append(q.Choices, Choice{Answer: si.pendingWith(s, others...)})
 	}
-	if !isFailure(s.Failed) {
+	if !isFailure(s.Failed) && (s.Failed == "" || !si.draft.confirms()) {
 		return
 	}
 	failed := si.table.RowsWith(s.Column, s.Failed)
 	retried := Choice{Answer: si.pendingWith(s, s.Failed), Label: "failed rows are retried", inFile: "also remove status.failed"}
 	switch n := len(si.evidence.awaitingRetry(failed)); {
+	case !isFailure(s.Failed): // a code, or a word such as DEAD
+		q.Choices = append(q.Choices, retried)
+		return
 	case n > 0:
 		q.Default, q.Likely = retried.Answer, true
 		q.Evidence = append(q.Evidence, si.evidence.retryTimeColumn()+" is in the future in "+countRows(int64(n))+" in status "+s.Failed)

@@ -64,3 +64,22 @@ func TestDefaultConditionFitsDefaultStatus(t *testing.T) {
 		t.Errorf("%+v", r.Questions())
 	}
 }
+
+func TestHeadersAreAskedWithoutCandidates(t *testing.T) {
+	t.Parallel()
+	r := confirmed(t, `create table t (id integer primary key, order_id integer, payload text, headers text, status text);
+		insert into t values (1, 1, '{}', '{}', 'SENT'), (2, 1, '{}', '{}', 'PENDING')`, "")
+	if asked := answerAll(t, r, map[string]string{"key": "order_id"}); !strings.Contains(asked, "header_columns") {
+		t.Errorf("asked for %q", asked)
+	}
+}
+
+func TestRetryOfAnyFailedStatusIsOffered(t *testing.T) {
+	t.Parallel()
+	r := confirmed(t, leasedRows+"; update t set status = 'DEAD' where id = 1", "")
+	if !slices.ContainsFunc(r.Questions(), func(q Question) bool {
+		return q.Key == "status.pending" && slices.ContainsFunc(q.Choices, func(c Choice) bool { return c.Answer == "[PENDING, DEAD]" })
+	}) {
+		t.Errorf("%+v", r.Questions())
+	}
+}

@@ -78,7 +78,7 @@ func TestAdoptDialog(t *testing.T) {
 func TestAdoptDialogTakesDefault(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "sqlite", "t", `create table t (id integer primary key, aggregate_id text, payload text); insert into t values (1, 'a', '{}')`)
-	for typed, want := range map[string]string{"\n\n\n\n": "delivered: delete", "2\n\n\n\n": "delivered: note", "\n\n\n\n9\n1\naggregate_id\n\n": "order: [aggregate_id]"} {
+	for typed, want := range map[string]string{"\n\n\n\n\n": "delivered: delete", "2\n\n\n\n\n": "delivered: note", "\n\n\n\n\n9\n1\naggregate_id\n\n": "order: [aggregate_id]"} {
 		out, shown, code := adoptOnTerminal(t, a, typed)
 		if code != exitOK || !strings.Contains(shown, "delivered [1]> ") || !strings.Contains(shown, "1) the events of a key are sent in the order of id") || !strings.Contains(out, want) {
 			t.Errorf("after %q: exit %d:\n%s\n%s", typed, code, out, shown)

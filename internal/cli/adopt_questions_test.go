@@ -31,7 +31,7 @@ func TestAdoptQuestionsLeadToTheRightRows(t *testing.T) {
 	if err := json.Unmarshal([]byte(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--output=json")), &view); err != nil {
 		t.Fatal(err)
 	}
-	if len(view.Questions) != 6 || view.Questions[1].Default != `"saga_status = 'CREATED'"` || len(view.Columns) != 6 || view.Columns[4].Why != "where, on_delivery" {
+	if len(view.Questions) != 7 || view.Questions[1].Default != `"saga_status = 'CREATED'"` || len(view.Columns) != 6 || view.Columns[4].Why != "where, on_delivery" {
 		t.Fatalf("%+v\n%+v", view.Questions, view.Columns)
 	}
 	setenv(t, "OUTRIDER_DSN", a.dsn)

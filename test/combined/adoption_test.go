@@ -64,7 +64,7 @@ func TestAdoptionWithReadOnlyRole(t *testing.T) {
 				}
 			}
 			verify(mapping, 1, "the key differs", "key_format: int64", "the header recipient differs")
-			corrected := strings.NewReplacer("kafka:\n", "kafka:\n      key_format: int64\n", "header_columns: (none)", "header_columns: [recipient]").Replace(mapping)
+			corrected := strings.NewReplacer("key_format: text", "key_format: int64", "header_columns: (none)", "header_columns: [recipient]").Replace(mapping)
 			verify(corrected, 0, "The compared rows and messages agree.", "The order of delivery was not compared.")
 		})
 	}

@@ -261,7 +261,7 @@ func (c checker) status() error {
 			return err
 		}
 		if seen[w.value] != "" {
-			return fmt.Errorf("%s: %q is already used for %s", w.key, w.value, seen[w.value])
+			return fmt.Errorf("%s: %q is already used for %s; a value can have only one meaning, so remove it from one of them", w.key, w.value, seen[w.value])
 		}
 		seen[w.value] = strings.TrimPrefix(w.key, "status.")
 	}
