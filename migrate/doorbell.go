@@ -8,7 +8,7 @@ import (
 
 // Doorbell makes, or with on false removes, the trigger that rings while a relay
 // sleeps, for relays on PostgreSQL that must be silent when idle. Idempotent;
-// needs the owner of the tables.
+// needs the owner of the tables. For tables in another schema, pass the result of pgstore.OpenDB.
 //
 // The flag lives in a sequence: raising it leaves no dead rows, and writers read
 // it without a lock. Applications that prepare transactions (two-phase commit)
@@ -58,7 +58,7 @@ do $do$ begin
 	language plpgsql security definer set search_path from current as $$
 	begin
 		if (select last_value from outbox_doorbell) = 2 and pg_notification_queue_usage() < 0.5 then
-			notify outrider_events;
+			perform pg_notify('outrider_events', 'schema ' || tg_table_schema);
 		end if;
 		return null;
 	end $$;

@@ -137,8 +137,13 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 // upSQL is what applies a migration: its file, then the row that tells of it,
 // with the schema as it is right then.
 func (m *migrator) upSQL(f file) string {
-	return fmt.Sprintf("%s\n-- Record the migration and a fingerprint of the resulting schema.\n%sinsert into outbox_migrations (set_name, version, name, checksum, fingerprint)\nselect '%s', %d, '%s', '%s',\n%s;\n",
-		strings.TrimSpace(m.render(f.up)), m.fingerprintPrefix(), m.Set, f.version, f.name, f.checksum, indent(m.fingerprintSQL(f.tables)))
+	return strings.TrimSpace(m.render(f.up)) + "\n-- Record the migration and a fingerprint of the resulting schema.\n" + m.recordSQL(f)
+}
+
+// recordSQL inserts the row of a migration, with a fingerprint of the current tables.
+func (m *migrator) recordSQL(f file) string {
+	return fmt.Sprintf("%sinsert into outbox_migrations (set_name, version, name, checksum, fingerprint)\nselect '%s', %d, '%s', '%s',\n%s;\n",
+		m.fingerprintPrefix(), m.Set, f.version, f.name, f.checksum, indent(m.fingerprintSQL(f.tables)))
 }
 
 func (m *migrator) render(text string) string {

@@ -22,8 +22,14 @@ func (m *migrator) hasForeignEvents(ctx context.Context, q querier) (foreign boo
 func (m *migrator) unrecordedHint() string {
 	hint := "if Outrider created the table, check that this user has the SELECT privilege on outbox_migrations, or run the statements on outbox_migrations that " +
 		m.command("sql") + " prints; if the table belongs to another application, use a separate schema (on SQLite, a separate file) for the outbox"
+	hint += m.emptiedHint()
 	if m.Set == Stream {
 		return "if this is your application's own outbox table, run: outrider adopt --table outbox_events --db DSN; " + hint
 	}
 	return hint
+}
+
+// emptiedHint is the last part of the advice for tables without rows in outbox_migrations.
+func (m *migrator) emptiedHint() string {
+	return "; if a test suite has emptied all tables, repair the test database with: outrider migrate truncate" + m.schemaFlag()
 }

@@ -251,7 +251,7 @@ func (m *migrator) check(s *state) error {
 			"run: "+m.command("up")+"; if you already did, check "+m.whereabouts())
 	} else if v == 0 && m.interrupted(s) {
 		return outrider.WithHint(fmt.Errorf("%w: a migration was interrupted after it created some of the tables", ErrMissing),
-			"to restart the migration, run: "+m.command("up"))
+			"to restart the migration, run: "+m.command("up")+m.emptiedHint())
 	} else if v == 0 {
 		return outrider.WithHint(fmt.Errorf("%w: table %s exists but is not recorded in outbox_migrations", ErrMissing, m.set.first),
 			m.unrecordedHint())
@@ -335,5 +335,5 @@ func (m *migrator) servable(ctx context.Context, db *sql.DB) error {
 
 // command is how the command line tool is called for these options.
 func (m *migrator) command(verb string) string {
-	return "outrider migrate " + verb + m.set.flag
+	return "outrider migrate " + verb + m.set.flag + m.schemaFlag()
 }

@@ -15,6 +15,9 @@ func (m *migrator) explain(err error) error {
 	case m.Dialect == outrider.MySQL:
 		return explainMySQL(err)
 	}
+	if m.Schema != "" && sqlState(err) == "42501" && strings.Contains(err.Error(), "permission denied for schema ") {
+		return outrider.WithHint(err, createGrant(m.quotedSchema()))
+	}
 	return explainRights(err)
 }
 
@@ -29,7 +32,7 @@ func explainRights(err error) error {
 	const owner = "only the role that owns the tables, or a member of that role, can alter them"
 	switch text := err.Error(); {
 	case coded.SQLState() == "3F000": // invalid_schema_name
-		return outrider.WithHint(err, "the role cannot use any schema in the search_path: "+createGrant("public"))
+		return outrider.WithHint(err, "no schema in the search_path exists, or the role cannot use it; to create one, add --schema NAME; for an existing one: "+createGrant("NAME"))
 	case coded.SQLState() != "42501": // insufficient_privilege
 		return err
 	case strings.Contains(text, "permission denied for schema "):

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/shell"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -56,7 +57,7 @@ func (m *migrator) schemaExists(ctx context.Context, q querier) (bool, error) {
 	var usable bool
 	var role string
 	err := q.QueryRowContext(ctx, `select has_schema_privilege(oid, 'usage'), quote_ident(current_user)
-		from pg_namespace where nspname = `+sqldb.For(outrider.Postgres).Literal(m.Schema)).Scan(&usable, &role)
+		from pg_namespace where nspname = `+sqldb.EscapedLiteral(m.Schema)).Scan(&usable, &role)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return false, nil
@@ -95,4 +96,12 @@ func sqlState(err error) string {
 		return coded.SQLState()
 	}
 	return ""
+}
+
+// schemaFlag is the option that selects Options.Schema on the command line.
+func (m *migrator) schemaFlag() string {
+	if m.Schema == "" {
+		return ""
+	}
+	return " --schema=" + shell.Quote(m.Schema)
 }

@@ -45,21 +45,21 @@ func flushCommits(local bool) string {
 
 // localSettings returns the equivalent of applySettings for one transaction, which is safe
 // behind a transaction pooler.
-func localSettings(settings string) string {
-	return `set local transaction isolation level read committed;` + strings.ReplaceAll(settings, "set ", "set local ") + flushCommits(true)
+func localSettings(settings string, path searchPath) string {
+	return `set local transaction isolation level read committed;` + strings.ReplaceAll(settings, "set ", "set local ") + flushCommits(true) + path.statement(true)
 }
 
 // applySettings makes each new connection use settings for its whole session.
-func applySettings(c *pgx.ConnConfig, settings string) {
+func applySettings(c *pgx.ConnConfig, settings string, path searchPath) {
 	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-		_, err := conn.Exec(ctx, settings+flushCommits(false)).ReadAll()
+		_, err := conn.Exec(ctx, settings+flushCommits(false)+path.statement(false)).ReadAll()
 		return err
 	}
 }
 
 // setSession configures a connection of a stream store's relay.
-func setSession(c *pgx.ConnConfig) {
-	applySettings(c, streamSettings)
+func setSession(c *pgx.ConnConfig, path searchPath) {
+	applySettings(c, streamSettings, path)
 	// A read-only connection is closed. This matters for the lease connection, which
 	// belongs to no pool and would stay connected to a former primary.
 	keepOpen := c.OnPgError

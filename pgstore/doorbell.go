@@ -2,6 +2,7 @@ package pgstore
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -34,13 +35,17 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 	if err != nil {
 		return err
 	}
-	setSession(cfg)
+	setSession(cfg, s.cfg.streamPath())
 	conn, err := s.login.Connect(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
 	if _, err := conn.Exec(ctx, `listen outrider_events`); err != nil {
+		return err
+	}
+	var own string
+	if err := conn.QueryRow(ctx, `select `+doorbellPayload).Scan(&own); err != nil {
 		return err
 	}
 	for ctx.Err() == nil {
@@ -72,7 +77,7 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 			}
 		}
 		wctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-		_, err = conn.WaitForNotification(wctx)
+		err = waitForRing(wctx, conn, own)
 		cancel()
 		if err == nil {
 			poll.observe(1)
@@ -86,11 +91,24 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 	return ctx.Err()
 }
 
+// doorbellPayload identifies the outbox, because all schemas of a database share the channel.
+const doorbellPayload = `(select 'schema ' || nspname from pg_class c join pg_namespace n on n.oid = relnamespace where c.oid = 'outbox_events'::regclass)`
+
+// waitForRing ignores the notifications of other outboxes. Older triggers and relays name no schema.
+func waitForRing(ctx context.Context, conn *pgx.Conn, own string) error {
+	for {
+		n, err := conn.WaitForNotification(ctx)
+		if err != nil || n.Payload == own || !strings.HasPrefix(n.Payload, "schema ") {
+			return err
+		}
+	}
+}
+
 // lowerFlag stops writers from notifying. With ring, it wakes the other relays, because
 // the transaction that caused this call may roll back without notifying them.
 func (s *Store) lowerFlag(ctx context.Context, conn *pgx.Conn, ring bool) error {
 	_, err := conn.Exec(ctx, `
 		select setval('outbox_doorbell', 1),
-			case when $1 and pg_notification_queue_usage() < 0.5 then pg_notify('outrider_events', 'relay') end`, ring)
+			case when $1 and pg_notification_queue_usage() < 0.5 then pg_notify('outrider_events', `+doorbellPayload+`) end`, ring)
 	return err
 }

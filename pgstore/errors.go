@@ -25,7 +25,7 @@ var advice = map[string]string{
 		"otherwise turn off default_transaction_read_only; relays resume automatically when the server accepts writes",
 	"28":    "authentication failed: check the user, the password and pg_hba.conf",
 	"3D000": "the database does not exist: check its name in the DSN",
-	"3F000": "the role cannot use any schema in the search_path: check the search_path and the role's USAGE privilege",
+	"3F000": "the schema does not exist, or the role cannot use it: check the schema setting, the search_path and the role's USAGE privilege",
 	"42501": "grant the missing privilege; docs/guides/privileges.md lists the grants for relays and operators",
 	"42703": adviceSchema,
 	"42704": "if the error names a parameter, check the query parameters of the DSN: the driver passes unknown parameters to the server",
@@ -45,7 +45,7 @@ var advice = map[string]string{
 
 const (
 	adviceDirect = "the DSN may point to a transaction pooler: connect directly to PostgreSQL"
-	adviceSchema = "the schema is missing or outdated: run `outrider migrate up`, or check the role's search_path"
+	adviceSchema = "the schema is missing or outdated: run `outrider migrate up`, or check the schema setting and the role's search_path"
 	adviceReach  = "check the host, port and database in the DSN, and that the server is running"
 	adviceSlow   = "the server did not respond in time: check its load (pg_stat_activity) and the network"
 	adviceName   = "the host name cannot be resolved: check the name and the DNS settings"

@@ -84,7 +84,7 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, 
 func (s *Store) checkSchema(ctx context.Context) error {
 	db := stdlib.OpenDBFromPool(s.pool)
 	defer db.Close()
-	if err := migrate.Check(ctx, db, migrate.Options{Dialect: outrider.Postgres}); err != nil {
+	if err := migrate.Check(ctx, db, migrate.Options{Dialect: outrider.Postgres, Schema: s.cfg.Schema}); err != nil {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	warnings, err := s.view().publicationWarnings(ctx)
@@ -219,7 +219,7 @@ func (s *Store) inTx(ctx context.Context, f func(pgx.Tx) error) error {
 	}
 	defer tx.Rollback(context.WithoutCancel(ctx)) // after a commit it is a no-op, else the first error counts
 	if s.cfg.Inspect {
-		if _, err := tx.Exec(ctx, localSettings(streamSettings)); err != nil {
+		if _, err := tx.Exec(ctx, localSettings(streamSettings, s.cfg.streamPath())); err != nil {
 			return fmt.Errorf("pgstore: %w", err)
 		}
 	}
@@ -242,7 +242,7 @@ func (ses *session) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	setSession(cfg)
+	setSession(cfg, ses.st.cfg.streamPath())
 	conn, err := ses.st.login.Connect(ctx, cfg)
 	if err != nil {
 		return connectError(err)

@@ -39,6 +39,10 @@ type Config struct {
 	// as DSN. Certificate files are read for each connection even without a DSNSource.
 	DSNSource secret.Source
 
+	// Schema is the schema of Outrider's tables, case-sensitive and without quotes. It does not
+	// apply to the name of an adopted table. Default: the connection's search_path.
+	Schema string
+
 	// Inspect opens the store for people alone, as store.Inspector, Operator,
 	// Retirer and Rebaser; Join is refused. It needs nothing of a session, so a
 	// transaction pooler may stand in front of the database.
@@ -100,7 +104,7 @@ func (c Config) validate() error {
 	case c.MaxConns == 1:
 		return errors.New("pgstore: Config.MaxConns is 1; at least 2 are required because claims and commits run concurrently")
 	}
-	return nil
+	return c.checkSchema()
 }
 
 // Store is an outbox in a PostgreSQL database.
@@ -148,7 +152,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		// Statements are described inside their transaction, and none is kept.
 		pc.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
 	} else {
-		setSession(pc.ConnConfig)
+		setSession(pc.ConnConfig, cfg.streamPath())
 		pc.PrepareConn = renewPlans
 	}
 	s := &Store{cfg: cfg, rows: make(chan []row, 4), oldTx: oldTransaction, reach: reach, dropWait: 200 * time.Millisecond}
@@ -236,8 +240,7 @@ func (s *Store) probeBy(ctx context.Context, q querier) error {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	if typ == nil {
-		return outrider.WithHint(errors.New("pgstore: table outbox_events does not exist in the search path"),
-			"create it with: outrider migrate up --db DSN")
+		return s.cfg.errNoEvents()
 	}
 	s.sql = newStatements(*typ)
 	return nil

@@ -16,7 +16,7 @@ import (
 )
 
 // OpenTable opens an outbox in a table that somebody else has made, beside which there
-// are the tables of the set migrate.Rows. Of cfg it uses DSN, DSNSource, Inspect, MaxConns, BusyPoll,
+// are the tables of the set migrate.Rows. Of cfg it uses DSN, DSNSource, Schema, Inspect, MaxConns, BusyPoll,
 // IdlePoll and Logger. Without Inspect it refuses a transaction pooler.
 func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Store, error) {
 	if err := cfg.validate(); err != nil {
@@ -28,22 +28,24 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 		return nil, err
 	}
 	login := pglogin.New(cfg.DSN, cfg.DSNSource)
-	if err := checkTableSchema(ctx, login, *conn, t); err != nil {
+	path := searchPath{schema: cfg.Schema, adopted: t.Set() == string(migrate.Rows)}
+	tableSchema, err := checkTableSchema(ctx, login, *conn, path, t)
+	if err != nil {
 		return nil, Explain(fmt.Errorf("pgstore: %w", err))
 	}
 	var inspectSetup string
 	if cfg.Inspect {
-		inspectSetup = localSettings(rowSettings)
+		inspectSetup = localSettings(rowSettings, path)
 		// Statements are unnamed, and described inside their transaction.
 		conn.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
 	} else {
 		if err := checkPooler(ctx, cfg.DSN, login); err != nil {
 			return nil, err
 		}
-		applySettings(conn, rowSettings)
+		applySettings(conn, rowSettings, path)
 	}
 	pool, aside := openPool(login, conn, cfg.MaxConns), openPool(login, conn, 0)
-	s, err := rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: aside, Errors: serverErrors{}, Table: t,
+	s, err := rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: aside, Errors: serverErrors{}, Table: t, TableSchema: tableSchema,
 		InspectSetup: inspectSetup, Pipeline: pipeline, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
 	if err != nil {
 		return nil, errors.Join(Explain(fmt.Errorf("pgstore: %w", err)), pool.Close(), aside.Close())
@@ -51,13 +53,16 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 	return s, nil
 }
 
-// checkTableSchema checks the tables that hold the delivery state of t. It uses no
-// session state, so it is safe behind a transaction pooler.
-func checkTableSchema(ctx context.Context, login *pglogin.Login, conn pgx.ConnConfig, t rowstore.Table) error {
+// checkTableSchema checks the tables that hold the delivery state of t, and returns the value of
+// rowstore.Config.TableSchema. It uses no session state, so it is safe behind a transaction pooler.
+func checkTableSchema(ctx context.Context, login *pglogin.Login, conn pgx.ConnConfig, path searchPath, t rowstore.Table) (string, error) {
 	conn.DefaultQueryExecMode = pgx.QueryExecModeExec
 	db := login.OpenDB(conn)
 	defer db.Close()
-	return migrate.Check(ctx, db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Set(t.Set())})
+	if err := migrate.Check(ctx, db, migrate.Options{Dialect: outrider.Postgres, Schema: path.schema, Set: migrate.Set(t.Set())}); err != nil {
+		return "", err
+	}
+	return path.applicationSchema(ctx, db, t)
 }
 
 // openPool makes a pool of connections; conns is its bound, 0 for none.

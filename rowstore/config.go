@@ -23,6 +23,9 @@ type Config struct {
 	// must use READ COMMITTED, and Store.Close closes them. Required.
 	Pool, Aside *sql.DB
 
+	// TableSchema, if set, is the schema of a Table whose name has none. Default: the connection resolves the name.
+	TableSchema string
+
 	// Errors classifies the driver's errors. Required.
 	Errors Errors
 

@@ -64,10 +64,15 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	db := sqldb.New(cfg.Pool, cfg.Dialect, sqldb.Options{Prefix: cfg.Prefix, Errors: cfg.Errors, Setup: cfg.InspectSetup, Pipeline: cfg.Pipeline})
 	background := db.Sibling(cfg.Aside)
-	m, err := mapping.Compile(ctx, db, cfg.Table.spec())
+	spec := cfg.Table.spec()
+	if schema, _ := sqldb.SplitName(spec.Name); schema == "" && cfg.TableSchema != "" {
+		spec.Name = sqldb.JoinName(cfg.TableSchema, spec.Name)
+	}
+	m, err := mapping.Compile(ctx, db, spec)
 	if err != nil {
 		return nil, err
 	}
+	m.ConfiguredName = cfg.Table.Name
 	o := state.NewOutbox(m, db, background, cfg.Presence, cfg.Logger)
 	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o), records: history.NewRecords(o),
 		partition: partition.New(o), operator: operate.New(o)}

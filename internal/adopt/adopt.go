@@ -107,6 +107,11 @@ func infer(table *sample.Table, facts Facts) (*Report, *inference) {
 
 // Judge reports the risks of a configured mapping, whose defaults must be filled in.
 func Judge(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore.Table) (*Report, error) {
+	return JudgeWithState(ctx, db, dialect, t, "")
+}
+
+// JudgeWithState is like Judge for a table whose delivery state is in the PostgreSQL schema stateSchema.
+func JudgeWithState(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore.Table, stateSchema string) (*Report, error) {
 	table, err := sample.Open(ctx, db, dialect, t.Name)
 	if err != nil {
 		return nil, err
@@ -119,7 +124,7 @@ func Judge(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore
 	}
 	r := &Report{table: table, Table: t, Tasks: t.Workers}
 	e := newEvidence(table, &r.Table)
-	e.configured = true
+	e.configured, e.stateSchema = true, stateSchema
 	t.Except = nil // these columns are reviewed as exclusions
 	p := newPicker(e, mappedColumns(&t, table.Columns))
 	s := t.Status

@@ -19,8 +19,9 @@ type subject struct {
 // evidence interprets the sample according to the mapping. It changes neither.
 type evidence struct {
 	subject
-	counters   []string // columns that count attempts, mapped or not
-	configured bool     // the mapping comes from a configuration, so a relay may have used it
+	counters    []string // columns that count attempts, mapped or not
+	configured  bool     // the mapping comes from a configuration, so a relay may have used it
+	stateSchema string   // of the relay's tables, if the source has a schema setting
 }
 
 func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {

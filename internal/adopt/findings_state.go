@@ -21,7 +21,7 @@ func (rv *review) findAbandoned() {
 	t := rv.mapping
 	stale := rv.staleCondition()
 	if stale == "" || t.Where != "" || rv.report.asksForMarker() || rv.report.asks("where") || t.Status != nil && (t.Status.Pending == "" || t.Status.Published == "") ||
-		rv.evidence.configured && rv.db.Number(`select count(*) from (select 1 as x from outbox_row_exceptions limit 1) s`) > 0 { // the relay's own failures look the same
+		rv.relayWrote("outbox_row_exceptions") { // the relay's own failures look the same
 		return
 	}
 	where := strings.Join(append(rv.evidence.sendConditions(), stale), " and ")
@@ -88,7 +88,7 @@ func (rv *review) insertOnlyAdvice() string {
 func (rv *review) findHistory(rows int64) {
 	t := rv.mapping
 	if rv.report.asksForMarker() || t.Status != nil || t.PublishedAt != "" || t.Delivered == "delete" || rows == 0 ||
-		rv.evidence.configured && rv.db.Number(`select count(*) from (select 1 as x from outbox_row_done limit 1) s`) > 0 {
+		rv.relayWrote("outbox_row_done") {
 		return
 	}
 	evidence := "the table has " + countRows(rows)
@@ -252,4 +252,12 @@ func (rv *review) findHeldBack() {
 			countRows(int64(held))+" behind a row with the same "+key+" and a future "+t.NextAttempt+rv.table.Scope(),
 			"none needed if the events of a key must stay in order; otherwise set key: "+None+", which also removes the message key")
 	}
+}
+
+// relayWrote reports whether one of the relay's tables has rows that can belong to the mapping.
+func (rv *review) relayWrote(table string) bool {
+	if schema := rv.evidence.stateSchema; schema != "" {
+		table = rv.db.Quote(schema) + "." + table
+	}
+	return rv.evidence.configured && rv.db.Number(`select count(*) from (select 1 as x from `+table+` limit 1) s`) > 0
 }

@@ -104,7 +104,28 @@ const mysqlColumns = `
 
 var errNoColumns = errors.New("does not exist or is not accessible")
 
+// resolveSchema looks up an unqualified table in the default search path, which the schema setting replaces.
+func (p *Plan) resolveSchema(ctx context.Context) error {
+	if p.DB.Dialect != outrider.Postgres || p.Schema != "" {
+		return nil
+	}
+	err := p.DB.inspecting(ctx, func(q Querier) error {
+		if err := execAll(ctx, q, `set local search_path to default`); err != nil {
+			return err
+		}
+		return q.QueryRowContext(ctx, `select nspname from pg_class c join pg_namespace n on n.oid = relnamespace where c.oid = to_regclass($1)`,
+			p.QuotedTable()).Scan(&p.Schema)
+	})
+	if errors.Is(err, sql.ErrNoRows) {
+		return p.errNoTable()
+	}
+	return err
+}
+
 func (p *Plan) readColumns(ctx context.Context) error {
+	if err := p.resolveSchema(ctx); err != nil {
+		return err
+	}
 	query, args, kinds := postgresColumns, []any{p.QuotedTable()}, postgresKinds
 	if p.DB.Dialect == outrider.MySQL {
 		query, args, kinds = mysqlColumns, []any{p.Schema, p.Table}, mysqlKinds
@@ -126,6 +147,10 @@ func (p *Plan) readColumns(ctx context.Context) error {
 	if err := rows.Err(); err != nil || len(p.Columns) > 0 {
 		return err
 	}
+	return p.errNoTable()
+}
+
+func (p *Plan) errNoTable() error {
 	return outrider.WithHint(fmt.Errorf("table %s %w", p.QuotedTable(), errNoColumns),
 		"check table.name, including its case and schema; views cannot be captured")
 }
@@ -154,7 +179,7 @@ func (p *Plan) readOutbox(ctx context.Context) error {
 // namePrefix starts the names of the objects that capture creates by default.
 const namePrefix = "outrider_"
 
-const hintSeparateOutbox = "give this source its own outbox: name another schema (search_path) or MySQL database in its DSN"
+const hintSeparateOutbox = "give this source its own outbox: set postgres.schema to another schema, or name another MySQL database in its DSN"
 
 var defaultNameForm = regexp.MustCompile("^" + namePrefix + "[0-9a-f]{12}$")
 

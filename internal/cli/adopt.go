@@ -68,12 +68,16 @@ func (c *adoptCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	db, dialect, err := drivers.OpenExistingDB(src)
+	db, dialect, err := drivers.OpenApplicationDB(src)
 	if err != nil {
 		return err
 	}
 	defer db.Close() // nothing was written
-	if name := c.Table[strings.LastIndexByte(c.Table, '.')+1:]; name == "outbox_events" && migrate.Check(a.ctx, db, migrate.Options{Dialect: dialect}) == nil {
+	own := migrate.Options{Dialect: dialect}
+	if src.PostgresSchema() != "" {
+		own.Schema, _ = rowstore.CutName(c.Table)
+	}
+	if name := c.Table[strings.LastIndexByte(c.Table, '.')+1:]; name == "outbox_events" && migrate.Check(a.ctx, db, own) == nil {
 		return outrider.WithHint(errors.New("cannot adopt outbox_events: it is Outrider's own table and needs no mapping"),
 			"outrider dev"+c.flags()+" --to URL, or outrider run -c FILE")
 	}
@@ -136,7 +140,7 @@ func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source, q *pollquery.Q
 	}
 	dialect := src.Dialect()
 	if (c.Check || c.Preview) && src.Table != nil && adopt.Same(a.ctx, db, dialect, src.Table.Name, c.Table) {
-		return adopt.Judge(a.ctx, db, dialect, *src.Table)
+		return adopt.JudgeWithState(a.ctx, db, dialect, *src.Table, src.PostgresSchema())
 	}
 	return c.infer(a, db, dialect, q)
 }

@@ -52,6 +52,9 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 	fmt.Fprintln(w, "# This mapping was inferred from the table's definition and rows. Review every line before using it.")
 	if r.Tasks || r.HasMessages() {
 		fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n      %s\n", adoptedSource, src.Dialect(), c.adoptedAddress(src, section.Text != ""))
+		if key := src.SchemaKey(); key != "" {
+			fmt.Fprintf(w, "      %s\n", key)
+		}
 		r.WriteMapping(w, "    ")
 		fmt.Fprint(w, section.Text)
 	} else {

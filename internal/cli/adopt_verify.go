@@ -73,7 +73,7 @@ func (c *adoptCmd) verify(a *app) error {
 		return outrider.WithHint(usagef("--verify requires a configuration file whose source has a table mapping"),
 			"create one with: outrider adopt --db DSN --table TABLE --to URL > outrider.yaml")
 	}
-	db, dialect, err := drivers.OpenExistingDB(src)
+	db, dialect, err := drivers.OpenApplicationDB(src)
 	if err != nil {
 		return err
 	}

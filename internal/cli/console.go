@@ -15,6 +15,7 @@ type consoleCmd struct {
 	DB     string `name:"db" env:"OUTRIDER_DB" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
 	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" placeholder:"FILE" help:"Configuration file with the sources and an optional admin block. Alternative to --db."`
 	Listen string `placeholder:"ADDR" help:"Address to listen on. Default: admin.listen, or 127.0.0.1:9478. Port 0 selects a free port."`
+	schemaFlag
 }
 
 func (*consoleCmd) Help() string {
@@ -24,7 +25,7 @@ func (*consoleCmd) Help() string {
 }
 
 func (c *consoleCmd) Run(a *app) error {
-	s := &selection{DB: c.DB, File: c.File}
+	s := &selection{DB: c.DB, File: c.File, schemaFlag: c.schemaFlag}
 	if _, err := s.sources(a); err != nil {
 		return err
 	}

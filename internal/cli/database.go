@@ -85,7 +85,10 @@ func (s *selection) ofTable(src config.Source, all []config.Source) *selection {
 
 // bare are commands as other packages name them: they do not know how the
 // database was named. It matches command syntax only, never the surrounding text.
-var bare = regexp.MustCompile(`outrider (?:migrate (?:up|status|down|doorbell on)|ops (?:show|approve|pause|resume|cancel) [\w-]+|(?:redrive|discard) --where (?:FILTER|state:expired) --dry-run|adopt --table outbox_events|rebase --dry-run|rebase|status|capture (?:resync|remove)|archive forget --all|cleanup (?:run|history|resume))(?: --set (?:rows|tasks|inbox|ops|capture))?(?: --db DSN)?`)
+var bare = regexp.MustCompile(`outrider (?:migrate (?:up|status|down|truncate|doorbell on)|ops (?:show|approve|pause|resume|cancel) [\w-]+|(?:redrive|discard) --where (?:FILTER|state:expired) --dry-run|adopt --table outbox_events|rebase --dry-run|rebase|status|capture (?:resync|remove)|archive forget --all|cleanup (?:run|history|resume))(?: --set (?:rows|tasks|inbox|ops|capture|all))?(?: --db DSN)?(` + schemaInHint + `)?`)
+
+// schemaInHint matches the --schema flag that packages migrate and pgstore add. The selection's flags replace it.
+const schemaInHint = ` --schema=(?:'[^']*'|\\'|[^\s;'])+`
 
 // runnable is a hint whose commands can be run as they are printed.
 func runnable(hint, flags string) string {
@@ -94,9 +97,12 @@ func runnable(hint, flags string) string {
 	}
 	var b strings.Builder
 	from := 0
-	for _, at := range bare.FindAllStringIndex(hint, -1) {
-		rest := hint[at[1]:]
-		b.WriteString(strings.TrimSuffix(hint[from:at[1]], " --db DSN"))
+	for _, at := range bare.FindAllStringSubmatchIndex(hint, -1) {
+		rest, end, schema := hint[at[1]:], at[1], ""
+		if at[2] >= 0 {
+			end, schema = at[2], hint[at[2]:at[3]]
+		}
+		b.WriteString(strings.TrimSuffix(hint[from:end], " --db DSN"))
 		from = at[1]
 		named := false
 		for _, flag := range []string{" --", " -c ", "-"} {
@@ -104,6 +110,7 @@ func runnable(hint, flags string) string {
 		}
 		switch {
 		case named, strings.HasPrefix(flags, " --server") && databaseOnly(hint[at[0]:at[1]]):
+			b.WriteString(schema)
 		case strings.Contains(hint[at[0]:at[1]], " --set "): // makes --tasks redundant
 			b.WriteString(strings.TrimSuffix(flags, " --tasks"))
 		default:

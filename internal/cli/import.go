@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/debezium/connector"
 	"github.com/outrider-dev/outrider/internal/drivers"
@@ -22,6 +23,7 @@ type importDebeziumCmd struct {
 	Brokers string  `placeholder:"HOST:PORT,..." help:"Kafka brokers. Default: those of the worker."`
 	Table   string  `placeholder:"SCHEMA.TABLE" help:"The outbox table, if table.include.list does not name exactly one."`
 	Start   *string `enum:"slot,now,snapshot" placeholder:"slot|now|snapshot" help:"Continue the connector's slot, or create a slot without or with the existing rows. Default: slot."`
+	schemaFlag
 }
 
 func (*importDebeziumCmd) Help() string {
@@ -34,7 +36,10 @@ func (c *importDebeziumCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	options := connector.Options{Brokers: c.Brokers, Table: c.Table}
+	if err := config.CheckSchemaFlag(outrider.Postgres, c.Schema); err != nil {
+		return usageOf(err)
+	}
+	options := connector.Options{Brokers: c.Brokers, Table: c.Table, Schema: c.Schema}
 	if c.Start != nil {
 		options.Start = *c.Start
 	}

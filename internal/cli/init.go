@@ -22,6 +22,7 @@ type initCmd struct {
 	To          string `placeholder:"URL" help:"Destination, as for outrider dev, such as kafka://host:9092/topic. Default: log: (standard output)."`
 	Source      string `default:"main" placeholder:"NAME" help:"Name of the new source. Default: main."`
 	Destination string `default:"events" placeholder:"NAME" help:"Name of the new destination. Default: events."`
+	schemaFlag
 }
 
 func (*initCmd) Help() string {
@@ -43,7 +44,7 @@ func (c *initCmd) Run(a *app) error {
 		return err
 	}
 	a.redact = redactArguments([]string{c.DB, c.To, c.File})
-	text, variables, err := config.Starter(config.StarterOptions{File: c.File, DB: c.DB, To: c.To, Source: c.Source, Destination: c.Destination})
+	text, variables, err := config.Starter(config.StarterOptions{File: c.File, DB: c.DB, Schema: c.Schema, To: c.To, Source: c.Source, Destination: c.Destination})
 	if err != nil {
 		return usageOf(err)
 	}

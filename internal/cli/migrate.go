@@ -17,12 +17,13 @@ import (
 )
 
 type migrateCmd struct {
-	Up     migrateUpCmd     `cmd:"" help:"Create the tables or upgrade them to the latest version."`
-	Status migrateStatusCmd `cmd:"" help:"Show the applied migrations and check for schema drift."`
-	Down   migrateDownCmd   `cmd:"" help:"Revert migrations. Fails if that would drop tables that contain events."`
-	Bell   migrateBellCmd   `cmd:"" name:"doorbell" help:"Enable or disable the optional LISTEN/NOTIFY trigger that wakes idle relays (PostgreSQL)."`
-	Grants migrateGrantsCmd `cmd:"" help:"Print the GRANT statements that each database role needs."`
-	SQL    migrateSQLCmd    `cmd:"" name:"sql" help:"Print the migration SQL and the INSERT statement that enqueues an event."`
+	Up       migrateUpCmd       `cmd:"" help:"Create the tables or upgrade them to the latest version."`
+	Status   migrateStatusCmd   `cmd:"" help:"Show the applied migrations and check for schema drift."`
+	Down     migrateDownCmd     `cmd:"" help:"Revert migrations. Fails if that would drop tables that contain events."`
+	Truncate migrateTruncateCmd `cmd:"" help:"Empty all of Outrider's tables in a test database."`
+	Bell     migrateBellCmd     `cmd:"" name:"doorbell" help:"Enable or disable the optional LISTEN/NOTIFY trigger that wakes idle relays (PostgreSQL)."`
+	Grants   migrateGrantsCmd   `cmd:"" help:"Print the GRANT statements that each database role needs."`
+	SQL      migrateSQLCmd      `cmd:"" name:"sql" help:"Print the migration SQL and the INSERT statement that enqueues an event."`
 }
 
 // schema are the options that all of them share.

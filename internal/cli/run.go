@@ -137,6 +137,7 @@ func (a *app) relay(cfg *config.Config, from *configFile, strict bool, next stri
 type devCmd struct {
 	DB string `name:"db" env:"OUTRIDER_DB" required:"" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
 	To string `name:"to" required:"" placeholder:"URL" help:"Destination: kafka://host:9092/topic, amqp://host:5672/exchange/routing-key, nats://host:4222/subject, redis://host:6379/stream, https://host/path, log: (standard output) or log:FILE. The target can contain event fields, as in {aggregate_type}-events. Topics, exchanges and NATS streams must already exist; Redis streams are created."`
+	schemaFlag
 }
 
 func (c *devCmd) Help() string {
@@ -151,17 +152,17 @@ func (c *devCmd) Help() string {
 }
 
 func (c *devCmd) Run(a *app) error {
-	cfg, err := config.Adhoc(c.DB, c.To)
+	cfg, err := config.AdhocInSchema(c.DB, c.Schema, c.To)
 	if err != nil {
 		return usageOf(err)
 	}
 	a.redact = cfg.Redact
+	s := selection{DB: c.DB, schemaFlag: c.schemaFlag}
+	a.flags = s.flags()
 	if err := c.prepare(a, cfg.Sources[0]); err != nil {
 		return err
 	}
 	a.say("%s -> %s", config.RedactDSN(c.DB), cfg.Destinations[0].Address())
-	s := selection{DB: c.DB}
-	a.flags = s.flags()
 	if err := c.tellBefore(a, cfg, &s); err != nil {
 		return err
 	}
@@ -175,13 +176,13 @@ func (c *devCmd) prepare(a *app, src config.Source) error {
 		return err
 	}
 	defer db.Close() // the migration has told
-	o := migrate.Options{Dialect: dialect}
+	o := migrate.Options{Dialect: dialect, Schema: c.Schema}
 	err = migrate.Check(a.ctx, db, o)
 	if !errors.Is(err, migrate.ErrMissing) {
 		return drivers.Explain(err)
 	}
-	a.say("%s has no outbox yet: creating the tables (to see the SQL: outrider migrate sql --dialect %s)",
-		config.RedactDSN(c.DB), dialect)
+	a.say("%s has no outbox yet: creating the tables (to see the SQL: outrider migrate sql --dialect %s%s)",
+		config.RedactDSN(c.DB), dialect, c.schemaOption())
 	_, err = migrate.Up(a.ctx, db, o)
 	return drivers.Explain(err)
 }

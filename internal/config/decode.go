@@ -134,6 +134,9 @@ func (d *decoder) unknown(e entry, path string, names []string) {
 	if near := Nearest(e.key, names); near != "" {
 		hint = fmt.Sprintf("did you mean %q?", near)
 	}
+	if instead := schemaKeyHint(path, e.key); instead != "" {
+		hint = instead
+	}
 	d.fail(e.position, join(path, e.key), "unknown key; %s", hint)
 }
 

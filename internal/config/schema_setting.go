@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -51,4 +52,22 @@ func (k *checker) postgresSchema(path, name string) {
 	if err := sqldb.CheckSchema(name); err != nil {
 		k.bad(path, "%v", err)
 	}
+}
+
+// schemaKeyHint returns the advice for a schema key in the block of another database, or "".
+func schemaKeyHint(block, key string) string {
+	for _, dialect := range []outrider.Dialect{outrider.MySQL, outrider.SQLite} {
+		if key == "schema" && strings.HasSuffix(block, "]."+dialect.String()) {
+			return insteadOfSchema(dialect)
+		}
+	}
+	return ""
+}
+
+// SchemaKey returns the schema setting as a line of YAML, or "" if the source has none.
+func (s *Source) SchemaKey() string {
+	if s.PostgresSchema() == "" {
+		return ""
+	}
+	return "schema: " + yamlText(s.Postgres.Schema)
 }

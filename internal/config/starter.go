@@ -21,6 +21,7 @@ type StarterOptions struct {
 	File                string // where it will be written
 	DB, To              string // as for Adhoc; both are required
 	Source, Destination string // names
+	Schema              string // as for AdhocInSchema
 }
 
 // Variable is an environment variable that holds a secret left out of a file.
@@ -32,7 +33,7 @@ type Variable struct {
 
 // Starter returns a valid, commented configuration and the variables that it refers to.
 func Starter(o StarterOptions) ([]byte, []Variable, error) {
-	c, err := Adhoc(o.DB, o.To)
+	c, err := AdhocInSchema(o.DB, o.Schema, o.To)
 	if err != nil {
 		return nil, nil, err
 	}

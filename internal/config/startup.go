@@ -130,7 +130,7 @@ func (k startupChecker) sharedTable(path string, s Source, earlier []Source) {
 	for _, other := range earlier {
 		switch {
 		case s.IsTasks() || other.IsTasks() || !s.sameDatabase(other):
-		case s.Captured != nil && other.Captured != nil && s.Captured.Name != other.Captured.Name:
+		case s.Captured != nil && other.Captured != nil && s.Captured.Name != other.Captured.Name && s.PostgresSchema() == other.PostgresSchema():
 			k.bad(path+".capture", "source %q already captures into the outbox of this database, which supports one captured table; "+
 				"keep one, and let the relay poll the other table", other.Name)
 		case !s.IsStream() && s.TableName() == other.TableName():
@@ -241,5 +241,5 @@ func (s *Source) sameDatabase(other Source) bool {
 	case s.MySQL != nil:
 		return s.MySQL.DSN.Reveal() == other.MySQL.DSN.Reveal()
 	}
-	return s.Postgres.DSN.Reveal() == other.Postgres.DSN.Reveal() && s.Postgres.Schema == other.Postgres.Schema
+	return s.Postgres.DSN.Reveal() == other.Postgres.DSN.Reveal()
 }

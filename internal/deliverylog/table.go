@@ -66,7 +66,7 @@ type access struct{ read, insert, remove bool }
 // transaction. MySQL's catalog of columns does not show the DELETE privilege.
 var accessSQL = map[outrider.Dialect]string{
 	outrider.Postgres: `select has_table_privilege(t, 'select'), has_table_privilege(t, 'insert'), has_table_privilege(t, 'delete')
-		from to_regclass($1::text) t where t is not null`,
+		from ` + sqldb.OwnTable(`$1`) + ` t where t is not null`,
 	outrider.MySQL: `select instr(privileges, 'select') > 0, instr(privileges, 'insert') > 0, instr(privileges, 'insert') > 0
 		from information_schema.columns where table_schema = database() and table_name = ? and column_name = 'marks'`,
 	outrider.SQLite: `select 1, 1, 1 from pragma_table_info(?) limit 1`,

@@ -62,7 +62,7 @@ const sqlCheckTimeout = 10 * time.Second
 func checkSQL(ctx context.Context, s config.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, sqlCheckTimeout)
 	defer cancel()
-	db, dialect, err := OpenExistingDB(s)
+	db, dialect, err := openTableDB(s)
 	if err != nil {
 		return err
 	}

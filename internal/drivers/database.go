@@ -61,11 +61,11 @@ func checkSchema(ctx context.Context, s config.Source, want Privileges) error {
 		}
 	}
 	if isPostgresStream(s) {
-		if err := checkPrivileges(ctx, db, want); err != nil {
+		if err := checkPrivileges(ctx, db, s.PostgresSchema(), want); err != nil {
 			return err
 		}
 	}
-	return migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Set: TableSet(s)})
+	return migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Schema: s.PostgresSchema(), Set: TableSet(s)})
 }
 
 func isPostgresStream(s config.Source) bool { return s.Postgres != nil && s.Table == nil }
@@ -91,6 +91,19 @@ func OpenDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
 func OpenExistingDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
 	db, err := databaseOf(s).openDB(false)
 	return db, s.Dialect(), err
+}
+
+// OpenApplicationDB is like OpenExistingDB, but resolves names as the application does, regardless of the schema setting.
+func OpenApplicationDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
+	return OpenExistingDB(withoutSchema(s))
+}
+
+// openTableDB opens the pool that resolves tableName(s).
+func openTableDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
+	if TableSet(s) == migrate.Rows {
+		return OpenApplicationDB(s)
+	}
+	return OpenExistingDB(s)
 }
 
 // WithSmallPool returns a copy of a source with the smallest connection pool, for background work.
@@ -127,5 +140,6 @@ func Deployment(c *config.Config, s config.Source) (d grants.Deployment, err err
 		d.Table = s.Table
 	}
 	d.Database, d.Schema, err = databaseOf(s).names()
+	d.TableSchema, d.CreateSchema = applicationSchema(s), s.PostgresSchema() != ""
 	return d, err
 }

@@ -70,7 +70,7 @@ func ConfigFinding(err error) ops.Finding {
 }
 
 func (s sourceChecks) schema(ctx context.Context) ([]ops.Finding, error) {
-	if isPostgresStream(s.source) && checkPrivileges(ctx, s.db, grant("select", "outbox_migrations")) != nil {
+	if isPostgresStream(s.source) && checkPrivileges(ctx, s.db, s.source.PostgresSchema(), grant("select", "outbox_migrations")) != nil {
 		return nil, errors.New("the role cannot read outbox_migrations")
 	}
 	findings, err := s.schemaOf(ctx, TableSet(s.source))
@@ -89,7 +89,7 @@ func (s sourceChecks) schema(ctx context.Context) ([]ops.Finding, error) {
 }
 
 func (s sourceChecks) schemaOf(ctx context.Context, set migrate.Set) ([]ops.Finding, error) {
-	options := migrate.Options{Dialect: s.source.Dialect(), Set: set}
+	options := migrate.Options{Dialect: s.source.Dialect(), Schema: s.source.PostgresSchema(), Set: set}
 	if err := migrate.Check(ctx, s.db, options); schemaCode(err) != "" {
 		return []ops.Finding{ops.ErrorFinding(schemaCode(err), err)}, nil
 	} else if err != nil {
@@ -113,9 +113,9 @@ func (s sourceChecks) streamPrivileges(ctx context.Context) error {
 	case !isPostgresStream(s.source):
 		return nil
 	case !s.isRelay() || s.role(ctx) != grants.Relay:
-		return checkPrivileges(ctx, s.db, ToInspect)
+		return checkPrivileges(ctx, s.db, s.source.PostgresSchema(), ToInspect)
 	}
-	return checkPrivileges(ctx, s.db, relayPrivileges(s.source))
+	return checkPrivileges(ctx, s.db, s.source.PostgresSchema(), relayPrivileges(s.source))
 }
 
 func (s sourceChecks) privileges(ctx context.Context) (findings []ops.Finding, _ error) {
@@ -165,7 +165,12 @@ func (s sourceChecks) doorbell(ctx context.Context) ([]ops.Finding, error) {
 // mapping reports the danger signs of outrider adopt that have a code. The others are
 // advice on table design, or are covered by another check.
 func (s sourceChecks) mapping(ctx context.Context) (findings []ops.Finding, _ error) {
-	report, err := adopt.Judge(ctx, s.db, s.source.Dialect(), *s.source.Table)
+	db, dialect, err := OpenApplicationDB(s.source)
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+	report, err := adopt.JudgeWithState(ctx, db, dialect, *s.source.Table, s.source.PostgresSchema())
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +218,7 @@ func (s sourceChecks) role(ctx context.Context) grants.Role {
 		return grants.Relay
 	}
 	var relay bool
-	if err := s.db.QueryRowContext(ctx, relayOnlySQL).Scan(&relay); err != nil || relay || checkPrivileges(ctx, s.db, toChangeState) != nil {
+	if err := s.db.QueryRowContext(ctx, relayOnlySQL).Scan(&relay); err != nil || relay || checkPrivileges(ctx, s.db, s.source.PostgresSchema(), toChangeState) != nil {
 		return grants.Relay
 	}
 	return grants.Operator

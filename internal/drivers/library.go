@@ -32,7 +32,7 @@ func WarnOfLibraryRows(ctx context.Context, s config.Source, log *slog.Logger) {
 func libraryOf(ctx context.Context, s config.Source) (*library.Library, error) {
 	ctx, cancel := context.WithTimeout(ctx, sqlCheckTimeout)
 	defer cancel()
-	db, dialect, err := OpenExistingDB(s)
+	db, dialect, err := openTableDB(s)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 type postgresDatabase struct{ *config.Postgres }
 
 func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error) {
-	cfg := pgstore.Config{DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
+	cfg := pgstore.Config{DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Schema: c.Schema, Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
 	if table != nil {
 		return pgstore.OpenTable(ctx, cfg, *table)
 	}
@@ -62,6 +62,23 @@ func firstSchema(parameters map[string]string) string {
 		}
 	}
 	return ""
+}
+
+// applicationSchema returns the schema of unqualified adopted tables, if it can differ from Outrider's.
+func applicationSchema(s config.Source) string {
+	if s.PostgresSchema() == "" {
+		return ""
+	}
+	_, schema, _ := databaseOf(withoutSchema(s)).names() // the caller has parsed the DSN
+	return cmp.Or(schema, "public")
+}
+
+func withoutSchema(s config.Source) config.Source {
+	if s.Postgres != nil {
+		s.Postgres = new(*s.Postgres)
+		s.Postgres.Schema = ""
+	}
+	return s
 }
 
 func (postgresDatabase) locateTable(ctx context.Context, db *sql.DB, schema, table string) (location string, err error) {

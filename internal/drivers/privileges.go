@@ -72,9 +72,11 @@ const privilegesDoc = "see docs/guides/privileges.md"
 
 // checkPrivileges reports all privileges that the connection's role lacks, with the GRANT statements
 // as the hint. It ignores missing tables, which the schema check reports.
-func checkPrivileges(ctx context.Context, db *sql.DB, want Privileges) error {
-	if err := checkSchemaUsage(ctx, db); err != nil {
-		return err
+func checkPrivileges(ctx context.Context, db *sql.DB, schema string, want Privileges) error {
+	if schema == "" { // otherwise migrate.Check reports it, and other schemas are irrelevant
+		if err := checkSchemaUsage(ctx, db); err != nil {
+			return err
+		}
 	}
 	role, lacks, err := missingPrivileges(ctx, db, want)
 	if err != nil || len(lacks) == 0 {
@@ -91,13 +93,22 @@ func checkPrivileges(ctx context.Context, db *sql.DB, want Privileges) error {
 	var names, granted []string
 	for _, o := range objects {
 		names = append(names, strings.ToUpper(strings.Join(of[o], ", "))+" on "+o)
-		granted = append(granted, fmt.Sprintf("grant %s on %s to %s", strings.Join(of[o], ", "), o, role))
+		granted = append(granted, fmt.Sprintf("grant %s on %s to %s", strings.Join(of[o], ", "), qualifyObject(schema, o), role))
 	}
 	text := strings.Join(names[:min(3, len(names))], ", ")
 	if len(names) > 3 {
 		text += " and more"
 	}
 	return outrider.WithHint(fmt.Errorf("the role %s lacks privileges: %s", role, text), strings.Join(granted, "; ")+"; "+privilegesDoc)
+}
+
+// qualifyObject adds schema to a privilege's object, because the operator's search path lacks it.
+func qualifyObject(schema, object string) string {
+	if schema == "" {
+		return object
+	}
+	name := strings.LastIndexByte(object, ' ') + 1
+	return object[:name] + sqldb.For(outrider.Postgres).Quote(schema) + "." + object[name:]
 }
 
 // checkSchemaUsage reports a lack of USAGE on the schema, which makes its tables appear to be missing.
@@ -154,7 +165,7 @@ func ExplainPrivileges(ctx context.Context, s config.Source, want Privileges, er
 		return err
 	}
 	defer db.Close() // nothing was written
-	if missing := checkPrivileges(ctx, db, want); missing != nil && outrider.Hint(missing) != "" {
+	if missing := checkPrivileges(ctx, db, s.PostgresSchema(), want); missing != nil && outrider.Hint(missing) != "" {
 		return outrider.WithHint(err, outrider.Hint(missing))
 	}
 	return err

@@ -97,7 +97,7 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 		return nil, err
 	}
 	if j.inbox > 0 {
-		if err := migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Set: migrate.Inbox}); err != nil {
+		if err := migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Schema: j.Source.PostgresSchema(), Set: migrate.Inbox}); err != nil {
 			return nil, err
 		}
 		c.Cleaner, err = ops.NewInboxCleaner(j.inbox, cfg)
@@ -203,7 +203,7 @@ func (j CleanupJob) checkUnshared(ctx context.Context) error {
 }
 
 func locateTable(ctx context.Context, src config.Source) (string, error) {
-	db, _, err := OpenExistingDB(src)
+	db, _, err := openTableDB(src)
 	if err != nil {
 		return "", err
 	}

@@ -48,9 +48,13 @@ type Deployment struct {
 	Database string
 	Schema   string          // of Outrider's tables on PostgreSQL
 	Table    *rowstore.Table // nil for the native outbox
-	Captured string          // the name of the table that capture reads, if it is known
-	Features map[Feature]bool
-	Users    map[Role]string // default: outrider_ROLE; on MySQL, NAME or NAME@HOST
+	// CreateSchema adds a statement that creates Schema to those of the owner.
+	CreateSchema bool
+	// TableSchema is the schema of a Table or Captured whose name has none. Default: Schema.
+	TableSchema string
+	Captured    string // the name of the table that capture reads, if it is known
+	Features    map[Feature]bool
+	Users       map[Role]string // default: outrider_ROLE; on MySQL, NAME or NAME@HOST
 }
 
 // User returns the name of the database user that has role.
@@ -62,6 +66,10 @@ func (d Deployment) Statements(role Role) []string {
 	if p.postgres() {
 		p.onDatabase("connect")
 		p.add("usage", "schema "+p.quote(p.Schema))
+	}
+	if d.TableSchema != "" && d.Captured != "" && role != Worker && role != Consumer { // to look up the captured table
+		schema, _ := rowstore.CutName(d.Captured)
+		p.add("usage", "schema "+p.quote(cmp.Or(schema, d.TableSchema)))
 	}
 	switch role {
 	case Owner:
@@ -80,6 +88,9 @@ func (d Deployment) Statements(role Role) []string {
 		p.onTables("select, insert, delete", "inbox_events")
 	}
 	statements := p.statements(d.User(role))
+	if role == Owner && d.CreateSchema { // the owner's grants precede migrate up
+		statements = append([]string{"create schema if not exists " + p.quote(p.Schema)}, statements...)
+	}
 	if role == Relay && p.postgres() && d.Features[Partitions] && d.User(Owner) != d.User(Relay) {
 		statements = append(statements, "grant "+p.quote(d.User(Owner))+" to "+p.quote(d.User(Relay)))
 	}

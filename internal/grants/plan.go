@@ -61,6 +61,9 @@ func (p *plan) onSequence(privileges, name string) {
 func (p *plan) adopted() (namespace, table string) {
 	schema, table := rowstore.CutName(p.Table.Name)
 	if schema == "" {
+		schema = p.TableSchema
+	}
+	if schema == "" {
 		return p.namespace(), p.quote(table)
 	}
 	return p.quote(schema), p.quote(table)

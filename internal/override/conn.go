@@ -100,7 +100,7 @@ type access struct {
 // accessSQL reads the catalog, because a failed statement would abort a PostgreSQL transaction.
 // MySQL hides a table from a user who has no privilege on it.
 var accessSQL = map[outrider.Dialect]string{
-	outrider.Postgres: `select pg_relation_size(t) > 0, has_table_privilege(t, 'select') from to_regclass('outbox_overrides') t where t is not null`,
+	outrider.Postgres: `select pg_relation_size(t) > 0, has_table_privilege(t, 'select') from ` + sqldb.OwnTable(`'outbox_overrides'`) + ` t where t is not null`,
 	outrider.MySQL:    `select 1, 1 from information_schema.tables where table_schema = database() and table_name = 'outbox_overrides'`,
 	outrider.SQLite:   `select 1, 1 from pragma_table_info('outbox_overrides') limit 1`,
 }

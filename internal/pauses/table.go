@@ -33,7 +33,7 @@ type Pause struct {
 var errNoTable = errors.New("the table does not exist, or the role has no privilege on it")
 
 var countTables = map[outrider.Dialect]string{
-	outrider.Postgres: `select count(to_regclass(?))`,
+	outrider.Postgres: `select count(` + sqldb.OwnTable(`?`) + `)`,
 	outrider.MySQL:    `select count(*) from information_schema.tables where table_schema = database() and table_name = ?`,
 	outrider.SQLite:   `select count(*) from sqlite_schema where name = ?`,
 }

@@ -47,6 +47,15 @@ func connect(ctx context.Context, db capture.DB, settings map[string]string) (*p
 	return pgconn.ConnectConfig(ctx, config)
 }
 
+// copySearchPath gives a dedicated connection the schema setting of the pool, which is not part of its DSN.
+func copySearchPath(ctx context.Context, db capture.DB, conn *pgconn.PgConn) error {
+	var path []byte
+	if err := db.QueryRowContext(ctx, `show search_path`).Scan(&path); err != nil {
+		return err
+	}
+	return conn.ExecParams(ctx, `select pg_catalog.set_config('search_path', $1, false)`, [][]byte{path}, nil, nil, nil).Read().Err
+}
+
 // majorVersion returns 0 if the version is unknown.
 func majorVersion(conn *pgconn.PgConn) (major int) {
 	_, _ = fmt.Sscanf(conn.ParameterStatus("server_version"), "%d", &major) // major stays 0 on failure

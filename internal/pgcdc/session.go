@@ -40,6 +40,9 @@ func (s *session) open(ctx context.Context, status *capture.Status) error {
 	if err != nil {
 		return err
 	}
+	if err := copySearchPath(ctx, s.DB, s.output); err != nil {
+		return err
+	}
 	if status, err = s.acquire(ctx); err != nil {
 		return err
 	}

@@ -57,6 +57,9 @@ func newDatabase(t *testing.T, v variant, sqliteFile string) *database {
 	if db.hasUsers() {
 		db.createUsers()
 	}
+	if v.Schema != "" {
+		db.prepareSchema()
+	}
 	return db
 }
 
@@ -112,7 +115,7 @@ func (db *database) createUsers() {
 func (db *database) applyGrants(output string) {
 	db.t.Helper()
 	for line := range strings.Lines(output) {
-		if strings.HasPrefix(line, "grant ") {
+		if strings.HasPrefix(line, "grant ") || strings.HasPrefix(line, "create schema ") {
 			db.exec(superuser, "%s", line)
 		}
 	}
@@ -150,7 +153,7 @@ func (db *database) enqueue(e event) {
 	}
 	table := "shop_outbox"
 	if db.Kind == native {
-		table = "outbox_events"
+		table = db.own("outbox_events")
 	}
 	db.exec(grants.App, "insert into %s (aggregate_type, aggregate_id, event_key, event_type, payload) values ('order', '%s', '%s', '%s', '%s')",
 		table, e.ref, e.key, e.eventType, e.payload())
@@ -158,5 +161,5 @@ func (db *database) enqueue(e event) {
 
 func (db *database) enqueueTask(e event) {
 	db.t.Helper()
-	db.exec(grants.App, "insert into outbox_tasks (task_type, unique_key, payload) values ('%s', '%s', '%s')", e.eventType, e.ref, e.payload())
+	db.exec(grants.App, "insert into %s (task_type, unique_key, payload) values ('%s', '%s', '%s')", db.own("outbox_tasks"), e.eventType, e.ref, e.payload())
 }

@@ -38,19 +38,21 @@ type variant struct {
 	Archive string
 	// Copies are the destinations besides the webhook.
 	Copies []string
+	// Schema is the source's schema setting.
+	Schema string
 }
 
 var variants = []variant{
-	{native, "postgres", "s3", []string{"file", "kafka", "msk", "rabbitmq", "nats", "redis"}},
-	{native, "mysql", "table", nil},
-	{native, "sqlite", "jsonl", []string{"file"}},
-	{adopted, "postgres", "parquet", nil},
-	{adopted, "mysql", "jsonl", nil},
-	{logCapture, "postgres", "jsonl", []string{"debezium"}},
-	{triggerCapture, "postgres", "table", []string{"file"}},
-	{triggerCapture, "mysql", "parquet", nil},
-	{tasks, "postgres", "jsonl", nil},
-	{tasks, "mysql", "table", nil},
+	{native, "postgres", "s3", []string{"file", "kafka", "msk", "rabbitmq", "nats", "redis"}, ""},
+	{native, "mysql", "table", nil, ""},
+	{native, "sqlite", "jsonl", []string{"file"}, ""},
+	{adopted, "postgres", "parquet", nil, ""},
+	{adopted, "mysql", "jsonl", nil, ""},
+	{logCapture, "postgres", "jsonl", []string{"debezium"}, ""},
+	{triggerCapture, "postgres", "table", []string{"file"}, ""},
+	{triggerCapture, "mysql", "parquet", nil, ""},
+	{tasks, "postgres", "jsonl", nil, ""},
+	{tasks, "mysql", "table", nil, ""},
 }
 
 func check(t *testing.T, err error) {

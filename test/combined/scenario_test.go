@@ -23,23 +23,28 @@ func TestScenario(t *testing.T) {
 	for _, v := range variants {
 		t.Run(v.Kind+"/"+v.Dialect, func(t *testing.T) {
 			t.Parallel()
-			s := &scenario{deployment: newDeployment(t, v), want: states{}}
-			s.startPaused()
-			s.fail()
-			s.hidePersonalData()
-			s.correctFilter()
-			s.pauseRunningRelay()
-			s.discard()
-			s.redrive()
-			s.cleanUp()
-			s.replayFromArchive()
-			s.selectRows()
-			s.discardExpired()
-			s.rejectCompletion()
-			s.correctExpression()
-			s.checkHealth()
+			runScenario(t, v)
 		})
 	}
+}
+
+func runScenario(t *testing.T, v variant) {
+	t.Helper()
+	s := &scenario{deployment: newDeployment(t, v), want: states{}}
+	s.startPaused()
+	s.fail()
+	s.hidePersonalData()
+	s.correctFilter()
+	s.pauseRunningRelay()
+	s.discard()
+	s.redrive()
+	s.cleanUp()
+	s.replayFromArchive()
+	s.selectRows()
+	s.discardExpired()
+	s.rejectCompletion()
+	s.correctExpression()
+	s.checkHealth()
 }
 
 // scenario has one method for each step. Each step leaves want as the events' present states.

@@ -97,7 +97,7 @@ func (s *scenario) rejectCompletion() {
 	})
 	row := s.rowOf("step-1")
 	var stored string
-	check(s.t, s.db.connect(grants.Owner).QueryRowContext(s.t.Context(), "select message from outbox_row_exceptions where class = 'completion_rejected'").Scan(&stored))
+	check(s.t, s.db.connect(grants.Owner).QueryRowContext(s.t.Context(), "select message from "+s.db.own("outbox_row_exceptions")+" where class = 'completion_rejected'").Scan(&stored))
 	if !strings.Contains(stored, email) {
 		s.t.Fatalf("the database does not quote the value: %s", stored)
 	}

@@ -49,7 +49,7 @@ func (s settings) render(t *testing.T) []byte {
 	check(t, err)
 	var text bytes.Buffer
 	check(t, templates.Execute(&text, s))
-	return text.Bytes()
+	return s.addSchema(text.Bytes())
 }
 
 func TestEveryBlockIsConfigured(t *testing.T) {

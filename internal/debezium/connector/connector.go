@@ -20,6 +20,8 @@ type Options struct {
 	Worker Properties
 	// Brokers, Table and Start override what the settings imply.
 	Brokers, Table, Start string
+	// Schema is the PostgreSQL schema of Outrider's tables. It can be empty.
+	Schema string
 	// DB is read for the column types. If it is nil, the types are assumed.
 	DB *sql.DB
 }

@@ -14,7 +14,7 @@ import (
 // source is the captured table. DSN is empty if it must come from the environment.
 type source struct {
 	config.CaptureOptions
-	DSN, Table                               string
+	DSN, Table, OwnSchema                    string
 	ID, Route, Key, Type, Payload, Timestamp string
 	HeaderColumns                            []string
 }
@@ -73,9 +73,10 @@ func (c *conversion) database() {
 			query.Set(name, value)
 		}
 	}
-	if strings.HasSuffix(c.Source.Table, ".outbox_events") {
-		query.Set("search_path", "outrider")
-		c.warn("Outrider's own table is also named outbox_events; run CREATE SCHEMA outrider, and keep search_path=outrider in the DSN")
+	c.Source.OwnSchema = c.options.Schema
+	if c.Source.OwnSchema == "" && strings.HasSuffix(c.Source.Table, ".outbox_events") {
+		c.Source.OwnSchema = "outrider"
+		c.warn("Outrider's own table is also named outbox_events, so the configuration puts Outrider's tables in the schema outrider")
 	}
 	const required = "${}"
 	dsn := url.URL{Scheme: "postgres", User: url.User(part("user", required)), Path: "/" + part("dbname", required),

@@ -99,6 +99,8 @@ type Mapping struct {
 	Records     *Records
 	Fingerprint *Fingerprint
 	OnDelivery  []Assignment
+	// ConfiguredName identifies the table in the ops tables. Name can have a schema that it lacks.
+	ConfiguredName string
 }
 
 // ReadColumns returns the columns of a table in order, or none if the table does not exist.

@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+func eachEmptyDatabase(t *testing.T, test func(t *testing.T, dsn string, db *retentionDB)) {
+	t.Helper()
+	for name, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "sqlite": emptySQLite} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dsn, db := create(t), &retentionDB{}
+			db.connect(t, dsn)
+			test(t, dsn, db)
+		})
+	}
+}
+
+func TestTruncate(t *testing.T) {
+	t.Parallel()
+	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+		t.Helper()
+		truncate := []string{"migrate", "truncate", "--db", dsn, "--yes"}
+		deliverOne := func() {
+			t.Helper()
+			enqueue(t, dsn, 1)
+			log := filepath.Join(t.TempDir(), "events")
+			relay := start(t, "dev", "--db", dsn, "--to", "log:"+log)
+			until(t, "the event is delivered", func() bool {
+				text, _ := os.ReadFile(log) // the relay creates it
+				return strings.Count(string(text), "\n") == 1
+			})
+			wantFailure(t, exitFailed, "is running", truncate...)
+			relay.signal(t, os.Interrupt)
+			relay.end(t)
+		}
+		db.exec(t, "create table orders (id int)")
+		wantFailure(t, exitFailed, "no tables to empty", truncate...)
+		mustRun(t, "migrate", "up", "--set", "stream,tasks", "--db", dsn)
+		wantFailure(t, exitMigrate, "", "migrate", "status", "--set", "all", "--db", dsn)
+		mustRun(t, "migrate", "up", "--set", "all,rows", "--db", dsn)
+		deliverOne()
+		db.exec(t, "insert into outbox_tasks (task_type) values ('mail')")
+		db.exec(t, "insert into inbox_events (consumer, event_id) values ('billing', '1')")
+		wantFailure(t, exitFailed, "--yes", truncate[:4]...)
+		db.wantCount(t, "outbox_events", 1)
+
+		var done truncateView
+		if err := json.Unmarshal([]byte(mustRun(t, append(truncate, "-o", "json")...)), &done); err != nil || len(done.Repaired) > 0 {
+			t.Fatalf("%+v (error %v)", done, err)
+		}
+		for _, table := range append(done.Tables, "outbox_events", "outbox_tasks", "inbox_events", "outbox_leases") {
+			db.wantCount(t, table, 0)
+		}
+		deliverOne()
+
+		// A test suite empties every table.
+		all := slices.Concat(done.Tables, []string{"outbox_migrations"})
+		if strings.HasPrefix(dsn, "postgres") {
+			db.exec(t, "truncate outbox_source, outbox_server, "+strings.Join(all, ", ")+" restart identity")
+		}
+		for _, table := range all {
+			db.exec(t, "delete from "+table)
+		}
+		wantFailure(t, exitFailed, "outrider migrate truncate --db", "status", "--db", dsn)
+		if got := mustRun(t, truncate...); strings.Count(got, "restored") != 5 {
+			t.Errorf("want five repaired sets:\n%s", got)
+		}
+		mustRun(t, "migrate", "status", "--set", "all,rows", "--db", dsn)
+		deliverOne()
+	})
+}
+
+func TestTruncateKeepsApplicationTables(t *testing.T) {
+	t.Parallel()
+	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+		t.Helper()
+		tables := []string{"outbox_events", "outbox_tasks", "inbox_events"}
+		for _, table := range tables {
+			db.exec(t, "create table "+table+" (consumer varchar(9), event_id varchar(9), handled_at int)")
+			db.exec(t, "insert into "+table+" (consumer) values ('own')")
+		}
+		mustRun(t, "migrate", "up", "--set", "rows", "--db", dsn)
+		db.exec(t, "delete from outbox_migrations")
+		mustRun(t, "migrate", "truncate", "--yes", "--db", dsn)
+		for _, table := range tables {
+			db.wantCount(t, table, 1)
+		}
+		mustRun(t, "migrate", "status", "--set", "rows", "--db", dsn)
+	})
+}
+
+func TestTruncateWhileWorkersRun(t *testing.T) {
+	t.Parallel()
+	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+		t.Helper()
+		s := newWorkerSetup(t, dsn, "", "")
+		mustRun(t, "migrate", "up", "-c", s.file)
+		worker := startRetentionRelay(t, s.file)
+		s.status.Store(http.StatusUnprocessableEntity) // retention keeps FAILED tasks
+		for range 2 {
+			db.exec(t, "insert into outbox_tasks (task_type, unique_key) values ('mail', 'same')")
+			until(t, "the worker has run the task", func() bool { return db.count(t, "outbox_tasks where status = 'FAILED'") == 1 })
+			mustRun(t, "migrate", "truncate", "--yes", "-c", s.file)
+			db.wantCount(t, "outbox_tasks", 0)
+		}
+		worker.stop(t)
+	})
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"database/sql"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+// oddSchema needs quoting in SQL identifiers, SQL literals, search paths and the shell.
+const oddSchema = `It's "set a\b", ?`
+
+const quotedOddSchema = `"It's ""set a\b"", ?"`
+
+func TestSchemaThroughPooler(t *testing.T) {
+	t.Parallel()
+	p := newPooledDatabase(t) // public has an outbox with one event, and three tasks
+	flags := []string{"--db", p.dsn, "--schema", oddSchema}
+	run := func(command string) string {
+		t.Helper()
+		defer p.checkNoSessionState(t)
+		return mustRun(t, append(strings.Fields(command), flags...)...)
+	}
+	_, said := tell(t, append([]string{"status"}, flags...)...)
+	if !strings.Contains(said, "outbox_events does not exist") || strings.Count(said, "--schema") != 1 || !strings.Contains(said, " --schema "+quote(oddSchema)+";") {
+		t.Errorf("status must not use the outbox in public, and its hint must name the schema once:\n%s", said)
+	}
+	run("migrate up --set all")
+	run("migrate status --set all")
+	if _, err := p.db.Exec(`insert into ` + quotedOddSchema + `.outbox_tasks (task_type, status) values ('separate', 'FAILED')`); err != nil {
+		t.Fatal(err)
+	}
+	if got := run("list --tasks"); !strings.Contains(got, "separate") || strings.Contains(got, "mail") {
+		t.Errorf("list must show only the schema's task:\n%s", got)
+	}
+	for _, command := range []string{"status", "list", "migrate doorbell on", "retry 1 --tasks", "audit verify", "ops list"} {
+		run(command)
+	}
+	if got := run("audit list --tasks"); !strings.Contains(got, "retry") {
+		t.Errorf("the audit log lacks the retry:\n%s", got)
+	}
+	if got := mustRun(t, "migrate", "doorbell", "--db", p.dsn); !strings.Contains(got, "is off") {
+		t.Errorf("the doorbell of public was changed:\n%s", got)
+	}
+	run("migrate truncate --yes")
+	var own, public int
+	err := p.db.QueryRow(`select (select count(*) from `+quotedOddSchema+`.outbox_tasks), count(*) from outbox_tasks where status = 'FAILED'`).Scan(&own, &public)
+	if err != nil || own != 0 || public != 3 {
+		t.Errorf("%d tasks in the schema and %d FAILED tasks in public, want 0 and 3 (error %v)", own, public, err)
+	}
+}
+
+// The application's table has the name of Outrider's, and its trigger uses an unqualified name.
+func TestSchemaWithAdoptedOutboxEvents(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.Postgres(t)
+	var db retentionDB
+	db.connect(t, dsn)
+	db.exec(t, `create table outbox_events (id bigserial primary key, payload text, status text not null default 'PENDING');
+		create table changes (status text);
+		create function record_change() returns trigger language plpgsql as $$ begin insert into changes values (new.status); return new; end $$;
+		create trigger record_change after update on outbox_events for each row execute function record_change();
+		insert into outbox_events (payload) values ('{}')`)
+	mustRun(t, "migrate", "up", "--set", "stream,rows", "--db", dsn, "--schema", "Own")
+	if got := mustRun(t, "adopt", "--table", "outbox_events", "--no-input", "--db", dsn, "--schema", "Own"); !strings.Contains(got, "\n      schema: \"Own\"\n") {
+		t.Errorf("the configuration lacks the schema:\n%s", got)
+	}
+	wantFailure(t, exitFailed, "Outrider's own table", "adopt", "--table", "Own.outbox_events", "--db", dsn, "--schema", "Own")
+	file := func(dsn string) string {
+		return writeConfig(t, fmt.Sprintf(`listen: "off"
+sources: [{name: shop, postgres: {dsn: %q, schema: Own}, table: {name: outbox_events, payload: payload, status: {}}}]
+destinations: [{name: out, log: {}}]`, dsn))
+	}
+	relay := start(t, "run", "-c", file(dsn))
+	until(t, "the row is delivered", func() bool { return db.count(t, "changes where status = 'PUBLISHED'") == 1 })
+	relay.signal(t, os.Interrupt)
+	relay.end(t)
+
+	pooler := testdb.Pooler(t, testdb.DatabaseName(t, dsn))
+	if got := mustRun(t, "list", "--state", "published", "-c", file(pooler)); !strings.Contains(got, "PUBLISHED") {
+		t.Errorf("list through the pooler lacks the row:\n%s", got)
+	}
+	pooled, err := sql.Open("pgx", pooler+"&default_query_exec_mode=simple_protocol")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { pooled.Close() })
+	pooledDatabase{db: pooled}.checkNoSessionState(t)
+}
+
+func TestSchemaInEnvironmentAndInit(t *testing.T) {
+	t.Parallel()
+	setenv(t, "OUTRIDER_SCHEMA", "Own")
+	file := filepath.Join(t.TempDir(), "outrider.yaml")
+	mustRun(t, "init", "-c", file, "--db", "postgres://app@localhost/shop", "--to", "log:")
+	if got := mustRun(t, "migrate", "grants", "-c", file, "--role", "owner"); !strings.Contains(got, "\ncreate schema if not exists \"Own\";\n") {
+		t.Errorf("the owner's statements do not create the schema:\n%s", got)
+	}
+}
+
+func TestSchemaAndSetsAreChecked(t *testing.T) {
+	t.Parallel()
+	const postgres = " --db postgres://app@localhost/shop"
+	for command, want := range map[string]string{
+		"status --schema a --db mysql://app@localhost/shop":     "a schema is a database",
+		"dev --schema a --db sqlite:unused.db --to log:":        "SQLite has no schemas",
+		"migrate up --schema a --db mysql://app@localhost/shop": "requires PostgreSQL",
+		"status --schema a -c unused.yaml":                      "postgres.schema",
+		"status --schema pg_temp" + postgres:                    "reserved",
+		"list --schema " + strings.Repeat("a", 64) + postgres:   "63 bytes",
+		"migrate up --set stream,task" + postgres:               `unknown migration set "task"`,
+		"migrate up --set all --to 1" + postgres:                "single set",
+		"migrate down --set all" + postgres:                     "one set at a time",
+	} {
+		wantFailure(t, exitUsage, want, strings.Fields(command)...)
+	}
+	file := writeConfig(t, `sources: [{name: shop, mysql: {dsn: "mysql://app@localhost/shop", schema: a}}]`)
+	wantFailure(t, exitFailed, "a schema is a database", "config", "validate", "-c", file)
+}

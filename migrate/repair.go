@@ -1,0 +1,88 @@
+package migrate
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// ownTables returns the tables and views of the set that migrations created. If their rows in
+// outbox_migrations are missing, it restores those.
+func (m *migrator) ownTables(ctx context.Context, c *sql.Conn) (tables []string, repaired bool, err error) {
+	s, err := m.history(ctx, c)
+	if err != nil || !s.recorded {
+		return nil, false, err
+	}
+	if err := m.compare(s); err != nil {
+		return nil, false, err
+	}
+	if s.version() > 0 {
+		return m.files[s.version()-1].tables, false, nil
+	}
+	version, err := m.unrecordedVersion(ctx, c)
+	if err != nil || version == 0 {
+		return nil, false, err
+	}
+	for _, f := range m.files[:version] {
+		if _, err := c.ExecContext(ctx, m.recordSQL(f)); err != nil {
+			return nil, false, fmt.Errorf("record version %d of set %s: %w", f.version, m.Set, err)
+		}
+	}
+	return m.files[version-1].tables, true, nil
+}
+
+// unrecordedVersion infers the version of the set from its tables. It returns 0 if they are absent
+// or belong to an application, which can have its own outbox_events, outbox_tasks or inbox_events.
+func (m *migrator) unrecordedVersion(ctx context.Context, q querier) (int, error) {
+	if m.Set == Inbox {
+		if own, err := m.isOwnInbox(ctx, q); !own {
+			return 0, err
+		}
+	}
+	var matching []int // the versions with the most tables, all of which exist
+	for _, f := range m.files {
+		tables := slices.DeleteFunc(slices.Clone(f.tables), func(table string) bool { return table == "outbox_state" }) // a view
+		var found int
+		if err := q.QueryRowContext(ctx, m.exists(tables...)).Scan(&found); err != nil {
+			return 0, err
+		}
+		if found < len(tables) {
+			break
+		}
+		if len(matching) > 0 && len(f.tables) > len(m.files[matching[0]-1].tables) {
+			matching = nil
+		}
+		matching = append(matching, f.version)
+	}
+	switch len(matching) {
+	case 0:
+		return 0, nil
+	case 1:
+		return matching[0], nil
+	}
+	return 0, outrider.WithHint(fmt.Errorf("%w: the tables of set %s are not recorded in outbox_migrations, and could be at any of the versions %v", ErrDrift, m.Set, matching),
+		"create the test database again, and run: "+m.command("up"))
+}
+
+// isOwnInbox checks the columns and the index, because no other table identifies the inbox set.
+func (m *migrator) isOwnInbox(ctx context.Context, q querier) (bool, error) {
+	var fingerprint sql.NullString
+	if err := q.QueryRowContext(ctx, m.fingerprintPrefix()+"select "+m.fingerprintSQL([]string{"inbox_events"})).Scan(&fingerprint); err != nil {
+		return false, err
+	}
+	_, objects := parseFingerprint(fingerprint.String)
+	var columns []string
+	indexed := false
+	for what := range objects {
+		if column, ok := strings.CutPrefix(what, "column inbox_events."); ok {
+			columns = append(columns, column)
+		}
+		indexed = indexed || strings.HasSuffix(what, "inbox_events_handled_idx")
+	}
+	slices.Sort(columns)
+	return indexed && slices.Equal(columns, []string{"consumer", "event_id", "handled_at"}), nil
+}
