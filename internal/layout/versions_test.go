@@ -17,8 +17,12 @@ func TestMinimumVersionsAreDocumented(t *testing.T) {
 		if required == nil {
 			t.Fatalf("go.mod does not require %s", name)
 		}
+		label := "`" + name + "`"
+		if name == "go" {
+			label = "Go"
+		}
 		for _, page := range []string{"docs/guides/go.md", "docs/internals/dependencies.md"} {
-			if row := "| `" + name + "` | " + required[1] + " |"; !strings.Contains(doctest.Read(t, page).Text, row) {
+			if row := "| " + label + " | " + required[1] + " |"; !strings.Contains(doctest.Read(t, page).Text, row) {
 				t.Errorf("%s lacks the row %s; raise a version only for a feature or a fix that Outrider needs", page, row)
 			}
 		}
