@@ -94,7 +94,7 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 // doorbellPayload identifies the outbox, because all schemas of a database share the channel.
 const doorbellPayload = `(select 'schema ' || nspname from pg_class c join pg_namespace n on n.oid = relnamespace where c.oid = 'outbox_events'::regclass)`
 
-// waitForRing ignores the notifications of other outboxes. Older triggers and relays name no schema.
+// waitForRing ignores the notifications of other outboxes. Relays and older triggers name no schema.
 func waitForRing(ctx context.Context, conn *pgx.Conn, own string) error {
 	for {
 		n, err := conn.WaitForNotification(ctx)
@@ -109,6 +109,6 @@ func waitForRing(ctx context.Context, conn *pgx.Conn, own string) error {
 func (s *Store) lowerFlag(ctx context.Context, conn *pgx.Conn, ring bool) error {
 	_, err := conn.Exec(ctx, `
 		select setval('outbox_doorbell', 1),
-			case when $1 and pg_notification_queue_usage() < 0.5 then pg_notify('outrider_events', `+doorbellPayload+`) end`, ring)
+			case when $1 and pg_notification_queue_usage() < 0.5 then pg_notify('outrider_events', 'relay') end`, ring)
 	return err
 }

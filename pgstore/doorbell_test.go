@@ -16,7 +16,7 @@ import (
 )
 
 // What a notification says of who rang.
-const byWriter, byRelay = "", "relay"
+const byWriter, byRelay = "schema public", "relay"
 
 // listening counts the notifications of a database from now on. so says how many
 // had come before it was asked.

@@ -267,7 +267,7 @@ func TestGrantsArguments(t *testing.T) {
 		postgres + " --role app=a,app=b":               "given twice",
 		postgres + " --with everything":                "must be one of",
 		postgres + " --with partitions --role relay=r": "--role owner=USER",
-		"--db mysql://db.test/shop --schema s":         "require PostgreSQL",
+		"--db mysql://db.test/shop --schema s":         "requires PostgreSQL",
 		"--db sqlite:shop.db":                          "SQLite has no grants",
 	} {
 		if got := callWithin(t.Context(), nil, strings.Fields("migrate grants "+arguments)...); !strings.Contains(got, want) {

@@ -136,7 +136,7 @@ func TestRights(t *testing.T) {
 	owner, app, operator := r.as("owner"), r.as("app"), r.as("operator")
 
 	r.exec(t, "grant connect on database "+r.name+" to "+r.roles[0])
-	r.refused(t, []string{"no schema has been selected to create in", "hint: the role cannot use any schema in the search_path: grant usage, create on schema public to"}, "migrate", "up", "--db", owner)
+	r.refused(t, []string{"no schema has been selected to create in", "add --schema NAME; for an existing one: grant usage, create on schema NAME to"}, "migrate", "up", "--db", owner)
 	r.exec(t, "grant usage on schema public to "+r.roles[0])
 	r.refused(t, []string{"permission denied for schema public", "hint: grant usage, create on schema public to"}, "migrate", "up", "--db", owner)
 	r.grant(t, ownerBlock)

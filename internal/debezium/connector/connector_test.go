@@ -85,7 +85,7 @@ producer.ssl.truststore.password=s3cr3t
 		{"database.password=s3cr3t", Options{Worker: worker}, []string{"{env: OUTRIDER_DB}", `["a:1", "b:2"]`, "key_converter: json\n", "tls: {}", "PLAIN"}},
 		{"key.converter=JsonConverter", Options{Worker: worker, Brokers: "c:3"}, []string{"key_converter: json-with-schema", `["c:3"]`}},
 		{"database.hostname=${env:HOST}", Options{}, []string{"{env: OUTRIDER_DB}"}},
-		{"plugin.name=decoderbufs", Options{Start: "now", Table: "app.outbox_events"}, []string{"start: now", "schema: outrider"}},
+		{"plugin.name=decoderbufs", Options{Start: "now", Table: "app.outbox_events"}, []string{"start: now", `schema: "outrider"`}},
 		{`transforms.r.table.fields.additional.placement=a:header:"\n${HOME}`, Options{}, []string{`name: "\"\n$${HOME}"`}},
 		{"transforms.r.predicate=p\npredicates.p.type=x.TopicNameMatches\npredicates.p.pattern=.*outbox", Options{}, []string{"start: slot"}},
 	} {
