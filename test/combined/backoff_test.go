@@ -16,7 +16,7 @@ var dueAfterBackoff = regexp.MustCompile(`next attempt is due in 1[0-5]h`)
 
 func TestTaskBackoff(t *testing.T) {
 	t.Parallel()
-	for _, v := range []variant{{tasks, "postgres", "jsonl", nil}, {adopted, "mysql", "jsonl", nil}} {
+	for _, v := range []variant{{tasks, "postgres", "jsonl", nil, ""}, {adopted, "mysql", "jsonl", nil, ""}} {
 		t.Run(v.Kind+"/"+v.Dialect, func(t *testing.T) {
 			t.Parallel()
 			s := &scenario{deployment: newDeployment(t, v)}
