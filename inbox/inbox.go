@@ -86,6 +86,11 @@ func (i *Inbox) Once(ctx context.Context, tx outrider.Execer, consumer, eventID 
 		return true, nil
 	}
 	if err := work(); err != nil {
+		// After a deadlock, MySQL has rolled back and tx runs in autocommit mode. The record
+		// that Forget would delete can then only be that of another transaction.
+		if deadlock.MatchString(err.Error()) {
+			return false, err
+		}
 		// ctx may be what work has failed by. In a transaction that is broken this fails, and
 		// nothing of it can be committed.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
@@ -202,6 +207,7 @@ func (i *Inbox) Dropped(consumer string) uint64 {
 var (
 	// duplicate is what MySQL's drivers say of a row that exists, in any language.
 	duplicate = regexp.MustCompile(`(?i)\berror 1062\b`)
+	deadlock  = regexp.MustCompile(`(?i)\berror 1213\b`)
 	// inTheWay is what drivers say of a deadlock, of a lock that was waited for too long, and
 	// of SQLite's file while others write.
 	inTheWay = regexp.MustCompile(`(?i)\berror (1205|1213)\b|database( table| schema)? is locked`)
