@@ -9,9 +9,10 @@ import (
 // An application that only enqueues links no driver; nor do inbox and migrate.
 func TestDependencies(t *testing.T) {
 	for pkg, want := range map[string]string{
-		"github.com/outrider-dev/outrider":         "",
-		"github.com/outrider-dev/outrider/inbox":   "github.com/outrider-dev/outrider",
-		"github.com/outrider-dev/outrider/migrate": "github.com/outrider-dev/outrider\ngithub.com/outrider-dev/outrider/inbox",
+		"github.com/outrider-dev/outrider":       "",
+		"github.com/outrider-dev/outrider/inbox": "github.com/outrider-dev/outrider",
+		"github.com/outrider-dev/outrider/migrate": "github.com/outrider-dev/outrider\ngithub.com/outrider-dev/outrider/inbox\n" +
+			"github.com/outrider-dev/outrider/internal/pgschema\ngithub.com/outrider-dev/outrider/internal/shell",
 	} {
 		out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", pkg).Output()
 		if err != nil {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/internal/shell"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 func checkSchemaOption(o Options) error {
@@ -16,7 +16,7 @@ func checkSchemaOption(o Options) error {
 		return outrider.WithHint(errors.New("migrate: Options.Schema is supported on PostgreSQL only"),
 			"to keep the tables separate, connect to another MySQL database or SQLite file")
 	}
-	if err := sqldb.CheckSchema(o.Schema); err != nil {
+	if err := pgschema.Check(o.Schema); err != nil {
 		return fmt.Errorf("migrate: Options.Schema: %q %w", o.Schema, err)
 	}
 	return nil
@@ -27,7 +27,7 @@ func (m *migrator) enterSchema(ctx context.Context, tx querier) error {
 	if m.Schema == "" {
 		return nil
 	}
-	_, err := tx.ExecContext(ctx, sqldb.SetLocalSchema(m.Schema))
+	_, err := tx.ExecContext(ctx, pgschema.SetLocal(m.Schema))
 	return err
 }
 
@@ -57,7 +57,7 @@ func (m *migrator) schemaExists(ctx context.Context, q querier) (bool, error) {
 	var usable bool
 	var role string
 	err := q.QueryRowContext(ctx, `select has_schema_privilege(oid, 'usage'), quote_ident(current_user)
-		from pg_namespace where nspname = `+sqldb.EscapedLiteral(m.Schema)).Scan(&usable, &role)
+		from pg_namespace where nspname = `+pgschema.Literal(m.Schema)).Scan(&usable, &role)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return false, nil
@@ -88,7 +88,7 @@ func (m *migrator) createSchema(ctx context.Context, tx querier) error {
 	return err
 }
 
-func (m *migrator) quotedSchema() string { return sqldb.For(outrider.Postgres).Quote(m.Schema) }
+func (m *migrator) quotedSchema() string { return pgschema.Quote(m.Schema) }
 
 func sqlState(err error) string {
 	var coded interface{ SQLState() string }

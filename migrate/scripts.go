@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // ErrScriptSchema reports a name in Options.Schema that generated SQL cannot contain.
@@ -94,7 +93,11 @@ func (m *migrator) qualifyInsert(statement string) string {
 	if m.Schema == "" {
 		return statement
 	}
-	return strings.Replace(statement, "insert into ", "insert into "+sqldb.For(m.Dialect).Quote(m.Schema)+".", 1)
+	schema := m.quotedSchema()
+	if m.Dialect == outrider.MySQL {
+		schema = backquote(m.Schema)
+	}
+	return strings.Replace(statement, "insert into ", "insert into "+schema+".", 1)
 }
 
 var (

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/pglogin"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/internal/shell"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -31,7 +32,7 @@ func OpenDB(cfg Config) (*sql.DB, error) {
 }
 
 func (c Config) checkSchema() error {
-	if err := sqldb.CheckSchema(c.Schema); err != nil {
+	if err := pgschema.Check(c.Schema); err != nil {
 		return fmt.Errorf("pgstore: Config.Schema: %q %w", c.Schema, err)
 	}
 	return nil
@@ -52,7 +53,7 @@ func (p searchPath) statement(local bool) string {
 	case p.adopted:
 		return ";" + sqldb.AddSchema(p.schema, local)
 	case local:
-		return ";" + sqldb.SetLocalSchema(p.schema)
+		return ";" + pgschema.SetLocal(p.schema)
 	}
 	return "; set search_path = " + sqldb.For(outrider.Postgres).Quote(p.schema)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 )
 
 // PostgresSchema returns the schema setting, or "" if the source has none.
@@ -22,7 +22,7 @@ func CheckSchemaFlag(dialect outrider.Dialect, name string) error {
 	if name != "" && dialect != outrider.Postgres {
 		return outrider.WithHint(errors.New("--schema (OUTRIDER_SCHEMA) requires PostgreSQL"), insteadOfSchema(dialect))
 	}
-	if err := sqldb.CheckSchema(name); err != nil {
+	if err := pgschema.Check(name); err != nil {
 		return fmt.Errorf("--schema %q %w", name, err)
 	}
 	return nil
@@ -49,7 +49,7 @@ func AdhocInSchema(db, schema, to string) (*Config, error) {
 }
 
 func (k *checker) postgresSchema(path, name string) {
-	if err := sqldb.CheckSchema(name); err != nil {
+	if err := pgschema.Check(name); err != nil {
 		k.bad(path, "%v", err)
 	}
 }

@@ -28,7 +28,7 @@ var layers = []layer{
 	{"operate", `ops|archive|relayprom|relayotel|internal/(opsdb|filter|timeseries)`},
 	{"engine", `relay|task|schema|[a-z]+store|[a-z]+sink|rowstore/internal/.+`},
 	{"support", `migrate|internal/(sqldb|storekit|streamscan|expiry|override|deliverylog|dbcheck|capture(/header)?|pauses|refusal|tlsfiles|pglogin|` +
-		`backoff|buildinfo|cause|completion|ctxtime|dburl|errtext|idfile|kafkakey|migrationfiles|observed|readahead|readback|shell|textfile)`},
+		`backoff|buildinfo|cause|completion|ctxtime|dburl|errtext|idfile|kafkakey|migrationfiles|observed|pgschema|readahead|readback|shell|textfile)`},
 	{"contract", `store|sink|route|secret|inbox|outriderpgx|outriderotel|internal/(redact|words)`},
 	{"root", `\.`},
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -51,7 +52,7 @@ func (s schemaConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	if set.RowsAffected() == 1 {
 		return c, nil
 	}
-	return &pooledConn{c, sqldb.SetLocalSchema(s.schema)}, nil
+	return &pooledConn{c, pgschema.SetLocal(s.schema)}, nil
 }
 
 // stdlibConn lets pooledConn embed the driver's connection without hiding its Conn method.
