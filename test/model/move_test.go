@@ -46,7 +46,9 @@ func (m *machine) releaseOf(h *holding, keep store.LaneSet) {
 	}
 	switch {
 	case errors.Is(err, store.ErrFenced) && (again || lost) && keep == 0:
-		h.abandon()
+		if !h.taken { // otherwise the takeover has abandoned its events, and the new owner may have settled them
+			h.abandon()
+		}
 		h.drop()
 		return
 	case err != nil && lost && !errors.Is(err, store.ErrFenced):
