@@ -114,6 +114,7 @@ test-clients-matrix: servers client-tools ## test the clients with other version
 .PHONY: bench-clients
 bench-clients: servers client-tools ## compare each client with a hand-written INSERT
 	@scripts/clients bench $(CLIENTS)
+	@eval "$$(scripts/servers env)" && $(GO) test -run '^$$' -bench Add -benchtime 21x ./test/enqueue
 
 .PHONY: client-tools
 client-tools: jdk-and-python
