@@ -82,7 +82,7 @@ linters:
           allow: [$gostd]
         no-test-helpers:
           # No test helper is linked into the binary.
-          files: ["$all", "!$test", "!**/*test/**", "!**/test/**", "!**/internal/testdb/**", "!**/internal/faults/**", "!**/internal/testtls/**", "!**/bench/**"]
+          files: ["$all", "!$test", "!**/*test/**", "!**/test/**", "!**/internal/testdb/**", "!**/internal/faults/**", "!**/internal/testtls/**", "!**/internal/vectors/**", "!**/bench/**"]
           deny:
             - pkg: github.com/outrider-dev/outrider/internal/testdb
               desc: for tests only

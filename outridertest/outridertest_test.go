@@ -208,8 +208,8 @@ func TestRecorder(t *testing.T) {
 func TestEventRequiresExactlyOne(t *testing.T) {
 	t.Parallel()
 	for eventType, want := range map[string]string{"Paid": `"Paid", got 2`, "Lost": `got 0; the enqueued types are ["Placed" "Paid" "Paid"]`} {
-		got := failure(t, func(fake testing.TB) {
-			r := outridertest.NewRecorder(fake)
+		got := failure(t, func(tb testing.TB) {
+			r := outridertest.NewRecorder(tb)
 			check(t, must(outrider.New(configs["sqlite"])).Add(t.Context(), r, events...))
 			r.Event(eventType)
 		})

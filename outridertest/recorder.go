@@ -29,7 +29,10 @@ type Recorder struct {
 }
 
 // NewRecorder returns an empty Recorder.
-func NewRecorder(t testing.TB) *Recorder { return &Recorder{t: t} }
+func NewRecorder(t testing.TB) *Recorder {
+	t.Helper()
+	return &Recorder{t: t}
+}
 
 // Events returns the recorded events in order. ID and ContentType are filled in.
 func (r *Recorder) Events() []outrider.Event {

@@ -53,7 +53,7 @@ func Watch(t testing.TB, outbox *outrider.Outbox, q Querier) *Watcher {
 	t.Helper()
 	_, inTransaction := q.(interface{ Commit() error })
 	return newWatcher(t, outbox, inTransaction, func(query string, args ...any) (PgxRows, error) {
-		rows, err := q.QueryContext(context.WithoutCancel(t.Context()), query, args...) //nolint:rowserrcheck,sqlclosecheck // Watcher.each does both
+		rows, err := q.QueryContext(context.WithoutCancel(t.Context()), query, args...) //nolint:rowserrcheck // Watcher.each checks it
 		return sqlRows{rows}, err
 	})
 }

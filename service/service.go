@@ -47,7 +47,7 @@ type Service struct {
 // reachable. An unreachable destination is logged and retried. outrider.Hint returns the suggested
 // fix of an error. Errors and log records do not contain the configuration's secrets.
 func New(ctx context.Context, c Config) (*Service, error) {
-	cfg, err := c.parse()
+	cfg, err := c.parse() //nolint:contextcheck // it only looks up port names, which does not block
 	if err != nil {
 		return nil, err
 	}

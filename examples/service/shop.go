@@ -18,7 +18,8 @@ type order struct {
 
 func orders(db *sql.DB, outbox *outrider.Outbox) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		err := inTransaction(r.Context(), db, func(tx *sql.Tx) error { return placeOrder(r.Context(), tx, outbox, order{r.PathValue("id")}) })
+		ctx := r.Context()
+		err := inTransaction(ctx, db, func(tx *sql.Tx) error { return placeOrder(ctx, tx, outbox, order{r.PathValue("id")}) })
 		if err != nil {
 			slog.Error("cannot place the order", "error", err)
 			http.Error(w, "cannot place the order", http.StatusInternalServerError)

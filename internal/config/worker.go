@@ -66,7 +66,7 @@ type Worker struct {
 	Poll time.Duration `yaml:"poll" default:"250ms" min:"1ms" max:"1h"`
 
 	// Handlers replace URL and HTTP in a Go program.
-	Handlers TaskHandlers
+	Handlers TaskHandlers `json:"-"`
 }
 
 // TaskBackoff configures exponential backoff for tasks. Random jitter adds 10% to 50% to each delay.

@@ -35,7 +35,7 @@ func (w *worker) call(ctx context.Context, do task.Handler, t *store.Task) error
 func (p *Pool) begin(ctx context.Context) (_ context.Context, done func()) {
 	p.inFlight.Add(1)
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(p.canceled, cancel) //nolint:contextcheck // a second cause of cancellation
+	stop := context.AfterFunc(p.canceled, cancel)
 	return ctx, func() {
 		stop()
 		cancel()
