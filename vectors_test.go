@@ -177,7 +177,8 @@ func TestLimitVectors(t *testing.T) {
 		ReservedHeaders []string
 		Cases           []struct {
 			vectorInput
-			Refused *EventError
+			Refused      *EventError
+			AcceptedInGo bool
 		}
 		Configs []struct {
 			vectorInput
@@ -190,7 +191,7 @@ func TestLimitVectors(t *testing.T) {
 	for _, c := range file.Cases {
 		db := &statementLog{}
 		err := c.enqueue(t, db)
-		if c.Refused == nil {
+		if c.Refused == nil || c.AcceptedInGo {
 			if err != nil || len(db.queries) != 1 {
 				t.Errorf("%s: %d statements, error %v", c.Name, len(db.queries), err)
 			}

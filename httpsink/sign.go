@@ -53,7 +53,7 @@ func sign(signers []signer, id, timestamp string, body []byte) string {
 // uses for dispatch. Header values cannot contain line breaks, so the encoding is unambiguous.
 func signTask(signers []signer, h http.Header, body []byte) string {
 	signed := []byte("outrider-task\n")
-	for _, name := range []string{"webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id"} {
+	for _, name := range []string{"webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id", "outrider-aggregate-id-encoded"} {
 		for spelling, values := range h {
 			if strings.EqualFold(spelling, name) {
 				signed = append(signed, values[0]...)

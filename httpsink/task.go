@@ -25,6 +25,10 @@ import (
 
 const (
 	maxTaskResponse = 1 << 20
+	// maxResult is the number of characters that the result column holds.
+	maxResult = 1000
+	// maxHandlerDelay limits Outrider-Delay.
+	maxHandlerDelay = 30 * 24 * time.Hour
 	// taskIdleTimeout is below the keep-alive timeouts of common application servers. A request
 	// on a connection that the server is closing would cost an attempt.
 	taskIdleTimeout = 1500 * time.Millisecond
@@ -61,7 +65,8 @@ type TaskConfig struct {
 //   - Fields in a URL are percent-encoded.
 //   - An empty JSON payload is sent as {}, or as the object that TaskConfig.SendIDs describes.
 //   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
-//     is the receipt.
+//     is the receipt. With "Outrider-Result-In: body" the body is, and any 2xx status is a success.
+//   - Outrider-Delay, in seconds and up to 30 days, replaces Retry-After in a Retry result.
 //   - A status in TaskConfig.Unavailable, 401, 403, 407 and a forbidden address are NotSent, which
 //     normally uses no attempt. 409 is Retry, and 410 affects only its own task.
 type TaskSink struct {
@@ -155,7 +160,7 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 		return r
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
-	if resp.StatusCode/100 == 2 && s.webhook.accepts(resp) {
+	if resp.StatusCode/100 == 2 && (hasResultBody(resp) || s.webhook.accepts(resp)) {
 		return s.readSuccess(resp)
 	}
 	return s.classify(resp)
@@ -230,10 +235,19 @@ func setLowercase(h http.Header, name string, values ...string) {
 	h[name] = values
 }
 
+func hasResultBody(resp *http.Response) bool { return resp.Header.Get("Outrider-Result-In") == "body" }
+
 // readSuccess requires the whole body, because a server can send its status before it commits.
 func (s *TaskSink) readSuccess(resp *http.Response) sink.Result {
 	r := sink.Result{Status: sink.Unknown, Class: sink.ClassRefused}
-	switch n, err := io.Copy(io.Discard, io.LimitReader(resp.Body, maxTaskResponse+1)); {
+	var result strings.Builder
+	body := io.Discard
+	if hasResultBody(resp) {
+		body = &result
+	} else {
+		result.WriteString(resp.Header.Get("Outrider-Result"))
+	}
+	switch n, err := io.Copy(body, io.LimitReader(resp.Body, maxTaskResponse+1)); {
 	case errors.Is(err, context.DeadlineExceeded):
 		r.Class, r.Err = sink.ClassTimeout, fmt.Errorf("the response did not end in time: %w", err)
 	case err != nil:
@@ -241,13 +255,18 @@ func (s *TaskSink) readSuccess(resp *http.Response) sink.Result {
 	case n > maxTaskResponse:
 		r.Err = errors.New("the response is longer than 1 MiB")
 	default:
-		result := strings.ToValidUTF8(resp.Header.Get("Outrider-Result"), "?")
-		return sink.Result{Status: sink.Delivered, Receipt: fmt.Sprintf("%.1000s", result)}
+		text := strings.ReplaceAll(strings.ToValidUTF8(result.String(), "?"), "\x00", "?") // PostgreSQL cannot store either
+		return sink.Result{Status: sink.Delivered, Receipt: fmt.Sprintf("%.*s", maxResult, text)}
 	}
 	return r
 }
 
 func (s *TaskSink) classify(resp *http.Response) sink.Result {
+	delay := handlerDelay(resp)
+	if delay > 0 && resp.StatusCode == http.StatusTooManyRequests && !slices.Contains(s.unavailable, resp.StatusCode) {
+		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delay,
+			Err: fmt.Errorf("the handler deferred the task%s", s.webhook.evidence(resp))}
+	}
 	r := s.webhook.verdict(resp)
 	r.RetryAfter = retryAfter(resp.Header.Get("Retry-After"), s.webhook.now())
 	switch code := resp.StatusCode; {
@@ -258,5 +277,17 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 	case code == http.StatusConflict, code == http.StatusServiceUnavailable:
 		r.Status, r.Class = sink.Retry, sink.ClassRefused
 	}
+	if delay > 0 && r.Status == sink.Retry { // NotSent means that no handler ran
+		r.RetryAfter = delay
+	}
 	return r
+}
+
+// handlerDelay returns the value of Outrider-Delay, or 0 if it is absent or invalid.
+func handlerDelay(resp *http.Response) time.Duration {
+	seconds, err := strconv.ParseUint(resp.Header.Get("Outrider-Delay"), 10, 64)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(min(seconds, uint64(maxHandlerDelay/time.Second))) * time.Second
 }

@@ -1,6 +1,7 @@
 package httpsink
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"testing"
@@ -14,6 +15,8 @@ type signatureVector struct {
 	SignedWith []string
 	Headers    map[string]string
 	Body       vectors.Text
+
+	AggregateID, SchemaVersion string
 }
 
 func TestSignatureVectors(t *testing.T) {
@@ -34,8 +37,9 @@ func TestSignatureVectors(t *testing.T) {
 		}
 		s.webhook.now = func() time.Time { return time.Unix(seconds, 0) }
 		m := message("https://app.example.com/tasks", string(v.Body))
-		m.ID, m.Type, m.AggregateID = v.Headers["webhook-id"], v.Headers["outrider-type"], v.Headers["outrider-aggregate-id"]
+		m.ID, m.Type, m.AggregateID = v.Headers["webhook-id"], v.Headers["outrider-type"], cmp.Or(v.AggregateID, v.Headers["outrider-aggregate-id"])
 		m.ContentType, m.Headers = "application/octet-stream", map[string]string{"Outrider-Type": "Forged", "Outrider-Signature": "forged"}
+		m.Headers["schema_version"] = v.SchemaVersion
 		req, err := s.request(t.Context(), m)
 		if err != nil {
 			t.Fatalf("%s: %v", v.Name, err)

@@ -29,6 +29,9 @@ func causeAdvice(c Cause) Advice {
 			a.Text = "The relay's max_per_second applies (see outrider config explain). Raise it if the receiver allows, and reload the relays."
 		}
 	}
+	if strings.HasPrefix(c.Error, "the handler deferred the task") {
+		a = Advice{"transient", "The handler chose to run the task later. Act only if the delay is unintended."}
+	}
 	if c.hint != "" {
 		a.Text += " Hint: " + c.hint + "."
 	}

@@ -16,6 +16,8 @@ const (
 	outageRows = 3
 	// recent is how long before a row's first refusal a success still shows that the endpoint works.
 	recent = 10 * time.Second
+	// maxHold limits how long the delay that one row requests applies to the rest of its group.
+	maxHold = time.Hour
 	// maxEntries limits the rows and the groups that a Tracker remembers.
 	maxEntries = 10_000
 )
@@ -97,6 +99,7 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.tracking.Store(true)
+	r.Result.RetryAfter = min(r.Result.RetryAfter, maxHold)
 	now, g := time.Now(), t.groups[r.Group]
 	wasDown := g.down()
 	if !wasDown && t.bypassed(r.Row, now) > r.Allowance {

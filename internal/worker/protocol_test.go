@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/vectors"
@@ -50,9 +51,50 @@ func TestResponseVectors(t *testing.T) {
 			q.must(q.db.QueryRow(`select status, attempts, coalesce(error, ''), coalesce(result, ''), coalesce(available_at - claimed_at, 0) / 1e6
 				from outbox_tasks`).Scan(&state, &attempts, &message, &result, &wait))
 			want := v.Worker
-			if state != want.State || (attempts > 0) != want.UsesAttempt || result != want.Result || !strings.Contains(message, body) || wait < want.WaitSeconds-0.5 {
+			if state != want.State || (attempts > 0) != want.UsesAttempt || result != want.Result || state != "DONE" && !strings.Contains(message, body) || wait < want.WaitSeconds-0.5 {
 				t.Errorf("got %s, %d attempts, error %q, result %q, a wait of %vs; want %+v", state, attempts, message, result, wait, want)
 			}
+		})
+	}
+}
+
+func TestLongDeferralsHoldBackTheTypeForAnHourAtMost(t *testing.T) {
+	t.Parallel()
+	q := newQueue(t, "Report", "Report", "Report")
+	pool, _ := q.start(q.serve(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", "864000")
+		w.Header().Set("Outrider-Delay", "864000")
+		w.WriteHeader(http.StatusTooManyRequests)
+	}), "concurrency: 1")
+	q.await(3, `attempts = 0 and error like '%the handler deferred the task' and (available_at - claimed_at) / 1e6 > 863999`)
+	if held := pool.Held("Report"); held <= 0 || held > time.Hour {
+		t.Errorf("the type is held back for %v", held)
+	}
+}
+
+func TestDeferralLimits(t *testing.T) {
+	t.Parallel()
+	const hour, month = 3600, 30 * 24 * 3600
+	for name, c := range map[string]struct {
+		status int
+		delay  string
+		want   int
+	}{
+		"plain Retry-After":      {http.StatusTooManyRequests, "", hour},
+		"plain retry":            {http.StatusInternalServerError, "", hour},
+		"invalid delay":          {http.StatusTooManyRequests, "-5", hour},
+		"delay over the limit":   {http.StatusTooManyRequests, "99999999999999", month},
+		"delay during an outage": {http.StatusServiceUnavailable, "864000", hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			q := newQueue(t, "Report")
+			q.start(q.serve(func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Retry-After", "864000")
+				w.Header().Set("Outrider-Delay", c.delay)
+				w.WriteHeader(c.status)
+			}), "retry_delay: 30s")
+			q.await(1, fmt.Sprintf(`status = 'PENDING' and (available_at - claimed_at) / 1e6 - %d between -1 and 120`, c.want))
 		})
 	}
 }
@@ -74,7 +116,8 @@ func receive(t *testing.T, task outrider.Task) (http.Header, string) {
 	q.await(1, `status = 'DONE'`)
 	h, body := <-headers, <-bodies
 	mac := hmac.New(sha256.New, []byte(signingKey))
-	fmt.Fprintf(mac, "outrider-task\n%s\n%s\n%s\n%s\n%s", h.Get("Webhook-Id"), h.Get("Webhook-Timestamp"), h.Get("Outrider-Type"), h.Get("Outrider-Aggregate-Id"), body)
+	fmt.Fprintf(mac, "outrider-task\n%s\n%s\n%s\n%s\n%s\n%s", h.Get("Webhook-Id"), h.Get("Webhook-Timestamp"), h.Get("Outrider-Type"),
+		h.Get("Outrider-Aggregate-Id"), h.Get("Outrider-Aggregate-Id-Encoded"), body)
 	if want := "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil)); h.Get("Outrider-Signature") != want {
 		t.Errorf("want the signature %s in %v", want, h)
 	}

@@ -1,5 +1,7 @@
+import { unescape } from "node:querystring";
 import { invalidOption } from "./config.js";
 import { messageOf, SignatureError } from "./errors.js";
+import { isHeaderValue } from "./header.js";
 import type { AnyTasks } from "./message.js";
 import { completion, Fail, failure, isOutcome, textResponse } from "./outcome.js";
 import { decodePayload, JSON_TYPE } from "./payload.js";
@@ -15,7 +17,7 @@ export interface Delivery<Payload = unknown> {
   /** Parsed JSON, a string for `text/*`, or else a Buffer. */
   payload: Payload;
   body: Buffer;
-  /** Includes custom headers, `schema_version` and `traceparent`. The signature does not cover them. */
+  /** Includes custom headers and `traceparent`. The signature does not cover them. */
   headers: Headers;
   /** Aborted if Outrider stops waiting for the response. */
   signal: AbortSignal;
@@ -24,8 +26,9 @@ export interface Delivery<Payload = unknown> {
 /** A task to run. The signature also covers `type`. */
 export interface Task<Payload = unknown> extends Delivery<Payload> {
   type: string;
-  /** The task's unique key, or the `aggregate_id` of an adopted table. It is signed. Undefined if a header cannot carry it. */
+  /** The task's unique key, or the `aggregate_id` of an adopted table. It is signed. */
   uniqueKey: string | undefined;
+  schemaVersion: string | undefined;
   /** Starts at 1. */
   attempt: number;
 }
@@ -58,7 +61,7 @@ export interface EndpointOptions {
 export function taskEndpoint<Tasks = AnyTasks>(options: EndpointOptions & { handlers: TaskHandlers<Tasks> }): FetchHandler {
   const handlers = new Map(Object.entries(options.handlers as TaskHandlers));
   for (const [type, handler] of handlers) {
-    if (/^$|^[ \t]|[ \t]$|[^\t -~\x80-\u{10ffff}]/u.test(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
+    if (!type || !isHeaderValue(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
     checkHandler(`handlers.${type}`, handler);
   }
   return endpoint(TASK, options, async (request, body) => {
@@ -66,8 +69,9 @@ export function taskEndpoint<Tasks = AnyTasks>(options: EndpointOptions & { hand
     const type = textHeader(headers, "outrider-type");
     const handler = handlers.get(type);
     if (!handler) return textResponse(503, `this endpoint has no handler for the task type ${type}`);
-    const uniqueKey = textHeader(headers, "outrider-aggregate-id") || undefined;
-    return run(handler, request, body, { type, uniqueKey, attempt: Number(headers.get("outrider-attempt")) || 1 });
+    const uniqueKey = unescape(textHeader(headers, "outrider-aggregate-id-encoded")) || textHeader(headers, "outrider-aggregate-id") || undefined;
+    const schemaVersion = textHeader(headers, "outrider-schema-version") || undefined;
+    return run(handler, request, body, { type, uniqueKey, schemaVersion, attempt: Number(headers.get("outrider-attempt")) || 1 });
   });
 }
 

@@ -1,24 +1,32 @@
 import { causes, messageOf } from "./errors.js";
 
+const MAX_DELAY_MS = 30 * 24 * 60 * 60 * 1000;
+
+function checkDelay(millis: number | undefined): void {
+  if (millis !== undefined && millis > MAX_DELAY_MS) throw new RangeError("the delay exceeds the limit of 30 days");
+}
+
 /** Thrown or returned by a handler: try again, and count this attempt. Any other exception has the same effect. */
 export class Retry extends Error {
   override name = "Retry";
   readonly afterMs: number | undefined;
 
-  /** @param options `afterMs` is the minimum wait; the worker's `retry_delay` applies if it is longer */
+  /** @param options `afterMs` is the minimum wait, at most 30 days; the worker's `retry_delay` applies if it is longer */
   constructor(message: string, options: ErrorOptions & { afterMs?: number } = {}) {
     super(message, options);
+    checkDelay(options.afterMs);
     this.afterMs = options.afterMs;
   }
 }
 
-/** Thrown or returned by a handler: try again after `afterMs` (at most one hour), without counting this attempt. */
+/** Thrown or returned by a handler: try again after `afterMs` (at most 30 days), without counting this attempt. */
 export class Defer extends Error {
   override name = "Defer";
   readonly afterMs: number;
 
   constructor(message: string, options: ErrorOptions & { afterMs: number }) {
     super(message, options);
+    checkDelay(options.afterMs);
     this.afterMs = options.afterMs;
   }
 }
@@ -30,20 +38,16 @@ export class Fail extends Error {
 
 const MAX_RESULT = 1000;
 
-/** Returns a response whose body Outrider stores as the error message. */
+/** Returns a response whose body Outrider stores as the error message or the result. */
 export function textResponse(status: number, message: string, headers: Record<string, string> = {}): Response {
   return new Response(message, { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers } });
 }
 
 /** Returns the response for a handler's return value. A string is the task's result. */
 export function completion(result: unknown): Response {
-  const bytes = Buffer.from(typeof result === "string" ? result.replace(/^ +/, "").slice(0, MAX_RESULT + 1) : "");
-  const value = bytes
-    .toString("latin1")
-    .replace(/[^ -~]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`)
-    .slice(0, MAX_RESULT)
-    .trimEnd();
-  return new Response(null, { status: 204, headers: value ? { "outrider-result": value } : {} });
+  if (typeof result !== "string" || result === "") return new Response(null, { status: 204 });
+  const codePoints = Array.from(result.slice(0, 2 * MAX_RESULT)).slice(0, MAX_RESULT);
+  return textResponse(200, codePoints.join(""), { "outrider-result-in": "body" });
 }
 
 export function isOutcome(error: unknown): error is Retry | Defer | Fail {
@@ -62,6 +66,6 @@ export function failure(error: unknown): Response {
 }
 
 function retryAfter(millis: number): Record<string, string> {
-  const seconds = Math.min(Math.ceil(millis / 1000), 2 ** 31 - 1);
-  return { "retry-after": String(seconds >= 1 ? seconds : 1) };
+  const seconds = String(millis > 1000 ? Math.ceil(millis / 1000) : 1);
+  return { "retry-after": seconds, "outrider-delay": seconds };
 }

@@ -1,6 +1,7 @@
 import { isDate } from "node:util/types";
 import type { Config, Limits } from "./config.js";
 import { messageOf, ValidationError } from "./errors.js";
+import { isHeaderName, isHeaderValue } from "./header.js";
 import { isId, newId } from "./id.js";
 import type { MessageOptions, NewEvent, NewTask } from "./message.js";
 import { asBuffer, JSON_TYPE, parseJson } from "./payload.js";
@@ -81,6 +82,8 @@ export class RowBuilder {
     this.checkCharacters("type", content.type);
     this.checkCharacters("contentType", content.contentType);
     this.checkCharacters("uniqueKey", uniqueKey);
+    this.checkHttpValue("type", content.type);
+    this.checkHttpValue("contentType", content.contentType);
     if (task.once && !uniqueKey) this.refuse("once", "requires uniqueKey");
     return { kind: "task", content, uniqueKey: uniqueKey || null, once: Boolean(task.once) };
   }
@@ -144,6 +147,17 @@ export class RowBuilder {
     }
   }
 
+  /** A worker sends a task's type and headers as HTTP headers. */
+  private checkHttpValue(field: string, value: string): void {
+    if (!isHeaderValue(value)) this.refuse(field, "has a control character, or a space at either end, which an HTTP header cannot carry");
+  }
+
+  private checkHttpHeader(name: string, value: string): void {
+    const field = `headers[${JSON.stringify(name.slice(0, 80))}]`;
+    if (!isHeaderName(name)) this.refuse(field, "has a name that HTTP does not allow; use ASCII letters, digits and hyphens");
+    this.checkHttpValue(field, value);
+  }
+
   private payload(value: unknown): Buffer | null {
     if (value === undefined || value === null) return null;
     if (typeof value === "string" && !value.isWellFormed()) this.refuse("payload", "has a lone surrogate, which UTF-8 cannot represent");
@@ -181,6 +195,7 @@ export class RowBuilder {
     for (const [name, value] of all) {
       const problem = headerNameProblem(name) ?? textProblem(value);
       if (problem) this.refuse(`headers[${JSON.stringify(name.slice(0, 80))}]`, problem);
+      if (this.kind === "task") this.checkHttpHeader(name, value);
       size += Buffer.byteLength(name) + Buffer.byteLength(value);
     }
     this.checkSize("headers", size, "maxHeaderBytes");

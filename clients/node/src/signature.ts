@@ -30,7 +30,7 @@ export const WEBHOOK: Scheme = {
 
 export const TASK: Scheme = {
   header: "outrider-signature",
-  prefix: (header) => ["outrider-task", ...["webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id"].map(header), ""].join("\n"),
+  prefix: (header) => ["outrider-task", ...["webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id", "outrider-aggregate-id-encoded"].map(header), ""].join("\n"),
 };
 
 function rawHeader(headers: RequestHeaders, name: string): string {

@@ -4,7 +4,8 @@ import { createServer, type IncomingMessage, request as httpRequest, type Reques
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 import express from "express";
-import { type TaskHandlers, taskEndpoint, toExpress, verifyWebhook, webhookEndpoint } from "../src/index.js";
+import { type Task, type TaskHandlers, taskEndpoint, toExpress, verifyWebhook, webhookEndpoint } from "../src/index.js";
+import { runTask } from "../src/testing/index.js";
 import { SECRET, taskRequest } from "./request.js";
 
 const endpoint = (handlers: TaskHandlers) => taskEndpoint({ secrets: SECRET, handlers, maxBodyBytes: 100, onError: () => undefined });
@@ -28,7 +29,7 @@ for (const [name, listener] of Object.entries(servers)) {
   test(`${name} runs a task`, async (t) => {
     const url = await listen(t, listener());
     const response = await fetch(taskRequest({ url, type: "청구à", body: '{ "a": 1 }', headers: { "outrider-attempt": "3" } }));
-    assert.deepEqual([response.status, response.headers.get("outrider-result")], [204, '["17",3,{"a":1}]']);
+    assert.deepEqual([response.status, await response.text()], [200, '["17",3,{"a":1}]']);
   });
 }
 
@@ -77,7 +78,7 @@ test("unusable handlers are refused at the start", () => {
 test("parse validates the payload", async () => {
   const parse = (payload: unknown) => (typeof payload === "number" ? payload : assert.fail("expected a number"));
   const typed = taskEndpoint<{ T: number }>({ secrets: SECRET, handlers: { T: { parse, run: (task) => task.payload.toFixed(1) } } });
-  assert.equal((await typed(taskRequest({ body: "7" }))).headers.get("outrider-result"), "7.0");
+  assert.equal(await (await typed(taskRequest({ body: "7" }))).text(), "7.0");
   const refused = await typed(taskRequest());
   assert.deepEqual([refused.status, await refused.text()], [422, "the payload cannot be decoded: expected a number"]);
 });
@@ -97,9 +98,9 @@ test("every kind of failure has a message", async () => {
   assert.equal((await endpoint({ T: () => new Response(null, { status: 400 }) })(taskRequest())).status, 500);
 });
 
-test("a long result is truncated", async () => {
-  const response = await endpoint({ T: () => "é".repeat(5000) })(taskRequest());
-  assert.equal(response.headers.get("outrider-result"), "%C3%A9".repeat(200).slice(0, 1000));
+test("runTask passes any unique key and the schema version", async () => {
+  const T = (task: Task) => `${task.uniqueKey ?? ""}|${task.schemaVersion ?? ""}`;
+  assert.deepEqual(await runTask({ T }, { type: "T", uniqueKey: " 김+%\n", schemaVersion: "2" }), { outcome: "complete", result: " 김+%\n|2" });
 });
 
 test("a webhook endpoint verifies and decodes an event", async () => {

@@ -25,7 +25,7 @@ export function taskRequest({ url = "http://localhost/", type = "T", body = "{}"
       "webhook-timestamp": timestamp,
       "webhook-signature": sign(`17.${timestamp}.${body}`),
       "outrider-type": Buffer.from(type).toString("latin1"),
-      "outrider-signature": sign(`outrider-task\n17\n${timestamp}\n${type}\n\n${body}`),
+      "outrider-signature": sign(`outrider-task\n17\n${timestamp}\n${type}\n\n\n${body}`),
       ...headers,
     },
   });

@@ -154,7 +154,7 @@ describe("signatures.json", () => {
       t.mock.method(Date, "now", () => c.now * 1000);
       const seen: unknown[] = [];
       const type = c.headers["outrider-type"] || "None";
-      const endpoint = taskEndpoint({ secrets: c.secrets, handlers: { [type]: (task: outrider.Task) => seen.push(task.uniqueKey ?? "", task.payload) } });
+      const endpoint = taskEndpoint({ secrets: c.secrets, handlers: { [type]: (task: outrider.Task) => seen.push(task.uniqueKey ?? "", task.schemaVersion, task.payload) } });
       const headers = { ...latin1(c.headers), "content-type": "application/octet-stream" };
       const response = await endpoint(new Request("http://localhost/", { method: "POST", headers, body: c.body }));
       if (c.result !== "valid") {
@@ -163,7 +163,7 @@ describe("signatures.json", () => {
       } else if (type === "None") {
         assert.equal(response.status, 503);
       } else {
-        assert.deepEqual([response.status, seen], [204, [c.headers["outrider-aggregate-id"] ?? "", Buffer.from(c.body)]]);
+        assert.deepEqual([response.status, seen], [204, [c.aggregateId ?? c.headers["outrider-aggregate-id"] ?? "", c.schemaVersion, Buffer.from(c.body)]]);
       }
     });
   }
@@ -189,15 +189,16 @@ describe("responses.json", () => {
   for (const { name, handler, response: expected } of outcomes) {
     test(name, async () => {
       const { outcome, message, result, afterMillis: afterMs } = handler;
-      const errors: Record<string, Error> = { retry: new Retry(message, { afterMs }), defer: new Defer(message, { afterMs }), fail: new Fail(message), exception: new Error(message) };
+      const errors: Record<string, () => Error> = { retry: () => new Retry(message, { afterMs }), defer: () => new Defer(message, { afterMs }), fail: () => new Fail(message), exception: () => new Error(message) };
       const error = errors[outcome];
-      for (const T of [() => error ?? result, () => (error ? Promise.reject(error) : Promise.resolve(result))]) {
+      for (const T of [() => error?.() ?? result, () => (error ? Promise.reject(error()) : Promise.resolve(result))]) {
         const logged: unknown[] = [];
         const response = await taskEndpoint({ secrets: SECRET, handlers: { T }, onError: (error) => logged.push(error) })(taskRequest());
         const { "content-type": contentType, ...headers } = Object.fromEntries(response.headers);
         assert.deepEqual({ status: response.status, headers, body: await response.text() }, expected);
-        assert.equal(contentType, error && "text/plain; charset=utf-8");
-        assert.deepEqual(logged, outcome === "exception" ? [error] : []);
+        assert.equal(contentType, expected.body ? "text/plain; charset=utf-8" : undefined);
+        const unexpected = outcome === "exception" || afterMs > 30 * 86_400_000;
+        assert.deepEqual(logged.map((error) => (error as Error).message), unexpected ? [expected.body] : []);
       }
     });
   }

@@ -4,6 +4,7 @@ import asyncio
 import base64
 import hmac
 import io
+import re
 import threading
 import time
 from dataclasses import dataclass
@@ -38,6 +39,7 @@ def signed(task_type, body, *, key=KEY, age=0, unique_key=""):
         "webhook-timestamp": str(int(time.time()) - age),
         "outrider-type": task_type,
         "outrider-aggregate-id": unique_key,
+        "outrider-aggregate-id-encoded": "",
     }
     digest = hmac.digest(key, "\n".join(["outrider-task", *headers.values(), ""]).encode() + body, "sha256")
     headers |= {"outrider-signature": "v1," + base64.b64encode(digest).decode(), "outrider-attempt": "3"}
@@ -103,10 +105,9 @@ def test_outcome(call, case, is_async):
 
     tasks.handler("T")(handle_async if is_async else handle)
     status, headers, body = call(tasks, "POST", signed("T", b'{"order":17}'), b'{"order":17}')
-    assert (status, body.removeprefix("RuntimeError: ")) == (expected["status"], expected["body"])
-    assert {name: headers[name] for name in ("retry-after", "outrider-result") if name in headers} == expected[
-        "headers"
-    ]
+    assert (status, re.sub(r"^\w+Error: ", "", body)) == (expected["status"], expected["body"])
+    names = ("retry-after", "outrider-delay", "outrider-result-in")
+    assert {name: headers[name] for name in names if name in headers} == expected["headers"]
     assert status == 204 or headers["content-type"] == "text/plain; charset=utf-8"
 
 
@@ -130,6 +131,20 @@ def test_refusal(call, case):
     assert case["response"]["bodyContains"].lower() in text.lower()
 
 
+@cases("signatures", "tasks")
+def test_signed_request(call, case, monkeypatch):
+    monkeypatch.setattr(time, "time", lambda: case["now"])
+    tasks, seen, sent = Tasks(case["secrets"]), [], case["headers"]
+
+    @tasks.handler(sent.get("outrider-type") or "T")
+    def handle(task: TaskRequest):
+        seen.append((task.unique_key, task.schema_version))
+
+    call(tasks, "POST", {name: value.encode().decode("latin-1") for name, value in sent.items()}, case["body"])
+    fields = (case.get("aggregateId") or sent.get("outrider-aggregate-id") or None, case.get("schemaVersion"))
+    assert seen == ([fields] if case["result"] == "valid" and sent.get("outrider-type") else [])
+
+
 def test_request_fields_and_trace(call):
     tasks, seen = Tasks(SECRET), []
 
@@ -148,7 +163,7 @@ def test_request_fields_and_trace(call):
 def test_synchronous_handler_does_not_block_the_event_loop():
     tasks = Tasks(SECRET)
     tasks.handler("T")(lambda: threading.current_thread() is threading.main_thread())
-    assert call_fastapi(tasks, "POST", signed("T", b""), b"")[1]["outrider-result"] == "False"
+    assert call_fastapi(tasks, "POST", signed("T", b""), b"")[2] == "False"
 
 
 def test_django_handler_controls_its_transaction(postgres):
@@ -210,4 +225,4 @@ def test_wrapped_async_handler_is_awaited():
     tasks = Tasks(SECRET)
     tasks.handler("T")(lambda: asyncio.sleep(0, "ran"))
     assert run_task(tasks, Task("T")).message == "ran"
-    assert call_fastapi(tasks, "POST", signed("T", b""), b"")[1]["outrider-result"] == "ran"
+    assert call_fastapi(tasks, "POST", signed("T", b""), b"")[2] == "ran"

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { configure } from "../config.js";
 import { taskEndpoint, type TaskHandlers } from "../endpoint.js";
 import { OutriderError } from "../errors.js";
+import { isHeaderName, isHeaderValue } from "../header.js";
 import type { AnyTasks, NewTask } from "../message.js";
 import { RowBuilder } from "../row.js";
 import { hmac, TASK } from "../signature.js";
@@ -25,8 +26,8 @@ export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, t
   const endpoint = taskEndpoint({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError: () => undefined });
   const response = await endpoint(signedRequest(key, stored, attempt));
   if (response.ok) {
-    const result = response.headers.get("outrider-result");
-    return result === null ? { outcome: "complete" } : { outcome: "complete", result };
+    const result = await response.text();
+    return result === "" ? { outcome: "complete" } : { outcome: "complete", result };
   }
   const message = await response.text();
   const outcome = OUTCOMES[response.status];
@@ -36,19 +37,22 @@ export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, t
 }
 
 function signedRequest(key: Buffer, task: StoredTask, attempt: number): Request {
+  const uniqueKey = task.uniqueKey ?? "";
   const fields = {
     ...task.headers,
     "content-type": task.contentType,
     "webhook-id": task.id,
     "webhook-timestamp": String(Math.floor(Date.now() / 1000)),
     "outrider-type": task.type,
-    "outrider-aggregate-id": task.uniqueKey ?? "",
+    "outrider-aggregate-id": uniqueKey,
+    ...(!isHeaderValue(uniqueKey) && { "outrider-aggregate-id-encoded": encodeURIComponent(uniqueKey) }),
+    "outrider-schema-version": task.headers["schema_version"] ?? "",
     "outrider-attempt": String(attempt),
   };
   const headers = new Headers();
   for (const [name, value] of Object.entries(fields)) {
     // HTTP cannot carry other names and values unchanged.
-    if (/^[\w!#$%&'*+.^`|~-]+$/.test(name) && !/^[ \t]|[ \t]$|[\r\n]/.test(value)) headers.set(name, Buffer.from(value).toString("latin1"));
+    if (isHeaderName(name) && isHeaderValue(value)) headers.set(name, Buffer.from(value).toString("latin1"));
   }
   const body = task.body.length === 0 && task.payload === undefined ? Buffer.from("{}") : task.body;
   const prefix = TASK.prefix((name) => headers.get(name) ?? "");

@@ -2,14 +2,13 @@
 
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from urllib.parse import quote
+from urllib.parse import unquote
 
 from ._errors import SignatureError
 from ._handlers import Handler, Outcome, TaskRequest
 from ._signatures import Keys
 
-_STATUS = {"complete": 204, "retry": 500, "defer": 429, "fail": 422}
-_PRINTABLE = bytes(range(0x20, 0x7F))
+_STATUS = {"retry": 500, "defer": 429, "fail": 422}
 _MAX_RESULT = 1000  # characters
 _MAX_MESSAGE = 16_000  # characters; the worker treats a very large response as a transport error
 
@@ -29,9 +28,10 @@ def _text(status: int, message: str, *headers: tuple[str, str]) -> Response:
 
 def _respond(outcome: Outcome) -> Response:
     if outcome.kind == "complete":
-        result = quote(outcome.message.strip(" ")[:_MAX_RESULT], _PRINTABLE, errors="replace")[:_MAX_RESULT].rstrip(" ")
-        return Response(204, [("outrider-result", result)] if result else [])
-    headers = [] if outcome.retry_after is None else [("retry-after", str(outcome.retry_after))]
+        result = outcome.message[:_MAX_RESULT]
+        return _text(200, result, ("outrider-result-in", "body")) if result else Response(204, [])
+    names = () if outcome.retry_after is None else ("retry-after", "outrider-delay")
+    headers = [(name, str(outcome.retry_after)) for name in names]
     return _text(_STATUS[outcome.kind], outcome.message, *headers)
 
 
@@ -68,11 +68,13 @@ class Endpoint:
         handler = self._handlers.get(task_type)
         if handler is None:
             return _text(503, f'no handler is registered for the task type "{task_type}"')
+        unique_key = unquote(text.get("outrider-aggregate-id-encoded", "")) or text.get("outrider-aggregate-id")
         return handler, TaskRequest(
             id=text["webhook-id"],
             type=task_type,
             body=body,
-            unique_key=text.get("outrider-aggregate-id") or None,
+            unique_key=unique_key or None,
+            schema_version=text.get("outrider-schema-version") or None,
             attempt=int(attempt[:18]) if attempt.isdigit() else 1,
             headers=text,
         )

@@ -15,6 +15,8 @@ from ._tracing import continued_trace
 
 _log = logging.getLogger("outrider")
 
+_MAX_DELAY = 30 * 24 * 60 * 60  # seconds
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TaskRequest:
@@ -25,18 +27,22 @@ class TaskRequest:
     type: str
     body: bytes
     unique_key: str | None
-    """The unique key, or an adopted table's aggregate ID. None if it is absent or a header cannot carry it."""
+    """The unique key, or an adopted table's aggregate ID."""
+    schema_version: str | None = None
     attempt: int
     headers: Mapping[str, str]
     """The request's headers, with names in lower case."""
 
 
 def _seconds(after: timedelta | float) -> int:
-    return max(1, math.ceil(after.total_seconds() if isinstance(after, timedelta) else after))
+    seconds = after.total_seconds() if isinstance(after, timedelta) else after
+    if seconds > _MAX_DELAY:
+        raise ValueError("the delay exceeds the limit of 30 days")
+    return max(1, math.ceil(seconds))
 
 
 class Retry(Exception):
-    """Raise it to use an attempt and retry, not earlier than after (a timedelta, or seconds)."""
+    """Raise it to use an attempt and retry, not earlier than after (a timedelta, or seconds; at most 30 days)."""
 
     def __init__(self, message: str, *, after: timedelta | float | None = None) -> None:
         super().__init__(message)
@@ -44,7 +50,7 @@ class Retry(Exception):
 
 
 class Defer(Exception):
-    """Raise it to run the task again after a timedelta or a number of seconds, without using an attempt."""
+    """Raise it to run the task again after a timedelta or seconds (at most 30 days), without using an attempt."""
 
     def __init__(self, message: str = "deferred by the handler", *, after: timedelta | float) -> None:
         super().__init__(message)

@@ -22,6 +22,8 @@ MICROSECOND = timedelta(microseconds=1)
 # Bits for the optional columns. A statement names a column only if one of its rows needs it.
 KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT = 1, 2, 4, 8
 
+NOT_A_HEADER_VALUE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udfff]|^[ \t]|[ \t]$")
+_HEADER_NAME = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]+")
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 _MAX_TASK_TEXT = 255  # characters
 _MAX_DELAY = MICROSECOND * (2**63 // 1000)  # about 292 years, as in Go
@@ -100,6 +102,18 @@ def _identifier(field: str, value: object) -> str:
     raise ValidationError(field, f"must be a string, an integer or a UUID, not {type(value).__name__}")
 
 
+def _check_http_value(field: str, value: str) -> None:
+    """A worker sends a task's type and headers as HTTP headers."""
+    if NOT_A_HEADER_VALUE.search(value):
+        raise ValidationError(field, "has a control character, or a space at either end, which HTTP cannot carry")
+
+
+def _check_http_header(field: str, name: str, value: str) -> None:
+    if not _HEADER_NAME.fullmatch(name):
+        raise ValidationError(field, "has a name that HTTP does not allow; use ASCII letters, digits and hyphens")
+    _check_http_value(field, value)
+
+
 class RowBuilder:
     def __init__(self, limits: Limits, json_only: bool) -> None:
         self._limits = limits
@@ -146,6 +160,8 @@ class RowBuilder:
         for field, text in (("type", row.type), ("content_type", row.content_type), ("unique_key", unique_key)):
             if len(text) > _MAX_TASK_TEXT:
                 raise ValidationError(field, f"has {len(text)} characters, at most {_MAX_TASK_TEXT} are allowed")
+        _check_http_value("type", row.type)
+        _check_http_value("content_type", row.content_type)
         if task.once and not unique_key:
             raise ValidationError("once", "requires unique_key")
         row.unique_key, row.once = unique_key or None, bool(task.once)
@@ -195,6 +211,8 @@ class RowBuilder:
                 raise ValidationError(field, "needs a name without control characters")
             if name.replace("İ", "i").lower() in RESERVED_HEADERS:
                 raise ValidationError(field, f"is reserved; Outrider sets {', '.join(sorted(RESERVED_HEADERS))}")
+            if isinstance(message, Task):
+                _check_http_header(field, name, value)
         if limits.max_header_bytes is not None and size > limits.max_header_bytes:
             raise _too_large("headers", size, limits.max_header_bytes)
         if traceparent:

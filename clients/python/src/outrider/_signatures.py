@@ -14,6 +14,13 @@ from ._payloads import from_json
 MAX_AGE = 300  # seconds, in either direction
 
 _TIMESTAMP = re.compile(rb"[0-9]{1,18}")
+_TASK_HEADERS = (
+    "webhook-id",
+    "webhook-timestamp",
+    "outrider-type",
+    "outrider-aggregate-id",
+    "outrider-aggregate-id-encoded",
+)
 _MAX_SIGNATURES = 16  # bounds the work for an unauthenticated request
 
 _Check = Callable[[bytes, list[bytes]], bool]
@@ -84,10 +91,7 @@ class Keys:
             raise ConfigurationError("a secret is required; use the one in Outrider's http.secrets")
 
     def verify_task(self, headers: Mapping[str, bytes], body: bytes) -> None:
-        fields = [
-            headers.get(name, b"")
-            for name in ("webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id")
-        ]
+        fields = [headers.get(name, b"") for name in _TASK_HEADERS]
         self._verify(headers, "outrider-signature", b"\n".join([b"outrider-task", *fields, body]))
         if any(b"\n" in field for field in fields):  # would move the boundaries between the signed fields
             raise SignatureError("the signature does not match, because a header has a line break")

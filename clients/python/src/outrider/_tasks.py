@@ -1,6 +1,5 @@
 """The registry of task handlers."""
 
-import re
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
@@ -8,12 +7,11 @@ from ._asgi import AsgiApplication
 from ._endpoint import Endpoint
 from ._errors import ConfigurationError
 from ._handlers import Handler
+from ._rows import NOT_A_HEADER_VALUE
 from ._signatures import Keys
 from ._wsgi import WsgiApplication
 
 _Function = TypeVar("_Function", bound=Callable[..., object])
-
-_NOT_A_HEADER_VALUE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udfff]|^[ \t]|[ \t]$")
 
 
 class Tasks:
@@ -42,7 +40,7 @@ class Tasks:
         """
         if not isinstance(task_type, str):
             raise ConfigurationError('name the task type, as in @tasks.handler("SendReceipt")')
-        if not task_type or _NOT_A_HEADER_VALUE.search(task_type):
+        if not task_type or NOT_A_HEADER_VALUE.search(task_type):
             raise ConfigurationError(f"a worker cannot send the task type {task_type!r} in a header")
 
         def register(function: _Function) -> _Function:

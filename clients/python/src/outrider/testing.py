@@ -267,6 +267,7 @@ def _attempt(tasks: Tasks, task: Task | EnqueuedTask, attempt: int) -> tuple[Han
         type=task.type,
         body=task.body or (b"{}" if "json" in task.content_type.lower() else b""),  # as the worker sends it
         unique_key=task.unique_key,
+        schema_version=task.headers.get("schema_version"),
         attempt=attempt,
         headers={"content-type": task.content_type} | {name.lower(): value for name, value in task.headers.items()},
     )

@@ -14,11 +14,16 @@ import java.util.Map;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
-/** Refuses a message that cannot be stored or delivered. The Go package has the same rules. */
+/**
+ * Refuses a message that cannot be stored or delivered. The Go package has the same rules,
+ * except that it accepts tasks which HTTP cannot carry.
+ */
 record Checks(String kind, int index, Limits limits) {
   private static final List<String> RESERVED_HEADERS =
       List.of("id", "type", "aggregate_type", "aggregate_id", "content_type", "created_at",
           "traceparent", "sequence");
+  private static final String NOT_HTTP =
+      "has a control character, or a space at either end, which HTTP cannot carry";
   private static final UUID NIL = new UUID(0, 0);
   private static final Instant EARLIEST = Instant.parse("0001-01-01T00:00:00Z");
   private static final Instant LATEST = Instant.parse("9999-12-31T23:59:59.999999Z");
@@ -41,6 +46,9 @@ record Checks(String kind, int index, Limits limits) {
     taskColumn("type", task.getType());
     taskColumn("contentType", task.getContentType());
     taskColumn("uniqueKey", task.getUniqueKey());
+    httpValue("type", task.getType());
+    httpValue("contentType", task.getContentType());
+    task.getHeaders().forEach(this::httpHeader);
     if (task.isOnce() && text("uniqueKey", task.getUniqueKey()) == 0) {
       throw refuse("once", "requires unique(key)", null);
     }
@@ -127,6 +135,23 @@ record Checks(String kind, int index, Limits limits) {
       throw refuse(field, "is empty", null);
     }
     size(field, text(field, value), setting, limit);
+  }
+
+  /** A worker sends a task's type and headers as HTTP headers. */
+  private void httpValue(String field, @Nullable String value) {
+    if (value != null && !Text.isHeaderValue(value)) {
+      throw refuse(field, NOT_HTTP, null);
+    }
+  }
+
+  private void httpHeader(String name, String value) {
+    if (!Text.isHeaderName(name)) {
+      throw refuse("headers", "has the name %.80s, which HTTP does not allow; ".formatted(name)
+          + "use ASCII letters, digits and hyphens", null);
+    }
+    if (!Text.isHeaderValue(value)) {
+      throw refuse("headers", "has a value for %.80s that %s".formatted(name, NOT_HTTP), null);
+    }
   }
 
   private void taskColumn(String field, @Nullable String value) {

@@ -8,8 +8,21 @@ public final class Text {
       Pattern.compile(
           "(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?",
           Pattern.DOTALL);
+  private static final Pattern HEADER_NAME = Pattern.compile("[A-Za-z0-9!#$%&'*+.^_`|~-]+");
+  private static final Pattern NOT_A_HEADER_VALUE =
+      Pattern.compile("[\\x00-\\x08\\x0a-\\x1f\\x7f]|\\A[ \\t]|[ \\t]\\z");
 
   private Text() {}
+
+  /** Reports whether HTTP allows a header name. */
+  public static boolean isHeaderName(String name) {
+    return HEADER_NAME.matcher(name).matches();
+  }
+
+  /** Reports whether an HTTP header can carry a value unchanged, as UTF-8. */
+  public static boolean isHeaderValue(String value) {
+    return !NOT_A_HEADER_VALUE.matcher(value).find();
+  }
 
   /** Returns the size in UTF-8, or -1 if the string has an unpaired surrogate. */
   public static long utf8Length(String text) {

@@ -1,6 +1,7 @@
 package dev.outrider.task;
 
 import dev.outrider.PayloadCodec;
+import dev.outrider.internal.Text;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
@@ -9,7 +10,6 @@ import java.lang.reflect.UndeclaredThrowableException;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.GenericTypeResolver;
@@ -23,8 +23,6 @@ import org.springframework.util.ReflectionUtils;
 final class HandlerMethod {
   private static final Set<String> RETURN_TYPES =
       Set.of("void", "java.lang.Void", "kotlin.Unit", TaskOutcome.class.getName());
-  private static final Pattern UNSENDABLE =
-      Pattern.compile("[\\x00-\\x08\\x0a-\\x1f\\x7f]|\\A[ \\t]|[ \\t]\\z");
   private static final int MAX_CAUSES = 20;
 
   private final Object bean;
@@ -53,7 +51,7 @@ final class HandlerMethod {
         payloads.isEmpty() ? null : GenericTypeResolver.resolveType(payloads.get(0), beanClass);
     type = annotation.value().isEmpty() ? defaultType() : annotation.value();
     require(
-        !UNSENDABLE.matcher(type).find(),
+        Text.isHeaderValue(type),
         "has a type that an HTTP header cannot carry: remove control characters and outer spaces");
   }
 

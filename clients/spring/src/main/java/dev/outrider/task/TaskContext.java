@@ -10,8 +10,7 @@ import java.util.UUID;
  *
  * @param id the same on every attempt; use it as an idempotency key
  * @param type the task type; empty if an adopted table has none
- * @param aggregateId the unique key, or an adopted table's aggregate ID. It is empty if there is
- *     none, or if it has a control character or white space at either end.
+ * @param aggregateId the unique key, or an adopted table's aggregate ID; empty if there is none
  * @param attempt the attempt number, from 1
  * @param headers the request headers, which include the task's own; names ignore case
  */
@@ -32,6 +31,11 @@ public record TaskContext(
   /** Returns a copy with another aggregate ID. */
   public TaskContext withAggregateId(String aggregateId) {
     return new TaskContext(id, type, aggregateId, attempt, headers);
+  }
+
+  /** Returns the payload's schema version, or an empty string if the task has none. */
+  public String schemaVersion() {
+    return headers.getOrDefault("Outrider-Schema-Version", "");
   }
 
   /** Omits the headers, because they contain the signature and may contain credentials. */

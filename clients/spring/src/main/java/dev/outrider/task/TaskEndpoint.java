@@ -6,6 +6,7 @@ import jakarta.servlet.http.HttpFilter;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.time.Clock;
 import java.util.Collections;
 import java.util.List;
@@ -15,6 +16,7 @@ import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.util.StringUtils;
 import org.springframework.web.filter.ServerHttpObservationFilter;
 
 /**
@@ -120,16 +122,19 @@ public final class TaskEndpoint extends HttpFilter implements SmartInitializingS
     return body.length > maxBody ? null : body;
   }
 
-  private static TaskContext contextOf(HttpServletRequest request) {
+  static TaskContext contextOf(HttpServletRequest request) {
     var headers = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
     for (String name : Collections.list(request.getHeaderNames())) {
       headers.put(name, WebhookVerifier.decode(request.getHeader(name)));
     }
     String attempt = headers.getOrDefault("Outrider-Attempt", "");
+    String encodedId = headers.getOrDefault("Outrider-Aggregate-Id-Encoded", "");
     return new TaskContext(
         headers.getOrDefault("Webhook-Id", ""),
         headers.getOrDefault("Outrider-Type", ""),
-        headers.getOrDefault("Outrider-Aggregate-Id", ""),
+        encodedId.isEmpty()
+            ? headers.getOrDefault("Outrider-Aggregate-Id", "")
+            : StringUtils.uriDecode(encodedId, StandardCharsets.UTF_8),
         attempt.matches("[0-9]{1,9}") ? Integer.parseInt(attempt) : 1,
         headers);
   }

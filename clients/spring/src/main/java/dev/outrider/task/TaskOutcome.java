@@ -8,11 +8,14 @@ import org.jspecify.annotations.Nullable;
  *
  * @param kind what the worker does with the task
  * @param message the result or the error message, which the worker stores
- * @param delay the minimum time until the next attempt; null for the worker's retry delay
+ * @param delay the minimum time until the next attempt, at most 30 days; null for the worker's
+ *     retry delay
  * @param cause the exception that ended the attempt, if any
  */
 public record TaskOutcome(
     Kind kind, String message, @Nullable Duration delay, @Nullable Throwable cause) {
+  private static final Duration MAX_DELAY = Duration.ofDays(30);
+
   /** What the worker does with the task. */
   public enum Kind {
     /** The task is done. */
@@ -23,6 +26,13 @@ public record TaskOutcome(
     DEFER,
     /** The task is marked FAILED, and waits for an operator. */
     FAIL
+  }
+
+  /** Throws {@link IllegalArgumentException} for a delay that the worker would shorten. */
+  public TaskOutcome {
+    if (delay != null && delay.compareTo(MAX_DELAY) > 0) {
+      throw new IllegalArgumentException("the delay exceeds the limit of 30 days");
+    }
   }
 
   /** Completes the task. */
@@ -45,7 +55,7 @@ public record TaskOutcome(
     return new TaskOutcome(Kind.RETRY, message, delay, null);
   }
 
-  /** Runs the task again after a delay of at most one hour, without using an attempt. */
+  /** Runs the task again after a delay of at most 30 days, without using an attempt. */
   public static TaskOutcome defer(String message, Duration delay) {
     return new TaskOutcome(Kind.DEFER, message, delay, null);
   }

@@ -4,13 +4,11 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.HexFormat;
 import java.util.Map;
 
-/** The response to a task request. The worker stores the body as the task's error message. */
+/** The response to a task request. The worker stores the body as the task's error or result. */
 record TaskResponse(int status, Map<String, String> headers, String body) {
   private static final int MAX_RESULT = 1000;
-  private static final HexFormat PERCENT = HexFormat.of().withUpperCase();
 
   static TaskResponse refusal(int status, String message) {
     return new TaskResponse(status, Map.of(), message);
@@ -18,7 +16,7 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
 
   static TaskResponse of(TaskOutcome outcome) {
     return switch (outcome.kind()) {
-      case COMPLETE -> new TaskResponse(204, resultHeader(outcome.message()), "");
+      case COMPLETE -> completion(outcome.message());
       case RETRY -> new TaskResponse(500, delayHeader(outcome), outcome.message());
       case DEFER -> new TaskResponse(429, delayHeader(outcome), outcome.message());
       case FAIL -> refusal(422, outcome.message());
@@ -30,17 +28,18 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
     if (delay == null) {
       return Map.of();
     }
-    long seconds = Math.min(delay.getSeconds(), Integer.MAX_VALUE) + (delay.getNano() > 0 ? 1 : 0);
-    return Map.of("Retry-After", Long.toString(Math.max(1, seconds)));
+    long roundedUp = delay.getSeconds() + (delay.getNano() > 0 ? 1 : 0);
+    String seconds = Long.toString(Math.max(1, roundedUp));
+    return Map.of("Retry-After", seconds, "Outrider-Delay", seconds);
   }
 
-  private static Map<String, String> resultHeader(String result) {
-    var value = new StringBuilder();
-    for (byte b : result.replaceAll("\\A +| +\\z", "").getBytes(StandardCharsets.UTF_8)) {
-      value.append(b >= ' ' && b <= '~' ? Character.toString(b) : "%" + PERCENT.toHexDigits(b));
+  private static TaskResponse completion(String result) {
+    if (result.isEmpty()) {
+      return new TaskResponse(204, Map.of(), "");
     }
-    value.setLength(Math.min(value.length(), MAX_RESULT));
-    return value.isEmpty() ? Map.of() : Map.of("Outrider-Result", value.toString());
+    int[] codePoints = result.codePoints().limit(MAX_RESULT).toArray();
+    return new TaskResponse(
+        200, Map.of("Outrider-Result-In", "body"), new String(codePoints, 0, codePoints.length));
   }
 
   void writeTo(HttpServletResponse response) throws IOException {

@@ -66,6 +66,7 @@ public final class WebhookVerifier {
             timestamp,
             Objects.requireNonNullElse(headers.apply("Outrider-Type"), ""),
             Objects.requireNonNullElse(headers.apply("Outrider-Aggregate-Id"), ""),
+            Objects.requireNonNullElse(headers.apply("Outrider-Aggregate-Id-Encoded"), ""),
             "");
     check(signatures, timestamp, prefix, body);
   }

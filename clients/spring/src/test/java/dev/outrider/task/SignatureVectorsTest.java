@@ -81,6 +81,13 @@ class SignatureVectorsTest {
     try {
       if (task) {
         verifier.verifyTask(headers::getFirst, body);
+        var request = new MockHttpServletRequest();
+        vector.get("headers").fieldNames()
+            .forEachRemaining(name -> request.addHeader(name, headers.getFirst(name)));
+        TaskContext context = TaskEndpoint.contextOf(request);
+        assertThat(context.aggregateId()).isEqualTo(
+            vector.path("aggregateId").asText(vector.at("/headers/outrider-aggregate-id").asText()));
+        assertThat(context.schemaVersion()).isEqualTo(vector.path("schemaVersion").asText());
       } else {
         assertThat(verifier.verify(headers, body)).isEqualTo(headers.getFirst("webhook-id"));
       }

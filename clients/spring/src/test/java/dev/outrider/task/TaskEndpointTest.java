@@ -57,7 +57,7 @@ import org.springframework.transaction.annotation.Transactional;
       "spring.data.jpa.repositories.enabled=false",
       "outrider.tasks.secrets=" + TaskEndpointTest.SECRET,
       "spring.jpa.open-in-view=false",
-      "outrider.tasks.max-body=1KB",
+      "outrider.tasks.max-body=2KB",
       "logging.level.dev.outrider.task.TaskEndpoint=error"
     })
 class TaskEndpointTest {
@@ -170,7 +170,7 @@ class TaskEndpointTest {
     Mac mac = Mac.getInstance("HmacSHA256");
     mac.init(new SecretKeySpec(Base64.getDecoder().decode(SECRET.substring(6)), "HmacSHA256"));
     byte[] signature =
-        mac.doFinal(String.join("\n", "outrider-task", id, time, type, "", body).getBytes(UTF_8));
+        mac.doFinal(String.join("\n", "outrider-task", id, time, type, "", "", body).getBytes(UTF_8));
     return HttpRequest.newBuilder(URI.create(url))
         .headers("Webhook-Id", id, "Webhook-Timestamp", time, "Outrider-Type", type)
         .header("Outrider-Signature", "v1," + Base64.getEncoder().encodeToString(signature))
@@ -191,9 +191,9 @@ class TaskEndpointTest {
       var response = send(signed("Script", vector.get("handler").toString(), 0));
       JsonNode want = vector.get("response");
       assertThat(response.statusCode()).isEqualTo(want.get("status").asInt());
-      assertThat(response.body().replace("java.io.IOException: ", ""))
+      assertThat(response.body().replaceFirst("^java[\\w.]+Exception: ", ""))
           .isEqualTo(want.get("body").asText());
-      for (String name : List.of("retry-after", "outrider-result")) {
+      for (String name : List.of("retry-after", "outrider-delay", "outrider-result-in")) {
         assertThat(response.headers().firstValue(name).orElse(null))
             .isEqualTo(want.get("headers").path(name).textValue());
       }
@@ -209,7 +209,7 @@ class TaskEndpointTest {
         case "unsigned" -> signed("Script", body, 0).setHeader("Outrider-Signature", "");
         case "mismatch" -> signed("Other", body, 0).setHeader("Outrider-Type", "Script");
         case "stale" -> signed("Script", body, 3600);
-        case "oversized" -> signed("Script", body + " ".repeat(1024), 0);
+        case "oversized" -> signed("Script", body + " ".repeat(2048), 0);
         case "unknownType" -> signed("NoSuchType", body, 0);
         case "get" -> signed("Script", "", 0).GET();
         default -> throw new AssertionError("unknown request in " + vector);
@@ -223,7 +223,7 @@ class TaskEndpointTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"1024, 204", "1025, 413"})
+  @CsvSource({"2048, 204", "2049, 413"})
   void limitsChunkedBodies(int size, int status) throws Exception {
     String body = String.format("%-" + size + "s", "{\"outcome\": \"complete\"}");
     var chunks = BodyPublishers.ofInputStream(() -> new ByteArrayInputStream(body.getBytes(UTF_8)));
@@ -278,7 +278,8 @@ class TaskEndpointTest {
   void servesTheRealWorker(@TempDir Path dir) throws Exception {
     jdbc.execute("""
         insert into outbox_tasks (task_type, unique_key, content_type, headers, payload) values
-          ('영수증', '🎉à', 'multipart/form-data', '{"tenant": "김"}', '\\x00ff5c'),
+          ('영수증', E' 🎉à+%\\n', 'multipart/form-data', '{"tenant": "김"}', '\\x00ff5c'),
+          ('Script', null, 'application/json', null, '{"outcome": "complete", "result": "결과 😀%"}'),
           ('Script', null, 'application/json', null, '{"outcome": "throw", "message": "없음"}');
         create table jobs (id bigint primary key, website_id uuid, status text,
           attempts int, attempted_at timestamptz);
@@ -311,13 +312,15 @@ class TaskEndpointTest {
           .untilAsserted(() -> assertThat(jdbc.queryForList(
                   "select status from outbox_tasks union all select status from jobs",
                   String.class))
-              .containsExactlyInAnyOrder("DONE", "FAILED", "COMPLETED"));
+              .containsExactlyInAnyOrder("DONE", "DONE", "FAILED", "COMPLETED"));
     } finally {
       relay.destroyForcibly().waitFor();
     }
-    assertThat(effects("🎉à 김 00ff5c attempt 1")).isOne();
+    assertThat(effects(" 🎉à+%\n 김 00ff5c attempt 1")).isOne();
     assertThat(effects("adopted 0190163d-8694-739b-aea5-966c26f8ad91")).isOne();
     assertThat(jdbc.queryForObject("select max(error) from outbox_tasks", String.class))
         .contains("없음");
+    assertThat(jdbc.queryForList("select result from outbox_tasks", String.class))
+        .contains("결과 😀%");
   }
 }

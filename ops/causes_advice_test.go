@@ -1,0 +1,22 @@
+package ops
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAdviceForDeferredTask(t *testing.T) {
+	t.Parallel()
+	for message, want := range map[string]string{
+		"the handler deferred the task: not ready":    "The handler chose",
+		"the endpoint returned 429 Too Many Requests": "The destination is overloaded",
+	} {
+		for _, outage := range []bool{false, true} {
+			var c Cause
+			c.Class, c.Error, c.Outage = classDeferred, message, outage
+			if got := causeAdvice(c).Text; !strings.HasPrefix(got, want) {
+				t.Errorf("%q, outage %v: got %q", message, outage, got)
+			}
+		}
+	}
+}
