@@ -152,7 +152,16 @@ func (c Config) migrateFlags() string {
 	if c.Schema == "" || c.Dialect != Postgres {
 		return ""
 	}
-	return " --schema " + c.Schema
+	return " --schema " + shellQuote(c.Schema)
+}
+
+// shellQuote quotes a word for a POSIX shell, if it needs that.
+func shellQuote(word string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-"
+	if word != "" && strings.Trim(word, safe) == "" {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 // quoteTable makes an identifier of a name that may be qualified.

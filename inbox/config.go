@@ -41,7 +41,16 @@ func (c Config) table() (string, error) {
 func (c Config) migrateCommand() string {
 	const command = "outrider migrate up --set inbox"
 	if c.Schema != "" && c.Dialect == outrider.Postgres {
-		return command + " --schema " + c.Schema
+		return command + " --schema " + shellQuote(c.Schema)
 	}
 	return command
+}
+
+// shellQuote quotes a word for a POSIX shell, if it needs that.
+func shellQuote(word string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-"
+	if word != "" && strings.Trim(word, safe) == "" {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -33,12 +33,17 @@ export function explain(action: string, table: TableName, error: unknown): Datab
   return new DatabaseError(`outrider: ${action} ${table.name}: ${reason}${remedy ? `; ${remedy}` : ""}`, code, error);
 }
 
+/** Quotes a word for a POSIX shell, if it needs that. */
+function shellQuote(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
 function hint(code: string | undefined, { set, schema }: TableName): string | undefined {
   const flags = set === "stream" ? "" : ` --set ${set}`;
   switch (code) {
     case "42P01":
     case "3F000":
-      return `create the table: outrider migrate up${flags}${schema === undefined ? "" : ` --schema ${schema}`}`;
+      return `create the table: outrider migrate up${flags}${schema === undefined ? "" : ` --schema ${shellQuote(schema)}`}`;
     case "1146":
     case "1049":
       return `create the table${schema === undefined ? "" : ` in the database ${schema}`}: outrider migrate up${flags}`;

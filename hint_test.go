@@ -1,0 +1,18 @@
+package outrider
+
+import "testing"
+
+func TestMigrateHintQuotesSchema(t *testing.T) {
+	t.Parallel()
+	for schema, word := range map[string]string{
+		"Jobs_1": "Jobs_1",
+		"my app": "'my app'",
+		"a$b":    "'a$b'",
+		"bob's":  `'bob'\''s'`,
+	} {
+		got := Config{Dialect: Postgres, Schema: schema}.migrateFlags()
+		if want := " --schema " + word; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
