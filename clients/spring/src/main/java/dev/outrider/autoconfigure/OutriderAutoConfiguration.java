@@ -5,7 +5,6 @@ import dev.outrider.Outbox;
 import dev.outrider.PayloadCodec;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.JdbcOutbox;
-import dev.outrider.jdbc.TransactionGuard;
 import dev.outrider.json.PayloadCodecs;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
@@ -31,8 +30,8 @@ public class OutriderAutoConfiguration {
   }
 
   @Bean
-  TransactionGuard outriderTransactionGuard() {
-    return new TransactionGuard();
+  static TransactionGuardPostProcessor outriderTransactionGuardPostProcessor() {
+    return new TransactionGuardPostProcessor();
   }
 
   @Bean

@@ -1,25 +1,35 @@
 package dev.outrider.jdbc;
 
+import java.lang.StackWalker.StackFrame;
 import java.lang.reflect.Method;
 import java.util.Objects;
+import java.util.function.Predicate;
 import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
 import org.springframework.core.Ordered;
 import org.springframework.jdbc.datasource.ConnectionHolder;
+import org.springframework.jdbc.datasource.JdbcTransactionObjectSupport;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.TransactionExecution;
 import org.springframework.transaction.TransactionExecutionListener;
+import org.springframework.transaction.support.DefaultTransactionStatus;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionSynchronizationUtils;
 import org.springframework.util.ReflectionUtils;
 
 /**
  * Refuses a write that would not commit atomically with the application's data.
  *
- * <p>Spring reports a transaction as active during its {@code afterCommit} callbacks. To recognize
- * that phase, the guard must be a listener of the transaction manager. Spring Boot registers it
- * with the transaction managers that it configures.
+ * <p>Spring reports a finished transaction as active during its callbacks, and lets new scopes join
+ * it. As a listener of the transaction manager, the guard tracks each transaction from its start.
+ * The starter adds the guard to every transaction manager bean. For any other manager, the guard
+ * inspects the call stack, which is slower and cannot recognize {@code REQUIRES_NEW}: it refuses
+ * every write from a callback that follows a commit or a rollback.
  */
 public final class TransactionGuard implements TransactionExecutionListener {
+  private static final StackWalker STACK =
+      StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
   private static final Method TRANSACTION_ACTIVE =
       Objects.requireNonNull(
           ReflectionUtils.findMethod(ConnectionHolder.class, "isTransactionActive"));
@@ -29,10 +39,15 @@ public final class TransactionGuard implements TransactionExecutionListener {
   }
 
   @Override
-  public void beforeCommit(TransactionExecution transaction) {
-    if (transaction.isNewTransaction()
-        && TransactionSynchronizationManager.isSynchronizationActive()) {
-      TransactionSynchronizationManager.registerSynchronization(new CommitMarker());
+  public void afterBegin(TransactionExecution transaction, @Nullable Throwable failure) {
+    if (failure == null
+        && transaction instanceof DefaultTransactionStatus status
+        && status.isNewTransaction()
+        && status.isNewSynchronization()
+        && status.getTransaction() instanceof JdbcTransactionObjectSupport jdbc
+        && jdbc.hasConnectionHolder()) {
+      TransactionSynchronizationManager.registerSynchronization(
+          new Tracker(jdbc.getConnectionHolder()));
     }
   }
 
@@ -42,17 +57,21 @@ public final class TransactionGuard implements TransactionExecutionListener {
           operation + " requires a transaction: call it from a @Transactional method of another"
               + " bean, or in a TransactionTemplate, on the thread that began the transaction");
     }
-    if (hasEnded()) {
-      throw new IllegalTransactionStateException(
-          operation + " was called after the transaction ended: use @EventListener or"
-              + " @TransactionalEventListener(phase = BEFORE_COMMIT)");
+    // Spring clears the synchronizations before it runs AFTER_COMMIT listeners.
+    if (!TransactionSynchronizationManager.isSynchronizationActive()) {
+      throw ended(operation);
+    }
+    Object resource = TransactionSynchronizationManager.getResource(dataSource);
+    Tracker tracker = tracker(resource);
+    // A scope that joins a finished transaction has new synchronizations, and thus no tracker.
+    if (tracker == null ? calledFrom(TransactionGuard::followsCompletion) : tracker.hasEnded()) {
+      throw ended(operation);
     }
     if (TransactionSynchronizationManager.isCurrentTransactionReadOnly()) {
       throw new IllegalTransactionStateException(
           operation + " was called in a read-only transaction: remove readOnly = true");
     }
-    if (!(TransactionSynchronizationManager.getResource(dataSource) instanceof ConnectionHolder held
-        && isTransactional(held))) {
+    if (tracker == null && !(resource instanceof ConnectionHolder held && isTransactional(held))) {
       throw new IllegalTransactionStateException(
           operation + " was called in a transaction that does not include Outrider's DataSource:"
               + " use the transaction manager of that DataSource, or declare a "
@@ -60,17 +79,43 @@ public final class TransactionGuard implements TransactionExecutionListener {
     }
   }
 
-  private static boolean hasEnded() {
-    // Spring clears the synchronizations before it runs AFTER_COMMIT listeners.
-    if (!TransactionSynchronizationManager.isSynchronizationActive()) {
-      return true;
-    }
+  private static IllegalTransactionStateException ended(String operation) {
+    return new IllegalTransactionStateException(
+        operation + " was called after the transaction ended: use @EventListener or"
+            + " @TransactionalEventListener(phase = BEFORE_COMMIT), or begin another transaction"
+            + " with REQUIRES_NEW. If the transaction manager is not a bean, REQUIRES_NEW also"
+            + " needs manager.addListener(new TransactionGuard())");
+  }
+
+  private static @Nullable Tracker tracker(@Nullable Object connection) {
     for (var synchronization : TransactionSynchronizationManager.getSynchronizations()) {
-      if (synchronization instanceof CommitMarker marker && marker.committed) {
-        return true;
+      if (synchronization instanceof Tracker tracker && tracker.connection == connection) {
+        return tracker;
       }
     }
-    return false;
+    return null;
+  }
+
+  private static boolean calledFrom(Predicate<StackFrame> caller) {
+    return STACK.walk(frames -> frames.anyMatch(caller));
+  }
+
+  private static boolean followsCompletion(StackFrame frame) {
+    Class<?> type = frame.getDeclaringClass();
+    if (type == TransactionSynchronizationUtils.class) {
+      return frame.getMethodName().startsWith("invokeAfter");
+    }
+    if (TransactionExecutionListener.class.isAssignableFrom(type)) {
+      String method = frame.getMethodName();
+      return method.equals("afterCommit") || method.equals("afterRollback");
+    }
+    return followsHibernateCompletion(frame);
+  }
+
+  /** Hibernate runs its post-commit listeners before Spring learns of the commit. */
+  private static boolean followsHibernateCompletion(StackFrame frame) {
+    return frame.getClassName().startsWith("org.hibernate.resource.transaction.")
+        && frame.getMethodName().equals("afterCompletionCallback");
   }
 
   /**
@@ -83,12 +128,29 @@ public final class TransactionGuard implements TransactionExecutionListener {
         || Boolean.TRUE.equals(ReflectionUtils.invokeMethod(TRANSACTION_ACTIVE, holder));
   }
 
-  private static final class CommitMarker implements TransactionSynchronization {
+  /** Follows the transaction of one connection. It runs before all other synchronizations. */
+  private static final class Tracker implements TransactionSynchronization {
+    private final ConnectionHolder connection;
+    private boolean completing;
     private boolean committed;
+
+    Tracker(ConnectionHolder connection) {
+      this.connection = connection;
+    }
+
+    /** JPA flushes while the transaction completes, and its entity callbacks may still write. */
+    boolean hasEnded() {
+      return committed || completing && calledFrom(TransactionGuard::followsHibernateCompletion);
+    }
 
     @Override
     public int getOrder() {
       return Ordered.HIGHEST_PRECEDENCE;
+    }
+
+    @Override
+    public void beforeCompletion() {
+      completing = true;
     }
 
     @Override

@@ -12,6 +12,7 @@ import java.util.List;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** Compares the outbox with a hand-written INSERT. Both serialize the payload. See {@code run bench}. */
@@ -31,7 +32,9 @@ class EnqueueBenchmark {
       var codec = new Jackson2Codec();
       Outbox outbox = new JdbcOutbox(new Database(db.dataSource(), null), codec);
       JdbcTemplate jdbc = db.jdbc();
-      TransactionTemplate transactions = db.transactions();
+      var manager = new JdbcTransactionManager(db.dataSource());
+      manager.addListener(new TransactionGuard()); // as the auto-configuration does
+      var transactions = new TransactionTemplate(manager);
       var order = new OrderPlaced(42, "c".repeat(200), 7);
       report(server + ", 1 event per transaction", transactions, ROWS,
           () -> jdbc.update(INSERT + "(?, ?, ?, ?)", "order", "42", "OrderPlaced", codec.encode(order)),
