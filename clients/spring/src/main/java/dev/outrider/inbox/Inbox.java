@@ -5,6 +5,8 @@ import dev.outrider.jdbc.Dialect;
 import dev.outrider.jdbc.Table;
 import java.nio.charset.StandardCharsets;
 import java.sql.SQLException;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 import org.springframework.dao.DataAccessException;
 import org.springframework.transaction.UnexpectedRollbackException;
 import org.springframework.transaction.support.TransactionSynchronization;
@@ -17,6 +19,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 public final class Inbox {
   private static final int MAX_CHARACTERS = 255;
   private static final int MYSQL_DUPLICATE_KEY = 1062;
+  private static final AtomicLong SAVEPOINTS = new AtomicLong();
 
   private final Database database;
 
@@ -28,7 +31,8 @@ public final class Inbox {
   /**
    * Runs the work in the current transaction, unless the consumer has already handled the event. A
    * concurrent duplicate waits until this transaction ends. If the work throws, the event does not
-   * count as handled, even if the caller catches the exception and commits.
+   * count as handled, even if the caller catches the exception and commits. If the database has
+   * aborted the transaction, as after a deadlock, that commit fails.
    *
    * @param consumer a stable name for what is done with the event, of at most 255 characters
    * @param eventId a value that is the same in each delivery, of at most 255 characters
@@ -41,10 +45,11 @@ public final class Inbox {
     if (!record(consumer, eventId)) {
       return false;
     }
+    String savepoint = markTransaction();
     try {
       work.run();
     } catch (Throwable failure) { // includes the checked exceptions of Kotlin code
-      undo(consumer, eventId, failure);
+      undo(consumer, eventId, savepoint, failure);
       throw failure;
     }
     return true;
@@ -71,9 +76,27 @@ public final class Inbox {
     }
   }
 
-  /** Removes the record of an event. If that fails, it prevents the commit. */
-  private void undo(String consumer, String eventId, Throwable failure) {
+  /**
+   * Sets a savepoint on MySQL, and returns its name. After a deadlock, MySQL rolls back and runs
+   * later statements in a new transaction, where a DELETE could remove another delivery's record.
+   * The work's exception need not reveal the rollback, but the missing savepoint does.
+   */
+  private @Nullable String markTransaction() {
+    if (database.dialect() != Dialect.MYSQL) {
+      return null;
+    }
+    String savepoint = "outrider_inbox_" + SAVEPOINTS.incrementAndGet();
+    database.execute("savepoint " + savepoint);
+    return savepoint;
+  }
+
+  /** Removes this transaction's record of an event. If that fails, it prevents the commit. */
+  private void undo(
+      String consumer, String eventId, @Nullable String savepoint, Throwable failure) {
     try {
+      if (savepoint != null) {
+        database.execute("release savepoint " + savepoint);
+      }
       database.update(Table.INBOX, forgetSql(), consumer, eventId);
     } catch (RuntimeException e) {
       failure.addSuppressed(e);
@@ -82,7 +105,9 @@ public final class Inbox {
             @Override
             public void beforeCommit(boolean readOnly) {
               throw new UnexpectedRollbackException(
-                  "event " + eventId + " failed, and its inbox entry cannot be removed", failure);
+                  "event " + eventId + " failed, and the database aborted the transaction or"
+                      + " could not remove the inbox entry",
+                  failure);
             }
           });
     }

@@ -1,8 +1,11 @@
 package dev.outrider.jdbc;
 
+import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
 import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
 import org.springframework.dao.DataAccessException;
@@ -21,6 +24,7 @@ public final class Database {
   private final DataSource dataSource;
   private final @Nullable String schema;
   private final JdbcTemplate jdbc;
+  private final Map<Table, String> names = new ConcurrentHashMap<>();
   private volatile @Nullable Dialect dialect;
 
   /**
@@ -59,7 +63,12 @@ public final class Database {
 
   /** Returns the quoted name of a table, qualified with the schema if one is set. */
   public String name(Table table) {
-    return table.name(dialect(), schema);
+    String name = names.get(table);
+    if (name == null) {
+      name = table.name(dialect(), schema);
+      names.put(table, name);
+    }
+    return name;
   }
 
   /** Reports whether a table exists, without an error that would abort the transaction. */
@@ -82,6 +91,11 @@ public final class Database {
     TransactionGuard.require(dataSource, operation);
   }
 
+  /** Runs a statement without parameters, and does not prepare it. */
+  public void execute(String sql) {
+    jdbc.execute(sql);
+  }
+
   /** Runs a statement that writes to a table, and returns the driver's row count. */
   public int update(Table table, String sql, @Nullable Object... arguments) {
     try {
@@ -89,11 +103,23 @@ public final class Database {
           sql,
           statement -> {
             for (int i = 0; i < arguments.length; i++) {
-              statement.setObject(i + 1, arguments[i]);
+              bind(statement, i + 1, arguments[i]);
             }
           });
     } catch (DataAccessException e) {
       throw explain(table, e);
+    }
+  }
+
+  /** Bypasses the driver's type dispatch for the most frequent types. */
+  private static void bind(PreparedStatement statement, int index, @Nullable Object value)
+      throws SQLException {
+    if (value instanceof String text) {
+      statement.setString(index, text);
+    } else if (value instanceof byte[] bytes) {
+      statement.setBytes(index, bytes);
+    } else {
+      statement.setObject(index, value);
     }
   }
 
@@ -112,7 +138,8 @@ public final class Database {
       return error;
     }
     boolean mysql = dialect() == Dialect.MYSQL;
-    String flags = table.migrateFlags + (schema == null || mysql ? "" : " --schema " + schema);
+    String flags =
+        table.migrateFlags + (schema == null || mysql ? "" : " --schema " + shellQuote(schema));
     String code = mysql ? "" + cause.getErrorCode() : "" + cause.getSQLState();
     String remedy = switch (code) {
       case "42P01", "3F000", "1146", "1049" ->
@@ -131,5 +158,10 @@ public final class Database {
     return new InvalidDataAccessResourceUsageException(
         "Outrider cannot use " + name(table) + ": " + remedy + " (" + cause.getMessage() + ")",
         cause);
+  }
+
+  /** Quotes a word for a POSIX shell, if it needs that. */
+  private static String shellQuote(String word) {
+    return word.matches("[\\w@%+=:,./-]+") ? word : "'" + word.replace("'", "'\\''") + "'";
   }
 }

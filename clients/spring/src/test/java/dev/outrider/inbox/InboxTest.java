@@ -16,6 +16,7 @@ import java.util.Collections;
 import java.util.Locale;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -118,6 +119,30 @@ class InboxTest {
                 inbox(database).once("billing", id, () -> database.jdbc().execute("select 1/0")))))
         .isInstanceOf(UnexpectedRollbackException.class);
     assertThat(deliver(database, "billing", id, () -> {})).isTrue();
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"MYSQL", "MARIADB"})
+  void deadlockKeepsTheRecordOfAnotherDelivery(Server server) {
+    var database = TestDatabase.shared(server);
+    var locked = new CompletableFuture<Void>();
+    Runnable work = () -> {
+      var other = CompletableFuture.runAsync(() -> database.transactions().executeWithoutResult(status -> {
+        for (int i = 0; i < 20; i++) { // InnoDB rolls back the smaller transaction
+          inbox(database).record("ballast" + i, id);
+        }
+        locked.complete(null);
+        inbox(database).record("billing", id);
+      }));
+      CompletableFuture.anyOf(locked, other).join();
+      assertThatThrownBy(() -> inbox(database).record("ballast0", id)).isInstanceOf(ConcurrencyFailureException.class);
+      other.join();
+      throw new IllegalStateException("does not name the deadlock as its cause");
+    };
+    assertThatThrownBy(() -> database.transactions().executeWithoutResult(status ->
+            assertThatThrownBy(() -> inbox(database).once("billing", id, work)).isInstanceOf(IllegalStateException.class)))
+        .isInstanceOf(UnexpectedRollbackException.class);
+    assertThat(deliver(database, "billing", id, () -> {})).isFalse();
   }
 
   @ParameterizedTest

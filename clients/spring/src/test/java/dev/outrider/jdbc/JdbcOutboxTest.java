@@ -111,6 +111,16 @@ class JdbcOutboxTest {
   }
 
   @Test
+  void quotesTheSchemaForTheShell() {
+    TestDatabase db = TestDatabase.shared(Server.POSTGRES);
+    Map.of("absent_1", "absent_1", "Bob's $app", "'Bob'\\''s $app'").forEach((schema, word) -> {
+      var outbox = new JdbcOutbox(new Database(db.dataSource(), schema), CODEC);
+      assertThatThrownBy(() -> db.transactions().execute(status -> outbox.enqueue(Task.of("T", null))))
+          .hasMessageContaining("--schema " + word + ";");
+    });
+  }
+
+  @Test
   void refusesWritesThatWouldNotBeAtomic() {
     TestDatabase db = TestDatabase.shared(Server.POSTGRES);
     var outbox = new JdbcOutbox(new Database(new TransactionAwareDataSourceProxy(db.dataSource()), null), CODEC);
