@@ -138,7 +138,7 @@ public abstract sealed class Message<T extends Message<T>> permits Event, Task {
       throw new IllegalArgumentException(field + " is null; save the entity first to get its ID");
     }
     String text = value.toString();
-    if (text.startsWith(value.getClass().getName() + "@")) {
+    if (text.indexOf('@') > 0 && text.startsWith(value.getClass().getName() + "@")) {
       throw new IllegalArgumentException(
           field + " is a " + value.getClass().getTypeName()
               + " without toString(): pass a string, number or UUID");

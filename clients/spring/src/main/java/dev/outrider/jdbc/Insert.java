@@ -12,7 +12,9 @@ import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /** One multi-row INSERT of events or of tasks. The Go package generates the same statements. */
@@ -20,6 +22,9 @@ final class Insert {
   private static final int MAX_PARAMETERS = 65_535;
   private static final int FIXED_COLUMNS = 5;
   private static final int ID_LENGTH = 36;
+  private static final int MAX_CACHED_ROWS = 1000;
+  private static final int MAX_CACHED_STATEMENTS = 256;
+  private static final Map<Shape, String> CACHE = new ConcurrentHashMap<>();
 
   /** The columns that a statement names only if one of its rows needs them. */
   private enum Column {
@@ -28,18 +33,23 @@ final class Insert {
 
   private record Values(Row<?> row, @Nullable String headers) {}
 
+  /** Everything that determines the text of a statement without available_at. */
+  private record Shape(
+      Dialect dialect, PayloadColumn payloadColumn, String table, boolean events,
+      Set<Column> columns, boolean unique, int rows) {}
+
   private final Dialect dialect;
   private final PayloadColumn payloadColumn;
+  private final String table;
   private final List<Values> rows = new ArrayList<>();
-  private final StringBuilder sql = new StringBuilder(192);
-  private final List<@Nullable Object> arguments = new ArrayList<>();
   private Set<Column> columns = EnumSet.noneOf(Column.class);
   private long bytes;
   private boolean unique;
 
-  private Insert(Dialect dialect, PayloadColumn payloadColumn) {
+  private Insert(Dialect dialect, PayloadColumn payloadColumn, String table) {
     this.dialect = dialect;
     this.payloadColumn = payloadColumn;
+    this.table = table;
   }
 
   /** Splits rows into as few statements as the limits on parameters and size allow. */
@@ -49,19 +59,33 @@ final class Insert {
     for (Row<?> row : rows) {
       var values = new Values(row, row.headers().isEmpty() ? null : Json.object(row.headers()));
       while (statements.isEmpty() || !statements.get(statements.size() - 1).add(values)) {
-        statements.add(new Insert(dialect, payloadColumn));
+        statements.add(new Insert(dialect, payloadColumn, table));
       }
     }
-    statements.forEach(statement -> statement.write(table));
     return statements;
   }
 
-  String sql() {
-    return sql.toString();
-  }
-
   @Nullable Object[] arguments() {
-    return arguments.toArray();
+    var arguments = new Object[rows.size() * (FIXED_COLUMNS + columns.size())];
+    int i = 0;
+    for (Values values : rows) {
+      Row<?> row = values.row();
+      arguments[i++] = dialect.uuid(row.id());
+      if (row.message() instanceof Event event) {
+        arguments[i++] = event.getAggregateType();
+        arguments[i++] = event.getAggregateId();
+      }
+      arguments[i++] = row.message().getType();
+      arguments[i++] = payload(row);
+      if (row.message() instanceof Task task) {
+        arguments[i++] = row.key();
+        arguments[i++] = task.isOnce();
+      }
+      for (Column column : columns) {
+        arguments[i++] = argument(column, values);
+      }
+    }
+    return arguments;
   }
 
   /**
@@ -121,19 +145,46 @@ final class Insert {
     return text == null ? 0 : Text.utf8Length(text);
   }
 
-  private void write(String table) {
-    sql.append("INSERT INTO ").append(table).append(
-        rows.get(0).row().message() instanceof Event
+  /** Reuses the text of an earlier statement, which the driver then finds by identity. */
+  String sql() {
+    // The expression for available_at can differ from row to row.
+    if (columns.contains(Column.AVAILABLE_AT) || rows.size() > MAX_CACHED_ROWS) {
+      return buildSql();
+    }
+    var shape = new Shape(dialect, payloadColumn, table, isEvents(), columns, unique, rows.size());
+    String sql = CACHE.get(shape);
+    if (sql == null) {
+      if (CACHE.size() >= MAX_CACHED_STATEMENTS) {
+        CACHE.clear();
+      }
+      sql = buildSql();
+      CACHE.put(shape, sql);
+    }
+    return sql;
+  }
+
+  private boolean isEvents() {
+    return rows.get(0).row().message() instanceof Event;
+  }
+
+  private String buildSql() {
+    var sql = new StringBuilder("INSERT INTO ").append(table).append(
+        isEvents()
             ? " (event_id, aggregate_type, aggregate_id, event_type, payload"
             : " (task_id, task_type, payload, unique_key, unique_kept");
     for (Column column : columns) {
       sql.append(", ").append(column.name().toLowerCase(Locale.ROOT));
     }
+    String payload = cast(payloadColumn == PayloadColumn.BYTEA ? "bytea" : "json");
+    String fixed = cast("uuid") + (isEvents()
+        ? ", ?, ?, ?, " + payload
+        : ", ?, " + payload + ", " + cast("text") + ", " + cast("boolean"));
     String separator = ") VALUES (";
     for (Values values : rows) {
-      parameter(separator, dialect.uuid(values.row().id()), "::uuid");
-      writeFixed(values.row());
-      writeOptional(values);
+      sql.append(separator).append(fixed);
+      for (Column column : columns) {
+        sql.append(", ").append(expression(column, values.row()));
+      }
       separator = "), (";
     }
     sql.append(')');
@@ -142,56 +193,52 @@ final class Insert {
           ? " ON DUPLICATE KEY UPDATE asked = asked + 1"
           : " ON CONFLICT DO NOTHING");
     }
+    return sql.toString();
   }
 
-  private void writeFixed(Row<?> row) {
-    if (row.message() instanceof Event event) {
-      parameter(", ", event.getAggregateType(), "");
-      parameter(", ", event.getAggregateId(), "");
-    }
-    parameter(", ", row.message().getType(), "");
-    byte[] payload = row.payload();
-    if (payloadColumn == PayloadColumn.BYTEA) {
-      parameter(", ", payload, "::bytea");
-    } else {
-      String json = payload == null ? null : new String(payload, StandardCharsets.UTF_8);
-      parameter(", ", json, "::json");
-    }
-    if (row.message() instanceof Task task) {
-      parameter(", ", row.key(), "::text");
-      parameter(", ", task.isOnce(), "::boolean");
-    }
-  }
-
-  private void writeOptional(Values values) {
-    for (Column column : columns) {
-      switch (column) {
-        case EVENT_KEY -> parameter(", ", values.row().key(), "");
-        case CONTENT_TYPE -> parameter(", ", values.row().contentType(), "");
-        case HEADERS -> parameter(", ", values.headers(), "::json");
-        default -> writeAvailableAt(values.row());
-      }
-    }
+  private String expression(Column column, Row<?> row) {
+    return switch (column) {
+      case EVENT_KEY, CONTENT_TYPE -> "?";
+      case HEADERS -> cast("json");
+      case AVAILABLE_AT -> row.delayMicros() > 0 ? delayExpression() : cast("timestamptz");
+    };
   }
 
   /** Adds a delay to the database's clock, because hosts need not agree on the time. */
-  private void writeAvailableAt(Row<?> row) {
-    Instant time = row.availableAt();
-    boolean postgres = dialect == Dialect.POSTGRES;
-    if (row.delayMicros() > 0) {
-      String now = postgres
-          ? ", clock_timestamp() + "
-          : ", timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6)) + ";
-      parameter(now, row.delayMicros(), "::bigint * interval '1 microsecond'");
-    } else if (time == null || postgres) {
-      parameter(", ", time == null ? null : time.atOffset(ZoneOffset.UTC), "::timestamptz");
-    } else {
-      parameter(", ", time.getEpochSecond() * 1_000_000 + time.getNano() / 1000, "");
-    }
+  private String delayExpression() {
+    return dialect == Dialect.POSTGRES
+        ? "clock_timestamp() + ?::bigint * interval '1 microsecond'"
+        : "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6)) + ?";
   }
 
-  private void parameter(String prefix, @Nullable Object value, String postgresSuffix) {
-    arguments.add(value);
-    sql.append(prefix).append('?').append(dialect == Dialect.POSTGRES ? postgresSuffix : "");
+  private String cast(String postgresType) {
+    return dialect == Dialect.POSTGRES ? "?::" + postgresType : "?";
+  }
+
+  private @Nullable Object payload(Row<?> row) {
+    byte[] payload = row.payload();
+    return payload == null || payloadColumn == PayloadColumn.BYTEA
+        ? payload
+        : new String(payload, StandardCharsets.UTF_8);
+  }
+
+  private @Nullable Object argument(Column column, Values values) {
+    return switch (column) {
+      case EVENT_KEY -> values.row().key();
+      case CONTENT_TYPE -> values.row().contentType();
+      case HEADERS -> values.headers();
+      case AVAILABLE_AT -> availableAt(values.row());
+    };
+  }
+
+  private @Nullable Object availableAt(Row<?> row) {
+    Instant time = row.availableAt();
+    if (time == null) {
+      return row.delayMicros() > 0 ? row.delayMicros() : null;
+    }
+    if (dialect == Dialect.POSTGRES) {
+      return time.atOffset(ZoneOffset.UTC);
+    }
+    return time.getEpochSecond() * 1_000_000 + time.getNano() / 1000;
   }
 }

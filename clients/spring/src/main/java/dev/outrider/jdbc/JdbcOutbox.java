@@ -60,11 +60,15 @@ public final class JdbcOutbox implements Outbox {
   public List<UUID> publishAll(Collection<Event> events) {
     database.requireTransaction("Outbox.publish");
     List<Row<Event>> rows = encoder.events(events);
-    if (JPA && options.flushJpa() && !events.stream().allMatch(Event::isUnordered)) {
+    if (JPA && options.flushJpa() && anyOrdered(events)) {
       JpaFlush.flush();
     }
     insert(Table.EVENTS, rows);
-    return rows.stream().map(Row::id).toList();
+    var ids = new UUID[rows.size()];
+    for (int i = 0; i < ids.length; i++) {
+      ids[i] = rows.get(i).id();
+    }
+    return List.of(ids);
   }
 
   @Override
@@ -81,6 +85,15 @@ public final class JdbcOutbox implements Outbox {
       added += insert.added(database.update(table, insert.sql(), insert.arguments()));
     }
     return added;
+  }
+
+  private static boolean anyOrdered(Collection<Event> events) {
+    for (Event event : events) {
+      if (!event.isUnordered()) {
+        return true;
+      }
+    }
+    return false;
   }
 
   private static boolean present(String name) {

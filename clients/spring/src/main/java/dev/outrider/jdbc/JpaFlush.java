@@ -1,7 +1,6 @@
 package dev.outrider.jdbc;
 
 import jakarta.persistence.EntityManager;
-import java.util.List;
 import org.springframework.dao.DataAccessException;
 import org.springframework.orm.jpa.EntityManagerFactoryInfo;
 import org.springframework.orm.jpa.EntityManagerFactoryUtils;
@@ -18,7 +17,7 @@ final class JpaFlush {
 
   static void flush() {
     // A flush can bind further resources, so iterate over a copy.
-    for (Object key : List.copyOf(TransactionSynchronizationManager.getResourceMap().keySet())) {
+    for (Object key : TransactionSynchronizationManager.getResourceMap().keySet().toArray()) {
       if (TransactionSynchronizationManager.getResource(key) instanceof EntityManagerHolder holder
           && holder.getEntityManager().isJoinedToTransaction()
           && !inEntityCallback()) {

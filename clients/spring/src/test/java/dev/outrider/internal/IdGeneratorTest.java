@@ -23,6 +23,12 @@ class IdGeneratorTest {
   }
 
   @Test
+  void differsBetweenProcessesWithTheSameClock() {
+    Instant now = Instant.now();
+    assertThat(Stream.generate(() -> new IdGenerator().next(now)).limit(1000).toList()).doesNotHaveDuplicates();
+  }
+
+  @Test
   void ascendsWhileTheClockStandsStill() {
     var generator = new IdGenerator();
     Instant now = Instant.now();
