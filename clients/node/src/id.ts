@@ -4,15 +4,17 @@ import { randomUUID } from "node:crypto";
 export function idGenerator(clock: () => number): () => string {
   let millis = 0;
   let counter = 0;
+  let prefix = "00000000-0000-";
   return () => {
     const now = clock();
     if (now > millis || ++counter > 0xfff) {
       millis = Math.max(now, millis + 1);
       counter = 0;
+      const time = millis.toString(16).padStart(12, "0");
+      prefix = `${time.slice(0, 8)}-${time.slice(8)}-`;
     }
-    const time = millis.toString(16).padStart(12, "0");
     // The last two groups of a version 4 UUID are the variant and 62 random bits.
-    return `${time.slice(0, 8)}-${time.slice(8)}-${(0x7000 | counter).toString(16)}${randomUUID().slice(18)}`;
+    return prefix + (0x7000 | counter).toString(16) + randomUUID().slice(18);
   };
 }
 

@@ -6,8 +6,16 @@ import type { Parameter, Session } from "./session.js";
 export const TABLES = { event: "outbox_events", task: "outbox_tasks" } as const;
 
 const FIXED_COLUMNS = {
-  event: "event_id, aggregate_type, aggregate_id, event_type, payload",
-  task: "task_id, task_type, payload, unique_key, unique_kept",
+  event: ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"],
+  task: ["task_id", "task_type", "payload", "unique_key", "unique_kept"],
+};
+const CASTS: Partial<Record<string, string>> = {
+  event_id: "::uuid",
+  task_id: "::uuid",
+  unique_key: "::text",
+  unique_kept: "::boolean",
+  headers: "::json",
+  available_at: "::timestamptz",
 };
 const FIXED_COUNT = 5;
 
@@ -23,26 +31,27 @@ const OPTIONAL_COLUMNS = Array.from({ length: 16 }, (_, set) =>
 const MAX_BYTES = { postgres: 8 << 20, mysql: 4 << 20 };
 const MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))";
 
+/** Statement texts by their shape. Only small batches recur often enough to be worth keeping. */
+const texts = new WeakMap<Config, Map<string, string>>();
+const MAX_CACHED_ROWS = 200;
+const MAX_CACHED_TEXTS = 128;
+
 /** One INSERT for rows of the same kind. */
 export class Insert {
   readonly parameters: Parameter[] = [];
   readonly sql: string;
-  private readonly countsDuplicatesTwice: boolean;
+  private readonly unique: boolean;
 
   private constructor(
     private readonly config: Config,
     private readonly dialect: Dialect,
-    kind: Row["kind"],
+    private readonly kind: Row["kind"],
     private readonly rows: readonly Row[],
     private readonly columns: number,
   ) {
-    const unique = rows.some((row) => row.kind === "task" && row.uniqueKey !== null);
-    this.countsDuplicatesTwice = unique && dialect === "mysql";
-    // The update always changes the row, so the count does not depend on the connection's FOUND_ROWS flag.
-    const conflict = dialect === "mysql" ? " ON DUPLICATE KEY UPDATE asked = asked + 1" : " ON CONFLICT DO NOTHING";
-    const table = qualifier(dialect, config.schema) + quote(dialect, TABLES[kind]);
-    const names = [FIXED_COLUMNS[kind], ...optionalColumns(columns)].join(", ");
-    this.sql = `INSERT INTO ${table} (${names}) VALUES ${rows.map((row) => this.values(row)).join(", ")}${unique ? conflict : ""}`;
+    this.unique = kind === "task" && rows.some((row) => row.kind === "task" && row.uniqueKey !== null);
+    for (const row of rows) this.bind(row);
+    this.sql = rows.length <= MAX_CACHED_ROWS ? this.cachedText() : this.text();
   }
 
   /** Yields as few statements as the limits on parameters and bytes allow. */
@@ -50,9 +59,11 @@ export class Insert {
     let start = 0;
     let columns = 0;
     let bytes = 0;
+    // Counting bytes exactly is slow, and matters only near the limit.
+    const large = rows.length > 1 && rows.reduce((sum, row) => sum + sizeOf(row, mostBytes), 0) > MAX_BYTES[dialect];
     for (const [i, row] of rows.entries()) {
       const needed = neededColumns(row);
-      const size = rows.length > 1 ? sizeOf(row) : 0;
+      const size = large ? sizeOf(row, (text) => Buffer.byteLength(text)) : 0;
       const parameters = (i - start + 1) * (FIXED_COUNT + optionalColumns(columns | needed).length);
       if (i > start && (parameters > maxParameters || bytes + size > MAX_BYTES[dialect])) {
         yield new Insert(config, dialect, kind, rows.slice(start, i), columns);
@@ -66,41 +77,61 @@ export class Insert {
 
   /** Converts the number of affected rows to the number of new rows. */
   added(affected: number): number {
-    return this.countsDuplicatesTwice ? 2 * this.rows.length - affected : affected;
+    return this.unique && this.dialect === "mysql" ? 2 * this.rows.length - affected : affected;
   }
 
-  private bind(value: Parameter, cast = ""): string {
-    const position = this.parameters.push(value);
-    return this.dialect === "mysql" ? "?" : `$${position}${cast}`;
-  }
-
-  private values(row: Row): string {
+  private bind(row: Row): void {
     const { content } = row;
-    let sql = this.bind(idParameter(this.dialect, content.id), "::uuid");
+    const { parameters, columns } = this;
+    const id = idParameter(this.dialect, content.id);
+    const payload = this.config.payloadColumn === "json" ? (content.payload?.toString() ?? null) : content.payload;
     if (row.kind === "event") {
-      sql += `, ${this.bind(row.aggregateType)}, ${this.bind(row.aggregateId)}, ${this.bind(content.type)}, ${this.payload(content)}`;
-      if (this.columns & KEY) sql += `, ${this.bind(row.key)}`;
+      parameters.push(id, row.aggregateType, row.aggregateId, content.type, payload);
+      if (columns & KEY) parameters.push(row.key);
     } else {
-      sql += `, ${this.bind(content.type)}, ${this.payload(content)}, ${this.bind(row.uniqueKey, "::text")}, ${this.bind(row.once, "::boolean")}`;
+      parameters.push(id, content.type, payload, row.uniqueKey, row.once);
     }
-    if (this.columns & CONTENT_TYPE) sql += `, ${this.bind(content.contentType)}`;
-    if (this.columns & HEADERS) sql += `, ${this.bind(content.headers, "::json")}`;
-    if (this.columns & AVAILABLE_AT) sql += `, ${this.availableAt(content)}`;
-    return `(${sql})`;
+    if (columns & CONTENT_TYPE) parameters.push(content.contentType);
+    if (columns & HEADERS) parameters.push(content.headers);
+    if (columns & AVAILABLE_AT) parameters.push(this.availableAt(content));
   }
 
-  private payload({ payload }: Content): string {
-    return this.config.payloadColumn === "json" ? this.bind(payload?.toString() ?? null, "::json") : this.bind(payload, "::bytea");
-  }
-
-  private availableAt({ delayMicros, availableAt }: Content): string {
-    const postgres = this.dialect === "postgres";
-    if (delayMicros > 0) {
-      const delay = this.bind(BigInt(delayMicros), "::bigint");
-      return postgres ? `clock_timestamp() + ${delay} * interval '1 microsecond'` : `${MYSQL_NOW} + ${delay}`;
-    }
+  private availableAt({ delayMicros, availableAt }: Content): Parameter {
+    if (delayMicros > 0) return BigInt(delayMicros);
     // A Date parameter would depend on the time zones of the driver and the session.
-    return this.bind(availableAt && (postgres ? availableAt.toISOString() : BigInt(availableAt.getTime()) * 1000n), "::timestamptz");
+    return availableAt && (this.dialect === "postgres" ? availableAt.toISOString() : BigInt(availableAt.getTime()) * 1000n);
+  }
+
+  private cachedText(): string {
+    let cache = texts.get(this.config);
+    if (!cache) texts.set(this.config, (cache = new Map<string, string>()));
+    const delays = this.columns & AVAILABLE_AT ? this.rows.map((row) => Math.sign(row.content.delayMicros)).join("") : "";
+    const shape = `${this.dialect} ${this.kind} ${this.rows.length} ${this.columns} ${Number(this.unique)} ${delays}`;
+    let text = cache.get(shape);
+    if (text === undefined) {
+      if (cache.size >= MAX_CACHED_TEXTS) cache.clear();
+      cache.set(shape, (text = this.text()));
+    }
+    return text;
+  }
+
+  private text(): string {
+    const { config, dialect, kind } = this;
+    const mysql = dialect === "mysql";
+    const names = [...FIXED_COLUMNS[kind], ...optionalColumns(this.columns)];
+    let position = 0;
+    const value = (name: string, { content }: Row): string => {
+      position++;
+      if (name === "available_at" && content.delayMicros > 0) {
+        return mysql ? `${MYSQL_NOW} + ?` : `clock_timestamp() + $${position}::bigint * interval '1 microsecond'`;
+      }
+      return mysql ? "?" : `$${position}${name === "payload" ? `::${config.payloadColumn}` : (CASTS[name] ?? "")}`;
+    };
+    const values = this.rows.map((row) => `(${names.map((name) => value(name, row)).join(", ")})`);
+    // The update always changes the row, so the count does not depend on the connection's FOUND_ROWS flag.
+    const conflict = mysql ? " ON DUPLICATE KEY UPDATE asked = asked + 1" : " ON CONFLICT DO NOTHING";
+    const table = qualifier(dialect, config.schema) + quote(dialect, TABLES[kind]);
+    return `INSERT INTO ${table} (${names.join(", ")}) VALUES ${values.join(", ")}${this.unique ? conflict : ""}`;
   }
 }
 
@@ -123,8 +154,12 @@ function neededColumns(row: Row): number {
   );
 }
 
-function sizeOf(row: Row): number {
+function mostBytes(text: string): number {
+  return 3 * text.length;
+}
+
+function sizeOf(row: Row, bytes: (text: string) => number): number {
   const { id, type, payload, contentType, headers } = row.content;
   const names = row.kind === "event" ? row.aggregateType + row.aggregateId + (row.key ?? "") : (row.uniqueKey ?? "");
-  return (payload?.length ?? 0) + id.length + Buffer.byteLength(type + names + (contentType === JSON_TYPE ? "" : contentType) + (headers ?? ""));
+  return (payload?.length ?? 0) + id.length + bytes(type + names + (contentType === JSON_TYPE ? "" : contentType) + (headers ?? ""));
 }
