@@ -1,10 +1,9 @@
 import { checkSchema, qualifier, type TableOptions } from "./config.js";
 import { sessionOf, type Transaction } from "./drivers/index.js";
-import { AutocommitError } from "./drivers/mysql2.js";
-import { DatabaseError, messageOf, OutriderError, ValidationError } from "./errors.js";
+import { DatabaseError, messageOf, OutriderError, TransactionRequiredError, ValidationError } from "./errors.js";
 import { errorCode, explain } from "./explain.js";
 import { characters, textProblem } from "./row.js";
-import type { Session } from "./session.js";
+import { AutocommitError, type Session } from "./session.js";
 
 const MAX_CHARACTERS = 255;
 const MYSQL_DUPLICATE = "1062";
@@ -31,9 +30,11 @@ export class Inbox {
   async once(tx: Transaction, consumer: string, eventId: string, work: () => unknown): Promise<boolean> {
     checkEntry(consumer, eventId);
     const session = sessionOf(tx);
-    await session.requireTransaction();
+    session.requireTransaction();
     if (!(await this.insert(session, consumer, eventId))) return false;
     try {
+      // Behind a queued ROLLBACK, the work's statements would commit without the record.
+      await session.confirmTransaction?.();
       await work();
     } catch (error) {
       await this.undo(session, consumer, eventId, error);
@@ -46,7 +47,7 @@ export class Inbox {
   async forget(tx: Transaction, consumer: string, eventId: string): Promise<void> {
     checkEntry(consumer, eventId);
     const session = sessionOf(tx);
-    await session.requireTransaction();
+    session.requireTransaction();
     await this.delete(session, consumer, eventId);
   }
 
@@ -75,9 +76,14 @@ export class Inbox {
     // MySQL has rolled back the transaction. A record that exists now belongs to another one.
     if (errorCode(failure) === MYSQL_DEADLOCK) return;
     try {
+      // After a rollback, too, the record may belong to another transaction.
+      if (!(failure instanceof AutocommitError)) session.requireTransaction();
       await this.delete(session, consumer, eventId);
     } catch (error) {
       if (error instanceof AutocommitError || (error instanceof DatabaseError && error.code === POSTGRES_ABORTED)) return;
+      if (error instanceof TransactionRequiredError) {
+        throw new TransactionRequiredError(`${messageOf(failure)}; the transaction has ended, and if it committed, the event counts as handled`, { cause: failure });
+      }
       const message = `${messageOf(failure)}; roll back, or the event counts as handled: ${messageOf(error)}`;
       throw new DatabaseError(message, errorCode(error), failure);
     }

@@ -69,8 +69,9 @@ export class Outbox<Tasks = AnyTasks> {
     checkDialect(config, session.dialect);
     let added = 0;
     try {
-      await session.requireTransaction();
+      if (rows.length === 0) session.requireTransaction();
       for (const insert of Insert.split(config, session, kind, rows)) {
+        session.requireTransaction();
         added += insert.added(await session.execute(insert.sql, insert.parameters));
       }
     } catch (error) {

@@ -7,9 +7,14 @@ export type Parameter = string | bigint | boolean | Buffer | null;
 export interface Session {
   readonly dialect: Dialect;
   readonly maxParameters: number;
-  /** Throws TransactionRequiredError if the library shows that no transaction is open. */
-  requireTransaction(): Promise<void> | void;
-  /** Returns the number of affected rows. */
+  /**
+   * Throws TransactionRequiredError if the library shows that no transaction is open.
+   * Call `execute` without yielding, or the caller's ROLLBACK can overtake the statement.
+   */
+  requireTransaction(): void;
+  /** Like `requireTransaction`, but first waits for the statements that are already queued. */
+  confirmTransaction?(): Promise<void>;
+  /** Returns the number of affected rows. Throws TransactionRequiredError if a statement queued earlier ends the transaction. */
   execute(sql: string, parameters: Parameter[]): Promise<number>;
   select(sql: string, parameters: Parameter[]): Promise<unknown[]>;
 }
@@ -19,6 +24,17 @@ export const MAX_PARAMETERS = 65535;
 
 export function notATransaction(found: string, remedy: string): TransactionRequiredError {
   return new TransactionRequiredError(`outrider: a transaction is required, but the argument is ${found}; ${remedy}`);
+}
+
+export function transactionEnded(): TransactionRequiredError {
+  return new TransactionRequiredError("outrider: the connection had no open transaction when the statement was due; await each call between BEGIN and COMMIT or ROLLBACK");
+}
+
+/** A statement was committed by itself, because the connection had no transaction. */
+export class AutocommitError extends TransactionRequiredError {
+  constructor() {
+    super("outrider: the connection had no open transaction, so the statement was committed by itself; await each call between BEGIN and COMMIT or ROLLBACK");
+  }
 }
 
 /**

@@ -3,6 +3,7 @@ import { after, before, describe, test } from "node:test";
 import { drizzle } from "drizzle-orm/node-postgres";
 import mysql from "mysql2/promise";
 import pg from "pg";
+import { sessionOf } from "../src/drivers/index.js";
 import { DatabaseError, Inbox, newId, Outbox, type Transaction, TransactionRequiredError, ValidationError } from "../src/index.js";
 import { record } from "../src/testing/index.js";
 import { Database, missing, type Server } from "./database.js";
@@ -13,6 +14,7 @@ const BINARY = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
 const inbox = new Inbox();
 const nothing = (): void => undefined;
 const order = (type: string) => ({ aggregateType: "order", aggregateId: 1, type });
+const handWritten = (type: string) => `insert into outbox_events (aggregate_type, aggregate_id, event_type) values ('a', '1', '${type}')`;
 
 for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
   describe(server, { skip: missing(server) }, () => {
@@ -27,6 +29,7 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
         after(() => library.close());
         testOutbox(db, () => library);
         testInbox(() => library);
+        testRollback(db, () => library);
       });
     }
     if (server === "postgres") testPostgres(db);
@@ -176,8 +179,77 @@ function testInbox(library: () => Library): void {
   });
 }
 
+/** The caller rolls back while a call is running, as when a sibling in Promise.all throws. */
+function testRollback(db: Database, library: () => Library): void {
+  const outbox = new Outbox();
+  const large = (type: string) => Array.from({ length: 9 }, () => ({ ...order(type), payload: Buffer.alloc(1 << 20) }));
+
+  async function abandon(ticks: number, call: (tx: Transaction, type: string) => Promise<unknown>): Promise<void> {
+    const type = newId();
+    let running: Promise<unknown> | undefined;
+    const start = async (tx: Transaction) => {
+      for (let i = 0; i < ticks; i++) await Promise.resolve();
+      await call(tx, type);
+    };
+    const rolledBack = library().transaction((tx) => {
+      running = start(tx).catch(nothing);
+      throw new Error("roll back");
+    });
+    await assert.rejects(rolledBack, /roll back/);
+    await running;
+    const rows = await db.query(`select 1 from outbox_events where event_type = '${type}' union select 1 from inbox_events where event_id = '${type}'`);
+    assert.deepEqual(rows, [], `committed after ${ticks} ticks`);
+  }
+
+  test("an event is not committed, whether it precedes or follows the ROLLBACK", async () => {
+    for (const ticks of [0, 1, 20]) await abandon(ticks, (tx, type) => outbox.enqueue(tx, order(type)));
+  });
+
+  test("a ROLLBACK stops a batch of several statements", { skip: db.server === "mariadb" && "covered on MySQL" }, () =>
+    abandon(0, (tx, type) => outbox.enqueue(tx, large(type))),
+  );
+
+  test("a ROLLBACK leaves neither an inbox record nor its work", async () => {
+    for (const ticks of [0, 20]) {
+      await abandon(ticks, (tx, type) => inbox.once(tx, "a", type, () => sessionOf(tx).select(handWritten(type), [])));
+    }
+  });
+
+  test("concurrent calls in one transaction are committed in order", async () => {
+    const type = newId();
+    const [first, handled, second] = await library().transaction((tx) =>
+      Promise.all([outbox.enqueue(tx, { ...order(type), key: "1" }), inbox.once(tx, "a", type, nothing), outbox.enqueue(tx, { ...order(type), key: "2" })]),
+    );
+    assert.ok(handled && first < second);
+    assert.deepEqual(await db.query(`select event_key from outbox_events where event_type = '${type}' order by id`), [{ event_key: "1" }, { event_key: "2" }]);
+  });
+}
+
 function testPostgres(db: Database): void {
   const outbox = new Outbox();
+
+  test("pg in pipeline mode reports a statement that followed the ROLLBACK", async (t) => {
+    const client = new pg.Client({ connectionString: db.url, pipeline: true } as pg.ClientConfig);
+    await client.connect();
+    t.after(() => client.end());
+    await client.query("begin");
+    await Promise.all([client.query("rollback"), assert.rejects(outbox.enqueue(client, order("x")), /committed by itself/)]);
+  });
+
+  test("the inbox keeps another transaction's record when its own has ended", async (t) => {
+    const client = new pg.Client(db.url);
+    await client.connect();
+    t.after(() => client.end());
+    const id = newId();
+    await client.query("begin");
+    const work = async () => {
+      await client.query("rollback");
+      await db.query(`insert into inbox_events (consumer, event_id) values ('a', '${id}')`);
+      throw new Error("failed");
+    };
+    await assert.rejects(inbox.once(client, "a", id, work), /failed; the transaction has ended/);
+    assert.equal((await db.query(`select 1 from inbox_events where event_id = '${id}'`)).length, 1);
+  });
 
   for (const [name, driver] of Object.entries({ pg, "older pg": olderPg })) {
     test(`${name} is refused before BEGIN and after COMMIT`, async (t) => {
@@ -237,6 +309,7 @@ function testMysql(db: Database): void {
   test("older mysql2 reports a missing transaction after the statement", async (t) => {
     const connection = olderMysql.createConnection(db.url).promise();
     t.after(() => connection.end());
+    await connection.ping();
     await assert.rejects(outbox.enqueue(connection, order("x")), /committed by itself/);
     const id = newId();
     await assert.rejects(inbox.once(connection, "a", id, () => assert.fail()), TransactionRequiredError);
@@ -251,7 +324,12 @@ function testMysql(db: Database): void {
       await connection.beginTransaction();
       await inbox.once(connection, "a", String(ids[i]), nothing);
     }
-    const results = await Promise.allSettled(connections.map((connection, i) => inbox.once(connection, "a", String(ids[1 - i]), nothing)));
+    const type = newId();
+    const calls = connections.map((connection, i) => inbox.once(connection, "a", String(ids[1 - i]), nothing));
+    const queued = Promise.allSettled(connections.map((connection) => outbox.enqueue(connection, order(type))));
+    const results = await Promise.allSettled(calls);
+    assert.deepEqual((await queued).map(({ status }) => status), results.map(({ status }) => status));
+    assert.deepEqual(await db.query(`select id from outbox_events where event_type = '${type}'`), []);
     const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason as DatabaseError] : []));
     assert.deepEqual(errors.map((error) => [error.code, error.retryable]), [["1213", true]]);
   });

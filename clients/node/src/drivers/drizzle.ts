@@ -7,7 +7,7 @@ export interface DrizzleDatabase {
   execute(query: { getSQL(): { toQuery(): { sql: string; params: Parameter[] } } }): Promise<unknown>;
   /** Only a transaction has this method. */
   rollback?: unknown;
-  session?: { client?: object };
+  session?: { client?: object; logger?: { logQuery(sql: string, parameters: Parameter[]): void } };
 }
 
 const ENTITY_KIND = Symbol.for("drizzle:entityKind");
@@ -35,13 +35,22 @@ export class DrizzleSession implements Session {
     private readonly driver: Session | undefined,
   ) {}
 
-  async requireTransaction(): Promise<void> {
+  requireTransaction(): void {
     if (!this.db.rollback) throw notATransaction("a Drizzle database", "pass the tx of db.transaction(async (tx) => ...)");
     // Drizzle itself accepts statements on a transaction that has ended.
-    await this.driver?.requireTransaction();
+    this.driver?.requireTransaction();
+  }
+
+  async confirmTransaction(): Promise<void> {
+    await this.driver?.confirmTransaction?.();
   }
 
   async execute(sql: string, parameters: Parameter[]): Promise<number> {
+    // Drizzle would queue the statement later, and could not withdraw it after a ROLLBACK.
+    if (this.driver) {
+      this.db.session?.logger?.logQuery(sql, parameters);
+      return this.driver.execute(sql, parameters);
+    }
     const result = await this.run(sql, parameters);
     if (this.dialect === "mysql" && Array.isArray(result)) return affectedRows(result[0]);
     const counts = result as { rowCount?: number; affectedRows?: number; count?: number };

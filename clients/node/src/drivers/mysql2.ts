@@ -1,28 +1,67 @@
-import { TransactionRequiredError } from "../errors.js";
-import { MAX_PARAMETERS, notATransaction, type Parameter, portable, type Session } from "../session.js";
+import { AutocommitError, MAX_PARAMETERS, notATransaction, type Parameter, portable, type Session, transactionEnded } from "../session.js";
+
+interface Options {
+  sql: string;
+  rowsAsArray: boolean;
+  nestTables: boolean;
+}
+
+/** mysql2 calls `start` when the command reaches the head of its queue. If it returns null, the command has ended. */
+interface Command {
+  start(...args: unknown[]): unknown;
+  on(event: "result", listener: (header: { serverStatus?: number }) => void): unknown;
+}
+
+/** The connection of the callback API. */
+interface CoreConnection {
+  query(options: Options, parameters: Parameter[], callback: (error: Error | null, header: unknown) => void): Command;
+  /** Older versions of mysql2 do not record the status. */
+  serverStatus?: number;
+  /** The command in flight. */
+  _command?: Command | null;
+}
 
 export interface Mysql2Connection {
-  query(options: { sql: string; rowsAsArray: boolean; nestTables: boolean }, parameters: Parameter[]): Promise<[unknown, unknown]>;
+  query(options: Options, parameters: Parameter[]): Promise<[unknown, unknown]>;
   /** Only the callback API has this method. */
   promise?(): Mysql2Connection;
   /** Only a pool has this method. */
   getConnection?: unknown;
-  /** Older versions of mysql2 do not record the status. */
-  connection?: { serverStatus?: number };
+  connection?: CoreConnection;
 }
 
 const IN_TRANSACTION = 1;
 const AUTOCOMMIT = 2;
+const PROBE = "do 0";
 
 function autocommits(status: number | undefined): boolean {
   return status !== undefined && (status & (IN_TRANSACTION | AUTOCOMMIT)) === AUTOCOMMIT;
 }
 
-/** A statement was committed by itself, because the connection had no transaction. */
-export class AutocommitError extends TransactionRequiredError {
-  constructor() {
-    super("outrider: the mysql2 connection had no open transaction, so the statement was committed by itself; first await connection.beginTransaction()");
-  }
+function options(sql: string): Options {
+  return { sql, rowsAsArray: false, nestTables: false };
+}
+
+/**
+ * Queues a statement behind others, and withdraws it if they end the transaction.
+ * A probe precedes it, because the recorded status does not reflect the rollback after a deadlock.
+ */
+function queue(connection: CoreConnection, sql: string, parameters: Parameter[]): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    let ended = false;
+    // If the probe fails, so does the statement that follows it.
+    connection.query(options(PROBE), [], () => undefined).on("result", ({ serverStatus }) => (ended = autocommits(serverStatus)));
+    const command = connection.query(options(sql), parameters, (error, header) => {
+      if (error) reject(error);
+      else resolve(header);
+    });
+    const start = command.start.bind(command);
+    command.start = (...args) => {
+      if (!ended) return start(...args);
+      reject(transactionEnded());
+      return null;
+    };
+  });
 }
 
 /** Returns the number of affected rows from the result of a write. Throws AutocommitError. */
@@ -49,8 +88,17 @@ export class Mysql2Session implements Session {
     }
   }
 
+  async confirmTransaction(): Promise<void> {
+    if (this.connection.connection?._command) {
+      const [header] = await this.query(PROBE, []);
+      if (autocommits((header as { serverStatus?: number }).serverStatus)) throw transactionEnded();
+    }
+    this.requireTransaction();
+  }
+
   async execute(sql: string, parameters: Parameter[]): Promise<number> {
-    return affectedRows((await this.query(sql, parameters))[0]);
+    const core = this.connection.connection;
+    return affectedRows(core?._command ? await queue(core, sql, portable("mysql", parameters)) : (await this.query(sql, parameters))[0]);
   }
 
   async select(sql: string, parameters: Parameter[]): Promise<unknown[]> {
@@ -58,6 +106,6 @@ export class Mysql2Session implements Session {
   }
 
   private query(sql: string, parameters: Parameter[]): Promise<[unknown, unknown]> {
-    return this.connection.query({ sql, rowsAsArray: false, nestTables: false }, portable("mysql", parameters));
+    return this.connection.query(options(sql), portable("mysql", parameters));
   }
 }
