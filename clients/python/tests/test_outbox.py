@@ -1,6 +1,8 @@
 """Enqueueing on real servers, with every driver."""
 
+import asyncio
 import gc
+from contextlib import suppress
 from datetime import datetime, timedelta, timezone
 
 import psycopg
@@ -12,6 +14,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, scoped_sessio
 
 from backends import ASYNC, SESSIONS, done
 from outrider import (
+    AsyncInbox,
     AsyncOutbox,
     ConfigurationError,
     Event,
@@ -245,6 +248,48 @@ async def test_pooled_connection_is_clean_after_a_missing_await(postgres):
     await engine.dispose()
     gc.collect()
     assert counts(postgres) == (0, 1)
+
+
+@pytest.mark.parametrize("db", ASYNC, indirect=True)
+async def test_call_does_not_continue_in_the_next_transaction(db):
+    for call in (lambda tx: db.Outbox().add(tx, PLACED), lambda tx: db.Inbox().once(tx, "c", "1", pytest.fail)):
+        with suppress(NotAwaitedError):
+            async with db.begin() as tx:
+                await db.execute(tx, INSERT_ORDER)
+                late = call(tx)
+                await tx.rollback()
+        with pytest.raises(NoTransactionError if db.driver else (NoTransactionError, psycopg.OperationalError)):
+            await late
+        assert counts(db.database) == (0, 0)
+
+
+@pytest.mark.parametrize("autocommit", [False, True])
+@pytest.mark.parametrize("case", ["batch", "inbox", "late"])
+async def test_rollback_after_a_sibling_raises(postgres, autocommit, case):
+    outbox, large = AsyncOutbox(), Event("a", 1, "T", bytes(1 << 20))
+
+    async def enqueue(conn):
+        if case == "batch":
+            await outbox.add_all(conn, [large] * 9)
+        elif case == "inbox":
+            await AsyncInbox().once(conn, "c", "1", lambda: conn.execute(INSERT_ORDER))
+        else:
+            await conn.execute("select pg_sleep(0.05)")  # the ROLLBACK waits for the connection's lock
+            await outbox.add(conn, PLACED)
+
+    async def fail():
+        raise LookupError
+
+    async with await psycopg.AsyncConnection.connect(postgres.url, autocommit=autocommit) as conn:
+        with suppress(LookupError):
+            async with conn.transaction():
+                running = asyncio.ensure_future(enqueue(conn))
+                await asyncio.gather(running, fail())
+        with pytest.raises(NoTransactionError):
+            await running
+        await conn.commit()
+    assert counts(postgres) == (0, 0)
+    assert postgres.run("select * from inbox_events") == []
 
 
 async def test_wrong_kind_of_transaction(postgres):

@@ -114,6 +114,7 @@ class AsyncInbox(BaseInbox):
                     self._raise_unless_duplicate(error)
                     is_new = False
                 if is_new:
+                    await db.confirm_transaction()
                     await run_async_work(work)
             return is_new
 

@@ -18,6 +18,12 @@ def autocommit_error(remedy: str) -> NoTransactionError:
     )
 
 
+def ended_error() -> NoTransactionError:
+    return NoTransactionError(
+        "the transaction ended before the call had finished; await each call before you commit or roll back"
+    )
+
+
 class Driver(ABC):
     """The caller's connection or session."""
 
@@ -69,7 +75,12 @@ class AsyncDriver(ABC):
     def require_transaction(self) -> None: ...
 
     @abstractmethod
-    async def execute(self, sql: str, args: Sequence[object]) -> int: ...
+    async def confirm_transaction(self) -> None:
+        """Raise NoTransactionError if the transaction in which the call was made has ended."""
+
+    @abstractmethod
+    async def execute(self, sql: str, args: Sequence[object]) -> int:
+        """Run a statement, unless another task has ended the transaction in which the call was made."""
 
     @abstractmethod
     async def query(self, sql: str) -> Sequence[Sequence[Any]]: ...

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any
 
 import psycopg
@@ -10,7 +11,7 @@ from psycopg.rows import tuple_row
 
 from .._errors import ConfigurationError, NotAwaitedError
 from .._sql import Syntax
-from .base import AsyncDriver, Driver, autocommit_error
+from .base import AsyncDriver, Driver, autocommit_error, ended_error
 
 _OPEN = (TransactionStatus.INTRANS, TransactionStatus.INERROR)
 _RAW_CURSORS = (psycopg.RawCursor, psycopg.AsyncRawCursor)
@@ -74,9 +75,31 @@ class _WaitGuard:
         raise NotAwaitedError
 
 
+@lru_cache(maxsize=16)
+def _checked_cursor(factory: Any) -> Any:
+    """Return a cursor class that calls its attribute check once it holds the connection's lock.
+
+    An earlier check would miss a ROLLBACK that is waiting for the lock.
+    """
+
+    class CheckedCursor(factory):  # type: ignore[misc]
+        def _execute_gen(self, *args: Any, **kwargs: Any) -> Any:
+            self.check()
+            return super()._execute_gen(*args, **kwargs)
+
+    return CheckedCursor
+
+
 class AsyncPsycopg(AsyncDriver):
     def __init__(self, conn: psycopg.AsyncConnection[Any]) -> None:
         self._conn = conn
+        # Without autocommit, the first statement begins the transaction.
+        self._begun = conn.autocommit or conn.pgconn.transaction_status != TransactionStatus.IDLE
+
+    def _check(self) -> None:
+        if self._begun and self._conn.pgconn.transaction_status == TransactionStatus.IDLE:
+            raise ended_error()
+        self._begun = True
 
     def guard(self) -> Callable[[], None]:
         guard = vars(self._conn).get("wait")
@@ -91,8 +114,14 @@ class AsyncPsycopg(AsyncDriver):
     def require_transaction(self) -> None:
         _require_transaction(self._conn)
 
+    async def confirm_transaction(self) -> None:
+        async with self._conn.lock:
+            self._check()
+
     async def execute(self, sql: str, args: Sequence[object]) -> int:
-        return (await self._conn.execute(sql, args)).rowcount
+        cursor = _checked_cursor(self._conn.cursor_factory)(self._conn)
+        cursor.check = self._check
+        return int((await cursor.execute(sql, args)).rowcount)
 
     async def query(self, sql: str) -> Sequence[Sequence[Any]]:
         return await (await self._conn.cursor(row_factory=tuple_row).execute(sql, ())).fetchall()

@@ -10,7 +10,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession, async_scoped_s
 from sqlalchemy.orm import Session, SessionTransaction
 
 from .._errors import NotAwaitedError, NoTransactionError
-from .base import AsyncDriver
+from .base import AsyncDriver, ended_error
 from .sqlalchemy import SQLAlchemy
 
 # The calls that have not been awaited, for each session or connection that has the listeners below.
@@ -41,6 +41,7 @@ def _before_connection_rollback(conn: Connection) -> None:
 class AsyncSQLAlchemy(AsyncDriver):
     def __init__(self, tx: AsyncSession | async_scoped_session[AsyncSession] | AsyncConnection) -> None:
         self._tx = tx() if isinstance(tx, async_scoped_session) else tx
+        self._transaction: object = None
 
     def _target(self) -> Session | Connection:
         target = self._tx.sync_session if isinstance(self._tx, AsyncSession) else self._tx.sync_connection
@@ -50,6 +51,7 @@ class AsyncSQLAlchemy(AsyncDriver):
 
     def guard(self) -> Callable[[], None]:
         target = self._target()
+        self._transaction = target.get_transaction()
         calls = _unawaited.get(target)
         if calls is None:
             calls = _unawaited[target] = set()
@@ -63,15 +65,31 @@ class AsyncSQLAlchemy(AsyncDriver):
         calls.add(call)
         return lambda: calls.discard(call)
 
+    def _check(self) -> None:
+        """After a rollback, SQLAlchemy would begin another transaction, which the caller might commit."""
+        current = self._target().get_transaction()
+        if self._transaction is None:
+            self._transaction = current
+        elif current is not self._transaction:
+            raise ended_error()
+
+    async def confirm_transaction(self) -> None:
+        self._check()
+
     async def open(self) -> None:
+        self._check()
         self._driver = await self._tx.run_sync(SQLAlchemy)
         self.syntax = self._driver.syntax
+        self._check()
 
     def require_transaction(self) -> None:
         self._driver.require_transaction()
 
     async def execute(self, sql: str, args: Sequence[object]) -> int:
-        return await self._tx.run_sync(lambda _: self._driver.execute(sql, args))
+        self._check()
+        affected = await self._tx.run_sync(lambda _: self._driver.execute(sql, args))
+        self._check()
+        return affected
 
     async def query(self, sql: str) -> Sequence[Sequence[Any]]:
         return await self._tx.run_sync(lambda _: self._driver.query(sql))
