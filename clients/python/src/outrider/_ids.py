@@ -22,12 +22,14 @@ class IdSource:
         self._lock = threading.Lock()
 
     def next(self, unix_ns: int) -> str:
-        milliseconds, rest = divmod(unix_ns, 1_000_000)
+        ticks = (unix_ns << 12) // 1_000_000  # 4,096 for each millisecond
         with self._lock:
-            ticks = self._last = max(milliseconds << 12 | (rest << 12) // 1_000_000, self._last + 1)
+            if ticks <= self._last:
+                ticks = self._last + 1
+            self._last = ticks
         # Random bytes are not buffered, because forked processes would share the buffer.
-        t, r = f"{ticks:015x}", os.urandom(8).hex()
-        return f"{t[:8]}-{t[8:12]}-7{t[12:]}-{_VARIANT[r[0]]}{r[1:4]}-{r[4:]}"
+        t, r = ticks.to_bytes(8, "big").hex(), os.urandom(8).hex()
+        return f"{t[1:9]}-{t[9:13]}-7{t[13:]}-{_VARIANT[r[0]]}{r[1:4]}-{r[4:]}"
 
 
 _source = IdSource()

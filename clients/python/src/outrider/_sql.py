@@ -78,6 +78,7 @@ def error_code(error: BaseException) -> str | int | None:
 
 
 _OPTIONAL = ((KEY, "event_key"), (CONTENT_TYPE, "content_type"), (HEADERS, "headers"), (AVAILABLE_AT, "available_at"))
+_MYSQL = Syntax.MYSQL  # looking up an Enum member is slow before Python 3.12
 _MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))"
 
 
@@ -101,7 +102,13 @@ class InsertBuilder:
 
     def statements(self, syntax: Syntax, rows: list[Row]) -> list[Insert]:
         if len(rows) == 1:
-            return [self._insert(syntax, rows, rows[0].columns)]
+            row = rows[0]
+            if row.columns or self._tasks or self._payload_column == "json":
+                return [self._insert(syntax, rows, row.columns)]
+            # One event without options is the most frequent call, and needs none of the general bookkeeping.
+            row_id = bytes.fromhex(row.id.replace("-", "")) if syntax is _MYSQL else row.id
+            args: list[object] = [row_id, row.aggregate_type, row.aggregate_id, row.type, row.payload]
+            return [Insert(self._cached_sql(syntax, 0, (False,), False), args, 1, False)]
         return [self._insert(syntax, batch, columns) for batch, columns in self._split(syntax, rows)]
 
     @staticmethod
