@@ -1,10 +1,10 @@
 import { unescape } from "node:querystring";
 import { invalidOption } from "./config.js";
 import { messageOf, SignatureError } from "./errors.js";
-import { isHeaderValue } from "./header.js";
+import { isHeaderValue, TextHeaders } from "./header.js";
 import type { AnyTasks } from "./message.js";
 import { completion, Fail, failure, isOutcome, textResponse } from "./outcome.js";
-import { decodePayload, JSON_TYPE } from "./payload.js";
+import { decodePayload, JSON_TYPE, type Received } from "./payload.js";
 import { type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
 
 /** A handler of the Fetch API, as used by Next.js and Hono. `toExpress` adapts it to Express and node:http. */
@@ -17,8 +17,8 @@ export interface Delivery<Payload = unknown> {
   /** Parsed JSON, a string for `text/*`, or else a Buffer. */
   payload: Payload;
   body: Buffer;
-  /** Includes custom headers and `traceparent`. The signature does not cover them. */
-  headers: Headers;
+  /** Includes custom headers and `traceparent`. Names are case-insensitive. The signature does not cover them. */
+  headers: ReadonlyMap<string, string>;
   /** Aborted if Outrider stops waiting for the response. */
   signal: AbortSignal;
 }
@@ -37,13 +37,15 @@ export interface Task<Payload = unknown> extends Delivery<Payload> {
  * Does the work. Returning completes it, and a returned string is stored as the task's result.
  * Throw or return `Retry`, `Defer` or `Fail` for another outcome.
  * In the object form, `parse` validates the payload first; if it throws, the outcome is `Fail`.
+ *
+ * @typeParam Parsed the message with the payload that `parse` returns
  */
-export type Handler<Message extends Delivery> =
+export type Handler<Message extends Delivery, Parsed extends Delivery = Message> =
   | ((message: Message) => unknown)
-  | { parse(payload: unknown): Message["payload"] | Promise<Message["payload"]>; run(message: Message): unknown };
+  | { parse(payload: unknown): Parsed["payload"] | Promise<Parsed["payload"]>; run(message: Parsed): unknown };
 
-/** One handler for each task type. */
-export type TaskHandlers<Tasks = AnyTasks> = { [Type in keyof Tasks]: Handler<Task<Tasks[Type]>> };
+/** One handler for each task type. A function receives the payload's JSON form, in which a Date is a string. */
+export type TaskHandlers<Tasks = AnyTasks> = { [Type in keyof Tasks]: Handler<Task<Received<Tasks[Type]>>, Task<Tasks[Type]>> };
 
 export interface EndpointOptions {
   /** The secrets that Outrider signs with. List several during a rotation. */
@@ -76,9 +78,9 @@ export function taskEndpoint<Tasks = AnyTasks>(options: EndpointOptions & { hand
 }
 
 /** Returns the endpoint of an HTTP destination. It verifies each event webhook and calls the handler. */
-export function webhookEndpoint<Payload = unknown>(options: EndpointOptions & { handler: Handler<Delivery<Payload>> }): FetchHandler {
+export function webhookEndpoint<Payload = unknown>(options: EndpointOptions & { handler: Handler<Delivery<Received<Payload>>, Delivery<Payload>> }): FetchHandler {
   checkHandler("handler", options.handler);
-  return endpoint(WEBHOOK, options, (request, body) => run(options.handler, request, body, {}));
+  return endpoint(WEBHOOK, options, (request, body) => run(options.handler as Handler<Delivery>, request, body, {}));
 }
 
 function checkHandler(name: string, handler: unknown): void {
@@ -135,7 +137,8 @@ async function run<Message extends Delivery>(handler: Handler<Message>, request:
   } catch (error) {
     throw new Fail(`the payload cannot be decoded: ${messageOf(error)}`);
   }
-  const message = { id: textHeader(headers, "webhook-id"), payload, body, headers, signal, ...details } as Message;
+  const text: Delivery["headers"] = new TextHeaders(headers);
+  const message = { id: textHeader(headers, "webhook-id"), payload, body, headers: text, signal, ...details } as Message;
   const result = await (typeof handler === "function" ? handler(message) : handler.run(message));
   if (result instanceof Error) throw result;
   // Treating it as success would complete a task whose handler meant to report an error status.

@@ -10,5 +10,6 @@ export { Inbox } from "./inbox.js";
 export type { AnyTasks, MessageOptions, NewEvent, NewTask, TaskOptions } from "./message.js";
 export { Outbox } from "./outbox.js";
 export { Defer, Fail, Retry } from "./outcome.js";
+export type { Jsonify, Received } from "./payload.js";
 export { verifyWebhook } from "./signature.js";
 export type { RequestHeaders, Secrets } from "./signature.js";

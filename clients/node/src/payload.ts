@@ -1,6 +1,27 @@
-import { isAnyArrayBuffer } from "node:util/types";
+import { isAnyArrayBuffer, isDate } from "node:util/types";
+import { messageOf } from "./errors.js";
 
 export const JSON_TYPE = "application/json";
+
+type Omitted = undefined | symbol | ((...args: never[]) => unknown);
+
+/** The type of a value after JSON.stringify and JSON.parse. For example, a Date becomes a string. */
+export type Jsonify<T> = unknown extends T
+  ? T
+  : T extends { toJSON(): infer Json }
+    ? Jsonify<Json>
+    : T extends string | number | boolean | null | undefined
+      ? T
+      : T extends Omitted | bigint | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+        ? never
+        : T extends readonly unknown[]
+          ? { [Index in keyof T]: Element<T[Index]> }
+          : { [Key in keyof T as Key extends symbol ? never : unknown extends T[Key] ? Key : [T[Key]] extends [Omitted] ? never : Key]: Jsonify<T[Key]> };
+
+type Element<T> = T extends Omitted ? null : Jsonify<T>;
+
+/** The type in which a handler receives a payload that was enqueued as T. */
+export type Received<T> = unknown extends T ? T : T extends ArrayBufferView | ArrayBufferLike ? Buffer : Jsonify<T>;
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -10,6 +31,26 @@ export function asBuffer(value: unknown): Buffer | undefined {
   return isAnyArrayBuffer(value) ? Buffer.from(value) : undefined;
 }
 
+/** Like JSON.stringify, but throws on values that it would replace with null or {}. */
+export function stringifyJson(value: unknown): string {
+  const json = JSON.stringify(value);
+  // A replacer is several times slower, so it runs only if the result is suspect.
+  return json.includes("null") || json.includes("{}") ? JSON.stringify(value, refuseLoss) : json;
+}
+
+function refuseLoss(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  const lost = value === null && isDate(this[key]) ? "an invalid Date" : lostValue(value);
+  if (lost) throw new TypeError(`${key === "" ? "it" : `the member ${JSON.stringify(key.slice(0, 80))}`} is ${lost}, which has no JSON form`);
+  return value;
+}
+
+function lostValue(value: unknown): string | undefined {
+  if (typeof value === "number") return Number.isFinite(value) ? undefined : String(value);
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
+  const tag = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  return tag !== "Object" && JSON.stringify(value) === "{}" ? `of the type ${tag}` : undefined;
+}
+
 /** Parses JSON, and throws on invalid UTF-8 instead of replacing it. */
 export function parseJson(body: Uint8Array): unknown {
   return JSON.parse(utf8.decode(body));
@@ -17,6 +58,12 @@ export function parseJson(body: Uint8Array): unknown {
 
 /** Returns parsed JSON (undefined if empty), a string for `text/*`, or else the bytes. Throws if the body does not match its type. */
 export function decodePayload(body: Buffer, contentType: string): unknown {
-  if (/^[^;]*[/+]json\s*(;|$)/i.test(contentType)) return body.length === 0 ? undefined : parseJson(body);
+  if (/^[^;]*[/+]json\s*(;|$)/i.test(contentType)) {
+    try {
+      return body.length === 0 ? undefined : parseJson(body);
+    } catch (error) {
+      throw new SyntaxError(`it is labeled ${contentType}, but is not JSON (${messageOf(error)}); to enqueue other text or bytes, set contentType, for example to text/plain`);
+    }
+  }
   return /^text\//i.test(contentType) ? utf8.decode(body) : body;
 }

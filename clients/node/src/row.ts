@@ -4,7 +4,7 @@ import { messageOf, ValidationError } from "./errors.js";
 import { isHeaderName, isHeaderValue } from "./header.js";
 import { isId, newId } from "./id.js";
 import type { MessageOptions, NewEvent, NewTask } from "./message.js";
-import { asBuffer, JSON_TYPE, parseJson } from "./payload.js";
+import { asBuffer, JSON_TYPE, parseJson, stringifyJson } from "./payload.js";
 import { currentTraceparent, isTraceparent } from "./trace.js";
 
 /** The checked values that events and tasks share. */
@@ -106,7 +106,7 @@ export class RowBuilder {
     if (id && !isId(id)) this.refuse("id", "is not a UUID, or is the nil UUID; omit it to generate an ID");
     const type = this.required("type", message.type, "maxType");
     const contentType = this.text("contentType", message.contentType ?? "", "maxType");
-    if (/\p{Cc}/u.test(contentType)) this.refuse("contentType", "has control characters");
+    if (contentType && /\p{Cc}/u.test(contentType)) this.refuse("contentType", "has control characters");
     return {
       id: id ? id.toLowerCase() : newId(),
       type,
@@ -132,7 +132,8 @@ export class RowBuilder {
     if (value === "") return value;
     const problem = textProblem(value);
     if (problem) this.refuse(field, problem);
-    if (limit) this.checkSize(field, Buffer.byteLength(value), limit);
+    // A UTF-16 code unit takes at most three bytes.
+    if (limit && 3 * value.length > this.config[limit]) this.checkSize(field, Buffer.byteLength(value), limit);
     return value;
   }
 
@@ -179,7 +180,7 @@ export class RowBuilder {
     const { toJSON, [Symbol.toStringTag]: tag } = value as { toJSON?: unknown; [Symbol.toStringTag]?: string };
     if ((tag !== undefined && !toJSON) || typeof value === "function") this.refuse("payload", `is a ${tag ?? "function"}, which has no JSON form`);
     try {
-      return Buffer.from(JSON.stringify(value));
+      return Buffer.from(stringifyJson(value));
     } catch (error) {
       this.refuse("payload", `cannot be converted to JSON: ${messageOf(error)}`);
     }

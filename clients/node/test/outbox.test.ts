@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { context, INVALID_SPAN_CONTEXT, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import { Defer, Fail, Inbox, type NewEvent, Outbox, type TaskHandlers, TransactionRequiredError } from "../src/index.js";
+import { Defer, type Delivery, Fail, Inbox, type NewEvent, Outbox, type TaskHandlers, TransactionRequiredError, webhookEndpoint } from "../src/index.js";
 import { FakeInbox, FakeOutbox, runTask } from "../src/testing/index.js";
 import { recordingConnection } from "./connection.js";
+import { SECRET, taskRequest } from "./request.js";
 
 const EVENT = { aggregateType: "order", aggregateId: 42, type: "OrderPlaced" };
 const { tx } = recordingConnection("postgres");
@@ -17,8 +18,9 @@ interface Tasks {
 test("values that JavaScript would silently alter are refused", async () => {
   const circular: Record<string, unknown> = {};
   circular.self = circular;
+  const lossy = [NaN, Infinity, -Infinity, new Set([1]), new Map([[1, 2]]), new Date(NaN), new Error("x"), { toJSON: () => NaN }];
   const cases: Record<string, unknown[]> = {
-    payload: ["\ud800", { total: 1n }, circular, new Map([[1, 2]]), Promise.resolve({}), () => 1, Symbol()],
+    payload: ["\ud800", { total: 1n }, circular, new Map([[1, 2]]), Promise.resolve({}), () => 1, Symbol(), ...lossy, ...lossy.map((value) => ({ items: [value] }))],
     aggregateId: [2 ** 53, 1.5, NaN, null, undefined, {}],
     headers: [new Map([["a", "b"]]), new Headers({ a: "b" }), "a"],
     delayMs: [NaN, Infinity, "5"],
@@ -87,6 +89,56 @@ test("FakeInbox handles an event once", async () => {
   assert.deepEqual([await once(), await once()], [true, false]);
   await inbox.forget(tx, "a", "1");
   assert.equal(await once(), true);
+});
+
+test("a handler's payload has the type and the value that JSON gives it", async () => {
+  interface Typed {
+    Plain: { at: Date; times: Date[]; note?: string | null; extra: object };
+    Parsed: { at: Date };
+    Bytes: Uint8Array;
+  }
+  const at = new Date(0);
+  const handlers: TaskHandlers<Typed> = {
+    Plain({ payload }) {
+      const received: { at: string; times: string[]; note?: string | null } = payload;
+      return JSON.stringify([received.at.slice(0, 4), received.times[0]?.length, received.note, payload.extra]);
+    },
+    Parsed: { parse: (payload) => ({ at: new Date((payload as { at: string }).at) }), run: ({ payload }) => String(payload.at.getTime()) },
+    Bytes: ({ payload }) => payload.toString("hex"),
+  };
+  const outcomes = [
+    await runTask(handlers, { type: "Plain", payload: { at, times: [at], note: null, extra: {} } }),
+    await runTask(handlers, { type: "Parsed", payload: { at } }),
+    await runTask(handlers, { type: "Bytes", payload: Uint8Array.of(255), contentType: "image/png" }),
+  ];
+  assert.deepEqual(outcomes, ['["1970",24,null,{}]', "0", "ff"].map((result) => ({ outcome: "complete", result })));
+});
+
+test("text without a content type fails with the remedy", async () => {
+  assert.match(JSON.stringify(await runTask({ T: () => undefined }, { type: "T", payload: "hello" })), /"fail".*not JSON.*set contentType/);
+});
+
+test("handlers receive headers as text", async () => {
+  const handler = ({ headers }: Delivery) => `${headers.get("X-Name") ?? ""} ${Object.fromEntries(headers)["x-name"] ?? ""}`;
+  assert.deepEqual(await runTask({ T: handler }, { type: "T", headers: { "x-name": "김à" } }), { outcome: "complete", result: "김à 김à" });
+  for (const encoding of ["utf8", "latin1"] as const) {
+    const request = taskRequest({ headers: { "x-name": Buffer.from("é", encoding).toString("latin1") } });
+    assert.equal(await (await webhookEndpoint({ secrets: SECRET, handler })(request)).text(), "é é");
+  }
+});
+
+test("a cached statement is used only for rows of the same shape", async () => {
+  const batches = [[{}], [{}, {}], [{ key: "k" }], [{ delayMs: 1 }, {}], [{}, { delayMs: 1 }], [{ availableAt: new Date() }, {}]];
+  const texts = async (outbox: () => Outbox) => {
+    const connections = [recordingConnection("postgres"), recordingConnection("mysql")];
+    for (const { tx } of connections) {
+      for (const batch of batches) await outbox().enqueue(tx, batch.map((options) => ({ ...EVENT, ...options })));
+      for (const uniqueKey of ["", "k"]) await outbox().enqueueTask(tx, { type: "T", uniqueKey });
+    }
+    return connections.flatMap(({ statements }) => statements.map(({ sql }) => sql));
+  };
+  const shared = new Outbox();
+  assert.deepEqual(await texts(() => shared), await texts(() => new Outbox()));
 });
 
 test("runTask returns the outcome", async () => {
