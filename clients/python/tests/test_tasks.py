@@ -13,7 +13,9 @@ from datetime import timedelta
 import fastapi
 import flask
 import httpx
+import pydantic
 import pytest
+from asgiref.sync import sync_to_async
 from django.db import connection, transaction
 from django.test import Client, override_settings
 from django.urls import path
@@ -162,7 +164,7 @@ def test_request_fields_and_trace(call):
 
 def test_synchronous_handler_does_not_block_the_event_loop():
     tasks = Tasks(SECRET)
-    tasks.handler("T")(lambda: threading.current_thread() is threading.main_thread())
+    tasks.handler("T")(lambda: str(threading.current_thread() is threading.main_thread()))
     assert call_fastapi(tasks, "POST", signed("T", b""), b"")[2] == "False"
 
 
@@ -226,3 +228,50 @@ def test_wrapped_async_handler_is_awaited():
     tasks.handler("T")(lambda: asyncio.sleep(0, "ran"))
     assert run_task(tasks, Task("T")).message == "ran"
     assert call_fastapi(tasks, "POST", signed("T", b""), b"")[2] == "ran"
+
+
+def test_async_django_handler_runs_in_the_transaction_of_the_test(postgres):
+    tasks = Tasks(SECRET)
+
+    @tasks.handler("T")
+    async def handle():  # Django's asynchronous ORM methods use sync_to_async in the same way
+        await sync_to_async(lambda: connection.cursor().execute("insert into orders values (1, 'new')"))()
+
+    with transaction.atomic():
+        assert run_task(tasks, Task("T")).kind == "complete"
+        transaction.set_rollback(True)
+    assert postgres.run("select * from orders") == []
+
+
+@pytest.mark.parametrize(
+    ("content_type", "payload"),
+    [("text/plain; charset=utf-8", "김"), ("image/png", b"\xff"), ("application/ld+json", {"a": 1}), (None, [1])],
+)
+def test_content_type_selects_the_decoding_without_an_annotation(content_type, payload):
+    tasks, seen = Tasks(SECRET), []
+    tasks.handler("T")(lambda value: seen.append(value))
+    assert run_task(tasks, Task("T", payload, content_type=content_type)).kind == "complete"
+    assert seen == [payload]
+
+
+def test_text_without_a_content_type_fails_with_the_remedy():
+    class Model(pydantic.BaseModel):
+        order: int
+
+    def untyped(payload): ...
+    def typed(payload: Receipt): ...
+    def validated(payload: Model): ...
+
+    for function in (untyped, typed, validated):
+        tasks = Tasks(SECRET)
+        tasks.handler("T")(function)
+        outcome = run_task(tasks, Task("T", "hello"))
+        assert outcome.kind == "fail"
+        assert "set content_type" in outcome.message
+
+
+def test_only_a_string_is_stored_as_the_result():
+    tasks = Tasks(SECRET)
+    tasks.handler("T")(lambda: Receipt(1))
+    outcome = run_task(tasks, Task("T"))
+    assert (outcome.kind, outcome.message) == ("complete", "")

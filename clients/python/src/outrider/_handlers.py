@@ -11,6 +11,7 @@ from typing import Any, Literal
 
 from . import _payloads
 from ._errors import ConfigurationError
+from ._rows import DEFAULT_CONTENT_TYPE
 from ._tracing import continued_trace
 
 _log = logging.getLogger("outrider")
@@ -90,7 +91,7 @@ def _outcome(request: TaskRequest, result: object) -> Outcome:
     if isinstance(result, Exception):
         _log.error("task %s of type %s raised an exception", request.id, request.type, exc_info=result)
         return Outcome("retry", _describe(result), None, result)
-    return Outcome("complete", "" if result is None else str(result))
+    return Outcome("complete", str.__str__(result) if isinstance(result, str) else "")
 
 
 class Handler:
@@ -121,8 +122,12 @@ class Handler:
             raise ConfigurationError(f"handler {name}: {error}") from error
 
     def _call(self, request: TaskRequest) -> object:
+        content_type = request.headers.get("content-type") or DEFAULT_CONTENT_TYPE
         try:
-            arguments = {name: decode(request.body) if decode else request for name, decode in self._arguments.items()}
+            arguments = {
+                name: decode(request.body, content_type) if decode else request
+                for name, decode in self._arguments.items()
+            }
         except (ValueError, TypeError, ArithmeticError, RecursionError) as error:
             raise Fail(f"the payload cannot be decoded: {error}") from error
         return self._function(**arguments)

@@ -3,6 +3,7 @@
 import dataclasses
 import json
 import math
+import re
 import sys
 import types
 import typing
@@ -15,7 +16,10 @@ from uuid import UUID
 
 from ._errors import ValidationError
 
-Decoder = Callable[[bytes], Any]
+Decoder = Callable[[bytes, str], Any]
+"""Takes a body and its content type."""
+
+_JSON_TYPE = re.compile(r"[^;]*[/+]json\s*(;|$)", re.IGNORECASE)
 
 
 def _is_model(kind: object) -> bool:
@@ -86,16 +90,46 @@ def is_json(body: bytes) -> bool:
     return True
 
 
+def _require_json(body: bytes, content_type: str) -> Any:
+    try:
+        return from_json(body)
+    except ValueError as error:
+        if not _JSON_TYPE.match(content_type):
+            raise ValueError(
+                f"it is {content_type}, but the handler expects JSON; annotate it as str or bytes"
+            ) from error
+        raise ValueError(
+            f"it is labeled {content_type}, but is not JSON ({error}); "
+            "to enqueue other text or bytes, set content_type, for example to text/plain"
+        ) from error
+
+
+def _by_content_type(body: bytes, content_type: str) -> Any:
+    if _JSON_TYPE.match(content_type):
+        return _require_json(body, content_type)
+    return body.decode() if content_type.lower().startswith("text/") else body
+
+
 def decoder(annotation: Any) -> Decoder:
     """Return a function that decodes a payload as the given type. Raise TypeError if the type is not supported."""
+    if annotation in (Any, object):
+        return _by_content_type
     if annotation is bytes:
-        return bytes
+        return lambda body, _: body
     if annotation is str:
-        return bytes.decode
+        return lambda body, _: body.decode()
     if _is_model(annotation):
-        return typing.cast(Decoder, annotation.model_validate_json)
+
+        def validate(body: bytes, content_type: str) -> Any:
+            try:
+                return annotation.model_validate_json(body)
+            except ValueError:
+                _require_json(body, content_type)
+                raise
+
+        return validate
     convert = _converter(annotation, {})
-    return lambda body: convert(from_json(body))
+    return lambda body, content_type: convert(_require_json(body, content_type))
 
 
 _Converter = Callable[[Any], Any]

@@ -34,9 +34,9 @@ class Tasks:
         """Register a function, synchronous or async, for a task type.
 
         It may take the payload, a TaskRequest, or both. The payload's annotation selects the decoding:
-        bytes, str, a dataclass, a Pydantic model, or JSON by default.
-        Returning completes the task, and stores the value as its result. Raise Retry, Defer or Fail for the
-        other outcomes. Any other exception is a retry.
+        bytes, str, a dataclass, a Pydantic model, or by default the content type.
+        Returning completes the task, and a returned string is stored as its result. Raise Retry, Defer or Fail for
+        the other outcomes. Any other exception is a retry.
         """
         if not isinstance(task_type, str):
             raise ConfigurationError('name the task type, as in @tasks.handler("SendReceipt")')

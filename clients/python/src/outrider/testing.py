@@ -1,5 +1,6 @@
 """Test support. Nothing here needs a relay, and the fakes need no database."""
 
+import sys
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, fields
 from datetime import datetime, timedelta, timezone
@@ -276,7 +277,12 @@ def _attempt(tasks: Tasks, task: Task | EnqueuedTask, attempt: int) -> tuple[Han
 def run_task(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1) -> Outcome:
     """Call the task's handler once, with the payload encoded and decoded as in production."""
     handler, request = _attempt(tasks, task, attempt)
-    return handler.run(request, wait_in_new_loop)
+    if "django.db" not in sys.modules:
+        return handler.run(request, wait_in_new_loop)
+    # As in the view, the handler's queries then run in this thread, and thus in the test's transaction.
+    from .django import _wait
+
+    return handler.run(request, _wait)
 
 
 async def run_task_async(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1) -> Outcome:

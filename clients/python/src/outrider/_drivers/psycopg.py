@@ -119,7 +119,8 @@ class AsyncPsycopg(AsyncDriver):
             self._check()
 
     async def execute(self, sql: str, args: Sequence[object]) -> int:
-        cursor = _checked_cursor(self._conn.cursor_factory)(self._conn)
+        factory: type = self._conn.cursor_factory
+        cursor = _checked_cursor(factory)(self._conn)
         cursor.check = self._check
         return int((await cursor.execute(sql, args)).rowcount)
 
