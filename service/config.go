@@ -14,6 +14,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -216,8 +217,11 @@ func (c Config) worker() (*config.Worker, error) {
 	return w, nil
 }
 
-func (c Config) outboxConfig(src config.Source) outrider.Config {
-	o := c.Outbox
-	o.Dialect, o.Schema = src.Dialect(), src.PostgresSchema()
-	return o
+func (c Config) newOutbox(src config.Source) (*outrider.Outbox, error) {
+	schema, err := drivers.OwnSchema(src)
+	if err != nil {
+		return nil, err
+	}
+	c.Outbox.Dialect, c.Outbox.Schema = src.Dialect(), schema
+	return outrider.New(c.Outbox)
 }

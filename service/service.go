@@ -52,8 +52,8 @@ func New(ctx context.Context, c Config) (*Service, error) {
 		return nil, err
 	}
 	s := &Service{config: cfg}
-	if s.outbox, err = outrider.New(c.outboxConfig(cfg.Sources[0])); err != nil {
-		return nil, err
+	if s.outbox, err = c.newOutbox(cfg.Sources[0]); err != nil {
+		return nil, s.redact(err)
 	}
 	log := newLogger(c.Logger, cfg)
 	if !c.SkipMigrations {
@@ -68,7 +68,8 @@ func New(ctx context.Context, c Config) (*Service, error) {
 	return s, nil
 }
 
-// Outbox returns the Outbox for the native tables of the first source.
+// Outbox returns the Outbox for the native tables of the first source. Its statements name the
+// source's PostgreSQL schema, if one is set, or its MySQL database.
 func (s *Service) Outbox() *outrider.Outbox { return s.outbox }
 
 // Run delivers events and runs tasks until ctx ends. It then gives those in flight up to

@@ -119,6 +119,15 @@ func WithSmallPool(s config.Source) config.Source {
 	return s
 }
 
+// OwnSchema returns the MySQL database of a source, or its PostgreSQL schema setting.
+func OwnSchema(s config.Source) (string, error) {
+	if s.MySQL == nil {
+		return s.PostgresSchema(), nil
+	}
+	database, _, err := databaseOf(s).names()
+	return database, err
+}
+
 // Deployment derives the input of migrate grants from a source of c. It does not connect.
 func Deployment(c *config.Config, s config.Source) (d grants.Deployment, err error) {
 	r, onlyTasks := s.Retention, s.Table == &rowstore.OutboxTasks

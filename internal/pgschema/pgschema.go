@@ -35,6 +35,15 @@ func SetLocal(schema string) string {
 // Quote returns name as an identifier.
 func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
+// Qualify adds a schema, unless it is empty, to the name of one of Outrider's objects. Statements
+// in hints need it, because the operator's search path can lead to another outbox.
+func Qualify(schema, name string) string {
+	if schema == "" {
+		return name
+	}
+	return Quote(schema) + "." + name
+}
+
 // Literal returns a string literal that does not depend on standard_conforming_strings.
 func Literal(text string) string {
 	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(text) + "'"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -36,6 +37,35 @@ func SourceName(ctx context.Context, db *sqldb.DB, table string) (string, error)
 		return name, nil
 	}
 	return schema + "." + name, nil
+}
+
+// ResolveSchema returns the PostgreSQL schema or MySQL database in which the store's connections
+// find a table. It returns "" if the name is already qualified, and on SQLite.
+func ResolveSchema(q sqldb.Querier, d sqldb.Dialect, table string) (schema string, err error) {
+	switch named, _ := sqldb.SplitName(table); {
+	case named != "":
+	case d.Kind() == outrider.MySQL:
+		err = q.Row([]any{&schema}, `select database()`)
+	case d.Kind() == outrider.Postgres:
+		err = q.Row([]any{&schema}, `select nspname from pg_class c join pg_namespace n on n.oid = relnamespace where c.oid = to_regclass(?)`, d.QuoteTable(table))
+	}
+	if err != nil {
+		return "", fmt.Errorf("find the schema of table %s: %w", table, err)
+	}
+	return schema, nil
+}
+
+// StatePrefix returns the beginning of the delivery state tables' names in a statement that is
+// shown to an operator. It includes a PostgreSQL schema other than public.
+func StatePrefix(q sqldb.Querier, d sqldb.Dialect, prefix string) (string, error) {
+	if d.Kind() != outrider.Postgres {
+		return prefix, nil
+	}
+	schema, err := ResolveSchema(q, d, prefix+"sources")
+	if schema == "public" {
+		return prefix, nil
+	}
+	return pgschema.Qualify(schema, prefix), err
 }
 
 // Indexes has the columns of each index, by its name.

@@ -11,7 +11,19 @@ import (
 
 // EventRows updates and deletes rows of the event table. Each statement has a condition, so that
 // it does not overwrite what the application or another publisher has written since the row was read.
-type EventRows struct{ m *mapping.Mapping }
+type EventRows struct {
+	m         *mapping.Mapping
+	qualifier string // empty, or a quoted schema and a dot
+}
+
+// InSchema returns EventRows whose statements name the table's schema, so that they work on any
+// connection. schema is the result of catalog.ResolveSchema.
+func (e *EventRows) InSchema(schema string) *EventRows {
+	if schema == "" {
+		return e
+	}
+	return &EventRows{e.m, e.m.Quote(schema) + `.`}
+}
 
 // Change returns an empty Change.
 func (e *EventRows) Change() *Change { return &Change{m: e.m} }
@@ -22,12 +34,12 @@ func (e *EventRows) Update(t *Tx, keys []mapping.SortKey, c *Change, where strin
 	if m.Version != "" {
 		set = append(slices.Clone(set), m.Quote(m.Version)+` = `+Increment(m, m.Version, `0`))
 	}
-	return e.exec(t, keys, `update `+m.ByID+` set `+strings.Join(set, `, `), c.args, where, args)
+	return e.exec(t, keys, `update `+e.qualifier+m.ByID+` set `+strings.Join(set, `, `), c.args, where, args)
 }
 
 // Delete deletes those of some rows that satisfy a condition.
 func (e *EventRows) Delete(t *Tx, keys []mapping.SortKey, where string, args ...any) error {
-	return e.exec(t, keys, `delete from `+e.m.Quoted, nil, where, args)
+	return e.exec(t, keys, `delete from `+e.qualifier+e.m.Quoted, nil, where, args)
 }
 
 func (e *EventRows) exec(t *Tx, keys []mapping.SortKey, statement string, statementArgs []any, where string, whereArgs []any) error {

@@ -40,7 +40,7 @@ type Outbox struct {
 // NewOutbox connects the writers of a table. presence may be nil.
 func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, log *slog.Logger) *Outbox {
 	o := &Outbox{Mapping: m, DB: &DB{db}, Background: &DB{background}, Log: log}
-	o.Rows, o.States, o.Claims = &EventRows{m}, &DeliveryStates{m: m, source: m.Source}, &Claims{m}
+	o.Rows, o.States, o.Claims = &EventRows{m: m}, &DeliveryStates{m: m, source: m.Source}, &Claims{m}
 	o.Done = &DoneTable{m: m}
 	o.Flags = newFlags(m, o.States)
 	o.Sources = &Sources{m, o.Done}

@@ -24,6 +24,8 @@ type recorder struct {
 	owners     ownership
 	contents   contentGuard
 	reuse      *history.Reuse
+	// qualified is for a handler's transaction, which has the application's search path or default database.
+	qualified *state.EventRows
 }
 
 // handlerTx is a handler's transaction. It supports only ExecContext.
@@ -45,7 +47,7 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 	}
 	t := &state.Tx{Tx: r.o.DB.On(ctx, handlerTx{to: to})}
 	unchanged, args := r.contents.unchanged(c)
-	err = r.finish(t, c.keys(), result, r.owners.owned()+unchanged, append([]any{c.fence}, args...))
+	err = r.finish(t, r.qualified, c.keys(), result, r.owners.owned()+unchanged, append([]any{c.fence}, args...))
 	if err == nil && t.Affected == 0 {
 		err = store.ErrFenced
 	}
@@ -142,7 +144,7 @@ func (r *recorder) writeSuccess(t *state.Tx, c *claim, result string) (err error
 		sent.Fingerprint = expected.fingerprint
 	}
 	c.changed, err = o.Revisions.CompleteUnchanged(t, []*state.Row{&sent}, owned, []any{c.fence}, func(rows []*state.Row, where string, args []any) error {
-		return r.finish(t, state.KeysOf(rows), result, where, args)
+		return r.finish(t, o.Rows, state.KeysOf(rows), result, where, args)
 	})
 	if err != nil || len(c.changed) == 0 {
 		return err
@@ -161,16 +163,16 @@ func (r *recorder) writeSuccess(t *state.Tx, c *claim, result string) (err error
 }
 
 // finish marks or deletes those of some successful tasks that satisfy a condition.
-func (r *recorder) finish(t *state.Tx, keys []mapping.SortKey, result, where string, args []any) error {
+func (r *recorder) finish(t *state.Tx, rows *state.EventRows, keys []mapping.SortKey, result, where string, args []any) error {
 	o := r.o
 	if o.Delivered != mapping.ByMark {
-		return o.Rows.Delete(t, keys, where, args...)
+		return rows.Delete(t, keys, where, args...)
 	}
-	change := o.Rows.Change().Finish(store.Published)
+	change := rows.Change().Finish(store.Published)
 	if o.Result != "" && result != "" {
 		change.Set(o.Result, `?`, state.FitText(o.Columns[o.Result], result))
 	}
-	return o.Rows.Update(t, keys, change, where, args...)
+	return rows.Update(t, keys, change, where, args...)
 }
 
 // report logs a changed task, or remembers a finished one. err is the result of writing the outcome.

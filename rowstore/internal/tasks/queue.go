@@ -20,6 +20,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -60,11 +61,15 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: tasks: %w", err)
 	}
+	schema, err := catalog.ResolveSchema(o.DB.With(ctx), o.Dialect, o.Name)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: tasks: %w", err)
+	}
 	isolated, owners, contents := &isolation{o: o}, ownership{o.Mapping}, contentGuard{o.Mapping}
 	return &Queue{
 		claimer:  &claimer{o, newFinder(o.Mapping, retryDelay), sharedRate{o.Source}, isolated, owners, contents, reuse},
 		renewer:  &renewer{o, owners, contents},
-		recorder: &recorder{o, retryDelay, isolated, owners, contents, reuse},
+		recorder: &recorder{o, retryDelay, isolated, owners, contents, reuse, o.Rows.InSchema(schema)},
 		cleaner:  &cleaner{o, security},
 		o:        o, survey: survey, destination: destination,
 	}, nil
