@@ -19,7 +19,7 @@ func Doorbell(ctx context.Context, db *sql.DB, on bool) error {
 		query = doorbellOn
 	}
 	if _, err := db.ExecContext(ctx, query); err != nil {
-		return explainRights(fmt.Errorf("migrate doorbell: %w", err))
+		return explainRights(fmt.Errorf("migrate doorbell: %w", err), "")
 	}
 	return nil
 }

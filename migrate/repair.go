@@ -58,14 +58,39 @@ func (m *migrator) unrecordedVersion(ctx context.Context, q querier) (int, error
 		}
 		matching = append(matching, f.version)
 	}
-	switch len(matching) {
-	case 0:
+	if len(matching) == 0 {
 		return 0, nil
-	case 1:
-		return matching[0], nil
 	}
-	return 0, outrider.WithHint(fmt.Errorf("%w: the tables of set %s are not recorded in outbox_migrations, and could be at any of the versions %v", ErrDrift, m.Set, matching),
-		"create the test database again, and run: "+m.command("up"))
+	return m.newestApplied(ctx, q, matching)
+}
+
+// appliedSQL has a query for each migration that adds no table. It reports whether the migration was applied.
+var appliedSQL = map[migrationKey]string{
+	{outrider.Postgres, Stream, 2}: `select exists (select from pg_trigger where tgrelid = to_regclass('outbox_leases') and tgname = 'outbox_leases_gen')`,
+	{outrider.Postgres, Stream, 3}: `select not exists (select from pg_attribute where attrelid = to_regclass('outbox_events') and attname = 'lane')`,
+	{outrider.SQLite, Stream, 2}:   `select exists (select 1 from sqlite_master where name = 'outbox_journal_keep_start')`,
+}
+
+type migrationKey struct {
+	dialect outrider.Dialect
+	set     Set
+	version int
+}
+
+// newestApplied chooses among ascending versions that have the same tables.
+func (m *migrator) newestApplied(ctx context.Context, q querier, versions []int) (int, error) {
+	for _, version := range slices.Backward(versions[1:]) {
+		query, known := appliedSQL[migrationKey{m.Dialect, m.Set, version}]
+		if !known {
+			return 0, outrider.WithHint(fmt.Errorf("%w: the tables of set %s are not recorded in outbox_migrations, and could be at any of the versions %v", ErrDrift, m.Set, versions),
+				"the tables cannot be repaired; drop the test database and create it again")
+		}
+		var applied bool
+		if err := q.QueryRowContext(ctx, query).Scan(&applied); err != nil || applied {
+			return version, err
+		}
+	}
+	return versions[0], nil
 }
 
 // isOwnInbox checks the columns and the index, because no other table identifies the inbox set.

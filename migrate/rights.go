@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 )
 
 // explain adds the advice for rights that are missing to an error of a server.
@@ -18,13 +19,13 @@ func (m *migrator) explain(err error) error {
 	if m.Schema != "" && sqlState(err) == "42501" && strings.Contains(err.Error(), "permission denied for schema ") {
 		return outrider.WithHint(err, createGrant(m.quotedSchema()))
 	}
-	return explainRights(err)
+	return explainRights(err, m.Schema)
 }
 
 // explainRights goes by the code, which every driver gives by SQLState. What is
 // missing stands in the text, which is in the server's language: then the advice
 // is the one for all cases.
-func explainRights(err error) error {
+func explainRights(err error, schema string) error {
 	var coded interface{ SQLState() string }
 	if !errors.As(err, &coded) {
 		return err
@@ -44,7 +45,9 @@ func explainRights(err error) error {
 		name, _, _ = strings.Cut(name, " ")
 		return outrider.WithHint(err, "grant connect on database "+name+" to ROLE")
 	case strings.Contains(text, "permission denied for table outbox_migrations"):
-		return outrider.WithHint(err, "grant select on outbox_migrations to ROLE (docs/guides/privileges.md lists all grants); to migrate: "+owner)
+		return outrider.WithHint(err, "grant select on "+pgschema.Qualify(schema, "outbox_migrations")+" to ROLE (docs/guides/privileges.md lists all grants); to migrate: "+owner)
+	case schema != "":
+		return outrider.WithHint(err, owner+"; to create them: "+createGrant(pgschema.Quote(schema)))
 	default:
 		return outrider.WithHint(err, owner+"; to create them: "+createGrant("public"))
 	}

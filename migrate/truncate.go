@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -42,13 +43,30 @@ func Truncate(ctx context.Context, db *sql.DB, o Options) (Truncation, error) {
 		done, err = m.truncate(ctx, c)
 		return err
 	})
-	if state := sqlState(err); state == "55P03" || state == "40P01" {
-		err = outrider.WithHint(err, "another transaction is using the tables; commit or roll it back first")
-	}
 	if err != nil {
-		return Truncation{}, m.explain(fmt.Errorf("migrate truncate: %w", err))
+		return Truncation{}, m.explainTruncate(fmt.Errorf("migrate truncate: %w", err))
 	}
 	return done, nil
+}
+
+// referencedRow matches a foreign key violation on MySQL and SQLite.
+var referencedRow = regexp.MustCompile(`(?i)\berror 1451\b|FOREIGN KEY constraint failed`)
+
+func (m *migrator) explainTruncate(err error) error {
+	const referenced = "a table of the application has a foreign key to one of Outrider's tables; "
+	switch state := sqlState(err); {
+	case outrider.Hint(err) != "":
+		return err
+	case state == "55P03" || state == "40P01":
+		return outrider.WithHint(err, "another transaction is using the tables; commit or roll it back first")
+	case state == "42501" && !strings.Contains(err.Error(), "for database "):
+		return outrider.WithHint(err, "connect as the role that owns Outrider's tables, or as a member of that role")
+	case state == "0A000": // PostgreSQL refuses even if no row is referenced
+		return outrider.WithHint(err, referenced+"drop that constraint")
+	case referencedRow.MatchString(err.Error()):
+		return outrider.WithHint(err, referenced+"empty that table first, or drop the constraint")
+	}
+	return m.explain(err)
 }
 
 // keptByTruncate are views, and tables that describe the installation instead of events.
@@ -58,6 +76,11 @@ func (m *migrator) truncate(ctx context.Context, c *sql.Conn) (done Truncation, 
 	setup := map[outrider.Dialect]string{outrider.Postgres: "set local lock_timeout = '5s'", outrider.MySQL: "start transaction"}[m.Dialect]
 	if setup != "" {
 		if _, err := c.ExecContext(ctx, setup); err != nil {
+			return done, err
+		}
+	}
+	if m.Schema != "" {
+		if _, err := m.schemaExists(ctx, c); err != nil {
 			return done, err
 		}
 	}

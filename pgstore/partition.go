@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 )
 
 // Rows of a partition that is detached are seen by no query. A position that
@@ -115,7 +116,7 @@ func (v view) partitions(ctx context.Context) (set int64, parts []partition, err
 		}
 	}
 	slices.SortFunc(parts, func(a, b partition) int { return cmpInt(a.from, b.from) })
-	return set, parts, gap(parts, first)
+	return set, parts, gap(v.cfg.Schema, parts, first)
 }
 
 var boundForm = regexp.MustCompile(`^FOR VALUES FROM \('?(-?\d+|MINVALUE)'?\) TO \('?(-?\d+|MAXVALUE)'?\)$`)
@@ -145,13 +146,15 @@ func parseBound(name, bound string) (partition, bool) {
 
 // gap finds the lowest ids from first on that have no partition. parts are
 // in order.
-func gap(parts []partition, first int64) error {
+func gap(schema string, parts []partition, first int64) error {
+	events := pgschema.Qualify(schema, "outbox_events")
 	at := first
 	for _, p := range parts {
 		if p.from > at {
 			return outrider.WithHint(
 				fmt.Errorf("outbox_events has no partition for the ids from %d to %d: the missing partition may contain undelivered events", at, p.from-1),
-				fmt.Sprintf("delivery is paused until the partition is attached: alter table outbox_events attach partition NAME for values from (%s) to (%d). If it was removed intentionally and no destination needs its events: update outbox_source set first_id = %[2]d", bound(at, first), p.from))
+				fmt.Sprintf("delivery is paused until the partition is attached: alter table %s attach partition NAME for values from (%s) to (%d). If it was removed intentionally and no destination needs its events: update %s set first_id = %[3]d",
+					events, bound(at, first), p.from, pgschema.Qualify(schema, "outbox_source")))
 		}
 		if at = max(at, p.to); at == noEnd {
 			return nil
@@ -159,7 +162,7 @@ func gap(parts []partition, first int64) error {
 	}
 	return outrider.WithHint(
 		fmt.Errorf("outbox_events has no partition for the ids from %d onward: inserts fail, and the missing partition may contain undelivered events", at),
-		fmt.Sprintf("delivery is paused until the partition is attached: alter table outbox_events attach partition NAME for values from (%s) to (maxvalue). If it never existed, create it: create table outbox_events_p%d partition of outbox_events for values from (%[1]s) to (maxvalue)", bound(at, first), at))
+		fmt.Sprintf("delivery is paused until the partition is attached: alter table %s attach partition NAME for values from (%s) to (maxvalue). If it never existed, create it: create table %[1]s_p%[3]d partition of %[1]s for values from (%[2]s) to (maxvalue)", events, bound(at, first), at))
 }
 
 // bound is where the partition that holds at begins, in SQL. What begins the

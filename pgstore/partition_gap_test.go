@@ -33,7 +33,7 @@ func TestGap(t *testing.T) {
 		{"all", 1, nil, "from 1 on", "from (minvalue) to (maxvalue)"},
 		{"all but a removed one", 10, []partition{{from: begin, to: 5}}, "from 10 on", "from (10) to (maxvalue)"},
 	} {
-		err := gap(c.parts, c.first)
+		err := gap("", c.parts, c.first)
 		switch {
 		case c.want == "" && err != nil:
 			t.Errorf("%s: %v, want none", c.name, err)

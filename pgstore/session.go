@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
@@ -151,7 +153,7 @@ func (v view) checkSource(ctx context.Context, note bool) error {
 			"delivery is paused until the positions are rebased: review the pending events with `outrider rebase --dry-run`, then run `outrider rebase`")
 	case lastID < seenID:
 		return outrider.WithHint(fmt.Errorf("pgstore: the sequence outbox_events_id_seq went backward from %d to %d: new events would sort before old ones", seenID, lastID),
-			fmt.Sprintf("advance the sequence: select setval('outbox_events_id_seq', %d)", seenID))
+			fmt.Sprintf("advance the sequence: select setval('%s', %d)", strings.ReplaceAll(pgschema.Qualify(v.cfg.Schema, "outbox_events_id_seq"), "'", "''"), seenID))
 	}
 	return nil
 }

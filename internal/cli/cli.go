@@ -193,7 +193,7 @@ func newParser(c *commands, a *app) (*kong.Kong, error) {
 		kong.Description(about),
 		kong.Writers(a.out, a.err),
 		kong.Bind(a),
-		kong.PostBuild(hideServerFlags),
+		kong.PostBuild(hideRefusedFlags),
 		kong.Exit(func(code int) { panic(exit(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100, NoExpandSubcommands: true}),
 		kong.ExplicitGroups(groups),

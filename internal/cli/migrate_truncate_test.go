@@ -2,13 +2,16 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/testdb"
 )
 
@@ -114,4 +117,88 @@ func TestTruncateWhileWorkersRun(t *testing.T) {
 		}
 		worker.stop(t)
 	})
+}
+
+func TestTruncateRepairsEveryVersion(t *testing.T) {
+	t.Parallel()
+	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+		t.Helper()
+		for _, set := range []string{"stream", "rows", "tasks", "inbox", "ops"} {
+			for status := (migrateStatusView{Newest: 1}); status.Version < status.Newest; {
+				version := status.Version + 1
+				mustRun(t, "migrate", "up", "--set", set, "--to", strconv.Itoa(version), "--db", dsn)
+				db.exec(t, "delete from outbox_migrations")
+				mustRun(t, "migrate", "truncate", "--yes", "--db", dsn)
+				said := callWithin(t.Context(), nil, "migrate", "status", "--set", set, "-o", "json", "--db", dsn)
+				if err := json.NewDecoder(strings.NewReader(said[max(0, strings.Index(said, "{")):])).Decode(&status); err != nil || status.Version != version {
+					t.Fatalf("set %s: want version %d (error %v):\n%s", set, version, err, said)
+				}
+			}
+		}
+	})
+}
+
+func TestTruncateWithForeignKey(t *testing.T) {
+	t.Parallel()
+	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+		t.Helper()
+		if strings.HasPrefix(dsn, "sqlite") {
+			return // the command's connections do not enforce foreign keys
+		}
+		mustRun(t, "migrate", "up", "--set", "tasks", "--db", dsn)
+		db.exec(t, "create table invoices (task bigint, foreign key (task) references outbox_tasks (id))")
+		db.exec(t, "insert into outbox_tasks (task_type) values ('mail')")
+		db.exec(t, "insert into invoices select id from outbox_tasks")
+		wantFailure(t, exitFailed, "hint: a table of the application has a foreign key", "migrate", "truncate", "--yes", "--db", dsn)
+		db.wantCount(t, "outbox_tasks", 1)
+	})
+}
+
+func TestTruncateHelpOmitsTasks(t *testing.T) {
+	t.Parallel()
+	if got := mustRun(t, "migrate", "truncate", "--help"); strings.Contains(got, "--tasks") || !strings.Contains(got, "--yes") {
+		t.Errorf("want --yes and no --tasks:\n%s", got)
+	}
+}
+
+func TestAllSetsAndTruncateWithApplicationTable(t *testing.T) {
+	t.Parallel()
+	for name, source := range map[string]string{
+		"postgres/adopted": `postgres: {dsn: %q, schema: Own}, table: {name: orders, payload: payload, status: {}}`,
+		"mysql/adopted":    `mysql: {dsn: %q}, table: {name: orders, payload: payload, status: {}}`,
+		"postgres/trigger": `postgres: {dsn: %q, schema: Own}, capture: trigger, table: {name: orders, payload: payload}`,
+		"postgres/log":     `postgres: {dsn: %q, schema: Own}, capture: log, table: {name: orders, payload: payload}`,
+		"mysql/trigger":    `mysql: {dsn: %q}, capture: trigger, table: {name: orders, payload: payload}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			create, db := testdb.Postgres, &retentionDB{}
+			if strings.HasPrefix(name, "mysql") {
+				create = testdb.MySQL
+			} else if name == "postgres/log" {
+				create = func(t testing.TB) string { t.Helper(); return capturetest.NewCluster(t).DSN("postgres") }
+			}
+			dsn := create(t)
+			db.connect(t, dsn)
+			db.exec(t, "create table orders (id bigint primary key, payload text, status varchar(20) not null default 'PENDING')")
+			for id := range 2 {
+				log := filepath.Join(t.TempDir(), "events")
+				file := writeConfig(t, fmt.Sprintf("listen: \"off\"\nsources: [{name: shop, "+source+"}]\ndestinations: [{name: out, log: {file: %q}}]", dsn, log))
+				db.exec(t, fmt.Sprintf(`insert into orders (id, payload) values (%d, '"order-%[1]d"')`, id+1))
+				if id == 0 {
+					mustRun(t, "migrate", "up", "--set", "all", "-c", file)
+				}
+				mustRun(t, "migrate", "status", "--set", "all", "-c", file)
+				relay := start(t, "run", "-c", file)
+				until(t, "the new row is delivered", func() bool {
+					text, _ := os.ReadFile(log) // the relay creates it
+					return strings.Contains(string(text), fmt.Sprint("order-", id+1))
+				})
+				relay.signal(t, os.Interrupt)
+				relay.end(t)
+				mustRun(t, "migrate", "truncate", "--yes", "-c", file)
+				db.wantCount(t, "orders", id+1)
+			}
+		})
+	}
 }

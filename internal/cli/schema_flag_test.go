@@ -3,12 +3,17 @@ package cli
 import (
 	"database/sql"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/pgstore"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // oddSchema needs quoting in SQL identifiers, SQL literals, search paths and the shell.
@@ -120,4 +125,53 @@ func TestSchemaAndSetsAreChecked(t *testing.T) {
 	}
 	file := writeConfig(t, `sources: [{name: shop, mysql: {dsn: "mysql://app@localhost/shop", schema: a}}]`)
 	wantFailure(t, exitFailed, "a schema is a database", "config", "validate", "-c", file)
+}
+
+func TestHintsNameTheSchema(t *testing.T) {
+	t.Parallel()
+	dsn, db := testdb.Postgres(t), &retentionDB{}
+	db.connect(t, dsn)
+	mustRun(t, "migrate", "up", "--set", "all", "--db", dsn, "--schema", "Own")
+	role := "hints_" + testdb.DatabaseName(t, dsn)
+	db.exec(t, "create role "+role+" login")
+	t.Cleanup(func() { db.exec(t, "drop owned by "+role+"; drop role "+role) })
+	limited := strings.Replace(dsn, "postgres@", role+"@", 1)
+	want := func(command string, texts ...string) {
+		t.Helper()
+		said := callWithin(t.Context(), nil, strings.Fields(command)...)
+		for _, text := range texts {
+			if !strings.Contains(said, text) {
+				t.Errorf("%s: want %q:\n%s", command, text, said)
+			}
+		}
+	}
+	asOwner, asRole := " --schema Own --db "+dsn, " --schema Own --db "+limited
+	want("migrate truncate --yes"+asRole, `grant usage on schema "Own" to `+role)
+	db.exec(t, `grant usage on schema "Own" to `+role)
+	want("migrate status"+asRole, `grant select on "Own".outbox_migrations to`)
+	db.exec(t, `grant select on all tables in schema "Own" to `+role+`; grant insert on "Own".outbox_task_leases to `+role)
+	want("migrate truncate --yes"+asRole, "hint: connect as the role that owns")
+
+	endpoint := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(endpoint.Close)
+	file := writeConfig(t, fmt.Sprintf(`listen: "off"
+sources: [{name: shop, postgres: {dsn: %q, schema: Own}, retention: {tasks: {done: 1h}}}]
+workers: [{name: mail, url: %q, http: {allow: [127.0.0.1/32]}}]`, limited, endpoint.URL))
+	want("doctor -c "+file, `on "Own".outbox_task_claims to ROLE`, `on "Own".outbox_cleanup_jobs to ROLE`)
+
+	st, err := pgstore.OpenTable(t.Context(), pgstore.Config{DSN: dsn, Schema: "Own"}, rowstore.OutboxTasks)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer st.Close()
+	db.exec(t, `insert into "Own".outbox_task_sources (source, destination, number) values ('outbox_tasks', 'old', 1)`)
+	if _, err := st.Tasks(t.Context(), "new", 0); !strings.Contains(outrider.Hint(err), `update "Own".outbox_task_sources set destination`) {
+		t.Errorf("a renamed destination: error %v, hint %q", err, outrider.Hint(err))
+	}
+
+	db.exec(t, `alter table "Own".outbox_events_p0 set unlogged, set (autovacuum_enabled = off);
+		insert into "Own".outbox_source (system_identifier, seen_xid, seen_id) select system_identifier::text, '1', 99 from pg_control_system()`)
+	want("doctor"+asOwner, `alter table "Own".outbox_events_p0 set logged`, `alter table "Own".outbox_events_p0 reset`, `setval('"Own".outbox_events_id_seq', 99)`)
+	db.exec(t, `alter table "Own".outbox_events detach partition "Own".outbox_events_p0`)
+	want("doctor"+asOwner, `alter table "Own".outbox_events attach partition`, `create table "Own".outbox_events_p`)
 }

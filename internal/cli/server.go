@@ -33,11 +33,12 @@ func databaseOnly(fullPath string) bool {
 		strings.HasPrefix(fullPath, "outrider archive forget")
 }
 
-// hideServerFlags omits serverFlags from the help of the commands that refuse them.
-func hideServerFlags(k *kong.Kong) error {
+// hideRefusedFlags omits shared flags from the help of the commands that refuse them.
+func hideRefusedFlags(k *kong.Kong) error {
 	for _, command := range k.Model.Leaves(true) {
 		for _, f := range command.Flags {
-			f.Hidden = f.Hidden || databaseOnly(command.FullPath()) && (f.Name == "server" || f.Name == "token-file")
+			f.Hidden = f.Hidden || databaseOnly(command.FullPath()) && (f.Name == "server" || f.Name == "token-file") ||
+				command.FullPath() == "outrider migrate truncate" && f.Name == "tasks"
 		}
 	}
 	return nil

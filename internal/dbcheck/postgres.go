@@ -38,19 +38,20 @@ func postgresRules(l Limits) []Rule {
 }
 
 // PostgresTable returns the rules for a table and its partitions. name is the placeholder
-// or literal for the table's name.
+// or literal for the table's name. The fixes name the schema, because the operator's search path can differ.
 func PostgresTable(name string) []Rule {
-	tables := `with tables as (select c.* from pg_class c, to_regclass(` + name + `) root
+	tables := `with tables as (select c.*, (pg_identify_object('pg_class'::regclass, c.oid, 0)).identity as qualified
+		from pg_class c, to_regclass(` + name + `) root
 		where c.oid = root or c.oid in (select inhrelid from pg_inherits where inhparent = root)) `
 	return []Rule{
-		{"table-not-durable", tables + `select 'table ' || oid::regclass || ' is unlogged, so a crash empties it', 'alter table ' || oid::regclass || ' set logged'
+		{"table-not-durable", tables + `select 'table ' || oid::regclass || ' is unlogged, so a crash empties it', 'alter table ' || qualified || ' set logged'
 			from tables where relpersistence = 'u' and relkind = 'r' limit 1`},
 		{"autovacuum-off", tables + `select 'autovacuum is off for table ' || oid::regclass || ', so dead rows accumulate',
-			'set autovacuum = on, and run: alter table ' || oid::regclass || ' reset (autovacuum_enabled)'
+			'set autovacuum = on, and run: alter table ' || qualified || ' reset (autovacuum_enabled)'
 			from tables where relkind = 'r' and (current_setting('autovacuum') = 'off'
 				or not (select option_value::boolean from pg_options_to_table(reloptions) where option_name = 'autovacuum_enabled')) limit 1`},
 		{"index-invalid", tables + `select 'index ' || indexrelid::regclass || ' is invalid, so queries cannot use it',
-			'unless it is still being built, drop it or run: reindex index concurrently ' || indexrelid::regclass
+			'unless it is still being built, drop it or run: reindex index concurrently ' || (pg_identify_object('pg_class'::regclass, indexrelid, 0)).identity
 			from tables t join pg_index on indrelid = t.oid where not indisvalid limit 1`},
 		{"partition-default", tables + `select 'the DEFAULT partition ' || oid::regclass || ' prevents DETACH CONCURRENTLY and is scanned for each new partition',
 			'move its rows to range partitions, then drop it'

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/dbcheck"
 	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -132,9 +133,10 @@ func (s sourceChecks) privileges(ctx context.Context) (findings []ops.Finding, _
 		return findings, nil
 	}
 	// Without these, a cleanup run cannot even record its failure.
+	schema := s.source.PostgresSchema()
 	missing, err := dbcheck.CheckWrites([]dbcheck.Writes{
-		{Table: "outbox_cleanup_jobs", Column: "job", Privileges: []string{"insert", "update"}},
-		{Table: "outbox_cleanup_runs", Column: "job", Privileges: []string{"insert", "update", "delete"}},
+		{Table: pgschema.Qualify(schema, "outbox_cleanup_jobs"), Column: "job", Privileges: []string{"insert", "update"}},
+		{Table: pgschema.Qualify(schema, "outbox_cleanup_runs"), Column: "job", Privileges: []string{"insert", "update", "delete"}},
 	}, s.executor(ctx))
 	for _, f := range missing {
 		findings = append(findings, ops.Finding{Code: f.Code, Severity: ops.SeverityWarning, Message: "cleanup cannot run; " + f.Message, Fix: f.Fix})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -104,11 +105,8 @@ func checkPrivileges(ctx context.Context, db *sql.DB, schema string, want Privil
 
 // qualifyObject adds schema to a privilege's object, because the operator's search path lacks it.
 func qualifyObject(schema, object string) string {
-	if schema == "" {
-		return object
-	}
 	name := strings.LastIndexByte(object, ' ') + 1
-	return object[:name] + sqldb.For(outrider.Postgres).Quote(schema) + "." + object[name:]
+	return object[:name] + pgschema.Qualify(schema, object[name:])
 }
 
 // checkSchemaUsage reports a lack of USAGE on the schema, which makes its tables appear to be missing.

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/dbcheck"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 	"github.com/outrider-dev/outrider/store"
@@ -78,9 +79,13 @@ func (t tableChecks) checkPrivileges(ctx context.Context) ([]store.Finding, erro
 	if o.Kind() == outrider.SQLite {
 		return nil, nil
 	}
+	prefix, err := catalog.StatePrefix(o.DB.With(ctx), o.Dialect, o.DB.Prefix)
+	if err != nil {
+		return nil, err
+	}
 	var needed []dbcheck.Writes
 	for _, table := range [][2]string{{"sources", "source"}, {"leases", "source"}, {"relays", "source"}, {"claims", "lease"}, {"exceptions", "source"}} {
-		needed = append(needed, dbcheck.Writes{Table: o.DB.Prefix + table[0], Column: table[1], Privileges: []string{"insert", "update", "delete"}})
+		needed = append(needed, dbcheck.Writes{Table: prefix + table[0], Column: table[1], Privileges: []string{"insert", "update", "delete"}})
 	}
 	findings, err := dbcheck.CheckWrites(needed, func(query string) error { return o.DB.Rows(ctx, nil, query) })
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -42,9 +43,7 @@ func (s *Sources) Register(t *Tx, d store.Destination) (number int64, err error)
 	case err != nil:
 		return 0, err
 	case registered != d.Name:
-		return 0, outrider.WithHint(fmt.Errorf("this outbox serves %q, not %q", registered, d.Name),
-			t.DB.Bind("a table supports only one destination: remove the other source or relay that maps it. Only if the destination was renamed, run: update {sources} set destination = ")+
-				t.Literal(d.Name)+" where source = "+t.Literal(source))
+		return 0, s.errOtherDestination(t, registered, d.Name)
 	case leases == 0:
 		_, err = t.Exec(`insert into {leases} (source, lanes) values (?, -1)`, source)
 	}
@@ -52,6 +51,16 @@ func (s *Sources) Register(t *Tx, d store.Destination) (number int64, err error)
 		err = s.done.excludeAll(t)
 	}
 	return number, err
+}
+
+func (s *Sources) errOtherDestination(t *Tx, registered, name string) error {
+	prefix, err := catalog.StatePrefix(t, t.Dialect, t.DB.Prefix)
+	if err != nil {
+		return err
+	}
+	return outrider.WithHint(fmt.Errorf("this outbox serves %q, not %q", registered, name),
+		"a table supports only one destination: remove the other source or relay that maps it. Only if the destination was renamed, run: "+
+			"update "+prefix+"sources set destination = "+t.Literal(name)+" where source = "+t.Literal(s.m.Source))
 }
 
 // wakeRelays makes polling relays read the table after the transaction commits.
