@@ -13,10 +13,7 @@ package rowstore
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/delivery"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
@@ -65,9 +62,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	db := sqldb.New(cfg.Pool, cfg.Dialect, sqldb.Options{Prefix: cfg.Prefix, Errors: cfg.Errors, Setup: cfg.InspectSetup, Pipeline: cfg.Pipeline})
 	background := db.Sibling(cfg.Aside)
 	spec := cfg.Table.spec()
-	if schema, _ := sqldb.SplitName(spec.Name); schema == "" && cfg.TableSchema != "" {
-		spec.Name = sqldb.JoinName(cfg.TableSchema, spec.Name)
-	}
+	spec.Name = sqldb.WithDefaultSchema(spec.Name, cfg.TableSchema)
 	m, err := mapping.Compile(ctx, db, spec)
 	if err != nil {
 		return nil, err
@@ -82,11 +77,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s.upkeep = maintenance.New(o, s.survey, s.security, s.reuse)
 	s.query = query.New(o, s.survey, s.partition, s.records, s.reuse)
 	s.retainer = retention.New(o, s.security, s.partition)
-	if cfg.Dialect == outrider.Postgres {
-		db.Guard = s.security.Guard
-		if err := db.Guard(ctx); err != nil {
-			return nil, err
-		}
+	if err := s.security.Enforce(ctx, db); err != nil {
+		return nil, err
 	}
 	return s, nil
 }
@@ -119,9 +111,4 @@ func (s *Store) Maintain(ctx context.Context) error {
 }
 
 // Close implements store.Store.
-func (s *Store) Close() error {
-	if err := errors.Join(s.outbox.DB.Pool.Close(), s.outbox.Background.Pool.Close()); err != nil {
-		return fmt.Errorf("rowstore: close: %w", err)
-	}
-	return nil
-}
+func (s *Store) Close() error { return s.outbox.Close() }

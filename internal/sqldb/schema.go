@@ -29,3 +29,11 @@ func JoinName(schema, table string) string {
 	}
 	return schema + "." + table
 }
+
+// WithDefaultSchema adds schema to a table name that has none. An empty schema changes nothing.
+func WithDefaultSchema(name, schema string) string {
+	if own, _ := SplitName(name); own != "" || schema == "" {
+		return name
+	}
+	return JoinName(schema, name)
+}

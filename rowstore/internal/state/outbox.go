@@ -7,6 +7,8 @@ package state
 
 import (
 	"database/sql"
+	"errors"
+	"fmt"
 	"log/slog"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -126,3 +128,11 @@ func (s *SendReader) Scan(rows *sql.Rows, out *Row) error { return s.reader.Scan
 
 // LastFlag returns the highest flagged sort key that was read with the last row, or "".
 func (s *SendReader) LastFlag() mapping.SortKey { return mapping.SortKey(s.lastFlag) }
+
+// Close closes both connection pools.
+func (o *Outbox) Close() error {
+	if err := errors.Join(o.DB.Pool.Close(), o.Background.Pool.Close()); err != nil {
+		return fmt.Errorf("rowstore: close: %w", err)
+	}
+	return nil
+}

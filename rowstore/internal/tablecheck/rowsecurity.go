@@ -52,6 +52,15 @@ func (r *RowSecurity) Check(ctx context.Context, extra ...string) error {
 	return checkTables(ctx, db, tables, "SELECT", "UPDATE", "DELETE")
 }
 
+// Enforce runs Check on PostgreSQL, and makes db repeat it.
+func (r *RowSecurity) Enforce(ctx context.Context, db *sqldb.DB) error {
+	if r.o.Kind() != outrider.Postgres {
+		return nil
+	}
+	db.Guard = r.Guard
+	return r.Guard(ctx)
+}
+
 // Guard repeats Check if it is due. As a sqldb.DB.Guard, it detects policies that change while a
 // store is open.
 func (r *RowSecurity) Guard(ctx context.Context) error {
