@@ -31,5 +31,5 @@ func (m *migrator) unrecordedHint() string {
 
 // emptiedHint is the last part of the advice for tables without rows in outbox_migrations.
 func (m *migrator) emptiedHint() string {
-	return "; if a test suite has emptied all tables, repair the test database with: outrider migrate truncate" + m.schemaFlag()
+	return "; if a test suite has emptied all tables, repair the test database with: outrider migrate truncate" + m.schema().flag()
 }

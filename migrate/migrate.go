@@ -198,7 +198,7 @@ func Status(ctx context.Context, db *sql.DB, o Options) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	s, err := m.readInSchema(ctx, db, m.read)
+	s, err := m.schema().read(ctx, db, m.read)
 	if err != nil {
 		return State{}, m.explain(fmt.Errorf("migrate status: %w", err))
 	}
@@ -218,7 +218,7 @@ func Check(ctx context.Context, db *sql.DB, o Options) error {
 	if err != nil {
 		return err
 	}
-	s, err := m.readInSchema(ctx, db, m.read)
+	s, err := m.schema().read(ctx, db, m.read)
 	if err != nil {
 		return m.explain(fmt.Errorf("check the outbox's schema: %w", err))
 	}
@@ -309,7 +309,7 @@ func (m *migrator) whereabouts() string {
 		return "the database name in the DSN"
 	}
 	if m.Schema != "" {
-		return "the connection's database and the schema setting, which is " + m.quotedSchema()
+		return "the connection's database and the schema setting, which is " + m.schema().quoted()
 	}
 	return "the connection's database and search_path, and the role's USAGE privilege on the schema"
 }
@@ -335,5 +335,5 @@ func (m *migrator) servable(ctx context.Context, db *sql.DB) error {
 
 // command is how the command line tool is called for these options.
 func (m *migrator) command(verb string) string {
-	return "outrider migrate " + verb + m.set.flag + m.schemaFlag()
+	return "outrider migrate " + verb + m.set.flag + m.schema().flag()
 }

@@ -17,7 +17,7 @@ func (m *migrator) explain(err error) error {
 		return explainMySQL(err)
 	}
 	if m.Schema != "" && sqlState(err) == "42501" && strings.Contains(err.Error(), "permission denied for schema ") {
-		return outrider.WithHint(err, createGrant(m.quotedSchema()))
+		return outrider.WithHint(err, createGrant(m.schema().quoted()))
 	}
 	return explainRights(err, m.Schema)
 }

@@ -150,7 +150,7 @@ func (m *migrator) up(ctx context.Context, db *sql.DB, last int) (*Step, error) 
 			return err
 		}
 		if !s.recorded {
-			if err := m.createSchema(ctx, c); err != nil {
+			if err := m.schema().create(ctx, c); err != nil {
 				return err
 			}
 			if _, err := c.ExecContext(ctx, m.createMigrations()); err != nil {
@@ -312,7 +312,7 @@ func (m *migrator) transact(ctx context.Context, db *sql.DB, fn func(*sql.Conn) 
 			conclude(ctx, c, "rollback")
 		}
 	}()
-	if err := m.enterSchema(ctx, c); err != nil {
+	if err := m.schema().enter(ctx, c); err != nil {
 		return err
 	}
 	if err := fn(c); err != nil {

@@ -22,73 +22,78 @@ func checkSchemaOption(o Options) error {
 	return nil
 }
 
-// enterSchema selects Options.Schema for the rest of the current transaction.
-func (m *migrator) enterSchema(ctx context.Context, tx querier) error {
-	if m.Schema == "" {
+// schemaName is Options.Schema. The empty name leaves the choice to the connection.
+type schemaName string
+
+func (m *migrator) schema() schemaName { return schemaName(m.Schema) }
+
+// enter selects the schema for the rest of the current transaction.
+func (n schemaName) enter(ctx context.Context, tx querier) error {
+	if n == "" {
 		return nil
 	}
-	_, err := tx.ExecContext(ctx, pgschema.SetLocal(m.Schema))
+	_, err := tx.ExecContext(ctx, pgschema.SetLocal(string(n)))
 	return err
 }
 
-// readInSchema calls read with a querier that sees the tables of Options.Schema.
-func (m *migrator) readInSchema(ctx context.Context, db *sql.DB, read func(context.Context, querier) (*state, error)) (*state, error) {
-	if m.Schema == "" {
-		return read(ctx, db)
+// read calls query with a querier that sees the tables of the schema.
+func (n schemaName) read(ctx context.Context, db *sql.DB, query func(context.Context, querier) (*state, error)) (*state, error) {
+	if n == "" {
+		return query(ctx, db)
 	}
 	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted, ReadOnly: true})
 	if err != nil {
 		return nil, err
 	}
 	defer tx.Rollback()
-	if err := m.enterSchema(ctx, tx); err != nil {
+	if err := n.enter(ctx, tx); err != nil {
 		return nil, err
 	}
-	s, err := read(ctx, tx)
+	s, err := query(ctx, tx)
 	if err == nil && s.version() == 0 {
-		_, err = m.schemaExists(ctx, tx)
+		_, err = n.exists(ctx, tx)
 	}
 	return s, err
 }
 
-// schemaExists returns an error if the role cannot use Options.Schema. PostgreSQL omits such a
+// exists returns an error if the role cannot use the schema. PostgreSQL omits such a
 // schema from the search path, so its tables would appear to be missing.
-func (m *migrator) schemaExists(ctx context.Context, q querier) (bool, error) {
+func (n schemaName) exists(ctx context.Context, q querier) (bool, error) {
 	var usable bool
 	var role string
 	err := q.QueryRowContext(ctx, `select has_schema_privilege(oid, 'usage'), quote_ident(current_user)
-		from pg_namespace where nspname = `+pgschema.Literal(m.Schema)).Scan(&usable, &role)
+		from pg_namespace where nspname = `+pgschema.Literal(string(n))).Scan(&usable, &role)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return false, nil
 	case err == nil && !usable:
-		return true, outrider.WithHint(fmt.Errorf("the role %s lacks privileges: USAGE on schema %s", role, m.quotedSchema()),
-			"grant usage on schema "+m.quotedSchema()+" to "+role+"; see docs/guides/privileges.md")
+		return true, outrider.WithHint(fmt.Errorf("the role %s lacks privileges: USAGE on schema %s", role, n.quoted()),
+			"grant usage on schema "+n.quoted()+" to "+role+"; see docs/guides/privileges.md")
 	}
 	return err == nil, err
 }
 
-// createSchema checks first, because CREATE SCHEMA IF NOT EXISTS requires a privilege on the
+// create checks first, because CREATE SCHEMA IF NOT EXISTS requires a privilege on the
 // database even if the schema exists.
-func (m *migrator) createSchema(ctx context.Context, tx querier) error {
-	if m.Schema == "" {
+func (n schemaName) create(ctx context.Context, tx querier) error {
+	if n == "" {
 		return nil
 	}
-	if exists, err := m.schemaExists(ctx, tx); exists || err != nil {
+	if exists, err := n.exists(ctx, tx); exists || err != nil {
 		return err
 	}
-	_, err := tx.ExecContext(ctx, "create schema "+m.quotedSchema())
+	_, err := tx.ExecContext(ctx, "create schema "+n.quoted())
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("create schema %s: %w", m.quotedSchema(), err)
+	err = fmt.Errorf("create schema %s: %w", n.quoted(), err)
 	if sqlState(err) == "42501" {
-		return outrider.WithHint(err, "as the database's owner, run: create schema "+m.quotedSchema()+" authorization ROLE, where ROLE runs the migrations")
+		return outrider.WithHint(err, "as the database's owner, run: create schema "+n.quoted()+" authorization ROLE, where ROLE runs the migrations")
 	}
 	return err
 }
 
-func (m *migrator) quotedSchema() string { return pgschema.Quote(m.Schema) }
+func (n schemaName) quoted() string { return pgschema.Quote(string(n)) }
 
 func sqlState(err error) string {
 	var coded interface{ SQLState() string }
@@ -98,10 +103,10 @@ func sqlState(err error) string {
 	return ""
 }
 
-// schemaFlag is the option that selects Options.Schema on the command line.
-func (m *migrator) schemaFlag() string {
-	if m.Schema == "" {
+// flag is the option that selects the schema on the command line.
+func (n schemaName) flag() string {
+	if n == "" {
 		return ""
 	}
-	return " --schema=" + shell.Quote(m.Schema)
+	return " --schema=" + shell.Quote(string(n))
 }

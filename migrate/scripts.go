@@ -93,7 +93,7 @@ func (m *migrator) qualifyInsert(statement string) string {
 	if m.Schema == "" {
 		return statement
 	}
-	schema := m.quotedSchema()
+	schema := m.schema().quoted()
 	if m.Dialect == outrider.MySQL {
 		schema = backquote(m.Schema)
 	}

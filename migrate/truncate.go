@@ -80,7 +80,7 @@ func (m *migrator) truncate(ctx context.Context, c *sql.Conn) (done Truncation, 
 		}
 	}
 	if m.Schema != "" {
-		if _, err := m.schemaExists(ctx, c); err != nil {
+		if _, err := m.schema().exists(ctx, c); err != nil {
 			return done, err
 		}
 	}

@@ -13,7 +13,7 @@ func Versions(ctx context.Context, db *sql.DB, o Options) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	s, err := m.readInSchema(ctx, db, m.history)
+	s, err := m.schema().read(ctx, db, m.history)
 	if err != nil {
 		return State{}, m.explain(fmt.Errorf("read the applied migrations: %w", err))
 	}
