@@ -31,7 +31,7 @@ type schema struct {
 	selection
 	Dialect string `placeholder:"KIND" help:"SQL dialect: postgres, mysql or sqlite. Default: detected from --db or --config."`
 	Payload string `placeholder:"bytea|json" help:"Payload column type on PostgreSQL: bytea (default) accepts any data; json is readable in psql. Must match the existing column, if there is one."`
-	Set     string `placeholder:"SET,..." help:"Migration sets, separated by commas: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue), ops (audit log, bulk operations, pauses, charts and retention), capture (the state of change data capture) or all (stream, tasks, inbox and ops). Default: the set that the source uses."`
+	Set     string `placeholder:"stream|rows|inbox|tasks|ops|capture|all" help:"Migration sets, separated by commas: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue), ops (audit log, bulk operations, pauses, charts and retention), capture (the state of change data capture) or all (stream, tasks, inbox and ops). Default: the set that the source uses."`
 	To      int    `placeholder:"VERSION" help:"Target version. Default: the latest version, or 0 (no tables) for down."`
 
 	absent int // exit code for a file that is not there; 0: as of any error

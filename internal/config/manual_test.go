@@ -27,7 +27,7 @@ func TestManualExamplesAreValid(t *testing.T) {
 	for _, page := range doctest.Pages(t) {
 		var example string
 		for _, b := range page.Blocks("yaml") {
-			if b.ID == "helm-values" { // tested by test/deploy/helm
+			if b.ID == "helm-values" || b.ID == "liquibase" { // files of other tools
 				continue
 			}
 			if !strings.HasPrefix(b.Code, " ") {
