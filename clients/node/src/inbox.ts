@@ -36,6 +36,8 @@ export class Inbox {
       // Behind a queued ROLLBACK, the work's statements would commit without the record.
       await session.confirmTransaction?.();
       await work();
+      // If the work has caught a SQL error, PostgreSQL turns COMMIT into ROLLBACK without an error.
+      if (session.dialect === "postgres") await session.select("select 1", []);
     } catch (error) {
       await this.undo(session, consumer, eventId, error);
       throw error;

@@ -28,7 +28,7 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
         before(() => (library = connect(db.url)));
         after(() => library.close());
         testOutbox(db, () => library);
-        testInbox(() => library);
+        testInbox(db, () => library);
         testRollback(db, () => library);
       });
     }
@@ -148,7 +148,7 @@ function testOutbox(db: Database, library: () => Library): void {
   });
 }
 
-function testInbox(library: () => Library): void {
+function testInbox(db: Database, library: () => Library): void {
   const once = (consumer: string, id: string) => library().transaction((tx) => inbox.once(tx, consumer, id, nothing));
 
   test("each consumer handles an event once, until it is forgotten", async () => {
@@ -176,6 +176,14 @@ function testInbox(library: () => Library): void {
     const failing = library().transaction((tx) => inbox.once(tx, "a", id, () => new Outbox({ schema: "absent" }).enqueue(tx, order("x"))));
     await assert.rejects(failing, (error: Error) => error.message.includes("migrate up") && !error.message.includes("counts as handled"));
     assert.equal(await once("a", id), true);
+  });
+
+  test("work that catches a SQL error does not succeed without committing", async () => {
+    const id = newId();
+    const caught = library().transaction((tx) => inbox.once(tx, "a", id, () => new Outbox({ schema: "absent" }).enqueue(tx, order("x")).catch(nothing)));
+    const aborts = db.server === "postgres";
+    await (aborts ? assert.rejects(caught) : caught);
+    assert.equal(await once("a", id), aborts);
   });
 }
 

@@ -130,7 +130,8 @@ describe("inbox.json", () => {
       const { tx, statements } = recordingConnection(c.config.dialect);
       const inbox = new Inbox({ schema: c.config.schema });
       await inbox.once(tx, "a", "1", () => inbox.forget(tx, "a", "1"));
-      assert.deepEqual(statements.map(({ sql, args }) => [sql, ...args.map(String)]), [[c.insert, "a", "1"], [c.forget, "a", "1"]]);
+      const probe = c.config.dialect === "postgres" ? [["select 1"]] : [];
+      assert.deepEqual(statements.map(({ sql, args }) => [sql, ...args.map(String)]), [[c.insert, "a", "1"], [c.forget, "a", "1"], ...probe]);
     });
   }
   for (const c of cases) {
@@ -139,7 +140,7 @@ describe("inbox.json", () => {
       const handled = new Inbox().once(tx, c.consumer, c.eventId, () => undefined);
       if (c.refused) await assert.rejects(handled, { field: c.refused });
       else assert.equal(await handled, true);
-      assert.equal(statements.length, c.refused ? 0 : 1);
+      assert.equal(statements.length, c.refused ? 0 : 2);
     });
   }
 });

@@ -54,7 +54,11 @@ final class IdempotentInterceptor implements MethodInterceptor {
         transactions.obtain().getTransaction(TransactionDefinition.withDefaults());
     Object result;
     try {
-      result = inbox.obtain().record(consumer, id) ? invocation.proceed() : null;
+      boolean isNew = inbox.obtain().record(consumer, id);
+      result = isNew ? invocation.proceed() : null;
+      if (isNew && message.isHandled(result)) {
+        inbox.obtain().requireIntactTransaction();
+      }
     } catch (Throwable failure) {
       try {
         rollBack(transaction);

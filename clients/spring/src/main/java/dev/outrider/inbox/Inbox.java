@@ -48,6 +48,7 @@ public final class Inbox {
     String savepoint = markTransaction();
     try {
       work.run();
+      requireIntactTransaction();
     } catch (Throwable failure) { // includes the checked exceptions of Kotlin code
       undo(consumer, eventId, savepoint, failure);
       throw failure;
@@ -73,6 +74,16 @@ public final class Inbox {
         return false;
       }
       throw e;
+    }
+  }
+
+  /**
+   * Throws if the work has caught a SQL error on PostgreSQL. The commit would then roll back
+   * without an exception, and the message would be acknowledged although it had no effect.
+   */
+  void requireIntactTransaction() {
+    if (database.dialect() == Dialect.POSTGRES) {
+      database.execute("select 1 -- fails if an earlier error aborted the transaction");
     }
   }
 

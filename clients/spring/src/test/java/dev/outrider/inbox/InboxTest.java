@@ -122,6 +122,15 @@ class InboxTest {
   }
 
   @ParameterizedTest
+  @EnumSource(names = "POSTGRES")
+  void reportsAnErrorThatTheWorkCaught(Server server) {
+    var database = TestDatabase.shared(server);
+    Runnable work = () -> assertThatThrownBy(() -> database.jdbc().execute("select 1/0")).hasMessageContaining("zero");
+    assertThatThrownBy(() -> deliver(database, "billing", id, work)).hasMessageContaining("aborted");
+    assertThat(deliver(database, "billing", id, () -> {})).isTrue();
+  }
+
+  @ParameterizedTest
   @EnumSource(names = {"MYSQL", "MARIADB"})
   void deadlockKeepsTheRecordOfAnotherDelivery(Server server) {
     var database = TestDatabase.shared(server);
