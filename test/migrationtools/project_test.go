@@ -153,7 +153,7 @@ func (p *project) guideSnippet(text string) string {
 	p.Helper()
 	guide, err := os.ReadFile("../../docs/guides/migration-tools.md")
 	p.must(err)
-	for _, match := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(guide), -1) {
+	for _, match := range regexp.MustCompile("(?s)```\\w[^\n]*\n(.*?)```").FindAllStringSubmatch(string(guide), -1) {
 		if strings.Contains(match[1], text) {
 			return match[1]
 		}
