@@ -21,7 +21,7 @@ func TestSpecHasEveryFieldOfTable(t *testing.T) {
 		case reflect.Slice:
 			value.Set(reflect.ValueOf([]string{"set"}))
 		case reflect.Map:
-			value.Set(reflect.ValueOf(map[string]string{"set": "set"}))
+			value.Set(reflect.MakeMap(field.Type))
 		case reflect.Pointer:
 			value.Set(reflect.New(field.Type.Elem()))
 		default:
