@@ -234,7 +234,8 @@ func TestVerifyRows(t *testing.T) {
 		{"postgres", verifyCase{name: "creation zone", replace: []string{"published_at: sent_at", `zone: "-05:00"`}, finish: `update orders_out set status = 'SENT'`,
 			want: []string{`zone table.zone "+00:00"`}}},
 		{"postgres", verifyCase{name: "failing expression", replace: []string{"key: order_id", `key: {sql: "1 / (kind = 'order')::int"}`}, want: []string{"unreadable table.key"}}},
-		{"postgres", verifyCase{name: "failing condition", mapping: `, where: "1 / (kind = 'order')::int = 1 and id <> ''"`, want: []string{"unreadable table.where"}}},
+		// One row in 28 fails. On a busy machine, more would arrive faster than the search finds them.
+		{"postgres", verifyCase{name: "failing condition", mapping: `, where: "1 / (mod(substr(customer, 2)::int, 28) > 0)::int = 1 and id <> ''"`, want: []string{"unreadable table.where"}}},
 		{"postgres", verifyCase{name: "marks", mapping: `, delivered: delete`, want: []string{"marked table.delivered mark"}}},
 	} {
 		for kind := range strings.FieldsSeq(c.kinds) {
