@@ -18,7 +18,7 @@ import (
 )
 
 //go:embed postgres/*.sql postgres_rows/*.sql sqlite/*.sql sqlite_rows/*.sql mysql/*.sql mysql_rows/*.sql postgres_inbox/*.sql sqlite_inbox/*.sql mysql_inbox/*.sql postgres_tasks/*.sql sqlite_tasks/*.sql mysql_tasks/*.sql
-//go:embed postgres_ops/*.sql sqlite_ops/*.sql mysql_ops/*.sql postgres_capture/*.sql mysql_capture/*.sql
+//go:embed postgres_ops/*.sql sqlite_ops/*.sql mysql_ops/*.sql postgres_capture/*.sql mysql_*/*.sql
 var embedded embed.FS
 
 // file is one migration as it is embedded.
@@ -54,7 +54,9 @@ func newMigrator(o Options) (*migrator, error) {
 	case o.To < 0:
 		return nil, fmt.Errorf("migrate: Options.To: %d is not a version", o.To)
 	case m.set == nil:
-		return nil, fmt.Errorf("migrate: Options.Set: %q is unknown; use %q, %q, %q, %q, %q or %q", o.Set, Stream, Rows, Inbox, Tasks, Ops, Capture)
+		return nil, fmt.Errorf("migrate: Options.Set: %q is unknown; use %q, %q, %q, %q, %q, %q or %q", o.Set, Stream, Rows, Inbox, Tasks, Ops, Capture, Positions)
+	case o.Set == Positions && o.Dialect != outrider.MySQL:
+		return nil, errors.New("migrate: the set positions exists only for MySQL and MariaDB; on other databases the set stream serves several destinations")
 	case o.Set == Capture && o.Dialect == outrider.SQLite:
 		return nil, errors.New("migrate: the set Capture is not supported on SQLite")
 	case o.Dialect == outrider.Postgres:
@@ -178,7 +180,7 @@ func SQL(o Options) (string, error) {
 		}
 		fmt.Fprintf(&b, "\n-- Version %d: %s\n%s", f.version, f.name, m.upSQL(f))
 	}
-	if m.Set == Rows || m.Set == Ops || m.Set == Capture {
+	if m.Set == Rows || m.Set == Ops || m.Set == Capture || m.Set == Positions {
 		return b.String(), nil
 	}
 	what := "To enqueue, insert at least these columns in the application's transaction"
@@ -246,7 +248,7 @@ func insertStatement(o Options, build func(*migrator) string) (string, error) {
 	if m.Set == Rows {
 		return "", errors.New("migrate: the set Rows has no insert statement because events are stored in the adopted table")
 	}
-	if m.Set == Ops || m.Set == Capture {
+	if m.Set == Ops || m.Set == Capture || m.Set == Positions {
 		return "", fmt.Errorf("migrate: the set %s has no insert statement because applications do not write to it", m.Set)
 	}
 	return m.qualifyInsert(build(m)), nil

@@ -51,6 +51,9 @@ const (
 	Ops Set = "ops"
 	// Capture holds the state of log and trigger capture. It does not exist for SQLite.
 	Capture Set = "capture"
+	// Positions holds the tables of MySQL's stream layout, which serves several destinations.
+	// It requires Stream, and exists only for MySQL and MariaDB.
+	Positions Set = "positions"
 )
 
 // tableSet is what differs between sets.
@@ -76,6 +79,7 @@ var sets = map[Set]*tableSet{
 		"is not empty; dropping it would delete archived events or audit entries", "back up outbox_archives, outbox_archive_events and outbox_audit, then use --force", " --set ops"},
 	Capture: {"_capture", "outbox_capture", []string{"outbox_capture"},
 		"is not empty; dropping it would leave a replication slot or trigger behind", "first run: outrider capture remove", " --set capture"},
+	Positions: {"_positions", "outbox_stream", nil, "", "", " --set positions"},
 }
 
 // Options say what is to be migrated.

@@ -17,10 +17,10 @@ func ParseSets(list string) ([]Set, error) {
 		case sets[set] != nil:
 			named = append(named, set)
 		default:
-			return nil, fmt.Errorf("unknown migration set %q: expected stream, rows, tasks, inbox, ops, capture or all", name)
+			return nil, fmt.Errorf("unknown migration set %q: expected stream, positions, rows, tasks, inbox, ops, capture or all", name)
 		}
 	}
 	return slices.DeleteFunc(setsInOrder(), func(s Set) bool { return !slices.Contains(named, s) }), nil
 }
 
-func setsInOrder() []Set { return []Set{Stream, Rows, Tasks, Inbox, Ops, Capture} }
+func setsInOrder() []Set { return []Set{Stream, Positions, Rows, Tasks, Inbox, Ops, Capture} }

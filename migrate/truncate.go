@@ -85,7 +85,7 @@ func (m *migrator) truncate(ctx context.Context, c *sql.Conn) (done Truncation, 
 		}
 	}
 	for _, set := range setsInOrder() {
-		if set == Capture && m.Dialect == outrider.SQLite {
+		if set == Capture && m.Dialect == outrider.SQLite || set == Positions {
 			continue
 		}
 		member, err := newMigrator(Options{Dialect: m.Dialect, Schema: m.Schema, Set: set})
