@@ -24,9 +24,10 @@ import (
 // SQLite lets one connection write at a time and has the others ask again and
 // again. Within a process that is a waste, so here they queue for their turn.
 type database struct {
-	cfg   Config
-	file  os.FileInfo
-	began time.Time
+	cfg    Config
+	file   os.FileInfo
+	began  time.Time
+	source source
 
 	turn    chan struct{} // filled while somebody writes
 	writer  *writer

@@ -9,14 +9,15 @@ import (
 
 	"modernc.org/sqlite"
 
+	"github.com/outrider-dev/outrider/internal/logstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // Kill ends a session without Leave, as the death of its process does.
-func Kill(s store.Session) { s.(*session).kill() }
+func Kill(s store.Session) { logstore.Kill(s) }
 
 // LoseAnswer lets the next write of a session take effect and return an error.
-func LoseAnswer(s store.Session) { s.(*session).LoseAnswer(true) }
+func LoseAnswer(s store.Session) { s.(interface{ LoseAnswer(bool) }).LoseAnswer(true) }
 
 // DropWriter begins to write, and gives the connection up as one whose state is
 // not known.
@@ -125,23 +126,5 @@ var CheckVersion = checkVersion
 
 // Writes reports whether somebody writes of a lease of a session.
 func Writes(s store.Session, sl store.Lease) bool {
-	l := s.(*session).leases.Get(sl)
-	if !l.writing.TryLock() {
-		return true
-	}
-	l.writing.Unlock()
-	return false
-}
-
-// kill ends the membership as the death of the process does.
-func (b *member) kill() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.left {
-		return
-	}
-	b.left = true
-	if b.file != nil {
-		_ = b.file.Close()
-	}
+	return logstore.Writing(s, sl)
 }

@@ -42,7 +42,7 @@ func (o *source) read(id int64, event string) {
 // checkSource makes sure that ids go on from where they were. That they do not is
 // kept in the database, as a seen_id below 0, until somebody puts it right: ids
 // that climb up again give back nothing of what was passed over.
-func (s *Stream) checkSource(ctx context.Context) error {
+func (s *database) checkSource(ctx context.Context) error {
 	if err := s.sameFile(); err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (s *Stream) checkSource(ctx context.Context) error {
 }
 
 // checkIDs is checkSource for who is about to pass over ids: one row, each time.
-func (s *Stream) checkIDs(ctx context.Context) error {
+func (s *database) checkIDs(ctx context.Context) error {
 	o := &s.source
 	o.mu.Lock()
 	before, id, event, fell := o.highest, o.id, o.event, o.fell // before the look: others look, too

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/deliverylog"
+	"github.com/outrider-dev/outrider/internal/logstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -80,10 +80,8 @@ func (c Config) validate() error {
 // Stream is an outbox whose events are inserted and never updated.
 type Stream struct {
 	*database
-	members members
-	source  source
-
-	deliveryLog *deliverylog.Table
+	engine  *logstore.Store
+	locking bool // file locks work
 }
 
 var (
@@ -98,14 +96,18 @@ func OpenStream(ctx context.Context, cfg Config) (*Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Stream{database: db, members: newMembers(db), deliveryLog: deliverylog.Stream(outrider.SQLite)}, nil
+	engine := logstore.Config{Name: "sqlitestore", Dialect: outrider.SQLite, ResolveTimeout: db.cfg.BusyTimeout + time.Second, Logger: db.cfg.Logger}
+	if locks := (lockFiles{cfg.Path}); locks.work() {
+		engine.Presence = locks
+	}
+	return &Stream{database: db, engine: logstore.New(backend{db}, engine), locking: engine.Presence != nil}, nil
 }
 
 // Capabilities implements store.Store. LiveTakeOver needs file locks, which
 // some network and container file systems have not: it was tried when the store
 // was opened.
 func (s *Stream) Capabilities() store.Capabilities {
-	return store.Capabilities{FanOut: true, Sequences: true, LiveTakeOver: s.members.locks}
+	return store.Capabilities{FanOut: true, Sequences: true, LiveTakeOver: s.locking}
 }
 
 // Close implements store.Store.
@@ -134,4 +136,9 @@ func (s *Stream) Maintain(ctx context.Context) error {
 			on conflict (only_row) do update set seen_id = max(seen_id, excluded.seen_id) where seen_id >= 0`)
 		return err
 	})
+}
+
+// Join implements store.Store.
+func (s *Stream) Join(ctx context.Context, p store.JoinParams) (store.Session, error) {
+	return s.engine.Join(ctx, p)
 }

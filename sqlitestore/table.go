@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -47,8 +46,8 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 	}
 	if err == nil {
 		var p rowstore.Presence
-		if m := newMembers(db); m.locks {
-			p = presence{&m}
+		if locks := (lockFiles{cfg.Path}); locks.work() {
+			p = presence{locks}
 		}
 		s, err = rowstore.Open(ctx, rowstore.Config{Presence: p, Moved: db.sameFile, Dialect: outrider.SQLite, Pool: pool, Aside: aside, Errors: fileErrors{}, Table: t,
 			BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
@@ -58,28 +57,6 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 	}
 	return s, nil
 }
-
-// presence implements rowstore.Presence by files that stay locked.
-type presence struct{ *members }
-
-func (p presence) Take(relay int64) (release func(), err error) {
-	f, err := p.take(relay)
-	if err != nil {
-		return nil, err
-	}
-	return func() { _ = f.Close() }, nil
-}
-
-// Gone implements rowstore.Presence. Who is known to have ended needs no file.
-func (p presence) Gone(relay int64) bool {
-	if !p.free(relay) {
-		return false
-	}
-	_ = os.Remove(p.path(relay))
-	return true
-}
-
-func (p presence) Forget(relay int64) { _ = os.Remove(p.path(relay)) }
 
 // fileErrors implements rowstore.Errors.
 type fileErrors struct{}
