@@ -67,10 +67,17 @@ func (b *Batch) Send(ctx context.Context) error {
 		return d.Explain(err)
 	}
 	defer conn.Close() //nolint:errcheck // the pipeline reports the result
+	return b.SendOn(ctx, conn)
+}
+
+// SendOn is Send on a connection that the caller manages.
+func (b *Batch) SendOn(ctx context.Context, conn *sql.Conn) error {
+	d := b.db
 	for i, statement := range b.statements {
 		b.statements[i] = d.Bind(statement)
 	}
-	if err = d.pipeline(ctx, conn, b.statements, b.args); err == nil {
+	err := d.pipeline(ctx, conn, b.statements, b.args)
+	if err == nil {
 		return nil
 	}
 	if d.NeedsReconnect(err) {
