@@ -6,13 +6,11 @@ import (
 	"testing"
 )
 
-// An application that only enqueues links no driver; nor do inbox and migrate.
+// An application that only enqueues links no driver; nor does inbox.
 func TestDependencies(t *testing.T) {
 	for pkg, want := range map[string]string{
 		"github.com/outrider-dev/outrider":       "",
 		"github.com/outrider-dev/outrider/inbox": "github.com/outrider-dev/outrider",
-		"github.com/outrider-dev/outrider/migrate": "github.com/outrider-dev/outrider\ngithub.com/outrider-dev/outrider/inbox\n" +
-			"github.com/outrider-dev/outrider/internal/pgschema\ngithub.com/outrider-dev/outrider/internal/shell",
 	} {
 		out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", pkg).Output()
 		if err != nil {
@@ -21,6 +19,18 @@ func TestDependencies(t *testing.T) {
 		got := strings.TrimSpace(strings.ReplaceAll("\n"+string(out)+"\n", "\n"+pkg+"\n", "\n"))
 		if got != want {
 			t.Errorf("%s imports %q, want %q", pkg, got, want)
+		}
+	}
+}
+
+func TestMigrateImportsNoDriver(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "./migrate").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for module := range strings.FieldsSeq(string(out)) {
+		if module != "github.com/outrider-dev/outrider" {
+			t.Fatalf("package migrate imports %s", module)
 		}
 	}
 }

@@ -7,6 +7,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -79,7 +80,9 @@ var sets = map[Set]*tableSet{
 		"is not empty; dropping it would delete archived events or audit entries", "back up outbox_archives, outbox_archive_events and outbox_audit, then use --force", " --set ops"},
 	Capture: {"_capture", "outbox_capture", []string{"outbox_capture"},
 		"is not empty; dropping it would leave a replication slot or trigger behind", "first run: outrider capture remove", " --set capture"},
-	Positions: {"_positions", "outbox_stream", nil, "", "", " --set positions"},
+	Positions: {"_positions", "outbox_stream", []string{"outbox_events"},
+		"is not empty; returning to the row layout would discard the delivery state, and send the stored events again",
+		"stop the writers, wait for delivery, stop the relays and empty outbox_events; or accept the duplicates with --force", " --set positions"},
 }
 
 // Options say what is to be migrated.
@@ -134,6 +137,8 @@ type State struct {
 // transaction, under a lock: of two programs that call Up at once, one waits and
 // finds nothing left to do. On MySQL, which commits each statement by itself, an
 // Up or Down that was interrupted has to be called again, and begins anew.
+//
+// For the set Positions, Up is Convert. With Options.To it only creates the tables.
 func Up(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 	m, err := newMigrator(o)
 	if err != nil {
@@ -145,10 +150,14 @@ func Up(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 	if err := m.servable(ctx, db); err != nil {
 		return nil, m.explain(fmt.Errorf("migrate up: %w", err))
 	}
-	last := o.To
-	if last == 0 {
-		last = len(m.files)
+	if m.Set == Positions && o.To == 0 {
+		conversion, err := Convert(ctx, db, ConvertOptions{})
+		return conversion.Steps, err
 	}
+	return m.upTo(ctx, db, cmp.Or(o.To, len(m.files)))
+}
+
+func (m *migrator) upTo(ctx context.Context, db *sql.DB, last int) ([]Step, error) {
 	var done []Step
 	for {
 		step, err := m.up(ctx, db, last)
@@ -226,7 +235,10 @@ func Check(ctx context.Context, db *sql.DB, o Options) error {
 	if err != nil {
 		return m.explain(fmt.Errorf("check the outbox's schema: %w", err))
 	}
-	return m.explainHidden(ctx, db, s, m.check(s))
+	if err := m.check(s); err != nil {
+		return m.explainHidden(ctx, db, s, err)
+	}
+	return m.checkLayout(ctx, db, s)
 }
 
 // steps merges what is known with what was applied.

@@ -32,7 +32,10 @@ func (m *migrator) ownTables(ctx context.Context, c *sql.Conn) (tables []string,
 			return nil, false, fmt.Errorf("record version %d of set %s: %w", f.version, m.Set, err)
 		}
 	}
-	return m.files[version-1].tables, true, nil
+	if m.Set == Positions {
+		err = restoreLayoutRow(ctx, c)
+	}
+	return m.files[version-1].tables, true, err
 }
 
 // unrecordedVersion infers the version of the set from its tables. It returns 0 if they are absent

@@ -55,6 +55,7 @@ type state struct {
 	foreign  bool // see hasForeignEvents
 	tables   int  // how many tables of the newest version exist
 	applied  []applied
+	layout   Layout       // of the set Stream on MySQL; empty for the row layout
 	drift    []difference // from the newest applied version's tables
 }
 
@@ -86,7 +87,10 @@ func (m *migrator) read(ctx context.Context, q querier) (*state, error) {
 	if err := checkFingerprints(s.applied, now); err != nil {
 		return nil, err
 	}
-	if s.drift = m.drift(s.applied, now); len(s.drift) == 0 {
+	if s.drift = m.drift(s.applied, now); s.layout != "" {
+		s.drift = withoutFence(s.drift)
+	}
+	if len(s.drift) == 0 {
 		return s, nil
 	}
 	// A migration that committed between the queries above is not drift.
@@ -94,7 +98,7 @@ func (m *migrator) read(ctx context.Context, q querier) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	if after.version() != s.version() {
+	if after.version() != s.version() || after.layout != s.layout {
 		return m.read(ctx, q)
 	}
 	return s, nil
@@ -121,6 +125,10 @@ func (m *migrator) history(ctx context.Context, q querier) (*state, error) {
 		var micros int64
 		if err := rows.Scan(&a.version, &a.name, &a.checksum, &a.fingerprint, &micros); err != nil {
 			return nil, err
+		}
+		if m.Dialect == outrider.MySQL && m.Set == Stream && a.version == layoutVersion {
+			s.layout = Layout(a.name)
+			continue
 		}
 		a.at = time.UnixMicro(micros).UTC()
 		s.applied = append(s.applied, a)
@@ -213,6 +221,9 @@ func (m *migrator) down(ctx context.Context, db *sql.DB, last int) (*Step, error
 		if s.version() <= last {
 			return nil
 		}
+		if err := m.refuseBelowPositions(ctx, c); err != nil {
+			return err
+		}
 		if err := m.refusePending(ctx, c); err != nil {
 			return err
 		}
@@ -222,6 +233,11 @@ func (m *migrator) down(ctx context.Context, db *sql.DB, last int) (*Step, error
 		}
 		if err := m.exec(ctx, c, m.render(f.down)); err != nil {
 			return fmt.Errorf("version %d (%s): %w", f.version, f.name, err)
+		}
+		if m.Set == Positions && f.version == 1 {
+			if err := restoreRowLayout(ctx, c); err != nil {
+				return err
+			}
 		}
 		return m.unrecord(ctx, c, f.version)
 	})
@@ -247,6 +263,11 @@ func (m *migrator) unrecord(ctx context.Context, c *sql.Conn, version int) error
 func (m *migrator) refusePending(ctx context.Context, c *sql.Conn) error {
 	if m.Force {
 		return nil
+	}
+	if m.Set == Positions { // its tables hold no state before the conversion, and optional ones never do
+		if layout, err := readLayout(ctx, c); err != nil || layout != StreamLayout || m.To >= m.required() {
+			return err
+		}
 	}
 	for _, table := range m.set.kept {
 		if m.To >= m.required() && slices.Contains(m.files[m.To-1].tables, table) {

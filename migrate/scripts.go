@@ -148,7 +148,7 @@ var ownColumns = map[Set]string{Stream: "order_key, done_at", Tasks: "task_type,
 
 // mysqlStatements qualifies each name, because a script cannot undo USE.
 func (m *migrator) mysqlStatements(f file) ([]string, error) {
-	const create = "create table if not exists "
+	const create, seed = "create table if not exists ", "insert ignore into "
 	var statements []string
 	qualifier, current := "", "database()"
 	if database := m.Schema; database != "" {
@@ -157,6 +157,10 @@ func (m *migrator) mysqlStatements(f file) ([]string, error) {
 	}
 	parts := strings.Split(m.createMigrations()+";\n"+strings.TrimSuffix(m.uncommentedUpSQL(f), ";"), ";\n")
 	for _, part := range parts[:len(parts)-1] {
+		if rows, ok := strings.CutPrefix(strings.TrimSpace(part), seed); ok {
+			statements = append(statements, seed+qualifier+rows)
+			continue
+		}
 		definition, ok := strings.CutPrefix(strings.TrimSpace(part), create)
 		if !ok {
 			return nil, fmt.Errorf("migrate: version %d of the set %s has a statement that cannot be repeated: %.40s", f.version, m.Set, part)

@@ -85,7 +85,7 @@ func (m *migrator) truncate(ctx context.Context, c *sql.Conn) (done Truncation, 
 		}
 	}
 	for _, set := range setsInOrder() {
-		if set == Capture && m.Dialect == outrider.SQLite || set == Positions {
+		if set == Capture && m.Dialect == outrider.SQLite || set == Positions && m.Dialect != outrider.MySQL {
 			continue
 		}
 		member, err := newMigrator(Options{Dialect: m.Dialect, Schema: m.Schema, Set: set})
@@ -136,6 +136,9 @@ func (m *migrator) refuseRunning(ctx context.Context, c *sql.Conn, tables []stri
 	table, name, lock := tables[at], "name", "relay"
 	if m.Set == Stream && m.Dialect != outrider.MySQL {
 		name, lock = "relay", "lock"
+	}
+	if m.Set == Positions {
+		name, lock = "relay", "lock_id"
 	}
 	query, hint := "select "+name+" from "+table+" where ", "stop all relays first, including outrider dev"
 	switch m.Dialect {

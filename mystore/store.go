@@ -72,9 +72,21 @@ var events = rowstore.Table{
 	Status: &rowstore.Status{Column: "state", Failed: "FAILED", Discarded: "DISCARDED"},
 }
 
-// Open connects to a database that has the outbox's tables.
+// Open connects to an outbox that has the row layout. For the stream layout, it returns an error
+// that wraps migrate.ErrLayout; use OpenStream.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
-	return open(ctx, cfg, migrate.Stream, rowstore.Config{Table: events, Prefix: "outbox_"})
+	s, err := open(ctx, cfg, migrate.Stream, rowstore.Config{Table: events, Prefix: "outbox_"})
+	if err != nil {
+		return nil, err
+	}
+	layout, err := migrate.ReadLayout(ctx, s.pool)
+	if err == nil {
+		err = layout.Require(migrate.RowLayout)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("mystore: %w", err), s.Close())
+	}
+	return s, nil
 }
 
 // OpenTable connects to a database with a table of events that somebody else has made,

@@ -362,7 +362,7 @@ func (c Config) validate() error {
 	}
 	if len(c.Destinations) > 1 && !c.Store.Capabilities().FanOut {
 		return outrider.WithHint(errors.New("relay: Config.Destinations: this store supports only one destination"),
-			"configure one destination; only the native outboxes of PostgreSQL and SQLite support several")
+			"configure one destination, or use a native outbox; on MySQL, that needs the stream layout and mystore.OpenStream")
 	}
 	for _, f := range []field{
 		{"LeaseTTL", c.LeaseTTL > 0, "must be positive"},

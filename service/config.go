@@ -38,7 +38,8 @@ type Config struct {
 	// FAILED ones are never deleted. Default: forever.
 	Retention time.Duration
 
-	// Destinations receive the events. MySQL and adopted tables support one.
+	// Destinations receive the events. With several, New converts a MySQL outbox to the
+	// stream layout, which requires the PROCESS privilege.
 	Destinations []Destination
 
 	// Tasks are the handlers, by task type. Tasks of other types wait for another worker.

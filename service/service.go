@@ -35,7 +35,7 @@ import (
 // processes can run the same service; they share the work.
 type Service struct {
 	config *config.Config
-	daemon *daemon.Daemon
+	daemon *daemon.Supervisor
 	outbox *outrider.Outbox
 	used   atomic.Bool // Run or Close was called
 }
@@ -61,7 +61,7 @@ func New(ctx context.Context, c Config) (*Service, error) {
 			return nil, s.redact(err)
 		}
 	}
-	s.daemon, err = daemon.New(ctx, daemon.Options{Config: cfg, Logger: log, Stdout: os.Stdout, Version: buildinfo.Version()})
+	s.daemon, err = daemon.NewSupervisor(ctx, daemon.Options{Config: cfg, Logger: log, Stdout: os.Stdout, Version: buildinfo.Version()}, nil)
 	if err != nil {
 		return nil, s.redact(err)
 	}
@@ -88,7 +88,7 @@ func (s *Service) Close() error {
 	if s.used.Swap(true) {
 		return nil
 	}
-	return s.redact(s.daemon.Close(context.Background()))
+	return s.redact(s.daemon.Current().Close(context.Background()))
 }
 
 // Handler returns the console and the admin API. Mount it with http.StripPrefix, or set
@@ -98,7 +98,7 @@ func (s *Service) Close() error {
 // loopback clients, because a reverse proxy makes all clients look local.
 func (s *Service) Handler() http.Handler {
 	if s.config.Admin.Access().Enabled() {
-		return s.daemon.Console()
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.daemon.Current().Console().ServeHTTP(w, r) })
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "the console requires authentication; set AdminToken or Access in service.Config", http.StatusForbidden)
@@ -107,4 +107,6 @@ func (s *Service) Handler() http.Handler {
 
 // HealthHandler serves /healthz, /readyz and /metrics. It has no authentication, and shows no
 // payloads, keys or secrets.
-func (s *Service) HealthHandler() http.Handler { return s.daemon.Health() }
+func (s *Service) HealthHandler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.daemon.Current().Health().ServeHTTP(w, r) })
+}

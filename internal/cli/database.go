@@ -228,7 +228,7 @@ var (
 	canInspect = capability{drivers.ToInspect, errors.New("this source does not support inspection")}
 	canOperate = capability{drivers.ToAct, errors.New("this source does not support retry or skip")}
 	canRetire  = capability{drivers.ToRetire, outrider.WithHint(errors.New("this source does not support retire"),
-		"this outbox has one destination; to rename it, see docs/guides/routing.md")}
+		"this table records one destination in its rows; to rename it, see docs/guides/routing.md")}
 	canRebase = capability{drivers.ToInspect, outrider.WithHint(errors.New("this source does not support rebase"),
 		"only Outrider's own tables on PostgreSQL store cluster-specific positions; other sources need no rebase after a restore")}
 )

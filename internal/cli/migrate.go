@@ -31,7 +31,7 @@ type schema struct {
 	selection
 	Dialect string `placeholder:"KIND" help:"SQL dialect: postgres, mysql or sqlite. Default: detected from --db or --config."`
 	Payload string `placeholder:"bytea|json" help:"Payload column type on PostgreSQL: bytea (default) accepts any data; json is readable in psql. Must match the existing column, if there is one."`
-	Set     string `placeholder:"stream|rows|inbox|tasks|ops|capture|all" help:"Migration sets, separated by commas: stream (the outbox tables), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue), ops (audit log, bulk operations, pauses, charts and retention), capture (the state of change data capture) or all (stream, tasks, inbox and ops). Default: the set that the source uses."`
+	Set     string `placeholder:"stream|positions|rows|inbox|tasks|ops|capture|all" help:"Migration sets, separated by commas: stream (the outbox tables), positions (MySQL's stream layout; migrate up converts the outbox), rows (relay state for an adopted table), inbox (deduplication in a consumer's database), tasks (the task queue), ops (audit log, bulk operations, pauses, charts and retention), capture (the state of change data capture) or all (stream, tasks, inbox and ops). Default: the set that the source uses."`
 	To      int    `placeholder:"VERSION" help:"Target version. Default: the latest version, or 0 (no tables) for down."`
 
 	absent int // exit code for a file that is not there; 0: as of any error
@@ -71,6 +71,9 @@ func (s *schema) options(a *app) (migrate.Options, error) {
 		if s.Set == "" {
 			o.Set = drivers.TableSet(src)
 		}
+	}
+	if s.namesPositions() && o.Dialect != outrider.MySQL {
+		return o, usagef("--set positions requires MySQL or MariaDB; on other databases the outbox already serves several destinations")
 	}
 	if err := config.CheckSchemaFlag(o.Dialect, o.Schema); err != nil {
 		return o, usageOf(err)
@@ -166,6 +169,7 @@ type migrateUpView struct {
 	Capture   *capture.Result `json:"capture,omitempty"`
 	TaskSteps []stepView      `json:"task_steps,omitempty"` // applied because it has destinations and workers
 	Sets      []setStepsView  `json:"sets,omitempty"`       // Steps by set, if --set names several
+	Positions *conversionView `json:"positions,omitempty"`
 }
 
 type stepView struct {
@@ -198,7 +202,8 @@ type migrateUpCmd struct {
 func (*migrateUpCmd) Help() string {
 	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given. " +
 		"The same applies to the tasks set if it has destinations and workers. " +
-		"If it has capture, the slot or trigger is also created, and existing rows are copied."
+		"A MySQL outbox with several destinations or `layout: stream` is converted to the stream layout. " +
+		"If the source has capture, the slot or trigger is also created, and existing rows are copied."
 }
 
 func (c *migrateUpCmd) Run(a *app) error {
@@ -216,7 +221,7 @@ func (c *migrateUpCmd) Run(a *app) error {
 		if c.severalSets() {
 			return c.upSeveral(a, src, o, db)
 		}
-		steps, err := migrate.Up(a.ctx, db, o)
+		steps, err := c.up(a, db, o)
 		if errors.Is(err, migrate.ErrNoVersion) {
 			return usageOf(err)
 		}
@@ -234,16 +239,23 @@ func (c *migrateUpCmd) Run(a *app) error {
 				return err
 			}
 		}
+		conversion, err := c.convertOutbox(a, src, db)
+		if err != nil {
+			return err
+		}
 		captured, err := c.installCapture(a, src, db)
 		if err != nil {
 			return err
 		}
-		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured, viewSteps(taskSteps).Steps, nil}, func(w io.Writer) {
+		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured, viewSteps(taskSteps).Steps, nil, conversion}, func(w io.Writer) {
 			none := "nothing to do: no migrations to apply"
 			if captured != nil && captured.Changed {
 				none = "the outbox tables are up to date"
 			}
-			writeSteps(w, "applied", slices.Concat(steps, taskSteps, opsSteps), none)
+			if all := slices.Concat(steps, taskSteps, opsSteps); len(all) > 0 || !conversion.changed() {
+				writeSteps(w, "applied", all, none)
+			}
+			conversion.write(w)
 			writeCaptureInstall(w, src, captured)
 		}, c.served(c.afterUp()))
 	})
@@ -317,6 +329,13 @@ func (c *migrateStatusCmd) Run(a *app) error {
 		if c.alsoTasks(a, src) && migrate.Check(a.ctx, db, o) == nil && migrate.Check(a.ctx, db, tasks) != nil {
 			o = tasks // report the set that needs attention
 		}
+		if also, err := c.alsoPositions(a, src, db); err != nil {
+			return err
+		} else if also && migrate.Check(a.ctx, db, o) == nil {
+			if positions := (migrate.Options{Dialect: o.Dialect, Set: migrate.Positions}); migrate.Check(a.ctx, db, positions) != nil {
+				o = positions
+			}
+		}
 		var all []setStatus
 		for _, options := range c.eachSet(src, o) {
 			status, err := c.statusOf(a, db, options)
@@ -372,6 +391,8 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 		fmt.Fprintln(w, "there are no retention tables in this database")
 	case s.Version == 0 && set == migrate.Capture:
 		fmt.Fprintln(w, "there are no capture tables in this database")
+	case s.Version == 0 && set == migrate.Positions:
+		fmt.Fprintln(w, "the stream layout is not installed in this database")
 	case s.Version == 0:
 		fmt.Fprintln(w, "there is no outbox in this database")
 	case s.Version == s.Newest:
@@ -392,7 +413,7 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 	switch {
 	case wrong == nil && len(s.Drift) > 0:
 		fmt.Fprintln(w, "these changes are compatible with the relay")
-	case errors.Is(wrong, migrate.ErrNewer), errors.Is(wrong, migrate.ErrDrift):
+	case errors.Is(wrong, migrate.ErrNewer), errors.Is(wrong, migrate.ErrDrift), errors.Is(wrong, migrate.ErrLayout):
 		fmt.Fprintf(w, "this version of the relay cannot start: %v\n", wrong)
 	}
 }

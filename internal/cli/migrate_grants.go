@@ -15,7 +15,7 @@ import (
 type migrateGrantsCmd struct {
 	selection
 	Role []string `placeholder:"ROLE[=USER]" help:"Roles to print: owner, app, relay, operator, viewer, worker or consumer. USER defaults to outrider_ROLE; on MySQL it can be NAME@HOST. Default: all roles that apply."`
-	With []string `enum:"ops,tasks,inbox,retention,insert,doorbell,partitions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, inbox, retention, insert, doorbell or partitions."`
+	With []string `enum:"ops,tasks,inbox,retention,insert,doorbell,partitions,positions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, inbox, retention, insert, doorbell, partitions or positions (MySQL's stream layout)."`
 }
 
 func (*migrateGrantsCmd) Help() string {
@@ -69,6 +69,8 @@ func (c *migrateGrantsCmd) deployment(a *app) (d grants.Deployment, err error) {
 		return d, usagef("SQLite has no grants; give each process write access to the file and its directory")
 	case src.Postgres == nil && (a.given["schema"] || slices.Contains(c.With, string(grants.Doorbell))):
 		return d, usagef("--schema and --with doorbell require PostgreSQL")
+	case src.MySQL == nil && slices.Contains(c.With, string(grants.Positions)):
+		return d, usagef("--with positions requires MySQL or MariaDB")
 	}
 	if d, err = drivers.Deployment(a.config, src); err != nil {
 		return d, err

@@ -69,6 +69,9 @@ type setStepsView struct {
 func (c *migrateUpCmd) upSeveral(a *app, src config.Source, o migrate.Options, db migrateDB) error {
 	view := migrateUpView{stepsView: viewSteps(nil)}
 	for _, options := range c.eachSet(src, o) {
+		if options.Set == migrate.Positions {
+			continue // convertOutbox applies it
+		}
 		steps, err := migrate.Up(a.ctx, db, options)
 		if err != nil {
 			return fmt.Errorf("set %s: %w", options.Set, err)
@@ -77,6 +80,9 @@ func (c *migrateUpCmd) upSeveral(a *app, src config.Source, o migrate.Options, d
 		view.Steps = append(view.Steps, viewSteps(steps).Steps...)
 	}
 	var err error
+	if view.Positions, err = c.convertOutbox(a, src, db); err != nil {
+		return err
+	}
 	if view.Capture, err = c.installCapture(a, src, db); err != nil {
 		return err
 	}
@@ -89,6 +95,7 @@ func (c *migrateUpCmd) upSeveral(a *app, src config.Source, o migrate.Options, d
 				fmt.Fprintf(w, "%s: up to date\n", set.Set)
 			}
 		}
+		view.Positions.write(w)
 		writeCaptureInstall(w, src, view.Capture)
 	}, c.afterUp())
 }

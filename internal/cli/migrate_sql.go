@@ -84,8 +84,12 @@ func (c *migrateSQLCmd) upgrades(a *app) ([]setUpgrade, error) {
 			return nil, err
 		}
 	}
+	sets := c.eachSet(src, o)
+	if src.NeedsStreamLayout() && c.To == 0 && !c.namesPositions() && (c.Set == "" && c.From == "" || c.includesAll()) {
+		sets = append(sets, migrate.Options{Dialect: o.Dialect, Set: migrate.Positions})
+	}
 	var upgrades []setUpgrade
-	for _, each := range c.eachSet(src, o) {
+	for _, each := range sets {
 		each.Set, each.Schema = cmp.Or(each.Set, migrate.Stream), cmp.Or(database, o.Schema)
 		upgrades = append(upgrades, setUpgrade{Options: each})
 	}
@@ -142,7 +146,7 @@ func (c *migrateSQLCmd) writeFiles(a *app, upgrades []setUpgrade) error {
 		if len(written) == 0 {
 			fmt.Fprintf(w, "nothing to do: there are no migrations to add to %s\n", c.Out)
 		}
-	}, "apply the migrations with your tool, then: "+c.statusCommand(upgrades[0]))
+	}, "apply the migrations with your tool, then: "+c.nextCommand(upgrades))
 }
 
 type migrateSQLView struct {
@@ -167,10 +171,10 @@ func (c *migrateSQLCmd) printSQL(a *app, upgrades []setUpgrade) error {
 		view = migrateSQLView{SQL: strings.Join(parts, "\n")}
 	}
 	if a.json {
-		return a.print(view, nil, c.statusCommand(upgrades[0]))
+		return a.print(view, nil, c.nextCommand(upgrades))
 	}
 	// The next step is a comment, so that the output can be piped to psql.
-	_, err := fmt.Fprintf(a.out, "%s-- next: %s\n", view.SQL, c.statusCommand(upgrades[0]))
+	_, err := fmt.Fprintf(a.out, "%s-- next: %s\n", view.SQL, c.nextCommand(upgrades))
 	return err
 }
 
@@ -187,8 +191,15 @@ func (u setUpgrade) view() (view migrateSQLView, err error) {
 	return view, err
 }
 
-func (c *migrateSQLCmd) statusCommand(u setUpgrade) string {
+// nextCommand follows the statements. SQL alone cannot convert an outbox to the stream layout.
+func (c *migrateSQLCmd) nextCommand(upgrades []setUpgrade) string {
+	u := upgrades[0]
+	converts := slices.ContainsFunc(upgrades, func(u setUpgrade) bool { return u.Set == migrate.Positions })
 	switch {
+	case converts && c.DB == "" && c.File == "":
+		return "outrider migrate up --db mysql://USER@HOST/" + cmp.Or(u.Schema, "DATABASE") + " --set positions"
+	case converts:
+		return "outrider migrate up" + c.selection.flags() + " --set positions"
 	case u.Dialect == outrider.MySQL && u.Schema != "":
 		return "outrider migrate status --db mysql://USER@HOST/" + u.Schema + optionIfSet("set", c.Set)
 	case c.DB == "" && c.File == "":

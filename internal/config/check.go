@@ -39,6 +39,7 @@ func (c *Config) check(known []Problem) []Problem {
 	k.sources()
 	k.destinations()
 	k.captures()
+	k.layouts()
 	k.schemas()
 	k.startCapturedAtEarliest()
 	k.monitoring()

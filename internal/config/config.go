@@ -202,6 +202,7 @@ type Source struct {
 	Operations *Operations `yaml:"operations" means:"the policy saved in the database, or the defaults"`
 
 	tasksOnly, secondary bool
+	severalDestinations  bool
 }
 
 // Dialect is the kind of the source's database.
@@ -263,6 +264,11 @@ type MySQL struct {
 
 	// Maximum polling interval, which limits the delay of the first event after an idle period.
 	IdlePoll time.Duration `yaml:"idle_poll" default:"50ms" min:"1ms" max:"10m"`
+
+	// Layout of the native outbox. `stream` keeps a position for each destination instead of
+	// updating rows, and requires the PROCESS privilege; `outrider migrate up` installs it. `auto`
+	// means `stream` with several destinations, and otherwise the layout that the outbox has.
+	Layout string `yaml:"layout" default:"auto" enum:"auto|stream"`
 }
 
 // SQLite configures a database file, which must be on a local disk.
@@ -329,7 +335,7 @@ type Destination struct {
 
 	// Starting point of a new destination. `earliest` sends all stored events. `now` does not send
 	// events written before the first start, and shows them as EXCLUDED. It has no effect after
-	// the first start, or on tables that record delivery in their rows (the MySQL outbox, and
+	// the first start, or on tables that record delivery in their rows (MySQL's row layout, and
 	// adopted tables unless `delivered` is `note`). With `capture`, the default is `earliest`.
 	From string `yaml:"from" default:"now" enum:"earliest|now"`
 

@@ -2,6 +2,7 @@ package config
 
 import (
 	"context"
+	"fmt"
 	"net/url"
 	"strings"
 
@@ -39,4 +40,23 @@ func (m *MySQL) withTLS(dsn string) string {
 		return dsn + "&" + params.Encode()
 	}
 	return dsn + "?" + params.Encode()
+}
+
+// IsMySQLOutbox reports whether the source reads the native outbox on MySQL, which has two layouts.
+func (s *Source) IsMySQLOutbox() bool { return s.MySQL != nil && s.Table == nil }
+
+// NeedsStreamLayout reports whether the source cannot run on MySQL's row layout.
+func (s *Source) NeedsStreamLayout() bool {
+	return s.IsMySQLOutbox() && (s.MySQL.Layout == "stream" || s.severalDestinations)
+}
+
+// layouts runs after captures, which presents a captured table as the native outbox.
+func (k *checker) layouts() {
+	for i := range k.Sources {
+		s := &k.Sources[i]
+		s.severalDestinations = s.MySQL != nil && len(k.DestinationsOf(s.Name)) > 1
+		if s.MySQL != nil && s.MySQL.Layout == "stream" && s.Table != nil {
+			k.bad(fmt.Sprintf("sources[%d].mysql.layout", i), "applies only to the native outbox, which this source does not read; remove it")
+		}
+	}
 }

@@ -110,14 +110,11 @@ func (k startupChecker) fanOut(i int) {
 	d := k.Destinations[i]
 	s := k.sourceNamed(d.Source)
 	first := slices.IndexFunc(k.Destinations, func(x Destination) bool { return x.Source == d.Source })
-	if first == i || s.IsStream() || s.IsTasks() {
+	if first == i || s.Table == nil || s.IsTasks() {
 		return
 	}
 	kind, fix := "an adopted table", "let the application write to the native outbox, which supports several"
-	switch {
-	case s.MySQL != nil:
-		kind, fix = "a MySQL source", "keep one, and use its routes to choose a target for each event, or copy the events in the broker"
-	case s.Postgres != nil:
+	if s.SQLite == nil {
 		fix = "keep one, or use capture, which supports several; see docs/guides/capture.md"
 	}
 	k.bad(fmt.Sprintf("destinations[%d].name", i), "source %q already has the destination %q, and %s supports only one; %s",
@@ -133,7 +130,9 @@ func (k startupChecker) sharedTable(path string, s Source, earlier []Source) {
 		case s.Captured != nil && other.Captured != nil && s.Captured.Name != other.Captured.Name && s.PostgresSchema() == other.PostgresSchema():
 			k.bad(path+".capture", "source %q already captures into the outbox of this database, which supports one captured table; "+
 				"keep one, and let the relay poll the other table", other.Name)
-		case !s.IsStream() && s.TableName() == other.TableName():
+		case s.IsMySQLOutbox() && other.IsMySQLOutbox() && !(s.NeedsStreamLayout() && other.NeedsStreamLayout()):
+			k.bad(path+".name", "source %q reads the same outbox; remove one of the sources, and give its destinations to the other", other.Name)
+		case s.Table != nil && s.TableName() == other.TableName():
 			k.bad(path+".name", "source %q reads the same table, which supports only one destination; remove one of the sources", other.Name)
 		}
 	}
@@ -220,9 +219,6 @@ func (k startupChecker) driverError(path string, err error) {
 func (c *Config) sourceNamed(name string) *Source {
 	return &c.Sources[slices.IndexFunc(c.Sources, func(s Source) bool { return s.Name == name })]
 }
-
-// IsStream reports whether the source keeps a separate position for each destination.
-func (s *Source) IsStream() bool { return s.Table == nil && s.MySQL == nil }
 
 // TableName is the name of the mapped table. It is empty for the native outbox.
 func (s *Source) TableName() string {

@@ -71,6 +71,11 @@ type Daemon struct {
 	// announced: it was said that the relays are at work.
 	announced atomic.Bool
 
+	// converted receives a value when a source's outbox has been converted to the stream layout.
+	// A Supervisor then replaces the daemon, so that all of its services open the new layout.
+	converted chan struct{}
+	options   Options
+
 	certificates *certificates
 	endpoints    *endpoints
 	activations  []func()
@@ -91,7 +96,8 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	if err := checkBeforeStart(ctx, o); err != nil {
 		return nil, err
 	}
-	d := &Daemon{log: maskedLog(o.Config, o.Logger), version: o.Version, next: o.Next, redact: o.Config.Redact}
+	d := &Daemon{log: maskedLog(o.Config, o.Logger), version: o.Version, next: o.Next, redact: o.Config.Redact,
+		converted: make(chan struct{}), options: o}
 	if d.endpoints = o.endpoints; d.endpoints == nil {
 		d.endpoints = newEndpoints()
 	}
@@ -218,6 +224,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	for i, s := range d.sources {
 		if s.gauges != nil {
 			running.Go(func() { s.gauges.run(ctx) })
+		}
+		if s.conf.IsMySQLOutbox() {
+			running.Go(func() { s.watchLayout(ctx, d.converted) })
 		}
 		running.Go(func() {
 			if errs[i] = s.run(ctx, d.idle); errs[i] != nil {

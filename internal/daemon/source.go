@@ -34,6 +34,8 @@ type source struct {
 
 	store store.Store // nil: not open
 	relay atomic.Pointer[relay.Relay]
+	// rowLayout reports that the store is a MySQL outbox that was opened with the row layout.
+	rowLayout atomic.Bool
 	// failure is why the source could not be served the last time.
 	failure atomic.Pointer[error]
 }
@@ -45,6 +47,7 @@ func (s *source) open(ctx context.Context) error {
 		return s.failed(err)
 	}
 	s.store = st
+	s.rowLayout.Store(s.conf.IsMySQLOutbox() && !st.Capabilities().FanOut)
 	drivers.WarnOfLibraryRows(ctx, s.conf, s.log)
 	return nil
 }

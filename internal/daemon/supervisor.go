@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -22,7 +23,7 @@ var errStopping = errors.New("the daemon is stopping")
 type Supervisor struct {
 	load      func() (Options, error)
 	endpoints *endpoints
-	first     *Daemon
+	current   atomic.Pointer[Daemon]
 	reloads   chan chan<- error
 	stopped   chan struct{}
 	cut       chan struct{}
@@ -40,14 +41,19 @@ type generation struct {
 
 // NewSupervisor opens the first daemon, as New does. load returns the options for
 // each reload; if it is nil, the daemon offers no reload.
-func NewSupervisor(ctx context.Context, o Options, load func() (Options, error)) (_ *Supervisor, err error) {
+func NewSupervisor(ctx context.Context, o Options, load func() (Options, error)) (*Supervisor, error) {
 	s := &Supervisor{load: load, endpoints: newEndpoints(),
 		reloads: make(chan chan<- error), stopped: make(chan struct{}), cut: make(chan struct{})}
-	if s.first, err = s.open(ctx, o); err != nil {
+	first, err := s.open(ctx, o)
+	if err != nil {
 		return nil, err
 	}
+	s.current.Store(first)
 	return s, nil
 }
+
+// Current returns the daemon that is in use.
+func (s *Supervisor) Current() *Daemon { return s.current.Load() }
 
 func (s *Supervisor) open(ctx context.Context, o Options) (*Daemon, error) {
 	o.endpoints = s.endpoints
@@ -61,24 +67,45 @@ func (s *Supervisor) open(ctx context.Context, o Options) (*Daemon, error) {
 func (s *Supervisor) Run(ctx context.Context) error {
 	defer s.running.Wait()
 	defer close(s.stopped)
-	current := s.start(ctx, s.first)
+	current := s.start(ctx, s.Current())
 	for {
 		select {
 		case <-current.done:
 			return current.err
 		case result := <-s.reloads:
-			next, err := s.startSuccessor(ctx, current)
+			o, err := s.load()
+			if err == nil {
+				current, err = s.replace(ctx, current, o)
+			}
 			if err != nil {
 				current.log.Error("reload failed; the previous configuration stays in use", "error", err, "hint", outrider.Hint(err))
 			} else {
-				next.activateEndpoints()
-				s.retire(current)
-				current = next
 				current.log.Info("configuration reloaded")
 			}
 			result <- err
+		case <-current.converted:
+			o := current.options
+			o.Strict = false // an unavailable destination must not keep the relay on the old layout
+			var err error
+			if current, err = s.replace(ctx, current, o); err != nil {
+				current.log.Error("cannot continue on the stream layout; retrying", "error", err, "hint", outrider.Hint(err))
+			} else {
+				current.log.Info("the outbox was converted; continuing on the stream layout")
+			}
 		}
 	}
+}
+
+// replace switches to a daemon with the options o. After an error, it returns current.
+func (s *Supervisor) replace(ctx context.Context, current *generation, o Options) (*generation, error) {
+	next, err := s.startSuccessor(ctx, current, o)
+	if err != nil {
+		return current, err
+	}
+	next.activateEndpoints()
+	s.current.Store(next.Daemon)
+	s.retire(current)
+	return next, nil
 }
 
 // Reload loads the configuration and switches to it. If the configuration is invalid
@@ -128,11 +155,7 @@ func (s *Supervisor) retire(g *generation) {
 }
 
 // startSuccessor starts a daemon with the new configuration and waits until it works.
-func (s *Supervisor) startSuccessor(ctx context.Context, current *generation) (*generation, error) {
-	o, err := s.load()
-	if err != nil {
-		return nil, err
-	}
+func (s *Supervisor) startSuccessor(ctx context.Context, current *generation, o Options) (*generation, error) {
 	starting, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	d, err := s.open(starting, o)

@@ -39,8 +39,7 @@ func TestCheckRefusesWhatCannotRun(t *testing.T) {
 	for _, test := range []struct{ source, rest, want string }{
 		{postgresSource + ", table: {name: t}", twoLogs, `5: destinations[1].name: source "s" already has the destination "a", and an adopted table supports only one; keep one, or use capture`},
 		{sqliteSource + ", table: {name: t}", twoLogs, "supports only one; let the application write to the native outbox"},
-		{mysqlSource, twoLogs, "5: destinations[1].name: source \"s\" already has the destination \"a\", and a MySQL source supports only one; keep one, and use its routes"},
-		{mysqlSource + ", table: {name: t}, capture: trigger", twoLogs, "a MySQL source supports only one"},
+		{mysqlSource + "}\n- {name: again, " + mysqlSource, "- {name: a, source: s, log: {}}\n- {name: b, source: again, log: {}}", `3: sources[1].name: source "s" reads the same outbox`},
 		{mysqlSource + ", table: {name: t}}\n- {name: again, table: {name: t, delivered: note}, " + mysqlSource,
 			"- {name: a, source: s, log: {}}\n- {name: b, source: again, log: {}}", `3: sources[1].name: source "s" reads the same table`},
 		{postgresSource + ", table: {name: t}, capture: log}\n- {name: again, table: {name: u}, capture: trigger, " + postgresSource,

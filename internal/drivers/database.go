@@ -42,6 +42,11 @@ func openStore(ctx context.Context, s config.Source, want Privileges, inspect bo
 	if err := checkSchema(ctx, s, want); err != nil {
 		return nil, Explain(err)
 	}
+	if !inspect && s.NeedsStreamLayout() {
+		if err := requireStreamLayout(ctx, s); err != nil {
+			return nil, Explain(err)
+		}
+	}
 	st, err := databaseOf(s).openStore(ctx, s.Table, inspect, log)
 	if err != nil {
 		return nil, Explain(err)
@@ -137,6 +142,7 @@ func Deployment(c *config.Config, s config.Source) (d grants.Deployment, err err
 		grants.Ops:        r != nil || s.Operations != nil || s.Captured != nil,
 		grants.Retention:  r != nil,
 		grants.Inbox:      r != nil && r.Inbox > 0,
+		grants.Positions:  s.NeedsStreamLayout(),
 		grants.Insert:     s.Heartbeat != nil,
 		grants.Doorbell:   s.Postgres != nil && s.Postgres.Doorbell,
 		grants.Capture:    s.Captured != nil,

@@ -78,6 +78,11 @@ func (s sourceChecks) schema(ctx context.Context) ([]ops.Finding, error) {
 	if err != nil {
 		return nil, err
 	}
+	if stream, _ := UsesStreamLayout(ctx, s.db, s.source); stream && len(findings) == 0 { // schemaOf has read the same table
+		if findings, err = s.schemaOf(ctx, migrate.Positions); err != nil {
+			return nil, err
+		}
+	}
 	optional, err := s.schemaOf(ctx, migrate.Ops)
 	for _, f := range optional {
 		if f.Code == "schema-missing" {
@@ -213,7 +218,7 @@ func (s sourceChecks) role(ctx context.Context) grants.Role {
 	if s.db == nil || s.source.SQLite != nil {
 		return grants.Relay
 	}
-	if dbcheck.DeniesAll(s.stateWrites(), s.executor(ctx)) {
+	if dbcheck.DeniesAll(s.stateWrites(ctx), s.executor(ctx)) {
 		return grants.Viewer
 	}
 	if !isPostgresStream(s.source) { // an operator has all the privileges that are checked
@@ -227,9 +232,11 @@ func (s sourceChecks) role(ctx context.Context) grants.Role {
 }
 
 // stateWrites lists writes that relays, workers and operators can make, and viewers cannot.
-func (s sourceChecks) stateWrites() (writes []dbcheck.Writes) {
+func (s sourceChecks) stateWrites(ctx context.Context) (writes []dbcheck.Writes) {
 	prefix, column := "outbox_", "source"
 	switch {
+	case s.hasStreamLayout(ctx):
+		prefix, column = "outbox_stream_", "destination"
 	case s.source.IsTasks():
 		prefix = "outbox_task_"
 	case s.source.Table != nil:
@@ -241,6 +248,15 @@ func (s sourceChecks) stateWrites() (writes []dbcheck.Writes) {
 		writes = append(writes, dbcheck.Writes{Table: prefix + table, Column: column, Privileges: []string{"insert", "update", "delete"}})
 	}
 	return writes
+}
+
+// hasStreamLayout is false if the layout cannot be read, which the schema check reports.
+func (s sourceChecks) hasStreamLayout(ctx context.Context) bool {
+	if !s.source.IsMySQLOutbox() {
+		return false
+	}
+	layout, _ := migrate.ReadLayout(ctx, s.db)
+	return layout == migrate.StreamLayout
 }
 
 func (s sourceChecks) executor(ctx context.Context) func(query string) error {

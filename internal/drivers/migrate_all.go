@@ -47,6 +47,9 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, pay
 			log.Info("migrations applied", "set", string(set), "version", steps[len(steps)-1].Version)
 		}
 	}
+	if err := convertSource(ctx, c, src, db, log); err != nil {
+		return err
+	}
 	if src.Captured == nil {
 		return nil
 	}

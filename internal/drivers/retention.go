@@ -42,7 +42,7 @@ func CleanupJobs(c *config.Config, src config.Source) (jobs []CleanupJob) {
 			periods: store.Periods{Published: r.Published, Discarded: r.Discarded}}
 		// Only a stream sends delivered events again to a new destination.
 		for _, d := range c.Destinations {
-			if src.IsStream() && d.Source == src.Name {
+			if src.Table == nil && d.Source == src.Name {
 				job.destinations = append(job.destinations, d.Name)
 			}
 		}
@@ -105,6 +105,9 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 	}
 	if c.store, err = OpenInspector(ctx, WithSmallPool(j.Source), log); err != nil {
 		return nil, err
+	}
+	if !c.store.Capabilities().FanOut { // MySQL's row layout
+		cfg.Destinations = nil
 	}
 	retainer, ok := c.store.(store.Retainer)
 	if !ok {

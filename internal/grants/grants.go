@@ -38,6 +38,7 @@ const (
 	Insert     Feature = "insert"    // Outrider itself adds events
 	Doorbell   Feature = "doorbell"
 	Partitions Feature = "partitions"
+	Positions  Feature = "positions" // MySQL's stream layout
 	Capture    Feature = "capture"
 	LogCapture Feature = "log-capture" // in addition to Capture
 )

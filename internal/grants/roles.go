@@ -37,6 +37,13 @@ func rowStateTables(prefix string) []string {
 // stream reports whether the deployment has the native PostgreSQL outbox.
 func (p *plan) stream() bool { return p.Features[Outbox] && p.Table == nil && p.postgres() }
 
+// positions reports whether the deployment has the native MySQL outbox with the stream layout.
+func (p *plan) positions() bool { return p.Features[Positions] && !p.postgres() }
+
+// positionTables are the tables of the set positions.
+var positionTables = []string{"outbox_stream", "outbox_stream_gaps", "outbox_stream_late", "outbox_stream_marks", "outbox_stream_strays",
+	"outbox_stream_leases", "outbox_stream_relays", "outbox_stream_exceptions", "outbox_stream_held_keys", "outbox_stream_journal"}
+
 func (p *plan) hasOps() bool { return p.Features[Ops] || p.Features[Retention] }
 
 // stateTables lists the tables in which relays keep the delivery state of events.
@@ -71,6 +78,10 @@ func (p *plan) owner() {
 	} else {
 		p.onDatabase("create, drop, alter, index, " + readWrite)
 	}
+	if p.positions() { // the conversion assigns positions to the existing events
+		p.onDatabase("create view")
+		p.add("process", "*.*")
+	}
 }
 
 func (p *plan) app() {
@@ -97,6 +108,9 @@ func (p *plan) viewer() {
 	if p.stream() {
 		p.onTables("select", "outbox_source", "outbox_journal", "outbox_server", "outbox_state")
 		p.onSequence("select", "outbox_events_id_seq")
+	}
+	if p.positions() {
+		p.onTables("select", positionTables...)
 	}
 	if p.Features[Tasks] {
 		p.onTables("select", append(rowStateTables("outbox_task_"), "outbox_tasks")...)
@@ -142,6 +156,9 @@ func (p *plan) changeEvents() {
 		p.onTables("insert, delete", "outbox_journal")
 		return
 	}
+	if p.positions() {
+		p.onTables(readWrite, positionTables...)
+	}
 	p.lockingReads()
 	p.onEvents("update")
 	if p.Table != nil && p.Table.Delivered == "delete" {
@@ -183,6 +200,9 @@ func (p *plan) relay() {
 	}
 	if p.Features[Partitions] && p.Table != nil && !p.postgres() {
 		p.onEvents("alter, create, insert, drop")
+	}
+	if p.positions() { // to see the running statements of other users
+		p.add("process", "*.*")
 	}
 	if !p.stream() {
 		return

@@ -27,8 +27,8 @@ var layers = []layer{
 	{"admin", `admin(/.+)?`},
 	{"operate", `ops|archive|relayprom|relayotel|internal/(opsdb|filter|timeseries)`},
 	{"engine", `relay|task|schema|[a-z]+store|[a-z]+sink|rowstore/internal/.+|internal/(logstore|mystream)`},
-	{"support", `migrate|internal/(sqldb|myorder|storekit|streamscan|expiry|override|deliverylog|dbcheck|capture(/header)?|pauses|refusal|tlsfiles|pglogin|` +
-		`backoff|buildinfo|cause|completion|ctxtime|dburl|errtext|idfile|kafkakey|migrationfiles|observed|pgschema|readahead|readback|shell|textfile)`},
+	{"support", `migrate|internal/(sqldb|myorder|myconvert|storekit|streamscan|expiry|override|deliverylog|dbcheck|capture(/header)?|pauses|refusal|tlsfiles|pglogin|` +
+		`backoff|buildinfo|cause|completion|ctxtime|dburl|errtext|idfile|kafkakey|migrationfiles|observed|pgschema|readahead|readback|rowid|shell|textfile)`},
 	{"contract", `store|sink|route|secret|inbox|outriderpgx|outriderotel|internal/(redact|words)`},
 	{"root", `\.`},
 }
@@ -41,7 +41,7 @@ var rowStoreGroups = []layer{
 	{"shared services", `rowstore/internal/(erasure|history|partition|tablecheck|watch)`},
 	{"state", `rowstore/internal/state`},
 	{"mapping", `rowstore/internal/mapping`},
-	{"values", `rowstore/internal/(catalog|rowid|usersql)`},
+	{"values", `rowstore/internal/(catalog|usersql)`},
 }
 
 var testSupport = layer{"test support", `storetest|sinktest|outridertest|internal/(vectors|testdb|testtls|faults|doctest|layout|capture/capturetest)`}

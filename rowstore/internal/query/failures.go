@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/internal/streamscan"
-	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 	"github.com/outrider-dev/outrider/store"
 )
 

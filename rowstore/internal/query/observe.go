@@ -12,9 +12,9 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/observed"
+	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
-	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
-	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
-	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 )
 
 // DoneTable lists the delivered rows of a table that the relay does not change (delivered: note).

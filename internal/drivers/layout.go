@@ -1,0 +1,75 @@
+package drivers
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"log/slog"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+// UsesStreamLayout reports whether the set positions applies to a source: its configuration
+// requires the stream layout, or its MySQL outbox has been converted or is being converted.
+func UsesStreamLayout(ctx context.Context, db *sql.DB, s config.Source) (bool, error) {
+	if !s.IsMySQLOutbox() || s.NeedsStreamLayout() {
+		return s.NeedsStreamLayout(), nil
+	}
+	layout, err := migrate.ReadLayout(ctx, db)
+	return err == nil && layout != migrate.RowLayout, err
+}
+
+// EnsureStreamLayout creates the native outbox of a MySQL database if it is missing, and gives it
+// the stream layout. destinations are the ones that will read it; see migrate.ConvertOptions.
+func EnsureStreamLayout(ctx context.Context, db *sql.DB, destinations []config.Destination) (migrate.Conversion, error) {
+	var o migrate.ConvertOptions
+	for _, d := range destinations {
+		o.Destinations = append(o.Destinations, d.Name)
+	}
+	return migrate.Convert(ctx, db, o)
+}
+
+// ReadLayout connects to a MySQL source and returns the layout of its native outbox.
+func ReadLayout(ctx context.Context, s config.Source) (migrate.Layout, error) {
+	db, _, err := OpenExistingDB(s)
+	if err != nil {
+		return "", err
+	}
+	defer db.Close()
+	return migrate.ReadLayout(ctx, db)
+}
+
+// requireStreamLayout refuses an outbox that migrate up has not converted yet.
+func requireStreamLayout(ctx context.Context, s config.Source) error {
+	layout, err := ReadLayout(ctx, s)
+	if err != nil {
+		return err
+	}
+	if err := layout.Require(migrate.StreamLayout); err != nil {
+		return outrider.WithHint(fmt.Errorf("the configuration requires the stream layout, but %w", err), outrider.Hint(err))
+	}
+	return nil
+}
+
+// convertSource installs or upgrades the stream layout if the source uses it.
+func convertSource(ctx context.Context, c *config.Config, src config.Source, db *sql.DB, log *slog.Logger) error {
+	if uses, err := UsesStreamLayout(ctx, db, src); !uses {
+		return err
+	}
+	// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
+	state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: outrider.MySQL, Set: migrate.Positions})
+	if err != nil {
+		return err
+	}
+	if layout, err := migrate.ReadLayout(ctx, db); err != nil || layout == migrate.StreamLayout && state.Version >= state.Newest {
+		return err
+	}
+	log.Info("installing the stream layout, which requires the PROCESS privilege")
+	done, err := EnsureStreamLayout(ctx, db, c.DestinationsOf(src.Name))
+	if err == nil && done.Converted {
+		log.Info("the outbox has the stream layout", "destination", done.Destination, "unsettled", done.Unsettled)
+	}
+	return err
+}

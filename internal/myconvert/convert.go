@@ -1,0 +1,257 @@
+// Package myconvert moves the delivery state of a MySQL outbox from the row layout to the stream
+// layout. Package migrate calls it, holds the migration lock, and stops the row layout between
+// Prepare and Move. docs/internals/mysql-conversion.md has the design.
+package myconvert
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/myorder"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+const (
+	// source is the name of the outbox in the tables of the row layout.
+	source = `'outbox_events'`
+	// FencedColumn is the name of outbox_exceptions.source while the row layout is stopped.
+	FencedColumn = "unused_in_stream_layout"
+
+	pollInterval = 20 * time.Millisecond
+)
+
+// Config is the input of a conversion. migrate.ConvertOptions documents the fields.
+type Config struct {
+	Destinations  []string
+	SettleTimeout time.Duration
+}
+
+// A Converter converts one outbox.
+type Converter struct {
+	cfg       Config
+	db        *sqldb.DB
+	conn      *sql.Conn // holds the migration lock
+	sequencer *myorder.Sequencer
+}
+
+// New returns a Converter that writes through conn, and uses one more connection of db.
+func New(db *sql.DB, conn *sql.Conn, cfg Config) *Converter {
+	cfg.SettleTimeout = cmp.Or(cfg.SettleTimeout, 10*time.Second)
+	c := &Converter{cfg: cfg, db: sqldb.New(db, outrider.MySQL, sqldb.Options{}), conn: conn}
+	c.sequencer = myorder.New(c.db, myorder.Config{})
+	return c
+}
+
+// Close releases the second connection.
+func (c *Converter) Close() { c.sequencer.Close() }
+
+// Prepare refuses an outbox that cannot be converted, and assigns positions to the existing
+// events. Its time grows with the table, but the row layout keeps working.
+func (c *Converter) Prepare(ctx context.Context) error {
+	if c.db.Pool.Stats().MaxOpenConnections == 1 {
+		return errors.New("the connection pool must allow two connections")
+	}
+	if _, err := c.findDestination(c.db.On(ctx, c.conn)); err != nil {
+		return err
+	}
+	// An abandoned conversion can have left an order, which the table may no longer match.
+	err := c.transact(ctx, func(t *sqldb.Tx) error {
+		return execAll(t, `delete from outbox_stream`, `delete from outbox_stream_gaps`, `delete from outbox_stream_late`,
+			`delete from outbox_stream_marks`, `delete from outbox_stream_strays`)
+	})
+	if err != nil {
+		return err
+	}
+	return c.catchUp(ctx)
+}
+
+// catchUp returns when every event that was committed before the call has a position.
+func (c *Converter) catchUp(ctx context.Context) error {
+	t := c.db.On(ctx, c.conn)
+	var goal int64
+	if err := t.Row([]any{&goal}, `select coalesce(max(id), 0) from outbox_events`); err != nil {
+		return err
+	}
+	for {
+		progress, err := c.sequencer.Poll(ctx)
+		if err != nil {
+			return fmt.Errorf("assign positions: %w", err)
+		}
+		var pending bool
+		err = t.Row([]any{&pending}, `select exists (select 1 from outbox_events where id <= ? and `+c.sequencer.View().PendingSQL("id")+`)`, goal)
+		if err != nil || !pending {
+			return err
+		}
+		if !progress.More && !ctxtime.Sleep(ctx, max(progress.Pause, pollInterval)) {
+			return ctx.Err()
+		}
+	}
+}
+
+// destination is the one that the row layout serves.
+type destination struct {
+	name   string // empty if the outbox is unused
+	number int64  // event IDs are derived from it
+}
+
+func (c *Converter) findDestination(q sqldb.Querier) (d destination, err error) {
+	names := c.cfg.Destinations
+	switch err := q.Row([]any{&d.name, &d.number}, `select destination, number from outbox_sources where source = `+source); {
+	case err != nil && !errors.Is(err, sql.ErrNoRows):
+		return d, err
+	case d.name != "" && len(names) > 0 && !slices.Contains(names, d.name):
+		return d, outrider.WithHint(fmt.Errorf("the outbox serves the destination %q, which is not configured", d.name),
+			"keep that name in the configuration; a destination with another name would not inherit the undelivered events")
+	case d.name != "":
+		return d, nil
+	}
+	var used bool
+	if err := q.Row([]any{&used}, `select exists (select 1 from outbox_events)`); err != nil || !used {
+		return d, err
+	}
+	if len(names) == 0 {
+		return d, outrider.WithHint(errors.New("the outbox has events, but no relay has registered a destination for them"),
+			"run the command with --config, so that the first destination receives them")
+	}
+	return destination{names[0], cmp.Or(d.number, rand.Int64N(1<<59))}, nil
+}
+
+// Result describes a conversion. migrate.Conversion documents the fields.
+type Result struct {
+	Destination string
+	Unsettled   int
+}
+
+// errUnsettled makes Move wait for a relay.
+var errUnsettled = errors.New("a running relay has events in flight")
+
+// Move converts the delivery state and runs the statement record, in one transaction. The row
+// layout must be unable to claim events, so that only the outcomes of open claims can still change.
+func (c *Converter) Move(ctx context.Context, record string) (result Result, err error) {
+	// Every event that the row layout has ever read was committed before this point.
+	if err := c.catchUp(ctx); err != nil {
+		return result, err
+	}
+	for deadline := time.Now().Add(c.cfg.SettleTimeout); ; {
+		err := c.transact(ctx, func(t *sqldb.Tx) (err error) {
+			if result.Unsettled, err = lockLeases(t, time.Now().Before(deadline)); err != nil {
+				return err
+			}
+			if result.Destination, err = c.moveState(t); err != nil {
+				return err
+			}
+			return execAll(t, `delete from outbox_leases`, `delete from outbox_claims`, `delete from outbox_exceptions`, record)
+		})
+		if !errors.Is(err, errUnsettled) {
+			return result, err
+		}
+		if !ctxtime.Sleep(ctx, pollInterval) {
+			return result, ctx.Err()
+		}
+	}
+}
+
+// lockLeases blocks the commits of relays, and counts the events that may have been sent. With
+// patient, it returns errUnsettled while a running relay can still record some of them.
+func lockLeases(t *sqldb.Tx, patient bool) (unsettled int, err error) {
+	if err := t.Rows(func(*sql.Rows) error { return nil }, `select lease from outbox_leases order by lease for update`); err != nil {
+		return 0, err
+	}
+	var claimed, running, detached int
+	err = t.Row([]any{&claimed, &running, &detached}, `
+		select coalesce(sum(c.row_num), 0), count(r.relay),
+			(select count(*) from outbox_exceptions where `+FencedColumn+` = `+source+` and live = 1 and slow = 1)
+		from outbox_claims c join outbox_leases l on l.lease = c.lease
+		left join outbox_relays r on r.relay = l.owner and r.expires_at > `+t.Now()+` and r.gone_at = 0
+		where c.started = 1`)
+	if err == nil && patient && running > 0 {
+		err = errUnsettled
+	}
+	return claimed + detached, err
+}
+
+func (c *Converter) moveState(t *sqldb.Tx) (name string, err error) {
+	d, err := c.findDestination(t)
+	if err != nil || d.name == "" {
+		return "", err
+	}
+	base, err := translate(t, c.sequencer.View(), d)
+	if err != nil {
+		return "", fmt.Errorf("convert the delivery state: %w", err)
+	}
+	for _, s := range []myorder.Statement{
+		{SQL: `insert into outbox_stream_leases (destination, lanes, base, open) values (?, -1, ?, ?)`, Args: []any{d.name, base, `{"open":[]}`}},
+		{SQL: `insert into outbox_sources (source, destination, number) values (` + source + `, ?, ?)` + t.Upsert(`source`, `destination`), Args: []any{d.name, d.number}},
+		{SQL: `update outbox_stream set converted = ?`, Args: []any{d.name}},
+	} {
+		if _, err := t.Exec(s.SQL, s.Args...); err != nil {
+			return "", err
+		}
+	}
+	return d.name, moveOverrides(t, d.name)
+}
+
+// moveOverrides names the destination, which the row layout leaves empty.
+func moveOverrides(t *sqldb.Tx, name string) error {
+	_, err := t.Exec(`update outbox_overrides set destination = ? where source = `+source+` and destination = ''`, name)
+	if err != nil && strings.Contains(err.Error(), sqldb.MySQLNoSuchTable) {
+		return nil // the ops tables are optional
+	}
+	return err
+}
+
+// MoveRecords assigns the delivery records of the row layout to the converted destination. It runs
+// in batches after Move, because there can be one record for each event.
+func (c *Converter) MoveRecords(ctx context.Context) error {
+	const old = `source = ` + source + ` and destination = '' and first_id > ?`
+	view, err := myorder.Load(c.db.On(ctx, c.conn))
+	for last := (sql.NullInt64{Valid: view.Converted != ""}); err == nil && last.Valid; {
+		after := last.Int64
+		err = c.transact(ctx, func(t *sqldb.Tx) error {
+			err := t.Row([]any{&last}, `select max(first_id) from (select first_id from outbox_deliveries where `+old+` order by first_id limit 2000) batch`, after)
+			if err == nil && last.Valid {
+				_, err = t.Exec(`update outbox_deliveries set source = '', destination = ? where `+old+` and first_id <= ?`, view.Converted, after, last.Int64)
+			}
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("convert the delivery records: %w", err)
+	}
+	return nil
+}
+
+// transact uses READ COMMITTED, which takes no gap lock that an INSERT could wait for.
+func (c *Converter) transact(ctx context.Context, f func(*sqldb.Tx) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	// A canceled transaction would close the connection, which migrate needs to restore the row layout.
+	tx, err := c.conn.BeginTx(context.WithoutCancel(ctx), &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() // has no effect after the commit
+	if err := f(c.db.On(ctx, tx)); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+func execAll(t *sqldb.Tx, statements ...string) error {
+	for _, statement := range statements {
+		if _, err := t.Exec(statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
