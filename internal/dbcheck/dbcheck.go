@@ -56,13 +56,19 @@ func FromError(code string, err error) store.Finding {
 }
 
 // DeletedFailures is a rule for the streams, which remember a FAILED event after its row is deleted.
-func DeletedFailures() Rule {
+func DeletedFailures() Rule { return deletedFailures(`%s || x.id`, `outbox_`) }
+
+// MySQLDeletedFailures is DeletedFailures for the stream layout of MySQL.
+func MySQLDeletedFailures() Rule { return deletedFailures(`concat(%s, x.id)`, `outbox_stream_`) }
+
+func deletedFailures(appendID, tablePrefix string) Rule {
+	message := fmt.Sprintf(appendID, `'FAILED events were deleted from outbox_events and cannot be sent again, such as row '`)
 	return Rule{"failed-rows-deleted", fmt.Sprintf(`
-		select 'FAILED events were deleted from outbox_events and cannot be sent again, such as row ' || x.id,
+		select %[1]s,
 			'stop the job that deletes them and use retention instead; then restore the rows from a backup, or skip them'
-		from (select id from outbox_exceptions
-		      where destination in (select destination from outbox_leases) and state = 'FAILED' limit %d) x
-		where (select e.id from outbox_events e where e.id = x.id) is null limit 1`, store.DiagnosisSample)}
+		from (select id from %[2]sexceptions
+		      where destination in (select destination from %[2]sleases) and state = 'FAILED' limit %[3]d) x
+		where (select e.id from outbox_events e where e.id = x.id) is null limit 1`, message, tablePrefix, store.DiagnosisSample)}
 }
 
 // Version returns the product and its version.

@@ -22,6 +22,16 @@ type idRange struct{ start, first, last int64 }
 // Read implements store.DeliveryRecorder.DeliveryRecords. A record without a destination
 // applies to any, because a row store has only one.
 func (t *Table) Read(ctx context.Context, c Conn, entries []store.Entry) ([][]store.DeliveryRecord, error) {
+	return t.read(ctx, c, entries, func(string) bool { return true })
+}
+
+// ReadConverted is Read for a stream that a row store has served before. The records without a
+// destination apply only to converted, which can be empty.
+func (t *Table) ReadConverted(ctx context.Context, c Conn, entries []store.Entry, converted string) ([][]store.DeliveryRecord, error) {
+	return t.read(ctx, c, entries, func(destination string) bool { return destination == converted })
+}
+
+func (t *Table) read(ctx context.Context, c Conn, entries []store.Entry, ownsUnnamed func(destination string) bool) ([][]store.DeliveryRecord, error) {
 	found := make([][]store.DeliveryRecord, len(entries))
 	if len(entries) == 0 {
 		return found, nil
@@ -43,7 +53,7 @@ func (t *Table) Read(ctx context.Context, c Conn, entries []store.Entry) ([][]st
 		}
 		r.eachMark(func(id int64, mark byte) {
 			for _, i := range wanted[position{id, r.Row}] {
-				if e := &entries[i]; (destination == "" || destination == e.Destination) && t.describes(&r, e.CreatedAt) {
+				if e := &entries[i]; (destination == e.Destination || destination == "" && ownsUnnamed(e.Destination)) && t.describes(&r, e.CreatedAt) {
 					for _, d := range deliveriesOf(mark) {
 						found[i] = append(found[i], store.DeliveryRecord{Delivery: d, Relay: relay, SettledAt: time.UnixMicro(settled).UTC()})
 					}

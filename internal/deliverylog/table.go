@@ -44,7 +44,11 @@ type Table struct {
 
 // Stream returns the table of a stream store.
 func Stream(d outrider.Dialect) *Table {
-	return &Table{Dialect: d, Name: "outbox_deliveries", Events: "outbox_events", IDColumn: "id"}
+	t := &Table{Dialect: d, Name: "outbox_deliveries", Events: "outbox_events", IDColumn: "id"}
+	if d == outrider.MySQL { // it continues the records of the row layout
+		t.Source = t.Events
+	}
+	return t
 }
 
 func (t *Table) createdMicros(created time.Time) int64 {

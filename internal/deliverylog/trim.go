@@ -109,3 +109,25 @@ func (t *Table) remove(ctx context.Context, c Conn, records []Record) error {
 	nonces := strings.Repeat(`, ?`, trimWindow)[2:]
 	return c(ctx, nil, t.bind(`delete from `+t.Name+` where source = ? and first_id between ? and ? and nonce in (`+nonces+`)`), args...)
 }
+
+// PurgeDestination is DeleteDestination with a bounded number of records in each statement.
+func (t *Table) PurgeDestination(ctx context.Context, db Trimmer, destination string) error {
+	const window = 10 * trimWindow
+	a, err := t.access(ctx, db.Read)
+	if err != nil || !a.read {
+		return err
+	}
+	for from := int64(math.MinInt64); ; {
+		var n, last int64
+		err := db.Read(ctx, func(r override.Row) error { return r.Scan(&n, &last) }, t.bind(`select count(*), coalesce(max(first_id), 0) from (
+			select first_id from `+t.Name+` where source = ? and first_id >= ? order by first_id limit ?) sample`), t.Source, from, window)
+		if err != nil || n == 0 {
+			return err
+		}
+		err = db.Write(ctx, nil, t.bind(`delete from `+t.Name+` where source = ? and first_id between ? and ? and destination = ?`), t.Source, from, last, destination)
+		if err != nil || n < window || last == math.MaxInt64 {
+			return err
+		}
+		from = last + 1
+	}
+}

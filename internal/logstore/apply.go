@@ -2,27 +2,16 @@ package logstore
 
 import (
 	"context"
+	"slices"
+	"strings"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/myorder"
 	"github.com/outrider-dev/outrider/internal/streamscan"
 	"github.com/outrider-dev/outrider/store"
 )
 
 var _ store.Applier = (*Store)(nil)
-
-const (
-	failedRowsSQL = `
-		select x.destination, x.event_key, x.state, x.id from json_each(?2) j
-		cross join outbox_exceptions x on x.destination = ?1 and x.id = j.value
-		where x.state = 'FAILED' or ?3 and x.state = 'WAITING'`
-
-	restoreSQL = `update outbox_exceptions set state = 'FAILED' where destination = ? and id in (select value from json_each(?))`
-
-	// replaySQL leaves the key empty, so that the event neither waits for its key nor
-	// blocks it. The age that Status reports counts from the replay.
-	replaySQL = `
-		insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, due_at, created_at)
-		select ?1, id, ?3, '', event_id, event_type, 'WAITING', ?4, ?4 from outbox_events where id = ?2`
-)
 
 // Apply implements store.Applier.
 func (s *Store) Apply(ctx context.Context, p store.ApplyParams, record store.ApplyFunc) ([]string, error) {
@@ -30,7 +19,7 @@ func (s *Store) Apply(ctx context.Context, p store.ApplyParams, record store.App
 	if err != nil {
 		return nil, s.errorf("apply: %w", err)
 	}
-	return s.recorded(ctx, "apply", record, func(t *tx) ([]string, error) {
+	return s.writeRecorded(ctx, "apply", record, func(t *tx) (_ []string, err error) {
 		var changed []int64
 		if p.Action == store.Restore || p.Action == store.Replay {
 			changed, err = s.revive(ctx, t, p, ids)
@@ -45,8 +34,8 @@ func (s *Store) Apply(ctx context.Context, p store.ApplyParams, record store.App
 	})
 }
 
-// recorded runs change and record in one transaction.
-func (s *Store) recorded(ctx context.Context, action string, record store.ApplyFunc, change func(*tx) ([]string, error)) ([]string, error) {
+// writeRecorded runs change and record in one transaction.
+func (s *Store) writeRecorded(ctx context.Context, action string, record store.ApplyFunc, change func(*tx) ([]string, error)) ([]string, error) {
 	var rows []string
 	err := s.write(ctx, func(t *tx) (err error) {
 		if rows, err = change(t); err != nil || record == nil {
@@ -62,50 +51,60 @@ func (s *Store) recorded(ctx context.Context, action string, record store.ApplyF
 
 // resolveFailed redrives or discards events.
 func resolveFailed(t *tx, p store.ApplyParams, ids []int64) (changed []int64, err error) {
-	found, err := readAims(t, failedRowsSQL, p.Destination, numbers(ids), p.Named)
-	if err != nil {
+	selected, err := selectRows(t, p.Destination, ids, p.Named)
+	switch {
+	case err != nil:
 		return nil, err
+	case p.Action == store.Discard:
+		return selected.ids(), selected.discard(t)
 	}
-	for _, a := range found {
-		changed = append(changed, a.id)
-	}
-	if p.Action == store.Discard {
-		return changed, changeEach(t, found, discard)
-	}
-	return changed, changeEach(t, found, redrive)
+	return selected.ids(), selected.redrive(t)
 }
 
-// revive restores or replays finished events. The write lock is held, so the reading
-// connections see the current state.
+// revive restores or replays finished events. t excludes other writers, so the reading connections
+// see the current state.
 func (s *Store) revive(ctx context.Context, t *tx, p store.ApplyParams, ids []int64) ([]int64, error) {
-	v, err := s.look(ctx, p.Destination)
+	v, err := s.readView(ctx, p.Destination)
 	if err != nil {
 		return nil, err
 	}
-	ids, excluded, err := streamscan.Revivable(ctx, scanSource{v}, p.Action, ids)
+	ids, excluded, err := streamscan.Revivable(ctx, newScanSource(v), p.Action, ids)
 	if err != nil {
 		return nil, err
 	}
 	if p.Action == store.Restore {
-		_, err := t.exec(restoreSQL, p.Destination, numbers(ids))
-		return ids, err
+		return ids, t.execForIDs(`update {exceptions}`+t.dialect.forceIndex(`primary`)+` set state = 'FAILED' where destination = ?2 and id in {list ?1}`, ids, p.Destination)
 	}
-	for _, id := range ids {
-		if err := replay(t, p.Destination, id); err != nil {
-			return nil, err
-		}
+	rows, err := v.eventsWithIDs(ctx, `{bare_columns}`, noPayload, ids)
+	if err == nil {
+		err = insertReplays(t, p.Destination, rows)
 	}
-	if len(excluded) > 0 {
-		err = v.dests[p.Destination].include(t, excluded)
+	if err == nil && len(excluded) > 0 {
+		err = v.destinations[p.Destination].include(t, excluded)
 	}
-	return ids, err
+	return rowIDsOf(rows), err
 }
 
-func replay(t *tx, destination string, id int64) error {
-	var key string
-	if err := t.row([]any{&key}, `select coalesce(event_key, aggregate_id) from outbox_events where id = ?`, id); err != nil {
-		return err
+// insertReplays makes events due. Their delivery state rows have no key, so that they neither wait
+// for their keys nor block them. The age that Status reports counts from the replay.
+func insertReplays(t *tx, destination string, rows []row) error {
+	columns := `destination, id, lane, event_key, event_id, event_type, state, due_at, created_at`
+	values, batchSize := `?, ?, ?, '', ?, ?, 'WAITING', ?, ?`, 1 // SQLite keeps each distinct statement prepared
+	onMySQL := t.dialect.kind == outrider.MySQL
+	if onMySQL {
+		columns, values, batchSize = columns+`, position`, values+`, ?`, 200
 	}
-	_, err := t.exec(replaySQL, destination, id, laneOf(id, key), t.now)
-	return err
+	for chunk := range slices.Chunk(rows, batchSize) {
+		var args []any
+		for i := range chunk {
+			r := &chunk[i]
+			if args = append(args, destination, r.id, r.rec.Lane, r.rec.ID, r.rec.Type, t.now, t.now); onMySQL {
+				args = append(args, r.id<<myorder.Shift) // a reinserted event has no position yet
+			}
+		}
+		if _, err := t.exec(`insert into {exceptions} (`+columns+`) values `+strings.Repeat(`, (`+values+`)`, len(chunk))[2:], args...); err != nil {
+			return err
+		}
+	}
+	return nil
 }

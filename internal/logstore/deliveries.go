@@ -26,17 +26,33 @@ func (s *Store) writeConn(ctx context.Context, _ func(override.Row) error, query
 func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	records, err := s.deliveryLog.Read(ctx, s.readConn, entries)
+	records, err := s.readDeliveryRecords(ctx, entries)
 	if err != nil {
 		return nil, s.errorf("%w", err)
 	}
 	return records, nil
 }
 
-// TrimDeliveryRecords implements store.DeliveryRecorder.
+// readDeliveryRecords attributes the records that the row layout wrote to the converted destination.
+func (s *Store) readDeliveryRecords(ctx context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
+	order, err := readOrdering(ctx, s.database)
+	if err != nil {
+		return nil, err
+	}
+	return s.deliveryLog.ReadConverted(ctx, s.readConn, entries, order.converted())
+}
+
+// TrimDeliveryRecords implements store.DeliveryRecorder. It also removes the positions of deleted events.
 func (s *Store) TrimDeliveryRecords(ctx context.Context) error {
-	if err := s.deliveryLog.Trim(ctx, deliverylog.Trimmer{Read: s.readConn, Write: s.writeConn}); err != nil {
+	if err := s.deliveryLog.Trim(ctx, s.deliveryTrimmer()); err != nil {
 		return s.errorf("%w", err)
 	}
+	if err := trimLatePositions(ctx, s.database); err != nil {
+		return s.errorf("remove the positions of deleted events: %w", err)
+	}
 	return nil
+}
+
+func (s *Store) deliveryTrimmer() deliverylog.Trimmer {
+	return deliverylog.Trimmer{Read: s.readConn, Write: s.writeConn}
 }

@@ -2,28 +2,46 @@ package logstore
 
 import (
 	"context"
+	"database/sql"
 	"errors"
+	"strconv"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/dbcheck"
 	"github.com/outrider-dev/outrider/store"
 )
 
 var _ store.Diagnoser = (*Store)(nil)
 
-// Diagnose implements store.Diagnoser. Like Status, it records a sequence that went backward.
+// Diagnose implements store.Diagnoser. Like Status, it calls Backend.CheckSource.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	if err := s.checkSource(ctx); err != nil && ctx.Err() == nil {
 		d.Findings = append(d.Findings, dbcheck.FromError("position-invalid", err))
 	}
-	found, err := dbcheck.Apply([]dbcheck.Rule{dbcheck.DeletedFailures()}, func(query string, message, fix *string) error {
+	rule := dbcheck.DeletedFailures()
+	if s.dialect.kind == outrider.MySQL {
+		rule = dbcheck.MySQLDeletedFailures()
+	}
+	deleted, deletedErr := dbcheck.Apply([]dbcheck.Rule{rule}, func(query string, message, fix *string) error {
 		return s.row(ctx, []any{message, fix}, query)
 	})
 	unrecorded, recordErr := s.deliveryLog.Diagnose(ctx, s.readConn)
-	d.Findings = append(append(d.Findings, found...), unrecorded...)
-	// With max(), SQLite takes the other columns from the row that has the maximum.
-	return d, errors.Join(err, recordErr, s.row(ctx, []any{&d.LargestRow, &d.LargestBytes}, `
-		select coalesce(cast(id as text), ''), coalesce(max(size), 0)
-		from (select id, octet_length(payload) as size from outbox_events order by id desc limit ?)`, store.DiagnosisSample))
+	d.Findings = append(append(d.Findings, deleted...), unrecorded...)
+	err = errors.Join(deletedErr, recordErr, findLargestPayload(ctx, s.database, &d))
+	return d, err
+}
+
+// findLargestPayload measures the newest events.
+func findLargestPayload(ctx context.Context, db *database, d *store.Diagnosis) error {
+	return db.query(ctx, func(r *sql.Rows) (bool, error) {
+		var id int64
+		var size sql.NullInt64
+		err := r.Scan(&id, &size)
+		if size.Valid && (d.LargestRow == "" || size.Int64 > d.LargestBytes) {
+			d.LargestRow, d.LargestBytes = strconv.FormatInt(id, 10), size.Int64
+		}
+		return true, err
+	}, `select id, octet_length(payload) from outbox_events order by id desc limit ?`, store.DiagnosisSample)
 }

@@ -9,92 +9,108 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// candidates returns the row ids that a step examines.
-func (v *view) candidates(ctx context.Context, step expiry.Step) ([]int64, error) {
-	var ids []int64
-	collect := func(r *sql.Rows) (bool, error) {
-		ids = append(ids, 0)
-		return true, r.Scan(&ids[len(ids)-1])
-	}
+// expiryCandidates returns the row IDs that a step examines.
+func (v *view) expiryCandidates(ctx context.Context, step expiry.Step) (ids []int64, err error) {
+	d := v.db.dialect
 	if !step.DiscardedOnly {
-		err := v.s.query(ctx, collect, `select id from outbox_events where id > ? order by id limit ?`, step.After, expiry.PageRows)
-		return ids, err
+		return v.db.queryIDs(ctx, `select id from `+d.eventsByID()+` where id > ? order by id limit ?`, step.After, expiry.PageRows)
 	}
 	for _, name := range v.names {
-		err := v.s.query(ctx, collect, `
-			select id from outbox_exceptions where destination = ? and state = 'DISCARDED' and id > ? order by id limit ?`,
+		more, err := v.db.queryIDs(ctx, `select id from `+d.statesByState()+` where destination = ? and state = 'DISCARDED' and id > ? order by id limit ?`,
 			name, step.After, expiry.PageRows)
 		if err != nil {
 			return nil, err
 		}
+		ids = append(ids, more...)
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
 	return ids[:min(len(ids), expiry.PageRows)], nil
 }
 
-// deliveriesSQL reads the exception and the blocked key of events in destination
-// ?2. The due_at of a discarded event is the time of the discard.
-const deliveriesSQL = `
-	select e.id, coalesce(e.event_key, e.aggregate_id), e.content_type, coalesce(x.state, ''), h.at is not null,
-		max(e.created_at, coalesce(e.available_at, 0), coalesce(x.due_at, 0), coalesce(x.last_failed, 0),
-			(select coalesce(max(s.settled_at), 0) from outbox_journal s
-			 where s.entry between -9223372036854775807 and -1 and s.destination = ?2 and e.id <= s.to_id))
-	from json_each(?1) j cross join outbox_events e on e.id = j.value
-	left join outbox_exceptions x on x.destination = ?2 and x.id = e.id
-	left join outbox_held_keys h on h.destination = ?2 and h.event_key = cast(coalesce(e.event_key, e.aggregate_id) as text)
-		and h.joined = 0 and e.id > h.at`
-
-// deliveries returns the delivery state of the given rows. The view's positions
-// were read earlier, so an event can only appear less advanced than it is.
-func (v *view) deliveries(ctx context.Context, ids []int64) ([]expiry.Event, error) {
-	list, byRow := numbers(ids), map[int64][]expiry.Delivery{}
+// expiryEvents returns the delivery state of those of the events that exist, in the order of IDs.
+func (v *view) expiryEvents(ctx context.Context, ids []int64) (events []expiry.Event, err error) {
+	ids = slices.Sorted(slices.Values(ids))
+	positions, err := v.order.positions(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	deliveries := make(map[int64][]expiry.Delivery, len(ids))
 	for _, name := range v.names {
-		dest := v.dests[name]
-		err := v.s.query(ctx, func(r *sql.Rows) (bool, error) {
-			var id, latest int64
-			var key, contentType, exception string
-			var blocked bool
-			err := r.Scan(&id, &key, &contentType, &exception, &blocked, &latest)
-			d := expiry.Delivery{Destination: name, State: store.Published, Age: expiry.Since(latest, v.now)}
-			switch {
-			case blocked, id > dest.lease(laneOf(id, key)).base, exception != "" && exception != "DISCARDED":
-				d.State = store.Pending
-			case exception == "DISCARDED":
-				d.State = store.Discarded
-			case dest.start.excludes(id), expiry.MarkerOf(contentType).Excludes(name):
-				d.State = store.Excluded
+		d := v.destinations[name]
+		err := v.db.queryForIDs(ctx, func(r *sql.Rows) error {
+			var e retainedRow
+			if err := r.Scan(&e.id, &e.key, &e.contentType, &e.frozen, &e.storedState, &e.keyAt, &e.latest, &e.doneAt); err != nil {
+				return err
 			}
-			byRow[id] = append(byRow[id], d)
-			return true, err
-		}, deliveriesSQL, list, name)
+			i, _ := slices.BinarySearch(ids, e.id)
+			e.pos = positions[i]
+			deliveries[e.id] = append(deliveries[e.id], d.deliveryOf(&e, v.now))
+			return nil
+		}, retainedSQL(v.db.dialect), ids, name)
 		if err != nil {
 			return nil, err
 		}
 	}
-	var events []expiry.Event
-	err := v.s.query(ctx, func(r *sql.Rows) (bool, error) {
+	err = v.db.queryForIDs(ctx, func(r *sql.Rows) error {
 		var e expiry.Event
 		var created int64
 		err := r.Scan(&e.Row, &e.ID, &created, &e.HasPayload)
-		e.Age, e.Deliveries = expiry.Since(created, v.now), byRow[e.Row]
+		e.Age = expiry.Since(created, v.now)
+		if len(deliveries[e.Row]) == len(v.names) { // else it was committed between the queries, and is unfinished
+			e.Deliveries = deliveries[e.Row]
+		}
 		events = append(events, e)
-		return true, err
-	}, `select e.id, e.event_id, e.created_at, coalesce(octet_length(e.payload), 0) > 0
-		from json_each(?) j cross join outbox_events e on e.id = j.value`, list)
+		return err
+	}, `select e.id, coalesce(e.event_id, ''), `+v.db.dialect.createdAt()+`, coalesce(octet_length(e.payload), 0) > 0
+		from `+v.db.dialect.eventsByID()+` where e.id in {list ?1} order by e.id`, ids)
 	return events, err
 }
 
-// segmentEvents returns the row ids of a segment and their current state.
-func (s *Store) segmentEvents(ctx context.Context, seg store.Segment) ([]int64, []expiry.Event, error) {
-	ids, err := expiry.Rows(seg)
-	if err != nil {
-		return nil, nil, err
+// retainedRow is what retention reads about an event for one destination.
+type retainedRow struct {
+	id, pos          int64
+	key, contentType string
+	frozen           bool          // the row layout had settled it
+	storedState      string        // of its delivery state row, or ""
+	keyAt            sql.NullInt64 // the position of its key, if that is blocked
+	latest           int64         // the time of its creation, availability, last failure or discard
+	doneAt           int64         // the time at which the row layout settled it, or 0
+}
+
+// retainedSQL selects the retainedRow of the events ?1 for destination ?2. The due_at of a discarded
+// event is the time of the discard.
+func retainedSQL(d *dialect) string {
+	return `select e.id, {key}, e.content_type, ` + d.pick(`0`, `e.state <> 'PENDING'`) + `, coalesce(x.state, ''), h.at,
+			{greatest}(` + d.createdAt() + `, coalesce(e.available_at, 0), coalesce(x.due_at, 0), coalesce(x.last_failed, 0)),
+			` + d.pick(`0`, `coalesce(e.done_at, 0)`) + `
+		from ` + d.eventsByID() + `
+		left join {exceptions} x on x.destination = ?2 and x.id = e.id
+		left join {held_keys} h on h.destination = ?2 and ` + d.blockedKeyOf(`{key}`) + ` and h.joined = 0
+		where e.id in {list ?1}`
+}
+
+// deliveryOf applies the rules of stateOf, but treats an event as unfinished for as long as its
+// lease or its key can still read it.
+func (d *destinationView) deliveryOf(e *retainedRow, now int64) expiry.Delivery {
+	out, latest := expiry.Delivery{Destination: d.name, State: store.Published}, e.latest
+	settledBefore := d.converted && e.frozen
+	unread := e.pos > d.lanes[laneOf(e.id, e.key)].base || e.keyAt.Valid && e.pos > e.keyAt.Int64
+	switch {
+	case settledBefore:
+		latest = max(latest, e.doneAt)
+	case d.start.precedes(e.pos):
+		latest = max(latest, d.start.time)
 	}
-	v, err := s.look(ctx, "")
-	if err != nil {
-		return nil, nil, err
+	switch {
+	case e.pos == unsequenced, unread && !settledBefore, e.storedState != "" && e.storedState != stateDiscarded:
+		out.State = store.Pending
+	case e.storedState == stateDiscarded:
+		out.State = store.Discarded
+	case settledBefore:
+	case d.start.excludes(e.id, e.pos), d.missedPayload(e.frozen, expiry.Erased(e.contentType), expiry.MarkerOf(e.contentType)):
+		out.State = store.Excluded
 	}
-	events, err := v.deliveries(ctx, ids)
-	return ids, events, err
+	out.Age = expiry.Since(latest, now)
+	return out
 }

@@ -3,133 +3,159 @@ package logstore
 import (
 	"context"
 	"database/sql"
-	"errors"
-	"strconv"
+	"slices"
 
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// aim is an exception that an operator means.
-type aim struct {
-	destination, key, state string
-	id                      int64
-	head                    bool // it holds its key back
-}
+var _ store.Operator = (*Store)(nil)
 
 // Retry implements store.Operator.
 func (s *Store) Retry(ctx context.Context, target store.Target) (int, error) {
-	return s.act(ctx, "retry", target, redrive)
+	return s.changeTarget(ctx, "retry", target, (*selection).redrive)
 }
 
-func redrive(t *tx, a aim) error {
-	if a.state == "WAITING" {
-		_, err := t.exec(`update outbox_exceptions set due_at = ? where destination = ? and id = ?`, t.now, a.destination, a.id)
-		return err
-	}
-	// One whose key has gone on comes at the place where it is sent now.
-	_, err := t.exec(`
-			update outbox_exceptions set state = 'WAITING', due_at = ?, attempts = 0, starts = 0, together = 0, waited = 0,
-				page = case when ? then page else 0 end
-			where destination = ? and id = ?`, t.now, a.head, a.destination, a.id)
-	return err
-}
-
-// Skip implements store.Operator. Whoever holds the lease takes note that the
-// key is free. due_at records the time of the discard for retention.
+// Skip implements store.Operator. The owner of the lease notices that the key is unblocked when it
+// next claims due events.
 func (s *Store) Skip(ctx context.Context, target store.Target) (int, error) {
-	return s.act(ctx, "skip", target, discard)
+	return s.changeTarget(ctx, "skip", target, (*selection).discard)
 }
 
-func discard(t *tx, a aim) error {
-	_, err := t.exec(`update outbox_exceptions set state = 'DISCARDED', due_at = ? where destination = ? and id = ?`, t.now, a.destination, a.id)
-	if err != nil || !a.head {
-		return err
-	}
-	_, err = t.exec(`update outbox_held_keys set head = null, at = max(at, ?1), freed = ?1 where destination = ?2 and event_key = ?3`,
-		a.id, a.destination, a.key)
-	return err
-}
-
-// act does something to each exception meant that has failed or waits.
-func (s *Store) act(ctx context.Context, what string, target store.Target, f func(*tx, aim) error) (int, error) {
+// changeTarget changes the events of a target in each of its destinations, and returns their number.
+func (s *Store) changeTarget(ctx context.Context, action string, target store.Target, change func(*selection, *tx) error) (n int, err error) {
 	if err := target.Check(); err != nil {
-		return 0, s.errorf("%s: %w", what, err)
+		return 0, s.errorf("%s: %w", action, err)
 	}
-	n := 0
-	err := s.write(ctx, func(t *tx) error {
-		aims, err := aims(t, target)
+	err = s.write(ctx, func(t *tx) error {
+		n = 0
+		destinations, err := targetDestinations(t, target)
 		if err != nil {
 			return err
 		}
-		n = len(aims)
-		return changeEach(t, aims, f)
+		for _, name := range destinations {
+			selected, err := selectTarget(t, name, target)
+			if err == nil {
+				err = change(selected, t)
+			}
+			if err != nil {
+				return err
+			}
+			n += len(selected.ids())
+		}
+		return nil
 	})
 	if err != nil {
-		return 0, s.errorf("%s: %w", what, err)
+		return 0, s.errorf("%s: %w", action, err)
 	}
 	return n, nil
 }
 
-// changeEach calls change for each aim, after checking whether it blocks its key.
-func changeEach(t *tx, aims []aim, change func(*tx, aim) error) error {
-	for _, a := range aims {
-		var head int64
-		err := t.row([]any{&head}, `select coalesce(head, 0) from outbox_held_keys where destination = ? and event_key = ?`, a.destination, a.key)
-		if err != nil && !errors.Is(err, sql.ErrNoRows) {
-			return err
-		}
-		a.head = a.key != "" && head == a.id
-		if err := change(t, a); err != nil {
-			return err
-		}
-	}
-	return nil
+func targetDestinations(t *tx, target store.Target) (names []string, err error) {
+	err = t.rows(func(r *sql.Rows) error {
+		names = append(names, "")
+		return r.Scan(&names[len(names)-1])
+	}, `select distinct destination from {leases} where ?1 = '' or destination = ?1`, target.Destination)
+	return names, err
 }
 
-// aims finds the exceptions that a target means: of an id those that have
-// failed or wait, of a key the heads that have failed, of rows those that have
-// failed.
-func aims(t *tx, target store.Target) ([]aim, error) {
-	const of = `select x.destination, x.event_key, x.state, x.id from `
-	query, args := of+`(select distinct destination from outbox_leases where ?2 = '' or destination = ?2) l
-		cross join outbox_held_keys h on h.destination = l.destination and h.event_key = ?1
-		cross join outbox_exceptions x on x.destination = h.destination and x.id = h.head
-		where x.state = 'FAILED'`, []any{target.Key, target.Destination}
-	switch {
-	case target.ID != "":
-		var column string
-		column, args[0] = byID(target.ID)
-		query = of + `(select distinct destination from outbox_leases where ?2 = '' or destination = ?2) l
-			cross join outbox_exceptions x on x.destination = l.destination and x.` + column + ` = ?1
-			where x.state in ('FAILED', 'WAITING')`
+// selection has the row IDs of the FAILED and waiting events that an operator changes in one destination.
+type selection struct {
+	destination string
+	failed      selectedRows
+	waiting     selectedRows
+}
+
+// selectedRows separates the events that block their keys from the others.
+type selectedRows struct{ heads, others []int64 }
+
+func (r selectedRows) all() []int64 { return slices.Concat(r.heads, r.others) }
+
+// ids returns all row IDs in ascending order.
+func (s *selection) ids() []int64 {
+	return slices.Sorted(slices.Values(slices.Concat(s.failed.all(), s.waiting.all())))
+}
+
+// selectTarget finds the events of a store.Target.
+func selectTarget(t *tx, destination string, target store.Target) (*selection, error) {
+	s, d := &selection{destination: destination}, t.dialect
+	switch rowID, eventID := parseTargetID(target.ID); {
 	case target.Rows != nil:
-		query = of + `(select distinct destination from outbox_leases where ?2 = '' or destination = ?2) l
-			cross join json_each(?1) j cross join outbox_exceptions x on x.destination = l.destination and x.id = j.value
-			where x.state = 'FAILED'`
-		args[0] = numbers(target.RowIDs())
+		return selectRows(t, destination, slices.Compact(slices.Sorted(slices.Values(target.RowIDs()))), false)
+	case target.Key != "":
+		return s, s.add(t, `primary`, `x.id = (select h.head from {held_keys} h where h.destination = ?1 and `+d.blockedKeyOf(`?3`)+`)`, false, target.Key)
+	case eventID != "":
+		return s, s.add(t, `outbox_stream_exceptions_event_id_idx`, `x.event_id = ?3`, true, eventID)
+	default:
+		return selectRows(t, destination, []int64{rowID}, true)
 	}
-	return readAims(t, query, args...)
 }
 
-func readAims(t *tx, query string, args ...any) ([]aim, error) {
-	var out []aim
-	err := t.rows(func(r *sql.Rows) error {
-		var a aim
-		err := r.Scan(&a.destination, &a.key, &a.state, &a.id)
-		out = append(out, a)
-		return err
-	}, query, args...)
-	return out, err
-}
-
-// numbers are a list for json_each.
-func numbers(ids []int64) string {
-	b := []byte{'['}
-	for i, id := range ids {
-		if i > 0 {
-			b = append(b, ',')
+// selectRows finds the FAILED events among distinct rows, and optionally the waiting ones.
+func selectRows(t *tx, destination string, ids []int64, waiting bool) (*selection, error) {
+	s := &selection{destination: destination}
+	for chunk := range slices.Chunk(ids, maxListSize) {
+		if err := s.add(t, `primary`, `x.id in {list ?3}`, waiting, idList(chunk)); err != nil {
+			return nil, err
 		}
-		b = strconv.AppendInt(b, id, 10)
 	}
-	return string(append(b, ']'))
+	return s, nil
+}
+
+// add selects the delivery state rows that meet a condition, whose argument is ?3.
+func (s *selection) add(t *tx, index, condition string, waiting bool, arg any) error {
+	d := t.dialect
+	return t.rows(func(r *sql.Rows) error {
+		var id int64
+		var state string
+		var head bool
+		if err := r.Scan(&id, &state, &head); err != nil {
+			return err
+		}
+		rows := &s.failed
+		if state == storekit.StateWaiting {
+			rows = &s.waiting
+		}
+		if head {
+			rows.heads = append(rows.heads, id)
+		} else {
+			rows.others = append(rows.others, id)
+		}
+		return nil
+	}, `select x.id, x.state, coalesce(h.head = x.id, false) from {exceptions} x`+d.forceIndex(index)+`
+		left join {held_keys} h on h.destination = ?1 and `+d.blockedKeyOf(`x.event_key`)+`
+		where x.destination = ?1 and `+condition+` and (x.state = 'FAILED' or ?2 and x.state = 'WAITING')`, s.destination, waiting, arg)
+}
+
+// updateStates assigns columns of delivery state rows. ?3 is the current time.
+func updateStates(t *tx, destination string, ids []int64, assignments string) error {
+	return t.execForIDs(`update {exceptions}`+t.dialect.forceIndex(`primary`)+` set `+assignments+` where destination = ?2 and id in {list ?1}`,
+		ids, destination, t.now)
+}
+
+// redrive makes the events due. A FAILED event gets a new attempt budget. If later events of its key
+// have overtaken it, it also gets a new sequence header.
+func (s *selection) redrive(t *tx) error {
+	const again = `state = 'WAITING', due_at = ?3, attempts = 0, starts = 0, together = 0, waited = 0`
+	if err := updateStates(t, s.destination, s.waiting.all(), `due_at = ?3`); err != nil {
+		return err
+	}
+	if err := updateStates(t, s.destination, s.failed.heads, again); err != nil {
+		return err
+	}
+	return updateStates(t, s.destination, s.failed.others, again+`, page = 0`)
+}
+
+// discard marks the events as DISCARDED and unblocks their keys. due_at records the time of the
+// discard for retention.
+func (s *selection) discard(t *tx) error {
+	if err := updateStates(t, s.destination, s.ids(), `state = 'DISCARDED', due_at = ?3`); err != nil {
+		return err
+	}
+	return t.execForIDs(t.dialect.pick(`
+		update {held_keys} set head = null, at = max(at, head), freed = head
+		where destination = ?2 and event_key in (select event_key from {exceptions} where destination = ?2 and id in {list ?1})`, `
+		update {exceptions} x force index (primary) straight_join {held_keys} h on h.destination = ?2 and `+t.dialect.blockedKeyOf(`x.event_key`)+`
+		set h.head = null, h.at = greatest(h.at, h.head_position), h.freed = h.head_position
+		where x.destination = ?2 and x.id in {list ?1}`), slices.Concat(s.failed.heads, s.waiting.heads), s.destination)
 }

@@ -119,3 +119,7 @@ func (db *database) fetchLarge(ctx context.Context, r *row) (bool, error) {
 	r.rec.Payload, r.large = payload, false
 	return true, nil
 }
+
+// bareColumns are columns without the payload; ?1 is there for scan's sake.
+const bareColumns = `e.id, e.event_id, e.aggregate_type, e.aggregate_id, e.event_type, e.event_key,
+	e.content_type, null, e.created_at, e.available_at, nullif(?1, ?1)`

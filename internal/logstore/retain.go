@@ -2,8 +2,11 @@ package logstore
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/errtext"
@@ -19,30 +22,30 @@ var (
 // segmentInline is the size above which ReadSegment reads a payload separately.
 const segmentInline = 16 << 10
 
-// Segments implements store.Retainer. It fails after a reset of the id sequence,
-// which makes undelivered events appear published.
+// Segments implements store.Retainer. It fails if the row IDs went backward, which makes undelivered
+// events appear published.
 func (s *Store) Segments(ctx context.Context, p store.SegmentParams) (store.SegmentPage, error) {
 	if err := s.checkSource(ctx); err != nil {
 		return store.SegmentPage{}, err
 	}
-	page, err := s.segments(ctx, p)
+	page, err := s.listExpired(ctx, p)
 	return page, s.retentionError("list expired events", err)
 }
 
-func (s *Store) segments(ctx context.Context, p store.SegmentParams) (page store.SegmentPage, err error) {
+func (s *Store) listExpired(ctx context.Context, p store.SegmentParams) (page store.SegmentPage, err error) {
 	step, err := expiry.NewStep(p)
 	if err != nil {
 		return page, err
 	}
-	v, err := s.look(ctx, "")
+	v, err := s.readView(ctx, "")
 	if err != nil {
 		return page, err
 	}
-	ids, err := v.candidates(ctx, step)
+	ids, err := v.expiryCandidates(ctx, step)
 	if err != nil {
 		return page, err
 	}
-	events, err := v.deliveries(ctx, ids)
+	events, err := v.expiryEvents(ctx, ids)
 	if err != nil {
 		return page, err
 	}
@@ -60,11 +63,15 @@ func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(s
 	if err != nil {
 		return s.retentionError(action, err)
 	}
-	rows, err := bareRows(ctx, s.database, 0, eventsSQL, segmentInline, numbers(ids))
-	if err != nil {
-		return s.retentionError(action, err)
+	var rows []row
+	for chunk := range slices.Chunk(ids, maxListSize) {
+		more, err := scanEvents(ctx, s.database, 0, eventsWithIDsSQL(s.dialect, `{columns}`), segmentInline, idList(chunk))
+		if err != nil {
+			return s.retentionError(action, err)
+		}
+		rows = append(rows, more...)
 	}
-	if len(rows) != len(ids) {
+	if !slices.Equal(rowIDsOf(rows), ids) {
 		return s.retentionError(action, store.ErrSegmentChanged)
 	}
 	for i, r := range rows {
@@ -84,39 +91,73 @@ func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(s
 
 // Drop implements store.Retainer.
 func (s *Store) Drop(ctx context.Context, seg store.Segment, record store.TxFunc) error {
-	return s.retentionError("delete expired events", s.changeRows(ctx, seg, false, record,
-		`delete from outbox_events where id in (select value from json_each(?))`,
-		`delete from outbox_exceptions where destination in (select destination from outbox_leases) and id in (select value from json_each(?))`))
+	return s.retentionError("delete expired events", s.changeSegment(ctx, seg, false, record, deleteEvents))
 }
 
 // ErasePayloads implements store.Retainer.
 func (s *Store) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
-	return s.retentionError("erase payloads", s.changeRows(ctx, seg, true, record, `
-		update outbox_events set payload = null, content_type = '`+expiry.ErasedPrefix+`' || content_type || '`+expiry.AudienceSuffix+`' ||
-			(select group_concat(lower(hex(destination))) from (select distinct destination from outbox_leases))
-		where id in (select value from json_each(?))`, `
-		update outbox_exceptions set message = '`+errtext.Erased+`'
-		where destination in (select destination from outbox_leases) and id in (select value from json_each(?)) and message <> ''`))
+	return s.retentionError("erase payloads", s.changeSegment(ctx, seg, true, record, erasePayloads))
 }
 
-// changeRows checks a segment again and runs statements on its row ids.
-func (s *Store) changeRows(ctx context.Context, seg store.Segment, payloads bool, record store.TxFunc, statements ...string) error {
+// deleteEvents forces the primary key on MySQL. A scan of the table would wait for each row that an
+// application has not committed.
+func deleteEvents(t *tx, v *view, ids []int64) error {
+	d := t.dialect
+	err := t.execForIDs(d.pick(`delete from outbox_events`, `delete e from `+d.eventsByID())+` where id in {list ?1}`, ids)
+	if err == nil && v.order.hasLateEvents() {
+		err = t.execForIDs(deleteLateSQL, ids)
+	}
+	for i := 0; err == nil && i < len(v.names); i++ {
+		err = t.execForIDs(d.pick(`delete from {exceptions}`, `delete x from {exceptions} x force index (primary)`)+` where destination = ?2 and id in {list ?1}`,
+			ids, v.names[i])
+	}
+	return err
+}
+
+// erasePayloads records the erasure and the current destinations in the content type.
+func erasePayloads(t *tx, v *view, ids []int64) error {
+	const mysqlContentTypeLength = 2048
+	d := t.dialect
+	audience := make([]string, len(v.names))
+	for i, name := range v.names {
+		audience[i] = hex.EncodeToString([]byte(name))
+	}
+	suffix := expiry.AudienceSuffix + strings.Join(audience, ",")
+	room := mysqlContentTypeLength - len(expiry.ErasedPrefix) - len(suffix)
+	marked := d.pick(`?2 || content_type || ?3`, fmt.Sprintf(`concat(?2, left(content_type, %d), ?3)`, room))
+	err := t.execForIDs(`update outbox_events`+d.forceIndex(`primary`)+` set payload = null, content_type = `+marked+` where id in {list ?1}`,
+		ids, expiry.ErasedPrefix, suffix)
+	for i := 0; err == nil && i < len(v.names); i++ {
+		err = t.execForIDs(`update {exceptions}`+d.forceIndex(`primary`)+` set message = ?3 where destination = ?2 and id in {list ?1} and message <> ''`,
+			ids, v.names[i], errtext.Erased)
+	}
+	return err
+}
+
+// changeSegment checks a segment again and changes its events.
+func (s *Store) changeSegment(ctx context.Context, seg store.Segment, payloads bool, record store.TxFunc, change func(*tx, *view, []int64) error) error {
 	if err := s.checkSource(ctx); err != nil {
 		return err
 	}
+	ids, err := expiry.Rows(seg)
+	if err != nil {
+		return err
+	}
 	return s.write(ctx, func(t *tx) error {
-		// The write lock is held, so the reading connections see the current state.
-		ids, events, err := s.segmentEvents(ctx, seg)
+		// t excludes other writers, so the reading connections see the current state.
+		v, err := s.readView(ctx, "")
+		if err != nil {
+			return err
+		}
+		events, err := v.expiryEvents(ctx, ids)
 		if err != nil {
 			return err
 		}
 		if err := expiry.Check(seg, events, payloads); err != nil {
 			return err
 		}
-		for _, statement := range statements {
-			if _, err := t.exec(statement, numbers(ids)); err != nil {
-				return err
-			}
+		if err := change(t, v, ids); err != nil {
+			return err
 		}
 		if err := s.overrides().Delete(context.WithoutCancel(ctx), t.overrideConn(), seg.Rows); err != nil || record == nil {
 			return err
@@ -126,16 +167,18 @@ func (s *Store) changeRows(ctx context.Context, seg store.Segment, payloads bool
 }
 
 // Trim implements store.Trimmer. It keeps the destinations' start positions.
-func (s *Store) Trim(ctx context.Context, keep time.Duration, limit int) (int64, error) {
+func (s *Store) Trim(ctx context.Context, keep time.Duration, limit int) (n int64, err error) {
 	if keep <= 0 || limit <= 0 {
 		return 0, nil
 	}
-	var n int64
-	err := s.write(ctx, func(t *tx) (err error) {
-		n, err = t.exec(`
-			delete from outbox_journal
-			where entry in (select entry from outbox_journal where entry > 0 order by entry limit ?) and settled_at < ?`,
-			limit, t.now-keep.Microseconds())
+	err = s.writeUnlocked(ctx, func(t *tx) error {
+		var last int64
+		before := t.now - keep.Microseconds()
+		err := t.row([]any{&last}, `select coalesce(max(entry), 0) from (
+			select entry, settled_at from {journal} where entry > 0 order by entry limit ?) oldest where settled_at < ?`, limit, before)
+		if err == nil {
+			n, err = t.exec(`delete from {journal} where entry between 1 and ? and settled_at < ?`, last, before)
+		}
 		return err
 	})
 	if err != nil {
@@ -144,6 +187,7 @@ func (s *Store) Trim(ctx context.Context, keep time.Duration, limit int) (int64,
 	return n, nil
 }
 
+// retentionError reports a lock conflict as store.ErrSegmentChanged. err can be nil.
 func (db *database) retentionError(action string, err error) error {
 	switch {
 	case err == nil:

@@ -3,7 +3,6 @@ package logstore
 import (
 	"context"
 	"database/sql"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -16,52 +15,58 @@ var _ store.Scanner = (*Store)(nil)
 
 // Scan implements store.Scanner.
 func (s *Store) Scan(ctx context.Context, p store.ScanParams) (page store.ScanPage, err error) {
-	err = s.diagnose(ctx, "scan", p.Destination, func(ctx context.Context, source scanSource) error {
-		page, err = streamscan.Scan(ctx, source, p)
-		page.Now = time.UnixMicro(source.now).UTC()
+	err = s.inspect(ctx, "scan", p.Destination, func(ctx context.Context, v *view) error {
+		page, err = streamscan.Scan(ctx, newScanSource(v), p)
+		page.Now = time.UnixMicro(v.now).UTC()
 		return err
 	})
 	return page, err
 }
 
-// diagnose calls read within inspectTimeout. An empty destination selects all.
-func (s *Store) diagnose(ctx context.Context, action, destination string, read func(context.Context, scanSource) error) error {
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
-	defer cancel()
-	v, err := s.look(ctx, destination)
-	if err == nil {
-		err = read(ctx, scanSource{v})
-	}
-	if err != nil {
-		return s.errorf("%s: %w", action, err)
-	}
-	return nil
+// scanSource implements streamscan.JournalSource and streamscan.LateSource.
+type scanSource struct {
+	*view
+	unread *unreadIndexes
 }
 
-// scanSource implements streamscan.JournalSource.
-type scanSource struct{ *view }
+func newScanSource(v *view) *scanSource {
+	return &scanSource{v, &unreadIndexes{view: v, blocked: map[string]*blockedRanges{}}}
+}
 
-func (s scanSource) Destinations() []string { return s.names }
+func (s *scanSource) Destinations() []string { return s.names }
 
-// lookupSQL returns the statement of a lookup. ?1 and ?2 are its range, and ?3 is its limit.
-func lookupSQL(l streamscan.Lookup) (query string, args []any) {
-	const page = ` id between ?1 and ?2 order by id {order} limit ?3`
+func (s *scanSource) HasLateEvents() bool { return s.order.hasLateEvents() }
+
+func (s *scanSource) Candidates(ctx context.Context, l streamscan.Lookup) ([]streamscan.Candidate, error) {
+	switch l.Index {
+	case streamscan.Blocked:
+		return s.unread.inBlockedKeys(ctx, l)
+	case streamscan.Late:
+		return s.unread.late(ctx, l)
+	case streamscan.Gaps:
+		return s.unread.inGaps(ctx, l)
+	}
+	query, args := lookupSQL(s.db.dialect, l)
+	return s.readCandidates(ctx, l, query, args...)
+}
+
+// lookupRange ends the statement of a lookup.
+const lookupRange = ` id between ?1 and ?2 order by id {order} limit ?3`
+
+// lookupSQL returns the statement of a lookup. Its arguments begin with ?4.
+func lookupSQL(d *dialect, l streamscan.Lookup) (query string, args []any) {
 	switch {
 	case l.Index == streamscan.Journal:
-		return `select entry, settled_at from outbox_journal where entry between ?1 and ?2 order by entry {order} limit ?3`, nil
+		return `select entry, settled_at from {journal} where entry between ?1 and ?2 order by entry {order} limit ?3`, nil
 	case l.Index == streamscan.Head:
-		return `select head, 0 from outbox_held_keys where destination = ?4 and event_key = ?5 and head between ?1 and ?2 limit ?3`, []any{l.Destination, l.Key}
+		return `select h.head, 0 from {held_keys} h where h.destination = ?4 and ` + d.blockedKeyOf(`?5`) + ` and h.head between ?1 and ?2 limit ?3`,
+			[]any{l.Destination, l.Key}
 	case l.Index == streamscan.States: // the row of a replay has neither the event's key nor its time
-		return `
-			select id, coalesce(case when event_key = '' then (select e.created_at from outbox_events e where e.id = x.id) end, created_at)
-			from outbox_exceptions x indexed by outbox_exceptions_state_idx
-			where destination = ?4 and state = ?5 and (?6 = '' or event_key in (?6, '')) and` + page, []any{l.Destination, l.State, l.Key}
-	case l.Index == streamscan.Blocked && l.Key != "":
-		return fmt.Sprintf(blockedSQL, `and h.event_key = ?5`), []any{l.Destination, l.Key}
-	case l.Index == streamscan.Blocked:
-		return fmt.Sprintf(blockedSQL, ``), []any{l.Destination}
+		return `select id, coalesce(case when event_key = '' then (select ` + d.createdAt() + ` from outbox_events e where e.id = x.id) end, created_at)
+			from ` + d.statesByState() + ` where destination = ?4 and state = ?5 and (?6 = '' or event_key in (?6, '')) and` + lookupRange,
+			[]any{l.Destination, l.State, l.Key}
 	case l.Key != "":
-		return `select id, created_at from outbox_events where coalesce(event_key, aggregate_id) = ?4 and` + page, []any{l.Key}
+		return `select id, ` + d.createdAt() + ` from ` + d.eventsByKey() + ` where {key} = ?4 and` + lookupRange, []any{l.Key}
 	case l.Timed():
 		since, until := int64(math.MinInt64), int64(math.MaxInt64)
 		if !l.Since.IsZero() {
@@ -70,24 +75,15 @@ func lookupSQL(l streamscan.Lookup) (query string, args []any) {
 		if !l.Until.IsZero() {
 			until = l.Until.UnixMicro()
 		}
-		return `select id, created_at from outbox_events where created_at between ?4 and ?5 and` + page, []any{since, until}
+		return `select id, ` + d.createdAt() + ` from ` + d.eventsByID() + ` where ` + d.createdAt() + ` between ?4 and ?5 and` + lookupRange, []any{since, until}
 	}
-	return `select id, created_at from outbox_events where` + page, nil
+	return `select id, ` + d.createdAt() + ` from ` + d.eventsByID() + ` where` + lookupRange, nil
 }
 
-// blockedSQL reads each key in order, so SQLite leaves a key at the first row that
-// cannot enter the result. The unary plus removes an affinity that the index lacks.
-const blockedSQL = `
-	select found.id, 0 from outbox_held_keys h cross join outbox_events found indexed by outbox_events_key_idx
-		on coalesce(found.event_key, found.aggregate_id) = +h.event_key
-		and found.id > max(h.at, coalesce(h.head, 0), ?1 - 1) and found.id <= ?2
-	where h.destination = ?4 and h.joined = 0 %s order by found.id {order} limit ?3`
-
-func (s scanSource) Candidates(ctx context.Context, l streamscan.Lookup) ([]streamscan.Candidate, error) {
-	query, args := lookupSQL(l)
-	var out []streamscan.Candidate
+// readCandidates runs a query of IDs and creation times. ?1 and ?2 are the lookup's range, and ?3 is its limit.
+func (v *view) readCandidates(ctx context.Context, l streamscan.Lookup, query string, args ...any) (out []streamscan.Candidate, err error) {
 	var c streamscan.Candidate
-	err := s.s.query(ctx, func(r *sql.Rows) (bool, error) {
+	err = v.db.query(ctx, func(r *sql.Rows) (bool, error) {
 		err := r.Scan(&c.ID, &c.Micros)
 		out = append(out, c)
 		return true, err
@@ -95,39 +91,42 @@ func (s scanSource) Candidates(ctx context.Context, l streamscan.Lookup) ([]stre
 	return out, err
 }
 
-func (s scanSource) FirstUnread(context.Context) (int64, error) {
+func (s *scanSource) FirstUnread(context.Context) (int64, error) {
+	return s.order.lastID(s.lowestBase()) + 1, nil
+}
+
+// lowestBase returns the position that all leases of the view have passed.
+func (v *view) lowestBase() int64 {
 	base := int64(math.MaxInt64 - 1)
-	for _, d := range s.dests {
-		for lane := range d.lanes {
-			base = min(base, d.lease(lane).base)
-		}
+	for _, d := range v.destinations {
+		base = min(base, d.lowestBase())
 	}
-	return base + 1, nil
+	return base
 }
 
 // LastExcluded has no bound if the oldest events are erased for a destination.
-func (s scanSource) LastExcluded(ctx context.Context) (last int64, err error) {
-	oldest, err := bareRows(ctx, s.s.database, s.now, listAllSQL, 0, 0, store.MaxRows)
-	for name, d := range s.dests {
-		last = max(last, d.start.last)
-		if slices.ContainsFunc(oldest, func(r row) bool { return r.marker.Excludes(name) }) {
+func (s *scanSource) LastExcluded(ctx context.Context) (last int64, err error) {
+	oldest, err := s.eventsAfter(ctx, 0, store.MaxRows)
+	for _, d := range s.destinations {
+		last = max(last, s.order.lastID(d.start.position))
+		if slices.ContainsFunc(oldest, func(r row) bool { return d.missedPayload(r.settled, r.erased, r.marker) }) {
 			last = math.MaxInt64
 		}
 	}
 	return last, err
 }
 
-func (s scanSource) Rows(ctx context.Context, ids []int64, content store.Content) (map[int64]streamscan.Row, error) {
-	query, inline := eventsSQL, -1
+func (s *scanSource) Rows(ctx context.Context, ids []int64, content store.Content) (map[int64]streamscan.Row, error) {
+	columns, inline := `{columns}`, noPayload
 	switch content {
 	case store.EntryOnly:
-		query = `select ` + bareColumns + ` from json_each(?2) j cross join outbox_events e on e.id = j.value`
+		columns = `{bare_columns}`
 	case store.WithPayload:
 		inline = segmentInline
 	}
-	rows, err := bareRows(ctx, s.s.database, s.now, query, inline, numbers(ids))
+	rows, err := s.eventsWithIDs(ctx, columns, inline, ids)
 	if err == nil && len(rows) < len(ids) {
-		rows, err = s.addLeft(ctx, rows, len(ids), `x.id in (select value from json_each(?))`, numbers(ids))
+		rows, err = s.addDeleted(ctx, rows, ids)
 	}
 	if err != nil {
 		return nil, err
@@ -147,8 +146,8 @@ func (s scanSource) Rows(ctx context.Context, ids []int64, content store.Content
 	return out, nil
 }
 
-func (s scanSource) Payload(ctx context.Context, id int64) ([]byte, error) {
+func (s *scanSource) Payload(ctx context.Context, id int64) ([]byte, error) {
 	r := row{id: id, large: true}
-	_, err := s.s.fetchLarge(ctx, &r)
+	_, err := s.db.fetchLarge(ctx, &r)
 	return r.rec.Payload, err
 }

@@ -24,7 +24,9 @@ type Config struct {
 	ResolveTimeout time.Duration
 	// Converted is the destination that the outbox served before it had the stream layout.
 	Converted string
-	Logger    *slog.Logger
+	// Number is part of the derived ID of an event that has none, on MySQL.
+	Number int64
+	Logger *slog.Logger
 }
 
 // Store is an outbox whose events are inserted and never updated.

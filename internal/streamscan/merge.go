@@ -47,8 +47,13 @@ func (c *cursor) fill(ctx context.Context, source Source) (err error) {
 	if c.fetched, err = source.Candidates(ctx, c.rest); err != nil {
 		return err
 	}
-	if c.done = len(c.fetched) < c.rest.Limit; !c.done {
-		c.rest.advance(c.fetched[len(c.fetched)-1].ID)
+	n := len(c.fetched)
+	endsWindow := n > 0 && c.fetched[n-1].EndsWindow
+	if endsWindow {
+		c.fetched[n-1].cost = windowCost
+	}
+	if c.done = n < c.rest.Limit && !endsWindow; !c.done {
+		c.rest.advance(c.fetched[n-1].ID)
 		c.rest.Limit = min(8*c.rest.Limit, maxFetch)
 	}
 	return nil

@@ -86,6 +86,7 @@ func (s *scan) plan(ctx context.Context, r Lookup) ([]Lookup, error) {
 	case unread:
 		r.NotPending = !s.wants(store.Pending)
 		add(Blocked, "")
+		lookups = append(lookups, s.lateLookups(r)...)
 		r, err = s.narrowToUnread(ctx, r)
 	default:
 		return lookups, nil
@@ -107,6 +108,16 @@ func (s *scan) storedStates() []string {
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
+}
+
+// lateLookups returns the lookups of the unread events that precede Source.FirstUnread.
+func (s *scan) lateLookups(r Lookup) []Lookup {
+	if source, ok := s.source.(LateSource); !ok || !source.HasLateEvents() {
+		return nil
+	}
+	late, gaps := r, r
+	late.Index, gaps.Index = Late, Gaps
+	return []Lookup{late, gaps}
 }
 
 func (s *scan) narrowToUnread(ctx context.Context, r Lookup) (Lookup, error) {

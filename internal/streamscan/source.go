@@ -26,6 +26,13 @@ type Source interface {
 	Payload(ctx context.Context, id int64) ([]byte, error)
 }
 
+// LateSource is a Source that can have unread events below FirstUnread. The indexes Late and Gaps
+// find them.
+type LateSource interface {
+	Source
+	HasLateEvents() bool
+}
+
 // Index is a way to find rows.
 type Index uint8
 
@@ -36,6 +43,8 @@ const (
 	Blocked              // the events that wait in the blocked keys of Destination
 	Head                 // the event that blocks Key in Destination
 	Journal              // journal entries, with their number and time of settlement
+	Late                 // the events that were committed late, and that a lease has not settled
+	Gaps                 // the events that were committed late, and have no position yet
 )
 
 // Lookup is a range of an index. The result can include rows of other keys than Key.
@@ -67,6 +76,9 @@ type Candidate struct {
 	ID int64
 	// Micros is the creation time in microseconds since 1970, or 0 if it is unknown.
 	Micros int64
+	// EndsWindow marks the last row that a lookup examined before it reached its limit of work.
+	// The index continues after it.
+	EndsWindow bool
 
 	cost int // of finding it, in addition to one candidate
 }
