@@ -23,6 +23,7 @@ type SourceStatus struct {
 	Processes                []Process           `json:"processes,omitempty"` // the running relays and workers, with their versions
 	Storage                  store.Storage       `json:"storage"`
 	OldestTransactionSeconds float64             `json:"oldest_transaction_seconds"`
+	OpenGaps                 int                 `json:"open_gaps,omitempty"`
 	NeedsRebase              bool                `json:"needs_rebase,omitempty"`
 	Warnings                 []string            `json:"warnings,omitempty"`
 	// DiscardWrites describes what a discard changes in an adopted table.
@@ -90,7 +91,7 @@ func (q *Queries) Status(ctx context.Context, r StatusRequest) (SourceStatus, er
 func (q *Queries) newSourceStatus(s store.Status) SourceStatus {
 	return SourceStatus{
 		Source: q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings, DiscardWrites: s.DiscardWrites,
-		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(),
+		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(), OpenGaps: s.OpenGaps,
 		Destinations: convertAll(s.Destinations, newDestinationStatus),
 		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {
 			return RelayStatus{Name: r.Name, SeenSeconds: r.Seen.Seconds(), Gone: r.Gone}
@@ -135,6 +136,7 @@ func (s SourceStatus) StoreStatus() store.Status {
 	return store.Status{
 		Workers: s.Tasks, Storage: s.Storage, Warnings: s.Warnings, NeedsRebase: s.NeedsRebase, DiscardWrites: s.DiscardWrites,
 		OldestTransaction: secondsToDuration(s.OldestTransactionSeconds),
+		OpenGaps:          s.OpenGaps,
 		Destinations:      convertAll(s.Destinations, DestinationStatus.storeStatus),
 		Relays: convertAll(s.Relays, func(r RelayStatus) store.RelayStatus {
 			return store.RelayStatus{Name: r.Name, Seen: secondsToDuration(r.SeenSeconds), Gone: r.Gone}

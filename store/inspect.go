@@ -79,6 +79,9 @@ type Status struct {
 	// OldestTransaction is for how long the oldest transaction has been open
 	// that keeps the database from tidying up; 0: none that is known.
 	OldestTransaction time.Duration `json:"oldest_transaction_ns"`
+	// OpenGaps is the number of ranges of row IDs in which the stream layout of MySQL still waits
+	// for commits. A transaction that inserts events, or a long statement, keeps a gap open.
+	OpenGaps int `json:"open_gaps,omitempty"`
 	// Storage is what the outbox takes up.
 	Storage Storage `json:"storage"`
 	// Warnings are findings that need somebody, each with its fix.

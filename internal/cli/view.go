@@ -21,6 +21,7 @@ type sourceView struct {
 	Source       string            `json:"source"`
 	Destinations []destinationView `json:"destinations"`
 	Relays       []ops.RelayStatus `json:"relays"`
+	OpenGaps     int               `json:"open_gaps,omitempty"`
 	Warnings     []string          `json:"warnings,omitempty"`
 	monitorView
 }
@@ -104,7 +105,7 @@ func stateOf(e ops.Event) store.State {
 }
 
 func viewStatus(source string, s ops.SourceStatus) sourceView {
-	v := sourceView{Source: source, Destinations: []destinationView{}, Relays: []ops.RelayStatus{}, Warnings: s.Warnings}
+	v := sourceView{Source: source, Destinations: []destinationView{}, Relays: []ops.RelayStatus{}, OpenGaps: s.OpenGaps, Warnings: s.Warnings}
 	for _, d := range s.Destinations {
 		dv := destinationView{
 			Name: d.Name, OldestPending: seconds(duration(d.OldestPendingSeconds)), OldestBlocked: seconds(duration(d.OldestBlockedSeconds)),
