@@ -151,5 +151,5 @@ func explainMySQL(err error) error {
 		return err
 	}
 	return outrider.WithHint(err, "to check the schema: grant select on DATABASE.* to USER; to migrate: "+
-		"grant create, drop, alter, index, select, insert, update, delete on DATABASE.* to USER")
+		"grant create, create view, drop, alter, index, select, insert, update, delete on DATABASE.* to USER")
 }
