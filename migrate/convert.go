@@ -52,16 +52,12 @@ func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversi
 		return result, err
 	}
 	err = m.transact(ctx, db, func(c *sql.Conn) error {
-		converter := myconvert.New(db, c, myconvert.Config(o))
-		defer converter.Close()
-		layout, err := readLayout(ctx, c)
-		if err == nil && layout != StreamLayout {
-			err = switchLayout(ctx, c, converter, &result)
-		}
-		if err != nil {
+		if layout, err := readLayout(ctx, c); err != nil || layout == StreamLayout {
 			return err
 		}
-		return converter.MoveRecords(ctx)
+		converter := myconvert.New(db, c, myconvert.Config{Destinations: o.Destinations, SettleTimeout: o.SettleTimeout})
+		defer converter.Close()
+		return switchLayout(ctx, c, converter, &result)
 	})
 	if err != nil {
 		return result, m.explain(fmt.Errorf("convert the outbox to the stream layout: %w", err))

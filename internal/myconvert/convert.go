@@ -29,10 +29,15 @@ const (
 	pollInterval = 20 * time.Millisecond
 )
 
-// Config is the input of a conversion. migrate.ConvertOptions documents the fields.
+// Config is the input of a conversion.
 type Config struct {
+	// Destinations and SettleTimeout are those of migrate.ConvertOptions.
 	Destinations  []string
 	SettleTimeout time.Duration
+	// MaxStragglers limits the blocked keys and delivery state rows that stand for ordinary pending
+	// events below the lease's position. Beyond it, the lease starts earlier and reads those events
+	// itself. Default: 50,000.
+	MaxStragglers int
 }
 
 // A Converter converts one outbox.
@@ -45,7 +50,7 @@ type Converter struct {
 
 // New returns a Converter that writes through conn, and uses one more connection of db.
 func New(db *sql.DB, conn *sql.Conn, cfg Config) *Converter {
-	cfg.SettleTimeout = cmp.Or(cfg.SettleTimeout, 10*time.Second)
+	cfg.SettleTimeout, cfg.MaxStragglers = cmp.Or(cfg.SettleTimeout, 10*time.Second), cmp.Or(cfg.MaxStragglers, 50000)
 	c := &Converter{cfg: cfg, db: sqldb.New(db, outrider.MySQL, sqldb.Options{}), conn: conn}
 	c.sequencer = myorder.New(c.db, myorder.Config{})
 	return c
@@ -60,7 +65,11 @@ func (c *Converter) Prepare(ctx context.Context) error {
 	if c.db.Pool.Stats().MaxOpenConnections == 1 {
 		return errors.New("the connection pool must allow two connections")
 	}
-	if _, err := c.findDestination(c.db.On(ctx, c.conn)); err != nil {
+	t := c.db.On(ctx, c.conn)
+	if _, err := c.findDestination(t); err != nil {
+		return err
+	}
+	if err := refusePartitions(t); err != nil {
 		return err
 	}
 	// An abandoned conversion can have left an order, which the table may no longer match.
@@ -72,6 +81,18 @@ func (c *Converter) Prepare(ctx context.Context) error {
 		return err
 	}
 	return c.catchUp(ctx)
+}
+
+// refusePartitions protects the application, whose inserts would fail once the partitions end.
+func refusePartitions(q sqldb.Querier) error {
+	var partitioned bool
+	err := q.Row([]any{&partitioned}, `select count(partition_name) > 0 from information_schema.partitions
+		where table_schema = database() and table_name = 'outbox_events'`)
+	if err != nil || !partitioned {
+		return err
+	}
+	return outrider.WithHint(errors.New("outbox_events is partitioned, and the stream layout does not maintain partitions"),
+		"keep the row layout, or first run ALTER TABLE outbox_events REMOVE PARTITIONING, which copies the table and blocks inserts")
 }
 
 // catchUp returns when every event that was committed before the call has a position.
@@ -184,7 +205,7 @@ func (c *Converter) moveState(t *sqldb.Tx) (name string, err error) {
 	if err != nil || d.name == "" {
 		return "", err
 	}
-	base, err := translate(t, c.sequencer.View(), d)
+	base, err := translate(t, c.sequencer.View(), d, c.cfg.MaxStragglers)
 	if err != nil {
 		return "", fmt.Errorf("convert the delivery state: %w", err)
 	}
@@ -207,27 +228,6 @@ func moveOverrides(t *sqldb.Tx, name string) error {
 		return nil // the ops tables are optional
 	}
 	return err
-}
-
-// MoveRecords assigns the delivery records of the row layout to the converted destination. It runs
-// in batches after Move, because there can be one record for each event.
-func (c *Converter) MoveRecords(ctx context.Context) error {
-	const old = `source = ` + source + ` and destination = '' and first_id > ?`
-	view, err := myorder.Load(c.db.On(ctx, c.conn))
-	for last := (sql.NullInt64{Valid: view.Converted != ""}); err == nil && last.Valid; {
-		after := last.Int64
-		err = c.transact(ctx, func(t *sqldb.Tx) error {
-			err := t.Row([]any{&last}, `select max(first_id) from (select first_id from outbox_deliveries where `+old+` order by first_id limit 2000) batch`, after)
-			if err == nil && last.Valid {
-				_, err = t.Exec(`update outbox_deliveries set source = '', destination = ? where `+old+` and first_id <= ?`, view.Converted, after, last.Int64)
-			}
-			return err
-		})
-	}
-	if err != nil {
-		return fmt.Errorf("convert the delivery records: %w", err)
-	}
-	return nil
 }
 
 // transact uses READ COMMITTED, which takes no gap lock that an INSERT could wait for.

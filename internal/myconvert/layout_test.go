@@ -70,6 +70,11 @@ func TestRefusalsKeepTheRowLayout(t *testing.T) {
 		refused("no relay has registered a destination")
 		o.register("first")
 		refused(`serves the destination "first"`, "renamed", "second")
+		o.exec(`alter table outbox_events partition by hash (id) partitions 2`)
+		if _, err := o.convert("first"); err == nil || !strings.Contains(err.Error(), "is partitioned") {
+			t.Fatalf("a partitioned table: %v", err)
+		}
+		o.exec(`alter table outbox_events remove partitioning`)
 		// This failure comes after the row layout has been stopped.
 		o.exec(`create trigger refuse before insert on outbox_stream_leases for each row signal sqlstate '45000' set message_text = 'disk full'`)
 		refused("disk full", "first")

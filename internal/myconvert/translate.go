@@ -10,10 +10,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
-// maxStragglers limits the blocked keys and delivery state rows that stand for ordinary pending
-// events below the lease's position. Beyond it, the lease starts earlier and reads those events itself.
-const maxStragglers = 50000
-
 // A translator turns the events that are not PUBLISHED into the state of a lease. It receives them
 // in position order.
 type translator struct {
@@ -22,7 +18,7 @@ type translator struct {
 	base        int64            // the lease starts after this position
 	heads       map[string]int64 // see readHeads
 	held        map[string]bool  // keys whose later events are read through a blocked key
-	room        int              // for stragglers
+	room        int              // see Config.MaxStragglers
 
 	// The arguments of the pending writes.
 	states, keys, omitted []any
@@ -30,7 +26,7 @@ type translator struct {
 
 // translate writes the delivery state rows and blocked keys of a destination, and returns the
 // position of its lease.
-func translate(t *sqldb.Tx, v myorder.View, d destination) (base int64, err error) {
+func translate(t *sqldb.Tx, v myorder.View, d destination, maxStragglers int) (base int64, err error) {
 	tr := &translator{destination: d.name, held: map[string]bool{}, room: maxStragglers}
 	if err := t.Row([]any{&tr.now}, `select `+t.Now()); err != nil {
 		return 0, err
