@@ -85,9 +85,8 @@ func (l Layout) Require(want Layout) error {
 
 // checkLayout is the part of Check that concerns the layout. Tables of the set Positions that
 // another migration tool has created are unusable until the outbox has been converted.
-func (m *migrator) checkLayout(ctx context.Context, q querier, s *state) error {
-	layout := s.layout
-	if m.Set == Positions {
+func checkLayout(ctx context.Context, q querier, set Set, layout Layout) error {
+	if set == Positions {
 		var err error
 		if layout, err = readLayout(ctx, q); err != nil {
 			return err
@@ -146,7 +145,7 @@ func restoreRowLayout(ctx context.Context, c *sql.Conn) error {
 }
 
 // refuseBelowPositions keeps the set Stream for as long as the set Positions depends on it.
-func (m *migrator) refuseBelowPositions(ctx context.Context, q querier) error {
+func refuseBelowPositions(ctx context.Context, q querier, m *migrator) error {
 	if m.Dialect != outrider.MySQL || m.Set != Stream || m.To >= m.required() {
 		return nil
 	}

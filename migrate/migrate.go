@@ -238,7 +238,7 @@ func Check(ctx context.Context, db *sql.DB, o Options) error {
 	if err := m.check(s); err != nil {
 		return m.explainHidden(ctx, db, s, err)
 	}
-	return m.checkLayout(ctx, db, s)
+	return checkLayout(ctx, db, m.Set, s.layout)
 }
 
 // steps merges what is known with what was applied.

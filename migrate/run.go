@@ -221,7 +221,7 @@ func (m *migrator) down(ctx context.Context, db *sql.DB, last int) (*Step, error
 		if s.version() <= last {
 			return nil
 		}
-		if err := m.refuseBelowPositions(ctx, c); err != nil {
+		if err := refuseBelowPositions(ctx, c, m); err != nil {
 			return err
 		}
 		if err := m.refusePending(ctx, c); err != nil {

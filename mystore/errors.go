@@ -2,6 +2,7 @@ package mystore
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -78,6 +79,9 @@ func Explain(err error) error {
 	switch code(err) {
 	case codeNoTable, codeUnknown:
 		hint = "the schema is missing or outdated: run `outrider migrate up`"
+		if strings.Contains(err.Error(), "source' in") { // the column that migrate.Convert renames
+			hint = "if the outbox was converted to the stream layout, open it again with mystore.OpenStream, as outrider run does by itself; `outrider migrate status` reports other causes"
+		}
 	case codeRefused, codeColumn:
 		hint = "the user lacks a privilege: grant select, insert, update, delete, lock tables on the database; docs/guides/privileges.md lists the minimum grants"
 	case codeAccess, codePassword:

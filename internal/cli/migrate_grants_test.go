@@ -34,18 +34,23 @@ func onGrantedDatabases(t *testing.T, test func(*testing.T, *grantedDB)) {
 	for kind, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "mariadb": testdb.MariaDB} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			g := &grantedDB{t: t, retentionDB: &retentionDB{dialect: strings.Replace(kind, "mariadb", "mysql", 1),
-				destinations: `{name: orders, log: {}, routes: [{match: "aggregate_id:key-0", to: x}], from: earliest}`}}
-			var err error
-			g.admin, err = url.Parse(create(t))
-			g.check(err)
-			g.connect(t, g.admin.String())
-			g.createUsers()
-			g.owner = g.dsn(grants.Owner)
-			g.apply([]string{"--db", g.owner}, grants.Owner)
-			test(t, g)
+			test(t, newGrantedDB(t, kind, create(t)))
 		})
 	}
+}
+
+func newGrantedDB(t *testing.T, kind, dsn string) *grantedDB {
+	t.Helper()
+	g := &grantedDB{t: t, retentionDB: &retentionDB{dialect: strings.Replace(kind, "mariadb", "mysql", 1),
+		destinations: `{name: orders, log: {}, routes: [{match: "aggregate_id:key-0", to: x}], from: earliest}`}}
+	var err error
+	g.admin, err = url.Parse(dsn)
+	g.check(err)
+	g.connect(t, g.admin.String())
+	g.createUsers()
+	g.owner = g.dsn(grants.Owner)
+	g.apply([]string{"--db", g.owner}, grants.Owner)
+	return g
 }
 
 func (g *grantedDB) check(err error) {
