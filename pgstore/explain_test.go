@@ -70,6 +70,9 @@ func TestPlans(t *testing.T) {
 				{"late page", s.sql.older, fmt.Sprintf(`-1, 4096, '%d', '{%d}', %d, 0, %s, 1000`, xmax, xmax+1, hi, q(snap)), few},
 				{"fresh page", s.sql.newer, fmt.Sprintf(`-1, 4096, %d, %d, %s, 1000`, hi/2, hi, q(snap)), 200},
 				{"page read again", s.sql.again, fmt.Sprintf(`-1, 4096, %d, %d, %s, %s, 5000`, hi/2, hi/2+1000, q(snap), all), 200},
+				{"fresh page with listed keys", s.sql.newerListed, fmt.Sprintf(`65535, 4096, %d, %d, %s, 500, '{1}', '{2}'`, hi/2, hi, q(snap)), 200},
+				{"late page with listed keys", s.sql.againListed, fmt.Sprintf(`65535, 4096, %d, %d, %s, %s, 500, '{1}', '{2}'`, hi/2, hi, q(snap), all), 200},
+				{"frequent keys", frequentKeysSQL, fmt.Sprintf(`%d, %d, 500, 128, 100`, hi/2, hi/2+3000), 800},
 				{"a key's successors", s.sql.key, fmt.Sprintf(`-1, 4096, '7', %d, %s, %s, 100`, hi-1, q(snap), all), few},
 				{"rows of a window that were not seen", s.sql.unseen, fmt.Sprintf(`-1, '%d', '{%d}', '%d', %s, '{1,2,3}'`, xmax-1, xmax-2, xmax, q(snap)), 8000},
 				{"rows behind a position", s.sql.behind, fmt.Sprintf(`-1, %d, %s, 'd', '{}'`, hi, q(snap)), few},
@@ -79,6 +82,13 @@ func TestPlans(t *testing.T) {
 				{"due exceptions", s.sql.due, `-1, 4096, 'd', '{}', 1000, '{}'`, few},
 				{"how events stand", entriesSQL, `'{1,2,3}', 'd'`, few},
 			} {
+				mode := "force_generic_plan"
+				if c.sql == s.sql.newerListed || c.sql == s.sql.againListed {
+					mode = "force_custom_plan"
+				}
+				if _, err := conn.Exec(ctx, `set plan_cache_mode = `+mode); err != nil {
+					t.Fatal(err)
+				}
 				plan, pages := explain(t, conn.Conn(), c.sql, c.args)
 				if wholeTable.MatchString(plan) {
 					t.Errorf("%s walks the whole table:\n%s", c.what, plan)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -186,10 +187,11 @@ func (l *lease) openWindow(ctx context.Context, p store.ClaimParams, pos positio
 	var text string
 	var near int64
 	st := l.ses.st
+	probe := l.probeRows(limit)
 	found := st.takeBatch()
 	reader := func(sql string, from any) func(*pgx.Batch) {
 		return func(b *pgx.Batch) {
-			b.Queue(sql, mask(l.Lanes), inline(p), from, limit, st.reach).
+			b.Queue(sql, mask(l.Lanes), inline(p), from, limit, probe).
 				Query(func(r pgx.Rows) error { return l.reader.rows(r, found, p.MaxBytes, l.size) })
 		}
 	}
@@ -202,9 +204,9 @@ func (l *lease) openWindow(ctx context.Context, p store.ClaimParams, pos positio
 	if len(pos.base.xip) > 0 {
 		queries = append(queries, reader(st.sql.late, pos.base.xipText()))
 	}
-	if l.Lanes != store.AllLanes || int64(limit) > st.reach { // what is there may be others', and only a part was gone over
+	if l.Lanes != store.AllLanes || int64(limit) > probe { // what is there may be others', and only a part was gone over
 		queries = append(queries, func(b *pgx.Batch) {
-			b.Queue(st.sql.many, pos.base.xmax, pos.base.xipText(), st.reach).QueryRow(func(r pgx.Row) error { return r.Scan(&near) })
+			b.Queue(st.sql.many, pos.base.xmax, pos.base.xipText(), probe).QueryRow(func(r pgx.Row) error { return r.Scan(&near) })
 		})
 	}
 	err := l.readOnly(ctx, queries...)
@@ -216,14 +218,14 @@ func (l *lease) openWindow(ctx context.Context, p store.ClaimParams, pos positio
 		return nil, err
 	}
 	rows := found.rows
-	if len(rows) == 0 && near < st.reach {
+	if len(rows) == 0 && near < probe {
 		st.giveRows(found)
 		if l.idle(pos, snap) {
 			return nil, l.clear(ctx)
 		}
 		return nil, nil
 	}
-	if len(rows) > p.MaxRecords || bytesOf(rows) > p.MaxBytes || near >= st.reach {
+	if len(rows) > p.MaxRecords || bytesOf(rows) > p.MaxBytes || near >= probe {
 		st.giveRows(found)
 		pos.target = &snap
 		if pos.top, err = l.highest(ctx); err != nil {
@@ -234,6 +236,13 @@ func (l *lease) openWindow(ctx context.Context, p store.ClaimParams, pos positio
 	found.sort()
 	pg := page{Base: pos.base.text, Snap: snap.text, From: rows[0].id - 1, To: rows[len(rows)-1].id, Last: true}
 	return l.handOut(ctx, p, pos, pg, found)
+}
+
+// probeRows returns how many rows of all lanes openWindow examines before it concludes that there is
+// a backlog. That is twice as many as fill a page of limit rows if the keys are evenly distributed.
+func (l *lease) probeRows(limit int) int64 {
+	const atLeast = 20_000
+	return min(l.ses.st.reach, max(atLeast, 2*int64(limit)*outrider.Lanes/int64(l.Lanes.Len())))
 }
 
 // idleWrite is how many transaction ids an idle lease passes before that is written.
@@ -292,9 +301,17 @@ func (l *lease) readWindow(ctx context.Context, p store.ClaimParams, pos positio
 	}
 	// No more ids at once than can be gone over in a moment, whoever's they are.
 	to := ahead(from, st.reach, pos.top)
+	listed, err := l.keys.prepare(ctx, st.pool, l.Lanes, from, pos.top, p.MaxRecords)
+	if err != nil {
+		return nil, fmt.Errorf("pgstore: read lease %d: %w", l.ID, err)
+	}
 	switch {
+	case from >= pos.hi && listed:
+		err = l.queryListed(ctx, p, found, st.sql.newerListed, mask(l.Lanes), inline(p), from, to, pos.target.text, p.MaxRecords+1)
 	case from >= pos.hi:
 		err = l.query(ctx, p, found, st.sql.newer, mask(l.Lanes), inline(p), from, to, pos.target.text, p.MaxRecords+1)
+	case behind <= max(walk, news) && listed:
+		err = l.queryListed(ctx, p, found, st.sql.againListed, mask(l.Lanes), inline(p), from, to, pos.target.text, pos.base.text, p.MaxRecords+1)
 	case behind <= max(walk, news):
 		err = l.query(ctx, p, found, st.sql.again, mask(l.Lanes), inline(p), from, to, pos.target.text, pos.base.text, p.MaxRecords+1)
 	default:
@@ -359,6 +376,14 @@ const walk = 500_000
 func (l *lease) query(ctx context.Context, p store.ClaimParams, b *batch, sql string, args ...any) error {
 	var q pgx.Batch
 	q.Queue(sql, args...).Query(func(r pgx.Rows) error { return l.reader.rows(r, b, p.MaxBytes, l.size) })
+	return l.ses.st.readEvents(ctx, &q)
+}
+
+// queryListed is query for a statement whose last two parameters are the lists of l.keys.
+func (l *lease) queryListed(ctx context.Context, p store.ClaimParams, b *batch, sql string, args ...any) error {
+	var q pgx.Batch
+	q.Queue(customPlanSQL)
+	q.Queue(sql, append(args, l.keys.own, l.keys.other)...).Query(func(r pgx.Rows) error { return l.reader.rows(r, b, p.MaxBytes, l.size) })
 	return l.ses.st.readEvents(ctx, &q)
 }
 

@@ -26,6 +26,7 @@ type lease struct {
 	reader *reader
 	size   int // rows of the last page
 	begun  *begun
+	keys   keyLanes
 
 	// writing serialises what writes to the database under the lease.
 	writing sync.Mutex

@@ -27,6 +27,9 @@ type statements struct {
 	size   string // expression for the bytes of e.payload
 
 	inRanges string // the rows in the id ranges $1, in any lane
+
+	// newer and again, with the two lists of keyLanes as additional parameters
+	newerListed, againListed string
 }
 
 // columns are what a record is made of; see scan. A payload beyond the limit
@@ -50,6 +53,19 @@ func newStatements(payload string) statements {
 		size = `octet_length(e.payload::text)`
 	}
 	cols := fmt.Sprintf(columns, size)
+	newer := func(lanes string) string {
+		return `select ` + cols + ` from outbox_events e
+			where e.id > $3 and e.id <= $4 and ` + lanes + `
+			  and pg_visible_in_snapshot(e.tx_id, $5::pg_snapshot)
+			order by e.id limit $6`
+	}
+	again := func(lanes string) string {
+		return `select ` + cols + ` from outbox_events e
+			where e.id > $3 and e.id <= $4 and ` + lanes + `
+			  and pg_visible_in_snapshot(e.tx_id, $5::pg_snapshot)
+			  and not pg_visible_in_snapshot(e.tx_id, $6::pg_snapshot)
+			order by e.id limit $7`
+	}
 	return statements{
 		size: size,
 		// A row that was written with the id of a transaction yet to come, as
@@ -106,16 +122,11 @@ func newStatements(payload string) statements {
 			where ` + inLanes + ` and pg_visible_in_snapshot(e.tx_id, $7::pg_snapshot)
 			order by e.id limit $8`,
 
-		newer: `select ` + cols + ` from outbox_events e
-			where e.id > $3 and e.id <= $4 and ` + inLanes + `
-			  and pg_visible_in_snapshot(e.tx_id, $5::pg_snapshot)
-			order by e.id limit $6`,
+		newer:       newer(inLanes),
+		newerListed: newer(inListedLanes("$7", "$8")),
 
-		again: `select ` + cols + ` from outbox_events e
-			where e.id > $3 and e.id <= $4 and ` + inLanes + `
-			  and pg_visible_in_snapshot(e.tx_id, $5::pg_snapshot)
-			  and not pg_visible_in_snapshot(e.tx_id, $6::pg_snapshot)
-			order by e.id limit $7`,
+		again:       again(inLanes),
+		againListed: again(inListedLanes("$8", "$9")),
 
 		key: `select ` + cols + ` from outbox_events e
 			where coalesce(e.event_key, e.aggregate_id) = $3 and e.id > $4 and ` + inLanes + `
