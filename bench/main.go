@@ -33,6 +33,7 @@ type env struct {
 	redis    string
 	profile  string  // file for a CPU profile of the relay's process, or of the first of two
 	events   int     // of a drain
+	keys     int     // of a drain from PostgreSQL's native table; 0: the default
 	scale    float64 // of the numbers of events and the seconds
 
 	copies      string                 // how databases are copied
@@ -72,6 +73,7 @@ func main() {
 	flag.StringVar(&e.redis, "redis", os.Getenv("OUTRIDER_TEST_REDIS"), "address of a Redis server")
 	flag.StringVar(&e.profile, "cpuprofile", "", "write a CPU profile of the relay's process to this file")
 	flag.IntVar(&e.events, "events", 200_000, "events of a drain")
+	flag.IntVar(&e.keys, "keys", keys, "distinct keys of a drain from PostgreSQL's native table")
 	flag.Float64Var(&e.scale, "scale", 1, "scale numbers of events and times; figures of less than 1 say little")
 	pairs := flag.Int("pairs", 5, "interleaved pairs per scenario")
 	file := flag.String("json", "", "write all samples to this file")
@@ -119,8 +121,8 @@ func run(ctx context.Context, e *env, pairs int, file string, names []string) er
 	if err != nil {
 		return err
 	}
-	if pairs < 1 || e.scale <= 0 || e.events < 1 {
-		return errors.New("-pairs, -events and -scale have to be positive")
+	if pairs < 1 || e.scale <= 0 || e.events < 1 || e.keys < 1 {
+		return errors.New("-pairs, -events, -keys and -scale have to be positive")
 	}
 	if err := e.check(ctx, chosen); err != nil {
 		return err

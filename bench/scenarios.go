@@ -64,7 +64,7 @@ var scenarios = slices.Concat([]scenario{
 		[]figure{{perSecond, ratio, atLeast(0.5)}}},
 	{"kafka2", "drain to Kafka", needsPostgres | needsKafka,
 		side{"two relays", drainKafka(2)}, side{"one", drainKafka(1)},
-		[]figure{{perSecond, ratio, atLeast(0.85)}}},
+		[]figure{{perSecond, ratio, atLeast(0.9)}}},
 	{"memsink", "drain to memory", needsPostgres,
 		side{"outrider", drainMemory(0)}, side{"bare pipelined loop", bareMemory},
 		[]figure{{perSecond, ratio, atLeast(0.85)}}},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -29,6 +30,7 @@ type database struct {
 	name, dsn string
 	conn      *pgx.Conn
 	drop      func()
+	keys      int // distinct keys that insert uses
 }
 
 // settle waits until what the last side has left is written out, so that no
@@ -90,7 +92,7 @@ func (e *env) create(ctx context.Context, template string) (*database, error) {
 		return nil, err
 	}
 	u.Path = "/" + name
-	d := &database{name: name, dsn: u.String()}
+	d := &database{keys: e.keys, name: name, dsn: u.String()}
 	d.drop = func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 		defer cancel()
@@ -279,7 +281,7 @@ const (
 // insert fills a table in transactions of a thousand.
 func (d *database) insert(ctx context.Context, n int, table, statement string) error {
 	for from := 1; from <= n; from += 1000 {
-		if _, err := d.conn.Exec(ctx, statement, from, min(n, from+999), keys, payload); err != nil {
+		if _, err := d.conn.Exec(ctx, statement, from, min(n, from+999), cmp.Or(d.keys, keys), payload); err != nil {
 			return err
 		}
 	}
