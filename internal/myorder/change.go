@@ -13,10 +13,8 @@ import (
 // A change leads from one View to the next.
 type change struct {
 	from, to View
-	late     []lateEvent
+	late     []int64 // IDs that take the positions after from.End
 }
-
-type lateEvent struct{ id, position int64 }
 
 func newChange(from View) *change {
 	c := &change{from: from, to: from}
@@ -36,14 +34,22 @@ const (
 	atMaxID
 )
 
+// bounds determine how sequence treats holes and creation times.
+type bounds struct {
+	closed   int64 // holes below this ID are certain to stay empty
+	patience int64 // no gap opens above this ID
+	maxCost  int   // no gap opens beyond this cost
+	credible int64 // later creation times are ignored
+}
+
 // sequence gives positions to a prefix of rows, which are all pending rows of one snapshot up to
-// some ID, in ascending order. It opens no gap above the ID patience, and none beyond a cost of limit.
-func (c *change) sequence(rows []row, patience int64, limit int) stop {
+// some ID, in ascending order.
+func (c *change) sequence(rows []row, b bounds) stop {
 	n := 0
 	for n < len(rows) && rows[n].id <= c.to.High {
 		n++
 	}
-	if why := c.sequenceLate(rows[:n], limit); why != notStopped {
+	if why := c.sequenceLate(rows[:n], b); why != notStopped {
 		return why
 	}
 	v := &c.to
@@ -52,11 +58,11 @@ func (c *change) sequence(rows []row, patience int64, limit int) stop {
 		if r.id > MaxID {
 			return atMaxID
 		}
-		if r.id > v.High+1 {
-			if r.id > patience {
+		if r.id > v.High+1 && r.id > b.closed {
+			if r.id > b.patience {
 				return atYoungHole
 			}
-			if cost >= limit*rowsPerRange {
+			if cost >= b.maxCost*rowsPerRange {
 				return atGapLimit
 			}
 			before := len(v.gaps)
@@ -64,14 +70,14 @@ func (c *change) sequence(rows []row, patience int64, limit int) stop {
 			cost += max(1, (len(v.gaps)-before)*rowsPerRange)
 		}
 		v.High, v.End = r.id, r.id<<Shift
-		v.include(r)
+		v.include(r, b.credible)
 	}
 	return notStopped
 }
 
 // sequenceLate can exceed the limit, because a late row splits its gap, and has to precede all
-// higher rows. Each row adds at most two ranges, so the cost stays within twice the limit.
-func (c *change) sequenceLate(rows []row, limit int) (why stop) {
+// higher rows. At twice the limit it accepts only a row at the start of a gap.
+func (c *change) sequenceLate(rows []row, b bounds) (why stop) {
 	if len(rows) == 0 {
 		return notStopped
 	}
@@ -84,16 +90,18 @@ func (c *change) sequenceLate(rows []row, limit int) (why stop) {
 		ids[i] = r.id
 	}
 	rest := v.gaps.without(ranges(ids))
-	for len(ids) > 0 && rest.cost() > max(2*limit, v.gaps.cost()) {
+	for len(ids) > 0 && rest.cost() > max(2*b.maxCost, v.gaps.cost()) {
+		if len(ids) == 1 && v.gaps[v.gaps.search(ids[0])].first == ids[0] {
+			break
+		}
 		ids, why = ids[:len(ids)/2], atGapLimit
 		rest = v.gaps.without(ranges(ids))
 	}
-	v.gaps = rest
+	v.gaps, c.late = rest, ids
 	for _, r := range rows[:len(ids)] {
 		v.End++
 		v.LastLate = v.End
-		v.include(r)
-		c.late = append(c.late, lateEvent{r.id, v.End})
+		v.include(r, b.credible)
 	}
 	if why == atFullSlot {
 		if v.High == MaxID {
@@ -105,11 +113,13 @@ func (c *change) sequenceLate(rows []row, limit int) (why stop) {
 	return why
 }
 
-func (v *View) include(r row) {
+func (v *View) include(r row, credible int64) {
 	if r.id > v.top.id {
 		v.top = r
 	}
-	v.newestAt = max(v.newestAt, r.at)
+	if r.at <= credible {
+		v.newestAt = max(v.newestAt, r.at)
+	}
 }
 
 var errConflict = errors.New("another relay changed the order")
@@ -167,12 +177,8 @@ func (c *change) lateStatements() []string {
 	if len(c.late) == 0 {
 		return nil
 	}
-	ids := make([]int64, len(c.late))
-	for i, e := range c.late {
-		ids[i] = e.id
-	}
 	return []string{fmt.Sprintf(`insert into outbox_stream_late (id, position, key_hash)
 		select id, %d + row_number() over (order by id), key_hash
-		from (select id, unhex(sha2(order_key, 256)) as key_hash from outbox_events force index (primary) where %s) e`,
-		c.late[0].position-1, ranges(ids).condition("id"))}
+		from (select id, unhex(sha2(order_key, 256)) as key_hash from outbox_events force index (primary) where id in (%s)) e`,
+		c.from.End, list(c.late))}
 }

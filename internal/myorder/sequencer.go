@@ -3,18 +3,12 @@ package myorder
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
-	"math/rand/v2"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -28,17 +22,24 @@ type Config struct {
 	Batch int
 }
 
+// An order is what a Sequencer keeps when it replaces its connection.
+type order struct {
+	cfg   Config
+	every intervals
+	view  atomic.Pointer[View]
+}
+
+func (o *order) current() View { return *o.view.Load() }
+
 // A Sequencer assigns positions to committed events. Any number of processes can run one on the same
 // outbox. Its methods can be called from any goroutine.
 type Sequencer struct {
-	db   *sqldb.DB
-	cfg  Config
-	view atomic.Pointer[View]
+	order
+	db *sqldb.DB
 
 	turn   chan struct{} // holds a value while a call uses the fields below
-	conn   *sql.Conn     // see Sequencer.use
+	conn   *connection
 	closed bool
-	seen   int64 // the highest ID of the previous poll
 }
 
 // New returns a Sequencer, which keeps one connection of db from its first use until Close. The
@@ -47,13 +48,13 @@ type Sequencer struct {
 func New(db *sqldb.DB, cfg Config) *Sequencer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.MaxGaps, cfg.Batch = cmp.Or(cfg.MaxGaps, 4096), cmp.Or(cfg.Batch, 10000)
-	s := &Sequencer{db: db, cfg: cfg, turn: make(chan struct{}, 1)}
+	s := &Sequencer{order: order{cfg: cfg, every: defaultIntervals}, db: db, turn: make(chan struct{}, 1)}
 	s.view.Store(&View{})
 	return s
 }
 
 // View returns the latest View that s has read or written. It is empty before the first poll.
-func (s *Sequencer) View() View { return *s.view.Load() }
+func (s *Sequencer) View() View { return s.current() }
 
 // End returns the End of the latest View.
 func (s *Sequencer) End() int64 { return s.view.Load().End }
@@ -72,8 +73,14 @@ type Progress struct {
 // they are due, so a relay needs to call nothing else. At a new hole in the IDs it waits for the next
 // poll, by which time most transactions have committed.
 func (s *Sequencer) Poll(ctx context.Context) (p Progress, err error) {
-	err = s.use(ctx, func(t *sqldb.Tx) error {
-		p, err = s.step(t, s.seen)
+	err = s.use(ctx, func(c *connection, t *sqldb.Tx) (err error) {
+		if p, err = c.step(t, c.seen); err != nil {
+			return err
+		}
+		resumed, err := c.upkeep(t)
+		if resumed {
+			p = Progress{More: true}
+		}
 		return err
 	})
 	p.End = s.End()
@@ -81,23 +88,42 @@ func (s *Sequencer) Poll(ctx context.Context) (p Progress, err error) {
 }
 
 // Advance assigns a position to every event that was committed before the call, unless the gaps are
-// at their limit, and returns the last position.
+// at their limit, and returns the last position. Like Poll, it runs the periodic work.
 func (s *Sequencer) Advance(ctx context.Context) (end int64, err error) {
 	for goal, more := int64(-1), true; more && err == nil; {
-		err = s.use(ctx, func(t *sqldb.Tx) error {
-			p, err := s.step(t, math.MaxInt64)
-			if more = p.More; err != nil || !more {
+		err = s.use(ctx, func(c *connection, t *sqldb.Tx) error {
+			p, err := c.step(t, math.MaxInt64)
+			if more = p.More; err != nil {
 				return err
 			}
-			if goal < 0 {
-				return t.Row([]any{&goal}, `select coalesce(max(id), 0) from outbox_events`)
+			if goal >= 0 { // a higher ID than the goal was read in a later snapshot
+				more = more && c.current().top.id <= goal
+			} else if more {
+				if err := t.Row([]any{&goal}, `select coalesce(max(id), 0) from outbox_events`); err != nil {
+					return err
+				}
 			}
-			more = s.View().top.id <= goal // a higher ID was read in a later snapshot
-			return nil
+			if !c.stalled.IsZero() {
+				c.retired = time.Time{}
+			}
+			resumed, err := c.upkeep(t)
+			more = more || resumed
+			return err
 		})
 	}
 	return s.End(), err
 }
+
+// Check returns an error if no event can get a position: the server is read-only or one of several
+// primaries, or row IDs have gone backward. In the last case it halts the order; see ErrHalted.
+func (s *Sequencer) Check(ctx context.Context) error { return s.use(ctx, (*connection).check) }
+
+// Retire closes the gaps that are certain to stay empty. Inspect reports if it lacks the means.
+func (s *Sequencer) Retire(ctx context.Context) error { return s.use(ctx, (*connection).retire) }
+
+// Sweep examines a bounded number of rows for IDs that were inserted behind the position. It logs
+// them and records them for Inspect and Rebase.
+func (s *Sequencer) Sweep(ctx context.Context) error { return s.use(ctx, (*connection).sweep) }
 
 // Close releases the connection.
 func (s *Sequencer) Close() {
@@ -107,9 +133,8 @@ func (s *Sequencer) Close() {
 	s.disconnect()
 }
 
-// use runs f on the connection of s. All that s knows about running statements holds for one run of
-// one server, so it keeps a connection, and starts again when that connection fails.
-func (s *Sequencer) use(ctx context.Context, f func(*sqldb.Tx) error) (err error) {
+// use runs f on the connection of s, one call at a time.
+func (s *Sequencer) use(ctx context.Context, f func(*connection, *sqldb.Tx) error) (err error) {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
@@ -123,148 +148,29 @@ func (s *Sequencer) use(ctx context.Context, f func(*sqldb.Tx) error) (err error
 		err = s.connect(ctx)
 	}
 	if err == nil {
-		err = f(s.db.On(ctx, s.conn))
+		err = f(s.conn, s.db.On(ctx, s.conn.conn))
 	}
 	if err != nil {
 		s.disconnect()
 	}
+	if errors.Is(err, errReconnect) {
+		return nil
+	}
 	return s.db.Explain(err)
 }
 
-func (s *Sequencer) connect(ctx context.Context) (err error) {
-	if s.conn, err = s.db.Pool.Conn(ctx); err != nil {
+func (s *Sequencer) connect(ctx context.Context) error {
+	conn, err := s.db.Pool.Conn(ctx)
+	if err != nil {
 		return err
 	}
-	return s.reload(s.db.On(ctx, s.conn), 0)
+	s.conn = &connection{order: &s.order, conn: conn}
+	return s.conn.start(s.db.On(ctx, conn))
 }
 
 func (s *Sequencer) disconnect() {
 	if s.conn != nil {
-		sqldb.DiscardConn(s.conn)
+		sqldb.DiscardConn(s.conn.conn)
+		s.conn = nil
 	}
-	s.conn, s.seen = nil, 0
-}
-
-// reload reads the stored order, of which no gap is below the ID from.
-func (s *Sequencer) reload(t *sqldb.Tx, from int64) error {
-	v, err := load(t, from)
-	if err != nil {
-		return err
-	}
-	if !v.stored { // after migrate truncate
-		if _, err := t.Exec(`insert ignore into outbox_stream (singleton, epoch, token) values (1, ?, ?)`, rand.Int64(), rand.Int64()); err != nil {
-			return err
-		}
-	}
-	if !v.stored || from > 0 && v.epoch != s.View().epoch {
-		if v, err = Load(t); err != nil {
-			return err
-		}
-	}
-	s.view.Store(&v)
-	return nil
-}
-
-// step reads one batch and records its positions.
-func (s *Sequencer) step(t *sqldb.Tx, patience int64) (p Progress, err error) {
-	v := s.View()
-	found, err := s.read(t, v)
-	if err != nil {
-		return p, err
-	}
-	p.More = found.full
-	if !found.stored || found.token != v.token {
-		if err := s.reload(t, v.Complete()); err != nil {
-			return p, err
-		}
-		if s.View().epoch != v.epoch {
-			return Progress{More: true}, nil
-		}
-		v = s.View() // its pending IDs are a subset of those that were read
-	}
-	rows := slices.DeleteFunc(found.rows, func(r row) bool { return !v.Pending(r.id) })
-	if len(rows) == 0 {
-		return p, nil
-	}
-	s.seen = rows[len(rows)-1].id
-	c := newChange(v)
-	why := c.sequence(rows, patience, s.cfg.MaxGaps)
-	p.More = p.More && why != atGapLimit || why == atYoungHole || why == atFullSlot
-	switch {
-	case c.to.End != v.End:
-		if err = s.commit(t, c); errors.Is(err, errConflict) {
-			return Progress{More: true}, nil
-		}
-		p.More = p.More || why == atMaxID
-	case why == atMaxID:
-		err = outrider.WithHint(fmt.Errorf("outbox_events has the row ID %d; the stream layout supports IDs up to %d", s.seen, int64(MaxID)),
-			"leave the id column to the database: delete the rows above the limit, run ALTER TABLE outbox_events AUTO_INCREMENT = 1, and insert them again without an ID")
-	}
-	return p, err
-}
-
-// A snapshot is the result of the poll statement.
-type snapshot struct {
-	stored bool
-	token  int64
-	rows   []row // in ID order
-	full   bool  // the limit was reached
-}
-
-// createdAt is the creation time of an event in microseconds.
-const createdAt = `cast(unix_timestamp(created_at) * 1000000 as signed)`
-
-// read reads the gaps and the new rows in one statement, and so in one snapshot. Otherwise an event
-// could get its position before an earlier event of its key.
-func (s *Sequencer) read(t *sqldb.Tx, v View) (found snapshot, err error) {
-	err = t.Rows(func(rows *sql.Rows) error {
-		var r row
-		var isToken bool
-		if err := rows.Scan(&r.id, &r.at, &isToken); err != nil {
-			return err
-		}
-		if isToken {
-			found.stored, found.token = true, r.at
-		} else {
-			found.rows = append(found.rows, r)
-		}
-		return nil
-	}, fmt.Sprintf(`select 0, token, 1 from outbox_stream where singleton = 1 union all
-		(select id, %s, 0 from outbox_events force index (primary) where %s order by id limit %d)`,
-		createdAt, v.PendingSQL("id"), s.cfg.Batch))
-	slices.SortFunc(found.rows, func(a, b row) int { return cmp.Compare(a.id, b.id) })
-	found.full = len(found.rows) == s.cfg.Batch
-	return found, err
-}
-
-// commit records a change. After an error its result is unknown, and the next use reloads the order.
-func (s *Sequencer) commit(t *sqldb.Tx, c *change) (err error) {
-	if c.single() {
-		err = c.write(t)
-	} else if batch := s.db.Record(t.Ctx, c.write); batch != nil {
-		if err = batch.SendOn(t.Ctx, s.conn); err != nil && strings.Contains(err.Error(), errAssertion) {
-			err = errConflict
-		}
-	} else {
-		err = s.transact(t.Ctx, nil, c.write)
-	}
-	if err == nil {
-		s.view.Store(&c.to)
-	}
-	return err
-}
-
-// errAssertion begins the error with which a sqldb.Batch reports a failed expectation.
-const errAssertion = "Error 1242"
-
-func (s *Sequencer) transact(ctx context.Context, options *sql.TxOptions, f func(*sqldb.Tx) error) error {
-	tx, err := s.conn.BeginTx(ctx, options)
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback() // has no effect after the commit
-	if err := f(s.db.On(ctx, tx)); err != nil {
-		return err
-	}
-	return tx.Commit()
 }

@@ -1,0 +1,42 @@
+package myorder
+
+import (
+	"errors"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+// Status is the health of the order.
+type Status struct {
+	// Gaps is the number of open gaps.
+	Gaps int
+	// Strays is the number of rows that the sweep has found behind the position.
+	Strays int64
+	// NeedsRebase reports that no event gets a position until Rebase is called.
+	NeedsRebase bool
+	// Warnings are the problems that need an operator, each with its fix.
+	Warnings []string
+}
+
+// Inspect reports the health of the order. It only reads, and needs no PROCESS privilege.
+func Inspect(q sqldb.Querier) (Status, error) {
+	v, err := Load(q)
+	if err != nil {
+		return Status{}, err
+	}
+	s := Status{Gaps: v.Gaps()}
+	if err := v.Verify(q); errors.Is(err, ErrHalted) {
+		s.NeedsRebase, s.Warnings = true, append(s.Warnings, withHint(err))
+	} else if err != nil {
+		return s, err
+	}
+	if v.warning != "" {
+		s.Warnings = append(s.Warnings, v.warning)
+	}
+	if err := q.Row([]any{&s.Strays}, `select count(*) from outbox_stream_strays`); err != nil || s.Strays == 0 {
+		return s, err
+	}
+	examples, err := queryIDs(q, `select id from outbox_stream_strays order by id limit 5`)
+	s.Warnings = append(s.Warnings, strayWarning(s.Strays, examples))
+	return s, err
+}
