@@ -45,7 +45,7 @@ func (b *barrier) observe(t *sqldb.Tx, s server) error {
 		return nil
 	case err != nil:
 		return err
-	case a.replicating && !soleWriter && (a.applying || !s.inGroup()):
+	case a.replicating && !soleWriter && (a.foreign || !s.inGroup()):
 		*b = barrier{obstacle: errReplicating}
 		return nil
 	}

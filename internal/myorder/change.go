@@ -89,13 +89,13 @@ func (c *change) sequenceLate(rows []row, b bounds) (why stop) {
 	for i, r := range rows {
 		ids[i] = r.id
 	}
-	rest := v.gaps.without(ranges(ids))
+	rest := v.gaps.without(ranges(ids)).compact()
 	for len(ids) > 0 && rest.cost() > max(2*b.maxCost, v.gaps.cost()) {
 		if len(ids) == 1 && v.gaps[v.gaps.search(ids[0])].first == ids[0] {
 			break
 		}
 		ids, why = ids[:len(ids)/2], atGapLimit
-		rest = v.gaps.without(ranges(ids))
+		rest = v.gaps.without(ranges(ids)).compact()
 	}
 	v.gaps, c.late = rest, ids
 	for _, r := range rows[:len(ids)] {

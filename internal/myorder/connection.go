@@ -36,9 +36,8 @@ func (c *connection) start(t *sqldb.Tx) error {
 	if err != nil {
 		return err
 	}
-	if stored.epoch == known.epoch && stored.token != known.token {
+	if stored.Halted == "" && stored.epoch == known.epoch && stored.token != known.token {
 		// Another relay may have advanced a rewound order beyond the version that was known.
-		known.Halted = ""
 		if err := c.checkIDs(t, known); err != nil {
 			return err
 		}

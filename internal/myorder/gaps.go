@@ -104,19 +104,20 @@ func (s gaps) add(first, last int64) gaps {
 // maxStep is the highest value of auto_increment_increment.
 const maxStep = 65535
 
-// join appends gaps that are above all IDs of s. It can modify the last gap.
-func (s gaps) join(more ...gap) gaps {
-	for _, g := range more {
+// compact returns the same IDs in fewer gaps, if their holes are regular.
+func (s gaps) compact() (short gaps) {
+	for _, g := range s {
 		if g.step == 0 {
-			s = s.add(g.first, g.last)
+			short = short.add(g.first, g.last)
 		} else {
-			s = append(s, g)
+			short = append(short, g)
 		}
 	}
-	return s
+	return short
 }
 
-// without returns the IDs of s that lie outside the ranges of cut, in a new slice.
+// without returns the IDs of s that lie outside the ranges of cut, in a new slice. No gap of the
+// result spans a range of cut, so the result can serve as a cut itself.
 func (s gaps) without(cut gaps) (rest gaps) {
 	for _, g := range s {
 		next := g.first
@@ -124,14 +125,10 @@ func (s gaps) without(cut gaps) (rest gaps) {
 			if c.first > g.last {
 				break
 			}
-			rest = rest.join(g.within(next, c.first-1)...)
+			rest = append(rest, g.within(next, c.first-1)...)
 			next = c.last + 1
 		}
-		if next == g.first {
-			rest = append(rest, g)
-		} else {
-			rest = rest.join(g.within(next, g.last)...)
-		}
+		rest = append(rest, g.within(next, g.last)...)
 	}
 	return rest
 }
@@ -156,14 +153,20 @@ func (s gaps) cost() int {
 	return len(s) + int(rows/rowsPerRange)
 }
 
-// condition returns SQL that is true for the IDs of s.
+// condition returns SQL that is true for the IDs of s. Many gaps form a tree, because the server
+// evaluates the condition for each row that it reads.
 func (s gaps) condition(column string) string {
+	const fanOut = 16
 	if len(s) == 0 {
 		return "false"
 	}
-	terms := make([]string, len(s))
-	for i, g := range s {
-		terms[i] = g.condition(column)
+	var terms []string
+	for part := range slices.Chunk(s, (len(s)+fanOut-1)/fanOut) {
+		if len(part) == 1 {
+			terms = append(terms, part[0].condition(column))
+		} else {
+			terms = append(terms, fmt.Sprintf("%s between %d and %d and %s", column, part[0].first, part[len(part)-1].last, part.condition(column)))
+		}
 	}
 	return "(" + strings.Join(terms, " or ") + ")"
 }

@@ -80,8 +80,9 @@ func CheckProcess(q sqldb.Querier) error {
 type activity struct {
 	// running has the IDs of the connections that may be executing a statement.
 	running map[int64]bool
-	// replicating reports that the server has replication threads, and applying that one is not idle.
-	replicating, applying bool
+	// replicating reports that the server has replication threads. foreign reports that one of them
+	// is not an idle thread of Group Replication: it applies changes, or receives them from a source.
+	replicating, foreign bool
 }
 
 // readActivity also reads a table that requires PROCESS, because without the privilege the process
@@ -100,7 +101,8 @@ func readActivity(q sqldb.Querier) (activity, error) {
 			a.add(id, user, command, state)
 		}
 		return nil
-	}, `select cast(id as signed), user, command, coalesce(state, '') from information_schema.processlist
+	}, `select cast(id as signed), user, command,
+			if(info = 'Group replication applier module', info, coalesce(state, '')) from information_schema.processlist
 			where id <> connection_id() and (command <> 'Sleep' or user = 'system user')
 		union all (select -1, '', '', '' from information_schema.innodb_cmp limit 1)`)
 	if hasCode(err, codeAccessDenied) || err == nil && !privileged {
@@ -114,15 +116,14 @@ func (a *activity) add(id int64, user, command, state string) {
 	case command == "Daemon" || strings.HasPrefix(command, "Binlog Dump"):
 	case user == "system user":
 		a.replicating = true
-		a.applying = a.applying || !isIdleApplier(strings.ToLower(state))
+		a.foreign = a.foreign || !isIdleGroupThread(strings.ToLower(state))
 	default:
 		a.running[id] = true
 	}
 }
 
-func isIdleApplier(state string) bool {
-	for _, idle := range []string{"has read all relay log", "to send event", "waiting for an event from coordinator",
-		"waiting for work from", "connecting to", "waiting to reconnect", "module is running", "group replication applier module"} {
+func isIdleGroupThread(state string) bool {
+	for _, idle := range []string{"has read all relay log", "waiting for an event from coordinator", "group replication applier module"} {
 		if strings.Contains(state, idle) {
 			return true
 		}
