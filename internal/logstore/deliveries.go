@@ -42,13 +42,10 @@ func (s *Store) readDeliveryRecords(ctx context.Context, entries []store.Entry) 
 	return s.deliveryLog.ReadConverted(ctx, s.readConn, entries, order.converted())
 }
 
-// TrimDeliveryRecords implements store.DeliveryRecorder. It also removes the positions of deleted events.
+// TrimDeliveryRecords implements store.DeliveryRecorder.
 func (s *Store) TrimDeliveryRecords(ctx context.Context) error {
 	if err := s.deliveryLog.Trim(ctx, s.deliveryTrimmer()); err != nil {
 		return s.errorf("%w", err)
-	}
-	if err := trimLatePositions(ctx, s.database); err != nil {
-		return s.errorf("remove the positions of deleted events: %w", err)
 	}
 	return nil
 }

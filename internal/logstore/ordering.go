@@ -20,6 +20,8 @@ type ordering struct {
 	db *database
 	// sequenced is nil on SQLite, where the position of an event is its row ID.
 	sequenced *myorder.View
+	// hasStrays reports that relays have found rows whose IDs the order had already passed.
+	hasStrays bool
 }
 
 func readOrdering(ctx context.Context, db *database) (ordering, error) {
@@ -27,7 +29,11 @@ func readOrdering(ctx context.Context, db *database) (ordering, error) {
 		return ordering{db: db}, nil
 	}
 	v, err := myorder.Load(db.querier(ctx))
-	return ordering{db, &v}, err
+	o := ordering{db: db, sequenced: &v}
+	if err == nil {
+		err = db.row(ctx, []any{&o.hasStrays}, `select exists (select 1 from outbox_stream_strays)`)
+	}
+	return o, err
 }
 
 // hasLateEvents reports whether positions can be in another order than row IDs.
@@ -57,7 +63,8 @@ func (o ordering) lastID(pos int64) int64 {
 	return pos >> myorder.Shift
 }
 
-// positions returns the position of each row ID, in the same order.
+// positions returns the position of each row ID, in the same order. A known stray has none, because
+// a lease that had passed its ID has not delivered it.
 func (o ordering) positions(ctx context.Context, ids []int64) ([]int64, error) {
 	if o.sequenced == nil {
 		return ids, nil
@@ -67,6 +74,15 @@ func (o ordering) positions(ctx context.Context, ids []int64) ([]int64, error) {
 		found, err := o.sequenced.Positions(o.db.querier(ctx), chunk)
 		if err != nil {
 			return nil, err
+		}
+		if o.hasStrays {
+			strays, err := o.db.queryIDs(ctx, `select id from outbox_stream_strays where id in {list ?}`, idList(chunk))
+			if err != nil {
+				return nil, err
+			}
+			for _, id := range strays {
+				delete(found, id)
+			}
 		}
 		for _, id := range chunk {
 			pos, ok := found[id]
@@ -79,14 +95,35 @@ func (o ordering) positions(ctx context.Context, ids []int64) ([]int64, error) {
 	return out, nil
 }
 
-// inGaps returns up to limit IDs in r of events that are committed inside an open gap.
-func (o ordering) inGaps(ctx context.Context, r idRange, direction string, limit int) ([]int64, error) {
-	if o.sequenced == nil || o.sequenced.Gaps() == 0 {
+// withoutPosition returns the IDs in r, up to the end of the order, of the events that have no
+// position: the first limit in open gaps, and the first limit known strays.
+func (o ordering) withoutPosition(ctx context.Context, r idRange, direction string, limit int) (ids []int64, err error) {
+	if o.sequenced == nil {
 		return nil, nil
 	}
-	return o.db.queryIDs(ctx, `select id from outbox_events force index (primary)
-		where id between ? and ? and `+o.sequenced.PendingSQL("id")+` order by id `+direction+` limit ?`,
-		r[0], min(r[1], o.sequenced.High), limit)
+	var sources []string
+	if o.sequenced.Gaps() > 0 {
+		sources = append(sources, `outbox_events force index (primary) where `+o.sequenced.PendingSQL("id")+` and`)
+	}
+	if o.hasStrays {
+		sources = append(sources, `outbox_stream_strays where`)
+	}
+	for _, source := range sources {
+		more, err := o.db.queryIDs(ctx, `select id from `+source+` id between ? and ? order by id `+direction+` limit ?`, r[0], min(r[1], o.sequenced.High), limit)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, more...)
+	}
+	return ids, nil
+}
+
+// findStrays examines some consecutive rows for strays that no relay has recorded yet.
+func (o ordering) findStrays(ctx context.Context, ids []int64) ([]int64, error) {
+	if o.sequenced == nil || len(ids) == 0 {
+		return nil, nil
+	}
+	return o.sequenced.Strays(o.db.querier(ctx), ids[0]-1, len(ids))
 }
 
 // A cutoff is the position of a lease, or that of a blocked key.
@@ -151,27 +188,3 @@ func (o ordering) firstIDAfter(c cutoff, late overtaken) int64 {
 	}
 	return o.lastID(c.pos) + 1
 }
-
-// trimLatePositions removes the positions of late events that another program has deleted. It
-// examines the lowest IDs, which cleanup jobs delete first.
-func trimLatePositions(ctx context.Context, db *database) error {
-	const maxBatches = 100
-	if db.dialect.kind != outrider.MySQL {
-		return nil
-	}
-	for range maxBatches {
-		// An event is committed before its position, so a position without an event stays obsolete.
-		ids, err := db.queryIDs(ctx, `select l.id from (select id from outbox_stream_late order by id limit ?) l
-			where (select e.id from outbox_events e where e.id = l.id) is null`, maxListSize)
-		if err != nil || len(ids) == 0 {
-			return err
-		}
-		err = db.writeUnlocked(ctx, func(t *tx) error { return t.execForIDs(deleteLateSQL, ids) })
-		if err != nil || len(ids) < maxListSize/2 {
-			return err
-		}
-	}
-	return nil
-}
-
-const deleteLateSQL = `delete l from outbox_stream_late l force index (primary) where l.id in {list ?1}`

@@ -49,6 +49,17 @@ func (s *Store) listExpired(ctx context.Context, p store.SegmentParams) (page st
 	if err != nil {
 		return page, err
 	}
+	if !step.DiscardedOnly { // a lease has read each discarded event
+		strays, err := v.order.findStrays(ctx, ids)
+		if err != nil {
+			return page, err
+		}
+		for i := range events {
+			if slices.Contains(strays, events[i].Row) {
+				events[i].Deliveries = nil // so it is unfinished
+			}
+		}
+	}
 	return step.Page(ids, events, math.MaxInt64), nil
 }
 
@@ -105,7 +116,7 @@ func deleteEvents(t *tx, v *view, ids []int64) error {
 	d := t.dialect
 	err := t.execForIDs(d.pick(`delete from outbox_events`, `delete e from `+d.eventsByID())+` where id in {list ?1}`, ids)
 	if err == nil && v.order.hasLateEvents() {
-		err = t.execForIDs(deleteLateSQL, ids)
+		err = t.execForIDs(`delete l from outbox_stream_late l force index (primary) where l.id in {list ?1}`, ids)
 	}
 	for i := 0; err == nil && i < len(v.names); i++ {
 		err = t.execForIDs(d.pick(`delete from {exceptions}`, `delete x from {exceptions} x force index (primary)`)+` where destination = ?2 and id in {list ?1}`,

@@ -26,7 +26,7 @@ type unreadIndexes struct {
 
 // inGaps reads the index streamscan.Gaps.
 func (u *unreadIndexes) inGaps(ctx context.Context, l streamscan.Lookup) ([]streamscan.Candidate, error) {
-	ids, err := u.view.order.inGaps(ctx, idRange{l.From, l.To}, l.Ordered(`{order}`), l.Limit)
+	ids, err := u.view.order.withoutPosition(ctx, idRange{l.From, l.To}, l.Ordered(`{order}`), l.Limit)
 	return candidatesAmong(ids, l), err
 }
 
