@@ -111,6 +111,7 @@ func (p *plan) viewer() {
 	}
 	if p.positions() {
 		p.onTables("select", positionTables...)
+		p.onTables("select", "outbox_state")
 	}
 	if p.Features[Tasks] {
 		p.onTables("select", append(rowStateTables("outbox_task_"), "outbox_tasks")...)

@@ -16,6 +16,8 @@ type Status struct {
 	NeedsRebase bool
 	// Warnings are the problems that need an operator, each with its fix.
 	Warnings []string
+	// GapWarning and StrayWarning are those of the Warnings about open gaps and strays, or "".
+	GapWarning, StrayWarning string
 }
 
 // Inspect reports the health of the order. It only reads, and needs no PROCESS privilege.
@@ -24,7 +26,7 @@ func Inspect(q sqldb.Querier) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	s := Status{Gaps: v.Gaps()}
+	s := Status{Gaps: v.Gaps(), GapWarning: v.warning}
 	if err := v.Verify(q); errors.Is(err, ErrHalted) {
 		s.NeedsRebase, s.Warnings = true, append(s.Warnings, withHint(err))
 	} else if err != nil {
@@ -37,6 +39,7 @@ func Inspect(q sqldb.Querier) (Status, error) {
 		return s, err
 	}
 	examples, err := queryIDs(q, `select id from outbox_stream_strays order by id limit 5`)
-	s.Warnings = append(s.Warnings, strayWarning(s.Strays, examples))
+	s.StrayWarning = strayWarning(s.Strays, examples)
+	s.Warnings = append(s.Warnings, s.StrayWarning)
 	return s, err
 }

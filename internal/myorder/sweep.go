@@ -18,6 +18,16 @@ const (
 	maxMarks     = 1000
 )
 
+// Strays returns the strays among the first limit rows above an ID, whether or not a sweep has
+// reached them. It can omit those that are already recorded in outbox_stream_strays.
+func (v View) Strays(q sqldb.Querier, after int64, limit int) ([]int64, error) {
+	if after >= v.High {
+		return nil, nil
+	}
+	strays, _, err := v.findStrays(q, after, limit)
+	return strays, err
+}
+
 // findStrays examines up to limit rows above an ID. It returns the strays and the last ID that it
 // covered, which is v.High at the end of the table.
 func (v View) findStrays(q sqldb.Querier, after int64, limit int) (strays []int64, last int64, err error) {
@@ -119,5 +129,5 @@ func deleteOrphans(t *sqldb.Tx, after, last int64) error {
 
 func strayWarning(n int64, examples []int64) string {
 	return fmt.Sprintf("rows of outbox_events were inserted with an ID that relays had already passed, and may not be delivered (%d in total, such as %s); "+
-		"leave the id column to the database, and to deliver these rows, stop all relays and run: outrider rebase", n, list(examples[:min(len(examples), 5)]))
+		"leave the id column to the database, and to deliver these rows, stop all relays and run: outrider rebase --force", n, list(examples[:min(len(examples), 5)]))
 }
