@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -138,7 +139,10 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 const answerTimeout = 30 * time.Second
 
 // connect makes a pool of the store's own; conns is its bound, 0 for none.
-func connect(cfg Config, conns int) (*sql.DB, error) {
+func connect(cfg Config, conns int) (*sql.DB, error) { return connectWith(cfg, conns, 0) }
+
+// connectWith is connect with a time after which the server closes an idle connection, unless it is 0.
+func connectWith(cfg Config, conns int, idleTimeout time.Duration) (*sql.DB, error) {
 	c, err := parseRotating(cfg.DSN, cfg.DSNSource)
 	if err != nil {
 		return nil, err
@@ -149,11 +153,18 @@ func connect(cfg Config, conns int) (*sql.DB, error) {
 	if c.WriteTimeout == 0 {
 		c.WriteTimeout = answerTimeout
 	}
+	if idleTimeout > 0 {
+		if c.Params == nil {
+			c.Params = map[string]string{}
+		}
+		c.Params["wait_timeout"] = strconv.Itoa(int(idleTimeout.Seconds()))
+	}
 	c.MultiStatements = true // for pipeline; sqldb.ParseFragment keeps semicolons out of a mapping's SQL
 	pool, err := openDB(c)
 	if err != nil {
 		return nil, err
 	}
+	pool.SetConnMaxIdleTime(idleTimeout / 2)
 	pool.SetMaxOpenConns(conns)
 	pool.SetMaxIdleConns(max(2, conns))
 	return pool, nil

@@ -17,9 +17,7 @@ import (
 // the first error and leaves the transaction open.
 func pipeline(ctx context.Context, conn *sql.Conn, statements []string, args [][]any) error {
 	statements = slices.Concat([]string{`begin`}, statements, []string{`commit`})
-	err := conn.Raw(func(driverConn any) error {
-		return execAll(ctx, driverConn, statements, slices.Concat(args...))
-	})
+	_, err := sendAll(ctx, conn, statements, slices.Concat(args...))
 	if err != nil {
 		if _, rollbackErr := conn.ExecContext(ctx, `rollback`); rollbackErr != nil {
 			sqldb.DiscardConn(conn)
@@ -28,29 +26,39 @@ func pipeline(ctx context.Context, conn *sql.Conn, statements []string, args [][
 	return err
 }
 
+// sendAll runs statements in one round trip, and returns the number of rows that each has matched.
+func sendAll(ctx context.Context, conn *sql.Conn, statements []string, args []any) (matched []int64, err error) {
+	err = conn.Raw(func(driverConn any) (err error) {
+		matched, err = execAll(ctx, driverConn, statements, args)
+		return err
+	})
+	return matched, err
+}
+
 // execAll calls the driver directly, because database/sql hides the number of results. A proxy that
 // runs only the first statement must not appear to have committed.
-func execAll(ctx context.Context, driverConn any, statements []string, args []any) error {
+func execAll(ctx context.Context, driverConn any, statements []string, args []any) ([]int64, error) {
 	conn, ok := driverConn.(interface {
 		driver.ExecerContext
 		driver.NamedValueChecker
 	})
 	if !ok {
-		return fmt.Errorf("a connection of type %T cannot run several statements", driverConn)
+		return nil, fmt.Errorf("a connection of type %T cannot run several statements", driverConn)
 	}
 	values := make([]driver.NamedValue, len(args))
 	for i, arg := range args {
 		values[i] = driver.NamedValue{Ordinal: i + 1, Value: arg}
 		if err := conn.CheckNamedValue(&values[i]); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	result, err := conn.ExecContext(ctx, strings.Join(statements, `; `), values)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if all, ok := result.(mysql.Result); !ok || len(all.AllRowsAffected()) != len(statements) {
-		return fmt.Errorf("the server did not answer each of %d statements", len(statements))
+	all, ok := result.(mysql.Result)
+	if !ok || len(all.AllRowsAffected()) != len(statements) {
+		return nil, fmt.Errorf("the server did not answer each of %d statements", len(statements))
 	}
-	return nil
+	return all.AllRowsAffected(), nil
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// backend implements logstore.Backend. SQLite has one writer at a time, so the position of an
+// backend implements logstore.Backend and logstore.FileGuard.
+// SQLite has one writer at a time, so the position of an
 // event is its row ID, and every transaction excludes all others.
 type backend struct{ db *database }
 
@@ -29,7 +30,7 @@ func (b backend) Elapsed() time.Duration                 { return b.db.since() }
 
 func (b backend) CheckSource(ctx context.Context) error { return b.db.checkSource(ctx) }
 func (b backend) CheckIDs(ctx context.Context) error    { return b.db.checkIDs(ctx) }
-func (b backend) CheckIdentity() error                  { return b.db.sameFile() }
+func (b backend) CheckFile() error                      { return b.db.sameFile() }
 func (b backend) Observe(id int64, eventID string)      { b.db.source.read(id, eventID) }
 
 // Storage returns the size of the whole file. Measuring only the outbox would read every page.
@@ -58,6 +59,19 @@ type engineTx struct{ t *tx }
 
 func (e engineTx) Exec(query string, args ...any) (int64, error) { return e.t.exec(query, args...) }
 
+func (e engineTx) Queue(query string, args ...any) error {
+	_, err := e.t.exec(query, args...)
+	return err
+}
+
+func (e engineTx) Require(query string, args ...any) error {
+	n, err := e.t.exec(query, args...)
+	if err == nil && n != 1 {
+		return store.ErrFenced
+	}
+	return err
+}
+
 func (e engineTx) Row(dest []any, query string, args ...any) error {
 	return e.t.row(dest, query, args...)
 }
@@ -66,5 +80,5 @@ func (e engineTx) Rows(scan func(*sql.Rows) error, query string, args ...any) er
 	return e.t.rows(scan, query, args...)
 }
 
-func (e engineTx) Now() int64      { return e.t.now }
-func (e engineTx) Conn() *sql.Conn { return e.t.w.conn }
+func (e engineTx) Now() (int64, error) { return e.t.now, nil }
+func (e engineTx) Conn() *sql.Conn     { return e.t.w.conn }

@@ -9,12 +9,11 @@ import (
 
 	"modernc.org/sqlite"
 
-	"github.com/outrider-dev/outrider/internal/logstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // Kill ends a session without Leave, as the death of its process does.
-func Kill(s store.Session) { logstore.Kill(s) }
+func Kill(s store.Session) { s.(interface{ Kill() }).Kill() }
 
 // LoseAnswer lets the next write of a session take effect and return an error.
 func LoseAnswer(s store.Session) { s.(interface{ LoseAnswer(bool) }).LoseAnswer(true) }
@@ -126,5 +125,5 @@ var CheckVersion = checkVersion
 
 // Writes reports whether somebody writes of a lease of a session.
 func Writes(s store.Session, sl store.Lease) bool {
-	return logstore.Writing(s, sl)
+	return s.(interface{ Writing(store.Lease) bool }).Writing(sl)
 }

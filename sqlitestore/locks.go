@@ -1,12 +1,14 @@
 package sqlitestore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/logstore"
 )
 
 // lockFiles implements logstore.Presence. Each relay keeps a file next to the database locked. A
@@ -20,7 +22,7 @@ func (l lockFiles) path(relay int64) string {
 // work reports whether the file system enforces locks.
 func (l lockFiles) work() bool {
 	relay := rand.Int64()
-	release, err := l.Take(relay)
+	release, err := l.take(relay)
 	if err != nil {
 		return false
 	}
@@ -29,7 +31,21 @@ func (l lockFiles) work() bool {
 	return !l.Free(relay)
 }
 
-func (l lockFiles) Take(relay int64) (release func(), err error) {
+func (l lockFiles) Take(_ context.Context, relay int64) (logstore.Lock, error) {
+	release, err := l.take(relay)
+	if err != nil {
+		return nil, err
+	}
+	return fileLock(release), nil
+}
+
+// fileLock implements logstore.Lock. Calling it releases the lock.
+type fileLock func()
+
+func (fileLock) Refresh(context.Context) error { return nil }
+func (l fileLock) Release()                    { l() }
+
+func (l lockFiles) take(relay int64) (release func(), err error) {
 	const hint = "check that the relay can create lock files in the directory of the database"
 	f, err := os.OpenFile(l.path(relay), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o660)
 	if err != nil {
@@ -58,6 +74,8 @@ func (l lockFiles) Forget(relay int64) { _ = os.Remove(l.path(relay)) }
 
 // presence implements rowstore.Presence.
 type presence struct{ lockFiles }
+
+func (p presence) Take(relay int64) (release func(), err error) { return p.take(relay) }
 
 // Gone also removes the file, because the row store records the result.
 func (p presence) Gone(relay int64) bool {

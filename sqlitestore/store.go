@@ -96,7 +96,7 @@ func OpenStream(ctx context.Context, cfg Config) (*Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	engine := logstore.Config{Name: "sqlitestore", Dialect: outrider.SQLite, ResolveTimeout: db.cfg.BusyTimeout + time.Second, Logger: db.cfg.Logger}
+	engine := logstore.Config{Name: "sqlitestore", Dialect: outrider.SQLite, Guard: backend{db}, ResolveTimeout: db.cfg.BusyTimeout + time.Second, Logger: db.cfg.Logger}
 	if locks := (lockFiles{cfg.Path}); locks.work() {
 		engine.Presence = locks
 	}

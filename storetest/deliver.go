@@ -332,7 +332,7 @@ func testLargeIDs(b *bench) {
 		b.t.Skip("ids are not numbers")
 	}
 	m := b.mortalOwner()
-	for _, from := range []int64{1<<31 - 3, 1<<32 - 3, 1<<53 - 3, 1<<63 - 200} {
+	for _, from := range []int64{1<<31 - 3, 1<<32 - 3, min(1<<53, b.harness.MaxID/2) - 3, b.harness.MaxID - 199} {
 		b.SetNextID(b.t, from)
 		all := spread(8, 2)
 		b.put(all...)

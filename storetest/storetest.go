@@ -13,6 +13,7 @@ package storetest
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"testing"
 	"time"
@@ -33,6 +34,9 @@ type Harness struct {
 
 	// Binary: payloads may be anything, not only JSON.
 	Binary bool
+
+	// MaxID is the highest row ID that the store supports. Default: that of int64.
+	MaxID int64
 
 	// Serial: tests run one after another.
 	Serial bool
@@ -85,6 +89,9 @@ type test struct {
 // Run runs the suite, each test on an outbox of its own.
 func Run(t *testing.T, h Harness) {
 	t.Helper()
+	if h.MaxID == 0 {
+		h.MaxID = math.MaxInt64
+	}
 	if h.Short == 0 {
 		h.Short = 300 * time.Millisecond
 	}

@@ -4,6 +4,11 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // reader binds queries for a Reader and explains its errors.
@@ -29,16 +34,22 @@ type database struct {
 	control reader
 	backend Backend
 	cfg     Config
+	log     eventLog
+	number  atomic.Int64 // see rowid.Derive; 0 on SQLite, and before the first relay has joined
 }
 
 func newDatabase(backend Backend, cfg Config) *database {
-	d := dialectOf(cfg.Dialect)
-	return &database{
+	d := &dialect{cfg.Dialect}
+	db := &database{
 		reader:  reader{backend.Reader(), d, backend.Explain},
 		control: reader{backend.Control(), d, backend.Explain},
 		backend: backend,
 		cfg:     cfg,
 	}
+	if db.log = (rowIDLog{db}); cfg.Order != nil {
+		db.log = &sequencedLog{db: db, order: cfg.Order}
+	}
+	return db
 }
 
 // errorf is fmt.Errorf with the name of the public package as a prefix.
@@ -54,25 +65,68 @@ func (db *database) time(ctx context.Context) (int64, error) {
 
 func (db *database) checkSource(ctx context.Context) error { return db.backend.CheckSource(ctx) }
 
+// checkIDs runs the FileGuard, if there is one, after a lease has read rows.
+func (db *database) checkIDs(ctx context.Context, rows []row) error {
+	guard := db.cfg.Guard
+	if guard == nil {
+		return nil
+	}
+	if err := guard.CheckIDs(ctx); err != nil {
+		return err
+	}
+	if n := len(rows); n > 0 {
+		guard.Observe(rows[n-1].id, rows[n-1].rec.ID)
+	}
+	return nil
+}
+
+// clock returns the current time as the argument of a query. On MySQL, it costs no round trip.
+func (db *database) clock(ctx context.Context) (instant, error) {
+	if db.dialect.kind == outrider.MySQL {
+		return instant{relative: true}, nil
+	}
+	now, err := db.time(ctx)
+	return instant{micros: now}, err
+}
+
 // write runs f in a transaction that excludes the writes of all leases and all other calls of
 // write. It can call f again after a rollback.
 func (db *database) write(ctx context.Context, f func(*tx) error) error {
-	return db.writeUnlocked(ctx, f)
+	return db.backend.Write(ctx, db.inTx(ctx, func(t *tx) error {
+		if t.dialect.kind == outrider.MySQL {
+			// A lease that is split off meanwhile has a higher ID than its locked parent, so the scan finds it.
+			if err := t.queue(`select count(*) into @outrider_locked from {leases} force index (primary) for update`); err != nil {
+				return err
+			}
+		}
+		return t.withTime(f)
+	}))
 }
 
 // writeUnlocked is write for a transaction that needs no exclusion.
 func (db *database) writeUnlocked(ctx context.Context, f func(*tx) error) error {
+	return db.backend.Write(ctx, db.inTx(ctx, func(t *tx) error { return t.withTime(f) }))
+}
+
+// send is writeUnlocked for a function that uses tx.after instead of tx.now. If it only queues
+// statements, MySQL needs one round trip.
+func (db *database) send(ctx context.Context, f func(*tx) error) error {
 	return db.backend.Write(ctx, db.inTx(ctx, f))
 }
 
-// writeControl is writeUnlocked on the connection for renewals.
-func (db *database) writeControl(ctx context.Context, f func(*tx) error) error {
+// sendControl is send on the connection for renewals.
+func (db *database) sendControl(ctx context.Context, f func(*tx) error) error {
 	return db.backend.WriteControl(ctx, db.inTx(ctx, f))
 }
 
 func (db *database) inTx(ctx context.Context, f func(*tx) error) func(Tx) error {
-	return func(t Tx) error {
-		return f(&tx{ctx: context.WithoutCancel(ctx), in: t, dialect: db.dialect, now: t.Now()})
+	return func(in Tx) error {
+		t := &tx{ctx: ctx, in: in, dialect: db.dialect}
+		if t.dialect.kind == outrider.MySQL {
+			return f(t)
+		}
+		t.ctx = context.WithoutCancel(ctx) // SQLite completes a transaction that has begun
+		return t.withTime(f)
 	}
 }
 
@@ -101,3 +155,31 @@ func (t *tx) rows(scan func(*sql.Rows) error, query string, args ...any) error {
 }
 
 func (t *tx) conn() *sql.Conn { return t.in.Conn() }
+
+// queue is exec for a statement whose result is not needed. See Tx.Queue.
+func (t *tx) queue(query string, args ...any) error {
+	query, args = t.dialect.bind(query, args)
+	return t.in.Queue(query, args...)
+}
+
+// require is queue, but fails the transaction with store.ErrFenced unless one row matches.
+func (t *tx) require(query string, args ...any) error {
+	query, args = t.dialect.bind(query, args)
+	return t.in.Require(query, args...)
+}
+
+// withTime sets now and calls f.
+func (t *tx) withTime(f func(*tx) error) (err error) {
+	if t.now, err = t.in.Now(); err != nil {
+		return err
+	}
+	return f(t)
+}
+
+// after returns the database's time plus a duration, as the argument of a statement.
+func (t *tx) after(d time.Duration) instant {
+	if t.dialect.kind == outrider.MySQL {
+		return instant{micros: storekit.CeilMicros(d), relative: true}
+	}
+	return instant{micros: t.now + storekit.CeilMicros(d)}
+}

@@ -10,11 +10,10 @@ import (
 
 // dialect converts the SQL of this package to that of one database.
 //
-// A statement uses SQLite's placeholders, ? and ?N, and macros in braces. The macro {list ?N} is
-// the right side of IN, and its argument is an idList or a keyList.
+// A statement uses SQLite's placeholders, ? and ?N, and macros in braces. Some macros have a
+// parameter, which replaces the $ in their definitions. A parameter cannot contain another macro.
 type dialect struct {
-	kind   outrider.Dialect
-	macros map[string]string
+	kind outrider.Dialect
 }
 
 // idList is a list of row IDs or positions, as the argument of {list ?}.
@@ -23,39 +22,57 @@ type idList []int64
 // keyList is a list of strings, as the argument of {list ?}.
 type keyList []string
 
-var sqliteDialect = &dialect{outrider.SQLite, map[string]string{
-	"leases":        `outbox_leases`,
-	"relays":        `outbox_relays`,
-	"exceptions":    `outbox_exceptions`,
-	"held_keys":     `outbox_held_keys`,
-	"journal":       `outbox_journal`,
-	"greatest":      `max`,
-	"least":         `min`,
-	"key":           `coalesce(e.event_key, e.aggregate_id)`,
-	"position":      `id`,
-	"head_position": `head`,
-	"columns":       columns,
-	"bare_columns":  bareColumns,
-}}
+// instant is a time in microseconds, as an argument. A relative instant counts from the start of the
+// statement, and any other from 1970. Only MySQL supports relative instants.
+type instant struct {
+	micros   int64
+	relative bool
+}
 
-var mysqlDialect = &dialect{outrider.MySQL, map[string]string{
-	"leases":        `outbox_stream_leases`,
-	"relays":        `outbox_stream_relays`,
-	"exceptions":    `outbox_stream_exceptions`,
-	"held_keys":     `outbox_stream_held_keys`,
-	"journal":       `outbox_stream_journal`,
-	"greatest":      `greatest`,
-	"least":         `least`,
-	"key":           `e.order_key`,
-	"position":      `position`,
-	"head_position": `head_position`,
-}}
+const (
+	// MySQLNow is the server's time at the start of the statement, in microseconds since 1970.
+	MySQLNow = `timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`
+	// MySQLLockPrefix, followed by the ID of a relay, is the name of the relay's lock.
+	MySQLLockPrefix = "outrider."
 
-func dialectOf(kind outrider.Dialect) *dialect {
-	if kind == outrider.MySQL {
-		return mysqlDialect
-	}
-	return sqliteDialect
+	mysqlServer = `concat(@@hostname, ':', @@port, ':', @@server_id)`
+)
+
+// macros has the text of each macro for SQLite and for MySQL.
+var macros = map[string][2]string{
+	"leases":     {`outbox_leases`, `outbox_stream_leases`},
+	"relays":     {`outbox_relays`, `outbox_stream_relays`},
+	"exceptions": {`outbox_exceptions`, `outbox_stream_exceptions`},
+	"held_keys":  {`outbox_held_keys`, `outbox_stream_held_keys`},
+	"journal":    {`outbox_journal`, `outbox_stream_journal`},
+
+	// Of outbox_events with the alias e.
+	"key":          {`coalesce(e.event_key, e.aggregate_id)`, `e.order_key`},
+	"columns":      {sqliteColumns, mysqlColumns},
+	"bare_columns": {sqliteBareColumns, mysqlBareColumns},
+
+	// Of {exceptions}. {active_due_at} is due_at of a row that is neither failed nor discarded.
+	"position":      {`id`, `position`},
+	"active_due_at": {`due_at`, `active_due_at`},
+
+	// Of {held_keys}. {key_is ?} completes the primary key.
+	"head_position": {`head`, `head_position`},
+	"key_is":        {`event_key = $`, `key_hash = unhex(sha2($, 256))`},
+
+	// Of {relays}. Only the server on which a lock was taken knows whether it is free.
+	"lock":         {`lock`, `lock_id`},
+	"lock_free":    {`0`, `(server = ` + mysqlServer + ` and is_used_lock(concat('` + MySQLLockPrefix + `', lock_id)) is null)`},
+	"other_server": {`0`, `server <> ` + mysqlServer},
+
+	"now":            {`(cast(round((julianday('now') - 2440587.5) * 86400000.0) as integer) * 1000)`, MySQLNow},
+	"greatest":       {`max`, `greatest`},
+	"least":          {`min`, `least`},
+	"last_insert_id": {`last_insert_rowid()`, `last_insert_id()`},
+	"list":           {`(select value from json_each($))`, `($)`}, // follows IN; see idList and keyList
+	"upsert":         {`on conflict ($) do update set`, `on duplicate key update`},
+	"new":            {`excluded.$`, `values($)`}, // follows {upsert}
+	"index":          {``, `force index ($)`},
+	"mysql":          {``, `$`},
 }
 
 // pick returns the text for this database.
@@ -74,7 +91,9 @@ func (d *dialect) bind(query string, args []any) (string, []any) {
 	}
 	bound := make([]any, len(args))
 	for i, arg := range args {
-		switch arg.(type) {
+		switch value := arg.(type) {
+		case instant:
+			arg = value.micros
 		case idList, keyList:
 			doc, _ := json.Marshal(arg) // numbers and strings always encode
 			if arg = string(doc); arg == "null" {
@@ -99,11 +118,10 @@ func (d *dialect) expand(query string) string {
 		if !opened {
 			return b.String()
 		}
-		name, after, _ := strings.Cut(rest, "}")
-		if text, ok := d.macros[name]; ok {
-			b.WriteString(text)
-		} else if placeholder, ok := strings.CutPrefix(name, "list "); ok {
-			b.WriteString(d.pick(`(select value from json_each(`+placeholder+`))`, `(`+placeholder+`)`))
+		call, after, _ := strings.Cut(rest, "}")
+		name, parameter, _ := strings.Cut(call, " ")
+		if text, ok := macros[name]; ok {
+			b.WriteString(strings.Replace(d.pick(text[0], text[1]), "$", parameter, 1))
 		} else {
 			b.WriteByte('{')
 			after = rest
@@ -130,17 +148,22 @@ func bindInOrder(query string, args []any) (string, []any) {
 			n, _ = strconv.Atoi(digits) // it has only digits
 		}
 		highest = max(highest, n)
-		switch list := args[n-1].(type) {
+		switch arg := args[n-1].(type) {
+		case instant:
+			if arg.relative {
+				b.WriteString(MySQLNow + " + ")
+			}
+			b.WriteString(strconv.FormatInt(arg.micros, 10))
 		case idList:
-			writeList(&b, len(list), func(i int) { b.WriteString(strconv.FormatInt(list[i], 10)) })
+			writeList(&b, len(arg), func(i int) { b.WriteString(strconv.FormatInt(arg[i], 10)) })
 		case keyList:
-			writeList(&b, len(list), func(i int) {
+			writeList(&b, len(arg), func(i int) {
 				b.WriteByte('?')
-				bound = append(bound, list[i])
+				bound = append(bound, arg[i])
 			})
 		default:
 			b.WriteByte('?')
-			bound = append(bound, list)
+			bound = append(bound, arg)
 		}
 	}
 }

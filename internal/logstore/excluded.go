@@ -19,13 +19,6 @@ import (
 // number is negative, so that the primary key finds it. Its receipts are the ranges of row IDs
 // that a replay has included since.
 
-// recordStartSQL copies the start position from the lease that the preceding
-// statement inserted, if it inserted one.
-const recordStartSQL = `
-	insert into outbox_journal (entry, destination, lease, lanes, epoch, relay, kind, from_id, to_id, records, published)
-	select -lease, destination, lease, 0, 0, '', 'start', 0, base, 0, 0
-	from outbox_leases where destination = ? and base > 0 and changes() > 0`
-
 const startEntries = `entry between -9223372036854775807 and -1`
 
 // idRange has the first and the last row ID of a range.

@@ -166,7 +166,7 @@ func (db *database) withEventID(columns, eventID string, limit int) (query strin
 	var stored any // NULL, which matches nothing, unless the ID is a UUID
 	var derivedFrom int64
 	if u, ok := rowid.ParseUUID(eventID); ok {
-		stored, derivedFrom = u[:], rowid.OfDerived(db.cfg.Number, u)
+		stored, derivedFrom = u[:], rowid.OfDerived(db.number.Load(), u)
 	}
 	return `(` + query + `) union all (select ` + columns + ` from outbox_events e where e.id = ? and e.event_id is null)`, []any{stored, limit, derivedFrom}
 }

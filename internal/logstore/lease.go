@@ -5,70 +5,96 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// lease is what a session knows of a lease that it holds. The database has all
-// of it as well, except for claims that were not started.
+// lease is the state of a lease that a session owns. Except for claims that have not been started,
+// the next owner can rebuild it from the database.
 type lease struct {
 	fence
-	ses *session
+	ses       *session
+	converted bool // the row layout served its destination before the conversion
 
-	// mu guards the rest, and is held for work in memory only.
-	mu   sync.Mutex
-	done int64    // all up to this id is settled; the database may lag behind
-	read int64    // up to where claims have been handed out
-	page int64    // number of the last page
-	buf  []row    // for the next scan
-	open []*fresh // claims handed out and not settled, in order
-	redo []page   // to be read again before anything new
-	was  []page   // all that was in hand when the lease was acquired
+	// mu guards the fields below. It is never held during a query.
+	mu    sync.Mutex
+	done  int64 // the position up to which claims are settled
+	saved int64 // done, as stored in the database
+	read  int64 // the position up to which events are claimed
+	page  int64 // the last page number
+	buf   []row // reused by the next scan
 
-	held     map[string]*heldKey
-	borrowed map[string]bool    // those of held that the database may not know of
-	joined   map[string]int64   // keys that move with the lease again, beyond an id
-	drains   bool               // rows were passed over that Due claims may hold
-	noted    map[string]bool    // those of joined that the database knows of
-	inHand   map[int64]bool     // exceptions in hand
-	waiting  map[int64]struct{} // exceptions that wait or are in hand
-	claims   int64              // number of the last fresh claim
-	watched  watched
-	stop     int64         // Merge: fresh claims end here; 0: nowhere
-	stopTill time.Duration // for how long (database.since)
-	saved    int64         // done, as in the database
+	open      []*freshClaim // unsettled, in order
+	claims    int64         // the number of the last Fresh claim
+	redo      []page        // to be read again before any new event
+	inherited []page        // redo at the time of the acquisition
+
+	blocked map[string]*blockedKey
+	unsaved map[string]bool // keys of blocked that the database may not have
+	// rejoined has the keys that are no longer blocked, with the position after which the lease
+	// reads them again. rejoinSaved tells which of these positions the database has.
+	rejoined    map[string]int64
+	rejoinSaved map[string]bool
+	drainable   bool // a Fresh claim skipped events that a Due claim can take
+
+	claimed map[int64]bool     // the row IDs of claimed delivery state rows
+	waiting map[int64]struct{} // the row IDs of waiting or claimed delivery state rows
+
+	sampler   sampler
+	stop      int64         // the position at which Fresh claims wait for a merge, or 0
+	stopUntil time.Duration // by Backend.Elapsed
 }
-
-// fresh is the driver's part of a Fresh claim.
-type fresh struct {
-	l         *lease
-	no        int64
-	page      page
-	before    int64 // where the lease's reading stood
-	ids       []int64
-	records   *store.Claim
-	seen      []int64    // all rows of the page, while one is to be sampled
-	scheduled []row      // rows of the page that are not due yet
-	burst     []*heldKey // keys with more than their share
-	erased    bool       // it omits erased events, so the new position must be written
-	redo      bool
-	started   bool
-	settled   bool // its page is done; slow records may still be in hand
-}
-
-// has reports whether a key has a row in the page that is not held back.
-func (f *fresh) has(key string) bool {
-	return slices.ContainsFunc(f.records.Records, func(r outrider.Record) bool { return r.Key == key }) ||
-		slices.ContainsFunc(f.scheduled, func(r row) bool { return r.rec.Key == key })
-}
-
-// empty reports whether there is nothing to be sent of the page.
-func (f *fresh) empty() bool { return len(f.ids) == 0 }
 
 func newLease(ses *session) *lease {
 	return &lease{
-		fence: fence{db: ses.st.database, member: ses.member},
-		ses:   ses, held: map[string]*heldKey{}, borrowed: map[string]bool{}, joined: map[string]int64{}, noted: map[string]bool{},
-		inHand: map[int64]bool{}, waiting: map[int64]struct{}{},
+		fence:   fence{db: ses.db, member: ses.member},
+		ses:     ses,
+		blocked: map[string]*blockedKey{}, unsaved: map[string]bool{},
+		rejoined: map[string]int64{}, rejoinSaved: map[string]bool{},
+		claimed: map[int64]bool{}, waiting: map[int64]struct{}{},
 	}
 }
+
+// busy reports whether a Fresh claim with records is unsettled. The caller holds mu.
+func (l *lease) busy() bool {
+	return slices.ContainsFunc(l.open, func(f *freshClaim) bool { return !f.empty() })
+}
+
+// exclusive reports whether a crash-recovery batch is unsettled. The caller holds mu.
+func (l *lease) exclusive() bool {
+	return slices.ContainsFunc(l.open, func(f *freshClaim) bool { return !f.empty() && f.claim.Exclusive })
+}
+
+// blocks reports whether Fresh claims must skip the event of a key at a position. The caller holds mu.
+func (l *lease) blocks(key string, pos int64) bool {
+	return l.blocked[key] != nil || pos <= l.rejoined[key]
+}
+
+// rejoin unblocks a key that has caught up with the lease. It waits for crash recovery, so that
+// redelivered events keep their sequence. The caller holds mu.
+func (l *lease) rejoin(k *blockedKey) bool {
+	if k.hasHead() || k.at < k.last || l.read < k.at || len(l.redo) > 0 || !k.ready(l) {
+		return false
+	}
+	delete(l.blocked, k.key)
+	l.rejoined[k.key] = l.read
+	delete(l.rejoinSaved, k.key)
+	return true
+}
+
+// unsavedKeys returns the blocked keys that must be stored together with the position done, because
+// nothing else shows that the lease has skipped their events. The caller holds mu.
+func (l *lease) unsavedKeys(done int64) []*blockedKey {
+	var keys []*blockedKey
+	for key := range l.unsaved {
+		switch k := l.blocked[key]; {
+		case k == nil || !k.unsaved:
+			delete(l.unsaved, key)
+		case k.at < done:
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// mask returns lanes as the database stores them.
+func mask(lanes store.LaneSet) int64 { return int64(lanes) }

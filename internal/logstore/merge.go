@@ -9,143 +9,133 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Merge implements store.Merger. Two leases stand at the same place when both
-// have done all up to the same id; the one that is behind catches up while the
-// other waits.
+// Merge implements store.Merger. Two leases can merge when they have settled the same position. The
+// one that is ahead waits for the other.
 func (ses *session) Merge(ctx context.Context, a, b store.Lease) (store.Lease, bool, error) {
-	la, lb := ses.leases.Get(a), ses.leases.Get(b)
+	into, from := ses.leases.Get(a), ses.leases.Get(b)
 	switch {
-	case la == nil || lb == nil:
+	case into == nil || from == nil:
 		return a, false, store.ErrFenced
-	case la == lb || la.Destination != lb.Destination:
-		return a, false, ses.st.errorf("a merge requires two leases of the same destination")
+	case into == from || into.Destination != from.Destination:
+		return a, false, ses.db.errorf("a merge requires two leases of the same destination")
 	}
-	first, second := la, lb
-	if la.ID > lb.ID { // one order of locking
-		first, second = lb, la
+	pair := leasePair{into, from}
+	if into.ID > from.ID {
+		pair = leasePair{from, into}
 	}
-	first.writing.Lock()
-	defer first.writing.Unlock()
-	second.writing.Lock()
-	defer second.writing.Unlock()
-	for _, l := range []*lease{la, lb} {
+	for _, l := range pair {
+		l.writing.Lock()
+		defer l.writing.Unlock()
 		if err := l.resolve(ctx); err != nil {
 			return a, false, err
 		}
 	}
-	if !first.meets(second) {
+	if !pair.align() {
 		return a, false, nil
 	}
-	if err := la.join(ctx, lb); err != nil {
-		return a, false, ses.st.errorf("merge lease %d into %d: %w", b.ID, a.ID, err)
+	if err := into.absorb(ctx, from); err != nil {
+		return a, false, ses.db.errorf("merge lease %d into %d: %w", b.ID, a.ID, err)
 	}
-	ses.leases.Drop(lb.Lease)
-	return la.Lease, true, nil
+	ses.leases.Drop(from.Lease)
+	return into.Lease, true, nil
 }
 
-// meetLimit is how long leases wait for each other; the other one may be lost, or
-// something may be in hand for long. They go on for meetPause then before they
-// stop again: it is no new place at which they would.
 const (
-	meetLimit = time.Second
-	meetPause = 10 * time.Second
+	// mergeWait limits how long a lease waits for the other, which may be lost or have a slow claim.
+	mergeWait = time.Second
+	// mergeBackoff is the time after such a wait during which the lease does not stop again.
+	mergeBackoff = 10 * time.Second
 )
 
-// meets reports whether two leases stand at the same place with nothing in
-// hand. If not, it sets one at which both stop.
-func (l *lease) meets(o *lease) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if l.rests() && o.rests() && l.done == o.done {
+// leasePair has two leases in the order in which they are locked.
+type leasePair [2]*lease
+
+// align reports whether the leases are idle at the same position. If not, it sets a position at which
+// both stop.
+func (p leasePair) align() bool {
+	a, b := p[0], p[1]
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if a.idle() && b.idle() && a.done == b.done {
 		return true
 	}
-	if s := l.stopAt(); s != 0 && s == o.stopAt() {
+	if stop := a.mergeStop(); stop != 0 && stop == b.mergeStop() {
 		return false
 	}
-	if now := l.ses.st.backend.Elapsed(); l.pauses(now) || o.pauses(now) {
-		return false
-	}
-	for _, x := range []*lease{l, o} {
-		x.stop, x.stopTill = max(l.read, o.read), l.ses.st.backend.Elapsed()+meetLimit
-		for _, p := range x.redo {
-			x.stop = max(x.stop, p.To)
+	now, stop := a.db.backend.Elapsed(), int64(0)
+	for _, l := range p {
+		if l.stop == 0 && l.stopUntil != 0 && now < l.stopUntil+mergeBackoff {
+			return false
+		}
+		stop = max(stop, l.read)
+		for _, page := range l.redo {
+			stop = max(stop, page.To)
 		}
 	}
-	l.stop = max(l.stop, o.stop)
-	o.stop = l.stop
+	for _, l := range p {
+		l.stop, l.stopUntil = stop, now+mergeWait
+	}
 	return false
 }
 
-// rests reports whether nothing is in hand. Called with mu held.
-func (l *lease) rests() bool {
-	for _, k := range l.held {
-		if k.inHand > 0 {
+// idle reports whether the lease has no claimed events. The caller holds mu.
+func (l *lease) idle() bool {
+	for _, k := range l.blocked {
+		if k.claimed > 0 {
 			return false
 		}
 	}
-	return len(l.open) == 0 && len(l.redo) == 0 && len(l.inHand) == 0
+	return len(l.open) == 0 && len(l.redo) == 0 && len(l.claimed) == 0
 }
 
-// stopAt is the id at which the lease's fresh claims stop, 0 for none. Called
-// with mu held.
-func (l *lease) stopAt() int64 {
-	if l.stop != 0 && l.ses.st.backend.Elapsed() > l.stopTill {
+// mergeStop returns the position at which Fresh claims stop, or 0. The caller holds mu.
+func (l *lease) mergeStop() int64 {
+	if l.stop != 0 && l.db.backend.Elapsed() > l.stopUntil {
 		l.stop = 0
 	}
 	return l.stop
 }
 
-// pauses reports whether the lease has stopped in vain a short while ago. Called
-// with mu held.
-func (l *lease) pauses(now time.Duration) bool {
-	return l.stop == 0 && l.stopTill != 0 && now < l.stopTill+meetPause
-}
-
-// join moves b's lanes to a lease. Called with writing held of both.
-func (l *lease) join(ctx context.Context, b *lease) error {
+// absorb moves the lanes of another lease to l. The caller holds writing of both.
+func (l *lease) absorb(ctx context.Context, other *lease) error {
 	l.mu.Lock()
-	done, page, lanes := l.done, max(l.page, b.page), l.Lanes|b.Lanes
-	unknown := l.unknown(done)
+	done, page, lanes := l.done, max(l.page, other.page), l.Lanes|other.Lanes
+	unsaved := l.unsavedKeys(done)
 	l.mu.Unlock()
-	b.mu.Lock()
-	unknown = append(unknown, b.unknown(done)...)
-	keys := copies(unknown)
-	b.mu.Unlock()
-	what := &storekit.Write{Apply: func() {
+	other.mu.Lock()
+	unsaved = append(unsaved, other.unsavedKeys(done)...)
+	keys := copyKeys(unsaved)
+	other.mu.Unlock()
+	w := &storekit.Write{Apply: func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.Lanes, l.page, l.stop, l.stopTill, l.saved = lanes, page, 0, 0, done
-		l.read = done // it may have looked ahead, for its own lanes alone
-		for _, k := range unknown {
-			k.borrowed = false
+		l.Lanes, l.page, l.stop, l.stopUntil, l.saved = lanes, page, 0, 0, done
+		l.read = done // it may have read ahead, but only for its own lanes
+		for _, k := range unsaved {
+			k.unsaved = false
 		}
-		for key, k := range b.held {
-			k.wait, k.born, k.loaded = 0, 0, true // what was in hand was in other pages
-			l.held[key] = k
+		for key, k := range other.blocked {
+			k.waitsFor, k.blockedIn, k.inherited = 0, 0, true // these referred to the other lease's claims
+			l.blocked[key] = k
 		}
-		maps.Copy(l.borrowed, b.borrowed)
-		for key, at := range b.joined {
-			l.joined[key], l.noted[key] = at, b.noted[key]
-		}
-		for id := range b.waiting {
-			l.waiting[id] = struct{}{}
-		}
+		maps.Copy(l.unsaved, other.unsaved)
+		maps.Copy(l.rejoined, other.rejoined)
+		maps.Copy(l.rejoinSaved, other.rejoinSaved)
+		maps.Copy(l.waiting, other.waiting)
 	}}
-	lose := func() { l.ses.leases.Drop(l.Lease); l.ses.leases.Drop(b.Lease) }
-	return l.move(ctx, what, lose, func(t *tx) error {
-		n, err := t.exec(`delete from outbox_leases where lease = ? and epoch = ?`, b.ID, b.Epoch)
-		if err != nil {
+	drop := func() {
+		l.ses.leases.Drop(l.Lease)
+		l.ses.leases.Drop(other.Lease)
+	}
+	return l.move(ctx, w, drop, func(t *tx) error {
+		if err := l.update(t, `, lanes = ?, base = ?, page = ?, open = ?`, mask(lanes), done, page, noneUnsettled); err != nil {
 			return err
 		}
-		if n == 0 {
-			return store.ErrFenced
-		}
-		if err := putKeys(t, l, keys); err != nil {
+		if err := t.require(`delete from {leases} where lease = ? and epoch = ?`, other.ID, other.Epoch); err != nil {
 			return err
 		}
-		_, err = t.exec(`update outbox_leases set lanes = ?, base = ?, page = ?, open = '{"open":[]}' where lease = ?`, mask(lanes), done, page, l.ID)
-		return err
+		return l.putKeys(t, keys)
 	})
 }

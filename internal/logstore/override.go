@@ -13,7 +13,7 @@ func (db *database) overrides() override.Table {
 
 func (t *tx) overrideConn() override.Conn { return override.SQL(t.conn()) }
 
-// applyOverrides changes the due events, before their sizes limit the claim.
+// applyOverrides replaces the content of due events, before their sizes limit the claim.
 func (b *dueBuilder) applyOverrides(ctx context.Context, ids []int64) error {
 	st := b.l.ses.st
 	set, err := st.overrides().Load(ctx, st.readConn, b.l.Destination, streamscan.RowNames(ids))

@@ -1,13 +1,21 @@
 package logstore
 
-import (
-	"github.com/outrider-dev/outrider/internal/storekit"
-	"github.com/outrider-dev/outrider/store"
-)
+import "github.com/outrider-dev/outrider/internal/storekit"
 
-// page is what a claim covers: the rows with From < id <= To. These bounds are
-// committed before it is sent, so that who comes after a crash reads the same
-// rows. Its JSON form is kept in outbox_leases.open.
+// eventRef identifies an event by its row ID and its position, which are equal on SQLite.
+type eventRef struct{ id, pos int64 }
+
+func positionsOf(events []eventRef) []int64 {
+	positions := make([]int64, len(events))
+	for i, e := range events {
+		positions[i] = e.pos
+	}
+	return positions
+}
+
+// page is the range of a Fresh claim: the positions in (From, To]. It is committed before the
+// claim is sent, so that the next owner reads the same events after a crash. Recovery.One is a
+// position too. The JSON form is stored data.
 type page struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
@@ -15,76 +23,67 @@ type page struct {
 	storekit.Recovery
 }
 
-// hand lists the unsettled pages of a lease.
-type hand = storekit.Unsettled[page]
+// unsettled is the content of the column open of a lease.
+type unsettled = storekit.Unsettled[page]
 
-// heldKey is a key that does not move with its lease: because its head failed,
-// waits or is slow, or because it has more than its share. It has a position
-// of its own.
-type heldKey struct {
+// noneUnsettled is the JSON form of an empty unsettled.
+const noneUnsettled = `{"open":[]}`
+
+// blockedKey is a key that has its own position instead of that of its lease. Either its first
+// undelivered event, the head, is failed, waiting or slow, or the key exceeded its share of a claim.
+// The events after the head are its successors, and Due claims drain them.
+type blockedKey struct {
 	key  string
 	lane int
-	head int64 // its exception; 0: free, to be drained
-	at   int64 // its successors are done up to here
-	last int64 // and there may be some that were passed over up to here
+	head eventRef // zero if the key can be drained
+	at   int64    // the position up to which successors are settled
+	last int64    // the position up to which the lease may have skipped successors
 
-	inHand   int   // successors in hand
-	inHandTo int64 // the last of them
-	page     int64 // of their sequences
-	// After a death: up to where they were in hand, how many of them go
-	// together, and how often the first was alone.
-	again    int64
-	together int
-	starts   int
+	claimed   int   // the number of claimed successors
+	claimedTo int64 // the position at which their claim ends
+	page      int64 // of their sequences
 
-	// born is the number of the claim at which the key was held back; wait is
-	// that of the last claim that may have records of the key in hand: the key
-	// is drained once that one is settled.
-	born, wait int64
-	loaded     bool  // it was held back before the lease was acquired
-	borrowed   bool  // and the database does not know yet
-	parked     bool  // exceptions may wait for its head to be out of the way
-	served     int64 // when it was last part of a Due claim
+	redeliverTo int64 // the position up to which successors were in flight at a crash
+	batchSize   int   // of their crash-recovery batches
+	starts      int   // crashes while the first of them was sent in isolation
+
+	blockedIn int64 // the number of the Fresh claim in which the key became blocked
+	waitsFor  int64 // the number of the last Fresh claim that can have records of the key
+	inherited bool  // it was blocked before the lease was acquired
+	unsaved   bool  // the database does not have it yet
+	suspended bool  // other delivery state rows of the key may wait for the head
+	served    int64 // the time of its last Due claim
 }
 
-// left reports whether something of the key that was passed over is left to be
-// read. What lies beyond where the lease stands is the lease's to read: it had
-// come there in a claim that was forgotten. Called with mu held.
-func (k *heldKey) left(l *lease) bool { return k.at < k.last && k.at < max(l.read, k.again) }
+func (k *blockedKey) hasHead() bool { return k.head.id != 0 }
 
-// drained reports whether the key waits for the lease alone. Called with mu held.
-func (k *heldKey) drained(l *lease) bool { return k.head == 0 && k.inHand == 0 && !k.left(l) }
+// dropHead moves the key past its head.
+func (k *blockedKey) dropHead() { k.head, k.at = eventRef{}, max(k.at, k.head.pos) }
 
-// ready reports whether nothing is in hand that may hold records of the key.
-// Called with mu held.
-func (k *heldKey) ready(l *lease) bool {
-	return k.inHand == 0 && (len(l.open) == 0 || l.open[0].no > k.wait)
-}
-
-// unknown are the held keys that the database does not know and has to as soon as
-// it says that the lease stands at an id: that the lease has passed over some of
-// theirs is written nowhere else. Called with mu held.
-func (l *lease) unknown(done int64) []*heldKey {
-	var out []*heldKey
-	for key := range l.borrowed {
-		switch k := l.held[key]; {
-		case k == nil || !k.borrowed:
-			delete(l.borrowed, key)
-		case k.at < done:
-			out = append(out, k)
-		}
+// endRedelivery resets the crash-recovery state once the key has passed its range.
+func (k *blockedKey) endRedelivery() {
+	if k.at >= k.redeliverTo {
+		k.redeliverTo, k.batchSize = 0, 0
 	}
-	return out
 }
 
-// copies are keys to be written while others may change.
-func copies(keys []*heldKey) []heldKey {
-	out := make([]heldKey, len(keys))
+// behind reports whether skipped successors remain to be read. Those beyond the lease's read
+// position were skipped by a forgotten claim, and the lease reads them again. The caller holds mu.
+func (k *blockedKey) behind(l *lease) bool { return k.at < k.last && k.at < max(l.read, k.redeliverTo) }
+
+// drained reports whether the key waits only for its lease. The caller holds mu.
+func (k *blockedKey) drained(l *lease) bool { return !k.hasHead() && k.claimed == 0 && !k.behind(l) }
+
+// ready reports whether every claim that can have records of the key is settled. The caller holds mu.
+func (k *blockedKey) ready(l *lease) bool {
+	return k.claimed == 0 && (len(l.open) == 0 || l.open[0].number > k.waitsFor)
+}
+
+// copyKeys returns copies that can be read without holding mu.
+func copyKeys(keys []*blockedKey) []blockedKey {
+	copies := make([]blockedKey, len(keys))
 	for i, k := range keys {
-		out[i] = *k
+		copies[i] = *k
 	}
-	return out
+	return copies
 }
-
-// mask is the lanes as SQLite keeps them.
-func mask(s store.LaneSet) int64 { return int64(s) }

@@ -3,98 +3,174 @@ package logstore
 import (
 	"context"
 	"database/sql"
-	"errors"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/expiry"
+	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// row is one event as it was read.
+// row is an event as it was read. On MySQL, only an eventLog sets its position.
 type row struct {
-	id      int64
-	pos     int64
-	settled bool // the row layout had settled it before the conversion
-	later   bool // available_at is to come
-	size    int  // as of outrider.Record.Size
-	large   bool // the payload was left out
-	erased  bool // retention removed the payload, so the event is not delivered
-	skip    bool // it was read without being wanted: its key is held back
-	gone    bool // it was deleted, and this is what exceptions tell of it
+	eventRef
 	rec     outrider.Record
-
+	size    int // of rec, including a payload that was not read
 	marker  *expiry.Marker
 	created time.Time // of the row; a reinserted record has its original time
+
+	later    bool // it is not available yet
+	large    bool // the payload exceeds the inline limit and was not read
+	stripped bool // the payload was discarded, because the key was blocked
+	erased   bool // retention has removed the payload
+	settled  bool // the row layout had settled it before the conversion
+	gone     bool // the row was deleted
 }
 
-// omitted reports whether a lease or a blocked key advances past the row without sending it.
-func (r *row) omitted() bool { return r.erased || r.marker.Reinserted() }
+// The column lists that a scanner reads. A payload above ?1 bytes is replaced by its length and read
+// separately, which bounds the memory of a claim. Both share one column, because the cost of a drain
+// grows with the number of columns.
+const (
+	commonColumns = `e.id, e.event_id, e.aggregate_type, e.aggregate_id, e.event_type, e.event_key, e.content_type, `
 
-// columns are what a record is made of; see scan. A payload beyond ?1 bytes is
-// left out and fetched by itself, so that a page's memory has a bound that does
-// not depend on what was written: its length takes its place, which
-// octet_length knows without loading it. Every column costs: one for length and
-// payload both, since this is what a drain spends its time on.
-const columns = `e.id, e.event_id, e.aggregate_type, e.aggregate_id, e.event_type, e.event_key,
-	e.content_type, e.headers, e.created_at, e.available_at,
-	case when octet_length(e.payload) <= ?1 then cast(e.payload as blob) else octet_length(e.payload) end`
+	sqliteColumns = commonColumns + `e.headers, e.created_at, e.available_at,
+		case when octet_length(e.payload) <= ?1 then cast(e.payload as blob) else octet_length(e.payload) end`
+	sqliteBareColumns = commonColumns + `null, e.created_at, e.available_at, nullif(?1, ?1)`
 
-// scanner holds what the columns of a row are scanned into.
+	// MySQL's columns have one type, so the length is in the last column, above the bit for the state.
+	mysqlCreated = `cast(unix_timestamp(e.created_at) * 1000000 as signed)`
+	mysqlColumns = commonColumns + `e.headers, ` + mysqlCreated + `, e.available_at, if(length(e.payload) <= ?1, e.payload, null),
+		(e.state <> 'PENDING') + if(length(e.payload) > ?1, 2 * length(e.payload) + 2, 0)`
+	mysqlBareColumns = commonColumns + `null, ` + mysqlCreated + `, e.available_at, nullif(?1, ?1), e.state <> 'PENDING'`
+)
+
+// scanner converts the columns of an event to a row.
 type scanner struct {
-	now       int64
-	dest      []any
-	payload   any // its bytes, its length, or nothing
-	key       sql.NullString
-	headers   []byte
-	available sql.NullInt64
-	created   int64
+	now    int64
+	number int64 // of the outbox; see rowid.Derive
+	mysql  bool
+	dest   []any
+
+	id, created, available, flags                     integer
+	eventID, aggregateType, aggregateID, eventType    text
+	key, contentType, headers                         text
+	payload                                           any // bytes, a length or nil
+	lastAggregateType, lastEventType, lastContentType string
 }
 
-// scan reads a row.
+// scanner returns a scanner for which events are delayed if they become available after now. first
+// are the destinations of columns that precede those of the event.
+func (db *database) scanner(now int64, first ...any) *scanner {
+	s := &scanner{now: now, number: db.number.Load(), mysql: db.dialect.kind == outrider.MySQL}
+	s.dest = slices.Concat(first, []any{&s.id, &s.eventID, &s.aggregateType, &s.aggregateID, &s.eventType, &s.key,
+		&s.contentType, &s.headers, &s.created, &s.available, &s.payload})
+	if s.mysql {
+		s.dest = append(s.dest, &s.flags)
+	}
+	return s
+}
+
 func (s *scanner) scan(rows *sql.Rows, out *row) error {
-	rec := &out.rec
-	s.headers, s.payload = nil, nil
-	s.dest = append(s.dest[:0], &out.id, &rec.ID, &rec.AggregateType, &rec.AggregateID, &rec.Type, &s.key,
-		&rec.ContentType, &s.headers, &s.created, &s.available, &s.payload)
 	if err := rows.Scan(s.dest...); err != nil {
 		return err
 	}
-	s.fill(out)
+	id := s.id.value
+	*out = row{eventRef: eventRef{id: id}, settled: s.flags.value&1 != 0, created: time.UnixMicro(s.created.value).UTC()}
+	if !s.mysql {
+		out.pos = id
+	}
+	rec := &out.rec
+	rec.Row, rec.ID, rec.CreatedAt = strconv.FormatInt(id, 10), s.formatEventID(), out.created
+	rec.AggregateType = reuse(&s.lastAggregateType, s.aggregateType.bytes)
+	rec.Type = reuse(&s.lastEventType, s.eventType.bytes)
+	rec.ContentType = reuse(&s.lastContentType, s.contentType.bytes)
+	rec.AggregateID = string(s.aggregateID.bytes)
+	if rec.Key = rec.AggregateID; s.key.valid {
+		rec.Key = string(s.key.bytes)
+	}
+	rec.Unordered, rec.Lane = rec.Key == "", laneOf(id, rec.Key)
+	store.DecodeHeaders(s.headers.bytes, rec)
+	out.marker = expiry.Unmark(rec)
+	if s.available.valid {
+		rec.AvailableAt, out.later = time.UnixMicro(s.available.value).UTC(), s.available.value > s.now
+	}
+	if s.flags.value > 1 {
+		s.payload = s.flags.value/2 - 1
+	}
+	switch payload := s.payload.(type) {
+	case []byte:
+		rec.Payload = payload
+	case int64:
+		out.size, out.large = int(payload), true
+	default:
+		out.erased = expiry.Erased(rec.ContentType)
+	}
+	out.size += rec.Size()
 	return nil
 }
 
-func (s *scanner) fill(out *row) {
-	rec := &out.rec
-	out.pos = out.id
-	rec.Row = strconv.FormatInt(out.id, 10)
-	rec.Key = s.key.String
-	if !s.key.Valid {
-		rec.Key = rec.AggregateID
+func (s *scanner) formatEventID() string {
+	const binaryUUID = 16
+	switch {
+	case !s.eventID.valid:
+		return rowid.Derive(s.number, s.id.value)
+	case s.mysql && len(s.eventID.bytes) == binaryUUID:
+		return rowid.FormatUUID(s.eventID.bytes)
 	}
-	rec.Unordered = rec.Key == ""
-	rec.Lane = laneOf(out.id, rec.Key)
-	store.DecodeHeaders(s.headers, rec)
-	rec.CreatedAt = time.UnixMicro(s.created).UTC()
-	out.created = rec.CreatedAt
-	out.marker = expiry.Unmark(rec)
-	if s.available.Valid {
-		rec.AvailableAt = time.UnixMicro(s.available.Int64).UTC()
-		out.later = s.available.Int64 > s.now
-	}
-	switch v := s.payload.(type) {
-	case []byte:
-		rec.Payload = v
-		out.size = rec.Size()
-	case int64:
-		out.size, out.large = int(v)+rec.Size(), true
-	default:
-		out.size, out.erased = rec.Size(), expiry.Erased(rec.ContentType)
-	}
+	return string(s.eventID.bytes)
 }
 
-// laneOf is the lane of an event; unordered ones are spread by id.
+// reuse converts bytes to a string, without an allocation if they equal the previous result.
+func reuse(previous *string, b []byte) string {
+	if string(b) != *previous {
+		*previous = string(b)
+	}
+	return *previous
+}
+
+// integer is sql.NullInt64 without reflection for the usual case.
+type integer struct {
+	value int64
+	valid bool
+}
+
+// Scan implements sql.Scanner.
+func (n *integer) Scan(src any) error {
+	if n.value, n.valid = src.(int64); n.valid || src == nil {
+		return nil
+	}
+	var converted sql.NullInt64
+	err := converted.Scan(src)
+	n.value, n.valid = converted.Int64, converted.Valid
+	return err
+}
+
+// text is a nullable column in a buffer that the next row overwrites.
+type text struct {
+	bytes []byte
+	valid bool
+}
+
+// Scan implements sql.Scanner.
+func (t *text) Scan(src any) (err error) {
+	t.bytes, t.valid = t.bytes[:0], src != nil
+	switch v := src.(type) {
+	case nil:
+	case []byte:
+		t.bytes = append(t.bytes, v...)
+	case string:
+		t.bytes = append(t.bytes, v...)
+	default:
+		var converted sql.NullString
+		err = converted.Scan(src)
+		t.bytes = append(t.bytes, converted.String...)
+	}
+	return err
+}
+
+// laneOf returns the lane of an event. Unordered events are distributed by row ID.
 func laneOf(id int64, key string) int {
 	if key == "" {
 		return int(uint64(id) % outrider.Lanes)
@@ -102,24 +178,35 @@ func laneOf(id int64, key string) int {
 	return outrider.Lane(key)
 }
 
-// fetchLarge reads the payload that was left out of a row. false: the row is
-// gone.
-func (db *database) fetchLarge(ctx context.Context, r *row) (bool, error) {
+// fetchLarge reads the payload of a row if it is large. It reports whether the row still exists.
+func (db *database) fetchLarge(ctx context.Context, r *row) (found bool, err error) {
 	if !r.large {
 		return true, nil
 	}
-	var payload []byte
-	err := db.row(ctx, []any{&payload}, `select payload from outbox_events where id = ?`, r.id)
-	if errors.Is(err, sql.ErrNoRows) {
-		return false, nil
-	}
-	if err != nil {
-		return false, db.errorf("payload of row %d: %w", r.id, err)
-	}
-	r.rec.Payload, r.large = payload, false
-	return true, nil
+	err = db.fetchPayloads(ctx, []*row{r})
+	return !r.gone, err
 }
 
-// bareColumns are columns without the payload; ?1 is there for scan's sake.
-const bareColumns = `e.id, e.event_id, e.aggregate_type, e.aggregate_id, e.event_type, e.event_key,
-	e.content_type, null, e.created_at, e.available_at, nullif(?1, ?1)`
+// fetchPayloads reads the payloads of large rows. It sets gone in those that were deleted.
+func (db *database) fetchPayloads(ctx context.Context, rows []*row) error {
+	for chunk := range slices.Chunk(rows, maxListSize) {
+		byID, ids := make(map[int64]*row, len(chunk)), make(idList, len(chunk))
+		for i, r := range chunk {
+			byID[r.id], ids[i], r.gone = r, r.id, true
+		}
+		err := db.query(ctx, func(found *sql.Rows) (bool, error) {
+			var payload []byte
+			var id int64
+			if err := found.Scan(&payload, &id); err != nil {
+				return false, err
+			}
+			r := byID[id]
+			r.rec.Payload, r.large, r.gone = payload, false, false
+			return true, nil
+		}, `select payload, id from outbox_events where id in {list ?}`, ids)
+		if err != nil {
+			return db.errorf("payload of row %d: %w", ids[0], err)
+		}
+	}
+	return nil
+}

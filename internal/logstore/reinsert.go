@@ -29,7 +29,7 @@ func (s *Store) Reinsert(ctx context.Context, destination string, events []store
 				return nil, err
 			}
 			if rec.Lane = laneOf(ids[i], rec.Key); ids[i] != 0 {
-				inserted = append(inserted, row{id: ids[i], rec: rec})
+				inserted = append(inserted, row{eventRef: eventRef{id: ids[i]}, rec: rec})
 			}
 		}
 		if err := insertReplays(t, destination, inserted); err != nil {

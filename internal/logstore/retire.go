@@ -137,11 +137,10 @@ func (r retirement) deleteState(t *tx) error {
 	return r.store.overrides().DeleteDestination(t.ctx, t.overrideConn(), r.destination)
 }
 
-// missing is the error of an Acquire that finds nothing free: that there is
-// nothing at all.
+// missing returns an error if a destination is unknown.
 func missing(t *tx, destination string) error {
 	var known bool
-	err := t.row([]any{&known}, `select exists (select 1 from outbox_leases where destination = ?)`, destination)
+	err := t.row([]any{&known}, `select exists (select 1 from {leases} where destination = ?)`, destination)
 	if err == nil && !known {
 		err = store.Retired(destination)
 	}

@@ -147,7 +147,7 @@ func (s *scanSource) Rows(ctx context.Context, ids []int64, content store.Conten
 }
 
 func (s *scanSource) Payload(ctx context.Context, id int64) ([]byte, error) {
-	r := row{id: id, large: true}
+	r := row{eventRef: eventRef{id: id}, large: true}
 	_, err := s.db.fetchLarge(ctx, &r)
 	return r.rec.Payload, err
 }

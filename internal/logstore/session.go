@@ -2,16 +2,21 @@ package logstore
 
 import (
 	"context"
+	"sync"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// session is one relay's membership in a Stream.
+// session is one relay's membership in a Store.
 type session struct {
-	st *Store
 	*member
+	st     *Store
 	leases storekit.Registry[lease]
+	// acquiring serializes Acquire. Otherwise one call would take the leases that another has
+	// committed but not yet registered.
+	acquiring sync.Mutex
 }
 
 var (
@@ -30,10 +35,13 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 	if err := s.deliveryLog.Check(ctx, s.readConn); err != nil {
 		return nil, err
 	}
+	if err := s.createNumber(ctx, p); err != nil {
+		return nil, s.errorf("join: %w", err)
+	}
 	if !p.Again {
 		for _, d := range p.Destinations {
 			if err := s.addDestination(ctx, d); err != nil {
-				return nil, err
+				return nil, s.errorf("register destination %q: %w", d.Name, err)
 			}
 		}
 	}
@@ -44,43 +52,55 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 	return &session{st: s, member: m}, nil
 }
 
-// addDestination makes a destination known that is not yet.
-func (s *Store) addDestination(ctx context.Context, d store.Destination) error {
+// addDestination creates the lease of a new destination, and records its start position.
+func (db *database) addDestination(ctx context.Context, d store.Destination) error {
+	const knownSQL = `select exists (select 1 from {leases} where destination = ?)`
 	var known bool
-	err := s.row(ctx, []any{&known}, `select exists (select 1 from outbox_leases where destination = ?)`, d.Name)
-	if err != nil {
-		return s.errorf("look up destination %q: %w", d.Name, err)
-	}
-	if known {
-		return nil
-	}
-	base := `coalesce((select seq from sqlite_sequence where name = 'outbox_events'), 0)`
-	if d.FromEarliest {
-		base = `0`
-	} else {
-		var passed int64
-		if err := s.row(ctx, []any{&passed}, `select count(*) from (select 1 from outbox_events where id > 0 limit 10000)`); err != nil {
-			return s.errorf("register destination %q: %w", d.Name, err)
-		}
-		store.SayNew(s.cfg.Logger, d.Name, passed)
-	}
-	err = s.write(ctx, func(t *tx) error {
-		_, err := t.exec(`
-			insert into outbox_leases (destination, lanes, base)
-			select ?1, -1, `+base+`
-			where not exists (select 1 from outbox_leases where destination = ?1)`, d.Name)
-		if err == nil {
-			_, err = t.exec(recordStartSQL, d.Name)
-		}
+	if err := db.row(ctx, []any{&known}, knownSQL, d.Name); err != nil || known {
 		return err
-	})
-	if err != nil {
-		return s.errorf("register destination %q: %w", d.Name, err)
 	}
-	return nil
+	var start int64
+	if !d.FromEarliest {
+		var excluded int64
+		err := db.row(ctx, []any{&excluded}, `select count(*) from (select 1 from outbox_events where id > 0 limit 10000) first_rows`)
+		if err != nil {
+			return err
+		}
+		store.SayNew(db.cfg.Logger, d.Name, excluded)
+		if start, err = db.log.end(ctx); err != nil {
+			return err
+		}
+	}
+	return db.write(ctx, func(t *tx) error {
+		if t.dialect.kind == outrider.MySQL { // there may be no lease yet that write could lock
+			if err := t.queue(`select count(*) into @outrider_locked from outbox_stream for update`); err != nil {
+				return err
+			}
+		}
+		if err := t.row([]any{&known}, knownSQL, d.Name); err != nil || known {
+			return err
+		}
+		err := t.queue(`insert into {leases} (destination, lanes, base, open) values (?, -1, ?, ?)`, d.Name, start, noneUnsettled)
+		if err != nil {
+			return err
+		}
+		return t.queue(`
+			insert into {journal} (entry, destination, lease, lanes, epoch, relay, kind, from_id, to_id, records, published, receipts, settled_at)
+			select -lease, destination, lease, 0, 0, '', 'start', 0, base, 0, 0, '[]', {now} from {leases} where destination = ? and base > 0`, d.Name)
+	})
 }
 
 // Renew implements store.Session.
 func (ses *session) Renew(ctx context.Context, leases []store.Lease) (store.Renewal, error) {
-	return ses.renew(ctx, leases, ses.leases.Drop)
+	r, epochs, err := ses.renew(ctx, leases)
+	if err != nil {
+		return store.Renewal{}, ses.db.errorf("renew: %w", err)
+	}
+	for _, l := range leases {
+		if epochs[l.ID] != l.Epoch {
+			r.Lost = append(r.Lost, l.ID)
+			ses.leases.Drop(l)
+		}
+	}
+	return r, nil
 }

@@ -22,10 +22,9 @@ type Config struct {
 	Presence Presence
 	// ResolveTimeout limits the wait for the result of an ambiguous commit that moves lanes.
 	ResolveTimeout time.Duration
-	// Converted is the destination that the outbox served before it had the stream layout.
-	Converted string
-	// Number is part of the derived ID of an event that has none, on MySQL.
-	Number int64
+	// Guard is set on SQLite, and Order on MySQL.
+	Guard  FileGuard
+	Order  Order
 	Logger *slog.Logger
 }
 
@@ -34,11 +33,10 @@ type Store struct {
 	*database
 	members     members
 	deliveryLog *deliverylog.Table
-	converted   string
 }
 
 // New returns the Store of a database. The caller remains responsible for closing the database.
 func New(backend Backend, cfg Config) *Store {
 	db := newDatabase(backend, cfg)
-	return &Store{database: db, members: members{db, cfg.Presence}, deliveryLog: deliverylog.Stream(cfg.Dialect), converted: cfg.Converted}
+	return &Store{database: db, members: members{db, cfg.Presence}, deliveryLog: deliverylog.Stream(cfg.Dialect)}
 }

@@ -2,26 +2,20 @@ package logstore
 
 import "github.com/outrider-dev/outrider/store"
 
-// Kill ends a session as a crash of its process does. It is for tests.
-func Kill(s store.Session) {
-	ses, ok := s.(*session)
-	if !ok {
-		return
+// Tests of other packages reach these methods through interface assertions on a store.Session.
+
+// Kill ends the session as a crash of its process does.
+func (b *member) Kill() {
+	if b.markLeft() && b.lock != nil {
+		b.lock.Release()
 	}
-	ses.mu.Lock()
-	defer ses.mu.Unlock()
-	if !ses.left && ses.release != nil {
-		ses.release()
-	}
-	ses.left = true
 }
 
-// Writing reports whether a write of a lease is in progress. It is for tests.
-func Writing(s store.Session, held store.Lease) bool {
-	ses, ok := s.(*session)
-	if !ok {
-		return false
-	}
+// LoseAnswer makes the next write commit and then report an ambiguous result.
+func (b *member) LoseAnswer(lose bool) { b.loseAnswer.Store(lose) }
+
+// Writing reports whether a write of a lease is in progress.
+func (ses *session) Writing(held store.Lease) bool {
 	l := ses.leases.Get(held)
 	if !l.writing.TryLock() {
 		return true

@@ -62,6 +62,9 @@ func (s *Store) readView(ctx context.Context, destination string) (*view, error)
 	if err != nil {
 		return nil, err
 	}
+	if err := s.loadNumber(ctx); err != nil {
+		return nil, err
+	}
 	// The order is read after the leases, so it includes every position that they have passed.
 	if v.order, err = readOrdering(ctx, s.database); err != nil {
 		return nil, err
@@ -98,8 +101,12 @@ func (s *Store) readLeases(ctx context.Context, destination string) (v *view, er
 	if err != nil {
 		return nil, err
 	}
+	disconnected, err := s.members.disconnected(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, l := range leases {
-		v.addLease(l.destination, s.members.leaseStatus(l.id, l.lanes, l.epoch, l.owner, l.lock, l.expires, v.now), l.progress)
+		v.addLease(l.destination, s.members.leaseStatus(l.id, l.lanes, l.epoch, l.owner, disconnected[l.lock], l.expires, v.now), l.progress)
 	}
 	return v, nil
 }
@@ -168,7 +175,10 @@ func eventsWithIDsSQL(d *dialect, columns string) string {
 
 // scanEvents is readEvents without the positions.
 func scanEvents(ctx context.Context, db *database, now int64, query string, args ...any) (rows []row, err error) {
-	sc := scanner{now: now}
+	if err := db.loadNumber(ctx); err != nil {
+		return nil, err
+	}
+	sc := db.scanner(now)
 	err = db.query(ctx, func(r *sql.Rows) (bool, error) {
 		rows = append(rows, row{})
 		return true, sc.scan(r, &rows[len(rows)-1])

@@ -1,0 +1,135 @@
+package mystore
+
+import (
+	"context"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+var (
+	_ store.Applier          = (*Stream)(nil)
+	_ store.DeliveryRecorder = (*Stream)(nil)
+	_ store.Diagnoser        = (*Stream)(nil)
+	_ store.FailureCounter   = (*Stream)(nil)
+	_ store.Historian        = (*Stream)(nil)
+	_ store.Inspector        = (*Stream)(nil)
+	_ store.LeaseInspector   = (*Stream)(nil)
+	_ store.Operator         = (*Stream)(nil)
+	_ store.Reinserter       = (*Stream)(nil)
+	_ store.Retainer         = (*Stream)(nil)
+	_ store.Retirer          = (*Stream)(nil)
+	_ store.Scanner          = (*Stream)(nil)
+	_ store.Trimmer          = (*Stream)(nil)
+)
+
+// Apply implements store.Applier.
+func (s *Stream) Apply(ctx context.Context, p store.ApplyParams, record store.ApplyFunc) ([]string, error) {
+	return s.engine.Apply(ctx, p, record)
+}
+
+// BlocksKey reports whether later events of the entry's key must wait for it.
+func (s *Stream) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
+	return s.engine.BlocksKey(ctx, e)
+}
+
+// DeliveryRecords implements store.DeliveryRecorder.
+func (s *Stream) DeliveryRecords(ctx context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
+	return s.engine.DeliveryRecords(ctx, entries)
+}
+
+// TrimDeliveryRecords implements store.DeliveryRecorder.
+func (s *Stream) TrimDeliveryRecords(ctx context.Context) error {
+	return s.engine.TrimDeliveryRecords(ctx)
+}
+
+// Diagnose implements store.Diagnoser. Like Status, it records a sequence that went backward.
+func (s *Stream) Diagnose(ctx context.Context) (store.Diagnosis, error) {
+	return s.engine.Diagnose(ctx)
+}
+
+// CountFailures implements store.FailureCounter. The counts are exact.
+func (s *Stream) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
+	return s.engine.CountFailures(ctx, destination, limit)
+}
+
+// History implements store.Historian. In a long journal it examines only the newest
+// entries and those near the event's creation, availability and last failures.
+func (s *Stream) History(ctx context.Context, row string) ([]store.SettledBatch, error) {
+	return s.engine.History(ctx, row)
+}
+
+// List implements store.Inspector. FAILED, waiting and discarded events are
+// found through the exceptions; the others by walking the table, a bounded
+// stretch per call, so that Next may be set on a page that is not full.
+func (s *Stream) List(ctx context.Context, p store.ListParams) (store.Page, error) {
+	return s.engine.List(ctx, p)
+}
+
+// Show implements store.Inspector.
+func (s *Stream) Show(ctx context.Context, id string) ([]store.Detail, error) {
+	return s.engine.Show(ctx, id)
+}
+
+// Retry implements store.Operator.
+func (s *Stream) Retry(ctx context.Context, target store.Target) (int, error) {
+	return s.engine.Retry(ctx, target)
+}
+
+// Skip implements store.Operator. Whoever holds the lease takes note that the
+// key is free. due_at records the time of the discard for retention.
+func (s *Stream) Skip(ctx context.Context, target store.Target) (int, error) {
+	return s.engine.Skip(ctx, target)
+}
+
+// Reinsert implements store.Reinserter. It also returns "" for an erased event.
+func (s *Stream) Reinsert(ctx context.Context, destination string, events []store.Retained, overrides map[string]store.Override, record store.ApplyFunc) ([]string, error) {
+	return s.engine.Reinsert(ctx, destination, events, overrides, record)
+}
+
+// Segments implements store.Retainer. It fails after a reset of the id sequence,
+// which makes undelivered events appear published.
+func (s *Stream) Segments(ctx context.Context, p store.SegmentParams) (store.SegmentPage, error) {
+	return s.engine.Segments(ctx, p)
+}
+
+// ReadSegment implements store.Retainer.
+func (s *Stream) ReadSegment(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
+	return s.engine.ReadSegment(ctx, seg, yield)
+}
+
+// Drop implements store.Retainer.
+func (s *Stream) Drop(ctx context.Context, seg store.Segment, record store.TxFunc) error {
+	return s.engine.Drop(ctx, seg, record)
+}
+
+// ErasePayloads implements store.Retainer.
+func (s *Stream) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
+	return s.engine.ErasePayloads(ctx, seg, record)
+}
+
+// Trim implements store.Trimmer. It keeps the destinations' start positions.
+func (s *Stream) Trim(ctx context.Context, keep time.Duration, limit int) (int64, error) {
+	return s.engine.Trim(ctx, keep, limit)
+}
+
+// Retire implements store.Retirer. An owner that has expired and still writes
+// finds no row under its epoch.
+func (s *Stream) Retire(ctx context.Context, destination string, dry bool) (store.RetireReport, error) {
+	return s.engine.Retire(ctx, destination, dry)
+}
+
+// Scan implements store.Scanner.
+func (s *Stream) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
+	return s.engine.Scan(ctx, p)
+}
+
+// Status implements store.Inspector. Counts stop at a cap, and say so.
+func (s *Stream) Status(ctx context.Context) (store.Status, error) {
+	return s.engine.Status(ctx)
+}
+
+// InspectLeases implements store.LeaseInspector.
+func (s *Stream) InspectLeases(ctx context.Context) (store.Status, error) {
+	return s.engine.InspectLeases(ctx)
+}
