@@ -103,7 +103,9 @@ func (m *migrator) qualifyInsert(statement string) string {
 var (
 	// scriptSchema admits no character that needs escaping in SQL or in a tool's file format.
 	scriptSchema = regexp.MustCompile(`^[\pL\pN_-]{1,63}$`)
-	commentLine  = regexp.MustCompile(`(?m)^[ \t]*--.*\n`)
+	// viewName matches the name of a view, and the tables in its definition.
+	viewName    = regexp.MustCompile(`\b(view|from|join) (outbox_\w+)`)
+	commentLine = regexp.MustCompile(`(?m)^[ \t]*--.*\n`)
 )
 
 // uncommentedUpSQL omits comment lines, which some tools interpret as directives.
@@ -159,6 +161,10 @@ func (m *migrator) mysqlStatements(f file) ([]string, error) {
 	for _, part := range parts[:len(parts)-1] {
 		if rows, ok := strings.CutPrefix(strings.TrimSpace(part), seed); ok {
 			statements = append(statements, seed+qualifier+rows)
+			continue
+		}
+		if strings.HasPrefix(strings.TrimSpace(part), "create or replace ") {
+			statements = append(statements, viewName.ReplaceAllString(strings.TrimSpace(part), "${1} "+qualifier+"${2}"))
 			continue
 		}
 		definition, ok := strings.CutPrefix(strings.TrimSpace(part), create)

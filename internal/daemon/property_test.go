@@ -133,6 +133,11 @@ func prepareDatabase(ctx context.Context, src config.Source, table string) error
 			return err
 		}
 	}
+	if src.NeedsStreamLayout() {
+		if _, err := migrate.Convert(ctx, db, migrate.ConvertOptions{Destinations: []string{"earlier"}}); err != nil {
+			return err
+		}
+	}
 	if src.Postgres != nil && src.Postgres.Doorbell {
 		if err := migrate.Doorbell(ctx, db, true); err != nil {
 			return err

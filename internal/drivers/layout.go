@@ -33,12 +33,7 @@ func EnsureStreamLayout(ctx context.Context, db *sql.DB, destinations []config.D
 
 // ReadLayout connects to a MySQL source and returns the layout of its native outbox.
 func ReadLayout(ctx context.Context, s config.Source) (migrate.Layout, error) {
-	db, _, err := OpenExistingDB(s)
-	if err != nil {
-		return "", err
-	}
-	defer db.Close()
-	return migrate.ReadLayout(ctx, db)
+	return mysqlDatabase{s.MySQL}.readLayout(ctx)
 }
 
 // requireStreamLayout refuses an outbox that migrate up has not converted yet.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -19,7 +20,22 @@ func (c mysqlDatabase) openStore(ctx context.Context, table *rowstore.Table, _ b
 	if table != nil {
 		return mystore.OpenTable(ctx, cfg, *table)
 	}
+	switch layout, err := c.readLayout(ctx); {
+	case err != nil:
+		return nil, err
+	case layout == migrate.StreamLayout:
+		return mystore.OpenStream(ctx, cfg)
+	}
 	return mystore.Open(ctx, cfg)
+}
+
+func (c mysqlDatabase) readLayout(ctx context.Context) (migrate.Layout, error) {
+	db, err := c.openDB(false)
+	if err != nil {
+		return "", err
+	}
+	defer db.Close()
+	return migrate.ReadLayout(ctx, db)
 }
 
 func (c mysqlDatabase) openDB(bool) (*sql.DB, error) {

@@ -27,6 +27,8 @@ const (
 	FencedColumn = "unused_in_stream_layout"
 
 	pollInterval = 20 * time.Millisecond
+	// stallTimeout is how long the sequencer may wait at its limit of gaps.
+	stallTimeout = time.Minute
 )
 
 // Config is the input of a conversion.
@@ -69,8 +71,10 @@ func (c *Converter) Prepare(ctx context.Context) error {
 	if _, err := c.findDestination(t); err != nil {
 		return err
 	}
-	if err := refusePartitions(t); err != nil {
-		return err
+	for _, check := range []func(sqldb.Querier) error{myorder.CheckServer, checkProcess, refusePartitions} {
+		if err := check(t); err != nil {
+			return err
+		}
 	}
 	// An abandoned conversion can have left an order, which the table may no longer match.
 	err := c.transact(ctx, func(t *sqldb.Tx) error {
@@ -81,6 +85,21 @@ func (c *Converter) Prepare(ctx context.Context) error {
 		return err
 	}
 	return c.catchUp(ctx)
+}
+
+// checkProcess requires the privilege for an outbox that has events, whose row IDs can have any
+// number of gaps. This also warns the operator before a relay with the same user is affected.
+func checkProcess(q sqldb.Querier) error {
+	var used bool
+	err := q.Row([]any{&used}, `select exists (select 1 from outbox_events) or exists (select 1 from outbox_sources)`)
+	if err != nil || !used {
+		return err
+	}
+	if err := myorder.CheckProcess(q); !errors.Is(err, myorder.ErrNoProcess) {
+		return err
+	}
+	return outrider.WithHint(errors.New("the database user lacks the PROCESS privilege; the outbox keeps its layout"),
+		"run GRANT PROCESS ON *.* TO this user and to the relay's user, and run the command again")
 }
 
 // refusePartitions protects the application, whose inserts would fail once the partitions end.
@@ -102,20 +121,33 @@ func (c *Converter) catchUp(ctx context.Context) error {
 	if err := t.Row([]any{&goal}, `select coalesce(max(id), 0) from outbox_events`); err != nil {
 		return err
 	}
-	for {
+	for end, advanced := c.sequencer.End(), time.Now(); ; {
 		progress, err := c.sequencer.Poll(ctx)
 		if err != nil {
 			return fmt.Errorf("assign positions: %w", err)
 		}
 		var pending bool
 		err = t.Row([]any{&pending}, `select exists (select 1 from outbox_events where id <= ? and `+c.sequencer.View().PendingSQL("id")+`)`, goal)
-		if err != nil || !pending {
+		switch {
+		case err != nil || !pending:
 			return err
-		}
-		if !progress.More && !ctxtime.Sleep(ctx, max(progress.Pause, pollInterval)) {
+		case progress.End != end:
+			end, advanced = progress.End, time.Now()
+		case time.Since(advanced) > stallTimeout:
+			return errStalled(t)
+		case !ctxtime.Sleep(ctx, max(progress.Pause, pollInterval)):
 			return ctx.Err()
 		}
 	}
+}
+
+func errStalled(q sqldb.Querier) error {
+	status, err := myorder.Inspect(q)
+	if err != nil {
+		return err
+	}
+	return outrider.WithHint(fmt.Errorf("assign positions: %d gaps in the row IDs cannot be closed", status.Gaps),
+		cmp.Or(strings.Join(status.Warnings, "; "), "end the long transactions and statements on this server, and run the command again"))
 }
 
 // destination is the one that the row layout serves.
