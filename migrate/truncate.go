@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 )
 
 // ErrRunning reports that Truncate found a running relay.
@@ -146,7 +147,12 @@ func (m *migrator) refuseRunning(ctx context.Context, c *sql.Conn, tables []stri
 		if _, err := c.ExecContext(ctx, "lock table "+table+" in exclusive mode"); err != nil {
 			return err
 		}
-		query += "not pg_try_advisory_xact_lock_shared(" + lock + ") limit 1"
+		running := pgschema.RowRelayRunning
+		if m.Set == Stream {
+			running = pgschema.StreamRelayRunning
+		}
+		query += running + " limit 1"
+		hint += "; one that was killed behind a pooler counts as running until its lease expires"
 	case outrider.MySQL:
 		query += "is_used_lock(concat('outrider.', " + lock + ")) is not null limit 1 for update"
 	default:

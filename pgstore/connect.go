@@ -1,7 +1,6 @@
 package pgstore
 
 import (
-	"context"
 	"strconv"
 	"strings"
 
@@ -43,23 +42,32 @@ func flushCommits(local bool) string {
 	return `select set_config('synchronous_commit', 'local', ` + strconv.FormatBool(local) + `) where current_setting('synchronous_commit') = 'off'`
 }
 
-// localSettings returns the equivalent of applySettings for one transaction, which is safe
-// behind a transaction pooler.
+// localSettings returns statements that apply settings to a transaction that has just begun.
 func localSettings(settings string, path searchPath) string {
-	return `set local transaction isolation level read committed;` + strings.ReplaceAll(settings, "set ", "set local ") + flushCommits(true) + path.statement(true)
+	return `set local transaction isolation level read committed;` + strings.Join(localParameters(settings, path), ";")
 }
 
-// applySettings makes each new connection use settings for its whole session.
-func applySettings(c *pgx.ConnConfig, settings string, path searchPath) {
-	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-		_, err := conn.Exec(ctx, settings+flushCommits(false)+path.statement(false)).ReadAll()
-		return err
+func localParameters(settings string, path searchPath) []string {
+	statements := strings.Split(strings.ReplaceAll(settings, "set ", "set local ")+flushCommits(true), ";")
+	if setPath, ok := strings.CutPrefix(path.statement(true), ";"); ok {
+		statements = append(statements, setPath)
 	}
+	return statements
+}
+
+// applySettings makes each new connection use settings for all its statements, with or without a pooler.
+func applySettings(c *pgx.ConnConfig, settings string, path searchPath, sessionMode bool) {
+	if c.DefaultQueryExecMode == pgx.QueryExecModeExec || c.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol {
+		// A pooler's DSN often asks for these modes, but the queries need the types of their parameters.
+		c.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+	}
+	pglogin.Settings{Session: settings + flushCommits(false) + path.statement(false), Local: localParameters(settings, path),
+		ReadCommitted: true, SessionMode: sessionMode}.Apply(c)
 }
 
 // setSession configures a connection of a stream store's relay.
-func setSession(c *pgx.ConnConfig, path searchPath) {
-	applySettings(c, streamSettings, path)
+func setSession(c *pgx.ConnConfig, cfg Config) {
+	applySettings(c, streamSettings, cfg.streamPath(), cfg.SessionMode)
 	// A read-only connection is closed. This matters for the lease connection, which
 	// belongs to no pool and would stay connected to a former primary.
 	keepOpen := c.OnPgError

@@ -1,7 +1,6 @@
 package pgstore_test
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -27,16 +26,13 @@ func TestReadOnlyLeaseConnectionIsReplaced(t *testing.T) {
 	}
 }
 
-func TestTaskWorkerRefusesPooler(t *testing.T) {
+func TestInspectRunsNoWorker(t *testing.T) {
 	ctx, dsn := t.Context(), testdb.Postgres(t)
 	_, db := open(t, pgstore.Config{DSN: dsn})
 	if _, err := migrate.Up(ctx, db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Tasks}); err != nil {
 		t.Fatal(err)
 	}
 	cfg := pgstore.Config{DSN: testdb.Pooler(t, testdb.DatabaseName(t, dsn))}
-	if _, err := pgstore.OpenTable(ctx, cfg, rowstore.OutboxTasks); !errors.Is(err, pgstore.ErrTransactionPooler) {
-		t.Fatalf("error = %v, want ErrTransactionPooler", err)
-	}
 	cfg.Inspect = true
 	s, err := pgstore.OpenTable(ctx, cfg, rowstore.OutboxTasks)
 	if err != nil {

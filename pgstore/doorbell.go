@@ -2,14 +2,19 @@ package pgstore
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outrider-dev/outrider/internal/pglogin"
 )
 
 // doorbellSilence is the time without events after which the relay stops polling, as a multiple of BusyPoll.
 const doorbellSilence = 250
+
+var errDoorbellPooled = errors.New("the doorbell (LISTEN/NOTIFY wake-up) does not work through a pooler")
 
 // watchDoorbell polls while events arrive, and otherwise waits for a notification.
 func (s *Store) watchDoorbell(ctx context.Context, poll *poller) error {
@@ -20,7 +25,11 @@ func (s *Store) watchDoorbell(ctx context.Context, poll *poller) error {
 			}
 			continue
 		}
-		if err := s.sleepUntilRung(ctx, poll); err != nil && ctx.Err() == nil {
+		switch err := s.sleepUntilRung(ctx, poll); {
+		case errors.Is(err, errDoorbellPooled):
+			s.cfg.Logger.Warn(err.Error()+"; polling instead", "hint", hintOwnSession)
+			return poll.run(ctx)
+		case err != nil && ctx.Err() == nil:
 			s.cfg.Logger.Warn("doorbell (LISTEN/NOTIFY wake-up) failed; polling instead", "error", err)
 			poll.observe(1) // postpones the next attempt
 		}
@@ -35,12 +44,15 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 	if err != nil {
 		return err
 	}
-	setSession(cfg, s.cfg.streamPath())
+	setSession(cfg, s.cfg)
 	conn, err := s.login.Connect(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
+	if pglogin.Pooled(conn.PgConn()) {
+		return errDoorbellPooled
+	}
 	if _, err := conn.Exec(ctx, `listen outrider_events`); err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ var advice = map[string]string{
 }
 
 const (
-	adviceDirect = "the DSN may point to a transaction pooler: connect directly to PostgreSQL"
+	adviceDirect = "if the DSN points to a pooler, check its log, remove the DSN parameters that it rejects, and set session_mode only for a pooler in session mode"
 	adviceSchema = "the schema is missing or outdated: run `outrider migrate up`, or check the schema setting and the role's search_path"
 	adviceReach  = "check the host, port and database in the DSN, and that the server is running"
 	adviceSlow   = "the server did not respond in time: check its load (pg_stat_activity) and the network"

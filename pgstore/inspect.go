@@ -133,7 +133,7 @@ func (v view) leaseStatus(ctx context.Context) (map[string][]store.LeaseStatus, 
 	rows, err := v.q.Query(ctx, `
 		select destination, lease, lanes, coalesce(owner, ''), epoch,
 		       case when isfinite(expires_at) then extract(epoch from expires_at - clock_timestamp())::float8 else 0 end,
-		       coalesce(pg_try_advisory_xact_lock_shared(owner_lock), false)
+		       coalesce(owner_lock >= 0 and pg_try_advisory_xact_lock_shared(owner_lock), false)
 		from outbox_leases order by destination, lease`)
 	if err != nil {
 		return nil, Explain(fmt.Errorf("pgstore: status: %w", err))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -37,7 +38,7 @@ func (s *Store) InspectLeases(ctx context.Context) (out store.Status, err error)
 func (v view) relayStatus(ctx context.Context) ([]store.RelayStatus, error) {
 	rows, err := v.q.Query(ctx, `
 		select relay, extract(epoch from clock_timestamp() - seen_at)::float8,
-		       expires_at < clock_timestamp() or pg_try_advisory_xact_lock_shared(lock)
+		       expires_at < clock_timestamp() or not `+pgschema.StreamRelayRunning+`
 		from outbox_relays order by relay limit 1000`)
 	if err != nil {
 		return nil, err

@@ -17,21 +17,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// PGO-02: behind a transaction pooler the relay refuses, says why and what to
-// do, while applications go on enqueueing through it.
-func TestOpenBehindPooler(t *testing.T) {
-	dsn := testdb.Postgres(t)
-	open(t, pgstore.Config{DSN: dsn}) // migrates
-	s, err := pgstore.Open(context.Background(), pgstore.Config{DSN: testdb.Pooler(t, testdb.DatabaseName(t, dsn))})
-	if err == nil {
-		_ = s.Close()
-		t.Fatal("opened through a transaction pooler")
-	}
-	if !strings.Contains(err.Error(), "pooler") || !strings.Contains(outrider.Hint(err), "DSN") {
-		t.Errorf("error %v, hint %q", err, outrider.Hint(err))
-	}
-}
-
 // People come through a pooler, whose sessions serve others too: they look and
 // decide as without one, and leave nothing behind on its connections.
 func TestInspectBehindPooler(t *testing.T) {

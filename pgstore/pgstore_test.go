@@ -18,10 +18,13 @@ import (
 	"github.com/outrider-dev/outrider/storetest"
 )
 
-func TestStore(t *testing.T) {
+func TestStore(t *testing.T) { runStoreTests(t, testdb.Postgres) }
+
+func runStoreTests(t *testing.T, newDatabase func(testing.TB) string) {
+	t.Helper()
 	storetest.Run(t, storetest.Harness{Binary: true, Short: 500 * time.Millisecond, Open: func(t testing.TB) *storetest.Outbox {
 		t.Helper()
-		dsn, err := url.Parse(testdb.Postgres(t))
+		dsn, err := url.Parse(newDatabase(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +59,7 @@ func TestStore(t *testing.T) {
 				}
 			},
 			LoseAnswer: func(testing.TB, store.Session) {
-				proxy.LoseAnswer(func(b []byte) bool { return b[0] == 'B' || b[0] == 'P' })
+				proxy.LoseAnswer(func(b []byte) bool { return b[0] == 'B' || b[0] == 'P' || isPooledRequest(b) })
 			},
 		}
 	}})

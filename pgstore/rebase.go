@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -95,12 +96,12 @@ func nobodyAtWork(ctx context.Context, tx pgx.Tx) error {
 	var name string
 	err := tx.QueryRow(ctx, `
 		select coalesce(max(relay), '') from outbox_relays
-		where not pg_try_advisory_xact_lock_shared(lock)`).Scan(&name)
+		where `+pgschema.StreamRelayRunning).Scan(&name)
 	if err != nil {
 		return err
 	}
 	if name != "" {
-		return outrider.WithHint(fmt.Errorf("relay %q is running", name), "stop all relays of this database first")
+		return outrider.WithHint(fmt.Errorf("relay %q is running", name), "stop all relays of this database first; one that was killed behind a pooler counts as running until its lease expires")
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 
 // OpenDB returns a pool whose statements use the tables of cfg.Schema, for packages ops and migrate.
 // Of cfg it uses DSN, DSNSource and Schema. It does not connect. The pool works through a transaction
-// pooler, where it sets the search path in each transaction and supports no prepared statements.
+// pooler, where it sets the search path in each transaction.
 func OpenDB(cfg Config) (*sql.DB, error) {
 	if err := cfg.checkSchema(); err != nil {
 		return nil, err

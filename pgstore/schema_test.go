@@ -39,7 +39,7 @@ func TestDoorbellIgnoresOtherSchemas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	setSession(cfg, searchPath{schema: "Own"})
+	setSession(cfg, Config{Schema: "Own"})
 	conn, err := pgx.ConnectConfig(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,8 @@ import (
 
 // session is one relay's membership. It holds an advisory lock on a connection
 // of its own: when that connection ends, the lock is free, and others know that
-// the relay is gone without waiting for its leases to expire.
+// the relay is gone without waiting for its leases to expire. Behind a pooler it
+// holds no lock; see identify.
 type session struct {
 	st     *Store
 	params store.JoinParams
@@ -244,7 +245,7 @@ func (ses *session) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	setSession(cfg, ses.st.cfg.streamPath())
+	setSession(cfg, ses.st.cfg)
 	conn, err := ses.st.login.Connect(ctx, cfg)
 	if err != nil {
 		return connectError(err)
@@ -253,12 +254,8 @@ func (ses *session) connect(ctx context.Context) error {
 		_ = conn.Close(context.WithoutCancel(ctx))
 		return err
 	}
-	lock, old := randomLock(), ses.lock
-	_, err = conn.Exec(ctx, `select pg_advisory_lock($1)`, lock)
-	var run int64
-	if err == nil {
-		run, err = serverRun(ctx, conn)
-	}
+	old := ses.lock
+	run, err := serverRun(ctx, conn)
 	crashed := ses.run != 0 && run != ses.run
 	if err == nil && ses.run != 0 && !crashed {
 		// Files of before put back, as by a snapshot of the machine: what was idle in
@@ -268,13 +265,19 @@ func (ses *session) connect(ctx context.Context) error {
 	if crashed {
 		old = 0
 	}
+	var lock int64
+	var grace time.Duration
+	if err == nil {
+		lock, grace, err = ses.identify(ctx, conn, old)
+	}
 	if err == nil {
 		_, err = conn.Exec(ctx, `
-			with old as (delete from outbox_relays where lock = $2),
-			     moved as (update outbox_leases set owner_lock = $1 where owner_lock = $2)
+			with old as (delete from outbox_relays where lock = $2 and lock <> $1),
+			     moved as (update outbox_leases set owner_lock = $1 where owner_lock = $2 and owner_lock <> $1)
 			insert into outbox_relays (lock, relay, destinations, server, grace, expires_at)
-			values ($1, $3, $6, (`+serverSQL+`), $5 * interval '1 microsecond', clock_timestamp() + $4 * interval '1 microsecond')`,
-			lock, old, ses.params.Relay, ses.params.TTL.Microseconds(), ses.params.Grace.Microseconds(), ses.params.Names())
+			values ($1, $3, $6, (`+serverSQL+`), $5 * interval '1 microsecond', clock_timestamp() + $4 * interval '1 microsecond')
+			on conflict (lock) do update set server = excluded.server, seen_at = excluded.seen_at, expires_at = excluded.expires_at`,
+			lock, old, ses.params.Relay, ses.params.TTL.Microseconds(), grace.Microseconds(), ses.params.Names())
 	}
 	if err != nil {
 		_ = conn.Close(context.WithoutCancel(ctx))
@@ -366,7 +369,7 @@ func (ses *session) renew(ctx context.Context, leases []store.Lease) (map[int64]
 		where lock = $1 and expires_at < clock_timestamp() + $2 * interval '0.67 microseconds'`, ses.lock, ttl)
 	r := ses.params.Alone()
 	seen := map[int64]departed{}
-	b.Queue(`select lock, pg_try_advisory_xact_lock_shared(lock), expires_at < clock_timestamp(),
+	b.Queue(`select lock, lock >= 0 and pg_try_advisory_xact_lock_shared(lock), expires_at < clock_timestamp(),
 			(extract(epoch from grace) * 1000000)::bigint, destinations
 		from outbox_relays where lock <> $1`, ses.lock).
 		Query(func(rows pgx.Rows) error {
@@ -467,7 +470,7 @@ func (ses *session) ensure(ctx context.Context) error {
 	if ses.left {
 		return errors.New("pgstore: the session is closed")
 	}
-	if ses.conn != nil && !ses.conn.IsClosed() {
+	if ses.connected(ctx) {
 		return nil
 	}
 	if err := ses.connect(ctx); err != nil {

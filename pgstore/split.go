@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 )
 
 const (
@@ -40,6 +41,9 @@ func (s *Store) makeAhead(ctx context.Context) error {
 		tried = true
 		return splitLast(ctx, conn, end, border)
 	})
+	if errors.Is(err, errOtherRelay) {
+		return nil
+	}
 	if tried && err != nil {
 		err = fmt.Errorf("pgstore: create the next partition: %w", err)
 		if left := s.unbind(ctx, end); left != nil {
@@ -107,22 +111,23 @@ func splitLast(ctx context.Context, conn *pgxpool.Conn, last *partition, border 
 	if err := inTheWay(ctx, conn, last); err != nil {
 		return err
 	}
-	steps := []string{fmt.Sprintf(gently+`
+	steps := []splitStep{{sql: fmt.Sprintf(gently+`
 		alter table outbox_events detach partition %[1]s;
 		alter table outbox_events attach partition %[1]s for values from (%[2]s) to (%[3]d);
 		create table %[4]s.outbox_events_p%[3]d partition of outbox_events for values from (%[3]d) to (maxvalue)
 			with (autovacuum_vacuum_insert_scale_factor = 0.05, vacuum_truncate = off);
-		alter table %[1]s drop constraint if exists %[5]s;
-		commit`, last.name, last.start(), border, schema, splitCheck)}
+		alter table %[1]s drop constraint if exists %[5]s`, last.name, last.start(), border, schema, splitCheck)}}
 	if used {
+		steps[0].border = border
 		steps = slices.Insert(steps, 0,
-			fmt.Sprintf(gently+`
+			splitStep{sql: fmt.Sprintf(gently+`
 				alter table %[1]s drop constraint if exists %[2]s;
-				alter table %[1]s add constraint %[2]s check (id < %[3]d) not valid; commit`, last.name, splitCheck, border),
-			fmt.Sprintf(`begin; `+liftTransactionTimeout+`set local statement_timeout = 0; alter table %s validate constraint %s; commit`, last.name, splitCheck))
+				alter table %[1]s add constraint %[2]s check (id < %[3]d) not valid`, last.name, splitCheck, border)},
+			splitStep{border: border, unvalidated: true,
+				sql: fmt.Sprintf(liftTransactionTimeout+`set local statement_timeout = 0; alter table %s validate constraint %s`, last.name, splitCheck)})
 	}
-	for _, sql := range steps {
-		if _, err := conn.Exec(ctx, sql); err != nil {
+	for _, step := range steps {
+		if err := step.run(ctx, conn, last); err != nil {
 			return err
 		}
 	}
@@ -131,7 +136,61 @@ func splitLast(ctx context.Context, conn *pgxpool.Conn, last *partition, border 
 
 // gently begins a change of partitions that gives way to who holds the table.
 // While it waits for its turn everybody else waits behind it, writers too.
-const gently = `begin; set local lock_timeout = '200ms';`
+const gently = `set local lock_timeout = '200ms';`
+
+// partitionsLock is the key of the advisory lock that a relay holds while it splits a partition.
+const partitionsLock = `hashtextextended('outrider partitions of ' || 'outbox_events'::regclass::oid, 0)`
+
+// errOtherRelay reports that another relay has taken over a split, and is responsible for its check constraint.
+var errOtherRelay = errors.New("another relay is creating the partition")
+
+// splitStep is one transaction of a split. Behind a pooler, a relay holds partitionsLock only
+// during a transaction, so each step verifies that no other relay has intervened.
+type splitStep struct {
+	sql         string
+	border      int64 // if not 0, the partition must have splitCheck with this bound
+	unvalidated bool  // that constraint need not be validated
+}
+
+const splitUnchangedSQL = `
+	select exists (select from pg_class where oid = to_regclass($1) and pg_get_expr(relpartbound, oid) like '%(MAXVALUE)')
+	   and ($2::bigint = 0 or exists (select from pg_constraint where conrelid = to_regclass($1) and conname = $3::text::name
+	        and (convalidated or $4) and pg_get_constraintdef(oid) ~ ('[^0-9]' || $2::bigint || '[^0-9]')))`
+
+func (s splitStep) run(ctx context.Context, conn *pgxpool.Conn, last *partition) error {
+	return withPartitionsLock(ctx, conn, func() error {
+		var unchanged bool
+		if err := conn.QueryRow(ctx, splitUnchangedSQL, last.name, s.border, splitCheck, s.unvalidated).Scan(&unchanged); err != nil {
+			return err
+		}
+		if !unchanged {
+			return errOtherRelay
+		}
+		_, err := conn.Exec(ctx, s.sql+`; commit`)
+		return err
+	})
+}
+
+// withPartitionsLock calls f in a transaction that holds partitionsLock. f sends COMMIT together
+// with its statements, so that writers do not wait for a round trip. Otherwise it is rolled back.
+func withPartitionsLock(ctx context.Context, conn *pgxpool.Conn, f func() error) error {
+	if _, err := conn.Exec(ctx, `begin`); err != nil {
+		return err
+	}
+	defer func() {
+		if conn.Conn().PgConn().TxStatus() != 'I' {
+			_, _ = conn.Exec(ctx, `rollback`) // after a failure, the pool closes the connection
+		}
+	}()
+	var locked bool
+	if err := conn.QueryRow(ctx, `select pg_try_advisory_xact_lock(`+partitionsLock+`)`).Scan(&locked); err != nil {
+		return err
+	}
+	if !locked {
+		return errOtherRelay
+	}
+	return f()
+}
 
 // errInTheWay says that a transaction has held the last partition for a while,
 // which a split would wait for in vain, and everybody else behind it.
@@ -181,11 +240,12 @@ func (s *Store) unbind(ctx context.Context, last *partition) error {
 				where conrelid = to_regclass($1) and conname = $2::text::name)`, last.name, splitCheck).Scan(&bound); err != nil || !bound {
 				return err
 			}
-			if _, err = conn.Exec(ctx, fmt.Sprintf(gently+`alter table %s drop constraint if exists %s; commit`, last.name, splitCheck)); err == nil {
-				return nil
-			}
-			if _, err := conn.Exec(ctx, `rollback`); err != nil {
+			err = withPartitionsLock(ctx, conn, func() error {
+				_, err := conn.Exec(ctx, fmt.Sprintf(gently+`alter table %s drop constraint if exists %s; commit`, last.name, splitCheck))
 				return err
+			})
+			if err == nil || errors.Is(err, errOtherRelay) {
+				return nil
 			}
 		}
 		return err
@@ -205,15 +265,17 @@ func (s *Store) aloneAtIt(ctx context.Context, f func(*pgxpool.Conn) error) erro
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	defer conn.Release() // one in an open transaction is closed by it
-	const lock = `hashtextextended('outrider partitions of ' || 'outbox_events'::regclass::oid, 0)`
+	if pglogin.Pooled(conn.Conn().PgConn()) {
+		return f(conn) // see splitStep
+	}
 	var mine bool
-	if err := conn.QueryRow(ctx, `select pg_try_advisory_lock(`+lock+`)`).Scan(&mine); err != nil || !mine {
+	if err := conn.QueryRow(ctx, `select pg_try_advisory_lock(`+partitionsLock+`)`).Scan(&mine); err != nil || !mine {
 		return err
 	}
 	err = f(conn)
 	if conn.Conn().IsClosed() || conn.Conn().PgConn().TxStatus() != 'I' {
 		return err // it is closed, and the lock with it
 	}
-	_, unlocked := conn.Exec(ctx, `select pg_advisory_unlock(`+lock+`)`)
+	_, unlocked := conn.Exec(ctx, `select pg_advisory_unlock(`+partitionsLock+`)`)
 	return errors.Join(err, unlocked)
 }

@@ -30,9 +30,14 @@ import (
 
 // Config configures a Store.
 type Config struct {
-	// DSN of the database, directly, not through a transaction pooler: the
-	// relay needs session locks. See Inspect. Needed.
+	// DSN of the database or of a pooler. Needed. Through a pooler, relays keep no session
+	// state: a takeover waits for the lease to expire, and Doorbell has no effect.
 	DSN string
+
+	// SessionMode declares that the pooler or proxy of DSN gives each connection its own server
+	// process. Relays then work as on a direct connection. If connections are found to share
+	// a process, Open and OpenTable return ErrTransactionPooler.
+	SessionMode bool
 
 	// DSNSource, if set, provides the current DSN for each new connection. Only its user,
 	// password and TLS settings are used, and only if it names the same server and database
@@ -44,8 +49,7 @@ type Config struct {
 	Schema string
 
 	// Inspect opens the store for people alone, as store.Inspector, Operator,
-	// Retirer and Rebaser; Join is refused. It needs nothing of a session, so a
-	// transaction pooler may stand in front of the database.
+	// Retirer and Rebaser; Join is refused.
 	Inspect bool
 
 	// MaxConns bounds the connections that carry claims and commits. Each
@@ -128,6 +132,8 @@ type Store struct {
 	contended atomic.Int64
 
 	deliveryLog *deliverylog.Table
+	// pooled is true if Open found a pooler.
+	pooled bool
 }
 
 var (
@@ -152,7 +158,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		// Statements are described inside their transaction, and none is kept.
 		pc.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
 	} else {
-		setSession(pc.ConnConfig, cfg.streamPath())
+		setSession(pc.ConnConfig, cfg)
 		pc.PrepareConn = renewPlans
 	}
 	s := &Store{cfg: cfg, rows: make(chan []row, 4), oldTx: oldTransaction, reach: reach, dropWait: 200 * time.Millisecond}
@@ -180,6 +186,9 @@ const planAge = 10 * time.Second
 
 // renewPlans is called for a connection that is about to be used.
 func renewPlans(ctx context.Context, c *pgx.Conn) (ok bool, err error) {
+	if pglogin.Pooled(c.PgConn()) {
+		return true, nil // it keeps no plans
+	}
 	const key = "plans"
 	data, now := c.PgConn().CustomData(), time.Now() //nolint:forbidigo // an age in this process
 	made, known := data[key].(time.Time)
@@ -195,7 +204,7 @@ func renewPlans(ctx context.Context, c *pgx.Conn) (ok bool, err error) {
 
 // Capabilities implements store.Store.
 func (s *Store) Capabilities() store.Capabilities {
-	return store.Capabilities{FanOut: true, Sequences: true, LiveTakeOver: true}
+	return store.Capabilities{FanOut: true, Sequences: true, LiveTakeOver: !s.pooled}
 }
 
 // Close implements store.Store.
@@ -205,13 +214,12 @@ func (s *Store) Close() error {
 }
 
 // probe looks at the database and prepares the statements that fit it.
-func (s *Store) probe(ctx context.Context) error {
+func (s *Store) probe(ctx context.Context) (err error) {
 	if s.cfg.Inspect {
 		return s.inTx(ctx, func(tx pgx.Tx) error { return s.probeBy(ctx, tx) })
 	}
-	// First of all: through a pooler, the settings of this store's sessions
-	// would become those of others.
-	if err := checkPooler(ctx, s.cfg.DSN, s.login); err != nil {
+	// This comes first, because a wrong SessionMode would give this store's settings to other clients.
+	if s.pooled, err = detectPooler(ctx, s.cfg, s.login); err != nil {
 		return err
 	}
 	return s.probeBy(ctx, s.pool)

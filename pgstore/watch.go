@@ -16,6 +16,11 @@ func (s *Store) Watch(ctx context.Context, notify func()) error {
 	if s.cfg.Doorbell {
 		return s.watchDoorbell(ctx, p)
 	}
+	return p.run(ctx)
+}
+
+// run polls until ctx ends.
+func (p *poller) run(ctx context.Context) error {
 	for p.wait(ctx) == nil {
 		p.step(ctx)
 	}

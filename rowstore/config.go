@@ -34,6 +34,9 @@ type Config struct {
 	// with these statements, and Join and Tasks are refused.
 	InspectSetup string
 
+	// Pooled reports that the pools lead to a pooler, so Capabilities has no LiveTakeOver.
+	Pooled bool
+
 	// Pipeline, if set, runs statements on a connection of Pool as one transaction, in one round
 	// trip, and discards their results. args has the arguments of each statement. It must commit
 	// only if all statements succeed, and leave no transaction open. Without it, and on SQLite,

@@ -53,6 +53,14 @@ func onPostgres(t testing.TB) *database {
 	return migrated(t, &database{stdlib.OpenDB(*c), outrider.Postgres, dsn})
 }
 
+// onPooler is onPostgres, except that stores connect through a transaction pooler.
+func onPooler(t testing.TB) *database {
+	t.Helper()
+	db := onPostgres(t)
+	db.dsn = testdb.Pooler(t, testdb.DatabaseName(t, db.dsn))
+	return db
+}
+
 func onMySQL(t testing.TB) *database {
 	t.Helper()
 	return mysqlDatabase(t, testdb.MySQL(t))
@@ -251,7 +259,7 @@ func (x shopTx) id(text string) any {
 
 // Stores on a table that others have made do all that any store does.
 func TestStore(t *testing.T) {
-	for name, make := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "MySQL": onMySQL, "SQLite": onSQLite} {
+	for name, make := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "Pooler": onPooler, "MySQL": onMySQL, "SQLite": onSQLite} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := storetest.Harness{

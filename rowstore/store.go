@@ -69,6 +69,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	m.ConfiguredName = cfg.Table.Name
 	o := state.NewOutbox(m, db, background, cfg.Presence, cfg.Logger)
+	o.Relays.Pooled = cfg.Pooled
 	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o), records: history.NewRecords(o),
 		partition: partition.New(o), operator: operate.New(o)}
 	s.reuse = history.NewReuse(o, s.records)
@@ -87,7 +88,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 // use the same server.
 func (s *Store) Capabilities() store.Capabilities {
 	relays := s.outbox.Relays
-	return store.Capabilities{LiveTakeOver: relays.Lock != "" || relays.Presence != nil}
+	return store.Capabilities{LiveTakeOver: relays.Lock != "" && !relays.Pooled || relays.Presence != nil}
 }
 
 // Join implements store.Store.

@@ -47,7 +47,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	var o options
 	f := flag.NewFlagSet("departures", flag.ContinueOnError)
 	f.SetOutput(out)
-	f.StringVar(&o.db, "db", "", "`DSN` of a PostgreSQL database, not through a pooler")
+	f.StringVar(&o.db, "db", "", "`DSN` of a PostgreSQL database")
 	f.StringVar(&o.kafka, "kafka", "", "`host:port` of a Kafka broker")
 	f.StringVar(&o.file, "file", "", "`path` of a gzipped CSV file to be used instead of the sample")
 	f.IntVar(&o.lines, "lines", 0, "number of departures to write; 0 for all")

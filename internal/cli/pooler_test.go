@@ -111,16 +111,22 @@ func TestOperatorCommandsThroughPooler(t *testing.T) {
 	}
 }
 
-func TestRelaysRefusePooler(t *testing.T) {
+func TestPoolerRefusals(t *testing.T) {
 	t.Parallel()
 	p := newPooledDatabase(t)
-	for _, args := range [][]string{{"dev", "--db", p.dsn, "--to", "log:"}, {"run", "-c", p.adopted}} {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		var out, errs strings.Builder
-		code := Run(ctx, args, strings.NewReader(""), &out, &errs)
-		cancel()
-		if code != exitFailed || !strings.Contains(errs.String(), "transaction pooler") {
-			t.Errorf("%s: exit code %d\n%s", args[0], code, &errs)
+	for want, source := range map[string]string{
+		"remove session_mode": `postgres: {session_mode: true, dsn: "` + p.dsn + `"}`,
+		"capture: trigger":    `postgres: {dsn: "` + p.dsn + `"}, capture: log, table: {name: orders_outbox, payload: payload}`,
+	} {
+		file := writeConfig(t, "listen: off\ndestinations: [{name: out, log: {}}]\nsources: [{name: shop, "+source+"}]")
+		for _, command := range []string{"run", "doctor"} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			var out strings.Builder
+			code := Run(ctx, []string{command, "-c", file}, strings.NewReader(""), &out, &out)
+			cancel()
+			if text := strings.Join(strings.Fields(out.String()), " "); code == 0 || !strings.Contains(text, "transaction pooler") || !strings.Contains(text, want) {
+				t.Errorf("%s: exit code %d, want the hint %q\n%s", command, code, want, &out)
+			}
 		}
 		p.checkNoSessionState(t)
 	}

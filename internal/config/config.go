@@ -219,9 +219,13 @@ func (s *Source) Dialect() outrider.Dialect {
 
 // Postgres configures the connection to PostgreSQL 14 or later.
 type Postgres struct {
-	// Connection string: `postgres://user:password@host:5432/database` or key=value pairs. Relays
-	// refuse to run through a transaction pooler. Secret; prefer `{env: NAME}` or `{file: PATH}`.
+	// Connection string: `postgres://user:password@host:5432/database` or key=value pairs. It can
+	// point to a pooler, such as PgBouncer. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	DSN Secret `yaml:"dsn" needed:"true"`
+
+	// Declares that the pooler or proxy in `dsn` gives each connection its own server process. Relays
+	// then use session locks and the doorbell, as on a direct connection. Never set it for transaction mode.
+	SessionMode bool `yaml:"session_mode" default:"false"`
 
 	// Schema of Outrider's tables, case-sensitive and without quotes. `outrider migrate up` creates it.
 	// An unqualified `table.name` still refers to the connection's search_path.

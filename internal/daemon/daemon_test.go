@@ -187,7 +187,7 @@ func TestStartErrorsOfPostgres(t *testing.T) {
 	check("no database", source(strings.Replace(dsn, testdb.DatabaseName(t, dsn), "nowhere", 1))+toLog, "the database does not exist")
 	up(t, dsn)
 	check("all well", source(dsn)+toLog, "started")
-	check("pooler", source(testdb.Pooler(t, testdb.DatabaseName(t, dsn)))+toLog, "pooler")
+	check("pooler", source(testdb.Pooler(t, testdb.DatabaseName(t, dsn)))+toLog, "started")
 
 	conn, err := pgx.Connect(t.Context(), dsn)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // database is what differs between the databases of sources.
 type database interface {
 	// openStore opens a mapped table, or the native outbox if table is nil. With inspect, the
-	// store runs no relay and tolerates a transaction pooler.
+	// store runs no relay.
 	openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error)
 	// openDB does not connect. With create, the first connection creates a missing SQLite file.
 	openDB(create bool) (*sql.DB, error)
@@ -30,10 +30,13 @@ type database interface {
 
 // OpenStore checks the schema and the privileges of a source, and opens its store for a relay.
 func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
+	if err := checkLogCaptureSession(ctx, s); err != nil {
+		return nil, Explain(err)
+	}
 	return openStore(ctx, s, relayPrivileges(s), false, log)
 }
 
-// OpenInspector is OpenStore for operators, who can connect through a transaction pooler.
+// OpenInspector is OpenStore for operator commands.
 func OpenInspector(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
 	return openStore(ctx, s, ToInspect, true, log)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
-	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -147,18 +146,6 @@ func (s sourceChecks) privileges(ctx context.Context) (findings []ops.Finding, _
 		findings = append(findings, ops.Finding{Code: f.Code, Severity: ops.SeverityWarning, Message: "cleanup cannot run; " + f.Message, Fix: f.Fix})
 	}
 	return findings, err
-}
-
-func (s sourceChecks) pooler(ctx context.Context) ([]ops.Finding, error) {
-	err := pgstore.CheckPooler(ctx, s.source.Postgres.DSN.Current(ctx))
-	if !errors.Is(err, pgstore.ErrTransactionPooler) {
-		return nil, err
-	}
-	f := ops.ErrorFinding("transaction-pooler", err)
-	if !s.isRelay() {
-		f.Severity = ops.SeverityInfo
-	}
-	return []ops.Finding{f}, nil
 }
 
 func (s sourceChecks) doorbell(ctx context.Context) ([]ops.Finding, error) {

@@ -20,7 +20,8 @@ import (
 type postgresDatabase struct{ *config.Postgres }
 
 func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error) {
-	cfg := pgstore.Config{DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Schema: c.Schema, Inspect: inspect, MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
+	cfg := pgstore.Config{DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Schema: c.Schema, SessionMode: c.SessionMode, Inspect: inspect,
+		MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
 	if table != nil {
 		return pgstore.OpenTable(ctx, cfg, *table)
 	}

@@ -37,7 +37,8 @@ type deployment struct {
 	checked   []account // by the last call of expect
 }
 
-func newDeployment(t *testing.T, v variant) *deployment {
+// newDeployment applies options before it writes the configurations.
+func newDeployment(t *testing.T, v variant, options ...func(*deployment)) *deployment {
 	t.Helper()
 	d := &deployment{t: t, dir: t.TempDir(), webhook: newWebhook(t), services: newServices(t), copies: map[string]reader{}}
 	d.settings = settings{
@@ -56,6 +57,9 @@ func newDeployment(t *testing.T, v variant) *deployment {
 	}
 	if v.Archive == "s3" {
 		d.createBucket()
+	}
+	for _, option := range options {
+		option(d)
 	}
 	d.writeConfigurations()
 	d.install()

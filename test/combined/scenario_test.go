@@ -28,9 +28,9 @@ func TestScenario(t *testing.T) {
 	}
 }
 
-func runScenario(t *testing.T, v variant) {
+func runScenario(t *testing.T, v variant, options ...func(*deployment)) {
 	t.Helper()
-	s := &scenario{deployment: newDeployment(t, v), want: states{}}
+	s := &scenario{deployment: newDeployment(t, v, options...), want: states{}}
 	s.startPaused()
 	s.fail()
 	s.hidePersonalData()

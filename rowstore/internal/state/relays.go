@@ -5,6 +5,7 @@ import (
 	"database/sql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 
@@ -17,7 +18,8 @@ type Presence interface {
 }
 
 // Relays detects relays in {relays} that have disconnected. Each relay holds an advisory lock on
-// its own connection. SQLite has no such locks, so there a Presence takes their place.
+// its own connection. SQLite has no such locks, so there a Presence takes their place. A relay
+// behind a pooler holds no lock, and counts as connected until its row expires.
 type Relays struct {
 	// Server is the expression that identifies the server of a connection.
 	Server string
@@ -26,6 +28,8 @@ type Relays struct {
 	Disconnected string
 	// Lock is the query that takes a relay's lock; both arguments are its number. It is empty on SQLite.
 	Lock string
+	// Pooled is true if this process connects through a pooler.
+	Pooled bool
 	// Presence may be nil.
 	Presence Presence
 
@@ -44,9 +48,11 @@ func newRelays(m *mapping.Mapping, db *DB, presence Presence) *Relays {
 	case outrider.Postgres:
 		const lock = `k.locktype = 'advisory' and k.objsubid = 1 and k.database = (select oid from pg_database where datname = current_database())
 			and (k.classid::bigint << 32 | k.objid::bigint)`
-		r.Server = `extract(epoch from pg_postmaster_start_time())::text` // a restarted server has lost all locks
-		r.Disconnected = `(server = ` + r.Server + ` and not exists (select from pg_locks k where ` + lock + ` = relay))`
-		r.Lock = `select case when exists (select from pg_locks k where k.pid = pg_backend_pid() and ` + lock + ` = ?::bigint)
+		const started = `extract(epoch from pg_postmaster_start_time())::text` // a restarted server has lost all locks
+		r.Server = `(case when ` + pgschema.Pooled + ` then ` + pgschema.PooledServer + ` else ` + started + ` end)`
+		r.Disconnected = `(server = ` + started + ` and not exists (select from pg_locks k where ` + lock + ` = relay))`
+		r.Lock = `select case when ` + pgschema.Pooled + ` then false
+			when exists (select from pg_locks k where k.pid = pg_backend_pid() and ` + lock + ` = ?::bigint)
 			then true else pg_try_advisory_lock(?::bigint) end`
 	}
 	return r
