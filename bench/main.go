@@ -25,6 +25,7 @@ import (
 // env is what scenarios are run with.
 type env struct {
 	postgres string
+	pooler   string
 	kafka    string
 	mysql    string
 	mariadb  string
@@ -65,6 +66,7 @@ func main() {
 	}
 	var e env
 	flag.StringVar(&e.postgres, "postgres", os.Getenv("OUTRIDER_TEST_POSTGRES"), "DSN of a PostgreSQL server with wal_level = logical, as superuser")
+	flag.StringVar(&e.pooler, "pooler", os.Getenv("OUTRIDER_TEST_POSTGRES_POOLER"), "URL of a transaction pooler for all databases of that server")
 	flag.StringVar(&e.kafka, "kafka", os.Getenv("OUTRIDER_TEST_KAFKA"), "address of a Kafka broker")
 	flag.StringVar(&e.mysql, "mysql", os.Getenv("OUTRIDER_TEST_MYSQL"), "URL of a MySQL server, mysql://user@host:port/")
 	flag.StringVar(&e.mariadb, "mariadb", os.Getenv("OUTRIDER_TEST_MARIADB"), "the same of a MariaDB server")
@@ -165,6 +167,7 @@ func (e *env) check(ctx context.Context, chosen []scenario) error {
 			address, name, flag string
 		}{
 			{needsPostgres, e.postgres, "PostgreSQL", "-postgres DSN"},
+			{needsPooler, e.pooler, "PgBouncer", "-pooler URL"},
 			{needsKafka, e.kafka, "Kafka", "-kafka HOST:PORT"},
 			{needsMySQL, e.mysql, "MySQL", "-mysql URL"},
 			{needsMariaDB, e.mariadb, "MariaDB", "-mariadb URL"},

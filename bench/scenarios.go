@@ -23,6 +23,7 @@ const (
 	needsRabbitMQ
 	needsNATS
 	needsRedis
+	needsPooler
 	needsNothing needs = 0
 )
 
@@ -65,6 +66,9 @@ var scenarios = slices.Concat([]scenario{
 	{"kafka2", "drain to Kafka", needsPostgres | needsKafka,
 		side{"two relays", drainKafka(2)}, side{"one", drainKafka(1)},
 		[]figure{{perSecond, ratio, atLeast(0.9)}}},
+	{"pooler", "drain to Kafka", needsPostgres | needsPooler | needsKafka,
+		side{"through PgBouncer", drainPooled}, side{"direct", drainKafka(1)},
+		[]figure{{perSecond, ratio, atLeast(0.8)}}},
 	{"memsink", "drain to memory", needsPostgres,
 		side{"outrider", drainMemory(0)}, side{"bare pipelined loop", bareMemory},
 		[]figure{{perSecond, ratio, atLeast(0.85)}}},

@@ -18,7 +18,7 @@ import (
 // connections open. The long form has 30 kills in 50,000 events.
 func TestCrashThroughPooler(t *testing.T) {
 	t.Parallel()
-	p, seed, kafka := size(plan{kills: 3, events: 1000}, plan{kills: 30, events: 50_000}), crashSeed(t), testdb.Kafka(t)
+	p, seed, kafka := size(plan{kills: 3, events: 4000}, plan{kills: 30, events: 50_000}), crashSeed(t), testdb.Kafka(t)
 	server := capturetest.NewClusterAt(t, testdb.AssignedPort(t))
 	pooler := testdb.NewPgBouncer(t, server.DSN("postgres"), "default_pool_size = 2")
 	db, err := sql.Open("pgx", server.DSN("postgres"))
