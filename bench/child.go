@@ -27,6 +27,8 @@ type childSpec struct {
 	Kafka string // empty: memory, or Server
 	Topic string // or another place
 
+	OtherTopics []string // one more destination for each
+
 	Server, Address string // of servers
 
 	Events   int    // to be drained; 0: it goes on until it is stopped
@@ -36,6 +38,7 @@ type childSpec struct {
 	Doorbell bool
 	Validate bool // against orderSchema
 	Team     bool // the table is a team's
+	Stream   bool // MySQL has the stream layout
 	Profile  string
 }
 

@@ -42,6 +42,7 @@ const (
 	roleBareTeam     = "bare team's table"
 	roleBareClient   = "bare client"
 	rolePollingLoop  = "polling loop"
+	roleMySQLLoop    = "polling loop on a MySQL backlog"
 )
 
 var roles = map[string]func(context.Context, childSpec, *meter) error{
@@ -54,6 +55,7 @@ var roles = map[string]func(context.Context, childSpec, *meter) error{
 	roleBareTeam:     runBareTeam,
 	roleBareClient:   runBareClient,
 	rolePollingLoop:  runPollingLoop,
+	roleMySQLLoop:    runMySQLLoop,
 }
 
 // childMain is what a child does instead of main.
@@ -221,6 +223,9 @@ func (s childSpec) openStore(ctx context.Context) (store.Store, error) {
 	if s.File != "" {
 		return sqlitestore.OpenStream(ctx, sqlitestore.Config{Path: s.File})
 	}
+	if s.Stream {
+		return mystore.OpenStream(ctx, mystore.Config{DSN: s.DSN})
+	}
 	if strings.HasPrefix(s.DSN, "mysql:") {
 		return mystore.Open(ctx, mystore.Config{DSN: s.DSN})
 	}
@@ -276,7 +281,18 @@ func runRelay(ctx context.Context, spec childSpec, m *meter) error {
 	if spec.Apart {
 		d.Match = func(r *outrider.Record) bool { return r.Key != spec.Ignore }
 	}
-	r, err := relay.New(relay.Config{Name: spec.Name, Store: st, Destinations: []relay.Destination{d}, Hooks: m.hooks()})
+	destinations := []relay.Destination{d}
+	for i, topic := range spec.OtherTopics {
+		other := spec
+		other.Topic = topic
+		sk, err := other.openSink()
+		if err != nil {
+			return err
+		}
+		defer sk.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the process ends
+		destinations = append(destinations, relay.Destination{Name: fmt.Sprint(destination, i+2), Sink: sk, FromEarliest: true})
+	}
+	r, err := relay.New(relay.Config{Name: spec.Name, Store: st, Destinations: destinations, Hooks: m.hooks()})
 	if err != nil {
 		return err
 	}

@@ -96,7 +96,7 @@ func usage() {
 	flag.PrintDefaults()
 	fmt.Fprintln(out, "scenarios, all when none is named:")
 	for _, s := range scenarios {
-		fmt.Fprintf(out, "  %-18s %s: %s / %s\n", s.name, s.what, s.a.name, s.b.name)
+		fmt.Fprintf(out, "  %-24s %s: %s / %s\n", s.name, s.what, s.a.name, s.b.name)
 	}
 }
 
@@ -195,6 +195,8 @@ func (e *env) warm(ctx context.Context, chosen []scenario) error {
 	}
 	var runs []func(context.Context, *env) (sample, error)
 	switch {
+	case all&needsKafka != 0 && all&needsPostgres == 0:
+		runs = append(runs, drainMySQLStream(1), drainMySQLLoop)
 	case all&needsKafka != 0:
 		runs = append(runs, drainKafka(1), bareKafka, drainKafka(1))
 	case all&needsPostgres != 0:

@@ -25,6 +25,7 @@ const (
 	totalCPU   quantity = "total CPU s" // of both
 	peakMiB    quantity = "peak MiB"
 	offered    quantity = "committed per s"
+	rowWrites  quantity = "row writes/event" // inserts, updates and deletes, as the server counts them
 
 	// The longest from a commit to its delivery.
 	waitKilled quantity = "its keys s"
@@ -32,7 +33,7 @@ const (
 )
 
 // order in which they are shown.
-var quantities = []quantity{perSecond, p50, p95, p99, longest, waitKilled, waitOthers, offered, cpuSeconds, serverCPU, totalCPU, peakMiB}
+var quantities = []quantity{perSecond, p50, p95, p99, longest, waitKilled, waitOthers, offered, cpuSeconds, serverCPU, totalCPU, peakMiB, rowWrites}
 
 func (q quantity) unit() string { return string(q)[strings.LastIndex(string(q), " ")+1:] }
 
@@ -43,6 +44,8 @@ func (q quantity) text(v float64) string {
 		return fmt.Sprintf("%.0f", v)
 	case q == peakMiB:
 		return fmt.Sprintf("%.0f", v)
+	case q == rowWrites:
+		return fmt.Sprintf("%.3f", v)
 	case q == waitKilled || q == waitOthers || q == cpuSeconds || q == serverCPU || q == totalCPU:
 		return fmt.Sprintf("%.2f", v)
 	default:

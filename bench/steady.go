@@ -33,6 +33,8 @@ func steadyScenarios() []scenario {
 		{"table-", "an adopted table", needsPostgres, adoptedPostgres, plainPostgres,
 			steadyTargets{cpu100: atMost(1.5), p50At2000: atMost(3), p99At2000: atMost(3)}},
 		{"mysql-", "MySQL", needsMySQL, nativeMySQL, plainMySQL, steadyTargets{}},
+		{"mysql-stream-", "MySQL stream", needsMySQL, streamMySQL, plainMySQL,
+			steadyTargets{cpu100: atMost(1.5), cpu2000: atMost(1), p50At2000: atMost(2)}},
 	} {
 		add := func(name, what string, rate int, run time.Duration, figures ...figure) {
 			all = append(all, scenario{table.prefix + name, table.name + " to Kafka, " + what, table.needs | needsKafka,

@@ -105,23 +105,30 @@ func statusPostgres(ctx context.Context, e *env) (*steadyTable, error) {
 		`create index on order_outbox (status, id)`)
 }
 
+const mysqlInsert = `insert into outbox_events (event_id, aggregate_type, aggregate_id, event_type, payload)
+	values (uuid_to_bin(?), 'order', ?, 'OrderPlaced', ?)`
+
 func nativeMySQL(ctx context.Context, e *env) (*steadyTable, error) {
 	dsn, drop, err := e.filledMySQL(ctx, e.mysql, 0)
 	if err != nil {
 		return nil, err
 	}
-	return (&steadyTable{drop: drop, publisher: childSpec{Role: roleRelay, DSN: dsn},
-		insert: `insert into outbox_events (event_id, aggregate_type, aggregate_id, event_type, payload)
-			values (uuid_to_bin(?), 'order', ?, 'OrderPlaced', ?)`}).connect(ctx)
+	return (&steadyTable{drop: drop, publisher: childSpec{Role: roleRelay, DSN: dsn}, insert: mysqlInsert}).connect(ctx)
+}
+
+func streamMySQL(ctx context.Context, e *env) (*steadyTable, error) {
+	dsn, drop, err := streamLayout.filled(ctx, e, 0)
+	if err != nil {
+		return nil, err
+	}
+	return (&steadyTable{drop: drop, publisher: childSpec{Role: roleRelay, DSN: dsn, Stream: true}, insert: mysqlInsert}).connect(ctx)
 }
 
 func plainMySQL(ctx context.Context, e *env) (*steadyTable, error) {
-	dsn, drop, err := e.filledMySQL(ctx, e.mysql, 0)
+	dsn, drop, err := loopLayout.filled(ctx, e, 0)
 	if err != nil {
 		return nil, err
 	}
 	return (&steadyTable{drop: drop, publisher: childSpec{Role: rolePollingLoop, DSN: dsn},
-		insert: `insert into outbox (event_id, aggregate_id, event_type, payload) values (?, ?, 'OrderPlaced', ?)`}).connect(ctx, `
-		create table outbox (id bigint auto_increment primary key, event_id char(36) not null, aggregate_id varchar(100) not null,
-			event_type varchar(100) not null, payload longblob not null, created_at timestamp(6) not null default current_timestamp(6))`)
+		insert: `insert into outbox (event_id, aggregate_id, event_type, payload) values (?, ?, 'OrderPlaced', ?)`}).connect(ctx)
 }
