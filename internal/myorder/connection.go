@@ -19,11 +19,9 @@ type connection struct {
 	barrier barrier
 	// seen is the highest ID of the previous poll.
 	seen int64
-	// stalled is the time since which the gap limit has kept rows from getting a position.
-	stalled time.Time
 	// warning is the last value of outbox_stream.warning that this connection read or wrote.
-	warning                           string
-	checked, observed, retired, swept time.Time
+	warning                    string
+	checked, observed, retired time.Time
 }
 
 // start verifies the server, and compares the stored order with the one that this process knew.
@@ -42,7 +40,7 @@ func (c *connection) start(t *sqldb.Tx) error {
 			return err
 		}
 	}
-	c.warning, c.swept = stored.warning, time.Now()
+	c.warning = stored.warning
 	if err := c.adopt(stored); err != nil {
 		return err
 	}

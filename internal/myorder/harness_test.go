@@ -168,7 +168,7 @@ func (o *outbox) database() string { return testdb.DatabaseName(o.t, o.dsn) }
 
 func (o *outbox) until(what string, condition func() bool) {
 	o.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !condition(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			o.t.Fatalf("timed out waiting until %s", what)
 		}

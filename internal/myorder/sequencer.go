@@ -27,6 +27,9 @@ type order struct {
 	cfg   Config
 	every intervals
 	view  atomic.Pointer[View]
+	// stalled is the time since which the gap limit has kept rows from getting a position.
+	stalled time.Time
+	swept   time.Time
 }
 
 func (o *order) current() View { return *o.view.Load() }
@@ -48,7 +51,7 @@ type Sequencer struct {
 func New(db *sqldb.DB, cfg Config) *Sequencer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.MaxGaps, cfg.Batch = cmp.Or(cfg.MaxGaps, 4096), cmp.Or(cfg.Batch, 10000)
-	s := &Sequencer{order: order{cfg: cfg, every: defaultIntervals}, db: db, turn: make(chan struct{}, 1)}
+	s := &Sequencer{order: order{cfg: cfg, every: defaultIntervals, swept: time.Now()}, db: db, turn: make(chan struct{}, 1)}
 	s.view.Store(&View{})
 	return s
 }
