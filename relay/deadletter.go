@@ -17,6 +17,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -134,7 +135,8 @@ func (p *deadLetterPublisher) build(settlements []store.Settlement) (all []*dead
 }
 
 func (p *deadLetterPublisher) newMessage(c *store.Claim, i int, o *store.Outcome) *deadLetter {
-	rec := c.Records[i]
+	original := header.Original(&c.Records[i])
+	rec := *original
 	rec.Headers = maps.Clone(rec.Headers)
 	if rec.Headers == nil {
 		rec.Headers = map[string]string{}
@@ -145,7 +147,7 @@ func (p *deadLetterPublisher) newMessage(c *store.Claim, i int, o *store.Outcome
 	m := &deadLetter{Message: sink.Message{Record: &rec, Redelivery: c.Redelivery}, outcome: o}
 	if to := p.dest.DeadLetters.To; to != nil {
 		var err error
-		if m.To, err = to(&c.Records[i]); err != nil {
+		if m.To, err = to(original); err != nil {
 			m.result = sink.Result{Status: sink.Reject, Err: err}
 		}
 	}

@@ -137,7 +137,7 @@ func (s *selector) screen(cl *activeClaim, i int) bool {
 
 // route builds the message for a record, or resolves the record and returns false.
 func (s *selector) route(cl *activeClaim, i int) (m sink.Message, ok bool) {
-	d, rec := s.dest, cl.record(i)
+	d, rec := s.dest, header.Original(cl.record(i))
 	if d.Match != nil && !d.Match(rec) {
 		cl.markFiltered(i)
 		d.reportEvent(rec, EventOutcome{Outcome: Skipped})

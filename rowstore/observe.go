@@ -6,6 +6,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/copysql"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/query"
 )
@@ -23,4 +24,9 @@ func Observe(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table) 
 		return nil, err
 	}
 	return &Observer{Observer: o, Table: t.withDefaults()}, nil
+}
+
+// CopySQL renders a mapping for the trigger that serves further destinations. It is not a stable interface.
+func CopySQL(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table, r copysql.Registration) (*copysql.RowSQL, error) {
+	return copysql.Build(ctx, sqldb.New(pool, kind, sqldb.Options{}), t.spec(), r)
 }

@@ -68,7 +68,11 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 			r, err = a.update(ctx, p, status)
 			return err
 		}
-		rows := Backfill{Skip: spec.Start == FromNow || spec.Start == FromSlot}
+		rows := Backfill{Skip: spec.Start == FromNow || spec.Start == FromSlot, Undelivered: spec.Start == FromUndelivered}
+		if p.Rows != nil {
+			r, err = a.installCopies(ctx, p, rows)
+			return err
+		}
 		warning, err := p.checkID(ctx, rows)
 		if err != nil {
 			return err
@@ -112,7 +116,7 @@ func (a Admin) update(ctx context.Context, p *Plan, status *Status) (r Result, e
 
 // prepareCopy warns about the order and the IDs of the rows to copy. If they reuse IDs, it switches to content IDs.
 func (a Admin) prepareCopy(ctx context.Context, p *Plan, rows Backfill) error {
-	if rows.Skip {
+	if rows.Skip || p.Rows != nil {
 		return nil
 	}
 	several, conflicts, err := p.surveyRows(ctx, rows)

@@ -65,6 +65,13 @@ func (p *Plan) CountMissing(ctx context.Context, rows Backfill) (n int64, err er
 	if err := p.checkBackfill(rows); err != nil || rows.Skip {
 		return 0, err
 	}
+	if p.Rows != nil {
+		err = p.DB.unlimited(ctx, func(tx *sql.Tx) (err error) {
+			n, err = p.copyAdoptedRows(ctx, tx, rows, false)
+			return err
+		})
+		return n, err
+	}
 	from, _ := p.missingRows(rows, p.comparesContent())
 	err = p.reading(ctx, func(tx *sql.Tx) error { return tx.QueryRowContext(ctx, "select count(*)"+from).Scan(&n) })
 	return n, err
@@ -112,9 +119,12 @@ func (p *Plan) configureCopy(ctx context.Context, tx outrider.Execer) error {
 }
 
 // CopyRows copies existing rows within the server. On PostgreSQL, tx must be a transaction.
-func (p *Plan) CopyRows(ctx context.Context, tx outrider.Execer, rows Backfill) (int64, error) {
+func (p *Plan) CopyRows(ctx context.Context, tx Querier, rows Backfill) (int64, error) {
 	if rows.Skip {
 		return 0, nil
+	}
+	if p.Rows != nil {
+		return p.copyAdoptedRows(ctx, tx, rows, true)
 	}
 	if err := p.configureCopy(ctx, tx); err != nil {
 		return 0, err

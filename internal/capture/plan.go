@@ -54,7 +54,10 @@ type Plan struct {
 	Namespace string
 	// Origin is the history of the columns, for log capture.
 	Origin Origin
+	// Rows is the result of Spec.CompileRows, or nil.
+	Rows *RowSQL
 
+	applicationPath string // the schemas in which the SQL of Rows is resolved, each followed by a comma
 	resync       bool
 	outboxSchema string
 	defaultName  string // of slots, publications and triggers; unique within the server
@@ -68,7 +71,7 @@ func (db DB) PlanFor(ctx context.Context, spec Spec, status *Status) (p *Plan, e
 	if p.Location, err = p.location(); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context) error{p.readColumns, p.readOutbox, p.readNamespace} {
+	for _, step := range []func(context.Context) error{p.readColumns, p.readOutbox, p.readNamespace, p.compileRows} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -205,6 +208,9 @@ func (p *Plan) ensureNamespace(ctx context.Context) error {
 }
 
 func (p *Plan) checkColumns() error {
+	if p.CompileRows != nil { // the row store checks the mapping
+		return nil
+	}
 	sent := p.sentColumns()
 	for i, name := range slices.Concat(sent, p.Order) {
 		c, ok := p.Columns[name]

@@ -43,8 +43,10 @@ func (db DB) PlanResync(ctx context.Context, spec Spec, status *Status, rows Bac
 	if r.Rows, err = p.CountMissing(ctx, rows); err != nil {
 		return nil, err
 	}
-	if r.Reused, err = p.reuseSearch().countAll(ctx); err != nil {
-		return nil, err
+	if p.Rows == nil {
+		if r.Reused, err = p.reuseSearch().countAll(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if status.Health != Lost && r.Rows+r.Reused == 0 {
 		return nil, outrider.WithHint(ErrIntact, "if events are late, run: outrider status")

@@ -42,7 +42,7 @@ func (db DB) Review(ctx context.Context, spec Spec) (findings []store.Finding, _
 	if err != nil {
 		return nil, err
 	}
-	if problem, _ := p.idProblem(shape); problem != "" {
+	if problem, _ := p.idProblem(shape); problem != "" && spec.CompileRows == nil {
 		findings = append(findings, store.Finding{Code: "capture-id-not-unique", Message: problem, Fix: hintUniqueID})
 	}
 	if problem, fix := p.orderProblem(); problem != "" {
@@ -170,6 +170,9 @@ func (p *Plan) sortColumns() []string {
 
 // orderProblem returns why copied rows may be sent out of order, or "", and the fix.
 func (p *Plan) orderProblem() (problem, fix string) {
+	if p.CompileRows != nil { // the rows are sorted as for the table's first destination
+		return "", ""
+	}
 	if len(p.Order) > 0 || p.CreatedAt != "" || p.Columns[p.ID].Kind == integer || p.Unordered || p.Key == "" && p.AggregateID == p.ID {
 		return "", ""
 	}

@@ -31,6 +31,8 @@ const (
 	FromSnapshot Start = "snapshot" // copy the existing rows; the default
 	FromNow      Start = "now"      // ignore them
 	FromSlot     Start = "slot"     // continue from another program's replication slot
+	// FromUndelivered copies the rows of an adopted table that its first destination has not finished.
+	FromUndelivered Start = "undelivered"
 )
 
 // Spec describes what to capture.
@@ -44,6 +46,8 @@ type Spec struct {
 	Slot, Publication string
 	// MessagePrefixes selects logical decoding messages. "*" matches any prefix.
 	MessagePrefixes []string
+	// CompileRows is set for the copies of an adopted table. Its result replaces Mapping, which then only identifies the settings.
+	CompileRows func(context.Context) (*RowSQL, error)
 }
 
 // Mapping names the column of each event field, as rowstore.Table does.
@@ -56,6 +60,8 @@ type Mapping struct {
 	CreatedAt, AvailableAt           string
 	Zone, Unit                       string
 	Unordered                        bool
+	// Selection identifies the settings that select the rows of an adopted table.
+	Selection string `json:",omitempty"`
 	// Order sorts existing rows when they are copied.
 	Order []string `json:"-"`
 }
@@ -154,6 +160,8 @@ type Backfill struct {
 	Skip bool
 	// Since omits rows that were created earlier. It requires Mapping.CreatedAt.
 	Since time.Time
+	// Undelivered omits the rows that the first destination of an adopted table has received.
+	Undelivered bool
 }
 
 // Mechanism creates and drops the database objects of one Mode. Its methods are called

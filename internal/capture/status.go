@@ -126,7 +126,11 @@ func (db DB) Verify(ctx context.Context, scope Scope) (*Status, error) {
 			s.State = *state
 			s.assessLog(db.Quote(s.Schema, s.Table), source, scope.Mapping, beyondLog)
 		}
-		if !scope.SkipEvents && (s.Health == Unknown || s.Err() == nil) {
+		if s.IsCopy() {
+			if err := db.inspectCopies(ctx, s); err != nil {
+				return nil, fmt.Errorf("inspect capture: %w", err)
+			}
+		} else if !scope.SkipEvents && (s.Health == Unknown || s.Err() == nil) {
 			if err := db.inspectEvents(ctx, s); err != nil {
 				return nil, fmt.Errorf("check the IDs of captured events: %w", err)
 			}

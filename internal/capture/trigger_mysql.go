@@ -54,7 +54,7 @@ func (p *Plan) replaceMySQLTrigger(ctx context.Context, conn *sql.Conn, previous
 		// Without this privilege, the trigger would reject the application's rows.
 		"insert into outbox_events ("+EventColumns+") select "+EventColumns+" from outbox_events where false",
 		fmt.Sprintf(`lock tables %[1]s write, %[1]s as new read, outbox_events write, outbox_events as copied read,
-			outbox_events as renamed read, outbox_capture write`, p.QuotedTable()))
+			outbox_events as renamed read, outbox_capture write%[2]s`, p.QuotedTable(), p.mysqlCopyLocks()))
 	if err != nil {
 		return 0, fmt.Errorf("lock table %s: %w", p.QuotedTable(), err)
 	}
@@ -63,7 +63,7 @@ func (p *Plan) replaceMySQLTrigger(ctx context.Context, conn *sql.Conn, previous
 		return 0, err
 	}
 	name := p.defaultName + "_" + digest(rand.Text())
-	statements := []string{p.mysqlDefinition(name)}
+	statements := p.mysqlDefinitions(name)
 	for _, old := range obsolete {
 		statements = append(statements, "drop trigger "+p.DB.Quote(p.Schema, old))
 	}
@@ -83,6 +83,13 @@ func (p *Plan) mysqlTriggers(ctx context.Context, previous *State) ([]string, er
 		where event_object_schema = ? and event_object_table = ? and (trigger_name like ? or trigger_name = ?)`,
 		p.Schema, p.Table, p.defaultName+"%", installed).Scan(&names)
 	return strings.Fields(names), err
+}
+
+func (p *Plan) mysqlDefinitions(name string) []string {
+	if p.Rows != nil {
+		return p.mysqlCopyTriggers(name)
+	}
+	return []string{p.mysqlDefinition(name)}
 }
 
 // mysqlDefinition reads each field separately, so that the others survive a dropped column.
@@ -119,6 +126,9 @@ func (mysqlTrigger) Detach(ctx context.Context, db DB, s *State) error {
 	}
 	defer discard(conn)
 	err = execAll(ctx, conn, mysqlSession, "drop trigger if exists "+db.Quote(s.Schema, s.Object))
+	if err == nil && s.IsCopy() {
+		err = execAll(ctx, conn, "drop trigger if exists "+db.Quote(s.Schema, s.Object+updateTriggerSuffix))
+	}
 	table := s.Table
 	if err != nil {
 		if match := deniedTable.FindStringSubmatch(err.Error()); match != nil { // the trigger may have moved

@@ -32,13 +32,14 @@ func (postgresTrigger) Attach(ctx context.Context, p *Plan, previous *State, row
 	if err := tx.QueryRowContext(ctx, `select relowner::regrole::text from pg_class where oid = to_regclass($1)`, p.QuotedTable()).Scan(&owner); err != nil {
 		return 0, err
 	}
+	definition, events := p.postgresTriggerParts(function)
 	err = execAll(ctx, tx, liftTimeouts, postgresLockTimeout,
 		// Without this privilege, the trigger would reject the application's rows.
 		"insert into outbox_events ("+EventColumns+") select "+EventColumns+" from outbox_events where false",
-		p.postgresFunction(function),
+		definition,
 		"revoke all on function "+function+" from public",
 		"grant execute on function "+function+" to "+owner, // required to add partitions
-		fmt.Sprintf("create or replace trigger %s after insert on %s for each row execute function %s", p.DB.Quote(name), p.QuotedTable(), function))
+		fmt.Sprintf("create or replace trigger %s after %s on %s for each row execute function %s", p.DB.Quote(name), events, p.QuotedTable(), function))
 	if err != nil {
 		return 0, p.DB.SuggestGrants(ctx, explainBusy(fmt.Errorf("create the capture trigger: %w", err)),
 			"TRIGGER, SELECT ON "+p.QuotedTable(), "SELECT, INSERT ON "+p.own("outbox_events"), "CREATE ON SCHEMA "+p.own(""))
@@ -51,6 +52,15 @@ func (postgresTrigger) Attach(ctx context.Context, p *Plan, previous *State, row
 		return 0, err
 	}
 	return copied, tx.Commit()
+}
+
+// postgresTriggerParts returns the function's definition and the events that fire the trigger. It names no
+// columns in the trigger, because the application could then neither drop them nor change their types.
+func (p *Plan) postgresTriggerParts(function string) (definition, events string) {
+	if p.Rows != nil {
+		return p.postgresCopyFunction(function), "insert or update"
+	}
+	return p.postgresFunction(function), "insert"
 }
 
 // postgresFunction runs with its owner's privileges, so the application needs none on the

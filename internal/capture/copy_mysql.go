@@ -1,0 +1,155 @@
+package capture
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbcheck"
+)
+
+// updateTriggerSuffix distinguishes the second trigger of an adopted table, because a MySQL trigger has one event.
+const updateTriggerSuffix = "_update"
+
+// mysqlCopy generates the triggers that copy the rows of an adopted table.
+type mysqlCopy struct{ copySQL }
+
+// from presents the row old or new under the table's name. It converts a TIMESTAMP to UTC, which is
+// the zone of the relay's sessions, but need not be that of the application's.
+func (s mysqlCopy) from(row string, expressions string) string {
+	list := []string{expand("1 as #one")}
+	for _, name := range slices.Sorted(maps.Keys(s.Inputs)) {
+		// The other columns are omitted, so that dropping one does not fail this expression too.
+		if plain := strings.ReplaceAll(name, "`", "``"); !strings.Contains(strings.ToLower(expressions), strings.ToLower(plain)) {
+			continue
+		}
+		value := row + "." + s.db.Quote(name)
+		if precision, ok := strings.CutPrefix(s.Inputs[name], "timestamp"); ok {
+			value = "cast(timestampadd(microsecond, nullif(unix_timestamp(" + value + "), 0) * 1000000, '1970-01-01 00:00:00') as datetime" + precision + ")"
+		}
+		list = append(list, value+" as "+s.db.Quote(name))
+	}
+	return " from (select " + strings.Join(list, ", ") + ") as " + s.alias
+}
+
+// guarded runs a statement, and onError instead of failing. A warning about an invalid value counts as an error, as in the relay.
+func (s mysqlCopy) guarded(statement, onError string) string {
+	conditions := "sqlexception"
+	if s.HasSQL {
+		conditions += ", 1292, 1366, 1411, 1365, 1264, 1265, 1300, 1301, 4037, 4038, 4039, 4040"
+	}
+	return "begin declare exit handler for " + conditions + " begin " + onError + " end; " + statement + "; end;\n"
+}
+
+func (s mysqlCopy) evaluate(row, expressions, variables, onError string) string {
+	return s.guarded("select "+expressions+" into "+variables+s.from(row, expressions), onError)
+}
+
+// recordMySQLFailure omits the message unless it concerns the table's definition, because it can quote the payload.
+var recordMySQLFailure = expand(`get diagnostics condition 1 #error = mysql_errno, #failure = message_text;
+	set #failure = if(#error in (1054, 1305, 1370), #failure, concat('the mapping fails on this row with error ', #error));`)
+
+// body is that of the trigger for inserts or for updates. Most updates are the relay's, and end at one of the first two tests.
+func (s mysqlCopy) body(update bool) string {
+	text := expand("#copy: begin\ndeclare #failure, #original " + s.textType() + ";\ndeclare #error int;\ndeclare #selected, #look_up, #changed, #new_id, #exists boolean default false;\n")
+	var separately strings.Builder
+	for _, f := range s.fields() {
+		text += "declare " + f.name + " " + f.sqlType + ";\n"
+		separately.WriteString(s.evaluate("new", f.expression, f.name, recordMySQLFailure))
+	}
+	// The application's statement must succeed even if the database of the copies was dropped, which relays report.
+	text += "declare exit handler for 1049, 1146 begin end;\n"
+	leaveUnlessSelected := expand("if not #selected then leave #copy; end if;\n")
+	text += s.evaluate("new", isTrue(s.Unfinished), expand("#selected"), expand("set #selected = true;")) + leaveUnlessSelected
+	if update {
+		text += s.evaluate("old", s.withheld(), expand("#look_up"), expand("set #look_up = true;")) +
+			s.guarded(expand("set #changed = ")+s.differs(s.MessageColumns)+expand(", #new_id = ")+s.differs(s.IDColumns), expand("set #look_up = true;")) +
+			expand("if not (#look_up or #changed) then leave #copy; end if;\n")
+	}
+	names, expressions := s.fieldLists()
+	text += s.evaluate("new", isTrue(s.Selected), expand("#selected"), recordMySQLFailure+expand("set #selected = true;")) + leaveUnlessSelected +
+		s.evaluate("new", expressions, names, separately.String())
+	if update {
+		revise := expand("set #original = #id, #id = uuid();")
+		if s.ReadsDoneTable { // the row does not show whether it is still pending
+			revise = expand("leave #copy;")
+		}
+		// Unlike a subquery in SET or IF, SELECT takes no locks.
+		text += expand("if #look_up then\nselect ") + s.copyExists(expand("#failure is not null")) + expand(" into #exists;\n"+
+			"if not #exists then set #changed = false; elseif not #changed then leave #copy; end if;\nend if;\nif #changed and not #new_id then ") + revise + " end if;\n"
+	}
+	return text + "insert into " + s.events + " (" + EventColumns + ") values (" + s.values() + ");\nend"
+}
+
+func (p *Plan) mysqlCopyTriggers(name string) []string {
+	const create = "create trigger %s after %s on %s for each row %s"
+	s := mysqlCopy{p.copySQL()}
+	return []string{
+		fmt.Sprintf(create, p.DB.Quote(p.Schema, name), "insert", p.QuotedTable(), s.body(false)),
+		fmt.Sprintf(create, p.DB.Quote(p.Schema, name+updateTriggerSuffix), "update", p.QuotedTable(), s.body(true)),
+	}
+}
+
+// mysqlCopyLocks continues the list of tables that must be locked while existing rows are copied.
+func (p *Plan) mysqlCopyLocks() string {
+	if p.Rows == nil || !p.Rows.ReadsDoneTable {
+		return ""
+	}
+	return ", " + p.DB.Quote(p.Rows.StateSchema, "outbox_row_done") + " as d read"
+}
+
+// copyMySQLRows copies the existing rows that have no copy, or only counts them. It changes the session, which the caller must discard.
+func (p *Plan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill, write bool) (n int64, err error) {
+	s := mysqlCopy{p.copySQL()}
+	where := isTrue("(" + s.Undelivered + ") and (" + s.Selected + ")")
+	if !rows.Undelivered {
+		where += " or " + isTrue(s.Delivered)
+	}
+	if p.Rows.ReadsDoneTable { // LOCK TABLES allows the alias d only once in a statement
+		where = isTrue(s.Selected)
+		if rows.Undelivered {
+			where += " and " + s.Undelivered
+		}
+	}
+	list := expand("convert(null using utf8mb4) as #failure, convert(null using utf8mb4) as #original, row_number() over (order by ") + s.OrderBy + expand(") as #position")
+	for _, f := range s.fields() {
+		list += ", " + f.expression + " as " + f.name
+	}
+	from := " from (select " + list + " from " + p.QuotedTable() + " where " + where + ") as f where not " + s.copyExists("false")
+	if !rows.Since.IsZero() {
+		from += expand(fmt.Sprintf(" and coalesce(#created >= %d, true)", rows.Since.UnixMicro()))
+	}
+	if !write {
+		err = conn.QueryRowContext(ctx, "select count(*)"+from).Scan(&n)
+		return n, err
+	}
+	if s.HasSQL { // an invalid value must not be copied as NULL or 0
+		if err := execAll(ctx, conn, `set session sql_mode = 'STRICT_ALL_TABLES'`); err != nil {
+			return 0, err
+		}
+	}
+	result, err := conn.ExecContext(ctx, "insert into "+s.events+" ("+EventColumns+") select "+s.values()+from+expand(" order by #position"))
+	if err != nil && s.HasSQL && !dbcheck.IsDenied(err) {
+		return 0, outrider.WithHint(err, "if the mapping's SQL fails on a row, correct or skip that row, or set from: now for the new destinations")
+	} else if err != nil {
+		return 0, err
+	}
+	if err := execAll(ctx, conn, mysqlSession); err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
+}
+
+// inspectUpdateTrigger checks the second trigger of an adopted table.
+func (db DB) inspectUpdateTrigger(ctx context.Context, s *Status) error {
+	second := Status{State: s.State, Health: Active}
+	second.Object += updateTriggerSuffix
+	err := db.inspectMySQLTrigger(ctx, &second)
+	if second.Health == Lost {
+		s.Health, s.Problem = Lost, second.Problem
+	}
+	return err
+}
