@@ -94,7 +94,7 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 	return r, err
 }
 
-// update brings an installed capture up to date, and copies no rows.
+// update brings an installed capture up to date.
 func (a Admin) update(ctx context.Context, p *Plan, status *Status) (r Result, err error) {
 	if err := status.Err(); errors.Is(err, ErrUnknown) || status.reused {
 		a.warn(err.Error() + "; " + outrider.Hint(err))
@@ -105,7 +105,9 @@ func (a Admin) update(ctx context.Context, p *Plan, status *Status) (r Result, e
 	case p.Mode == Log && parseOrigin(status.mapping).Columns == nil:
 		return r, a.DB.SaveOrigin(ctx, status)
 	case p.Mode == Trigger && status.mapping != p.fingerprint():
-		_, err = a.mechanism(p.Mode).Attach(ctx, p, status.Stored(), Backfill{Skip: true})
+		// Another mapping of an adopted table can select rows that the previous one did not.
+		rows := Backfill{Skip: p.Rows == nil || !status.outdated(p.Spec), Undelivered: true}
+		r.Copied, err = a.mechanism(p.Mode).Attach(ctx, p, status.Stored(), rows)
 		r.Changed = err == nil
 	case status.deniedOwner != "":
 		err = p.grantToOwner(ctx, status.deniedOwner)

@@ -43,6 +43,8 @@ type RowSQL struct {
 
 	// Inputs has the type of each column that the expressions read.
 	Inputs map[string]string
+	// ReadsWholeRow reports that an expression refers to the row itself.
+	ReadsWholeRow bool
 	// MessageColumns are those whose change makes a row another message. IDColumns determine the event ID.
 	MessageColumns, IDColumns []string
 	// HasSQL reports that the user wrote some of the expressions.
@@ -112,6 +114,9 @@ const registrationPrefix = "source "
 
 // installCopies needs none of the checks of IDs and order, because the row store has made its own.
 func (a Admin) installCopies(ctx context.Context, p *Plan, rows Backfill) (r Result, err error) {
+	if err := p.refuseOtherCopies(ctx); err != nil {
+		return r, err
+	}
 	_, err = p.DB.ExecContext(ctx, `insert into outbox_capture_namespaces (table_name, namespace) values `+
 		p.DB.choose(`($1, $2) on conflict do nothing`, `(?, ?) on duplicate key update namespace = namespace`), registrationPrefix+p.Rows.Source, p.Rows.StateSchema)
 	if err == nil {
@@ -119,6 +124,23 @@ func (a Admin) installCopies(ctx context.Context, p *Plan, rows Backfill) (r Res
 	}
 	r.Changed = err == nil
 	return r, err
+}
+
+// refuseOtherCopies refuses a table whose rows are already copied to another outbox, which would then grow unnoticed.
+func (p *Plan) refuseOtherCopies(ctx context.Context) error {
+	var other string
+	err := p.DB.QueryRowContext(ctx, p.DB.choose(`select tgname from pg_trigger join pg_proc f on f.oid = tgfoid
+		where tgrelid = to_regclass(quote_ident($1) || '.' || quote_ident($2)) and tgname not like $3 and strpos(prosrc, 'outrider_look_up') > 0`,
+		`select trigger_name from information_schema.triggers
+		where event_object_schema = ? and event_object_table = ? and trigger_name not like ? and locate('outrider_look_up', action_statement) > 0`),
+		p.Schema, p.Table, p.defaultName+"%").Scan(&other)
+	if errors.Is(err, sql.ErrNoRows) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return outrider.WithHint(fmt.Errorf("trigger %s already copies the rows of table %s to another outbox", other, p.QuotedTable()),
+		"the outbox is named after table.name and the source's schema or database; restore those settings, or first run outrider capture remove with them")
 }
 
 // inspectCopies makes the checks that apply only to the copies of an adopted table.

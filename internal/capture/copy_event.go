@@ -2,6 +2,8 @@ package capture
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -134,6 +136,14 @@ func (s copySQL) differs(columns []string) string {
 	}
 	// PostgreSQL compares the stored bytes, because json has no equality operator.
 	return fmt.Sprintf(s.db.choose("row(%s)::record *<> row(%s)::record", "not ((%s) <=> (%s))"), strings.Join(old, ", "), strings.Join(updated, ", "))
+}
+
+// inputsOf returns the Inputs that some expressions can name. Omitting the others lets the expressions survive their removal.
+func (s copySQL) inputsOf(expressions string) []string {
+	expressions = strings.ToLower(expressions)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Inputs)), func(name string) bool {
+		return !strings.Contains(expressions, strings.ToLower(s.db.Quote(name))) && (!s.HasSQL || !strings.Contains(expressions, strings.ToLower(name)))
+	})
 }
 
 // isTrue is a condition in which NULL counts as false.

@@ -3,8 +3,6 @@ package capture
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -19,13 +17,9 @@ type mysqlCopy struct{ copySQL }
 
 // from presents the row old or new under the table's name. It converts a TIMESTAMP to UTC, which is
 // the zone of the relay's sessions, but need not be that of the application's.
-func (s mysqlCopy) from(row string, expressions string) string {
+func (s mysqlCopy) from(row, expressions string) string {
 	list := []string{expand("1 as #one")}
-	for _, name := range slices.Sorted(maps.Keys(s.Inputs)) {
-		// The other columns are omitted, so that dropping one does not fail this expression too.
-		if plain := strings.ReplaceAll(name, "`", "``"); !strings.Contains(strings.ToLower(expressions), strings.ToLower(plain)) {
-			continue
-		}
+	for _, name := range s.inputsOf(expressions) {
 		value := row + "." + s.db.Quote(name)
 		if precision, ok := strings.CutPrefix(s.Inputs[name], "timestamp"); ok {
 			value = "cast(timestampadd(microsecond, nullif(unix_timestamp(" + value + "), 0) * 1000000, '1970-01-01 00:00:00') as datetime" + precision + ")"
@@ -66,12 +60,14 @@ func (s mysqlCopy) body(update bool) string {
 	text += s.evaluate("new", isTrue(s.Unfinished), expand("#selected"), expand("set #selected = true;")) + leaveUnlessSelected
 	if update {
 		text += s.evaluate("old", s.withheld(), expand("#look_up"), expand("set #look_up = true;")) +
-			s.guarded(expand("set #changed = ")+s.differs(s.MessageColumns)+expand(", #new_id = ")+s.differs(s.IDColumns), expand("set #look_up = true;")) +
+			s.guarded(expand("set #changed = ")+s.differs(s.MessageColumns)+expand(", #new_id = ")+s.differs(s.IDColumns), expand("set #look_up = true, #changed = false, #new_id = false;")) +
 			expand("if not (#look_up or #changed) then leave #copy; end if;\n")
 	}
 	names, expressions := s.fieldLists()
 	text += s.evaluate("new", isTrue(s.Selected), expand("#selected"), recordMySQLFailure+expand("set #selected = true;")) + leaveUnlessSelected +
-		s.evaluate("new", expressions, names, separately.String())
+		s.evaluate("new", expressions, names, separately.String()) +
+		// JSON functions raise an error for a document that is nested too deeply.
+		s.guarded(expand("set #exists = json_valid(#headers)"), recordMySQLFailure+expand("set #headers = null;"))
 	if update {
 		revise := expand("set #original = #id, #id = uuid();")
 		if s.ReadsDoneTable { // the row does not show whether it is still pending

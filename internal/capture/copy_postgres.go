@@ -24,8 +24,15 @@ func (s postgresCopy) declarations() string {
 // a session keeps the plans that it made before ALTER COLUMN TYPE. onError runs if that fails too.
 // These blocks write nothing, and therefore use no subtransaction ID.
 func (s postgresCopy) evaluate(row, expressions, variables, onError string) string {
-	return fmt.Sprintf("begin select %s into %s from (select %s.*) as %s; exception when others then %s end;\n",
-		expressions, variables, row, s.alias, s.execute(row, expressions, variables, onError))
+	var columns []string // a plan for new.* would read a dropped column as NULL
+	for _, name := range s.inputsOf(expressions) {
+		columns = append(columns, row+"."+s.db.Quote(name))
+	}
+	if s.ReadsWholeRow {
+		columns = []string{row + ".*"}
+	}
+	return fmt.Sprintf("begin select %s into %s from (select %s) as %s; exception when others then %s end;\n",
+		expressions, variables, strings.Join(columns, ", "), s.alias, s.execute(row, expressions, variables, onError))
 }
 
 func (s postgresCopy) execute(row, expressions, variables, onError string) string {

@@ -58,9 +58,9 @@ type Plan struct {
 	Rows *RowSQL
 
 	applicationPath string // the schemas in which the SQL of Rows is resolved, each followed by a comma
-	resync       bool
-	outboxSchema string
-	defaultName  string // of slots, publications and triggers; unique within the server
+	resync          bool
+	outboxSchema    string
+	defaultName     string // of slots, publications and triggers; unique within the server
 }
 
 // PlanFor checks a spec against the table and against what is installed; status is nil if

@@ -197,6 +197,9 @@ func (c *captureRemoveCmd) Run(a *app) error {
 		if err := t.audit.Audited(a.ctx, a.actor(), record, func() error { return t.Remove(a.ctx) }); err != nil {
 			return err
 		}
+		if t.status.IsCopy() {
+			return report("dropped "+object, "remove the further destinations from the configuration; to delete their copies, run the statement that outrider doctor then prints")
+		}
 		return report("dropped "+object, "remove capture and table from the source's configuration")
 	})
 }

@@ -114,6 +114,10 @@ type app struct {
 	flags string
 	// file is the selection of run, where it is of several sources.
 	file *selection
+	// destination is the one that the command names, or "".
+	destination string
+	// mentionedCopies is set by mentionCopies.
+	mentionedCopies bool
 	// redact takes secrets out of whatever is printed.
 	redact func(string) string
 }
@@ -156,7 +160,7 @@ func (a *app) run(args []string) (code int) {
 	}
 	a.json = c.Output == "json"
 	a.command = k.Selected().FullPath()
-	a.given = map[string]bool{}
+	a.given, a.destination = map[string]bool{}, namedDestination(k.Selected())
 	for _, p := range k.Path {
 		if p.Flag != nil && !p.Resolved {
 			a.recordFlag(p.Flag)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -171,6 +172,7 @@ func (s *selection) config(a *app) (*config.Config, error) {
 			c.Sources[i].OfTasks()
 		}
 	}
+	a.splitDestinations(c)
 	return c, nil
 }
 
@@ -204,6 +206,9 @@ func (s *selection) one(a *app) (config.Source, error) {
 	if err != nil {
 		return config.Source{}, err
 	}
+	if s.Source == "" {
+		all = slices.DeleteFunc(slices.Clone(all), isCopySource)
+	}
 	if len(all) > 1 {
 		var names []string
 		for _, src := range all {
@@ -212,7 +217,7 @@ func (s *selection) one(a *app) (config.Source, error) {
 		return config.Source{}, usagef("%s has several sources: select one with --source (%s)", s.File, strings.Join(names, ", "))
 	}
 	s.tasksOnly = all[0].TasksOnly()
-	return all[0], nil
+	return s.tableOrCopies(a, all[0])
 }
 
 // openTimeout bounds what an operator waits for a database that is away.

@@ -61,6 +61,9 @@ func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
 	}
 	if c.remote(a) {
 		err := withService(a, &c.selection, canInspect, func(d service) error { return c.examine(a, d, c.TestPublish, view) })
+		if copies, ok := c.remoteCopies(a); ok && err == nil && c.Source == "" {
+			err = withService(a, c.of(copies, true), canInspect, func(d service) error { return c.examine(a, d, nil, view) })
+		}
 		if err != nil || !c.hasFailingTasks(a, c.Source) {
 			return err
 		}

@@ -13,7 +13,7 @@ func fromWarnings(cfg *config.Config) []string {
 	var out []string
 	for _, s := range cfg.Sources {
 		for _, d := range cfg.Destinations {
-			if d.Source == s.Name && s.UsesFrom() && !cfg.HasFrom(d) {
+			if d.Source == s.Name && s.UsesFrom() && d.From == "now" && !cfg.HasFrom(d) {
 				out = append(out, fmt.Sprintf("destination %s does not set from, so events written before its first run are not sent; "+
 					"set from: earliest to send them, or from: now to exclude them", d.Name))
 			}

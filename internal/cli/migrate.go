@@ -170,6 +170,7 @@ type migrateUpView struct {
 	TaskSteps []stepView      `json:"task_steps,omitempty"` // applied because it has destinations and workers
 	Sets      []setStepsView  `json:"sets,omitempty"`       // Steps by set, if --set names several
 	Positions *conversionView `json:"positions,omitempty"`
+	Copies    *copiesView     `json:"copies,omitempty"`
 }
 
 type stepView struct {
@@ -203,7 +204,8 @@ func (*migrateUpCmd) Help() string {
 	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given. " +
 		"The same applies to the tasks set if it has destinations and workers. " +
 		"A MySQL outbox with several destinations or `layout: stream` is converted to the stream layout. " +
-		"If the source has capture, the slot or trigger is also created, and existing rows are copied."
+		"If the source has capture, the slot or trigger is also created, and existing rows are copied. " +
+		"An adopted table with several destinations gets a trigger, and a separate outbox for the copies of its rows."
 }
 
 func (c *migrateUpCmd) Run(a *app) error {
@@ -247,16 +249,21 @@ func (c *migrateUpCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured, viewSteps(taskSteps).Steps, nil, conversion}, func(w io.Writer) {
+		copies, err := c.installCopies(a, src)
+		if err != nil {
+			return err
+		}
+		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured, viewSteps(taskSteps).Steps, nil, conversion, copies}, func(w io.Writer) {
 			none := "nothing to do: no migrations to apply"
 			if captured != nil && captured.Changed {
 				none = "the outbox tables are up to date"
 			}
-			if all := slices.Concat(steps, taskSteps, opsSteps); len(all) > 0 || !conversion.changed() {
+			if all := slices.Concat(steps, taskSteps, opsSteps); len(all) > 0 || !conversion.changed() && !copies.changed() {
 				writeSteps(w, "applied", all, none)
 			}
 			conversion.write(w)
 			writeCaptureInstall(w, src, captured)
+			copies.write(w)
 		}, c.served(c.afterUp()))
 	})
 }
@@ -323,7 +330,7 @@ type migrateStatusView struct {
 }
 
 func (c *migrateStatusCmd) Run(a *app) error {
-	c.absent = exitMigrate
+	c.absent, c.Source = exitMigrate, c.sourceNeedingMigration(a)
 	return c.existing(a, func(src config.Source, o migrate.Options, db migrateDB) error {
 		tasks := migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks}
 		if c.alsoTasks(a, src) && migrate.Check(a.ctx, db, o) == nil && migrate.Check(a.ctx, db, tasks) != nil {

@@ -39,12 +39,20 @@ func (c *migrateGrantsCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+	copies, err := c.copiesDeployment(a, d)
+	if err != nil {
+		return err
+	}
 	view := grantsView{Features: slices.Sorted(maps.Keys(d.Features))}
 	for _, role := range grants.Roles() {
 		_, selected := d.Users[role]
 		unused := role == grants.Worker && !d.Features[grants.Tasks] || role == grants.Consumer && !d.Features[grants.Inbox]
 		if selected || len(d.Users) == 0 && !unused {
-			view.Roles = append(view.Roles, roleGrantsView{role, d.User(role), d.Statements(role)})
+			statements := d.Statements(role)
+			if copies != nil {
+				statements = append(statements, copies.Statements(role)...)
+			}
+			view.Roles = append(view.Roles, roleGrantsView{role, d.User(role), statements})
 		}
 	}
 	return a.print(view, view.write, "")
@@ -90,6 +98,21 @@ func (c *migrateGrantsCmd) deployment(a *app) (d grants.Deployment, err error) {
 		return d, usagef("--with partitions makes the relay a member of the owner role; name it with --role owner=USER")
 	}
 	return d, nil
+}
+
+// copiesDeployment describes the outbox for the further destinations of an adopted table. It is nil if there are none.
+func (c *migrateGrantsCmd) copiesDeployment(a *app, table grants.Deployment) (*grants.Deployment, error) {
+	src, err := c.one(a)
+	if err != nil {
+		return nil, err
+	}
+	copies, ok := a.config.CopiesOf(src)
+	if !ok {
+		return nil, nil
+	}
+	d, err := drivers.Deployment(a.config, copies)
+	d.Users, d.Features[grants.Partitions] = table.Users, table.Features[grants.Partitions]
+	return &d, err
 }
 
 func (c *migrateGrantsCmd) users() (map[grants.Role]string, error) {

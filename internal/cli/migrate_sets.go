@@ -86,6 +86,9 @@ func (c *migrateUpCmd) upSeveral(a *app, src config.Source, o migrate.Options, d
 	if view.Capture, err = c.installCapture(a, src, db); err != nil {
 		return err
 	}
+	if view.Copies, err = c.installCopies(a, src); err != nil {
+		return err
+	}
 	return a.print(view, func(w io.Writer) {
 		for _, set := range view.Sets {
 			for _, step := range set.Steps {
@@ -97,6 +100,7 @@ func (c *migrateUpCmd) upSeveral(a *app, src config.Source, o migrate.Options, d
 		}
 		view.Positions.write(w)
 		writeCaptureInstall(w, src, view.Capture)
+		view.Copies.write(w)
 	}, c.afterUp())
 }
 

@@ -84,6 +84,12 @@ func (c *migrateSQLCmd) upgrades(a *app) ([]setUpgrade, error) {
 			return nil, err
 		}
 	}
+	if src.CanHaveCopies() {
+		if copies, ok := a.config.CopiesOf(src); ok {
+			a.say("warning: the output omits the trigger and the outbox for %s, which depend on the table's columns and rows; after applying it, run: outrider migrate up%s",
+				destinationNames(copies.Copies), c.selection.flags())
+		}
+	}
 	sets := c.eachSet(src, o)
 	if src.NeedsStreamLayout() && c.To == 0 && !c.namesPositions() && (c.Set == "" && c.From == "" || c.includesAll()) {
 		sets = append(sets, migrate.Options{Dialect: o.Dialect, Set: migrate.Positions})

@@ -47,6 +47,13 @@ func (c *migrateTruncateCmd) Run(a *app) error {
 	if err != nil {
 		return drivers.Explain(err)
 	}
+	if copies, ok := a.config.CopiesOf(src); ok {
+		tables, err := drivers.TruncateCopies(a.ctx, copies)
+		if err != nil {
+			return drivers.Explain(err)
+		}
+		done.Tables = append(done.Tables, tables...)
+	}
 	return a.print(truncateView(done), func(w io.Writer) {
 		for _, set := range done.Repaired {
 			fmt.Fprintf(w, "restored the rows of set %s in outbox_migrations\n", set)

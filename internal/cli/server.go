@@ -117,6 +117,7 @@ func withServer(a *app, s *selection, f func(service) error) error {
 	if s.DB != "" || s.File != "" {
 		return usagef("both a server and a database are selected: use exactly one of --server, --db and --config")
 	}
+	s.selectRemoteCopies(a)
 	a.flags = s.flags()
 	return s.call(s.Source, s.Tasks, func(c *admin.Client) error { return f(c) })
 }

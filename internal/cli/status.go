@@ -67,6 +67,7 @@ func (c *statusCmd) Run(a *app) error {
 			s.Warnings = append(s.Warnings, monitored.pauseWarnings(a.flags)...)
 			s.Warnings = append(s.Warnings, monitored.operationWarnings(a.flags)...)
 			s.Warnings = append(s.Warnings, monitored.captureWarnings(src.Captured != nil, a.flags)...)
+			s.Warnings = append(s.Warnings, a.unusedCopiesWarnings(src)...)
 			all = append(all, s)
 			shown = append(shown, src)
 			v := viewStatus(src.Label(), s)

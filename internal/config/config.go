@@ -176,7 +176,7 @@ type Source struct {
 	SQLite *SQLite `yaml:"sqlite"`
 
 	// Maps an existing table to read instead of the native outbox. `outrider adopt` generates this
-	// block. Without `capture`, the source can then have only one destination.
+	// block. Further destinations receive copies of its rows, which requires PostgreSQL or MySQL.
 	Table *rowstore.Table `yaml:"table"`
 
 	// Copies the rows inserted into `table` to the native outbox, instead of polling the table.
@@ -201,6 +201,10 @@ type Source struct {
 	// Approval policy and defaults of bulk operations such as `redrive`.
 	Operations *Operations `yaml:"operations" means:"the policy saved in the database, or the defaults"`
 
+	// Copies is set for a source that SplitDestinations has derived.
+	Copies *Copies
+
+	missingDestination   string // is registered for the adopted table, but not configured
 	tasksOnly, secondary bool
 	severalDestinations  bool
 }
@@ -273,6 +277,8 @@ type MySQL struct {
 	// updating rows, and requires the PROCESS privilege; `outrider migrate up` installs it. `auto`
 	// means `stream` with several destinations, and otherwise the layout that the outbox has.
 	Layout string `yaml:"layout" default:"auto" enum:"auto|stream"`
+
+	database string // replaces that of the DSN
 }
 
 // SQLite configures a database file, which must be on a local disk.
@@ -340,7 +346,8 @@ type Destination struct {
 	// Starting point of a new destination. `earliest` sends all stored events. `now` does not send
 	// events written before the first start, and shows them as EXCLUDED. It has no effect after
 	// the first start, or on tables that record delivery in their rows (MySQL's row layout, and
-	// adopted tables unless `delivered` is `note`). With `capture`, the default is `earliest`.
+	// adopted tables unless `delivered` is `note`). With `capture`, the default is `earliest`. For a further
+	// destination of an adopted table, the default sends the undelivered rows, and `earliest` also the delivered ones.
 	From string `yaml:"from" default:"now" enum:"earliest|now"`
 
 	// What happens to later events of a key when an event becomes FAILED. With `block`, they wait

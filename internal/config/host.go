@@ -44,7 +44,7 @@ func (h hostChecker) run(tolerated bool, check func()) {
 // databaseFiles checks the sources' files and DSNs. parseDSN is how the driver reads a DSN;
 // only errors known to omit the password are shown.
 func (h hostChecker) databaseFiles(parseDSN func(Source) error) {
-	for i, s := range h.Sources {
+	for i, s := range h.fileSources() {
 		h.sourceOnHost(fmt.Sprintf("sources[%d].%s", i, s.Dialect()), s, parseDSN)
 	}
 }
@@ -59,7 +59,7 @@ func (h hostChecker) relayFiles() {
 	if a := h.Admin; a != nil && a.TLS != nil && (a.TLS.CertFile == "" || a.TLS.KeyFile == "") {
 		h.bad("admin.tls", "has an empty path; set cert_file and key_file to a PEM certificate and its unencrypted key")
 	}
-	for i, s := range h.Sources {
+	for i, s := range h.fileSources() {
 		h.directories(fmt.Sprintf("sources[%d]", i), s)
 	}
 	for i, d := range h.Destinations {

@@ -11,11 +11,11 @@ import (
 
 // EffectiveDSN returns the DSN with the tls block added as parameters. Every connection
 // must be opened with it, not with DSN. It contains the password.
-func (m *MySQL) EffectiveDSN() string { return m.withTLS(m.DSN.Reveal()) }
+func (m *MySQL) EffectiveDSN() string { return m.withTLS(m.withDatabase(m.DSN.Reveal())) }
 
 // DSNSource provides the current value of EffectiveDSN.
 func (m *MySQL) DSNSource() secret.Source {
-	return secret.Func(func(ctx context.Context) (string, error) { return m.withTLS(m.DSN.Current(ctx)), nil })
+	return secret.Func(func(ctx context.Context) (string, error) { return m.withTLS(m.withDatabase(m.DSN.Current(ctx))), nil })
 }
 
 func (m *MySQL) withTLS(dsn string) string {

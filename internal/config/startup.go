@@ -47,11 +47,12 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	}
 	k := startupChecker{&report{Config: c}, &advisor{Config: c}}
 	host := hostChecker(k)
-	host.run(p != ToValidate && len(c.Sources) > 1, func() { host.databaseFiles(d.DSN) })
+	host.run(p != ToValidate && len(c.fileSources()) > 1, func() { host.databaseFiles(d.DSN) })
 	host.run(p == ToMigrate, host.relayFiles)
 	k.ports()
-	for i, s := range c.Sources {
+	for i, s := range c.fileSources() {
 		path := fmt.Sprintf("sources[%d]", i)
+		k.furtherDestinations(path, s)
 		k.mapping(path+".table", s)
 		k.mappingSQL(path, s, d.SQL)
 		k.sharedTable(path, s, c.Sources[:i])
@@ -105,20 +106,16 @@ func (k startupChecker) ports() {
 	}
 }
 
-// fanOut refuses each further destination of a table that stores one delivery state per row.
+// fanOut refuses each further destination of an adopted table that cannot have copies.
 func (k startupChecker) fanOut(i int) {
 	d := k.Destinations[i]
 	s := k.sourceNamed(d.Source)
 	first := slices.IndexFunc(k.Destinations, func(x Destination) bool { return x.Source == d.Source })
-	if first == i || s.Table == nil || s.IsTasks() {
+	if first == i || s.Table == nil || s.IsTasks() || s.CanHaveCopies() {
 		return
 	}
-	kind, fix := "an adopted table", "let the application write to the native outbox, which supports several"
-	if s.SQLite == nil {
-		fix = "keep one, or use capture, which supports several; see docs/guides/capture.md"
-	}
-	k.bad(fmt.Sprintf("destinations[%d].name", i), "source %q already has the destination %q, and %s supports only one; %s",
-		s.Name, k.Destinations[first].Name, kind, fix)
+	k.bad(fmt.Sprintf("destinations[%d].name", i), "source %q already has the destination %q, and an adopted table on SQLite supports only one; "+
+		"let the application write to the native outbox, which supports several", s.Name, k.Destinations[first].Name)
 }
 
 // sharedTable refuses a second source for a table that supports only one. It recognizes a database
@@ -133,7 +130,7 @@ func (k startupChecker) sharedTable(path string, s Source, earlier []Source) {
 		case s.IsMySQLOutbox() && other.IsMySQLOutbox() && !(s.NeedsStreamLayout() && other.NeedsStreamLayout()):
 			k.bad(path+".name", "source %q reads the same outbox; remove one of the sources, and give its destinations to the other", other.Name)
 		case s.Table != nil && s.TableName() == other.TableName():
-			k.bad(path+".name", "source %q reads the same table, which supports only one destination; remove one of the sources", other.Name)
+			k.bad(path+".name", "source %q reads the same table, which supports only one source; remove one of the sources, and give its destinations to the other", other.Name)
 		}
 	}
 }

@@ -17,7 +17,8 @@ const codeCheckFailed = "check-failed"
 // application, and run as another role than relays. A relay repeats the check when it opens the source.
 func (k startupChecker) mappingSQL(path string, s Source, check func(Source) error) {
 	reported := func(p Problem) bool { return within(p.Path, path) }
-	if s.Table == nil || !s.Table.HasSQL() || slices.ContainsFunc(k.problems, reported) {
+	_, copied := k.CopiesOf(s)
+	if s.Table == nil || !s.Table.HasSQL() && !copied || slices.ContainsFunc(k.problems, reported) {
 		return
 	}
 	err := check(s)

@@ -24,7 +24,7 @@ func (c *Config) TLSBlocks() (blocks []TLSBlock) {
 	if c.Tracing != nil {
 		add(c.Tracing.TLS, "tracing", "tracing.tls")
 	}
-	for i, s := range c.Sources {
+	for i, s := range c.fileSources() {
 		if s.MySQL != nil {
 			add(s.MySQL.TLS, "source/"+s.Name, "sources[%d].mysql.tls", i)
 		}

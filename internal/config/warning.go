@@ -60,7 +60,7 @@ func (a *advisor) sourceOfKey(path string) string {
 
 // advise adds the warnings.
 func (a *advisor) advise() {
-	for i, s := range a.Sources {
+	for i, s := range a.fileSources() {
 		path := fmt.Sprintf("sources[%d]", i)
 		a.shortPeriods(path, s)
 		a.payloadAdvice(path, s)

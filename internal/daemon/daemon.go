@@ -325,5 +325,11 @@ func checkBeforeStart(ctx context.Context, o Options) error {
 	for _, w := range warnings {
 		o.Logger.Warn("check the configuration", "code", w.Code, "warning", w.Finding(), "hint", w.Fix)
 	}
+	for _, src := range o.Config.Sources {
+		// Opening the source reports an unavailable database.
+		if f, _ := drivers.UnusedCopies(ctx, o.Config, src); f.Code != "" {
+			o.Logger.Warn("check the configuration", "code", f.Code, "warning", f.Message, "hint", f.Fix)
+		}
+	}
 	return nil
 }

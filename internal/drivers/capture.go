@@ -95,5 +95,8 @@ func CaptureSpec(src config.Source) capture.Spec {
 	if o := src.CaptureOptions; o != nil {
 		spec.Start, spec.Slot, spec.Publication, spec.MessagePrefixes = capture.Start(o.Start), o.Slot, o.Publication, o.MessagePrefixes
 	}
+	if src.Copies != nil {
+		addCopySettings(&spec, src.Copies)
+	}
 	return spec
 }

@@ -2,18 +2,21 @@ package drivers
 
 import (
 	"context"
+	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // Check is the check that config validate, doctor, migrate up, run and a reload share.
-// See config.Config.Check.
+// See config.Config.Check. It first applies SplitDestinations to c.
 func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Warning, error) {
+	SplitDestinations(ctx, c)
 	return c.Check(config.Drivers{
-		SQL:         func(s config.Source) error { return checkSQL(ctx, s) },
+		SQL:         func(s config.Source) error { return checkMapping(ctx, c, s) },
 		DSN:         checkDSN,
 		Archive:     checkArchiveSettings,
 		Destination: func(d config.Destination) error { return checkSinkSettings(ctx, d) },
@@ -31,7 +34,7 @@ func configFindings(ctx context.Context, c *config.Config, source string) (findi
 		findings = append(findings, ConfigFinding(err))
 	}
 	for _, w := range warnings {
-		if w.Source == source || w.Source == "" {
+		if strings.TrimSuffix(w.Source, config.CopiesSuffix) == source || w.Source == "" {
 			findings = append(findings, ops.Finding{Code: w.Code, Message: w.Finding(), Fix: w.Fix})
 		}
 	}
@@ -57,6 +60,15 @@ func checkDSN(s config.Source) error {
 
 // sqlCheckTimeout keeps an unreachable database from delaying the other sources for long.
 const sqlCheckTimeout = 10 * time.Second
+
+// checkMapping also checks that a trigger can follow the mapping, if the table has further destinations.
+func checkMapping(ctx context.Context, c *config.Config, s config.Source) error {
+	err := checkSQL(ctx, s)
+	if _, copied := c.CopiesOf(s); copied && err == nil {
+		_, err = renderRows(ctx, s, capture.Registration{})
+	}
+	return err
+}
 
 // checkSQL compares the mapping of a source with its table, as opening the source does.
 func checkSQL(ctx context.Context, s config.Source) error {

@@ -37,7 +37,6 @@ func checkedFile(t *testing.T, source, rest string) *config.Config {
 func TestCheckRefusesWhatCannotRun(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ source, rest, want string }{
-		{postgresSource + ", table: {name: t}", twoLogs, `5: destinations[1].name: source "s" already has the destination "a", and an adopted table supports only one; keep one, or use capture`},
 		{sqliteSource + ", table: {name: t}", twoLogs, "supports only one; let the application write to the native outbox"},
 		{mysqlSource + "}\n- {name: again, " + mysqlSource, "- {name: a, source: s, log: {}}\n- {name: b, source: again, log: {}}", `3: sources[1].name: source "s" reads the same outbox`},
 		{mysqlSource + ", table: {name: t}}\n- {name: again, table: {name: t, delivered: note}, " + mysqlSource,

@@ -50,6 +50,11 @@ func openStore(ctx context.Context, s config.Source, want Privileges, inspect bo
 			return nil, Explain(err)
 		}
 	}
+	if !inspect && s.Copies != nil {
+		if err := checkFirstDestination(ctx, s.Copies); err != nil {
+			return nil, Explain(err)
+		}
+	}
 	st, err := databaseOf(s).openStore(ctx, s.Table, inspect, log)
 	if err != nil {
 		return nil, Explain(err)
@@ -58,6 +63,11 @@ func openStore(ctx context.Context, s config.Source, want Privileges, inspect bo
 }
 
 func checkSchema(ctx context.Context, s config.Source, want Privileges) error {
+	if s.Copies != nil {
+		if err := requireCopySchema(ctx, s.Copies); err != nil {
+			return err
+		}
+	}
 	db, dialect, err := OpenExistingDB(s)
 	if err != nil {
 		return err
@@ -159,5 +169,8 @@ func Deployment(c *config.Config, s config.Source) (d grants.Deployment, err err
 	}
 	d.Database, d.Schema, err = databaseOf(s).names()
 	d.TableSchema, d.CreateSchema = applicationSchema(s), s.PostgresSchema() != ""
+	if d.Copies = s.Copies != nil; d.Copies && s.MySQL != nil && err == nil {
+		d.TableDatabase, err = OwnSchema(s.Copies.Origin)
+	}
 	return d, err
 }

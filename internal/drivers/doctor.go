@@ -25,6 +25,13 @@ func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *s
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	cfg := ops.ServiceConfig{Source: src.Name, Table: tableName(src), Tasks: src.IsTasks(), Logger: log}
+	if src.Copies != nil {
+		if err := requireCopySchema(ctx, src.Copies); errors.Is(err, ErrCopiesMissing) {
+			configureDiagnosis(&cfg, c, src)
+			cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.FailedCheck("schema", "schema-missing", err))
+			return use(ops.NewDoctor(cfg))
+		}
+	}
 	db, dialect, err := OpenExistingDB(src)
 	if err == nil {
 		defer db.Close()

@@ -39,7 +39,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 			checks = append(checks, ops.Check{Name: name, Run: run})
 		}
 	}
-	add(s.hasFile() && !s.source.Secondary(), "configuration", s.configuration)
+	add(s.hasFile() && !s.source.Secondary() && s.source.Copies == nil, "configuration", s.configuration)
 	add(s.isRelay() && s.source.Schemas != nil, "event schemas", s.eventSchemas)
 	if s.db == nil {
 		return checks
@@ -49,6 +49,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(s.source.Postgres != nil, "pooler", s.pooler)
 	add(isPostgresStream(s.source) && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
 	add(storeOpen && s.isRelay() && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
+	add(s.source.CanHaveCopies(), "copies", s.unusedCopies)
 	add(s.source.Captured != nil, "capture setup", s.captureSetup)
 	return checks
 }

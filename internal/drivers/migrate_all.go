@@ -25,6 +25,13 @@ func MigrateAll(ctx context.Context, c *config.Config, payload outrider.PayloadK
 }
 
 func migrateSource(ctx context.Context, c *config.Config, src config.Source, payload outrider.PayloadKind, log *slog.Logger) error {
+	if src.Copies != nil {
+		done, err := InstallCopies(ctx, src, func(warning string) { log.Warn("check the capture", "warning", warning) })
+		if err == nil && done.Changed {
+			log.Info("installed the trigger for further destinations", "trigger", done.Trigger, "schema", done.Schema, "copied", done.Copied)
+		}
+		return err
+	}
 	db, dialect, err := OpenDB(src)
 	if err != nil {
 		return err

@@ -44,7 +44,7 @@ func (c mysqlDatabase) openDB(bool) (*sql.DB, error) {
 }
 
 func (c mysqlDatabase) names() (database, schema string, err error) {
-	parsed, err := mystore.ParseDSN(c.DSN.Reveal())
+	parsed, err := mystore.ParseDSN(c.EffectiveDSN())
 	if err != nil {
 		return "", "", err
 	}

@@ -54,8 +54,12 @@ type Deployment struct {
 	// TableSchema is the schema of a Table or Captured whose name has none. Default: Schema.
 	TableSchema string
 	Captured    string // the name of the table that capture reads, if it is known
-	Features    map[Feature]bool
-	Users       map[Role]string // default: outrider_ROLE; on MySQL, NAME or NAME@HOST
+	// Copies means that the outbox holds the copies of the adopted table Captured.
+	Copies bool
+	// TableDatabase is the MySQL database of a Captured whose name has none. Default: Database.
+	TableDatabase string
+	Features      map[Feature]bool
+	Users         map[Role]string // default: outrider_ROLE; on MySQL, NAME or NAME@HOST
 }
 
 // User returns the name of the database user that has role.
@@ -63,6 +67,9 @@ func (d Deployment) User(role Role) string { return cmp.Or(d.Users[role], "outri
 
 // Statements returns the GRANT statements for role, without semicolons.
 func (d Deployment) Statements(role Role) []string {
+	if d.Copies && (role == App || role == Worker || role == Consumer) { // the trigger has its owner's privileges
+		return nil
+	}
 	p := &plan{Deployment: d, privileges: map[string][]string{}}
 	if p.postgres() {
 		p.onDatabase("connect")

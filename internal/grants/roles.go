@@ -72,6 +72,9 @@ func (p *plan) deliveryTables() []string {
 }
 
 func (p *plan) owner() {
+	if p.Copies {
+		p.copier()
+	}
 	if p.postgres() {
 		p.onDatabase("temporary")
 		p.add("create", "schema "+p.namespace())
@@ -82,6 +85,17 @@ func (p *plan) owner() {
 		p.onDatabase("create view")
 		p.add("process", "*.*")
 	}
+}
+
+// copier installs the trigger on an adopted table. UPDATE lets it register the table's first destination.
+func (p *plan) copier() {
+	schema, table := rowstore.CutName(p.Captured)
+	if p.postgres() {
+		p.add("select, update, trigger", p.quote(cmp.Or(schema, p.TableSchema))+"."+p.quote(table))
+		return
+	}
+	p.add("select, update, trigger, lock tables", p.quote(cmp.Or(schema, p.TableDatabase))+".*")
+	p.onDatabase("lock tables")
 }
 
 func (p *plan) app() {
@@ -131,7 +145,7 @@ func (p *plan) operator() {
 	p.changeEvents()
 	if p.Features[Capture] && p.Captured != "" && !p.postgres() { // otherwise the catalog hides the table's triggers and columns
 		schema, table := rowstore.CutName(p.Captured)
-		p.add("trigger, references", p.quote(cmp.Or(schema, p.Database))+"."+p.quote(table))
+		p.add("trigger, references", p.quote(cmp.Or(schema, p.TableDatabase, p.Database))+"."+p.quote(table))
 	}
 	if p.Features[Tasks] {
 		p.changeTasks()

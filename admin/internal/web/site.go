@@ -69,7 +69,7 @@ func (s *Site) source(name string, tasks bool) (Source, error) {
 	names := s.SourceNames()
 	hint := "select one of these sources: " + strings.Join(names, ", ")
 	switch {
-	case name == "" && len(names) == 1:
+	case name == "" && (len(names) == 1 || len(names) == 2 && names[1] == names[0]+".copies"): // an adopted table with further destinations
 		name = names[0]
 	case name == "":
 		return Source{}, NewProblem(http.StatusBadRequest, "the server has several sources", hint)

@@ -23,10 +23,16 @@ var (
 	subquery    = regexp.MustCompile(`(?i)\b(select|table)\b`)
 )
 
-// checkExpressions refuses the SQL that a trigger would not evaluate as the relay does. It returns
-// the columns that each setting reads, and adds the settings of type bytea to binary.
-func checkExpressions(ctx context.Context, db *sqldb.DB, m *mapping.Mapping, binary map[string]bool) (reads map[string][]string, err error) {
-	reads = map[string][]string{}
+// expressions describes the user's SQL.
+type expressions struct {
+	columns  map[string][]string // that each setting reads
+	binary   map[string]bool     // the settings of type bytea
+	wholeRow bool                // an expression refers to the row itself
+}
+
+// checkExpressions refuses the SQL that a trigger would not evaluate as the relay does.
+func checkExpressions(ctx context.Context, db *sqldb.DB, m *mapping.Mapping) (expressions, error) {
+	x := expressions{columns: map[string][]string{}, binary: map[string]bool{}}
 	_, table := sqldb.SplitName(m.Name)
 	for _, s := range m.SQLSettings() {
 		if strings.HasPrefix(s.Key, "on_delivery.") {
@@ -37,28 +43,28 @@ func checkExpressions(ctx context.Context, db *sqldb.DB, m *mapping.Mapping, bin
 		if s.Key == "where" {
 			use = usersql.Condition
 			if _, err := usersql.Parse(db.Kind(), "event_id", text, use); err != nil || currentTime.MatchString(text) {
-				return nil, &usersql.Error{Key: s.Key, Err: errors.New("depends on the current time or on chance, " + triggerLimit + "; use available_at or min_age for a delay")}
+				return x, &usersql.Error{Key: s.Key, Err: errors.New("depends on the current time or on chance, " + triggerLimit + "; use available_at or min_age for a delay")}
 			}
 		}
 		e, err := usersql.Parse(db.Kind(), s.Key, text, use)
 		if err != nil {
-			return nil, err
+			return x, err
 		}
 		if err := refuseOtherTables(ctx, db, m, s.Key, text); err != nil {
-			return nil, err
+			return x, err
 		}
 		// A trigger has the row under the table's name, but without its schema and system columns.
 		err = usersql.Check(ctx, db, `(select * from `+m.Quoted+`) as `+m.Quote(table), []*usersql.Expression{e})
 		if mistake, ok := errors.AsType[*usersql.Error](err); ok {
-			return nil, &usersql.Error{Key: s.Key, Err: fmt.Errorf("cannot be evaluated in the trigger that copies rows for further destinations: %w", mistake.Err)}
+			return x, &usersql.Error{Key: s.Key, Err: fmt.Errorf("cannot be evaluated in the trigger that copies rows for further destinations: %w", mistake.Err)}
 		} else if err != nil {
-			return nil, err
+			return x, err
 		}
 		wholeRow := e.Names(db.Kind(), table, table) && m.Columns[table] == nil
-		binary[s.Column] = e.Binary
-		reads[s.Column] = slices.DeleteFunc(slices.Sorted(maps.Keys(m.Columns)), func(column string) bool { return !wholeRow && !e.Names(db.Kind(), table, column) })
+		x.binary[s.Column], x.wholeRow = e.Binary, x.wholeRow || wholeRow
+		x.columns[s.Column] = slices.DeleteFunc(slices.Sorted(maps.Keys(m.Columns)), func(column string) bool { return !wholeRow && !e.Names(db.Kind(), table, column) })
 	}
-	return reads, nil
+	return x, nil
 }
 
 // refuseOtherTables refuses a subquery on a table, whose rows can change without firing the trigger.

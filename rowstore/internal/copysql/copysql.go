@@ -28,8 +28,7 @@ func Build(ctx context.Context, db *sqldb.DB, spec mapping.Spec, r Registration)
 		return nil, err
 	}
 	m.Source = r.Source
-	v := values{m: m, binary: map[string]bool{}}
-	reads, err := checkExpressions(ctx, db, m, v.binary)
+	checked, err := checkExpressions(ctx, db, m)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +37,7 @@ func Build(ctx context.Context, db *sqldb.DB, spec mapping.Spec, r Registration)
 	}
 	var erased string
 	err = db.Read(ctx, func(t *sqldb.Tx) (err error) {
-		erased, err = erasure.Erased(t, m.Table)
+		erased, err = erasure.Erased(t, m)
 		return err
 	})
 	if err != nil {
@@ -47,10 +46,10 @@ func Build(ctx context.Context, db *sqldb.DB, spec mapping.Spec, r Registration)
 	if m.IDColumn.Class != sqldb.Integer || m.Columns[m.EventID] != nil && !m.Columns[m.EventID].Nullable {
 		r.Number = 0 // no event ID is derived
 	}
-	rows := &RowSQL{Registration: r, HasSQL: len(reads) > 0, ReadsDoneTable: m.Delivered == mapping.ByNote}
-	v.setMessage(rows)
+	rows := &RowSQL{Registration: r, HasSQL: len(checked.columns) > 0, ReadsWholeRow: checked.wholeRow, ReadsDoneTable: m.Delivered == mapping.ByNote}
+	values{m, checked.binary}.setMessage(rows)
 	setConditions(rows, m, erased)
-	setColumns(rows, m, reads)
+	setColumns(rows, m, checked.columns)
 	bind(rows, sqldb.New(db.Pool, db.Kind(), sqldb.Options{Prefix: db.Quote(r.StateSchema) + "." + mapping.AdoptedPrefix}))
 	return rows, nil
 }
@@ -116,9 +115,18 @@ func setConditions(rows *RowSQL, m *mapping.Mapping, erased string) {
 
 // setColumns applies the row store's rule for changed rows: times, and the columns that the relay writes, do not count.
 func setColumns(rows *RowSQL, m *mapping.Mapping, reads map[string][]string) {
+	inputs := slices.Concat(m.RecordColumns(), m.Except, []string{m.PublishedAt})
+	if m.Status != nil {
+		inputs = append(inputs, m.Status.Column)
+	}
+	for _, names := range reads {
+		inputs = append(inputs, names...)
+	}
 	rows.Inputs = map[string]string{}
-	for name, c := range m.Columns {
-		rows.Inputs[name] = c.Type
+	for _, name := range inputs {
+		if c := m.Columns[name]; c != nil {
+			rows.Inputs[name] = c.Type
+		}
 	}
 	columnsOf := func(settings ...string) (names []string) {
 		for _, setting := range settings {

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
-	"github.com/outrider-dev/outrider/rowstore/internal/rowid"
 )
 
 // values renders the parts of a message.

@@ -59,7 +59,7 @@ func (s *Sources) errOtherDestination(t *Tx, registered, name string) error {
 		return err
 	}
 	return outrider.WithHint(fmt.Errorf("this outbox serves %q, not %q", registered, name),
-		"a table supports only one destination: remove the other source or relay that maps it. Only if the destination was renamed, run: "+
+		"keep that destination, which maintains the table's status; to add another, list both for one source and run outrider migrate up. Only if the destination was renamed, run: "+
 			"update "+prefix+"sources set destination = "+t.Literal(name)+" where source = "+t.Literal(s.m.Source))
 }
 
