@@ -38,23 +38,32 @@ func onMySQL(t *testing.T, dsn string) maker {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	m := &mysqlDB{db}
+	m := &mysqlDB{db, `select is_used_lock(concat('outrider.', relay)) from outbox_relays where name = ?`}
 	return func(t testing.TB) *subject {
 		for _, table := range []string{"outbox_events", "outbox_sources", "outbox_leases", "outbox_relays", "outbox_claims", "outbox_exceptions"} {
 			m.exec(t, `truncate `+table) // what has no key goes by its id: that begins anew, too
 		}
-		var losing loser
-		return &subject{Store: s, begin: m.begin, kill: m.kill, advance: m.advance, lazy: ttl/3 + time.Minute, loseAny: true, onlyReads: true,
-			lose: func(s store.Session) { losing = s.(loser); losing.LoseAnswer(true) },
-			calm: func() {
-				if losing != nil {
-					losing.LoseAnswer(false)
-				}
-			}}
+		sub := m.subject(s, m.advance)
+		sub.onlyReads = true
+		return sub
 	}
 }
 
-type mysqlDB struct{ *sql.DB }
+type mysqlDB struct {
+	*sql.DB
+	lockQuery string // selects the connection that holds the lock of the relay with a given name
+}
+
+func (m *mysqlDB) subject(s store.Store, advance func(testing.TB, time.Duration)) *subject {
+	var losing loser
+	return &subject{Store: s, begin: m.begin, kill: m.kill, advance: advance, lazy: ttl/3 + time.Minute, loseAny: true,
+		lose: func(s store.Session) { losing = s.(loser); losing.LoseAnswer(true) },
+		calm: func() {
+			if losing != nil {
+				losing.LoseAnswer(false)
+			}
+		}}
+}
 
 func (m *mysqlDB) exec(t testing.TB, query string, args ...any) {
 	t.Helper()
@@ -82,7 +91,7 @@ func (m *mysqlDB) kill(t testing.TB, _ store.Session, name string) {
 // lockHolder returns the ID of the connection that holds a session's lock, if any.
 func (m *mysqlDB) lockHolder(t testing.TB, name string) (id sql.NullInt64) {
 	t.Helper()
-	err := m.QueryRowContext(context.Background(), `select is_used_lock(concat('outrider.', relay)) from outbox_relays where name = ?`, name).Scan(&id)
+	err := m.QueryRowContext(context.Background(), m.lockQuery, name).Scan(&id)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) { // without a row it has been given up already
 		t.Fatal(err)
 	}

@@ -16,8 +16,9 @@ import (
 func TestReleaseAfterTakeover(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T) maker{
-		"Memory":  func(*testing.T) maker { return inMemory(memstore.Config{}, nil) },
-		"MariaDB": func(t *testing.T) maker { return onMySQL(t, testdb.MariaDB(t)) },
+		"Memory":      func(*testing.T) maker { return inMemory(memstore.Config{}, nil) },
+		"MariaDB":     func(t *testing.T) maker { return onMySQL(t, testdb.MariaDB(t)) },
+		"MySQLStream": func(t *testing.T) maker { return newMySQLStream(t, testdb.MySQL(t)).next },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
