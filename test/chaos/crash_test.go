@@ -179,26 +179,31 @@ func (c *campaign) logf(format string, args ...any) {
 }
 
 // judge prints the figures and fails the test for whatever is wrong with what
-// arrived.
-func (c *campaign) judge(got []delivery) {
+// arrived at each destination.
+func (c *campaign) judge(destinations ...[]delivery) {
 	c.t.Helper()
 	want := c.writers.truth(c.t)
 	c.writers.mu.Lock()
 	rolled := c.writers.rolled
 	c.writers.mu.Unlock()
-	f := audit(want, rolled, got, c.writers.dialect != outrider.MySQL && c.writers.theirs == nil)
 	s := c.sup
+	sequences := s.spec.Stream || c.writers.dialect != outrider.MySQL && c.writers.theirs == nil
+	var delivered, duplicates int
+	for i, got := range destinations {
+		f := audit(want, rolled, got, sequences)
+		delivered, duplicates = delivered+f.delivered, duplicates+f.duplicates
+		if len(f.faults) > 0 {
+			c.t.Errorf("destination %d: %v", i+1, f)
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c.t.Logf("%v; %d relay processes, %d kills (%v), %d ended before they had joined",
 		c.writers, s.starts, s.kills, c.deaths, s.unjoined)
 	c.t.Logf("%d committed, %d delivered, %d duplicates; at most %d by what was in hand at the kills (at most %d of %d in a relay); longest stall %v",
-		len(want), f.delivered, f.duplicates, s.bound, s.most, maxRecordsInFlight, c.seen.longest().Round(time.Millisecond))
-	if len(f.faults) > 0 {
-		c.t.Errorf("%v", f)
-	}
-	if int64(f.duplicates) > s.bound {
-		c.t.Errorf("%d duplicates, more than the %d that had been in hand", f.duplicates, s.bound)
+		len(want), delivered, duplicates, s.bound, s.most, maxRecordsInFlight, c.seen.longest().Round(time.Millisecond))
+	if int64(duplicates) > s.bound {
+		c.t.Errorf("%d duplicates, more than the %d that had been in hand", duplicates, s.bound)
 	}
 	if s.most > 2*maxRecordsInFlight {
 		c.t.Errorf("%d events in hand, more than twice the limit of %d", s.most, maxRecordsInFlight)

@@ -37,6 +37,13 @@ func TestDeadLetters(t *testing.T) {
 			dsn := testdb.MySQL(t)
 			return outrider.MySQL, dsn, func(ctx context.Context) (store.Store, error) { return mystore.Open(ctx, mystore.Config{DSN: dsn}) }
 		},
+		"MySQLStream": func() (outrider.Dialect, string, func(context.Context) (store.Store, error)) {
+			dsn := testdb.MySQL(t)
+			openMySQLStream(t, dsn)
+			return outrider.MySQL, dsn, func(ctx context.Context) (store.Store, error) {
+				return mystore.OpenStream(ctx, mystore.Config{DSN: dsn})
+			}
+		},
 		"SQLite": func() (outrider.Dialect, string, func(context.Context) (store.Store, error)) {
 			path := filepath.Join(t.TempDir(), "db")
 			return outrider.SQLite, path, func(ctx context.Context) (store.Store, error) {

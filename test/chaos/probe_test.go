@@ -36,14 +36,17 @@ type probe struct {
 
 	mu     sync.Mutex
 	claims map[*store.Claim]bool // started and not wholly settled
-	sent   map[string]bool       // ids of events that the broker may have
+	sent   map[addressed]bool    // events that the broker may have
 	point  point
 	signal syscall.Signal
 	left   int
 }
 
+// addressed identifies an event at one destination.
+type addressed struct{ destination, id string }
+
 func newProbe(g *gauges) *probe {
-	return &probe{gauges: g, claims: map[*store.Claim]bool{}, sent: map[string]bool{}}
+	return &probe{gauges: g, claims: map[*store.Claim]bool{}, sent: map[addressed]bool{}}
 }
 
 // arm has the signal sent when the point is reached for the nth time.
@@ -100,7 +103,7 @@ func (p *probe) settled(settlements []store.Settlement) {
 				continue
 			}
 			n--
-			id := s.Claim.Records[i].ID
+			id := addressed{s.Claim.Lease.Destination, s.Claim.Records[i].ID}
 			if p.sent[id] && o.State != store.Published {
 				p.gauges.Again.Add(1)
 			}
@@ -112,11 +115,11 @@ func (p *probe) settled(settlements []store.Settlement) {
 
 // sending notes what is handed to the sink, and counts what is sent once more
 // while it is in hand although the broker may have it.
-func (p *probe) sending(msgs []sink.Message) {
+func (p *probe) sending(destination string, msgs []sink.Message) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range msgs {
-		id := msgs[i].ID
+		id := addressed{destination, msgs[i].ID}
 		if p.sent[id] {
 			p.gauges.Again.Add(1)
 		}
@@ -125,7 +128,7 @@ func (p *probe) sending(msgs []sink.Message) {
 }
 
 // refused notes that the broker does not have an event by this sending.
-func (p *probe) refused(id string) {
+func (p *probe) refused(id addressed) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.sent, id)
@@ -201,7 +204,8 @@ func (s probedSession) Renew(ctx context.Context, leases []store.Lease) (store.R
 
 type probedSink struct {
 	sink.Sink
-	probe *probe
+	probe       *probe
+	destination string
 }
 
 func (s probedSink) Publish(ctx context.Context, b sink.Batch) {
@@ -215,7 +219,7 @@ func (s probedSink) Publish(ctx context.Context, b sink.Batch) {
 			first.Do(func() { p.at(pointAcked) })
 		case sink.Unknown:
 		default:
-			p.refused(b.Messages[i].ID)
+			p.refused(addressed{s.destination, b.Messages[i].ID})
 		}
 		report(i, r)
 	}
@@ -225,7 +229,7 @@ func (s probedSink) Publish(ctx context.Context, b sink.Batch) {
 			accepted()
 		}
 	}
-	p.sending(b.Messages)
+	p.sending(s.destination, b.Messages)
 	s.Sink.Publish(ctx, b)
 	p.at(pointReported)
 }

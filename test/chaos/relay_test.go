@@ -38,12 +38,15 @@ type relaySpec struct {
 	Postgres string // DSN
 	SQLite   string // file, instead
 	MySQL    string // DSN, instead
+	Stream   bool   // MySQL has the stream layout
 
 	Table *rowstore.Table // that a team has made, in one of them
 
 	Kafka string // host:port
 	NATS  string // URL, instead
 	Topic string // or subject
+
+	SecondNATS string // URL of a second destination
 
 	TTL, Grace time.Duration
 
@@ -76,6 +79,9 @@ func (s relaySpec) openStore(ctx context.Context, log *slog.Logger) (nativeStore
 	}
 	if s.SQLite != "" {
 		return sqlitestore.OpenStream(ctx, sqlitestore.Config{Path: s.SQLite, Logger: log})
+	}
+	if s.Stream {
+		return mystore.OpenStream(ctx, mystore.Config{DSN: s.MySQL, Logger: log})
 	}
 	if s.MySQL != "" {
 		return mystore.Open(ctx, mystore.Config{DSN: s.MySQL, Logger: log})
@@ -125,21 +131,34 @@ func runRelay(spec relaySpec) error {
 	if spec.Poisoned {
 		sk = poisonedSink{sk, spec.Exit, g}
 	}
+	destinations := []relay.Destination{spec.destination(probedSink{sk, p, destination})}
+	if spec.SecondNATS != "" {
+		second, err := relaySpec{NATS: spec.SecondNATS}.openSink()
+		if err != nil {
+			return err
+		}
+		defer second.Close(context.WithoutCancel(ctx)) // the process ends
+		destinations = append(destinations, spec.destination(probedSink{second, p, "second"}))
+	}
 	r, err := relay.New(relay.Config{
 		Name: spec.Name, Store: probedStore{st, p}, Logger: log,
 		LeaseTTL: spec.TTL, Grace: spec.Grace, MaxStarts: spec.MaxStarts,
 		MaxRecords: maxRecords, MaxRecordsInFlight: maxRecordsInFlight,
-		Destinations: []relay.Destination{{
-			Name: destination, Sink: probedSink{sk, p}, FromEarliest: true,
-			To:      func(*outrider.Record) (string, error) { return spec.Topic, nil },
-			Retry:   relay.Retry{Base: 100 * time.Millisecond, Cap: time.Second},
-			Breaker: relay.Breaker{Base: 100 * time.Millisecond, Cap: time.Second},
-		}},
+		Destinations: destinations,
 	})
 	if err != nil {
 		return err
 	}
 	return r.Run(ctx)
+}
+
+func (s relaySpec) destination(sk probedSink) relay.Destination {
+	return relay.Destination{
+		Name: sk.destination, Sink: sk, FromEarliest: true,
+		To:      func(*outrider.Record) (string, error) { return s.Topic, nil },
+		Retry:   relay.Retry{Base: 100 * time.Millisecond, Cap: time.Second},
+		Breaker: relay.Breaker{Base: 100 * time.Millisecond, Cap: time.Second},
+	}
 }
 
 // obey reads orders, a line each: the number of a signal, the point at which it

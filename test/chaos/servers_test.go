@@ -29,6 +29,14 @@ type servers struct {
 func ownServers(t testing.TB, names ...string) *servers {
 	t.Helper()
 	testdb.Kafka(t) // the test is skipped where there are no servers at all
+	s := newServers(t)
+	s.up(names...)
+	return s
+}
+
+// newServers creates the work directory, and starts nothing.
+func newServers(t testing.TB) *servers {
+	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -44,15 +52,19 @@ func ownServers(t testing.TB, names ...string) *servers {
 	if err := os.Chmod(s.dir, 0o755); err != nil { // PostgreSQL runs as a user of its own
 		t.Fatal(err)
 	}
+	return s
+}
+
+func (s *servers) up(names ...string) {
+	s.t.Helper()
 	if slices.Contains(names, "kafka") {
-		s.borrowKafka(os.Getenv("OUTRIDER_SERVERS_DIR"), filepath.Join(root, ".servers"))
+		s.borrowKafka(os.Getenv("OUTRIDER_SERVERS_DIR"), filepath.Join(filepath.Dir(s.script), "..", ".servers"))
 	}
 	s.run(append([]string{"up"}, names...)...)
 	for line := range strings.Lines(s.run(append([]string{"env"}, names...)...)) {
 		name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
-		s.url[name] = value
+		s.url[name] = strings.Trim(value, "'")
 	}
-	return s
 }
 
 // borrowKafka uses the broker's program as another set of servers has it, so

@@ -194,15 +194,22 @@ func (s *settings) arrived(d trial, all map[string]event) (want map[string]event
 
 // TestSettings kills relays with settings that are drawn at random, at random
 // moments: nothing is lost or stands still, and each key's order is kept where it
-// is promised. The long form draws many, on PostgreSQL too.
+// is promised. The long form draws many, on PostgreSQL and MariaDB too.
 func TestSettings(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills processes for some seconds")
 	}
 	p := size(plan{kills: 1, events: 500}, plan{kills: 10, events: 4000}) // kills: of runs
 	seed := crashSeed(t)
+	kinds := []string{"SQLite", "MySQLStream"}
+	if isLong() {
+		kinds = append(kinds, "Postgres", "MariaDBStream")
+	}
 	for i := range p.kills {
-		for _, kind := range []string{"SQLite", "Postgres"}[:min(2, p.kills)] {
+		for _, kind := range kinds {
+			if strings.HasSuffix(kind, "Stream") && i >= 3 {
+				continue // three runs on each of the two servers
+			}
 			t.Run(fmt.Sprintf("%s/%d", kind, seed+uint64(i)), func(t *testing.T) { settingsRun(t, kind, seed+uint64(i), p.events) })
 		}
 	}
@@ -218,20 +225,22 @@ func settingsRun(t *testing.T, kind string, seed uint64, events int) {
 	}
 	t.Log(string(text))
 	spec := relaySpec{Settings: s, TTL: pick(r, 1500*time.Millisecond, 5*time.Second), Grace: time.Second}
-	var dsn string
-	driver, dialect := "pgx", outrider.Postgres
-	if kind == "SQLite" {
-		spec.SQLite = filepath.Join(t.TempDir(), "outbox.db")
-		driver, dsn, dialect = "sqlite", spec.SQLite+sqliteOptions, outrider.SQLite
-	} else {
-		spec.Postgres = testdb.Postgres(t)
-		dsn = spec.Postgres
+	var db *sql.DB
+	dialect := outrider.MySQL
+	switch kind {
+	case "SQLite":
+		dialect, spec.SQLite = outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db")
+		db = openDB(t, dialect, spec.SQLite)
+	case "Postgres":
+		dialect, spec.Postgres = outrider.Postgres, testdb.Postgres(t)
+		db = openDB(t, dialect, spec.Postgres)
+	case "MySQLStream":
+		spec.MySQL, spec.Stream = testdb.MySQL(t), true
+		db = openMySQLStream(t, spec.MySQL)
+	case "MariaDBStream":
+		spec.MySQL, spec.Stream = testdb.MariaDB(t), true
+		db = openMySQLStream(t, spec.MySQL)
 	}
-	db, err := sql.Open(driver, dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = db.Close() })
 	w := newWriters(t, db, dialect, 4, 20, seed)
 	w.pause = 20 * time.Millisecond // so that there are kills while they write
 	w.late = true
