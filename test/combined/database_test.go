@@ -35,6 +35,9 @@ type database struct {
 // superuser creates the users and grants their privileges. No Outrider process has this role.
 const superuser grants.Role = ""
 
+// mariadb selects that server for a variant. Its database then has the dialect mysql.
+const mariadb = "mariadb"
+
 var roles = []grants.Role{grants.Owner, grants.App, grants.Relay, grants.Operator, grants.Viewer}
 
 func newDatabase(t *testing.T, v variant, sqliteFile string) *database {
@@ -47,6 +50,8 @@ func newDatabase(t *testing.T, v variant, sqliteFile string) *database {
 		dsn = testdb.Postgres(t)
 	case v.Dialect == "mysql":
 		dsn = testdb.MySQL(t)
+	case v.Dialect == mariadb:
+		dsn, v.Dialect = testdb.MariaDB(t), "mysql"
 	default:
 		dsn = "sqlite:" + sqliteFile
 	}
@@ -151,11 +156,15 @@ func (db *database) enqueue(e event) {
 		db.enqueueTask(e)
 		return
 	}
+	db.exec(grants.App, "%s", db.insertEvent(e))
+}
+
+func (db *database) insertEvent(e event) string {
 	table := "shop_outbox"
 	if db.Kind == native {
 		table = db.own("outbox_events")
 	}
-	db.exec(grants.App, "insert into %s (aggregate_type, aggregate_id, event_key, event_type, payload) values ('order', '%s', '%s', '%s', '%s')",
+	return fmt.Sprintf("insert into %s (aggregate_type, aggregate_id, event_key, event_type, payload) values ('order', '%s', '%s', '%s', '%s')",
 		table, e.ref, e.key, e.eventType, e.payload())
 }
 

@@ -51,6 +51,7 @@ func newDeployment(t *testing.T, v variant, options ...func(*deployment)) *deplo
 	d.writeFile("registry-token", registryToken)
 	d.writeFile("signing-key", "whsec_"+strings.Repeat("c2hvcDEy", 5))
 	d.db = newDatabase(t, v, d.path("shop.db"))
+	d.settings.Dialect = d.db.Dialect
 	d.issueCredentials()
 	for _, destination := range v.Copies {
 		d.copies[destination] = d.prepareCopy(destination)

@@ -30,7 +30,10 @@ func TestScenario(t *testing.T) {
 
 func runScenario(t *testing.T, v variant, options ...func(*deployment)) {
 	t.Helper()
-	s := &scenario{deployment: newDeployment(t, v, options...), want: states{}}
+	(&scenario{deployment: newDeployment(t, v, options...), want: states{}}).runSteps()
+}
+
+func (s *scenario) runSteps() {
 	s.startPaused()
 	s.fail()
 	s.hidePersonalData()
@@ -51,11 +54,17 @@ func runScenario(t *testing.T, v variant, options ...func(*deployment)) {
 type scenario struct {
 	*deployment
 	want states
+	// commitsLate makes most events commit after an event with a higher ID.
+	commitsLate bool
 }
 
 // enqueue adds an event that must reach a state.
 func (s *scenario) enqueue(e event, state string) {
-	s.db.enqueue(e)
+	if s.isLate(e) {
+		s.enqueueLate(e)
+	} else {
+		s.db.enqueue(e)
+	}
 	s.want[e.ref] = state
 }
 
