@@ -14,8 +14,8 @@ type probe struct {
 	t       *sqldb.Tx
 	conn    *sql.Conn
 	mariaDB bool
-	// budget is the number of statements that the probe can still run. What it has not examined by
-	// then stays open.
+	// budget is the number of statements that the probe can still run. Gaps that it has not examined by
+	// then stay open.
 	budget int
 }
 
