@@ -36,8 +36,8 @@ func TestReleasedRelayWaitsForPooledRelay(t *testing.T) {
 		_ = stop(os.Kill) // The error only reports the signal.
 
 		stop = d.startRelay(released)
-		d.awaitRow(`select from outbox_relays where lock >= 0 and seen_at < now() - interval '3s'
-			and exists (select from outbox_row_relays where server <> 'pooler')`) // 30 grace periods
+		d.awaitRow(`select from outbox_row_relays where server <> 'pooler' and to_timestamp(seen_at / 1e6) < now() - interval '3s'
+			and exists (select from outbox_relays where lock >= 0)`) // 30 grace periods
 		d.awaitRow(owned)
 
 		d.exec(`update outbox_leases set expires_at = now(); update outbox_row_relays set expires_at = 0 where server = 'pooler'`)
