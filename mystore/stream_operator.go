@@ -2,6 +2,8 @@ package mystore
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -11,15 +13,21 @@ var (
 	_ store.Applier          = (*Stream)(nil)
 	_ store.DeliveryRecorder = (*Stream)(nil)
 	_ store.Diagnoser        = (*Stream)(nil)
+	_ store.DiscardDescriber = (*Stream)(nil)
 	_ store.FailureCounter   = (*Stream)(nil)
 	_ store.Historian        = (*Stream)(nil)
 	_ store.Inspector        = (*Stream)(nil)
+	_ store.KeyBlocker       = (*Stream)(nil)
 	_ store.LeaseInspector   = (*Stream)(nil)
+	_ store.LoadReporter     = (*Stream)(nil)
 	_ store.Operator         = (*Stream)(nil)
+	_ store.PartitionLister  = (*Stream)(nil)
+	_ store.Rebaser          = (*Stream)(nil)
 	_ store.Reinserter       = (*Stream)(nil)
 	_ store.Retainer         = (*Stream)(nil)
 	_ store.Retirer          = (*Stream)(nil)
 	_ store.Scanner          = (*Stream)(nil)
+	_ store.TimePartitioner  = (*Stream)(nil)
 	_ store.Trimmer          = (*Stream)(nil)
 )
 
@@ -28,7 +36,7 @@ func (s *Stream) Apply(ctx context.Context, p store.ApplyParams, record store.Ap
 	return s.engine.Apply(ctx, p, record)
 }
 
-// BlocksKey reports whether later events of the entry's key must wait for it.
+// BlocksKey implements store.KeyBlocker.
 func (s *Stream) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
 	return s.engine.BlocksKey(ctx, e)
 }
@@ -43,12 +51,16 @@ func (s *Stream) TrimDeliveryRecords(ctx context.Context) error {
 	return s.engine.TrimDeliveryRecords(ctx)
 }
 
-// Diagnose implements store.Diagnoser. Like Status, it records a sequence that went backward.
+// Diagnose implements store.Diagnoser.
 func (s *Stream) Diagnose(ctx context.Context) (store.Diagnosis, error) {
-	return s.engine.Diagnose(ctx)
+	d, err := s.engine.Diagnose(ctx)
+	findings, healthErr := s.outbox.Health().Diagnose(ctx)
+	d.Findings = append(d.Findings, findings...)
+	return d, errors.Join(err, healthErr)
 }
 
-// CountFailures implements store.FailureCounter. The counts are exact.
+// CountFailures implements store.FailureCounter. The counts of a destination with more than 100,000
+// FAILED events are lower bounds.
 func (s *Stream) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
 	return s.engine.CountFailures(ctx, destination, limit)
 }
@@ -59,9 +71,8 @@ func (s *Stream) History(ctx context.Context, row string) ([]store.SettledBatch,
 	return s.engine.History(ctx, row)
 }
 
-// List implements store.Inspector. FAILED, waiting and discarded events are
-// found through the exceptions; the others by walking the table, a bounded
-// stretch per call, so that Next may be set on a page that is not full.
+// List implements store.Inspector. It examines a bounded number of rows, so Next can be set on a
+// page that is not full.
 func (s *Stream) List(ctx context.Context, p store.ListParams) (store.Page, error) {
 	return s.engine.List(ctx, p)
 }
@@ -76,8 +87,7 @@ func (s *Stream) Retry(ctx context.Context, target store.Target) (int, error) {
 	return s.engine.Retry(ctx, target)
 }
 
-// Skip implements store.Operator. Whoever holds the lease takes note that the
-// key is free. due_at records the time of the discard for retention.
+// Skip implements store.Operator.
 func (s *Stream) Skip(ctx context.Context, target store.Target) (int, error) {
 	return s.engine.Skip(ctx, target)
 }
@@ -87,8 +97,8 @@ func (s *Stream) Reinsert(ctx context.Context, destination string, events []stor
 	return s.engine.Reinsert(ctx, destination, events, overrides, record)
 }
 
-// Segments implements store.Retainer. It fails after a reset of the id sequence,
-// which makes undelivered events appear published.
+// Segments implements store.Retainer. It fails if the row IDs went backward, which makes undelivered
+// events appear published.
 func (s *Stream) Segments(ctx context.Context, p store.SegmentParams) (store.SegmentPage, error) {
 	return s.engine.Segments(ctx, p)
 }
@@ -113,8 +123,7 @@ func (s *Stream) Trim(ctx context.Context, keep time.Duration, limit int) (int64
 	return s.engine.Trim(ctx, keep, limit)
 }
 
-// Retire implements store.Retirer. An owner that has expired and still writes
-// finds no row under its epoch.
+// Retire implements store.Retirer. The former owner of an expired lease is fenced.
 func (s *Stream) Retire(ctx context.Context, destination string, dry bool) (store.RetireReport, error) {
 	return s.engine.Retire(ctx, destination, dry)
 }
@@ -124,12 +133,50 @@ func (s *Stream) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, 
 	return s.engine.Scan(ctx, p)
 }
 
-// Status implements store.Inspector. Counts stop at a cap, and say so.
+// Status implements store.Inspector. A count that exceeds its cap is marked as an estimate.
 func (s *Stream) Status(ctx context.Context) (store.Status, error) {
-	return s.engine.Status(ctx)
+	status, err := s.engine.Status(ctx)
+	if err != nil {
+		return status, err
+	}
+	if err := s.outbox.Health().AddStatus(ctx, &status); err != nil {
+		return status, fmt.Errorf("mystore: status: %w", err)
+	}
+	return status, nil
 }
 
 // InspectLeases implements store.LeaseInspector.
 func (s *Stream) InspectLeases(ctx context.Context) (store.Status, error) {
-	return s.engine.InspectLeases(ctx)
+	status, err := s.engine.InspectLeases(ctx)
+	if err != nil {
+		return status, err
+	}
+	if status.NeedsRebase, err = s.outbox.Health().NeedsRebase(ctx); err != nil {
+		return status, fmt.Errorf("mystore: status: %w", err)
+	}
+	return status, nil
 }
+
+// Rebase implements store.Rebaser. It resumes delivery after the row IDs went backward, and gives new
+// IDs to the rows that relays have missed. No relay may run, and the user needs the ALTER and UPDATE
+// privileges on outbox_events. The report counts those rows, and names no cluster.
+func (s *Stream) Rebase(ctx context.Context, dry bool) (store.RebaseReport, error) {
+	return s.outbox.Rebase(ctx, dry)
+}
+
+// ListPartitions implements store.PartitionLister. Outrider does not create or drop these partitions.
+func (s *Stream) ListPartitions(ctx context.Context) ([]store.Partition, error) {
+	return s.outbox.Health().ListPartitions(ctx)
+}
+
+// PartitionsEnd implements store.TimePartitioner.
+func (s *Stream) PartitionsEnd(ctx context.Context) (time.Time, error) {
+	return s.outbox.Health().PartitionsEnd(ctx)
+}
+
+// DiscardWrites implements store.DiscardDescriber. It is empty, because a discard changes no event row.
+func (s *Stream) DiscardWrites() string { return "" }
+
+// ReplicationLag implements store.LoadReporter. As in the row layout, the lag is unknown, because a
+// MySQL primary does not report it.
+func (s *Stream) ReplicationLag(context.Context) (time.Duration, error) { return 0, nil }

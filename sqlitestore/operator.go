@@ -14,6 +14,7 @@ var (
 	_ store.FailureCounter   = (*Stream)(nil)
 	_ store.Historian        = (*Stream)(nil)
 	_ store.Inspector        = (*Stream)(nil)
+	_ store.KeyBlocker       = (*Stream)(nil)
 	_ store.LeaseInspector   = (*Stream)(nil)
 	_ store.Operator         = (*Stream)(nil)
 	_ store.Reinserter       = (*Stream)(nil)
@@ -28,7 +29,7 @@ func (s *Stream) Apply(ctx context.Context, p store.ApplyParams, record store.Ap
 	return s.engine.Apply(ctx, p, record)
 }
 
-// BlocksKey reports whether later events of the entry's key must wait for it.
+// BlocksKey implements store.KeyBlocker.
 func (s *Stream) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
 	return s.engine.BlocksKey(ctx, e)
 }
@@ -59,9 +60,8 @@ func (s *Stream) History(ctx context.Context, row string) ([]store.SettledBatch,
 	return s.engine.History(ctx, row)
 }
 
-// List implements store.Inspector. FAILED, waiting and discarded events are
-// found through the exceptions; the others by walking the table, a bounded
-// stretch per call, so that Next may be set on a page that is not full.
+// List implements store.Inspector. It examines a bounded number of rows, so Next can be set on a
+// page that is not full.
 func (s *Stream) List(ctx context.Context, p store.ListParams) (store.Page, error) {
 	return s.engine.List(ctx, p)
 }
@@ -76,8 +76,7 @@ func (s *Stream) Retry(ctx context.Context, target store.Target) (int, error) {
 	return s.engine.Retry(ctx, target)
 }
 
-// Skip implements store.Operator. Whoever holds the lease takes note that the
-// key is free. due_at records the time of the discard for retention.
+// Skip implements store.Operator.
 func (s *Stream) Skip(ctx context.Context, target store.Target) (int, error) {
 	return s.engine.Skip(ctx, target)
 }
@@ -87,8 +86,8 @@ func (s *Stream) Reinsert(ctx context.Context, destination string, events []stor
 	return s.engine.Reinsert(ctx, destination, events, overrides, record)
 }
 
-// Segments implements store.Retainer. It fails after a reset of the id sequence,
-// which makes undelivered events appear published.
+// Segments implements store.Retainer. It fails if the row IDs went backward, which makes undelivered
+// events appear published.
 func (s *Stream) Segments(ctx context.Context, p store.SegmentParams) (store.SegmentPage, error) {
 	return s.engine.Segments(ctx, p)
 }
@@ -113,8 +112,7 @@ func (s *Stream) Trim(ctx context.Context, keep time.Duration, limit int) (int64
 	return s.engine.Trim(ctx, keep, limit)
 }
 
-// Retire implements store.Retirer. An owner that has expired and still writes
-// finds no row under its epoch.
+// Retire implements store.Retirer. The former owner of an expired lease is fenced.
 func (s *Stream) Retire(ctx context.Context, destination string, dry bool) (store.RetireReport, error) {
 	return s.engine.Retire(ctx, destination, dry)
 }
@@ -124,7 +122,7 @@ func (s *Stream) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, 
 	return s.engine.Scan(ctx, p)
 }
 
-// Status implements store.Inspector. Counts stop at a cap, and say so.
+// Status implements store.Inspector. A count that exceeds its cap is marked as an estimate.
 func (s *Stream) Status(ctx context.Context) (store.Status, error) {
 	return s.engine.Status(ctx)
 }

@@ -94,6 +94,9 @@ func (db *database) clock(ctx context.Context) (instant, error) {
 func (db *database) write(ctx context.Context, f func(*tx) error) error {
 	return db.backend.Write(ctx, db.inTx(ctx, func(t *tx) error {
 		if t.dialect.kind == outrider.MySQL {
+			if err := t.queue(`select count(*) into @outrider_locked ` + outboxLock); err != nil {
+				return err
+			}
 			// A lease that is split off meanwhile has a higher ID than its locked parent, so the scan finds it.
 			if err := t.queue(`select count(*) into @outrider_locked from {leases} force index (primary) for update`); err != nil {
 				return err
@@ -101,6 +104,22 @@ func (db *database) write(ctx context.Context, f func(*tx) error) error {
 		}
 		return t.withTime(f)
 	}))
+}
+
+// outboxLock locks a row that exists as soon as the outbox has a destination.
+const outboxLock = `from outbox_sources where source = 'outbox_events' for update`
+
+// writeExclusive is write for a transaction that need not exclude the writes of leases. On MySQL,
+// relays therefore continue to deliver.
+func (db *database) writeExclusive(ctx context.Context, f func(*tx) error) error {
+	return db.writeUnlocked(ctx, func(t *tx) error {
+		if t.dialect.kind == outrider.MySQL {
+			if err := t.row([]any{new(int)}, `select count(*) `+outboxLock); err != nil {
+				return err
+			}
+		}
+		return f(t)
+	})
 }
 
 // writeUnlocked is write for a transaction that needs no exclusion.

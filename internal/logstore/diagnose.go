@@ -13,11 +13,11 @@ import (
 
 var _ store.Diagnoser = (*Store)(nil)
 
-// Diagnose implements store.Diagnoser. Like Status, it calls Backend.CheckSource.
+// Diagnose implements store.Diagnoser.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	if err := s.checkSource(ctx); err != nil && ctx.Err() == nil {
+	if err := s.checkFile(ctx); err != nil && ctx.Err() == nil {
 		d.Findings = append(d.Findings, dbcheck.FromError("position-invalid", err))
 	}
 	rule := dbcheck.DeletedFailures()
@@ -31,6 +31,15 @@ func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, err error) {
 	d.Findings = append(append(d.Findings, deleted...), unrecorded...)
 	err = errors.Join(deletedErr, recordErr, findLargestPayload(ctx, s.database, &d))
 	return d, err
+}
+
+// checkFile is checkSource on SQLite. On MySQL, that check needs a role that can write and the primary
+// server, so package mystream reports the same conditions.
+func (db *database) checkFile(ctx context.Context) error {
+	if db.dialect.kind == outrider.MySQL {
+		return nil
+	}
+	return db.checkSource(ctx)
 }
 
 // findLargestPayload measures the newest events.

@@ -154,8 +154,8 @@ func (s *Store) changeSegment(ctx context.Context, seg store.Segment, payloads b
 	if err != nil {
 		return err
 	}
-	return s.write(ctx, func(t *tx) error {
-		// t excludes other writers, so the reading connections see the current state.
+	return s.writeExclusive(ctx, func(t *tx) error {
+		// t excludes operators and new destinations, and no lease makes a finished event unfinished.
 		v, err := s.readView(ctx, "")
 		if err != nil {
 			return err

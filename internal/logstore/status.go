@@ -31,7 +31,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 		if out.Storage, err = s.backend.Storage(ctx); err != nil {
 			return err
 		}
-		if err := s.checkSource(ctx); err != nil {
+		if err := s.checkFile(ctx); err != nil {
 			out.Warnings = append(out.Warnings, strings.TrimPrefix(err.Error(), s.cfg.Name+": ")+"; "+outrider.Hint(err))
 		}
 		return nil

@@ -56,6 +56,9 @@ func New(cfg Config) *Outbox {
 	return o
 }
 
+// Pools returns the pools for queries and for transactions. It is for tests.
+func (o *Outbox) Pools() (readers, writers *sql.DB) { return o.cfg.Readers, o.cfg.Writers }
+
 // Close closes all connections.
 func (o *Outbox) Close() error {
 	o.order.Close()
