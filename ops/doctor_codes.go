@@ -21,7 +21,7 @@ var findingCodes = map[Severity][]string{
 	SeverityCritical: {
 		"config-invalid", "database-unreachable", "store-unavailable", "privileges-missing", "transaction-pooler",
 		"schema-missing", "schema-incompatible", "schema-drift", "read-only", "binlog-format", "table-not-durable",
-		"position-invalid", "partition-missing", "failed-rows-deleted", "archive-missing",
+		"position-invalid", "rows-missed", "topology-unsupported", "partition-missing", "failed-rows-deleted", "archive-missing",
 		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
 		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs", "adopted-library-rows",
 		"capture-missing", "capture-unavailable", "capture-mismatch", "capture-inactive", "capture-lost",
@@ -29,7 +29,7 @@ var findingCodes = map[Severity][]string{
 	SeverityWarning: {
 		"check-failed", "clock-skew", "fsync-off", "async-commit", "old-transaction", "connections-low", "slot-lag", "wal-large",
 		"schema-outdated", "ops-tables-missing", "replica-identity", "doorbell-missing", "doorbell-queue-full",
-		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "partitions-low", "payload-oversize",
+		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "gaps-open", "partitions-low", "payload-oversize",
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
 		"rows-expired", "row-ids-reused", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",

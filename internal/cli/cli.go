@@ -60,7 +60,7 @@ type commands struct {
 	Skip   skipCmd   `cmd:"" group:"act" help:"Discard a FAILED or waiting event and unblock its key."`
 	Reload reloadCmd `cmd:"" group:"act" help:"Make a relay reload its configuration file."`
 	Retire retireCmd `cmd:"" group:"act" help:"Delete the delivery state of an unused destination."`
-	Rebase rebaseCmd `cmd:"" group:"act" help:"Resume delivery after a PostgreSQL restore or a move to another cluster."`
+	Rebase rebaseCmd `cmd:"" group:"act" help:"Resume delivery after a restore or a move to another cluster."`
 
 	Redrive redriveCmd `cmd:"" group:"act" help:"Send FAILED events again, with a preview, canary and rate limit."`
 	Discard discardCmd `cmd:"" group:"act" help:"Discard a previewed set of FAILED events and unblock their keys."`

@@ -235,7 +235,7 @@ var (
 	canRetire  = capability{drivers.ToRetire, outrider.WithHint(errors.New("this source does not support retire"),
 		"this table records one destination in its rows; to rename it, see docs/guides/routing.md")}
 	canRebase = capability{drivers.ToInspect, outrider.WithHint(errors.New("this source does not support rebase"),
-		"only Outrider's own tables on PostgreSQL store cluster-specific positions; other sources need no rebase after a restore")}
+		"only Outrider's own tables on PostgreSQL and MySQL's stream layout store positions that a restore can invalidate; other sources need no rebase after a restore")}
 )
 
 func withSource[T any](a *app, src config.Source, need capability, f func(T) error) error {

@@ -452,9 +452,12 @@ func (c *rebaseCmd) needed(a *app, svc service) (bool, error) {
 }
 
 func writeRebase(w io.Writer, v rebaseView) {
-	if v.From == v.To {
+	switch v.From {
+	case "": // MySQL
+		fmt.Fprintln(w, "rows with reused or missed IDs get new IDs; the counts include only those")
+	case v.To:
 		fmt.Fprintf(w, "the stored positions belong to this cluster (%s)\n", v.To)
-	} else {
+	default:
 		fmt.Fprintf(w, "the stored positions belong to cluster %s; this is cluster %s\n", v.From, v.To)
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.Pending)) {

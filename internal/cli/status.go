@@ -138,7 +138,20 @@ func writeStatus(w io.Writer, s ops.SourceStatus) {
 			fmt.Fprintf(w, "%s: %s\n", d.Name, left)
 		}
 	}
+	writeGaps(w, s)
 	writeWarnings(w, s)
+}
+
+// writeGaps describes the gaps of a MySQL stream. They are normal, and delay no committed event.
+func writeGaps(w io.Writer, s ops.SourceStatus) {
+	if s.OpenGaps == 0 {
+		return
+	}
+	fmt.Fprintf(w, "%s in the row IDs, where a transaction may still commit events", plural(s.OpenGaps, "open gap", "open gaps"))
+	if s.OldestTransactionSeconds > 0 {
+		fmt.Fprintf(w, "; the server's oldest writing transaction began %s ago", age(duration(s.OldestTransactionSeconds)))
+	}
+	fmt.Fprintln(w)
 }
 
 func writeWarnings(w io.Writer, s ops.SourceStatus) {
