@@ -133,6 +133,11 @@ func (s *schema) existing(a *app, f func(src config.Source, o migrate.Options, d
 				return &ended{outrider.WithHint(err, "create the database: outrider migrate up"+s.flags()), s.absent}
 			}
 		}
+		if src.Copies != nil && src.MySQL != nil { // a connection requires the database
+			if err := drivers.CheckTables(a.ctx, src); errors.Is(err, drivers.ErrCopiesMissing) {
+				return &ended{err, s.absent}
+			}
+		}
 		return f(src, o, db)
 	})
 }
