@@ -15,11 +15,11 @@ import (
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 
-// The types of package capture that Build uses.
-type (
-	RowSQL       = capture.RowSQL
-	Registration = capture.Registration
-)
+// RowSQL is the result of Build.
+type RowSQL = capture.RowSQL
+
+// Registration is the table's row in the delivery state tables.
+type Registration = capture.Registration
 
 // Build checks a mapping against its table and renders it. It returns a *usersql.Error for SQL that a trigger cannot evaluate.
 func Build(ctx context.Context, db *sqldb.DB, spec mapping.Spec, r Registration) (*RowSQL, error) {
