@@ -67,7 +67,7 @@ func (p *Plan) CountMissing(ctx context.Context, rows Backfill) (n int64, err er
 	}
 	if p.Rows != nil {
 		err = p.DB.unlimited(ctx, func(tx *sql.Tx) (err error) {
-			n, err = p.copyAdoptedRows(ctx, tx, rows, false)
+			n, err = copyPlan{p}.copyAdoptedRows(ctx, tx, rows, false)
 			return err
 		})
 		return n, err
@@ -124,7 +124,7 @@ func (p *Plan) CopyRows(ctx context.Context, tx Querier, rows Backfill) (int64, 
 		return 0, nil
 	}
 	if p.Rows != nil {
-		return p.copyAdoptedRows(ctx, tx, rows, true)
+		return copyPlan{p}.copyAdoptedRows(ctx, tx, rows, true)
 	}
 	if err := p.configureCopy(ctx, tx); err != nil {
 		return 0, err

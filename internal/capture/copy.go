@@ -101,6 +101,9 @@ func (db DB) HasSchema(ctx context.Context, name string) (found bool, err error)
 	return found, err
 }
 
+// copyPlan has the methods that apply only to the Plan for the copies of an adopted table.
+type copyPlan struct{ *Plan }
+
 // copySuffix separates the digests in outbox_capture.mapping from the number in the trigger's event IDs.
 // The trigger does not read that number from its table, because doing so would take locks on MySQL.
 const copySuffix = ":"
@@ -114,7 +117,7 @@ const registrationPrefix = "source "
 
 // installCopies needs none of the checks of IDs and order, because the row store has made its own.
 func (a Admin) installCopies(ctx context.Context, p *Plan, rows Backfill) (r Result, err error) {
-	if err := p.refuseOtherCopies(ctx); err != nil {
+	if err := (copyPlan{p}).refuseOtherCopies(ctx); err != nil {
 		return r, err
 	}
 	_, err = p.DB.ExecContext(ctx, `insert into outbox_capture_namespaces (table_name, namespace) values `+
@@ -127,7 +130,7 @@ func (a Admin) installCopies(ctx context.Context, p *Plan, rows Backfill) (r Res
 }
 
 // refuseOtherCopies refuses a table whose rows are already copied to another outbox, which would then grow unnoticed.
-func (p *Plan) refuseOtherCopies(ctx context.Context) error {
+func (p copyPlan) refuseOtherCopies(ctx context.Context) error {
 	var other string
 	err := p.DB.QueryRowContext(ctx, p.DB.choose(`select tgname from pg_trigger join pg_proc f on f.oid = tgfoid
 		where tgrelid = to_regclass(quote_ident($1) || '.' || quote_ident($2)) and tgname not like $3 and strpos(prosrc, 'outrider_look_up') > 0`,
@@ -205,7 +208,7 @@ func (p *Plan) compileRows(ctx context.Context) (err error) {
 }
 
 // copyFingerprint is the part of the fingerprint that depends on the table.
-func (p *Plan) copyFingerprint() string {
+func (p copyPlan) copyFingerprint() string {
 	definition, number := p.postgresCopyFunction(""), ""
 	if p.DB.Dialect == outrider.MySQL {
 		definition = strings.Join(p.mysqlCopyTriggers(""), "")

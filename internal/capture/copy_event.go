@@ -20,7 +20,7 @@ type copySQL struct {
 	events string // the quoted name of outbox_events
 }
 
-func (p *Plan) copySQL() copySQL {
+func (p copyPlan) copySQL() copySQL {
 	return copySQL{p.Rows, p.DB, eventSQL{db: p.DB}, p.DB.Quote(p.Table), p.own("outbox_events")}
 }
 

@@ -80,7 +80,7 @@ func (s mysqlCopy) body(update bool) string {
 	return text + "insert into " + s.events + " (" + EventColumns + ") values (" + s.values() + ");\nend"
 }
 
-func (p *Plan) mysqlCopyTriggers(name string) []string {
+func (p copyPlan) mysqlCopyTriggers(name string) []string {
 	const create = "create trigger %s after %s on %s for each row %s"
 	s := mysqlCopy{p.copySQL()}
 	return []string{
@@ -90,7 +90,7 @@ func (p *Plan) mysqlCopyTriggers(name string) []string {
 }
 
 // mysqlCopyLocks continues the list of tables that must be locked while existing rows are copied.
-func (p *Plan) mysqlCopyLocks() string {
+func (p copyPlan) mysqlCopyLocks() string {
 	if p.Rows == nil || !p.Rows.ReadsDoneTable {
 		return ""
 	}
@@ -98,7 +98,7 @@ func (p *Plan) mysqlCopyLocks() string {
 }
 
 // copyMySQLRows copies the existing rows that have no copy, or only counts them. It changes the session, which the caller must discard.
-func (p *Plan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill, write bool) (n int64, err error) {
+func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill, write bool) (n int64, err error) {
 	s := mysqlCopy{p.copySQL()}
 	where := isTrue("(" + s.Undelivered + ") and (" + s.Selected + ")")
 	if !rows.Undelivered {

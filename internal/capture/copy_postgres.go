@@ -97,12 +97,12 @@ func (s postgresCopy) trigger() string {
 }
 
 // copySettings are in effect while a row is copied. Without statistics, the server would scan the outbox for an event ID.
-func (p *Plan) copySettings() [][2]string {
+func (p copyPlan) copySettings() [][2]string {
 	return [][2]string{{"search_path", "pg_catalog, " + p.applicationPath + "pg_temp"}, {"plan_cache_mode", "force_generic_plan"}, {"enable_seqscan", "off"}, {"jit", "off"}}
 }
 
 // postgresCopyFunction formats values as a session of the relay does, whatever the application's session has set.
-func (p *Plan) postgresCopyFunction(name string) string {
+func (p copyPlan) postgresCopyFunction(name string) string {
 	var settings string
 	for _, s := range p.copySettings() {
 		settings += " set " + s[0] + " = " + s[1]
@@ -115,7 +115,7 @@ func (p *Plan) postgresCopyFunction(name string) string {
 }
 
 // copyPostgresRows copies the existing rows that have no copy, or only counts them. tx must be a transaction.
-func (p *Plan) copyPostgresRows(ctx context.Context, tx Querier, rows Backfill, write bool) (n int64, err error) {
+func (p copyPlan) copyPostgresRows(ctx context.Context, tx Querier, rows Backfill, write bool) (n int64, err error) {
 	s := postgresCopy{p.copySQL()}
 	delivered, recent, action := s.Delivered, "true", ""
 	if rows.Undelivered {
@@ -146,7 +146,7 @@ func (p *Plan) copyPostgresRows(ctx context.Context, tx Querier, rows Backfill, 
 }
 
 // copyAdoptedRows is CopyRows for the copies of an adopted table. Unless write is true, it only counts.
-func (p *Plan) copyAdoptedRows(ctx context.Context, tx Querier, rows Backfill, write bool) (n int64, err error) {
+func (p copyPlan) copyAdoptedRows(ctx context.Context, tx Querier, rows Backfill, write bool) (n int64, err error) {
 	copyRows := p.copyPostgresRows
 	if p.DB.Dialect == outrider.MySQL {
 		copyRows = p.copyMySQLRows

@@ -157,7 +157,7 @@ func (s *State) outdated(spec Spec) bool {
 // fingerprint is the digest of the mapping, followed by that of its SQL, which depends on the column types.
 func (p *Plan) fingerprint() string {
 	if p.Rows != nil {
-		return p.digest() + p.copyFingerprint()
+		return p.digest() + copyPlan{p}.copyFingerprint()
 	}
 	return p.digest() + digest(p.fieldSQL().selectList())
 }

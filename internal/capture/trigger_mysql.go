@@ -54,7 +54,7 @@ func (p *Plan) replaceMySQLTrigger(ctx context.Context, conn *sql.Conn, previous
 		// Without this privilege, the trigger would reject the application's rows.
 		"insert into outbox_events ("+EventColumns+") select "+EventColumns+" from outbox_events where false",
 		fmt.Sprintf(`lock tables %[1]s write, %[1]s as new read, outbox_events write, outbox_events as copied read,
-			outbox_events as renamed read, outbox_capture write%[2]s`, p.QuotedTable(), p.mysqlCopyLocks()))
+			outbox_events as renamed read, outbox_capture write%[2]s`, p.QuotedTable(), copyPlan{p}.mysqlCopyLocks()))
 	if err != nil {
 		return 0, fmt.Errorf("lock table %s: %w", p.QuotedTable(), err)
 	}
@@ -87,7 +87,7 @@ func (p *Plan) mysqlTriggers(ctx context.Context, previous *State) ([]string, er
 
 func (p *Plan) mysqlDefinitions(name string) []string {
 	if p.Rows != nil {
-		return p.mysqlCopyTriggers(name)
+		return copyPlan{p}.mysqlCopyTriggers(name)
 	}
 	return []string{p.mysqlDefinition(name)}
 }

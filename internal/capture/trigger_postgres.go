@@ -58,7 +58,7 @@ func (postgresTrigger) Attach(ctx context.Context, p *Plan, previous *State, row
 // columns in the trigger, because the application could then neither drop them nor change their types.
 func (p *Plan) postgresTriggerParts(function string) (definition, events string) {
 	if p.Rows != nil {
-		return p.postgresCopyFunction(function), "insert or update"
+		return copyPlan{p}.postgresCopyFunction(function), "insert or update"
 	}
 	return p.postgresFunction(function), "insert"
 }
