@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -40,24 +41,26 @@ func eachDatabase(t *testing.T, test func(*testing.T, *liveOutbox)) {
 	for name, d := range map[string]struct {
 		dialect outrider.Dialect
 		create  func(testing.TB) string
+		more    []migrate.Set
 	}{
-		"postgres": {outrider.Postgres, testdb.Postgres},
-		"mysql":    {outrider.MySQL, testdb.MySQL},
-		"sqlite":   {outrider.SQLite, func(t testing.TB) string { return filepath.Join(t.TempDir(), "shop.db") }},
+		"postgres":     {outrider.Postgres, testdb.Postgres, nil},
+		"mysql":        {outrider.MySQL, testdb.MySQL, nil},
+		"mysql-stream": {outrider.MySQL, testdb.MySQL, []migrate.Set{migrate.Positions}},
+		"sqlite":       {outrider.SQLite, func(t testing.TB) string { return filepath.Join(t.TempDir(), "shop.db") }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, newLiveOutbox(t, d.dialect, d.create(t)))
+			test(t, newLiveOutbox(t, d.dialect, d.create(t), d.more...))
 		})
 	}
 }
 
-func openTables(t *testing.T, dialect outrider.Dialect, dsn string) (db *sql.DB, events, tasks store.Store) {
+func openTables(t *testing.T, dialect outrider.Dialect, dsn string, more ...migrate.Set) (db *sql.DB, events, tasks store.Store) {
 	t.Helper()
 	ctx := t.Context()
 	migrated := func(driver, dsn string) *sql.DB {
 		db := must(sql.Open(driver, dsn))
-		for _, set := range []migrate.Set{migrate.Stream, migrate.Tasks, migrate.Ops} {
+		for _, set := range append([]migrate.Set{migrate.Stream, migrate.Tasks, migrate.Ops}, more...) {
 			must(migrate.Up(ctx, db, migrate.Options{Dialect: dialect, Set: set}))
 		}
 		return db
@@ -68,16 +71,20 @@ func openTables(t *testing.T, dialect outrider.Dialect, dsn string) (db *sql.DB,
 		return migrated("pgx", dsn), must(pgstore.Open(ctx, c)), must(pgstore.OpenTable(ctx, c, rowstore.OutboxTasks))
 	case outrider.MySQL:
 		c := mystore.Config{DSN: dsn, IdlePoll: fixturePoll, Logger: quiet}
-		return migrated("mysql", testdb.MySQLDriverDSN(t, dsn)), must(mystore.Open(ctx, c)), must(mystore.OpenTable(ctx, c, rowstore.OutboxTasks))
+		db, tasks = migrated("mysql", testdb.MySQLDriverDSN(t, dsn)), must(mystore.OpenTable(ctx, c, rowstore.OutboxTasks))
+		if slices.Contains(more, migrate.Positions) {
+			return db, must(mystore.OpenStream(ctx, c)), tasks
+		}
+		return db, must(mystore.Open(ctx, c)), tasks
 	}
 	c := sqlitestore.Config{Path: dsn, IdlePoll: fixturePoll, Logger: quiet}
 	db = migrated("sqlite", dsn+"?_pragma=busy_timeout(30000)&_pragma=journal_mode(wal)&_txlock=immediate")
 	return db, must(sqlitestore.OpenStream(ctx, c)), must(sqlitestore.OpenTable(ctx, c, rowstore.OutboxTasks))
 }
 
-func newLiveOutbox(t *testing.T, dialect outrider.Dialect, dsn string) *liveOutbox {
+func newLiveOutbox(t *testing.T, dialect outrider.Dialect, dsn string, more ...migrate.Set) *liveOutbox {
 	t.Helper()
-	db, events, tasks := openTables(t, dialect, dsn)
+	db, events, tasks := openTables(t, dialect, dsn, more...)
 	var running sync.WaitGroup
 	t.Cleanup(func() {
 		running.Wait()

@@ -59,10 +59,28 @@ func eachDatabase(t *testing.T, test func(*fixture)) {
 		{"postgres", outrider.Postgres, testdb.Postgres},
 		{"mysql", outrider.MySQL, testdb.MySQL},
 		{"mariadb", outrider.MySQL, testdb.MariaDB},
+		{"mysql-stream", outrider.MySQL, createMySQLStream},
 		{"sqlite", outrider.SQLite, func(t testing.TB) string { return filepath.Join(t.TempDir(), "outbox.db") }},
 	} {
 		t.Run(d.name, func(t *testing.T) { test(open(t, d.dialect, d.create(t))) })
 	}
+}
+
+// createMySQLStream returns a database with the stream layout, which open detects.
+func createMySQLStream(t testing.TB) string {
+	t.Helper()
+	dsn := testdb.MySQL(t)
+	db, err := mystore.OpenDB(dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	for _, set := range []migrate.Set{migrate.Stream, migrate.Positions} {
+		if _, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.MySQL, Set: set}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dsn
 }
 
 // open uses the drivers' default settings for db, as an application would.
@@ -84,7 +102,11 @@ func open(t *testing.T, dialect outrider.Dialect, dsn string) *fixture {
 		f.store, err = pgstore.Open(t.Context(), pgstore.Config{DSN: dsn})
 	case outrider.MySQL:
 		connect("mysql", testdb.MySQLDriverDSN(t, dsn))
-		f.store, err = mystore.Open(t.Context(), mystore.Config{DSN: dsn})
+		if f.count(`information_schema.tables where table_schema = database() and table_name = 'outbox_stream'`) > 0 {
+			f.store, err = mystore.OpenStream(t.Context(), mystore.Config{DSN: dsn})
+		} else {
+			f.store, err = mystore.Open(t.Context(), mystore.Config{DSN: dsn})
+		}
 	case outrider.SQLite:
 		connect("sqlite", dsn+"?_pragma=busy_timeout(30000)&_pragma=journal_mode(wal)")
 		f.store, err = sqlitestore.OpenStream(t.Context(), sqlitestore.Config{Path: dsn})
