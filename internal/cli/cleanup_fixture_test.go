@@ -24,6 +24,7 @@ type retentionDB struct {
 	db           *sql.DB // with all privileges
 	names        *strings.Replacer
 	archiveDir   string
+	stream       bool // MySQL has the stream layout
 
 	mapping      string // the source's table key, if any
 	destinations string
@@ -31,7 +32,7 @@ type retentionDB struct {
 
 func onRetentionDatabases(t *testing.T, test func(*testing.T, *retentionDB)) {
 	t.Helper()
-	for _, kind := range []string{"postgres", "mysql", "mariadb", "sqlite"} {
+	for _, kind := range []string{"postgres", "mysql", "mariadb", "mysql-stream", "sqlite"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			test(t, newRetentionDB(t, kind))
@@ -70,7 +71,20 @@ func newRetentionDB(t *testing.T, kind string) *retentionDB {
 	}
 	r.migrate(t, "stream")
 	r.grantBlock(t, "postgres-relay", "mysql-relay")
+	if kind == "mysql-stream" {
+		r.stream = true
+		r.migrate(t, "positions")
+		r.grantBlock(t, "", "mysql-stream-relay")
+	}
 	return r
+}
+
+// stateTable returns the name that one of the relay's tables has in the database's layout.
+func (r *retentionDB) stateTable(name string) string {
+	if r.stream {
+		return "outbox_stream_" + name
+	}
+	return "outbox_" + name
 }
 
 func (r *retentionDB) connect(t *testing.T, dsn string) {

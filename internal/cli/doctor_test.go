@@ -76,7 +76,7 @@ func TestDoctorNative(t *testing.T) {
 		}
 		const insert = "insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values "
 		r.exec(t, insert+"('order', '1', 'Unroutable', '{}'), ('order', '1', 'OrderPlaced', '{}')")
-		until(t, "the event fails", func() bool { return r.count(t, "outbox_exceptions where state = 'FAILED'") == 1 })
+		until(t, "the event fails", func() bool { return r.count(t, r.stateTable("exceptions")+" where state = 'FAILED'") == 1 })
 		r.destinations = `{name: other, log: {}}`
 		wantFindings(t, "failed-events destination-unserved", "-c", r.ownerConfig(t, ""))
 		p.stop(t)
@@ -100,11 +100,11 @@ func TestDoctorNative(t *testing.T) {
 		wantFindings(t, "cleanup-paused", "--tasks", "-c", file)
 		wantFailure(t, exitFailed, "use one of: outbox_events", "cleanup", "resume", "--table", "events", "--db", r.owner)
 		mustRun(t, "cleanup", "resume", "--db", r.owner)
-		if r.dialect != "mysql" {
+		if r.dialect != "mysql" || r.stream {
 			r.exec(t, "delete from outbox_events where event_type = 'Unroutable'")
 			wantFindings(t, "failed-rows-deleted -cleanup-paused", "-c", file)
 		}
-		r.exec(t, "alter table outbox_relays rename column seen_at to seen")
+		r.exec(t, "alter table "+r.stateTable("relays")+" rename column seen_at to seen")
 		wantFindings(t, "schema-drift", "-c", file)
 	})
 }

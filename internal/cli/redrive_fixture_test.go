@@ -35,7 +35,7 @@ type redriveDB struct {
 
 func onRedriveDatabases(t *testing.T, test func(*testing.T, *redriveDB)) {
 	t.Helper()
-	for _, kind := range []string{"postgres", "mysql", "sqlite"} {
+	for _, kind := range []string{"postgres", "mysql", "mysql-stream", "sqlite"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			test(t, newRedriveDB(t, newRetentionDB(t, kind)))
@@ -104,7 +104,9 @@ func (r *redriveDB) attempts() []string {
 	return slices.Sorted(slices.Values(r.sent))
 }
 
-func (r *redriveDB) failed() int { return r.count(r.t, "outbox_exceptions where state = 'FAILED'") }
+func (r *redriveDB) failed() int {
+	return r.count(r.t, r.stateTable("exceptions")+" where state = 'FAILED'")
+}
 
 // fail adds n FAILED events and repairs the destination. Event i has row ID i, key "ki" and payload i.
 func (r *redriveDB) fail(n int) {

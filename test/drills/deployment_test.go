@@ -55,10 +55,17 @@ func newDrill(t *testing.T, table string, procedure []string) *drill {
 	if d.httpWorker = d.kind == "workers"; d.httpWorker {
 		d.kind = "tasks"
 	}
+	stream := d.kind == "stream" // MySQL's native table in the stream layout
+	if stream {
+		d.kind = "native"
+	}
 	d.destination = d.receiver.destination(0)
 	d.createDatabase()
 	d.writeConfig()
 	d.createTables()
+	if stream {
+		d.run("outrider migrate up --set positions")
+	}
 	return d
 }
 

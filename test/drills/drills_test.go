@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 
 // Lists of tables, each as DATABASE-KIND.
 const (
-	native  = "postgres-native mysql-native sqlite-native "
+	native  = "postgres-native mysql-native mysql-stream sqlite-native "
 	adopted = "postgres-adopted mysql-adopted sqlite-adopted "
 	tasks   = "postgres-tasks mysql-tasks sqlite-tasks "
 	workers = "postgres-workers mysql-workers sqlite-workers " // tasks with an HTTP worker
@@ -58,7 +58,7 @@ var incidentScenarios = []scenario{
 	{"RelayBehind", "relay-behind#capacity", relayBehind, "sqlite-native", events},
 	{"PoisonDiscarded", "poison-message#discard", poisonDiscarded, "sqlite-native", events + tasks},
 	{"PoisonEdited", "poison-message#edit", poisonEdited, "postgres-adopted sqlite-tasks", events + tasks},
-	{"KeyBlocked", "key-blocked#failed", keyBlocked, "", events},
+	{"KeyBlocked", "key-blocked#failed", keyBlocked, "mysql-stream", events},
 	{"PermissionMissing", "missing-permission-or-topic#repair", permissionMissing, "sqlite-adopted", events},
 	{"TopicRedriven", "missing-permission-or-topic#repair", topicRedriven, "", "postgres-native"},
 	{"SchemaRedriven", "wrong-schema#redrive", schemaRedriven, "postgres-adopted " + tasks, events},

@@ -1,0 +1,11 @@
+grant process on *.* to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_gaps to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_late to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_marks to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_strays to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_leases to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_relays to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_exceptions to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_held_keys to shop_relay;
+grant select, insert, update, delete on shop.outbox_stream_journal to shop_relay;
