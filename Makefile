@@ -15,7 +15,7 @@ GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(GO) run github.com/golangci/
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
 CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-plain-sql test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle lint compile drills crash ledger model bite race
+CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-plain-sql test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills crash ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 drills crash ledger model bite: export CGO_ENABLED := 0
@@ -59,6 +59,10 @@ test-env: ## run all tests on the servers named in the environment (scripts/comp
 .PHONY: test-matrix
 test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6 (needs micromamba): make test-matrix VERSIONS=mysql=9.6
 	@scripts/matrix $(VERSIONS)
+
+.PHONY: test-mysql-stream
+test-mysql-stream: ## test the stream layout on MySQL 8.0, 8.4, 9.6 and MariaDB (needs micromamba)
+	@SUITE=stream scripts/matrix $(or $(VERSIONS),mysql=8.0 mysql=8.4 mysql=9.6 mariadb)
 
 .PHONY: test-capture
 test-capture: ## run the long capture tests on PostgreSQL 18 (needs micromamba)
