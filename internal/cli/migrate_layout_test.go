@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/grants"
 	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/ops"
 )
 
 // secondDestination returns the destination audit, and a function that counts its deliveries.
@@ -34,7 +35,9 @@ func TestAddingADestinationOnMySQL(t *testing.T) {
 			viewer, running := g.as(grants.Viewer, ""), g.as(grants.Relay, "")
 			p := retentionRelay{process: start(t, "run", "--watch", "-c", running.on[1])}
 			until(t, "three events fail", func() bool { return strings.Count(viewer.run(exitOK, "list", "--state", "failed"), "no_target") == 3 })
-			g.run(g.as(grants.Operator, ""), "pause orders --reason test")
+			operator := g.as(grants.Operator, "")
+			redrive := operator.token("redrive", "--where", "id:4", "--reroute", "elsewhere")
+			g.run(operator, "pause orders --reason test", "redrive --token "+redrive+" --reason test --detach")
 
 			audit, delivered := secondDestination(t)
 			g.destinations += audit
@@ -59,10 +62,17 @@ func TestAddingADestinationOnMySQL(t *testing.T) {
 			g.check(os.Rename(relay.on[1], running.on[1]))
 			until(t, "audit has all events", func() bool { return delivered() == 4 })
 
-			viewer, operator := g.as(grants.Viewer, ""), g.as(grants.Operator, "")
+			viewer, operator = g.as(grants.Viewer, ""), g.as(grants.Operator, "")
 			viewer.expect(exitOK, "paused", "status")
 			g.run(viewer, "show 2", "explain 2", "failures", "migrate status", "status --tasks", "ops list")
 			g.run(operator, "resume orders", "skip 2")
+			until(t, "the redrive from before the conversion succeeds", func() bool {
+				op := operator.operation(redrive)
+				if op.State == ops.OperationPaused { // after repeated errors during a slow conversion
+					g.run(operator, "ops resume "+redrive+" --reason converted --detach")
+				}
+				return op.Progress.Succeeded == 1
+			})
 			operator.perform("redrive", "--where", "id:3", "--reroute", "elsewhere")
 			for _, role := range []grants.Role{grants.Viewer, grants.Operator, grants.Relay} {
 				g.wantNoDenial(callWithin(t.Context(), nil, "doctor", "-c", g.as(role, "").on[1]))

@@ -2,11 +2,14 @@ package myconvert_test
 
 import (
 	"errors"
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/myconvert"
+	"github.com/outrider-dev/outrider/internal/myorder"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -124,6 +127,23 @@ func TestTruncateAndDown(t *testing.T) {
 		must(migrate.Truncate(ctx, o.DB, options("")))
 		if err := errors.Join(migrate.Check(ctx, o.DB, options(migrate.Stream)), migrate.Check(ctx, o.DB, options(migrate.Positions))); err != nil {
 			t.Errorf("after the repair: %v", err)
+		}
+	})
+}
+
+// Rollbacks and cleanup leave more gaps in an old table than the sequencer keeps open at a time.
+func TestATableWithManyGaps(t *testing.T) {
+	onEachServer(t, func(t *testing.T, o *outbox) {
+		o.register("first")
+		rows, id := make([]string, 10000), 0
+		for i := range rows {
+			id += 2 + i*i%7
+			rows[i] = fmt.Sprintf("(%d, 'a', 'a', 'a', 'PUBLISHED')", id)
+		}
+		o.exec(`insert into outbox_events (id, aggregate_type, aggregate_id, event_type, state) values ` + strings.Join(rows, ","))
+		must(o.convert())
+		if base := o.value(`select base from outbox_stream_leases`); base != strconv.Itoa(id<<myorder.Shift) {
+			t.Errorf("the lease starts at %s, but the last delivered row is %d", base, id)
 		}
 	})
 }
