@@ -294,7 +294,7 @@ func TestMySQLRights(t *testing.T) {
 		t.Cleanup(func() { mustExec(t, db, "drop user "+user) })
 		mustExec(t, db, "grant select on "+name+".* to "+user)
 		limited := openMySQL(t, strings.Replace(dsn, "//root@", "//"+user+":pw@", 1))
-		if _, err := migrate.Up(t.Context(), limited, my); err == nil || !strings.Contains(outrider.Hint(err), "grant create, drop") {
+		if _, err := migrate.Up(t.Context(), limited, my); err == nil || !strings.Contains(outrider.Hint(err), "grant create, create view, drop") {
 			t.Errorf("up: %v, hint %q", err, outrider.Hint(err))
 		}
 		mustUp(t, db, my)

@@ -36,7 +36,7 @@ func TestAddingADestinationOnMySQL(t *testing.T) {
 			p := retentionRelay{process: start(t, "run", "--watch", "-c", running.on[1])}
 			until(t, "three events fail", func() bool { return strings.Count(viewer.run(exitOK, "list", "--state", "failed"), "no_target") == 3 })
 			operator := g.as(grants.Operator, "")
-			redrive := operator.token("redrive", "--where", "id:4", "--reroute", "elsewhere")
+			redrive := operator.token("redrive", "--where", "id:3", "--reroute", "elsewhere")
 			g.run(operator, "pause orders --reason test", "redrive --token "+redrive+" --reason test --detach")
 
 			audit, delivered := secondDestination(t)
@@ -73,11 +73,13 @@ func TestAddingADestinationOnMySQL(t *testing.T) {
 				}
 				return op.Progress.Succeeded == 1
 			})
-			operator.perform("redrive", "--where", "id:3", "--reroute", "elsewhere")
 			for _, role := range []grants.Role{grants.Viewer, grants.Operator, grants.Relay} {
 				g.wantNoDenial(callWithin(t.Context(), nil, "doctor", "-c", g.as(role, "").on[1]))
 			}
 			p.stop(t)
+			g.exec(t, "revoke process on *.* from "+g.user(grants.Relay))
+			g.as(grants.Relay, "").expect(exitFailed, "lacks the PROCESS privilege", "doctor")
+			g.exec(t, "grant process on *.* to "+g.user(grants.Relay))
 			g.destinations = strings.TrimSuffix(g.destinations, audit)
 			g.run(g.as(grants.Operator, ""), "retire audit --yes")
 			g.cleanUp("outbox_events")

@@ -12,7 +12,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/grants"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/sink"
@@ -86,7 +85,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	}
 	checks := sourceChecks{config: c, source: src, db: cfg.DB}
 	cfg.Redact, cfg.Doctor.RelayRole = c.Redact, checks.isRelay()
-	cfg.Doctor.ReadOnlyRole = func(ctx context.Context) bool { return checks.role(ctx) == grants.Viewer }
+	cfg.Doctor.ReadOnlyRole = checks.exemptFromRelayPrivileges
 	cfg.Doctor.Checks = checks.list(cfg.Store != nil)
 	if checks.hasFile() && cfg.DB != nil {
 		describeRetention(cfg, c, src)

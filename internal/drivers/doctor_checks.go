@@ -209,6 +209,9 @@ func (s sourceChecks) role(ctx context.Context) grants.Role {
 	if dbcheck.DeniesAll(s.stateWrites(ctx), s.executor(ctx)) {
 		return grants.Viewer
 	}
+	if s.hasStreamLayout(ctx) && s.deniesInsert(ctx, "outbox_samples") && !s.deniesInsert(ctx, "outbox_pauses") {
+		return grants.Operator // it does not need PROCESS
+	}
 	if !isPostgresStream(s.source) { // an operator has all the privileges that are checked
 		return grants.Relay
 	}
@@ -217,6 +220,17 @@ func (s sourceChecks) role(ctx context.Context) grants.Role {
 		return grants.Relay
 	}
 	return grants.Operator
+}
+
+// deniesInsert checks an ops table.
+func (s sourceChecks) deniesInsert(ctx context.Context, table string) bool {
+	return dbcheck.DeniesAll([]dbcheck.Writes{{Table: table, Column: "table_name", Privileges: []string{"insert"}}}, s.executor(ctx))
+}
+
+// exemptFromRelayPrivileges reports whether the store's findings about a relay's privileges do not apply to the role.
+func (s sourceChecks) exemptFromRelayPrivileges(ctx context.Context) bool {
+	role := s.role(ctx)
+	return role == grants.Viewer || role == grants.Operator && s.source.MySQL != nil
 }
 
 // stateWrites lists writes that relays, workers and operators can make, and viewers cannot.
