@@ -88,7 +88,7 @@ func allowed(query string) bool {
 
 // maxParam is how many parameters a query has, numbered or not.
 func maxParam(query string) int {
-	n, most := 0, 0
+	most := 0
 	for i := 0; i < len(query); i++ {
 		if query[i] != '?' {
 			continue
@@ -99,8 +99,7 @@ func maxParam(query string) int {
 			k = 10*k + int(query[i]-'0')
 		}
 		if k == 0 {
-			n++
-			k = n
+			k = most + 1
 		}
 		most = max(most, k)
 	}
