@@ -30,7 +30,7 @@ func (s *Store) Apply(ctx context.Context, p store.ApplyParams, record store.App
 			return nil, err
 		}
 		rows := streamscan.RowNames(changed)
-		return rows, s.overrides().Put(context.WithoutCancel(ctx), t.overrideConn(), p.Destination, rows, p.Overrides)
+		return rows, s.putOverrides(t, p.Destination, rows, p.Overrides)
 	})
 }
 

@@ -53,6 +53,7 @@ var macros = map[string][2]string{
 
 	// Of {exceptions}. {active_due_at} is due_at of a row that is neither failed nor discarded.
 	"position":      {`id`, `position`},
+	"overridden":    {`0`, `overridden`},
 	"active_due_at": {`due_at`, `active_due_at`},
 
 	// Of {held_keys}. {key_is ?} completes the primary key.

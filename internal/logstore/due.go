@@ -67,6 +67,7 @@ type dueRow struct {
 	lane                        int
 	key, state                  string
 	attempts, starts, batchSize int
+	overridden                  bool
 }
 
 // claimDue claims due delivery state rows and the successors of blocked keys. Unlike a Fresh claim,
@@ -111,7 +112,7 @@ func (l *lease) readDue(ctx context.Context, p store.ClaimParams) (c *store.Clai
 	if err := b.fill(ctx); err != nil {
 		return nil, false, err
 	}
-	if len(b.d.drains)+len(b.suspended)+len(b.orphans) == 0 {
+	if len(b.d.drains)+len(b.suspended)+len(b.failed) == 0 {
 		c.Waits = b.waits
 		return c, false, nil
 	}
@@ -138,7 +139,7 @@ const (
 	duePollSQL = `select ?3, exists (select 1` + skippedHeads + `), (select {active_due_at}` + activeRows + `
 		and {active_due_at} is not null order by {active_due_at} limit 1)`
 	nextDueSQL = `select {active_due_at}` + activeRows + ` and {active_due_at} > ?3 order by {active_due_at} limit 1`
-	dueSQL     = `select id, {position}, due_at, page, waited, lane, event_key, state, attempts, starts, together` + activeRows + `
+	dueSQL     = `select id, {position}, due_at, page, waited, lane, event_key, state, attempts, starts, together, {overridden}` + activeRows + `
 		and {active_due_at} <= ?3 order by {active_due_at} limit ?4`
 )
 
@@ -184,7 +185,7 @@ func (l *lease) dueRows(ctx context.Context, now int64, limit int) (found []*due
 	l.mu.Unlock()
 	err = l.db.query(ctx, func(r *sql.Rows) (bool, error) {
 		x := &dueRow{}
-		err := r.Scan(&x.id, &x.pos, &x.due, &x.page, &x.waited, &x.lane, &x.key, &x.state, &x.attempts, &x.starts, &x.batchSize)
+		err := r.Scan(&x.id, &x.pos, &x.due, &x.page, &x.waited, &x.lane, &x.key, &x.state, &x.attempts, &x.starts, &x.batchSize, &x.overridden)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if !l.claimed[x.id] {

@@ -19,18 +19,19 @@ type dueBuilder struct {
 	d   *dueClaim
 
 	queues    []*dueQueue
-	suspended []*dueRow // they must wait for another head of their key
-	orphans   []int64   // the row IDs of delivery state rows whose events were deleted
-	waits     bool      // a key waits for an unsettled Fresh claim
+	suspended []*dueRow   // they must wait for another head of their key
+	failed    []*dueQueue // their heads cannot be sent
+	waits     bool        // a key waits for an unsettled Fresh claim
 	bytes     int
 }
 
 // dueQueue is the work of one blocked key, or one unordered delivery state row.
 type dueQueue struct {
-	since int64 // when it became due, or was last served
-	head  *dueRow
-	event *row // of head; nil if it was deleted
-	k     *blockedKey
+	since   int64 // when it became due, or was last served
+	head    *dueRow
+	event   *row // of head; nil if it was deleted
+	k       *blockedKey
+	failure string // why head cannot be sent
 }
 
 func (q *dueQueue) key() string {
@@ -197,7 +198,10 @@ func (b *dueBuilder) take(ctx context.Context, q *dueQueue, n int) (full bool, e
 	dr := &drain{key: q.key(), first: len(b.d.claim.Records)}
 	if q.head != nil {
 		if q.event == nil {
-			b.orphans = append(b.orphans, q.head.id)
+			q.failure = "the event row was deleted"
+		}
+		if q.failure != "" {
+			b.failed = append(b.failed, q)
 			return false, nil
 		}
 		if dr.first > 0 && b.bytes+q.event.size > b.p.MaxBytes {

@@ -116,8 +116,8 @@ func (b *dueBuilder) markHeads(t *tx) (skipped map[int64]bool, err error) {
 	return skipped, nil
 }
 
-// writeUnclaimed suspends the rows that wait for another head, fails those whose events were
-// deleted, and resumes the keys whose heads were skipped.
+// writeUnclaimed suspends the rows that wait for another head, fails those that cannot be
+// sent, and resumes the keys whose heads were skipped.
 func (b *dueBuilder) writeUnclaimed(t *tx, skipped map[int64]bool) error {
 	l := b.l
 	for _, x := range b.suspended {
@@ -126,10 +126,10 @@ func (b *dueBuilder) writeUnclaimed(t *tx, skipped map[int64]bool) error {
 			return err
 		}
 	}
-	for _, id := range b.orphans {
+	for _, q := range b.failed {
 		err := t.queue(`
-			update {exceptions} set state = 'FAILED', class = 'other', last_failed = ?, message = 'the event row was deleted'
-			where destination = ? and id = ?`, t.after(0), l.Destination, id)
+			update {exceptions} set state = 'FAILED', class = 'other', last_failed = ?, message = ?
+			where destination = ? and id = ? and state <> 'DISCARDED'`, t.after(0), q.failure, l.Destination, q.head.id)
 		if err != nil {
 			return err
 		}
@@ -165,8 +165,8 @@ func (b *dueBuilder) apply(keys []blockedKey, skipped map[int64]bool) {
 			k.suspended = true
 		}
 	}
-	for _, id := range b.orphans {
-		delete(l.waiting, id)
+	for _, q := range b.failed {
+		delete(l.waiting, q.head.id)
 	}
 	for id := range skipped {
 		delete(l.waiting, id)

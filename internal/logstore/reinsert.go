@@ -36,7 +36,7 @@ func (s *Store) Reinsert(ctx context.Context, destination string, events []store
 			return nil, err
 		}
 		rows := streamscan.RowNames(ids)
-		return rows, s.overrides().Put(context.WithoutCancel(ctx), t.overrideConn(), destination, rows, streamscan.MovedOverrides(events, rows, overrides))
+		return rows, s.putOverrides(t, destination, rows, streamscan.MovedOverrides(events, rows, overrides))
 	})
 }
 

@@ -253,11 +253,15 @@ func (c *Converter) moveState(t *sqldb.Tx) (name string, err error) {
 	return d.name, moveOverrides(t, d.name)
 }
 
-// moveOverrides names the destination, which the row layout leaves empty.
+// moveOverrides names the destination, which the row layout leaves empty, and marks the events.
 func moveOverrides(t *sqldb.Tx, name string) error {
 	_, err := t.Exec(`update outbox_overrides set destination = ? where source = `+source+` and destination = ''`, name)
 	if err != nil && strings.Contains(err.Error(), sqldb.MySQLNoSuchTable) {
 		return nil // the ops tables are optional
+	}
+	if err == nil {
+		_, err = t.Exec(`update outbox_overrides o join outbox_stream_exceptions x on x.destination = ? and x.id = cast(o.row_id as signed)
+			set x.overridden = 1 where o.source = `+source, name)
 	}
 	return err
 }

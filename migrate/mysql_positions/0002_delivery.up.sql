@@ -51,6 +51,8 @@ create table if not exists outbox_stream_exceptions (
     created_at  bigint          not null,           -- of the event
     waited      bigint          not null default 0, -- microseconds for which it was retried
     last_failed bigint,
+    -- It has a row in outbox_overrides, a table that MySQL hides from users without privileges on it.
+    overridden  tinyint         not null default 0,
     -- Keeps FAILED and DISCARDED rows out of the search for due events.
     active_due_at bigint generated always as (case when state in ('WAITING', 'SCHEDULED', 'PUBLISHING') then due_at end) stored,
     primary key (destination, id),
