@@ -2,6 +2,7 @@ package mystore_test
 
 import (
 	"bytes"
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -267,6 +268,26 @@ func TestStreamCommitTakesOneRoundTrip(t *testing.T) {
 		o.expect(store.Due, "")
 		if n := proxy.RoundTrips() - before; n != 2 {
 			t.Errorf("a commit and an empty Due claim took %d round trips", n)
+		}
+	})
+}
+
+func TestStreamOperatorActionLocksTheLeases(t *testing.T) {
+	t.Parallel()
+	onEachStream(t, func(t *testing.T, db *testDB) {
+		o := db.own(t, db.openStream(t, mystore.Config{}))
+		o.insert("a1")
+		o.settle(o.expect(store.Fresh, "a1"), store.Failed)
+		var lockErr error
+		_, err := o.stream.Apply(t.Context(), store.ApplyParams{Action: store.Discard, Destination: "main", Rows: []string{"1"}},
+			func(context.Context, outrider.Execer, []string) error {
+				o.insert("b1") // the application does not wait
+				_, lockErr = db.Exec(`select lease from outbox_stream_leases for update nowait`)
+				return nil
+			})
+		o.check(err)
+		if lockErr == nil || !strings.Contains(strings.ToLower(lockErr.Error()), "lock") {
+			t.Errorf("locking a lease during the action returned %v", lockErr)
 		}
 	})
 }

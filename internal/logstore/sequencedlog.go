@@ -68,13 +68,15 @@ func (l *sequencedLog) read(ctx context.Context, s span, each func(*row) bool) (
 // when it reaches its end.
 func (l *sequencedLog) viewOf(ctx context.Context, s span) (v myorder.View, current bool, err error) {
 	v = l.order.View()
-	known := s.upTo
+	known := s.upTo // a position that a lease has read before
 	if s.upTo == unbounded {
-		if s.after < v.End {
-			return v, l.order.Watched(), nil
-		}
 		known = s.after
-	} else if known <= v.End {
+	}
+	switch {
+	case v.Halted != "": // Refresh reports the reason
+	case s.upTo == unbounded && s.after < v.End:
+		return v, l.order.Watched(), nil
+	case s.upTo <= v.End:
 		return v, true, nil
 	}
 	if v, err = l.order.Refresh(ctx); err == nil && v.End < known {
