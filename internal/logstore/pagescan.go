@@ -63,8 +63,10 @@ func (s *pageScan) outdated() bool {
 	return len(l.redo) == 0 || l.redo[0] != *s.redo
 }
 
+const minInline = 4 << 10
+
 // inlineLimit is the size up to which a payload is read together with its row.
-func inlineLimit(p store.ClaimParams) int { return max(p.MaxBytes/p.MaxRecords, 4<<10) }
+func inlineLimit(p store.ClaimParams) int { return max(p.MaxBytes/p.MaxRecords, minInline) }
 
 // run reads until the claim is full or no events remain.
 func (s *pageScan) run(ctx context.Context) error {

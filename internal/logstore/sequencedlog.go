@@ -20,6 +20,7 @@ type sequencedLog struct {
 	eventSize atomic.Int64 // the mean size in the last chunk; 0 before the first
 	lastTime  atomic.Int64 // a past time of the database
 	buffers   sync.Pool    // of *[]row
+	recent    recentEvents
 }
 
 // The server sends a whole result even if the client stops reading, so the log reads in chunks.
@@ -99,6 +100,11 @@ func (l *sequencedLog) chunkSize(s span, read int) int {
 
 // readChunk appends the first events of s to rows, up to limit.
 func (l *sequencedLog) readChunk(ctx context.Context, v myorder.View, s span, limit int, rows []row) ([]row, error) {
+	if s.key == "" {
+		if found, ok := l.recent.read(s.after, min(s.upTo, v.End), limit, rows, l.db.backend.Elapsed()); ok {
+			return found, l.confirmDelays(ctx, found)
+		}
+	}
 	columns, args := l.db.dialect.bind(`{columns}`, []any{s.inline})
 	r := myorder.Range{After: s.after, UpTo: s.upTo, Columns: columns, Args: args, Limit: limit}
 	if s.key != "" {

@@ -57,9 +57,14 @@ func (c *connection) read(t *sqldb.Tx, v View) (found snapshot, err error) {
 }
 
 // step reads one batch and records its positions. It opens no gap above the ID patience.
-func (c *connection) step(t *sqldb.Tx, patience int64) (p Progress, err error) {
+func (c *connection) step(t *sqldb.Tx, patience int64, prefetch Prefetch) (p Progress, err error) {
 	v, began := c.current(), time.Now()
-	found, err := c.read(t, v)
+	var found snapshot
+	if prefetch == nil {
+		found, err = c.read(t, v)
+	} else {
+		found, err = readContent(t, v, prefetch)
+	}
 	if err != nil {
 		return p, err
 	}
@@ -93,7 +98,11 @@ func (c *connection) step(t *sqldb.Tx, patience int64) (p Progress, err error) {
 	}
 	ch := newChange(v)
 	why := ch.sequence(rows, bounds{closed: closed, patience: patience, maxCost: c.cfg.MaxGaps, credible: found.credible})
-	return c.finish(t, ch, why, p)
+	p, err = c.finish(t, ch, why, p)
+	if committed := c.current().token == ch.to.token; committed && prefetch != nil && len(ch.late) == 0 && why != atFullSlot {
+		prefetch.Sequenced(v.End, ch.to.End)
+	}
+	return p, err
 }
 
 func (c *connection) finish(t *sqldb.Tx, ch *change, why stop, p Progress) (Progress, error) {

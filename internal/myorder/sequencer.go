@@ -75,9 +75,12 @@ type Progress struct {
 // Poll assigns positions to one batch of committed events. It also runs Check, Retire and Sweep when
 // they are due, so a relay needs to call nothing else. At a new hole in the IDs it waits for the next
 // poll, by which time most transactions have committed.
-func (s *Sequencer) Poll(ctx context.Context) (p Progress, err error) {
+func (s *Sequencer) Poll(ctx context.Context) (Progress, error) { return s.PollWith(ctx, nil) }
+
+// PollWith is Poll with a Prefetch, which may be nil.
+func (s *Sequencer) PollWith(ctx context.Context, prefetch Prefetch) (p Progress, err error) {
 	err = s.use(ctx, func(c *connection, t *sqldb.Tx) (err error) {
-		if p, err = c.step(t, c.seen); err != nil {
+		if p, err = c.step(t, c.seen, prefetch); err != nil {
 			return err
 		}
 		resumed, err := c.upkeep(t)
@@ -95,7 +98,7 @@ func (s *Sequencer) Poll(ctx context.Context) (p Progress, err error) {
 func (s *Sequencer) Advance(ctx context.Context) (end int64, err error) {
 	for goal, more := int64(-1), true; more && err == nil; {
 		err = s.use(ctx, func(c *connection, t *sqldb.Tx) error {
-			p, err := c.step(t, math.MaxInt64)
+			p, err := c.step(t, math.MaxInt64, nil)
 			if more = p.More; err != nil {
 				return err
 			}

@@ -34,8 +34,10 @@ func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 	var counted int32 // in watchers
 	defer func() { o.order.watchers.Add(-counted) }()
 	announced := int64(-1)
+	var prefetch myorder.Prefetch
 	for wait := time.Duration(0); ctxtime.Sleep(ctx, wait); {
-		p, err := o.order.Poll(ctx)
+		p, err := o.order.PollWith(ctx, prefetch)
+		prefetch = nil
 		if err != nil {
 			o.order.watchers.Add(-counted)
 			if counted, announced, wait = 0, -1, o.cfg.IdlePoll; ctx.Err() == nil {
@@ -54,6 +56,9 @@ func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 			notify()
 		}
 		pacer.Observe(time.Now(), arrivals)
+		if steady := pacer.Gap() > 0 && max(pacer.Gap(), pacer.Silence()) <= 2*o.cfg.BusyPoll; steady && arrivals < myorder.MaxPrefetch/2 {
+			prefetch = o.Engine.Prefetch() // the next poll is likely to find a few events
+		}
 		if wait = pacer.Interval(); p.More {
 			wait = min(wait, o.cfg.BusyPoll)
 		}

@@ -1,0 +1,41 @@
+package myorder
+
+import (
+	"database/sql"
+	"fmt"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+// MaxPrefetch is the most rows that a poll with a Prefetch reads.
+const MaxPrefetch = 512
+
+// A Prefetch receives the content of the rows that one poll reads, which saves readers a query.
+type Prefetch interface {
+	// Columns returns the columns to read from outbox_events, whose alias is e, and their arguments.
+	Columns() (string, []any)
+	// Scan reads the next row, in ID order. first are the destinations of the preceding columns, and
+	// are the same in each call.
+	Scan(rows *sql.Rows, first []any) error
+	// Sequenced reports that the events in (after, upTo] are exactly the scanned rows whose ID, shifted
+	// by Shift, is in that range. It is not called if the poll assigned no position or a late one.
+	Sequenced(after, upTo int64)
+}
+
+// readContent is connection.read with a Prefetch. It avoids a union, whose temporary table would
+// copy the payloads. If it finds no row, the snapshot is not stored, and the caller reloads the order.
+func readContent(t *sqldb.Tx, v View, prefetch Prefetch) (found snapshot, err error) {
+	var token sql.NullInt64
+	var r row
+	first := []any{&token, &found.credible, &r.id, &r.at}
+	columns, args := prefetch.Columns()
+	err = t.Rows(func(rows *sql.Rows) error {
+		err := prefetch.Scan(rows, first)
+		found.rows = append(found.rows, r)
+		return err
+	}, fmt.Sprintf(`select %s (select token from outbox_stream where singleton = 1), cast(unix_timestamp(%s) * 1000000 as signed), id, %s, %s
+		from outbox_events e force index (primary) where id = %d or %s order by id limit %d`,
+		wideRanges, latestCredible, createdAt, columns, v.top.id, v.PendingSQL("id"), MaxPrefetch), args...)
+	found.stored, found.token, found.full = token.Valid, token.Int64, len(found.rows) == MaxPrefetch
+	return found, err
+}
