@@ -62,6 +62,9 @@ func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversi
 	if err != nil {
 		return result, m.explain(fmt.Errorf("convert the outbox to the stream layout: %w", err))
 	}
+	if err := m.transact(ctx, db, func(c *sql.Conn) error { return extendKeyIndex(ctx, c) }); err != nil {
+		return result, m.explain(fmt.Errorf("the outbox has the stream layout, but its key index could not be extended: %w", err))
+	}
 	return result, nil
 }
 

@@ -87,7 +87,7 @@ func (m *migrator) read(ctx context.Context, q querier) (*state, error) {
 	if err := checkFingerprints(s.applied, now); err != nil {
 		return nil, err
 	}
-	if s.drift = m.drift(s.applied, now); s.layout != "" {
+	if s.drift = withoutKeyIndex(m.drift(s.applied, now)); s.layout != "" {
 		s.drift = withoutFence(s.drift)
 	}
 	if len(s.drift) == 0 {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -269,6 +270,71 @@ func TestStreamCommitTakesOneRoundTrip(t *testing.T) {
 		if n := proxy.RoundTrips() - before; n != 2 {
 			t.Errorf("a commit and an empty Due claim took %d round trips", n)
 		}
+	})
+}
+
+// Under a steady load, the leases copy events from the watcher's poll instead of reading them.
+func TestWatchedStreamKeepsOrderAndContent(t *testing.T) {
+	t.Parallel()
+	onEachStream(t, func(t *testing.T, db *testDB) {
+		const rounds = 32
+		// With a long busy interval, this arrival rate counts as steady.
+		s := db.openStream(t, mystore.Config{BusyPoll: 20 * time.Millisecond, IdlePoll: 20 * time.Millisecond})
+		o := db.own(t, s)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		notified := make(chan struct{}, 1)
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		defer cancel()
+		watcher.Go(func() {
+			_ = s.Watch(ctx, func() {
+				select {
+				case notified <- struct{}{}:
+				default:
+				}
+			})
+		})
+		var last outrider.Record
+		receive := func(want ...string) {
+			for len(want) > 0 {
+				select {
+				case <-notified:
+				case <-ctx.Done():
+					t.Fatalf("no notification for %v", want)
+				}
+				c := o.claim(store.Fresh)
+				for _, r := range c.Records {
+					if len(want) == 0 || r.Type != want[0] || string(r.Payload) != "{}" {
+						t.Fatalf("claimed %s with %q, want %v", r.Type, r.Payload, want)
+					}
+					want, last = want[1:], r
+				}
+				if len(c.Records) > 0 {
+					o.settle(c)
+				}
+			}
+		}
+		for round := range rounds {
+			var late *sql.Tx
+			if round%5 == 4 {
+				late = o.begin("alate")
+			}
+			names := make([]string, 20)
+			for i := range names {
+				names[i] = fmt.Sprint("a", i)
+			}
+			o.insert(names...)
+			receive(names...)
+			if late != nil {
+				o.check(late.Commit())
+				o.insert("anext")
+				receive("alate", "anext")
+			}
+		}
+		if details, err := s.Show(ctx, last.ID); err != nil || len(details) != 1 || details[0].Record.Row != last.Row {
+			t.Errorf("the derived ID of row %s names %v: %v", last.Row, details, err)
+		}
+		o.expectNothing()
 	})
 }
 
