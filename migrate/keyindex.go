@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -14,14 +15,7 @@ import (
 // queue. It therefore gives up after one second. The stream works without the change, the store's
 // diagnosis reports it, and the next call of Convert tries again.
 func extendKeyIndex(ctx context.Context, c *sql.Conn) error {
-	var needed bool
-	err := c.QueryRowContext(ctx, `select version() like '%MariaDB%' and count(*) = 1 from information_schema.statistics
-		where table_schema = database() and table_name = 'outbox_events' and index_name = 'outbox_events_key_idx'`).Scan(&needed)
-	if err != nil || !needed {
-		return err
-	}
-	_, err = c.ExecContext(ctx, `alter table outbox_events wait 1 drop index outbox_events_key_idx,
-		add index outbox_events_key_idx (order_key(64), id), algorithm = inplace, lock = none`)
+	err := replaceKeyIndex(ctx, c, 1, "order_key(64), id")
 	if err != nil && strings.Contains(err.Error(), "Error 1205") {
 		return nil
 	}
@@ -33,4 +27,22 @@ func withoutKeyIndex(drift []difference) []difference {
 	return slices.DeleteFunc(drift, func(d difference) bool {
 		return d.what == "index outbox_events.outbox_events_key_idx" && strings.HasSuffix(d.now, "order_key(64),id")
 	})
+}
+
+// restoreKeyIndex undoes extendKeyIndex, because earlier releases refuse a changed index.
+func restoreKeyIndex(ctx context.Context, c *sql.Conn) error {
+	return replaceKeyIndex(ctx, c, 2, "order_key(64)")
+}
+
+// replaceKeyIndex gives MariaDB's key index new columns if it has n columns now.
+func replaceKeyIndex(ctx context.Context, c *sql.Conn, n int, columns string) error {
+	var needed bool
+	err := c.QueryRowContext(ctx, `select version() like '%MariaDB%' and count(*) = `+strconv.Itoa(n)+` from information_schema.statistics
+		where table_schema = database() and table_name = 'outbox_events' and index_name = 'outbox_events_key_idx'`).Scan(&needed)
+	if err != nil || !needed {
+		return err
+	}
+	_, err = c.ExecContext(ctx, `alter table outbox_events wait 1 drop index outbox_events_key_idx,
+		add index outbox_events_key_idx (`+columns+`), algorithm = inplace, lock = none`)
+	return err
 }

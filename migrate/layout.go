@@ -137,6 +137,9 @@ func setFence(ctx context.Context, c *sql.Conn, fenced bool) error {
 
 // restoreRowLayout lets relays of the row layout run again.
 func restoreRowLayout(ctx context.Context, c *sql.Conn) error {
+	if err := restoreKeyIndex(ctx, c); err != nil {
+		return err
+	}
 	if err := setFence(ctx, c, false); err != nil {
 		return err
 	}

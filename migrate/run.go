@@ -87,8 +87,8 @@ func (m *migrator) read(ctx context.Context, q querier) (*state, error) {
 	if err := checkFingerprints(s.applied, now); err != nil {
 		return nil, err
 	}
-	if s.drift = withoutKeyIndex(m.drift(s.applied, now)); s.layout != "" {
-		s.drift = withoutFence(s.drift)
+	if s.drift = m.drift(s.applied, now); s.layout != "" {
+		s.drift = withoutKeyIndex(withoutFence(s.drift))
 	}
 	if len(s.drift) == 0 {
 		return s, nil

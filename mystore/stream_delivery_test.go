@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/faults"
+	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/store"
@@ -47,7 +49,7 @@ func (db *testDB) own(t *testing.T, s *mystore.Stream) *leaseOwner {
 		Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}},
 	})
 	o.check(err)
-	t.Cleanup(o.session.(interface{ Kill() }).Kill)
+	t.Cleanup(o.session.(faultySession).Kill)
 	leases, err := o.session.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})
 	if err != nil || len(leases) != 1 {
 		t.Fatalf("acquired %v, %v", leases, err)
@@ -428,4 +430,24 @@ func TestStreamDeliveryCost(t *testing.T) {
 			db.exec(t, `analyze table outbox_events, outbox_stream_exceptions, outbox_stream_held_keys, outbox_stream_late`)
 		}
 	})
+}
+
+func TestKeyIndexIsExtendedOnceMariaDBCanLockTheTable(t *testing.T) {
+	t.Parallel()
+	db := makeDB(t, testdb.MariaDB(t))
+	reader, err := db.BeginTx(t.Context(), nil)
+	if err == nil {
+		_, err = reader.Exec(`select count(*) from outbox_events`)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []bool{true, false} {
+		db.migrate(t, migrate.Positions)
+		d, err := db.openStream(t, mystore.Config{}).Diagnose(t.Context())
+		if got := slices.ContainsFunc(d.Findings, func(f store.Finding) bool { return f.Code == "index-missing" }); err != nil || got != want {
+			t.Errorf("index-missing is reported: %t, want %t; error: %v", got, want, err)
+		}
+		_ = reader.Rollback()
+	}
 }

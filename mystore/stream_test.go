@@ -10,6 +10,12 @@ import (
 	"github.com/outrider-dev/outrider/storetest"
 )
 
+// faultySession has the methods with which tests inject faults.
+type faultySession interface {
+	Kill()
+	LoseAnswer(lose bool)
+}
+
 func TestStream(t *testing.T) {
 	t.Parallel()
 	for _, s := range servers {
@@ -22,8 +28,8 @@ func TestStream(t *testing.T) {
 					return &storetest.Outbox{
 						Store:      db.openStream(t, mystore.Config{}),
 						Begin:      db.begin,
-						Kill:       func(_ testing.TB, s store.Session) { s.(interface{ Kill() }).Kill() },
-						LoseAnswer: func(_ testing.TB, s store.Session) { s.(interface{ LoseAnswer(lose bool) }).LoseAnswer(true) },
+						Kill:       func(_ testing.TB, s store.Session) { s.(faultySession).Kill() },
+						LoseAnswer: func(_ testing.TB, s store.Session) { s.(faultySession).LoseAnswer(true) },
 						SetNextID:  db.setNextID,
 						MigrateOps: func(t testing.TB) { db.migrate(t, migrate.Ops) },
 					}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/myorder"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -25,7 +24,7 @@ func (d *dialect) eventsByID() string { return `outbox_events e` + d.forceIndex(
 
 // eventsByKey is the table of events, with the alias e, for conditions on {key} and the row ID.
 func (d *dialect) eventsByKey() string {
-	return `outbox_events e` + d.forceIndex(myorder.KeyIndexes)
+	return `outbox_events e` + d.forceIndex(`outbox_events_key_idx`)
 }
 
 // statesByState is the table of delivery state rows, with the alias x, for conditions on the state.

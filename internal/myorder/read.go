@@ -11,11 +11,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
-// KeyIndexes is the index hint for a range of IDs within one key. MariaDB does not extend a prefix
-// index with the row ID, so it would read the key's whole history. It may therefore choose the
-// primary key instead, which is cheaper if the key is frequent or the range is short.
-const KeyIndexes = `/*M! primary, */ outbox_events_key_idx`
-
 // A Range selects events by position. In its SQL, outbox_events has the alias e.
 type Range struct {
 	// After and UpTo select the positions in (After, UpTo]. UpTo is limited to the End of the View.
@@ -64,7 +59,7 @@ func (v View) inOrder(r Range) Statement {
 	}
 	index := "primary"
 	if r.Key != nil {
-		index, where = KeyIndexes, where+fmt.Sprintf(" and e.order_key = x'%x'", r.Key)
+		index, where = "outbox_events_key_idx", where+fmt.Sprintf(" and e.order_key = x'%x'", r.Key)
 	}
 	return r.statement(fmt.Sprintf("e.id * %d", 1<<Shift), "outbox_events e force index ("+index+")"+joins, where, "e.id")
 }

@@ -38,9 +38,9 @@ const retryPeriod = 5 * time.Second
 
 func (b *backend) write(ctx context.Context, db *sqldb.DB, f func(logstore.Tx) error) error {
 	began := time.Now()
-	for attempt := time.Duration(1); ; attempt++ {
+	for backoff := 5 * time.Millisecond; ; backoff += 5 * time.Millisecond {
 		err := b.writeOnce(ctx, db, f)
-		if !db.IsLockConflict(err) || time.Since(began) > retryPeriod || !ctxtime.Sleep(ctx, rand.N(attempt*5*time.Millisecond)) {
+		if !db.IsLockConflict(err) || time.Since(began) > retryPeriod || !ctxtime.Sleep(ctx, rand.N(backoff)) {
 			return db.Explain(err)
 		}
 	}

@@ -58,7 +58,7 @@ func (h Health) Diagnose(ctx context.Context) (findings []store.Finding, failure
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	for _, check := range []func(context.Context) ([]store.Finding, error){
-		h.checkOrder, h.checkTopology, h.checkProcess, h.checkWrites, h.checkEngine, h.checkPartitions,
+		h.checkOrder, h.checkTopology, h.checkProcess, h.checkWrites, h.checkEngine, h.checkKeyIndex, h.checkPartitions,
 	} {
 		found, err := check(ctx)
 		findings, failures = append(findings, found...), errors.Join(failures, h.db.Explain(err))
@@ -127,4 +127,19 @@ func (h Health) checkEngine(ctx context.Context) ([]store.Finding, error) {
 	return dbcheck.Apply(dbcheck.MySQLTable(), func(query string, message, fix *string) error {
 		return h.db.Row(ctx, []any{message, fix}, query, "", "outbox_events")
 	})
+}
+
+// checkKeyIndex reports a conversion that could not lock the table to extend the index.
+func (h Health) checkKeyIndex(ctx context.Context) ([]store.Finding, error) {
+	var short bool
+	err := h.db.Row(ctx, []any{&short}, `select version() like '%MariaDB%' and count(*) = 1 from information_schema.statistics
+		where table_schema = database() and table_name = 'outbox_events' and index_name = 'outbox_events_key_idx'`)
+	if err != nil || !short {
+		return nil, err
+	}
+	return []store.Finding{{
+		Code:    "index-missing",
+		Message: "the index outbox_events_key_idx lacks the row ID, so each claim of a blocked key reads the key's whole history",
+		Fix:     "when no long transaction uses outbox_events, run: outrider migrate up --set positions",
+	}}, nil
 }
