@@ -105,9 +105,49 @@ func readActivity(q sqldb.Querier) (activity, error) {
 			if(info = 'Group replication applier module', info, coalesce(state, '')) from information_schema.processlist
 			where id <> connection_id() and (command <> 'Sleep' or user = 'system user')
 		union all (select -1, '', '', '' from information_schema.innodb_cmp limit 1)`)
+	if IsUnconvertible(err) {
+		return showActivity(q, err)
+	}
 	if hasCode(err, codeAccessDenied) || err == nil && !privileged {
 		return a, ErrNoProcess
 	}
+	return a, err
+}
+
+// IsUnconvertible reports that MySQL could not fill information_schema.processlist or innodb_trx.
+// MySQL 9 fails while the text of any running statement has binary data or a four-byte character.
+func IsUnconvertible(err error) bool { return hasCode(err, codeUnconvertible) }
+
+// showActivity is readActivity with SHOW PROCESSLIST, which does not convert the statements. It
+// returns cause if the server takes that list from the Performance Schema, which can omit threads.
+func showActivity(q sqldb.Querier, cause error) (activity, error) {
+	a := activity{running: map[int64]bool{}}
+	var mayOmit bool
+	err := q.Row([]any{&mayOmit, new(int64)}, `select @@performance_schema_show_processlist, count(*) from information_schema.innodb_cmp`)
+	switch {
+	case hasCode(err, codeAccessDenied):
+		return a, ErrNoProcess
+	case err != nil:
+		return a, err
+	case mayOmit:
+		return a, outrider.WithHint(cause, "set performance_schema_show_processlist = OFF")
+	}
+	const statement, groupApplier = "show processlist", "Group replication applier module"
+	err = q.Rows(func(r *sql.Rows) error {
+		var id int64
+		var user, command string
+		var ignored, state, info sql.NullString
+		if err := r.Scan(&id, &user, &ignored, &ignored, &command, &ignored, &state, &info); err != nil {
+			return err
+		}
+		if info.String == groupApplier {
+			state = info
+		}
+		if info.String != statement && (command != "Sleep" || user == "system user") {
+			a.add(id, user, command, state.String)
+		}
+		return nil
+	}, statement)
 	return a, err
 }
 
@@ -153,6 +193,7 @@ const (
 	codeAccessDenied    = 1227
 	codeFailedAssertion = 1242 // see sqldb.Batch
 	codeNoWait          = 3572
+	codeUnconvertible   = 3854
 )
 
 // hasCode examines the text of an error, so that this package does not depend on the driver.
