@@ -82,22 +82,14 @@ func dropMySQL(server, name string) error {
 		return err
 	}
 	defer db.Close()
-	rows, err := db.QueryContext(ctx, "SELECT id FROM information_schema.processlist WHERE db = ?", name)
+	ids, err := mysqlSessions(ctx, db, name)
 	if err != nil {
 		return err
 	}
-	defer rows.Close()
-	for rows.Next() {
-		var id int64
-		if err := rows.Scan(&id); err != nil {
-			return err
-		}
+	for _, id := range ids {
 		if _, err := db.ExecContext(ctx, fmt.Sprint("KILL ", id)); err != nil {
 			return err
 		}
-	}
-	if err := rows.Err(); err != nil {
-		return err
 	}
 	_, err = db.ExecContext(ctx, "DROP DATABASE IF EXISTS "+name)
 	return err
