@@ -64,6 +64,7 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 		if err != nil {
 			return err
 		}
+		a.warn(p.triggerWarning(ctx, status))
 		if status != nil && !status.incomplete() {
 			r, err = a.update(ctx, p, status)
 			return err
@@ -78,6 +79,7 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 			return err
 		}
 		a.warn(warning)
+		a.warn(p.adoptionWarning(ctx, rows))
 		if err := p.checkPartitions(ctx); err != nil {
 			return err
 		}

@@ -16,12 +16,13 @@ type copySQL struct {
 	*RowSQL
 	db     DB
 	event  eventSQL
+	schema string // that of the table
 	alias  string // the quoted table, without its schema
 	events string // the quoted name of outbox_events
 }
 
 func (p copyPlan) copySQL() copySQL {
-	return copySQL{p.Rows, p.DB, eventSQL{db: p.DB}, p.DB.Quote(p.Table), p.own("outbox_events")}
+	return copySQL{p.Rows, p.DB, eventSQL{db: p.DB}, p.Schema, p.DB.Quote(p.Table), p.own("outbox_events")}
 }
 
 // expand replaces each # in a template with the prefix of the fields. Templates contain no SQL of the user.
@@ -69,8 +70,11 @@ func (s copySQL) copyExists(anyCopy string) string {
 		s.events, s.eventID(), anyCopy, header.Error, s.db.choose("copied.headers::text", "copied.headers"))
 }
 
-// values lists the values of EventColumns. They also read #failure, and #original, the event ID that a revision replaces.
-func (s copySQL) values() string {
+func (s copySQL) values() string { return strings.Join(s.valueList(), ",\n") }
+
+// valueList has the values of EventColumns. They also read #failure, #original (the event ID that
+// a revision replaces) and, on MySQL, #transaction.
+func (s copySQL) valueList() []string {
 	const key = "coalesce(#key, #aggregate_id, '')"
 	longKey := fmt.Sprintf("octet_length(%s) > %d", key, MaxKeyBytes)
 	required := func(name string) string { return s.event.truncated("coalesce(" + name + ", '')") }
@@ -90,17 +94,20 @@ func (s copySQL) values() string {
 	}
 	add("original_id", "#original")
 	add(header.CopyRow, "coalesce(#row, '')")
+	if s.db.Dialect == outrider.MySQL {
+		add(header.CopyTransaction, "#transaction")
+	}
 	add(header.CopyID, "case when not ("+s.event.isUUID("#id")+") then #id end")
 	add(header.CopyCreated, "case when #created is null then 'none' when not ("+storable+") then concat(#created) end")
 	add(header.Error, "coalesce(#failure, #problem, "+problem+" end)")
 
-	return strings.Join([]string{
+	return []string{
 		s.eventID(), expand(required("#aggregate_type")), expand(required("#aggregate_id")), expand(required("#type")),
 		expand("case when " + longKey + " then '' else " + key + " end"), expand("#payload"), expand(required("#content_type")),
 		s.mergeHeaders(members),
 		expand("case when #available is not null then " + s.db.apply(fmt.Sprintf("least(greatest(#available, %d), %d)", MinMicros, int64(MaxMicros)), timestamp, `@`) + " end"),
 		expand("case when " + storable + " then " + s.db.apply("#created", timestamp, `from_unixtime(@ * 0.000001)`) + " else " + s.db.choose("clock_timestamp()", "now(6)") + " end"),
-	}, ",\n")
+	}
 }
 
 // mergeHeaders appends members to the text of the row's headers. A JSON function would reformat the

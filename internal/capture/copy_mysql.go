@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/internal/dbcheck"
 )
 
@@ -48,7 +49,7 @@ var recordMySQLFailure = expand(`get diagnostics condition 1 #error = mysql_errn
 
 // body is that of the trigger for inserts or for updates. Most updates are the relay's, and end at one of the first two tests.
 func (s mysqlCopy) body(update bool) string {
-	text := expand("#copy: begin\ndeclare #failure, #original " + s.textType() + ";\ndeclare #error int;\ndeclare #selected, #look_up, #changed, #new_id, #exists boolean default false;\n")
+	text := expand("#copy: begin\ndeclare #failure, #original, #transaction " + s.textType() + ";\ndeclare #error int;\ndeclare #own bigint;\ndeclare #selected, #look_up, #changed, #new_id, #exists boolean default false;\n")
 	var separately strings.Builder
 	for _, f := range s.fields() {
 		text += "declare " + f.name + " " + f.sqlType + ";\n"
@@ -56,6 +57,8 @@ func (s mysqlCopy) body(update bool) string {
 	}
 	// The application's statement must succeed even if the database of the copies was dropped, which relays report.
 	text += "declare exit handler for 1049, 1146 begin end;\n"
+	// A dump that is restored under another name has these triggers too, and its rows must not reach this outbox.
+	text += "if cast(lower(database()) as binary) <> cast(lower(" + s.db.literal(s.schema) + ") as binary)" + expand(" then leave #copy; end if;\n")
 	leaveUnlessSelected := expand("if not #selected then leave #copy; end if;\n")
 	text += s.evaluate("new", isTrue(s.Unfinished), expand("#selected"), expand("set #selected = true;")) + leaveUnlessSelected
 	if update {
@@ -67,17 +70,46 @@ func (s mysqlCopy) body(update bool) string {
 	text += s.evaluate("new", isTrue(s.Selected), expand("#selected"), recordMySQLFailure+expand("set #selected = true;")) + leaveUnlessSelected +
 		s.evaluate("new", expressions, names, separately.String()) +
 		// JSON functions raise an error for a document that is nested too deeply.
-		s.guarded(expand("set #exists = json_valid(#headers)"), recordMySQLFailure+expand("set #headers = null;"))
+		s.guarded(expand("set #exists = json_valid(#headers)"), recordMySQLFailure+expand("set #headers = null;")) +
+		s.guarded("select "+mysqlTransaction+expand(" into #transaction"), "")
 	if update {
 		revise := expand("set #original = #id, #id = uuid();")
 		if s.ReadsDoneTable { // the row does not show whether it is still pending
 			revise = expand("leave #copy;")
 		}
 		// Unlike a subquery in SET or IF, SELECT takes no locks.
-		text += expand("if #look_up then\nselect ") + s.copyExists(expand("#failure is not null")) + expand(" into #exists;\n"+
+		text += s.replaceOwnCopy() + expand("if #look_up then\nselect ") + s.copyExists(expand("#failure is not null")) + expand(" into #exists;\n"+
 			"if not #exists then set #changed = false; elseif not #changed then leave #copy; end if;\nend if;\nif #changed and not #new_id then ") + revise + " end if;\n"
 	}
 	return text + "insert into " + s.events + " (" + EventColumns + ") values (" + s.values() + ");\nend"
+}
+
+// mysqlTransaction identifies the current transaction, also across restarts. It is NULL on MariaDB, which ignores the
+// comment, and if the Performance Schema does not record transactions. innodb_trx is cached, so it can show an earlier one.
+const mysqlTransaction = `coalesce(/*!80016 (select concat_ws('.', thread_id, event_id, timer_start) from performance_schema.events_transactions_current
+	where thread_id = ps_current_thread_id() and state = 'ACTIVE'), */ null)`
+
+// replaceOwnCopy updates a copy that this transaction wrote, which no relay can have seen.
+// It updates by primary key, because a gap lock would block the inserts of other transactions.
+func (s mysqlCopy) replaceOwnCopy() string {
+	assignments := s.valueList()
+	for i, name := range strings.Split(EventColumns, ", ") {
+		assignments[i] = name + " = " + assignments[i]
+	}
+	return expand("if #changed and #transaction is not null then\nselect max(copied.id) into #own from ") + s.events + " as copied where copied.event_id = " + s.eventID() +
+		expand(` and position(concat('"`+header.CopyTransaction+`":"', #transaction, '"') in copied.headers) > 0;`+"\nif #own is not null then update ") +
+		s.events + " set " + strings.Join(assignments, ",\n") + expand(" where id = #own; leave #copy; end if;\nend if;\n")
+}
+
+// identifiesTransactions reports whether a trigger that this role installs can evaluate mysqlTransaction.
+func (p copyPlan) identifiesTransactions(ctx context.Context) bool {
+	tx, err := p.DB.BeginTx(ctx, nil)
+	if err != nil {
+		return false
+	}
+	defer tx.Rollback()
+	var known bool
+	return tx.QueryRowContext(ctx, "select "+mysqlTransaction+" is not null").Scan(&known) == nil && known
 }
 
 func (p copyPlan) mysqlCopyTriggers(name string) []string {
@@ -110,7 +142,7 @@ func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill
 			where += " and " + s.Undelivered
 		}
 	}
-	list := expand("convert(null using utf8mb4) as #failure, convert(null using utf8mb4) as #original, row_number() over (order by ") + s.OrderBy + expand(") as #position")
+	list := expand("convert(null using utf8mb4) as #failure, convert(null using utf8mb4) as #original, convert(null using utf8mb4) as #transaction, row_number() over (order by ") + s.OrderBy + expand(") as #position")
 	for _, f := range s.fields() {
 		list += ", " + f.expression + " as " + f.name
 	}

@@ -96,6 +96,7 @@ func (p *plan) copier() {
 	}
 	p.add("select, update, trigger, lock tables", p.quote(cmp.Or(schema, p.TableDatabase))+".*")
 	p.onDatabase("lock tables")
+	p.add("select", "performance_schema.events_transactions_current")
 }
 
 func (p *plan) app() {

@@ -30,7 +30,7 @@ const (
 
 func newOrders(t *testing.T, dialect string) *copiedTable {
 	t.Helper()
-	return newCopiedTable(t, dialect, dialectColumns[dialect]+", "+orderColumns, orderMapping)
+	return newCopiedTable(t, dialect, dialectColumns[strings.Replace(dialect, "mariadb", "mysql", 1)]+", "+orderColumns, orderMapping)
 }
 
 // write inserts rows from several sessions, each with its own key and increasing aggregate IDs, until stop is called.

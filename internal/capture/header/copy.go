@@ -18,6 +18,8 @@ const (
 	CopyCreated = "outrider-copy-created"
 	// CopyTraceparent is a custom header named traceparent, which the outbox would treat as the trace context.
 	CopyTraceparent = "outrider-copy-traceparent"
+	// CopyTransaction identifies the MySQL transaction that wrote the copy.
+	CopyTransaction = "outrider-copy-transaction"
 )
 
 // Original returns a copy as the first destination of its table reads it. It returns any other record unchanged.
@@ -39,7 +41,7 @@ func Original(rec *outrider.Record) *outrider.Record {
 	if value, ok := rec.Headers[CopyTraceparent]; ok {
 		original.Headers["traceparent"] = value
 	}
-	for _, name := range []string{CopyRow, CopyID, CopyCreated, CopyTraceparent} {
+	for _, name := range []string{CopyRow, CopyID, CopyCreated, CopyTraceparent, CopyTransaction} {
 		delete(original.Headers, name)
 	}
 	return &original

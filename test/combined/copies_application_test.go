@@ -1,0 +1,169 @@
+package combined
+
+import (
+	"database/sql"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/grants"
+)
+
+const bothVersions = "receive both versions"
+
+// TestCopiesOfRowsThatTheirTransactionUpdates writes as JPA does, in two overlapping transactions that must not block each other.
+func TestCopiesOfRowsThatTheirTransactionUpdates(t *testing.T) {
+	t.Parallel()
+	for _, server := range []string{"postgres", "mysql"} {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			c := newOrders(t, server)
+			c.configure("first", "second")
+			c.installWithRoles()
+			if out := c.local(grants.Owner, "migrate", "up").stderr; strings.Contains(out, "warning") {
+				t.Errorf("a repeated migration warns:\n%s", out)
+			}
+			c.db.exec(superuser, "grant select, update on shop_outbox to %s", c.db.user(grants.App))
+			exec := func(tx *sql.Tx, format string, args ...any) {
+				t.Helper()
+				_, err := tx.ExecContext(t.Context(), fmt.Sprintf(format, args...))
+				check(t, err)
+			}
+			const update = `update shop_outbox set event_key = 'key', payload = '{"version": "%s"}' where id = %d`
+			var open []*sql.Tx
+			for id := 1; id <= 2; id++ {
+				tx, err := c.db.connect(grants.App).BeginTx(t.Context(), nil)
+				check(t, err)
+				exec(tx, insertOrder, id, "draft")
+				exec(tx, update, "second", id)
+				exec(tx, update, "final", id)
+				open = append(open, tx)
+			}
+			for _, tx := range open {
+				check(t, tx.Commit())
+			}
+			if n := c.copyCount("1 = 1"); n != 2 {
+				t.Fatalf("two rows have %d copies", n)
+			}
+			kill := c.start(grants.Relay)
+			first, second := c.awaitIDs("first", 2), c.awaitIDs("second", 2)
+			for i := range first {
+				if wantText(t, second[i].line, "final"); first[i].line != second[i].line {
+					t.Errorf("first has received %s, but second %s", first[i].line, second[i].line)
+				}
+			}
+			kill()
+
+			// A relay may have read a committed copy, even if the same session updates the row.
+			session, err := c.db.connect(grants.App).Conn(t.Context())
+			check(t, err)
+			defer session.Close()
+			for _, statement := range []string{fmt.Sprintf(insertOrder, 3, "key"), fmt.Sprintf(update, "later", 3)} {
+				tx, err := session.BeginTx(t.Context(), nil)
+				check(t, err)
+				exec(tx, "%s", statement)
+				check(t, tx.Commit())
+			}
+			if n := c.copyCount("aggregate_id = '3'"); n != 2 {
+				t.Errorf("a row that a later transaction has updated has %d copies, want 2", n)
+			}
+		})
+	}
+}
+
+func TestMigrationReportsTheTriggersSideEffects(t *testing.T) {
+	t.Parallel()
+	for server, warning := range map[string]string{"postgres": "lastval()", "mysql": bothVersions, "mariadb": bothVersions} {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			c := newOrders(t, server)
+			c.configure("first", "second")
+			role := superuser
+			if server == "mysql" {
+				role = grants.Owner
+				c.installWithRoles()
+				c.db.exec(superuser, "revoke select on performance_schema.events_transactions_current from %s", c.db.user(role))
+			}
+			r := c.local(role, "migrate", "up")
+			r.want(t, 0)
+			wantText(t, r.stderr, warning)
+			c.db.exec(superuser, insertOrder, "one", "a")
+			c.db.exec(superuser, "update shop_outbox set event_key = 'b'")
+			if n := c.copyCount("1 = 1"); n != 2 {
+				t.Errorf("an updated row has %d copies, want 2", n)
+			}
+		})
+	}
+}
+
+func TestCapturingAnAdoptedTableWarns(t *testing.T) {
+	t.Parallel()
+	for _, server := range []string{"postgres", "mysql"} {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			c := newOrders(t, server)
+			c.configure("first, from: earliest")
+			c.run(superuser, "migrate", "up")
+			c.db.exec(superuser, insertOrder, "one", "a")
+			kill := c.start(superuser)
+			c.awaitIDs("first", 1)
+			kill()
+			c.mapping, c.source = "aggregate_id: aggregate_id, payload: payload", "capture: trigger"
+			c.configure("first")
+			wantText(t, c.local(superuser, "migrate", "up").stderr, "was adopted for destination first")
+		})
+	}
+}
+
+// TestAdviceAfterARenamedColumn follows the advice for a row that only the first destination has received.
+func TestAdviceAfterARenamedColumn(t *testing.T) {
+	t.Parallel()
+	for _, server := range []string{"postgres", "mysql"} {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			c := newOrders(t, server)
+			c.configure("first", "second")
+			c.run(superuser, "migrate", "up")
+			c.db.exec(superuser, "alter table shop_outbox rename column payload to body")
+			c.db.exec(superuser, strings.Replace(insertOrder, "payload", "body", 1), "one", "a")
+			c.mapping = strings.Replace(orderMapping, "payload: payload", "payload: body", 1)
+			c.configure("first", "second")
+			c.start(superuser)
+			sent := c.awaitIDs("first", 1)[0]
+			c.run(superuser, "migrate", "up")
+			await(t, func() error {
+				if out := c.run(superuser, "failures", "--source", "shop.copies"); !strings.Contains(out, "capture resync with --since") {
+					return fmt.Errorf("want advice to resync:\n%s", out)
+				}
+				return nil
+			})
+			c.run(superuser, "capture", "resync", "--since", "24h", "--yes", "--reason", "test")
+			c.run(superuser, "skip", "1", "--destination", "second", "--reason", "test")
+			if got := c.awaitIDs("second", 1)[0]; got.line != sent.line {
+				t.Errorf("first has received %s, but second %s", sent.line, got.line)
+			}
+		})
+	}
+}
+
+// TestRestoredTableWritesNoCopies gives a table in another database the trigger, as restoring a dump does.
+func TestRestoredTableWritesNoCopies(t *testing.T) {
+	t.Parallel()
+	for _, server := range []string{"mysql", "mariadb"} {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			c, restored := newOrders(t, server), newOrders(t, server)
+			c.configure("first", "second")
+			c.run(superuser, "migrate", "up")
+			var body string
+			check(t, c.db.connect(superuser).QueryRow(`select action_statement from information_schema.triggers
+				where trigger_schema = database() and event_manipulation = 'INSERT'`).Scan(&body))
+			restored.db.exec(superuser, "create trigger restored after insert on shop_outbox for each row %s", body)
+			restored.db.exec(superuser, insertOrder, "staging", "a")
+			restored.db.exec(superuser, strings.Replace(insertOrder, "shop_outbox", c.db.name()+".shop_outbox", 1), "production", "a")
+			if all, production := c.copyCount("1 = 1"), c.copyCount("aggregate_id = 'production'"); all != 1 || production != 1 {
+				t.Errorf("%d copies, %d of them from the original table, want only that one", all, production)
+			}
+		})
+	}
+}
