@@ -41,8 +41,8 @@ func (m *migrator) hiddenByPrivileges(s *state, d difference) bool {
 	if m.Dialect != outrider.MySQL || m.Set != Ops && d.now != "" {
 		return false
 	}
-	_, first := parseFingerprint(s.applied[0].fingerprint)
-	_, required := first[d.what]
+	_, objects := parseFingerprint(s.applied[min(m.required(), len(s.applied))-1].fingerprint)
+	_, required := objects[d.what]
 	return !required
 }
 
