@@ -20,7 +20,7 @@ type conversionView struct {
 
 // conversionNotice precedes a conversion, which an operator can still cancel at that point.
 const conversionNotice = `installing the stream layout: the tables outbox_stream*, which keep a position for each destination
-  the relay's user needs the PROCESS privilege and access to these tables; see: outrider migrate grants --with positions
+  this user needs CREATE VIEW and PROCESS, and the relay's user needs PROCESS and access to these tables; see: outrider migrate grants --with positions
   the application can keep writing; outbox_events.state is no longer updated, and older releases can no longer use this outbox`
 
 // namesPositions reports whether --set includes the set positions.
@@ -79,6 +79,7 @@ func (v *conversionView) write(w io.Writer) {
 		fmt.Fprintln(w, "the outbox has the stream layout")
 	case v.Converted:
 		fmt.Fprintf(w, "converted the outbox to the stream layout; destination %s keeps its delivery state\n", printable(v.Destination))
+		fmt.Fprintln(w, "running relays continue by themselves; to start a new destination, reload or restart them")
 	}
 	if v.Unsettled > 0 {
 		fmt.Fprintf(w, "%s in flight without a recorded outcome, and will be sent again with the same IDs\n", plural(v.Unsettled, "event was", "events were"))

@@ -87,6 +87,39 @@ func TestAddingADestinationOnMySQL(t *testing.T) {
 	}
 }
 
+// A relay with --watch refuses the file with a second destination, and applies it after the conversion.
+func TestWatchedFileGetsADestinationBeforeTheConversion(t *testing.T) {
+	t.Parallel()
+	g := newGrantedDB(t, "mysql", testdb.MySQL(t))
+	g.migrate(t, "all")
+	g.apply([]string{"--db", g.owner, "--with", "positions"}, grants.Owner)
+	enqueue(t, g.owner, 2)
+	running := g.as(grants.Owner, "")
+	p := retentionRelay{process: start(t, "run", "--watch", "-c", running.on[1])}
+	p.wait(t, "relaying")
+
+	audit, delivered := secondDestination(t)
+	g.destinations += audit
+	g.check(os.Rename(g.as(grants.Owner, "").on[1], running.on[1]))
+	p.wait(t, "reload failed")
+	running.expect(exitOK, "to start a new destination, reload or restart them", "migrate", "up")
+	until(t, "audit has all events", func() bool { return delivered() == 2 })
+	p.stop(t)
+}
+
+// The error for a user without the grants of the stream layout names all of its tables.
+func TestMissingGrantsAfterTheConversion(t *testing.T) {
+	t.Parallel()
+	g := newGrantedDB(t, "mysql", testdb.MySQL(t))
+	g.migrate(t, "all")
+	g.apply([]string{"--db", g.owner, "--with", "ops"}, grants.Viewer)
+	g.apply([]string{"--db", g.owner, "--with", "positions"}, grants.Owner)
+	g.migrate(t, "positions")
+	for _, table := range []string{"outbox_stream_gaps", "outbox_stream_leases", "outbox_stream_journal"} {
+		g.as(grants.Viewer, "").expect(exitFailed, table+" to ", "status")
+	}
+}
+
 func TestCaptureIntoAMySQLStream(t *testing.T) {
 	t.Parallel()
 	r := &retentionDB{dialect: "mysql", relay: testdb.MySQL(t), mapping: "capture: trigger\n  table: {name: orders, type: =Placed, aggregate_id: customer, payload: body}"}

@@ -147,7 +147,7 @@ func (c *devCmd) Help() string {
 		"To start again from the first event on PostgreSQL or SQLite, run outrider retire dev.\n\n" +
 		"Logs go to standard error. " +
 		"With --to log: each event is written to standard output as one line of JSON.\n\n" +
-		"Use a development database. On MySQL, dev marks events as published, so no other destination receives them.\n\n" +
+		"Use a development database. In MySQL's row layout, dev marks events as published, so no other destination receives them.\n\n" +
 		"Example: outrider dev --db sqlite:shop.db --to log:"
 }
 

@@ -68,32 +68,42 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	defer s.running.Wait()
 	defer close(s.stopped)
 	current := s.start(ctx, s.Current())
+	var reloadErr error // the result of the last reload
 	for {
 		select {
 		case <-current.done:
 			return current.err
 		case result := <-s.reloads:
-			o, err := s.load()
-			if err == nil {
-				current, err = s.replace(ctx, current, o)
-			}
-			if err != nil {
-				current.log.Error("reload failed; the previous configuration stays in use", "error", err, "hint", outrider.Hint(err))
-			} else {
-				current.log.Info("configuration reloaded")
-			}
-			result <- err
+			current, reloadErr = s.reload(ctx, current)
+			result <- reloadErr
 		case <-current.converted:
 			o := current.options
 			o.Strict = false // an unavailable destination must not keep the relay on the old layout
 			var err error
 			if current, err = s.replace(ctx, current, o); err != nil {
 				current.log.Error("cannot continue on the stream layout; retrying", "error", err, "hint", outrider.Hint(err))
-			} else {
-				current.log.Info("the outbox was converted; continuing on the stream layout")
+				continue
+			}
+			current.log.Info("the outbox was converted; continuing on the stream layout")
+			if reloadErr != nil { // a second destination is refused until the conversion
+				current, reloadErr = s.reload(ctx, current)
 			}
 		}
 	}
+}
+
+// reload loads the configuration, switches to it and logs the result. After an error, it returns current.
+func (s *Supervisor) reload(ctx context.Context, current *generation) (*generation, error) {
+	o, err := s.load()
+	if err == nil {
+		current, err = s.replace(ctx, current, o)
+	}
+	if err != nil {
+		current.log.Error("reload failed; the previous configuration stays in use", "error", err, "hint", outrider.Hint(err))
+	} else {
+		current.log.Info("configuration reloaded")
+	}
+	return current, err
 }
 
 // replace switches to a daemon with the options o. After an error, it returns current.
