@@ -56,18 +56,18 @@ func localParameters(settings string, path searchPath) []string {
 }
 
 // applySettings makes each new connection use settings for all its statements, with or without a pooler.
-func applySettings(c *pgx.ConnConfig, settings string, path searchPath, sessionMode bool) {
+func applySettings(c *pgx.ConnConfig, settings string, path searchPath, mode pglogin.Mode) {
 	if c.DefaultQueryExecMode == pgx.QueryExecModeExec || c.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol {
 		// A pooler's DSN often asks for these modes, but the queries need the types of their parameters.
 		c.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	}
 	pglogin.Settings{Session: settings + flushCommits(false) + path.statement(false), Local: localParameters(settings, path),
-		ReadCommitted: true, SessionMode: sessionMode}.Apply(c)
+		ReadCommitted: true, Mode: mode}.Apply(c)
 }
 
 // setSession configures a connection of a stream store's relay.
-func setSession(c *pgx.ConnConfig, cfg Config) {
-	applySettings(c, streamSettings, cfg.streamPath(), cfg.SessionMode)
+func setSession(c *pgx.ConnConfig, cfg Config, mode pglogin.Mode) {
+	applySettings(c, streamSettings, cfg.streamPath(), mode)
 	// A read-only connection is closed. This matters for the lease connection, which
 	// belongs to no pool and would stay connected to a former primary.
 	keepOpen := c.OnPgError

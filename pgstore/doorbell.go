@@ -14,7 +14,7 @@ import (
 // doorbellSilence is the time without events after which the relay stops polling, as a multiple of BusyPoll.
 const doorbellSilence = 250
 
-var errDoorbellPooled = errors.New("the doorbell (LISTEN/NOTIFY wake-up) does not work through a pooler")
+var errDoorbellPooled = errors.New("the doorbell (LISTEN/NOTIFY wake-up) does not work through a transaction pooler")
 
 // watchDoorbell polls while events arrive, and otherwise waits for a notification.
 func (s *Store) watchDoorbell(ctx context.Context, poll *poller) error {
@@ -44,7 +44,7 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 	if err != nil {
 		return err
 	}
-	setSession(cfg, s.cfg)
+	setSession(cfg, s.cfg, s.mode)
 	conn, err := s.login.Connect(ctx, cfg)
 	if err != nil {
 		return err

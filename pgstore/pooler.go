@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -12,30 +13,46 @@ import (
 	"github.com/outrider-dev/outrider/internal/pglogin"
 )
 
-// ErrTransactionPooler reports that connections share server processes, although
-// Config.SessionMode is set or the caller of CheckPooler needs its own session.
+// ErrTransactionPooler is the result of CheckPooler if connections share server processes.
 var ErrTransactionPooler = outrider.WithHint(errors.New("pgstore: the DSN points to a transaction pooler: connections share server processes"),
-	"remove session_mode (Config.SessionMode), or use a DSN that connects directly to PostgreSQL or to a pooler in session mode")
+	hintOwnSession)
 
 // hintOwnSession explains how to get the features that need a session.
-const hintOwnSession = "connect directly to PostgreSQL, or use a pooler in session mode and set session_mode: true (Config.SessionMode)"
+const hintOwnSession = "connect directly to PostgreSQL or to a pooler in session mode, without transaction_mode (Config.TransactionMode)"
 
 // neverDisconnected is the grace period that a relay behind a pooler records. Versions that
 // know no poolers find its lock free, and wait this long unless its leases expire.
 const neverDisconnected = 100 * 365 * 24 * time.Hour
 
-// DetectPooler reports whether relays would connect to dsn through a pooler, in any mode.
+// DetectPooler reports whether dsn leads to a transaction pooler. Unlike CheckPooler, it needs
+// only one connection if there is no pooler.
 func DetectPooler(ctx context.Context, dsn string) (bool, error) {
-	return detectPooler(ctx, Config{DSN: dsn}, pglogin.New(dsn, nil))
+	mode, err := detectMode(ctx, Config{DSN: dsn}, pglogin.New(dsn, nil))
+	return mode == pglogin.ModeTransaction, err
 }
 
-// detectPooler reports whether the relays of cfg keep no session state. Each connection decides
-// that for itself; this result is for reports. With SessionMode, it verifies that setting instead.
-func detectPooler(ctx context.Context, cfg Config, login *pglogin.Login) (bool, error) {
-	if cfg.SessionMode {
-		return false, checkPooler(ctx, cfg.DSN, login)
+// detectMode returns the mode of a relay's connections. Without a pooler, each connection still
+// checks for one, because the address can lead to a pooler later. ModeTransaction is permanent,
+// because the relay then relies on keeping its leases until they expire.
+func detectMode(ctx context.Context, cfg Config, login *pglogin.Login) (pglogin.Mode, error) {
+	if cfg.TransactionMode {
+		return pglogin.ModeTransaction, nil
 	}
-	c, err := parseDSN(cfg.DSN)
+	if pooled, err := hasPooler(ctx, cfg.DSN, login); err != nil || !pooled {
+		return pglogin.ModeDetect, err
+	}
+	switch err := checkPooler(ctx, cfg.DSN, login); {
+	case errors.Is(err, ErrTransactionPooler):
+		return pglogin.ModeTransaction, nil
+	case err != nil:
+		return pglogin.ModeDetect, err
+	}
+	return pglogin.ModeSession, nil
+}
+
+// hasPooler reports whether dsn leads to a pooler in any mode.
+func hasPooler(ctx context.Context, dsn string, login *pglogin.Login) (bool, error) {
+	c, err := parseDSN(dsn)
 	if err != nil {
 		return false, err
 	}
@@ -108,9 +125,10 @@ func checkPooler(ctx context.Context, dsn string, login *pglogin.Login) error {
 		conns[i] = c
 	}
 	// Alternating detects a pooler that reuses the most recent server connection.
-	// Repeating detects one that rotates them.
+	// Repeating detects one that rotates them. A busy pooler assigns them almost at random,
+	// so the sequence is long enough that it does not pass by chance.
 	var pids [2]int
-	for _, i := range []int{0, 1, 1, 0, 0, 1, 0, 1} {
+	for _, i := range slices.Repeat([]int{0, 1, 1, 0, 0, 1, 0, 1}, 4) {
 		var pid int
 		if err := conns[i].QueryRow(ctx, `select pg_backend_pid()`).Scan(&pid); err != nil {
 			return fmt.Errorf("pgstore: %w", err)

@@ -238,18 +238,63 @@ func TestDoorbellPollsThroughPooler(t *testing.T) {
 	o.wantCleanSession(t)
 }
 
-func TestSessionModeIsVerified(t *testing.T) {
+func TestPoolModeIsDetected(t *testing.T) {
 	t.Parallel()
 	o := newPooledOutbox(t, pgstore.Config{})
-	if _, err := pgstore.Open(t.Context(), pgstore.Config{DSN: o.pooler.DSN, SessionMode: true}); !errors.Is(err, pgstore.ErrTransactionPooler) {
-		t.Errorf("in transaction mode: %v, want ErrTransactionPooler", err)
+	direct := dsnOf(o.direct)
+	session := testdb.NewPgBouncer(t, direct, "pool_mode = session", "default_pool_size = 10").DSN
+	for name, c := range map[string]struct {
+		cfg         pgstore.Config
+		keepSession bool
+	}{
+		"direct":                      {pgstore.Config{DSN: direct}, true},
+		"session mode":                {pgstore.Config{DSN: session}, true},
+		"transaction mode":            {pgstore.Config{DSN: o.pooler.DSN}, false},
+		"direct with the setting":     {pgstore.Config{DSN: direct, TransactionMode: true}, false},
+		"session mode with a setting": {pgstore.Config{DSN: session, TransactionMode: true}, false},
+	} {
+		s, err := pgstore.Open(t.Context(), c.cfg)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		p, err := s.Join(t.Context(), store.JoinParams{Relay: name, TTL: time.Minute, Grace: time.Second})
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		var locked bool
+		err = o.db.QueryRow(`select lock >= 0 from outbox_relays where relay = $1`, name).Scan(&locked)
+		if live := s.Capabilities().LiveTakeOver; err != nil || locked != c.keepSession || live != c.keepSession {
+			t.Errorf("%s: holds a lock = %t, LiveTakeOver = %t, want %t (error %v)", name, locked, live, c.keepSession, err)
+		}
+		if err := errors.Join(p.Leave(t.Context()), s.Close()); err != nil {
+			t.Error(err)
+		}
 	}
 	o.wantCleanSession(t)
-	dsn := testdb.NewPgBouncer(t, dsnOf(o.direct), "pool_mode = session", "default_pool_size = 10").DSN
-	for _, declared := range []bool{false, true} {
-		s, _ := open(t, pgstore.Config{DSN: dsn, SessionMode: declared})
-		if got := s.Capabilities().LiveTakeOver; got != declared {
-			t.Errorf("SessionMode = %t, but LiveTakeOver = %t", declared, got)
+}
+
+// Other clients make the pooler's choice of a server connection unpredictable.
+func TestBusyTransactionPoolerIsDetected(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.NewPgBouncer(t, testdb.Postgres(t), "default_pool_size = 2").DSN
+	ctx, cancel := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer cancel()
+	for range 3 {
+		conn, err := pgx.Connect(ctx, dsn)
+		if err != nil {
+			t.Fatal(err)
+		}
+		clients.Go(func() {
+			defer conn.Close(t.Context())
+			for ctx.Err() == nil && conn.PgConn().Exec(t.Context(), `select pg_sleep(random() / 200)`).Close() == nil {
+			}
+		})
+	}
+	for range 100 {
+		if pooled, err := pgstore.DetectPooler(ctx, dsn); err != nil || !pooled {
+			t.Fatalf("DetectPooler = %t, %v", pooled, err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/testdb"
 	"github.com/outrider-dev/outrider/migrate"
@@ -39,7 +40,7 @@ func TestDoorbellIgnoresOtherSchemas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	setSession(cfg, Config{Schema: "Own"})
+	setSession(cfg, Config{Schema: "Own"}, pglogin.ModeDetect)
 	conn, err := pgx.ConnectConfig(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

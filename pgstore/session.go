@@ -245,7 +245,7 @@ func (ses *session) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	setSession(cfg, ses.st.cfg)
+	setSession(cfg, ses.st.cfg, ses.st.mode)
 	conn, err := ses.st.login.Connect(ctx, cfg)
 	if err != nil {
 		return connectError(err)

@@ -30,14 +30,13 @@ import (
 
 // Config configures a Store.
 type Config struct {
-	// DSN of the database or of a pooler. Needed. Through a pooler, relays keep no session
-	// state: a takeover waits for the lease to expire, and Doorbell has no effect.
+	// DSN of the database or of a pooler. Needed. Through a transaction pooler, relays keep no
+	// session state: a takeover waits for the lease to expire, and Doorbell has no effect.
 	DSN string
 
-	// SessionMode declares that the pooler or proxy of DSN gives each connection its own server
-	// process. Relays then work as on a direct connection. If connections are found to share
-	// a process, Open and OpenTable return ErrTransactionPooler.
-	SessionMode bool
+	// TransactionMode makes relays work as behind a transaction pooler. Without it, Open and
+	// OpenTable test whether connections share server processes.
+	TransactionMode bool
 
 	// DSNSource, if set, provides the current DSN for each new connection. Only its user,
 	// password and TLS settings are used, and only if it names the same server and database
@@ -132,8 +131,8 @@ type Store struct {
 	contended atomic.Int64
 
 	deliveryLog *deliverylog.Table
-	// pooled is true if Open found a pooler.
-	pooled bool
+	// mode applies to all connections of a relay.
+	mode pglogin.Mode
 }
 
 var (
@@ -154,16 +153,21 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	pc.MaxConns = int32(cfg.MaxConns)
 	pglogin.SetDefaults(pc.ConnConfig)
+	login := pglogin.New(cfg.DSN, cfg.DSNSource)
+	var mode pglogin.Mode
 	if cfg.Inspect {
 		// Statements are described inside their transaction, and none is kept.
 		pc.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
 	} else {
-		setSession(pc.ConnConfig, cfg)
+		if mode, err = detectMode(ctx, cfg, login); err != nil {
+			return nil, err
+		}
+		setSession(pc.ConnConfig, cfg, mode)
 		pc.PrepareConn = renewPlans
 	}
 	s := &Store{cfg: cfg, rows: make(chan []row, 4), oldTx: oldTransaction, reach: reach, dropWait: 200 * time.Millisecond}
 	s.deliveryLog = deliverylog.Stream(outrider.Postgres)
-	s.login = pglogin.New(cfg.DSN, cfg.DSNSource)
+	s.login, s.mode = login, mode
 	pc.BeforeConnect, pc.AfterConnect = s.login.Refresh, s.sameSource
 	pool, err := pgxpool.NewWithConfig(ctx, pc)
 	if err != nil {
@@ -204,7 +208,7 @@ func renewPlans(ctx context.Context, c *pgx.Conn) (ok bool, err error) {
 
 // Capabilities implements store.Store.
 func (s *Store) Capabilities() store.Capabilities {
-	return store.Capabilities{FanOut: true, Sequences: true, LiveTakeOver: !s.pooled}
+	return store.Capabilities{FanOut: true, Sequences: true, LiveTakeOver: s.mode != pglogin.ModeTransaction}
 }
 
 // Close implements store.Store.
@@ -214,13 +218,9 @@ func (s *Store) Close() error {
 }
 
 // probe looks at the database and prepares the statements that fit it.
-func (s *Store) probe(ctx context.Context) (err error) {
+func (s *Store) probe(ctx context.Context) error {
 	if s.cfg.Inspect {
 		return s.inTx(ctx, func(tx pgx.Tx) error { return s.probeBy(ctx, tx) })
-	}
-	// This comes first, because a wrong SessionMode would give this store's settings to other clients.
-	if s.pooled, err = detectPooler(ctx, s.cfg, s.login); err != nil {
-		return err
 	}
 	return s.probeBy(ctx, s.pool)
 }

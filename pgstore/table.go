@@ -16,7 +16,7 @@ import (
 )
 
 // OpenTable opens an outbox in a table that somebody else has made, beside which there
-// are the tables of the set migrate.Rows. Of cfg it uses DSN, DSNSource, Schema, SessionMode, Inspect,
+// are the tables of the set migrate.Rows. Of cfg it uses DSN, DSNSource, Schema, TransactionMode, Inspect,
 // MaxConns, BusyPoll, IdlePoll and Logger.
 func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Store, error) {
 	if err := cfg.validate(); err != nil {
@@ -34,20 +34,20 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 		return nil, Explain(fmt.Errorf("pgstore: %w", err))
 	}
 	var inspectSetup string
-	var pooled bool
+	var mode pglogin.Mode
 	if cfg.Inspect {
 		inspectSetup = localSettings(rowSettings, path)
 		// Statements are unnamed, and described inside their transaction.
 		conn.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
 	} else {
-		if pooled, err = detectPooler(ctx, cfg, login); err != nil {
+		if mode, err = detectMode(ctx, cfg, login); err != nil {
 			return nil, err
 		}
-		applySettings(conn, rowSettings, path, cfg.SessionMode)
+		applySettings(conn, rowSettings, path, mode)
 	}
 	pool, aside := openPool(login, conn, cfg.MaxConns), openPool(login, conn, 0)
 	s, err := rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: aside, Errors: serverErrors{}, Table: t, TableSchema: tableSchema,
-		InspectSetup: inspectSetup, Pooled: pooled, Pipeline: pipeline, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
+		InspectSetup: inspectSetup, Pooled: mode == pglogin.ModeTransaction, Pipeline: pipeline, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
 	if err != nil {
 		return nil, errors.Join(Explain(fmt.Errorf("pgstore: %w", err)), pool.Close(), aside.Close())
 	}

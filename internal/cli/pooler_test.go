@@ -111,23 +111,32 @@ func TestOperatorCommandsThroughPooler(t *testing.T) {
 	}
 }
 
-func TestPoolerRefusals(t *testing.T) {
+func TestSessionPoolerHasNoFinding(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.NewPgBouncer(t, testdb.Postgres(t), "pool_mode = session", "default_pool_size = 20").DSN
+	mustRun(t, "migrate", "up", "--db", dsn)
+	mustRun(t, "migrate", "doorbell", "on", "--db", dsn)
+	for setting, want := range map[string]string{"false": "-transaction-pooler", "true": "transaction-pooler"} {
+		wantFindings(t, want, "-c", writeConfig(t, `destinations: [{name: out, log: {}}]
+listen: off
+sources: [{name: shop, postgres: {doorbell: true, transaction_mode: `+setting+`, dsn: "`+dsn+`"}}]`))
+	}
+}
+
+func TestLogCaptureRefusesTransactionPooler(t *testing.T) {
 	t.Parallel()
 	p := newPooledDatabase(t)
-	for want, source := range map[string]string{
-		"remove session_mode": `postgres: {session_mode: true, dsn: "` + p.dsn + `"}`,
-		"capture: trigger":    `postgres: {dsn: "` + p.dsn + `"}, capture: log, table: {name: orders_outbox, payload: payload}`,
-	} {
-		file := writeConfig(t, "listen: off\ndestinations: [{name: out, log: {}}]\nsources: [{name: shop, "+source+"}]")
-		for _, command := range []string{"run", "doctor"} {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			var out strings.Builder
-			code := Run(ctx, []string{command, "-c", file}, strings.NewReader(""), &out, &out)
-			cancel()
-			if text := strings.Join(strings.Fields(out.String()), " "); code == 0 || !strings.Contains(text, "transaction pooler") || !strings.Contains(text, want) {
-				t.Errorf("%s: exit code %d, want the hint %q\n%s", command, code, want, &out)
-			}
+	const want = "capture: trigger"
+	source := `postgres: {dsn: "` + p.dsn + `"}, capture: log, table: {name: orders_outbox, payload: payload}`
+	file := writeConfig(t, "listen: off\ndestinations: [{name: out, log: {}}]\nsources: [{name: shop, "+source+"}]")
+	for _, command := range []string{"run", "doctor"} {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		var out strings.Builder
+		code := Run(ctx, []string{command, "-c", file}, strings.NewReader(""), &out, &out)
+		cancel()
+		if text := strings.Join(strings.Fields(out.String()), " "); code == 0 || !strings.Contains(text, "transaction pooler") || !strings.Contains(text, want) {
+			t.Errorf("%s: exit code %d, want the hint %q\n%s", command, code, want, &out)
 		}
-		p.checkNoSessionState(t)
 	}
+	p.checkNoSessionState(t)
 }

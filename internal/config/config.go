@@ -227,9 +227,9 @@ type Postgres struct {
 	// point to a pooler, such as PgBouncer. Secret; prefer `{env: NAME}` or `{file: PATH}`.
 	DSN Secret `yaml:"dsn" needed:"true"`
 
-	// Declares that the pooler or proxy in `dsn` gives each connection its own server process. Relays
-	// then use session locks and the doorbell, as on a direct connection. Never set it for transaction mode.
-	SessionMode bool `yaml:"session_mode" default:"false"`
+	// Makes relays keep no session state, as behind a transaction pooler. Without it, they test at
+	// startup whether connections share server processes.
+	TransactionMode bool `yaml:"transaction_mode" default:"false"`
 
 	// Schema of Outrider's tables, case-sensitive and without quotes. `outrider migrate up` creates it.
 	// An unqualified `table.name` still refers to the connection's search_path.

@@ -31,24 +31,25 @@ func (s sourceChecks) pooler(ctx context.Context) ([]ops.Finding, error) {
 	const code = "transaction-pooler"
 	c := s.source.Postgres
 	err := checkLogCaptureSession(ctx, s.source)
-	if err == nil && c.SessionMode {
-		err = pgstore.CheckPooler(ctx, c.DSN.Current(ctx))
-	}
-	if errors.Is(err, errLogCapturePooled) || errors.Is(err, pgstore.ErrTransactionPooler) {
+	if errors.Is(err, errLogCapturePooled) {
 		return []ops.Finding{ops.ErrorFinding(code, err)}, nil
 	}
-	if err != nil || c.SessionMode {
+	if err != nil {
 		return nil, err
 	}
-	if pooled, err := pgstore.DetectPooler(ctx, c.DSN.Current(ctx)); err != nil || !pooled {
-		return nil, err
+	cause := "transaction_mode is set"
+	if !c.TransactionMode {
+		if pooled, err := pgstore.DetectPooler(ctx, c.DSN.Current(ctx)); err != nil || !pooled {
+			return nil, err
+		}
+		cause = "the DSN points to a transaction pooler"
 	}
 	f := ops.Finding{Code: code, Severity: ops.SeverityInfo,
-		Message: "the DSN points to a pooler: a relay that crashes behind it is detected only when its lease expires",
-		Fix:     "for a faster takeover, lower relay.lease_ttl, connect directly, or use a pooler in session mode and set session_mode: true"}
+		Message: cause + ": a relay that crashes is detected only when its lease expires",
+		Fix:     "for a faster takeover, lower relay.lease_ttl, or connect directly or in session mode, without transaction_mode"}
 	if c.Doorbell && isPostgresStream(s.source) {
 		f.Severity, f.Message = ops.SeverityWarning, f.Message+", and relays poll instead of using the doorbell"
-		f.Fix = "remove doorbell, connect directly, or use a pooler in session mode and set session_mode: true"
+		f.Fix = "remove doorbell, or connect directly or in session mode, without transaction_mode"
 	}
 	return []ops.Finding{f}, nil
 }

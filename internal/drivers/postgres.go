@@ -20,7 +20,7 @@ import (
 type postgresDatabase struct{ *config.Postgres }
 
 func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error) {
-	cfg := pgstore.Config{DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Schema: c.Schema, SessionMode: c.SessionMode, Inspect: inspect,
+	cfg := pgstore.Config{DSN: c.DSN.Reveal(), DSNSource: c.DSN.Source(), Schema: c.Schema, TransactionMode: c.TransactionMode, Inspect: inspect,
 		MaxConns: c.MaxConns, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
 	if table != nil {
 		return pgstore.OpenTable(ctx, cfg, *table)

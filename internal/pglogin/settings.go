@@ -29,13 +29,25 @@ type Settings struct {
 	Local []string
 	// ReadCommitted is true if Session makes READ COMMITTED the default isolation level.
 	ReadCommitted bool
-	// SessionMode skips the detection of a pooler: each connection has its own server process.
-	SessionMode bool
+	// Mode selects between Session and Local.
+	Mode Mode
 }
+
+// Mode determines whether connections keep state in their sessions.
+type Mode int
+
+const (
+	// ModeDetect makes each connection use ModeTransaction if it leads to a pooler, and otherwise ModeSession.
+	ModeDetect Mode = iota
+	// ModeSession requires that each connection has its own server process.
+	ModeSession
+	// ModeTransaction keeps no state, even on a direct connection.
+	ModeTransaction
+)
 
 // Apply makes the connections of c use the settings.
 func (s Settings) Apply(c *pgx.ConnConfig) {
-	if !s.SessionMode {
+	if s.Mode != ModeSession {
 		c.BuildFrontend = buildFrontend
 	}
 	c.AfterConnect = s.afterConnect
@@ -54,7 +66,7 @@ func buildFrontend(r io.Reader, w io.Writer) *pgproto3.Frontend {
 }
 
 func (s Settings) afterConnect(ctx context.Context, conn *pgconn.PgConn) error {
-	if !s.SessionMode {
+	if s.Mode != ModeSession {
 		found, _ := unclaimed.LoadAndDelete(weak.Make(conn.Frontend()))
 		t, ok := found.(*transport)
 		if !ok {
@@ -64,7 +76,7 @@ func (s Settings) afterConnect(ctx context.Context, conn *pgconn.PgConn) error {
 		if err != nil {
 			return err
 		}
-		if pooled {
+		if pooled || s.Mode == ModeTransaction {
 			t.start(s, server)
 			conn.CustomData()[pooledKey] = true
 			return nil
