@@ -48,7 +48,7 @@ type Config struct {
 	// Grace is how long after the end of its owner's connection a lease is
 	// taken over. Leases are renewed four times as often; a relay that could
 	// not renew for 0.6 of it stops sending until it can. 0: 1 s. At most
-	// LeaseTTL.
+	// LeaseTTL. If the store has no LiveTakeOver, sending stops after 0.6 of LeaseTTL instead.
 	Grace time.Duration
 
 	// MaxRecords and MaxBytes (of Record.Size) bound one claim. 0: 5,000 and

@@ -73,6 +73,7 @@ func New(cfg Config) (*Relay, error) {
 	r.failureLog = newFailureLog(r.log, r.now)
 	r.storeErrors = newStoreErrors(r.log, r.now)
 	r.renewer.relay = r
+	r.renewer.liveTakeOver = c.Store.Capabilities().LiveTakeOver
 	for _, d := range c.Destinations {
 		r.dests = append(r.dests, newDestination(r, d))
 	}

@@ -11,15 +11,23 @@ import (
 
 // renewer records when the leases were last renewed. It is safe for concurrent use.
 type renewer struct {
-	relay   *Relay
+	relay *Relay
+	// liveTakeOver is false if other relays take over a lease only after it has expired.
+	liveTakeOver bool
+
 	renewed atomic.Int64 // by Relay.now, when the call began; 0: never
 	relays  atomic.Int64
 	joined  atomic.Bool
 }
 
-// validFor returns how long a relay continues without a renewal. The rest of the grace period
-// is for calls that have just begun.
-func (r *renewer) validFor() time.Duration { return r.relay.cfg.Grace * 6 / 10 }
+// validFor returns how long a relay continues without a renewal. The rest of the time until
+// the earliest takeover is for calls that have just begun.
+func (r *renewer) validFor() time.Duration {
+	if !r.liveTakeOver {
+		return r.relay.cfg.LeaseTTL * 6 / 10
+	}
+	return r.relay.cfg.Grace * 6 / 10
+}
 
 // valid reports whether the relay may begin to send. Its last renewal is then so recent, by
 // its own monotonic clock, that no other relay can have taken its leases.
@@ -87,10 +95,15 @@ func (m *membership) stopRenewing(patience time.Duration) {
 }
 
 // renewTimeout limits a renewal. It starts short, so that a hung connection is replaced soon,
-// and grows with each failure, because connecting takes many round trips.
+// and grows with each failure, because connecting takes many round trips. Without a live takeover
+// it starts longer, so that a renewal can wait in the queue of a busy pooler.
 func (m *membership) renewTimeout() time.Duration {
 	cfg := &m.relay.cfg
-	return doubled(cfg.Grace, max(cfg.Grace, cfg.LeaseTTL, 10*time.Second), m.renewFails)
+	first := cfg.Grace
+	if !m.relay.renewer.liveTakeOver {
+		first = max(first, cfg.LeaseTTL/3)
+	}
+	return doubled(first, max(cfg.Grace, cfg.LeaseTTL, 10*time.Second), m.renewFails)
 }
 
 func (m *membership) renewOnce(ctx context.Context) {

@@ -95,8 +95,8 @@ type Relay struct {
 	LeaseTTL time.Duration `yaml:"lease_ttl" default:"15s" min:"1s" max:"10m"`
 
 	// Delay before a lease is taken over after its owner's database connection closes. A relay
-	// that has not renewed for 60% of this time starts no new requests. Must not exceed
-	// `lease_ttl`.
+	// that has not renewed for 60% of this time (behind a transaction pooler: of `lease_ttl`) starts
+	// no new requests. Must not exceed `lease_ttl`.
 	Grace time.Duration `yaml:"grace" default:"1s" min:"100ms" max:"10m"`
 
 	// Maximum number of events per claim.

@@ -1,0 +1,63 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/memsink"
+	"github.com/outrider-dev/outrider/memstore"
+)
+
+// Behind a busy transaction pooler, a renewal takes longer than Grace.
+func TestSlowRenewalsSufficeWithoutLiveTakeOver(t *testing.T) {
+	t.Parallel()
+	inWorld(t, memsink.Config{}, func(w *world) {
+		w.store = memstore.New(memstore.Config{NoLiveTakeOver: true})
+		r := w.start()
+		w.add("a")
+		w.wait(1, time.Second)
+		w.store.SetFaults(func(ctx context.Context, op memstore.Op) error {
+			if op == memstore.OpRenew {
+				sleep(ctx, 3*time.Second)
+			}
+			return ctx.Err()
+		}, nil)
+		for sent := 2; sent < 30; sent++ {
+			time.Sleep(time.Second)
+			w.add("a")
+			w.wait(sent, time.Second)
+			if h := r.Health(); !h.Ready() || h.StoreError != "" {
+				t.Fatalf("health: %+v", h)
+			}
+		}
+		w.store.SetFaults(nil, nil)
+		r.end()
+	})
+}
+
+func TestRelayStopsBeforeExpiryWithoutLiveTakeOver(t *testing.T) {
+	t.Parallel()
+	inWorld(t, memsink.Config{}, func(w *world) {
+		w.store = memstore.New(memstore.Config{NoLiveTakeOver: true})
+		r := w.start()
+		w.add("a")
+		w.wait(1, time.Second)
+		w.store.SetFaults(func(_ context.Context, op memstore.Op) error {
+			if op == memstore.OpRenew {
+				return errors.New("no connection")
+			}
+			return nil
+		}, nil)
+		time.Sleep(r.cfg.LeaseTTL * 6 / 10)
+		w.add("a")
+		time.Sleep(2 * time.Second)
+		if h := r.Health(); w.sink.Len() != 1 || !h.Starved {
+			t.Errorf("sent %d messages, want 1; health: %+v", w.sink.Len(), h)
+		}
+		w.store.SetFaults(nil, nil)
+		w.wait(2, time.Second)
+		r.end()
+	})
+}
