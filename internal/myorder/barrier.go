@@ -21,6 +21,8 @@ type barrier struct {
 	// next becomes passed once each connection in waiting has been seen idle.
 	next    int64
 	waiting map[int64]bool
+	// stalled reports that the connections in waiting were running in more than one observation.
+	stalled bool
 	// obstacle is the reason why the last observation could provide no evidence, or nil.
 	obstacle error
 }
@@ -65,7 +67,7 @@ func (b *barrier) observe(t *sqldb.Tx, s server) error {
 
 func (b *barrier) update(highest int64, running map[int64]bool) {
 	maps.DeleteFunc(b.waiting, func(id int64, _ bool) bool { return !running[id] })
-	if len(b.waiting) > 0 {
+	if b.stalled = len(b.waiting) > 0; b.stalled {
 		return
 	}
 	b.passed = max(b.passed, b.next)
@@ -81,9 +83,9 @@ func (b *barrier) explain() string {
 		return withHint(b.obstacle)
 	}
 	text := "end the open or prepared transactions that have inserted events (see information_schema.innodb_trx and XA RECOVER)"
-	if len(b.waiting) > 0 {
+	if b.stalled {
 		ids := slices.Sorted(maps.Keys(b.waiting))
-		text += fmt.Sprintf(", and the long statements of connections %s (see SHOW PROCESSLIST)", list(ids[:min(len(ids), 10)]))
+		text += fmt.Sprintf(", and any long statement of connections %s (see SHOW PROCESSLIST)", list(ids[:min(len(ids), 10)]))
 	}
 	return text
 }
