@@ -34,7 +34,7 @@ func CloudEvent(m *Message, source string, f func(name, value string)) {
 	f("type", m.Type)
 	f("subject", m.AggregateType+"/"+m.AggregateID)
 	if !m.CreatedAt.IsZero() {
-		f("time", m.CreatedAt.UTC().Format(createdAt))
+		f("time", formatCreatedAt(m.CreatedAt))
 	}
 	if m.ContentType != "" {
 		f("datacontenttype", m.ContentType)

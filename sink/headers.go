@@ -1,5 +1,7 @@
 package sink
 
+import "time"
+
 // HeaderPrefix is put before the name of an event's own header that is one of
 // the names below, so that both arrive and neither hides the other.
 const HeaderPrefix = "header."
@@ -16,6 +18,18 @@ var reserved = map[string]bool{
 
 // createdAt is of one width, so that texts compare as instants do.
 const createdAt = "2006-01-02T15:04:05.000000Z"
+
+// formatCreatedAt is Format with the layout createdAt in UTC. Package time formats RFC 3339 several
+// times faster than any other layout.
+func formatCreatedAt(t time.Time) string {
+	var buffer [len(createdAt)]byte
+	b := t.UTC().AppendFormat(buffer[:0], time.RFC3339)
+	b = append(b[:len(b)-1], ".000000Z"...)
+	for i, micros := len(b)-2, t.Nanosecond()/1000; micros > 0; i, micros = i-1, micros/10 {
+		b[i] = "0123456789"[micros%10]
+	}
+	return string(b)
+}
 
 // Headers is how a message's headers are laid out where the destination has
 // headers, the same over all sinks. f is called for each:
@@ -40,7 +54,7 @@ func Headers(m *Message, f func(name, value string)) {
 	f("aggregate_id", m.AggregateID)
 	f("content_type", m.ContentType)
 	if !m.CreatedAt.IsZero() {
-		f("created_at", m.CreatedAt.UTC().Format(createdAt))
+		f("created_at", formatCreatedAt(m.CreatedAt))
 	}
 	if m.Traceparent != "" {
 		f("traceparent", m.Traceparent)
