@@ -31,12 +31,14 @@ type tx struct {
 	err        error // of a flush; it ends the transaction
 }
 
-// assertOneRow fails unless the previous statement matched one row, because its subquery then
-// returns two rows. The server skips the remaining statements.
-const (
-	assertOneRow    = `select (select 1 union all select 1 from dual where row_count() <> 1) into @outrider_assertion`
-	assertionFailed = "Error 1242"
-)
+// assertOneRow fails unless the previous statement matched one row, because the sum then overflows.
+// The server skips the remaining statements. A subquery that returns two rows costs twice as much.
+const assertOneRow = `set @outrider_assertion = 9223372036854775807 + (row_count() <> 1)`
+
+// assertionFailed recognizes the error of assertOneRow, which quotes the expression.
+func assertionFailed(err error) bool {
+	return strings.HasPrefix(err.Error(), "Error 1690") && strings.Contains(err.Error(), "row_count()")
+}
 
 // maxQueueSize keeps a packet below 1 MiB even if every byte needs an escape.
 const maxQueueSize = 400 << 10
@@ -94,7 +96,7 @@ func (t *tx) flush() (matched int64, err error) {
 	switch {
 	case err == nil:
 		return all[len(all)-1], nil
-	case t.db.IsServerError(err) && strings.HasPrefix(err.Error(), assertionFailed):
+	case t.db.IsServerError(err) && assertionFailed(err):
 		err = store.ErrFenced
 	}
 	t.err = err
