@@ -39,12 +39,14 @@ func (p *prefetch) Columns() (string, []any) {
 	return p.log.db.dialect.bind(`{columns}`, []any{minInline})
 }
 
-func (p *prefetch) Scan(rows *sql.Rows, first []any) error {
+func (p *prefetch) Scan(rows *sql.Rows, first []any) (id, createdAt int64, err error) {
 	if p.scanner == nil {
 		p.scanner = p.log.db.scanner(p.log.lastTime.Load(), first...)
 	}
 	p.rows = append(p.rows, row{})
-	return p.scanner.scan(rows, &p.rows[len(p.rows)-1])
+	r := &p.rows[len(p.rows)-1]
+	err = p.scanner.scan(rows, r)
+	return r.id, r.created.UnixMicro(), err
 }
 
 func (p *prefetch) Sequenced(after, upTo int64) {

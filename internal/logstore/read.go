@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/expiry"
 	"github.com/outrider-dev/outrider/internal/rowid"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -53,7 +54,7 @@ type scanner struct {
 	mysql  bool
 	dest   []any
 
-	id, created, available, flags                     integer
+	id, created, available, flags                     sqldb.NullInt
 	eventID, aggregateType, aggregateID, eventType    text
 	key, contentType, headers                         text
 	payload                                           any // bytes, a length or nil
@@ -76,8 +77,8 @@ func (s *scanner) scan(rows *sql.Rows, out *row) error {
 	if err := rows.Scan(s.dest...); err != nil {
 		return err
 	}
-	id := s.id.value
-	*out = row{eventRef: eventRef{id: id}, settled: s.flags.value&1 != 0, created: time.UnixMicro(s.created.value).UTC()}
+	id := s.id.Value
+	*out = row{eventRef: eventRef{id: id}, settled: s.flags.Value&1 != 0, created: time.UnixMicro(s.created.Value).UTC()}
 	if !s.mysql {
 		out.pos = id
 	}
@@ -93,11 +94,11 @@ func (s *scanner) scan(rows *sql.Rows, out *row) error {
 	rec.Unordered, rec.Lane = rec.Key == "", laneOf(id, rec.Key)
 	store.DecodeHeaders(s.headers.bytes, rec)
 	out.marker = expiry.Unmark(rec)
-	if s.available.valid {
-		rec.AvailableAt, out.later = time.UnixMicro(s.available.value).UTC(), s.available.value > s.now
+	if s.available.Valid {
+		rec.AvailableAt, out.later = time.UnixMicro(s.available.Value).UTC(), s.available.Value > s.now
 	}
-	if s.flags.value > 1 {
-		s.payload = s.flags.value/2 - 1
+	if s.flags.Value > 1 {
+		s.payload = s.flags.Value/2 - 1
 	}
 	switch payload := s.payload.(type) {
 	case []byte:
@@ -115,7 +116,7 @@ func (s *scanner) formatEventID() string {
 	const binaryUUID = 16
 	switch {
 	case !s.eventID.valid:
-		return rowid.Derive(s.number, s.id.value)
+		return rowid.Derive(s.number, s.id.Value)
 	case s.mysql && len(s.eventID.bytes) == binaryUUID:
 		return rowid.FormatUUID(s.eventID.bytes)
 	}
@@ -128,23 +129,6 @@ func reuse(previous *string, b []byte) string {
 		*previous = string(b)
 	}
 	return *previous
-}
-
-// integer is sql.NullInt64 without reflection for the usual case.
-type integer struct {
-	value int64
-	valid bool
-}
-
-// Scan implements sql.Scanner.
-func (n *integer) Scan(src any) error {
-	if n.value, n.valid = src.(int64); n.valid || src == nil {
-		return nil
-	}
-	var converted sql.NullInt64
-	err := converted.Scan(src)
-	n.value, n.valid = converted.Int64, converted.Valid
-	return err
 }
 
 // text is a nullable column in a buffer that the next row overwrites.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider/internal/myorder"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // sequencedLog is the eventLog of MySQL, where a sequencer assigns the positions.
@@ -110,13 +111,13 @@ func (l *sequencedLog) readChunk(ctx context.Context, v myorder.View, s span, li
 	if s.key != "" {
 		r.Key = []byte(s.key)
 	}
-	var pos integer
+	var pos sqldb.NullInt
 	sc, bytes := l.db.scanner(l.lastTime.Load(), &pos), 0
 	collect := func(result *sql.Rows) (bool, error) {
 		rows = append(rows, row{})
 		event := &rows[len(rows)-1]
 		err := sc.scan(result, event)
-		event.pos, bytes = pos.value, bytes+event.size
+		event.pos, bytes = pos.Value, bytes+event.size
 		return true, err
 	}
 	statements := v.Statements(r)

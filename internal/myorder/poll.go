@@ -36,24 +36,33 @@ type snapshot struct {
 // read reads the gaps and the new rows in one statement, and so in one snapshot. Otherwise an event
 // could get its position before an earlier event of its key. It also reads the top row again.
 func (c *connection) read(t *sqldb.Tx, v View) (found snapshot, err error) {
+	var id, at, isState sqldb.NullInt
+	dest := []any{&id, &at, &isState}
+	hint, condition := v.polled()
 	err = t.Rows(func(rows *sql.Rows) error {
-		var r row
-		var isState bool
-		if err := rows.Scan(&r.id, &r.at, &isState); err != nil {
+		if err := rows.Scan(dest...); err != nil {
 			return err
 		}
-		if isState {
-			found.stored, found.token, found.credible = true, r.id, r.at
+		if isState.Value == 1 {
+			found.stored, found.token, found.credible = true, id.Value, at.Value
 		} else {
-			found.rows = append(found.rows, r)
+			found.rows = append(found.rows, row{id.Value, at.Value})
 		}
 		return nil
 	}, fmt.Sprintf(`select %s token, cast(unix_timestamp(%s) * 1000000 as signed), 1 from outbox_stream where singleton = 1 union all
-		(select id, %s, 0 from outbox_events force index (primary) where id = %d or %s order by id limit %d)`,
-		wideRanges, latestCredible, createdAt, v.top.id, v.PendingSQL("id"), c.cfg.Batch+1))
+		(select id, %s, 0 from outbox_events force index (primary) where %s order by id limit %d)`,
+		hint, latestCredible, createdAt, condition, c.cfg.Batch+1))
 	slices.SortFunc(found.rows, func(a, b row) int { return cmp.Compare(a.id, b.id) })
 	found.full = len(found.rows) > c.cfg.Batch
 	return found, err
+}
+
+// polled returns the condition for the pending rows and the top row, and the optimizer hint that it needs.
+func (v View) polled() (hint, condition string) {
+	if len(v.gaps) == 0 && v.top.id == v.High {
+		return "", fmt.Sprintf("id >= %d", v.High)
+	}
+	return wideRanges, fmt.Sprintf("id = %d or %s", v.top.id, v.PendingSQL("id"))
 }
 
 // step reads one batch and records its positions. It opens no gap above the ID patience.
@@ -130,6 +139,9 @@ func (c *connection) finish(t *sqldb.Tx, ch *change, why stop, p Progress) (Prog
 // closedUpTo returns an ID up to which the holes between the new rows will stay empty, or 0. With
 // one locking read it saves a backlog the work of opening and closing a gap for each old hole.
 func (c *connection) closedUpTo(t *sqldb.Tx, v View, rows []row) (int64, error) {
+	if rows[len(rows)-1].id-v.High <= int64(len(rows)) && rows[0].id > v.High {
+		return 0, nil // there is no hole
+	}
 	var ids []int64
 	for _, r := range rows {
 		if r.id > v.High {

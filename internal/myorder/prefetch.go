@@ -15,8 +15,8 @@ type Prefetch interface {
 	// Columns returns the columns to read from outbox_events, whose alias is e, and their arguments.
 	Columns() (string, []any)
 	// Scan reads the next row, in ID order. first are the destinations of the preceding columns, and
-	// are the same in each call.
-	Scan(rows *sql.Rows, first []any) error
+	// are the same in each call. It returns the ID, and the creation time in microseconds.
+	Scan(rows *sql.Rows, first []any) (id, createdAt int64, err error)
 	// Sequenced reports that the events in (after, upTo] are exactly the scanned rows whose ID, shifted
 	// by Shift, is in that range. It is not called if the poll assigned no position or a late one.
 	Sequenced(after, upTo int64)
@@ -26,16 +26,16 @@ type Prefetch interface {
 // copy the payloads. If it finds no row, the snapshot is not stored, and the caller reloads the order.
 func readContent(t *sqldb.Tx, v View, prefetch Prefetch) (found snapshot, err error) {
 	var token sql.NullInt64
-	var r row
-	first := []any{&token, &found.credible, &r.id, &r.at}
+	first := []any{&token, &found.credible}
 	columns, args := prefetch.Columns()
+	hint, condition := v.polled()
 	err = t.Rows(func(rows *sql.Rows) error {
-		err := prefetch.Scan(rows, first)
-		found.rows = append(found.rows, r)
+		id, at, err := prefetch.Scan(rows, first)
+		found.rows = append(found.rows, row{id, at})
 		return err
-	}, fmt.Sprintf(`select %s (select token from outbox_stream where singleton = 1), cast(unix_timestamp(%s) * 1000000 as signed), id, %s, %s
-		from outbox_events e force index (primary) where id = %d or %s order by id limit %d`,
-		wideRanges, latestCredible, createdAt, columns, v.top.id, v.PendingSQL("id"), MaxPrefetch), args...)
+	}, fmt.Sprintf(`select %s (select token from outbox_stream where singleton = 1), cast(unix_timestamp(%s) * 1000000 as signed), %s
+		from outbox_events e force index (primary) where %s order by id limit %d`,
+		hint, latestCredible, columns, condition, MaxPrefetch), args...)
 	found.stored, found.token, found.full = token.Valid, token.Int64, len(found.rows) == MaxPrefetch
 	return found, err
 }
