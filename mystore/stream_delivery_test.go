@@ -281,7 +281,7 @@ func TestWatchedStreamKeepsOrderAndContent(t *testing.T) {
 	onEachStream(t, func(t *testing.T, db *testDB) {
 		const rounds = 32
 		// With a long busy interval, this arrival rate counts as steady.
-		s := db.openStream(t, mystore.Config{BusyPoll: 20 * time.Millisecond, IdlePoll: 20 * time.Millisecond})
+		s := db.openStream(t, mystore.Config{BusyPoll: 20 * time.Millisecond, IdlePoll: 200 * time.Millisecond})
 		o := db.own(t, s)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		notified := make(chan struct{}, 1)

@@ -56,10 +56,11 @@ func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 			notify()
 		}
 		pacer.Observe(time.Now(), arrivals)
-		if steady := pacer.Gap() > 0 && max(pacer.Gap(), pacer.Silence()) <= 2*o.cfg.BusyPoll; steady && arrivals < myorder.MaxPrefetch/2 {
-			prefetch = o.Engine.Prefetch() // the next poll is likely to find a few events
+		wait = pacer.Interval()
+		if delay, steady := pacer.SteadyInterval(); steady && arrivals < myorder.MaxPrefetch/2 {
+			wait, prefetch = delay, o.Engine.Prefetch() // the next poll is likely to find a few events
 		}
-		if wait = pacer.Interval(); p.More {
+		if p.More {
 			wait = min(wait, o.cfg.BusyPoll)
 		}
 		wait = max(wait, p.Pause)

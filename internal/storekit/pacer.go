@@ -9,6 +9,10 @@ import (
 // Events often cause further events, so polling is frequent after each one.
 const maxGapFactor = 25
 
+// steadyFactor is the longest time between steadily arriving events, and between their claims, as a
+// multiple of the busy interval.
+const steadyFactor = 10
+
 // PollPacer adapts the interval at which a store polls for commits to the arrival rate.
 //
 // The cost of polling is proportional to its frequency, and the total delay of events to
@@ -44,8 +48,15 @@ func (p *PollPacer) Interval() time.Duration {
 	return max(p.busy, min(mean, p.idle))
 }
 
-// Gap returns the estimated time between events, or 0 before the first one.
-func (p *PollPacer) Gap() time.Duration { return p.gap }
+// SteadyInterval reports whether events arrive steadily. If so, it returns a delay that spans about
+// two events, for a store in which a claim costs much more than a poll.
+func (p *PollPacer) SteadyInterval() (delay time.Duration, steady bool) {
+	limit := min(steadyFactor*p.busy, p.idle)
+	if p.gap == 0 || max(p.gap, p.silence) >= limit {
+		return 0, false
+	}
+	return max(p.Interval(), min(2*p.gap, limit)), true
+}
 
 // Silence returns the time since an event arrived.
 func (p *PollPacer) Silence() time.Duration { return p.silence }

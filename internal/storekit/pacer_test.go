@@ -44,3 +44,17 @@ func TestPollPacerStartsBusyButNotSaturated(t *testing.T) {
 		t.Errorf("interval %v, saturated %t", p.Interval(), p.Saturated())
 	}
 }
+
+func TestSteadyIntervalSpansTwoEvents(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for _, c := range []struct{ gap, silence, want time.Duration }{
+		{ms / 2, 0, 2 * ms}, {8 * ms, 0, 16 * ms}, {15 * ms, 0, 20 * ms}, {25 * ms, 0, 0}, {8 * ms, 20 * ms, 0},
+	} {
+		p, now := pacedAt(c.gap)
+		p.Observe(now.Add(c.silence), 0)
+		if got, steady := p.SteadyInterval(); got.Round(ms) != c.want || steady != (c.want > 0) {
+			t.Errorf("%+v: got %v, %t", c, got, steady)
+		}
+	}
+}

@@ -24,10 +24,6 @@ const (
 	maxThrottle = 50 * time.Millisecond
 	// maxPollGap limits the time between slow polls.
 	maxPollGap = 10 * time.Second
-
-	// streamFactor is the longest time between the events of a stream, and between its claims, as a
-	// multiple of the busy interval.
-	streamFactor = 10
 )
 
 // Watcher watches one table. It is safe for concurrent use.
@@ -144,7 +140,6 @@ func summaryQuery(m *mapping.Mapping) (string, []any) {
 // poller compares consecutive polls, and lengthens the interval while nothing is committed.
 type poller struct {
 	idle     time.Duration
-	stream   time.Duration // see streamFactor
 	pacer    storekit.PollPacer
 	previous summary
 	begun    bool
@@ -153,7 +148,7 @@ type poller struct {
 }
 
 func newPoller(busy, idle time.Duration) *poller {
-	return &poller{idle: idle, stream: min(streamFactor*busy, idle), pacer: storekit.NewPollPacer(busy, idle)}
+	return &poller{idle: idle, pacer: storekit.NewPollPacer(busy, idle)}
 }
 
 // skip reports whether events arrive so often that the next claim can take the place of a poll.
@@ -165,12 +160,11 @@ func (p *poller) skip(now time.Time, claimed int64) bool {
 	} else if claimed == 0 { // the polls have counted the arrivals, but the rows may be another relay's
 		return false
 	}
-	gap := p.pacer.Gap()
-	if gap == 0 || max(gap, p.pacer.Silence()) >= p.stream {
-		return false
+	wait, steady := p.pacer.SteadyInterval()
+	if steady {
+		p.skipped, p.wait = true, wait
 	}
-	p.skipped, p.wait = true, max(p.pacer.Interval(), min(2*gap, p.stream))
-	return true
+	return steady
 }
 
 // observe records a poll and reports whether the leases should read. took is its duration.
