@@ -15,9 +15,9 @@ import (
 	"unicode"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/redact"
-	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )

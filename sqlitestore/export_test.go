@@ -12,11 +12,18 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// faultySession has the methods with which tests inject faults into a session.
+type faultySession interface {
+	Kill()
+	LoseAnswer(committed bool)
+	Writing(store.Lease) bool
+}
+
 // Kill ends a session without Leave, as the death of its process does.
-func Kill(s store.Session) { s.(interface{ Kill() }).Kill() }
+func Kill(s store.Session) { s.(faultySession).Kill() }
 
 // LoseAnswer lets the next write of a session take effect and return an error.
-func LoseAnswer(s store.Session) { s.(interface{ LoseAnswer(bool) }).LoseAnswer(true) }
+func LoseAnswer(s store.Session) { s.(faultySession).LoseAnswer(true) }
 
 // DropWriter begins to write, and gives the connection up as one whose state is
 // not known.
@@ -125,5 +132,5 @@ var CheckVersion = checkVersion
 
 // Writes reports whether somebody writes of a lease of a session.
 func Writes(s store.Session, sl store.Lease) bool {
-	return s.(interface{ Writing(store.Lease) bool }).Writing(sl)
+	return s.(faultySession).Writing(sl)
 }
