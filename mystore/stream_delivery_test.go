@@ -275,6 +275,28 @@ func TestStreamCommitTakesOneRoundTrip(t *testing.T) {
 	})
 }
 
+func TestStreamDestinationsDivideTheClaimLimit(t *testing.T) {
+	t.Parallel()
+	db := makeStreamDB(t, servers[0].dsn(t))
+	db.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type) values `+strings.Repeat(`, ('t', '', 'T')`, 2600)[2:])
+	o := &leaseOwner{t: t}
+	session, err := db.openStream(t, mystore.Config{}).Join(t.Context(), store.JoinParams{
+		Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}, {Name: "other"}},
+	})
+	o.check(err)
+	t.Cleanup(session.(faultySession).Kill)
+	leases, err := session.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})
+	o.check(err)
+	for limit, want := range map[int]int{5000: 2500, 3000: 2000, 100: 100} {
+		c, err := session.Claim(t.Context(), store.ClaimParams{Lease: leases[0], Kind: store.Fresh, MaxRecords: limit, MaxBytes: 1 << 24})
+		o.check(err)
+		if len(c.Records) != want || !c.More {
+			t.Errorf("a limit of %d gave %d records, want %d; more: %t", limit, len(c.Records), want, c.More)
+		}
+		session.Forget(c)
+	}
+}
+
 // Under a steady load, the leases copy events from the watcher's poll instead of reading them.
 func TestWatchedStreamKeepsOrderAndContent(t *testing.T) {
 	t.Parallel()

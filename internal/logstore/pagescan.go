@@ -42,6 +42,7 @@ func (l *lease) nextScan(p store.ClaimParams) *pageScan {
 			s.limit = min(s.limit, redo.Limit)
 		}
 	} else {
+		s.limit = l.ses.pageLimit(s.limit)
 		if stop := l.mergeStop(); stop != 0 {
 			s.upTo = stop
 		}
@@ -52,6 +53,18 @@ func (l *lease) nextScan(p store.ClaimParams) *pageScan {
 	s.rows, l.buf = l.buf[:0], nil
 	s.anyBlocked, s.perKey = len(l.blocked)+len(l.rejoined) > 0, map[string]int{}
 	return s
+}
+
+// minDividedPage is the size below which a page's commit slows a drain noticeably.
+const minDividedPage = 2000
+
+// pageLimit returns the most records of a new page. On MySQL, the destinations of a relay divide the
+// limit of a claim among them, because the relay's memory during a drain grows with the sum of their pages.
+func (ses *session) pageLimit(limit int) int {
+	if ses.db.dialect.kind != outrider.MySQL {
+		return limit
+	}
+	return min(limit, max(limit/max(1, len(ses.params.Destinations)), minDividedPage))
 }
 
 // outdated reports whether a claim was forgotten during the scan. The caller holds mu.
