@@ -134,3 +134,24 @@ func TestStreamScanInLateBacklog(t *testing.T) {
 		}
 	})
 }
+
+// Trimming looks up each delivery record's events by their IDs. It keeps a record if any ID in its
+// range has an event, even if the first one has none.
+func TestTrimmingDeliveryRecordsIsCheap(t *testing.T) {
+	inspectEach(t, func(o *inspected) {
+		o.convert()
+		o.deliver(o.stream, toFirst, 0, nil)
+		o.addHistory(10_000)
+		o.db.exec(o, `delete from outbox_deliveries`)
+		o.db.exec(o, `insert into outbox_deliveries (source, first_id, last_id, nonce, row_id, destination, marks, created_from, created_to, relay, settled_at)
+			select 'outbox_events', id, id + 9, id, '', 'first', '', 0, 0, 'r', 0 from outbox_events where id % 10 = 0 and id between 5000 and 9990`)
+		o.db.exec(o, `delete from outbox_events where id between 6000 and 6028`)
+		read := mystore.StreamRowsRead(o, o.stream, func() { o.check(o.stream.TrimDeliveryRecords(o.Context())) })
+		if read > 5000 {
+			o.Errorf("trimming 500 records examined %d rows", read)
+		}
+		if got := o.text(`select concat(count(*), ' ', sum(first_id in (6000, 6010)), ' ', sum(first_id = 6020)) from outbox_deliveries`); got != "498 0 1" {
+			o.Errorf("records, empty ones and partly deleted ones: %s", got)
+		}
+	})
+}

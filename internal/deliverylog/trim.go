@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/override"
 )
 
@@ -70,15 +71,11 @@ func (t *Table) trimFrom(ctx context.Context, db Trimmer, from int64, enough int
 
 // obsolete reads one window of records, and returns those whose events do not exist.
 func (t *Table) obsolete(ctx context.Context, db Trimmer, from int64) (examined, obsolete []Record, err error) {
-	exists := `false`
-	if !t.TextIDs {
-		exists = `exists (select 1 from ` + t.Events + ` e where e.` + t.IDColumn + ` between d.first_id and d.last_id)`
-	}
 	var rows []string
 	err = db.Read(ctx, func(row override.Row) error {
 		var r Record
 		var needed bool
-		err := row.Scan(&r.FirstID, &r.Nonce, &r.Row, &needed)
+		err := row.Scan(&r.FirstID, &r.LastID, &r.Nonce, &r.Row, &needed)
 		if examined = append(examined, r); r.Row != "" {
 			rows = append(rows, r.Row)
 		}
@@ -86,8 +83,11 @@ func (t *Table) obsolete(ctx context.Context, db Trimmer, from int64) (examined,
 			obsolete = append(obsolete, r)
 		}
 		return err
-	}, `select first_id, nonce, row_id, `+exists+t.bind(` from `+t.Name+` d where source = ? and first_id >= ? order by first_id, nonce limit ?`),
+	}, `select first_id, last_id, nonce, row_id, `+t.neededSQL()+t.bind(` from `+t.Name+` d where source = ? and first_id >= ? order by first_id, nonce limit ?`),
 		t.Source, from, trimWindow)
+	if err == nil && t.Dialect == outrider.MySQL && !t.TextIDs {
+		obsolete, err = t.emptyRanges(ctx, db.Read, obsolete)
+	}
 	if err != nil || len(rows) == 0 {
 		return examined, obsolete, err
 	}
@@ -95,6 +95,49 @@ func (t *Table) obsolete(ctx context.Context, db Trimmer, from int64) (examined,
 		return nil, nil, err
 	}
 	return examined, slices.DeleteFunc(obsolete, func(r Record) bool { return r.Row != "" && slices.Contains(rows, r.Row) }), nil
+}
+
+// neededSQL returns a condition that holds only if an event of the record d exists. MySQL scans the
+// whole table for each correlated range, so it looks up only the first ID, and emptyRanges does the rest.
+func (t *Table) neededSQL() string {
+	events := `exists (select 1 from ` + t.Events + ` e where e.` + t.IDColumn
+	switch {
+	case t.TextIDs:
+		return `false`
+	case t.Dialect == outrider.MySQL:
+		return events + ` = d.first_id)`
+	}
+	return events + ` between d.first_id and d.last_id)`
+}
+
+// emptyRanges removes from records those that have an event in their range of IDs.
+func (t *Table) emptyRanges(ctx context.Context, read Conn, records []Record) ([]Record, error) {
+	var probes []string
+	for i, r := range records {
+		if r.Row == "" && r.LastID > r.FirstID {
+			probes = append(probes, fmt.Sprintf(`(select %d from %s where %s between %d and %d limit 1)`, i, t.Events, t.IDColumn, r.FirstID, r.LastID))
+		}
+	}
+	if len(probes) == 0 {
+		return records, nil
+	}
+	occupied := make([]bool, len(records))
+	err := read(ctx, func(row override.Row) error {
+		var i int
+		err := row.Scan(&i)
+		occupied[i] = true
+		return err
+	}, strings.Join(probes, ` union all `))
+	if err != nil {
+		return nil, err
+	}
+	var empty []Record
+	for i, r := range records {
+		if !occupied[i] {
+			empty = append(empty, r)
+		}
+	}
+	return empty, nil
 }
 
 // remove deletes records, which are in ascending order.
