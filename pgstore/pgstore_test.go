@@ -46,6 +46,15 @@ func runStoreTests(t *testing.T, newDatabase func(testing.TB) string) {
 				return transaction{tx, outbox}
 			},
 			Kill: func(_ testing.TB, ses store.Session) { pgstore.Kill(ses) },
+			Expire: func(t testing.TB, ttl time.Duration) {
+				t.Helper()
+				for _, table := range []string{"outbox_leases", "outbox_relays"} {
+					if _, err := db.Exec(`update `+table+` set expires_at = now()
+						where abs(extract(epoch from expires_at - now()) - $1::float8) < 1800`, ttl.Seconds()); err != nil {
+						t.Fatal(err)
+					}
+				}
+			},
 			MigrateOps: func(t testing.TB) {
 				t.Helper()
 				if _, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Ops}); err != nil {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -111,6 +112,13 @@ func (db *database) exec(t testing.TB, query string, args ...any) {
 	if _, err := db.ExecContext(context.Background(), query, args...); err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
+}
+
+// expire implements storetest.Outbox.Expire.
+func (db *database) expire(t testing.TB, ttl time.Duration) {
+	t.Helper()
+	db.exec(t, fmt.Sprintf(`update outbox_row_relays set expires_at = seen_at where abs(expires_at - seen_at - %d) < %d`,
+		ttl.Microseconds(), (time.Hour/2).Microseconds()))
 }
 
 func (db *database) openTable(table rowstore.Table) (store.Store, error) {
@@ -268,7 +276,7 @@ func TestStore(t *testing.T) {
 					db := make(t)
 					db.exec(t, shopDDL[db.dialect])
 					return &storetest.Outbox{
-						Store: db.open(t, shop), Begin: db.begin, MigrateOps: db.migrateOps,
+						Store: db.open(t, shop), Begin: db.begin, MigrateOps: db.migrateOps, Expire: db.expire,
 						Kill:       func(_ testing.TB, s store.Session) { s.(interface{ Kill() }).Kill() },                          //nolint:errcheck // it has it
 						LoseAnswer: func(_ testing.TB, s store.Session) { s.(interface{ LoseAnswer(lose bool) }).LoseAnswer(true) }, //nolint:errcheck // as above
 					}

@@ -65,10 +65,11 @@ const forever = 24 * time.Hour
 
 // member is a relay that does as it is told.
 type member struct {
-	b     *bench
-	t     testing.TB
-	s     store.Session
-	lease store.Lease
+	b      *bench
+	t      testing.TB
+	s      store.Session
+	expire func() // called by die, unless it is nil
+	lease  store.Lease
 	// params of its claims; Lease and Kind are filled in.
 	params store.ClaimParams
 }
@@ -82,7 +83,14 @@ func (b *bench) join() *member {
 // joinMortal makes a member whose leases can be taken over after die.
 func (b *bench) joinMortal() *member {
 	b.t.Helper()
-	return b.joinAs(b.mortal())
+	if b.caps.LiveTakeOver || b.Expire == nil {
+		return b.joinAs(b.mortal())
+	}
+	b.mortals++
+	ttl := forever + time.Duration(b.mortals)*time.Hour
+	m := b.joinAs(terms{ttl: ttl})
+	m.expire = func() { b.Expire(m.t, ttl) }
+	return m
 }
 
 // mortal are the terms of such a one.
@@ -173,6 +181,9 @@ func (m *member) takeAll() *member {
 func (m *member) die() {
 	m.t.Helper()
 	m.b.Kill(m.t, m.s)
+	if m.expire != nil {
+		m.expire()
+	}
 }
 
 // claim reads a claim.

@@ -57,6 +57,11 @@ type Outbox struct {
 	// without Leave. Needed.
 	Kill func(t testing.TB, s store.Session)
 
+	// Expire makes the session that joined with ttl, and its leases, expire now. The TTLs of
+	// sessions differ by at least an hour. It is used for a store without LiveTakeOver.
+	// nil: those sessions get a short TTL, which can expire too early on a busy machine.
+	Expire func(t testing.TB, ttl time.Duration)
+
 	// Advance moves the clock by which the store decides. nil: it is real.
 	Advance func(d time.Duration)
 
@@ -144,6 +149,7 @@ type bench struct {
 	harness Harness
 	caps    store.Capabilities
 	ledger  *Ledger
+	mortals int // members that joinMortal has given a TTL for Expire
 }
 
 func newBench(t testing.TB, h Harness) *bench {
