@@ -170,7 +170,7 @@ func testPassedAtDeath(b *bench) {
 func testPassedAmongPieces(b *bench) {
 	m := b.mortalOwner()
 	e := events("a", "x")
-	e[0].Delay = b.short()
+	e[0].Delay = 15 * b.short() // it must not be due before the owner dies, even on a busy machine
 	b.put(e...)
 	m.finish(m.hand())
 	b.put(event("c"))
@@ -181,7 +181,7 @@ func testPassedAmongPieces(b *bench) {
 	b.put(event("d"))
 	m.hand()
 	m.die()
-	b.pass(2)
+	b.pass(16)
 	m = b.heir()
 	if _, err := m.round(store.Due, nil); err != nil {
 		b.t.Fatal(err)
