@@ -51,6 +51,9 @@ func newPrivateServer(shared *outbox) *privateServer {
 	shared.must(shared.q.Row([]any{&installation, &s.mariaDB}, `select @@basedir, version() like '%MariaDB%'`))
 	s.program = filepath.Join(installation, s.either("bin/mysqld", "sbin/mariadbd"))
 	if _, err := os.Stat(s.program); err != nil {
+		if os.Getenv("OUTRIDER_TEST_REQUIRE") != "" {
+			s.t.Fatalf("the server is not installed on this machine: %v", err)
+		}
 		s.t.Skipf("the server is not installed on this machine: %v", err)
 	}
 	initialize := exec.Command(s.either(s.program, "mariadb-install-db"), append(s.options(), s.either("--initialize-insecure", "--skip-test-db"))...)

@@ -203,7 +203,7 @@ func (c *campaign) judge(destinations ...[]delivery) {
 	c.t.Logf("%d committed, %d delivered, %d duplicates; at most %d by what was in hand at the kills (at most %d of %d in a relay); longest stall %v",
 		len(want), delivered, duplicates, s.bound, s.most, maxRecordsInFlight, c.seen.longest().Round(time.Millisecond))
 	if int64(duplicates) > s.bound {
-		c.t.Errorf("%d duplicates, more than the %d that had been in hand", duplicates, s.bound)
+		c.t.Errorf("%d duplicates, more than the %d that were in flight", duplicates, s.bound)
 	}
 	if s.most > 2*maxRecordsInFlight {
 		c.t.Errorf("%d events in hand, more than twice the limit of %d", s.most, maxRecordsInFlight)
