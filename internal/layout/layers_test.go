@@ -27,7 +27,7 @@ var layers = []layer{
 	{"admin", `admin(/.+)?`},
 	{"operate", `ops|archive|relayprom|relayotel|internal/(opsdb|filter|timeseries)`},
 	{"engine", `relay|task|schema(/internal/.+)?|[a-z]+store|[a-z]+sink|rowstore/internal/.+|internal/(logstore|mystream)`},
-	{"support", `migrate|internal/(sqldb|myorder|myconvert|storekit|streamscan|expiry|override|deliverylog|dbcheck|capture(/header)?|pauses|refusal|tlsfiles|pglogin|` +
+	{"support", `migrate|internal/(sqldb|dbserver|myorder|myconvert|storekit|streamscan|expiry|override|deliverylog|dbcheck|capture(/header)?|pauses|refusal|tlsfiles|pglogin|` +
 		`awsbatch|awstarget|backoff|buildinfo|cause|completion|ctxtime|dburl|ecmaregexp|errtext|idfile|kafkakey|migrationfiles|observed|pgschema|pubsubname|readahead|readback|rowid|shell|textfile)`},
 	{"contract", `store|sink|route|secret|inbox|outriderpgx|outriderotel|internal/(redact|words)`},
 	{"root", `\.`},
