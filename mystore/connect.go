@@ -2,9 +2,7 @@ package mystore
 
 import (
 	"cmp"
-	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +14,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbserver"
 )
 
 // ParseDSN converts a URL such as mysql://user:password@host:3306/database, or
@@ -87,7 +86,8 @@ const connectTimeout = 10 * time.Second
 // yet.
 func OpenDB(dsn string) (*sql.DB, error) { return OpenRotatingDB(dsn, nil) }
 
-func openDB(c *mysql.Config) (*sql.DB, error) {
+func openDB(connector connector) (*sql.DB, error) {
+	c := connector.config
 	if c.Timeout == 0 {
 		c.Timeout = connectTimeout
 	}
@@ -97,41 +97,10 @@ func openDB(c *mysql.Config) (*sql.DB, error) {
 	if err := c.Apply(mysql.Charset("utf8mb4", "utf8mb4_bin")); err != nil {
 		return nil, err
 	}
-	inner, err := mysql.NewConnector(c)
-	if err != nil {
+	if _, err := mysql.NewConnector(c); err != nil { // validates c
 		return nil, err
 	}
-	return sql.OpenDB(connector{inner}), nil
-}
-
-// connector sets sessions up. The name of the isolation's variable differs between
-// servers, the statement does not.
-type connector struct{ driver.Connector }
-
-var settings = []string{
-	`set session transaction isolation level read committed`,
-	`set session time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', innodb_lock_wait_timeout = 10`,
-	// Other values leave transactions open, or truncate, refuse or alter query results.
-	`set session autocommit = 1, completion_type = 'NO_CHAIN', sql_select_limit = 18446744073709551615, ` +
-		`group_concat_max_len = 1048576, sql_big_selects = 1, sql_auto_is_null = 0`,
-}
-
-// Connect implements driver.Connector.
-func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
-	conn, err := c.Connector.Connect(ctx)
-	if err != nil {
-		return nil, explainConnect(err)
-	}
-	for _, s := range settings {
-		x, ok := conn.(driver.ExecerContext)
-		if !ok {
-			return nil, errors.Join(errors.New("mystore: the driver does not support unprepared statements"), conn.Close())
-		}
-		if _, err := x.ExecContext(ctx, s, nil); err != nil {
-			return nil, errors.Join(err, conn.Close())
-		}
-	}
-	return conn, nil
+	return connector.tracker.Register(sql.OpenDB(connector)), nil
 }
 
 // answerTimeout bounds the wait for a server that has gone without a word. No
@@ -160,7 +129,7 @@ func connectWith(cfg Config, conns int, idleTimeout time.Duration) (*sql.DB, err
 		c.Params["wait_timeout"] = strconv.Itoa(int(idleTimeout.Seconds()))
 	}
 	c.MultiStatements = true // for pipeline; sqldb.ParseFragment keeps semicolons out of a mapping's SQL
-	pool, err := openDB(c)
+	pool, err := openDB(connector{config: c, tracker: dbserver.For(cfg.DSN), verify: true})
 	if err != nil {
 		return nil, err
 	}

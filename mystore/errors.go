@@ -31,6 +31,7 @@ const (
 	codeWrongValue  = 1231
 	codeWrongType   = 1232
 	codeTLSRequired = 3159
+	codeOutOfRange  = 1690
 )
 
 // code is the server's number of an error; 0: it is not the server's.

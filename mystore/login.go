@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/secret"
 )
 
@@ -17,7 +18,7 @@ func OpenRotatingDB(dsn string, source secret.Source) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	return openDB(c)
+	return openDB(connector{config: c, tracker: dbserver.For(dsn)})
 }
 
 // parseRotating returns a configuration that refreshes its login for each connection.

@@ -147,6 +147,9 @@ func (m *membership) rejoin(ctx context.Context) {
 	defer cancel()
 	sess, err := m.relay.join(jctx, true)
 	if err != nil {
+		if ctx.Err() == nil {
+			m.relay.storeError("", "renew", err) // it can have another cause than the failed renewal
+		}
 		return
 	}
 	if _, err := m.sess.Renew(jctx, m.leases()); err == nil {

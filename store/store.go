@@ -113,6 +113,9 @@ type Session interface {
 	// they are. It tells how many relays are alive, and what they serve. It
 	// uses a connection of its own, never one of those that carry Claim and
 	// Commit. Cheap: meant for several calls per second.
+	//
+	// ErrFenced means that the session has ended, as it can when the database
+	// server is replaced. The caller then joins again and calls Leave.
 	Renew(ctx context.Context, leases []Lease) (Renewal, error)
 
 	// Release gives back a lease, or the lanes of it that are not in keep;

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -21,9 +22,10 @@ type member struct {
 	*members
 	params       store.JoinParams
 	id           int64
-	name         string // params.Relay as it is stored
-	destinations string // a JSON array
-	lock         Lock   // nil without a Presence
+	name         string         // params.Relay as it is stored
+	destinations string         // a JSON array
+	lock         Lock           // nil without a Presence
+	term         *dbserver.Term // in which the relay joined
 
 	loseAnswer atomic.Bool
 
@@ -189,8 +191,12 @@ func (b *member) Leave(ctx context.Context) error {
 		return nil
 	}
 	defer b.unlock()
+	set := `expires_at = 0`
+	if b.term.Ended() { // a change of the server must not count as a crash against the events in flight
+		set = `owner = null, owner_lock = null, expires_at = null, epoch = epoch + 1`
+	}
 	err := b.db.sendControl(ctx, func(t *tx) error {
-		if err := t.queue(`update {leases} set expires_at = 0 where owner_lock = ?`, b.id); err != nil {
+		if err := t.queue(`update {leases} set `+set+` where owner_lock = ?`, b.id); err != nil {
 			return err
 		}
 		return t.queue(`delete from {relays} where {lock} = ?`, b.id)

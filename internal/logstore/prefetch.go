@@ -88,6 +88,12 @@ func (e *recentEvents) add(b recentBatch) {
 	e.evict(b.readAt)
 }
 
+func (e *recentEvents) clear() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.batches, e.bytes = nil, 0
+}
+
 // evict removes the oldest batches until the rest is within the limits. The caller holds mu.
 func (e *recentEvents) evict(now time.Duration) {
 	for len(e.batches) > 0 && (e.bytes > recentBytes || now-e.batches[0].readAt > recentAge) {

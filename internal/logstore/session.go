@@ -29,8 +29,36 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 	if p.TTL <= 0 || p.Grace <= 0 {
 		return nil, s.errorf("JoinParams.TTL and Grace are required")
 	}
+	if _, err := s.time(ctx); err != nil { // connects, which can begin a new term
+		return nil, s.errorf("join: %w", err)
+	}
+	var ses *session
+	term := s.cfg.Server.Term()
+	err := term.Run(ctx, func(ctx context.Context) (err error) {
+		ses, err = s.join(ctx, p)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	ses.term = term
+	return termSession{storekit.TermSession{Term: term, Session: ses, Drop: ses.leases.Drop}, otherMethods{ses}}, nil
+}
+
+// termSession takes its methods from TermSession, and the remaining ones from the session.
+type termSession struct {
+	storekit.TermSession
+	otherMethods
+}
+
+type otherMethods struct{ *session }
+
+func (s *Store) join(ctx context.Context, p store.JoinParams) (*session, error) {
 	if err := s.checkSource(ctx); err != nil {
 		return nil, err
+	}
+	if log, ok := s.log.(*sequencedLog); ok {
+		log.recent.clear() // they may be those of another server
 	}
 	if err := s.deliveryLog.Check(ctx, s.readConn); err != nil {
 		return nil, err

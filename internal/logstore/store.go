@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/internal/deliverylog"
 )
 
@@ -22,9 +23,10 @@ type Config struct {
 	Presence Presence
 	// ResolveTimeout limits the wait for the result of an ambiguous commit that moves lanes.
 	ResolveTimeout time.Duration
-	// Guard is set on SQLite, and Order on MySQL.
+	// Guard is set on SQLite, and Order and Server on MySQL.
 	Guard  FileGuard
 	Order  Order
+	Server *dbserver.Tracker
 	Logger *slog.Logger
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -52,6 +53,9 @@ func (ses *session) Sweep(ctx context.Context) (missed store.Swept, err error) {
 				missed.Add(l.Destination, strconv.FormatInt(id, 10))
 			}
 		})
+		if ses.term.Ended() { // the page may have been read from another server
+			return store.Swept{}, dbserver.ErrChanged
+		}
 		if err != nil {
 			return missed, ses.db.errorf("sweep of lease %d: %w", l.ID, err)
 		}

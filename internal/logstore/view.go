@@ -46,10 +46,13 @@ type leaseProgress struct {
 func (s *Store) inspect(ctx context.Context, action, destination string, read func(context.Context, *view) error) error {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	v, err := s.readView(ctx, destination)
-	if err == nil {
-		err = read(ctx, v)
-	}
+	err := s.cfg.Server.Term().Run(ctx, func(ctx context.Context) error {
+		v, err := s.readView(ctx, destination)
+		if err != nil {
+			return err
+		}
+		return read(ctx, v)
+	})
 	if err != nil {
 		return s.errorf("%s: %w", action, err)
 	}

@@ -29,6 +29,12 @@ func (c *connection) start(t *sqldb.Tx) error {
 	if err := c.checkServer(t); err != nil {
 		return err
 	}
+	if term := t.DB.Server.Term(); term != c.term { // if the connection is of an earlier term, it is closed
+		if err := c.changeServer(t); err != nil {
+			return err
+		}
+		c.term = term
+	}
 	known := c.current()
 	stored, err := c.load(t, 0)
 	if err != nil {
@@ -45,6 +51,43 @@ func (c *connection) start(t *sqldb.Tx) error {
 		return err
 	}
 	return c.checkIDs(t, stored)
+}
+
+// changeServer replaces the view with the order of a new server. If that server has lost commits, its
+// events, order and leases still agree with each other, so no event is skipped. But it uses row IDs
+// again, and consumers would discard the events whose IDs derive from them. Only then does the order halt.
+func (c *connection) changeServer(t *sqldb.Tx) error {
+	known := c.current()
+	stored, err := Load(t)
+	if err != nil {
+		return err
+	}
+	if known.Halted == "" && stored.epoch == known.epoch && stored.token != known.token {
+		if err := c.checkLostEvents(t, known); err != nil {
+			return err
+		}
+	}
+	c.view.Store(&stored)
+	return nil
+}
+
+func (c *connection) checkLostEvents(t *sqldb.Tx, known View) error {
+	evidence, err := known.reuse(t)
+	if evidence == "" {
+		return err
+	}
+	var storesIDs bool // MariaDB reports the absence of a default as the text NULL
+	err = t.Row([]any{&storesIDs}, `select coalesce(column_default, 'NULL') <> 'NULL' from information_schema.columns
+		where table_schema = database() and table_name = 'outbox_events' and column_name = 'event_id'`)
+	if err != nil {
+		return err
+	}
+	if !storesIDs {
+		return halt(t, known.epoch, "the database has lost commits: "+evidence, known.High)
+	}
+	c.cfg.Logger.WarnContext(t.Ctx, "the new database server lacks events that may have been delivered; delivery continues",
+		"evidence", evidence, "hint", "reconcile with the consumers by event ID")
+	return nil
 }
 
 func (c *connection) checkServer(t *sqldb.Tx) (err error) {

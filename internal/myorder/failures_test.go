@@ -282,9 +282,6 @@ func TestFailoverThatLosesCommits(t *testing.T) {
 					o.must(err)
 				}
 			}
-			if _, err := o.seq.Advance(t.Context()); err == nil {
-				t.Fatal("the connection survived")
-			}
 			if !otherRelayFirst {
 				o.wantHalted("has lost commits")
 				o.rebase(kept+2, "a", "b", "c")

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -30,6 +31,8 @@ type order struct {
 	// stalled is the time since which the gap limit has kept rows from getting a position.
 	stalled time.Time
 	swept   time.Time
+	// term is the one in which view was read.
+	term *dbserver.Term
 }
 
 func (o *order) current() View { return *o.view.Load() }
@@ -149,6 +152,9 @@ func (s *Sequencer) use(ctx context.Context, f func(*connection, *sqldb.Tx) erro
 	}
 	if s.closed {
 		return errors.New("the sequencer is closed")
+	}
+	if s.conn != nil && !sqldb.Reusable(ctx, s.conn.conn) {
+		s.disconnect()
 	}
 	if s.conn == nil {
 		err = s.connect(ctx)

@@ -53,11 +53,7 @@ func (b *backend) writeOnce(ctx context.Context, db *sqldb.DB, f func(logstore.T
 	}
 	defer conn.Close() //nolint:errcheck // the commit reports the result
 	t := &tx{ctx: ctx, db: db, conn: conn, send: b.cfg.Send}
-	if err = t.run(f); db.NeedsReconnect(err) {
-		sqldb.DiscardConn(conn)
-		db.DiscardIdle(ctx)
-	}
-	return err
+	return t.run(f)
 }
 
 func (b *backend) Now(ctx context.Context) (now int64, err error) {

@@ -44,7 +44,7 @@ func (l *namedLock) Refresh(ctx context.Context) (err error) {
 		return errors.New("the session is closed")
 	}
 	if l.conn != nil {
-		if readOnly, err := l.lock(ctx); err == nil && !readOnly {
+		if sqldb.Reusable(ctx, l.conn) && l.lock(ctx) == nil {
 			return nil
 		}
 		l.disconnect()
@@ -52,7 +52,7 @@ func (l *namedLock) Refresh(ctx context.Context) (err error) {
 	if l.conn, err = l.db.Pool.Conn(ctx); err != nil {
 		return err
 	}
-	if _, err = l.lock(ctx); err != nil {
+	if err = l.lock(ctx); err != nil {
 		l.disconnect()
 	}
 	return err
@@ -60,11 +60,9 @@ func (l *namedLock) Refresh(ctx context.Context) (err error) {
 
 // lock ignores whether it got the lock. GET_LOCK fails until the server notices that the previous
 // connection has ended, and until then other relays see the lock as taken.
-func (l *namedLock) lock(ctx context.Context) (readOnly bool, err error) {
+func (l *namedLock) lock(ctx context.Context) error {
 	var locked sql.NullInt64
-	err = l.conn.QueryRowContext(ctx, `select if(is_used_lock(?) = connection_id(), 1, get_lock(?, 0)), concat(@@read_only) not in ('0', 'OFF')`,
-		l.name, l.name).Scan(&locked, &readOnly)
-	return readOnly, err
+	return l.conn.QueryRowContext(ctx, `select if(is_used_lock(?) = connection_id(), 1, get_lock(?, 0))`, l.name, l.name).Scan(&locked)
 }
 
 func (l *namedLock) Release() {

@@ -51,7 +51,7 @@ func New(cfg Config) *Outbox {
 	o := &Outbox{cfg: cfg, backend: b, order: &order{Sequencer: b.sequencer}}
 	o.Engine = logstore.New(b, logstore.Config{
 		Name: "mystore", Dialect: outrider.MySQL, Order: o.order, Presence: namedLocks{b.control},
-		ResolveTimeout: resolveTimeout, Logger: cfg.Logger,
+		Server: readers.Server, ResolveTimeout: resolveTimeout, Logger: cfg.Logger,
 	})
 	return o
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
@@ -34,6 +35,8 @@ type DB struct {
 	Dialect
 	Pool   *sql.DB
 	Prefix string
+	// Server is nil unless Outrider has opened the pool, to PostgreSQL or MySQL.
+	Server *dbserver.Tracker
 	// Guard, if set, runs before each query or transaction and can refuse it.
 	Guard func(context.Context) error
 
@@ -47,7 +50,8 @@ type DB struct {
 
 // New returns a DB for a pool. kind must be a known database.
 func New(pool *sql.DB, kind outrider.Dialect, o Options) *DB {
-	d := &DB{Dialect: For(kind), Pool: pool, Prefix: o.Prefix, errs: o.Errors, setup: o.Setup, pools: &[]*sql.DB{pool}, rewriter: new(Rewriter)}
+	d := &DB{Dialect: For(kind), Pool: pool, Prefix: o.Prefix, Server: dbserver.Of(pool),
+		errs: o.Errors, setup: o.Setup, pools: &[]*sql.DB{pool}, rewriter: new(Rewriter)}
 	if d.errs == nil {
 		d.errs = plainErrors{}
 	}
