@@ -2,7 +2,6 @@ package pgstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -15,14 +14,6 @@ import (
 )
 
 type commandTag = pgconn.CommandTag
-
-// serverSaid reports whether an error is the server's own answer, so that the
-// transaction is known to have failed.
-func serverSaid(err error) bool {
-	var pg *pgconn.PgError
-	// An administrator's shutdown can come between commit and answer.
-	return errors.As(err, &pg) && pg.Code[:2] != "57" && pg.Code[:2] != "08"
-}
 
 // Commit implements store.Session.
 func (ses *session) Commit(ctx context.Context, p store.CommitParams) (err error) {

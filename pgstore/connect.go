@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider/internal/pglogin"
 )
@@ -68,12 +67,6 @@ func applySettings(c *pgx.ConnConfig, settings string, path searchPath, mode pgl
 // setSession configures a connection of a stream store's relay.
 func setSession(c *pgx.ConnConfig, cfg Config, mode pglogin.Mode) {
 	applySettings(c, streamSettings, cfg.streamPath(), mode)
-	// A read-only connection is closed. This matters for the lease connection, which
-	// belongs to no pool and would stay connected to a former primary.
-	keepOpen := c.OnPgError
-	c.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
-		return err.Code != "25006" && keepOpen(conn, err)
-	}
 }
 
 // parseDSN returns the configuration of a connection without session settings, or ErrDSN.

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider/internal/dbcheck"
 	"github.com/outrider-dev/outrider/internal/pglogin"
@@ -83,7 +84,7 @@ func (v view) diagnosePosition(ctx context.Context, d *store.Diagnosis) error {
 
 // isQueryFailure distinguishes a check that could not run from one that found a fault.
 func isQueryFailure(ctx context.Context, err error) bool {
-	return err != nil && (ctx.Err() != nil || serverErrors{}.Answered(err))
+	return err != nil && (ctx.Err() != nil || errors.As(err, new(*pgconn.PgError)) || unreached(err))
 }
 
 func (v view) measurePayloads(ctx context.Context, d *store.Diagnosis) error {

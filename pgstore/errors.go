@@ -11,6 +11,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbserver"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 )
 
 // advice is what usually helps, by SQLSTATE or by its class, its first two
@@ -68,6 +70,8 @@ func Explain(err error) error {
 		return outrider.WithHint(err, "grant connect on "+strings.TrimPrefix(pg.Message, "permission denied for ")+" to ROLE")
 	case errors.As(err, &pg) && pg.Code == "42P10" && strings.Contains(pg.Message, "outbox_leases"):
 		return outrider.WithHint(err, adviceReplicaIdentity)
+	case errors.As(err, &pg) && pglogin.FromPooler(pg) && (strings.HasPrefix(pg.Code, "58") || strings.HasPrefix(pg.Code, "XX")):
+		return outrider.WithHint(err, pglogin.HintPooler) // from the server, these classes mean a damaged disk
 	case errors.As(err, &pg):
 		for n := len(pg.Code); n >= 2; n-- {
 			if a := advice[pg.Code[:n]]; a != "" {
@@ -90,6 +94,7 @@ func Explain(err error) error {
 // unreached reports whether nobody answered, or not any more.
 func unreached(err error) bool {
 	return errors.As(err, new(*pgconn.ConnectError)) || errors.As(err, new(*net.OpError)) ||
+		errors.Is(err, dbserver.ErrChanged) || errors.Is(err, dbserver.ErrUnresponsive) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.DeadlineExceeded)
 }
 

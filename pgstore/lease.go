@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/pglogin"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -210,7 +211,7 @@ func (l *lease) write(ctx context.Context, what *storekit.Write, first func(*pgx
 	l.writes.Begin(what)
 	err := l.ses.st.pool.SendBatch(ctx, &b).Close()
 	switch {
-	case err != nil && serverSaid(err):
+	case pglogin.Refused(err):
 		l.writes.Abort() // the server refused it: nothing was written
 		return fmt.Errorf("pgstore: lease %d: %w", l.ID, err)
 	case err != nil:

@@ -80,11 +80,12 @@ func (ses *session) connected(ctx context.Context) bool {
 	if ses.conn == nil || ses.conn.IsClosed() {
 		return false
 	}
-	if !pglogin.Pooled(ses.conn.PgConn()) {
-		return true
+	valid := pglogin.Reusable(ses.conn)
+	var err error
+	if valid && pglogin.Pooled(ses.conn.PgConn()) {
+		err = ses.conn.QueryRow(ctx, pooledSessionSQL, ses.run, ses.highestXID(), ses.lock).Scan(&valid)
 	}
-	var valid bool
-	if err := ses.conn.QueryRow(ctx, pooledSessionSQL, ses.run, ses.highestXID(), ses.lock).Scan(&valid); err == nil && valid {
+	if valid && err == nil {
 		return true
 	}
 	_ = ses.conn.Close(ctx) // the new connection reports an error that persists

@@ -324,15 +324,29 @@ func (ses *session) Renew(ctx context.Context, leases []store.Lease) (_ store.Re
 	defer ses.st.explain(&err)
 	ses.connMu.Lock()
 	defer ses.connMu.Unlock()
-	if err := ses.ensure(ctx); err != nil {
-		return store.Renewal{}, err
-	}
-	held, r, err := ses.renew(ctx, leases)
+	held, r, err := ses.connectAndRenew(ctx, leases)
 	if err != nil {
-		return store.Renewal{}, fmt.Errorf("pgstore: renew: %w", err)
+		return store.Renewal{}, err
 	}
 	r.Lost = ses.leases.DropLost(leases, held)
 	return r, nil
+}
+
+// connectAndRenew repeats a renewal once if the lease connection turns out to have been closed while
+// it was idle. The caller holds connMu.
+func (ses *session) connectAndRenew(ctx context.Context, leases []store.Lease) (map[int64]int64, store.Renewal, error) {
+	for idle := ses.conn; ; {
+		if err := ses.ensure(ctx); err != nil {
+			return nil, store.Renewal{}, err
+		}
+		held, r, err := ses.renew(ctx, leases)
+		if err == nil {
+			return held, r, nil
+		}
+		if ses.conn != idle || !idle.IsClosed() || ctx.Err() != nil {
+			return nil, r, fmt.Errorf("pgstore: renew: %w", err)
+		}
+	}
 }
 
 // renew looks which of the leases are still held, prolongs them, and looks who
@@ -450,11 +464,8 @@ func (ses *session) prolong(ctx context.Context, ids []int64, held map[int64]int
 func (ses *session) look(ctx context.Context) (own int64, dead []int64, err error) {
 	ses.connMu.Lock()
 	defer ses.connMu.Unlock()
-	if err := ses.ensure(ctx); err != nil {
+	if _, _, err := ses.connectAndRenew(ctx, nil); err != nil {
 		return 0, nil, err
-	}
-	if _, _, err := ses.renew(ctx, nil); err != nil {
-		return 0, nil, fmt.Errorf("pgstore: %w", err)
 	}
 	dead = []int64{}
 	for lock, d := range ses.gone {

@@ -168,8 +168,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, rows: make(chan []row, 4), oldTx: oldTransaction, reach: reach, dropWait: 200 * time.Millisecond}
 	s.deliveryLog = deliverylog.Stream(outrider.Postgres)
 	s.login, s.mode = login, mode
-	pc.BeforeConnect, pc.AfterConnect = s.login.Refresh, s.sameSource
-	pool, err := pgxpool.NewWithConfig(ctx, pc)
+	pc.AfterConnect = s.sameSource
+	pool, err := login.OpenPool(ctx, pc)
 	if err != nil {
 		return nil, fmt.Errorf("pgstore: %w", err)
 	}

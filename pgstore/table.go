@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/pglogin"
@@ -77,7 +76,7 @@ func openPool(login *pglogin.Login, c *pgx.ConnConfig, conns int) *sql.DB {
 // serverErrors implements rowstore.Errors.
 type serverErrors struct{}
 
-func (serverErrors) Answered(err error) bool { return errors.As(err, new(*pgconn.PgError)) }
+func (serverErrors) Answered(err error) bool { return pglogin.Refused(err) }
 
 // InTheWay is so of deadlocks, lock time-outs and what could not be put in a row.
 func (serverErrors) InTheWay(err error) bool {

@@ -26,9 +26,6 @@ func (t *Tracker) clock() int64 { return int64(time.Since(t.created) + time.Hour
 
 func (t *Tracker) since(then int64) time.Duration { return time.Duration(t.clock() - then) }
 
-// Responsive reports whether the server has just sent data on an admitted connection.
-func (t *Tracker) Responsive() bool { return t.since(t.answered.Load()) < suspiciousWait }
-
 // schedule arranges the next call of watch while any connection is open. The caller holds mu.
 func (t *Tracker) schedule() {
 	if t.watching = len(t.links) > 0; t.watching {

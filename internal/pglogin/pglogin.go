@@ -1,10 +1,9 @@
 // Package pglogin gives each new PostgreSQL connection the common parameters, and the current
-// credentials and certificates.
+// credentials and certificates. It also has the server of each connection admitted; see package dbserver.
 package pglogin
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"reflect"
 	"slices"
@@ -12,8 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/secret"
 )
 
@@ -24,11 +23,14 @@ var errInvalid = fmt.Errorf("%w: the current DSN, or a certificate file that it 
 type Login struct {
 	source secret.Source
 	dsn    atomic.Pointer[string] // the latest DSN that names the original database
+
+	tracker *dbserver.Tracker
+	host    atomic.Pointer[string] // of several, the address that last accepted a login
 }
 
 // New returns the Login of dsn. source provides later versions of the DSN, and may be nil.
 func New(dsn string, source secret.Source) *Login {
-	l := &Login{source: source}
+	l := &Login{source: source, tracker: dbserver.For(dsn)}
 	l.dsn.Store(&dsn)
 	return l
 }
@@ -77,34 +79,4 @@ func addresses(c *pgconn.Config) []string {
 		all = append(all, fmt.Sprint(f.Host, ":", f.Port))
 	}
 	return slices.Compact(all) // sslmode=prefer lists each address twice
-}
-
-// Connect refreshes c and opens a connection.
-func (l *Login) Connect(ctx context.Context, c *pgx.ConnConfig) (*pgx.Conn, error) {
-	if err := l.Refresh(ctx, c); err != nil {
-		return nil, err
-	}
-	return pgx.ConnectConfig(ctx, c)
-}
-
-// OpenDB returns a pool that calls Refresh for each new connection.
-func (l *Login) OpenDB(c pgx.ConnConfig) *sql.DB {
-	return stdlib.OpenDB(c, stdlib.OptionBeforeConnect(l.Refresh), stdlib.OptionAfterConnect(func(_ context.Context, conn *pgx.Conn) error {
-		conn.PgConn().CustomData()[loginKey] = l
-		return nil
-	}))
-}
-
-const loginKey = "outrider.login"
-
-// CurrentConfig returns the configuration for another connection like conn. If conn came from
-// OpenDB, it has the current credentials, because those of conn may have expired.
-func CurrentConfig(ctx context.Context, conn *pgx.Conn) (*pgconn.Config, error) {
-	c := conn.Config()
-	if l, ok := conn.PgConn().CustomData()[loginKey].(*Login); ok {
-		if err := l.Refresh(ctx, c); err != nil {
-			return nil, err
-		}
-	}
-	return &c.Config, nil
 }

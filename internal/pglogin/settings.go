@@ -93,15 +93,21 @@ const serverIdentity = `pg_catalog.concat(extract(epoch from pg_catalog.pg_postm
 // announces a process ID of its own, because it has to route cancel requests. It does so in every
 // mode, so the result does not depend on its load, and an error is always on the safe side.
 func Detect(ctx context.Context, conn *pgconn.PgConn) (server string, pooled bool, err error) {
-	results, err := conn.Exec(ctx, `select pg_catalog.pg_backend_pid(), `+serverIdentity).ReadAll()
+	row, err := queryPair(ctx, conn, `select pg_catalog.pg_backend_pid(), `+serverIdentity)
+	return row[1], err == nil && row[0] != strconv.FormatUint(uint64(conn.PID()), 10), err
+}
+
+// queryPair runs a query that returns one row with two values.
+func queryPair(ctx context.Context, conn *pgconn.PgConn, query string) (pair [2]string, err error) {
+	results, err := conn.Exec(ctx, query).ReadAll()
 	if err != nil {
-		return "", false, err
+		return pair, err
 	}
 	if len(results) != 1 || len(results[0].Rows) != 1 || len(results[0].Rows[0]) != 2 {
-		return "", false, errors.New("the server did not return its process ID")
+		return pair, errors.New("the server did not identify itself")
 	}
 	row := results[0].Rows[0]
-	return string(row[1]), string(row[0]) != strconv.FormatUint(uint64(conn.PID()), 10), nil
+	return [2]string{string(row[0]), string(row[1])}, nil
 }
 
 const pooledKey = "outrider.pooled"

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/outrider-dev/outrider"
@@ -103,9 +104,8 @@ func (t *transport) connectionError(body []byte) error {
 	switch {
 	case inSetup && strings.Contains(e.Message, serverChanged):
 		return errServerChanged
-	case !truncated && strings.HasPrefix(e.Code, "08") && e.Routine == "":
-		return outrider.WithHint(fmt.Errorf("the pooler reported: %s", e.Message),
-			"check the pooler's log, its pool size and its connection to the server; it must use transaction mode or session mode")
+	case !truncated && FromPooler(pgconn.ErrorResponseToPgError(&e)):
+		return outrider.WithHint(fmt.Errorf("the pooler reported: %s", e.Message), HintPooler)
 	case inSetup:
 		return fmt.Errorf("begin a transaction through the pooler: %s (SQLSTATE %s)", e.Message, e.Code)
 	}
