@@ -77,7 +77,7 @@ func (c connector) login(ctx context.Context, lastAttempt bool) (driver.Conn, er
 	conn := &trackedConn{driverConn: raw, tracker: c.tracker, link: link}
 	if err := c.setUp(ctx, conn, lastAttempt); err != nil {
 		_ = opened.Close() // err is the error to report
-		return nil, err
+		return nil, Explain(err)
 	}
 	return conn, nil
 }

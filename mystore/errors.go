@@ -32,6 +32,13 @@ const (
 	codeWrongType   = 1232
 	codeTLSRequired = 3159
 	codeOutOfRange  = 1690
+
+	codeUnspecified     = 1105
+	codeDuringCommit    = 1180
+	codeInterrupted     = 1317
+	codeKilled          = 1927
+	codeSessionKilled   = 3169
+	codeHostgroupLocked = 9006 // ProxySQL
 )
 
 // code is the server's number of an error; 0: it is not the server's.
@@ -46,7 +53,23 @@ func code(err error) uint16 {
 // serverErrors implements rowstore.Errors.
 type serverErrors struct{}
 
-func (serverErrors) Answered(err error) bool { return code(err) != 0 }
+// Answered is false for the errors that can follow a commit: those of a proxy, and those with which
+// the server interrupts a statement or ends a connection.
+func (serverErrors) Answered(err error) bool {
+	var e *mysql.MySQLError
+	if !errors.As(err, &e) || fromProxy(e.Number) {
+		return false
+	}
+	switch e.Number {
+	case codeUnspecified, codeDuringCommit, codeInterrupted, codeKilled, codeSessionKilled:
+		return false
+	}
+	return string(e.SQLState[:2]) != "08"
+}
+
+// fromProxy recognizes the numbers that no server sends: those of the client library, which proxies
+// forward when they lose the server, and those of ProxySQL.
+func fromProxy(number uint16) bool { return number/1000 == 2 || number/1000 == 9 }
 
 func (serverErrors) InTheWay(err error) bool {
 	c := code(err)
@@ -95,6 +118,12 @@ func Explain(err error) error {
 		hint = "the disk is full: free some space; no events are lost, and delivery resumes automatically"
 	case codeLockTimeout:
 		hint = "another transaction holds locks on outbox rows: check information_schema.innodb_trx for long transactions"
+	case codeHostgroupLocked:
+		hint = "ProxySQL routed a query away from the primary: add a query rule that sends all statements of this user to the writer hostgroup"
+	default:
+		if fromProxy(code(err)) {
+			hint = "a proxy reported this error: check its log and its connection to the primary"
+		}
 	}
 	if hint == "" {
 		return err
