@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -227,11 +226,14 @@ func (d *DB) transact(ctx context.Context, f func(*Tx) error) (err error) {
 	if err := f(d.On(ctx, tx)); err != nil {
 		return err
 	}
+	if err := ctx.Err(); err != nil { // from here on, a timeout can interrupt the commit itself
+		return err
+	}
 	if err = tx.Commit(); err != nil {
 		DiscardConn(conn) // SQLite keeps a transaction open if its commit fails
 	}
-	if err == nil || d.errs.Answered(err) || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		return err // database/sql does not commit after the context has ended
+	if err == nil || d.errs.Answered(err) {
+		return err
 	}
 	return fmt.Errorf("%w: %w", storekit.ErrAmbiguous, err)
 }

@@ -87,8 +87,8 @@ func (t *WriteTracker) Finish(err error) {
 type ReadBack func(context.Context) (count, epoch int64, err error)
 
 // Resolve determines the result of the pending write, if any, and applies it if it has
-// committed. It returns store.ErrFenced if the lease no longer has the given epoch. After an
-// error, the write remains pending.
+// committed. It returns store.ErrFenced if the lease no longer has the given epoch, or if the
+// database has lost earlier writes. After an error, the write remains pending.
 func (t *WriteTracker) Resolve(ctx context.Context, epoch int64, read ReadBack) error {
 	w := t.pending
 	if w == nil {
@@ -98,7 +98,7 @@ func (t *WriteTracker) Resolve(ctx context.Context, epoch int64, read ReadBack) 
 	if err != nil {
 		return err
 	}
-	if current != epoch {
+	if current != epoch || count < t.Count() {
 		return store.ErrFenced
 	}
 	if count == t.Count()+1 {

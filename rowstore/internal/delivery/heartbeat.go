@@ -103,8 +103,8 @@ func asWriter(t *sqldb.Tx, f func(*sqldb.Tx) error) error {
 // connect returns the connection that holds the relay's lock, and opens it if necessary. The caller holds mu.
 func (h *heartbeat) connect(ctx context.Context) (*sqldb.Tx, error) {
 	relays := h.o.Relays
-	if h.conn != nil && h.conn.PingContext(ctx) != nil {
-		_ = h.conn.Close()
+	if h.conn != nil && (!sqldb.Reusable(ctx, h.conn) || h.conn.PingContext(ctx) != nil) {
+		sqldb.DiscardConn(h.conn) // in the pool, it could keep the lock
 		h.conn = nil
 	}
 	if h.conn == nil {

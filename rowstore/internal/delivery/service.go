@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
@@ -65,22 +66,19 @@ func (s *Service) Join(ctx context.Context, p store.JoinParams) (store.Session, 
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: join: %w", o.DB.Explain(err))
 	}
-	ses := &session{svc: s, o: o, params: p, relay: rand.Int64N(1<<62) + 1, payloads: payloads}
+	ses := &session{svc: s, o: o, params: p, relay: rand.Int64N(1<<62) + 1, payloads: payloads, term: o.DB.Server.Term()}
 	ses.heartbeat = &heartbeat{o: o, params: p, relay: ses.relay, moved: s.moved, leases: &ses.leases}
-	err = o.DB.Write(ctx, func(t *state.Tx) error {
-		for _, d := range p.Destinations {
-			if _, err := o.Sources.Register(t, d); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err == nil {
-		_, _, err = ses.heartbeat.renew(ctx)
-	}
-	if err != nil {
+	if err := ses.term.Run(ctx, ses.register); err != nil {
 		ses.heartbeat.disconnect()
 		return nil, fmt.Errorf("rowstore: join: %w", o.DB.Explain(err))
 	}
-	return ses, nil
+	return termSession{storekit.TermSession{Term: ses.term, Session: ses, Drop: ses.leases.Drop}, otherMethods{ses}}, nil
 }
+
+// termSession takes its methods from TermSession, and the remaining ones from the session.
+type termSession struct {
+	storekit.TermSession
+	otherMethods
+}
+
+type otherMethods struct{ *session }

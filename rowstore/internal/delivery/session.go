@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
@@ -19,7 +20,8 @@ type session struct {
 	svc       *Service
 	o         *state.Outbox
 	params    store.JoinParams
-	relay     int64 // a random number that identifies the relay
+	relay     int64          // a random number that identifies the relay
+	term      *dbserver.Term // in which it joined
 	payloads  tablecheck.UnmappedPayloads
 	heartbeat *heartbeat
 	leases    storekit.Registry[lease]
@@ -34,6 +36,22 @@ type session struct {
 var _ store.Merger = (*session)(nil)
 
 var errClosed = errors.New("rowstore: the session is closed")
+
+// register records the destination and the relay.
+func (s *session) register(ctx context.Context) error {
+	err := s.o.DB.Write(ctx, func(t *state.Tx) error {
+		for _, d := range s.params.Destinations {
+			if _, err := s.o.Sources.Register(t, d); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		_, _, err = s.heartbeat.renew(ctx)
+	}
+	return err
+}
 
 // Renew implements store.Session. Most calls only read.
 func (s *session) Renew(ctx context.Context, leases []store.Lease) (store.Renewal, error) {
@@ -61,6 +79,9 @@ func (s *session) Leave(ctx context.Context) error {
 	defer cancel()
 	err := s.o.Background.Write(ctx, func(t *state.Tx) error {
 		_, err := t.Exec(`delete from {relays} where relay = ?`, s.relay)
+		if err == nil && s.term.Ended() { // a change of the server must not count as a crash against the events in flight
+			_, err = t.Exec(`update {leases} set owner = null, epoch = epoch + 1 where source = ? and owner = ?`, s.o.Source, s.relay)
+		}
 		return err
 	})
 	if err != nil {

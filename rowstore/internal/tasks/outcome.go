@@ -66,6 +66,9 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	}
 	var rejected error
 	err = r.o.Isolation.Write(ctx, r.o.DB, func(t *state.Tx) error {
+		if err := r.owners.checkServer(t, c); err != nil {
+			return err
+		}
 		before := t.Affected
 		switch err := r.write(t, c, outcome); {
 		case t.Rejected.Has(c.row.Key) && !errors.Is(err, state.ErrRestart):

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -15,6 +16,10 @@ type claim struct {
 	fence      any         // the value of ownership.fence while the worker owns the task: a string or an int64
 	ambiguous  bool        // an outcome may have been committed
 	completing atomic.Bool // Complete was called, and its transaction may be open
+
+	// These are set for a table without claimed_by; see checkServer.
+	term      *dbserver.Term
+	claimedAt int64
 
 	content atomic.Pointer[content] // after the worker's last write; nil unless changes are tracked
 	changed []state.ChangedRow      // set if the last outcome was a success for outdated content
@@ -48,9 +53,23 @@ func (w ownership) fence() string {
 func (w ownership) readFence(t *state.Tx, c *claim) error {
 	var fence int64
 	in, args := w.m.Keys.In(c.keys())
-	err := t.Row([]any{&fence}, `select `+w.fence()+` from `+w.m.ByID+` where `+in, args...)
-	c.fence = fence
+	err := t.Row([]any{&fence, &c.claimedAt}, `select `+w.fence()+`, `+w.m.Times.Micros(w.m.ClaimedAt)+` from `+w.m.ByID+` where `+in, args...)
+	c.fence, c.term = fence, t.DB.Server.Term()
 	return err
+}
+
+// checkServer returns an error if the server has changed and lacks the claim. Another task can then
+// have the same row ID and version. The random value of claimed_by needs no such check.
+func (w ownership) checkServer(t *state.Tx, c *claim) error {
+	if !c.term.Ended() {
+		return nil
+	}
+	in, args := w.m.Keys.In(c.keys())
+	found, err := w.m.Keys.Select(t, w.m.ByID+` where `+in+` and `+w.m.Times.Micros(w.m.ClaimedAt)+` = ?`, append(args, c.claimedAt)...)
+	if err != nil || len(found) > 0 {
+		return err
+	}
+	return w.whyLost(t, c)
 }
 
 // owned returns the condition that a claim is current. Its argument is the claim's fence.
