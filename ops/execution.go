@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/internal/opsdb"
 )
 
@@ -44,7 +45,7 @@ func (c *Cleaner) execute(ctx context.Context, o RunOptions, interval time.Durat
 		work = e.cleanWithLease
 	}
 	start := time.Now()
-	err := e.finish(ctx, work(ctx))
+	err := e.finish(ctx, c.db.OnOneServer(ctx, work))
 	e.run.FinishedAt = e.run.StartedAt.Add(time.Since(start))
 	return e.report(""), err
 }
@@ -140,7 +141,7 @@ func outcomeOf(err error) Outcome {
 		return Paused
 	case errors.Is(err, ErrBlackout):
 		return Blackout
-	case errors.Is(err, ErrLeaseLost):
+	case errors.Is(err, ErrLeaseLost), errors.Is(err, dbserver.ErrChanged):
 		return Interrupted
 	}
 	return Failed

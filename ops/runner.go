@@ -144,7 +144,7 @@ func (r *Runner) runWithRetries(ctx context.Context, id string) error {
 	defer run.releaseLease(ctx)
 	for failures := 1; ; failures++ {
 		saved := run.saved
-		err := run.run(ctx)
+		err := r.ops.db.OnOneServer(ctx, run.run)
 		if err == nil || errors.Is(err, opsdb.ErrFenced) || ctx.Err() != nil {
 			return ctx.Err()
 		}
