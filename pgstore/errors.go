@@ -70,8 +70,8 @@ func Explain(err error) error {
 		return outrider.WithHint(err, "grant connect on "+strings.TrimPrefix(pg.Message, "permission denied for ")+" to ROLE")
 	case errors.As(err, &pg) && pg.Code == "42P10" && strings.Contains(pg.Message, "outbox_leases"):
 		return outrider.WithHint(err, adviceReplicaIdentity)
-	case errors.As(err, &pg) && pglogin.FromPooler(pg) && (strings.HasPrefix(pg.Code, "58") || strings.HasPrefix(pg.Code, "XX")):
-		return outrider.WithHint(err, pglogin.HintPooler) // from the server, these classes mean a damaged disk
+	case errors.As(err, &pg) && pglogin.FromPooler(pg) && !isLoginRefusal(err, pg.Code):
+		return outrider.WithHint(err, pglogin.HintPooler)
 	case errors.As(err, &pg):
 		for n := len(pg.Code); n >= 2; n-- {
 			if a := advice[pg.Code[:n]]; a != "" {
@@ -91,10 +91,16 @@ func Explain(err error) error {
 	return err
 }
 
+// isLoginRefusal reports whether a pooler's SQLSTATE has its usual meaning. Poolers report their other
+// failures in the classes 58 and XX, by which the server means a damaged disk.
+func isLoginRefusal(err error, code string) bool {
+	return errors.As(err, new(*pgconn.ConnectError)) && !strings.HasPrefix(code, "58") && !strings.HasPrefix(code, "XX")
+}
+
 // unreached reports whether nobody answered, or not any more.
 func unreached(err error) bool {
 	return errors.As(err, new(*pgconn.ConnectError)) || errors.As(err, new(*net.OpError)) ||
-		errors.Is(err, dbserver.ErrChanged) || errors.Is(err, dbserver.ErrUnresponsive) ||
+		errors.Is(err, pgconn.ErrConnClosed) || errors.Is(err, dbserver.ErrChanged) || errors.Is(err, dbserver.ErrUnresponsive) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.DeadlineExceeded)
 }
 

@@ -94,9 +94,8 @@ func (t *transport) classify(kind byte, body []byte) (hidden bool, err error) {
 
 func (t *transport) inOwnExecute() bool { return len(t.ownExecutes) > 0 && t.ownExecutes[0] }
 
-// connectionError returns nil if an ErrorResponse is the server's refusal of the driver's request.
-// Other errors end the connection and are no pgconn.PgError: callers take that type as proof that
-// nothing was committed, but a pooler also sends an error when it loses the server during a commit.
+// connectionError returns nil if the driver can handle an ErrorResponse: the server's refusal of its
+// request, or a fatal error. Any other ends the connection, because the remaining responses are unknown.
 func (t *transport) connectionError(body []byte) error {
 	var e pgproto3.ErrorResponse
 	truncated := e.Decode(body) != nil // only the server's messages exceed the buffer
@@ -104,6 +103,8 @@ func (t *transport) connectionError(body []byte) error {
 	switch {
 	case inSetup && strings.Contains(e.Message, serverChanged):
 		return errServerChanged
+	case e.Severity == "FATAL":
+		return nil
 	case !truncated && FromPooler(pgconn.ErrorResponseToPgError(&e)):
 		return outrider.WithHint(fmt.Errorf("the pooler reported: %s", e.Message), HintPooler)
 	case inSetup:

@@ -138,7 +138,7 @@ func TestLostServerIsNoRefusal(t *testing.T) {
 	dsn, proxy := behindProxy(t, testdb.Postgres(t))
 	conn := connectWithSettings(t, testdb.NewPgBouncer(t, dsn).DSN)
 	proxy.LoseAnswer(func(request []byte) bool { return strings.Contains(string(request), "create schema") })
-	if _, err := conn.Exec(t.Context(), `create schema own`); err == nil || sqlState(err) != "" || pgconn.SafeToRetry(err) || !conn.IsClosed() {
+	if _, err := conn.Exec(t.Context(), `create schema own`); err == nil || Refused(err) || pgconn.SafeToRetry(err) || !conn.IsClosed() {
 		t.Errorf("an ambiguous commit returned %v; closed: %t", err, conn.IsClosed())
 	}
 }
