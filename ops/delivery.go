@@ -25,6 +25,29 @@ func resolveDeliveries(ctx context.Context, recorder store.DeliveryRecorder, ent
 	for i := range records {
 		interpretRecords(entries[i], records[i])
 	}
+	if err != nil {
+		return err
+	}
+	return doubtInvalidPositions(ctx, recorder, entries)
+}
+
+// doubtInvalidPositions reports finished events as unknown while their store needs a rebase. A new
+// event can then have the position and the delivery records of an earlier one.
+func doubtInvalidPositions(ctx context.Context, recorder store.DeliveryRecorder, entries []*store.Entry) error {
+	finished := func(e *store.Entry) bool { return e.State == store.Published || e.State == store.Excluded }
+	stream, ok := recorder.(interface {
+		store.Rebaser
+		store.LeaseInspector
+	})
+	if !ok || !slices.ContainsFunc(entries, finished) {
+		return nil
+	}
+	status, err := stream.InspectLeases(ctx)
+	for _, e := range entries {
+		if status.NeedsRebase && finished(e) {
+			e.State, e.Reason, e.Delivery = store.Unchanged, store.ReasonNeedsRebase, store.DeliveryUnknown
+		}
+	}
 	return err
 }
 

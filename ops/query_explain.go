@@ -196,6 +196,9 @@ func stateReason(e store.Entry) StateReason {
 		}
 		return StateReason{"queued", "It is due, and waits to be claimed. If this persists, check the backlog and the destination's health."}
 	}
+	if e.Reason == store.ReasonNeedsRebase {
+		return StateReason{"needs_rebase", "Whether it was delivered is unknown, because the stored positions are invalid. Delivery has stopped until the outbox is rebased."}
+	}
 	if e.Reason == store.ReasonWhere {
 		return StateReason{"unmatched", "It is not sent while it does not meet the condition in the mapping's where." + lastErrorText(e)}
 	}

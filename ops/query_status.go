@@ -92,7 +92,10 @@ func (q *Queries) newSourceStatus(s store.Status) SourceStatus {
 	return SourceStatus{
 		Source: q.cfg.Source, Table: q.cfg.Table, Tasks: s.Workers, Storage: s.Storage, Warnings: s.Warnings, DiscardWrites: s.DiscardWrites,
 		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(), OpenGaps: s.OpenGaps,
-		Destinations: convertAll(s.Destinations, newDestinationStatus),
+		Destinations: convertAll(s.Destinations, func(d store.DestinationStatus) DestinationStatus {
+			d.Pending.Estimate = d.Pending.Estimate || s.NeedsRebase // new events can appear finished
+			return newDestinationStatus(d)
+		}),
 		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {
 			return RelayStatus{Name: r.Name, SeenSeconds: r.Seen.Seconds(), Gone: r.Gone}
 		}),

@@ -27,6 +27,10 @@ const (
 // Excluded because the destination's match rejected it.
 const ReasonNotMatched = "not matched"
 
+// ReasonNeedsRebase is the Entry.Reason with which package ops reports the state of an event as
+// unknown (Unchanged), because only an invalid position shows it as finished. See Status.NeedsRebase.
+const ReasonNeedsRebase = "unknown until the outbox is rebased"
+
 // DeliveryRecorder is a Store that records what became of each event that it settles.
 // It reports the records as they are; package ops interprets them.
 type DeliveryRecorder interface {

@@ -227,6 +227,8 @@ func instead(e ops.Event, s *selection) string {
 	case e.Reason == store.ReasonUnmappedStatus:
 		return "a row with this status is never processed; to process it, add the value to status.pending in the mapping; " +
 			"to leave it and unblock its key, add the value to ignore_status; or change the status of this row in the table"
+	case e.Reason == store.ReasonNeedsRebase:
+		return "the stored positions are invalid; review the repair: outrider rebase --dry-run" + s.flags()
 	case e.Reason == store.ReasonWhere:
 		return "the row is not processed or changed while it does not meet the condition in the mapping's where"
 	case e.Reason == store.ReasonExpired:

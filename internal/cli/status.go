@@ -113,8 +113,12 @@ func writeStatus(w io.Writer, s ops.SourceStatus) {
 	rows := [][]string{{"DESTINATION", "OLDEST", "PENDING", "PUBLISHING", "WAITING", "SCHEDULED", "FAILED", "BLOCKED KEYS", "LANES HELD"}}
 	for _, d := range s.Destinations {
 		held, lanes := lanesHeld(d)
+		pending := count(d.Pending)
+		if s.NeedsRebase {
+			pending = "unknown"
+		}
 		rows = append(rows, []string{
-			d.Name, age(duration(d.OldestPendingSeconds)), count(d.Pending), count(d.Publishing), count(d.Waiting), count(d.Scheduled),
+			d.Name, age(duration(d.OldestPendingSeconds)), pending, count(d.Publishing), count(d.Waiting), count(d.Scheduled),
 			since(d.Failed, d.OldestFailedSeconds), since(d.BlockedKeys, d.OldestBlockedSeconds), fmt.Sprintf("%d of %d", held, lanes),
 		})
 	}
