@@ -80,7 +80,7 @@ func differences(was, now string) []difference {
 		if !ok {
 			out = append(out, difference{what: what, was: o.String(), harmless: isView(what)})
 		} else if c.def != o.def || oldServer == newServer && c.expr != o.expr {
-			out = append(out, difference{what: what, was: o.String(), now: c.String(), harmless: isView(what)})
+			out = append(out, difference{what: what, was: o.String(), now: c.String(), harmless: isView(what) || onlyIDDefault(what, o, c)})
 		}
 	}
 	for what, c := range cur {

@@ -72,6 +72,8 @@ var appliedSQL = map[migrationKey]string{
 	{outrider.Postgres, Stream, 2}: `select exists (select from pg_trigger where tgrelid = to_regclass('outbox_leases') and tgname = 'outbox_leases_gen')`,
 	{outrider.Postgres, Stream, 3}: `select not exists (select from pg_attribute where attrelid = to_regclass('outbox_events') and attname = 'lane')`,
 	{outrider.MySQL, Positions, 3}: `select exists (select 1 from information_schema.views where table_schema = database() and table_name = 'outbox_state')`,
+	{outrider.MySQL, Stream, 3}:    hasIDDefaultSQL("outbox_events", "event_id"),
+	{outrider.MySQL, Tasks, 2}:     hasIDDefaultSQL("outbox_tasks", "task_id"),
 	{outrider.SQLite, Stream, 2}:   `select exists (select 1 from sqlite_master where name = 'outbox_journal_keep_start')`,
 }
 

@@ -181,6 +181,13 @@ func (m *migrator) exec(ctx context.Context, c *sql.Conn, text string) error {
 	if m.Dialect == outrider.MySQL {
 		parts = strings.SplitAfter(strings.TrimSpace(text), ";\n")
 	}
+	if m.Dialect == outrider.MySQL && alterTable.MatchString(text) {
+		// The application's inserts queue behind an ALTER that waits for an open transaction.
+		if _, err := c.ExecContext(ctx, "set session lock_wait_timeout = 1"); err != nil {
+			return err
+		}
+		defer conclude(ctx, c, "set session lock_wait_timeout = default")
+	}
 	for _, part := range parts {
 		if _, err := c.ExecContext(ctx, part); err != nil {
 			return err

@@ -167,6 +167,10 @@ func (m *migrator) mysqlStatements(f file) ([]string, error) {
 			statements = append(statements, viewName.ReplaceAllString(strings.TrimSpace(part), "${1} "+qualifier+"${2}"))
 			continue
 		}
+		if change, ok := strings.CutPrefix(strings.TrimSpace(part), "alter table "); ok && strings.Contains(change, " set default ") {
+			statements = append(statements, "alter table "+qualifier+change)
+			continue
+		}
 		definition, ok := strings.CutPrefix(strings.TrimSpace(part), create)
 		if !ok {
 			return nil, fmt.Errorf("migrate: version %d of the set %s has a statement that cannot be repeated: %.40s", f.version, m.Set, part)

@@ -82,18 +82,17 @@ const (
 	lockPause    = time.Second
 )
 
-// transactWithRetry repeats a migration that could not lock its tables. On
-// PostgreSQL, migrations of tables in use set a short lock_timeout, because
-// relays queue behind a lock request that waits.
+// transactWithRetry repeats a migration that could not lock its tables.
+// Migrations of tables in use set a short lock timeout, because
+// other sessions queue behind a lock request that waits.
 func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*sql.Conn) error) error {
 	for attempt := 1; ; attempt++ {
 		err := m.transact(ctx, db, fn)
-		var coded interface{ SQLState() string }
-		if !errors.As(err, &coded) || coded.SQLState() != "55P03" && coded.SQLState() != "40P01" {
+		if !isLockFailure(err) {
 			return err
 		}
 		if attempt == lockAttempts {
-			return outrider.WithHint(err, "a long operation, such as pg_dump or a vacuum, is using the tables; run the command again when it has ended")
+			return outrider.WithHint(err, "a long operation, such as a backup, a batch job or a vacuum, is using the tables; run the command again when it has ended")
 		}
 		select {
 		case <-ctx.Done():
@@ -101,6 +100,14 @@ func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*s
 		case <-time.After(lockPause):
 		}
 	}
+}
+
+func isLockFailure(err error) bool {
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) {
+		return coded.SQLState() == "55P03" || coded.SQLState() == "40P01"
+	}
+	return err != nil && strings.Contains(err.Error(), "Error 1205")
 }
 
 // UpgradeSQL returns what Up would run on a database that is at version from,

@@ -1,0 +1,1 @@
+alter table outbox_events alter column event_id set default null;
