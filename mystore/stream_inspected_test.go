@@ -51,8 +51,8 @@ func (o *inspected) convert() {
 	o.Cleanup(func() { o.stream.Close() })
 }
 
-// insertOld adds an event that is two hours old.
-const insertOld = `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload, created_at) values ('a', ?, 'T', '{}', now(6) - interval 2 hour)`
+// insertOld adds an event that is two hours old. Its event ID is derived.
+const insertOld = `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload, created_at, event_id) values ('a', ?, 'T', '{}', now(6) - interval 2 hour, null)`
 
 func (o *inspected) insert(keys ...string) {
 	o.Helper()
