@@ -35,13 +35,20 @@ type Conversion struct {
 }
 
 // Convert gives a MySQL outbox the stream layout. It first applies the sets Stream and Positions.
+// It takes an existing set Stream no further than version 2, which earlier releases accept.
 //
 // The application can keep inserting events. Relays and cleanup of the row layout stop working,
 // and delivery continues with mystore.OpenStream. After an error, the outbox keeps the row layout.
 // After a crash or a lost connection it can be Converting; call Convert again then.
 // db must allow two connections.
 func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversion, err error) {
-	if _, err := Up(ctx, db, Options{Dialect: outrider.MySQL}); err != nil {
+	stream := Options{Dialect: outrider.MySQL}
+	if state, err := Versions(ctx, db, stream); err != nil {
+		return result, err
+	} else if state.Version > 0 {
+		stream.To = 2
+	}
+	if _, err := Up(ctx, db, stream); err != nil {
 		return result, err
 	}
 	m, err := newMigrator(Options{Dialect: outrider.MySQL, Set: Positions})

@@ -136,6 +136,8 @@ type CopyOptions struct {
 	Warn func(string)
 	// CreateOnly leaves existing tables and an existing trigger unchanged.
 	CreateOnly bool
+	// AtStartup omits the migrations that would prevent a rollback of the program.
+	AtStartup bool
 }
 
 // InstallCopies creates or updates the outbox of a derived source, and the trigger that fills it.
@@ -157,7 +159,7 @@ func InstallCopies(ctx context.Context, src config.Source, o CopyOptions) (*Copy
 	for _, d := range src.Copies.Destinations {
 		done.Destinations = append(done.Destinations, d.Name)
 	}
-	if done.Migrated, err = migrateCopies(ctx, src, db, o.CreateOnly); err != nil {
+	if done.Migrated, err = migrateCopies(ctx, src, db, o); err != nil {
 		return nil, fmt.Errorf("create the outbox for copies in %s: %w", done.Schema, err)
 	}
 	installer := CaptureAdmin(db, dialect)
@@ -172,15 +174,18 @@ func InstallCopies(ctx context.Context, src config.Source, o CopyOptions) (*Copy
 	return done, err
 }
 
-func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, createOnly bool) (changed bool, err error) {
+func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, options CopyOptions) (changed bool, err error) {
 	for _, set := range []migrate.Set{migrate.Stream, migrate.Ops, migrate.Capture} {
 		o := migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}
 		// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
 		state, err := migrate.Versions(ctx, db, o)
-		if err != nil && createOnly {
+		if err != nil && (options.CreateOnly || options.AtStartup) {
 			return changed, err
 		}
-		if err == nil && (state.Version >= state.Newest || createOnly && state.Version > 0) {
+		if o.To = state.Newest; options.AtStartup {
+			o.To = startupVersion(o, state)
+		}
+		if err == nil && (state.Version >= o.To || options.CreateOnly && state.Version > 0) {
 			continue
 		}
 		if _, err := migrate.Up(ctx, db, o); err != nil {
@@ -192,7 +197,7 @@ func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, createOnl
 		return changed, nil
 	}
 	// No relay uses this outbox before it has the stream layout.
-	if createOnly {
+	if options.CreateOnly {
 		if layout, err := migrate.ReadLayout(ctx, db); err != nil || layout == migrate.StreamLayout {
 			return changed, err
 		}

@@ -26,7 +26,7 @@ func MigrateAll(ctx context.Context, c *config.Config, payload outrider.PayloadK
 
 func migrateSource(ctx context.Context, c *config.Config, src config.Source, payload outrider.PayloadKind, log *slog.Logger) error {
 	if src.Copies != nil {
-		done, err := InstallCopies(ctx, src, CopyOptions{Warn: func(warning string) { log.Warn("check the capture", "warning", warning) }})
+		done, err := InstallCopies(ctx, src, CopyOptions{AtStartup: true, Warn: func(warning string) { log.Warn("check the capture", "warning", warning) }})
 		if err == nil && done.Changed {
 			log.Info("installed the trigger for further destinations", "trigger", done.Trigger, "schema", done.Schema, "copied", done.Copied)
 		}
@@ -43,7 +43,11 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, pay
 			o.Payload = payload
 		}
 		// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
-		if state, err := migrate.Versions(ctx, db, o); err == nil && state.Version >= state.Newest {
+		state, err := migrate.Versions(ctx, db, o)
+		if err != nil {
+			return err
+		}
+		if o.To = startupVersion(o, state); state.Version >= o.To {
 			continue
 		}
 		steps, err := migrate.Up(ctx, db, o)
@@ -64,6 +68,20 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, pay
 	installer.Warn = func(warning string) { log.Warn("check the capture", "warning", warning) }
 	_, err = installer.Install(ctx, CaptureSpec(src))
 	return err
+}
+
+// startupVersion returns the version to which a starting program migrates a set. Existing tables stay
+// at a version that the previous release accepts, so that the program can be rolled back.
+func startupVersion(o migrate.Options, state migrate.State) int {
+	if state.Version > 0 && o.Dialect == outrider.MySQL {
+		switch o.Set {
+		case migrate.Stream:
+			return 2
+		case migrate.Tasks:
+			return 1
+		}
+	}
+	return state.Newest
 }
 
 func requiredSets(c *config.Config, src config.Source) []migrate.Set {
