@@ -46,7 +46,7 @@ var findingCodes = map[Severity][]string{
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",
 		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup",
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide",
-		"aws-credentials",
+		"aws-credentials", "ids-can-repeat",
 	},
 }
 

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+func TestDoctorAsksForStoredIDs(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.MySQL(t)
+	mustRun(t, "migrate", "up", "--db", dsn, "--to", "2")
+	mustRun(t, "migrate", "up", "--db", dsn, "--set", "tasks", "--to", "1")
+	wantFindings(t, "schema-outdated ids-can-repeat", "--db", dsn)
+	wantFindings(t, "schema-outdated ids-can-repeat", "--db", dsn, "--tasks")
+	mustRun(t, "migrate", "up", "--db", dsn, "--set", "stream,tasks")
+	wantFindings(t, "-schema-outdated -ids-can-repeat", "--db", dsn)
+	wantFindings(t, "-schema-outdated -ids-can-repeat", "--db", dsn, "--tasks")
+}
+
+func TestDoctorsRemedyForRepeatingIDs(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"postgres/copies", "postgres/capture", "mysql/copies", "mariadb/capture"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			kind, mode, _ := strings.Cut(name, "/")
+			r := &retentionDB{dialect: strings.Replace(kind, "mariadb", "mysql", 1)}
+			r.owner = map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "mariadb": testdb.MariaDB}[kind](t)
+			r.connect(t, r.owner)
+			r.exec(t, "create table shop (id bigint primary key, payload text, status varchar(10) default 'NEW')")
+			output := filepath.Join(t.TempDir(), "sent")
+			r.destinations = fmt.Sprintf("{name: orders, log: {file: %q}, from: earliest}", output)
+			keys := "}\n  capture: trigger"
+			if mode == "copies" {
+				r.destinations, keys = "{name: first, log: {}}, "+r.destinations, ", status: {pending: NEW, published: SENT}}"
+			}
+			configure := func(eventID string) string {
+				file := r.ownerConfig(t, `table: {name: shop, type: "=T", unordered: true, payload: payload`+eventID+keys)
+				mustRun(t, "migrate", "up", "-c", file)
+				return file
+			}
+			file := configure("")
+			findings := doctorFindings(t, "-c", file)
+			i := slices.IndexFunc(findings, func(f ops.Finding) bool { return f.Code == "ids-can-repeat" })
+			if i < 0 || findings[i].Severity != ops.SeverityInfo {
+				t.Fatalf("findings: %+v", findings)
+			}
+			statements := regexp.MustCompile(`alter table [^;]+`).FindAllString(findings[i].Fix, -1)
+			uuids := regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}`)
+			r.exec(t, "insert into shop (id, payload) values (1, '{}')")
+			before := uuids.FindString(mustRun(t, "show", "1", "-c", file))
+
+			r.exec(t, statements[0])
+			file = configure(", event_id: event_uuid")
+			defer startRetentionRelay(t, file).stop(t)
+			r.exec(t, statements[1])
+			wantFindings(t, "-ids-can-repeat", "-c", file)
+			wantOutput(t, mustRun(t, "show", "1", "-c", file), before)
+			for range 2 { // the row ID repeats
+				r.exec(t, "delete from shop where id = 2")
+				r.exec(t, "insert into shop (id, payload) values (2, '{}')")
+			}
+			until(t, "the old ID and two new ones are sent", func() bool {
+				sent, _ := os.ReadFile(output) // it may not exist yet
+				ids := slices.Compact(slices.Sorted(slices.Values(uuids.FindAllString(string(sent), -1))))
+				return len(ids) == 3 && slices.Contains(ids, before)
+			})
+		})
+	}
+}
