@@ -23,8 +23,9 @@ public class OutriderMigrationAutoConfiguration {
   @Bean
   @ConditionalOnProperty(ENABLED)
   Migrations outriderMigrations(Database database, OutriderProperties properties) {
+    var settings = properties.getMigrations();
     return new Migrations(
-        database, properties.getMigrations().getSets(), properties.getPayloadColumn());
+        database, settings.getSets(), properties.getPayloadColumn(), settings.getVersions());
   }
 
   /** Covers an application without Flyway, or one whose Flyway manages another database. */

@@ -2,7 +2,9 @@ package dev.outrider.autoconfigure;
 
 import dev.outrider.jdbc.PayloadColumn;
 import dev.outrider.migration.MigrationSet;
+import java.util.EnumMap;
 import java.util.EnumSet;
+import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
@@ -116,11 +118,18 @@ public class OutriderProperties {
 
   /** The settings for the bundled migrations. */
   public static class Migrations {
-    /** Whether to create and upgrade the Outrider tables at startup. */
+    /** Whether to migrate the Outrider tables at startup. */
     private boolean enabled = false;
 
     /** Table sets to migrate. Default: all. */
     private Set<MigrationSet> sets = EnumSet.allOf(MigrationSet.class);
+
+    /** Last version to apply to each set. The defaults are the same in every release. */
+    private final Map<MigrationSet, Integer> versions = new EnumMap<>(MigrationSet.class);
+
+    public Map<MigrationSet, Integer> getVersions() {
+      return versions;
+    }
 
     public Set<MigrationSet> getSets() {
       return sets;

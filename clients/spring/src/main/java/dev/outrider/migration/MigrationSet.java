@@ -1,5 +1,7 @@
 package dev.outrider.migration;
 
+import dev.outrider.jdbc.Dialect;
+
 /** A group of tables, as in {@code outrider migrate up --set}. */
 public enum MigrationSet {
   /** The tables for events. */
@@ -9,5 +11,17 @@ public enum MigrationSet {
   /** The inbox. */
   INBOX,
   /** The tables for retention, pauses, bulk operations and the audit log. */
-  OPS
+  OPS;
+
+  /**
+   * Returns the last version to apply unless the application names one. Never raise these: a relay
+   * refuses a newer schema, so upgrading the starter would stop it from starting.
+   */
+  int defaultVersion(Dialect dialect) {
+    return switch (this) {
+      case STREAM -> dialect == Dialect.POSTGRES ? 4 : 2;
+      case TASKS, INBOX -> 1;
+      case OPS -> 7;
+    };
+  }
 }

@@ -6,6 +6,8 @@ import dev.outrider.jdbc.PayloadColumn;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Collection;
+import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -26,14 +28,27 @@ public final class Migrations {
   private final Database database;
   private final Set<MigrationSet> sets;
   private final PayloadColumn payload;
+  private final Map<MigrationSet, Integer> versions;
   private final Location application;
   private volatile boolean applied;
 
-  /** Connects to find the application's default schema, which may differ from Flyway's. */
+  /** Migrates each set to its default version, which is the same in every release. */
   public Migrations(Database database, Collection<MigrationSet> sets, PayloadColumn payload) {
+    this(database, sets, payload, Map.of());
+  }
+
+  /**
+   * Connects to find the application's default schema, which may differ from Flyway's.
+   *
+   * @param versions the last version to apply to a set, instead of its default version
+   */
+  public Migrations(
+      Database database, Collection<MigrationSet> sets, PayloadColumn payload,
+      Map<MigrationSet, Integer> versions) {
     this.database = database;
     this.sets = Set.copyOf(sets);
     this.payload = payload;
+    this.versions = Map.copyOf(versions);
     this.application = Objects.requireNonNull(
         new JdbcTemplate(database.dataSource())
             .execute((ConnectionCallback<Location>) Location::of));
@@ -62,7 +77,14 @@ public final class Migrations {
     if (schema == null || schema.isEmpty()) {
       throw new IllegalStateException("the connection has no default schema: set outrider.schema");
     }
-    new Migrator(connection, schema).migrate(sets, payload);
+    new Migrator(connection, schema).migrate(scripts(Dialect.of(connection)));
     applied = true;
+  }
+
+  private List<Script> scripts(Dialect dialect) {
+    return sets.stream().sorted().flatMap(set -> {
+      int version = versions.getOrDefault(set, set.defaultVersion(dialect));
+      return Script.upTo(dialect, payload, set, version).stream();
+    }).toList();
   }
 }

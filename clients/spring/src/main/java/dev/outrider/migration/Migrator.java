@@ -1,12 +1,10 @@
 package dev.outrider.migration;
 
 import dev.outrider.jdbc.Dialect;
-import dev.outrider.jdbc.PayloadColumn;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
 import org.apache.commons.logging.Log;
@@ -25,6 +23,8 @@ import org.springframework.util.DigestUtils;
 final class Migrator {
   private static final Log LOG = LogFactory.getLog(Migrator.class);
   private static final long POSTGRES_LOCK = 0x6f75747269646572L;
+  private static final int MYSQL_LOCK_TIMEOUT = 1205;
+  private static final int ALTER_ATTEMPTS = 30;
 
   private final Connection connection;
   private final Dialect dialect;
@@ -41,11 +41,11 @@ final class Migrator {
     transaction = new TransactionTemplate(new JdbcTransactionManager(dataSource));
   }
 
-  void migrate(Collection<MigrationSet> sets, PayloadColumn payload) throws SQLException {
+  void migrate(List<Script> scripts) throws SQLException {
     boolean autoCommit = connection.getAutoCommit();
     connection.setAutoCommit(true);
     try {
-      List<Script> missing = missing(sets, payload);
+      List<Script> missing = missing(scripts);
       if (dialect == Dialect.POSTGRES) {
         missing.forEach(this::applyToPostgres);
       } else if (!missing.isEmpty()) {
@@ -57,16 +57,14 @@ final class Migrator {
   }
 
   /** Reads without a lock, so that a current schema needs no privilege to create objects. */
-  private List<Script> missing(Collection<MigrationSet> sets, PayloadColumn payload) {
+  private List<Script> missing(List<Script> scripts) {
     var applied = new HashSet<String>();
     if (exists("information_schema.tables where table_name = 'outbox_migrations'"
         + " and table_schema = ?")) {
       applied.addAll(jdbc.queryForList("select concat(set_name, ' ', version) from "
           + dialect.quote(schema) + ".outbox_migrations", String.class));
     }
-    return sets.stream()
-        .sorted()
-        .flatMap(set -> Script.of(dialect, payload, set).stream())
+    return scripts.stream()
         .filter(script -> !applied.contains(script.set() + " " + script.version()))
         .toList();
   }
@@ -112,13 +110,40 @@ final class Migrator {
     try (Statement statement = connection.createStatement()) {
       statement.setEscapeProcessing(false);
       for (String sql : script.statements(dialect)) {
-        statement.execute(sql);
+        if (dialect == Dialect.MYSQL && sql.strip().startsWith("alter table ")) {
+          alterMysqlTable(statement, sql);
+        } else {
+          statement.execute(sql);
+        }
       }
     } catch (SQLException e) {
       throw new IllegalStateException(
           "Outrider migration " + script.name() + " failed: " + e.getMessage()
               + ". If the application has its own table of that name, set outrider.schema or"
               + " remove " + script.set() + " from outrider.migrations.sets", e);
+    }
+  }
+
+  /** Waits for the table in short attempts, because inserts queue behind a waiting ALTER. */
+  private void alterMysqlTable(Statement statement, String sql) throws SQLException {
+    Long original = jdbc.queryForObject("select @@lock_wait_timeout", Long.class);
+    statement.execute("set session lock_wait_timeout = 1");
+    try {
+      for (int attempt = 0; attempt < ALTER_ATTEMPTS; attempt++) {
+        try {
+          statement.execute(sql);
+          return;
+        } catch (SQLException e) {
+          if (e.getErrorCode() != MYSQL_LOCK_TIMEOUT) {
+            throw e;
+          }
+          statement.execute("do sleep(1)");
+        }
+      }
+      throw new IllegalStateException("a long transaction or a backup is using a table that an"
+          + " Outrider migration must alter; start again when it has ended");
+    } finally {
+      statement.execute("set session lock_wait_timeout = " + original);
     }
   }
 

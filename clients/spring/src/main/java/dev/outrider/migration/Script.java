@@ -47,6 +47,17 @@ record Script(String set, int version, String name, String sql) {
     return List.copyOf(scripts.values());
   }
 
+  /** Returns the scripts of a set up to a version, which must be bundled. */
+  static List<Script> upTo(Dialect dialect, PayloadColumn payload, MigrationSet set, int version) {
+    List<Script> scripts = of(dialect, payload, set);
+    Script last = scripts.get(scripts.size() - 1);
+    if (version < 1 || version > last.version()) {
+      throw new IllegalStateException("outrider.migrations.versions." + last.set() + " is "
+          + version + ", but this starter has versions 1 to " + last.version() + " for " + dialect);
+    }
+    return scripts.stream().filter(script -> script.version() <= version).toList();
+  }
+
   /** Splits the script for MySQL, whose drivers take one statement at a time. */
   List<String> statements(Dialect dialect) {
     return dialect == Dialect.MYSQL ? List.of(sql.strip().split(";\\n")) : List.of(sql);

@@ -16,6 +16,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -59,7 +60,10 @@ class MigrationsTest {
     try (var db = TestDatabase.empty(server)) {
       for (int start = 0; start < 2; start++) {
         application(db, ENABLED).run(context -> assertUsable(db, context));
+        assertThat(versions(db)).containsExactly("inbox 1", "ops 7", server == Server.POSTGRES ? "stream 4" : "stream 2", "tasks 1");
       }
+      application(db, ENABLED).withPropertyValues(latestVersions(db)).run(context -> assertUsable(db, context));
+      application(db, ENABLED).run(context -> assertUsable(db, context));
       assertApplicationHistory(db);
       List<?> history = db.jdbc().queryForList("select * from outbox_migrations order by set_name, version");
       db.migrate("--set", "all");
@@ -74,6 +78,7 @@ class MigrationsTest {
     try (var db = TestDatabase.empty(server)) {
       db.migrate("--to", "1");
       application(db, ENABLED, "outrider.migrations.sets=stream,tasks", "spring.flyway.baseline-on-migrate=" + baseline)
+          .withPropertyValues(latestVersions(db))
           .run(context -> assertUsable(db, context));
       assertApplicationHistory(db);
       TestDatabase.outrider("migrate", "status", "--db", db.dsn(), "--set", "stream,tasks");
@@ -137,6 +142,44 @@ class MigrationsTest {
       CompletableFuture.allOf(first, second).join();
       assertThat(db.jdbc().queryForList("select distinct set_name from outbox_migrations", String.class)).containsExactly("tasks");
     }
+  }
+
+  @Test
+  void refusesAnUnknownVersion() {
+    application(TestDatabase.shared(Server.MYSQL), ENABLED, "spring.flyway.enabled=false", "outrider.migrations.versions.tasks=99")
+        .run(context -> assertThat(context).getFailure().hasMessageContaining("outrider.migrations.versions.tasks is 99"));
+  }
+
+  @Test
+  void insertsContinueWhileAMigrationWaitsForATransaction() throws Exception {
+    String insert = "insert into outbox_tasks (task_type) values ('T')";
+    try (var db = TestDatabase.empty(Server.MYSQL); var open = db.dataSource().getConnection()) {
+      db.migrate("--set", "tasks", "--to", "1");
+      open.setAutoCommit(false);
+      open.createStatement().execute(insert);
+      var migration = CompletableFuture.runAsync(new Migrations(new Database(db.dataSource(), null),
+          List.of(MigrationSet.TASKS), PayloadColumn.BYTEA, Map.of(MigrationSet.TASKS, 2))::ensureApplied);
+      String waiting = "select 1 from information_schema.processlist where db = database() and state like '%metadata lock'";
+      while (!migration.isDone() && db.jdbc().queryForList(waiting).isEmpty()) {
+        Thread.sleep(20);
+      }
+      var other = db.jdbc();
+      other.setQueryTimeout(30);
+      other.update(insert);
+      open.commit();
+      migration.join();
+      assertThat(versions(db)).containsExactly("tasks 2");
+    }
+  }
+
+  private static List<String> versions(TestDatabase db) {
+    return db.jdbc().queryForList("select concat(set_name, ' ', max(version)) from outbox_migrations group by set_name order by 1", String.class);
+  }
+
+  private static String[] latestVersions(TestDatabase db) {
+    Dialect dialect = new Database(db.dataSource(), null).dialect();
+    return Stream.of(MigrationSet.values()).map(set -> Script.of(dialect, PayloadColumn.BYTEA, set))
+        .map(scripts -> "outrider.migrations.versions." + scripts.get(0).set() + "=" + scripts.size()).toArray(String[]::new);
   }
 
   private static void assertApplicationHistory(TestDatabase db) {
