@@ -106,8 +106,12 @@ func (p *plan) app() {
 	}
 	if p.Features[Tasks] {
 		p.onTables("insert", "outbox_tasks")
-		if !p.postgres() { // a duplicate task increments this column
-			p.onTables("select (asked), update (asked)", "outbox_tasks")
+		if !p.postgres() { // to find and count a duplicate task
+			p.onTables("select (id), select (task_type), select (unique_now), select (asked), update (asked)", "outbox_tasks")
+			// For ON DUPLICATE KEY UPDATE, MariaDB requires UPDATE on every inserted column.
+			for _, column := range []string{"task_id", "task_type", "payload", "unique_key", "unique_kept", "content_type", "headers", "available_at"} {
+				p.onTables("update ("+column+")", "outbox_tasks")
+			}
 		}
 	}
 }
