@@ -68,6 +68,7 @@ const defaultContentType = "application/json"
 type row struct {
 	*Event
 	task    *Task // nil: an event
+	index   int   // the position in the caller's list
 	id      string
 	headers string // a JSON object; empty: none
 	needs   columns

@@ -95,6 +95,7 @@ func (o *Outbox) Add(ctx context.Context, tx Execer, events ...Event) error {
 	rows := make([]row, len(events))
 	for i := range events {
 		rows[i] = newRow(&events[i])
+		rows[i].index = i
 	}
 	_, err := o.write(ctx, tx, rows)
 	return err
@@ -104,13 +105,13 @@ func (o *Outbox) Add(ctx context.Context, tx Execer, events ...Event) error {
 func (o *Outbox) write(ctx context.Context, tx Execer, rows []row) (added int, err error) {
 	head, tail, cols := o.cut(rows)
 	if len(tail) == 0 {
-		return o.exec(ctx, tx, head, cols, 0)
+		return o.exec(ctx, tx, head, cols)
 	}
 	err = o.inTx(ctx, tx, func(tx Execer) error {
 		added = 0
 		for first := 0; first < len(rows); {
 			head, _, cols := o.cut(rows[first:])
-			n, err := o.exec(ctx, tx, head, cols, first)
+			n, err := o.exec(ctx, tx, head, cols)
 			if err != nil {
 				return err
 			}
@@ -128,8 +129,8 @@ func isNil(tx Execer) bool {
 	return !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil()
 }
 
-// exec runs one statement; first is the index of its first row.
-func (o *Outbox) exec(ctx context.Context, tx Execer, rows []row, cols columns, first int) (added int, err error) {
+// exec runs one statement.
+func (o *Outbox) exec(ctx context.Context, tx Execer, rows []row, cols columns) (added int, err error) {
 	if len(rows) == 0 {
 		return 0, nil
 	}
@@ -147,9 +148,13 @@ func (o *Outbox) exec(ctx context.Context, tx Execer, rows []row, cols columns, 
 		if rows[0].task != nil {
 			what = "task"
 		}
+		first, last := rows[0].index, rows[0].index
+		for _, r := range rows {
+			first, last = min(first, r.index), max(last, r.index)
+		}
 		which := fmt.Sprintf("%s %d", what, first)
-		if n := len(rows); n > 1 {
-			which = fmt.Sprintf("%ss %d to %d", what, first, first+n-1)
+		if last > first {
+			which = fmt.Sprintf("%ss %d to %d", what, first, last)
 		}
 		err = fmt.Errorf("outrider: insert %s into %s: %w", which, o.table, err)
 		if o.config.Dialect == MySQL && rows[0].size > o.maxBytes && connectionLost.MatchString(err.Error()) {

@@ -54,8 +54,11 @@ type Task struct {
 // a second one with the same Unique. If a transaction that is still open has added the first,
 // this waits for its end.
 //
-// On MySQL the task that is there cannot end before the transaction does, either: call AddTasks
-// last.
+// Tasks with a Unique are written in key order, so that concurrent calls lock them in the same order.
+//
+// On MySQL, a duplicate locks the existing task until the transaction ends, so call AddTasks last.
+// Pass a *sql.Tx, or a wrapper with its QueryContext and Commit methods. With another Execer, a
+// duplicate also blocks the tasks of other transactions; see docs/databases/mysql.md.
 //
 // In a database that lets transactions see one moment, as PostgreSQL does with repeatable read,
 // such a wait can end in an error: the transaction has to begin anew. On MySQL it can end in
@@ -82,10 +85,10 @@ func (o *Outbox) AddTasks(ctx context.Context, tx Execer, tasks ...Task) (added 
 			return 0, WithHint(&EventError{Index: i, Field: r.field, Problem: r.problem, task: true}, r.hint)
 		}
 		rows[i] = newRow(e)
-		rows[i].task = t
+		rows[i].task, rows[i].index = t, i
 		rows[i].size += len(t.Unique)
 	}
-	return o.tasks.write(ctx, tx, rows)
+	return o.tasks.writeTasks(ctx, tx, rows)
 }
 
 // maxTaskText is how many characters the columns of tasks take.

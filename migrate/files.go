@@ -189,7 +189,7 @@ func SQL(o Options) (string, error) {
 		what = "Run this first in the consumer's transaction. If it inserts no row (on MySQL, fails with a duplicate key), the message was already handled"
 	}
 	b.WriteString("\n-- " + what + ":\n")
-	b.WriteString(commentedOut(m.textInsert()))
+	b.WriteString(commentedOut(m.textInsert()) + duplicateCheck(o))
 	if m.textInsert() != m.plainInsert() && m.Payload != outrider.PayloadJSON {
 		b.WriteString("-- The statement above takes the payload as a string. For a binary payload, pass bytes to this one.\n" +
 			"-- Do not pass it a string: PostgreSQL would interpret its backslashes as bytea escapes.\n")
@@ -233,7 +233,8 @@ func (m *migrator) textInsert() string {
 // bytes; use TextInsert to pass a string.
 //
 // With the set Tasks it adds a task: type, payload, and the key of which there is to be one
-// task that is not over, or NULL. It adds none where there is one.
+// task that is not over, or NULL. It adds none where there is one. On MySQL, precede it with the
+// statements at the end of SQL, so that a duplicate does not block other tasks.
 //
 // With the set Inbox it is the INSERT by which a consumer finds out whether it has handled
 // a message: consumer, event id.

@@ -83,7 +83,7 @@ func sqlInSchema(o Options, from int) (string, error) {
 	}
 	// TextInsert fails for the sets that applications do not write to.
 	if insert, err := TextInsert(o); err == nil && from == 0 {
-		b.WriteString("-- Run this in the application's transaction:\n" + commentedOut(insert))
+		b.WriteString("-- Run this in the application's transaction:\n" + commentedOut(insert) + duplicateCheck(o))
 	}
 	return b.String(), nil
 }

@@ -285,3 +285,12 @@ func TestLinksNoOtherModule(t *testing.T) {
 		}
 	}
 }
+
+func TestRecorderKeepsTheOrderOfUniqueTasks(t *testing.T) {
+	t.Parallel()
+	r, outbox := outridertest.NewRecorder(t), must(outrider.New(outrider.Config{Dialect: outrider.Postgres}))
+	must(outbox.AddTasks(t.Context(), r, outrider.Task{Type: "T", Unique: "b"}, outrider.Task{Type: "T", Unique: "a"}))
+	if got := r.Tasks(); got[0].Unique != "b" {
+		t.Errorf("recorded %+v", got)
+	}
+}

@@ -60,6 +60,9 @@ func (r *Recorder) Task(taskType string) outrider.Task {
 	return onlyTask(r.t, r.Tasks(), taskType)
 }
 
+// KeepTaskOrder marks an Execer that takes no locks, so that Outbox.AddTasks does not sort its tasks.
+func (*Recorder) KeepTaskOrder() {}
+
 // ExecContext records a statement of an Outbox. Any other statement is an error.
 func (r *Recorder) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
 	if err := ctx.Err(); err != nil {

@@ -6,6 +6,7 @@ import { explain } from "./explain.js";
 import type { AnyTasks, NewEvent, NewTask } from "./message.js";
 import { type Row, RowBuilder } from "./row.js";
 import { Insert, TABLES } from "./statement.js";
+import { isUnique, sortUnique, withoutDuplicates } from "./unique.js";
 
 /** Announces the rows of each successful call to the recorders of tests. */
 export const enqueued = channel("outrider:enqueued");
@@ -68,12 +69,17 @@ export class Outbox<Tasks = AnyTasks> {
     const session = sessionOf(tx);
     checkDialect(config, session.dialect);
     let added = 0;
-    try {
-      if (rows.length === 0) session.requireTransaction();
-      for (const insert of Insert.split(config, session, kind, rows)) {
+    const insertAll = async (batch: readonly Row[]): Promise<void> => {
+      for (const insert of Insert.split(config, session, kind, batch)) {
         session.requireTransaction();
         added += insert.added(await session.execute(insert.sql, insert.parameters));
       }
+    };
+    try {
+      if (rows.length === 0) session.requireTransaction();
+      if (!rows.some(isUnique)) await insertAll(rows);
+      else if (session.dialect === "postgres") await insertAll(sortUnique(rows));
+      else for await (const batch of withoutDuplicates(config, session, sortUnique(rows))) await insertAll(batch);
     } catch (error) {
       if (error instanceof OutriderError) throw error;
       throw explain("insert into", { set: kind === "event" ? "stream" : "tasks", name: TABLES[kind], schema: config.schema }, error);

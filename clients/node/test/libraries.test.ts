@@ -30,10 +30,38 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
         testOutbox(db, () => library);
         testInbox(db, () => library);
         testRollback(db, () => library);
+        if (server !== "postgres") testDuplicateLocks(db, connect);
       });
     }
     if (server === "postgres") testPostgres(db);
     else testMysql(db);
+  });
+}
+
+function testDuplicateLocks(db: Database, connect: (url: string) => Library): void {
+  const outbox = new Outbox();
+
+  test("a duplicate locks only its key, and a finished task is no duplicate", async (t) => {
+    const library = connect(db.url);
+    t.after(() => library.close());
+    const type = newId();
+    const tasks = (...keys: string[]) => keys.map((uniqueKey) => ({ type, uniqueKey }));
+    await library.transaction((tx) => outbox.enqueueTask(tx, tasks(AWKWARD, "done")));
+    await library.transaction(async (tx) => {
+      assert.equal(await outbox.enqueueTask(tx, tasks("x", AWKWARD, "x")), 1);
+      await db.query(`insert into outbox_tasks (task_type) values ('${type}')`);
+      await db.query(`update outbox_tasks set status = 'DONE' where task_type = '${type}' and unique_now = 'done.'`);
+      assert.equal(await outbox.enqueueTask(tx, tasks("done")), 1);
+    });
+  });
+
+  test("unique tasks need no privilege to read their keys", async (t) => {
+    await db.query(`create user ${db.name}`);
+    t.after(() => db.query(`drop user ${db.name}`));
+    await db.query(`grant insert, select (asked), update on outbox_tasks to ${db.name}`);
+    const library = connect(Object.assign(new URL(db.url), { username: db.name, password: "" }).href);
+    const task = { type: newId(), uniqueKey: "k" };
+    assert.equal(await library.transaction((tx) => outbox.enqueueTask(tx, [task, task])).finally(() => library.close()), 1);
   });
 }
 
@@ -205,12 +233,17 @@ function testRollback(db: Database, library: () => Library): void {
     });
     await assert.rejects(rolledBack, /roll back/);
     await running;
-    const rows = await db.query(`select 1 from outbox_events where event_type = '${type}' union select 1 from inbox_events where event_id = '${type}'`);
+    const rows = await db.query(`select 1 from outbox_events where event_type = '${type}' union select 1 from inbox_events where event_id = '${type}'
+      union select 1 from outbox_tasks where task_type = '${type}'`);
     assert.deepEqual(rows, [], `committed after ${ticks} ticks`);
   }
 
   test("an event is not committed, whether it precedes or follows the ROLLBACK", async () => {
     for (const ticks of [0, 1, 20]) await abandon(ticks, (tx, type) => outbox.enqueue(tx, order(type)));
+  });
+
+  test("a ROLLBACK stops a unique task", async () => {
+    for (const ticks of [0, 1, 20]) await abandon(ticks, (tx, type) => outbox.enqueueTask(tx, { type, uniqueKey: "k" }));
   });
 
   test("a ROLLBACK stops a batch of several statements", { skip: db.server === "mariadb" && "covered on MySQL" }, () =>

@@ -40,8 +40,9 @@ class Recorder(Driver):
             self.statements.append((sql, list(args)))
         return self.affected
 
-    def query(self, sql):
-        raise AssertionError(sql)
+    def query(self, sql: str, args: object = ()) -> list[tuple[int, int]]:
+        assert " unique_now = " in sql
+        return []
 
 
 @pytest.fixture(autouse=True)

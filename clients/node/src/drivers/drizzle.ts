@@ -60,6 +60,10 @@ export class DrizzleSession implements Session {
   }
 
   async select(sql: string, parameters: Parameter[]): Promise<unknown[]> {
+    if (this.driver) {
+      this.db.session?.logger?.logQuery(sql, parameters);
+      return this.driver.select(sql, parameters);
+    }
     const result = await this.run(sql, parameters);
     if (!Array.isArray(result)) return (result as { rows: unknown[] }).rows;
     return (this.dialect === "mysql" ? result[0] : result) as unknown[];

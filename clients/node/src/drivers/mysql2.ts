@@ -76,6 +76,8 @@ export class Mysql2Session implements Session {
   readonly dialect = "mysql";
   readonly maxParameters = MAX_PARAMETERS;
   private readonly connection: Mysql2Connection;
+  /** A query has waited behind other statements, which may have ended the transaction. */
+  private waited = false;
 
   constructor(connection: Mysql2Connection) {
     this.connection = connection.promise?.() ?? connection;
@@ -98,10 +100,12 @@ export class Mysql2Session implements Session {
 
   async execute(sql: string, parameters: Parameter[]): Promise<number> {
     const core = this.connection.connection;
-    return affectedRows(core?._command ? await queue(core, sql, portable("mysql", parameters)) : (await this.query(sql, parameters))[0]);
+    const probe = core && (core._command ?? this.waited);
+    return affectedRows(probe ? await queue(core, sql, portable("mysql", parameters)) : (await this.query(sql, parameters))[0]);
   }
 
   async select(sql: string, parameters: Parameter[]): Promise<unknown[]> {
+    if (this.connection.connection?._command) this.waited = true;
     return (await this.query(sql, parameters))[0] as unknown[];
   }
 

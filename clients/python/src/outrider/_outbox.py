@@ -8,7 +8,8 @@ from ._drivers.base import AsyncDriver
 from ._errors import ConfigurationError
 from ._messages import LARGEST_KEY, Event, Limits, Task
 from ._rows import Row, RowBuilder
-from ._sql import Insert, InsertBuilder, Syntax, Table
+from ._sql import InsertBuilder, Syntax, Table
+from ._unique import tasks_to_insert, tasks_to_insert_async
 
 _T = TypeVar("_T")
 
@@ -34,13 +35,12 @@ class BaseOutbox:
         self._events = InsertBuilder(Table(schema, "outbox_events", "stream"), payload_column)
         self._tasks = InsertBuilder(Table(schema, "outbox_tasks", "tasks"), payload_column)
 
-    def _statements(self, syntax: Syntax, builder: InsertBuilder, rows: list[Row]) -> list[Insert]:
+    def _check_dialect(self, syntax: Syntax) -> None:
         if syntax is Syntax.MYSQL:
             if self._json_only:
                 raise ConfigurationError('payload_column="json" is supported on PostgreSQL only')
             if self._limits.max_type is None or self._limits.max_type > LARGEST_KEY:
                 raise ConfigurationError(f"max_type must be at most {LARGEST_KEY}, the column size on MySQL")
-        return builder.statements(syntax, rows)
 
 
 class Outbox(BaseOutbox):
@@ -73,12 +73,13 @@ class Outbox(BaseOutbox):
 
     def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
         db = transaction(tx)
-        statements = self._statements(db.syntax, builder, rows)
+        self._check_dialect(db.syntax)
         db.flush()
         added = 0
         try:
-            for insert in statements:
-                added += insert.added(db.execute(insert.sql, insert.args))
+            for batch in tasks_to_insert(db, builder.table, rows) if builder is self._tasks else (rows,):
+                for insert in builder.statements(db.syntax, batch):
+                    added += insert.added(db.execute(insert.sql, insert.args))
         except Exception as error:
             builder.table.explain(error)
             raise
@@ -114,13 +115,22 @@ class AsyncOutbox(BaseOutbox):
     def _write(
         self, tx: object, builder: InsertBuilder, rows: list[Row], result: Callable[[int], _T]
     ) -> Coroutine[Any, Any, _T]:
+        async def insert_all(db: AsyncDriver, batch: list[Row]) -> int:
+            added = 0
+            for insert in builder.statements(db.syntax, batch):
+                added += insert.added(await db.execute(insert.sql, insert.args))
+            return added
+
         async def write(db: AsyncDriver) -> _T:
-            statements = self._statements(db.syntax, builder, rows)
+            self._check_dialect(db.syntax)
             await db.flush()
             added = 0
             try:
-                for insert in statements:
-                    added += insert.added(await db.execute(insert.sql, insert.args))
+                if builder is self._tasks:
+                    async for batch in tasks_to_insert_async(db, builder.table, rows):
+                        added += await insert_all(db, batch)
+                else:
+                    added = await insert_all(db, rows)
             except Exception as error:
                 builder.table.explain(error)
                 raise

@@ -38,7 +38,7 @@ class Driver(ABC):
         """Run a statement, and return the number of affected rows."""
 
     @abstractmethod
-    def query(self, sql: str) -> Sequence[Sequence[Any]]: ...
+    def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]: ...
 
     def flush(self) -> None:  # noqa: B027 (only an ORM has pending changes)
         """Send the ORM's pending changes, so that their row locks precede the event's INSERT."""
@@ -83,7 +83,7 @@ class AsyncDriver(ABC):
         """Run a statement, unless another task has ended the transaction in which the call was made."""
 
     @abstractmethod
-    async def query(self, sql: str) -> Sequence[Sequence[Any]]: ...
+    async def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]: ...
 
     async def flush(self) -> None:  # noqa: B027
         """See Driver.flush."""

@@ -30,9 +30,9 @@ class Django(Driver):
             cursor.execute(sql, args)
             return int(cursor.rowcount)
 
-    def query(self, sql: str) -> Sequence[Sequence[Any]]:
+    def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]:
         with self._conn.cursor() as cursor:
-            cursor.execute(sql, ())
+            cursor.execute(sql, args)
             return list(cursor.fetchall())
 
     @contextmanager

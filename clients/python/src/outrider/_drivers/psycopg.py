@@ -39,8 +39,8 @@ class Psycopg(Driver):
     def execute(self, sql: str, args: Sequence[object]) -> int:
         return self._conn.execute(sql, args).rowcount
 
-    def query(self, sql: str) -> Sequence[Sequence[Any]]:
-        return self._conn.cursor(row_factory=tuple_row).execute(sql, ()).fetchall()
+    def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]:
+        return self._conn.cursor(row_factory=tuple_row).execute(sql, args).fetchall()
 
 
 class _WaitGuard:
@@ -124,5 +124,5 @@ class AsyncPsycopg(AsyncDriver):
         cursor.check = self._check
         return int((await cursor.execute(sql, args)).rowcount)
 
-    async def query(self, sql: str) -> Sequence[Sequence[Any]]:
-        return await (await self._conn.cursor(row_factory=tuple_row).execute(sql, ())).fetchall()
+    async def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]:
+        return await (await self._conn.cursor(row_factory=tuple_row).execute(sql, args)).fetchall()

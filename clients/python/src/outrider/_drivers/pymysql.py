@@ -23,7 +23,7 @@ class PyMySQL(Driver):
     def execute(self, sql: str, args: Sequence[object]) -> int:
         return int(self._conn.cursor(Cursor).execute(sql, args))  # without a result set, there is nothing to close
 
-    def query(self, sql: str) -> Sequence[Sequence[Any]]:
+    def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]:
         with self._conn.cursor(Cursor) as cursor:
-            cursor.execute(sql, ())
+            cursor.execute(sql, args)
             return list(cursor.fetchall())

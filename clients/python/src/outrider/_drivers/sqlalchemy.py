@@ -59,8 +59,8 @@ class SQLAlchemy(Driver):
             sql, args = _bytes_as_hex(sql, args)
         return self._connection().exec_driver_sql(sql, tuple(args)).rowcount
 
-    def query(self, sql: str) -> Sequence[Sequence[Any]]:
-        return self._connection().exec_driver_sql(sql, ()).all()
+    def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]:
+        return self._connection().exec_driver_sql(sql, tuple(args)).all()
 
     def flush(self) -> None:
         if isinstance(self._tx, Session):

@@ -91,8 +91,9 @@ class AsyncSQLAlchemy(AsyncDriver):
         self._check()
         return affected
 
-    async def query(self, sql: str) -> Sequence[Sequence[Any]]:
-        return await self._tx.run_sync(lambda _: self._driver.query(sql))
+    async def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]:
+        self._check()
+        return await self._tx.run_sync(lambda _: self._driver.query(sql, args))
 
     async def flush(self) -> None:
         if isinstance(self._tx, AsyncSession):

@@ -74,7 +74,7 @@ public final class JdbcOutbox implements Outbox {
   @Override
   public int enqueueAll(Collection<Task> tasks) {
     database.requireTransaction("Outbox.enqueue");
-    return insert(Table.TASKS, encoder.tasks(tasks));
+    return new UniqueTasks(database, rows -> insert(Table.TASKS, rows)).write(encoder.tasks(tasks));
   }
 
   private int insert(Table table, List<? extends Row<?>> rows) {

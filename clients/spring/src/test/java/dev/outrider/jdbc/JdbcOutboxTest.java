@@ -82,6 +82,44 @@ class JdbcOutboxTest {
   }
 
   @ParameterizedTest
+  @EnumSource(names = {"MYSQL", "MARIADB"})
+  void duplicateLocksOnlyItsKey(Server server) {
+    var other = new JdbcTemplate(new DriverManagerDataSource(
+        TestDatabase.shared(server).jdbcUrl() + "&sessionVariables=innodb_lock_wait_timeout=1"));
+    other.update("insert into outbox_tasks (task_type, unique_key) values ('Lock', '🎉'), ('Lock', 'done')");
+    Task task = Task.of("Lock", null);
+    try {
+      rolledBack(server, (outbox, messages) -> {
+        assertThat(outbox.enqueueAll(List.of(task.unique("x"), task.unique("🎉"), task.unique("x")))).isEqualTo(1);
+        other.update("insert into outbox_tasks (task_type) values ('Lock')");
+        other.update("update outbox_tasks set status = 'DONE' where task_type = 'Lock' and unique_now = 'done.'");
+        assertThat(outbox.enqueue(task.unique("done"))).isTrue();
+      });
+    } finally {
+      other.update("delete from outbox_tasks where task_type = 'Lock'");
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"MYSQL", "MARIADB"})
+  void uniqueKeysNeedNotBeReadable(Server server) {
+    var db = TestDatabase.shared(server);
+    String user = db.name().substring(0, 30);
+    db.jdbc().execute("create user " + user);
+    try {
+      db.jdbc().execute("grant insert, select (asked), update on outbox_tasks to " + user);
+      var dataSource = new DriverManagerDataSource(db.jdbcUrl().replaceFirst("user=.*", "user=" + user));
+      var outbox = new JdbcOutbox(new Database(dataSource, null), CODEC);
+      new TransactionTemplate(new JdbcTransactionManager(dataSource)).executeWithoutResult(status -> {
+        status.setRollbackOnly();
+        assertThat(outbox.enqueueAll(Collections.nCopies(2, Task.of("T", null).unique("k")))).isEqualTo(1);
+      });
+    } finally {
+      db.jdbc().execute("drop user " + user);
+    }
+  }
+
+  @ParameterizedTest
   @EnumSource
   void refusalLeavesTheTransactionUsable(Server server) {
     rolledBack(server, (outbox, messages) -> {

@@ -127,7 +127,7 @@ class VectorsTest {
     new JdbcOutbox.Options(limits, column, true).requireSupport(dialect);
     var encoder = new RowEncoder(CODEC, limits, column == PayloadColumn.JSON, () -> null);
     String table = (events == null ? Table.TASKS : Table.EVENTS).name(dialect, config.path("schema").textValue());
-    return Insert.of(dialect, column, table, events == null ? encoder.tasks(tasks) : encoder.events(events));
+    return Insert.of(dialect, column, table, events == null ? UniqueTasks.sort(encoder.tasks(tasks)) : encoder.events(events));
   }
 
   private static Event event(JsonNode node) {
