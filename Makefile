@@ -15,10 +15,10 @@ GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(GO) run github.com/golangci/
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
 CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills crash ledger model bite race
+CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills crash failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
-drills crash ledger model bite: export CGO_ENABLED := 0
+drills crash failover ledger model bite: export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
 
@@ -231,6 +231,11 @@ crash: servers ## run the long crash tests, which kill and pause relays and serv
 		$(GO) test -count=1 -timeout=1h -v $(ARGS) ./test/chaos ./examples/classify
 	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_OLD_ROWS=2000000 OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -v -run 'PrivateServer|ManyOldHoles' $(ARGS) ./internal/myorder
+
+.PHONY: failover
+failover: servers ## switch database servers under running relays: make failover SCHEDULES=300 ARGS='-run Schedules/017'
+	@eval "$$(scripts/servers env)" && OUTRIDER_FAILOVER_SCHEDULES=$(or $(SCHEDULES),100) OUTRIDER_TEST_REQUIRE=1 \
+		$(GO) test -count=1 -vet=off -timeout=2h -parallel=5 -v ./test/failover $(ARGS)
 
 .PHONY: ledger
 ledger: servers ## compare ten million events on MySQL with a ledger: make ledger EVENTS=1000000 SERVER=MariaDB

@@ -13,19 +13,28 @@ import (
 
 // Proxy stands between a client and a TCP server.
 type Proxy struct {
-	target   string
 	listener net.Listener
 
-	mu    sync.Mutex
-	conns map[net.Conn]struct{}
-	lose  func(request []byte) bool
-	down  bool
+	mu     sync.Mutex
+	target func() string
+	links  map[*link]struct{}
+	lose   func(request []byte) bool
+	down   bool
 	// refused is how many connections were turned away.
 	refused int
 	wg      sync.WaitGroup
 
 	roundTrips atomic.Int64
 }
+
+// link is a client's connection, and the one to its server.
+type link struct {
+	client, server net.Conn
+	hung           atomic.Bool
+}
+
+// Unresponsive is a target that accepts connections and never answers.
+const Unresponsive = "unresponsive"
 
 // NewProxy listens on a free loopback port and forwards to target (host:port)
 // until the test ends.
@@ -49,11 +58,12 @@ func proxy(t testing.TB, target string, c *tls.Config) *Proxy {
 	if c != nil {
 		l = tls.NewListener(l, c)
 	}
-	p := &Proxy{target: target, listener: l, conns: map[net.Conn]struct{}{}}
+	p := &Proxy{listener: l, links: map[*link]struct{}{}}
+	p.MoveTo(target)
 	p.wg.Go(p.accept)
 	t.Cleanup(func() {
 		_ = l.Close()
-		p.Cut()
+		p.SetDown(true)
 		p.wg.Wait()
 	})
 	return p
@@ -61,6 +71,26 @@ func proxy(t testing.TB, target string, c *tls.Config) *Proxy {
 
 // Addr is where the proxy listens.
 func (p *Proxy) Addr() string { return p.listener.Addr().String() }
+
+// MoveTo sends new connections to another server, as a DNS change does. Open connections remain.
+func (p *Proxy) MoveTo(target string) { p.Route(func() string { return target }) }
+
+// Route calls target to choose the server of each new connection. The calls do not overlap.
+func (p *Proxy) Route(target func() string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.target = target
+}
+
+// Hang disconnects the open connections from their server. Their clients get neither an answer nor an error.
+func (p *Proxy) Hang() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l := range p.links {
+		l.hung.Store(true)
+		_ = l.server.Close()
+	}
+}
 
 // LoseAnswer lets the next request that match accepts reach the server, swallows
 // the answer, and breaks that connection: the client cannot know what became
@@ -85,8 +115,9 @@ func (p *Proxy) RoundTrips() int { return int(p.roundTrips.Load()) }
 func (p *Proxy) Cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for c := range p.conns {
-		_ = c.Close()
+	for l := range p.links {
+		_ = l.client.Close()
+		_ = l.server.Close()
 	}
 }
 
@@ -112,16 +143,32 @@ func (p *Proxy) accept() {
 	}
 }
 
+func (p *Proxy) connect(client net.Conn) (l *link, err error) {
+	p.mu.Lock()
+	target := p.target()
+	p.mu.Unlock()
+	l = &link{client: client}
+	if target == Unresponsive {
+		l.hung.Store(true)
+		l.server, _ = net.Pipe()
+		return l, l.server.Close()
+	}
+	l.server, err = net.Dial("tcp", target)
+	return l, err
+}
+
 func (p *Proxy) serve(client net.Conn) {
 	defer client.Close()
-	server, err := net.Dial("tcp", p.target)
-	if err != nil || !p.enter(client, server) {
-		if server != nil {
-			_ = server.Close()
-		}
+	l, err := p.connect(client)
+	if err != nil {
 		return
 	}
-	defer p.leave(client, server)
+	server := l.server
+	defer server.Close()
+	if !p.enter(l) {
+		return
+	}
+	defer p.leave(l)
 	swallow := make(chan struct{})
 	var once sync.Once
 	var requested atomic.Bool
@@ -131,6 +178,9 @@ func (p *Proxy) serve(client net.Conn) {
 		buf := make([]byte, 64<<10)
 		for {
 			n, err := server.Read(buf)
+			if l.hung.Load() {
+				return
+			}
 			if err != nil {
 				_ = client.Close()
 				return
@@ -160,7 +210,7 @@ func (p *Proxy) serve(client net.Conn) {
 			once.Do(func() { close(swallow) })
 		}
 		requested.Store(true)
-		if _, err := server.Write(buf[:n]); err != nil {
+		if _, err := server.Write(buf[:n]); err != nil && !l.hung.Load() {
 			break
 		}
 	}
@@ -178,24 +228,19 @@ func (p *Proxy) loses(request []byte) bool {
 	return true
 }
 
-func (p *Proxy) enter(conns ...net.Conn) bool {
+func (p *Proxy) enter(l *link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.down {
 		p.refused++
 		return false
 	}
-	for _, c := range conns {
-		p.conns[c] = struct{}{}
-	}
+	p.links[l] = struct{}{}
 	return true
 }
 
-func (p *Proxy) leave(conns ...net.Conn) {
+func (p *Proxy) leave(l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, c := range conns {
-		_ = c.Close()
-		delete(p.conns, c)
-	}
+	delete(p.links, l)
 }

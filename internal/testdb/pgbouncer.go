@@ -3,7 +3,6 @@ package testdb
 import (
 	"fmt"
 	"net"
-	"net/netip"
 	"net/url"
 	"os"
 	osexec "os/exec"
@@ -53,17 +52,6 @@ func NewPgBouncer(t testing.TB, dsn string, settings ...string) *PgBouncer {
 	}, settings...), "\n")+"\n"), 0o644))
 	p.Start()
 	return p
-}
-
-// AssignedPort returns a loopback port that the system has just assigned, and that is free again.
-func AssignedPort(t testing.TB) int {
-	t.Helper()
-	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close() //nolint:errcheck // it has accepted nothing
-	return int(netip.MustParseAddrPort(listener.Addr().String()).Port())
 }
 
 func (p *PgBouncer) check(err error) {

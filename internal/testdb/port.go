@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"sync"
 	"testing"
 )
@@ -23,6 +24,28 @@ func FreePort(t testing.TB) int {
 	}
 	t.Fatal("testdb: no port is free")
 	return 0
+}
+
+// AssignedPort returns a loopback port that the system has chosen. Start the server on it at once.
+func AssignedPort(t testing.TB) int {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	// Linux does not assign the port again while this connection is in TIME_WAIT, but a server can bind it.
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	server, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	return int(netip.MustParseAddrPort(l.Addr().String()).Port())
 }
 
 func isFree(port int) bool {

@@ -123,7 +123,13 @@ func (c *Cluster) Stop(how syscall.Signal) {
 // Standby starts a replica that streams through a physical slot named standby.
 func (c *Cluster) Standby(settings ...string) *Cluster {
 	c.t.Helper()
-	standby := allocate(c.t, testdb.FreePort(c.t))
+	return c.StandbyAt(testdb.FreePort(c.t), settings...)
+}
+
+// StandbyAt is Standby with a given loopback port.
+func (c *Cluster) StandbyAt(port int, settings ...string) *Cluster {
+	c.t.Helper()
+	standby := allocate(c.t, port)
 	standby.run("pg_basebackup", "-d", c.DSN("postgres"), "--write-recovery-conf", "--create-slot", "--slot=standby", "--checkpoint=fast", "--no-sync")
 	standby.start(settings)
 	return standby

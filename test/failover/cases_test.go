@@ -1,0 +1,76 @@
+//go:build linux
+
+package failover
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func onSources(t *testing.T, list []source, test func(*testing.T, source)) {
+	t.Helper()
+	t.Parallel()
+	for _, s := range list {
+		t.Run(s.name(), func(t *testing.T) {
+			t.Parallel()
+			test(t, s)
+		})
+	}
+}
+
+// diverge promotes B while the relays still use A. Both servers then assign the same row IDs.
+func (d *deployment) diverge() {
+	await(d.t, d.checkStatus)
+	d.detachReplica()
+	d.promote()
+	if d.Engine == postgres {
+		align := fmt.Sprintf("select setval(pg_get_serial_sequence('%s', 'id'), 100)", d.Table())
+		d.a.admin.Run(align)
+		d.b.admin.Run(align)
+	}
+}
+
+func TestClaimIsNotSettledOnAnotherServer(t *testing.T) {
+	onSources(t, []source{{mySQL, rowLayout}, {mariaDB, tasks}, {postgres, adopted}, {postgres, tasks}}, func(t *testing.T, s source) {
+		d := deploy(t, settings{source: s, LeaseTTL: 10 * time.Second})
+		d.diverge()
+		d.app.write(d.b, 1)
+		d.receiver.hold(func() {
+			d.awaitDelivery(d.app.write(d.a, 1))
+			d.failOver()
+		})
+		d.verify()
+	})
+}
+
+// Each relay learns on A which row IDs belong to the other's lanes. On B, those rows have other keys.
+func TestOrderHoldsWhenRowIDsRepeat(t *testing.T) {
+	onSources(t, []source{{mariaDB, rowLayout}, {postgres, adopted}}, func(t *testing.T, s source) {
+		d := deploy(t, settings{source: s, relayCount: 2, LeaseTTL: 10 * time.Second})
+		await(t, d.checkLanesShared)
+		d.diverge()
+		d.app.write(d.b, 80)
+		d.awaitDelivery(d.app.write(d.a, 40))
+		await(t, d.checkStatus)
+		d.failOver()
+		d.verify()
+	})
+}
+
+func (d *deployment) checkLanesShared() error {
+	var status statusReport
+	if err := d.query(&status, "status"); err != nil {
+		return err
+	}
+	owners := map[string]bool{}
+	for _, lease := range status.Sources[0].Destinations[0].Leases {
+		if lease.Held {
+			owners[lease.Owner] = true
+		}
+	}
+	if len(owners) < len(d.relays) {
+		return fmt.Errorf("not every relay has a lease: %+v", status)
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+//go:build linux
+
+package failover
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// cli runs the program in a directory that has outrider.yaml.
+type cli struct {
+	t   *testing.T
+	dir string
+}
+
+func (c cli) command(ctx context.Context, args ...string) *exec.Cmd {
+	path, err := program()
+	check(c.t, err)
+	cmd := exec.CommandContext(ctx, path, args...)
+	cmd.Dir, cmd.Env = c.dir, []string{"OUTRIDER_CONFIG=outrider.yaml", "GOGC=400"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd
+}
+
+// query runs a command, and decodes its output into result.
+func (c cli) query(result any, args ...string) error {
+	ctx, cancel := context.WithTimeout(c.t.Context(), *patience)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := c.command(ctx, append(args, "-o", "json")...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err == nil && result != nil {
+		err = json.Unmarshal(out, result)
+	}
+	if err != nil {
+		return fmt.Errorf("outrider %s: %w\n%s%s", strings.Join(args, " "), err, out, &stderr)
+	}
+	return nil
+}
+
+func (c cli) run(args ...string) {
+	c.t.Helper()
+	check(c.t, c.query(nil, args...))
+}
+
+// relay is a process of outrider run. Its log continues after a restart.
+type relay struct {
+	cli
+	name    string
+	process *os.Process
+	exited  chan error
+}
+
+func (r *relay) start() {
+	log, err := os.OpenFile(filepath.Join(r.dir, r.name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	check(r.t, err)
+	defer log.Close()
+	cmd := r.command(context.WithoutCancel(r.t.Context()), "run")
+	cmd.Stdout, cmd.Stderr = log, log
+	check(r.t, cmd.Start())
+	r.process, r.exited = cmd.Process, make(chan error, 1)
+	go func() { r.exited <- cmd.Wait() }()
+}
+
+// requireAlive fails the test if the process has ended by itself.
+func (r *relay) requireAlive() {
+	r.t.Helper()
+	if len(r.exited) > 0 {
+		r.process = nil
+		r.t.Fatalf("%s has exited: %v", r.name, <-r.exited)
+	}
+}
+
+func (r *relay) stop(signal syscall.Signal) {
+	r.t.Helper()
+	if r.process == nil {
+		return
+	}
+	r.requireAlive()
+	check(r.t, r.process.Signal(signal))
+	await(r.t, func() error {
+		select {
+		case <-r.exited:
+			return nil
+		default:
+			return fmt.Errorf("%s does not stop", r.name)
+		}
+	})
+	r.process = nil
+}
+
+func (r *relay) log() string {
+	text, err := os.ReadFile(filepath.Join(r.dir, r.name))
+	check(r.t, err)
+	return string(text)
+}
