@@ -54,15 +54,17 @@ func (c cli) run(args ...string) {
 // relay is a process of outrider run. Its log continues after a restart.
 type relay struct {
 	cli
-	name    string
-	process *os.Process
-	exited  chan error
+	name     string
+	process  *os.Process
+	exited   chan error
+	logStart int // where the log of this process begins
 }
 
 func (r *relay) start() {
 	log, err := os.OpenFile(filepath.Join(r.dir, r.name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	check(r.t, err)
 	defer log.Close()
+	r.logStart = len(r.log())
 	cmd := r.command(context.WithoutCancel(r.t.Context()), "run")
 	cmd.Stdout, cmd.Stderr = log, log
 	check(r.t, cmd.Start())
@@ -70,22 +72,39 @@ func (r *relay) start() {
 	go func() { r.exited <- cmd.Wait() }()
 }
 
-// requireAlive fails the test if the process has ended by itself.
-func (r *relay) requireAlive() {
+func (r *relay) checkStarted() error {
+	if !strings.Contains(r.log()[r.logStart:], "msg=relaying") {
+		return fmt.Errorf("%s has not started", r.name)
+	}
+	return nil
+}
+
+// running fails the test if the process has started, and then ended by itself.
+func (r *relay) running() bool {
 	r.t.Helper()
 	if len(r.exited) > 0 {
 		r.process = nil
-		r.t.Fatalf("%s has exited: %v", r.name, <-r.exited)
+		if err := <-r.exited; r.checkStarted() == nil {
+			r.t.Fatalf("%s has exited: %v", r.name, err)
+		}
+	}
+	return r.process != nil
+}
+
+// supervise acts as a service manager, because the program exits if it cannot open its only source.
+func (r *relay) supervise() {
+	r.t.Helper()
+	if !r.running() {
+		r.start()
 	}
 }
 
 func (r *relay) stop(signal syscall.Signal) {
 	r.t.Helper()
-	if r.process == nil {
+	if !r.running() {
 		return
 	}
-	r.requireAlive()
-	check(r.t, r.process.Signal(signal))
+	_ = r.process.Signal(signal) // it may just have failed to start
 	await(r.t, func() error {
 		select {
 		case <-r.exited:

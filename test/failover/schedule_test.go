@@ -200,8 +200,15 @@ func (s *schedule) hungPrimary() {
 		}
 	})
 	start := time.Now()
-	s.run("status")
-	status := time.Since(start)
+	var statusTime time.Duration
+	status := make(chan error, 1)
+	go func() {
+		err := s.query(nil, "status")
+		statusTime = time.Since(start)
+		status <- err
+	}()
 	s.awaitDelivery(s.app.write(s.b, keysPerWriter))
-	s.t.Logf("with lease_ttl %v, status took %.1fs, and delivery resumed within %.1fs of the promotion", s.LeaseTTL, status.Seconds(), time.Since(start).Seconds())
+	pause := time.Since(start)
+	check(s.t, <-status)
+	s.t.Logf("with lease_ttl %v, status took %.1fs, and delivery resumed within %.1fs of the promotion", s.LeaseTTL, statusTime.Seconds(), pause.Seconds())
 }

@@ -28,7 +28,7 @@ func (d *deployment) awaitDelivery(events []event) {
 	inspected := time.Now()
 	await(d.t, func() error {
 		for _, r := range d.relays {
-			r.requireAlive()
+			r.supervise()
 		}
 		err := d.receiver.checkComplete(events)
 		if err != nil && d.lostCommits && time.Since(inspected) > 2*time.Second {
@@ -63,6 +63,12 @@ func (d *deployment) verify() {
 	d.step("verify")
 	primary := d.app.primary.Load()
 	d.awaitDelivery(d.app.ledger(primary))
+	for _, r := range d.relays {
+		await(d.t, func() error {
+			r.supervise()
+			return r.checkStarted()
+		})
+	}
 	if d.Retention {
 		d.run("cleanup", "pause", "--reason", "keep some events to explain")
 	}
@@ -120,7 +126,7 @@ func (d *deployment) checkReports(destination string, committed int) error {
 	receipts := d.receiver.received()
 	agrees := func(e ops.Event) bool {
 		n, err := strconv.Atoi(e.AggregateID)
-		return err == nil && e.State == "PUBLISHED" && e.Delivery == store.Delivery("confirmed") && slices.Contains(receipts, receipt{destination, n, e.EventID})
+		return err == nil && e.State == "PUBLISHED" && e.Delivery == store.DeliveryConfirmed && slices.Contains(receipts, receipt{destination, n, e.EventID})
 	}
 	for _, e := range listed {
 		if !agrees(e) {
