@@ -55,7 +55,7 @@ type validateCmd struct {
 
 func (*validateCmd) Help() string {
 	return "Also reads the environment variables and files that the configuration refers to, and checks that output files are writable. " +
-		"It connects only to check the SQL in a table mapping, and warns if it cannot. It does not verify other addresses or credentials. " +
+		"It connects only to check the SQL in a table mapping or the effect of `from: now` on MySQL, and warns if it cannot. It does not verify other addresses or credentials. " +
 		"To check the tables, run outrider migrate status -c FILE."
 }
 

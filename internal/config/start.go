@@ -13,10 +13,10 @@ func (c *Config) HasFrom(d Destination) bool {
 }
 
 // UsesFrom reports whether from has an effect. It has none where each row
-// records whether it was delivered.
+// records whether it was delivered. It assumes MySQL's row layout unless the file rules that out.
 func (s *Source) UsesFrom() bool {
 	if t := s.Table; t != nil {
 		return t.Delivered == "note" || t.Delivered == "" && t.Status == nil && t.PublishedAt == ""
 	}
-	return s.MySQL == nil
+	return s.MySQL == nil || s.NeedsStreamLayout()
 }

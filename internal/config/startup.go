@@ -28,24 +28,26 @@ const (
 	ToMigrate
 )
 
-// Drivers apply the validation of the packages that the daemon links. Only SQL connects.
+// Drivers apply the validation of the packages that the daemon links. Only SQL and HasStreamLayout connect.
 type Drivers struct {
 	SQL         func(Source) error
 	DSN         func(Source) error
 	Archive     func(Source) error
 	Destination func(Destination) error
 	Worker      func(Worker) error
+	// HasStreamLayout reports whether a MySQL outbox is known to be converted.
+	HasStreamLayout func(Source) bool
 }
 
 // Check finds what would prevent a relay from starting, and settings that are probably mistakes.
 // The error is an *Error. Check is separate from Load, so that an operator can still inspect and
 // repair an outbox with a file that a relay refuses. It creates nothing, and connects only to check
-// a mapping that has SQL.
+// a mapping that has SQL, or a setting that depends on the layout of a MySQL outbox.
 func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	if c.file == "" { // Adhoc has already checked its arguments
 		return nil, nil
 	}
-	k := startupChecker{&report{Config: c}, &advisor{Config: c}}
+	k := startupChecker{&report{Config: c}, &advisor{Config: c, hasStreamLayout: d.HasStreamLayout}}
 	host := hostChecker(k)
 	host.run(p != ToValidate && len(c.fileSources()) > 1, func() { host.databaseFiles(d.DSN) })
 	host.run(p == ToMigrate, host.relayFiles)

@@ -32,7 +32,8 @@ func (w Warning) String() string { return w.Finding() + "; " + w.Fix }
 // advisor collects the warnings about a configuration.
 type advisor struct {
 	*Config
-	warnings []Warning
+	hasStreamLayout func(Source) bool
+	warnings        []Warning
 }
 
 func (a *advisor) warn(code, path, message, fix string) {
@@ -144,7 +145,7 @@ func (a *advisor) adoptedRetentionAdvice(path string, s Source) {
 }
 
 func (a *advisor) destinationAdvice(path string, d Destination) {
-	if s := a.sourceNamed(d.Source); d.From == "now" && a.HasFrom(d) && !s.UsesFrom() && !s.IsTasks() {
+	if s := a.sourceNamed(d.Source); d.From == "now" && a.HasFrom(d) && !s.UsesFrom() && !s.IsTasks() && !(s.IsMySQLOutbox() && a.hasStreamLayout(*s)) {
 		a.warn(CodeConflict, path+".from", "has no effect on a table that records delivery in its rows, so all pending events are sent",
 			"remove it; before the first start, mark the rows that must not be sent as delivered")
 	}

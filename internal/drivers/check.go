@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -23,6 +24,12 @@ func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Wa
 		Worker: func(w config.Worker) error {
 			_, err := OpenTaskSink(w, nil)
 			return err
+		},
+		HasStreamLayout: func(s config.Source) bool {
+			ctx, cancel := context.WithTimeout(ctx, sqlCheckTimeout)
+			defer cancel()
+			layout, err := ReadLayout(ctx, s)
+			return err == nil && layout == migrate.StreamLayout
 		},
 	}, p)
 }

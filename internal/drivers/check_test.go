@@ -90,7 +90,7 @@ func TestCheckWarns(t *testing.T) {
 		{sqliteSource + ", table: {name: t, payload: p, delivered: delete}, retention: {published: 7d}", oneLog, "retention.published: has no effect"},
 		{sqliteSource + ", table: {name: t, payload: p, status: {}}, retention: {published: 7d}", oneLog, "cleanup cannot run: neither published_at nor created_at"},
 		{sqliteSource + ", table: {name: t, no_payload: true}, retention: {payloads: 7d}", oneLog, "cleanup cannot run: no payload column"},
-		{mysqlSource, "- {name: a, log: {}, from: now}", "4: destinations[0].from: has no effect"},
+		{sqliteSource + ", table: {name: t, payload: p, status: {}}", "- {name: a, log: {}, from: now}", "4: destinations[0].from: has no effect"},
 		{sqliteSource, "- {name: a, log: {}, to: x, dead_letter: x}", "dead_letter: is the same as to"},
 		{sqliteSource, "- {name: a, log: {}, routes: [{to: x}, {match: 'type:A', to: y}]}", "routes[1].to: is never used"},
 		{sqliteSource, "- {name: a, to: x, redis: {addresses: ['127.0.0.1:1'], max_len: 10}}", "redis.max_len: makes Redis delete"},
