@@ -74,8 +74,19 @@ func (d *Doctor) Diagnose(ctx context.Context, req DoctorRequest) (DoctorReport,
 			}
 		}
 	}
+	report.omitSymptoms()
 	report.promoteCauses()
 	return report, ctx.Err()
+}
+
+// omitSymptoms removes the findings that follow from invalid positions. Relays then neither
+// register nor deliver, and the repair requires them to be stopped.
+func (r *DoctorReport) omitSymptoms() {
+	symptoms := []string{"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "sla-exceeded",
+		"cause-unknown", "pause-unconfirmed", "capture-inactive", "cleanup-failed", "cleanup-late", "gaps-open", "rows-missed"}
+	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Code == "position-invalid" }) {
+		r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool { return slices.Contains(symptoms, f.Code) })
+	}
 }
 
 // runChecks checks the destinations concurrently, but sends the database one query at a time.
@@ -162,7 +173,7 @@ func (r *DoctorReport) Add(f Finding) {
 	r.Findings = append(r.Findings, f)
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
 		// These explain other findings, so they come first.
-		causes := []string{"cause-unknown", "delivery-failing", "relay-absent"}
+		causes := []string{"cause-unknown", "delivery-failing", "relay-absent", "position-invalid"}
 		return cmp.Or(b.Severity.Compare(a.Severity), slices.Index(causes, b.Code)-slices.Index(causes, a.Code))
 	})
 	if worst := r.Findings[0].Severity; worst != SeverityInfo {

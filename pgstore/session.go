@@ -145,13 +145,14 @@ func (v view) checkSource(ctx context.Context, note bool) error {
 		}
 		return nil
 	}
+	const rebase = "delivery is paused until the positions are rebased: stop all relays, review the pending events with `outrider rebase --dry-run`, then run `outrider rebase`"
 	switch {
 	case system != seenSystem:
 		return outrider.WithHint(restoredError{fmt.Errorf("pgstore: the database was restored or copied: this is cluster %s, but the stored positions belong to another cluster (%s)", system, seenSystem)},
-			"delivery is paused until the positions are rebased: review the pending events with `outrider rebase --dry-run`, then run `outrider rebase`")
+			fmt.Sprintf("%s. Only after pg_upgrade, run this instead: update %s set system_identifier = '%s'", rebase, pgschema.Qualify(v.cfg.Schema, "outbox_source"), system))
 	case xid < seenXid:
 		return outrider.WithHint(restoredError{fmt.Errorf("pgstore: the database was restored: its transaction ids went backward from %d to %d", seenXid, xid)},
-			"delivery is paused until the positions are rebased: review the pending events with `outrider rebase --dry-run`, then run `outrider rebase`")
+			rebase)
 	case lastID < seenID:
 		return outrider.WithHint(fmt.Errorf("pgstore: the sequence outbox_events_id_seq went backward from %d to %d: new events would sort before old ones", seenID, lastID),
 			fmt.Sprintf("advance the sequence: select setval('%s', %d)", strings.ReplaceAll(pgschema.Qualify(v.cfg.Schema, "outbox_events_id_seq"), "'", "''"), seenID))

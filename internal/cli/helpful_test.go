@@ -252,7 +252,7 @@ destinations: [{name: orders, log: {}}]
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	got := callWithin(ctx, nil, "status", "-c", file)
-	if !strings.Contains(got, "events are waiting to be sent: 1+ to orders\n") || !strings.Contains(got, "next: outrider rebase --dry-run -c "+file+"\n") {
+	if strings.Contains(got, "no relay is running") || !strings.Contains(got, "next: outrider rebase --dry-run -c "+file+"\n") {
 		t.Errorf("rebase is not what is next:\n%s", got)
 	}
 	got = callWithin(ctx, nil, "status", "-c", file, "--source", "shop")

@@ -134,7 +134,7 @@ func writeStatus(w io.Writer, s ops.SourceStatus) {
 		}
 		fmt.Fprintf(w, "relay %s, %s\n", line(r.Name, 80), seen)
 	}
-	if alive(s) == 0 {
+	if alive(s) == 0 && !s.NeedsRebase {
 		fmt.Fprintln(w, "no relay is running")
 	}
 	for _, d := range s.Destinations {
@@ -323,7 +323,7 @@ func (c *statusCmd) named(a *app, source string) func(destination string) bool {
 // up, where it can be.
 func (c *statusCmd) findings(s ops.SourceStatus, forget func(string) string, named func(string) bool) []string {
 	var out []string
-	if s.Tasks {
+	if s.Tasks || s.NeedsRebase { // a running relay cannot register before the rebase
 		return out
 	}
 	var waiting []string
@@ -346,11 +346,7 @@ func (c *statusCmd) findings(s ops.SourceStatus, forget func(string) string, nam
 		}
 	}
 	if alive(s) == 0 && len(waiting) > 0 {
-		start := ""
-		if !s.NeedsRebase {
-			start = "; start one: " + c.start(true, false)
-		}
-		out = append(out, "no relay is running, and events are waiting to be sent: "+strings.Join(waiting, ", ")+start)
+		out = append(out, "no relay is running, and events are waiting to be sent: "+strings.Join(waiting, ", ")+"; start one: "+c.start(true, false))
 	}
 	return out
 }
