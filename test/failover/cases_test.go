@@ -4,6 +4,9 @@ package failover
 
 import (
 	"fmt"
+	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -31,6 +34,17 @@ func (d *deployment) diverge() {
 	}
 }
 
+// whileSuspended lets the relays find a change complete.
+func (d *deployment) whileSuspended(change func()) {
+	for _, r := range d.relays {
+		check(d.t, r.process.Signal(syscall.SIGSTOP))
+	}
+	change()
+	for _, r := range d.relays {
+		check(d.t, r.process.Signal(syscall.SIGCONT))
+	}
+}
+
 func TestClaimIsNotSettledOnAnotherServer(t *testing.T) {
 	onSources(t, []source{{mySQL, rowLayout}, {mariaDB, tasks}, {postgres, adopted}, {postgres, tasks}}, func(t *testing.T, s source) {
 		d := deploy(t, settings{source: s, LeaseTTL: 10 * time.Second})
@@ -51,7 +65,12 @@ func TestOrderHoldsWhenRowIDsRepeat(t *testing.T) {
 		await(t, d.checkLanesShared)
 		d.diverge()
 		d.app.write(d.b, 80)
-		d.awaitDelivery(d.app.write(d.a, 40))
+		d.receiver.hold(func() { // the rows stay pending until both relays have read them
+			var lost []event
+			d.whileSuspended(func() { lost = d.app.write(d.a, 40) })
+			slices.SortStableFunc(lost, func(a, b event) int { return a.key - b.key })
+			d.awaitDelivery(slices.CompactFunc(lost, func(a, b event) bool { return a.key == b.key }))
+		})
 		await(t, d.checkStatus)
 		d.failOver()
 		d.verify()
@@ -73,4 +92,25 @@ func (d *deployment) checkLanesShared() error {
 		return fmt.Errorf("not every relay has a lease: %+v", status)
 	}
 	return nil
+}
+
+// After an idle period, a relay has closed its connections for transactions, but not those for queries.
+// It then writes to B, and no failed write tells it that its queries still go to A.
+func TestStreamDoesNotReadFromTheOldPrimary(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, settings{source: source{mySQL, stream}, LeaseTTL: 10 * time.Second})
+	await(t, d.checkStatus)
+	d.whileSuspended(func() {
+		d.step("close the connections that expire when idle")
+		expiring := d.a.admin.Text(`select group_concat(processlist_id) from performance_schema.threads
+		join performance_schema.variables_by_thread using (thread_id)
+		where processlist_user = 'shop' and variable_name = 'wait_timeout' and variable_value < @@global.wait_timeout`)
+		for id := range strings.SplitSeq(expiring, ",") {
+			_, _ = d.a.admin.Exec("kill " + id) // it may have ended
+		}
+		d.switchOver()
+		d.moveAddress(d.b)
+		d.app.write(d.b, 20)
+	})
+	d.verify()
 }
