@@ -3,110 +3,42 @@ package myorder_test
 import (
 	"fmt"
 	"io"
-	"net"
 	"os"
-	"os/exec"
-	"os/user"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/myorder"
+	"github.com/outrider-dev/outrider/internal/testdb"
 )
 
-// A privateServer runs the same program as a shared server, for tests that change global settings or
-// kill the server.
+// A privateServer is for tests that change global settings or kill the server.
 type privateServer struct {
-	t            *testing.T
-	program, dir string
-	mariaDB      bool
-	port         int
-	process      *exec.Cmd
-}
-
-func (s *privateServer) either(mysql, mariaDB string) string {
-	if s.mariaDB {
-		return mariaDB
-	}
-	return mysql
-}
-
-func (s *privateServer) options() []string {
-	account, err := user.Current()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return []string{"--no-defaults", "--user=" + account.Username, "--datadir=" + filepath.Join(s.dir, "data"),
-		"--tmpdir=" + s.dir, // a starting server deletes the temporary files of any other
-		"--innodb-flush-method=nosync", "--innodb-doublewrite=0", "--innodb-sync-spin-loops=0", "--loose-innodb-log-writer-threads=OFF"}
+	*testdb.MySQLServer
+	t *testing.T
 }
 
 func newPrivateServer(shared *outbox) *privateServer {
-	s := &privateServer{t: shared.t, dir: shared.t.TempDir()}
-	var installation string
-	shared.must(shared.q.Row([]any{&installation, &s.mariaDB}, `select @@basedir, version() like '%MariaDB%'`))
-	s.program = filepath.Join(installation, s.either("bin/mysqld", "sbin/mariadbd"))
-	if _, err := os.Stat(s.program); err != nil {
-		if os.Getenv("OUTRIDER_TEST_REQUIRE") != "" {
-			s.t.Fatalf("the server is not installed on this machine: %v", err)
-		}
-		s.t.Skipf("the server is not installed on this machine: %v", err)
-	}
-	initialize := exec.Command(s.either(s.program, "mariadb-install-db"), append(s.options(), s.either("--initialize-insecure", "--skip-test-db"))...)
-	if out, err := initialize.CombinedOutput(); err != nil {
-		s.t.Fatalf("%v: %s", err, out)
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	shared.must(err)
-	s.port = listener.Addr().(*net.TCPAddr).Port
-	shared.must(listener.Close())
-	shared.must(os.WriteFile(filepath.Join(s.dir, "init.sql"), []byte("set sql_log_bin = 0;\ncreate user if not exists root@'127.0.0.1';\n"+
-		"grant all on *.* to root@'127.0.0.1' with grant option;\n"), 0o644))
-	s.t.Cleanup(s.kill)
+	s := &privateServer{testdb.InitMySQLServer(shared.t, shared.dsn, shared.t.TempDir()), shared.t}
+	s.t.Cleanup(s.Kill)
 	s.start()
 	return s
 }
 
-func (s *privateServer) dsn(database string) string {
-	return fmt.Sprintf("mysql://root@127.0.0.1:%d/%s", s.port, database)
-}
-
 func (s *privateServer) start() {
-	s.process = exec.Command(s.program, append(s.options(), "--bind-address=127.0.0.1", fmt.Sprint("--port=", s.port), "--socket=",
-		"--loose-mysqlx=OFF", "--skip-name-resolve", "--init-file="+filepath.Join(s.dir, "init.sql"), "--log-error="+filepath.Join(s.dir, "log.err"),
-		fmt.Sprint("--server-id=", s.port), "--log-bin=binlog", "--binlog-format=ROW", "--innodb-autoinc-lock-mode=2", "--local-infile",
-		"--event-scheduler", "--report-host=127.0.0.1", "--loose-gtid-mode=ON", "--loose-enforce-gtid-consistency=ON")...)
-	if err := s.process.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	pool := open(s.t, s.dsn("mysql")).Pool
-	for deadline := time.Now().Add(3 * time.Minute); pool.PingContext(s.t.Context()) != nil; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			log, _ := os.ReadFile(filepath.Join(s.dir, "log.err"))
-			s.t.Fatalf("the server did not start: %s", log)
-		}
-	}
-}
-
-func (s *privateServer) kill() {
-	if s.process != nil {
-		_ = s.process.Process.Kill() // it may have ended
-		_ = s.process.Wait()         // reports the signal
-	}
+	s.Start(s.t, "--innodb-autoinc-lock-mode=2", "--local-infile", "--event-scheduler")
 }
 
 // run runs a subtest on a new database.
 func (s *privateServer) run(name string, test func(*privateServer, *outbox)) {
 	s.t.Run(name, func(t *testing.T) {
 		database := strings.ToLower(name)
-		if _, err := open(t, s.dsn("mysql")).Pool.Exec("create database " + database); err != nil {
+		if _, err := open(t, s.DSN("mysql")).Pool.Exec("create database " + database); err != nil {
 			t.Fatal(err)
 		}
-		test(s, newOutbox(t, s.dsn(database)))
+		test(s, newOutbox(t, s.DSN(database)))
 	})
 }
 
@@ -122,7 +54,7 @@ func TestPrivateServer(t *testing.T) {
 		s.run("Crash", testCrash)
 		s.run("ReadOnly", testReadOnly)
 		s.run("Replication", func(s *privateServer, o *outbox) { testReplication(s, newPrivateServer(o), o) })
-		if !s.mariaDB {
+		if !s.MariaDB {
 			s.run("GroupReplication", testGroupReplication)
 		}
 	})
@@ -149,12 +81,12 @@ func testScheduledEvent(_ *privateServer, o *outbox) {
 
 // The commit waits before the binary log, and then between the binary log and the storage engine.
 func testWaitingCommit(s *privateServer, o *outbox) {
-	if s.mariaDB {
+	if s.MariaDB {
 		o.exec("set global rpl_semi_sync_master_wait_point = 'AFTER_SYNC', global rpl_semi_sync_master_timeout = 600000")
 	} else {
 		o.exec("install plugin rpl_semi_sync_source soname 'semisync_source.so'", "set global rpl_semi_sync_source_timeout = 600000")
 	}
-	semiSync := "set global rpl_semi_sync_" + s.either("source", "master") + "_enabled = "
+	semiSync := "set global rpl_semi_sync_" + s.Either("source", "master") + "_enabled = "
 	for _, c := range []struct{ block, state, release string }{
 		{"flush tables with read lock", "Waiting for % lock", "unlock tables"},
 		{semiSync + "on", "Waiting for semi-sync%", semiSync + "off"},
@@ -175,7 +107,7 @@ func testWaitingCommit(s *privateServer, o *outbox) {
 
 func testCrash(s *privateServer, o *outbox) {
 	restart := func() {
-		s.kill()
+		s.Kill()
 		s.start()
 		o.until("the sequencer has reconnected", func() bool { return o.seq.Check(o.t.Context()) == nil })
 	}
@@ -216,16 +148,16 @@ func testReadOnly(_ *privateServer, o *outbox) {
 
 // The sequencer runs on a writable replica, which cannot see the transactions of its source.
 func testReplication(source, replica *privateServer, o *outbox) {
-	admin := open(o.t, replica.dsn("mysql")).Pool
+	admin := open(o.t, replica.DSN("mysql")).Pool
 	o.run(admin, "create database "+o.database())
-	r := newOutbox(o.t, replica.dsn(o.database()))
-	from := fmt.Sprintf("change replication source to source_host = '127.0.0.1', source_port = %d, source_user = 'root', source_auto_position = 1", source.port)
+	r := newOutbox(o.t, replica.DSN(o.database()))
+	from := fmt.Sprintf("change replication source to source_host = '127.0.0.1', source_port = %d, source_user = 'root', source_auto_position = 1", source.Port)
 	var executed string
-	o.must(o.q.Row([]any{&executed}, source.either("select @@gtid_executed", "select @@gtid_binlog_pos")))
-	if source.mariaDB {
-		from = fmt.Sprintf("change master to master_host = '127.0.0.1', master_port = %d, master_user = 'root', master_use_gtid = slave_pos", source.port)
+	o.must(o.q.Row([]any{&executed}, source.Either("select @@gtid_executed", "select @@gtid_binlog_pos")))
+	if source.MariaDB {
+		from = fmt.Sprintf("change master to master_host = '127.0.0.1', master_port = %d, master_user = 'root', master_use_gtid = slave_pos", source.Port)
 	}
-	r.exec(fmt.Sprintf(source.either("set global gtid_purged = '+%s'", "set global gtid_slave_pos = '%s'"), executed), from, "start replica")
+	r.exec(fmt.Sprintf(source.Either("set global gtid_purged = '+%s'", "set global gtid_slave_pos = '%s'"), executed), from, "start replica")
 	replicated := func(id int64) {
 		r.until("the row has been replicated", func() bool { return r.number("select count(*) from outbox_events where id = ?", id) == 1 })
 	}
@@ -263,7 +195,7 @@ func testGroupReplication(s *privateServer, o *outbox) {
 	}
 	// With this communication stack, the group opens no port of its own.
 	o.exec("set global group_replication_single_primary_mode = on", "set global group_replication_communication_stack = 'MYSQL'",
-		fmt.Sprintf("set global group_replication_local_address = '127.0.0.1:%d'", s.port), "set global group_replication_bootstrap_group = on",
+		fmt.Sprintf("set global group_replication_local_address = '127.0.0.1:%d'", s.Port), "set global group_replication_bootstrap_group = on",
 		"start group_replication user = 'root'")
 	o.until("the member is the primary", func() bool { return o.number("select @@read_only") == 0 })
 	o.hole()
