@@ -47,6 +47,9 @@ func TestDoctorsRemedyForRepeatingIDs(t *testing.T) {
 				return file
 			}
 			file := configure("")
+			if name == "mysql/copies" {
+				defer r.exec(t, "drop database "+regexp.MustCompile(`\w+_copies\b`).FindString(mustRun(t, "migrate", "up", "-c", file, "-o", "json")))
+			}
 			findings := doctorFindings(t, "-c", file)
 			i := slices.IndexFunc(findings, func(f ops.Finding) bool { return f.Code == "ids-can-repeat" })
 			if i < 0 || findings[i].Severity != ops.SeverityInfo {
