@@ -136,8 +136,8 @@ func showActivity(q sqldb.Querier, cause error) (activity, error) {
 	err = q.Rows(func(r *sql.Rows) error {
 		var id int64
 		var user, command string
-		var ignored, state, info sql.NullString
-		if err := r.Scan(&id, &user, &ignored, &ignored, &command, &ignored, &state, &info); err != nil {
+		var state, info sql.NullString
+		if err := scanNamed(r, map[string]any{"id": &id, "user": &user, "command": &command, "state": &state, "info": &info}); err != nil {
 			return err
 		}
 		if info.String == groupApplier {
@@ -175,8 +175,8 @@ func isIdleGroupThread(state string) bool {
 func (s server) tableUnused(t *sqldb.Tx) (unused bool, err error) {
 	err = t.Rows(func(r *sql.Rows) error {
 		var database, table string
-		var users, nameLocks int
-		if err := r.Scan(&database, &table, &users, &nameLocks); err != nil {
+		var users int
+		if err := scanNamed(r, map[string]any{"database": &database, "table": &table, "in_use": &users}); err != nil {
 			return err
 		}
 		if database == s.database && table == "outbox_events" {

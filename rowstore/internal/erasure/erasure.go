@@ -69,7 +69,8 @@ func holdsJSON(q sqldb.Querier, t *mapping.Mapping, column *sqldb.Column) (bool,
 	}
 	var name, definition string
 	err := q.Row([]any{&name, &definition}, `show create table `+t.Quoted)
-	return strings.Contains(definition, `json_valid(`+t.Quote(column.Name)+`)`), err
+	// The name has no quotes if sql_quote_show_create is off.
+	return strings.Contains(definition, `json_valid(`+t.Quote(column.Name)+`)`) || strings.Contains(definition, `json_valid(`+column.Name+`)`), err
 }
 
 // Possible is like Choose, but returns nil if the mapping does not allow erasure.
