@@ -229,8 +229,8 @@ crash: servers ## run the long crash tests, which kill and pause relays and serv
 	@scripts/need strace:strace
 	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -v $(ARGS) ./test/chaos ./examples/classify
-	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_OLD_ROWS=2000000 OUTRIDER_TEST_REQUIRE=1 \
-		$(GO) test -count=1 -timeout=1h -v -run 'PrivateServer|ManyOldHoles' $(ARGS) ./internal/myorder
+	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_OLD_ROWS=2000000 OUTRIDER_GAPS=240000 OUTRIDER_TEST_REQUIRE=1 \
+		$(GO) test -count=1 -timeout=1h -v -run 'PrivateServer|ManyOldHoles|AmongOtherWriters' $(ARGS) ./internal/myorder
 
 .PHONY: failover
 failover: servers ## switch database servers under running relays: make failover SCHEDULES=300 ARGS='-run Schedules/017'

@@ -21,7 +21,7 @@ var findingCodes = map[Severity][]string{
 	SeverityCritical: {
 		"config-invalid", "database-unreachable", "store-unavailable", "privileges-missing", "transaction-pooler",
 		"schema-missing", "schema-incompatible", "schema-drift", "read-only", "binlog-format", "table-not-durable",
-		"position-invalid", "rows-missed", "topology-unsupported", "partition-missing", "failed-rows-deleted", "archive-missing",
+		"position-invalid", "rows-missed", "gap-limit", "topology-unsupported", "partition-missing", "failed-rows-deleted", "archive-missing",
 		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
 		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs", "adopted-library-rows",
 		"capture-missing", "capture-unavailable", "capture-mismatch", "capture-inactive", "capture-lost",

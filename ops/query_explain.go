@@ -154,6 +154,8 @@ func relayReason(s *store.Status, destination string, lane int) StateReason {
 		return StateReason{"needs_rebase", "The database was restored or moved. Relays cannot start until it is rebased."}
 	case !slices.ContainsFunc(s.Relays, func(r store.RelayStatus) bool { return !r.Gone }):
 		return StateReason{"no_relay", "No relay is running. Start a relay."}
+	case s.AtGapLimit:
+		return StateReason{"gap_limit", "New events are not delivered, because the row IDs have reached the limit of open gaps. The usual cause is a very large open transaction."}
 	case !slices.ContainsFunc(s.Destinations, serves):
 		return StateReason{"no_lease", fmt.Sprintf("No running relay holds lane %d of destination %s. "+
 			"Unless a takeover is in progress, add the destination to a relay's configuration.", lane, destination)}

@@ -193,7 +193,7 @@ type Explanation struct {
 // StateReason is one reason for the state of an event.
 type StateReason struct {
 	// Code is published, failed, discarded, excluded, expired, unmatched, unmapped, needs_rebase, paused, pause_unconfirmed,
-	// breaker_open, failing, no_relay, no_worker, no_lease, blocked, retry, scheduled, publishing or queued.
+	// breaker_open, failing, no_relay, no_worker, no_lease, gap_limit, blocked, retry, scheduled, publishing or queued.
 	Code string `json:"code"`
 	Text string `json:"text"`
 }

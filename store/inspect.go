@@ -32,7 +32,7 @@ type Inspector interface {
 
 // LeaseInspector is an Inspector that can report who delivers without examining any event.
 type LeaseInspector interface {
-	// InspectLeases is like Status, but it sets only Workers, NeedsRebase, Relays, and the
+	// InspectLeases is like Status, but it sets only Workers, NeedsRebase, AtGapLimit, Relays, and the
 	// Name and Leases of each destination. Destinations are ordered by name.
 	InspectLeases(ctx context.Context) (Status, error)
 }
@@ -82,6 +82,8 @@ type Status struct {
 	// OpenGaps is the number of ranges of row IDs in which the stream layout of MySQL still waits
 	// for commits. A transaction that inserts events, or a long statement, keeps a gap open.
 	OpenGaps int `json:"open_gaps,omitempty"`
+	// AtGapLimit reports that new events are not delivered until some of these gaps close.
+	AtGapLimit bool `json:"at_gap_limit,omitempty"`
 	// Storage is what the outbox takes up.
 	Storage Storage `json:"storage"`
 	// Warnings are findings that need somebody, each with its fix.

@@ -90,7 +90,7 @@ func (c *explainCmd) remedy(x ops.Explanation, code string) string {
 		return c.rowCommand("resume", e.Destination)
 	case "no_relay":
 		return (&statusCmd{selection: c.selection}).start(e.Destination != "", false)
-	case "breaker_open", "unmapped":
+	case "breaker_open", "unmapped", "gap_limit":
 		return "outrider doctor" + c.flags()
 	case "failing":
 		return "outrider failures" + optionIfSet("where", ops.FilterTerm("destination", e.Destination)) + c.flags()

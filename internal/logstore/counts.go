@@ -111,7 +111,7 @@ func (c *counter) countUnread(ctx context.Context) error {
 // countOvertaken is countUnread for the late events with lower IDs.
 func (c *counter) countOvertaken(ctx context.Context, keys []countedKey) error {
 	order, base := c.view.order, c.destination.lowestBase()
-	ids, err := order.withoutPosition(ctx, idRange{1, order.lastID(base)}, `asc`, countCap+1)
+	ids, err := c.view.order.firstWithoutPosition(ctx)
 	if err != nil {
 		return err
 	}

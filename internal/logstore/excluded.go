@@ -89,20 +89,25 @@ func (v *view) countExcluded(ctx context.Context, d *destinationView) (store.Cou
 	}
 	var total int64
 	for ranges := range slices.Chunk(d.start.notIncluded(v.order.lastID(d.start.position)), maxListSize) {
-		var n int64
-		query, args := v.excludedSQL(d, ranges)
-		if err := v.db.row(ctx, []any{&n}, `select count(*) from (`+query+` limit ?) counted`, append(args, countCap+1-total)...); err != nil {
-			return store.Count{}, err
-		}
-		if total += n; total > countCap {
-			return store.Count{N: countCap, Estimate: true}, nil
+		for first, end := ranges[0][0], ranges[len(ranges)-1][1]; first <= end; {
+			last := v.order.statementEnd(first-1, end)
+			var n int64
+			query, args := v.excludedSQL(d, ranges, first, last)
+			if err := v.db.row(ctx, []any{&n}, `select count(*) from (`+query+` limit ?) counted`, append(args, countCap+1-total)...); err != nil {
+				return store.Count{}, err
+			}
+			if total += n; total > countCap {
+				return store.Count{N: countCap, Estimate: true}, nil
+			}
+			first = last + 1
 		}
 	}
 	return store.Count{N: total}, nil
 }
 
 // excludedSQL selects the events in some ranges of IDs that precede the start of a destination.
-func (v *view) excludedSQL(d *destinationView, ranges []idRange) (query string, args []any) {
+// On MySQL, it selects only the IDs from first to last.
+func (v *view) excludedSQL(d *destinationView, ranges []idRange, first, last int64) (query string, args []any) {
 	if v.db.dialect.kind == outrider.SQLite {
 		doc, _ := json.Marshal(ranges) // numbers always encode
 		return `select 1 from json_each(?) j cross join outbox_events e on e.id between j.value ->> 0 and j.value ->> 1`, []any{string(doc)}
@@ -112,5 +117,5 @@ func (v *view) excludedSQL(d *destinationView, ranges []idRange) (query string, 
 		conditions[i] = fmt.Sprintf(`e.id between %d and %d`, r[0], r[1])
 	}
 	return `select 1 from ` + v.db.dialect.eventsByID() + ` where (` + strings.Join(conditions, ` or `) + `)
-		and ` + v.order.sequenced.PositionSQL(`e.id`) + ` <= ?`, []any{d.start.position}
+		and e.id between ? and ? and ` + v.order.sequenced.PositionSQL(`e.id`, first, last) + ` <= ?`, []any{first, last, d.start.position}
 }

@@ -22,6 +22,8 @@ type ordering struct {
 	sequenced *myorder.View
 	// hasStrays reports that relays have found rows whose IDs the order had already passed.
 	hasStrays bool
+	// unpositioned is the result of firstWithoutPosition, once it is known.
+	unpositioned *[]int64
 }
 
 func readOrdering(ctx context.Context, db *database) (ordering, error) {
@@ -101,21 +103,42 @@ func (o ordering) withoutPosition(ctx context.Context, r idRange, direction stri
 	if o.sequenced == nil {
 		return nil, nil
 	}
-	var sources []string
-	if o.sequenced.Gaps() > 0 {
-		sources = append(sources, `outbox_events force index (primary) where `+o.sequenced.PendingSQL("id")+` and`)
+	last := min(r[1], o.sequenced.High)
+	ids, err = o.sequenced.PendingIDs(o.db.querier(ctx), r[0], last, direction, limit)
+	if err != nil || !o.hasStrays {
+		return ids, err
 	}
-	if o.hasStrays {
-		sources = append(sources, `outbox_stream_strays where`)
-	}
-	for _, source := range sources {
-		more, err := o.db.queryIDs(ctx, `select id from `+source+` id between ? and ? order by id `+direction+` limit ?`, r[0], min(r[1], o.sequenced.High), limit)
+	strays, err := o.db.queryIDs(ctx, `select id from outbox_stream_strays where id between ? and ? order by id `+direction+` limit ?`, r[0], last, limit)
+	return append(ids, strays...), err
+}
+
+// firstWithoutPosition is withoutPosition for the counts of all destinations. It reads the gaps only once.
+func (o *ordering) firstWithoutPosition(ctx context.Context) ([]int64, error) {
+	if o.unpositioned == nil {
+		ids, err := o.withoutPosition(ctx, idRange{1, myorder.MaxID}, `asc`, countCap+1)
 		if err != nil {
 			return nil, err
 		}
-		ids = append(ids, more...)
+		o.unpositioned = &ids
 	}
-	return ids, nil
+	return slices.Clone(*o.unpositioned), nil
+}
+
+// atGapLimit reports that new events get no position until gaps close.
+func atGapLimit(ctx context.Context, db *database) (bool, error) {
+	if db.dialect.kind != outrider.MySQL {
+		return false, nil
+	}
+	return myorder.AtGapLimit(db.querier(ctx))
+}
+
+// statementEnd returns the ID, at most last, up to which one statement should examine the positions
+// of the rows above the ID after.
+func (o ordering) statementEnd(after, last int64) int64 {
+	if o.sequenced == nil {
+		return last
+	}
+	return o.lastID(o.sequenced.StatementEnd(o.firstPosition(after), o.firstPosition(last)))
 }
 
 // findStrays examines some consecutive rows for strays that no relay has recorded yet.

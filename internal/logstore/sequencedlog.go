@@ -38,7 +38,7 @@ func (l *sequencedLog) read(ctx context.Context, s span, each func(*row) bool) (
 	defer l.buffers.Put(buffer)
 	v, current, err := l.viewOf(ctx, s)
 	for read := 0; err == nil; {
-		upTo := min(s.upTo, v.End)
+		upTo := v.StatementEnd(s.after, min(s.upTo, v.End))
 		if s.after >= upTo {
 			if current {
 				break
@@ -47,8 +47,9 @@ func (l *sequencedLog) read(ctx context.Context, s span, each func(*row) bool) (
 			current = true
 			continue
 		}
-		limit := l.chunkSize(s, read)
-		if *buffer, err = l.readChunk(ctx, v, s, limit, (*buffer)[:0]); err != nil {
+		chunk, limit := s, l.chunkSize(s, read)
+		chunk.upTo = upTo
+		if *buffer, err = l.readChunk(ctx, v, chunk, limit, (*buffer)[:0]); err != nil {
 			break
 		}
 		rows := *buffer
@@ -76,7 +77,7 @@ func (l *sequencedLog) viewOf(ctx context.Context, s span) (v myorder.View, curr
 	}
 	switch {
 	case v.Halted != "": // Refresh reports the reason
-	case s.upTo == unbounded && s.after < v.End:
+	case s.upTo == unbounded && (s.after < v.End || s.after == v.End && v.ManyGaps()): // slow polls are left to the watcher
 		return v, l.order.Watched(), nil
 	case s.upTo <= v.End:
 		return v, true, nil
@@ -165,7 +166,8 @@ func (l *sequencedLog) confirmDelays(ctx context.Context, rows []row) error {
 }
 
 func (l *sequencedLog) keys(ctx context.Context, after, upTo int64, limit int, each func(id int64, key string)) error {
-	for _, s := range l.order.View().Statements(myorder.Range{After: after, UpTo: upTo, Columns: `e.id, e.order_key`, Limit: limit}) {
+	v := l.order.View()
+	for _, s := range v.Statements(myorder.Range{After: after, UpTo: v.StatementEnd(after, upTo), Columns: `e.id, e.order_key`, Limit: limit}) {
 		err := l.db.query(ctx, func(r *sql.Rows) (bool, error) {
 			var pos, id int64
 			var key string

@@ -45,6 +45,9 @@ func (s *Store) InspectLeases(ctx context.Context) (out store.Status, err error)
 	defer cancel()
 	v, err := s.readLeases(ctx, "")
 	if err == nil {
+		out.AtGapLimit, err = atGapLimit(ctx, s.database)
+	}
+	if err == nil {
 		out.Relays, err = s.members.relayStatus(ctx, v.now)
 	}
 	if err != nil {

@@ -126,10 +126,9 @@ func (c *Converter) catchUp(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("assign positions: %w", err)
 		}
-		var pending bool
-		err = t.Row([]any{&pending}, `select exists (select 1 from outbox_events where id <= ? and `+c.sequencer.View().PendingSQL("id")+`)`, goal)
+		waiting, err := c.sequencer.View().PendingIDs(t, 1, goal, "asc", 1)
 		switch {
-		case err != nil || !pending:
+		case err != nil || len(waiting) == 0:
 			return err
 		case progress.End != end:
 			end, advanced = progress.End, time.Now()

@@ -131,7 +131,7 @@ func TestTruncateAndDown(t *testing.T) {
 	})
 }
 
-// Rollbacks and cleanup leave more gaps in an old table than the sequencer keeps open at a time.
+// Rollbacks and cleanup leave more gaps in an old table than one statement reads.
 func TestATableWithManyGaps(t *testing.T) {
 	onEachServer(t, func(t *testing.T, o *outbox) {
 		o.register("first")

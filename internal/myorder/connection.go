@@ -19,6 +19,8 @@ type connection struct {
 	barrier barrier
 	// seen is the highest ID of the previous poll.
 	seen int64
+	// probed is the ID after which the next attempt to close gaps begins.
+	probed int64
 	// warning is the last value of outbox_stream.warning that this connection read or wrote.
 	warning                    string
 	checked, observed, retired time.Time

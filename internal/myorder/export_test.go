@@ -4,6 +4,8 @@ import (
 	"database/sql"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Manual leaves Check, Retire and Sweep to the test, except at the first poll and during a stall.
@@ -31,4 +33,10 @@ func (s *Sequencer) RowsRead(t *testing.T) (total int64) {
 		t.Fatal(err)
 	}
 	return total
+}
+
+// ShowRunning returns the number of running statements according to SHOW PROCESSLIST.
+func ShowRunning(q sqldb.Querier) (int, error) {
+	a, err := showActivity(q, nil)
+	return len(a.running), err
 }

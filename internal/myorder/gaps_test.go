@@ -196,3 +196,22 @@ func TestClustersWithSeveralWritersAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestCoverCountsItsOtherIDs(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(500) {
+		s, members := randomGaps(rand.New(rand.NewPCG(seed, 0)))
+		covering, extra := s.cover()
+		for id := range int64(universe + 10) {
+			if members[id] && !covering.has(id) {
+				t.Fatalf("seed %d: %v lacks %d", seed, covering, id)
+			}
+			if !members[id] && covering.has(id) {
+				extra--
+			}
+		}
+		if extra != 0 {
+			t.Fatalf("seed %d: the count is off by %d", seed, extra)
+		}
+	}
+}

@@ -35,7 +35,7 @@ type snapshot struct {
 
 // read reads the gaps and the new rows in one statement, and so in one snapshot. Otherwise an event
 // could get its position before an earlier event of its key. It also reads the top row again.
-func (c *connection) read(t *sqldb.Tx, v View) (found snapshot, err error) {
+func (c *connection) read(t *sqldb.Tx, v View, batch int) (found snapshot, err error) {
 	var id, at, isState sqldb.NullInt
 	dest := []any{&id, &at, &isState}
 	hint, condition := v.polled()
@@ -51,9 +51,9 @@ func (c *connection) read(t *sqldb.Tx, v View) (found snapshot, err error) {
 		return nil
 	}, fmt.Sprintf(`select %s token, cast(unix_timestamp(%s) * 1000000 as signed), 1 from outbox_stream where singleton = 1 union all
 		(select id, %s, 0 from outbox_events force index (primary) where %s order by id limit %d)`,
-		hint, latestCredible, createdAt, condition, c.cfg.Batch+1))
+		hint, latestCredible, createdAt, condition, batch+1))
 	slices.SortFunc(found.rows, func(a, b row) int { return cmp.Compare(a.id, b.id) })
-	found.full = len(found.rows) > c.cfg.Batch
+	found.full = len(found.rows) > batch
 	return found, err
 }
 
@@ -62,23 +62,28 @@ func (v View) polled() (hint, condition string) {
 	if len(v.gaps) == 0 && v.top.id == v.High {
 		return "", fmt.Sprintf("id >= %d", v.High)
 	}
-	return wideRanges, fmt.Sprintf("id = %d or %s", v.top.id, v.PendingSQL("id"))
+	return wideRanges, fmt.Sprintf("id = %d or %s", v.top.id, v.pendingSQL("id"))
 }
 
 // step reads one batch and records its positions. It opens no gap above the ID patience.
 func (c *connection) step(t *sqldb.Tx, patience int64, prefetch Prefetch) (p Progress, err error) {
 	v, began := c.current(), time.Now()
 	var found snapshot
-	if prefetch == nil {
-		found, err = c.read(t, v)
-	} else {
+	switch {
+	case v.ManyGaps():
+		prefetch = nil
+		found, err = c.readInParts(t, v)
+	case prefetch == nil:
+		found, err = c.read(t, v, c.cfg.Batch)
+	default:
 		found, err = readContent(t, v, prefetch)
 	}
 	if err != nil {
 		return p, err
 	}
 	if p.More = found.full; v.gaps.cost() > 4*manyGaps && !found.full {
-		p.Pause = min(3*time.Since(began), maxPause)
+		took := time.Since(began)
+		p.Pause = max(took, min(3*took, maxPause))
 	}
 	topUnchanged := slices.Contains(found.rows, v.top)
 	if !found.stored || found.token != v.token {
@@ -123,7 +128,7 @@ func (c *connection) finish(t *sqldb.Tx, ch *change, why stop, p Progress) (Prog
 	p.More = p.More || why != notStopped
 	if why != atGapLimit || advanced {
 		c.stalled = time.Time{}
-	} else if p.More, p.Pause = false, maxPause/5; c.stalled.IsZero() {
+	} else if p.More, p.Pause = false, max(p.Pause, maxPause/5); c.stalled.IsZero() {
 		c.stalled = time.Now()
 	}
 	if !advanced {

@@ -17,18 +17,21 @@ type probe struct {
 	// budget is the number of statements that the probe can still run. Gaps that it has not examined by
 	// then stay open.
 	budget int
+	// examined is the last ID of the dirty reads.
+	examined int64
 }
 
 const (
 	probeStatements = 64
 	probeRows       = 1000
+	probeGaps       = 8 * gapsPerStatement
 )
 
 // empty returns the empty parts of open. Only the locking read is evidence, because a dirty read
 // misses a row that its transaction has deleted and can restore by ROLLBACK TO SAVEPOINT. The dirty
 // read excludes the occupied parts first, since a single locked row fails the whole locking read.
 func (p *probe) empty(open gaps) (gaps, error) {
-	candidates, err := p.unoccupied(open)
+	candidates, err := p.unoccupied(open[:min(len(open), probeGaps)])
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +45,7 @@ func (p *probe) unoccupied(open gaps) (free gaps, err error) {
 	}
 	defer tx.Rollback() // has no effect after the commit
 	for ; len(open) > 0 && p.budget > probeStatements/2; p.budget-- {
-		ids, err := selectIDs(p.t.DB.On(p.t.Ctx, tx), open.condition("id"), fmt.Sprintf("limit %d", probeRows))
+		ids, err := open.find(p.t.DB.On(p.t.Ctx, tx), "asc", probeRows)
 		if err != nil {
 			return nil, err
 		}
@@ -51,7 +54,7 @@ func (p *probe) unoccupied(open gaps) (free gaps, err error) {
 			examined = open[:open.search(ids[len(ids)-1])+1]
 		}
 		free = append(free, examined.without(occupied(examined, ids, len(ids) == probeRows))...)
-		open = open[len(examined):]
+		open, p.examined = open[len(examined):], examined[len(examined)-1].last
 	}
 	return free, tx.Commit()
 }

@@ -99,7 +99,7 @@ func (v View) misplaced(q sqldb.Querier, pending bool, upTo int64) ([]int64, err
 	}
 	for after := int64(0); err == nil && pending; {
 		var batch []int64
-		batch, err = selectIDs(q, fmt.Sprintf("id > %d and id <= %d and %s", after, upTo, v.PendingSQL("id")), fmt.Sprintf("limit %d", maxSweepRows))
+		batch, err = v.PendingIDs(q, after+1, upTo, "asc", maxSweepRows)
 		if pending = len(batch) > 0; pending {
 			ids, after = append(ids, batch...), batch[len(batch)-1]
 		}

@@ -43,10 +43,7 @@ func (v View) reuse(q sqldb.Querier) (reason string, err error) {
 	if next <= v.top.id {
 		return fmt.Sprintf("the next row ID of outbox_events is %d, but ID %d has been used", next, v.top.id), nil
 	}
-	var last row
-	err = q.Row([]any{&last.id, &last.at}, fmt.Sprintf(`select id, %s from outbox_events force index (primary)
-		where id <= %d and %s is not true and created_at <= %s order by id desc limit 1`,
-		createdAt, v.top.id, v.gaps.condition("id"), latestCredible))
+	last, err := v.lastSequenced(q)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return "", nil
@@ -56,7 +53,25 @@ func (v View) reuse(q sqldb.Querier) (reason string, err error) {
 	return "", err
 }
 
-var autoIncrement = regexp.MustCompile(`(?m)^\) ENGINE=\w+ (?:AUTO_INCREMENT=(\d+))?`)
+// lastSequenced returns the highest row whose ID has a position in v, or sql.ErrNoRows.
+func (v View) lastSequenced(q sqldb.Querier) (last row, err error) {
+	for open, upTo := v.gaps, v.top.id; ; {
+		n, after := max(0, len(open)-gapsPerStatement), int64(0)
+		if n > 0 {
+			after = open[n-1].last
+		}
+		err = q.Row([]any{&last.id, &last.at}, fmt.Sprintf(`select id, %s from outbox_events force index (primary)
+			where id > %d and id <= %d and %s is not true and created_at <= %s order by id desc limit 1`,
+			createdAt, after, upTo, open[n:].condition("id"), latestCredible))
+		if n == 0 || !errors.Is(err, sql.ErrNoRows) {
+			return last, err
+		}
+		open, upTo = open[:n], min(upTo, after)
+	}
+}
+
+// autoIncrement matches the table options. A tablespace precedes the engine.
+var autoIncrement = regexp.MustCompile(`(?m)^\).*? ENGINE=\w+(?: AUTO_INCREMENT=(\d+))?`)
 
 // nextID returns the auto-increment counter. MySQL caches the value in information_schema.tables.
 func nextID(q sqldb.Querier) (int64, error) {

@@ -176,6 +176,9 @@ func TestGapLimitStallsAndLosesNothing(t *testing.T) {
 			t.Fatalf("read %v with %d gaps", ids, o.seq.View().Gaps())
 		}
 		o.wantWarning("not delivered", "limit of 4 open gaps", "open or prepared transactions")
+		if !o.status().AtGapLimit {
+			t.Error("the status does not report the limit")
+		}
 		if p := o.poll(); p.More || p.Pause == 0 {
 			t.Errorf("a stalled poll returned %+v", p)
 		}
@@ -187,20 +190,20 @@ func TestGapLimitStallsAndLosesNothing(t *testing.T) {
 }
 
 // With thousands of ranges, an optimizer that gives up would scan the table at each poll.
-func TestPollAtTheDefaultLimitReadsOnlyTheGaps(t *testing.T) {
+func TestPollWithManyGapsReadsOnlyTheGaps(t *testing.T) {
 	eachServer(t, func(t *testing.T, o *outbox) {
 		const old, count = 30000, 4200
 		o.exec(insertIDs(old, "n"))
 		slow := o.session()
 		o.run(slow, "begin", insertIDs(count, fmt.Sprint(old, " + 4 * n - 3")), insertIDs(count, fmt.Sprint(old, " + 4 * n - 2")))
 		o.exec(insertIDs(count, fmt.Sprint(old, " + 4 * n - 1")), insertIDs(count, fmt.Sprint(old, " + 4 * n")))
-		if o.drain(); o.seq.View().Gaps() != 4096 {
+		if o.drain(); o.seq.View().Gaps() != count {
 			t.Fatalf("%d gaps", o.seq.View().Gaps())
 		}
 		before, began := o.seq.RowsRead(t), time.Now()
 		o.poll()
 		took, read := time.Since(began), o.seq.RowsRead(t)-before
-		if t.Logf("a poll took %v and read %d rows", took, read); read > 3*4096 {
+		if t.Logf("a poll took %v and read %d rows", took, read); read > 3*count {
 			t.Errorf("a poll read %d rows", read)
 		}
 		o.run(slow, "commit")

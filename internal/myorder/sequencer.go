@@ -17,9 +17,9 @@ import (
 type Config struct {
 	// Logger receives warnings. Default: none.
 	Logger *slog.Logger
-	// MaxGaps limits the number of open gaps, and with it the cost of a poll. Default: 4096.
+	// MaxGaps limits the number of open gaps, and with it the cost of a poll. Default: 250,000.
 	MaxGaps int
-	// Batch is the maximum number of IDs that one poll reads. Default: 10,000.
+	// Batch is the maximum number of IDs that one poll reads, unless there are many gaps. Default: 10,000.
 	Batch int
 }
 
@@ -53,7 +53,7 @@ type Sequencer struct {
 // one round trip.
 func New(db *sqldb.DB, cfg Config) *Sequencer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	cfg.MaxGaps, cfg.Batch = cmp.Or(cfg.MaxGaps, 4096), cmp.Or(cfg.Batch, 10000)
+	cfg.MaxGaps, cfg.Batch = cmp.Or(cfg.MaxGaps, 250_000), cmp.Or(cfg.Batch, 10000)
 	s := &Sequencer{order: order{cfg: cfg, every: defaultIntervals, swept: time.Now()}, db: db, turn: make(chan struct{}, 1)}
 	s.view.Store(&View{})
 	return s

@@ -2,6 +2,8 @@ package myorder
 
 import (
 	"errors"
+	"math"
+	"strings"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
@@ -14,10 +16,18 @@ type Status struct {
 	Strays int64
 	// NeedsRebase reports that no event gets a position until Rebase is called.
 	NeedsRebase bool
+	// AtGapLimit reports that new events get no position until gaps close.
+	AtGapLimit bool
 	// Warnings are the problems that need an operator, each with its fix.
 	Warnings []string
 	// GapWarning and StrayWarning are those of the Warnings about open gaps and strays, or "".
 	GapWarning, StrayWarning string
+}
+
+// AtGapLimit returns Status.AtGapLimit, without reading the gaps.
+func AtGapLimit(q sqldb.Querier) (bool, error) {
+	v, err := load(q, math.MaxInt64)
+	return strings.HasPrefix(v.warning, stallWarning), err
 }
 
 // Inspect reports the health of the order. It only reads, and needs no PROCESS privilege.
@@ -26,7 +36,7 @@ func Inspect(q sqldb.Querier) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	s := Status{Gaps: v.Gaps(), GapWarning: v.warning}
+	s := Status{Gaps: v.Gaps(), AtGapLimit: strings.HasPrefix(v.warning, stallWarning), GapWarning: v.warning}
 	if err := v.Verify(q); errors.Is(err, ErrHalted) {
 		s.NeedsRebase, s.Warnings = true, append(s.Warnings, withHint(err))
 	} else if err != nil {

@@ -3,6 +3,7 @@ package myorder
 import (
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -51,10 +52,10 @@ func (v View) findStrays(q sqldb.Querier, after int64, limit int) (strays []int6
 		return nil, 0, err
 	}
 	strays, err = queryIDs(q, fmt.Sprintf(`select id from outbox_events e force index (primary)
-		where id > %[1]d and id <= %[2]d and created_at > case %[3]s when true then %[4]s end and created_at <= %[5]s and %[6]s is not true
+		where id > %[1]d and id <= %[2]d and created_at > case %[3]s when true then %[4]s end and created_at <= %[5]s
 			and (created_at > %[4]s or not exists (select 1 from outbox_stream_late l where l.id = e.id))
-		order by id`, after, last, newest.String(), timestamp(v.newestAt), latestCredible, v.gaps.within(after, last).condition("id")))
-	return strays, last, err
+		order by id`, after, last, newest.String(), timestamp(v.newestAt), latestCredible))
+	return slices.DeleteFunc(strays, v.Pending), last, err
 }
 
 func timestamp(microseconds int64) string {

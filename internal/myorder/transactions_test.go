@@ -52,7 +52,7 @@ func TestEveryWayToReadPositionsAgrees(t *testing.T) {
 			t.Fatalf("read %v; positions %v", all, positions)
 		}
 		for _, e := range append(slices.Clone(all), positioned{0, inGap}, positioned{0, above}) {
-			for _, expression := range []string{v.PositionSQL("e.id"), myorder.StoredPositionSQL("e.id")} {
+			for _, expression := range []string{v.PositionSQL("e.id", e.id, e.id), myorder.StoredPositionSQL("e.id")} {
 				if got := o.number(`select coalesce(`+expression+`, 0) from outbox_events e where id = ?`, e.id); got != e.position || got != positions[e.id] {
 					t.Errorf("row %d: position %d by SQL, %d by Positions, %d by Read", e.id, got, positions[e.id], e.position)
 				}

@@ -59,11 +59,16 @@ func (c *connection) retire(t *sqldb.Tx) error {
 	if err := c.observe(t); err != nil {
 		return err
 	}
-	if open := c.current().gaps.within(0, c.barrier.passed); len(open) > 0 {
+	if open := c.current().gaps.within(c.probed+1, c.barrier.passed); len(open) == 0 {
+		c.probed = 0
+	} else {
 		p := probe{t: t, conn: c.conn, mariaDB: c.server.mariaDB, budget: probeStatements}
 		empty, err := p.empty(open)
 		if err != nil {
 			return err
+		}
+		if c.probed = p.examined; p.examined == open[len(open)-1].last {
+			c.probed = 0
 		}
 		if err := c.closeGaps(t, empty); err != nil {
 			return err
@@ -92,12 +97,15 @@ func (c *connection) closeGaps(t *sqldb.Tx, empty gaps) error {
 	return nil
 }
 
+// stallWarning begins the stored warning at the limit of gaps, in all releases.
+const stallWarning = "new events are not delivered"
+
 // report logs and stores why gaps stay open, when that changes.
 func (c *connection) report(t *sqldb.Tx) error {
 	var warning string
 	switch full := c.current().gaps.cost() >= c.cfg.MaxGaps; {
 	case full && !c.stalled.IsZero() && time.Since(c.stalled) >= c.every.reportStall:
-		warning = fmt.Sprintf("new events are not delivered, because the row IDs have reached the limit of %d open gaps: %s", c.cfg.MaxGaps, c.barrier.explain())
+		warning = fmt.Sprintf(stallWarning+", because the row IDs have reached the limit of %d open gaps: %s", c.cfg.MaxGaps, c.barrier.explain())
 	case c.barrier.obstacle != nil:
 		warning = fmt.Sprintf("delivery will stop at %d open gaps: %s", c.cfg.MaxGaps, c.barrier.explain())
 	}

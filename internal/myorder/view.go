@@ -6,8 +6,10 @@
 package myorder
 
 import (
+	"cmp"
 	"database/sql"
 	"fmt"
+	"slices"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
@@ -53,19 +55,30 @@ func Load(q sqldb.Querier) (View, error) { return load(q, 0) }
 
 // load skips the gaps below an ID, where the table may have many deleted rows that await purge.
 func load(q sqldb.Querier, from int64) (v View, err error) {
+	var g gap
+	var open gaps
+	dest := []any{&v.End, &v.High, &v.LastLate, &v.Converted, &v.Halted, &v.epoch, &v.version, &v.token,
+		&v.top.id, &v.top.at, &v.newestAt, &v.haltedID, &v.warning, &g.first, &g.last, &g.step}
+	// The rows of the gaps do not repeat the state, whose texts can be long.
+	gapDest := slices.Concat(slices.Repeat([]any{ignored{}}, len(dest)-3), dest[len(dest)-3:])
 	err = q.Rows(func(r *sql.Rows) error {
-		var g gap
-		err := r.Scan(&v.End, &v.High, &v.LastLate, &v.Converted, &v.Halted, &v.epoch, &v.version, &v.token,
-			&v.top.id, &v.top.at, &v.newestAt, &v.haltedID, &v.warning, &g.first, &g.last, &g.step)
-		if v.stored = true; g.last != 0 {
-			v.gaps = append(v.gaps, g)
+		if err := r.Scan(gapDest...); err != nil {
+			return err
 		}
-		return err
-	}, `select s.end_position, s.high, s.last_late, s.converted, s.halted, s.epoch, s.version, s.token,
-			s.top_id, s.top_at, s.newest_at, s.halted_id, s.warning,
-			coalesce(g.first_id, 0), coalesce(g.last_id, 0), coalesce(g.step, 0)
-		from outbox_stream s left join outbox_stream_gaps g on g.first_id >= ?
-		where s.singleton = 1 order by g.first_id`, from)
+		if g.last != 0 {
+			open = append(open, g)
+			return nil
+		}
+		v.stored = true
+		return r.Scan(dest...)
+	}, `select end_position, high, last_late, converted, halted, epoch, version, token,
+			top_id, top_at, newest_at, halted_id, warning, 0, 0, 0 from outbox_stream where singleton = 1
+		union all select null, null, null, null, null, null, null, null, null, null, null, null, null, first_id, last_id, step
+		from outbox_stream_gaps where first_id >= ?`, from)
+	if v.stored {
+		slices.SortFunc(open, func(a, b gap) int { return cmp.Compare(a.first, b.first) })
+		v.gaps = open
+	}
 	return v, err
 }
 
@@ -83,8 +96,8 @@ func (v View) Complete() int64 {
 // Gaps returns the number of open gaps.
 func (v View) Gaps() int { return len(v.gaps) }
 
-// PendingSQL returns the condition of Pending for an ID column. It can use the primary key.
-func (v View) PendingSQL(column string) string {
+// pendingSQL returns the condition of Pending for an ID column. It can use the primary key.
+func (v View) pendingSQL(column string) string {
 	if len(v.gaps) == 0 {
 		return fmt.Sprintf("(%s > %d)", column, v.High)
 	}
@@ -92,8 +105,11 @@ func (v View) PendingSQL(column string) string {
 }
 
 // PositionSQL returns the position in v of the row with the ID in a qualified column, such as e.id.
-// It is NULL for a pending row.
-func (v View) PositionSQL(column string) string { return positionSQL(v.PendingSQL(column), column) }
+// It is NULL for a pending row. It is valid for the IDs from first to last; see StatementEnd.
+func (v View) PositionSQL(column string, first, last int64) string {
+	v.gaps = v.gaps.within(first, last)
+	return positionSQL(v.pendingSQL(column), column)
+}
 
 // StoredPositionSQL is PositionSQL for the order that is stored when the statement runs. It needs no
 // View, but reads all gaps for each row.

@@ -33,7 +33,7 @@ func (h Health) AddStatus(ctx context.Context, s *store.Status) error {
 		return h.db.Explain(err)
 	}
 	s.OpenGaps, s.NeedsRebase, s.Warnings = order.Gaps, order.NeedsRebase, append(s.Warnings, order.Warnings...)
-	if order.Gaps == 0 {
+	if s.AtGapLimit = order.AtGapLimit; order.Gaps == 0 {
 		return nil
 	}
 	var seconds int64 // trx_started is in the server's time zone, whatever the session's is
@@ -74,6 +74,9 @@ func (h Health) checkOrder(ctx context.Context) (findings []store.Finding, err e
 	}
 	if problem, fix := splitWarning(order.GapWarning); problem != "" {
 		findings = append(findings, store.Finding{Code: "gaps-open", Message: problem, Fix: fix})
+		if order.AtGapLimit {
+			findings = append(findings, store.Finding{Code: "gap-limit", Message: "delivery to all destinations waits for gaps in the row IDs to close", Fix: fix})
+		}
 	}
 	if problem, fix := splitWarning(order.StrayWarning); problem != "" {
 		findings = append(findings, store.Finding{Code: "rows-missed", Message: problem, Fix: fix})
