@@ -16,7 +16,7 @@ func TestStatesAreUnknownUntilARebase(t *testing.T) {
 		}
 		l := newLedger(f, "native")
 		l.add("Placed", "Placed")
-		l.relay("Placed", l.settled)
+		l.relay("", l.settled)
 		if l.dialect == outrider.Postgres {
 			l.exec(`update outbox_source set system_identifier = '1'`)
 		} else {
