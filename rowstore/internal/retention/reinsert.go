@@ -120,6 +120,8 @@ func (r *reinserter) statement(event *store.Retained) (statement string, args []
 		c := &r.others[i]
 		if text, archived := event.Columns[c.Name]; archived && !c.Generated {
 			add(c, r.columnValue(c, text))
+		} else if c.Name == r.EventID && c.Nullable && !c.Generated {
+			add(c, nil) // a default would replace the derived event ID
 		}
 	}
 	switch c, payload := r.Columns[r.Payload], event.Record.Payload; {
