@@ -45,7 +45,7 @@ func (c *Cleaner) execute(ctx context.Context, o RunOptions, interval time.Durat
 		work = e.cleanWithLease
 	}
 	start := time.Now()
-	err := e.finish(ctx, c.db.OnOneServer(ctx, work))
+	err := e.finish(ctx, dbserver.Of(c.cfg.DB).Term().Run(ctx, work)) // its segments and checkpoint describe one server
 	e.run.FinishedAt = e.run.StartedAt.Add(time.Since(start))
 	return e.report(""), err
 }

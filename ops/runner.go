@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/internal/opsdb"
 )
 
@@ -144,7 +145,7 @@ func (r *Runner) runWithRetries(ctx context.Context, id string) error {
 	defer run.releaseLease(ctx)
 	for failures := 1; ; failures++ {
 		saved := run.saved
-		err := r.ops.db.OnOneServer(ctx, run.run)
+		err := dbserver.Of(r.ops.cfg.DB).Term().Run(ctx, run.run) // its queues can be ahead of another server
 		if err == nil || errors.Is(err, opsdb.ErrFenced) || ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/dbserver"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -53,12 +52,6 @@ func New(db *sql.DB, d outrider.Dialect) (*DB, error) {
 		return nil, fmt.Errorf("%s is not supported", d)
 	}
 	return &DB{db: db, dialect: d}, nil
-}
-
-// OnOneServer runs f, and interrupts it if the database server changes. What f has read before may
-// not hold on the new server, even if its lease does.
-func (d *DB) OnOneServer(ctx context.Context, f func(context.Context) error) error {
-	return dbserver.Of(d.db).Term().Run(ctx, f)
 }
 
 // render translates the {fragments} and ? placeholders of a statement.
