@@ -465,8 +465,11 @@ func (ses *session) prolong(ctx context.Context, ids []int64, held map[int64]int
 func (ses *session) look(ctx context.Context) (own int64, dead []int64, err error) {
 	ses.connMu.Lock()
 	defer ses.connMu.Unlock()
-	if _, _, err := ses.connectAndRenew(ctx, nil); err != nil {
+	if err := ses.ensure(ctx); err != nil {
 		return 0, nil, err
+	}
+	if _, _, err := ses.renew(ctx, nil); err != nil {
+		return 0, nil, fmt.Errorf("pgstore: %w", err)
 	}
 	dead = []int64{}
 	for lock, d := range ses.gone {
