@@ -63,7 +63,7 @@ func (r *Recorder) Run(ctx context.Context, health func() relay.Health) {
 		if err != nil && ctx.Err() == nil && !warned && !errors.Is(err, ErrNoOpsTables) {
 			warned = true
 			r.monitor.cfg.Logger.Warn("cannot record samples for charts; delivery is not affected", "error", err,
-				"hint", "the relay needs SELECT, INSERT and DELETE on outbox_samples")
+				"hint", "if the database is available, check that the relay has SELECT, INSERT and DELETE on outbox_samples")
 		}
 		if sleep(ctx, idleIntervals*r.interval) != nil {
 			return

@@ -138,7 +138,7 @@ func (r *reporter) run(ctx context.Context) {
 			continue
 		}
 		if !warned {
-			r.log.Warn("cannot confirm pauses; this process still follows them", "error", err, "hint", "the role needs SELECT, INSERT and DELETE on outbox_samples")
+			r.log.Warn("cannot confirm pauses; this process still follows them", "error", err, "hint", "if the database is available, check that the role has SELECT, INSERT and DELETE on outbox_samples")
 		}
 		if renew, warned = time.After(retryAfterError), true; forbidden(err) {
 			renew = time.After(retryAfterForbidden)
