@@ -156,7 +156,7 @@ func TestOneTimeoutReplacesIdleConnections(t *testing.T) {
 		tracker := newTracker()
 		busy, idle := login(t, tracker, primaryA, nil), login(t, tracker, primaryA, nil)
 		wantError(t, busy.client.SetDeadline(time.Now().Add(time.Second)), nil)
-		if <-busy.query(); idle.Reusable() || idle.Err() != nil || !login(t, tracker, primaryA, nil).Reusable() {
+		if <-busy.query() == nil || idle.Reusable() || idle.Err() != nil || !login(t, tracker, primaryA, nil).Reusable() {
 			t.Errorf("idle connection: reusable %v, %v", idle.Reusable(), idle.Err())
 		}
 	})

@@ -107,7 +107,7 @@ func (r *relay) stop(signal syscall.Signal) {
 	_ = r.process.Signal(signal) // it may just have failed to start
 	await(r.t, func() error {
 		select {
-		case <-r.exited:
+		case <-r.exited: //nolint:errcheck // the test has ended the process
 			return nil
 		default:
 			return fmt.Errorf("%s does not stop", r.name)

@@ -1,0 +1,48 @@
+package mystore
+
+import (
+	"database/sql"
+	"errors"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/dbserver"
+	"github.com/outrider-dev/outrider/internal/testdb"
+)
+
+// MariaDB lets a session change its server_id, which looks like a proxy that has replaced the server.
+func TestStatementsDoNotRunOnAnotherServer(t *testing.T) {
+	t.Parallel()
+	check := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx := t.Context()
+	pool, err := connect(Config{DSN: testdb.MariaDB(t)}, 1)
+	check(pool, err)
+	defer pool.Close()
+	check(pool.Exec(`create table t (n int)`))
+	const insert = `insert into t values (1)`
+	for name, run := range map[string]func(*sql.Conn) error{
+		"empty result": func(c *sql.Conn) error { return c.QueryRowContext(ctx, `select n from t`).Scan(new(int)) },
+		"pipeline":     func(c *sql.Conn) error { return pipeline(ctx, c, []string{insert}, nil) },
+		"transaction": func(c *sql.Conn) error {
+			tx, err := c.BeginTx(ctx, nil)
+			check(tx, err)
+			_, err = tx.Exec(insert)
+			return errors.Join(err, tx.Commit())
+		},
+	} {
+		conn, err := pool.Conn(ctx)
+		check(conn, err)
+		check(conn.ExecContext(ctx, `set session server_id = @@server_id + 1`))
+		if err := run(conn); !errors.Is(err, dbserver.ErrChanged) {
+			t.Errorf("%s: error = %v", name, err)
+		}
+		conn.Close()
+		if err := pool.QueryRow(`select n from t`).Scan(new(int)); !errors.Is(err, sql.ErrNoRows) {
+			t.Errorf("%s: the next query returned %v, want no rows", name, err)
+		}
+	}
+}
