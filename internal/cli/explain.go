@@ -44,7 +44,7 @@ func (c *explainCmd) Run(a *app) error {
 }
 
 func writeExplanation(w io.Writer, x ops.Explanation) {
-	state := stateOf(x.Event).String()
+	state := stateName(x.Event)
 	if x.Event.Attempts > 0 {
 		state += " after " + plural(x.Event.Attempts, "failed attempt", "failed attempts")
 	}

@@ -137,7 +137,7 @@ func (c *listCmd) write(w io.Writer, page ops.EventPage, note string) {
 	for _, e := range page.Events {
 		rows = append(rows, []string{
 			e.Row, e.EventID, stamp(e.CreatedAt), line(e.Type, 40), keyText(e.Key, e.Unordered), e.Destination,
-			stateOf(e).String(), attempts(e), why(e),
+			stateName(e), attempts(e), why(e),
 		})
 	}
 	table(w, rows...)
@@ -319,7 +319,7 @@ func (c *showCmd) writePayload(w io.Writer, payload []byte) {
 // standing is a sentence on how an event stands with a destination, and whether
 // it can be sent again without harm.
 func standing(e ops.Event) string {
-	s := stateOf(e).String()
+	s := stateName(e)
 	if w := e.Reason; w != "" {
 		s += ", " + w
 	}

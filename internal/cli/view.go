@@ -98,10 +98,18 @@ type showView struct {
 
 func seconds(d time.Duration) float64 { return d.Round(time.Microsecond).Seconds() }
 
-// stateOf returns the state that e.State names. Its String method returns the name that commands print.
+// stateOf returns the state that e.State names.
 func stateOf(e ops.Event) store.State {
 	state, _ := filter.ParseState(e.State) // an unknown name is store.Unchanged
 	return state
+}
+
+// stateName returns the name of an event's state that commands print.
+func stateName(e ops.Event) string {
+	if e.Reason == store.ReasonNeedsRebase {
+		return e.State // UNKNOWN; UNCHANGED is for rows that a mapping does not select
+	}
+	return stateOf(e).String()
 }
 
 func viewStatus(source string, s ops.SourceStatus) sourceView {
@@ -130,7 +138,7 @@ func viewEntry(e ops.Event) entryView {
 	return entryView{
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
-		State: stateOf(e).String(), Reason: e.Reason, Delivery: string(e.Delivery), Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		State: stateName(e), Reason: e.Reason, Delivery: string(e.Delivery), Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: instant{e.CreatedAt.UTC()}, LastFailure: timeOrNil(e.LastFailure), DueIn: seconds(duration(e.DueInSeconds)),
 	}
 }
