@@ -107,6 +107,11 @@ func (c connector) setUp(ctx context.Context, conn *trackedConn, lastAttempt boo
 	if _, err := conn.ExecContext(ctx, `rollback`, nil); err != nil {
 		return err
 	}
+	if c.verify && c.tracker.Demoted(server) { // read_only does not stop a user with SUPER
+		if _, err := conn.ExecContext(ctx, `set session transaction read only`, nil); err != nil {
+			return err
+		}
+	}
 	if verify {
 		conn.assertion = assertion
 	}

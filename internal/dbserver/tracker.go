@@ -67,6 +67,13 @@ func (t *Tracker) Term() *Term {
 	return t.term
 }
 
+// Demoted reports whether server was the last primary, and has become read-only.
+func (t *Tracker) Demoted(server Identity) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return server.ReadOnly && server.Run == t.primary
+}
+
 // Expire makes pools replace the existing connections when they next use them, so that a change of
 // the server is noticed. It interrupts nothing.
 func (t *Tracker) Expire() { t.expired.Store(t.clock()) }
