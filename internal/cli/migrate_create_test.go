@@ -48,7 +48,7 @@ func TestCreateOnlyKeepsInstalledSets(t *testing.T) {
 			wantOutput(t, up("--set", "all,rows"), "stream: applied 0002", "rows: applied 0002", "ops: applied 0002", "tasks: up to date")
 			wantOutput(t, up("--create-only"), "nothing to do")
 
-			execute(t, dsn, "update outbox_migrations set version = 99 where set_name = 'tasks'")
+			execute(t, dsn, "update outbox_migrations set version = 99 where set_name = 'tasks' and version = 1")
 			wantFailure(t, exitFailed, "newer than this program", "migrate", "up", "--create-only", "--set", "tasks", "--db", dsn)
 		})
 	}
