@@ -262,9 +262,8 @@ func TestEventsSettledWithoutTheTableAreNotRecorded(t *testing.T) {
 		l.relay("Placed", func() {
 			l.settled()
 			// The running relay must notice that the table is gone, and continue.
-			state, err := migrate.Status(f.Context(), f.db, migrate.Options{Dialect: f.dialect})
-			f.check(err)
-			_, err = migrate.Down(f.Context(), f.db, migrate.Options{Dialect: f.dialect, To: state.Version - 1})
+			withoutRecords := map[outrider.Dialect]int{outrider.Postgres: 3, outrider.MySQL: 1, outrider.SQLite: 2}[f.dialect]
+			_, err := migrate.Down(f.Context(), f.db, migrate.Options{Dialect: f.dialect, To: withoutRecords})
 			f.check(err)
 			l.add("Placed")
 			l.settled()
