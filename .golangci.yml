@@ -82,13 +82,13 @@ linters:
           allow: [$gostd]
         no-test-helpers:
           # No test helper is linked into the binary.
-          files: ["$all", "!$test", "!**/*test/**", "!**/test/**", "!**/internal/testdb/**", "!**/internal/faults/**", "!**/internal/testtls/**", "!**/internal/vectors/**", "!**/bench/**"]
+          files: ["$all", "!$test", "!**/*test/**", "!**/test/**", "!**/internal/testkit/testdb/**", "!**/internal/testkit/faults/**", "!**/internal/testkit/testtls/**", "!**/internal/testkit/vectors/**", "!**/bench/**"]
           deny:
-            - pkg: github.com/outrider-dev/outrider/internal/testdb
+            - pkg: github.com/outrider-dev/outrider/internal/testkit/testdb
               desc: for tests only
-            - pkg: github.com/outrider-dev/outrider/internal/faults
+            - pkg: github.com/outrider-dev/outrider/internal/testkit/faults
               desc: for tests only
-            - pkg: github.com/outrider-dev/outrider/internal/testtls
+            - pkg: github.com/outrider-dev/outrider/internal/testkit/testtls
               desc: for tests only
             - pkg: testing
               desc: for tests and the exported conformance suites only
@@ -154,10 +154,10 @@ linters:
         linters: [forbidigo]
         text: time\.Now
       # Tests of real servers wait for what has no condition to wait on.
-      - path: _test\.go$|(^|/)(test|bench|internal/testdb)/
+      - path: _test\.go$|(^|/)(test|bench|internal/testkit/testdb)/
         linters: [forbidigo]
       # In a test an open body or statement, or a call without a context, costs nothing: the process ends.
-      - path: _test\.go$|(^|/)internal/(faults|testdb|testtls)/
+      - path: _test\.go$|(^|/)internal/testkit/(faults|testdb|testtls)/
         linters: [bodyclose, noctx, contextcheck, sqlclosecheck]
       # The same goes for a close that failed.
       - path: _test\.go$

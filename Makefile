@@ -3,7 +3,7 @@
 GO ?= go
 # What to test, and more flags for go test: make test PKG=./store/... ARGS='-run Claim -v'
 # Packages start in this order, so the longest come first.
-PKG ?= ./test/chaos ./pgstore ./test/compat ./internal/cli ./rowstore ./test/... ./internal/daemon ./internal/pgcdc \
+PKG ?= ./test/chaos ./pgstore ./test/compat ./internal/cli ./rowstore ./test/... ./internal/daemon ./internal/capture/pgcdc \
 	./mystore ./sqlitestore ./kafkasink ./migrate ./ops ./bench/... ./examples/... ./relay ./...
 ARGS ?=
 # Of one package's tests. A test that hangs must end well before the whole run is given up.
@@ -230,7 +230,7 @@ crash: servers ## run the long crash tests, which kill and pause relays and serv
 	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -v $(ARGS) ./test/chaos ./examples/classify
 	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_OLD_ROWS=2000000 OUTRIDER_GAPS=240000 OUTRIDER_TEST_REQUIRE=1 \
-		$(GO) test -count=1 -timeout=1h -v -run 'PrivateServer|ManyOldHoles|AmongOtherWriters' $(ARGS) ./internal/myorder
+		$(GO) test -count=1 -timeout=1h -v -run 'PrivateServer|ManyOldHoles|AmongOtherWriters' $(ARGS) ./internal/stream/myorder
 
 .PHONY: failover
 failover: servers ## switch database servers under running relays: make failover SCHEDULES=300 ARGS='-run Schedules/017'
@@ -282,7 +282,7 @@ bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and r
 lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, ESLint and tsc
 	$(GOLANGCI) run $(PKG)
 	@scripts/need shellcheck:shellcheck
-	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/completion/*.bash
+	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/cli/completion/*.bash
 	shellcheck -x test/migrationtools/run scripts/clients clients/*/run
 	shellcheck scripts/test scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run test/publishers/run
 

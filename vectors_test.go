@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/vectors"
+	"github.com/outrider-dev/outrider/internal/testkit/vectors"
 )
 
 // statementLog records statements, and returns a fixed result.

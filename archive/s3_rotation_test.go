@@ -3,7 +3,7 @@ package archive
 import (
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 func TestS3KeyRotation(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	sqstypes "github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
-	"github.com/outrider-dev/outrider/internal/awstest"
+	"github.com/outrider-dev/outrider/internal/testkit/awstest"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/snssink"

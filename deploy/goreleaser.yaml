@@ -26,7 +26,7 @@ archives:
       - deploy/systemd
       - deploy/prometheus/alerts.yaml
       - deploy/grafana
-      - {src: internal/completion/outrider.*, dst: completions, strip_parent: true}
+      - {src: internal/cli/completion/outrider.*, dst: completions, strip_parent: true}
       - {src: internal/config/outrider.schema.json, strip_parent: true}
 
 nfpms:
@@ -45,10 +45,10 @@ nfpms:
     contents:
       - {src: deploy/systemd/outrider.service, dst: /usr/lib/systemd/system/outrider.service}
       - {src: deploy/systemd/outrider.env, dst: /etc/outrider/outrider.env, type: config|noreplace, file_info: {mode: 0600}}
-      - {src: internal/completion/outrider.bash, dst: /usr/share/bash-completion/completions/outrider}
-      - {src: internal/completion/outrider.fish, dst: /usr/share/fish/vendor_completions.d/outrider.fish}
-      - {src: internal/completion/outrider.zsh, dst: /usr/share/zsh/vendor-completions/_outrider, packager: deb}
-      - {src: internal/completion/outrider.zsh, dst: /usr/share/zsh/site-functions/_outrider, packager: rpm}
+      - {src: internal/cli/completion/outrider.bash, dst: /usr/share/bash-completion/completions/outrider}
+      - {src: internal/cli/completion/outrider.fish, dst: /usr/share/fish/vendor_completions.d/outrider.fish}
+      - {src: internal/cli/completion/outrider.zsh, dst: /usr/share/zsh/vendor-completions/_outrider, packager: deb}
+      - {src: internal/cli/completion/outrider.zsh, dst: /usr/share/zsh/site-functions/_outrider, packager: rpm}
       - {src: internal/config/outrider.schema.json, dst: /usr/share/outrider/outrider.schema.json}
       - {src: LICENSE, dst: /usr/share/doc/outrider/copyright}
       - {src: docs, dst: /usr/share/doc/outrider/docs, type: tree}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/refusal"
+	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/sink"
 )
 

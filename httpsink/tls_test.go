@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testtls"
+	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 	"github.com/outrider-dev/outrider/sink"
 )
 

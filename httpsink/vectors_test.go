@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/vectors"
+	"github.com/outrider-dev/outrider/internal/testkit/vectors"
 )
 
 type signatureVector struct {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/inbox"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/outriderpgx"
 )

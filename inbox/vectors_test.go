@@ -12,8 +12,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/inbox"
-	"github.com/outrider-dev/outrider/internal/testdb"
-	"github.com/outrider-dev/outrider/internal/vectors"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/vectors"
 	"github.com/outrider-dev/outrider/migrate"
 )
 

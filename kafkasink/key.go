@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/outrider-dev/outrider/internal/kafkakey"
+	"github.com/outrider-dev/outrider/internal/sinkkit/kafkakey"
 )
 
 // setKey sets the key of a slot's record, or the reason why the message is invalid. It appends the

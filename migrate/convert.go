@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/myconvert"
+	"github.com/outrider-dev/outrider/internal/stream/myconvert"
 )
 
 // ConvertOptions adjust Convert.

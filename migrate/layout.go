@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/myconvert"
+	"github.com/outrider-dev/outrider/internal/stream/myconvert"
 )
 
 // Layout is the way in which Outrider's own MySQL outbox records delivery.

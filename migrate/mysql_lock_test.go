@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // Different releases must take the same lock, also on a server without md5().

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pgschema"
+	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
 
 // explain adds the advice for rights that are missing to an error of a server.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pgschema"
-	"github.com/outrider-dev/outrider/internal/shell"
+	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 )
 
 func checkSchemaOption(o Options) error {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/dbserver"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // MariaDB lets a session change its server_id, which looks like a proxy that has replaced the server.

@@ -12,7 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/dbserver"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
 // connector opens the connections of a pool, sets up their sessions and has their server admitted.

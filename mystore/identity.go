@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/dbserver"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
 const (

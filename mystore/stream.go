@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/logstore"
-	"github.com/outrider-dev/outrider/internal/mystream"
+	"github.com/outrider-dev/outrider/internal/stream/logstore"
+	"github.com/outrider-dev/outrider/internal/stream/mystream"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/errtext"
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 // AuditLog records and lists the changes that operators make. All tables of a

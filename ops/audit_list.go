@@ -11,7 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/filter"
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 // maxAuditPage is the most entries that one query reads.

@@ -8,7 +8,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 const maxAuditProblems = 100

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 // maxOperationNote is the longest reason or ticket, in bytes.

@@ -3,7 +3,7 @@ package ops
 import (
 	"context"
 
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 // eventOperations returns the operations that changed an event, oldest first.

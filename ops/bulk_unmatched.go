@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
 )
 

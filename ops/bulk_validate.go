@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 // ValidateFunc checks an event against its schema. An error with a method

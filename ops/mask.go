@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
 // PreviewBytes is how much of a payload Queries.Event returns by default.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/filter"
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 // Audit entries and operations outlast their events, so they store errtext.Reference in

@@ -3,7 +3,7 @@ package ops
 import (
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 // Monitor reports whether events are late, and what all relays have recorded

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/opsdb"
 	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
-	"github.com/outrider-dev/outrider/internal/opsdb"
-	"github.com/outrider-dev/outrider/internal/timeseries"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
 )

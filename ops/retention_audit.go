@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/opsdb"
-	"github.com/outrider-dev/outrider/internal/words"
+	"github.com/outrider-dev/outrider/internal/text/words"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
 )
 

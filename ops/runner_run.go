@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/errtext"
-	"github.com/outrider-dev/outrider/internal/opsdb"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 const (

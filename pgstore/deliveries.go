@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/outrider-dev/outrider/internal/deliverylog"
-	"github.com/outrider-dev/outrider/internal/override"
+	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
+	"github.com/outrider-dev/outrider/internal/storekit/override"
 	"github.com/outrider-dev/outrider/store"
 )
 

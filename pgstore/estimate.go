@@ -3,7 +3,7 @@ package pgstore
 import (
 	"context"
 
-	"github.com/outrider-dev/outrider/internal/streamscan"
+	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/store"
 )
 

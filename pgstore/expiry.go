@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/outrider-dev/outrider/internal/expiry"
+	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 )
 
 const (

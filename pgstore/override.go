@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/override"
+	"github.com/outrider-dev/outrider/internal/storekit/override"
 )
 
 var overrideTable = override.Table{Dialect: outrider.Postgres, Source: "outbox_events"}

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pgschema"
+	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
 
 // Rows of a partition that is detached are seen by no query. A position that

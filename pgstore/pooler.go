@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pglogin"
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 )
 
 // ErrTransactionPooler is the result of CheckPooler if connections share server processes.

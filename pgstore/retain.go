@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outrider-dev/outrider/internal/errtext"
-	"github.com/outrider-dev/outrider/internal/expiry"
+	"github.com/outrider-dev/outrider/internal/storekit/expiry"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
 )
 

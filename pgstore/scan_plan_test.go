@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/streamscan"
+	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 )
 
 // historySQL writes one published event per second since 1970. The last %[2]d of the

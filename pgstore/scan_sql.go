@@ -3,7 +3,7 @@ package pgstore
 import (
 	"database/sql"
 
-	"github.com/outrider-dev/outrider/internal/streamscan"
+	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 )
 
 // lookupSQL returns the statement of a lookup. $1 and $2 are its range, and $3 is its limit.

@@ -9,10 +9,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pglogin"
-	"github.com/outrider-dev/outrider/internal/pgschema"
-	"github.com/outrider-dev/outrider/internal/shell"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
+	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 

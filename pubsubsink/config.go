@@ -12,8 +12,8 @@ import (
 
 	"cloud.google.com/go/auth"
 
-	"github.com/outrider-dev/outrider/internal/pubsubname"
-	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/sinkkit/pubsubname"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )

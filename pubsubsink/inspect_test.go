@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/outrider-dev/outrider/internal/pubsubtest"
+	"github.com/outrider-dev/outrider/internal/testkit/pubsubtest"
 	"github.com/outrider-dev/outrider/route"
 )
 

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
-	"github.com/outrider-dev/outrider/internal/pubsubname"
+	"github.com/outrider-dev/outrider/internal/sinkkit/pubsubname"
 	"github.com/outrider-dev/outrider/sink"
 )
 

@@ -22,7 +22,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pubsubtest"
+	"github.com/outrider-dev/outrider/internal/testkit/pubsubtest"
 	"github.com/outrider-dev/outrider/sink"
 )
 

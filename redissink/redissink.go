@@ -52,8 +52,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/outrider-dev/outrider/internal/redact"
-	"github.com/outrider-dev/outrider/internal/tlsfiles"
+	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"

@@ -40,8 +40,8 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/redact"
-	"github.com/outrider-dev/outrider/internal/words"
+	"github.com/outrider-dev/outrider/internal/text/redact"
+	"github.com/outrider-dev/outrider/internal/text/words"
 )
 
 // SyntaxError is what is wrong with a Match or a Template.

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 )
 
 // Template makes the name of a place from an event. The zero value makes the

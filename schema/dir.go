@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/textfile"
+	"github.com/outrider-dev/outrider/internal/text/textfile"
 )
 
 // MaxSchemaBytes is the size limit of a schema file or remote reference.

@@ -10,7 +10,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
-	"github.com/outrider-dev/outrider/internal/ecmaregexp"
+	"github.com/outrider-dev/outrider/schema/internal/ecmaregexp"
 )
 
 // laterKeywords are the fields of jsonschema.Schema for the keywords that draft 7 would ignore.

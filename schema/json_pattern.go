@@ -3,7 +3,7 @@ package schema
 import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/outrider-dev/outrider/internal/ecmaregexp"
+	"github.com/outrider-dev/outrider/schema/internal/ecmaregexp"
 )
 
 // patternStepsPerStep is how many steps of backtracking count as one step of the work limit.

@@ -8,8 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/aws-sdk-go-v2/service/sns/types"
 
-	"github.com/outrider-dev/outrider/internal/awsbatch"
-	"github.com/outrider-dev/outrider/internal/awstarget"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awsbatch"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awstarget"
 )
 
 // api implements awsbatch.API.

@@ -25,8 +25,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"github.com/outrider-dev/outrider/internal/awsbatch"
-	"github.com/outrider-dev/outrider/internal/awstarget"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awsbatch"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awstarget"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )

@@ -5,7 +5,7 @@ import (
 	"database/sql"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/logstore"
+	"github.com/outrider-dev/outrider/internal/stream/logstore"
 	"github.com/outrider-dev/outrider/store"
 )
 

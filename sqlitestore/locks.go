@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/logstore"
+	"github.com/outrider-dev/outrider/internal/stream/logstore"
 )
 
 // lockFiles implements logstore.Presence. Each relay keeps a file next to the database locked. A

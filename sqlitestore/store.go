@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/logstore"
+	"github.com/outrider-dev/outrider/internal/stream/logstore"
 	"github.com/outrider-dev/outrider/store"
 )
 

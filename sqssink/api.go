@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
-	"github.com/outrider-dev/outrider/internal/awsbatch"
-	"github.com/outrider-dev/outrider/internal/awstarget"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awsbatch"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awstarget"
 )
 
 // maxCachedURLs bounds the memory that a template with many values can take.

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/errtext"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/task"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // asProgram is the variable that makes the test binary run main.

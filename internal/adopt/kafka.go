@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/kafkakey"
+	"github.com/outrider-dev/outrider/internal/sinkkit/kafkakey"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 

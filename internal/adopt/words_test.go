@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // Of the examples' tables, which have no rows yet, the words are those that the examples use.

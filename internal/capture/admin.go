@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 )
 
 // Errors of Admin and Status.Err, for errors.Is.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 )
 
 // An adopted table records the deliveries of one destination. Its further destinations receive

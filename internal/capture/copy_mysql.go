@@ -7,7 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture/header"
-	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 )
 
 // updateTriggerSuffix distinguishes the second trigger of an adopted table, because a MySQL trigger has one event.

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 )
 
 // Origin describes the cluster and the table to which the checkpoint of log capture belongs.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture/header"
-	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 )
 
 // An event ID that is derived from the row ID repeats when the row ID does, as after TRUNCATE.

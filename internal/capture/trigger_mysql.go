@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 )
 
 // A trigger keeps the sql_mode of its creation. In strict mode, a conversion

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/adopt"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
 

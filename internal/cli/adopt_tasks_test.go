@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 func TestAdoptTasksLacksOnlyTheURL(t *testing.T) {

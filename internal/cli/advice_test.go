@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 func TestAdviceAboutFromFollowsTheMySQLLayout(t *testing.T) {

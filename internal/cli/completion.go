@@ -5,7 +5,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/outrider-dev/outrider/internal/completion"
+	"github.com/outrider-dev/outrider/internal/cli/completion"
 )
 
 type completionCmd struct {

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 )
 
 // connectionString matches URLs, keyword DSNs with a password, and the MySQL driver's DSNs.

@@ -11,7 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/shell"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 )
 
 // selection says which database a command means.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/outrider-dev/outrider/internal/demo"
+	"github.com/outrider-dev/outrider/internal/cli/demo"
 )
 
 type demoCmd struct {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/demo"
+	"github.com/outrider-dev/outrider/internal/cli/demo"
 )
 
 // The relay is killed, the broker stopped, the way made slow and a message

@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
 )
 
 func TestDoctorUnderEachRole(t *testing.T) {

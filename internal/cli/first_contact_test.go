@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 )
 
 func TestOwnEventsTableSuggestsAdopt(t *testing.T) {

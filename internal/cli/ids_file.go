@@ -5,7 +5,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/outrider-dev/outrider/internal/idfile"
+	"github.com/outrider-dev/outrider/internal/cli/idfile"
 	"github.com/outrider-dev/outrider/ops"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture/debezium/connector"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/debezium/connector"
 	"github.com/outrider-dev/outrider/internal/drivers"
 )
 

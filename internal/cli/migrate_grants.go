@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
 )
 
 type migrateGrantsCmd struct {

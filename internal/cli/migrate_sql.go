@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cli/migrationfiles"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/migrationfiles"
 	"github.com/outrider-dev/outrider/migrate"
 )
 

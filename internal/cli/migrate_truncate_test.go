@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 func eachEmptyDatabase(t *testing.T, test func(t *testing.T, dsn string, db *retentionDB)) {

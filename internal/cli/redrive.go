@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/idfile"
+	"github.com/outrider-dev/outrider/internal/cli/idfile"
 	"github.com/outrider-dev/outrider/ops"
 )
 

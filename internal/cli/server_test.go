@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/faults"
-	"github.com/outrider-dev/outrider/internal/testdb"
-	"github.com/outrider-dev/outrider/internal/testtls"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 )

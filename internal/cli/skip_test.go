@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 func TestSkipEventThatAlwaysTimesOut(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/faults"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // The old relay loses its database while its first request is in flight. The

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 )
 
 // The tutorial's blocks run in order and have the results that it describes.

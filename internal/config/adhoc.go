@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/dburl"
+	"github.com/outrider-dev/outrider/internal/config/dburl"
 	"github.com/outrider-dev/outrider/route"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/textfile"
+	"github.com/outrider-dev/outrider/internal/text/textfile"
 )
 
 // maxFile is how large a configuration may be.

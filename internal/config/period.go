@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/words"
+	"github.com/outrider-dev/outrider/internal/text/words"
 )
 
 const (

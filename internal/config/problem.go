@@ -5,7 +5,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/words"
+	"github.com/outrider-dev/outrider/internal/text/words"
 )
 
 // Problem is one thing that is wrong with a file.

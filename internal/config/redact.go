@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 )
 
 // values returns every scalar under n, with environment variables expanded. Any of them

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pgschema"
+	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
 
 // PostgresSchema returns the schema setting, or "" if the source has none.

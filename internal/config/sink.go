@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/kafkakey"
-	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/sinkkit/kafkakey"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 )
 

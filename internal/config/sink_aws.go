@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/awstarget"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awstarget"
 	"github.com/outrider-dev/outrider/route"
 )
 

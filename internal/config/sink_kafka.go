@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/kafkakey"
+	"github.com/outrider-dev/outrider/internal/sinkkit/kafkakey"
 	"github.com/outrider-dev/outrider/route"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pubsubname"
+	"github.com/outrider-dev/outrider/internal/sinkkit/pubsubname"
 	"github.com/outrider-dev/outrider/route"
 )
 

@@ -3,7 +3,7 @@ package config
 import (
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/awstarget"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awstarget"
 )
 
 // SNS configures delivery to Amazon SNS. A topic whose name ends in `.fifo` is a FIFO topic.

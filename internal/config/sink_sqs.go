@@ -3,7 +3,7 @@ package config
 import (
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/awstarget"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awstarget"
 )
 
 // SQS configures delivery to Amazon SQS. A queue whose name ends in `.fifo` is a FIFO queue.

@@ -3,7 +3,7 @@ package config
 import (
 	"fmt"
 
-	"github.com/outrider-dev/outrider/internal/dburl"
+	"github.com/outrider-dev/outrider/internal/config/dburl"
 )
 
 // translateURLs replaces the JDBC and SQLAlchemy URLs of the sources with native ones.

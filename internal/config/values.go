@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/redact"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 )
 
 // Redacted stands for a secret wherever one would be shown.

@@ -15,7 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/tlsfiles"
+	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 	"github.com/outrider-dev/outrider/sink"
 )
 

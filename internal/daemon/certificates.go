@@ -9,7 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/tlsfiles"
+	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 )
 
 // certificates watches the files of all tls blocks, and exports their state.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/testtls"
+	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 )
 
 // mockServices stand in for everything but the databases. A relay must start although they

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/errtext"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
 // maskedLog hides the text of delivery errors if there are masking rules. A log record

@@ -3,9 +3,9 @@ package daemon
 import (
 	"context"
 
+	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/pauses"
-	"github.com/outrider-dev/outrider/internal/worker"
 	"github.com/outrider-dev/outrider/relay"
 )
 

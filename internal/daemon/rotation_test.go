@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/testtls"
+	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 )
 
 // rotation is a server that requires client certificates, and the files of its client.

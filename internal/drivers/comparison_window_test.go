@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/outrider-dev/outrider/internal/verify/messages"
+	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 )
 
 func TestComparisonCountsUnexplainedMessages(t *testing.T) {

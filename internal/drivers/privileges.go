@@ -12,8 +12,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
 
 // Privileges are those that a PostgreSQL role needs for a purpose; see docs/guides/privileges.md.

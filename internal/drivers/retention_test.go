@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 func TestCleanupRefusesSharedTable(t *testing.T) {

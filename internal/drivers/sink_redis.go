@@ -3,8 +3,8 @@ package drivers
 import (
 	"log/slog"
 
+	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/verify/messages"
 	"github.com/outrider-dev/outrider/redissink"
 	"github.com/outrider-dev/outrider/sink"
 )

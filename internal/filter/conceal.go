@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/errtext"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
 // ConcealErrors returns f with the text of its error and cause terms replaced by

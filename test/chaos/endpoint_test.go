@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 const envEndpoint = "OUTRIDER_CHAOS_ENDPOINT"

@@ -17,8 +17,8 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
-	"github.com/outrider-dev/outrider/internal/grants"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 const publisherQuery = "select id, aggregate_id, payload from shop_outbox where status = 'PENDING' and channel = 'web' order by id limit 100"

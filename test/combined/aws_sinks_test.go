@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/awstest"
-	"github.com/outrider-dev/outrider/internal/grants"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit/awstest"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // awsRelay is a relay that sends a native outbox to FIFO targets on a mock.

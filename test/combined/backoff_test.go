@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
 )
 
 // dueAfterBackoff matches 10 hours with 10% to 50% of jitter.

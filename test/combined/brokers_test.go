@@ -22,8 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/outrider-dev/outrider/internal/awstest"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/awstest"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // reader returns the bodies of all messages that a destination has received so far.

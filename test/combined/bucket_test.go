@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/faults"
-	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 // The bucket accepts only the session of a role, and only encrypted objects.

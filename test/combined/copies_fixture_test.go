@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/grants"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // copiedTable is the adopted table shop_outbox with destinations that write to files.

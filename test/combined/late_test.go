@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
 )
 
 // TestMySQLStream runs the scenario on the stream layout, which migrate up selects because the

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // TestPooler runs the scenario with every Outrider process behind a transaction pooler. Each role

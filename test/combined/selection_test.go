@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/grants"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
 )
 
 // selectionColumns are those of where, expires_at and on_delivery in the adopted table.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/cli"
-	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 )
 
 // TestMain acts as the command if the binary is started through a link named outrider.

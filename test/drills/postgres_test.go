@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 func timePartitionMissing(d *drill) {

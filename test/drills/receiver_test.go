@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/shell"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 )
 
 // patience limits waits that normally take a few seconds.

@@ -3,7 +3,7 @@ package examples
 import (
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 var installNode = installer("node")

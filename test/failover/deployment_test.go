@@ -13,7 +13,7 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 type settings struct {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // mysqlPool lends running servers to tests, because starting one takes seconds.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 type fault struct {

@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/store"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 )
 
 const (
@@ -96,7 +96,7 @@ func TestDashboardQueriesParse(t *testing.T) {
 }
 
 // The daemon's tests check that the reference lists exactly the registered metrics,
-// and internal/layout checks the metrics that the manual names.
+// and internal/testkit/layout checks the metrics that the manual names.
 func TestMetricsExist(t *testing.T) {
 	reference := doctest.Read(t, "docs/reference/metrics.md").Text
 	metric := regexp.MustCompile(`\boutrider_\w+`)

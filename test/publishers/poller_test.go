@@ -3,7 +3,7 @@ package publishers
 import (
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 func TestJPAPoller(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 const order = `{"id": "ö-1", "total": 9007199254740993, "status": "PAID", "lines": [{"sku": "a", "quantity": 2}]}`

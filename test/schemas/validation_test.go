@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 const sqlite = "sqlite: {path: shop.db}"

@@ -3,8 +3,8 @@ package main
 import (
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/doctest"
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// Debezium (025653b1): EventRouterDelegate, with the default options that internal/debezium also uses.
+// Debezium (025653b1): EventRouterDelegate, with the default options that internal/capture/debezium also uses.
 var debezium = Library{
 	Name:     "Debezium's outbox event router",
 	columns:  []string{"id", "aggregatetype", "aggregateid", "type", "payload"},

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // Cluster is a server on a loopback port. It is removed when the test ends.

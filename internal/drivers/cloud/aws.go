@@ -5,9 +5,9 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/feature/rds/auth"
 
-	"github.com/outrider-dev/outrider/internal/awslogin"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/awslogin"
 )
 
 // AWSKeys implements drivers.Cloud.

@@ -3,10 +3,10 @@ package cloud
 import (
 	"context"
 
-	"github.com/outrider-dev/outrider/internal/awsbatch"
-	"github.com/outrider-dev/outrider/internal/awslogin"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/awslogin"
+	"github.com/outrider-dev/outrider/internal/sinkkit/awsbatch"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sqssink"

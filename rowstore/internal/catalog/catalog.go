@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pgschema"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
 
 // SourceName returns the canonical name of a table. It includes the schema if the delivery state

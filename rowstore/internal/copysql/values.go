@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 

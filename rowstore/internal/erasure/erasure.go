@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	streams "github.com/outrider-dev/outrider/internal/expiry"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	streams "github.com/outrider-dev/outrider/internal/storekit/expiry"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/deliverylog"
-	"github.com/outrider-dev/outrider/internal/override"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
+	"github.com/outrider-dev/outrider/internal/storekit/override"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"

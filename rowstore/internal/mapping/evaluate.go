@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 )
 
 // Keys selects, sorts and names rows by their sort keys and IDs. An ID of type any is a query

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/rowid"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/usersql"
 	"github.com/outrider-dev/outrider/store"
 )

@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/outrider-dev/outrider/internal/rowid"
-	"github.com/outrider-dev/outrider/internal/streamscan"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
+	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/store"
 )
 

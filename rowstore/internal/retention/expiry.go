@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/errtext"
-	streams "github.com/outrider-dev/outrider/internal/expiry"
+	streams "github.com/outrider-dev/outrider/internal/storekit/expiry"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/rowstore/internal/erasure"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"

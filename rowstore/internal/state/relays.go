@@ -5,7 +5,7 @@ import (
 	"database/sql"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pgschema"
+	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/rowid"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
 )

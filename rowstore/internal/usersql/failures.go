@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/errtext"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
 // Table is the table on which expressions are evaluated. An ID is an integer, a string or a []byte.

@@ -1,0 +1,130 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
+)
+
+// timeoutMargin lets a request end before the scheduler cancels it. Only the request knows
+// whether it reached the application.
+const timeoutMargin = 5 * time.Second
+
+// worker sends tasks to one endpoint.
+type worker struct {
+	Endpoint
+	pool      *Pool
+	claims    *claims
+	scheduler *task.Worker
+	log       *slog.Logger
+}
+
+func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
+	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
+	w.claims = &claims{Tasks: tasks, poll: e.Poll, inProcess: e.Handlers != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	margin := timeoutMargin
+	if e.Handlers != nil {
+		margin = 0
+	}
+	c := task.Config{
+		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Every: e.Every, Poll: e.Poll,
+		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts,
+		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + timeoutMargin, Ended: p.ended, Logger: w.log,
+	}
+	if e.Backoff != nil {
+		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
+	}
+	for _, t := range e.Types {
+		c.Types[t.Name] = task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: float64(t.Rate),
+			Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}
+	}
+	if len(e.Types) == 0 {
+		c.Do = w.handlerOf("")
+	} else {
+		w.claims.rateName = "worker:" + e.Name
+	}
+	w.scheduler, err = task.New(c)
+	return w, err
+}
+
+func (w *worker) setPaused(paused bool) {
+	switch {
+	case w.claims.paused.Swap(paused) == paused:
+	case paused:
+		w.log.Info("worker paused")
+	default:
+		w.log.Info("worker resumed")
+		w.scheduler.Wake()
+	}
+}
+
+var errThrottled = errors.New("the endpoint returned 429 Too Many Requests for other tasks of this type")
+
+// handle implements task.Handler.
+func (w *worker) handle(ctx context.Context, t *store.Task) error {
+	types := &w.claims.breaker.types
+	if wait := types.Throttled(t.Type); wait > 0 { // since the task was claimed
+		return deferral(sink.Result{Err: errThrottled}, wait)
+	}
+	began := time.Now()
+	r := w.send(ctx, t)
+	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
+		return deferral(r, 0)
+	}
+	w.claims.breaker.record(r)
+	switch {
+	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled:
+		return w.refused(t, r)
+	case r.Status == sink.Unknown:
+		return task.ErrorOf(r)
+	}
+	if types.Responded(refusal.Response{Row: t.Row, Group: t.Type, Began: began, Success: r.Status == sink.Delivered}) {
+		w.log.Info("the endpoint accepts tasks again", "type", t.Type)
+	}
+	if r.Status == sink.Delivered {
+		return task.Result(ctx, r.Receipt)
+	}
+	return task.ErrorOf(r)
+}
+
+// refused defers a task, unless the endpoint keeps refusing it while it completes others.
+func (w *worker) refused(t *store.Task, r sink.Result) error {
+	v := w.claims.breaker.types.Refused(refusal.Refusal{Row: t.Row, Group: t.Type, Result: r,
+		Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true})
+	if v.Began {
+		w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
+	}
+	switch {
+	case v.Counts:
+		return task.ErrorOf(refusal.Counted(r))
+	case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the breaker paces the retries
+		return deferral(r, min(w.RetryDelay, probeInterval))
+	}
+	return deferral(r, w.RetryDelay)
+}
+
+func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
+	ctx, done := w.pool.begin(ctx)
+	defer done()
+	w.Sink.Publish(ctx, sink.Batch{
+		Messages: []sink.Message{{Record: t.Record, Redelivery: t.Again || t.Attempts > 1}},
+		Report:   func(_ int, r sink.Result) { result = r },
+	})
+	return result
+}
+
+// deferral returns a task to the queue without using an attempt. Retry-After overrides the delay.
+func deferral(r sink.Result, delay time.Duration) error {
+	return fmt.Errorf("%w: %s", task.Snooze(cmp.Or(r.RetryAfter, delay)), r.Err.Error())
+}

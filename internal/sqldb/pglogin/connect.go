@@ -1,0 +1,162 @@
+package pglogin
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
+)
+
+// origin records how an admitted connection was opened.
+type origin struct {
+	login  *Login
+	config *pgx.ConnConfig // before prepare
+	link   *dbserver.Link
+}
+
+const originKey = "outrider.origin"
+
+// prepare changes c into the configuration of one new connection. That connection has the current
+// credentials, and fails unless the Tracker admits its server; see dbserver.Link.Admit.
+func (l *Login) prepare(ctx context.Context, c *pgx.ConnConfig, lastAttempt bool) error {
+	base := c.Copy()
+	if err := l.Refresh(ctx, c); err != nil {
+		return err
+	}
+	if err := l.chooseHost(ctx, &c.Config); err != nil {
+		return err
+	}
+	link := l.tracker.NewLink(func(ctx context.Context) error {
+		conn, err := l.Connect(ctx, base)
+		if err != nil {
+			return err
+		}
+		return conn.Close(ctx)
+	})
+	c.DialFunc = link.Dialer(base.DialFunc)
+	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+		if base.AfterConnect != nil {
+			if err := base.AfterConnect(ctx, conn); err != nil {
+				return err
+			}
+		}
+		row, err := queryPair(ctx, conn, `select `+serverIdentity+`, pg_catalog.current_setting('transaction_read_only')`)
+		if err != nil {
+			return err
+		}
+		conn.CustomData()[originKey] = origin{l, base, link}
+		return link.Admit(dbserver.Identity{Run: row[0], ReadOnly: row[1] == "on"}, lastAttempt)
+	}
+	c.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
+		if err.Code == codeReadOnly {
+			l.tracker.Expire()
+		}
+		return base.OnPgError == nil || base.OnPgError(conn, err)
+	}
+	return nil
+}
+
+// Reusable reports whether a connection of a Login may begin further work.
+func Reusable(conn *pgx.Conn) bool {
+	o, ok := conn.PgConn().CustomData()[originKey].(origin)
+	return ok && o.link.Reusable()
+}
+
+// Connect opens a connection.
+func (l *Login) Connect(ctx context.Context, base *pgx.ConnConfig) (*pgx.Conn, error) {
+	return dbserver.Connect(func(lastAttempt bool) (*pgx.Conn, error) {
+		c := base.Copy()
+		if err := l.prepare(ctx, c, lastAttempt); err != nil {
+			return nil, err
+		}
+		return pgx.ConnectConfig(ctx, c)
+	})
+}
+
+// OpenDB returns a pool whose connections are like those of Connect.
+func (l *Login) OpenDB(c pgx.ConnConfig) *sql.DB {
+	return l.tracker.Register(sql.OpenDB(connector{l, c.Copy()}))
+}
+
+// connector implements driver.Connector.
+type connector struct {
+	login *Login
+	base  *pgx.ConnConfig
+}
+
+func (connector) Driver() driver.Driver { return stdlib.GetDefaultDriver() }
+
+func (n connector) Connect(ctx context.Context) (driver.Conn, error) {
+	return dbserver.Connect(func(lastAttempt bool) (driver.Conn, error) {
+		c := n.base.Copy()
+		if err := n.login.prepare(ctx, c, lastAttempt); err != nil {
+			return nil, err
+		}
+		return stdlib.GetConnector(*c, stdlib.OptionResetSession(func(_ context.Context, conn *pgx.Conn) error {
+			if !Reusable(conn) {
+				return driver.ErrBadConn
+			}
+			return nil
+		}), stdlib.OptionShouldPing(func(_ context.Context, p stdlib.ShouldPingParams) bool {
+			return shouldPing(p.Conn, p.IdleDuration)
+		})).Connect(ctx)
+	})
+}
+
+// shouldPing is the default rule of pgx's pools, except for a connection that will be discarded: its server may hang.
+func shouldPing(conn *pgx.Conn, idle time.Duration) bool { return idle > time.Second && Reusable(conn) }
+
+// OpenPool is OpenDB for a pool of pgx. It ignores c.BeforeConnect and c.ShouldPing.
+func (l *Login) OpenPool(ctx context.Context, c *pgxpool.Config) (*pgxpool.Pool, error) {
+	// The pool connects again only if PrepareConn rejects a connection, and only MaxConns times.
+	var refusals atomic.Int32
+	tracked := c.Copy()
+	tracked.BeforeConnect = func(ctx context.Context, config *pgx.ConnConfig) error {
+		lastAttempt := refusals.Load() >= c.MaxConns
+		err := l.prepare(ctx, config, lastAttempt)
+		admit := config.AfterConnect
+		config.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+			if err := admit(ctx, conn); lastAttempt || !errors.Is(err, dbserver.ErrReplica) {
+				refusals.Store(0)
+				return err
+			}
+			refusals.Add(1)
+			return nil
+		}
+		return err
+	}
+	tracked.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		if c.AfterConnect == nil || !Reusable(conn) {
+			return nil
+		}
+		return c.AfterConnect(ctx, conn)
+	}
+	tracked.ShouldPing = func(_ context.Context, p pgxpool.ShouldPingParams) bool { return shouldPing(p.Conn, p.IdleDuration) }
+	tracked.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) {
+		if ok := Reusable(conn); !ok || c.PrepareConn == nil {
+			return ok, nil
+		}
+		return c.PrepareConn(ctx, conn)
+	}
+	return pgxpool.NewWithConfig(ctx, tracked)
+}
+
+// CurrentConfig returns the configuration for one more connection like conn. If conn came from a
+// Login, it has the current credentials, because those of conn may have expired.
+func CurrentConfig(ctx context.Context, conn *pgx.Conn) (*pgconn.Config, error) {
+	o, ok := conn.PgConn().CustomData()[originKey].(origin)
+	if !ok {
+		return &conn.Config().Config, nil
+	}
+	c := o.config.Copy()
+	return &c.Config, o.login.prepare(ctx, c, true)
+}

@@ -1,0 +1,120 @@
+package deliverylog
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/storekit/override"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// rangesPerQuery bounds the index ranges that one statement reads.
+const rangesPerQuery = 32
+
+// idRange selects the records that begin from start to last, and end at or after first.
+type idRange struct{ start, first, last int64 }
+
+// Read implements store.DeliveryRecorder.DeliveryRecords. A record without a destination
+// applies to any, because a row store has only one.
+func (t *Table) Read(ctx context.Context, c Conn, entries []store.Entry) ([][]store.DeliveryRecord, error) {
+	return t.read(ctx, c, entries, func(string) bool { return true })
+}
+
+// ReadConverted is Read for a stream that a row store has served before. The records without a
+// destination apply only to converted, which can be empty.
+func (t *Table) ReadConverted(ctx context.Context, c Conn, entries []store.Entry, converted string) ([][]store.DeliveryRecord, error) {
+	return t.read(ctx, c, entries, func(destination string) bool { return destination == converted })
+}
+
+func (t *Table) read(ctx context.Context, c Conn, entries []store.Entry, ownsUnnamed func(destination string) bool) ([][]store.DeliveryRecord, error) {
+	found := make([][]store.DeliveryRecord, len(entries))
+	if len(entries) == 0 {
+		return found, nil
+	}
+	if a, err := t.access(ctx, c); err != nil || !a.read {
+		return found, err
+	}
+	wanted := make(map[position][]int, len(entries))
+	for i := range entries {
+		p := t.positionOf(entries[i].Row)
+		wanted[p] = append(wanted[p], i)
+	}
+	scan := func(row override.Row) error {
+		var r Record
+		var destination, relay string
+		var settled int64
+		if err := row.Scan(&r.FirstID, &r.Row, &destination, &r.Marks, &r.CreatedFrom, &r.CreatedTo, &relay, &settled); err != nil {
+			return err
+		}
+		r.eachMark(func(id int64, mark byte) {
+			for _, i := range wanted[position{id, r.Row}] {
+				if e := &entries[i]; (destination == e.Destination || destination == "" && ownsUnnamed(e.Destination)) && t.describes(&r, e.CreatedAt) {
+					for _, d := range deliveriesOf(mark) {
+						found[i] = append(found[i], store.DeliveryRecord{Delivery: d, Relay: relay, SettledAt: time.UnixMicro(settled).UTC()})
+					}
+				}
+			}
+		})
+		return nil
+	}
+	for ranges := range slices.Chunk(rangesOf(wanted), rangesPerQuery) {
+		query, args := t.selectSQL(ranges)
+		if err := c(ctx, scan, query, args...); err != nil {
+			return nil, fmt.Errorf("read delivery records: %w", err)
+		}
+	}
+	for _, records := range found {
+		slices.SortStableFunc(records, func(a, b store.DeliveryRecord) int { return a.SettledAt.Compare(b.SettledAt) })
+	}
+	return found, nil
+}
+
+// LastID returns the highest integer row ID that has a record, or 0 if no record is readable.
+func (t *Table) LastID(ctx context.Context, c Conn) (id int64, err error) {
+	if a, err := t.access(ctx, c); err != nil || !a.read {
+		return 0, err
+	}
+	// Records overlap only within a block, so the highest ID is in the last block.
+	err = c(ctx, func(r override.Row) error { return r.Scan(&id) }, t.bind(`select coalesce(max(last_id), 0) from `+t.Name+
+		` where source = ? and first_id > (select max(first_id) from `+t.Name+` where source = ?) - `+strconv.Itoa(blockIDs)), t.Source, t.Source)
+	return id, err
+}
+
+// describes reports whether a record can be about an event that was created at a time.
+func (t *Table) describes(r *Record, created time.Time) bool {
+	micros := t.createdMicros(created)
+	return !t.CheckCreated || r.CreatedFrom == 0 && r.CreatedTo == 0 || r.CreatedFrom <= micros && micros <= r.CreatedTo
+}
+
+// rangesOf returns one range for each block, so that no record is read twice.
+func rangesOf(wanted map[position][]int) []idRange {
+	ranges := make([]idRange, 0, len(wanted))
+	for p := range wanted {
+		ranges = append(ranges, idRange{blockStart(p.id), p.id, p.id})
+	}
+	slices.SortFunc(ranges, func(a, b idRange) int { return cmp.Compare(a.first, b.first) })
+	merged := ranges[:1]
+	for _, r := range ranges[1:] {
+		if previous := &merged[len(merged)-1]; previous.start == r.start {
+			previous.last = r.last
+		} else {
+			merged = append(merged, r)
+		}
+	}
+	return merged
+}
+
+func (t *Table) selectSQL(ranges []idRange) (string, []any) {
+	one := `select first_id, row_id, destination, marks, created_from, created_to, relay, settled_at from ` + t.Name +
+		` where source = ? and first_id between ? and ? and last_id >= ?`
+	var args []any
+	for _, r := range ranges {
+		args = append(args, t.Source, r.start, r.last, r.first)
+	}
+	return t.bind(strings.Join(slices.Repeat([]string{one}, len(ranges)), ` union all `)), args
+}

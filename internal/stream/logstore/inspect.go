@@ -1,0 +1,186 @@
+package logstore
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
+	"github.com/outrider-dev/outrider/internal/stream/streamscan"
+	"github.com/outrider-dev/outrider/store"
+)
+
+var (
+	_ store.Inspector  = (*Store)(nil)
+	_ store.KeyBlocker = (*Store)(nil)
+)
+
+const (
+	defaultListLimit = 50
+	// maxListScans is how many pages of a scan one call of List examines.
+	maxListScans = 4
+	// maxShown is how many events with the same event ID Show returns.
+	maxShown = 100
+)
+
+// List implements store.Inspector. It examines a bounded number of rows, so Next can be set on a
+// page that is not full.
+func (s *Store) List(ctx context.Context, p store.ListParams) (page store.Page, err error) {
+	err = s.inspect(ctx, "list", p.Destination, func(ctx context.Context, v *view) error {
+		page, err = listEvents(ctx, listSource{newScanSource(v), p}, p)
+		return err
+	})
+	return page, err
+}
+
+func listEvents(ctx context.Context, source streamscan.Source, p store.ListParams) (store.Page, error) {
+	limit := min(p.Limit, store.MaxRows)
+	if limit <= 0 {
+		limit = defaultListLimit
+	}
+	params := store.ScanParams{Key: p.Key, After: p.AfterRow, Limit: limit, Content: store.EntryOnly}
+	if p.State != store.Unchanged {
+		params.States = []store.State{p.State}
+	}
+	out := store.Page{Entries: []store.Entry{}}
+	for range maxListScans {
+		page, err := streamscan.Scan(ctx, source, params)
+		if err != nil {
+			return store.Page{}, err
+		}
+		for _, e := range page.Events {
+			if n := len(out.Entries); n >= limit && out.Entries[n-1].Row != e.Row {
+				out.Next = out.Entries[n-1].Row
+				return out, nil
+			}
+			out.Entries = append(out.Entries, e.Entry)
+		}
+		if out.Next, params.After = page.Next, page.Next; page.Next == "" || len(out.Entries) >= limit {
+			break
+		}
+	}
+	return out, nil
+}
+
+// listSource adds the rules of List to a scan.
+type listSource struct {
+	*scanSource
+	params store.ListParams
+}
+
+// Candidates finds all unfinished events of a key whose rows were deleted, not only the one that blocks it.
+func (s listSource) Candidates(ctx context.Context, l streamscan.Lookup) ([]streamscan.Candidate, error) {
+	if l.Index != streamscan.Head {
+		return s.scanSource.Candidates(ctx, l)
+	}
+	return s.readCandidates(ctx, l, `select id, 0 from {exceptions}`+s.db.dialect.forceIndex(`outbox_stream_exceptions_key_idx`)+`
+		where destination = ?4 and event_key = ?5 and state <> 'DISCARDED' and`+lookupRange, l.Destination, l.Key)
+}
+
+// Rows omits the events of other types.
+func (s listSource) Rows(ctx context.Context, ids []int64, content store.Content) (map[int64]streamscan.Row, error) {
+	rows, err := s.scanSource.Rows(ctx, ids, content)
+	for id, r := range rows {
+		if s.params.Type != "" && len(r.Entries) > 0 && r.Entries[0].Type != s.params.Type {
+			delete(rows, id)
+		}
+	}
+	return rows, err
+}
+
+// Show implements store.Inspector.
+func (s *Store) Show(ctx context.Context, id string) (details []store.Detail, err error) {
+	err = s.inspect(ctx, "show "+id, "", func(ctx context.Context, v *view) error {
+		details, err = v.show(ctx, id)
+		return err
+	})
+	return details, err
+}
+
+func (v *view) show(ctx context.Context, id string) ([]store.Detail, error) {
+	const anySize = 1 << 30
+	ids, err := v.resolveID(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := v.eventsWithIDs(ctx, `{columns}`, anySize, ids)
+	if err != nil {
+		return nil, err
+	}
+	if rows, err = v.addDeleted(ctx, rows, ids); err != nil {
+		return nil, err
+	}
+	entries, err := v.entries(ctx, rows)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]store.Detail, len(rows))
+	for i := range rows {
+		out[i] = store.Detail{Record: rows[i].rec, Entries: entries[i], Gone: rows[i].gone}
+	}
+	return out, nil
+}
+
+// resolveID returns the row IDs that a row ID or an event ID stands for, including those of deleted
+// events that have a delivery state row.
+func (v *view) resolveID(ctx context.Context, id string) ([]int64, error) {
+	rowID, eventID := parseTargetID(id)
+	if eventID == "" {
+		return []int64{rowID}, nil
+	}
+	query, args := v.db.withEventID(`e.id`, eventID, maxShown)
+	ids, err := v.db.queryIDs(ctx, query, args...)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range v.names {
+		more, err := v.db.queryIDs(ctx, `select id from {exceptions} where destination = ? and event_id = ? order by id limit ?`, name, eventID, maxShown)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, more...)
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	return ids[:min(len(ids), maxShown)], nil
+}
+
+// parseTargetID returns either a row ID or a normalized event ID.
+func parseTargetID(id string) (rowID int64, eventID string) {
+	if n, err := strconv.ParseInt(id, 10, 64); err == nil {
+		return n, ""
+	}
+	if normalized, err := outrider.ParseID(id); err == nil {
+		return 0, normalized
+	}
+	return 0, id
+}
+
+// withEventID returns a query for some columns of the events that have an event ID.
+func (db *database) withEventID(columns, eventID string, limit int) (query string, args []any) {
+	query = `select ` + columns + ` from outbox_events e` + db.dialect.forceIndex(`outbox_events_event_id_idx`) + ` where e.event_id = ? order by e.id limit ?`
+	if db.dialect.kind != outrider.MySQL {
+		return query, []any{eventID, limit}
+	}
+	var stored any // NULL, which matches nothing, unless the ID is a UUID
+	var derivedFrom int64
+	if u, ok := rowid.ParseUUID(eventID); ok {
+		stored, derivedFrom = u[:], rowid.OfDerived(db.number.Load(), u)
+	}
+	return `(` + query + `) union all (select ` + columns + ` from outbox_events e where e.id = ? and e.event_id is null)`, []any{stored, limit, derivedFrom}
+}
+
+// BlocksKey implements store.KeyBlocker.
+func (s *Store) BlocksKey(ctx context.Context, e store.Entry) (blocks bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	head, _ := parseTargetID(e.Row)
+	err = s.row(ctx, []any{&blocks}, `
+		select exists (select 1 from {held_keys} h where h.destination = ? and `+s.dialect.blockedKeyOf(`?`)+` and h.head = ?)`,
+		e.Destination, e.Key, head)
+	if err != nil {
+		return false, s.errorf("find the event that blocks a key: %w", err)
+	}
+	return blocks, nil
+}

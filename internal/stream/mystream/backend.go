@@ -1,0 +1,105 @@
+package mystream
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/stream/logstore"
+	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// backend implements logstore.Backend.
+type backend struct {
+	cfg                       Config
+	readers, writers, control *sqldb.DB
+	sequencer                 *myorder.Sequencer
+	opened                    time.Time
+}
+
+func (b *backend) Reader() logstore.Reader  { return reader{b.readers} }
+func (b *backend) Control() logstore.Reader { return reader{b.control} }
+
+func (b *backend) Write(ctx context.Context, f func(logstore.Tx) error) error {
+	return b.write(ctx, b.writers, f)
+}
+
+func (b *backend) WriteControl(ctx context.Context, f func(logstore.Tx) error) error {
+	return b.write(ctx, b.control, f)
+}
+
+// retryPeriod limits the repetition of a transaction after deadlocks. A lock timeout takes longer.
+const retryPeriod = 5 * time.Second
+
+func (b *backend) write(ctx context.Context, db *sqldb.DB, f func(logstore.Tx) error) error {
+	began := time.Now()
+	for backoff := 5 * time.Millisecond; ; backoff += 5 * time.Millisecond {
+		err := b.writeOnce(ctx, db, f)
+		if !db.IsLockConflict(err) || time.Since(began) > retryPeriod || !ctxtime.Sleep(ctx, rand.N(backoff)) {
+			return db.Explain(err)
+		}
+	}
+}
+
+func (b *backend) writeOnce(ctx context.Context, db *sqldb.DB, f func(logstore.Tx) error) error {
+	conn, err := db.Pool.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close() //nolint:errcheck // the commit reports the result
+	t := &tx{ctx: ctx, db: db, conn: conn, send: b.cfg.Send}
+	return t.run(f)
+}
+
+func (b *backend) Now(ctx context.Context) (now int64, err error) {
+	err = b.Reader().Row(ctx, []any{&now}, `select `+logstore.MySQLNow)
+	return now, err
+}
+
+func (b *backend) Elapsed() time.Duration { return time.Since(b.opened) }
+
+func (b *backend) CheckSource(ctx context.Context) error {
+	if err := b.sequencer.Check(ctx); err != nil {
+		return fmt.Errorf("mystore: %w", err)
+	}
+	return nil
+}
+
+// Storage returns the server's estimate for the table of events.
+func (b *backend) Storage(ctx context.Context) (s store.Storage, err error) {
+	err = b.Reader().Row(ctx, []any{&s.Bytes}, `
+		select cast(coalesce(sum(data_length + index_length), 0) as signed) from information_schema.tables
+		where table_schema = database() and table_name = 'outbox_events'`)
+	return s, b.Explain(err)
+}
+
+func (b *backend) Explain(err error) error       { return b.readers.Explain(err) }
+func (b *backend) IsLockConflict(err error) bool { return b.readers.IsLockConflict(err) }
+
+// reader implements logstore.Reader. It sends queries unchanged.
+type reader struct{ db *sqldb.DB }
+
+func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), query string, args ...any) error {
+	return r.db.Read(ctx, func(t *sqldb.Tx) error {
+		rows, err := t.Conn.QueryContext(ctx, query, args...)
+		if err != nil {
+			return err
+		}
+		defer rows.Close() // Err reports any failure
+		for rows.Next() {
+			if more, err := scan(rows); err != nil || !more {
+				return err
+			}
+		}
+		return rows.Err()
+	})
+}
+
+func (r reader) Row(ctx context.Context, dest []any, query string, args ...any) error {
+	return r.db.Read(ctx, func(t *sqldb.Tx) error { return t.Conn.QueryRowContext(ctx, query, args...).Scan(dest...) })
+}

@@ -1,0 +1,74 @@
+// Package mystream runs the stream engine of package logstore on MySQL and MariaDB. It provides the
+// transactions, the locks that show which relays are running, and the poll for new events.
+package mystream
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/stream/logstore"
+	"github.com/outrider-dev/outrider/internal/stream/myorder"
+)
+
+// Config configures an Outbox. All fields are required.
+type Config struct {
+	// The pools must be set up like those of mystore.OpenDB, and allow multiple statements.
+	// Transactions read through Readers while they are open, so Writers is a separate pool. Control
+	// must be unlimited: it serves renewals, and the sequencer and each relay keep one connection.
+	Readers, Writers, Control *sql.DB
+	Errors                    sqldb.Errors
+	Pipeline                  sqldb.Pipeline
+	// Send runs statements in one round trip. It returns the number of rows that each has matched.
+	Send func(ctx context.Context, conn *sql.Conn, statements []string, args []any) ([]int64, error)
+	// BusyPoll and IdlePoll are the shortest and the longest interval between polls.
+	BusyPoll, IdlePoll time.Duration
+	Logger             *slog.Logger
+}
+
+// Outbox is an outbox with the stream layout.
+type Outbox struct {
+	// Engine delivers and inspects the events.
+	Engine *logstore.Store
+
+	cfg     Config
+	backend *backend
+	order   *order
+}
+
+// resolveTimeout exceeds innodb_lock_wait_timeout of the connections.
+const resolveTimeout = 15 * time.Second
+
+// New returns an Outbox that owns the pools of cfg. It does not access the database.
+func New(cfg Config) *Outbox {
+	readers := sqldb.New(cfg.Readers, outrider.MySQL, sqldb.Options{Errors: cfg.Errors, Pipeline: cfg.Pipeline})
+	b := &backend{cfg: cfg, readers: readers, writers: readers.Sibling(cfg.Writers), control: readers.Sibling(cfg.Control), opened: time.Now()}
+	b.sequencer = myorder.New(b.control, myorder.Config{Logger: cfg.Logger})
+	o := &Outbox{cfg: cfg, backend: b, order: &order{Sequencer: b.sequencer}}
+	o.Engine = logstore.New(b, logstore.Config{
+		Name: "mystore", Dialect: outrider.MySQL, Order: o.order, Presence: namedLocks{b.control},
+		Server: readers.Server, ResolveTimeout: resolveTimeout, Logger: cfg.Logger,
+	})
+	return o
+}
+
+// Pools returns the pools for queries and for transactions. It is for tests.
+func (o *Outbox) Pools() (readers, writers *sql.DB) { return o.cfg.Readers, o.cfg.Writers }
+
+// Close closes all connections.
+func (o *Outbox) Close() error {
+	o.order.Close()
+	return errors.Join(o.cfg.Readers.Close(), o.cfg.Writers.Close(), o.cfg.Control.Close())
+}
+
+// Maintain implements store.Maintainer.
+func (o *Outbox) Maintain(ctx context.Context) error {
+	if err := o.backend.CheckSource(ctx); err != nil {
+		return err
+	}
+	return o.Engine.TrimDeliveryRecords(ctx)
+}

@@ -1,0 +1,69 @@
+package mystream
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/internal/stream/myorder"
+)
+
+// order implements logstore.Order.
+type order struct {
+	*myorder.Sequencer
+	watchers atomic.Int32 // those whose last poll succeeded
+}
+
+func (o *order) Watched() bool { return o.watchers.Load() > 0 }
+
+func (o *order) Refresh(ctx context.Context) (v myorder.View, err error) {
+	if o.Watched() {
+		_, err = o.Poll(ctx)
+	} else {
+		_, err = o.Advance(ctx)
+	}
+	return o.View(), err
+}
+
+// Watch implements store.Watcher. Its polls are those of the sequencer, so new events already have
+// positions when the leases read them. The interval follows the arrival rate.
+func (o *Outbox) Watch(ctx context.Context, notify func()) error {
+	pacer := storekit.NewPollPacer(o.cfg.BusyPoll, o.cfg.IdlePoll)
+	var counted int32 // in watchers
+	defer func() { o.order.watchers.Add(-counted) }()
+	announced := int64(-1)
+	var prefetch myorder.Prefetch
+	for wait := time.Duration(0); ctxtime.Sleep(ctx, wait); {
+		p, err := o.order.PollWith(ctx, prefetch)
+		prefetch = nil
+		if err != nil {
+			o.order.watchers.Add(-counted)
+			if counted, announced, wait = 0, -1, o.cfg.IdlePoll; ctx.Err() == nil {
+				notify() // the next claim reports the error
+			}
+			continue
+		}
+		o.order.watchers.Add(1 - counted)
+		counted = 1
+		var arrivals int64
+		if p.End != announced {
+			if announced >= 0 {
+				arrivals = max(1, (p.End-announced)>>myorder.Shift)
+			}
+			announced = p.End
+			notify()
+		}
+		pacer.Observe(time.Now(), arrivals)
+		wait = pacer.Interval()
+		if delay, steady := pacer.SteadyInterval(); steady && arrivals < myorder.MaxPrefetch/2 {
+			wait, prefetch = delay, o.Engine.Prefetch() // the next poll is likely to find a few events
+		}
+		if p.More {
+			wait = min(wait, o.cfg.BusyPoll)
+		}
+		wait = max(wait, p.Pause)
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,174 @@
+// Package layout holds the project's structure: which package may import which,
+// and that every driver runs the conformance suite of its seam.
+package layout
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/outrider-dev/outrider"
+
+// importRules lists, for each layer, the packages of this module that it must not
+// import. Both sides are regular expressions that match a whole path.
+var importRules = []struct{ layer, denied, reason string }{
+	{`\.`, `.*`, "applications that only enqueue link nothing else"},
+	{`store|sink|route|inbox|outriderpgx`, `[a-z]+`, "of the public packages it depends only on the root"},
+	{`relay|task|migrate|storetest|sinktest`, `.+store|.+sink|relayprom`, "it works with any driver"},
+	{`.+store`, `.*sink|relay.*`, "stores are independent of delivery"},
+	{`internal/storekit`, `.+store|relay.*`, "the stores depend on it"},
+	{`memstore`, `internal/storekit`, "it is an independent reference for the SQL stores"},
+	{`.+sink`, `.*store|relay.*|migrate`, "sinks are independent of storage and the relay"},
+	{`[^/]+`, `internal/(cli|config|daemon|drivers|cli/demo|adopt)`, "libraries do not depend on the program"},
+	{`internal/(cli|config|daemon|adopt|cli/demo)`, `(pg|my|sqlite)store|.+sink`, "only internal/drivers opens stores and sinks"},
+}
+
+// embeddedProgram is the public form of the daemon, so it imports the program and links all drivers.
+const embeddedProgram = "service"
+
+// free are programs beside the product, which may use any part of it.
+var free = []string{"bench", "examples/", "test/"}
+
+// families are the client libraries of which a package may link at most one.
+var families = []string{"github.com/jackc/pgx", "github.com/go-sql-driver/mysql", "modernc.org/sqlite", "github.com/twmb/franz-go",
+	"github.com/nats-io/", "github.com/rabbitmq/", "github.com/redis/", "github.com/prometheus/"}
+
+type pkg struct {
+	ImportPath string
+	Imports    []string
+	Deps       []string
+}
+
+func packages(t *testing.T) map[string]pkg {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,Deps", "./...")
+	cmd.Dir = filepath.Join("..", "..", "..")
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	all := map[string]pkg{}
+	for d := json.NewDecoder(out); ; {
+		var p pkg
+		if err := d.Decode(&p); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		all[short(p.ImportPath)] = p
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+// short is a package's path inside the module, "." for the root.
+func short(path string) string {
+	if path == module {
+		return "."
+	}
+	return strings.TrimPrefix(path, module+"/")
+}
+
+func isFree(name string) bool {
+	return slices.ContainsFunc(free, func(f string) bool { return strings.HasPrefix(name+"/", strings.TrimSuffix(f, "/")+"/") })
+}
+
+func TestImportDirection(t *testing.T) {
+	all := packages(t)
+	for _, rule := range importRules {
+		layer := regexp.MustCompile("^(" + rule.layer + ")$")
+		denied := regexp.MustCompile("^(" + rule.denied + ")$")
+		for name, p := range all {
+			if isFree(name) || name == embeddedProgram || !layer.MatchString(name) {
+				continue
+			}
+			for _, path := range p.Imports {
+				if strings.HasPrefix(path, module) && denied.MatchString(short(path)) {
+					t.Errorf("%s must not import %s: %s", name, short(path), rule.reason)
+				}
+			}
+		}
+	}
+}
+
+func TestOneClientFamilyPerPackage(t *testing.T) {
+	for name, p := range packages(t) {
+		if isFree(name) || slices.Contains([]string{embeddedProgram, "service/cloud", "internal/drivers", "internal/drivers/cloud", "internal/daemon", "internal/cli/demo", "internal/cli", "cmd/outrider", "internal/testkit/testdb", "internal/capture/capturetest"}, name) {
+			continue
+		}
+		var found []string
+		for _, f := range families {
+			if slices.ContainsFunc(p.Deps, func(d string) bool { return strings.HasPrefix(d, f) }) {
+				found = append(found, f)
+			}
+		}
+		if len(found) > 1 {
+			t.Errorf("%s links %v, at most one client library is allowed", name, found)
+		}
+		if slices.Contains([]string{".", "store", "sink", "route", "relay", "migrate", "memstore", "memsink", "logsink"}, name) && len(found) > 0 {
+			t.Errorf("%s links %v, none is allowed", name, found)
+		}
+	}
+}
+
+func TestBinaryHasNoTestHelpers(t *testing.T) {
+	for _, d := range packages(t)["cmd/outrider"].Deps {
+		if s := short(d); slices.Contains([]string{"storetest", "sinktest", "memstore", "memsink", "internal/testkit/testdb", "internal/testkit/testtls", "internal/testkit/faults", "testing"}, s) {
+			t.Errorf("the binary links %s", s)
+		}
+	}
+}
+
+// Every package with a driver calls its seam's conformance suite.
+func TestDriversRunTheirSuite(t *testing.T) {
+	entries, err := os.ReadDir(filepath.Join("..", "..", ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := 0
+	for _, e := range entries {
+		for suffix, call := range map[string]string{"store": "storetest.Run(", "sink": "sinktest.Run("} {
+			if !e.IsDir() || !strings.HasSuffix(e.Name(), suffix) || e.Name() == suffix {
+				continue
+			}
+			found++
+			files, err := filepath.Glob(filepath.Join("..", "..", "..", e.Name(), "*_test.go"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !slices.ContainsFunc(files, func(f string) bool {
+				b, err := os.ReadFile(f)
+				return err == nil && strings.Contains(string(b), call)
+			}) {
+				t.Errorf("%s has no test that calls %s...)", e.Name(), call)
+			}
+		}
+	}
+	if found < 7 {
+		t.Errorf("only %d drivers were found", found)
+	}
+}
+
+// main is an entry point and nothing else.
+func TestMainIsShort(t *testing.T) {
+	b, err := os.ReadFile(filepath.Join("..", "..", "..", "cmd", "outrider", "main.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(string(b), "\n"); n > 40 {
+		t.Errorf("cmd/outrider/main.go has %d lines, at most 40 are allowed", n)
+	}
+}

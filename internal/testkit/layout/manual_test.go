@@ -1,0 +1,146 @@
+package layout
+
+import (
+	"encoding/json"
+	"fmt"
+	"go/format"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+func packagePaths(t *testing.T) []string {
+	t.Helper()
+	return strings.Fields(goCommand(t, "list", "./..."))
+}
+
+// Every Go block is formatted and compiles. Blocks consist of declarations without imports.
+func TestGoSnippetsCompile(t *testing.T) {
+	importable := append(packagePaths(t), "context", "database/sql", "encoding/json", "fmt", "net/http", "testing", "time", "github.com/jackc/pgx/v5")
+	// The packages exist only in an overlay, so nothing is written to the source tree.
+	dir, replace := t.TempDir(), map[string]string{}
+	overlayFile := filepath.Join(dir, "overlay.json")
+	build := []string{"build", "-overlay", overlayFile}
+	for _, page := range doctest.Pages(t) {
+		for i, b := range page.Blocks("go") {
+			if formatted, err := format.Source([]byte(b.Code)); err != nil || string(formatted) != b.Code {
+				t.Errorf("%s: not formatted (%v):\n%s", page.Path, err, b.Code)
+			}
+			source := "package snippet\n"
+			for _, p := range importable {
+				used := regexp.MustCompile(`(?m)^[^/\n]*\b` + path.Base(strings.TrimSuffix(p, "/v5")) + `\.[A-Z]`) // not in a comment
+				if !strings.Contains(p, "/cmd/") && !strings.Contains(p, "/examples/") && !strings.Contains(p, "/internal/") && used.MatchString(b.Code) {
+					source += fmt.Sprintf("import %q\n", p)
+				}
+			}
+			name := fmt.Sprintf("%s_%d", strings.ReplaceAll(page.Path, "/", "_"), i)
+			virtual, err := filepath.Abs(filepath.Join(name, "snippet.go"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			replace[virtual] = filepath.Join(dir, name+".go")
+			if err := os.WriteFile(replace[virtual], []byte(source+b.Code), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			build = append(build, "./internal/testkit/layout/"+name)
+		}
+	}
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
+	if err != nil || len(replace) == 0 {
+		t.Fatalf("found %d Go blocks: %v", len(replace), err)
+	}
+	if err := os.WriteFile(overlayFile, overlay, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	goCommand(t, build...)
+}
+
+// Every SQL block names the databases to run it on, or has an id that a test uses.
+func TestSQLSnippetsAreTested(t *testing.T) {
+	tests := slices.Collect(maps.Values(files(t, func(name string) bool { return strings.HasSuffix(name, "_test.go") })))
+	for _, page := range doctest.Pages(t) {
+		for _, b := range page.Blocks("sql") {
+			for _, name := range b.Databases {
+				if !slices.Contains([]string{"postgres", "mysql", "sqlite"}, name) {
+					t.Errorf("%s: unknown database %q", page.Path, name)
+				}
+			}
+			used := b.ID != "" && slices.ContainsFunc(tests, func(code string) bool { return strings.Contains(code, `"`+b.ID+`"`) })
+			if b.Databases == nil && !used {
+				t.Errorf("%s: no test runs this block; add db= or id= (see internal/testkit/doctest):\n%s", page.Path, b.Code)
+			}
+		}
+	}
+}
+
+// The documented INSERT is the one that outrider migrate sql prints.
+func TestDocumentedInsert(t *testing.T) {
+	script, err := migrate.TextInsert(migrate.Options{Dialect: outrider.Postgres})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range []string{"README.md", "README.ko.md", "docs/guides/plain-sql.md"} {
+		if got := strings.TrimSpace(doctest.SQL(t, page, "enqueue")); got != script {
+			t.Errorf("%s has %q, want %q", page, got, script)
+		}
+	}
+}
+
+func TestIndexListsEveryPage(t *testing.T) {
+	index := doctest.Read(t, "docs/README.md").Text
+	for page := range files(t, isDocument) {
+		if path.Dir(page) == "docs/runbook" && path.Base(page) != "README.md" {
+			continue // test/monitoring checks the runbook's own index
+		}
+		if name, ok := strings.CutPrefix(page, "docs/"); ok && name != "README.md" && !strings.Contains(index, "]("+name+")") {
+			t.Errorf("docs/README.md has no link to %s", name)
+		}
+	}
+}
+
+func TestPackageMapIsComplete(t *testing.T) {
+	listed := doctest.Read(t, "CONTRIBUTING.md").Spans()
+	for _, p := range packagePaths(t) {
+		name := strings.TrimPrefix(p, module+"/")
+		// An entry that ends with a slash covers a whole directory.
+		if p != module && !slices.ContainsFunc(listed, func(entry string) bool {
+			return entry == name || strings.HasSuffix(entry, "/") && strings.HasPrefix(name+"/", entry)
+		}) {
+			t.Errorf("the package map in CONTRIBUTING.md lacks %s", name)
+		}
+	}
+}
+
+func TestTablesAreDocumented(t *testing.T) {
+	listed := doctest.Read(t, "docs/reference/tables.md").Spans()
+	created := regexp.MustCompile(`(?m)^create (?:unlogged )?(?:table|view) (?:if not exists )?(\w+)`)
+	for name, script := range files(t, func(name string) bool { return strings.HasSuffix(name, ".up.sql") }) {
+		for _, m := range created.FindAllStringSubmatch(script, -1) {
+			if !slices.Contains(listed, m[1]) {
+				t.Errorf("docs/reference/tables.md lacks %s, which %s creates", m[1], name)
+			}
+		}
+	}
+}
+
+func TestNamedMetricsExist(t *testing.T) {
+	reference := doctest.Read(t, "docs/reference/metrics.md").Text
+	jsonField := regexp.MustCompile(`"\w+":`)
+	metric := regexp.MustCompile(`\boutrider_[a-z_]+\b`)
+	for _, page := range doctest.Pages(t) {
+		for _, name := range metric.FindAllString(jsonField.ReplaceAllString(page.Text, ""), -1) {
+			if !strings.Contains(reference, "\n| `"+name+"` |") {
+				t.Errorf("%s names the metric %s, which does not exist", page.Path, name)
+			}
+		}
+	}
+}
