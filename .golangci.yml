@@ -82,13 +82,9 @@ linters:
           allow: [$gostd]
         no-test-helpers:
           # No test helper is linked into the binary.
-          files: ["$all", "!$test", "!**/*test/**", "!**/test/**", "!**/internal/testkit/testdb/**", "!**/internal/testkit/faults/**", "!**/internal/testkit/testtls/**", "!**/internal/testkit/vectors/**", "!**/bench/**"]
+          files: ["$all", "!$test", "!**/*test/**", "!**/test/**", "!**/internal/testkit/**", "!**/bench/**"]
           deny:
-            - pkg: github.com/outrider-dev/outrider/internal/testkit/testdb
-              desc: for tests only
-            - pkg: github.com/outrider-dev/outrider/internal/testkit/faults
-              desc: for tests only
-            - pkg: github.com/outrider-dev/outrider/internal/testkit/testtls
+            - pkg: github.com/outrider-dev/outrider/internal/testkit
               desc: for tests only
             - pkg: testing
               desc: for tests and the exported conformance suites only
@@ -157,7 +153,7 @@ linters:
       - path: _test\.go$|(^|/)(test|bench|internal/testkit/testdb)/
         linters: [forbidigo]
       # In a test an open body or statement, or a call without a context, costs nothing: the process ends.
-      - path: _test\.go$|(^|/)internal/testkit/(faults|testdb|testtls)/
+      - path: _test\.go$|(^|/)internal/testkit/((faults|testdb|testtls)/|program\.go)
         linters: [bodyclose, noctx, contextcheck, sqlclosecheck]
       # The same goes for a close that failed.
       - path: _test\.go$

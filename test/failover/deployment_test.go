@@ -13,6 +13,7 @@ import (
 	"text/template"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
@@ -44,10 +45,8 @@ type deployment struct {
 func deploy(t *testing.T, s settings) *deployment {
 	t.Helper()
 	pair := newPair(t, s.Engine)
-	_, err := program() // the build must not count toward the timeout of a command
-	check(t, err)
 	s.LeaseTTL = cmp.Or(s.LeaseTTL, 3*time.Second)
-	d := &deployment{settings: s, cli: cli{t, t.TempDir()}, pair: pair, receiver: newReceiver(t, s.Destinations())}
+	d := &deployment{settings: s, cli: cli{t, testkit.Program(t), t.TempDir()}, pair: pair, receiver: newReceiver(t, s.Destinations())}
 	d.a, d.b = d.pair.servers()
 	d.address = faults.NewProxy(t, d.a.address)
 	d.app = &application{t: t, source: s.source, seed: s.seed}

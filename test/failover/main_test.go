@@ -4,13 +4,9 @@ package failover
 
 import (
 	"flag"
-	"fmt"
 	"io"
 	"log"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,7 +15,7 @@ import (
 
 var patience = flag.Duration("patience", 2*time.Minute, "the longest wait for a condition")
 
-// workDir holds the program and the servers that tests share.
+// workDir holds the servers that tests share.
 var workDir string
 
 func TestMain(m *testing.M) {
@@ -34,17 +30,6 @@ func TestMain(m *testing.M) {
 	_ = mysql.SetLogger(log.New(io.Discard, "", 0)) // fails only for nil
 	m.Run()
 }
-
-var program = sync.OnceValues(func() (string, error) {
-	if path := os.Getenv("OUTRIDER_FAILOVER_BINARY"); path != "" {
-		return filepath.Abs(path)
-	}
-	path := filepath.Join(workDir, "outrider")
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", path, "../../cmd/outrider").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return path, nil
-})
 
 func check(t *testing.T, err error) {
 	t.Helper()

@@ -16,14 +16,12 @@ import (
 
 // cli runs the program in a directory that has outrider.yaml.
 type cli struct {
-	t   *testing.T
-	dir string
+	t            *testing.T
+	program, dir string
 }
 
 func (c cli) command(ctx context.Context, args ...string) *exec.Cmd {
-	path, err := program()
-	check(c.t, err)
-	cmd := exec.CommandContext(ctx, path, args...)
+	cmd := exec.CommandContext(ctx, c.program, args...)
 	cmd.Dir, cmd.Env = c.dir, []string{"OUTRIDER_CONFIG=outrider.yaml", "GOGC=400"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
