@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -17,40 +16,25 @@ import (
 // to it. What a test locks in it from another database, or prepares (XA), it has to end itself.
 func MySQL(t testing.TB) string {
 	t.Helper()
-	return mysqlDatabase(t, EnvMySQL)
+	return New(t, EnvMySQL)
 }
 
 // MariaDB does what MySQL does, on a server of that kind.
 func MariaDB(t testing.TB) string {
 	t.Helper()
-	return mysqlDatabase(t, EnvMariaDB)
+	return New(t, EnvMariaDB)
 }
 
-func mysqlDatabase(t testing.TB, key string) string {
-	t.Helper()
-	server := lookup(t, key)
-	name := databaseName(t.Name())
+func createMySQL(server, name string) error {
 	db, err := openMySQL(server)
 	if err != nil {
-		t.Fatalf("testdb: %s: %v", key, err)
+		return err
 	}
 	defer db.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	if _, err := db.ExecContext(ctx, "CREATE DATABASE "+name+" CHARACTER SET utf8mb4"); err != nil {
-		t.Fatalf("testdb: create database: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := insist(func() error { return dropMySQL(server, name) }); err != nil {
-			t.Errorf("testdb: drop database %s: %v", name, err)
-		}
-	})
-	u, err := url.Parse(server)
-	if err != nil {
-		t.Fatalf("testdb: %s: %v", key, err)
-	}
-	u.Path = "/" + name
-	return u.String()
+	_, err = db.ExecContext(ctx, "CREATE DATABASE "+name+" CHARACTER SET utf8mb4")
+	return err
 }
 
 // WithParams appends name=value parameters to a DSN that may already have some.
@@ -82,14 +66,8 @@ func dropMySQL(server, name string) error {
 		return err
 	}
 	defer db.Close()
-	ids, err := mysqlSessions(ctx, db, name)
-	if err != nil {
+	if err := endMySQLSessions(ctx, db, name); err != nil {
 		return err
-	}
-	for _, id := range ids {
-		if _, err := db.ExecContext(ctx, fmt.Sprint("KILL ", id)); err != nil {
-			return err
-		}
 	}
 	_, err = db.ExecContext(ctx, "DROP DATABASE IF EXISTS "+name)
 	return err

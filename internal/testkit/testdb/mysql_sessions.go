@@ -3,34 +3,53 @@ package testdb
 import (
 	"context"
 	"database/sql"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
 )
 
-// mysqlSessions returns the IDs of the sessions that use a database. It does not read
+// endMySQLSessions kills the sessions that use a database, and waits until they have ended. It does not read
 // information_schema.processlist, which MySQL 9 cannot fill while a running statement has binary data.
-func mysqlSessions(ctx context.Context, db *sql.DB, name string) (ids []int64, err error) {
-	rows, err := db.QueryContext(ctx, "SHOW PROCESSLIST")
+func endMySQLSessions(ctx context.Context, server *sql.DB, name string) error {
+	unknownThread := &mysql.MySQLError{Number: 1094}
+	for ; ; time.Sleep(5 * time.Millisecond) {
+		sessions, err := mysqlRows(ctx, server, "SHOW PROCESSLIST")
+		sessions = slices.DeleteFunc(sessions, func(s mysqlRow) bool { return s[3].String != name })
+		if err != nil || len(sessions) == 0 {
+			return err
+		}
+		for _, s := range sessions {
+			if _, err := server.ExecContext(ctx, "KILL "+s[0].String); err != nil && !errors.Is(err, unknownThread) {
+				return err
+			}
+		}
+	}
+}
+
+type mysqlRow = []sql.NullString
+
+// mysqlRows returns the result of a query with any number of columns.
+func mysqlRows(ctx context.Context, db *sql.DB, query string) (all []mysqlRow, err error) {
+	rows, err := db.QueryContext(ctx, query)
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
-	columns, err := rows.Columns() // MariaDB has one more than MySQL
+	columns, err := rows.Columns()
 	if err != nil {
 		return nil, err
 	}
-	var id int64
-	var database sql.NullString
-	dest := make([]any, len(columns))
-	for i := range dest {
-		dest[i] = new(sql.RawBytes)
-	}
-	dest[0], dest[3] = &id, &database
 	for rows.Next() {
+		row, dest := make(mysqlRow, len(columns)), make([]any, len(columns))
+		for i := range row {
+			dest[i] = &row[i]
+		}
 		if err := rows.Scan(dest...); err != nil {
 			return nil, err
 		}
-		if database.String == name {
-			ids = append(ids, id)
-		}
+		all = append(all, row)
 	}
-	return ids, rows.Err()
+	return all, rows.Err()
 }

@@ -13,6 +13,7 @@ import (
 	"database/sql"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"net/url"
 	"os"
 	"strings"
@@ -41,33 +42,64 @@ const (
 	EnvRequire = "OUTRIDER_TEST_REQUIRE"
 )
 
-// limit bounds every single thing that is asked of a server. A test server that is slower than this
-// is down.
-const limit = 30 * time.Second
+// limit ends a request to a server that hangs.
+const limit = 2 * time.Minute
 
 // Postgres creates an empty database with a name of its own and returns its URL, with the rights of
 // a superuser. When the test ends the database is dropped, whoever is still connected to it, along
 // with its replication slots and prepared transactions.
 func Postgres(t testing.TB) string {
 	t.Helper()
-	server := lookup(t, EnvPostgres)
-	name := databaseName(t.Name())
-	quoted := pgx.Identifier{name}.Sanitize()
+	return New(t, EnvPostgres)
+}
 
-	// Nobody is ever connected to template0, so creation never waits for anybody.
-	if err := exec(server, "CREATE DATABASE "+quoted+" TEMPLATE template0"); err != nil {
-		t.Fatalf("testdb: create database: %v", err)
-	}
-	dsn, err := withDatabase(server, name)
-	if err != nil {
-		t.Fatalf("testdb: %s: %v", EnvPostgres, err)
-	}
+// New is Postgres, MySQL or MariaDB, for the server that EnvPostgres, EnvMySQL or EnvMariaDB names.
+func New(t testing.TB, env string) string {
+	t.Helper()
+	db := create(t, env, t.Name())
 	t.Cleanup(func() {
-		if err := insist(func() error { return drop(server, dsn, name) }); err != nil {
-			t.Errorf("testdb: drop database %s: %v", name, err)
+		if err := db.drop(); err != nil {
+			t.Errorf("testdb: %v", err)
 		}
 	})
-	return dsn
+	return db.dsn
+}
+
+// database is a database that this process created.
+type database struct{ env, server, name, dsn string }
+
+func create(t testing.TB, env, label string) database {
+	t.Helper()
+	db := database{env: env, server: lookup(t, env), name: databaseName(label)}
+	u, err := url.Parse(db.server)
+	if err != nil {
+		t.Fatalf("testdb: %s: %v", env, err)
+	}
+	u.Path = "/" + db.name
+	db.dsn = u.String()
+	if env == EnvPostgres {
+		// Nobody is ever connected to template0, so creation never waits for anybody.
+		err = exec(db.server, "CREATE DATABASE "+db.name+" TEMPLATE template0")
+	} else {
+		err = createMySQL(db.server, db.name)
+	}
+	if err != nil {
+		t.Fatalf("testdb: %s: create database: %v", env, err)
+	}
+	return db
+}
+
+func (db database) drop() error {
+	err := insist(func() error {
+		if db.env == EnvPostgres {
+			return drop(db.server, db.dsn, db.name)
+		}
+		return dropMySQL(db.server, db.name)
+	})
+	if err != nil {
+		return fmt.Errorf("drop database %s: %w", db.name, err)
+	}
+	return nil
 }
 
 // Pooler returns the URL of a database of the Postgres server by way of pgbouncer in transaction
@@ -244,8 +276,8 @@ func drop(server, dsn, name string) error {
 	return err
 }
 
-func texts(ctx context.Context, conn *pgx.Conn, query, arg string) ([]string, error) {
-	rows, err := conn.Query(ctx, query, arg)
+func texts(ctx context.Context, conn *pgx.Conn, query string, args ...any) ([]string, error) {
+	rows, err := conn.Query(ctx, query, args...)
 	if err != nil {
 		return nil, err
 	}
