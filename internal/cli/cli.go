@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -199,11 +200,33 @@ func newParser(c *commands, a *app) (*kong.Kong, error) {
 		kong.Description(about),
 		kong.Writers(a.out, a.err),
 		kong.Bind(a),
+		kong.IgnoreFields(otherCommands(a.args)...),
 		kong.PostBuild(hideRefusedFlags),
 		kong.Exit(func(code int) { panic(exit(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100, NoExpandSubcommands: true}),
 		kong.ExplicitGroups(groups),
 	)
+}
+
+// otherCommands returns patterns for the commands that the parser can omit, because the first argument
+// names another one. Building the whole grammar takes longer than many commands.
+func otherCommands(args []string) []string {
+	var others []string
+	named := false
+	for field := range reflect.TypeFor[commands]().Fields() {
+		if field.Tag.Get("group") == "" { // a flag, or a command such as completion, which needs the whole grammar
+			continue
+		}
+		if len(args) > 0 && args[0] == strings.ToLower(field.Name) {
+			named = true
+		} else {
+			others = append(others, field.Name)
+		}
+	}
+	if !named {
+		return nil
+	}
+	return []string{`^commands\.(` + strings.Join(others, "|") + `)$`}
 }
 
 // asksForJSON finds out before anything is parsed, for errors of the parser.
