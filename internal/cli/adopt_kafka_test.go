@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -60,7 +61,8 @@ func (a *adoption) relayToKafka(t *testing.T, records int, edit func(config, top
 
 func TestAdoptSendsBinaryKeysAsBytes(t *testing.T) {
 	t.Parallel()
-	for kind, binary := range map[string]string{"postgres": "bytea", "mysql": "tinyblob", "sqlite": "blob"} {
+	for _, kind := range testkit.Variants(t, "postgres", "mysql", "sqlite") {
+		binary := map[string]string{"postgres": "bytea", "mysql": "tinyblob", "sqlite": "blob"}[kind]
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			a := newAdoption(t, kind, "k", `create table k (id integer primary key, message_key `+binary+` not null, payload text not null, published_at timestamp null);

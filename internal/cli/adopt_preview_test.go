@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const shopOutbox = `create table shop_outbox (id int primary key, aggregate_id text, topic text, message_body text, status text, next_retry_at timestamp null);
@@ -21,7 +23,7 @@ func answerShop(config string) string {
 
 func TestAdoptPreview(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"postgres", "mysql", "sqlite"} {
+	for _, kind := range testkit.Variants(t, "postgres", "mysql", "sqlite") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			a := newAdoption(t, kind, "shop_outbox", shopOutbox)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -144,7 +145,7 @@ func resetStatistics(t *testing.T, kind string, db *sql.DB) bool {
 
 func TestAdoptShowsStatements(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"postgres", "mysql", "mariadb"} {
+	for _, kind := range testkit.Variants(t, "postgres", "mysql", "mariadb") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			a := newAdoptionOn(t, kind, "shop_outbox", shopOutbox+`; create table shop_outbox_archive (id int)`)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/adopt/verify"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -238,12 +239,10 @@ func TestVerifyRows(t *testing.T) {
 		{"postgres", verifyCase{name: "failing condition", mapping: `, where: "1 / (mod(substr(customer, 2)::int, 28) > 0)::int = 1 and id <> ''"`, want: []string{"unreadable table.where"}}},
 		{"postgres", verifyCase{name: "marks", mapping: `, delivered: delete`, want: []string{"marked table.delivered mark"}}},
 	} {
-		for kind := range strings.FieldsSeq(c.kinds) {
-			t.Run(c.name+"/"+kind, func(t *testing.T) {
-				t.Parallel()
-				c.check(t, kind)
-			})
-		}
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			onKinds(t, testkit.Variants(t, strings.Fields(c.kinds)...), c.check)
+		})
 	}
 }
 

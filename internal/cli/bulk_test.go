@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +16,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -70,7 +69,7 @@ func relayOver(t *testing.T, dsn string, decide func(context.Context, sink.Messa
 			t.Errorf("the relay does not come to its end")
 			break
 		}
-		time.Sleep(20 * time.Millisecond) // between two looks
+		time.Sleep(100 * time.Millisecond) // between two looks
 	}
 	stop()
 	if err := <-ended; err != nil {
@@ -166,14 +165,7 @@ func withMishap(t *testing.T, after func(call int) error, args ...string) string
 // destination and class, by two operators at once, and again after half of it.
 func TestBulk(t *testing.T) {
 	t.Parallel()
-	t.Run("SQLite", func(t *testing.T) {
-		t.Parallel()
-		testBulk(t, "sqlite:"+filepath.Join(t.TempDir(), "shop.db"))
-	})
-	t.Run("Postgres", func(t *testing.T) {
-		t.Parallel()
-		testBulk(t, testdb.Postgres(t))
-	})
+	onKinds(t, testkit.Variants(t, "sqlite", "postgres"), func(t *testing.T, kind string) { testBulk(t, emptyDatabases[kind](t)) })
 }
 
 func testBulk(t *testing.T, dsn string) { //nolint:thelper // the body of a test: its own lines tell more

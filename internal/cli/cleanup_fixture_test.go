@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/store"
@@ -30,14 +31,17 @@ type retentionDB struct {
 	destinations string
 }
 
+// onRetentionDatabases uses one database in the short form. That is never SQLite, which checks no privileges.
 func onRetentionDatabases(t *testing.T, test func(*testing.T, *retentionDB)) {
 	t.Helper()
-	for _, kind := range []string{"postgres", "mysql", "mariadb", "mysql-stream", "sqlite"} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			test(t, newRetentionDB(t, kind))
-		})
-	}
+	onRetentionKinds(t, testkit.Variants(t, "postgres", "mysql", "mariadb", "mysql-stream"), test)
+}
+
+// onRetentionKinds is for a test whose checks depend on the database. short lists the kinds that together have all of them.
+func onRetentionKinds(t *testing.T, short []string, test func(*testing.T, *retentionDB)) {
+	t.Helper()
+	kinds := testkit.Form(short, []string{"postgres", "mysql", "mariadb", "mysql-stream", "sqlite"})
+	onKinds(t, kinds, func(t *testing.T, kind string) { test(t, newRetentionDB(t, kind)) })
 }
 
 func newRetentionDB(t *testing.T, kind string) *retentionDB {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -98,7 +99,7 @@ func TestCleanupCountsRunsThatCannotStart(t *testing.T) {
 
 func TestCleanupWaitsForNewDestination(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"postgres", "sqlite"} {
+	for _, kind := range testkit.Variants(t, "postgres", "sqlite") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			r := newRetentionDB(t, kind)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -27,7 +28,7 @@ func TestDoctorAsksForStoredIDs(t *testing.T) {
 
 func TestDoctorsRemedyForRepeatingIDs(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"postgres/copies", "postgres/capture", "mysql/copies", "mariadb/capture"} {
+	for _, name := range slices.Concat(testkit.Variants(t, "postgres/copies", "mysql/copies"), testkit.Variants(t, "mariadb/capture", "postgres/capture")) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			kind, mode, _ := strings.Cut(name, "/")

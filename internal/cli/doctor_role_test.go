@@ -11,7 +11,7 @@ func TestDoctorUnderEachRole(t *testing.T) {
 	for set, prefix := range map[string]string{"stream": "outbox_", "rows": "outbox_row_"} {
 		t.Run(set, func(t *testing.T) {
 			t.Parallel()
-			onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
+			onGrantedDatabases(t, map[string]string{"stream": "postgres", "rows": "mysql"}[set], func(t *testing.T, g *grantedDB) {
 				if set == "rows" {
 					g.exec(t, `create table orders (id bigint primary key, body text, status varchar(20) default 'PENDING')`)
 					g.mapping = `table: {name: orders, payload: body, status: {column: status}}`

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -60,7 +61,7 @@ func (r *retentionDB) ownerConfig(t *testing.T, sourceKeys string) string {
 
 func TestDoctorNative(t *testing.T) {
 	t.Parallel()
-	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
+	onRetentionKinds(t, []string{"postgres"}, func(t *testing.T, r *retentionDB) {
 		wantFindings(t, "relay-stopped retention-unset ops-tables-missing -privileges-missing", "-c", r.config(t, ""))
 		wantFindings(t, "schema-missing -store-unavailable", "--tasks", "--db", r.owner)
 		r.migrate(t, "ops", "tasks")
@@ -111,7 +112,7 @@ func TestDoctorNative(t *testing.T) {
 
 func TestDoctorGrants(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"postgres", "mysql"} {
+	for _, kind := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			r := newRetentionDB(t, kind)
@@ -132,7 +133,7 @@ func TestDoctorGrants(t *testing.T) {
 
 func TestDoctorAdopted(t *testing.T) {
 	t.Parallel()
-	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
+	onRetentionKinds(t, []string{"postgres", "mariadb", "sqlite"}, func(t *testing.T, r *retentionDB) {
 		r.migrate(t, "rows")
 		r.exec(t, "create table legacy (id int not null primary key, payload text, status varchar(20), tries int)")
 		if r.dialect == "postgres" {

@@ -51,7 +51,7 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 	}
 	relayUntil := func(file, state string, n int) {
 		p := start(t, "run", "-c", file)
-		for deadline := time.Now().Add(limit); listed(file, state) != n; time.Sleep(50 * time.Millisecond) {
+		for deadline := time.Now().Add(limit); listed(file, state) != n; time.Sleep(200 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("want %d %s:\n%s", n, state, p.said())
 			}

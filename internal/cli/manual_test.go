@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -66,13 +67,8 @@ func onManualDatabases(t *testing.T, test func(t *testing.T, dialect, dsn string
 		t.Parallel()
 		test(t, "postgres", testdb.Postgres(t))
 	})
-	t.Run("MySQL", func(t *testing.T) {
-		t.Parallel()
-		test(t, "mysql", testdb.MySQL(t))
-	})
-	t.Run("MariaDB", func(t *testing.T) {
-		t.Parallel()
-		test(t, "mysql", testdb.MariaDB(t))
+	onKinds(t, testkit.Variants(t, "MySQL", "MariaDB"), func(t *testing.T, kind string) {
+		test(t, "mysql", emptyDatabases[strings.ToLower(kind)](t))
 	})
 	t.Run("SQLite", func(t *testing.T) {
 		t.Parallel()

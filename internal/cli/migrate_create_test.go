@@ -2,10 +2,10 @@ package cli
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -27,13 +27,10 @@ func wantOutput(t *testing.T, got string, want ...string) {
 
 func TestCreateOnlyKeepsInstalledSets(t *testing.T) {
 	t.Parallel()
-	for name, create := range map[string]func(testing.TB) string{
-		"postgres": testdb.Postgres, "mysql": testdb.MySQL, "mariadb": testdb.MariaDB,
-		"sqlite": func(t testing.TB) string { return "sqlite:" + filepath.Join(t.TempDir(), "shop.db") },
-	} {
+	for _, name := range testkit.Variants(t, "postgres", "mysql", "mariadb", "sqlite") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dsn := create(t)
+			dsn := emptyDatabases[name](t)
 			up := func(args ...string) string {
 				return mustRun(t, append([]string{"migrate", "up", "--db", dsn}, args...)...)
 			}
@@ -79,14 +76,14 @@ func TestCreateOnlyConvertsOnlyANewOutbox(t *testing.T) {
 
 func TestCreateOnlyInstallsButKeepsTriggers(t *testing.T) {
 	t.Parallel()
-	for kind, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL} {
+	for _, kind := range testkit.Variants(t, "postgres", "mysql") {
 		for name, c := range map[string]struct{ set, settings, destinations string }{
 			"capture": {"stream", "capture: trigger, table: {name: orders, payload: payload, type: =%s}", "{name: a, log: {}}"},
 			"copies":  {"rows", "table: {name: orders, payload: payload, status: {}, type: =%s}", twoDestinations},
 		} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				t.Parallel()
-				dsn := create(t)
+				dsn := emptyDatabases[kind](t)
 				execute(t, dsn, "create table orders (id bigint primary key, payload text, status varchar(20) not null default 'PENDING')")
 				execute(t, dsn, "insert into orders (id, payload) values (1, '1')")
 				mustRun(t, "migrate", "up", "--set", c.set, "--to", "1", "--db", dsn)

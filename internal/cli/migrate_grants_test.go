@@ -16,7 +16,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
-	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -29,14 +29,12 @@ type grantedDB struct {
 	admin *url.URL
 }
 
-func onGrantedDatabases(t *testing.T, test func(*testing.T, *grantedDB)) {
+// onGrantedDatabases uses only the kind short in the short form.
+func onGrantedDatabases(t *testing.T, short string, test func(*testing.T, *grantedDB)) {
 	t.Helper()
-	for kind, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "mariadb": testdb.MariaDB} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			test(t, newGrantedDB(t, kind, create(t)))
-		})
-	}
+	onKinds(t, testkit.Form([]string{short}, []string{"postgres", "mysql", "mariadb"}), func(t *testing.T, kind string) {
+		test(t, newGrantedDB(t, kind, emptyDatabases[kind](t)))
+	})
 }
 
 func newGrantedDB(t *testing.T, kind, dsn string) *grantedDB {
@@ -159,7 +157,7 @@ func (g *grantedDB) cleanUp(table string) {
 
 func TestGrantsWithoutOptionalTables(t *testing.T) {
 	t.Parallel()
-	onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
+	onGrantedDatabases(t, "postgres", func(t *testing.T, g *grantedDB) {
 		g.migrate(t, "stream")
 		g.apply([]string{"--db", g.owner}, grants.App, grants.Relay, grants.Operator, grants.Viewer)
 		enqueue(t, g.dsn(grants.App), 4)
@@ -175,7 +173,7 @@ func TestGrantsWithoutOptionalTables(t *testing.T) {
 
 func TestGrantsForOperations(t *testing.T) {
 	t.Parallel()
-	onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
+	onGrantedDatabases(t, "mysql", func(t *testing.T, g *grantedDB) {
 		g.migrate(t, "stream", "ops")
 		g.apply([]string{"--db", g.owner, "--with", "ops"}, grants.App, grants.Relay, grants.Operator, grants.Viewer)
 		enqueue(t, g.dsn(grants.App), 4)
@@ -186,7 +184,7 @@ func TestGrantsForOperations(t *testing.T) {
 
 func TestGrantsForAdoptedTable(t *testing.T) {
 	t.Parallel()
-	onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
+	onGrantedDatabases(t, "mariadb", func(t *testing.T, g *grantedDB) {
 		g.exec(t, `create table orders (id bigint primary key, customer varchar(20), body text, status varchar(20) default 'PENDING', sent_at timestamp null)`)
 		g.mapping = `table: {name: orders, type: =Placed, aggregate_id: customer, payload: body, published_at: sent_at, status: {column: status, failed: FAILED, discarded: DISCARDED}}`
 		g.migrate(t, "rows", "ops")
@@ -235,7 +233,7 @@ func (g *grantedDB) runTask() {
 
 func TestGrantsForTasksAndInbox(t *testing.T) {
 	t.Parallel()
-	onGrantedDatabases(t, func(t *testing.T, g *grantedDB) {
+	onGrantedDatabases(t, "postgres", func(t *testing.T, g *grantedDB) {
 		g.migrate(t, "stream", "ops", "tasks", "inbox")
 		relay := g.as(grants.Relay, "tasks: {done: 1s}, inbox: 1s")
 		g.apply(relay.on, grants.Roles()...)

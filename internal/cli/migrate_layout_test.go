@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -24,10 +25,10 @@ func secondDestination(t *testing.T) (destination string, delivered func() int) 
 // An outbox with least-privilege roles gets a second destination while its relay keeps running.
 func TestAddingADestinationOnMySQL(t *testing.T) {
 	t.Parallel()
-	for kind, create := range map[string]func(testing.TB) string{"mysql": testdb.MySQL, "mariadb": testdb.MariaDB} {
+	for _, kind := range testkit.Variants(t, "mysql", "mariadb") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			g := newGrantedDB(t, kind, create(t))
+			g := newGrantedDB(t, kind, emptyDatabases[kind](t))
 			users := []grants.Role{grants.App, grants.Relay, grants.Operator, grants.Viewer}
 			g.migrate(t, "all")
 			g.apply([]string{"--db", g.owner, "--with", "ops,tasks,inbox"}, users...)

@@ -12,24 +12,23 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
-func eachEmptyDatabase(t *testing.T, test func(t *testing.T, dsn string, db *retentionDB)) {
+// eachEmptyDatabase uses only the kind short in the short form.
+func eachEmptyDatabase(t *testing.T, short string, test func(t *testing.T, dsn string, db *retentionDB)) {
 	t.Helper()
-	for name, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "sqlite": emptySQLite} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			dsn, db := create(t), &retentionDB{}
-			db.connect(t, dsn)
-			test(t, dsn, db)
-		})
-	}
+	onKinds(t, testkit.Form([]string{short}, []string{"postgres", "mysql", "sqlite"}), func(t *testing.T, kind string) {
+		dsn, db := emptyDatabases[kind](t), &retentionDB{}
+		db.connect(t, dsn)
+		test(t, dsn, db)
+	})
 }
 
 func TestTruncate(t *testing.T) {
 	t.Parallel()
-	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+	eachEmptyDatabase(t, "postgres", func(t *testing.T, dsn string, db *retentionDB) {
 		t.Helper()
 		truncate := []string{"migrate", "truncate", "--db", dsn, "--yes"}
 		deliverOne := func() {
@@ -84,7 +83,7 @@ func TestTruncate(t *testing.T) {
 
 func TestTruncateKeepsApplicationTables(t *testing.T) {
 	t.Parallel()
-	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+	eachEmptyDatabase(t, "mysql", func(t *testing.T, dsn string, db *retentionDB) {
 		t.Helper()
 		tables := []string{"outbox_events", "outbox_tasks", "inbox_events"}
 		for _, table := range tables {
@@ -103,7 +102,7 @@ func TestTruncateKeepsApplicationTables(t *testing.T) {
 
 func TestTruncateWhileWorkersRun(t *testing.T) {
 	t.Parallel()
-	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+	eachEmptyDatabase(t, "postgres", func(t *testing.T, dsn string, db *retentionDB) {
 		t.Helper()
 		s := newWorkerSetup(t, dsn, "", "")
 		mustRun(t, "migrate", "up", "-c", s.file)
@@ -121,7 +120,7 @@ func TestTruncateWhileWorkersRun(t *testing.T) {
 
 func TestTruncateRepairsEveryVersion(t *testing.T) {
 	t.Parallel()
-	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+	eachEmptyDatabase(t, "sqlite", func(t *testing.T, dsn string, db *retentionDB) {
 		t.Helper()
 		for _, set := range []string{"stream", "rows", "tasks", "inbox", "ops"} {
 			for status := (migrateStatusView{Newest: 1}); status.Version < status.Newest; {
@@ -140,7 +139,7 @@ func TestTruncateRepairsEveryVersion(t *testing.T) {
 
 func TestTruncateWithForeignKey(t *testing.T) {
 	t.Parallel()
-	eachEmptyDatabase(t, func(t *testing.T, dsn string, db *retentionDB) {
+	eachEmptyDatabase(t, "mysql", func(t *testing.T, dsn string, db *retentionDB) {
 		t.Helper()
 		if strings.HasPrefix(dsn, "sqlite") {
 			return // the command's connections do not enforce foreign keys
@@ -172,6 +171,9 @@ func TestAllSetsAndTruncateWithApplicationTable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if other := map[string]string{"mysql/adopted": "postgres/adopted", "postgres/trigger": "mysql/trigger"}[name]; other != "" {
+				testkit.FullOnly(t, other)
+			}
 			create, db := testdb.Postgres, &retentionDB{}
 			if strings.HasPrefix(name, "mysql") {
 				create = testdb.MySQL

@@ -176,6 +176,6 @@ func until(t *testing.T, what string, cond func() bool) {
 			t.Fatalf("after %v still waiting for: %s", limit, what)
 		}
 		// A condition that runs a command would otherwise keep a core busy.
-		time.Sleep(min(10*time.Millisecond+2*time.Since(began), 200*time.Millisecond))
+		time.Sleep(min(25*time.Millisecond+10*time.Since(began), 400*time.Millisecond))
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -35,12 +36,10 @@ type redriveDB struct {
 
 func onRedriveDatabases(t *testing.T, test func(*testing.T, *redriveDB)) {
 	t.Helper()
-	for _, kind := range []string{"postgres", "mysql", "mysql-stream", "sqlite"} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			test(t, newRedriveDB(t, newRetentionDB(t, kind)))
-		})
-	}
+	servers := testkit.Variants(t, "postgres", "mysql", "mysql-stream") // SQLite checks no privileges
+	onKinds(t, testkit.Form(servers, append(servers, "sqlite")), func(t *testing.T, kind string) {
+		test(t, newRedriveDB(t, newRetentionDB(t, kind)))
+	})
 }
 
 func newRedriveDB(t *testing.T, base *retentionDB) *redriveDB {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
@@ -17,15 +18,7 @@ import (
 // for.
 func TestRightsOnMySQL(t *testing.T) {
 	t.Parallel()
-	for _, server := range []struct {
-		name string
-		dsn  func(testing.TB) string
-	}{{"MySQL", testdb.MySQL}, {"MariaDB", testdb.MariaDB}} {
-		t.Run(server.name, func(t *testing.T) {
-			t.Parallel()
-			rightsOnMySQL(t, server.dsn(t))
-		})
-	}
+	onKinds(t, testkit.Variants(t, "mysql", "mariadb"), func(t *testing.T, kind string) { rightsOnMySQL(t, emptyDatabases[kind](t)) })
 }
 
 func rightsOnMySQL(t *testing.T, dsn string) {

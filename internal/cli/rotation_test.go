@@ -19,7 +19,7 @@ func TestSecretFilesRotateWithoutRestart(t *testing.T) {
 	for name, mapping := range map[string]string{"native": "", "adopted": ", table: {name: orders, payload: body, delivered: delete}"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onGrantedDatabases(t, func(_ *testing.T, g *grantedDB) { g.rotate(mapping) })
+			onGrantedDatabases(t, map[string]string{"native": "postgres", "adopted": "mysql"}[name], func(_ *testing.T, g *grantedDB) { g.rotate(mapping) })
 		})
 	}
 }

@@ -5,22 +5,17 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestSkipEventThatAlwaysTimesOut(t *testing.T) {
 	t.Parallel()
-	for name, database := range map[string]func(testing.TB) string{
-		"sqlite":   func(t testing.TB) string { return "sqlite:" + filepath.Join(t.TempDir(), "shop.db") },
-		"postgres": testdb.Postgres,
-		"mysql":    testdb.MySQL,
-	} {
+	for _, name := range testkit.Variants(t, "sqlite", "postgres", "mysql") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			requests := make(chan string, 1000)
@@ -39,7 +34,7 @@ func TestSkipEventThatAlwaysTimesOut(t *testing.T) {
 					return ""
 				}
 			}
-			dsn := database(t)
+			dsn := emptyDatabases[name](t)
 			source := fmt.Sprintf("%s: {dsn: %q}", name, dsn)
 			if path, ok := strings.CutPrefix(dsn, "sqlite:"); ok {
 				source = fmt.Sprintf("sqlite: {path: %q}", path)

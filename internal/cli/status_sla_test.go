@@ -28,7 +28,7 @@ destinations:
   - {name: orders, log: {}, from: earliest, routes: [{match: "type:Paid", to: x}],
      sla: {max_age: 1h, event_types: [{type: Paid, max_age: 1s}]}}`))
 		defer relay.stop(t)
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(400 * time.Millisecond) {
 			out := mustRun(t, "status", "--db", r.owner)
 			if strings.Contains(out, "orders, type Paid: SLA of 1s BREACHED") && strings.Contains(out, "met; no event is waiting") {
 				break

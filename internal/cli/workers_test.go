@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -122,10 +123,10 @@ func emptySQLite(t testing.TB) string {
 
 func TestWorkersOnTaskTable(t *testing.T) {
 	t.Parallel()
-	for name, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "sqlite": emptySQLite} {
+	for _, name := range testkit.Variants(t, "postgres", "mysql", "sqlite") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			newWorkerSetup(t, create(t), "", "").operate(t, "outbox_tasks", insertTask, "1")
+			newWorkerSetup(t, emptyDatabases[name](t), "", "").operate(t, "outbox_tasks", insertTask, "1")
 		})
 	}
 }
