@@ -103,7 +103,9 @@ func (m *membership) leave() error {
 	all := m.commandAll(command{leave: true})
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	if !m.await(ctx, all, soft.C, r.cut) {
+	drained := m.await(ctx, all, soft.C, r.cut)
+	deadline := time.Now().Add(r.cfg.SettleTimeout)
+	if !drained {
 		// The parts of SettleTimeout: for calls to return, for commits, and
 		// the rest for releasing the leases.
 		part := r.cfg.SettleTimeout * 2 / 5
@@ -120,7 +122,7 @@ func (m *membership) leave() error {
 			m.wg.Wait()
 		}
 	}
-	return m.releaseAll(all)
+	return m.releaseAll(all, time.Until(deadline))
 }
 
 // commandAll sends a command to all workers and returns them.
@@ -151,11 +153,11 @@ func (m *membership) await(ctx context.Context, all []*worker, at <-chan time.Ti
 	return true
 }
 
-// releaseAll releases the leases and deregisters from the store.
-func (m *membership) releaseAll(all []*worker) error {
+// releaseAll releases the leases and deregisters from the store, in the remainder of SettleTimeout.
+func (m *membership) releaseAll(all []*worker, remainder time.Duration) error {
 	r := m.relay
 	m.releasing.Store(true)
-	ctx, cancel := context.WithTimeout(context.Background(), max(r.cfg.SettleTimeout/5, 10*time.Millisecond))
+	ctx, cancel := context.WithTimeout(context.Background(), max(remainder, r.cfg.SettleTimeout/5, 10*time.Millisecond))
 	defer cancel()
 	var errs []error
 	for _, w := range all {

@@ -361,3 +361,19 @@ type panics struct{}
 func (panics) Capabilities() sink.Capabilities     { return sink.Capabilities{} }
 func (panics) Close(context.Context) error         { return nil }
 func (panics) Publish(context.Context, sink.Batch) { panic("as scripted") }
+
+func TestStopWaitsForASlowRelease(t *testing.T) {
+	inWorld(t, memsink.Config{}, func(w *world) {
+		w.store.SetFaults(func(ctx context.Context, op memstore.Op) error {
+			if op == memstore.OpRelease || op == memstore.OpLeave {
+				sleep(ctx, 2*time.Second)
+			}
+			return ctx.Err()
+		}, nil)
+		ids := w.add("a")
+		r := w.start()
+		time.Sleep(time.Second)
+		r.end() // fails if Run returns an error
+		w.mustBe(store.Published, ids...)
+	})
+}

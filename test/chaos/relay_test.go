@@ -142,7 +142,7 @@ func runRelay(spec relaySpec) error {
 	}
 	r, err := relay.New(relay.Config{
 		Name: spec.Name, Store: probedStore{st, p}, Logger: log,
-		LeaseTTL: spec.TTL, Grace: spec.Grace, MaxStarts: spec.MaxStarts,
+		LeaseTTL: spec.TTL, Grace: spec.Grace, MaxStarts: spec.MaxStarts, SettleTimeout: patience / 2,
 		MaxRecords: maxRecords, MaxRecordsInFlight: maxRecordsInFlight,
 		Destinations: destinations,
 	})
