@@ -161,3 +161,17 @@ func TestOneTimeoutReplacesIdleConnections(t *testing.T) {
 		}
 	})
 }
+
+func TestNewPrimaryDoesNotAbandonACancelRequest(t *testing.T) {
+	tracker := newTracker()
+	old := login(t, tracker, primaryA, nil)
+	client, server := net.Pipe()
+	socket, err := old.Dialer(func(context.Context, string, string) (net.Conn, error) { return client, nil })(t.Context(), "", "")
+	wantError(t, err, nil)
+	defer socket.Close()
+	request := connection{old.Link, socket, server}
+	result := request.query()
+	login(t, tracker, primaryB, nil)
+	request.respond()
+	wantError(t, <-result, nil)
+}

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// A Link is one database connection. It can have several sockets: one for each attempt to log in,
-// and one for a request to cancel a statement.
+// A Link is one database connection. It has one socket for each attempt to log in.
 type Link struct {
 	tracker *Tracker
 	probe   Probe
@@ -71,6 +70,10 @@ func (l *Link) Dialer(dial DialFunc) DialFunc {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, cmp.Or(l.Err(), err)
+		}
+		if l.admitted() {
+			// This is a request to cancel a statement. PgBouncer 1.18 exits if a client abandons one.
+			return conn, nil
 		}
 		return l.attach(conn)
 	}

@@ -1,13 +1,16 @@
 package testdb
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/url"
 	"os"
 	osexec "os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -20,7 +23,8 @@ type PgBouncer struct {
 	t       testing.TB
 	dir     string
 	address string
-	process *osexec.Cmd
+	kill    context.CancelFunc
+	running sync.WaitGroup
 }
 
 // NewPgBouncer starts a pooler in transaction mode for dsn, a URL whose user needs no password.
@@ -68,13 +72,13 @@ func (p *PgBouncer) Start() {
 	if err != nil {
 		program = "/usr/sbin/pgbouncer"
 	}
-	args := []string{"-q", filepath.Join(p.dir, "pgbouncer.ini")}
+	args := []string{filepath.Join(p.dir, "pgbouncer.ini")}
 	if os.Getuid() == 0 {
 		args = append([]string{"-u", "nobody"}, args...)
 	}
-	process := osexec.Command(program, args...)
-	p.check(process.Start())
-	p.process = process
+	ctx, kill := context.WithCancel(context.Background())
+	p.kill = kill
+	p.running.Go(func() { p.supervise(ctx, program, args) })
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for deadline := time.Now().Add(time.Minute); ; <-tick.C {
@@ -89,11 +93,29 @@ func (p *PgBouncer) Start() {
 	}
 }
 
+// cancelDefect matches the exits of PgBouncer 1.18 to 1.20 when the client or the server of a cancel
+// request disappears (pgbouncer/pgbouncer pull requests 846, 849, 927 and 928). Tests kill both.
+var cancelDefect = regexp.MustCompile(`FATAL .*(bad client state|server in bad state|bad server state).*`)
+
+// supervise runs the pooler until ctx ends. It restarts it after cancelDefect, as a service manager would.
+func (p *PgBouncer) supervise(ctx context.Context, program string, args []string) {
+	for {
+		log, err := osexec.CommandContext(ctx, program, args...).CombinedOutput()
+		if ctx.Err() != nil {
+			return
+		}
+		if !cancelDefect.Match(log) {
+			p.t.Errorf("testdb: pgbouncer ended by itself: %v\n%s", err, log[max(0, len(log)-3000):])
+			return
+		}
+		p.t.Logf("testdb: restarting pgbouncer after %s", cancelDefect.Find(log))
+	}
+}
+
 // Kill ends the pooler as a crash does.
 func (p *PgBouncer) Kill() {
-	if p.process != nil {
-		_ = p.process.Process.Kill() // fails if it has ended
-		_ = p.process.Wait()         // reports the signal
-		p.process = nil
+	if p.kill != nil {
+		p.kill()
+		p.running.Wait()
 	}
 }
