@@ -8,25 +8,8 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 )
-
-// installCapture returns nil if the command does not concern capture.
-func (c *migrateUpCmd) installCapture(a *app, src config.Source, db migrateDB) (*capture.Result, error) {
-	if src.Captured == nil || c.Set != "" && !c.includesAll() || c.To != 0 {
-		return nil, nil
-	}
-	for _, set := range []migrate.Set{migrate.Capture, migrate.Ops} { // a resync requires the audit log
-		if _, err := c.applySet(a, db, migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}); err != nil {
-			return nil, err
-		}
-	}
-	installer := drivers.CaptureAdmin(db, src.Dialect())
-	installer.Warn, installer.CreateOnly = a.captureWarning, c.CreateOnly
-	result, err := installer.Install(a.ctx, drivers.CaptureSpec(src))
-	return &result, c.explainCapture(err)
-}
 
 func writeCaptureInstall(w io.Writer, src config.Source, r *capture.Result) {
 	switch {

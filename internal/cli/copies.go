@@ -9,7 +9,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
@@ -134,22 +133,6 @@ type copiesView struct {
 	Limits []string `json:"limits,omitempty"`
 
 	source config.Source
-}
-
-// installCopies returns nil if the command does not concern further destinations.
-func (c *migrateUpCmd) installCopies(a *app, src config.Source) (*copiesView, error) {
-	copies, configured := a.config.CopiesOf(src)
-	if !configured || c.Set != "" && !c.includesAll() || c.To != 0 {
-		for _, warning := range a.unusedCopiesWarnings(src) {
-			a.say("warning: %s", warning)
-		}
-		return nil, nil
-	}
-	done, err := drivers.InstallCopies(a.ctx, copies, drivers.CopyOptions{Warn: a.captureWarning, CreateOnly: c.CreateOnly})
-	if err = c.explainCapture(err); err != nil {
-		return nil, outrider.WithHint(fmt.Errorf("prepare table %s for %s: %w", src.Table.Name, destinationNames(copies.Copies), err), outrider.Hint(err))
-	}
-	return &copiesView{done, copyLimits(copies), copies}, nil
 }
 
 // copyLimits lists the ways in which the mapping's settings apply differently to copies.

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
@@ -168,17 +166,6 @@ type stepsView struct {
 	Steps []stepView `json:"steps"`
 }
 
-type migrateUpView struct {
-	stepsView
-	OpsSteps  []stepView      `json:"ops_steps,omitempty"` // applied because the source has retention
-	Capture   *capture.Result `json:"capture,omitempty"`
-	TaskSteps []stepView      `json:"task_steps,omitempty"` // applied because it has destinations and workers
-	Sets      []setStepsView  `json:"sets,omitempty"`       // Steps by set, if --set names several
-	Positions *conversionView `json:"positions,omitempty"`
-	Copies    *copiesView     `json:"copies,omitempty"`
-	Deferred  []deferredSet   `json:"deferred,omitempty"`
-}
-
 type stepView struct {
 	Version   int      `json:"version"`
 	Name      string   `json:"name"`
@@ -200,80 +187,6 @@ func writeSteps(w io.Writer, verb string, steps []migrate.Step, none string) {
 	if len(steps) == 0 {
 		fmt.Fprintln(w, none)
 	}
-}
-
-type migrateUpCmd struct {
-	schema
-	createOnly
-}
-
-func (*migrateUpCmd) Help() string {
-	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given. " +
-		"The same applies to the tasks set if it has destinations and workers. " +
-		"A MySQL outbox with several destinations or `layout: stream` is converted to the stream layout. " +
-		"If the source has capture, the slot or trigger is also created, and existing rows are copied. " +
-		"An adopted table with several destinations gets a trigger, and a separate outbox for the copies of its rows."
-}
-
-func (c *migrateUpCmd) Run(a *app) error {
-	checked := func(src config.Source) (*sql.DB, outrider.Dialect, error) {
-		warnings, err := drivers.Check(a.ctx, a.config, config.ToMigrate)
-		if err != nil {
-			return nil, 0, err
-		}
-		for _, w := range warnings {
-			a.say("warning: %s", w)
-		}
-		return drivers.OpenDB(src)
-	}
-	return c.open(a, checked, func(src config.Source, o migrate.Options, db migrateDB) error {
-		if c.severalSets() {
-			return c.upSeveral(a, src, o, db)
-		}
-		steps, err := c.up(a, db, o)
-		if errors.Is(err, migrate.ErrNoVersion) {
-			return usageOf(err)
-		}
-		if err != nil {
-			return err
-		}
-		var taskSteps, opsSteps []migrate.Step
-		if c.alsoTasks(a, src) {
-			if taskSteps, err = c.applySet(a, db, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks, Payload: o.Payload}); err != nil {
-				return err
-			}
-		}
-		if (src.Retention != nil || src.Operations != nil) && c.Set == "" && c.To == 0 {
-			if opsSteps, err = c.applySet(a, db, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Ops}); err != nil {
-				return err
-			}
-		}
-		conversion, err := c.convertOutbox(a, src, db)
-		if err != nil {
-			return err
-		}
-		captured, err := c.installCapture(a, src, db)
-		if err != nil {
-			return err
-		}
-		copies, err := c.installCopies(a, src)
-		if err != nil {
-			return err
-		}
-		return a.print(migrateUpView{viewSteps(steps), viewSteps(opsSteps).Steps, captured, viewSteps(taskSteps).Steps, nil, conversion, copies, c.deferred}, func(w io.Writer) {
-			none := "nothing to do: no migrations to apply"
-			if captured != nil && captured.Changed {
-				none = "the outbox tables are up to date"
-			}
-			if all := slices.Concat(steps, taskSteps, opsSteps); len(all) > 0 || !conversion.changed() && !copies.changed() && c.deferred == nil {
-				writeSteps(w, "applied", all, none)
-			}
-			c.writeDeferred(w)
-			conversion.write(w)
-			writeCaptureInstall(w, src, captured)
-			copies.write(w)
-		}, c.served(c.afterUp()))
-	})
 }
 
 type migrateDownCmd struct {

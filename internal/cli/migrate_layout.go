@@ -37,38 +37,16 @@ func (s *schema) alsoPositions(a *app, src config.Source, db migrateDB) (bool, e
 	return drivers.UsesStreamLayout(a.ctx, db, src)
 }
 
-// convertOutbox returns nil if the command does not concern the stream layout.
-func (c *migrateUpCmd) convertOutbox(a *app, src config.Source, db migrateDB) (*conversionView, error) {
-	wanted, err := c.alsoPositions(a, src, db)
-	wanted = wanted || c.namesPositions() && c.To == 0
-	if err != nil || src.MySQL == nil || !wanted && !src.NeedsStreamLayout() {
-		return nil, err
+// warnOfMissingLayout reports a source whose relays cannot start, because --set or --to has kept the row layout.
+func (s *schema) warnOfMissingLayout(a *app, src config.Source, db migrateDB) error {
+	if src.MySQL == nil || !src.NeedsStreamLayout() {
+		return nil
 	}
 	layout, err := migrate.ReadLayout(a.ctx, db)
-	if err != nil {
-		return nil, err
+	if err == nil && layout != migrate.StreamLayout {
+		a.say("warning: source %s needs the stream layout, which --set and --to do not install; run: outrider migrate up%s", src.Name, s.selection.flags())
 	}
-	if wanted {
-		if keep, err := c.keepsLayout(a, db, layout); keep || err != nil {
-			return nil, err
-		}
-	}
-	switch {
-	case layout == migrate.StreamLayout:
-	case wanted:
-		a.say("%s", conversionNotice)
-	default:
-		a.say("warning: source %s needs the stream layout, which --set and --to do not install; run: outrider migrate up%s", src.Name, c.selection.flags())
-	}
-	if !wanted {
-		return nil, nil
-	}
-	var destinations []config.Destination
-	if c.File != "" && src.IsMySQLOutbox() {
-		destinations = a.config.DestinationsOf(src.Name)
-	}
-	done, err := drivers.EnsureStreamLayout(a.ctx, db, destinations)
-	return &conversionView{viewSteps(done.Steps), done.Converted, done.Destination, done.Unsettled}, err
+	return err
 }
 
 // changed is false for a nil view.
@@ -91,12 +69,4 @@ func (v *conversionView) write(w io.Writer) {
 	if v.Unsettled > 0 {
 		fmt.Fprintf(w, "%s in flight without a recorded outcome, and will be sent again with the same IDs\n", plural(v.Unsettled, "event was", "events were"))
 	}
-}
-
-// up applies one set. It leaves the set positions to convertOutbox, unless only its tables are requested.
-func (c *migrateUpCmd) up(a *app, db migrateDB, o migrate.Options) ([]migrate.Step, error) {
-	if o.Set == migrate.Positions && o.To == 0 {
-		return nil, nil
-	}
-	return c.applySet(a, db, o)
 }

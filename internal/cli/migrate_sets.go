@@ -65,54 +65,6 @@ type setStepsView struct {
 	stepsView
 }
 
-// upSeveral migrates each set of --set.
-func (c *migrateUpCmd) upSeveral(a *app, src config.Source, o migrate.Options, db migrateDB) error {
-	view := migrateUpView{stepsView: viewSteps(nil)}
-	for _, options := range c.eachSet(src, o) {
-		if options.Set == migrate.Positions {
-			continue // convertOutbox applies it
-		}
-		steps, err := c.applySet(a, db, options)
-		if err != nil {
-			return fmt.Errorf("set %s: %w", options.Set, err)
-		}
-		view.Sets = append(view.Sets, setStepsView{options.Set, viewSteps(steps)})
-		view.Steps = append(view.Steps, viewSteps(steps).Steps...)
-	}
-	var err error
-	if view.Positions, err = c.convertOutbox(a, src, db); err != nil {
-		return err
-	}
-	if view.Capture, err = c.installCapture(a, src, db); err != nil {
-		return err
-	}
-	if view.Copies, err = c.installCopies(a, src); err != nil {
-		return err
-	}
-	view.Deferred = c.deferred
-	return a.print(view, func(w io.Writer) {
-		for _, set := range view.Sets {
-			for _, step := range set.Steps {
-				fmt.Fprintf(w, "%s: applied %04d %s\n", set.Set, step.Version, step.Name)
-			}
-			if len(set.Steps) == 0 && !c.defers(set.Set) {
-				fmt.Fprintf(w, "%s: up to date\n", set.Set)
-			}
-		}
-		c.writeDeferred(w)
-		view.Positions.write(w)
-		writeCaptureInstall(w, src, view.Capture)
-		view.Copies.write(w)
-	}, c.afterUp())
-}
-
-func (c *migrateUpCmd) afterUp() string {
-	if c.File != "" {
-		return "outrider run -c " + quote(c.File)
-	}
-	return "outrider status" + c.selection.flags()
-}
-
 type setStatusView struct {
 	Set migrate.Set `json:"set"`
 	migrateStatusView

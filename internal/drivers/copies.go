@@ -130,19 +130,9 @@ type CopyInstallation struct {
 	capture.Result
 }
 
-// CopyOptions adjust InstallCopies.
-type CopyOptions struct {
-	// Warn receives the warnings of the trigger's installation.
-	Warn func(string)
-	// CreateOnly leaves existing tables and an existing trigger unchanged.
-	CreateOnly bool
-	// AtStartup omits the migrations that would prevent a rollback of the program.
-	AtStartup bool
-}
-
 // InstallCopies creates or updates the outbox of a derived source, and the trigger that fills it.
 // The adopted table's own migrations must have been applied.
-func InstallCopies(ctx context.Context, src config.Source, o CopyOptions) (*CopyInstallation, error) {
+func InstallCopies(ctx context.Context, src config.Source, o MigrateOptions) (*CopyInstallation, error) {
 	spec := CaptureSpec(src)
 	if _, err := spec.CompileRows(ctx); err != nil { // a refused mapping leaves no schema behind
 		return nil, err
@@ -174,7 +164,7 @@ func InstallCopies(ctx context.Context, src config.Source, o CopyOptions) (*Copy
 	return done, err
 }
 
-func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, options CopyOptions) (changed bool, err error) {
+func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, options MigrateOptions) (changed bool, err error) {
 	for _, set := range []migrate.Set{migrate.Stream, migrate.Ops, migrate.Capture} {
 		o := migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}
 		// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"log/slog"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
@@ -46,25 +45,4 @@ func requireStreamLayout(ctx context.Context, s config.Source) error {
 		return outrider.WithHint(fmt.Errorf("the configuration requires the stream layout, but %w", err), outrider.Hint(err))
 	}
 	return nil
-}
-
-// convertSource installs or upgrades the stream layout if the source uses it.
-func convertSource(ctx context.Context, c *config.Config, src config.Source, db *sql.DB, log *slog.Logger) error {
-	if uses, err := UsesStreamLayout(ctx, db, src); !uses {
-		return err
-	}
-	// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
-	state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: outrider.MySQL, Set: migrate.Positions})
-	if err != nil {
-		return err
-	}
-	if layout, err := migrate.ReadLayout(ctx, db); err != nil || layout == migrate.StreamLayout && state.Version >= state.Newest {
-		return err
-	}
-	log.Info("installing the stream layout, which requires the PROCESS privilege")
-	done, err := EnsureStreamLayout(ctx, db, c.DestinationsOf(src.Name))
-	if err == nil && done.Converted {
-		log.Info("the outbox has the stream layout", "destination", done.Destination, "unsettled", done.Unsettled)
-	}
-	return err
 }

@@ -17,6 +17,9 @@ func MigrateAll(ctx context.Context, c *config.Config, payload outrider.PayloadK
 		return err
 	}
 	for _, src := range c.Sources {
+		if src.Copies != nil {
+			continue // it is migrated with its origin
+		}
 		if err := migrateSource(ctx, c, src, payload, log.With("source", src.Name)); err != nil {
 			return fmt.Errorf("migrate source %s: %w", src.Name, Explain(err))
 		}
@@ -25,49 +28,42 @@ func MigrateAll(ctx context.Context, c *config.Config, payload outrider.PayloadK
 }
 
 func migrateSource(ctx context.Context, c *config.Config, src config.Source, payload outrider.PayloadKind, log *slog.Logger) error {
-	if src.Copies != nil {
-		done, err := InstallCopies(ctx, src, CopyOptions{AtStartup: true, Warn: func(warning string) { log.Warn("check the capture", "warning", warning) }})
-		if err == nil && done.Changed {
-			log.Info("installed the trigger for further destinations", "trigger", done.Trigger, "schema", done.Schema, "copied", done.Copied)
-		}
-		return err
-	}
 	db, dialect, err := OpenDB(src)
 	if err != nil {
 		return err
 	}
 	defer db.Close() // each migration has committed or failed
+	plan := Migration{
+		MigrateOptions: MigrateOptions{AtStartup: true, Warn: func(warning string) { log.Warn("check the capture", "warning", warning) }},
+		Source:         src, Layout: LayoutOfSource, Destinations: c.DestinationsOf(src.Name), Capture: true,
+		BeforeConversion: func() { log.Info("installing the stream layout, which requires the PROCESS privilege") },
+	}
+	if copies, ok := c.CopiesOf(src); ok {
+		plan.Copies = &copies
+	}
 	for _, set := range requiredSets(c, src) {
 		o := migrate.Options{Dialect: dialect, Set: set, Schema: src.PostgresSchema()}
 		if dialect == outrider.Postgres && (set == migrate.Stream || set == migrate.Tasks) {
 			o.Payload = payload
 		}
-		// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
-		state, err := migrate.Versions(ctx, db, o)
-		if err != nil {
-			return err
-		}
-		if o.To = startupVersion(o, state); state.Version >= o.To {
-			continue
-		}
-		steps, err := migrate.Up(ctx, db, o)
-		if err != nil {
-			return err
-		}
-		if len(steps) > 0 {
-			log.Info("migrations applied", "set", string(set), "version", steps[len(steps)-1].Version)
+		plan.Sets = append(plan.Sets, o)
+	}
+	done, err := plan.Apply(ctx, db)
+	for _, o := range plan.Sets {
+		if steps := done.Steps[o.Set]; len(steps) > 0 {
+			log.Info("migrations applied", "set", string(o.Set), "version", steps[len(steps)-1].Version)
 		}
 	}
-	if err := convertSource(ctx, c, src, db, log); err != nil {
+	if err != nil {
 		return err
 	}
-	if src.Captured == nil {
-		return nil
+	if conversion := done.Conversion; conversion != nil && conversion.Converted {
+		log.Info("the outbox has the stream layout", "destination", conversion.Destination, "unsettled", conversion.Unsettled)
 	}
-	installer := CaptureAdmin(db, dialect)
-	installer.Warn = func(warning string) { log.Warn("check the capture", "warning", warning) }
-	_, err = installer.Install(ctx, CaptureSpec(src))
-	return err
+	if copies := done.Copies; copies != nil && copies.Changed {
+		log.Info("installed the trigger for further destinations", "trigger", copies.Trigger, "schema", copies.Schema, "copied", copies.Copied)
+	}
+	return nil
 }
 
 // startupVersion returns the version to which a starting program migrates a set. Existing tables stay

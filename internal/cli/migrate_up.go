@@ -1,0 +1,171 @@
+package cli
+
+import (
+	"cmp"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+type migrateUpCmd struct {
+	schema
+	// The Helm chart uses the variable, which an image without the flag ignores.
+	CreateOnly bool `env:"OUTRIDER_CREATE_ONLY" help:"Create missing sets of tables and missing capture, but do not upgrade or convert what exists. Use it before a rollout, while older relays still run."`
+}
+
+func (*migrateUpCmd) Help() string {
+	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given. " +
+		"The same applies to the tasks set if it has destinations and workers. " +
+		"A MySQL outbox with several destinations or `layout: stream` is converted to the stream layout. " +
+		"If the source has capture, the slot or trigger is also created, and existing rows are copied. " +
+		"An adopted table with several destinations gets a trigger, and a separate outbox for the copies of its rows."
+}
+
+func (c *migrateUpCmd) Run(a *app) error {
+	checked := func(src config.Source) (*sql.DB, outrider.Dialect, error) {
+		warnings, err := drivers.Check(a.ctx, a.config, config.ToMigrate)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, w := range warnings {
+			a.say("warning: %s", w)
+		}
+		return drivers.OpenDB(src)
+	}
+	return c.open(a, checked, func(src config.Source, o migrate.Options, db migrateDB) error {
+		plan := c.plan(a, src, o)
+		done, err := plan.Apply(a.ctx, db)
+		if errors.Is(err, migrate.ErrNoVersion) {
+			return usageOf(err)
+		}
+		if err == nil && plan.Layout == drivers.KeepLayout {
+			err = c.warnOfMissingLayout(a, src, db)
+		}
+		if err != nil {
+			return err
+		}
+		if plan.Copies == nil {
+			for _, warning := range a.unusedCopiesWarnings(src) {
+				a.say("warning: %s", warning)
+			}
+		}
+		return c.report(a, plan, done)
+	})
+}
+
+// plan translates the flags. Without --set and --to, it covers all that the source's configuration needs.
+func (c *migrateUpCmd) plan(a *app, src config.Source, o migrate.Options) drivers.Migration {
+	o.Set = cmp.Or(o.Set, migrate.Stream)
+	byDefault := c.Set == "" && c.To == 0
+	plan := drivers.Migration{
+		MigrateOptions: drivers.MigrateOptions{Warn: a.captureWarning, CreateOnly: c.CreateOnly},
+		Source:         src, Sets: c.eachSet(src, o), Capture: byDefault || c.includesAll(),
+		BeforeConversion: func() { a.say("%s", conversionNotice) },
+	}
+	if c.alsoTasks(a, src) {
+		plan.Sets = append(plan.Sets, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks, Payload: o.Payload})
+	}
+	if byDefault && (src.Retention != nil || src.Operations != nil) {
+		plan.Sets = append(plan.Sets, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Ops})
+	}
+	if byDefault {
+		plan.Layout = drivers.LayoutOfSource
+	} else if c.namesPositions() && c.To == 0 { // the conversion applies this set
+		plan.Layout = drivers.StreamLayout
+		plan.Sets = slices.DeleteFunc(plan.Sets, func(o migrate.Options) bool { return o.Set == migrate.Positions })
+	}
+	if c.File != "" && src.IsMySQLOutbox() {
+		plan.Destinations = a.config.DestinationsOf(src.Name)
+	}
+	if copies, ok := a.config.CopiesOf(src); ok && plan.Capture {
+		plan.Copies = &copies
+	}
+	return plan
+}
+
+type migrateUpView struct {
+	stepsView
+	OpsSteps  []stepView            `json:"ops_steps,omitempty"` // applied because the source has retention
+	Capture   *capture.Result       `json:"capture,omitempty"`
+	TaskSteps []stepView            `json:"task_steps,omitempty"` // applied because it has destinations and workers
+	Sets      []setStepsView        `json:"sets,omitempty"`       // Steps by set, if --set names several
+	Positions *conversionView       `json:"positions,omitempty"`
+	Copies    *copiesView           `json:"copies,omitempty"`
+	Deferred  []drivers.DeferredSet `json:"deferred,omitempty"`
+}
+
+func (c *migrateUpCmd) view(plan drivers.Migration, done drivers.Migrated) migrateUpView {
+	v := migrateUpView{stepsView: viewSteps(nil), Capture: done.Capture, Deferred: done.Deferred}
+	for i, o := range plan.Sets {
+		switch set := viewSteps(done.Steps[o.Set]); {
+		case c.severalSets():
+			v.Sets, v.Steps = append(v.Sets, setStepsView{o.Set, set}), append(v.Steps, set.Steps...)
+		case i == 0:
+			v.Steps = set.Steps
+		case o.Set == migrate.Tasks:
+			v.TaskSteps = set.Steps
+		default:
+			v.OpsSteps = set.Steps
+		}
+	}
+	if x := done.Conversion; x != nil {
+		v.Positions = &conversionView{viewSteps(x.Steps), x.Converted, x.Destination, x.Unsettled}
+	}
+	if done.Copies != nil {
+		v.Copies = &copiesView{done.Copies, copyLimits(*plan.Copies), *plan.Copies}
+	}
+	return v
+}
+
+func (c *migrateUpCmd) report(a *app, plan drivers.Migration, done drivers.Migrated) error {
+	v, next := c.view(plan, done), c.afterUp()
+	if !c.severalSets() {
+		next = c.served(next)
+	}
+	return a.print(v, func(w io.Writer) {
+		for _, set := range v.Sets {
+			if !done.Defers(set.Set) {
+				writeSteps(w, string(set.Set)+": applied", done.Steps[set.Set], string(set.Set)+": up to date")
+			}
+		}
+		if !c.severalSets() {
+			v.writeApplied(w)
+		}
+		for _, d := range v.Deferred {
+			fmt.Fprintf(w, "%s: kept at version %d of %d; after upgrading all relays, run migrate up without --create-only\n", d.Set, d.Version, d.Newest)
+		}
+		v.Positions.write(w)
+		writeCaptureInstall(w, plan.Source, v.Capture)
+		v.Copies.write(w)
+	}, next)
+}
+
+// writeApplied lists the steps without the names of their sets.
+func (v migrateUpView) writeApplied(w io.Writer) {
+	steps := slices.Concat(v.Steps, v.TaskSteps, v.OpsSteps)
+	for _, s := range steps {
+		fmt.Fprintf(w, "applied %04d %s\n", s.Version, s.Name)
+	}
+	switch {
+	case len(steps) > 0, v.Positions.changed(), v.Copies.changed(), v.Deferred != nil:
+	case v.Capture != nil && v.Capture.Changed:
+		fmt.Fprintln(w, "the outbox tables are up to date")
+	default:
+		fmt.Fprintln(w, "nothing to do: no migrations to apply")
+	}
+}
+
+func (c *migrateUpCmd) afterUp() string {
+	if c.File != "" {
+		return "outrider run -c " + quote(c.File)
+	}
+	return "outrider status" + c.selection.flags()
+}
