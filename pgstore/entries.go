@@ -101,17 +101,6 @@ func (v view) eachEntry(ctx context.Context, ids []int64, destination string, yi
 // maxDueSeconds is the longest delay that a time.Duration holds.
 const maxDueSeconds = float64(math.MaxInt64 / time.Second)
 
-// entries returns the entries of some rows that match p.
-func (v view) entries(ctx context.Context, ids []int64, p store.ListParams) ([]store.Entry, error) {
-	out := []store.Entry{}
-	err := v.eachEntry(ctx, ids, p.Destination, func(r entryRow) {
-		if (p.State == store.Unchanged || p.State == r.State) && (p.Type == "" || p.Type == r.Type) {
-			out = append(out, r.Entry)
-		}
-	})
-	return out, err
-}
-
 // stateOf parses the name of a state.
 func stateOf(name string) store.State {
 	switch name {

@@ -116,7 +116,7 @@ func TestPlansOfExceptions(t *testing.T) {
 	for _, q := range []struct{ what, sql, args string }{
 		{"mark due", markDueSQL, `1, 1, 1, 'd', '{1,2,3}'`},
 		{"delete", `delete from outbox_exceptions x using ` + named + ` and not pass`, `1, 1, 1, 'd', '{1,2,3}'`},
-		{"operate on rows", actRows, `'d', '{1,2,3}'`},
+		{"operate on rows", lockRowsSQL, `'d', '{1,2,3}', '{FAILED}'`},
 	} {
 		if plan, _ := explain(t, conn.Conn(), q.sql, q.args); strings.Contains(plan, "id = ANY") || !strings.Contains(plan, "ids.n") {
 			t.Errorf("%s compares rows with a list:\n%s", q.what, plan)

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -279,129 +280,14 @@ func capped(n int64) store.Count {
 	return store.Count{N: n}
 }
 
-// List implements store.Inspector. FAILED, waiting and such are found through
-// the exceptions; the others by walking the table from AfterRow on, a bounded
-// stretch per call, so that Next may be set on a page that is not full.
-func (s *Store) List(ctx context.Context, p store.ListParams) (out store.Page, err error) {
-	err = s.look(ctx, func(ctx context.Context, v view) error {
-		out, err = v.list(ctx, p)
+// List implements store.Inspector. It examines a bounded number of rows, so Next can be set on a
+// page that is not full.
+func (s *Store) List(ctx context.Context, p store.ListParams) (page store.Page, err error) {
+	err = s.diagnose(ctx, "list", p.Destination, func(ctx context.Context, source scanSource) error {
+		page, err = streamscan.List(ctx, source, p)
 		return err
 	})
-	return out, err
-}
-
-func (v view) list(ctx context.Context, p store.ListParams) (store.Page, error) {
-	if p.Limit <= 0 {
-		p.Limit = 50
-	}
-	p.Limit = min(p.Limit, 1000)
-	after := int64(0)
-	if p.AfterRow != "" {
-		var err error
-		if after, err = strconv.ParseInt(p.AfterRow, 10, 64); err != nil {
-			return store.Page{}, outrider.WithHint(fmt.Errorf("pgstore: list: %q is %w", p.AfterRow, store.ErrNotRowID), "use the last row id of the previous page")
-		}
-	}
-	ids, next, err := v.listIDs(ctx, p, after)
-	if err != nil {
-		return store.Page{}, Explain(fmt.Errorf("pgstore: list: %w", err))
-	}
-	entries, err := v.entries(ctx, ids, p)
-	if err != nil {
-		return store.Page{}, Explain(fmt.Errorf("pgstore: list: %w", err))
-	}
-	return store.Page{Entries: entries, Next: next}, nil
-}
-
-// stretch is how many rows one call of List walks over at most.
-const stretch = 20000
-
-// exceptional are the states that have rows in outbox_exceptions.
-var exceptional = map[store.State]string{
-	store.Failed:    "FAILED",
-	store.Discarded: "DISCARDED",
-	store.Waiting:   "WAITING",
-	store.Scheduled: "SCHEDULED",
-}
-
-// listIDs finds the rows to be shown, in order. Events whose rows are gone are
-// found by their exceptions, those of a key by what holds it back; such as are over
-// with are listed if their state is asked for.
-func (v view) listIDs(ctx context.Context, p store.ListParams, after int64) ([]int64, string, error) {
-	var sql string
-	var args []any
-	if state, ok := exceptional[p.State]; ok {
-		sql, args = `
-			select distinct x.id from (select distinct destination from outbox_leases where $2 = '' or destination = $2) l
-			cross join lateral (
-				select id from outbox_exceptions
-				where destination = l.destination and state between $1 and $1 and id > $5
-				  and ($3 = '' or event_key = $3 or event_key = '' and $3 = (
-					select coalesce(e.event_key, e.aggregate_id) from outbox_events e where e.id = outbox_exceptions.id))
-				  and ($4 = '' or event_type = $4)
-				order by state, id limit $6) x
-			order by x.id limit $6`, []any{state, p.Destination, p.Key, p.Type, after, p.Limit}
-	} else if p.Key != "" {
-		sql, args = `
-			(select id from outbox_events
-			 where coalesce(event_key, aggregate_id) = $1 and id > $2
-			 order by coalesce(event_key, aggregate_id), id limit $3)
-			union
-			select head from (select distinct destination from outbox_leases) l join outbox_held_keys using (destination)
-			where event_key = $1 and head > $2
-			order by id limit $3`, []any{p.Key, after, p.Limit}
-	}
-	if sql != "" {
-		rows, err := v.q.Query(ctx, sql, args...)
-		if err != nil {
-			return nil, "", err
-		}
-		ids, err := pgx.CollectRows(rows, pgx.RowTo[int64])
-		return ids, nextOf(ids, p.Limit), err
-	}
-	look := stretch
-	if p.Type == "" { // each row is shown, or left out by its state
-		look = p.Limit
-	}
-	rows, err := v.q.Query(ctx, `
-		select id, event_type from (
-			(select id, event_type from outbox_events where id > $1 order by id limit $2)
-			union
-			select x.id, x.event_type from (select distinct destination from outbox_leases) l cross join lateral (
-				select id, event_type from outbox_exceptions
-				where destination = l.destination and id > $1 and state not in ('DISCARDED', 'PUBLISHED')
-				order by id limit $2) x) e
-		order by id limit $2`,
-		after, look)
-	if err != nil {
-		return nil, "", err
-	}
-	defer rows.Close()
-	var ids []int64
-	walked, last := 0, int64(0)
-	for rows.Next() && len(ids) < p.Limit {
-		var id int64
-		var typ string
-		if err := rows.Scan(&id, &typ); err != nil {
-			return nil, "", err
-		}
-		walked, last = walked+1, id
-		if p.Type == "" || p.Type == typ {
-			ids = append(ids, id)
-		}
-	}
-	rows.Close()
-	if len(ids) < p.Limit && walked < look {
-		return ids, "", rows.Err()
-	}
-	return ids, itoa(last), rows.Err()
-}
-
-func nextOf(ids []int64, limit int) string {
-	if len(ids) < limit {
-		return ""
-	}
-	return itoa(ids[len(ids)-1])
+	return page, err
 }
 
 // Show implements store.Inspector.
@@ -429,8 +315,8 @@ func (v view) show(ctx context.Context, id string) ([]store.Detail, error) {
 		if err := r.rows(res, &found, math.MaxInt, 1); err != nil {
 			return nil, fmt.Errorf("pgstore: show %s: %w", id, err)
 		}
-		var d store.Detail
-		if d.Entries, err = v.entries(ctx, []int64{row}, store.ListParams{}); err != nil {
+		d := store.Detail{Entries: []store.Entry{}}
+		if err := v.eachEntry(ctx, []int64{row}, "", func(r entryRow) { d.Entries = append(d.Entries, r.Entry) }); err != nil {
 			return nil, fmt.Errorf("pgstore: show %s: %w", id, err)
 		}
 		switch {

@@ -3,6 +3,7 @@ package pgstore
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -35,50 +36,33 @@ const (
 
 // Retry implements store.Operator.
 func (s *Store) Retry(ctx context.Context, t store.Target) (int, error) {
-	return s.act(ctx, t, redriveSQL)
+	return s.changeTarget(ctx, t, store.Redrive)
 }
 
 // Skip implements store.Operator. The key is freed by noting where its own
 // reading goes on; the lease's owner takes it up from there. due_at records the
 // time of the discard for retention.
 func (s *Store) Skip(ctx context.Context, t store.Target) (int, error) {
-	return s.act(ctx, t, discardSQL)
+	return s.changeTarget(ctx, t, store.Discard)
 }
 
-// actRows finds those of several rows that have failed. It locks them in one
-// order: of two operators with the same rows, one waits for the other. See named for why
-// the ids are joined and the state is hidden from the planner.
-const actRows = `
-	select destination, array_agg(id) from (
-		select x.destination, x.id from (select distinct destination from outbox_leases where $1 = '' or destination = $1) l
-		cross join (select unnest($2::bigint[]) as n) ids
-		join outbox_exceptions x on x.destination = l.destination and x.id = ids.n and coalesce(x.state = 'FAILED', false)
-		order by x.destination, x.id for update of x) x
-	group by 1 order by 1`
+// targetSQL returns the destinations that $1 selects, each with the rows $2 and the event that
+// blocks the key $3. Its order keeps operators from deadlocking.
+const targetSQL = `
+	select destination, $2::bigint[] || array(
+		select head from outbox_held_keys h where h.destination = l.destination and h.event_key = $3 and $3 <> '' and head is not null)
+	from (select distinct destination from outbox_leases where $1 = '' or destination = $1) l order by destination`
 
-// actOne finds what one id or key means.
-const actOne = `
-	select x.destination, array_agg(x.id) from outbox_exceptions x
-	where ($1 = '' or x.destination = $1)
-	  and (x.id = any($2) or x.id in (select head from outbox_held_keys h
-	       where h.destination = x.destination and h.event_key = $3 and $3 <> ''))
-	group by 1 order by 1`
-
-// act runs an operator's statement on what the target means, per destination:
-// of an id what has failed or waits, of a key the head, if that has failed, of
-// rows those that have failed.
-func (s *Store) act(ctx context.Context, t store.Target, sql string) (int, error) {
+// changeTarget changes the events of a target in each of its destinations, and returns their number.
+func (s *Store) changeTarget(ctx context.Context, t store.Target, action store.Action) (n int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	if err := t.Check(); err != nil {
 		return 0, fmt.Errorf("pgstore: %w", err)
 	}
-	find, args := actRows, []any{t.Destination, t.RowIDs()}
-	var ids []int64
-	states := []string{"FAILED"}
+	ids := slices.Compact(slices.Sorted(slices.Values(t.RowIDs())))
 	if t.ID != "" {
-		states = append(states, "WAITING")
-		err := s.look(ctx, func(ctx context.Context, v view) (err error) {
+		err = s.look(ctx, func(ctx context.Context, v view) error {
 			ids, err = v.find(ctx, t.ID)
 			return err
 		})
@@ -86,32 +70,24 @@ func (s *Store) act(ctx context.Context, t store.Target, sql string) (int, error
 			return 0, err
 		}
 	}
-	if t.Rows == nil {
-		find, args = actOne, []any{t.Destination, ids, t.Key}
-	}
-	n := 0
-	err := s.inTx(ctx, func(tx pgx.Tx) error {
-		n = 0
-		rows, err := tx.Query(ctx, find, args...)
+	err = s.inTx(ctx, func(tx pgx.Tx) error {
+		rows, err := tx.Query(ctx, targetSQL, t.Destination, ids, t.Key)
 		if err != nil {
 			return err
 		}
-		type target struct {
+		type selection struct {
 			Destination string
 			IDs         []int64
 		}
-		targets, err := pgx.CollectRows(rows, pgx.RowToStructByPos[target])
-		if err != nil {
-			return err
-		}
-		for _, x := range targets {
-			tag, err := tx.Exec(ctx, sql, x.Destination, x.IDs, states)
+		selections, err := pgx.CollectRows(rows, pgx.RowToStructByPos[selection])
+		for _, x := range selections {
+			changed, err := resolveFailed(ctx, tx, store.ApplyParams{Action: action, Destination: x.Destination, Named: t.ID != ""}, x.IDs)
 			if err != nil {
 				return err
 			}
-			n += int(tag.RowsAffected())
+			n += len(changed)
 		}
-		return nil
+		return err
 	})
 	if err != nil {
 		return 0, Explain(fmt.Errorf("pgstore: %w", err))

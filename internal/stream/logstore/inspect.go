@@ -16,58 +16,21 @@ var (
 	_ store.KeyBlocker = (*Store)(nil)
 )
 
-const (
-	defaultListLimit = 50
-	// maxListScans is how many pages of a scan one call of List examines.
-	maxListScans = 4
-	// maxShown is how many events with the same event ID Show returns.
-	maxShown = 100
-)
+// maxShown is how many events with the same event ID Show returns.
+const maxShown = 100
 
 // List implements store.Inspector. It examines a bounded number of rows, so Next can be set on a
 // page that is not full.
 func (s *Store) List(ctx context.Context, p store.ListParams) (page store.Page, err error) {
 	err = s.inspect(ctx, "list", p.Destination, func(ctx context.Context, v *view) error {
-		page, err = listEvents(ctx, listSource{newScanSource(v), p}, p)
+		page, err = streamscan.List(ctx, listSource{newScanSource(v)}, p)
 		return err
 	})
 	return page, err
 }
 
-func listEvents(ctx context.Context, source streamscan.Source, p store.ListParams) (store.Page, error) {
-	limit := min(p.Limit, store.MaxRows)
-	if limit <= 0 {
-		limit = defaultListLimit
-	}
-	params := store.ScanParams{Key: p.Key, After: p.AfterRow, Limit: limit, Content: store.EntryOnly}
-	if p.State != store.Unchanged {
-		params.States = []store.State{p.State}
-	}
-	out := store.Page{Entries: []store.Entry{}}
-	for range maxListScans {
-		page, err := streamscan.Scan(ctx, source, params)
-		if err != nil {
-			return store.Page{}, err
-		}
-		for _, e := range page.Events {
-			if n := len(out.Entries); n >= limit && out.Entries[n-1].Row != e.Row {
-				out.Next = out.Entries[n-1].Row
-				return out, nil
-			}
-			out.Entries = append(out.Entries, e.Entry)
-		}
-		if out.Next, params.After = page.Next, page.Next; page.Next == "" || len(out.Entries) >= limit {
-			break
-		}
-	}
-	return out, nil
-}
-
 // listSource adds the rules of List to a scan.
-type listSource struct {
-	*scanSource
-	params store.ListParams
-}
+type listSource struct{ *scanSource }
 
 // Candidates finds all unfinished events of a key whose rows were deleted, not only the one that blocks it.
 func (s listSource) Candidates(ctx context.Context, l streamscan.Lookup) ([]streamscan.Candidate, error) {
@@ -76,17 +39,6 @@ func (s listSource) Candidates(ctx context.Context, l streamscan.Lookup) ([]stre
 	}
 	return s.readCandidates(ctx, l, `select id, 0 from {exceptions}`+s.db.dialect.forceIndex(`outbox_stream_exceptions_key_idx`)+`
 		where destination = ?4 and event_key = ?5 and state <> 'DISCARDED' and`+lookupRange, l.Destination, l.Key)
-}
-
-// Rows omits the events of other types.
-func (s listSource) Rows(ctx context.Context, ids []int64, content store.Content) (map[int64]streamscan.Row, error) {
-	rows, err := s.scanSource.Rows(ctx, ids, content)
-	for id, r := range rows {
-		if s.params.Type != "" && len(r.Entries) > 0 && r.Entries[0].Type != s.params.Type {
-			delete(rows, id)
-		}
-	}
-	return rows, err
 }
 
 // Show implements store.Inspector.

@@ -20,9 +20,10 @@ const (
 // scan builds one page.
 type scan struct {
 	store.ScanParams
-	source Source
-	merger merger
-	page   store.ScanPage
+	eventType string
+	source    Source
+	merger    merger
+	page      store.ScanPage
 
 	last                    int64 // the last candidate
 	exhausted               bool
@@ -31,8 +32,13 @@ type scan struct {
 
 // Scan implements store.Scanner, except that it leaves ScanPage.Now unset.
 func Scan(ctx context.Context, source Source, p store.ScanParams) (store.ScanPage, error) {
+	return scanType(ctx, source, p, "")
+}
+
+// scanType is Scan for the events of one type, or of all if eventType is empty.
+func scanType(ctx context.Context, source Source, p store.ScanParams, eventType string) (store.ScanPage, error) {
 	p.Limit = min(cmp.Or(max(p.Limit, 0), 50), store.MaxRows)
-	s := &scan{ScanParams: p, source: source, merger: merger{descending: p.Descending}}
+	s := &scan{ScanParams: p, eventType: eventType, source: source, merger: merger{descending: p.Descending}}
 	if err := s.open(ctx); err != nil {
 		return store.ScanPage{}, err
 	}
@@ -106,7 +112,7 @@ func (s *scan) read(ctx context.Context, ids []int64) error {
 	for _, id := range ids {
 		row := rows[id]
 		row.Entries = slices.DeleteFunc(row.Entries, func(e store.Entry) bool {
-			return !s.wants(e.State) || !s.inPeriod(e.CreatedAt) || s.Key != "" && s.Key != e.Key
+			return !s.wants(e.State) || !s.inPeriod(e.CreatedAt) || s.Key != "" && s.Key != e.Key || s.eventType != "" && s.eventType != e.Type
 		})
 		if len(row.Entries) == 0 {
 			continue
