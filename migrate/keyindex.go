@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // extendKeyIndex appends the row ID to the key index on MariaDB. MySQL does that implicitly. Without
@@ -16,7 +18,7 @@ import (
 // diagnosis reports it, and the next call of Convert tries again.
 func extendKeyIndex(ctx context.Context, c *sql.Conn) error {
 	err := replaceKeyIndex(ctx, c, 1, "order_key(64), id")
-	if err != nil && strings.Contains(err.Error(), "Error 1205") {
+	if sqldb.IsLockTimeout(err) {
 		return nil
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/myconvert"
 )
 
@@ -129,7 +130,7 @@ func setFence(ctx context.Context, c *sql.Conn, fenced bool) error {
 	}
 	defer conclude(ctx, c, "set session lock_wait_timeout = default")
 	_, err := c.ExecContext(ctx, "alter table outbox_exceptions change "+from+" "+to+" varchar(190) not null")
-	if err != nil && strings.Contains(err.Error(), "Error 1205") {
+	if sqldb.IsLockTimeout(err) {
 		return outrider.WithHint(err, "a long transaction, such as a backup, has read outbox_exceptions; run the command again when it has ended")
 	}
 	return err

@@ -1,10 +1,10 @@
 package migrate
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
 
@@ -16,7 +16,7 @@ func (m *migrator) explain(err error) error {
 	case m.Dialect == outrider.MySQL:
 		return explainMySQL(err)
 	}
-	if m.Schema != "" && sqlState(err) == "42501" && strings.Contains(err.Error(), "permission denied for schema ") {
+	if m.Schema != "" && sqldb.SQLState(err) == "42501" && strings.Contains(err.Error(), "permission denied for schema ") {
 		return outrider.WithHint(err, createGrant(m.schema().quoted()))
 	}
 	return explainRights(err, m.Schema)
@@ -26,15 +26,11 @@ func (m *migrator) explain(err error) error {
 // missing stands in the text, which is in the server's language: then the advice
 // is the one for all cases.
 func explainRights(err error, schema string) error {
-	var coded interface{ SQLState() string }
-	if !errors.As(err, &coded) {
-		return err
-	}
 	const owner = "only the role that owns the tables, or a member of that role, can alter them"
 	switch text := err.Error(); {
-	case coded.SQLState() == "3F000": // invalid_schema_name
+	case sqldb.SQLState(err) == "3F000": // invalid_schema_name
 		return outrider.WithHint(err, "no schema in the search_path exists, or the role cannot use it; to create one, add --schema NAME; for an existing one: "+createGrant("NAME"))
-	case coded.SQLState() != "42501": // insufficient_privilege
+	case sqldb.SQLState(err) != "42501": // insufficient_privilege
 		return err
 	case strings.Contains(text, "permission denied for schema "):
 		_, name, _ := strings.Cut(text, "permission denied for schema ")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 	"github.com/outrider-dev/outrider/internal/text/shell"
 )
@@ -87,21 +88,13 @@ func (n schemaName) create(ctx context.Context, tx querier) error {
 		return nil
 	}
 	err = fmt.Errorf("create schema %s: %w", n.quoted(), err)
-	if sqlState(err) == "42501" {
+	if sqldb.SQLState(err) == "42501" {
 		return outrider.WithHint(err, "as the database's owner, run: create schema "+n.quoted()+" authorization ROLE, where ROLE runs the migrations")
 	}
 	return err
 }
 
 func (n schemaName) quoted() string { return pgschema.Quote(string(n)) }
-
-func sqlState(err error) string {
-	var coded interface{ SQLState() string }
-	if errors.As(err, &coded) {
-		return coded.SQLState()
-	}
-	return ""
-}
 
 // flag is the option that selects the schema on the command line.
 func (n schemaName) flag() string {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
 
@@ -55,7 +56,7 @@ var referencedRow = regexp.MustCompile(`(?i)\berror 1451\b|FOREIGN KEY constrain
 
 func (m *migrator) explainTruncate(err error) error {
 	const referenced = "a table of the application has a foreign key to one of Outrider's tables; "
-	switch state := sqlState(err); {
+	switch state := sqldb.SQLState(err); {
 	case outrider.Hint(err) != "":
 		return err
 	case state == "55P03" || state == "40P01":

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // A migration that follows the first describes itself in comment lines:
@@ -103,11 +104,7 @@ func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*s
 }
 
 func isLockFailure(err error) bool {
-	var coded interface{ SQLState() string }
-	if errors.As(err, &coded) {
-		return coded.SQLState() == "55P03" || coded.SQLState() == "40P01"
-	}
-	return err != nil && strings.Contains(err.Error(), "Error 1205")
+	return sqldb.IsLockTimeout(err) || sqldb.SQLState(err) == "40P01"
 }
 
 // UpgradeSQL returns what Up would run on a database that is at version from,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -139,7 +140,7 @@ func (c Check) result(ctx context.Context) checkResult {
 	ctx, cancel := context.WithTimeout(ctx, doctorCheckTimeout)
 	defer cancel()
 	findings, err := c.Run(ctx)
-	if dbcheck.IsDenied(err) && outrider.Hint(err) == "" {
+	if sqldb.IsDenied(err) && outrider.Hint(err) == "" {
 		err = outrider.WithHint(err, "grant this role SELECT on the table; see docs/guides/privileges.md")
 	}
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"modernc.org/sqlite"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
@@ -281,16 +282,13 @@ func (r *reader) row(ctx context.Context, dest []any, query string, args ...any)
 	})
 }
 
-// nowSQL is SQLite's clock in microseconds since 1970. It ticks in milliseconds.
-const nowSQL = `cast(round((julianday('now') - 2440587.5) * 86400000.0) as integer) * 1000`
-
 // time is the time by the database's clock.
 func (db *database) time(ctx context.Context, r *reader) (int64, error) {
 	if db.cfg.Now != nil {
 		return db.cfg.Now().UnixMicro(), nil
 	}
 	var us int64
-	err := r.row(ctx, []any{&us}, `select `+nowSQL)
+	err := r.row(ctx, []any{&us}, `select `+sqldb.SQLiteNow)
 	return us, err
 }
 
@@ -342,7 +340,7 @@ func (db *database) write(ctx context.Context, w *writer, f func(*tx) error) err
 func (db *database) inside(t *tx, f func(*tx) error) error {
 	if db.cfg.Now != nil {
 		t.now = db.cfg.Now().UnixMicro()
-	} else if err := t.row([]any{&t.now}, `select `+nowSQL); err != nil {
+	} else if err := t.row([]any{&t.now}, `select `+sqldb.SQLiteNow); err != nil {
 		return err
 	}
 	return f(t)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -15,15 +14,8 @@ var legendEntry = regexp.MustCompile(`(?:^|[\s,;:(/|])(-?\d+|[A-Z])\s*[:=-]\s*([
 
 // legend returns, by state, the codes that a column's comment explains.
 func (si *statusInference) legend(column string) map[string]string {
-	var comment []string // without it, the other evidence decides
-	switch si.db.Dialect {
-	case outrider.Postgres:
-		comment, _ = si.db.Strings(`select col_description(attrelid, attnum) from pg_attribute where attrelid = to_regclass(` + si.db.Literal(si.table.Quoted) + `) and attname = ` + si.db.Literal(column))
-	case outrider.MySQL:
-		comment, _ = si.db.Strings(`select column_comment from information_schema.columns where table_schema = ` + si.table.Schema + ` and table_name = ` + si.db.Literal(si.table.BareName) + ` and column_name = ` + si.db.Literal(column))
-	}
 	codes := map[string]string{}
-	for _, entry := range legendEntry.FindAllStringSubmatch(strings.Join(comment, ""), -1) {
+	for _, entry := range legendEntry.FindAllStringSubmatch(si.table.Comment(column), -1) {
 		state := stateOf(entry[2])
 		codes[state] = cmp.Or(codes[state], entry[1])
 	}

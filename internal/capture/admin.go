@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Errors of Admin and Status.Err, for errors.Is.
@@ -182,7 +182,7 @@ func (a Admin) locked(ctx context.Context, mapping *Mapping, change func(*Status
 
 // SuggestGrants adds GRANT statements to an error about privileges, and returns other errors unchanged.
 func (db DB) SuggestGrants(ctx context.Context, err error, privileges ...string) error {
-	if err == nil || outrider.Hint(err) != "" || !dbcheck.IsDenied(err) {
+	if err == nil || outrider.Hint(err) != "" || !sqldb.IsDenied(err) {
 		return err
 	}
 	var role string

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // OutputSettings make the text form of PostgreSQL values independent of the session.
@@ -139,7 +140,7 @@ func (p *Plan) CopyRows(ctx context.Context, tx Querier, rows Backfill) (int64, 
 
 func (p *Plan) explainCopyError(ctx context.Context, err error) error {
 	var restricted bool
-	if SQLState(err) == "42501" && p.DB.QueryRowContext(ctx, `select row_security_active($1::text)`, p.QuotedTable()).Scan(&restricted) == nil && restricted {
+	if sqldb.SQLState(err) == "42501" && p.DB.QueryRowContext(ctx, `select row_security_active($1::text)`, p.QuotedTable()).Scan(&restricted) == nil && restricted {
 		return outrider.WithHint(err, "the table has row-level security; run this command as a role with BYPASSRLS")
 	}
 	return p.DB.SuggestGrants(ctx, err, "SELECT ON "+p.QuotedTable(), "SELECT, INSERT ON "+p.own("outbox_events"))

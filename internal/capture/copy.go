@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // An adopted table records the deliveries of one destination. Its further destinations receive
@@ -172,7 +172,7 @@ func (db DB) inspectNumber(ctx context.Context, s *Status) error {
 		err = r.read(ctx, db)
 	}
 	switch {
-	case dbcheck.IsDenied(err):
+	case sqldb.IsDenied(err):
 		s.Health, s.Problem = Unknown, "this role cannot read the number from which the event IDs of table "+s.Table+" are derived"
 		s.fix = "apply the statements that outrider migrate grants prints"
 	case err != nil && !errors.Is(err, sql.ErrNoRows):
@@ -196,7 +196,7 @@ func (p *Plan) compileRows(ctx context.Context) (err error) {
 		return nil
 	}
 	if p.Rows.HasSQL { // the user's SQL can name the application's functions and types
-		return p.DB.inspecting(ctx, func(q Querier) error {
+		return p.DB.inspecting(ctx, func(q sqldb.Conn) error {
 			if err := execAll(ctx, q, `set local search_path to default`); err != nil {
 				return err
 			}

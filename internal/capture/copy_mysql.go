@@ -7,7 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture/header"
-	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // updateTriggerSuffix distinguishes the second trigger of an adopted table, because a MySQL trigger has one event.
@@ -160,7 +160,7 @@ func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill
 		}
 	}
 	result, err := conn.ExecContext(ctx, "insert into "+s.events+" ("+EventColumns+") select "+s.values()+from+expand(" order by #position"))
-	if err != nil && s.HasSQL && !dbcheck.IsDenied(err) {
+	if err != nil && s.HasSQL && !sqldb.IsDenied(err) {
 		return 0, outrider.WithHint(err, "if the mapping's SQL fails on a row, correct or skip that row, or set from: now for the new destinations")
 	} else if err != nil {
 		return 0, err

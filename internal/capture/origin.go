@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Origin describes the cluster and the table to which the checkpoint of log capture belongs.
@@ -80,7 +80,7 @@ const logSourceQuery = `
 func (db DB) readLogSource(ctx context.Context, publication, schema, table string) (logSource, error) {
 	s := logSource{publication: publication}
 	var numbers, published []byte
-	err := db.inspecting(ctx, func(q Querier) error {
+	err := db.inspecting(ctx, func(q sqldb.Conn) error {
 		return q.QueryRowContext(ctx, logSourceQuery, publication, schema, table).
 			Scan(&s.cluster, &s.position, &s.table, &numbers, &s.exists, &s.hasInserts, &published, &s.unlogged, &s.foreign)
 	})
@@ -170,7 +170,7 @@ func (o Origin) history(name string, number int, table int64) OriginColumn {
 // It substitutes for the origin of a checkpoint that an earlier release wrote.
 func (db DB) outboxCluster(ctx context.Context) (cluster string, err error) {
 	err = db.QueryRowContext(ctx, `select system_identifier from outbox_source`).Scan(&cluster)
-	if errors.Is(err, sql.ErrNoRows) || dbcheck.IsDenied(err) {
+	if errors.Is(err, sql.ErrNoRows) || sqldb.IsDenied(err) {
 		return "", nil
 	}
 	return cluster, err

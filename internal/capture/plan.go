@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Kind is how the values of a column are converted.
@@ -112,7 +113,7 @@ func (p *Plan) resolveSchema(ctx context.Context) error {
 	if p.DB.Dialect != outrider.Postgres || p.Schema != "" {
 		return nil
 	}
-	err := p.DB.inspecting(ctx, func(q Querier) error {
+	err := p.DB.inspecting(ctx, func(q sqldb.Conn) error {
 		if err := execAll(ctx, q, `set local search_path to default`); err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture/header"
-	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // An event ID that is derived from the row ID repeats when the row ID does, as after TRUNCATE.
@@ -42,13 +42,13 @@ func (db DB) inspectEvents(ctx context.Context, s *Status) error {
 		err = p.readNamespace(ctx)
 	}
 	if err == nil {
-		err = db.inspecting(ctx, func(q Querier) (err error) {
+		err = db.inspecting(ctx, func(q sqldb.Conn) (err error) {
 			reused, s.NextEvent, err = p.reuseSearch().countRecent(ctx, q, s.NextEvent)
 			return err
 		})
 	}
 	switch {
-	case dbcheck.IsDenied(err):
+	case sqldb.IsDenied(err):
 		if s.Health == Active {
 			s.Health, s.Problem = Unknown, "this role cannot read the outbox to check the IDs of its events"
 			s.fix = outrider.Hint(db.SuggestGrants(ctx, err, "SELECT ON "+p.own("outbox_events")))

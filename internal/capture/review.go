@@ -3,7 +3,6 @@ package capture
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -63,33 +63,30 @@ type shape struct {
 }
 
 const postgresShape = `
-	select (select coalesce(json_agg(array(select attname from pg_attribute
-				where attrelid = c.oid and attnum = any ((i.indkey::int2[])[0:i.indnkeyatts - 1]))), '[]')::text
-			from pg_index i where indrelid = c.oid and indisunique and indisvalid and indpred is null and indexprs is null),
-		c.relkind = 'p',
+	select c.relkind = 'p',
 		(select coalesce(min(inhrelid::regclass::text), '') from pg_inherits where inhparent = c.oid and c.relkind = 'r'
 			and not exists (select from pg_publication_tables where pubname = $3 and format('%I.%I', schemaname, tablename) = inhrelid::regclass::text))
 	from pg_class c join pg_namespace n on n.oid = c.relnamespace where n.nspname = $1 and c.relname = $2`
 
 const mysqlShape = `
-	select (select concat('[', coalesce(group_concat(names), ''), ']') from (
-			select concat('[', coalesce(group_concat(json_quote(column_name)), ''), ']') as names from information_schema.statistics
-			where table_schema = ? and table_name = ? and non_unique = 0 group by index_name) as unique_keys),
-		exists (select 1 from information_schema.partitions where table_schema = ? and table_name = ? and partition_name is not null), ''`
+	select exists (select 1 from information_schema.partitions where table_schema = ? and table_name = ? and partition_name is not null), ''`
 
 func (p *Plan) readShape(ctx context.Context) (s shape, err error) {
 	query, args := postgresShape, []any{p.Schema, p.Table, p.Publication}
 	if p.DB.Dialect == outrider.MySQL {
-		query, args = mysqlShape, []any{p.Schema, p.Table, p.Schema, p.Table}
+		query, args = mysqlShape, []any{p.Schema, p.Table}
 	}
-	var keys []byte
-	err = p.DB.inspecting(ctx, func(q Querier) error {
-		return q.QueryRowContext(ctx, query, args...).Scan(&keys, &s.partitioned, &s.child)
+	err = p.DB.inspecting(ctx, func(q sqldb.Conn) error {
+		tx := sqldb.New(p.DB.DB, p.DB.Dialect, sqldb.Options{}).On(ctx, q)
+		if s.keys, err = sqldb.UniqueKeys(tx, tx.Dialect, p.Schema, p.Table); err != nil {
+			return err
+		}
+		return q.QueryRowContext(ctx, query, args...).Scan(&s.partitioned, &s.child)
 	})
 	if err != nil {
 		return s, fmt.Errorf("read the keys of table %s: %w", p.QuotedTable(), err)
 	}
-	return s, json.Unmarshal(keys, &s.keys)
+	return s, nil
 }
 
 const hintUniqueID = "add a unique constraint on that column, or map a unique column or a UUID column as table.event_id"

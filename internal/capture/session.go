@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // Querier is a connection pool, a connection or a transaction.
@@ -23,7 +24,7 @@ const liftTimeouts = `set local statement_timeout = 0; set local idle_in_transac
 	select pg_catalog.set_config('transaction_timeout', '0', true) where pg_catalog.current_setting('transaction_timeout', true) is not null`
 
 // inspecting runs short queries whose table names are qualified or belong to the catalog.
-func (db DB) inspecting(ctx context.Context, queries func(Querier) error) error {
+func (db DB) inspecting(ctx context.Context, queries func(sqldb.Conn) error) error {
 	if db.Dialect != outrider.Postgres {
 		return queries(db)
 	}

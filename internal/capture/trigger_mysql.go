@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // A trigger keeps the sql_mode of its creation. In strict mode, a conversion
@@ -34,7 +34,7 @@ func (mysqlTrigger) Attach(ctx context.Context, p *Plan, previous *State, rows B
 }
 
 func explainTriggerChange(err error) error {
-	if isMySQLError(err, mysqlUntrusted) {
+	if sqldb.IsMySQLError(err, mysqlUntrusted) {
 		return outrider.WithHint(err, "run this command as a user with SUPER, or first run: SET GLOBAL log_bin_trust_function_creators = 1;")
 	}
 	return explainBusy(err)
@@ -172,11 +172,11 @@ func (db DB) inspectMySQLTrigger(ctx context.Context, s *Status) error {
 		return err
 	}
 	hidden := execAll(ctx, db, "show create trigger "+db.Quote(s.Schema, s.Object))
-	if isMySQLError(hidden, mysqlNoTrigger) {
+	if sqldb.IsMySQLError(hidden, mysqlNoTrigger) {
 		s.Health, s.Problem = Lost, "trigger "+s.Object+" is missing or disabled"
 		return nil
 	}
-	if !dbcheck.IsDenied(hidden) {
+	if !sqldb.IsDenied(hidden) {
 		return hidden
 	}
 	err = db.QueryRowContext(ctx, mysqlTriggerPrivilege, s.Schema, s.Schema, s.Table).Scan(&privileged)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // postgresLockTimeout limits how long the application's writes queue behind a change of the trigger.
@@ -122,7 +123,7 @@ func (postgresTrigger) Detach(ctx context.Context, db DB, _ *State) error {
 }
 
 func explainBusy(err error) error {
-	if SQLState(err) == "55P03" || isMySQLError(err, mysqlLockTimeout) {
+	if sqldb.IsLockTimeout(err) {
 		return outrider.WithHint(err, hintTableBusy)
 	}
 	return err
@@ -133,7 +134,7 @@ func explainBusy(err error) error {
 // former. Different transaction IDs therefore reveal a gap, unless ENABLE ALWAYS explains them.
 func (db DB) inspectPostgresTrigger(ctx context.Context, s *Status) error {
 	var fires, interrupted bool
-	err := db.inspecting(ctx, func(q Querier) error {
+	err := db.inspecting(ctx, func(q sqldb.Conn) error {
 		return q.QueryRowContext(ctx, `select coalesce(bool_or(n.nspname = $1 and c.relname = $2) and bool_and(tgenabled in ('O', 'A')), false),
 			coalesce(bool_or(tgenabled = 'O' and not exists (
 				select from pg_depend d where d.classid = t.tableoid and d.objid = t.oid and d.xmin = t.xmin)), false),

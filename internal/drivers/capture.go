@@ -11,7 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture/pgcdc"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
-	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -34,7 +34,7 @@ func (s sourceChecks) captureSetup(ctx context.Context) (findings []ops.Finding,
 	}
 	relay := s.role(ctx) == grants.Relay
 	if spec.Mode == capture.Log {
-		if err := pgcdc.CheckServer(ctx, db); relay || !dbcheck.IsDenied(err) {
+		if err := pgcdc.CheckServer(ctx, db); relay || !sqldb.IsDenied(err) {
 			report("capture-unavailable", err)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -241,7 +241,7 @@ func createCopyDatabase(ctx context.Context, src config.Source) error {
 			return err
 		}
 		_, err := db.ExecContext(ctx, "create database if not exists "+db.Quote(src.Copies.Schema))
-		if dbcheck.IsDenied(err) {
+		if sqldb.IsDenied(err) {
 			err = outrider.WithHint(err, "as an administrator, apply the owner's statements that outrider migrate grants prints")
 		}
 		return err

@@ -40,8 +40,7 @@ func checkNativeIDs(ctx context.Context, src config.Source) ([]ops.Finding, erro
 		column = "task_id"
 	}
 	var derived bool
-	err = db.QueryRowContext(ctx, `select count(*) > 0 from information_schema.columns where table_schema = database()
-		and table_name = ? and column_name = ? and coalesce(column_default, 'NULL') = 'NULL'`, tableName(src), column).Scan(&derived)
+	err = db.QueryRowContext(ctx, sqldb.MySQLLacksDefault(tableName(src), column)).Scan(&derived)
 	if err != nil || !derived {
 		return nil, err
 	}

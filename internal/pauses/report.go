@@ -9,7 +9,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 const (
@@ -48,16 +48,10 @@ type Report struct {
 // Confirms reports whether the process has applied this pause, and not only an earlier one.
 func (r Report) Confirms(p Pause) bool { return r.Applied[p.Destination] == p.At.UnixMicro() }
 
-var selectClock = map[outrider.Dialect]string{
-	outrider.Postgres: `select (extract(epoch from clock_timestamp()) * 1000000)::bigint`,
-	outrider.MySQL:    `select timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`,
-	outrider.SQLite:   `select cast((julianday('now') - 2440587.5) * 86400000000 as integer)`,
-}
-
 // reportTime returns the database's time in microseconds, or errNoTable.
 func (t Table) reportTime(ctx context.Context) (now int64, err error) {
 	if err = t.require(ctx, "outbox_samples"); err == nil {
-		err = t.DB.QueryRowContext(ctx, selectClock[t.Dialect]).Scan(&now)
+		err = t.DB.QueryRowContext(ctx, `select `+sqldb.For(t.Dialect).Now()).Scan(&now)
 	}
 	return now, err
 }

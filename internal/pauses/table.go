@@ -6,7 +6,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -55,11 +54,7 @@ func (t Table) bind(query string) string {
 
 // forbidden reports whether the role lacks a privilege, or cannot see the table.
 func forbidden(err error) bool {
-	var postgres interface{ SQLState() string }
-	if errors.As(err, &postgres) {
-		return postgres.SQLState() == "42501"
-	}
-	return err != nil && (errors.Is(err, errNoTable) || strings.Contains(err.Error(), "Error 1142") || strings.Contains(err.Error(), "Error 1143"))
+	return errors.Is(err, errNoTable) || sqldb.IsTableDenied(err)
 }
 
 // List returns the pauses by name. Without the ops tables there are none.

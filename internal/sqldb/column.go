@@ -40,14 +40,17 @@ type Column struct {
 	MaxInteger int64    // of an Integer column
 	EnumValues []string // of an enumeration
 	Charset    string   // of a text on MySQL
+	Default    string   // as the database writes it
+	Comment    string
 
 	Nullable   bool
 	PrimaryKey bool // the column is all or part of the primary key
 	// Unique means that a unique index has only this column. In a partitioned table, the index
 	// can have others, because it must include the partition key.
-	Unique      bool
-	Generated   bool
-	AutoUpdated bool // the database sets it to the time of each update
+	Unique        bool
+	Generated     bool
+	AutoUpdated   bool // the database sets it to the time of each update
+	AutoIncrement bool // it has a sequence or AUTO_INCREMENT; false on SQLite
 }
 
 // Columns returns the columns of a table in order, or none if the table does not exist.
@@ -56,12 +59,15 @@ func (d *DB) Columns(ctx context.Context, table string) (columns []Column, err e
 	err = d.Rows(ctx, func(r *sql.Rows) error {
 		var c Column
 		var values string
-		if err := r.Scan(&c.Name, &c.Type, &c.Nullable, &values, &c.PrimaryKey, &c.Unique, &c.Generated, &c.AutoUpdated, &c.Charset, &c.BaseType); err != nil {
+		var defaultSQL sql.NullString
+		if err := r.Scan(&c.Name, &c.Type, &c.Nullable, &values, &c.PrimaryKey, &c.Unique, &c.Generated, &c.AutoUpdated, &c.Charset, &c.BaseType,
+			&defaultSQL, &c.Comment, &c.AutoIncrement); err != nil {
 			return err
 		}
 		if values != "" {
 			c.EnumValues = strings.Split(values, "\n")
 		}
+		c.Default = defaultSQL.String
 		c.classify(d.Kind())
 		columns = append(columns, c)
 		return nil

@@ -1,5 +1,5 @@
 // Package sqldb hides the differences between PostgreSQL, MySQL and SQLite from code that builds
-// SQL: quoting, the clock, locking clauses, transactions and the column catalog.
+// SQL: quoting, the clock, locking clauses, transactions, the catalog and error codes.
 package sqldb
 
 import (
@@ -8,6 +8,14 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+)
+
+// The server's time in microseconds since 1970, for constant SQL. SQLite's clock ticks in milliseconds.
+// Unlike Dialect.Now, PostgresClock advances during a statement.
+const (
+	PostgresClock = `(extract(epoch from clock_timestamp()) * 1000000)::bigint`
+	MySQLNow      = `timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`
+	SQLiteNow     = `(cast(round((julianday('now') - 2440587.5) * 86400000.0) as integer) * 1000)`
 )
 
 // Dialect writes the SQL of one database. Placeholders are always written as ?; see DB.Bind.
@@ -39,6 +47,8 @@ type Dialect interface {
 
 	// columnsQuery selects the fields of Column for each column of a table.
 	columnsQuery(table string) (string, []any)
+	// indexesQuery selects one row for each column of each index; see Indexes.
+	indexesQuery(schema, name string) (string, []any)
 }
 
 // For returns the Dialect of a database, or nil if the database is unknown.
@@ -86,6 +96,10 @@ func enclose(mark, text string) string {
 
 func quoteTable(d Dialect, name string) string {
 	schema, table := SplitName(name)
+	return qualify(d, schema, table)
+}
+
+func qualify(d Dialect, schema, table string) string {
 	if schema == "" {
 		return d.Quote(table)
 	}

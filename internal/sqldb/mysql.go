@@ -6,12 +6,6 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-// These strings begin the text of two MySQL errors.
-const (
-	MySQLNoSuchTable = "Error 1146"
-	MySQLTableDenied = "Error 1142"
-)
-
 type mysql struct{ standard }
 
 func (mysql) Kind() outrider.Dialect          { return outrider.MySQL }
@@ -21,9 +15,7 @@ func (mysql) Bigint() string                  { return `signed` }
 
 func (mysql) Literal(text string) string { return enclose(`'`, strings.ReplaceAll(text, `\`, `\\`)) }
 
-func (mysql) Now() string {
-	return `timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`
-}
+func (mysql) Now() string { return MySQLNow }
 
 func (mysql) ForceIndex(table, index string) string { return table + ` force index (` + index + `)` }
 
@@ -47,6 +39,19 @@ func (mysql) columnsQuery(table string) (string, []any) {
 		exists (select 1 from information_schema.statistics s where s.table_schema = c.table_schema and s.table_name = c.table_name and s.non_unique = 0 and s.column_name = c.column_name
 			and (not exists (select 1 from information_schema.statistics o where o.table_schema = s.table_schema and o.table_name = s.table_name and o.index_name = s.index_name and o.seq_in_index <> s.seq_in_index)
 				or exists (select 1 from information_schema.partitions p where p.table_schema = s.table_schema and p.table_name = s.table_name and p.partition_name is not null))),
-		coalesce(generation_expression, '') <> '', extra like '%on update%', coalesce(character_set_name, ''), ''
+		coalesce(generation_expression, '') <> '', extra like '%on update%', coalesce(character_set_name, ''), '',
+		column_default, column_comment, extra like '%auto_increment%'
 		from information_schema.columns c where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by ordinal_position`, []any{schema, name}
+}
+
+func (mysql) indexesQuery(schema, name string) (string, []any) {
+	return `select index_name, non_unique = 0, index_name = 'PRIMARY', '', true, true, column_name, true from information_schema.statistics
+		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by index_name, seq_in_index`, []any{schema, name}
+}
+
+// MySQLLacksDefault returns a query for whether a column in the current database exists and has no default.
+// MariaDB reports the absence of one as the text NULL.
+func MySQLLacksDefault(table, column string) string {
+	return `select exists (select 1 from information_schema.columns where table_schema = database()
+		and table_name = ` + mysql{}.Literal(table) + ` and column_name = ` + mysql{}.Literal(column) + ` and coalesce(column_default, 'NULL') = 'NULL')`
 }

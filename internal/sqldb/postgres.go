@@ -63,6 +63,18 @@ func (d postgres) columnsQuery(table string) (string, []any) {
 			and (i.indnkeyatts = 1 and i.indkey[0] = a.attnum or (c.relkind = 'p' or c.relispartition) and a.attnum = any(i.indkey::int2[]))),
 		a.attgenerated <> '', false, '',
 		(with recursive chain (id, base) as (select oid, typbasetype from pg_type where oid = a.atttypid
-			union all select t.oid, t.typbasetype from pg_type t join chain on t.oid = chain.base) select format_type(id, null) from chain where base = 0)
-		from pg_attribute a where a.attrelid = to_regclass(?) and a.attnum > 0 and not a.attisdropped order by a.attnum`, []any{d.QuoteTable(table)}
+			union all select t.oid, t.typbasetype from pg_type t join chain on t.oid = chain.base) select format_type(id, null) from chain where base = 0),
+		pg_get_expr(f.adbin, f.adrelid), coalesce(col_description(a.attrelid, a.attnum), ''),
+		a.attidentity <> '' or coalesce(pg_get_expr(f.adbin, f.adrelid) like 'nextval(%', false)
+		from pg_attribute a left join pg_attrdef f on f.adrelid = a.attrelid and f.adnum = a.attnum
+		where a.attrelid = to_regclass(?) and a.attnum > 0 and not a.attisdropped order by a.attnum`, []any{d.QuoteTable(table)}
+}
+
+func (d postgres) indexesQuery(schema, name string) (string, []any) {
+	return `select c.relname, i.indisunique, i.indisprimary, coalesce(pg_get_expr(i.indpred, i.indrelid), ''), m.amname = 'btree',
+			coalesce(o.opcdefault and i.indcollation[0] = a.attcollation, false), a.attname, k.at <= i.indnkeyatts
+		from pg_index i join pg_class c on c.oid = i.indexrelid join pg_am m on m.oid = c.relam join pg_opclass o on o.oid = i.indclass[0]
+		cross join lateral unnest(i.indkey::int2[]) with ordinality k (num, at)
+		left join pg_attribute a on a.attrelid = i.indrelid and a.attnum = k.num and k.num > 0
+		where i.indrelid = to_regclass(?) and i.indisvalid order by c.relname, k.at`, []any{qualify(d, schema, name)}
 }

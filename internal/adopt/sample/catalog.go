@@ -1,11 +1,13 @@
 package sample
 
 import (
+	"context"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -36,17 +38,25 @@ func (t *Table) ColumnList() string {
 }
 
 // Default returns the default expression of a column, or "".
-func (t *Table) Default(column string) string {
-	query := `select dflt_value from pragma_table_xinfo(` + t.DB.Literal(t.BareName) + `) where name = ` + t.DB.Literal(column)
-	switch t.DB.Dialect {
-	case outrider.Postgres:
-		query = `select pg_get_expr(d.adbin, d.adrelid) from pg_attrdef d join pg_attribute a on a.attrelid = d.adrelid and a.attnum = d.adnum
-			where d.adrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) and a.attname = ` + t.DB.Literal(column)
-	case outrider.MySQL:
-		query = `select column_default from information_schema.columns where table_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName) + ` and column_name = ` + t.DB.Literal(column)
+func (t *Table) Default(column string) string { return t.definitions[column].Default }
+
+// Comment returns the comment on a column, or "".
+func (t *Table) Comment(column string) string { return t.definitions[column].Comment }
+
+// readDefinitions reads the indexes, and the attributes that rowstore.Column lacks.
+func (t *Table) readDefinitions(ctx context.Context) error {
+	db := sqldb.New(t.DB.Pool, t.DB.Dialect, sqldb.Options{})
+	columns, err := db.Columns(ctx, t.Name)
+	if err != nil {
+		return err
 	}
-	values, _ := t.DB.Strings(query) // after an error, the default is unknown
-	return strings.Join(values, "")
+	t.definitions = map[string]sqldb.Column{}
+	for _, c := range columns {
+		t.definitions[c.Name] = c
+	}
+	indexes, err := sqldb.Indexes(db.With(ctx), db.Dialect, t.Name)
+	t.Indexes = slices.DeleteFunc(indexes, func(x Index) bool { return !x.Ordered })
+	return err
 }
 
 // readKind sets Kind.
@@ -67,21 +77,12 @@ func (t *Table) readKind() error {
 }
 
 // AutoIncrement returns the columns whose values the database increments. In SQLite that is the rowid.
-func (t *Table) AutoIncrement() []string {
-	var query string
-	switch t.DB.Dialect {
-	case outrider.Postgres:
-		query = `select a.attname from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
-			where a.attrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) and a.attnum > 0 and (a.attidentity <> '' or pg_get_expr(d.adbin, d.adrelid) like 'nextval(%')`
-	case outrider.MySQL:
-		query = `select column_name from information_schema.columns where table_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName) + ` and extra like '%auto_increment%'`
-	default:
-		if i := slices.IndexFunc(t.Columns, t.IsRowID); i >= 0 {
-			return []string{t.Columns[i].Name}
+func (t *Table) AutoIncrement() (names []string) {
+	for _, c := range t.Columns {
+		if t.definitions[c.Name].AutoIncrement || t.IsRowID(c) {
+			names = append(names, c.Name)
 		}
-		return nil
 	}
-	names, _ := t.DB.Strings(query) // after an error, the column names decide
 	return names
 }
 

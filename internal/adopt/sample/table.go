@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -24,8 +25,9 @@ type Table struct {
 	Indexes  []Index
 	Rows     Rows // empty until ReadRows is called
 
-	denied []string // columns that the user cannot read
-	id     string   // the column by which the sample is selected
+	definitions map[string]sqldb.Column
+	denied      []string // columns that the user cannot read
+	id          string   // the column by which the sample is selected
 }
 
 // Open reads the definition of a table. All later queries also use ctx.
@@ -44,7 +46,7 @@ func Open(ctx context.Context, pool *sql.DB, dialect outrider.Dialect, name stri
 	if schema != "" {
 		t.Schema = db.Literal(schema)
 	}
-	if err := errors.Join(t.readKind(), t.readIndexes()); err != nil {
+	if err := errors.Join(t.readKind(), t.readDefinitions(ctx)); err != nil {
 		return nil, fmt.Errorf("inspect table %s: %w", name, err)
 	}
 	return t, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 )
 
@@ -75,7 +76,7 @@ func connectReplication(ctx context.Context, db capture.DB, timeout time.Duratio
 		return conn, nil
 	}
 	err = fmt.Errorf("open a replication connection: %w", err)
-	switch capture.SQLState(err) {
+	switch sqldb.SQLState(err) {
 	case codeDenied:
 		var role string
 		if db.QueryRowContext(ctx, `select pg_catalog.quote_ident(session_user)`).Scan(&role) == nil {

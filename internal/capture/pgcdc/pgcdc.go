@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 const (
@@ -47,7 +48,7 @@ func Run(ctx context.Context, c Config) {
 	var loggedAt time.Time
 	for again := true; again; again = ctxtime.Sleep(ctx, c.Interval) {
 		err := captureIfFree(ctx, c)
-		if err == nil || ctx.Err() != nil || capture.SQLState(err) == codeInUse {
+		if err == nil || ctx.Err() != nil || sqldb.SQLState(err) == codeInUse {
 			continue
 		}
 		if err.Error() != lastError || time.Since(loggedAt) > time.Minute {

@@ -95,7 +95,7 @@ func ensurePublication(ctx context.Context, p *capture.Plan) error {
 	switch _, err = p.DB.ExecContext(ctx, statement); {
 	case err == nil:
 		return nil
-	case capture.SQLState(err) == codeDenied:
+	case sqldb.SQLState(err) == codeDenied:
 		return outrider.WithHint(fmt.Errorf("create the publication: %w", err), "as a superuser, or as the table's owner with CREATE on the database, run: "+statement)
 	}
 	return outrider.WithHint(fmt.Errorf("%s, and cannot be created: %w", problem, err),
@@ -116,7 +116,7 @@ func createSlot(ctx context.Context, p *capture.Plan, rows capture.Backfill) (in
 		options.SnapshotAction = "(SNAPSHOT 'export', FAILOVER true)"
 	}
 	slot, err := pglogrepl.CreateReplicationSlot(ctx, conn, p.DB.Quote(p.Slot), "pgoutput", options)
-	if capture.SQLState(err) == codeLimitExceeded {
+	if sqldb.SQLState(err) == codeLimitExceeded {
 		return 0, outrider.WithHint(err, "drop an unused replication slot, or raise max_replication_slots and restart PostgreSQL")
 	} else if err != nil {
 		return 0, fmt.Errorf("create replication slot %s: %w", p.Slot, err)
@@ -177,7 +177,7 @@ func dropSlot(ctx context.Context, db capture.DB, name string) error {
 	for {
 		_, err := db.ExecContext(ctx, `select pg_drop_replication_slot(slot_name) from pg_replication_slots
 			where slot_name = $1 and database = current_database() and plugin = 'pgoutput'`, name)
-		if capture.SQLState(err) != codeInUse {
+		if sqldb.SQLState(err) != codeInUse {
 			return err
 		}
 		if !ctxtime.Sleep(ctx, 200*time.Millisecond) {

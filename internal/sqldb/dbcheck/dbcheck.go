@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -89,13 +90,13 @@ func (s Server) Check(ctx context.Context) ([]store.Finding, error) {
 	if s.Dialect == outrider.SQLite {
 		return s.checkSQLiteLog(ctx)
 	}
-	rules, clock := postgresRules(s.Limits), postgresClock
+	rules, clock := postgresRules(s.Limits), `select `+sqldb.PostgresClock
 	if s.Dialect == outrider.MySQL {
-		rules, clock = s.mysqlRules(ctx), mysqlClock
+		rules, clock = s.mysqlRules(ctx), `select `+sqldb.MySQLNow
 	}
 	findings, err := Apply(rules, func(query string, message, fix *string) error {
 		err := s.DB.QueryRowContext(ctx, query).Scan(message, fix)
-		if IsDenied(err) { // monitoring privileges are optional
+		if sqldb.IsDenied(err) { // monitoring privileges are optional
 			return sql.ErrNoRows
 		}
 		return err

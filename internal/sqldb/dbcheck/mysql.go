@@ -6,8 +6,6 @@ import (
 	"strings"
 )
 
-const mysqlClock = `select timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`
-
 func (s Server) mysqlRules(ctx context.Context) []Rule {
 	status, isolation := "performance_schema.global_status", "@@global.transaction_isolation"
 	if version, _ := s.Version(ctx); strings.HasPrefix(version, "MariaDB") { // after an error, the rules report it

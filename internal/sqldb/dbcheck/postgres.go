@@ -2,8 +2,6 @@ package dbcheck
 
 import "fmt"
 
-const postgresClock = `select (extract(epoch from clock_timestamp()) * 1000000)::bigint`
-
 func postgresRules(l Limits) []Rule {
 	return []Rule{
 		{"read-only", `select 'the database is read-only, so delivery cannot be recorded',

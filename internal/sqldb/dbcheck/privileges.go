@@ -1,10 +1,10 @@
 package dbcheck
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -25,7 +25,7 @@ var explainWrite = map[string]string{
 func DeniesAll(writes []Writes, query func(string) error) bool {
 	for _, w := range writes {
 		for _, privilege := range w.Privileges {
-			if !IsDenied(query(fmt.Sprintf(explainWrite[privilege], w.Table, w.Column))) {
+			if !sqldb.IsDenied(query(fmt.Sprintf(explainWrite[privilege], w.Table, w.Column))) {
 				return false
 			}
 		}
@@ -41,7 +41,7 @@ func CheckWrites(needed []Writes, query func(string) error) ([]store.Finding, er
 		var denied []string
 		for _, privilege := range w.Privileges {
 			// Other errors, such as a column without a default, occur after the privilege check.
-			if IsDenied(query(fmt.Sprintf(explainWrite[privilege], w.Table, w.Column))) {
+			if sqldb.IsDenied(query(fmt.Sprintf(explainWrite[privilege], w.Table, w.Column))) {
 				denied = append(denied, privilege)
 			}
 		}
@@ -54,13 +54,4 @@ func CheckWrites(needed []Writes, query func(string) error) ([]store.Finding, er
 	}
 	return []store.Finding{{Code: "privileges-missing", Message: "the role lacks privileges: " + strings.Join(missing, "; "),
 		Fix: "grant " + strings.Join(missing, " to ROLE; grant ") + " to ROLE; see docs/guides/privileges.md"}}, nil
-}
-
-// IsDenied reports whether PostgreSQL or MySQL refused a statement for lack of a privilege.
-func IsDenied(err error) bool {
-	var postgres interface{ SQLState() string }
-	if errors.As(err, &postgres) {
-		return postgres.SQLState() == "42501"
-	}
-	return err != nil && strings.Contains(err.Error(), "denied")
 }

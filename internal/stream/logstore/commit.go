@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
 	"github.com/outrider-dev/outrider/store"
@@ -172,7 +173,7 @@ func (l *fence) putKey(t *tx, k *blockedKey) error {
 	return t.queue(`
 		insert into {held_keys} (destination, event_key, {mysql key_hash, head_position, since, }
 			head, lane, at, in_hand, in_hand_to, again, starts, together, page)
-		values (?1, ?2, {mysql unhex(sha2(?2, 256)), ?3, `+MySQLNow+`, } ?4, ?, ?, ?, ?, ?, ?, ?, ?)
+		values (?1, ?2, {mysql unhex(sha2(?2, 256)), ?3, `+sqldb.MySQLNow+`, } ?4, ?, ?, ?, ?, ?, ?, ?, ?)
 		{upsert destination, event_key}
 			head = case when freed <> `+t.dialect.pick(`{new head}`, `{new head_position}`)+` then {new head} end,
 			{mysql head_position = values(head_position), }
@@ -204,7 +205,7 @@ func (l *fence) resumeKey(t *tx, key string) error {
 // putDeliveries writes delivery records. On SQLite it uses one statement for each, because every
 // distinct statement stays prepared.
 func (l *lease) putDeliveries(t *tx, records []deliverylog.Record) error {
-	by, size := deliverylog.Settler{Destination: l.Destination, Relay: l.ses.params.Relay, Now: MySQLNow}, maxListSize
+	by, size := deliverylog.Settler{Destination: l.Destination, Relay: l.ses.params.Relay, Now: sqldb.MySQLNow}, maxListSize
 	var now []any
 	if t.dialect.kind == outrider.SQLite {
 		by.Now, size, now = `?`, 1, []any{t.now}

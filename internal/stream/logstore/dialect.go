@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // dialect converts the SQL of this package to that of one database.
@@ -30,8 +31,6 @@ type instant struct {
 }
 
 const (
-	// MySQLNow is the server's time at the start of the statement, in microseconds since 1970.
-	MySQLNow = `timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`
 	// MySQLLockPrefix, followed by the ID of a relay, is the name of the relay's lock.
 	MySQLLockPrefix = "outrider."
 
@@ -65,7 +64,7 @@ var macros = map[string][2]string{
 	"lock_free":    {`0`, `(server = ` + mysqlServer + ` and is_used_lock(concat('` + MySQLLockPrefix + `', lock_id)) is null)`},
 	"other_server": {`0`, `server <> ` + mysqlServer},
 
-	"now":            {`(cast(round((julianday('now') - 2440587.5) * 86400000.0) as integer) * 1000)`, MySQLNow},
+	"now":            {sqldb.SQLiteNow, sqldb.MySQLNow},
 	"greatest":       {`max`, `greatest`},
 	"least":          {`min`, `least`},
 	"last_insert_id": {`last_insert_rowid()`, `last_insert_id()`},
@@ -152,7 +151,7 @@ func bindInOrder(query string, args []any) (string, []any) {
 		switch arg := args[n-1].(type) {
 		case instant:
 			if arg.relative {
-				b.WriteString(MySQLNow + " + ")
+				b.WriteString(sqldb.MySQLNow + " + ")
 			}
 			b.WriteString(strconv.FormatInt(arg.micros, 10))
 		case idList:

@@ -255,7 +255,7 @@ func (c *Converter) moveState(t *sqldb.Tx) (name string, err error) {
 // moveOverrides names the destination, which the row layout leaves empty, and marks the events.
 func moveOverrides(t *sqldb.Tx, name string) error {
 	_, err := t.Exec(`update outbox_overrides set destination = ? where source = `+source+` and destination = ''`, name)
-	if err != nil && strings.Contains(err.Error(), sqldb.MySQLNoSuchTable) {
+	if sqldb.IsMySQLError(err, sqldb.MySQLNoSuchTable) {
 		return nil // the ops tables are optional
 	}
 	if err == nil {

@@ -83,13 +83,11 @@ func (c *connection) checkLostEvents(t *sqldb.Tx, known View) error {
 	if evidence == "" {
 		return err
 	}
-	var storesIDs bool // MariaDB reports the absence of a default as the text NULL
-	err = t.Row([]any{&storesIDs}, `select coalesce(column_default, 'NULL') <> 'NULL' from information_schema.columns
-		where table_schema = database() and table_name = 'outbox_events' and column_name = 'event_id'`)
-	if err != nil {
+	var derivesIDs bool
+	if err := t.Row([]any{&derivesIDs}, sqldb.MySQLLacksDefault("outbox_events", "event_id")); err != nil {
 		return err
 	}
-	if !storesIDs {
+	if derivesIDs {
 		return halt(t, known.epoch, "the database has lost commits: "+evidence, known.High)
 	}
 	c.cfg.Logger.WarnContext(t.Ctx, "the new database server lacks events that may have been delivered; delivery continues",
@@ -174,7 +172,7 @@ func (c *connection) commit(t *sqldb.Tx, ch *change) (err error) {
 		err = ch.write(t)
 	} else if batch := t.DB.Record(t.Ctx, ch.write); batch == nil {
 		err = c.transact(t, ch.write)
-	} else if err = batch.SendOn(t.Ctx, c.conn); hasCode(err, codeFailedAssertion) {
+	} else if err = batch.SendOn(t.Ctx, c.conn); sqldb.IsMySQLError(err, codeFailedAssertion) {
 		err = errConflict
 	}
 	if err == nil {

@@ -113,7 +113,7 @@ func lockIDs(t *sqldb.Tx, mariaDB bool, condition string, limit int) (ids []int6
 		lock = "lock in share mode nowait"
 	}
 	ids, err = selectIDs(t, condition, fmt.Sprintf("limit %d %s", limit, lock))
-	if hasCode(err, codeNoWait) || hasCode(err, codeLockWaitTimeout) {
+	if sqldb.IsMySQLError(err, codeNoWait) || sqldb.IsLockTimeout(err) {
 		return nil, false, nil
 	}
 	return ids, err == nil, err

@@ -126,7 +126,7 @@ func makeRoom(t *sqldb.Tx, used int64) (offset int64, err error) {
 	if err := t.Control(`set session lock_wait_timeout = 5`); err != nil {
 		return 0, err
 	}
-	if _, err := t.Exec(fmt.Sprintf(`alter table outbox_events auto_increment = %d`, 2*offset+1)); hasCode(err, codeLockWaitTimeout) {
+	if _, err := t.Exec(fmt.Sprintf(`alter table outbox_events auto_increment = %d`, 2*offset+1)); sqldb.IsLockTimeout(err) {
 		return 0, outrider.WithHint(err, "a transaction is using outbox_events; end it and run the command again")
 	} else if err != nil {
 		return 0, err

@@ -3,7 +3,6 @@ package myorder
 import (
 	"database/sql"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -108,7 +107,7 @@ func readActivity(q sqldb.Querier) (activity, error) {
 	if IsUnconvertible(err) {
 		return showActivity(q, err)
 	}
-	if hasCode(err, codeAccessDenied) || err == nil && !privileged {
+	if sqldb.IsMySQLError(err, codeAccessDenied) || err == nil && !privileged {
 		return a, ErrNoProcess
 	}
 	return a, err
@@ -116,7 +115,7 @@ func readActivity(q sqldb.Querier) (activity, error) {
 
 // IsUnconvertible reports that MySQL could not fill information_schema.processlist or innodb_trx.
 // MySQL 9 fails while the text of any running statement has binary data or a four-byte character.
-func IsUnconvertible(err error) bool { return hasCode(err, codeUnconvertible) }
+func IsUnconvertible(err error) bool { return sqldb.IsMySQLError(err, codeUnconvertible) }
 
 // showActivity is readActivity with SHOW PROCESSLIST, which does not convert the statements. It
 // returns cause if the server takes that list from the Performance Schema, which can omit threads.
@@ -125,7 +124,7 @@ func showActivity(q sqldb.Querier, cause error) (activity, error) {
 	var mayOmit bool
 	err := q.Row([]any{&mayOmit, new(int64)}, `select @@performance_schema_show_processlist, count(*) from information_schema.innodb_cmp`)
 	switch {
-	case hasCode(err, codeAccessDenied):
+	case sqldb.IsMySQLError(err, codeAccessDenied):
 		return a, ErrNoProcess
 	case err != nil:
 		return a, err
@@ -189,14 +188,8 @@ func (s server) tableUnused(t *sqldb.Tx) (unused bool, err error) {
 
 // Error numbers of the server.
 const (
-	codeLockWaitTimeout = 1205 // also NOWAIT on MariaDB
 	codeAccessDenied    = 1227
 	codeFailedAssertion = 1242 // see sqldb.Batch
 	codeNoWait          = 3572
 	codeUnconvertible   = 3854
 )
-
-// hasCode examines the text of an error, so that this package does not depend on the driver.
-func hasCode(err error, code int) bool {
-	return err != nil && strings.Contains(err.Error(), fmt.Sprintf("Error %d", code))
-}

@@ -57,7 +57,7 @@ func (b *backend) writeOnce(ctx context.Context, db *sqldb.DB, f func(logstore.T
 }
 
 func (b *backend) Now(ctx context.Context) (now int64, err error) {
-	err = b.Reader().Row(ctx, []any{&now}, `select `+logstore.MySQLNow)
+	err = b.Reader().Row(ctx, []any{&now}, `select `+sqldb.MySQLNow)
 	return now, err
 }
 

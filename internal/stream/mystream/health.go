@@ -39,7 +39,7 @@ func (h Health) AddStatus(ctx context.Context, s *store.Status) error {
 	var seconds int64 // trx_started is in the server's time zone, whatever the session's is
 	err = h.db.Row(ctx, []any{&seconds}, `select coalesce(timestampdiff(second, min(trx_started), convert_tz(utc_timestamp(), '+00:00', 'SYSTEM')), 0)
 		from information_schema.innodb_trx where trx_rows_modified > 0`)
-	if s.OldestTransaction = time.Duration(max(seconds, 0)) * time.Second; dbcheck.IsDenied(err) || myorder.IsUnconvertible(err) {
+	if s.OldestTransaction = time.Duration(max(seconds, 0)) * time.Second; sqldb.IsDenied(err) || myorder.IsUnconvertible(err) {
 		return nil
 	}
 	return h.db.Explain(err)

@@ -146,7 +146,7 @@ func (t *tx) Rows(scan func(*sql.Rows) error, query string, args ...any) error {
 }
 
 func (t *tx) Now() (now int64, err error) {
-	err = t.Row([]any{&now}, `select `+logstore.MySQLNow)
+	err = t.Row([]any{&now}, `select `+sqldb.MySQLNow)
 	return now, err
 }
 

@@ -24,17 +24,17 @@ const (
 
 var fragments = map[outrider.Dialect]*strings.Replacer{
 	outrider.Postgres: strings.NewReplacer(
-		"{now}", `(extract(epoch from clock_timestamp()) * 1000000)::bigint`,
+		"{now}", sqldb.PostgresClock,
 		"{greatest}", `greatest`,
 		"{unless job exists}", `on conflict do nothing`,
 		"{seconds ago}", `now() - ?::bigint * interval '1 second'`),
 	outrider.MySQL: strings.NewReplacer(
-		"{now}", `timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))`,
+		"{now}", sqldb.MySQLNow,
 		"{greatest}", `greatest`,
 		"{unless job exists}", `on duplicate key update job = job`,
 		"{seconds ago}", `current_timestamp(6) - interval ? second`),
 	outrider.SQLite: strings.NewReplacer(
-		"{now}", `cast((julianday('now') - 2440587.5) * 86400000000 as integer)`,
+		"{now}", sqldb.SQLiteNow,
 		"{greatest}", `max`,
 		"{unless job exists}", `on conflict do nothing`,
 		"{seconds ago}", `cast((julianday('now') - 2440587.5 - ? / 86400.0) * 86400000000 as integer)`),

@@ -3,7 +3,6 @@ package catalog
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"strings"
 
@@ -68,31 +67,11 @@ func StatePrefix(q sqldb.Querier, d sqldb.Dialect, prefix string) (string, error
 	return pgschema.Qualify(schema, prefix), err
 }
 
-// Indexes has the columns of each index, by its name.
-type Indexes map[string][]string
-
-// ReadIndexes returns the indexes of a MySQL table.
-func ReadIndexes(ctx context.Context, db *sqldb.DB, name string) (Indexes, error) {
-	schema, table := sqldb.SplitName(name)
-	indexes := Indexes{}
-	err := db.Rows(ctx, func(r *sql.Rows) error {
-		var index string
-		var column sql.NullString
-		err := r.Scan(&index, &column)
-		indexes[index] = append(indexes[index], column.String)
-		return err
-	}, `select index_name, column_name from information_schema.statistics
-		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by index_name, seq_in_index`, schema, table)
-	if err != nil {
-		return nil, fmt.Errorf("rowstore: read the indexes of %s: %w", name, db.Explain(err))
-	}
-	return indexes, nil
-}
-
-// Best returns the index that begins with the longest prefix of some columns, or "".
-func (indexes Indexes) Best(want []string) (best string) {
+// BestIndex returns the index that begins with the longest prefix of some columns, or "".
+func BestIndex(indexes []sqldb.Index, want []string) (best string) {
 	length := 0
-	for name, columns := range indexes {
+	for _, x := range indexes {
+		name, columns := x.Name, x.Key
 		n := 0
 		for n < min(len(columns), len(want)) && columns[n] == want[n] {
 			n++

@@ -3,6 +3,7 @@ package mapping
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -12,11 +13,11 @@ import (
 // addIndexHints sets t.ByID and t.ByStatus for MySQL. Its statistics lag behind an outbox, and
 // the wrong index reads every row that was ever sent.
 func addIndexHints(ctx context.Context, db *sqldb.DB, t *Table) error {
-	indexes, err := catalog.ReadIndexes(ctx, db, t.Name)
+	indexes, err := sqldb.Indexes(db.With(ctx), db.Dialect, t.Name)
 	if err != nil {
-		return err
+		return fmt.Errorf("rowstore: read the indexes of %s: %w", t.Name, db.Explain(err))
 	}
-	if p := indexes["PRIMARY"]; len(p) > 0 && p[0] == t.ID {
+	if slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Primary && x.BeginsWith(t.ID) }) {
 		t.ByID = t.ForceIndex(t.Quoted, `primary`)
 	}
 	if best := bestStatusIndex(t, indexes); best != "" {
@@ -31,7 +32,7 @@ func addIndexHints(ctx context.Context, db *sqldb.DB, t *Table) error {
 
 // bestStatusIndex returns the index with the longest prefix of the columns by which pending rows
 // are selected and sorted, or "".
-func bestStatusIndex(t *Table, indexes catalog.Indexes) string {
+func bestStatusIndex(t *Table, indexes []sqldb.Index) string {
 	want := []string{t.PublishedAt}
 	if t.Status != nil {
 		want[0] = t.Status.Column
@@ -46,7 +47,7 @@ func bestStatusIndex(t *Table, indexes catalog.Indexes) string {
 		want = append(want, c.Name)
 	}
 	want = append(want, t.ID)
-	return indexes.Best(want)
+	return catalog.BestIndex(indexes, want)
 }
 
 // refuseReusedIDs refuses a SQLite table in which a new event could be taken for an old one.

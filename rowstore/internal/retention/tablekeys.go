@@ -116,15 +116,15 @@ func (k *tableKeys) scanReference(m *mapping.Mapping, r *sql.Rows) error {
 }
 
 // idIndexHint returns a MySQL hint for an index that starts with the ID, or "" if there is none.
+// It prefers the primary key, and then a unique index.
 func (c *keyCatalog) idIndexHint(ctx context.Context) (hint string, err error) {
-	schema, table := sqldb.SplitName(c.m.Name)
-	err = c.db.Rows(ctx, func(r *sql.Rows) error {
-		var index string
-		err := r.Scan(&index)
-		hint = ` force index (` + c.m.Quote(index) + `)`
-		return err
-	}, `select index_name from information_schema.statistics where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?
-		and column_name = ? and seq_in_index = 1 order by index_name <> 'PRIMARY', non_unique limit 1`, schema, table, c.m.ID)
+	indexes, err := sqldb.Indexes(c.db.With(ctx), c.db.Dialect, c.m.Name)
+	best := -1
+	for _, x := range indexes {
+		if rank := sqldb.Bit(x.Primary) + sqldb.Bit(x.Unique); rank > best && strings.EqualFold(x.Key[0], c.m.ID) {
+			best, hint = rank, ` force index (`+c.m.Quote(x.Name)+`)`
+		}
+	}
 	return hint, err
 }
 
@@ -156,9 +156,9 @@ func (c *keyCatalog) checkVisible(ctx context.Context) error {
 	}
 	err := c.db.Rows(ctx, nil, `select 1 from `+missing+` limit 0`)
 	switch {
-	case err != nil && strings.Contains(err.Error(), sqldb.MySQLNoSuchTable):
+	case sqldb.IsMySQLError(err, sqldb.MySQLNoSuchTable):
 		err = nil
-	case err != nil && strings.Contains(err.Error(), sqldb.MySQLTableDenied):
+	case sqldb.IsMySQLError(err, sqldb.MySQLTableDenied):
 		err = outrider.WithHint(errors.New("cannot check for cascading foreign keys without SELECT on the whole database"),
 			"grant SELECT and REFERENCES on the table's database")
 	}

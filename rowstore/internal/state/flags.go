@@ -193,9 +193,9 @@ func checkOverridesVisible(t *Tx) error {
 		return nil
 	}
 	switch err := t.Rows(nil, `select 1 from outbox_overrides limit 0`); {
-	case err == nil, strings.Contains(err.Error(), sqldb.MySQLNoSuchTable):
+	case err == nil, sqldb.IsMySQLError(err, sqldb.MySQLNoSuchTable):
 		return nil
-	case strings.Contains(err.Error(), sqldb.MySQLTableDenied):
+	case sqldb.IsMySQLError(err, sqldb.MySQLTableDenied):
 		return override.ErrUnreadable
 	default:
 		return err

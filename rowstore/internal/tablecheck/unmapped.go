@@ -144,21 +144,14 @@ func (s statusSearch) run() (*Unmapped, error) {
 }
 
 // indexed reports whether an ordered index of all rows begins with the status.
-func (s statusSearch) indexed() (indexed bool, err error) {
-	_, table := sqldb.SplitName(s.Name)
-	query := `select exists (select 1 from pragma_index_list(?) i, pragma_index_info(i.name) c where not i.partial and c.seqno = 0 and c.name = ?)`
-	switch s.Kind() {
-	case outrider.MySQL:
+func (s statusSearch) indexed() (bool, error) {
+	if s.Kind() == outrider.MySQL {
 		return s.ByStatus != s.Quoted, nil // it has an index hint
-	case outrider.Postgres:
-		table = s.Quoted
-		query = `select exists (select from pg_index i join pg_attribute a on a.attrelid = i.indrelid and a.attnum = i.indkey[0]
-			join pg_opclass o on o.oid = i.indclass[0] join pg_am m on m.oid = o.opcmethod
-			where i.indrelid = to_regclass(?) and a.attname = ? and i.indisvalid and i.indpred is null
-				and m.amname = 'btree' and o.opcdefault and i.indcollation[0] = a.attcollation)`
 	}
-	err = s.q.Row([]any{&indexed}, query, table, s.Status.Column)
-	return indexed, err
+	indexes, err := sqldb.Indexes(s.q, s.Dialect, s.Name)
+	return slices.ContainsFunc(indexes, func(x sqldb.Index) bool {
+		return x.Ordered && x.DefaultOrder && x.Where == "" && x.BeginsWith(s.Status.Column)
+	}), err
 }
 
 // distinct returns a derived table of the status values, with one index probe for each.
