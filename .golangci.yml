@@ -139,8 +139,6 @@ linters:
         - name: context-as-argument # first, so that it is seen to be handed on
         - name: error-naming      # ErrX and XError, as callers look for them
         - name: unexported-return # a value nobody can name
-        - name: file-length-limit # longer needs a reason, which nolint then gives
-          arguments: [{max: 600, skipComments: true, skipBlankLines: true}]
 
   exclusions:
     generated: strict

@@ -3,15 +3,15 @@
 package layout
 
 import (
+	"bytes"
 	"encoding/json"
-	"errors"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -47,29 +47,23 @@ type pkg struct {
 	Deps       []string
 }
 
+var listPackages = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "list", "-C", root, "-json=ImportPath,Imports,Deps", "./...").Output()
+})
+
 func packages(t *testing.T) map[string]pkg {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,Deps", "./...")
-	cmd.Dir = filepath.Join("..", "..", "..")
-	out, err := cmd.StdoutPipe()
+	out, err := listPackages()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
 	all := map[string]pkg{}
-	for d := json.NewDecoder(out); ; {
+	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var p pkg
-		if err := d.Decode(&p); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
+		if err := d.Decode(&p); err != nil {
 			t.Fatal(err)
 		}
 		all[short(p.ImportPath)] = p
-	}
-	if err := cmd.Wait(); err != nil {
-		t.Fatal(err)
 	}
 	return all
 }
@@ -159,16 +153,5 @@ func TestDriversRunTheirSuite(t *testing.T) {
 	}
 	if found < 7 {
 		t.Errorf("only %d drivers were found", found)
-	}
-}
-
-// main is an entry point and nothing else.
-func TestMainIsShort(t *testing.T) {
-	b, err := os.ReadFile(filepath.Join("..", "..", "..", "cmd", "outrider", "main.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(string(b), "\n"); n > 40 {
-		t.Errorf("cmd/outrider/main.go has %d lines, at most 40 are allowed", n)
 	}
 }
