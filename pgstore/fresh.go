@@ -187,7 +187,7 @@ func (l *lease) openWindow(ctx context.Context, p store.ClaimParams, pos positio
 	var text string
 	var near int64
 	st := l.ses.st
-	probe := min(st.reach, probeRows(l.Lanes, limit))
+	probe := l.probeRows(limit)
 	found := st.takeBatch()
 	reader := func(sql string, from any) func(*pgx.Batch) {
 		return func(b *pgx.Batch) {
@@ -240,9 +240,9 @@ func (l *lease) openWindow(ctx context.Context, p store.ClaimParams, pos positio
 
 // probeRows returns how many rows of all lanes openWindow examines before it concludes that there is
 // a backlog. That is twice as many as fill a page of limit rows if the keys are evenly distributed.
-func probeRows(lanes store.LaneSet, limit int) int64 {
+func (l *lease) probeRows(limit int) int64 {
 	const atLeast = 20_000
-	return max(atLeast, 2*int64(limit)*outrider.Lanes/int64(lanes.Len()))
+	return min(l.ses.st.reach, max(atLeast, 2*int64(limit)*outrider.Lanes/int64(l.Lanes.Len())))
 }
 
 // idleWrite is how many transaction ids an idle lease passes before that is written.
@@ -305,14 +305,13 @@ func (l *lease) readWindow(ctx context.Context, p store.ClaimParams, pos positio
 	if err != nil {
 		return nil, fmt.Errorf("pgstore: read lease %d: %w", l.ID, err)
 	}
-	collect := func(r pgx.Rows) error { return l.reader.rows(r, found, p.MaxBytes, l.size) }
 	switch {
 	case from >= pos.hi && listed:
-		err = l.keys.query(ctx, st, collect, st.sql.newerListed, mask(l.Lanes), inline(p), from, to, pos.target.text, p.MaxRecords+1)
+		err = l.queryListed(ctx, p, found, st.sql.newerListed, mask(l.Lanes), inline(p), from, to, pos.target.text, p.MaxRecords+1)
 	case from >= pos.hi:
 		err = l.query(ctx, p, found, st.sql.newer, mask(l.Lanes), inline(p), from, to, pos.target.text, p.MaxRecords+1)
 	case behind <= max(walk, news) && listed:
-		err = l.keys.query(ctx, st, collect, st.sql.againListed, mask(l.Lanes), inline(p), from, to, pos.target.text, pos.base.text, p.MaxRecords+1)
+		err = l.queryListed(ctx, p, found, st.sql.againListed, mask(l.Lanes), inline(p), from, to, pos.target.text, pos.base.text, p.MaxRecords+1)
 	case behind <= max(walk, news):
 		err = l.query(ctx, p, found, st.sql.again, mask(l.Lanes), inline(p), from, to, pos.target.text, pos.base.text, p.MaxRecords+1)
 	default:
@@ -377,6 +376,14 @@ const walk = 500_000
 func (l *lease) query(ctx context.Context, p store.ClaimParams, b *batch, sql string, args ...any) error {
 	var q pgx.Batch
 	q.Queue(sql, args...).Query(func(r pgx.Rows) error { return l.reader.rows(r, b, p.MaxBytes, l.size) })
+	return l.ses.st.readEvents(ctx, &q)
+}
+
+// queryListed is query for a statement whose last two parameters are the lists of l.keys.
+func (l *lease) queryListed(ctx context.Context, p store.ClaimParams, b *batch, sql string, args ...any) error {
+	var q pgx.Batch
+	q.Queue(customPlanSQL)
+	q.Queue(sql, append(args, l.keys.own, l.keys.other)...).Query(func(r pgx.Rows) error { return l.reader.rows(r, b, p.MaxBytes, l.size) })
 	return l.ses.st.readEvents(ctx, &q)
 }
 

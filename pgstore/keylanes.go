@@ -76,14 +76,6 @@ func (k *keyLanes) prepare(ctx context.Context, pool *pgxpool.Pool, lanes store.
 	return listed > 0 && scanned >= minListedScan+listed, nil
 }
 
-// query reads events with a statement whose last two parameters are the lists.
-func (k *keyLanes) query(ctx context.Context, st *Store, collect func(pgx.Rows) error, sql string, args ...any) error {
-	var b pgx.Batch
-	b.Queue(customPlanSQL)
-	b.Queue(sql, append(args, k.own, k.other)...).Query(collect)
-	return st.readEvents(ctx, &b)
-}
-
 // sampleKeyLanes lists the frequent keys after an ID. The lists are empty if they would cover less
 // than a fifth of the sample, because the other rows pay for both the lookups and MD5.
 func sampleKeyLanes(ctx context.Context, pool *pgxpool.Pool, lanes store.LaneSet, from int64) (keyLanes, error) {

@@ -181,15 +181,14 @@ func TestListedKeysSelectTheSameLateRows(t *testing.T) {
 	if err != nil || len(keys.own) == 0 || len(keys.other) == 0 {
 		t.Fatalf("sample %+v: %v", keys, err)
 	}
-	l := &lease{ses: &session{st: s}, reader: newReader()}
+	l := &lease{ses: &session{st: s}, reader: newReader(), keys: keys}
 	if err := s.checkPartitions(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var hashed, listed batch
 	p := store.ClaimParams{MaxBytes: 1 << 20}
-	collect := func(r pgx.Rows) error { return l.reader.rows(r, &listed, p.MaxBytes, 0) }
 	args := []any{mask(half), 4096, 0, 6000, target, base, 6000}
-	if err := errors.Join(l.query(t.Context(), p, &hashed, s.sql.again, args...), keys.query(t.Context(), s, collect, s.sql.againListed, args...)); err != nil {
+	if err := errors.Join(l.query(t.Context(), p, &hashed, s.sql.again, args...), l.queryListed(t.Context(), p, &listed, s.sql.againListed, args...)); err != nil {
 		t.Fatal(err)
 	}
 	if len(hashed.rows) == 0 || !slices.EqualFunc(listed.rows, hashed.rows, func(a, b row) bool { return a.id == b.id }) {

@@ -1,4 +1,4 @@
-// Package catalog reads the canonical name and the indexes of a table from the database's catalog.
+// Package catalog reads the canonical name and the schema of a table from the database's catalog.
 package catalog
 
 import (
@@ -65,20 +65,4 @@ func StatePrefix(q sqldb.Querier, d sqldb.Dialect, prefix string) (string, error
 		return prefix, nil
 	}
 	return pgschema.Qualify(schema, prefix), err
-}
-
-// BestIndex returns the index that begins with the longest prefix of some columns, or "".
-func BestIndex(indexes []sqldb.Index, want []string) (best string) {
-	length := 0
-	for _, x := range indexes {
-		name, columns := x.Name, x.Key
-		n := 0
-		for n < min(len(columns), len(want)) && columns[n] == want[n] {
-			n++
-		}
-		if n > length || n == length && n > 0 && name < best {
-			best, length = name, n
-		}
-	}
-	return best
 }

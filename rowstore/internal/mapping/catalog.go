@@ -7,7 +7,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 )
 
 // addIndexHints sets t.ByID and t.ByStatus for MySQL. Its statistics lag behind an outbox, and
@@ -47,7 +46,23 @@ func bestStatusIndex(t *Table, indexes []sqldb.Index) string {
 		want = append(want, c.Name)
 	}
 	want = append(want, t.ID)
-	return catalog.BestIndex(indexes, want)
+	return bestIndex(indexes, want)
+}
+
+// bestIndex returns the index that begins with the longest prefix of some columns, or "".
+func bestIndex(indexes []sqldb.Index, want []string) (best string) {
+	length := 0
+	for _, x := range indexes {
+		name, columns := x.Name, x.Key
+		n := 0
+		for n < min(len(columns), len(want)) && columns[n] == want[n] {
+			n++
+		}
+		if n > length || n == length && n > 0 && name < best {
+			best, length = name, n
+		}
+	}
+	return best
 }
 
 // refuseReusedIDs refuses a SQLite table in which a new event could be taken for an old one.
