@@ -57,17 +57,24 @@ func (a *application) write(s *server, count int) (events []event) {
 	return events
 }
 
-// startLoad writes about 20 events per second to the primary, with late commits and rollbacks.
-func (a *application) startLoad() (stop func()) {
+// startLoad writes about 20 events per second to the primary, with late commits and rollbacks. It slows down
+// while the receiver is far behind, so that a slow machine can catch up.
+func (a *application) startLoad(arrived func() int) (stop func()) {
 	var writers sync.WaitGroup
 	var stopped atomic.Bool
+	var committed atomic.Int64
 	for writer := 1; writer <= 2; writer++ {
 		writers.Go(func() {
 			random := rand.New(rand.NewPCG(a.seed, uint64(writer)))
 			for ; !stopped.Load(); time.Sleep(50 * time.Millisecond) {
+				if int(committed.Load())-arrived() > 100 {
+					time.Sleep(2 * time.Second)
+				}
 				// Writes fail while there is no primary. The ledger shows which ones committed.
-				_, _ = a.transact(a.primary.Load(), writer*keysPerWriter+random.IntN(keysPerWriter),
-					time.Duration(random.IntN(100))*time.Millisecond, random.IntN(10) > 0)
+				key, open, commit := writer*keysPerWriter+random.IntN(keysPerWriter), time.Duration(random.IntN(100))*time.Millisecond, random.IntN(10) > 0
+				if _, err := a.transact(a.primary.Load(), key, open, commit); err == nil && commit {
+					committed.Add(1)
+				}
 			}
 		})
 	}

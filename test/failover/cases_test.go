@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func onSources(t *testing.T, list []source, test func(*testing.T, source)) {
@@ -46,7 +48,7 @@ func (d *deployment) whileSuspended(change func()) {
 }
 
 func TestClaimIsNotSettledOnAnotherServer(t *testing.T) {
-	onSources(t, []source{{mySQL, rowLayout}, {mariaDB, tasks}, {postgres, adopted}, {postgres, tasks}}, func(t *testing.T, s source) {
+	onSources(t, append(testkit.Form(nil, []source{{mySQL, rowLayout}, {postgres, tasks}}), source{mariaDB, tasks}, source{postgres, adopted}), func(t *testing.T, s source) {
 		d := deploy(t, settings{source: s, LeaseTTL: 10 * time.Second})
 		d.diverge()
 		d.app.write(d.b, 1)
@@ -60,7 +62,7 @@ func TestClaimIsNotSettledOnAnotherServer(t *testing.T) {
 
 // Each relay learns on A which row IDs belong to the other's lanes. On B, those rows have other keys.
 func TestOrderHoldsWhenRowIDsRepeat(t *testing.T) {
-	onSources(t, []source{{mariaDB, rowLayout}, {postgres, adopted}}, func(t *testing.T, s source) {
+	onSources(t, testkit.Variants(t, source{mariaDB, rowLayout}, source{postgres, adopted}), func(t *testing.T, s source) {
 		d := deploy(t, settings{source: s, relayCount: 2, LeaseTTL: 10 * time.Second})
 		await(t, d.checkLanesShared)
 		d.diverge()

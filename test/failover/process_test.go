@@ -63,7 +63,7 @@ func (r *relay) start() {
 	check(r.t, err)
 	defer log.Close()
 	r.logStart = len(r.log())
-	cmd := r.command(context.WithoutCancel(r.t.Context()), "run")
+	cmd := r.command(context.WithoutCancel(r.t.Context()), "run", "--watch")
 	cmd.Stdout, cmd.Stderr = log, log
 	check(r.t, cmd.Start())
 	r.process, r.exited = cmd.Process, make(chan error, 1)

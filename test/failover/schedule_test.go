@@ -79,7 +79,7 @@ func runSchedule(t *testing.T, seed uint64, src source, f fault) {
 		await(t, s.checkStatus)
 		f.cause(s)
 	}
-	stopLoad := s.app.startLoad()
+	stopLoad := s.app.startLoad(func() int { return len(s.receiver.arrivals("first")) })
 	s.linger()
 	if !f.idle {
 		f.cause(s)
