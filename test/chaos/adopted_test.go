@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -45,6 +46,9 @@ func TestCrashAdopted(t *testing.T) {
 		"Events": {"events", false, theirs{events + `clock_timestamp() at time zone 'UTC')`, `select id::text, payload from outbox_events`, `select count(*) from outbox_events` + left}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "OrdersPostgres" {
+				testkit.FullOnly(t, "TestCrashAdopted/OrdersPostgres")
+			}
 			p := size(plan{kills: 3, events: 1000}, plan{kills: 20, events: 20_000})
 			seed := crashSeed(t)
 			spec := relaySpec{NATS: runNATS(t), Topic: natsSubject, TTL: 5 * time.Second, Grace: time.Second, MaxStarts: aimed}

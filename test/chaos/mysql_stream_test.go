@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
@@ -39,7 +40,7 @@ func TestCrashMySQLStream(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills processes for some seconds")
 	}
-	for _, server := range mysqlServers {
+	for _, server := range testkit.Variants(t, mysqlServers...) {
 		t.Run(server.name, func(t *testing.T) {
 			p := size(plan{kills: 3, events: 1500}, plan{kills: 20, events: 20_000})
 			if !isLong() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -22,6 +23,9 @@ func TestCrashMySQL(t *testing.T) {
 	}
 	for name, server := range map[string]func(testing.TB) string{"MySQL": testdb.MySQL, "MariaDB": testdb.MariaDB} {
 		t.Run(name, func(t *testing.T) {
+			if name == "MySQL" {
+				testkit.FullOnly(t, "TestCrashMySQL/MariaDB")
+			}
 			p := size(plan{kills: 3, events: 1500}, plan{kills: 20, events: 20_000})
 			seed := crashSeed(t)
 			dsn := server(t)

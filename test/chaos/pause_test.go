@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -19,7 +20,7 @@ import (
 // believes that it holds its lanes, and lets it go on then. What it sends late
 // can only repeat a run, and what it settles late changes nothing.
 func TestPause(t *testing.T) {
-	for _, at := range []point{pointStarted, pointAcked, pointSettling} {
+	for _, at := range append(testkit.Form(nil, []point{pointStarted, pointAcked}), pointSettling) {
 		t.Run(string(at), func(t *testing.T) {
 			t.Parallel() // they wait, most of the time
 			pause(t, at)

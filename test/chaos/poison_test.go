@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -69,10 +70,16 @@ func TestPoison(t *testing.T) {
 		name := map[bool]string{false: "kill", true: "exit"}[exit]
 		t.Run("Postgres/"+name, func(t *testing.T) {
 			t.Parallel() // they wait, most of the time
+			if exit {
+				testkit.FullOnly(t, "TestPoison/SQLite/exit")
+			}
 			poisonPostgres(t, exit)
 		})
 		t.Run("SQLite/"+name, func(t *testing.T) {
 			t.Parallel()
+			if !exit {
+				testkit.FullOnly(t, "TestPoison/Postgres/kill")
+			}
 			poisonSQLite(t, exit)
 		})
 	}

@@ -91,7 +91,7 @@ func (s *servers) run(args ...string) string {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, s.script, args...)
 	cmd.Env = append(os.Environ(), "OUTRIDER_SERVERS_DIR="+s.dir,
-		"OUTRIDER_KAFKA_OPTS=-XX:TieredStopAtLevel=1") // it starts faster so
+		"OUTRIDER_KAFKA_OPTS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC") // it starts faster so
 	var out, log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &log
 	if err := cmd.Run(); err != nil {

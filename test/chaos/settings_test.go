@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
@@ -201,7 +202,7 @@ func TestSettings(t *testing.T) {
 	}
 	p := size(plan{kills: 1, events: 500}, plan{kills: 10, events: 4000}) // kills: of runs
 	seed := crashSeed(t)
-	kinds := []string{"SQLite", "MySQLStream"}
+	kinds := testkit.Form([]string{"SQLite"}, []string{"SQLite", "MySQLStream"})
 	if isLong() {
 		kinds = append(kinds, "Postgres", "MariaDBStream")
 	}
