@@ -19,7 +19,7 @@ const (
 	// postgresCatalog is a fingerprint. A changed row has a new xmin, and almost every kind of object has a row in
 	// pg_depend. pg_class is compared by value, because TRUNCATE updates it.
 	postgresCatalog = `SELECT sum(hashtextextended(entry, 0))::text FROM (
-		SELECT (oid, relname, relowner, relacl, reloptions, relrowsecurity, relforcerowsecurity, relreplident, relpersistence)::text
+		SELECT (oid, relname, relowner, relacl, reloptions, relrowsecurity, relforcerowsecurity, relreplident, relpersistence, reltablespace)::text
 			FROM pg_class WHERE oid >= 16384 OR relacl IS NOT NULL
 		UNION ALL SELECT xmin::text FROM pg_attribute WHERE attrelid >= 16384
 		UNION ALL SELECT xmin::text FROM pg_depend WHERE objid >= 16384
