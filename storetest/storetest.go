@@ -178,9 +178,13 @@ func (b *bench) pause() {
 		runtime.Gosched()
 		return
 	}
+	b.sleep(5 * time.Millisecond)
+}
+
+func (b *bench) sleep(d time.Duration) {
 	select {
 	case <-b.ctx.Done():
-	case <-time.After(5 * time.Millisecond):
+	case <-time.After(d):
 	}
 }
 
@@ -194,6 +198,9 @@ func (b *bench) until(what string, ok func() bool) {
 			b.t.Fatalf("it never happened: %s", what)
 		}
 		b.pause()
+		if b.Advance == nil {
+			b.sleep(min(d/4, b.short()/10)) // poll less often while nothing happens
+		}
 	}
 }
 
