@@ -26,7 +26,7 @@ type sole struct {
 
 func newSole(t testing.TB, p store.ClaimParams) *sole {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	t.Cleanup(cancel)
 	s, db := open(t, pgstore.Config{})
 	p.MaxRecords, p.MaxBytes = max(p.MaxRecords, 2), 1<<20

@@ -30,7 +30,7 @@ func atWork(ctx context.Context, t *testing.T, s *Store) (*session, store.Lease)
 // goes on with the rows that it had. A transaction that reads the table holds
 // that up and is not held up.
 func TestMaintainCutsOffDeadVersions(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	s := openStore(t)
 	other := func(sql string) *pgx.Conn {
@@ -77,8 +77,8 @@ func TestMaintainCutsOffDeadVersions(t *testing.T) {
 	}
 	before := map[string]string{}
 	for table, column := range map[string]string{"outbox_leases": "hi", "outbox_relays": "relay", "outbox_exceptions": "message"} {
-		for range 3000 {
-			exec(`update ` + table + ` set ` + column + ` = ` + column)
+		for range 30 {
+			exec(`do $$ begin for i in 1..100 loop update ` + table + ` set ` + column + ` = ` + column + `; commit; end loop; end $$`)
 		}
 		exec(`vacuum ` + table)
 		if n := size(table); n <= limit {

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -33,6 +34,9 @@ func TestPlans(t *testing.T) {
 		"never analysed": {`alter table outbox_events_p0 set (autovacuum_enabled = off)`, fill(done)},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "large" {
+				testkit.FullOnly(t, "TestPlans/ids_by_hand")
+			}
 			s := openStore(t)
 			ctx := context.Background()
 			for _, sql := range prepare {

@@ -1,17 +1,13 @@
 package pgstore_test
 
 import (
-	"flag"
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
-// TestMain runs more tests at once than there are processors: they wait for the server.
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", "6"); err != nil {
-		panic(err)
-	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(testdb.Reusing(m))
 }

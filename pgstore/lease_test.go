@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
-	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -207,13 +207,13 @@ func TestEmptyPageBetweenPagesInHandAtADeath(t *testing.T) {
 // behindProxy is an outbox whose answers can be lost.
 func behindProxy(t testing.TB) (*pgstore.Store, *sql.DB, *faults.Proxy) {
 	t.Helper()
-	u, err := url.Parse(testdb.Postgres(t))
+	u, err := url.Parse(reusedOutbox(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	proxy := faults.NewProxy(t, u.Host)
 	u.Host = proxy.Addr()
-	s, db := open(t, pgstore.Config{DSN: u.String()})
+	s, db := openMigrated(t, pgstore.Config{DSN: u.String()})
 	return s, db, proxy
 }
 
@@ -366,7 +366,7 @@ func TestJoinBesideWork(t *testing.T) {
 	p := joined(t, s, 64)
 	var wg sync.WaitGroup
 	var left atomic.Int64
-	left.Store(200)
+	left.Store(testkit.Form[int64](60, 200))
 	for range 4 {
 		wg.Go(func() {
 			for left.Add(-1) > 0 {

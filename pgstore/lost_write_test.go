@@ -10,7 +10,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
-	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -135,7 +134,7 @@ func (h *handler) lock(query string, args ...any) (release func()) {
 // and takes effect when the next write has been sent. That one was taken for the
 // other then, and what it settled was never written.
 func TestLateWriteIsNotTakenForAnother(t *testing.T) {
-	dsn, err := url.Parse(testdb.Postgres(t))
+	dsn, err := url.Parse(reusedOutbox(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/storetest"
 )
 
-func TestStore(t *testing.T) { runStoreTests(t, testdb.Postgres) }
+func TestStore(t *testing.T) { runStoreTests(t, reusedOutbox) }
 
 func runStoreTests(t *testing.T, newDatabase func(testing.TB) string) {
 	t.Helper()
@@ -30,7 +30,7 @@ func runStoreTests(t *testing.T, newDatabase func(testing.TB) string) {
 		}
 		proxy := faults.NewProxy(t, dsn.Host)
 		dsn.Host = proxy.Addr()
-		s, db := open(t, pgstore.Config{DSN: dsn.String()})
+		s, db := openMigrated(t, pgstore.Config{DSN: dsn.String()})
 		outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
 		if err != nil {
 			t.Fatal(err)
@@ -101,20 +101,42 @@ func (x transaction) Rollback(t testing.TB) {
 	}
 }
 
-// open makes an empty outbox in a database of its own.
+// reusedOutbox returns the DSN of an empty outbox.
+func reusedOutbox(t testing.TB) string {
+	t.Helper()
+	return testdb.Reuse(t, testdb.EnvPostgres, "outbox", func(dsn string) { createOutbox(t, dsn) })
+}
+
+func createOutbox(t testing.TB, dsn string) {
+	t.Helper()
+	db, err := sql.Open("pgx", dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// open opens an empty outbox. Without cfg.DSN, it is in a reused database.
 func open(t testing.TB, cfg pgstore.Config) (*pgstore.Store, *sql.DB) {
 	t.Helper()
 	if cfg.DSN == "" {
-		cfg.DSN = testdb.Postgres(t)
+		cfg.DSN = reusedOutbox(t)
+	} else {
+		createOutbox(t, cfg.DSN)
 	}
+	return openMigrated(t, cfg)
+}
+
+func openMigrated(t testing.TB, cfg pgstore.Config) (*pgstore.Store, *sql.DB) {
+	t.Helper()
 	db, err := sql.Open("pgx", cfg.DSN)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	if _, err := migrate.Up(context.Background(), db, migrate.Options{Dialect: outrider.Postgres}); err != nil {
-		t.Fatal(err)
-	}
 	s, err := pgstore.Open(context.Background(), cfg)
 	if err != nil {
 		t.Fatal(err)

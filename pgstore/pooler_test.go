@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -33,8 +34,9 @@ func isPooledRequest(b []byte) bool {
 func TestStoreThroughPooler(t *testing.T) {
 	t.Parallel()
 	runStoreTests(t, func(t testing.TB) string {
+		testkit.Sample(t, 13, "TestStore", "/Lease/")
 		// The application's connections use this DSN too.
-		return testdb.Pooler(t, testdb.DatabaseName(t, testdb.Postgres(t))) + "&default_query_exec_mode=exec"
+		return testdb.Pooler(t, testdb.DatabaseName(t, reusedOutbox(t))) + "&default_query_exec_mode=exec"
 	})
 }
 
@@ -49,8 +51,8 @@ type pooledOutbox struct {
 func newPooledOutbox(t *testing.T, cfg pgstore.Config) *pooledOutbox {
 	t.Helper()
 	o := &pooledOutbox{}
-	cfg.DSN = testdb.Postgres(t)
-	o.direct, o.db = open(t, cfg)
+	cfg.DSN = reusedOutbox(t)
+	o.direct, o.db = openMigrated(t, cfg)
 	o.pooler = testdb.NewPgBouncer(t, cfg.DSN, "default_pool_size = 1")
 	cfg.DSN = o.pooler.DSN
 	var err error

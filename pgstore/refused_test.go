@@ -95,7 +95,7 @@ func TestRefusedWhileRunning(t *testing.T) {
 func refusedWhileRunning(t *testing.T, c refusal) {
 	t.Helper()
 	const first, n, keys = 5, 60, 7
-	owner, db := open(t, pgstore.Config{})
+	owner, db := open(t, pgstore.Config{DSN: testdb.Postgres(t)})
 	s, role := asRole(t, owner, db)
 	do := func(queries ...string) {
 		t.Helper()

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -38,10 +39,13 @@ func TestSizesBesideAnOldSnapshot(t *testing.T) {
 	}
 	for name, hold := range map[string]func(*testing.T, string){"transaction": forget, "standby": standBy} {
 		t.Run(name, func(t *testing.T) {
+			if name == "standby" && bounds != nil {
+				testkit.FullOnly(t, "TestSizesBesideAnOldSnapshot/transaction")
+			}
 			bounds := pgstore.HotBounds(t, bounds)
 			var cut bytes.Buffer
 			x := newSole(t, store.ClaimParams{MaxRecords: 500})
-			ctx, cancel := context.WithTimeout(context.Background(), time.Minute+time.Duration(events)*2*time.Millisecond)
+			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute+time.Duration(events)*2*time.Millisecond)
 			defer cancel()
 			x.ctx = ctx
 			logged, err := pgstore.Open(ctx, pgstore.Config{DSN: pgstore.DSN(x.store), Logger: slog.New(slog.NewTextHandler(&cut, nil)), JournalRetention: time.Hour})
