@@ -51,5 +51,5 @@ func TestBackoffWithoutNextAttempt(t *testing.T) {
 		if take(t, c.Tasks) == nil {
 			t.Error("the task is not due after a retry")
 		}
-	})
+	}, "Postgres")
 }

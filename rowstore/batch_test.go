@@ -17,16 +17,13 @@ import (
 func onServers(t *testing.T, f func(t *testing.T, l *proxiedLease)) {
 	t.Helper()
 	t.Parallel()
-	for name, open := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "MySQL": onMySQL, "MariaDB": onMariaDB} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l := newProxiedLease(t, open(t), eventsIn("UTC"))
-			l.commit(l.started("first"), store.Published, nil) // the first settlement queries the catalog, so it is not a batch
-			l.db.exec(t, `delete from outbox_events`)
-			l.db.exec(t, `delete from outbox_row_deliveries`)
-			f(t, l)
-		})
-	}
+	onKinds(t, serverKinds, func(t *testing.T, db *database) {
+		l := newProxiedLease(t, db, eventsIn("UTC"))
+		l.commit(l.started("first"), store.Published, nil) // the first settlement queries the catalog, so it is not a batch
+		l.db.exec(t, `delete from outbox_events`)
+		l.db.exec(t, `delete from outbox_row_deliveries`)
+		f(t, l)
+	})
 }
 
 // wantStatuses checks the status of each row, in the order of insertion.

@@ -19,16 +19,12 @@ import (
 )
 
 // onEach runs a test on each kind of database, with a table of its own.
-func onEach(t *testing.T, ddl string, f func(*testing.T, *database)) {
+func onEach(t *testing.T, ddl string, f func(*testing.T, *database), required ...string) {
 	t.Helper()
-	for name, make := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "MySQL": onMySQL, "MariaDB": onMariaDB, "SQLite": onSQLite} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			db := make(t)
-			db.exec(t, ddl)
-			f(t, db)
-		})
-	}
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		db.exec(t, ddl)
+		f(t, db)
+	}, required...)
 }
 
 // An error is written down as far as its column goes, whatever it says and however long it
@@ -152,7 +148,7 @@ func TestDecisionsByHand(t *testing.T) {
 // read than of any other; nor of one that keeps all that was ever published.
 func TestPlansWhileATableGrows(t *testing.T) {
 	for _, published := range []int{0, 200_000} {
-		db := onPostgres(t)
+		db := onNewPostgres(t)
 		db.SetMaxOpenConns(1) // the only one that is left when the store is closed
 		db.exec(t, eventsDDL)
 		db.exec(t, `alter table outbox_events set (autovacuum_enabled = false)`)

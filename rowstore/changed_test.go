@@ -16,14 +16,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-func onEveryDatabase(t *testing.T, f func(t *testing.T, db *database)) {
+func onEveryDatabase(t *testing.T, f func(t *testing.T, db *database), required ...string) {
 	t.Helper()
-	for name, create := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "MySQL": onMySQL, "MariaDB": onMariaDB, "SQLite": onSQLite} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f(t, create(t))
-		})
-	}
+	onKinds(t, append([]string{"SQLite"}, serverKinds...), f, required...)
 }
 
 // createPrices creates a table with an auto-increment ID, and returns a mapping without delivery state.

@@ -94,5 +94,5 @@ func TestReadOnlyConnectionsAreDiscarded(t *testing.T) {
 				}
 			})
 		}
-	})
+	}, "Postgres", "MySQL")
 }

@@ -85,7 +85,7 @@ func TestExpressions(t *testing.T) {
 			db.reset(t)
 			t.Run(c.name, func(t *testing.T) { c.run(t, db) })
 		}
-	})
+	}, "Postgres", "MySQL", "SQLite")
 }
 
 func expressEveryPart(t *testing.T, db *database) { //nolint:thelper // the body of a subtest

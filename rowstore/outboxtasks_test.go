@@ -19,22 +19,18 @@ import (
 )
 
 // onTasks runs a test on the outbox's own table of tasks, in each database.
-func onTasks(t *testing.T, f func(t *testing.T, db *database, o *outrider.Outbox)) {
+func onTasks(t *testing.T, f func(t *testing.T, db *database, o *outrider.Outbox), required ...string) {
 	t.Helper()
-	for name, open := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "MySQL": onMySQL, "MariaDB": onMariaDB, "SQLite": onSQLite} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			db := open(t)
-			if _, err := migrate.Up(context.Background(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}); err != nil {
-				t.Fatal(err)
-			}
-			o, err := outrider.New(outrider.Config{Dialect: db.dialect})
-			if err != nil {
-				t.Fatal(err)
-			}
-			f(t, db, o)
-		})
-	}
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		if _, err := migrate.Up(context.Background(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}); err != nil {
+			t.Fatal(err)
+		}
+		o, err := outrider.New(outrider.Config{Dialect: db.dialect})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f(t, db, o)
+	}, required...)
 }
 
 func add(t testing.TB, o *outrider.Outbox, tx outrider.Execer, want int, tasks ...outrider.Task) {
@@ -153,7 +149,7 @@ func TestUniqueTasks(t *testing.T) {
 		if added != 1 || failed > 0 && db.dialect != outrider.MySQL {
 			t.Errorf("%d of 20 transactions have added it, %d failed", added, failed)
 		}
-	})
+	}, "Postgres", "MySQL")
 }
 
 var errRollBack = errors.New("to be rolled back")
@@ -228,7 +224,7 @@ func TestCompleteInATransaction(t *testing.T) {
 		if n, err := q.Clean(context.Background(), 0); n != 1 || err != nil {
 			t.Errorf("%d are removed: %v", n, err)
 		}
-	})
+	}, "Postgres")
 }
 
 // However many workers take tasks, they begin no closer than the rate says, and miss no turn.

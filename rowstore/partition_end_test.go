@@ -38,5 +38,5 @@ func TestPartitionsEnd(t *testing.T) {
 			db.exec(t, `drop table `+name+`; create table part_config as select 'public.monthly' as parent_table`)
 			expectEnd(2)
 		}
-	})
+	}, "Postgres", "MySQL")
 }

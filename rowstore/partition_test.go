@@ -79,14 +79,9 @@ func (m *monthly) longReader() (end func()) {
 	return func() { noError(m.t, tx.Rollback()) }
 }
 
-func onPartitioning(t *testing.T, f func(*testing.T, *database)) {
+func onPartitioning(t *testing.T, f func(*testing.T, *database), required ...string) {
 	t.Helper()
-	for name, open := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "MySQL": onMySQL, "MariaDB": onMariaDB} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f(t, open(t))
-		})
-	}
+	onKinds(t, serverKinds, f, required...)
 }
 
 func TestPartitionsWithUnselectedRowsAreKept(t *testing.T) {
@@ -125,7 +120,7 @@ func TestPartitionsAreCreatedAndDropped(t *testing.T) {
 			m.pass(afterWeek, func(s store.Segment) { t.Errorf("%+v remains", s) })
 			db.expectColumn(t, `select count(*) from monthly`, "6")
 		}
-	})
+	}, "Postgres", "MySQL")
 }
 
 func TestReinsertIntoDroppedPartitions(t *testing.T) {
@@ -143,7 +138,7 @@ func TestReinsertIntoDroppedPartitions(t *testing.T) {
 			}
 			db.expectColumn(t, `select count(*) from monthly where status = 'PENDING'`, "4")
 		}
-	})
+	}, "Postgres", "MySQL")
 }
 
 func TestPartitionDropRechecksAndYields(t *testing.T) {
@@ -179,7 +174,7 @@ func TestPartitionDropRechecksAndYields(t *testing.T) {
 			t.Errorf("drop returned %v", err)
 		}
 		db.expectColumn(t, `select count(*) from monthly`, "9")
-	})
+	}, "Postgres", "MySQL")
 }
 
 func TestPartitionsWithCatchAll(t *testing.T) {
@@ -199,7 +194,7 @@ func TestPartitionsWithCatchAll(t *testing.T) {
 		m.expectPartitions("m_", "")
 		db.expectColumn(t, `select count(*) from `+db.byDialect(`rest`, `monthly partition (rest)`, ``), db.byDialect("1", "0", ""))
 		db.expectColumn(t, `select count(*) from monthly`, "4")
-	})
+	}, "Postgres", "MySQL")
 }
 
 func TestPartitionsAreLeftUnchanged(t *testing.T) {

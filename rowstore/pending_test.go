@@ -70,7 +70,7 @@ func TestSeveralPendingValuesForTasks(t *testing.T) {
 
 // A claim reads neither the history nor the whole backlog.
 func TestSeveralPendingValuesUseTheIndex(t *testing.T) {
-	db := onPostgres(t)
+	db := onNewPostgres(t)
 	db.SetMaxOpenConns(1)
 	db.exec(t, refundsDDL+` with (autovacuum_enabled = false); create index on refunds (status, id);
 		insert into refunds (id, k, status) select i, i, case when i < 10000 then 'SENT' when i % 2 = 0 then 'RETRY' else 'PENDING' end from generate_series(1, 30000) i`)

@@ -187,7 +187,7 @@ func TestRetentionRechecksAndDoesNotWaitForWriters(t *testing.T) {
 		}))
 		noError(t, rollback())
 		db.expectColumn(t, `select id from kept order by id`, "1 2 6 10")
-	})
+	}, "Postgres", "MySQL", "SQLite")
 }
 
 func TestRetentionPagesThroughEveryIDType(t *testing.T) {
@@ -277,7 +277,7 @@ func TestRetentionReadsEveryColumn(t *testing.T) {
 				t.Errorf("read %s, want %s", got, want)
 			}
 		}
-	})
+	}, "Postgres", "MySQL", "SQLite")
 }
 
 func TestRetentionErasesNotNullPayloads(t *testing.T) {
@@ -393,5 +393,5 @@ func TestRetentionRefusesTableWithoutTransactions(t *testing.T) {
 		if !strings.Contains(outrider.Hint(err), "InnoDB") {
 			t.Errorf("got %v, want an error that recommends InnoDB", err)
 		}
-	})
+	}, "MySQL")
 }

@@ -57,7 +57,7 @@ func TestRestartedRowIDsGetNewEventIDs(t *testing.T) {
 				t.Errorf("%s: sent %s with %d distinct IDs", mode, payloads(sk), len(ids))
 			}
 		}
-	})
+	}, "Postgres", "MySQL", "SQLite")
 }
 
 func TestRowSentAgainKeepsItsEventID(t *testing.T) {

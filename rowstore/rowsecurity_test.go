@@ -31,7 +31,7 @@ func tenantEvents(delivered string) rowstore.Table {
 // table. Its exec method still runs as the superuser.
 func withRelayRole(t *testing.T) (db *database, role string) {
 	t.Helper()
-	db, role = onPostgres(t), "relay_"+strings.ToLower(rand.Text())
+	db, role = onNewPostgres(t), "relay_"+strings.ToLower(rand.Text())
 	if _, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -12,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
+	_ "github.com/jackc/pgx/v5/stdlib"
 	"go.uber.org/goleak"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -27,14 +26,8 @@ import (
 	"github.com/outrider-dev/outrider/storetest"
 )
 
-// TestMain runs more tests at once than there are processors: they wait for the servers'
-// disks.
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", "8"); err != nil {
-		panic(err)
-	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(testdb.Reusing(m))
 }
 
 // database is one with the tables of the set Rows.
@@ -44,41 +37,74 @@ type database struct {
 	dsn     string // of SQLite the file
 }
 
-func onPostgres(t testing.TB) *database {
+// kinds maps the name of a subtest to its database.
+var kinds = map[string]func(testing.TB) *database{"Postgres": onPostgres, "MySQL": onMySQL, "MariaDB": onMariaDB, "SQLite": onSQLite}
+
+var serverKinds = []string{"Postgres", "MySQL", "MariaDB"}
+
+// onKinds runs f in a parallel subtest for each of the named kinds. The short form uses the required
+// kinds, on which f makes additional checks, or any one kind if there are none.
+func onKinds(t *testing.T, names []string, f func(*testing.T, *database), required ...string) {
 	t.Helper()
-	dsn := testdb.Postgres(t)
-	c, err := pgx.ParseConfig(dsn)
-	if err != nil {
-		t.Fatal(err)
+	if len(required) == 0 {
+		required = testkit.Variants(t, names...)
 	}
-	return migrated(t, &database{stdlib.OpenDB(*c), outrider.Postgres, dsn})
+	for _, name := range testkit.Form(required, names) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f(t, kinds[name](t))
+		})
+	}
 }
 
-// onPooler is onPostgres, except that stores connect through a transaction pooler.
-func onPooler(t testing.TB) *database {
+func onPostgres(t testing.TB) *database {
 	t.Helper()
-	db := onPostgres(t)
-	db.dsn = testdb.Pooler(t, testdb.DatabaseName(t, db.dsn))
-	return db
+	return reused(t, testdb.EnvPostgres, "rows", nil)
+}
+
+// onNewPostgres is for tests of privileges, plans and statistics.
+func onNewPostgres(t testing.TB) *database {
+	t.Helper()
+	return migrated(t, connectTo(t, testdb.EnvPostgres, testdb.Postgres(t)))
 }
 
 func onMySQL(t testing.TB) *database {
 	t.Helper()
-	return mysqlDatabase(t, testdb.MySQL(t))
+	return reused(t, testdb.EnvMySQL, "rows", nil)
 }
 
 func onMariaDB(t testing.TB) *database {
 	t.Helper()
-	return mysqlDatabase(t, testdb.MariaDB(t))
+	return reused(t, testdb.EnvMariaDB, "rows", nil)
 }
 
-func mysqlDatabase(t testing.TB, dsn string) *database {
+// reused returns a database from testdb.Reuse that also has the tables of ddl.
+func reused(t testing.TB, env, key string, ddl map[outrider.Dialect]string) *database {
 	t.Helper()
-	db, err := mystore.OpenDB(dsn)
+	return connectTo(t, env, testdb.Reuse(t, env, key, func(dsn string) {
+		db := migrated(t, connectTo(t, env, dsn))
+		defer db.Close()
+		if ddl != nil {
+			db.exec(t, ddl[db.dialect])
+		}
+	}))
+}
+
+func connectTo(t testing.TB, env, dsn string) *database {
+	t.Helper()
+	db := &database{dialect: outrider.Postgres, dsn: dsn}
+	var err error
+	if env == testdb.EnvPostgres {
+		db.DB, err = sql.Open("pgx", dsn)
+	} else {
+		db.dialect = outrider.MySQL
+		db.DB, err = mystore.OpenDB(dsn)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return migrated(t, &database{db, outrider.MySQL, dsn})
+	t.Cleanup(func() { _ = db.Close() })
+	return db
 }
 
 func onSQLite(t testing.TB) *database {
@@ -88,12 +114,12 @@ func onSQLite(t testing.TB) *database {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = db.Close() })
 	return migrated(t, &database{db, outrider.SQLite, path})
 }
 
 func migrated(t testing.TB, db *database) *database {
 	t.Helper()
-	t.Cleanup(func() { _ = db.Close() })
 	if _, err := migrate.Up(context.Background(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Rows}); err != nil {
 		t.Fatal(err)
 	}
@@ -267,14 +293,31 @@ func (x shopTx) id(text string) any {
 
 // Stores on a table that others have made do all that any store does.
 func TestStore(t *testing.T) {
-	for name, make := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "Pooler": onPooler, "MySQL": onMySQL, "SQLite": onSQLite} {
+	for name, make := range map[string]func(testing.TB) *database{
+		"Postgres": func(t testing.TB) *database { return reused(t, testdb.EnvPostgres, "shop", shopDDL) },
+		"Pooler": func(t testing.TB) *database {
+			testkit.Sample(t, 13, "TestStore/Postgres", "TakeOver")
+			db := reused(t, testdb.EnvPostgres, "shop", shopDDL)
+			db.dsn = testdb.Pooler(t, testdb.DatabaseName(t, db.dsn)) // only the store uses the pooler
+			return db
+		},
+		"MySQL": func(t testing.TB) *database {
+			testkit.Sample(t, 13, "TestStore/Postgres")
+			return reused(t, testdb.EnvMySQL, "shop", shopDDL)
+		},
+		"SQLite": func(t testing.TB) *database {
+			testkit.Sample(t, 7, "TestStore/Postgres", "/Lease/")
+			db := onSQLite(t)
+			db.exec(t, shopDDL[db.dialect])
+			return db
+		},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := storetest.Harness{
 				Binary: true, OneWriter: name == "SQLite",
 				Open: func(t testing.TB) *storetest.Outbox {
 					db := make(t)
-					db.exec(t, shopDDL[db.dialect])
 					return &storetest.Outbox{
 						Store: db.open(t, shop), Begin: db.begin, MigrateOps: db.migrateOps, Expire: db.expire,
 						Kill:       func(_ testing.TB, s store.Session) { s.(interface{ Kill() }).Kill() },                          //nolint:errcheck // it has it

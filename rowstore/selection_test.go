@@ -102,7 +102,7 @@ func TestSelection(t *testing.T) {
 		} {
 			t.Run(name, func(t *testing.T) { test(t, newSagas(t, db, "s_"+name)) })
 		}
-	})
+	}, "Postgres")
 }
 
 func testOnlyMatchingRowsAreSent(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest

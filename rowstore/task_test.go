@@ -43,16 +43,12 @@ var websitesDDL = map[outrider.Dialect]string{
 }
 
 // onWebsites runs a test on the table in each database.
-func onWebsites(t *testing.T, f func(t *testing.T, db *database)) {
+func onWebsites(t *testing.T, f func(t *testing.T, db *database), required ...string) {
 	t.Helper()
-	for name, open := range map[string]func(testing.TB) *database{"Postgres": onPostgres, "MySQL": onMySQL, "MariaDB": onMariaDB, "SQLite": onSQLite} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			db := open(t)
-			db.exec(t, websitesDDL[db.dialect])
-			f(t, db)
-		})
-	}
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		db.exec(t, websitesDDL[db.dialect])
+		f(t, db)
+	}, required...)
 }
 
 // ago is a moment so many seconds before now, as the table has it.
@@ -414,7 +410,7 @@ func mysqlDeadlock(err error) bool {
 
 // The next task is found without a look at the others, however many there are.
 func TestPlansOfTasks(t *testing.T) {
-	db := onPostgres(t)
+	db := onNewPostgres(t)
 	db.SetMaxOpenConns(1) // the only one that is left when the store is closed
 	db.exec(t, websitesDDL[db.dialect])
 	for _, test := range []struct {
