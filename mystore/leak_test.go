@@ -1,18 +1,13 @@
 package mystore_test
 
 import (
-	"flag"
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
-// TestMain runs more tests at once than there are processors: they wait for the
-// servers' disks.
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", "8"); err != nil {
-		panic(err)
-	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(testdb.Reusing(m))
 }

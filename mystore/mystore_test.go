@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -13,17 +14,21 @@ import (
 	"github.com/outrider-dev/outrider/storetest"
 )
 
-// servers are those that every test here runs on.
-var servers = []struct {
-	name string
-	dsn  func(testing.TB) string
-}{{"MySQL", testdb.MySQL}, {"MariaDB", testdb.MariaDB}}
+type testServer struct{ name, env string }
 
-// onEach runs a test on an outbox of each server.
+var servers = []testServer{{"MySQL", testdb.EnvMySQL}, {"MariaDB", testdb.EnvMariaDB}}
+
+// rowOutbox returns an empty outbox with the row layout, in a reused database.
+func (s testServer) rowOutbox(t testing.TB) *testDB {
+	t.Helper()
+	return connectDB(t, testdb.Reuse(t, s.env, "rows", func(dsn string) { makeDB(t, dsn).Close() }))
+}
+
+// onEach runs a test on an outbox in a new database of each server, or of one in the short form.
 func onEach(t *testing.T, f func(t *testing.T, db *testDB)) {
 	t.Helper()
-	for _, s := range servers {
-		t.Run(s.name, func(t *testing.T) { f(t, makeDB(t, s.dsn(t))) })
+	for _, s := range testkit.Variants(t, servers...) {
+		t.Run(s.name, func(t *testing.T) { f(t, makeDB(t, testdb.New(t, s.env))) })
 	}
 }
 
@@ -34,7 +39,8 @@ func TestStore(t *testing.T) {
 			storetest.Run(t, storetest.Harness{
 				Binary: true,
 				Open: func(t testing.TB) *storetest.Outbox {
-					db := makeDB(t, s.dsn(t))
+					testkit.Sample(t, 13, "TestStore/Postgres in rowstore", "MySQL/Lease/", "MySQL/Deliver/LargeIDs")
+					db := s.rowOutbox(t)
 					return &storetest.Outbox{
 						Store:      db.open(t, mystore.Config{}),
 						Begin:      db.begin,
@@ -61,14 +67,18 @@ type testDB struct {
 
 func makeDB(t testing.TB, dsn string) *testDB {
 	t.Helper()
+	db := connectDB(t, dsn)
+	db.migrate(t, migrate.Stream)
+	return db
+}
+
+func connectDB(t testing.TB, dsn string) *testDB {
+	t.Helper()
 	db, err := mystore.OpenDB(dsn)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	if _, err := migrate.Up(context.Background(), db, migrate.Options{Dialect: outrider.MySQL}); err != nil {
-		t.Fatal(err)
-	}
 	return &testDB{db, dsn}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
@@ -33,10 +34,10 @@ type leaseOwner struct {
 
 func onEachStream(t *testing.T, test func(t *testing.T, db *testDB)) {
 	t.Helper()
-	for _, s := range servers {
+	for _, s := range testkit.Variants(t, servers...) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			test(t, makeStreamDB(t, s.dsn(t)))
+			test(t, s.streamOutbox(t))
 		})
 	}
 }
@@ -277,7 +278,7 @@ func TestStreamCommitTakesOneRoundTrip(t *testing.T) {
 
 func TestStreamDestinationsDivideTheClaimLimit(t *testing.T) {
 	t.Parallel()
-	db := makeStreamDB(t, servers[0].dsn(t))
+	db := servers[0].streamOutbox(t)
 	db.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type) values `+strings.Repeat(`, ('t', '', 'T')`, 2600)[2:])
 	o := &leaseOwner{t: t}
 	session, err := db.openStream(t, mystore.Config{}).Join(t.Context(), store.JoinParams{
@@ -408,7 +409,8 @@ func TestStreamFailsEventWithHiddenOverride(t *testing.T) {
 // server has statistics.
 func TestStreamDeliveryCost(t *testing.T) {
 	t.Parallel()
-	onEachStream(t, func(t *testing.T, db *testDB) {
+	onEach(t, func(t *testing.T, db *testDB) {
+		db.migrate(t, migrate.Positions)
 		const many = 5000
 		fill := func(key string) {
 			db.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values `+

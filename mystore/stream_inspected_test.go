@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/store"
@@ -23,14 +25,14 @@ type inspected struct {
 	stream *mystore.Stream // nil until convert is called
 }
 
-// inspectEach runs a test on an outbox of each server. The outbox has the row layout.
+// inspectEach runs a test on an outbox of each server, or of one in the short form. The outbox has the row layout.
 func inspectEach(t *testing.T, test func(*inspected)) {
 	t.Helper()
 	t.Parallel()
-	for _, s := range servers {
+	for _, s := range testkit.Variants(t, servers...) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			test(&inspected{T: t, db: makeDB(t, s.dsn(t))})
+			test(&inspected{T: t, db: makeDB(t, testdb.New(t, s.env))})
 		})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/store"
@@ -24,7 +26,13 @@ func TestStream(t *testing.T) {
 			storetest.Run(t, storetest.Harness{
 				Binary: true, MaxID: 1<<47 - 1,
 				Open: func(t testing.TB) *storetest.Outbox {
-					db := makeStreamDB(t, s.dsn(t))
+					if s.env == testdb.EnvMariaDB {
+						testkit.Sample(t, 13, "TestStream in sqlitestore")
+					} else {
+						// SQLite has the same engine, but neither concurrent writers nor Rebase.
+						testkit.Sample(t, 5, "TestStream in sqlitestore", "/Deliver/", "/Lease/", "Late", "Rebase", "Concurrent/Pipelined")
+					}
+					db := s.streamOutbox(t)
 					return &storetest.Outbox{
 						Store:      db.openStream(t, mystore.Config{}),
 						Begin:      db.begin,
@@ -37,6 +45,12 @@ func TestStream(t *testing.T) {
 			})
 		})
 	}
+}
+
+// streamOutbox returns an empty outbox with the stream layout, in a reused database.
+func (s testServer) streamOutbox(t testing.TB) *testDB {
+	t.Helper()
+	return connectDB(t, testdb.Reuse(t, s.env, "stream", func(dsn string) { makeStreamDB(t, dsn).Close() }))
 }
 
 func makeStreamDB(t testing.TB, dsn string) *testDB {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -24,10 +25,11 @@ type outbox struct {
 func onEachServer(t *testing.T, test func(*testing.T, *outbox)) {
 	t.Helper()
 	t.Parallel()
-	for name, dsn := range map[string]func(testing.TB) string{"MySQL": testdb.MySQL, "MariaDB": testdb.MariaDB} {
+	databases := map[string]func(testing.TB) string{"MySQL": testdb.MySQL, "MariaDB": testdb.MariaDB}
+	for _, name := range testkit.Variants(t, "MySQL", "MariaDB") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o := &outbox{t: t, dsn: dsn(t)}
+			o := &outbox{t: t, dsn: databases[name](t)}
 			o.DB = must(mystore.OpenDB(o.dsn))
 			t.Cleanup(func() { o.Close() })
 			must(migrate.Up(t.Context(), o.DB, options(migrate.Stream)))

@@ -28,7 +28,7 @@ func TestProcessListWithMoreColumns(t *testing.T) {
 }
 
 func TestTableOptionsBeforeTheEngine(t *testing.T) {
-	eachServer(t, func(t *testing.T, o *outbox) {
+	bothServers(t, func(t *testing.T, o *outbox) {
 		o.exec("alter table outbox_events comment 'ENGINE=x AUTO_INCREMENT=1' /*!80000 , tablespace innodb_file_per_table */")
 		o.wantNext(o.exec(insertOne))
 		o.must(o.seq.Check(t.Context()))

@@ -107,7 +107,7 @@ func (o *outbox) user() (name, dsn string) {
 }
 
 func TestProcessPrivilege(t *testing.T) {
-	eachServer(t, func(t *testing.T, o *outbox) {
+	bothServers(t, func(t *testing.T, o *outbox) {
 		user, dsn := o.user()
 		var log bytes.Buffer
 		o.seq = o.sequencer(dsn, myorder.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})

@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
@@ -37,13 +38,27 @@ type outbox struct {
 	read     []int64 // row IDs in position order
 }
 
+var databases = map[string]func(testing.TB) string{"MySQL": testdb.MySQL, "MariaDB": testdb.MariaDB}
+
+// eachServer runs a test on MySQL and MariaDB, or on one of them in the short form.
 func eachServer(t *testing.T, test func(*testing.T, *outbox)) {
 	t.Helper()
+	onServers(t, testkit.Variants(t, "MySQL", "MariaDB"), test)
+}
+
+// bothServers is for tests of behavior in which the servers differ.
+func bothServers(t *testing.T, test func(*testing.T, *outbox)) {
+	t.Helper()
+	onServers(t, []string{"MySQL", "MariaDB"}, test)
+}
+
+func onServers(t *testing.T, names []string, test func(*testing.T, *outbox)) {
+	t.Helper()
 	t.Parallel()
-	for name, database := range map[string]func(testing.TB) string{"MySQL": testdb.MySQL, "MariaDB": testdb.MariaDB} {
+	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, newOutbox(t, database(t)))
+			test(t, newOutbox(t, databases[name](t)))
 		})
 	}
 }

@@ -46,7 +46,7 @@ func TestPrivateServer(t *testing.T) {
 	if os.Getenv("OUTRIDER_CRASH") != "long" {
 		t.Skip("starts database servers; run make crash")
 	}
-	eachServer(t, func(_ *testing.T, shared *outbox) {
+	bothServers(t, func(_ *testing.T, shared *outbox) {
 		s := newPrivateServer(shared)
 		s.run("BulkStatements", testBulkStatements)
 		s.run("ScheduledEvent", testScheduledEvent)

@@ -99,7 +99,7 @@ func TestOpenTransactionsAndLongQueriesKeepOnlyTheirOwnGaps(t *testing.T) {
 }
 
 func TestSavepoints(t *testing.T) {
-	eachServer(t, func(t *testing.T, o *outbox) {
+	bothServers(t, func(t *testing.T, o *outbox) {
 		tx := o.session()
 		o.run(tx, "begin", "savepoint s", insertOne, "rollback to s")
 		o.exec(insertOne)
@@ -119,7 +119,7 @@ func TestSavepoints(t *testing.T) {
 }
 
 func TestPreparedXA(t *testing.T) {
-	eachServer(t, func(t *testing.T, o *outbox) {
+	bothServers(t, func(t *testing.T, o *outbox) {
 		for _, disconnect := range []bool{false, true} {
 			xid := fmt.Sprintf("'%.60s'", o.database())
 			tx := o.session()
@@ -150,7 +150,7 @@ func TestPreparedXA(t *testing.T) {
 // The server refreshes innodb_trx only after 100 ms without a reader, so a monitor that polls it can
 // hide a transaction indefinitely.
 func TestTransactionThatInnodbTrxDoesNotShow(t *testing.T) {
-	eachServer(t, func(_ *testing.T, o *outbox) {
+	bothServers(t, func(_ *testing.T, o *outbox) {
 		monitor := func() { o.number(`select count(*) from information_schema.innodb_trx`) }
 		monitor()
 		slow, late := o.begin()
@@ -192,7 +192,7 @@ func (o *outbox) wantReservedID(g gate, start func() (wait func())) {
 }
 
 func TestStatementThatHasReservedAnID(t *testing.T) {
-	eachServer(t, func(_ *testing.T, o *outbox) {
+	bothServers(t, func(_ *testing.T, o *outbox) {
 		g := o.newGate()
 		blocking := insertInto + "values ('a', 'k', 'T'), ('a', 'k', " + g.pass + ")"
 		g.open()
