@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/storetest"
@@ -23,7 +24,12 @@ func TestStore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Run("SetClock", func(t *testing.T) { storetest.Run(t, harness(cfg, true)) })
-			t.Run("RealClock", func(t *testing.T) { storetest.Run(t, harness(cfg, false)) })
+			t.Run("RealClock", func(t *testing.T) {
+				if name != "Full" && name != "Plain" {
+					testkit.FullOnly(t, "Full/RealClock and Plain/RealClock")
+				}
+				storetest.Run(t, harness(cfg, false))
+			})
 		})
 	}
 }

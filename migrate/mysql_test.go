@@ -13,6 +13,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
@@ -20,11 +21,13 @@ import (
 
 var my = migrate.Options{Dialect: outrider.MySQL}
 
-// onMySQL runs a test on both servers that the dialect is for.
+// onMySQL runs a test on both servers that the dialect is for, or on one in the short form.
 func onMySQL(t *testing.T, test func(t *testing.T, dsn string)) {
 	t.Helper()
-	t.Run("mysql", func(t *testing.T) { test(t, testdb.MySQL(t)) })
-	t.Run("mariadb", func(t *testing.T) { test(t, testdb.MariaDB(t)) })
+	servers := map[string]func(testing.TB) string{"mysql": testdb.MySQL, "mariadb": testdb.MariaDB}
+	for _, name := range testkit.Variants(t, "mysql", "mariadb") {
+		t.Run(name, func(t *testing.T) { test(t, servers[name](t)) })
+	}
 }
 
 func openMySQL(t *testing.T, dsn string) *sql.DB {

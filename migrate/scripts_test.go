@@ -9,6 +9,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -64,6 +65,9 @@ func TestScriptsAlternateWithUp(t *testing.T) {
 	t.Parallel()
 	for name, create := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "mariadb": testdb.MariaDB} {
 		t.Run(name, func(t *testing.T) {
+			if name == "mariadb" {
+				testkit.FullOnly(t, "TestScriptsAlternateWithUp/mysql")
+			}
 			t.Parallel()
 			s := newScriptDB(t, create)
 			_, err := migrate.Up(t.Context(), s.db, migrate.Options{Dialect: s.dialect, To: 1})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/storetest"
@@ -36,6 +37,7 @@ func TestStreamByClock(t *testing.T) {
 	storetest.Run(t, storetest.Harness{
 		OneWriter: true, Binary: true,
 		Open: func(t testing.TB) *storetest.Outbox {
+			testkit.Sample(t, 13, "TestStream, and of SetClock in memstore", "/Lease/", "/Delayed/")
 			c := newClock()
 			c.Advance(time.Hour) // created_at comes from the real clock, which must not overtake this one
 			db := makeDB(t)

@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -39,6 +40,9 @@ func TestLedger(t *testing.T) {
 	events, seed := setting(t, "OUTRIDER_LEDGER_EVENTS", 8000), setting(t, "OUTRIDER_LEDGER_SEED", rand.Int())
 	for name, database := range map[string]func(testing.TB) string{"MySQL": testdb.MySQL, "MariaDB": testdb.MariaDB} {
 		t.Run(name, func(t *testing.T) {
+			if name == "MariaDB" && os.Getenv("OUTRIDER_LEDGER_EVENTS") == "" {
+				testkit.FullOnly(t, "TestLedger/MySQL")
+			}
 			t.Logf("seed %d", seed)
 			run(t, database(t), events, uint64(seed))
 		})

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memstore"
 )
 
@@ -40,13 +41,21 @@ func checks(t *testing.T, n string) {
 	}
 }
 
+// skipInShortForm is testkit.FullOnly, unless the command line or make model sets the number of runs.
+func skipInShortForm(t *testing.T, covered string) {
+	t.Helper()
+	if !given {
+		testkit.FullOnly(t, covered)
+	}
+}
+
 func TestMemory(t *testing.T) {
 	for name, cfg := range map[string]memstore.Config{
 		"Full":  {},
 		"Plain": {NoFanOut: true, NoSequences: true, NoLiveTakeOver: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			walk(t, "100", inMemory(cfg, nil))
+			walk(t, testkit.Form("40", "100"), inMemory(cfg, nil))
 		})
 	}
 }

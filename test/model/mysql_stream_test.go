@@ -18,7 +18,10 @@ import (
 func TestMySQLStream(t *testing.T) {
 	parallelIfLong(t)
 	t.Run("MySQL", func(t *testing.T) { walkMySQLStream(t, "12", testdb.MySQL(t)) })
-	t.Run("MariaDB", func(t *testing.T) { walkMySQLStream(t, "6", testdb.MariaDB(t)) })
+	t.Run("MariaDB", func(t *testing.T) {
+		skipInShortForm(t, "TestMySQLStream/MySQL")
+		walkMySQLStream(t, "6", testdb.MariaDB(t))
+	})
 }
 
 // walkMySQLStream also requires that the walks had late commits and a second destination.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -17,8 +18,11 @@ import (
 
 func TestMySQL(t *testing.T) {
 	parallelIfLong(t)
-	t.Run("MySQL", func(t *testing.T) { walk(t, "12", onMySQL(t, testdb.MySQL(t))) })
-	t.Run("MariaDB", func(t *testing.T) { walk(t, "12", onMySQL(t, testdb.MariaDB(t))) })
+	t.Run("MySQL", func(t *testing.T) { walk(t, testkit.Form("3", "12"), onMySQL(t, testdb.MySQL(t))) })
+	t.Run("MariaDB", func(t *testing.T) {
+		skipInShortForm(t, "TestMySQL/MySQL")
+		walk(t, "12", onMySQL(t, testdb.MariaDB(t)))
+	})
 }
 
 // onMySQL makes subjects on one database, emptied between runs. As on PostgreSQL what

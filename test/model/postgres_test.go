@@ -10,6 +10,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
@@ -18,7 +19,7 @@ import (
 	"github.com/outrider-dev/outrider/storetest"
 )
 
-func TestPostgres(t *testing.T) { walk(t, "15", onPostgres(t)) }
+func TestPostgres(t *testing.T) { walk(t, testkit.Form("5", "15"), onPostgres(t)) }
 
 // onPostgres makes subjects on one database, emptied between runs. The store
 // goes by the database's clock: instead of letting time pass, all that waits

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sqlitestore"
@@ -20,8 +21,8 @@ import (
 
 func TestSQLite(t *testing.T) {
 	parallelIfLong(t)
-	t.Run("Stream", func(t *testing.T) { walk(t, "12", onSQLite(t)) })
-	t.Run("Rows", func(t *testing.T) { walk(t, "12", onSQLiteTable(t)) })
+	t.Run("Stream", func(t *testing.T) { walk(t, testkit.Form("3", "12"), onSQLite(t)) })
+	t.Run("Rows", func(t *testing.T) { walk(t, testkit.Form("3", "12"), onSQLiteTable(t)) })
 }
 
 // onSQLite makes subjects of the stream. The clock is the real one, by which events
