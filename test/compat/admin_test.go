@@ -3,6 +3,7 @@ package compat
 import (
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,13 +14,17 @@ import (
 // running program shows only in rare states.
 func TestReferenceNames(t *testing.T) {
 	t.Parallel()
-	for _, list := range []struct{ file, name, example string }{
-		{"admin/testdata/routes.txt", `\w+ \w+ /\S*`, "approver POST /api/v1/operations/{id}/approve"},
-		{"docs/reference/metrics.md", "\\| `outrider_\\w+` \\|[^|]*\\|[^|]*\\|", "`outrider_blocked_keys` | gauge | destination"},
-		{"docs/reference/doctor.md", "\\| `[a-z-]+` \\|", "`schema-incompatible`"},
+	for _, list := range []struct{ kind, file, name, example string }{
+		{"routes", "admin/testdata/routes.txt", `\w+ \w+ /\S*`, "approver POST /api/v1/operations/{id}/approve"},
+		{"metrics", "docs/reference/metrics.md", "\\| `outrider_\\w+` \\|[^|]*\\|[^|]*\\|", "`outrider_blocked_keys` | gauge | destination"},
+		{"findings", "docs/reference/doctor.md", "\\| `[a-z-]+` \\|", "`schema-incompatible`"},
 	} {
-		name := regexp.MustCompile("(?m)^" + list.name)
-		requireKept(t, name.FindAllString(secondRelease.read(t, list.file), -1), name.FindAllString(current.read(t, list.file), -1), list.example)
+		t.Run(list.kind, func(t *testing.T) {
+			t.Parallel()
+			requireRecordedKept(t, secondRelease, list.kind+".txt", func(t *testing.T, b *build) []string {
+				return regexp.MustCompile("(?m)^"+list.name).FindAllString(readFile(t, filepath.Join(b.dir(t), list.file)), -1)
+			}, list.example)
+		})
 	}
 }
 
@@ -75,7 +80,7 @@ func adminAPI(t *testing.T, b *build) (facts []string, required map[string][]str
 	t.Helper()
 	d := newDeployment(t, "SQLite")
 	d.migrate(b)
-	d.start(b, "console", "--db", d.dsn, "--listen", d.listen)
+	d.start(b, "console", "--db", d.dsn, "--listen", d.newAddress())
 	var api openAPI
 	if err := json.Unmarshal([]byte(get(d, "/api/v1/openapi.json", "")), &api); err != nil {
 		t.Fatal(err)
@@ -107,13 +112,26 @@ func adminAPI(t *testing.T, b *build) (facts []string, required map[string][]str
 
 func TestAdminAPI(t *testing.T) {
 	t.Parallel()
-	released, wasRequired := adminAPI(t, secondRelease)
 	facts, required := adminAPI(t, current)
-	requireKept(t, released, facts, `get /api/v1/events query where is "string"`, `post /api/v1/operations request .reason is "string"`,
-		`get /api/v1/operations/{id} 200 application/json .progress.queued is "integer"`)
-	for endpoint, before := range wasRequired {
-		if added := missing(required[endpoint], before); len(added) > 0 {
-			t.Errorf("%s requires %q, which the release did not", endpoint, added)
+	onReleases(t, since(secondRelease), func(t *testing.T, released *build) {
+		var want []string
+		for _, line := range released.recorded(t, "admin-api.txt", adminAPILines) {
+			if endpoint, before, ok := strings.Cut(line, " requires:"); !ok {
+				want = append(want, line)
+			} else if added := missing(required[endpoint], strings.Fields(before)); len(added) > 0 {
+				t.Errorf("%s requires %q, which the release did not", endpoint, added)
+			}
 		}
+		requireKept(t, want, facts, `get /api/v1/events query where is "string"`, `post /api/v1/operations request .reason is "string"`,
+			`get /api/v1/operations/{id} 200 application/json .progress.queued is "integer"`)
+	})
+}
+
+func adminAPILines(t *testing.T, b *build) []string {
+	t.Helper()
+	lines, required := adminAPI(t, b)
+	for endpoint, inputs := range required {
+		lines = append(lines, strings.Join(append([]string{endpoint, "requires:"}, inputs...), " "))
 	}
+	return lines
 }

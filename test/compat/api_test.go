@@ -1,7 +1,12 @@
 package compat
 
 import (
+	"archive/zip"
+	"errors"
 	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,15 +18,37 @@ const (
 )
 
 var installAPIDiff = sync.OnceValues(func() (string, error) {
-	_, err := execute(".", "env", "GOBIN="+workDir, "go", "install", apidiff)
-	return filepath.Join(workDir, "apidiff"), err
+	dir, err := execute(".", tools, "run", "apidiff", "GOBIN=$1 go install "+apidiff+" # with "+runtime.Version())
+	return filepath.Join(dir, "apidiff"), err
 })
 
-// exportAPI returns a file that describes the packages of a source tree.
+// exportAPI returns a file that describes the public packages of a source tree.
 func exportAPI(t *testing.T, dir string) string {
 	t.Helper()
 	export := filepath.Join(t.TempDir(), "api")
 	mustExecute(t, dir, prepared(t, installAPIDiff), "-m", "-w", export, module)
+	return withoutInternal(t, export)
+}
+
+// withoutInternal rewrites an export, which has one entry for each package. apidiff ignores
+// internal packages, but they would take most of the space and of the time to read it.
+func withoutInternal(t *testing.T, export string) string {
+	t.Helper()
+	all, err := zip.OpenReader(export)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var data strings.Builder
+	public := zip.NewWriter(&data)
+	for _, file := range all.File {
+		if !strings.Contains(file.Name, "/internal/") {
+			err = errors.Join(err, public.Copy(file))
+		}
+	}
+	if err := errors.Join(err, public.Close(), all.Close()); err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, export, data.String())
 	return export
 }
 
@@ -29,15 +56,25 @@ func exportAPI(t *testing.T, dir string) string {
 // exits with 0 when it finds a break, so its output is the result.
 func incompatibleChanges(t *testing.T, before, after string) string {
 	t.Helper()
-	return mustExecute(t, ".", prepared(t, installAPIDiff), "-m", "-incompatible", before, after)
+	report := mustExecute(t, ".", prepared(t, installAPIDiff), "-m", "-incompatible", before, after)
+	return strings.Join(slices.DeleteFunc(strings.Split(report, "\n"), onlyMovesInternalPackage), "\n")
+}
+
+var internalDirectory = regexp.MustCompile(`/internal/(\w+/)*`)
+
+// onlyMovesInternalPackage reports whether two signatures differ only in an import path that applications cannot use.
+func onlyMovesInternalPackage(change string) bool {
+	_, signatures, _ := strings.Cut(change, ": changed from ")
+	from, to, _ := strings.Cut(signatures, " to ")
+	return from != to && internalDirectory.ReplaceAllString(from, "/internal/") == internalDirectory.ReplaceAllString(to, "/internal/")
 }
 
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
 	api := exportAPI(t, current.dir(t))
-	onReleases(t, func(t *testing.T, released *build) {
-		released.program(t, "outrider") // so that apidiff does not compile the same packages at the same time
-		if changes := incompatibleChanges(t, exportAPI(t, released.dir(t)), api); changes != "" {
+	onReleases(t, releases, func(t *testing.T, released *build) {
+		before := released.recordedFile(t, "api.zip", func(path string) { writeFile(t, path, readFile(t, exportAPI(t, released.dir(t)))) })
+		if changes := incompatibleChanges(t, before, api); changes != "" {
 			t.Errorf("incompatible changes to the released API:\n%s", changes)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -24,7 +25,12 @@ func archiving(archive string) string {
 // replays from them, and adds to them.
 func TestUpgradeArchives(t *testing.T) {
 	t.Parallel()
-	for _, database := range databases {
+	onReleases(t, upgradesSince(secondRelease), testUpgradeArchives)
+}
+
+func testUpgradeArchives(t *testing.T, released *build) {
+	t.Helper()
+	for _, database := range testkit.Form([]string{"Postgres"}, databases) {
 		t.Run(database, func(t *testing.T) {
 			t.Parallel()
 			d := newDeployment(t, database)
@@ -33,30 +39,30 @@ func TestUpgradeArchives(t *testing.T) {
 				"parquet": archiving(fmt.Sprintf("dir: %q, format: parquet", t.TempDir())),
 				"table":   archiving("table: true"),
 			}
-			d.migrate(secondRelease, "ops")
+			d.migrate(released, "ops")
 			user := d.restrict()
 			d.configure(formats["table"])
-			d.grant(user, "native", "--with", "insert")
+			d.grant(released, user, "native", "--with", "insert")
 			startRelay := func(b *build) func(os.Signal) error {
 				d.configure(archiving("")) // only commands clean up, so that each event is in a known archive
 				return d.startRelay(b)
 			}
 
-			stop := startRelay(secondRelease)
+			stop := startRelay(released)
 			for format, configuration := range formats {
 				d.configure(configuration)
-				d.app(secondRelease, "event", "NotMigrated", format+"-NotMigrated")
-				d.app(secondRelease, "event", "Migrated", format+"-Migrated")
+				d.app(released, "event", "NotMigrated", format+"-NotMigrated")
+				d.app(released, "event", "Migrated", format+"-Migrated")
 				awaitDelivered(d, format+"-NotMigrated", format+"-Migrated")
-				cleanUp(d, secondRelease)
+				cleanUp(d, released)
 			}
 			d.check(stop(os.Interrupt))
-			d.operate(secondRelease, "native", "cleanup", "pause", "--reason", "upgrade")
-			requireKept(t, storedValues(d, secondRelease, "native", "cleanup history"), storedValues(d, current, "native", "cleanup history"), "= upgrade")
+			d.operate(released, "native", "cleanup", "pause", "--reason", "upgrade")
+			requireKept(t, storedValues(d, released, "native", "cleanup history"), storedValues(d, current, "native", "cleanup history"), "= upgrade")
 			d.operate(current, "native", "cleanup", "resume")
 
 			stop = startRelay(current)
-			released := map[string]releasedArchives{}
+			archives := map[string]releasedArchives{}
 			for _, migration := range []string{"NotMigrated", "Migrated"} {
 				if migration == "Migrated" {
 					d.migrate(current, "ops")
@@ -64,9 +70,9 @@ func TestUpgradeArchives(t *testing.T) {
 				for format, configuration := range formats {
 					d.configure(configuration)
 					if migration == "NotMigrated" {
-						released[format] = readArchives(d)
+						archives[format] = readArchives(d, released)
 					}
-					old := released[format]
+					old := archives[format]
 					requireKept(t, old.values, storedValues(d, current, "native", old.commands...), ".verified = true", ".type = "+format+"-"+migration)
 					preview := query[ops.Preview](d, current, "native", "replay", "--archive", strings.Join(old.names, ","),
 						"--destination", "native", "--where", "key:"+migration, "--dry-run")
@@ -83,47 +89,59 @@ func TestUpgradeArchives(t *testing.T) {
 	}
 }
 
-// During a rolling upgrade or after a rollback, the release must refuse a Parquet archive
-// in the new directory instead of omitting its events, and must keep archiving.
+// During a rolling upgrade or after a rollback, a release must read a new Parquet archive, and keep archiving.
+// The second release knows only format 1, so it must refuse the archive instead of omitting its events.
 func TestReleaseMeetsNewParquetArchive(t *testing.T) {
 	t.Parallel()
+	onReleases(t, upgradesSince(secondRelease), testReleaseMeetsNewParquetArchive)
+}
+
+func testReleaseMeetsNewParquetArchive(t *testing.T, released *build) {
+	t.Helper()
 	d, dir := newDeployment(t, "SQLite"), t.TempDir()
-	d.migrate(secondRelease, "ops")
+	d.migrate(released, "ops")
 	d.configure(archiving(""))
-	stop := d.startRelay(secondRelease)
+	stop := d.startRelay(released)
 	d.configure(archiving(fmt.Sprintf("dir: %q, format: parquet", dir)))
-	for i, b := range []*build{current, secondRelease} {
+	for i, b := range []*build{current, released} {
 		name := fmt.Sprint("parquet-", i)
-		d.app(secondRelease, "event", "Key", name)
+		d.app(released, "event", "Key", name)
 		awaitDelivered(d, name)
 		cleanUp(d, b)
 	}
 	d.check(stop(os.Interrupt))
 	for _, command := range []string{"archive verify", "archive restore --all", "replay --from-archive --all --destination native --dry-run"} {
-		_, err := execute(".", secondRelease.program(t, "outrider"), append(strings.Fields(command), "-c", d.config)...)
-		if err == nil || !strings.Contains(err.Error(), "unsupported archive version") {
+		_, err := execute(".", released.program(t, "outrider"), append(strings.Fields(command), "-c", d.config)...)
+		if refuses := released == secondRelease; refuses != (err != nil) || refuses && !strings.Contains(err.Error(), "unsupported archive version") {
 			t.Errorf("%s: %v", command, err)
 		}
 	}
 	want := d.operate(current, "native", "archive", "restore", "--all")
+	if released != secondRelease {
+		downgradeArchive(d, dir, storedArchives(d, released)[0])
+	}
 	if upgraded := query[struct{ Upgraded []string }](d, current, "native", "archive", "upgrade", "--all").Upgraded; len(upgraded) != 1 {
-		t.Errorf("upgraded %q, want the release's archive", upgraded)
+		t.Errorf("upgraded %q, want the archive in format 1", upgraded)
 	}
 	if got := d.operate(current, "native", "archive", "restore", "--all"); got != want || strings.Count(got, `"parquet-`) < 2 {
 		t.Errorf("restored\n%s\nwant both events as in\n%s", got, want)
 	}
 
-	// These are the guide's steps for a rollback.
 	for _, name := range storedArchives(d, current) {
-		path := filepath.Join(dir, "native", name)
-		d.check(os.Rename(filepath.Join(dir, "native/parquet", name+".parquet"), path+".parquet"))
-		manifest, err := os.ReadFile(path + ".manifest.json")
-		d.check(err)
-		d.check(os.WriteFile(path+".manifest.json", bytes.Replace(manifest, []byte(`"version": 2`), []byte(`"version": 1`), 1), 0o600))
+		downgradeArchive(d, dir, name)
 	}
-	if names := storedArchives(d, secondRelease); len(names) != 2 {
+	if names := storedArchives(d, released); len(names) != 2 {
 		t.Errorf("the release verified %q", names)
 	}
+}
+
+// downgradeArchive converts a Parquet archive to format 1, with the guide's steps for a rollback.
+func downgradeArchive(d *deployment, dir, name string) {
+	path := filepath.Join(dir, "native", name)
+	d.check(os.Rename(filepath.Join(dir, "native/parquet", name+".parquet"), path+".parquet"))
+	manifest, err := os.ReadFile(path + ".manifest.json")
+	d.check(err)
+	d.check(os.WriteFile(path+".manifest.json", bytes.Replace(manifest, []byte(`"version": 2`), []byte(`"version": 1`), 1), 0o600))
 }
 
 // storedArchives verifies and lists the archives in the configured storage. The command fails if the database
@@ -152,10 +170,10 @@ func storedArchives(d *deployment, b *build) (names []string) {
 // releasedArchives has the commands that read the release's archives, and what the release reported.
 type releasedArchives struct{ names, commands, values []string }
 
-func readArchives(d *deployment) (r releasedArchives) {
-	r.names = storedArchives(d, secondRelease)
+func readArchives(d *deployment, released *build) (r releasedArchives) {
+	r.names = storedArchives(d, released)
 	r.commands = []string{"archive verify " + strings.Join(r.names, " "), "archive restore " + strings.Join(r.names, " ")}
-	r.values = storedValues(d, secondRelease, "native", r.commands...)
+	r.values = storedValues(d, released, "native", r.commands...)
 	return r
 }
 

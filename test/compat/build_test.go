@@ -2,17 +2,17 @@ package compat
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // build is one version's source tree and programs. Each is prepared once, when a test first needs it.
@@ -25,79 +25,46 @@ type build struct {
 var (
 	firstRelease  = newRelease("f607456")
 	secondRelease = newRelease("ee3bd76") // adds the ops tables, capture, archives and the admin API
-	current       = newBuild("current", func() (string, error) { return filepath.Abs(filepath.Join("..", "..")) })
+	thirdRelease  = newRelease("e627a29") // adds MySQL's stream layout, delivery records, copies and archive format 2
+	releases      = []*build{firstRelease, secondRelease, thirdRelease}
+	current       = &build{name: "current", source: func() (string, error) { return filepath.Abs("../..") }, bin: sync.OnceValues(buildCurrent)}
 )
 
-var workDir string
-
-func TestMain(m *testing.M) {
-	var err error
-	if workDir, err = os.MkdirTemp("", "outrider-compat-"); err != nil {
-		log.Fatal(err)
-	}
-	m.Run()
-	if err := os.RemoveAll(workDir); err != nil {
-		log.Fatal(err)
-	}
-}
+const tools = "../../scripts/tools"
 
 func newRelease(commit string) *build {
-	return newBuild(commit, func() (string, error) {
-		source := filepath.Join(workDir, commit+"-source")
-		for _, program := range []string{"app", "names"} {
-			if err := os.CopyFS(filepath.Join(source, "test", "compat", program), os.DirFS(program)); err != nil {
-				return "", err
-			}
-		}
-		if _, err := execute(".", "tar", "-xzf", filepath.Join("testdata", commit+".tar.gz"), "-C", source); err != nil {
-			return "", err
-		}
-		return source, useCurrentDependencies(source)
+	source := sync.OnceValues(func() (string, error) {
+		return execute(".", tools, "run", "release-"+commit, "./build "+commit+` "$1"`,
+			"build", "testdata/"+commit+".tar.gz", "app/main.go", "names/main.go", "../../go.mod")
 	})
+	return &build{name: commit, source: source, bin: func() (string, error) {
+		dir, err := source()
+		return filepath.Join(dir, "bin"), err
+	}}
 }
 
-// useCurrentDependencies gives a release the module versions of the working tree. One older
-// module can otherwise cause most drivers to be downloaded and compiled a second time.
-func useCurrentDependencies(source string) error {
-	text, err := execute(".", "go", "mod", "edit", "-json")
-	if err != nil {
-		return err
-	}
-	var mod struct {
-		Require []struct{ Path, Version string }
-	}
-	if err := json.Unmarshal([]byte(text), &mod); err != nil {
-		return err
-	}
-	edit := []string{"mod", "edit"}
-	for _, r := range mod.Require {
-		edit = append(edit, "-require="+r.Path+"@"+r.Version)
-	}
-	_, editErr := execute(source, "go", edit...)
-	sums, currentErr := os.ReadFile(filepath.Join("..", "..", "go.sum"))
-	releasedSums, releasedErr := os.ReadFile(filepath.Join(source, "go.sum"))
-	return errors.Join(editErr, currentErr, releasedErr, os.WriteFile(filepath.Join(source, "go.sum"), append(sums, releasedSums...), 0o600))
+// buildCurrent keeps its output, so that Go links the programs again only after a change.
+func buildCurrent() (string, error) {
+	const bin = "../../bin/test/compat/"
+	_, err := execute(".", "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin, "./app", "./names")
+	return bin, err
 }
 
-func newBuild(name string, source func() (string, error)) *build {
-	b := &build{name: name, source: sync.OnceValues(source)}
-	b.bin = sync.OnceValues(func() (string, error) {
-		dir, err := b.source()
-		if err != nil {
-			return "", err
-		}
-		bin := filepath.Join(workDir, name)
-		_, err = execute(dir, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin+string(filepath.Separator),
-			"./cmd/outrider", "./test/compat/app", "./test/compat/names")
-		return bin, err
-	})
-	return b
+// since returns a release and all later ones.
+func since(first *build) []*build { return releases[slices.Index(releases, first):] }
+
+// upgradesSince is like since, but returns only the newest release in the short form. Use it in tests that run a release.
+func upgradesSince(first *build) []*build {
+	return testkit.Form(releases[len(releases)-1:], since(first))
 }
 
-// onReleases runs a parallel subtest for each release.
-func onReleases(t *testing.T, test func(t *testing.T, released *build)) {
+// before reports whether b is an earlier release than other.
+func (b *build) before(other *build) bool { return b != current && !slices.Contains(since(other), b) }
+
+// onReleases runs a parallel subtest for each selected release.
+func onReleases(t *testing.T, selected []*build, test func(t *testing.T, released *build)) {
 	t.Helper()
-	for _, released := range []*build{firstRelease, secondRelease} {
+	for _, released := range selected {
 		t.Run(released.name, func(t *testing.T) {
 			t.Parallel()
 			test(t, released)
@@ -126,24 +93,21 @@ func (b *build) dir(t *testing.T) string {
 
 func (b *build) program(t *testing.T, name string) string {
 	t.Helper()
-	return filepath.Join(prepared(t, b.bin), name)
+	bin := prepared(t, b.bin)
+	if b == current && name == "outrider" {
+		return testkit.Program(t)
+	}
+	return filepath.Join(bin, name)
 }
 
-// read returns a file of the source tree.
-func (b *build) read(t *testing.T, path string) string {
+func readFile(t *testing.T, path string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(b.dir(t), path))
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return string(text)
 }
-
-// goFlags includes the flags that were set with go env -w, which the variable would replace.
-var goFlags = sync.OnceValue(func() string {
-	flags, _ := exec.Command("go", "env", "GOFLAGS").Output() // without go, the build reports the error
-	return strings.TrimSpace(string(flags))
-})
 
 // execute returns a program's standard output. The error includes its standard error.
 func execute(dir, program string, args ...string) (string, error) {
@@ -152,10 +116,6 @@ func execute(dir, program string, args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Stderr = dir, &stderr
-	if strings.HasPrefix(dir, workDir) {
-		// A release compiles in half the time without optimization. Its dependencies keep their flags, and so stay cached.
-		cmd.Env = append(cmd.Environ(), "GOFLAGS="+goFlags()+" '-gcflags="+module+"/...=-N -l -dwarf=false'")
-	}
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s%s", cmd, err, out, &stderr)

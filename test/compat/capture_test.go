@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
@@ -25,8 +23,13 @@ destinations: [{name: native, WEBHOOK}]
 // The release installs capture. Each row is then copied once, whichever build runs when it is inserted.
 func TestUpgradeCapture(t *testing.T) {
 	t.Parallel()
+	onReleases(t, upgradesSince(secondRelease), testUpgradeCapture)
+}
+
+func testUpgradeCapture(t *testing.T, released *build) {
+	t.Helper()
 	// A slot on the shared server would wait for the open transactions of other tests.
-	ownServer := func(t testing.TB) string { return capturetest.NewCluster(t).DSN("postgres") }
+	ownServer := func(t testing.TB) string { return capturetest.NewClusterAt(t, testdb.AssignedPort(t)).DSN("postgres") }
 	for _, c := range []struct {
 		database, mode string
 		create         func(testing.TB) string
@@ -43,26 +46,27 @@ func TestUpgradeCapture(t *testing.T) {
 			list := func(b *build) []entry { return query[struct{ Entries []entry }](d, b, "native", "list").Entries }
 
 			insert("existing")
-			secondRelease.run(t, "outrider", "migrate", "up", "-c", owner)
+			released.run(t, "outrider", "migrate", "up", "-c", owner)
 			user := d.restrict()
 			d.configure(template)
-			d.grant(user, "native")
+			d.grant(released, user, "native")
 			if c.mode == "log" {
 				d.exec("alter role " + user + " replication")
 			}
-			stop := d.startRelay(secondRelease)
+			stop := d.startRelay(released)
 			insert("released")
 			awaitDelivered(d, "existing", "released")
 			d.check(stop(os.Interrupt))
-			if diff := cmp.Diff(list(secondRelease), list(current)); diff != "" {
-				t.Errorf("list differs (-released +current):\n%s", diff)
-			}
+			requireSameEntries(t, released, list(released), list(current))
 
 			insert("stopped")
 			stop = d.startRelay(current)
 			insert("upgraded")
 			awaitDelivered(d, "stopped", "upgraded")
-			if c.database == "MySQL" { // hides the trigger from a user with the released privileges
+			if c.database == "MySQL" { // hides the trigger from a user with the second release's privileges
+				if released != secondRelease {
+					d.exec("revoke trigger on shop_outbox from " + user)
+				}
 				awaitCapture(d, "unknown")
 				d.exec("grant trigger on shop_outbox to " + user)
 			}

@@ -9,10 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "modernc.org/sqlite"
 
@@ -29,6 +32,7 @@ type deployment struct {
 	relayDSN            string // for the configuration; dsn has all privileges
 	webhookURL          string
 	webhook             webhook
+	layoutSets          []string // the migration sets that select the layout
 	lastAdoptedID       int
 }
 
@@ -59,13 +63,17 @@ func newDeployment(t *testing.T, database string) *deployment {
 		return deployOn(t, testdb.Postgres(t))
 	case "MySQL":
 		return deployOn(t, testdb.MySQL(t))
+	case "MySQLStream":
+		d := deployOn(t, testdb.MySQL(t))
+		d.layoutSets = []string{"positions"}
+		return d
 	}
 	return deployOn(t, "sqlite:"+filepath.Join(t.TempDir(), "shop.db"))
 }
 
 func deployOn(t *testing.T, dsn string) *deployment {
 	t.Helper()
-	d := &deployment{t: t, dsn: dsn, relayDSN: dsn, listen: fmt.Sprint("127.0.0.1:", testdb.FreePort(t))}
+	d := &deployment{t: t, dsn: dsn, relayDSN: dsn, listen: "127.0.0.1:0"}
 	var err error
 	switch dialect, path, _ := strings.Cut(dsn, ":"); dialect {
 	case "postgres":
@@ -84,6 +92,12 @@ func deployOn(t *testing.T, dsn string) *deployment {
 	d.webhookURL = server.URL
 	d.configure(bothTables)
 	return d
+}
+
+// newAddress selects the address for get and for later configurations. Start the server on it at once.
+func (d *deployment) newAddress() string {
+	d.listen = fmt.Sprint("127.0.0.1:", testdb.AssignedPort(d.t))
+	return d.listen
 }
 
 // configure selects the configuration of later relays and commands. In the template, DATABASE
@@ -124,7 +138,11 @@ func (d *deployment) app(b *build, args ...string) string {
 // migrate migrates the sets of the first release, and any additional ones.
 func (d *deployment) migrate(b *build, additional ...string) {
 	d.t.Helper()
-	for _, set := range append([]string{"stream", "rows", "tasks", "inbox"}, additional...) {
+	sets := slices.Concat([]string{"stream", "rows", "tasks", "inbox"}, additional)
+	if !b.before(thirdRelease) {
+		sets = []string{strings.Join(sets, ",")}
+	}
+	for _, set := range append(sets, d.layoutSets...) {
 		b.run(d.t, "outrider", "migrate", "up", "--db", d.dsn, "--set", set)
 		b.run(d.t, "outrider", "migrate", "status", "--db", d.dsn, "--set", set)
 	}
@@ -179,9 +197,9 @@ func query[T any](d *deployment, b *build, source string, args ...string) (resul
 }
 
 type entry struct {
-	Row, Type, Key, State, Reason, Class, Message string
-	EventID                                       string `json:"event_id"`
-	Attempts                                      int
+	Row, Type, Key, State, Reason, Class, Message, Delivery string
+	EventID                                                 string `json:"event_id"`
+	Attempts                                                int
 }
 
 // list returns every event and task by name.
@@ -194,6 +212,18 @@ func (d *deployment) list(b *build) map[string]entry {
 		}
 	}
 	return entries
+}
+
+// requireSameEntries compares a release's list with that of the current build.
+func requireSameEntries[T any](t *testing.T, released *build, before, after T) {
+	t.Helper()
+	var options cmp.Options
+	if released.before(thirdRelease) {
+		options = append(options, cmpopts.IgnoreFields(entry{}, "Delivery"))
+	}
+	if diff := cmp.Diff(before, after, options); diff != "" {
+		t.Errorf("list differs (-released +current):\n%s", diff)
+	}
 }
 
 // awaitStates waits until the events in want, named without their source, have
@@ -228,11 +258,12 @@ func (d *deployment) awaitRow(query string) {
 }
 
 // await polls until pending returns "". It fails if pending reports nothing new
-// for two minutes.
+// for two minutes. The interval grows, because many conditions start the program.
 func await(t *testing.T, pending func() string) {
 	t.Helper()
 	seen := map[string]bool{}
-	for changed := time.Now(); ; time.Sleep(250 * time.Millisecond) {
+	for changed, interval := time.Now(), 125*time.Millisecond; ; time.Sleep(interval) {
+		interval = min(2*interval, 2*time.Second)
 		switch what := pending(); {
 		case what == "":
 			return

@@ -1,6 +1,11 @@
 // Package compat tests the working tree against each released version: its Go API,
 // the names that programs depend on, and the databases and archives that it wrote.
 //
+// The interfaces of each release are recorded in testdata/COMMIT, so comparing them builds no release.
+// The upgrade tests use the newest release in the short form, and all releases in the full form.
+// To add a release, create its archive, append it to releases, and run the tests with -record.
+// Also record the clients' APIs, as described in clients/README.md.
+//
 // The tests build a release from an archive, so they need no git history. A
 // database dump would not do, because PostgreSQL positions belong to one cluster.
 // A release is compiled with the working tree's versions of its dependencies.
@@ -13,4 +18,6 @@
 //		admin/internal/console internal/completion internal/config/outrider.schema.json \
 //		admin/testdata/routes.txt docs/reference/metrics.md docs/reference/doctor.md \
 //		':!*_test.go' ':!*/testdata/*.go' ':!*/testdata/*.sql' ':!test' ':!bench' ':!examples' ':!deploy'
+//
+// For e627a29, add internal/buildinfo/archive.txt and ':!clients' to the second command.
 package compat

@@ -1,11 +1,12 @@
 package compat
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -63,24 +64,23 @@ func (b *build) commandLine(t *testing.T, command string) []string {
 
 func TestCommandsAndFlags(t *testing.T) {
 	t.Parallel()
-	names := current.commandLine(t, "")
-	onReleases(t, func(t *testing.T, released *build) {
-		requireKept(t, released.commandLine(t, ""), names,
-			"migrate down --force", "run --config as -c", "run ($OUTRIDER_CONFIG)")
-	})
+	requireRecordedKept(t, firstRelease, "commands.txt", func(t *testing.T, b *build) []string { return b.commandLine(t, "") },
+		"migrate down --force", "run --config as -c", "run ($OUTRIDER_CONFIG)")
+}
+
+func libraryNames(t *testing.T, b *build) []string {
+	t.Helper()
+	return strings.Split(b.run(t, "names"), "\n")
 }
 
 func TestConfigurationKeysAndLibraryMetrics(t *testing.T) {
 	t.Parallel()
-	onReleases(t, func(t *testing.T, released *build) {
-		requireKept(t, strings.Split(released.run(t, "names"), "\n"), strings.Split(current.run(t, "names"), "\n"),
-			"key sources.table.status.pending", "key destinations.from defaults to now", "outrider_events_total")
-	})
+	requireRecordedKept(t, firstRelease, "names.txt", libraryNames,
+		"key sources.table.status.pending", "key destinations.from defaults to now", "outrider_events_total")
 }
 
-// jsonStructs returns the JSON field names of each struct in the program, by
-// source position.
-func (b *build) jsonStructs(t *testing.T) map[string][]string {
+// jsonStructs returns a line for each struct in the program: its source position, and its JSON field names.
+func jsonStructs(t *testing.T, b *build) (structs []string) {
 	t.Helper()
 	files := mustExecute(t, b.dir(t), "go", "list", "-buildvcs=false", "-deps", "-f",
 		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`, "./cmd/outrider")
@@ -103,9 +103,11 @@ func (b *build) jsonStructs(t *testing.T) map[string][]string {
 			}
 		}
 	}
-	structs := map[string][]string{}
 	for s, pkg := range packages {
-		structs[positions.Position(s.Pos()).String()] = named.jsonNames(pkg, s)
+		if names := named.jsonNames(pkg, s); len(names) > 0 {
+			at := positions.Position(s.Pos())
+			structs = append(structs, fmt.Sprintf("%s/%s:%d %s", pkg, filepath.Base(at.Filename), at.Line, strings.Join(names, " ")))
+		}
 	}
 	return structs
 }
@@ -139,10 +141,15 @@ func (named namedStructs) jsonNames(pkg string, s *ast.StructType) (names []stri
 // covers the optional fields that the commands of TestOutputs do not print.
 func TestJSONFields(t *testing.T) {
 	t.Parallel()
-	candidates := current.jsonStructs(t)
-	onReleases(t, func(t *testing.T, released *build) {
+	var candidates [][]string
+	for _, line := range jsonStructs(t, current) {
+		candidates = append(candidates, strings.Fields(line)[1:])
+	}
+	onReleases(t, releases, func(t *testing.T, released *build) {
 		var all []string
-		for position, want := range released.jsonStructs(t) {
+		for _, line := range released.recorded(t, "json.txt", jsonStructs) {
+			position, names, _ := strings.Cut(line, " ")
+			want := strings.Fields(names)
 			all = append(all, want...)
 			closest := want
 			for _, got := range candidates {
@@ -160,22 +167,20 @@ func TestJSONFields(t *testing.T) {
 	})
 }
 
+func migrationDigests(t *testing.T, b *build) (digests []string) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(b.dir(t), "migrate", "*", "0*.sql"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		digests = append(digests, fmt.Sprintf("%s %x", strings.TrimPrefix(path, b.dir(t)+"/"), sha256.Sum256([]byte(readFile(t, path)))))
+	}
+	return digests
+}
+
+// To change the schema, add a migration.
 func TestReleasedMigrationsAreUnchanged(t *testing.T) {
 	t.Parallel()
-	onReleases(t, func(t *testing.T, released *build) {
-		paths, err := filepath.Glob(filepath.Join(released.dir(t), "migrate", "*", "0*.sql"))
-		if err != nil || len(paths) == 0 {
-			t.Fatalf("no released migrations: %v", err)
-		}
-		for _, path := range paths {
-			want, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			name := strings.TrimPrefix(path, released.dir(t))
-			if got, err := os.ReadFile(filepath.Join(current.dir(t), name)); err != nil || string(got) != string(want) {
-				t.Errorf("%s differs from the release (%v); add a migration instead", name, err)
-			}
-		}
-	})
+	requireRecordedKept(t, firstRelease, "migrations.txt", migrationDigests, "migrate/postgres/0001_outbox.up.sql")
 }

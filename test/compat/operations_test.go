@@ -23,40 +23,38 @@ var failedKeys = []string{"a", "b", "c", "d", "e"}
 // The release leaves a row in each of the ops tables, and operations in each unfinished state.
 func TestUpgradeOperations(t *testing.T) {
 	t.Parallel()
-	for _, database := range databases {
-		for _, migration := range []string{"NotMigrated", "Migrated"} {
-			t.Run(database+"/"+migration, func(t *testing.T) {
-				t.Parallel()
-				d := newDeployment(t, database)
-				d.migrate(secondRelease, "ops")
-				user := d.restrict()
-				d.configure(withOperations)
-				d.grant(user, "native", "--with", "tasks")
-				d.grant(user, "adopted")
-				failEvents(d, secondRelease)
-				shown := consoleRecords(d, secondRelease)
-				operations := interruptOperations(d, secondRelease)
-				head := query[ops.AuditVerification](d, secondRelease, "native", "audit", "verify")
-				before := operationRecords(d, secondRelease, operations)
+	short := []string{"Postgres/NotMigrated"} // this variant also checks the rollback
+	onReleases(t, upgradesSince(secondRelease), func(t *testing.T, released *build) {
+		onVariants(t, databases, []string{"NotMigrated", "Migrated"}, short, func(t *testing.T, database, migration string) {
+			d := newDeployment(t, database)
+			d.migrate(released, "ops")
+			user := d.restrict()
+			d.configure(withOperations)
+			d.grant(released, user, "native", "--with", "tasks")
+			d.grant(released, user, "adopted")
+			failEvents(d, released)
+			shown := consoleRecords(d, released)
+			operations := interruptOperations(d, released)
+			head := query[ops.AuditVerification](d, released, "native", "audit", "verify")
+			before := operationRecords(d, released, operations)
 
-				if migration == "Migrated" {
-					d.migrate(current, "ops")
-				}
-				requireKept(t, before, operationRecords(d, current, operations), ".state = running", ".state = canary",
-					".state = awaiting_approval", ".state = canceled", ".valid = true", ".hash = ")
-				requireKept(t, shown, consoleRecords(d, current), "= vendor notified", "= maintenance", "verbs[0] = discard")
-				finishOperations(d, current, operations)
+			if migration == "Migrated" {
+				d.migrate(current, "ops")
+			}
+			requireKept(t, before, operationRecords(d, current, operations), ".state = running", ".state = canary",
+				".state = awaiting_approval", ".state = canceled", ".valid = true", ".hash = ")
+			requireKept(t, shown, consoleRecords(d, current), "= vendor notified", "= maintenance", "verbs[0] = discard")
+			finishOperations(d, current, operations)
 
-				now := query[ops.AuditVerification](d, current, "native", "audit", "verify", "--head", head.Head)
-				if !now.Valid || now.Entries <= head.Entries {
-					t.Errorf("the audit log does not continue %+v: %+v", head, now)
-				}
-				if migration == "NotMigrated" { // a rollback must accept the new entries
-					d.operate(secondRelease, "native", "audit", "verify", "--head", now.Head)
-				}
-			})
-		}
-	}
+			now := query[ops.AuditVerification](d, current, "native", "audit", "verify", "--head", head.Head)
+			if !now.Valid || now.Entries <= head.Entries {
+				t.Errorf("the audit log does not continue %+v: %+v", head, now)
+			}
+			if migration == "NotMigrated" { // a rollback must accept the new entries
+				d.operate(released, "native", "audit", "verify", "--head", now.Head)
+			}
+		})
+	})
 }
 
 // failEvents leaves FAILED events and a task, samples, a saved policy, a note and a paused destination.
@@ -124,7 +122,7 @@ func operationRecords(d *deployment, b *build, operations map[string]string) (fa
 
 // consoleRecords lists what only the admin API reads. A console also continues operations.
 func consoleRecords(d *deployment, b *build) (facts []string) {
-	stop := d.start(b, "console", "-c", d.config, "--listen", d.listen)
+	stop := d.start(b, "console", "-c", d.config, "--listen", d.newAddress())
 	for _, route := range []string{"failures/notes?source=native", "destinations/pauses?source=adopted", "policy?source=native"} {
 		facts = append(facts, jsonValues(d, route, get(d, "/api/v1/"+route, ""))...)
 	}

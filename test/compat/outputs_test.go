@@ -6,23 +6,24 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-// TestOutputs runs both versions through one scenario and compares what scripts
+// TestOutputs repeats a scenario that was recorded with each release, and compares what scripts
 // and monitoring read: exit codes, JSON structure, routes and metrics.
 func TestOutputs(t *testing.T) {
 	t.Parallel()
 	facts := outputs(t, current)
-	onReleases(t, func(t *testing.T, released *build) {
+	onReleases(t, releases, func(t *testing.T, released *build) {
 		examples := []string{".sources[].destinations[].failed.n is float64", "exits with 2", "/readyz .ready is bool"}
 		if released == firstRelease {
 			examples = append(examples, "outrider_failed_events{destination,event_type,source}")
 		}
-		requireKept(t, outputs(t, released), facts, examples...)
+		requireKept(t, released.recorded(t, "outputs.txt", outputs), facts, examples...)
 	})
 }
 
@@ -31,12 +32,15 @@ func outputs(t *testing.T, b *build) (facts []string) {
 	d := newDeployment(t, "Postgres")
 	facts = commandFacts(d, b, "migrate status --db DSN", "status --db DSN", "migrate up --db DSN")
 	populate(d, b)
-	resume(d, b)
+	d.newAddress()
+	d.configure(bothTables)
+	stop := resume(d, b)
+	defer func() { _ = stop(os.Kill) }() // The error only reports the signal.
 	for _, route := range []string{"/healthz", "/readyz"} {
 		facts = append(facts, jsonShape(route+" ", get(d, route, ""))...)
 	}
 	get(d, "/", "")
-	if b != secondRelease { // TestReferenceNames covers its metrics
+	if b == firstRelease || b == current { // TestReferenceNames covers the metrics of later releases
 		facts = append(facts, databaseMetrics(d)...)
 	}
 	if b != firstRelease {
@@ -132,7 +136,7 @@ var (
 // databaseMetrics lists the type and labels of the daemon's own metrics. It omits
 // the library's, some of which appear only after an error.
 func databaseMetrics(d *deployment) (facts []string) {
-	library := firstRelease.run(d.t, "names")
+	library := strings.Join(firstRelease.recorded(d.t, "names.txt", libraryNames), "\n")
 	for _, m := range gaugeOrCounter.FindAllStringSubmatch(get(d, "/metrics", "outrider_partitions{"), -1) {
 		if !strings.Contains(library, `"`+m[1]+`"`) {
 			facts = append(facts, m[2]+" "+labelValue.ReplaceAllString(m[3], ""))

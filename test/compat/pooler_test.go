@@ -14,7 +14,7 @@ import (
 // to expire anyway, because that relay can still be sending.
 func TestReleasedRelayWaitsForPooledRelay(t *testing.T) {
 	t.Parallel()
-	onReleases(t, func(t *testing.T, released *build) {
+	onReleases(t, upgradesSince(firstRelease), func(t *testing.T, released *build) {
 		d := &deployment{t: t, dsn: testdb.Postgres(t), listen: `"off"`}
 		var err error
 		d.db, err = sql.Open("pgx", d.dsn)

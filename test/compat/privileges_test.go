@@ -34,9 +34,9 @@ func (d *deployment) restrict() (user string) {
 	return user
 }
 
-// grant runs the statements that the second release prints for a source's relay and operator.
+// grant runs the statements that a release prints for a source's relay and operator.
 // Tests do not repeat it after a migration, because running relays must survive without it.
-func (d *deployment) grant(user, source string, flags ...string) {
+func (d *deployment) grant(released *build, user, source string, flags ...string) {
 	d.t.Helper()
 	if user == "" {
 		return
@@ -45,7 +45,7 @@ func (d *deployment) grant(user, source string, flags ...string) {
 		Roles []struct{ Statements []string }
 	}
 	args := append([]string{"migrate", "grants", "--role", "relay=" + user + ",operator=" + user}, flags...)
-	for _, role := range query[grants](d, secondRelease, source, args...).Roles {
+	for _, role := range query[grants](d, released, source, args...).Roles {
 		for _, statement := range role.Statements {
 			d.exec(statement)
 		}

@@ -6,42 +6,56 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 var databases = []string{"Postgres", "MySQL", "SQLite"}
+
+// onVariants runs a parallel subtest for each database and migration. The short form runs only the named ones.
+func onVariants(t *testing.T, databases, migrations, short []string, test func(t *testing.T, database, migration string)) {
+	t.Helper()
+	for _, database := range databases {
+		for _, migration := range migrations {
+			if name := database + "/" + migration; testkit.Full() || slices.Contains(short, name) {
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					test(t, database, migration)
+				})
+			}
+		}
+	}
+}
 
 // undelivered has the states that a running relay must leave unchanged.
 var undelivered = map[string]string{"failed": "FAILED", "blocked": "PENDING: held behind 2", "waiting": "PENDING: retry", "delayed": "PENDING: due later"}
 
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	onReleases(t, func(t *testing.T, released *build) {
-		for _, database := range databases {
-			for _, migration := range []string{"NotMigrated", "MigratedFirst", "MigratedWhileRunning"} {
-				t.Run(database+"/"+migration, func(t *testing.T) {
-					t.Parallel()
-					d := newDeployment(t, database)
-					populate(d, released)
-					before := d.list(released)
-					if migration == "MigratedFirst" {
-						d.migrate(current)
-					}
-					if diff := cmp.Diff(before, d.list(current)); diff != "" {
-						t.Errorf("list differs (-released +current):\n%s", diff)
-					}
-					stop := resume(d, current)
-					if migration == "MigratedWhileRunning" {
-						d.migrate(current)
-					}
-					d.enqueue(released, "b", "last") // Applications may upgrade later than relays.
-					redrive(d, current)
-					if err := stop(os.Interrupt); err != nil {
-						t.Errorf("relay shutdown: %v", err)
-					}
-				})
-			}
+	migrations := []string{"NotMigrated", "MigratedFirst", "MigratedWhileRunning"}
+	short := []string{"Postgres/MigratedFirst", "MySQL/MigratedWhileRunning", "MySQLStream/NotMigrated", "SQLite/MigratedFirst"}
+	onReleases(t, upgradesSince(firstRelease), func(t *testing.T, released *build) {
+		layouts := databases
+		if !released.before(thirdRelease) {
+			layouts = append([]string{"MySQLStream"}, databases...)
 		}
+		onVariants(t, layouts, migrations, short, func(t *testing.T, database, migration string) {
+			d := newDeployment(t, database)
+			populate(d, released)
+			before := d.list(released)
+			if migration == "MigratedFirst" {
+				d.migrate(current)
+			}
+			requireSameEntries(t, released, before, d.list(current))
+			stop := resume(d, current)
+			if migration == "MigratedWhileRunning" {
+				d.migrate(current)
+			}
+			d.enqueue(released, "b", "last") // Applications may upgrade later than relays.
+			redrive(d, current)
+			if err := stop(os.Interrupt); err != nil {
+				t.Errorf("relay shutdown: %v", err)
+			}
+		})
 	})
 }
 
@@ -49,7 +63,7 @@ func TestUpgrade(t *testing.T) {
 // works on server versions that the release does not support.
 func TestMainPath(t *testing.T) {
 	t.Parallel()
-	for _, database := range databases {
+	for _, database := range testkit.Form([]string{"Postgres"}, databases) {
 		t.Run(database, func(t *testing.T) {
 			t.Parallel()
 			d := newDeployment(t, database)

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 )
 
-// webhook records the payloads that it accepts. Until it is repaired, the suffix
-// of a payload selects a failure.
+// webhook records the payloads that it accepts, prefixed with the URL's path. Until it is repaired,
+// the suffix of a payload selects a failure.
 type webhook struct {
 	repaired atomic.Bool
 	hanging  atomic.Int32
@@ -21,7 +21,7 @@ type webhook struct {
 
 func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
-	payload, broken := string(body), !h.repaired.Load()
+	payload, broken := strings.TrimPrefix(r.URL.Path, "/")+string(body), !h.repaired.Load()
 	switch {
 	case err != nil, broken && strings.HasSuffix(payload, "waiting"):
 		w.WriteHeader(http.StatusInternalServerError)
