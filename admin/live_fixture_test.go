@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -49,6 +50,9 @@ func eachDatabase(t *testing.T, test func(*testing.T, *liveOutbox)) {
 		"sqlite":       {outrider.SQLite, func(t testing.TB) string { return filepath.Join(t.TempDir(), "shop.db") }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "postgres" {
+				testkit.FullOnly(t, "the postgres subtest")
+			}
 			t.Parallel()
 			test(t, newLiveOutbox(t, d.dialect, d.create(t), d.more...))
 		})

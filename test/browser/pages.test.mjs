@@ -1,4 +1,4 @@
-// Checks every page in both themes and at phone width. SCREENSHOTS names a directory for pictures.
+// Checks every page at desktop and phone width, and in the full form in both themes. SCREENSHOTS names a directory for pictures.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -7,6 +7,9 @@ import { enqueue, follow, newPage, see, signIn, visit } from "./fixture.mjs";
 const axeSource = readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 const desktop = { width: 1280, height: 860 };
 const phone = { width: 375, height: 860 };
+
+const full = Boolean(process.env.OUTRIDER_TEST_FULL || process.env.SCREENSHOTS);
+const darkInShortForm = ["overview", "failures", "event", "operation"];
 
 const error = "the schema registry returned 409";
 await enqueue({ key: "order-1", error }, { key: "order-2", error }, { key: "order-3", error }, { key: "order-1" }, { key: "order-4" });
@@ -34,10 +37,12 @@ async function inspect(name) {
   await page.evaluate(axeSource);
   const findings = await seriousFindings({});
   await capture(`light-${name}`);
-  await page.emulateMedia({ colorScheme: "dark" });
-  findings.push(...(await seriousFindings({ runOnly: ["color-contrast", "link-in-text-block"] })));
-  await capture(`dark-${name}`);
-  await page.emulateMedia({ colorScheme: "light" });
+  if (full || darkInShortForm.includes(name)) {
+    await page.emulateMedia({ colorScheme: "dark" });
+    findings.push(...(await seriousFindings({ runOnly: ["color-contrast", "link-in-text-block"] })));
+    await capture(`dark-${name}`);
+    await page.emulateMedia({ colorScheme: "light" });
+  }
   await page.setViewportSize(phone);
   if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) findings.push("wider than a phone");
   await capture(`phone-${name}`);

@@ -16,13 +16,20 @@ const nothing = (): void => undefined;
 const order = (type: string) => ({ aggregateType: "order", aggregateId: 1, type });
 const handWritten = (type: string) => `insert into outbox_events (aggregate_type, aggregate_id, event_type) values ('a', '1', '${type}')`;
 
+const full = Boolean(process.env.OUTRIDER_TEST_FULL);
+/** The short form runs each of the client's adapters on one server. */
+const shortForm: Record<Server, string[]> = { postgres: ["pg", "Kysely", "Prisma"], mysql: ["mysql2", "Drizzle, awkward settings"], mariadb: [] };
+
 for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
+  const names = full ? Object.keys(libraries[server]) : shortForm[server];
+  if (names.length === 0) continue;
   describe(server, { skip: missing(server) }, () => {
     const db = new Database(server);
     before(() => db.create());
     after(() => db.drop());
 
-    for (const [name, connect] of Object.entries(libraries[server])) {
+    for (const name of names) {
+      const connect = libraries[server][name] ?? assert.fail(`unknown library ${name}`);
       describe(name, () => {
         let library: Library;
         before(() => (library = connect(db.url)));

@@ -1,6 +1,7 @@
 """One interface to every supported driver, so that each database test runs on all of them."""
 
 import inspect
+import os
 from contextlib import asynccontextmanager
 
 import psycopg
@@ -110,5 +111,17 @@ BACKENDS = {
     "session-asyncpg": ("postgres", AsyncSQLAlchemy, "asyncpg", True),
     "session-aiomysql": ("mysql", AsyncSQLAlchemy, "aiomysql", True),
 }
-SESSIONS = [name for name in BACKENDS if name.startswith("session")]
-ASYNC = [name for name, (_, kind, *_) in BACKENDS.items() if kind.is_async]
+# The short form runs each of the client's adapters on one server.
+SHORT_FORM = [
+    "psycopg",
+    "psycopg-async",
+    "pymysql",
+    "django-mysql",
+    "connection-pymysql",
+    "session-psycopg",
+    "connection-aiomysql",
+    "session-asyncpg",
+]
+SELECTED = list(BACKENDS) if os.environ.get("OUTRIDER_TEST_FULL") else SHORT_FORM
+SESSIONS = [name for name in SELECTED if name.startswith("session")]
+ASYNC = [name for name in SELECTED if BACKENDS[name][1].is_async]

@@ -8,7 +8,7 @@ import pytest
 from django.conf import settings
 from django.db import connections
 
-from backends import BACKENDS
+from backends import BACKENDS, SELECTED
 from servers import new_database, server_url
 
 TABLES = ("outbox_events", "outbox_tasks", "inbox_events", "orders")
@@ -52,7 +52,7 @@ def mysql(databases):
     return empty_database(databases, "mysql")
 
 
-@pytest.fixture(params=BACKENDS)
+@pytest.fixture(params=SELECTED)
 def db(request, databases):
     server, kind, *args = BACKENDS[request.param]
     return kind(empty_database(databases, server), *args)
