@@ -22,9 +22,9 @@ func clientsFor(dialect outrider.Dialect) map[string]client {
 	}
 	clients["psql"] = psql
 	if dir := os.Getenv("OUTRIDER_TEST_CLIENTS"); dir != "" { // set by the script run
-		clients["JDBC"] = program("java", "-cp", dir+":"+filepath.Join(dir, "postgresql.jar"), "Insert")
+		clients["JDBC"] = program("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", dir+":"+filepath.Join(dir, "postgresql.jar"), "Insert")
 		clients["psycopg"] = program(filepath.Join(dir, "venv/bin/python"), "insert.py")
-		clients["node-postgres"] = program("node", filepath.Join(dir, "insert.mjs"))
+		clients["node-postgres"] = program("node", "insert.mjs")
 	}
 	return clients
 }

@@ -45,7 +45,7 @@ func deploy(t testing.TB, dir string, database func(testing.TB) string) *deploym
 
 	text, err := os.ReadFile(filepath.Join(dir, "outrider.yaml"))
 	d.must(err)
-	file, port := filepath.Join(t.TempDir(), "outrider.yaml"), testdb.FreePort(t)
+	file, port := filepath.Join(t.TempDir(), "outrider.yaml"), testdb.AssignedPort(t)
 	d.must(os.WriteFile(file, append(text, "listen: 127.0.0.1:0\n"...), 0o600))
 	d.address = fmt.Sprint("127.0.0.1:", port)
 	d.env = []string{"OUTRIDER_DB=" + d.dsn, fmt.Sprint("PORT=", port), "WEBHOOK_SECRET=whsec_" + strings.Repeat("c2Vj", 8)}

@@ -4,4 +4,5 @@
   <root level="WARN">
     <appender-ref ref="CONSOLE"/>
   </root>
+  <logger name="org.mariadb.jdbc.message.server.ErrorPacket" level="ERROR"/>
 </configuration>

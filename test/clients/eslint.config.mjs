@@ -1,4 +1,0 @@
-import js from "@eslint/js";
-
-/** @type {import("eslint").Linter.Config[]} */
-export default [js.configs.recommended];
