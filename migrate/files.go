@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/inbox"
@@ -30,6 +31,9 @@ type file struct {
 	// is rendered with: the column's type is compared by itself.
 	checksum string
 	tables   []string // and views, that the migrations up to this one make
+
+	optional bool
+	listed   [][]string // the matches of changesLine
 }
 
 // migrator is a table set of a dialect.
@@ -77,12 +81,28 @@ func newMigrator(o Options) (*migrator, error) {
 	if err := checkSchemaOption(o); err != nil {
 		return nil, err
 	}
-	files, err := readFiles(embedded, o.Dialect.String()+m.set.folder)
+	files, err := embeddedFiles(o.Dialect.String() + m.set.folder)
 	if err != nil {
 		return nil, err
 	}
 	m.files = files
 	return m, nil
+}
+
+// parsedFolders caches the results of embeddedFiles, because every check of a schema needs them.
+var parsedFolders sync.Map
+
+// embeddedFiles returns the migrations of a folder. The caller must not change them.
+func embeddedFiles(dir string) ([]file, error) {
+	cached, _ := parsedFolders.Load(dir)
+	if files, ok := cached.([]file); ok {
+		return files, nil
+	}
+	files, err := readFiles(embedded, dir)
+	if err == nil {
+		parsedFolders.Store(dir, files)
+	}
+	return files, err
 }
 
 // readFiles reads a folder of migrations: numbered from 1 without gaps, each
@@ -117,6 +137,7 @@ func readFiles(fsys fs.FS, dir string) ([]file, error) {
 		files = append(files, file{
 			version: i + 1, name: match[2], up: string(up), down: string(down),
 			checksum: hex.EncodeToString(sum[:]), tables: tables[:len(tables):len(tables)],
+			optional: optionalLine.Match(up), listed: changesLine.FindAllStringSubmatch(string(up), -1),
 		})
 	}
 	if len(files) == 0 {

@@ -30,7 +30,7 @@ func (m *migrator) required() int {
 		return 1 // each later version adds tables for a feature that checks for them
 	}
 	v := len(m.files)
-	for v > 1 && optionalLine.MatchString(m.files[v-1].up) {
+	for v > 1 && m.files[v-1].optional {
 		v--
 	}
 	return v
@@ -50,8 +50,7 @@ func (m *migrator) hiddenByPrivileges(s *state, d difference) bool {
 // changes reports whether the migration defines an object. One that lists no
 // objects defines all of them.
 func (f file) changes(what string) bool {
-	listed := changesLine.FindAllStringSubmatch(f.up, -1)
-	return listed == nil || slices.ContainsFunc(listed, func(match []string) bool {
+	return f.listed == nil || slices.ContainsFunc(f.listed, func(match []string) bool {
 		table, isTable := strings.CutPrefix(match[1], "table ")
 		return match[1] == what || isTable && strings.Contains(what, table)
 	})
