@@ -49,7 +49,7 @@ func TestApprovalCountsRecentRequests(t *testing.T) {
 }
 
 func TestApprovalCountsConcurrentRequests(t *testing.T) {
-	eachDatabase(t, func(f *fixture) {
+	onDatabases(t, []string{"postgres", "mysql"}, func(f *fixture) {
 		b := withThreshold(f, 3, 8)
 		token := b.preview(ops.PreviewRequest{Verb: ops.VerbDiscard, Where: "row:7..8"}).Token
 		var admitted atomic.Int64

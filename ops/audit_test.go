@@ -45,7 +45,7 @@ func (f *fixture) appendTwice(log *ops.AuditLog, commit bool) error {
 }
 
 func TestAuditConcurrentAppends(t *testing.T) {
-	eachDatabase(t, func(f *fixture) {
+	onDatabases(t, []string{"postgres", "mysql"}, func(f *fixture) {
 		const writers, rounds = 4, 6
 		log := f.auditLog()
 		var wg sync.WaitGroup

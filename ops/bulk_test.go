@@ -14,6 +14,7 @@ import (
 )
 
 func TestBulkVerbs(t *testing.T) {
+	t.Parallel()
 	for _, table := range []string{"outbox_events", "adopted", "outbox_tasks"} {
 		t.Run(table, func(t *testing.T) {
 			eachDatabase(t, func(f *fixture) {

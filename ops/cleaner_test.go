@@ -67,7 +67,7 @@ func TestFormerOwnerIsFenced(t *testing.T) {
 }
 
 func TestCompetingDaemonsShareOneSchedule(t *testing.T) {
-	eachDatabase(t, func(f *fixture) {
+	onDatabases(t, []string{"postgres", "mysql"}, func(f *fixture) {
 		f.publish()
 		for range 6 {
 			f.background(f.cleaner(f.store, ops.Config{}).Run)

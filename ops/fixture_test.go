@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -48,39 +50,50 @@ type fixture struct {
 	added   int
 }
 
+func TestMain(m *testing.M) { os.Exit(testdb.Reusing(m).Run()) }
+
+var databases = []string{"postgres", "mysql", "mariadb", "mysql-stream", "sqlite"}
+
+// eachDatabase uses one database in the short form.
 func eachDatabase(t *testing.T, test func(*fixture)) {
 	t.Helper()
+	onDatabases(t, testkit.Variants(t, databases...), test)
+}
+
+// onDatabases is for a test whose checks depend on the database. It uses those in short, or all in the full form.
+func onDatabases(t *testing.T, short []string, test func(*fixture)) {
+	t.Helper()
 	t.Parallel()
-	for _, d := range []struct {
-		name    string
-		dialect outrider.Dialect
-		create  func(testing.TB) string
-	}{
-		{"postgres", outrider.Postgres, testdb.Postgres},
-		{"mysql", outrider.MySQL, testdb.MySQL},
-		{"mariadb", outrider.MySQL, testdb.MariaDB},
-		{"mysql-stream", outrider.MySQL, createMySQLStream},
-		{"sqlite", outrider.SQLite, func(t testing.TB) string { return filepath.Join(t.TempDir(), "outbox.db") }},
-	} {
-		t.Run(d.name, func(t *testing.T) { test(open(t, d.dialect, d.create(t))) })
+	for _, name := range testkit.Form(short, databases) {
+		t.Run(name, func(t *testing.T) { test(openDatabase(t, name)) })
 	}
 }
 
-// createMySQLStream returns a database with the stream layout, which open detects.
-func createMySQLStream(t testing.TB) string {
+// openDatabase returns a fixture on one of databases. On a server, it reuses the migrated tables of an earlier test.
+func openDatabase(t *testing.T, name string) *fixture {
 	t.Helper()
-	dsn := testdb.MySQL(t)
-	db, err := mystore.OpenDB(dsn)
-	if err != nil {
-		t.Fatal(err)
+	env, dialect, sets := testdb.EnvMySQL, outrider.MySQL, []migrate.Set{migrate.Stream, migrate.Ops}
+	connect := mystore.OpenDB
+	switch name {
+	case "sqlite":
+		return open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db"))
+	case "postgres":
+		env, dialect = testdb.EnvPostgres, outrider.Postgres
+		connect = func(dsn string) (*sql.DB, error) { return sql.Open("pgx", dsn) }
+	case "mariadb":
+		env = testdb.EnvMariaDB
+	case "mysql-stream":
+		sets = append(sets, migrate.Positions)
 	}
-	defer db.Close()
-	for _, set := range []migrate.Set{migrate.Stream, migrate.Positions} {
-		if _, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.MySQL, Set: set}); err != nil {
-			t.Fatal(err)
+	return open(t, dialect, testdb.Reuse(t, env, name, func(dsn string) {
+		db, err := connect(dsn)
+		f := &fixture{T: t, dialect: dialect, db: db}
+		f.check(err)
+		defer db.Close()
+		for _, set := range sets {
+			f.migrate(set)
 		}
-	}
-	return dsn
+	}))
 }
 
 // open uses the drivers' default settings for db, as an application would.
@@ -150,7 +163,9 @@ func (f *fixture) count(from string) (n int64) {
 
 func (f *fixture) until(what string, done func() bool) {
 	f.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
+	pause := 10 * time.Millisecond
+	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(pause) {
+		pause = min(2*pause, 200*time.Millisecond)
 		if time.Now().After(deadline) {
 			f.Fatalf("timed out waiting until %s", what)
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestStatesAreUnknownUntilARebase(t *testing.T) {
-	eachDatabase(t, func(f *fixture) {
+	onDatabases(t, []string{"postgres", "mysql-stream"}, func(f *fixture) {
 		rebaser, ok := f.store.(store.Rebaser)
 		if !ok {
 			return // it has no positions that can become invalid

@@ -7,6 +7,7 @@ import (
 )
 
 func TestMaskAppliesToErrorsOfEachStore(t *testing.T) {
+	t.Parallel()
 	for _, table := range []string{"outbox_events", "outbox_tasks", "adopted"} {
 		t.Run(table, func(t *testing.T) {
 			eachDatabase(t, func(f *fixture) {

@@ -44,6 +44,7 @@ func (b *bulkFixture) wantErrorRemoved() {
 }
 
 func TestRetentionRemovesErrorText(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		table  string
 		policy ops.Policy
