@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func (p retentionRelay) waitUntilPaused(t *testing.T) {
@@ -57,7 +59,7 @@ func wantTexts(t *testing.T, out string, texts ...string) {
 
 func TestPauseNamesARelayThatCannotReadIt(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"postgres", "mysql"} {
+	for _, kind := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			r := newRetentionDB(t, kind)
