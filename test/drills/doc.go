@@ -7,8 +7,8 @@
 // The other drills run a procedure as it is written; they cover requests that no output can
 // suggest, such as a replay or the search for a consumer's duplicate.
 //
-// By default, each drill runs on a few kinds of table. make drills runs it on every kind
-// to which it applies.
+// In the short form, each drill runs on one or two kinds of table. The full form, which make drills
+// selects, runs it on every kind to which it applies.
 //
 // Two causes are simulated, by shadowing objects of pg_catalog in the drill's database:
 // the offset of the server's clock, and the age of an open transaction.

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/cli"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 )
 
@@ -34,8 +35,8 @@ type scenario struct {
 	name      string
 	procedure string // PAGE#ID of a sh block
 	run       func(*drill)
-	usual     string // tables of a default run
-	extended  string // tables that OUTRIDER_DRILLS=all adds
+	usual     string // tables of the short form
+	extended  string // tables that the full form adds
 }
 
 // outageScenarios are blind, and start while events are still waiting. The commands that
@@ -60,8 +61,8 @@ var incidentScenarios = []scenario{
 	{"PoisonEdited", "poison-message#edit", poisonEdited, "postgres-adopted sqlite-tasks", events + tasks},
 	{"KeyBlocked", "key-blocked#failed", keyBlocked, "mysql-stream", events},
 	{"PermissionMissing", "missing-permission-or-topic#repair", permissionMissing, "sqlite-adopted", events},
-	{"TopicRedriven", "missing-permission-or-topic#repair", topicRedriven, "", "postgres-native"},
-	{"SchemaRedriven", "wrong-schema#redrive", schemaRedriven, "postgres-adopted " + tasks, events},
+	{"TopicRedriven", "missing-permission-or-topic#repair", topicRedriven, "sqlite-native", "postgres-native"},
+	{"SchemaRedriven", "wrong-schema#redrive", schemaRedriven, "postgres-adopted mysql-tasks", events + tasks},
 	{"SchemaDiscarded", "wrong-schema#discard", schemaDiscarded, "sqlite-adopted", events + tasks},
 	{"RedrivePaused", "wrong-redrive#resume", redrivePaused, "sqlite-adopted", events + tasks},
 	{"RedriveKilled", "wrong-redrive#resume", redriveKilled, "postgres-tasks", tasks},
@@ -80,16 +81,16 @@ var incidentScenarios = []scenario{
 // scenarios run a procedure that an operator chooses, as it is written.
 var scenarios = []scenario{
 	{"Duplicates", "duplicates#cause", duplicates, "postgres-native", events},
-	{"KeyExplained", "key-blocked#retry", keyExplained, "", events},
-	{"Reroute", "missing-permission-or-topic#reroute", topicRenamed, "postgres-native sqlite-native mysql-adopted", events},
-	{"Replay", "replay-range#table", replayFromTable, "postgres-adopted sqlite-native", events},
+	{"KeyExplained", "key-blocked#retry", keyExplained, "sqlite-native", events},
+	{"Reroute", "missing-permission-or-topic#reroute", topicRenamed, "mysql-adopted", events},
+	{"Replay", "replay-range#table", replayFromTable, "postgres-adopted", events},
 	{"ReplayArchive", "replay-range#archive", replayFromArchive, "sqlite-native", events},
 	{"WrongRedrive", "wrong-redrive#cancel", wrongRedrive, "sqlite-native", events + tasks},
 }
 
 func (s scenario) tables() []string {
 	tables := strings.Fields(s.usual)
-	if os.Getenv("OUTRIDER_DRILLS") == "all" {
+	if testkit.Full() {
 		tables = append(tables, strings.Fields(s.extended)...)
 	}
 	slices.Sort(tables)

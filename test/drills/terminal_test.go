@@ -125,7 +125,7 @@ func (term *terminal) startExactly(command string) *process {
 	ctx, cancel := context.WithTimeout(term.t.Context(), 3*patience)
 	p := &process{term: term, cmd: exec.CommandContext(ctx, "sh", "-c", "exec "+command), log: log.Name()}
 	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = term.dir, log, log
-	p.cmd.Env = []string{"PATH=" + term.dir, "OUTRIDER_CONFIG=outrider.yaml", "OUTRIDER_ACTOR=oncall"}
+	p.cmd.Env = []string{"PATH=" + term.dir, "OUTRIDER_CONFIG=outrider.yaml", "OUTRIDER_ACTOR=oncall", "GOGC=" + os.Getenv("GOGC")}
 	term.t.Cleanup(func() {
 		cancel()
 		_ = p.cmd.Wait() // it was killed, or has already ended
