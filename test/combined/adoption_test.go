@@ -18,6 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -31,7 +32,7 @@ var defaultAnswer = regexp.MustCompile(`: +# required: .*\n(?: +#.*\n)*? +#   - 
 // value in a header.
 func TestAdoptionWithReadOnlyRole(t *testing.T) {
 	t.Parallel()
-	for _, dialect := range []string{"postgres", "mysql"} {
+	for _, dialect := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(dialect, func(t *testing.T) {
 			t.Parallel()
 			d := &deployment{t: t, dir: t.TempDir(), db: newDatabase(t, variant{Kind: adopted, Dialect: dialect}, "")}

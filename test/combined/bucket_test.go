@@ -49,6 +49,7 @@ func TestArchiveWithRoleAndEncryption(t *testing.T) {
 	}
 	useBucket("encryption: aws:kms, kms_key_id: alias/archive,")
 	s.startRelay()
+	s.finishFirstCleanup()
 	s.enqueue(newEvent("plain-1"), "PUBLISHED")
 	s.expect(s.want)
 	s.cleanUp()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const bothVersions = "receive both versions"
@@ -14,7 +15,7 @@ const bothVersions = "receive both versions"
 // TestCopiesOfRowsThatTheirTransactionUpdates writes as JPA does, in two overlapping transactions that must not block each other.
 func TestCopiesOfRowsThatTheirTransactionUpdates(t *testing.T) {
 	t.Parallel()
-	for _, server := range []string{"postgres", "mysql"} {
+	for _, server := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			c := newOrders(t, server)
@@ -98,7 +99,7 @@ func TestMigrationReportsTheTriggersSideEffects(t *testing.T) {
 
 func TestCapturingAnAdoptedTableWarns(t *testing.T) {
 	t.Parallel()
-	for _, server := range []string{"postgres", "mysql"} {
+	for _, server := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			c := newOrders(t, server)
@@ -118,7 +119,7 @@ func TestCapturingAnAdoptedTableWarns(t *testing.T) {
 // TestAdviceAfterARenamedColumn follows the advice for a row that only the first destination has received.
 func TestAdviceAfterARenamedColumn(t *testing.T) {
 	t.Parallel()
-	for _, server := range []string{"postgres", "mysql"} {
+	for _, server := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			c := newOrders(t, server)
@@ -149,7 +150,7 @@ func TestAdviceAfterARenamedColumn(t *testing.T) {
 // TestRestoredTableWritesNoCopies gives a table in another database the trigger, as restoring a dump does.
 func TestRestoredTableWritesNoCopies(t *testing.T) {
 	t.Parallel()
-	for _, server := range []string{"mysql", "mariadb"} {
+	for _, server := range testkit.Variants(t, "mysql", "mariadb") {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			c, restored := newOrders(t, server), newOrders(t, server)

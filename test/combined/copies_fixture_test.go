@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -21,7 +22,11 @@ type copiedTable struct {
 	mapping, source, schema, top string
 }
 
-var copyDialects = []string{"postgres", "mysql", "mariadb"}
+// copyServers returns a server for each dialect of the trigger, and all servers in the full form.
+func copyServers(t *testing.T) []string {
+	t.Helper()
+	return append(testkit.Variants(t, "mysql", "mariadb"), "postgres")
+}
 
 // newCopiedTable creates the table. Its configuration files use the superuser until the test creates users.
 func newCopiedTable(t *testing.T, server, columns, mapping string) *copiedTable {
@@ -51,7 +56,7 @@ func (c *copiedTable) copyDatabase() string {
 // configure writes a file for each role. A destination is a name, optionally followed by a comma and further keys.
 func (c *copiedTable) configure(destinations ...string) {
 	for _, role := range append(roles, superuser) {
-		text := fmt.Sprintf("listen: \"off\"\nrelay: {lease_ttl: 2s, grace: 200ms}\n%s\nsources:\n  - name: shop\n    %s: {dsn: %q%s}\n    table: {name: shop_outbox, %s}\n    %s\ndestinations:\n",
+		text := fmt.Sprintf("listen: \"off\"\nrelay: {grace: 2s}\n%s\nsources:\n  - name: shop\n    %s: {dsn: %q%s}\n    table: {name: shop_outbox, %s}\n    %s\ndestinations:\n",
 			c.top, c.db.Dialect, c.db.dsn(role), c.schema, c.mapping, c.source)
 		for _, d := range destinations {
 			name, _, _ := strings.Cut(d, ",")

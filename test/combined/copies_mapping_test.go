@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // bothDialects is SQL or YAML in which «A|B» stands for A on PostgreSQL and B on MySQL.
@@ -76,7 +78,7 @@ var copiedMappings = map[string]struct {
 func TestCopiesEqualTheFirstDestinationsMessages(t *testing.T) {
 	t.Parallel()
 	for name, m := range copiedMappings {
-		for _, server := range copyDialects {
+		for _, server := range copyServers(t) {
 			t.Run(name+"/"+server, func(t *testing.T) {
 				t.Parallel()
 				c := newCopiedTable(t, server, m.columns.on(server), m.mapping.on(server))
@@ -117,7 +119,7 @@ func TestCopiesEqualTheFirstDestinationsMessages(t *testing.T) {
 // TestCopiesFollowUpdates checks which statements make a copy, and that no mapping error rejects one.
 func TestCopiesFollowUpdates(t *testing.T) {
 	t.Parallel()
-	for _, server := range copyDialects {
+	for _, server := range copyServers(t) {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			c := newCopiedTable(t, server, "id int primary key, status varchar(12) default 'PENDING', approved boolean default true, body varchar(200), kind varchar(9)",
@@ -177,7 +179,7 @@ func TestCopiesFollowUpdates(t *testing.T) {
 
 func TestMappingsThatCopiesCannotFollow(t *testing.T) {
 	t.Parallel()
-	for _, server := range []string{"postgres", "mysql"} {
+	for _, server := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			c := newCopiedTable(t, server, "id int primary key, status varchar(12), body text, due timestamp null", "")
@@ -202,7 +204,7 @@ func TestMappingsThatCopiesCannotFollow(t *testing.T) {
 
 func TestChangingACopiedTable(t *testing.T) {
 	t.Parallel()
-	for _, server := range []string{"postgres", "mysql"} {
+	for _, server := range testkit.Form([]string{"postgres"}, []string{"postgres", "mysql"}) {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			const mapping = "status: {column: status}, payload: body, headers: meta"

@@ -18,6 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -40,7 +41,7 @@ func (c *copiedTable) write() (stop func() (rows int)) {
 	var writers sync.WaitGroup
 	for key := range counts {
 		writers.Go(func() {
-			for ; ctxtime.Sleep(ctx, 20*time.Millisecond); counts[key]++ {
+			for ; ctxtime.Sleep(ctx, c.writePause()); counts[key]++ {
 				if _, err := db.Exec(fmt.Sprintf(insertOrder, counts[key], key)); err != nil {
 					c.t.Errorf("the application's insert failed: %v", err)
 					return
@@ -57,11 +58,23 @@ func (c *copiedTable) write() (stop func() (rows int)) {
 	return stop
 }
 
+// writePause is longer while the relay is behind, so that a slow machine does not get more work.
+func (c *copiedTable) writePause() time.Duration {
+	var pending int
+	if err := c.db.connect(superuser).QueryRow("select count(*) from shop_outbox where status = 'PENDING'").Scan(&pending); err != nil {
+		c.t.Error(err)
+	}
+	if pending > 100 {
+		return time.Second
+	}
+	return 20 * time.Millisecond
+}
+
 // TestSecondDestinationUnderLoad adds destinations while the application writes, puts them first
 // in the file, reloads, and kills the relay. One of them is down throughout.
 func TestSecondDestinationUnderLoad(t *testing.T) {
 	t.Parallel()
-	for _, dialect := range []string{"postgres", "mysql"} {
+	for _, dialect := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(dialect, func(t *testing.T) {
 			t.Parallel()
 			down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
@@ -120,7 +133,7 @@ func TestSecondDestinationUnderLoad(t *testing.T) {
 // TestOperatingASecondDestination uses the privileges that migrate grants prints, and on PostgreSQL the schema setting.
 func TestOperatingASecondDestination(t *testing.T) {
 	t.Parallel()
-	for _, dialect := range []string{"postgres", "mysql"} {
+	for _, dialect := range testkit.Variants(t, "postgres", "mysql") {
 		t.Run(dialect, func(t *testing.T) {
 			t.Parallel()
 			c := newOrders(t, dialect)

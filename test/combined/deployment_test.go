@@ -185,7 +185,7 @@ func (d *deployment) command(args ...string) *exec.Cmd {
 	self, err := os.Executable()
 	check(d.t, err)
 	cmd := exec.CommandContext(d.t.Context(), self, args...)
-	cmd.Dir, cmd.Env = d.dir, []string{asProgram + "=1", "AWS_REGION=eu-west-1"}
+	cmd.Dir, cmd.Env = d.dir, []string{asProgram + "=1", "AWS_REGION=eu-west-1", "GOGC=" + os.Getenv("GOGC")}
 	return cmd
 }
 

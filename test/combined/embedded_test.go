@@ -16,6 +16,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/sink"
@@ -43,6 +44,9 @@ func TestEmbedded(t *testing.T) {
 	} {
 		t.Run(v.kind+"/"+v.dialect, func(t *testing.T) {
 			t.Parallel()
+			if short := map[string]string{native: "sqlite", adopted: "postgres", tasks: "postgres", adoptedTasks: "mysql"}[v.kind]; v.dialect != short {
+				testkit.FullOnly(t, "TestEmbedded/"+v.kind+"/"+short)
+			}
 			d := &deployment{t: t, dir: t.TempDir(), client: &http.Client{}}
 			d.db = newDatabase(t, variant{Kind: v.kind, Dialect: v.dialect}, d.path("shop.db"))
 			e := &embedded{deployment: d, kind: v.kind, schema: v.schema, token: access.NewToken()}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // TestMySQLStream runs the scenario on the stream layout, which migrate up selects because the
@@ -19,6 +20,9 @@ func TestMySQLStream(t *testing.T) {
 		v.Kind, v.Copies = native, []string{"file"}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if v.Dialect == mariadb {
+				testkit.FullOnly(t, "TestMySQLStream/MySQL")
+			}
 			s := &scenario{deployment: newDeployment(t, v), want: states{}, commitsLate: true}
 			s.runSteps()
 			if n := s.lateRows(); n != 0 {

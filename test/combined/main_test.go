@@ -42,6 +42,8 @@ type variant struct {
 	Schema string
 }
 
+// variants all run in the full form. The short form runs the scenario once on each kind of source:
+// TestPooler has the adopted table, TestSchemaSetting has trigger capture, and TestScenario has the others.
 var variants = []variant{
 	{native, "postgres", "s3", []string{"file", "kafka", "msk", "rabbitmq", "nats", "redis", "sqs", "sns", "pubsub"}, ""},
 	{native, "mysql", "table", nil, ""},
@@ -65,9 +67,9 @@ func check(t *testing.T, err error) {
 // await repeats attempt until it returns nil, and fails the test with its last error otherwise.
 func await(t *testing.T, attempt func() error) {
 	t.Helper()
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); ; <-tick.C {
+	pause := 50 * time.Millisecond
+	for deadline := time.Now().Add(patience); ; time.Sleep(pause) {
+		pause = min(2*pause, time.Second)
 		err := attempt()
 		if err == nil {
 			return

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -22,6 +23,9 @@ func TestPooler(t *testing.T) {
 		v.Dialect = "postgres"
 		t.Run(v.Kind, func(t *testing.T) {
 			t.Parallel()
+			if v.Kind != adopted {
+				testkit.FullOnly(t, "TestPooler/adopted")
+			}
 			runScenario(t, v, (*deployment).usePooler)
 		})
 	}

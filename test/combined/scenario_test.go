@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const exitAwaitingApproval = 5
@@ -23,6 +24,9 @@ func TestScenario(t *testing.T) {
 	for _, v := range variants {
 		t.Run(v.Kind+"/"+v.Dialect, func(t *testing.T) {
 			t.Parallel()
+			if v.Dialect != map[string]string{native: "postgres", logCapture: "postgres", tasks: "mysql"}[v.Kind] {
+				testkit.FullOnly(t, "the scenario")
+			}
 			runScenario(t, v)
 		})
 	}
@@ -101,6 +105,7 @@ func (s *scenario) startPaused() {
 	s.run(grants.Operator, "pause", "orders", "--reason", "first start")
 	s.enqueue(newEvent("plain-1"), "PENDING")
 	s.startRelay()
+	s.finishFirstCleanup()
 	s.expect(s.want)
 	s.wantReceipts("plain-1", 0)
 
@@ -108,6 +113,17 @@ func (s *scenario) startPaused() {
 	s.want["plain-1"] = "PUBLISHED"
 	s.expect(s.want)
 	s.wantReceipts("plain-1", 1)
+}
+
+// finishFirstCleanup performs the run that is due on a new database. A relay that tried it before
+// its destinations had joined would otherwise try again during a later step, and delete that step's events.
+func (s *scenario) finishFirstCleanup() { await(s.t, s.runCleanup) }
+
+func (s *scenario) runCleanup() error {
+	if r := s.local(grants.Operator, "cleanup", "run"); r.code != 0 {
+		return errors.New(r.String())
+	}
+	return nil
 }
 
 // fail enqueues one event for each way in which an event is not delivered.
@@ -221,8 +237,8 @@ func (s *scenario) redrive() {
 // cleanUp archives and deletes all events. The archive must have a true account of each.
 func (s *scenario) cleanUp() {
 	await(s.t, func() error {
-		if r := s.local(grants.Operator, "cleanup", "run"); r.code != 0 {
-			return errors.New(r.String())
+		if err := s.runCleanup(); err != nil {
+			return err
 		}
 		if left := s.list(); len(left) > 0 {
 			return fmt.Errorf("cleanup left %+v", left)

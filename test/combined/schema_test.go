@@ -6,6 +6,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -25,6 +26,9 @@ func TestSchemaSetting(t *testing.T) {
 		v.Dialect, v.Schema = "postgres", separateSchema
 		t.Run(v.Kind, func(t *testing.T) {
 			t.Parallel()
+			if v.Kind != triggerCapture {
+				testkit.FullOnly(t, "TestSchemaSetting/trigger-capture")
+			}
 			runScenario(t, v)
 		})
 	}

@@ -3,8 +3,8 @@
 {{define "process"}}
 listen: 127.0.0.1:{{.MetricsPort}}
 log: {level: info, format: json}
-relay: {due_poll: 50ms, soft_timeout: 5s, lease_ttl: 60s, grace: 20s}
-metrics: {event_types: [OrderPlaced], database_every: 2s, sample_every: 1s}
+relay: {poll_max: 500ms, soft_timeout: 5s, lease_ttl: 60s, grace: 20s}
+metrics: {event_types: [OrderPlaced], database_every: 5s, sample_every: 5s}
 tracing:
   endpoint: {{.Services}}
   headers: [{name: X-Tenant, value: tenant-secret}]
@@ -97,7 +97,7 @@ admin:
       secrets: [{file: signing-key}]
     concurrency: 2
     rate: 1000/s
-    poll: 50ms
+    poll: 250ms
     retry_delay: 10ms
     backoff: {cap: 20ms}
     max_attempts: 2
