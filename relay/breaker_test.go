@@ -146,6 +146,7 @@ func TestRightsGivenBackWakeOthers(t *testing.T) {
 // A destination that refuses each message for what it is answers: it is not sent
 // two at a time for ever. Where it says that it will pass, it is.
 func TestRampGrowsWithRejections(t *testing.T) {
+	costly(t)
 	for class, closed := range map[sink.Status]bool{sink.Reject: true, sink.Retry: false} {
 		inWorld(t, memsink.Config{Decide: func(ctx context.Context, m sink.Message) sink.Result {
 			sleep(ctx, 10*time.Millisecond)

@@ -34,6 +34,7 @@ type slowStorm struct {
 // arrives, first in order, and a consumer that goes by the sequence ends with each
 // key's last event.
 func TestSlowStorm(t *testing.T) {
+	costly(t)
 	seeds := 20
 	if underRace {
 		seeds = 4

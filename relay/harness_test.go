@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -26,7 +27,7 @@ import (
 func TestMain(m *testing.M) {
 	_ = flag.Set("rapid.seed", "3596910005313561025") // -rapid.seed=0 selects a random seed
 	if underRace {
-		_ = flag.Set("rapid.checks", "40") // the command line may say another number
+		_ = flag.Set("rapid.checks", testkit.Form("15", "40")) // the command line may say another number
 	}
 	goleak.VerifyTestMain(m)
 }
@@ -37,6 +38,14 @@ func long(t *testing.T) {
 	t.Helper()
 	if underRace {
 		t.Skip("takes long under the race detector, and runs without it")
+	}
+}
+
+// costly marks a test that runs with the race detector only in the full form. Both forms run it without.
+func costly(t *testing.T) {
+	t.Helper()
+	if underRace {
+		testkit.FullOnly(t, t.Name()+" without the race detector")
 	}
 }
 

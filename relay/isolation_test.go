@@ -33,6 +33,7 @@ var missingResponses = map[string]memsink.Config{
 }
 
 func TestMissingResponseCountsAgainstItsEventOnly(t *testing.T) {
+	costly(t)
 	everyEvent := []BreakerRule{{Name: "all", Match: func(*outrider.Record) bool { return true }}}
 	for name, cfg := range missingResponses {
 		for _, interval := range []time.Duration{3 * time.Second, 100 * time.Second} {

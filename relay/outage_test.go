@@ -165,6 +165,7 @@ func TestDestinationsAreIndependent(t *testing.T) {
 
 // An outage of many probes is said when it begins and when it ends, and no more.
 func TestOutageIsSaidOnce(t *testing.T) {
+	costly(t)
 	inWorld(t, memsink.Config{}, func(w *world) {
 		lines := &lineCounter{}
 		r := w.start(func(c *Config) { c.Logger = lines.logger() })

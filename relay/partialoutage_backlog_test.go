@@ -194,6 +194,7 @@ func TestDeathBesideAPartThatIsSilent(t *testing.T) {
 // A sixth of all messages have no answer from a sink whose calls wait for each other: the
 // next call does not wait for them.
 func TestSilentPartAndCallsThatWait(t *testing.T) {
+	costly(t)
 	besidePart(t, true, 5*time.Second, silent, func(w *world, p *patchy) {
 		w.start()
 		time.Sleep(time.Second)
@@ -223,6 +224,7 @@ func TestSilentPartAndCallsThatWait(t *testing.T) {
 // meanwhile has more of its messages than a claim is settled without at once, and the next
 // one must not gather as many while that one waits.
 func TestPauseBesideAPartThatIsSilent(t *testing.T) {
+	costly(t)
 	for _, noOrder := range []bool{false, true} {
 		besidePart(t, noOrder, 30*time.Second, silent, func(w *world, p *patchy) {
 			w.start()

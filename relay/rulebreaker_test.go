@@ -26,6 +26,7 @@ func payments(b Breaker) func(*Config) {
 // Events with a breaker of their own are tried as it says while their place is away, and from
 // the first moment on they hold up no others; afterwards all arrive, in order and at no cost.
 func TestBreakerOfSomeEvents(t *testing.T) {
+	costly(t)
 	for i, a := range []sink.Result{
 		answer(sink.NotSent, sink.ClassUnreachable), answer(sink.Retry, sink.ClassUnreachable), answer(sink.Unknown, sink.ClassTimeout), answer(sink.Retry, sink.ClassThrottled),
 	} {
@@ -238,6 +239,7 @@ func TestLongWishBehindABreaker(t *testing.T) {
 
 // One key that cannot be reached does not stand for all of its breaker, and is tried less and less.
 func TestOneKeyBehindABreakerIsAway(t *testing.T) {
+	costly(t)
 	for _, a := range []sink.Result{answer(sink.NotSent, sink.ClassUnreachable), answer(sink.Unknown, sink.ClassTimeout), answer(sink.Retry, sink.ClassThrottled)} {
 		t.Run(string(a.Class), func(t *testing.T) {
 			withAndWithout(t, func(t *testing.T, own func(*Config)) {
@@ -264,6 +266,7 @@ func TestOneKeyBehindABreakerIsAway(t *testing.T) {
 
 // What waits in the same claim as a probe goes with it when that gets through.
 func TestBehindAProbeThatGetsThrough(t *testing.T) {
+	costly(t)
 	withAndWithout(t, func(t *testing.T, own func(*Config)) {
 		worst := time.Duration(0)
 		for range 20 {
@@ -303,6 +306,7 @@ func TestBehindAProbeThatGetsThrough(t *testing.T) {
 
 // Keys that wait are looked at in lots.
 func TestManyKeysBehindAnOpenBreaker(t *testing.T) {
+	costly(t)
 	l := newLateness()
 	inWorld(t, memsink.Config{Decide: l.decide(func(key string) bool { return strings.HasPrefix(key, "pay") }, answer(sink.NotSent, sink.ClassUnreachable))}, func(w *world) {
 		ops := &opCounter{open: map[string]int{}}
