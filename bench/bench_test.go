@@ -4,10 +4,12 @@ import (
 	"errors"
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -20,6 +22,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// shortForm has one scenario for each way of measuring.
+var shortForm = []string{"kafka", "cdc", "redis", "latency100", "steady100", "writers", "stall", "table", "mysql-stream"}
+
 // TestScenarios runs each through, with numbers that say nothing.
 func TestScenarios(t *testing.T) {
 	e := &env{postgres: testdb.Postgres(t), kafka: testdb.Kafka(t), mysql: testdb.MySQL(t), mariadb: testdb.MariaDB(t),
@@ -31,6 +36,9 @@ func TestScenarios(t *testing.T) {
 	}
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
+			if !slices.Contains(shortForm, s.name) {
+				testkit.FullOnly(t, "TestScenarios/kafka")
+			}
 			r, err := compare(t.Context(), e, s, 1)
 			if errors.Is(err, errRemoteServer) && os.Getenv("CI") == "" {
 				t.Skip(err)

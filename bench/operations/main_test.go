@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -14,6 +15,9 @@ func TestScenarios(t *testing.T) {
 	for name, requireServer := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if name == "mysql" {
+				testkit.FullOnly(t, "TestScenarios/postgres")
+			}
 			requireServer(t)
 			var out strings.Builder
 			args := "-events 2000 -pairs 1 -window 50ms -limit 5s -db " + name + " -prefix t_bench_" + strings.ToLower(rand.Text())

@@ -18,6 +18,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -159,7 +160,7 @@ func (e *example) consume(events int) (first []message, again int) {
 // Orders are placed while the old publisher runs, dies between sending and marking, and the
 // relay takes over: it has sent again what was not marked, and left nothing out.
 func TestOrders(t *testing.T) {
-	for _, kind := range []string{"postgres", "mysql"} {
+	for _, kind := range testkit.Form([]string{"postgres"}, []string{"postgres", "mysql"}) {
 		t.Run(kind, func(t *testing.T) {
 			e := open(t, "orders", "order-events", kind)
 			const writers, each = 4, 150

@@ -12,12 +12,13 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // The same table goes to a queue of RabbitMQ with three lines changed.
 func TestOrdersToRabbitMQ(t *testing.T) {
-	for _, kind := range []string{"postgres", "mysql"} {
+	for _, kind := range testkit.Form([]string{"mysql"}, []string{"postgres", "mysql"}) {
 		t.Run(kind, func(t *testing.T) {
 			e := open(t, "orders", "order-events", kind)
 			url, queue := testdb.RabbitMQ(t), "order-events-"+outrider.NewID()

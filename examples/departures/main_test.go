@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"os"
 	"regexp"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -19,7 +21,7 @@ import (
 // OUTRIDER_DEPARTURES says.
 func TestDepartures(t *testing.T) {
 	args := []string{"--db", testdb.Postgres(t), "--kafka", testdb.Kafka(t)}
-	if n := os.Getenv("OUTRIDER_DEPARTURES"); n != "" {
+	if n := cmp.Or(os.Getenv("OUTRIDER_DEPARTURES"), testkit.Form("2000", "")); n != "" {
 		args = append(args, "--lines", n)
 	}
 	var out bytes.Buffer

@@ -17,17 +17,12 @@ func TestIdentityAndOrder(t *testing.T) {
 	for name, test := range map[string]func(*fixture){
 		"reinstall": reinstallAfterTruncate, "truncate": truncateWhileCapturing, "composite key": compositeKey, "random IDs": randomIDs,
 	} {
-		for mode, open := range map[string]func(*testing.T) *fixture{
-			"log":     func(t *testing.T) *fixture { return onPostgres(t, cluster, capture.Log) },
-			"trigger": func(t *testing.T) *fixture { return onPostgres(t, cluster, capture.Trigger) },
-			"mysql":   func(t *testing.T) *fixture { return onMySQL(t, testdb.MySQL(t)) },
-			"mariadb": func(t *testing.T) *fixture { return onMySQL(t, testdb.MariaDB(t)) },
-		} {
-			t.Run(name+"/"+mode, func(t *testing.T) {
-				t.Parallel()
-				test(open(t))
-			})
-		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			t.Run("log", func(t *testing.T) { test(onPostgres(t, cluster, capture.Log)) })
+			t.Run("trigger", func(t *testing.T) { test(onPostgres(t, cluster, capture.Trigger)) })
+			onMySQLServers(t, test)
+		})
 	}
 }
 

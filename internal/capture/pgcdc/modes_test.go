@@ -18,6 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/capture/header"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -32,8 +33,14 @@ func TestModes(t *testing.T) {
 	} {
 		t.Run(name+"/log", func(t *testing.T) { test(onPostgres(t, cluster, capture.Log)) })
 		t.Run(name+"/trigger", func(t *testing.T) { test(onPostgres(t, cluster, capture.Trigger)) })
-		t.Run(name+"/mysql", func(t *testing.T) { test(onMySQL(t, testdb.MySQL(t))) })
-		t.Run(name+"/mariadb", func(t *testing.T) { test(onMySQL(t, testdb.MariaDB(t))) })
+		t.Run(name+"/mysql", func(t *testing.T) { onMySQLServers(t, test) })
+	}
+}
+
+func onMySQLServers(t *testing.T, test func(*fixture)) {
+	t.Helper()
+	for _, env := range testkit.Variants(t, testdb.EnvMySQL, testdb.EnvMariaDB) {
+		t.Run(strings.TrimPrefix(env, "OUTRIDER_TEST_"), func(t *testing.T) { test(onMySQL(t, testdb.New(t, env))) })
 	}
 }
 
