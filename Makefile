@@ -9,34 +9,66 @@ ARGS ?=
 # Of one package's tests. A test that hangs must end well before the whole run is given up.
 TIMEOUT ?= 45m
 
-# The linter spends much of its time on garbage collection unless its heap can grow.
-GOLANGCI = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=6GiB $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
-
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
 CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = test test-env test-short test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills crash failover ledger model bite race
+CHECKS_IN_GO = check test test-full test-go test-race lint-go test-env test-short test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills crash failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 drills crash failover ledger model bite: export CGO_ENABLED := 0
+# The compiler, the linker and the linter spend much of their time on garbage collection unless their heaps can grow.
+compile lint-go: export GOGC := 400
+
+# These targets run every variant of their checks. bite is not among them: the short form must detect each mutation.
+test-full drills crash failover ledger model sizes race test-aws test-capture test-debezium test-registry test-analytics \
+	test-clients-matrix test-examples test-publishers test-migration-tools: export OUTRIDER_TEST_FULL := 1
 
 .DEFAULT_GOAL := help
 
+EVERYDAY = check test test-full test-short lint fmt test-clients test-browser servers servers-down
+
 .PHONY: help
-help: ## list the targets
-	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1|\2/p' $(MAKEFILE_LIST) | \
-		while IFS='|' read -r name text; do printf '  %-20s %s\n' "$$name" "$$text"; done
+help:
+	@describe() { for name; do printf '  %-21s %s\n' $$name "$$(sed -n "s/^$$name:.*## //p" Makefile)"; done; }; \
+		echo 'Everyday targets:'; describe $(EVERYDAY); \
+		echo; echo 'Other targets (CONTRIBUTING.md says when to run them):'; \
+		describe $$(sed -n 's/^\([a-z-]*\):.*## .*/\1/p' Makefile | grep -vx $(EVERYDAY:%=-e %) | sort)
 
-# The linters run before the tests, some of which fail if they get too little CPU time.
+.PHONY: check
+check: fmt-check ## lint and test what the current change affects: make check BASE=HEAD~1
+	@scripts/check $(BASE)
+
 .PHONY: test
-test: fmt-check ## run lint, compatibility checks and all tests on real servers
-	@$(MAKE) --no-print-directory -j2 install-all compile
-	@$(MAKE) --no-print-directory lint
-	@eval "$$(scripts/servers env)" && $(MAKE) --no-print-directory -k -j2 test-env $(if $(EVERYTHING),test-external)
+test: fmt-check ## run lint, and every kind of check in its short form, on real servers
+	@scripts/report run $(SUBMAKE) test-phases
 
-EVERYTHING = $(filter ./...,$(PKG))
+.PHONY: test-full
+test-full: test ## run every check on every variant
+
+SUBMAKE = $(MAKE) --no-print-directory
 # Runs targets one at a time, also within make -j.
-IN_TURN = MAKEFLAGS= $(MAKE) --no-print-directory
+IN_TURN = MAKEFLAGS= $(SUBMAKE)
+EVERYTHING = $(filter ./...,$(PKG))
+# The packages to lint and to compile.
+LINT = $(PKG)
+COMPILE = $(PKG)
+
+# Each phase is a target that also runs alone. timed-TARGET adds its CPU time to the report.
+timed-%:
+	@scripts/report phase $* $(SUBMAKE) $*
+
+.PHONY: check-phases
+check-phases: timed-install-all
+	@$(SUBMAKE) -k $(PHASES:%=timed-%)
+
+# The Go tests take one of the two jobs, and the other phases take turns in the other.
+.PHONY: test-phases
+test-phases:
+	@$(SUBMAKE) -j2 timed-install-all timed-compile
+	@$(SUBMAKE) timed-lint
+	@$(SUBMAKE) -k -j2 $(addprefix timed-,test-go $(if $(EVERYTHING),$(EXTERNAL)) test-race)
+
+EXTERNAL = test-clients test-browser test-spring test-plain-sql test-alembic-drizzle test-oidc
 
 # Two runs of apt-get must not overlap, so this installs all that the concurrent checks need.
 .PHONY: install-all
@@ -44,17 +76,25 @@ install-all:
 	@$(IN_TURN) servers node_modules $(if $(EVERYTHING),chromium client-tools)
 	@NEED_WITH=libc6-dev scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core shellcheck:shellcheck gcc:gcc strace:strace
 
-.PHONY: test-external
-test-external:
-	@$(IN_TURN) -k test-browser test-oidc test-plain-sql test-clients test-spring test-alembic-drizzle
-
 .PHONY: compile
 compile:
-	@CGO_ENABLED=0 $(GO) list -test -export $(PKG) >/dev/null
+	@CGO_ENABLED=0 $(GO) list -test -export $(COMPILE) >/dev/null
+	@$(if $(EVERYTHING),scripts/program >/dev/null)
+
+GO_TEST = -timeout=$(TIMEOUT) $(ARGS) -- $(PKG)
+
+.PHONY: test-go
+test-go: servers ## run the Go tests without lint: make test-go PKG=./pgstore ARGS='-run Window'
+	@eval "$$(scripts/servers env)" && scripts/test go $(GO_TEST)
+
+.PHONY: test-race
+test-race: servers ## run the tests of the relay, task workers and in-memory drivers with the race detector
+	@eval "$$(scripts/servers env)" && scripts/test race $(GO_TEST)
 
 .PHONY: test-env
-test-env: ## run all tests on the servers named in the environment (scripts/compose.yaml)
-	@scripts/test -timeout=$(TIMEOUT) $(ARGS) -- $(PKG)
+test-env: ## run test-go and test-race on the servers named in the environment (scripts/compose.yaml)
+	@scripts/test go $(GO_TEST)
+	@scripts/test race $(GO_TEST)
 
 .PHONY: test-matrix
 test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6 (needs micromamba): make test-matrix VERSIONS=mysql=9.6
@@ -79,7 +119,7 @@ bench-debezium: ## compare speed and memory with Debezium on Kafka Connect
 .PHONY: test-browser
 test-browser: servers chromium ## test the console in Chromium: make test-browser SCREENSHOTS=/tmp/pages
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 OUTRIDER_TEST_BROWSER=1 OUTRIDER_TEST_REQUIRE=1 \
-		$(GO) test -count=1 -vet=off -timeout=$(TIMEOUT) -v -run '^TestBrowser$$' ./admin
+		$(GO) test -count=1 -vet=off -timeout=$(TIMEOUT) -run '^TestBrowser$$' ./admin
 
 .PHONY: screenshot
 screenshot: chromium ## run the demo for a minute, and save the manual's pictures of the console
@@ -220,7 +260,7 @@ fuzz: ## run each fuzz test: make fuzz EACH=10m
 
 .PHONY: drills
 drills: servers ## run the runbook's drills on every kind of table
-	@eval "$$(scripts/servers env)" && OUTRIDER_DRILLS=all OUTRIDER_TEST_REQUIRE=1 \
+	@eval "$$(scripts/servers env)" && OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -parallel=8 $(ARGS) ./test/drills
 
 # The short form is part of the tests. OUTRIDER_CRASH_SEED repeats a run, as far as processes let it.
@@ -279,21 +319,29 @@ bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and r
 	@eval "$$(scripts/servers env)" && $(GO) run ./bench/operations $(ARGS)
 
 .PHONY: lint
-lint: fmt-check lint-js ## check formatting, and run golangci-lint, ShellCheck, ESLint and tsc
-	$(GOLANGCI) run $(PKG)
+lint: fmt-check lint-go lint-js lint-shell ## check formatting, and run golangci-lint, ShellCheck, ESLint and tsc
+
+.PHONY: lint-go
+lint-go:
+	@export CGO_ENABLED=0 GOMEMLIMIT=6GiB && \
+		tool=$$(scripts/tools run golangci-lint-$$($(GO) env GOVERSION) 'GOBIN=$$1 go install -ldflags=-s $(GOLANGCI)') && "$$tool/golangci-lint" run $(LINT)
+
+GOLANGCI = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+
+.PHONY: lint-shell
+lint-shell:
 	@scripts/need shellcheck:shellcheck
-	shellcheck -x test/schemas/run test/deploy/helm test/deploy/packages test/deploy/*.sh deploy/package/*.sh internal/cli/completion/*.bash
-	shellcheck -x test/migrationtools/run scripts/clients clients/*/run
-	shellcheck scripts/test scripts/test-admin scripts/test-capture scripts/test-debezium scripts/certs scripts/matrix scripts/servers test/clients/run test/examples/run test/publishers/run
+	@shellcheck -x .ci/run $$(find scripts -maxdepth 1 -type f -perm -u+x) clients/*/run test/*/run test/*/*.sh test/compat/build \
+		test/deploy/helm test/deploy/packages deploy/package/*.sh internal/cli/completion/*.bash
 
 .PHONY: lint-js
 lint-js: node_modules
 	npm run --silent lint
 
-node_modules: package-lock.json
+.PHONY: node_modules
+node_modules:
 	@scripts/need npm:npm
-	npm ci --loglevel=error --no-audit --no-fund --ignore-scripts
-	@touch $@
+	@scripts/tools npm >/dev/null
 
 GO_SOURCES = $(filter-out node_modules/ clients/,$(wildcard *.go */))
 

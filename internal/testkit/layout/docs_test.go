@@ -27,7 +27,7 @@ func files(t *testing.T, match func(name string) bool) map[string]string {
 			return nil
 		case err != nil:
 			return err
-		case d.IsDir() && slices.Contains([]string{".git", ".servers", ".venv", "target", "node_modules"}, d.Name()):
+		case d.IsDir() && slices.Contains([]string{".git", ".servers", ".venv", "bin", "target", "node_modules"}, d.Name()):
 			return filepath.SkipDir
 		case d.Name() == ".git": // in a linked worktree it is a file
 			return nil

@@ -1,0 +1,57 @@
+package layout
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func affected(t *testing.T, file string) string {
+	t.Helper()
+	out, err := exec.Command(filepath.Join(root, "scripts", "affected"), file).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", file, err, out)
+	}
+	return strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", ", ")
+}
+
+func TestChangeSelectsItsChecks(t *testing.T) {
+	t.Parallel()
+	for file, want := range map[string]string{
+		"outbox.go":                                "lint ./., test ./.",
+		"internal/stream/mystream/tx.go":           "lint ./internal/stream/mystream, test ./mystore",
+		"internal/stream/logstore/dialect_test.go": "lint ./internal/stream/logstore, test ./internal/stream/logstore",
+		"test/bite/testdata/toy/toy.go":            "lint ./test/bite, test ./test/bite",
+		"migrate/deleted/a b.sql":                  "lint ./migrate, test ./migrate",
+		"clients/python/run":                       "client python, make lint-shell",
+		"examples/gorm-sqlc/shop_test.go":          "make test-examples",
+		"LICENSE":                                  "",
+	} {
+		if got := affected(t, file); got != want {
+			t.Errorf("%s selects %q, want %q", file, got, want)
+		}
+	}
+}
+
+func TestEveryPackageHasASuite(t *testing.T) {
+	t.Parallel()
+	hasTests := func(dir string) bool {
+		found, _ := filepath.Glob(filepath.Join(root, dir, "*_test.go")) // the pattern is valid
+		return len(found) > 0
+	}
+	for name := range packages(t) {
+		if hasTests(name) {
+			continue
+		}
+		suites := strings.Split(affected(t, name+"/file.go"), ", test ")[1:]
+		if len(suites) == 0 {
+			t.Errorf("%s has no tests; name its suite in scripts/affected", name)
+		}
+		for _, suite := range suites {
+			if !hasTests(suite) {
+				t.Errorf("scripts/affected names %s, which has no tests", suite)
+			}
+		}
+	}
+}
