@@ -69,14 +69,11 @@ func (a *admin) read(t *testing.T, to string, n int) []sinktest.Arrived {
 		if time.Now().After(limit) {
 			t.Fatalf("%s holds %d messages, want %d", to, q.Messages, n)
 		}
+		time.Sleep(5 * time.Millisecond)
 	}
 	var out []sinktest.Arrived
 	var last uint64
-	for range n {
-		d, ok, err := a.ch.Get(to, false)
-		if err != nil || !ok {
-			t.Fatal(ok, err)
-		}
+	for _, d := range a.consume(t, to, n) {
 		last = d.DeliveryTag
 		h := map[string]string{}
 		for name, v := range d.Headers {
@@ -90,12 +87,37 @@ func (a *admin) read(t *testing.T, to string, n int) []sinktest.Arrived {
 			t.Errorf("properties of %s: mode %d, type %q, content type %q", d.MessageId, d.DeliveryMode, d.Type, d.ContentType)
 		}
 	}
-	if n > 0 {
+	if last > 0 {
 		if err := a.ch.Nack(last, true, true); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return out
+}
+
+// consume receives at least n messages without acknowledging them.
+func (a *admin) consume(t *testing.T, queue string, n int) (got []amqp.Delivery) {
+	t.Helper()
+	consumer := name()
+	deliveries, err := a.ch.Consume(queue, consumer, false, false, false, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for len(got) < n {
+		select {
+		case d := <-deliveries:
+			got = append(got, d)
+		case <-time.After(sinktest.Patience):
+			t.Fatalf("%s delivered %d of %d messages", queue, len(got), n)
+		}
+	}
+	if err := a.ch.Cancel(consumer, false); err != nil {
+		t.Fatal(err)
+	}
+	for d := range deliveries {
+		got = append(got, d)
+	}
+	return got
 }
 
 func name() string { return fmt.Sprintf("outrider-test-%016x", rand.Uint64()) }
