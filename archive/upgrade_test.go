@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -136,9 +137,15 @@ func TestUpgradeOfMixedArchives(t *testing.T) {
 func TestUpgradeSurvivesFailureOfAnyRequest(t *testing.T) {
 	t.Parallel()
 	for allowed, complete := int64(0), false; !complete; allowed++ {
-		var left atomic.Int64
+		var left, reads atomic.Int64
 		left.Store(1000)
-		bucket, c := serveBucket(t, func(*http.Request) string { return map[bool]string{true: "AccessDenied"}[left.Add(-1) < 0] })
+		bucket, c := serveBucket(t, func(r *http.Request) string {
+			// Each column of a file is one read. The short form begins a failure at every tenth of those.
+			if r.Header.Get("Range") == "" || reads.Add(1)%testkit.Form[int64](10, 1) == 0 {
+				left.Add(-1)
+			}
+			return map[bool]string{true: "AccessDenied"}[left.Load() < 0]
+		})
 		a := newS3(t, c, Parquet)
 		addReleased(t, a)
 		left.Store(allowed)
