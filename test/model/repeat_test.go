@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memstore"
 )
 
@@ -25,7 +26,7 @@ func TestWalksRepeat(t *testing.T) {
 		{"Rows", deathless(onSQLiteTable(t))},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			setFlag(t, "rapid.checks", "20")
+			setFlag(t, "rapid.checks", testkit.Form("3", "20"))
 			var seen []string
 			for n := range 2 {
 				setFlag(t, "rapid.seed", "7")
