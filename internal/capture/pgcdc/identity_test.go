@@ -8,7 +8,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
-	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 func TestIdentityAndOrder(t *testing.T) {
