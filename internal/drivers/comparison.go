@@ -8,9 +8,9 @@ import (
 	"log/slog"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/adopt/readback"
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/readback"
 	"github.com/outrider-dev/outrider/schema"
 )
 

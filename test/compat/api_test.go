@@ -4,9 +4,7 @@ import (
 	"archive/zip"
 	"errors"
 	"path/filepath"
-	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -56,17 +54,7 @@ func withoutInternal(t *testing.T, export string) string {
 // exits with 0 when it finds a break, so its output is the result.
 func incompatibleChanges(t *testing.T, before, after string) string {
 	t.Helper()
-	report := mustExecute(t, ".", prepared(t, installAPIDiff), "-m", "-incompatible", before, after)
-	return strings.Join(slices.DeleteFunc(strings.Split(report, "\n"), onlyMovesInternalPackage), "\n")
-}
-
-var internalDirectory = regexp.MustCompile(`/internal/(\w+/)*`)
-
-// onlyMovesInternalPackage reports whether two signatures differ only in an import path that applications cannot use.
-func onlyMovesInternalPackage(change string) bool {
-	_, signatures, _ := strings.Cut(change, ": changed from ")
-	from, to, _ := strings.Cut(signatures, " to ")
-	return from != to && internalDirectory.ReplaceAllString(from, "/internal/") == internalDirectory.ReplaceAllString(to, "/internal/")
+	return mustExecute(t, ".", prepared(t, installAPIDiff), "-m", "-incompatible", before, after)
 }
 
 func TestGoAPI(t *testing.T) {

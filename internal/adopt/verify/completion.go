@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // judgeCompletion compares how the publisher and a relay record a delivery. It reports whether the

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 

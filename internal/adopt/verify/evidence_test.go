@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"

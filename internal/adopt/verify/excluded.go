@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // clockSkew is the tolerated difference between the clocks of the publisher and the database.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"

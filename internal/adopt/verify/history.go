@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // origin is the phase in which a row was found.

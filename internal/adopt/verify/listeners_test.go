@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/adopt/library"
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // judgePassedOver reports the rows that a relay would send, but that the publisher leaves pending.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
+	"github.com/outrider-dev/outrider/internal/observed"
 )
 
 // minEmbedded is the length from which a masked value is also recognized as a part of a text.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/library"
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"

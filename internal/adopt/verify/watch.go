@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/adopt/observed"
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 

@@ -22,13 +22,13 @@ var layers = []layer{
 	{"embedding", `service(/cloud)?`},
 	{"daemon", `internal/daemon`},
 	{"drivers", `internal/drivers(/cloud)?`},
-	{"program", `internal/(adopt(/(library|pollquery|sample|statements|verify(/.+)?))?|daemon/worker|capture/(pgcdc|debezium(/.+)?)|cli/follow|drivers/(grants|kafkalogin|awslogin))`},
+	{"program", `internal/(adopt(/.+)?|daemon/worker|capture/(pgcdc|debezium(/.+)?)|cli/follow|drivers/(grants|kafkalogin|awslogin))`},
 	{"configuration", `internal/config`},
 	{"admin", `admin(/.+)?`},
 	{"operate", `ops(/internal/.+)?|archive|relayprom|relayotel|internal/filter`},
 	{"engine", `relay|task|schema(/internal/subset)?|[a-z]+store|[a-z]+sink|rowstore/internal/.+|internal/stream/(logstore|mystream)`},
 	{"support", `migrate|schema/internal/ecmaregexp|internal/((sqldb|storekit|sinkkit)(/.+)?|stream/(myorder|myconvert|streamscan)|capture(/header)?|` +
-		`adopt/(observed|readback)|cli/(completion|idfile|migrationfiles)|config/dburl|text/(errtext|shell|textfile)|backoff|buildinfo|cause|ctxtime|pauses|readahead)`},
+		`observed|readback|cli/(completion|idfile|migrationfiles)|config/dburl|text/(errtext|shell|textfile)|backoff|buildinfo|cause|ctxtime|pauses|readahead)`},
 	{"contract", `store|sink|route|secret|inbox|outriderpgx|outriderotel|internal/text/(redact|words)`},
 	{"root", `\.`},
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/adopt/readback"
+	"github.com/outrider-dev/outrider/internal/readback"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )

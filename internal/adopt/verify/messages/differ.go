@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/outrider-dev/outrider/internal/adopt/readback"
+	"github.com/outrider-dev/outrider/internal/readback"
 )
 
 // aspect identifies a Difference.

@@ -3,7 +3,7 @@ package messages
 import (
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/adopt/readback"
+	"github.com/outrider-dev/outrider/internal/readback"
 	"github.com/outrider-dev/outrider/sink"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/adopt/readback"
+	"github.com/outrider-dev/outrider/internal/readback"
 )
 
 const (

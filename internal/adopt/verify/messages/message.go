@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/outrider-dev/outrider/internal/adopt/readback"
+	"github.com/outrider-dev/outrider/internal/readback"
 )
 
 // expected is the message that the mapping produces for a row.

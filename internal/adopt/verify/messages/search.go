@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/adopt/readback"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/readback"
 )
 
 const (
