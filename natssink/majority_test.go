@@ -125,7 +125,7 @@ func cluster(t *testing.T, n int) []*server.Server {
 	t.Helper()
 	routes, ports := make([]*url.URL, n), make([]int, n)
 	for i := range routes {
-		ports[i] = testdb.FreePort(t)
+		ports[i] = testdb.AssignedPort(t)
 		routes[i] = &url.URL{Scheme: "nats", Host: fmt.Sprint("127.0.0.1:", ports[i])}
 	}
 	servers := make([]*server.Server, n)

@@ -16,7 +16,7 @@ import (
 func TestSmallestACL(t *testing.T) {
 	for name, args := range map[string][]string{"CLIENT forbidden": nil, "CLIENT removed": {"--rename-command", "CLIENT", ""}} {
 		t.Run(name, func(t *testing.T) {
-			_, c := start(t, testdb.FreePort(t), append(args, "--user", "relay", "on", ">pw", "~orders", "+xadd", "+ping")...)
+			_, c := start(t, testdb.AssignedPort(t), append(args, "--user", "relay", "on", ">pw", "~orders", "+xadd", "+ping")...)
 			cfg := Config{Addresses: []string{c.Options().Addr}, User: "relay", Password: "pw"}
 			s := opened(t, cfg)
 			if err := s.Check(t.Context()); err != nil {
@@ -33,7 +33,7 @@ func TestSmallestACL(t *testing.T) {
 }
 
 func TestRotation(t *testing.T) {
-	_, c := start(t, testdb.FreePort(t), "--user", "relay", "on", ">new", "~*", "+@all")
+	_, c := start(t, testdb.AssignedPort(t), "--user", "relay", "on", ">new", "~*", "+@all")
 	a := testtls.NewAuthority(t)
 	files, renew := a.Outdated()
 	var password faults.Secret
@@ -52,12 +52,12 @@ func TestRotation(t *testing.T) {
 }
 
 func TestSentinelPasswordRotation(t *testing.T) {
-	port, conf := testdb.FreePort(t), filepath.Join(t.TempDir(), "sentinel.conf")
+	port, conf := testdb.AssignedPort(t), filepath.Join(t.TempDir(), "sentinel.conf")
 	start(t, port)
 	if err := os.WriteFile(conf, fmt.Appendf(nil, "sentinel monitor shop 127.0.0.1 %d 1\nuser relay on >new &* +@all\n", port), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, sentinel := start(t, testdb.FreePort(t), conf, "--sentinel")
+	_, sentinel := start(t, testdb.AssignedPort(t), conf, "--sentinel")
 	var password faults.Secret
 	s := opened(t, Config{Addresses: []string{sentinel.Options().Addr}, Master: "shop", SentinelUser: "relay", SentinelPasswordSource: &password})
 	password.Set("old")

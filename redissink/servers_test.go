@@ -44,7 +44,7 @@ func until(t *testing.T, what string, is func() bool) {
 // A server whose memory is full refuses, and nothing is lost; one that makes room by deleting
 // streams is warned of.
 func TestMemoryFull(t *testing.T) {
-	port := testdb.FreePort(t)
+	port := testdb.AssignedPort(t)
 	_, c := start(t, port, "--maxmemory", "4mb", "--maxmemory-policy", "noeviction")
 	s := opened(t, Config{Addresses: []string{c.Options().Addr}})
 	if err := s.Check(t.Context()); err != nil {
@@ -74,7 +74,7 @@ func TestMemoryFull(t *testing.T) {
 }
 
 func TestCluster(t *testing.T) {
-	_, c := start(t, testdb.FreePort(t), "--cluster-enabled", "yes")
+	_, c := start(t, testdb.AssignedPort(t), "--cluster-enabled", "yes", "--cluster-port", fmt.Sprint(testdb.AssignedPort(t)))
 	if err := c.ClusterAddSlotsRange(t.Context(), 0, 16383).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestCluster(t *testing.T) {
 // Sentinels tell who the master is, and when another has taken its place: what was on its way
 // then is unknown, and what comes later goes there.
 func TestSentinel(t *testing.T) {
-	first, second, watch := testdb.FreePort(t), testdb.FreePort(t), testdb.FreePort(t)
+	first, second, watch := testdb.AssignedPort(t), testdb.AssignedPort(t), testdb.AssignedPort(t)
 	master, _ := start(t, first)
 	_, replica := start(t, second, "--replicaof", fmt.Sprint("127.0.0.1 ", first))
 	until(t, "the replica has caught up", func() bool {

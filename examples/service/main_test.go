@@ -37,7 +37,7 @@ func await(t *testing.T, what string, done func() bool) {
 func TestService(t *testing.T) {
 	t.Parallel()
 	dsn, token, events := testdb.Postgres(t), access.NewToken(), filepath.Join(t.TempDir(), "events.jsonl")
-	db, address := openShop(t, dsn), fmt.Sprintf("127.0.0.1:%d", testdb.FreePort(t))
+	db, address := openShop(t, dsn), fmt.Sprintf("127.0.0.1:%d", testdb.AssignedPort(t))
 	self, err := os.Executable()
 	check(t, err)
 	shop := exec.CommandContext(t.Context(), self)

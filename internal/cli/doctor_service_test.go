@@ -105,7 +105,7 @@ func TestDoctorByServer(t *testing.T) {
 	t.Parallel()
 	r := newRetentionDB(t, "sqlite")
 	r.migrate(t, "ops")
-	address := fmt.Sprint("127.0.0.1:", testdb.FreePort(t))
+	address := fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t))
 	file := r.ownerConfig(t, fmt.Sprintf("retention: {published: 7d, archive: {dir: archive}}\nadmin: {listen: %q}", address))
 	name := archivePayload(t, file, []byte("{}"))
 	defer startRetentionRelay(t, file).stop(t)

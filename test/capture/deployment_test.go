@@ -112,7 +112,7 @@ type relay struct {
 func (d *deployment) start() *relay {
 	d.t.Helper()
 	name := fmt.Sprint("relay-", len(d.relays))
-	r := &relay{exec.Command(os.Args[0], "run", "-c", d.path("outrider.yaml")), fmt.Sprint("127.0.0.1:", testdb.FreePort(d.t))}
+	r := &relay{exec.Command(os.Args[0], "run", "-c", d.path("outrider.yaml")), fmt.Sprint("127.0.0.1:", testdb.AssignedPort(d.t))}
 	r.Env = append(os.Environ(), relayVariable+"="+name, "LISTEN="+r.address, "GOGC=100")
 	r.Stderr, r.SysProcAttr = d.t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	check(d.t, r.Start())

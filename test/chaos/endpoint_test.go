@@ -56,7 +56,7 @@ type endpoint struct {
 
 func newEndpoint(t *testing.T) (halted, string) {
 	t.Helper()
-	e := &endpoint{t: t, spec: endpointSpec{fmt.Sprint("127.0.0.1:", testdb.FreePort(t)), filepath.Join(t.TempDir(), "got")}}
+	e := &endpoint{t: t, spec: endpointSpec{fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t)), filepath.Join(t.TempDir(), "got")}}
 	e.run("start")
 	t.Cleanup(func() { e.run("kill") })
 	return e, "http://" + e.spec.Address

@@ -19,7 +19,7 @@ import (
 func TestCrashThroughPooler(t *testing.T) {
 	t.Parallel()
 	p, seed, kafka := size(plan{kills: 3, events: 4000}, plan{kills: 30, events: 50_000}), crashSeed(t), testdb.Kafka(t)
-	server := capturetest.NewClusterAt(t, testdb.AssignedPort(t))
+	server := capturetest.NewCluster(t)
 	pooler := testdb.NewPgBouncer(t, server.DSN("postgres"), "default_pool_size = 2")
 	db, err := sql.Open("pgx", server.DSN("postgres"))
 	if err != nil {

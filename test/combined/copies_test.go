@@ -137,7 +137,7 @@ func TestOperatingASecondDestination(t *testing.T) {
 		t.Run(dialect, func(t *testing.T) {
 			t.Parallel()
 			c := newOrders(t, dialect)
-			token, port := access.NewToken(), testdb.FreePort(t)
+			token, port := access.NewToken(), testdb.AssignedPort(t)
 			c.schema = c.choose(", schema: relay", " ")
 			c.source = "retention: {published: 1d}"
 			c.top = fmt.Sprintf("admin: {listen: '127.0.0.1:%d', mask: {fields: [email]}, tokens: [{name: test, role: operator, payloads: true, hash: %q}]}", port, access.HashToken(token))

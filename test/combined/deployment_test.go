@@ -43,7 +43,7 @@ func newDeployment(t *testing.T, v variant, options ...func(*deployment)) *deplo
 	d := &deployment{t: t, dir: t.TempDir(), webhook: newWebhook(t), services: newServices(t), copies: map[string]reader{}}
 	d.settings = settings{
 		variant: v, Name: "combined-" + strings.ToLower(rand.Text()),
-		AdminPort: testdb.FreePort(t), MetricsPort: testdb.FreePort(t), Receiver: d.webhook.URL, Services: d.services.URL,
+		AdminPort: testdb.AssignedPort(t), MetricsPort: testdb.AssignedPort(t), Receiver: d.webhook.URL, Services: d.services.URL,
 		BlackoutDay: strings.ToLower(time.Now().UTC().AddDate(0, 0, 3).Format("Mon")),
 	}
 	d.writeFile("shop.db", "")

@@ -29,7 +29,7 @@ func TestUpgradeCapture(t *testing.T) {
 func testUpgradeCapture(t *testing.T, released *build) {
 	t.Helper()
 	// A slot on the shared server would wait for the open transactions of other tests.
-	ownServer := func(t testing.TB) string { return capturetest.NewClusterAt(t, testdb.AssignedPort(t)).DSN("postgres") }
+	ownServer := func(t testing.TB) string { return capturetest.NewCluster(t).DSN("postgres") }
 	for _, c := range []struct {
 		database, mode string
 		create         func(testing.TB) string

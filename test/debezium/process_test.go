@@ -90,7 +90,7 @@ func startConnect(t testing.TB, jvmOptions ...string) *connect {
 	if jars == "" {
 		return nil
 	}
-	c := &connect{url: fmt.Sprint("http://127.0.0.1:", testdb.FreePort(t))}
+	c := &connect{url: fmt.Sprint("http://127.0.0.1:", testdb.AssignedPort(t))}
 	c.process = start(t, "java", append(jvmOptions, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", jars+"/*",
 		"org.apache.kafka.connect.cli.ConnectStandalone", workerFile(t, c.url))...)
 	capturetest.Await(t, "Kafka Connect to start", func() bool {

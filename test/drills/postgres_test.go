@@ -131,7 +131,7 @@ func exportsBacklog(d *drill) bool {
 
 func metricsStale(d *drill) {
 	role := useOwnRole(d)
-	d.listen, d.metricsEvery = fmt.Sprint("127.0.0.1:", testdb.FreePort(d.t)), "4s"
+	d.listen, d.metricsEvery = fmt.Sprint("127.0.0.1:", testdb.AssignedPort(d.t)), "4s"
 	d.startDelivery()
 	d.until("the backlog is exported", func() bool { return exportsBacklog(d) })
 	d.exec("revoke select on outbox_held_keys from %s", role)

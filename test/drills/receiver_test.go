@@ -107,7 +107,7 @@ func (r *receiver) respondToAll(status int) {
 // moveToClosedPort changes the URL to one that refuses connections until open is called.
 func (r *receiver) moveToClosedPort(t *testing.T) (open func()) {
 	t.Helper()
-	address := fmt.Sprint("127.0.0.1:", testdb.FreePort(t))
+	address := fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t))
 	r.url = "http://" + address
 	return func() {
 		listener, err := net.Listen("tcp", address)

@@ -9,7 +9,6 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
-	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 type postgresPair struct {
@@ -19,9 +18,9 @@ type postgresPair struct {
 
 func newPostgresPair(t *testing.T) *postgresPair {
 	t.Helper()
-	primary := capturetest.NewClusterAt(t, testdb.AssignedPort(t), "wal_level = replica", "shared_buffers = 16MB", "jit = off",
+	primary := capturetest.NewCluster(t, "wal_level = replica", "shared_buffers = 16MB", "jit = off",
 		"wal_retrieve_retry_interval = 100ms", "logging_collector = on")
-	standby := primary.StandbyAt(testdb.AssignedPort(t))
+	standby := primary.Standby()
 	p := &postgresPair{a: newServer(t, postgres, primary.Address()), b: newServer(t, postgres, standby.Address())}
 	p.conninfo = p.b.admin.Text("select quote_literal(current_setting('primary_conninfo'))")
 	p.a.admin.Run("create user shop", "alter database postgres owner to shop", "create table marker as select 0 as n")

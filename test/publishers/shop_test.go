@@ -145,7 +145,7 @@ func (s *shop) deploy(module string, args ...string) *instance {
 	u, err := url.Parse(s.dsn)
 	s.must(err)
 	password, _ := u.User.Password()
-	driver, port := map[string]string{"mysql": "mysql", "postgres": "postgresql", "postgresql": "postgresql"}[u.Scheme], testdb.FreePort(s.T)
+	driver, port := map[string]string{"mysql": "mysql", "postgres": "postgresql", "postgresql": "postgresql"}[u.Scheme], testdb.AssignedPort(s.T)
 	app := &instance{address: fmt.Sprint("127.0.0.1:", port)}
 	app.process = s.start("java", append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Duser.timezone=UTC",
 		"-jar", module + "/target/" + module + ".jar", fmt.Sprint("--server.port=", port), "--topic=" + s.prefix,

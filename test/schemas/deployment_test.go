@@ -46,7 +46,7 @@ func deploy(t *testing.T, source, destination string) *deployment {
 	check(t, os.CopyFS(filepath.Join(dir, "schemas"), os.DirFS("../../schema/testdata")))
 	t.Chdir(dir)
 	t.Setenv("OUTRIDER_CONFIG", "outrider.yaml")
-	d := &deployment{t: t, address: fmt.Sprint("127.0.0.1:", testdb.FreePort(t))}
+	d := &deployment{t: t, address: fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t))}
 	d.write("outrider.yaml", fmt.Sprintf("listen: %s\nsources: [{name: shop, %s}]\ndestinations: [{name: out, from: earliest, retry: {max_attempts: 1}, %s}]\n",
 		d.address, source, destination))
 	c, err := config.Load("outrider.yaml")

@@ -28,22 +28,16 @@ type Cluster struct {
 // OUTRIDER_TEST_POSTGRES_BIN, or from the newest Debian package.
 func NewCluster(t testing.TB, settings ...string) *Cluster {
 	t.Helper()
-	return NewClusterAt(t, testdb.FreePort(t), settings...)
-}
-
-// NewClusterAt is NewCluster with a given loopback port.
-func NewClusterAt(t testing.TB, port int, settings ...string) *Cluster {
-	t.Helper()
-	c := allocate(t, port)
+	c := allocate(t)
 	c.run("initdb", "-U", "postgres", "--auth=trust", "--encoding=UTF8", "--locale=C", "--no-sync")
 	c.start(append([]string{"listen_addresses = '127.0.0.1'", "unix_socket_directories = ''", "wal_level = logical",
 		"fsync = off", "wal_writer_delay = 10ms", "max_replication_slots = 30"}, settings...))
 	return c
 }
 
-func allocate(t testing.TB, port int) *Cluster {
+func allocate(t testing.TB) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, bin: os.Getenv("OUTRIDER_TEST_POSTGRES_BIN"), port: port}
+	c := &Cluster{t: t, bin: os.Getenv("OUTRIDER_TEST_POSTGRES_BIN"), port: testdb.AssignedPort(t)}
 	installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid
 	if c.bin == "" && len(installed) > 0 {
 		c.bin = filepath.Dir(installed[len(installed)-1])
@@ -123,13 +117,7 @@ func (c *Cluster) Stop(how syscall.Signal) {
 // Standby starts a replica that streams through a physical slot named standby.
 func (c *Cluster) Standby(settings ...string) *Cluster {
 	c.t.Helper()
-	return c.StandbyAt(testdb.FreePort(c.t), settings...)
-}
-
-// StandbyAt is Standby with a given loopback port.
-func (c *Cluster) StandbyAt(port int, settings ...string) *Cluster {
-	c.t.Helper()
-	standby := allocate(c.t, port)
+	standby := allocate(c.t)
 	standby.run("pg_basebackup", "-d", c.DSN("postgres"), "--write-recovery-conf", "--create-slot", "--slot=standby", "--checkpoint=fast", "--no-sync")
 	standby.start(settings)
 	return standby

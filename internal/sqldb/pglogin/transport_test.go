@@ -145,7 +145,7 @@ func TestLostServerIsNoRefusal(t *testing.T) {
 
 func TestRestartBehindPoolerEndsConnection(t *testing.T) {
 	t.Parallel()
-	server := capturetest.NewClusterAt(t, testdb.AssignedPort(t))
+	server := capturetest.NewCluster(t)
 	dsn := testdb.NewPgBouncer(t, server.DSN("postgres")).DSN
 	conn := connectWithSettings(t, dsn)
 	server.Stop(capturetest.Shutdown)
