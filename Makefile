@@ -55,7 +55,7 @@ COMPILE = $(PKG)
 
 # Each phase is a target that also runs alone. timed-TARGET adds its CPU time to the report.
 timed-%:
-	@scripts/report phase $* $(SUBMAKE) $*
+	+@scripts/report phase $* $(SUBMAKE) $*
 
 .PHONY: check-phases
 check-phases: timed-install-all
