@@ -43,7 +43,7 @@ type variant struct {
 }
 
 // variants all run in the full form. The short form runs the scenario once on each kind of source:
-// TestPooler has the adopted table, TestSchemaSetting has trigger capture, and TestScenario has the others.
+// TestSchemaSetting has trigger capture, and TestScenario has the others.
 var variants = []variant{
 	{native, "postgres", "s3", []string{"file", "kafka", "msk", "rabbitmq", "nats", "redis", "sqs", "sns", "pubsub"}, ""},
 	{native, "mysql", "table", nil, ""},

@@ -23,8 +23,8 @@ func TestPooler(t *testing.T) {
 		v.Dialect = "postgres"
 		t.Run(v.Kind, func(t *testing.T) {
 			t.Parallel()
-			if v.Kind != adopted {
-				testkit.FullOnly(t, "TestPooler/adopted")
+			if v.Kind != native {
+				testkit.FullOnly(t, "TestPooler/native")
 			}
 			runScenario(t, v, (*deployment).usePooler)
 		})

@@ -24,7 +24,7 @@ func TestScenario(t *testing.T) {
 	for _, v := range variants {
 		t.Run(v.Kind+"/"+v.Dialect, func(t *testing.T) {
 			t.Parallel()
-			if v.Dialect != map[string]string{native: "postgres", logCapture: "postgres", tasks: "mysql"}[v.Kind] {
+			if v.Dialect != map[string]string{native: "postgres", adopted: "postgres", logCapture: "postgres", tasks: "mysql"}[v.Kind] {
 				testkit.FullOnly(t, "the scenario")
 			}
 			runScenario(t, v)

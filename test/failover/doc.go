@@ -3,5 +3,5 @@
 // application writes in its transactions.
 //
 // OUTRIDER_FAILOVER_SCHEDULES sets the number of seeded schedules; without it, one runs for each engine.
-// OUTRIDER_FAILOVER_BINARY names a program to test instead of the current source.
+// OUTRIDER_BIN names a program to test instead of the current source.
 package failover
