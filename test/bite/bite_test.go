@@ -56,6 +56,18 @@ func TestRunner(t *testing.T) {
 	}
 }
 
+func TestPatchesApply(t *testing.T) {
+	entries, err := load("table")
+	if err != nil || len(entries) == 0 {
+		t.Fatalf("found %d entries: %v", len(entries), err)
+	}
+	for _, e := range entries {
+		if _, err := e.mutate(filepath.Join("..", "..")); err != nil {
+			t.Errorf("%s: %s: %v", e.at, e.name, err)
+		}
+	}
+}
+
 // A table that is not well formed is refused, in the words that say where.
 func TestParseRefuses(t *testing.T) {
 	const good = "== a\nfor: 1\ngone: x\ntest: p TestX\nsays: y\n--- f.go\n-old\n+new\n"

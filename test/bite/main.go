@@ -2,8 +2,8 @@
 // table/invariants.txt with go build -overlay, leaving the source tree unchanged,
 // and checks that the named test fails for the expected reason.
 //
-// Run make bite before a release. The patches depend on source text, so make test
-// does not check them. An entry has this format:
+// Run make bite before a release. make test only checks that each patch still
+// applies. An entry has this format:
 //
 //	== name
 //	for: the number of the invariant
