@@ -7,7 +7,7 @@ PKG ?= ./test/chaos ./pgstore ./test/compat ./internal/cli ./rowstore ./test/...
 	./mystore ./sqlitestore ./kafkasink ./migrate ./ops ./bench/... ./examples/... ./relay ./...
 ARGS ?=
 # Of one package's tests. A test that hangs must end well before the whole run is given up.
-TIMEOUT ?= 45m
+TIMEOUT ?= $(if $(OUTRIDER_TEST_FULL),2h,45m)
 
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
