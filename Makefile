@@ -61,14 +61,15 @@ timed-%:
 check-phases: timed-install-all
 	@$(SUBMAKE) -k $(PHASES:%=timed-%)
 
-# The Go tests take one of the two jobs, and the other phases take turns in the other.
+# The Go tests take one of the two jobs, and the other phases take turns in the other. The longest
+# come first, so that the run does not end with one of them on a single core.
 .PHONY: test-phases
 test-phases:
 	@$(SUBMAKE) -j2 timed-install-all timed-compile
 	@$(SUBMAKE) timed-lint
-	@$(SUBMAKE) -k -j2 $(addprefix timed-,test-go $(if $(EVERYTHING),$(EXTERNAL)) test-race)
+	@$(SUBMAKE) -k -j2 $(addprefix timed-,test-go test-race $(if $(EVERYTHING),$(EXTERNAL)))
 
-EXTERNAL = test-clients test-browser test-spring test-plain-sql test-alembic-drizzle test-oidc
+EXTERNAL = test-clients test-spring test-alembic-drizzle test-browser test-plain-sql test-oidc
 
 # Two runs of apt-get must not overlap, so this installs all that the concurrent checks need.
 .PHONY: install-all
