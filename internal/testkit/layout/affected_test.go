@@ -19,11 +19,14 @@ func affected(t *testing.T, file string) string {
 func TestChangeSelectsItsChecks(t *testing.T) {
 	t.Parallel()
 	for file, want := range map[string]string{
-		"outbox.go":                                "lint ./., test ./.",
+		"outbox.go":                                "lint ./., test ./., test ./test/enqueue",
+		"docs/tutorial.md":                         "test ./internal/cli, test ./internal/config",
+		"go.mod":                                   "lint ./..., test ./...",
+		"deploy/package/postinstall.sh":            "make lint-shell",
 		"internal/stream/mystream/tx.go":           "lint ./internal/stream/mystream, test ./mystore",
 		"internal/stream/logstore/dialect_test.go": "lint ./internal/stream/logstore, test ./internal/stream/logstore",
 		"test/bite/testdata/toy/toy.go":            "lint ./test/bite, test ./test/bite",
-		"migrate/deleted/a b.sql":                  "lint ./migrate, test ./migrate",
+		"migrate/deleted/a b.sql":                  "lint ./migrate, test ./migrate, test ./test/compat",
 		"clients/python/run":                       "client python, make lint-shell",
 		"examples/gorm-sqlc/shop_test.go":          "make test-examples",
 		"LICENSE":                                  "",
