@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -36,7 +38,11 @@ func (c *statusCmd) Run(a *app) error {
 	var shown []config.Source
 	var failed []error // of sources that say nothing; the others do
 	var hintFlags string
+	unreachable := map[string]bool{} // by source; its tables share a database
 	for _, src := range sources {
+		if unreachable[src.Name] {
+			continue
+		}
 		a.flags = c.ofTable(src, sources).flags()
 		err := c.ofTable(src, sources).withNamedSource(a, src, func(svc service) error {
 			overview, err := svc.Overview(ctx)
@@ -75,6 +81,7 @@ func (c *statusCmd) Run(a *app) error {
 			view.Sources = append(view.Sources, v)
 			return nil
 		})
+		unreachable[src.Name] = errors.As(err, new(net.Error)) || errors.Is(err, dbserver.ErrUnresponsive)
 		if err != nil && len(sources) > 1 {
 			err = outrider.WithHint(fmt.Errorf("source %s: %w", src.Name, err), outrider.Hint(err))
 		}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
@@ -21,5 +22,24 @@ destinations:
 	code, output := tell(t, "status", "-c", file)
 	if code != exitFailed || !strings.Contains(output, "--source first") || strings.Contains(output, "--source second") {
 		t.Errorf("want a hint for the first source, got exit %d:\n%s", code, output)
+	}
+}
+
+func TestStatusWaitsOnceForAnUnreachableDatabase(t *testing.T) {
+	t.Parallel()
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := listener.Close(); err != nil {
+		t.Fatal(err)
+	}
+	file := writeConfig(t, fmt.Sprintf(`
+sources: [{name: shop, mysql: {dsn: "mysql://app@%[1]s/shop"}}]
+destinations: [{name: orders, log: {}, from: earliest}]
+workers: [{name: mail, url: "http://%[1]s/tasks", http: {allow: [127.0.0.1/32]}, types: [Send]}]
+`, listener.Addr()))
+	if code, output := tell(t, "status", "-c", file); code != exitFailed || strings.Count(output, "source shop") != 1 {
+		t.Errorf("want one error for the events and the tasks, got exit %d:\n%s", code, output)
 	}
 }
