@@ -123,7 +123,7 @@ func (q *Queries) details(ctx context.Context, r DiagnosisRequest) ([]store.Deta
 	}
 	if len(details) == 0 {
 		return nil, outrider.WithHint(errorf(ErrNotFound, "no %s has the ID or row ID %.80q", q.noun(), r.ID),
-			"its transaction may be open or rolled back, or retention may have removed it")
+			"its transaction may be open or rolled back, retention may have removed it, or a failover or restore may have lost it")
 	}
 	for i := range details {
 		d := &details[i]
