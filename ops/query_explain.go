@@ -87,21 +87,6 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	return out, nil
 }
 
-func (x *explainer) resend(ctx context.Context, e store.Entry) (Resend, error) {
-	q := x.queries
-	page, err := q.scan(ctx, store.ScanParams{Rows: []string{e.Row}, Destination: e.Destination, Content: store.WithHeaders})
-	if err != nil {
-		return Resend{}, err
-	}
-	erased := slices.ContainsFunc(page.Events, func(s store.Scanned) bool { return s.Erased })
-	operations, err := eventOperations(ctx, q.db, q.cfg.Table, e.EventID)
-	x.noteUnread("Operations", err)
-	resent := err != nil || slices.ContainsFunc(operations, func(o EventOperation) bool {
-		return o.Destination == e.Destination && o.ReplayCount > 0
-	})
-	return resendFor(e, erased, resent, q.cfg.Tasks), nil //nolint:nilerr // reported as a note; assume an earlier resend
-}
-
 // obstacles returns the reasons that stop all deliveries in a lane.
 func (x *explainer) obstacles(ctx context.Context, destination string, lane int) ([]StateReason, error) {
 	if x.status == nil {

@@ -198,18 +198,6 @@ type StateReason struct {
 	Text string `json:"text"`
 }
 
-// Resend describes the consequences of sending an event again.
-type Resend struct {
-	// Verdict is "safe", "may_duplicate", "duplicates", "unnecessary" or "impossible".
-	Verdict string `json:"verdict"`
-	// Delivered is whether the destination has received the event: "yes", "no" or "maybe".
-	// Event.Delivery has the evidence.
-	Delivered string `json:"delivered"`
-	// KeepsID reports that a resent event has the same event ID.
-	KeepsID bool   `json:"keeps_id"`
-	Text    string `json:"text"`
-}
-
 // Traces has one EventTrace for each row.
 type Traces struct {
 	Traces []EventTrace `json:"traces"`

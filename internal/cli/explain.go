@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -56,13 +55,7 @@ func writeExplanation(w io.Writer, x ops.Explanation) {
 	if x.Advice.Text != "" {
 		rows = append(rows, []string{"  advice", x.Advice.Text})
 	}
-	delivered := x.Resend.Delivered
-	if delivered == "maybe" && x.Event.Delivery == store.DeliveryNotRecorded {
-		delivered = "not recorded"
-	}
-	table(w, append(rows,
-		[]string{"  delivered?", delivered},
-		[]string{"  safe to resend?", strings.ReplaceAll(x.Resend.Verdict, "_", " ") + ". " + x.Resend.Text})...)
+	table(w, append(rows, verdictRows(x.Event, x.Resend)...)...)
 }
 
 func (c *explainCmd) next(r ops.Explanations) string {
