@@ -81,7 +81,7 @@ func (c *statusCmd) Run(a *app) error {
 			view.Sources = append(view.Sources, v)
 			return nil
 		})
-		unreachable[src.Name] = errors.As(err, new(net.Error)) || errors.Is(err, dbserver.ErrUnresponsive)
+		unreachable[src.Name] = errors.As(err, new(*net.OpError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, dbserver.ErrUnresponsive)
 		if err != nil && len(sources) > 1 {
 			err = outrider.WithHint(fmt.Errorf("source %s: %w", src.Name, err), outrider.Hint(err))
 		}

@@ -31,9 +31,7 @@ func TestStatusWaitsOnceForAnUnreachableDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := listener.Close(); err != nil {
-		t.Fatal(err)
-	}
+	defer listener.Close() // it accepts nothing, like a server that hangs
 	file := writeConfig(t, fmt.Sprintf(`
 sources: [{name: shop, mysql: {dsn: "mysql://app@%[1]s/shop"}}]
 destinations: [{name: orders, log: {}, from: earliest}]
