@@ -289,7 +289,7 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 		case err == nil, h.completed:
 			return true
 		case errors.Is(err, store.ErrFenced):
-			log.Warn("task outcome discarded because its claim no longer exists; the row was changed while the handler was running, or a failover lost the claim")
+			log.Warn("task outcome discarded because the worker no longer holds its claim, for example after a change to the row or a failover")
 			return false
 		case errors.Is(err, store.ErrRowRejected):
 			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", errtext.Logged(err.Error()))
