@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/query"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -69,6 +70,9 @@ func (s *Store) RegisteredName(ctx context.Context) (name string, err error) {
 // DiscardWrites describes what discarding an event or task changes in the application's table. It
 // is empty for Outrider's own tables, and if the table is not changed.
 func (s *Store) DiscardWrites() string { return s.query.DiscardWrites() }
+
+// DeletesDelivered reports whether rows are deleted on delivery, which leaves no delivery record.
+func (s *Store) DeletesDelivered() bool { return s.outbox.Delivered == mapping.ByDelete }
 
 // DeliveryRecords implements store.DeliveryRecorder.
 func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {

@@ -86,9 +86,10 @@ func (t *Table) LastID(ctx context.Context, c Conn) (id int64, err error) {
 }
 
 // describes reports whether a record can be about an event that was created at a time.
+// The time of a deleted row is unknown.
 func (t *Table) describes(r *Record, created time.Time) bool {
 	micros := t.createdMicros(created)
-	return !t.CheckCreated || r.CreatedFrom == 0 && r.CreatedTo == 0 || r.CreatedFrom <= micros && micros <= r.CreatedTo
+	return !t.CheckCreated || created.IsZero() || r.CreatedFrom == 0 && r.CreatedTo == 0 || r.CreatedFrom <= micros && micros <= r.CreatedTo
 }
 
 // rangesOf returns one range for each block, so that no record is read twice.

@@ -223,7 +223,8 @@ func (m *commit) writeRecords(t *state.Tx) error {
 			return &r.row.Record, r.outcome
 		case m.isResent(r.row.Key) && !r.outcome.Filtered: // only its previous content was confirmed
 			return &r.row.Record, &changed
-		case m.isResent(r.row.Key), ses.o.Delivered == mapping.ByDelete:
+		case m.isResent(r.row.Key),
+			ses.o.Delivered == mapping.ByDelete && r.outcome.Attempted == "": // an operation must learn that its event was filtered out
 			return &r.row.Record, &none
 		default:
 			return &r.row.Record, r.outcome
