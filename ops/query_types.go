@@ -80,6 +80,8 @@ type EventDetail struct {
 	// Deleted reports that only the delivery state remains.
 	Deleted      bool    `json:"deleted,omitempty"`
 	Destinations []Event `json:"destinations"`
+	// Resend has the verdict for each destination, by its name.
+	Resend map[string]Resend `json:"resend,omitempty"`
 	// Before and After are the adjacent events of the same key, in row order.
 	Before []Event `json:"before,omitempty"`
 	After  []Event `json:"after,omitempty"`

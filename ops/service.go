@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
@@ -38,6 +39,9 @@ type ServiceConfig struct {
 	// nil: unknown. The zero Policy means that nothing is deleted.
 	Retention *Policy
 
+	// Inbox is how long the consumers' inbox remembers an event. 0: forever, or unknown.
+	Inbox time.Duration
+
 	// ArchiveCatalog lists the table's archives. nil: there are none.
 	ArchiveCatalog ArchiveCatalog
 
@@ -54,7 +58,7 @@ type ServiceConfig struct {
 	// that its relays recorded last, or DefaultMaxAge.
 	SLAs []SLA
 
-	// Matches has the relay.Destination.Match of each destination that has one. A replay
+	// Matches has the relay.Destination.Match of each destination that has one. A preview
 	// omits the events that it would filter out. It does not affect the reported states.
 	Matches map[string]func(*outrider.Record) bool
 
