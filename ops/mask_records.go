@@ -105,7 +105,7 @@ func visibleReasons(ctx context.Context, reasons []Tally) []Tally {
 }
 
 // runnerDetail matches the details of failed items that are not delivery errors.
-var runnerDetail = regexp.MustCompile(`^(?:the event is [A-Z]+|FAILED row \S+ blocks the key; [a-z ]+)$`)
+var runnerDetail = regexp.MustCompile(`^(?:the event is [A-Z]+|FAILED row \S+ blocks the key; [a-z ]+|the relay's match filtered the event out; [a-z ]+)$`)
 
 func visibleItem(ctx context.Context, i opsdb.Item) OperationItem {
 	i.Error = visibleError(ctx, i.Error)
