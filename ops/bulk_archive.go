@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/gob"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -37,18 +39,35 @@ func (s *selector) readArchives(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = s.ops.cfg.Archive.ReadEvents(ctx, s.request.Archives, bounds.Since, bounds.Until, func(r store.Retained) error {
-		e := archivedEntry(r, destination)
-		interpretArchived(&e.Entry, r.Deliveries[destination])
-		if !s.filter.Match(&e.Entry, r.Record.Headers, now) || !s.markListed(e.Entry) {
-			return nil
-		}
-		archived, err := encodeArchived(r)
-		if err != nil {
-			return err
-		}
-		return s.add(ctx, selectedEvent{e, archived})
-	})
+	// A replayed event is archived again, as excluded for the other destinations. Events without
+	// an attempt are therefore read last, so that such a copy does not hide an earlier delivery.
+	selected, postponed := map[[16]byte]bool{}, false
+	read := func(unattempted bool) error {
+		return s.ops.cfg.Archive.ReadEvents(ctx, s.request.Archives, bounds.Since, bounds.Until, func(r store.Retained) error {
+			e := archivedEntry(r, destination)
+			interpretArchived(&e.Entry, r.Deliveries[destination])
+			if !s.filter.Match(&e.Entry, r.Record.Headers, now) || !s.markListed(e.Entry) {
+				return nil
+			}
+			if unattempted != (e.State == store.Excluded && e.Delivery == store.DeliveryNone) {
+				postponed = true
+				return nil
+			}
+			id := archivedIdentity(&r.Record)
+			if selected[id] {
+				return nil
+			}
+			selected[id] = true
+			archived, err := encodeArchived(r)
+			if err != nil {
+				return err
+			}
+			return s.add(ctx, selectedEvent{e, archived})
+		})
+	}
+	if err = read(false); err == nil && postponed {
+		err = read(true)
+	}
 	if err == nil {
 		err = s.countMissingArchives(ctx)
 	}
@@ -56,6 +75,12 @@ func (s *selector) readArchives(ctx context.Context) error {
 		return err
 	}
 	return s.countUnmatchedIDs(ctx)
+}
+
+// archivedIdentity is equal for an event and its reinserted copies, which have other row IDs.
+func archivedIdentity(r *outrider.Record) [16]byte {
+	sum := sha256.Sum256(append(fmt.Appendf(nil, "%q %d ", r.ID, r.CreatedAt.UnixMicro()), r.Payload...))
+	return [16]byte(sum[:16])
 }
 
 // replayDestination checks a destination's name, which is optional if there is only one.

@@ -40,6 +40,7 @@ type bulkStore interface {
 	store.Scanner
 	store.Applier
 	store.Reinserter
+	store.DeliveryRecorder
 }
 
 // bulkFixture is a table with a running relay or worker. The payload of each event

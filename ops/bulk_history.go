@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"slices"
 
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
@@ -27,18 +28,49 @@ func eventOperations(ctx context.Context, db *opsdb.DB, table, eventID string) (
 // deliveryID identifies an event for one destination, also after archiving.
 type deliveryID struct{ destination, eventID string }
 
-// lastReleases has the item that most recently released each event.
-type lastReleases map[deliveryID]opsdb.Item
+// release is an item that made its event due.
+type release struct {
+	opsdb.Item
+	target string // of a reroute
+}
 
-func (l lastReleases) of(i opsdb.Item) opsdb.Item { return l[deliveryID{i.Destination, i.EventID}] }
+// releases has the releases of each event, oldest first.
+type releases map[deliveryID][]release
 
-func (o *Operations) lastReleases(ctx context.Context, eventIDs []string) (lastReleases, error) {
-	applied, err := o.db.AppliedItems(ctx, o.cfg.Table, eventIDs)
-	last := lastReleases{}
-	for _, i := range applied {
-		if i.ReplayCount > last.of(i).ReplayCount {
-			last[deliveryID{i.Destination, i.EventID}] = i
-		}
+func (r releases) last(i opsdb.Item) (last release) {
+	if list := r[deliveryID{i.Destination, i.EventID}]; len(list) > 0 {
+		last = list[len(list)-1]
 	}
-	return last, wrap("read earlier operations", err)
+	return last
+}
+
+// storedEdit returns the edit whose payload the next release sends, or "". The payload is
+// removed with the items of the edit.
+func (r releases) storedEdit(i opsdb.Item) string {
+	edit := r.last(i).Edit
+	if !slices.ContainsFunc(r[deliveryID{i.Destination, i.EventID}], func(r release) bool { return r.Operation == edit }) {
+		return ""
+	}
+	return edit
+}
+
+func (q *Queries) releases(ctx context.Context, eventIDs []string) (releases, error) {
+	applied, err := q.db.AppliedItems(ctx, q.cfg.Table, convertAll(eventIDs, opsdb.ItemEventID))
+	if err != nil && !q.db.LacksOperations(ctx) {
+		return nil, wrap("read earlier operations", err)
+	}
+	found, operations := releases{}, map[string]*storedOperation{}
+	for _, i := range applied {
+		if i.ReplayCount == 0 {
+			continue
+		}
+		if operations[i.Operation] == nil {
+			if operations[i.Operation], err = readOperation(ctx, q.db, q.cfg.Table, i.Operation); err != nil {
+				return nil, err
+			}
+		}
+		id := deliveryID{i.Destination, i.EventID}
+		found[id] = append(found[id], release{i, operations[i.Operation].Target})
+	}
+	return found, nil
 }

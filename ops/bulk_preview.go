@@ -29,7 +29,8 @@ const draftLifetime = 24 * time.Hour
 var errNoBulkSupport = errorf(ErrInvalid, "this store cannot perform the operation: %w", errors.ErrUnsupported)
 
 // Preview freezes the events that a request selects, and returns a token for
-// StartOperation. It changes no event. Its memory does not grow with the selection.
+// StartOperation. It changes no event. Its memory does not grow with the selection,
+// except for a hash of each archived event.
 func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest) (p Preview, err error) {
 	if err := cmp.Or(checkRequester(actor), r.normalize()); err != nil {
 		return Preview{}, err

@@ -49,7 +49,7 @@ func (s *selector) readTable(ctx context.Context) error {
 		content = store.WithHeaders // includes the content type
 	} else if s.request.Validate {
 		content = store.WithPayload
-	} else if s.request.Verb == VerbReplay && len(s.ops.cfg.Matches) > 0 {
+	} else if s.request.Verb.delivers() && len(s.ops.cfg.Matches) > 0 {
 		content = store.WithHeaders
 	}
 	events := s.ops.queries.matches(ctx, s.filter, content)
@@ -107,7 +107,7 @@ func ineligibility(verb Verb, e store.Scanned, match func(*outrider.Record) bool
 		return "the event is " + e.State.String()
 	case e.Erased && verb != VerbDiscard:
 		return "the payload is not stored"
-	case verb == VerbReplay && match != nil && e.Record != nil && !match(e.Record):
+	case verb.delivers() && match != nil && e.Record != nil && !match(e.Record):
 		return "the destination's match rejects the event"
 	case len(e.Row) > opsdb.MaxName:
 		return fmt.Sprintf("the row ID is longer than %d bytes", opsdb.MaxName)
@@ -136,13 +136,21 @@ func (s *selector) flush(ctx context.Context) error {
 	if err := s.unmaskBatch(ctx); err != nil {
 		return err
 	}
-	last, err := s.ops.lastReleases(ctx, convertAll(s.batch, func(e selectedEvent) string { return e.EventID }))
+	released, err := s.ops.queries.releases(ctx, convertAll(s.batch, func(e selectedEvent) string { return e.EventID }))
+	if err != nil {
+		return err
+	}
+	recorder := s.ops.queries.recorder()
+	if s.request.FromArchive {
+		recorder = nil
+	}
+	found, err := readEvidence(ctx, recorder, convertAll(s.batch, func(e selectedEvent) store.Scanned { return e.Scanned }), released)
 	if err != nil {
 		return err
 	}
 	var items []opsdb.Item
-	for _, e := range s.batch {
-		item := s.newItem(e, last)
+	for n, e := range s.batch {
+		item := s.newItem(e, released)
 		if limit := s.policy.MaxReplays; limit > 0 && item.ReplayCount > limit {
 			s.summary.ineligible.add(fmt.Sprintf("quarantined: the replay limit of %d is reached", limit))
 			continue
@@ -155,6 +163,9 @@ func (s *selector) flush(ctx context.Context) error {
 		}
 		items = append(items, item)
 		s.summary.add(e.Scanned)
+		if s.request.Verb.delivers() {
+			s.summary.addVerdict(s.ops.queries.verdict(found[n]))
+		}
 	}
 	if s.summary.Events > MaxOperationEvents {
 		return outrider.WithHint(errorf(ErrInvalid, "more than %d events are selected", MaxOperationEvents), "split the selection into ID or time ranges")
@@ -163,14 +174,14 @@ func (s *selector) flush(ctx context.Context) error {
 	return wrap("store the selection", s.ops.db.InsertItems(ctx, items))
 }
 
-func (s *selector) newItem(e selectedEvent, last lastReleases) opsdb.Item {
+func (s *selector) newItem(e selectedEvent, released releases) opsdb.Item {
 	i := opsdb.Item{
 		Operation: s.id, SortKey: itemSortKey(e.Entry, s.summary.Events), Destination: e.Destination, Row: e.Row,
 		EventID: opsdb.ItemEventID(e.EventID), KeyHash: orderingKeyHash(e.Entry),
 		Attempts: e.Attempts, FailedAt: e.LastFailure, Class: e.Class, Error: e.Message, Archived: e.archived,
 	}
 	if s.request.Verb.delivers() {
-		i.ReplayCount, i.Edit = last.of(i).ReplayCount+1, last.of(i).Edit
+		i.ReplayCount, i.Edit = released.last(i).ReplayCount+1, released.storedEdit(i)
 	}
 	if s.request.Verb == VerbEdit {
 		i.Edit = s.id

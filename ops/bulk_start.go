@@ -110,12 +110,12 @@ func (o *Operations) checkFresh(ctx context.Context, op *storedOperation) error 
 }
 
 func (o *Operations) checkNotReleased(ctx context.Context, items []opsdb.Item) error {
-	last, err := o.lastReleases(ctx, convertAll(items, func(i opsdb.Item) string { return i.EventID }))
+	released, err := o.queries.releases(ctx, convertAll(items, func(i opsdb.Item) string { return i.EventID }))
 	if err != nil {
 		return err
 	}
 	for _, i := range items {
-		if other := last.of(i); other.ReplayCount >= i.ReplayCount {
+		if other := released.last(i); other.ReplayCount >= i.ReplayCount {
 			return staleToken(i, "was sent again by operation "+other.Operation)
 		}
 	}

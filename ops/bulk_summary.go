@@ -17,8 +17,8 @@ const (
 // selectionSummary accumulates a Selection.
 type selectionSummary struct {
 	Selection
-	ineligible, destinations, types, classes, deliveries tallies
-	first                                                []store.Scanned
+	ineligible, destinations, types, classes, deliveries, verdicts, warnings tallies
+	first                                                                    []store.Scanned
 }
 
 func (s *selectionSummary) add(e store.Scanned) {
@@ -48,10 +48,17 @@ func (s *selectionSummary) add(e store.Scanned) {
 	}
 }
 
+func (s *selectionSummary) addVerdict(r Resend) {
+	s.verdicts.add(r.Verdict)
+	if r.Delivered != "no" || r.ReroutedTo != "" {
+		s.warnings.addBounded(r.Text)
+	}
+}
+
 func (s *selectionSummary) result() Selection {
 	r := s.Selection
 	r.Ineligible, r.ByDestination, r.ByType, r.ByClass = s.ineligible.sorted(), s.destinations.sorted(), s.types.sorted(), s.classes.sorted()
-	r.ByDelivery = s.deliveries.sorted()
+	r.ByDelivery, r.ByVerdict, r.Warnings = s.deliveries.sorted(), s.verdicts.sorted(), s.warnings.sorted()
 	return r
 }
 

@@ -112,6 +112,10 @@ type Selection struct {
 	ByClass       []Tally `json:"by_class,omitempty"`
 	// ByDelivery counts the events by their Event.Delivery at the time of the preview.
 	ByDelivery []Tally `json:"by_delivery,omitempty"`
+	// ByVerdict counts them by Resend.Verdict. Warnings counts by Resend.Text those that a
+	// receiver has or may have. Both are empty for discard and restore.
+	ByVerdict []Tally `json:"by_verdict,omitempty"`
+	Warnings  []Tally `json:"warnings,omitempty"`
 
 	FromRow string    `json:"from_row,omitempty"`
 	ToRow   string    `json:"to_row,omitempty"`
@@ -226,7 +230,7 @@ const (
 	ItemReleased  ItemState = "released" // made due; the outcome is not known yet
 	ItemSucceeded ItemState = "succeeded"
 	ItemFailed    ItemState = "failed"
-	ItemSkipped   ItemState = "skipped" // left unchanged
+	ItemSkipped   ItemState = "skipped" // left unchanged, or finished without a delivery record
 )
 
 // OperationItem is one event of an operation, for one destination.

@@ -5,10 +5,11 @@ import (
 	"context"
 	"slices"
 
+	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// This file is the only place that decides whether a destination received an event.
+// This file is the only place that interprets delivery records; see also Queries.verdict.
 // Stores report an event as published once a relay has finished it, whether or not it was sent.
 
 // deliveryRecords returns the records of each entry. A store need not keep any.
@@ -54,9 +55,7 @@ func doubtInvalidPositions(ctx context.Context, recorder store.DeliveryRecorder,
 // interpretRecords sets e.Delivery, and reports an event that was filtered out as excluded.
 // The order of the records does not matter, because a later outcome cannot undo a delivery.
 func interpretRecords(e *store.Entry, records []store.DeliveryRecord) {
-	has := func(d store.Delivery) bool {
-		return slices.ContainsFunc(records, func(r store.DeliveryRecord) bool { return r.Delivery == d })
-	}
+	has := func(d store.Delivery) bool { return hasDelivery(records, d) }
 	filtered := e.State == store.Published && has(store.DeliveryFiltered) && !has(store.DeliveryConfirmed)
 	if filtered {
 		e.State, e.Reason = store.Excluded, store.ReasonNotMatched
@@ -66,7 +65,7 @@ func interpretRecords(e *store.Entry, records []store.DeliveryRecord) {
 		e.Delivery = store.DeliveryConfirmed
 	case e.State == store.Published: // by an earlier release, another publisher or a manual update
 		e.Delivery = store.DeliveryNotRecorded
-	case has(store.DeliveryUnknown), e.State == store.InHand:
+	case has(store.DeliveryUnknown), e.State == store.InHand, mayHaveProcessed(e):
 		e.Delivery = store.DeliveryUnknown
 	case len(records) > 0 && !includesFirstOutcome(records):
 		e.Delivery = store.DeliveryNotRecorded
@@ -77,6 +76,16 @@ func interpretRecords(e *store.Entry, records []store.DeliveryRecord) {
 	case e.State != store.Pending && e.State != store.Scheduled:
 		e.Delivery = store.DeliveryNotRecorded
 	}
+}
+
+func hasDelivery(records []store.DeliveryRecord, d store.Delivery) bool {
+	return slices.ContainsFunc(records, func(r store.DeliveryRecord) bool { return r.Delivery == d })
+}
+
+// mayHaveProcessed reports whether the last error is a server error. A relay records it as a
+// refusal, but a receiver can return it after it has processed the event.
+func mayHaveProcessed(e *store.Entry) bool {
+	return sink.Class(e.Class) == sink.ClassRefused && refinedClass(e) == sink.ClassUnreachable
 }
 
 // includesFirstOutcome reports whether one of the records shows that the event's first

@@ -60,7 +60,7 @@ func newLedger(f *fixture, kind string) *ledgerFixture {
 func (l *ledgerFixture) adopt(kind string) {
 	l.table, l.records = "adopted", "outbox_row_deliveries"
 	l.migrate(migrate.Rows)
-	id := map[string]string{"integer": "bigint", "text": "varchar(50)"}[kind]
+	id := map[string]string{"integer": "bigint", "deleting": "bigint", "text": "varchar(50)"}[kind]
 	created := map[outrider.Dialect]string{
 		outrider.Postgres: "timestamptz not null default now()", outrider.MySQL: "timestamp(6) not null default current_timestamp(6)",
 		outrider.SQLite: "text not null default current_timestamp",
@@ -70,6 +70,9 @@ func (l *ledgerFixture) adopt(kind string) {
 	table := rowstore.Table{
 		Name: "adopted", AggregateID: "aggregate_id", Type: "event_type", Payload: "payload", CreatedAt: "created_at",
 		Status: &rowstore.Status{Failed: "FAILED", Discarded: "DISCARDED"},
+	}
+	if kind == "deleting" {
+		table.Delivered, table.Status.Discarded = "delete", ""
 	}
 	var s store.Store
 	var err error

@@ -28,6 +28,9 @@ func (q *Queries) Event(ctx context.Context, r EventRequest) (EventDetails, erro
 	var out EventDetails
 	for _, d := range details {
 		e := newEventDetail(d, r)
+		if e.Resend, err = q.verdictsOn(ctx, d); err != nil {
+			return EventDetails{}, err
+		}
 		if r.Neighbors > 0 && e.Key != "" && !e.Unordered {
 			if e.Before, err = q.neighbors(ctx, e.Row, store.ScanParams{Key: e.Key, ToRow: e.Row, Descending: true}, r.Neighbors); err != nil {
 				return EventDetails{}, err
@@ -62,6 +65,9 @@ func (s *Service) Lookup(ctx context.Context, id string) ([]EventDetail, error) 
 		}
 		e := newEventDetail(d, EventRequest{Full: true, Mask: maskOf(ctx)})
 		e.CreatedAt, e.AvailableAt, e.Destinations = d.Record.CreatedAt, d.Record.AvailableAt, convertAll(d.Entries, newVerbatimEvent)
+		if e.Resend, err = s.verdictsOn(ctx, d); err != nil {
+			return nil, err
+		}
 		events[i] = e
 	}
 	return events, nil

@@ -36,7 +36,11 @@ func (r *operationRun) observe(ctx context.Context) error {
 			if err != nil {
 				return wrap("read the blocking events", err)
 			}
-			if changes := r.outcomes(q, items, entries, blockers); len(changes) > 0 {
+			finished, err := r.finishedEvents(ctx, items, entries)
+			if err != nil {
+				return wrap("read the deliveries", err)
+			}
+			if changes := r.outcomes(q, items, entries, blockers, finished); len(changes) > 0 {
 				if err := r.save(ctx, changes); err != nil {
 					return err
 				}
@@ -44,6 +48,31 @@ func (r *operationRun) observe(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// finishedEvents returns the evidence for the items whose events are published or deleted, by row ID.
+func (r *operationRun) finishedEvents(ctx context.Context, items []opsdb.Item, entries map[string]store.Entry) (map[string]*evidence, error) {
+	var events []store.Scanned
+	for _, i := range items {
+		if e, found := entries[i.Row]; !found || e.State == store.Published {
+			events = append(events, store.Scanned{Entry: store.Entry{
+				Destination: i.Destination, Row: i.Row, EventID: i.EventID, State: store.Published, CreatedAt: e.CreatedAt,
+			}})
+		}
+	}
+	if len(events) == 0 {
+		return nil, nil
+	}
+	released, err := r.ops.queries.releases(ctx, convertAll(events, func(e store.Scanned) string { return e.EventID }))
+	if err != nil {
+		return nil, err
+	}
+	found, err := readEvidence(ctx, r.ops.queries.recorder(), events, released)
+	finished := make(map[string]*evidence, len(found))
+	for n := range found {
+		finished[found[n].Row] = &found[n]
+	}
+	return finished, err
 }
 
 func blockingRows(entries map[string]store.Entry) (rows []string) {
@@ -55,18 +84,22 @@ func blockingRows(entries map[string]store.Entry) (rows []string) {
 	return rows
 }
 
-func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map[string]store.Entry, blockers map[entryKey]store.Entry) opsdb.ItemChanges {
+func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map[string]store.Entry, blockers map[entryKey]store.Entry, finished map[string]*evidence) opsdb.ItemChanges {
 	changes := opsdb.ItemChanges{}
 	var unfinished store.Entry
+	table, deletes := r.ops.cfg.Store.(interface{ DeletesDelivered() bool })
 	for _, i := range items {
-		switch e, found := entries[i.Row]; {
-		case !found || e.State == store.Published: // some tables delete an event on delivery
-			changes.Add(i, opsdb.ItemSucceeded, "")
-			r.recent.add(false, "")
-		case e.Reason == store.ReasonNotMatched:
+		e, found := entries[i.Row]
+		switch v := finished[i.Row]; {
+		case v != nil && v.sinceRelease(store.DeliveryFiltered):
 			const message = "the relay's match filtered the event out; correct the match and reload the relay"
 			changes.Add(i, opsdb.ItemFailed, message)
 			r.recent.add(true, message)
+		case v != nil && v.sinceRelease(store.DeliveryConfirmed), !found && deletes && table.DeletesDelivered():
+			changes.Add(i, opsdb.ItemSucceeded, "")
+			r.recent.add(false, "")
+		case v != nil:
+			changes.Add(i, opsdb.ItemSkipped, "the event is finished, but no confirmation is recorded; check the receiver")
 		case e.State == store.Failed || e.State == store.Discarded || e.State == store.Excluded:
 			message := cmp.Or(e.Message, "the event is "+e.State.String())
 			changes.Add(i, opsdb.ItemFailed, message)
