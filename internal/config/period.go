@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"time"
@@ -52,6 +53,33 @@ func (s *Source) Periods() (periods []Period) {
 	}
 	add("inbox", r.Inbox, "inbox entries are deleted after %s, and later duplicates are processed again")
 	return periods
+}
+
+// InboxPeriod returns retention.inbox, or 0. Copies have the period of their origin.
+func (s *Source) InboxPeriod() time.Duration {
+	switch {
+	case s.Copies != nil:
+		return s.Copies.Origin.InboxPeriod()
+	case s.Retention != nil:
+		return s.Retention.Inbox
+	}
+	return 0
+}
+
+// inboxAdvice reports an inbox that forgets events which can still be replayed from the table.
+// Archives are kept forever, so only a preview can tell whether an archived event is too old.
+func (a *advisor) inboxAdvice(path string, s Source) {
+	inbox, replayable := s.Retention.Inbox, cmp.Or(s.Retention.Payloads, s.Retention.Published)
+	keepsEvents := len(a.DestinationsOf(s.Name)) > 0 && (s.Table == nil || s.Table.Delivered != "delete")
+	if inbox == 0 || !keepsEvents || replayable > 0 && replayable <= inbox {
+		return
+	}
+	period := "at any time"
+	if replayable > 0 {
+		period = "for " + words.Duration(replayable)
+	}
+	a.warn(CodeConflict, path, fmt.Sprintf("is %s, but events can be replayed %s, so a consumer can apply a replayed event again", words.Duration(inbox), period),
+		"raise it, or set retention.published to at most this period")
 }
 
 func (a *advisor) shortPeriods(path string, s Source) {

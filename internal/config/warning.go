@@ -67,6 +67,7 @@ func (a *advisor) advise() {
 		a.payloadAdvice(path, s)
 		if s.Retention != nil {
 			a.archiveAdvice(path+".retention", s.Retention)
+			a.inboxAdvice(path+".retention.inbox", s)
 			a.blackoutAdvice(path+".retention.blackouts", s.Retention.Blackouts)
 			a.adoptedRetentionAdvice(path+".retention", s)
 		}

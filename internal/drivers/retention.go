@@ -165,7 +165,7 @@ func describeRetention(cfg *ops.ServiceConfig, c *config.Config, src config.Sour
 			*cfg.Retention, _ = job.policy(cfg.DB) // the catalog reports an archive that cannot be opened
 		}
 	}
-	cfg.ArchiveCatalog = newArchiveCatalog(src, cfg.DB)
+	cfg.ArchiveCatalog, cfg.Inbox = newArchiveCatalog(src, cfg.DB), src.InboxPeriod()
 }
 
 // sameNamedSources returns the other sources that may map the table of src.
