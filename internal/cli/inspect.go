@@ -291,6 +291,9 @@ func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
 	c.writePayload(w, r.Payload.Bytes())
 	for _, e := range r.Destinations {
 		fmt.Fprintf(w, "%s: %s\n", e.Destination, standing(e))
+		if verdict, ok := r.Resend[e.Destination]; ok { // an older server has none
+			table(w, verdictRows(e, verdict)...)
+		}
 		if stateOf(e) == store.Failed {
 			fmt.Fprintf(w, "to discard it and unblock its key: outrider skip %s%s\n", quote(e.Row), c.only(r, e))
 		}
@@ -316,8 +319,7 @@ func (c *showCmd) writePayload(w io.Writer, payload []byte) {
 	}
 }
 
-// standing is a sentence on how an event stands with a destination, and whether
-// it can be sent again without harm.
+// standing is a sentence on how an event stands with a destination.
 func standing(e ops.Event) string {
 	s := stateName(e)
 	if w := e.Reason; w != "" {

@@ -56,6 +56,10 @@ func (f *fieldList) addSelection(s ops.Selection) {
 	f.addTallies("destinations", s.ByDestination)
 	f.addTallies("types", s.ByType)
 	f.addTallies("earlier delivery", s.ByDelivery)
+	f.addTallies("resend", s.ByVerdict)
+	for _, t := range s.Warnings {
+		f.rows = append(f.rows, []string{"warning:", fmt.Sprintf("%d of %d: %s", t.Events, s.Events, line(t.Name, 1000))})
+	}
 	f.addTallies("error classes", s.ByClass)
 	f.addBounds(s.FromRow, s.ToRow, s.Oldest, s.Newest)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/text/redact"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -47,6 +48,8 @@ type routedView struct {
 	Result string `json:"result"`
 	To     string `json:"to,omitempty"`
 	Reason string `json:"reason,omitempty"`
+	// ReroutedTo is that of the stored event's ops.Resend.
+	ReroutedTo string `json:"rerouted_to,omitempty"`
 }
 
 func (c *routeTestCmd) Run(a *app) error {
@@ -59,15 +62,16 @@ func (c *routeTestCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+	var stored ops.EventDetail
 	if c.ID != "" {
 		src, err := s.one(a)
 		if err != nil {
 			return err
 		}
-		if rec, err = find(a, src, c.ID, &s); err != nil {
+		if stored, err = find(a, src, c.ID, &s); err != nil {
 			return err
 		}
-		sources = []config.Source{src}
+		rec, sources = new(stored.Detail().Record), []config.Source{src}
 	}
 	view := struct {
 		Destinations []routedView `json:"destinations"`
@@ -79,6 +83,7 @@ func (c *routeTestCmd) Run(a *app) error {
 				continue
 			}
 			v := routed(d, rec)
+			v.ReroutedTo = stored.Resend[d.Name].ReroutedTo
 			if v.Reason != "" {
 				code = exitFailed
 			}
@@ -91,6 +96,11 @@ func (c *routeTestCmd) Run(a *app) error {
 			rows = append(rows, []string{v.Destination, v.Kind, v.text()})
 		}
 		table(w, rows...)
+		for _, v := range view.Destinations {
+			if v.ReroutedTo != "" {
+				fmt.Fprintf(w, "note: for %s, an earlier operation rerouted this event to %s\n", v.Destination, line(v.ReroutedTo, 500))
+			}
+		}
 	}, "outrider config validate -c "+quote(c.File))
 	if err != nil || code == exitOK {
 		return err
@@ -113,24 +123,23 @@ func (c *routeTestCmd) event() (*outrider.Record, error) {
 }
 
 // find looks an event up.
-func find(a *app, src config.Source, id string, s *selection) (*outrider.Record, error) {
-	var rec *outrider.Record
-	err := withSource(a, src, canInspect, func(i store.Inspector) error {
+func find(a *app, src config.Source, id string, s *selection) (event ops.EventDetail, err error) {
+	err = withSourceService(a, src, canInspect, func(svc *ops.Service) error {
 		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 		defer cancel()
-		events, err := i.Show(ctx, id)
+		events, err := svc.Lookup(ctx, id)
 		switch {
 		case err != nil:
 			return err
 		case len(events) == 0:
 			return noEvent(id, s)
-		case events[0].Gone:
+		case events[0].Deleted:
 			return errors.New("cannot route the event: its row was deleted; describe the event with flags instead")
 		}
-		rec = &events[0].Record
+		event = events[0]
 		return nil
 	})
-	return rec, err
+	return event, err
 }
 
 // routed tells what a destination would do with an event.

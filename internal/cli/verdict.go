@@ -13,8 +13,14 @@ func verdictRows(e ops.Event, r ops.Resend) [][]string {
 	if delivered == "maybe" && e.Delivery == store.DeliveryNotRecorded {
 		delivered = "not recorded"
 	}
+	switch {
+	case r.ReroutedTo != "":
+		delivered += " at its normal target; rerouted to " + r.ReroutedTo
+	case r.Content == "edited":
+		delivered += ", with an edited payload"
+	}
 	return [][]string{
-		{"  delivered?", delivered},
-		{"  safe to resend?", strings.ReplaceAll(r.Verdict, "_", " ") + ". " + r.Text},
+		{"  delivered?", line(delivered, 400)},
+		{"  safe to resend?", strings.ReplaceAll(r.Verdict, "_", " ") + ". " + line(r.Text, 1000)},
 	}
 }

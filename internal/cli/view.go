@@ -90,6 +90,8 @@ type eventView struct {
 	Payload       *string     `json:"payload,omitempty"`
 	PayloadBase64 []byte      `json:"payload_base64,omitempty"`
 	Destinations  []entryView `json:"destinations"`
+	// Resend has the verdict for each destination.
+	Resend map[string]ops.Resend `json:"resend,omitempty"`
 }
 
 type showView struct {
@@ -148,7 +150,7 @@ func viewEvent(r ops.EventDetail) eventView {
 		Row: r.Row, Gone: r.Deleted, ID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
 		Key: r.Key, Unordered: r.Unordered, ContentType: r.ContentType, Headers: r.Headers,
 		Traceparent: r.Traceparent, Lane: r.Lane, CreatedAt: instant{r.CreatedAt.UTC()},
-		AvailableAt: timeOrNil(r.AvailableAt), Destinations: []entryView{},
+		AvailableAt: timeOrNil(r.AvailableAt), Destinations: []entryView{}, Resend: r.Resend,
 	}
 	v.Payload, v.PayloadBase64 = viewPayload(r.Payload.Bytes())
 	for _, e := range r.Destinations {
