@@ -230,7 +230,7 @@ const (
 	ItemReleased  ItemState = "released" // made due; the outcome is not known yet
 	ItemSucceeded ItemState = "succeeded"
 	ItemFailed    ItemState = "failed"
-	ItemSkipped   ItemState = "skipped" // left unchanged, or finished without a delivery record
+	ItemSkipped   ItemState = "skipped" // left unchanged, or finished without a confirmation
 )
 
 // OperationItem is one event of an operation, for one destination.
@@ -239,7 +239,8 @@ type OperationItem struct {
 	EventID     string    `json:"event_id"`
 	Destination string    `json:"destination"`
 	State       ItemState `json:"state"`
-	// Detail is the new error of a failed item, or the reason for a skipped one.
+	// Detail is the new error of a failed item, the reason for a skipped one, or
+	// "delivery not recorded" for one that succeeded while records were unavailable.
 	Detail string `json:"detail,omitempty"`
 	// ReplayCount is the number of operations that have released the event,
 	// including this one. It is 0 for discard and restore.

@@ -98,6 +98,9 @@ func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map
 		case v != nil && v.sinceRelease(store.DeliveryConfirmed), !found && deletes && table.DeletesDelivered():
 			changes.Add(i, opsdb.ItemSucceeded, "")
 			r.recent.add(false, "")
+		case v != nil && found && v.unrecorded: // records are optional, and a role need not have access to them
+			changes.Add(i, opsdb.ItemSucceeded, "delivery not recorded")
+			r.recent.add(false, "")
 		case v != nil:
 			changes.Add(i, opsdb.ItemSkipped, "the event is finished, but no confirmation is recorded; check the receiver")
 		case e.State == store.Failed || e.State == store.Discarded || e.State == store.Excluded:

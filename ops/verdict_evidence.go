@@ -18,6 +18,8 @@ type evidence struct {
 	records []store.DeliveryRecord
 	// resent is set if an operation has released the event, and copied if it did so in another row.
 	resent, copied bool
+	// unrecorded is set if the store has no record of a released event.
+	unrecorded bool
 }
 
 // readEvidence takes a nil recorder for archived events, whose records were removed.
@@ -35,6 +37,7 @@ func readEvidence(ctx context.Context, recorder store.DeliveryRecorder, events [
 	records, err := deliveryRecords(ctx, recorder, convertAll(pending, func(v *evidence) store.Entry { return v.Entry }))
 	for n := range records {
 		v := pending[n]
+		v.unrecorded = len(records[n]) == 0
 		for _, r := range v.releases {
 			if mayHaveProcessed(&store.Entry{Class: r.Class, Message: r.Error}) { // the error that the release has replaced
 				v.records = append(v.records, store.DeliveryRecord{Delivery: store.DeliveryUnknown, SettledAt: r.AppliedAt.Add(-time.Microsecond)})
