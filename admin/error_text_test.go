@@ -3,6 +3,7 @@ package admin
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -19,27 +20,80 @@ import (
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
 )
 
-// personal is the value of the payload field "email", which every error quotes.
-const personal = "zuzanna@quux.test"
+// personal is the value of the payload field "email", and apiKey that of the header "api-key".
+// Every error, hint, receipt and result quotes them.
+const (
+	personal        = "zuzanna@quux.test"
+	apiKey          = "xyzzy"
+	personalPayload = `{"email":"` + personal + `","item":"teapot"}`
+)
 
-var personalText = regexp.MustCompile(`(?i)zuzanna|quux`)
+var (
+	personalText    = regexp.MustCompile(`(?i)zuzanna|quux|xyzzy`)
+	personalHeaders = map[string]string{"api-key": apiKey, "item": "teapot"}
+)
 
-// quotingOutbox has errors that quote the payload in every place that stores one. The
-// destination "orders" has rows 1 and 2 FAILED and row 3 waiting, and row 4 is blocked.
-// The destination "down" is unavailable. A redrive has paused, and a group has a note.
+// quotingOutbox has text that quotes the payload in every place that stores some. The
+// destination "orders" has rows 1 and 2 FAILED and row 3 waiting, row 4 is blocked, and row 5
+// has a receipt. The destination "down" is unavailable. A redrive has paused, an edit and a
+// replay from the archive are previewed, and a group has a note. Task 1 has a result, task 2
+// is FAILED and task 3 is waiting.
 type quotingOutbox struct {
 	*ops.Service
-	operation string
+	tasks                     *ops.Service
+	operation, edit, archived string
+}
+
+// quotingArchive has one delivered event.
+type quotingArchive struct{}
+
+func (quotingArchive) ReadEvents(_ context.Context, _ []string, _, _ time.Time, yield func(store.Retained) error) error {
+	e := order("archived", personalPayload)
+	e.ID, e.Headers = "archived", personalHeaders
+	return yield(store.Retained{Record: outrider.Record{Event: e, Row: "99", CreatedAt: time.Now()},
+		States: map[string]store.State{"orders": store.Published}, Columns: map[string]*string{"result": new(personal)}})
+}
+
+func quoteTask(ctx context.Context, t *store.Task) error {
+	text := "wrote to " + personal + " with " + apiKey + " about a teapot"
+	switch err := outrider.WithHint(errors.New(text), text); t.Type {
+	case "Fails":
+		return task.Reject(err)
+	case "Waits":
+		return task.RetryAfter(err, time.Hour)
+	}
+	return task.Result(ctx, text)
+}
+
+func (o quotingOutbox) add(ctx context.Context) error {
+	outbox, tx := must(outrider.New(outrider.Config{Dialect: outrider.SQLite})), must(o.Config().DB.BeginTx(ctx, nil))
+	var err error
+	for _, key := range []string{"first", "second", "waits", "second", "arrives"} {
+		e := order(key, personalPayload)
+		e.Headers = personalHeaders
+		err = errors.Join(err, outbox.Add(ctx, tx, e))
+	}
+	for _, name := range []string{"Succeeds", "Fails", "Waits"} {
+		must(outbox.AddTasks(ctx, tx, outrider.Task{Type: name, Payload: []byte(personalPayload), Headers: personalHeaders}))
+	}
+	return errors.Join(err, tx.Commit())
 }
 
 func quoteRequest(_ context.Context, m sink.Message) sink.Result {
 	r := sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New(
-		"the endpoint returned 422 Unprocessable Entity: no mailbox " + strings.ToUpper(url.QueryEscape(personal)) + " in " + string(m.Payload))}
-	if m.AggregateID == "waits" {
+		"the endpoint returned 422 Unprocessable Entity: no mailbox " + strings.ToUpper(url.QueryEscape(personal)) + " in " + string(m.Payload) + " for " + apiKey)}
+	r.Err = outrider.WithHint(r.Err, "write to "+personal)
+	switch m.AggregateID {
+	case "waits":
 		r.Status, r.RetryAfter = sink.Retry, time.Hour
+	case "arrives":
+		return sink.Result{Status: sink.Delivered, Receipt: "orders." + apiKey + "/3@17"}
 	}
 	return r
 }
@@ -59,14 +113,13 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 	db, events, tasks := openTables(t, outrider.SQLite, filepath.Join(t.TempDir(), "shop.db"))
 	var running sync.WaitGroup
 	t.Cleanup(func() { running.Wait(); events.Close(); tasks.Close(); db.Close() })
-	s := must(ops.NewService(ops.ServiceConfig{Store: events, DB: db, Dialect: outrider.SQLite, Logger: quiet}))
-	var orders []outrider.Event
-	for _, key := range []string{"first", "second", "waits", "second"} {
-		orders = append(orders, order(key, `{"email":"`+personal+`","item":"teapot"}`))
-	}
-	if err := (&liveOutbox{events: s}).add(ctx, orders...); err != nil {
+	s := must(ops.NewService(ops.ServiceConfig{Store: events, DB: db, Dialect: outrider.SQLite, Logger: quiet, Archive: quotingArchive{}}))
+	o := quotingOutbox{Service: s, tasks: must(ops.NewService(ops.ServiceConfig{Store: tasks, Tasks: true, DB: db, Dialect: outrider.SQLite, Logger: quiet}))}
+	if err := o.add(ctx); err != nil {
 		t.Fatal(err)
 	}
+	worker := must(task.New(task.Config{Tasks: must(tasks.(*rowstore.Store).Tasks(ctx, "tasks", 0)), Do: quoteTask, Logger: quiet}))
+	running.Go(func() { worker.Run(ctx) })
 	down := memsink.New(memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: errors.New("connection refused for " + string(m.Payload))}
 	}})
@@ -79,7 +132,9 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 	waitUntil(t, "the errors are recorded", func() bool {
 		failed := must(s.Events(ctx, ops.EventsRequest{Where: "destination:orders state:failed,waiting error:zuzanna"})).Events
 		breakers := must(s.Breakers(ctx)).Destinations
-		return len(failed) == 3 && len(breakers) > 0 && personalText.MatchString(breakers[0].Error)
+		attempted := must(o.tasks.Events(ctx, ops.EventsRequest{Where: "state:published,failed,waiting"})).Events
+		arrived := must(s.Events(ctx, ops.EventsRequest{Where: "state:published"})).Events
+		return len(failed) == 3 && len(attempted) == 3 && len(arrived) == 1 && len(breakers) > 0 && personalText.MatchString(breakers[0].Error)
 	})
 	group := must(s.Failures(ctx, ops.FailuresRequest{})).Groups[0]
 	must(s.SetFailureNote(ctx, by, ops.NoteRequest{Group: group.Label, Text: "reported to the receiver"}))
@@ -88,7 +143,10 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 	if op := must(must(ops.NewRunner(s, ops.RunnerConfig{Poll: 20 * time.Millisecond})).RunOperation(ctx, p.Token)); op.State != ops.OperationPaused {
 		t.Fatalf("the operation is %s", op.State)
 	}
-	return quotingOutbox{s, p.Token}
+	o.operation = p.Token
+	o.edit = must(s.Preview(ctx, by, ops.PreviewRequest{Verb: ops.VerbEdit, Destination: "orders", IDs: []string{"1"}, Payload: []byte(personalPayload)})).Token
+	o.archived = must(s.Preview(ctx, by, ops.PreviewRequest{Verb: ops.VerbReplay, Destination: "orders", All: true, FromArchive: true})).Token
+	return o
 }
 
 // addReleasedRecords stores error text where earlier releases did.
@@ -101,31 +159,59 @@ func (o quotingOutbox) addReleasedRecords(ctx context.Context) error {
 		o.Record(ctx, ops.Actor{Name: "owner"}, ops.AuditRecord{Action: "note", Reason: "old", Detail: "refused: no mailbox " + personal}))
 }
 
-// readAll returns the responses of all GET routes, for each event and the operation.
-func (o quotingOutbox) readAll(h *Handler, token string) map[string]string {
+// requestAll returns the responses of all routes with a method, for each event, task and
+// operation. A POST route receives every body, because each route accepts only some.
+func (o quotingOutbox) requestAll(h *Handler, token, method string) map[string]string {
 	responses := map[string]string{}
 	for _, route := range h.router.routes {
-		line := strings.TrimSuffix(route.Pattern, "{$}")
-		if !strings.HasPrefix(line, "GET ") || route.Role == web.Public {
+		line := strings.NewReplacer("{$}", "", "{destination}", "orders").Replace(route.Pattern)
+		// A preview changes nothing, so it is sent with the GET requests.
+		if reads := strings.HasPrefix(line, "GET ") || strings.Contains(line, "/preview"); reads != (method == "GET") || route.Role == web.Public {
 			continue
 		}
-		if line == "GET /event" {
-			line += "?id={id}"
+		queries, bodies := []string{"", "?tasks=true"}, []string{""}
+		if !strings.Contains(line, "/api/") {
+			queries = []string{"", "?tasks=1", "?id={id}", "?id={id}&tasks=1", "?id={id}&verb=edit"}
 		}
-		for _, id := range []string{"1", "2", "3", "4", o.operation} {
-			if line := strings.ReplaceAll(line, "{id}", id); responses[line] == "" {
-				responses[line] = request{line: line, token: token}.to(h).Body.String()
+		if strings.HasPrefix(line, "POST /api/") {
+			bodies = []string{`{"verb":"redrive","all":true}`, `{"verb":"replay","all":true}`, `{"reason":"test"}`, `{"id":"2","reason":"test"}`,
+				`{"verb":"replay","all":true,"from_archive":true,"destination":"orders"}`, `{"token":"{id}","reason":"test"}`}
+		} else if strings.HasPrefix(line, "POST ") {
+			queries, bodies = queries[:2], []string{"verb=redrive&all=1", "verb=replay&all=1", "subject={id}&token={id}&reason=test"}
+		}
+		for _, query := range queries {
+			for i, body := range bodies {
+				for _, id := range []string{"1", "2", "3", "4", "5", o.operation, o.edit, o.archived} {
+					q := request{line: strings.ReplaceAll(line+query, "{id}", id), body: strings.ReplaceAll(body, "{id}", id), token: token}
+					name := q.line
+					if i > 0 {
+						name += " " + q.body
+					}
+					if _, sent := responses[name]; !sent {
+						responses[name] = q.to(h).Body.String()
+					}
+				}
 			}
 		}
 	}
-	for _, line := range []string{"POST /operations/preview", "POST /api/v1/previews"} {
-		body := "verb=redrive&all=1"
-		if strings.Contains(line, "/api/") {
-			body = `{"verb":"redrive","all":true}`
-		}
-		responses[line] = request{line: line, body: body, token: token}.to(h).Body.String()
-	}
 	return responses
+}
+
+func wantMasked(t *testing.T, token string, responses map[string]string) {
+	t.Helper()
+	for line, body := range responses {
+		if strings.HasSuffix(line, "/payload") { // in Base64
+			var edit ops.EditedPayload
+			_ = json.Unmarshal([]byte(body), &edit) // an error response has no payload
+			body += string(edit.Payload)
+		}
+		if at := personalText.FindStringIndex(body); at != nil {
+			t.Errorf("%s shows the masked value to %s: %s", line, token, body[max(0, at[0]-150):at[1]])
+		}
+		if token != "reader" && strings.Contains(body, "teapot") {
+			t.Errorf("%s shows the payload to %s", line, token)
+		}
+	}
 }
 
 func firstUpdate(t *testing.T, address, token string) string {
@@ -158,32 +244,33 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 	if err := o.addReleasedRecords(ctx); err != nil {
 		t.Fatal(err)
 	}
-	plain := newHandler(Config{Sources: []Source{SourceOf(o.Service)}, Access: roleTokens()})
-	masked := newHandler(Config{Sources: []Source{SourceOf(o.Service)}, Access: roleTokens(), Mask: ops.Mask{Fields: []string{"email"}}})
+	sources, tokens := []Source{SourceOf(o.Service), SourceOf(o.tasks)}, roleTokens()
+	tokens.Tokens = append(tokens.Tokens, access.Credential{
+		Principal: access.Principal{Name: "reader", Role: access.Operator, Payloads: true}, Hash: access.HashToken("reader")})
+	plain := newHandler(Config{Sources: sources, Access: tokens})
+	masked := newHandler(Config{Sources: sources, Access: tokens, Mask: ops.Mask{Fields: []string{"email"}, Headers: []string{"api-key"}}})
+	callers := map[string]*Handler{"viewer": plain, "operator": plain, "reader": masked}
 
 	// These come first, so that the other callers would receive any result that the cache shared.
-	permitted := o.readAll(plain, "admin")
+	permitted := o.requestAll(plain, "admin", "GET")
 	for _, line := range []string{
 		"GET /", "GET /events", "GET /failures", "GET /keys", "GET /event?id=3", "GET /operations/" + o.operation, "GET /api/v1/rows",
 		"GET /api/v1/events/4/explanation", "GET /api/v1/events/1/trace", "GET /api/v1/audit", "POST /api/v1/previews",
+		"GET /api/v1/events/5/trace", "GET /api/v1/tasks/1", "GET /api/v1/tasks/2", "GET /api/v1/tasks/3", "GET /event?id=1&tasks=1",
 	} {
 		if !personalText.MatchString(permitted[line]) {
 			t.Errorf("%s does not show the error to an administrator: %.300s", line, permitted[line])
 		}
 	}
-	for token, h := range map[string]*Handler{"viewer": plain, "operator": plain, "admin": masked} {
-		responses := o.readAll(h, token)
+	for token, h := range callers {
+		responses := o.requestAll(h, token, "GET")
 		if token == "viewer" {
 			responses["stream"] = firstUpdate(t, listen(t, h)+"/events", token)
 		}
-		for line, body := range responses {
-			if at := personalText.FindStringIndex(body); at != nil {
-				t.Errorf("%s shows the masked value to %s: %s", line, token, body[max(0, at[0]-150):at[1]])
-			}
-			if token != "admin" && strings.Contains(body, "teapot") {
-				t.Errorf("%s shows the payload to %s", line, token)
-			}
-		}
+		wantMasked(t, token, responses)
+		request{line: "GET /api/v1/events/5/trace", token: token}.want(t, h, http.StatusOK, "[masked]/3@17")
+		request{line: "GET /api/v1/events?where=header.api-key:x*", token: token}.want(t, h, http.StatusForbidden, "is masked")
+		request{line: "GET /api/v1/operations/" + o.archived + "/items", token: token}.want(t, h, http.StatusOK, `"event_id":"archived"`)
 		request{line: "GET /failures", token: token}.want(t, h, http.StatusOK, "422 Unprocessable Entity")
 		client := clientOf(listen(t, h), token)
 		group := must(client.Failures(ctx, ops.FailuresRequest{})).Groups[0]
@@ -200,6 +287,7 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 	}
 	// With the payload permission, only the masked values are missing.
 	request{line: "GET /api/v1/events", token: "admin"}.want(t, masked, http.StatusOK, `no mailbox [masked] in {\"email\":\"[masked]\",\"item\":\"teapot\"}`)
+	request{line: "GET /api/v1/tasks/1", token: "reader"}.want(t, masked, http.StatusOK, "wrote to [masked] with [masked] about a teapot")
 
 	// A preview stores the whole error, regardless of the caller's permissions.
 	p := must(clientOf(listen(t, plain), "operator").Preview(ctx, ops.Actor{}, ops.PreviewRequest{Verb: ops.VerbRedrive, All: true}))
@@ -207,6 +295,10 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 		t.Errorf("the item has the error %q", item.ErrorBefore)
 	}
 	request{line: "GET /audit?verify=1", token: "viewer"}.want(t, plain, http.StatusOK, "The hash chain is intact")
+
+	for token, h := range callers {
+		wantMasked(t, token, o.requestAll(h, token, "POST"))
+	}
 }
 
 func TestApprovingAnEditRequiresThePayloadPermission(t *testing.T) {

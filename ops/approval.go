@@ -35,7 +35,7 @@ func (l *AuditLog) unapprovedRequests(ctx context.Context, tx outrider.Execer, b
 	}
 	rows, err := l.db.RecentRequests(ctx, tx, l.cfg.Table, ApprovalWindow)
 	for _, row := range rows {
-		if e := auditEntry(row); fold(row.Actor) == fold(by.Name) && e.Outcome != string(OperationAwaitingApproval) {
+		if e := auditEntry(ctx, row); fold(row.Actor) == fold(by.Name) && e.Outcome != string(OperationAwaitingApproval) {
 			u = append(u, e)
 		}
 	}

@@ -67,7 +67,7 @@ func (l *AuditLog) ListAudit(ctx context.Context, r AuditRequest) (AuditPage, er
 	}
 	page := AuditPage{Entries: make([]AuditEntry, min(limit, len(rows)))}
 	for i := range page.Entries {
-		page.Entries[i] = visibleAuditEntry(ctx, auditEntry(rows[i]))
+		page.Entries[i] = auditEntry(ctx, rows[i])
 	}
 	if len(rows) > limit {
 		page.Next = page.Entries[limit-1].ID
@@ -106,11 +106,11 @@ func auditBound(field, value string) string {
 	return filter.Term(field, value)
 }
 
-func auditEntry(r opsdb.AuditRow) AuditEntry {
+func auditEntry(ctx context.Context, r opsdb.AuditRow) AuditEntry {
 	e := AuditEntry{ID: strconv.FormatInt(r.ID, 10), At: r.At, Table: r.Table, Actor: Actor{Name: r.Actor, Origin: r.Origin}, Hash: r.Hash}
 	if json.Unmarshal([]byte(r.Details), &e.AuditRecord) != nil {
 		e.Detail = r.Details // a damaged entry must not hide the others
 	}
 	e.Action, e.Operation, e.Destination = r.Action, r.Operation, r.Destination
-	return e
+	return visibleAuditEntry(ctx, e)
 }

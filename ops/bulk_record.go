@@ -62,13 +62,14 @@ func (op *storedOperation) progress() OperationProgress {
 		Released: op.Released, Succeeded: op.Succeeded, Failed: op.Failed, Skipped: op.Skipped}
 }
 
-func (op *storedOperation) public() Operation {
+func (op *storedOperation) visible(ctx context.Context) Operation {
 	p := Operation{
 		ID: op.ID, Table: op.Source, Verb: op.verb(), State: op.state(), Selection: op.Selection, Progress: op.progress(),
 		Reason: op.Reason, Ticket: op.Ticket, Rate: op.Rate, Canary: op.Canary, MaxFailureShare: op.MaxFailureShare,
-		PreviewedBy: op.PreviewedBy, RequestedBy: op.RequestedBy, ApprovedBy: op.ApprovedBy, StoppedBy: op.StoppedBy, StopReason: op.StopReason,
-		CreatedAt: op.CreatedAt, StartedAt: op.StartedAt, FinishedAt: op.FinishedAt,
+		PreviewedBy: op.PreviewedBy, RequestedBy: op.RequestedBy, ApprovedBy: op.ApprovedBy, StoppedBy: op.StoppedBy,
+		StopReason: visibleStopReason(ctx, op.StopReason), CreatedAt: op.CreatedAt, StartedAt: op.StartedAt, FinishedAt: op.FinishedAt,
 	}
+	p.Where, p.Ineligible = visibleFilter(ctx, p.Where), visibleReasons(ctx, p.Ineligible)
 	if op.Owned() {
 		p.Runner = op.Owner
 	}

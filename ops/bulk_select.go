@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
+	"github.com/outrider-dev/outrider/ops/internal/untrusted"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -178,7 +179,7 @@ func (s *selector) newItem(e selectedEvent, released releases) opsdb.Item {
 	i := opsdb.Item{
 		Operation: s.id, SortKey: itemSortKey(e.Entry, s.summary.Events), Destination: e.Destination, Row: e.Row,
 		EventID: opsdb.ItemEventID(e.EventID), KeyHash: orderingKeyHash(e.Entry),
-		Attempts: e.Attempts, FailedAt: e.LastFailure, Class: e.Class, Error: e.Message, Archived: e.archived,
+		Attempts: e.Attempts, FailedAt: e.LastFailure, Class: e.Class, Error: untrusted.New(e.Message), Archived: e.archived,
 	}
 	if s.request.Verb.delivers() {
 		i.ReplayCount, i.Edit = released.last(i).ReplayCount+1, released.storedEdit(i)

@@ -62,9 +62,6 @@ func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, s
 		return err
 	}
 	example := slices.IndexFunc(f.Rows, func(row string) bool { return awaitsDelivery(entries[entryKey{row, c.backlog.Name}].State) })
-	if maskOf(ctx).hasRules() { // a handler can put anything into a hint
-		f.Hint = ""
-	}
 	ids := []string{f.ID}
 	if example >= 0 {
 		group := c.causeFor(f.Class, f.Error, f.ID)

@@ -97,7 +97,7 @@ func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 		return ChangeResult{}, err
 	}
 	changed, err := c.apply(ctx, applier, policy, entries)
-	return ChangeResult{Changed: changed, Audited: true}, visibleRejection(ctx, err)
+	return ChangeResult{Changed: changed, Audited: true}, err
 }
 
 func (c directChange) runUnaudited(ctx context.Context) (ChangeResult, error) {
@@ -109,7 +109,7 @@ func (c directChange) runUnaudited(ctx context.Context) (ChangeResult, error) {
 		return ChangeResult{}, err
 	}
 	changed, err := c.unaudited(operator, ctx, c.target())
-	return ChangeResult{Changed: changed}, visibleRejection(ctx, err)
+	return ChangeResult{Changed: changed}, err
 }
 
 func (c directChange) configuredPolicy() OperationPolicy {

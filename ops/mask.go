@@ -2,6 +2,7 @@ package ops
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -19,7 +20,7 @@ const PreviewBytes = 64 << 10
 const maskedValue = errtext.Masked
 
 // Mask hides parts of payloads and headers. The zero value hides nothing. Rules
-// ignore case, and * in a name matches any text. WithMask applies a Mask to errors.
+// ignore case, and * in a name matches any text. WithMask applies a Mask to a Service.
 type Mask struct {
 	// All hides payloads and all header values.
 	All bool `json:"all,omitempty"`
@@ -89,12 +90,16 @@ func (m Mask) hidesHeader(name string) bool {
 // matches would reveal the value. It returns ErrInvalid for a malformed filter.
 func (m Mask) CheckFilter(where string) error {
 	f, err := parseFilter(where)
+	return cmp.Or(m.checkFilter(f), err)
+}
+
+func (m Mask) checkFilter(f filter.Filter) error {
 	for _, name := range f.Headers() {
 		if m.hidesHeader(name) {
 			return outrider.WithHint(errorf(ErrRefused, "header %q is masked", name), "remove it from the filter")
 		}
 	}
-	return err
+	return nil
 }
 
 // Preview masks a payload, and truncates the result to limit bytes if limit is

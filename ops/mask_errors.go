@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,20 +13,22 @@ import (
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/ops/internal/timeseries"
+	"github.com/outrider-dev/outrider/ops/internal/untrusted"
 	"github.com/outrider-dev/outrider/store"
 )
 
 type maskKey struct{}
 
-// WithMask returns a context in which a Service applies m to the text of delivery
-// errors, which can quote payloads and headers. The Service masks an error as it reads
-// it, so filters, groups and explanations use only the visible text.
+// WithMask returns a context in which a Service applies m to payloads and headers, and to the
+// errors, task results and receipts that can quote them. The Service masks such text as it
+// reads it, so filters, groups and explanations use only the visible text. A search for a
+// masked header's value fails with ErrRefused.
 //
-// With Mask.All, an error is reduced to its HTTP status or a known fault, such as
-// "connection refused". With other rules, an event's error loses the event's masked
-// values, and an error that is stored without its event is reduced as with Mask.All.
+// With Mask.All, an error or result is reduced to its HTTP status or a known fault, such as
+// "connection refused". With other rules, it loses its event's masked values, and an error
+// that is stored without its event is reduced as with Mask.All.
 func WithMask(ctx context.Context, m Mask) context.Context {
-	return context.WithValue(ctx, maskKey{}, m)
+	return context.WithValue(untrusted.Restrict(ctx, m.hasRules()), maskKey{}, m)
 }
 
 func maskOf(ctx context.Context) Mask {
@@ -43,25 +43,9 @@ func (m Mask) hasRules() bool { return m.All || len(m.Fields)+len(m.Headers) > 0
 // readsPayloads reports whether masking an error requires its event's content.
 func (m Mask) readsPayloads() bool { return m.hasRules() && !m.All }
 
-// visibleError masks an error whose event is not known. All error text that does not
-// come from Queries.scan or maskEntries must pass through it.
+// visibleError masks an error whose event is not known.
 func visibleError(ctx context.Context, message string) string {
-	if !maskOf(ctx).hasRules() {
-		return message
-	}
-	return errtext.Summary(message)
-}
-
-// visibleRejection removes the database's text, which can quote the row, from a store.ErrRowRejected.
-func visibleRejection(ctx context.Context, err error) error {
-	if !errors.Is(err, store.ErrRowRejected) || !maskOf(ctx).hasRules() {
-		return err
-	}
-	rows, _, found := strings.Cut(err.Error(), store.ErrRowRejected.Error()+": ")
-	if !found {
-		return err
-	}
-	return outrider.WithHint(fmt.Errorf("%s%w: %s", rows, store.ErrRowRejected, errtext.Masked), outrider.Hint(err))
+	return untrusted.New(message).Visible(ctx)
 }
 
 // maskSamples masks the errors in relays' samples in place.
@@ -80,57 +64,61 @@ func maskSamples(ctx context.Context, samples []timeseries.Sample) {
 	}
 }
 
-// maskEntries masks the errors of entries in place.
-func (q *Queries) maskEntries(ctx context.Context, entries []*store.Entry) error {
-	m := maskOf(ctx)
-	if !m.hasRules() {
+// hiddenText is a field of an entry that holds only the summary of text.
+type hiddenText struct {
+	field *string
+	text  string
+}
+
+// maskEntries masks the errors and task results of entries in place.
+func (m *maskedStore) maskEntries(ctx context.Context, entries []*store.Entry) error {
+	if !maskOf(ctx).hasRules() {
 		return nil
 	}
-	messages := map[entryKey]string{} // those that have more than their summary
+	hidden := map[entryKey][]hiddenText{}
 	var rows []string
 	for _, e := range entries {
-		summary := errtext.Summary(e.Message)
-		// These errors quote another event, or a value that is missing from the event.
-		foreign := strings.Contains(e.Message, cause.LastError) || strings.Contains(e.Message, errtext.ExpressionFailed) ||
-			errtext.IsDatabaseClass(e.Class)
-		if summary != e.Message && !foreign {
-			messages[entryKey{e.Row, e.Destination}], rows = e.Message, append(rows, e.Row)
+		fields := []*string{&e.Message}
+		if e.State == store.Published { // the reason is the task's result
+			fields = append(fields, &e.Reason)
 		}
-		e.Message = summary
+		for _, field := range fields {
+			text, key := *field, entryKey{e.Row, e.Destination}
+			// These errors quote another event, or a value that is missing from the event.
+			foreign := strings.Contains(text, cause.LastError) || strings.Contains(text, errtext.ExpressionFailed) || errtext.IsDatabaseClass(e.Class)
+			if *field = errtext.Summary(text); *field != text && !foreign {
+				hidden[key], rows = append(hidden[key], hiddenText{field, text}), append(rows, e.Row)
+			}
+		}
 	}
-	if q.cfg.optional.scanner == nil || !m.readsPayloads() {
+	if m.stored.scanner == nil || !maskOf(ctx).readsPayloads() {
 		return nil
 	}
-	visible := map[entryKey]string{}
 	for chunk := range slices.Chunk(slices.Compact(rows), store.MaxRows) {
-		if err := q.removeMaskedValues(ctx, chunk, messages, visible); err != nil {
+		if err := m.restoreTexts(ctx, chunk, hidden); err != nil {
 			return wrap("read the events to mask their errors", err)
-		}
-	}
-	for _, e := range entries {
-		if text, ok := visible[entryKey{e.Row, e.Destination}]; ok {
-			e.Message = text
 		}
 	}
 	return nil
 }
 
-// removeMaskedValues adds to visible the messages of rows whose sent content is known.
-func (q *Queries) removeMaskedValues(ctx context.Context, rows []string, messages, visible map[entryKey]string) error {
-	m := maskOf(ctx)
+// restoreTexts restores the texts of the rows whose sent content is known, without its masked values.
+func (m *maskedStore) restoreTexts(ctx context.Context, rows []string, hidden map[entryKey][]hiddenText) error {
+	mask := maskOf(ctx)
 	for p := (store.ScanParams{Rows: rows, Limit: store.MaxRows, Content: store.WithPayload}); ; {
-		page, err := q.scan(withoutMask(ctx), p)
+		page, err := m.stored.scanner.Scan(ctx, p)
 		if err != nil {
 			return err
 		}
-		edited := q.editedEvents(ctx, convertAll(page.Events, func(e store.Scanned) string { return e.EventID }))
+		edited := m.editedEvents(ctx, convertAll(page.Events, func(e store.Scanned) string { return e.EventID }))
 		for _, e := range page.Events {
-			key := entryKey{e.Row, e.Destination}
-			if messages[key] == "" || e.Record == nil || e.Erased || edited[opsdb.ItemEventID(e.EventID)] {
+			if e.Record == nil || e.Erased || edited[opsdb.ItemEventID(e.EventID)] {
 				continue
 			}
-			if values, ok := m.maskedValues(e.Record); ok {
-				visible[key] = errtext.Remove(messages[key], append(values, m.quotedFields(messages[key])...))
+			for _, h := range hidden[entryKey{e.Row, e.Destination}] {
+				if values, ok := mask.maskedValues(e.Record); ok {
+					*h.field = errtext.Remove(h.text, append(values, mask.quotedFields(h.text)...))
+				}
 			}
 		}
 		if p.After = page.Next; p.After == "" {
@@ -140,10 +128,10 @@ func (q *Queries) removeMaskedValues(ctx context.Context, rows []string, message
 }
 
 // editedEvents reports which events may have been sent with another payload than their own.
-func (q *Queries) editedEvents(ctx context.Context, eventIDs []string) map[string]bool {
+func (m *maskedStore) editedEvents(ctx context.Context, eventIDs []string) map[string]bool {
 	edited := map[string]bool{}
-	items, err := q.db.AppliedItems(ctx, q.cfg.Table, eventIDs)
-	if err != nil && !q.db.LacksOperations(ctx) { // a role need not have access to the ops tables
+	items, err := m.db.AppliedItems(ctx, m.table, eventIDs)
+	if err != nil && !m.db.LacksOperations(ctx) { // a role need not have access to the ops tables
 		for _, id := range eventIDs {
 			edited[opsdb.ItemEventID(id)] = true
 		}

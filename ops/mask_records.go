@@ -80,12 +80,8 @@ func visibleAuditEntry(ctx context.Context, e AuditEntry) AuditEntry {
 	return e
 }
 
-// visible is public for the caller in ctx.
-func (op *storedOperation) visible(ctx context.Context) Operation {
-	p := op.public()
-	p.Where, p.Ineligible = visibleFilter(ctx, p.Where), visibleReasons(ctx, p.Ineligible)
-	p.StopReason = concealPauseReason(p.StopReason, func(message string) string { return visibleError(ctx, message) })
-	return p
+func visibleStopReason(ctx context.Context, reason string) string {
+	return concealPauseReason(reason, func(message string) string { return visibleError(ctx, message) })
 }
 
 // visibleReasons hides the details of schema errors, which have field names and map keys.
@@ -107,12 +103,11 @@ func visibleReasons(ctx context.Context, reasons []Tally) []Tally {
 // runnerDetail matches the details of failed items that are not delivery errors.
 var runnerDetail = regexp.MustCompile(`^(?:the event is [A-Z]+|FAILED row \S+ blocks the key; [a-z ]+|the relay's match filtered the event out; [a-z ]+)$`)
 
-func visibleItem(ctx context.Context, i opsdb.Item) OperationItem {
-	i.Error = visibleError(ctx, i.Error)
-	if i.State == opsdb.ItemFailed && !runnerDetail.MatchString(i.Detail) {
-		i.Detail = visibleError(ctx, i.Detail)
+func visibleDetail(ctx context.Context, i opsdb.Item) string {
+	if detail := i.Detail.Visible(withoutMask(ctx)); i.State != opsdb.ItemFailed || runnerDetail.MatchString(detail) {
+		return detail
 	}
-	return newOperationItem(i)
+	return i.Detail.Visible(ctx)
 }
 
 // unmaskBatch restores the errors that the selection was matched without, because

@@ -98,6 +98,7 @@ func (m *Monitor) readSamples(ctx context.Context, tier int, after time.Time, li
 			samples = append(samples, s)
 		}
 	}
+	maskSamples(ctx, samples)
 	return samples, nil
 }
 
@@ -108,9 +109,7 @@ func (m *Monitor) latestSamples(ctx context.Context) ([]timeseries.Sample, error
 	} else if err != nil {
 		return nil, err
 	}
-	samples, err := m.readSamples(ctx, detailTier, time.Time{}, recentSamples)
-	maskSamples(ctx, samples)
-	return samples, err
+	return m.readSamples(ctx, detailTier, time.Time{}, recentSamples)
 }
 
 func newSeriesPoint(at time.Time, cells map[string]*timeseries.Cell, destination string) SeriesPoint {

@@ -112,10 +112,10 @@ func (o *Operations) OperationItems(ctx context.Context, r ItemsRequest) (ItemPa
 	return page, nil
 }
 
-func newOperationItem(i opsdb.Item) OperationItem {
+func visibleItem(ctx context.Context, i opsdb.Item) OperationItem {
 	return OperationItem{
-		Row: i.Row, EventID: i.EventID, Destination: i.Destination, State: ItemState(i.State), Detail: i.Detail, ReplayCount: i.ReplayCount,
-		AttemptsBefore: i.Attempts, ClassBefore: i.Class, ErrorBefore: i.Error, FailedAt: i.FailedAt, AppliedAt: i.AppliedAt,
+		Row: i.Row, EventID: i.EventID, Destination: i.Destination, State: ItemState(i.State), Detail: visibleDetail(ctx, i), ReplayCount: i.ReplayCount,
+		AttemptsBefore: i.Attempts, ClassBefore: i.Class, ErrorBefore: i.Error.Visible(ctx), FailedAt: i.FailedAt, AppliedAt: i.AppliedAt,
 	}
 }
 
@@ -131,7 +131,14 @@ func (o *Operations) OperationPayload(ctx context.Context, r OperationRequest) (
 		return EditedPayload{}, outrider.WithHint(errorf(ErrNotFound, "operation %s has no payload", op.ID),
 			"only an edit has one, until its history period ends or retention erases the event's payload")
 	}
-	return EditedPayload{payload}, wrap("read the edited payload", err)
+	if err != nil {
+		return EditedPayload{}, wrap("read the edited payload", err)
+	}
+	visible := maskOf(ctx).Preview(payload, 0)
+	if visible.Hidden {
+		return EditedPayload{}, errorf(ErrRefused, "the payload is hidden because masking rules apply to all of it, or it is not JSON")
+	}
+	return EditedPayload{visible.Bytes()}, nil
 }
 
 // itemPages yields all the items that match f, in pages of store.MaxRows.

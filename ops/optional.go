@@ -1,9 +1,13 @@
 package ops
 
-import "github.com/outrider-dev/outrider/store"
+import (
+	"github.com/outrider-dev/outrider/ops/internal/opsdb"
+	"github.com/outrider-dev/outrider/store"
+)
 
 // optionalInterfaces are the optional interfaces of a store that a Service uses.
-// A field is nil if the store does not implement its interface.
+// A field is nil if the store does not implement its interface. Those that return text
+// from a destination are a maskedStore, so a type assertion on them finds no other interface.
 type optionalInterfaces struct {
 	applier          store.Applier
 	diagnoser        store.Diagnoser
@@ -22,7 +26,8 @@ type optionalInterfaces struct {
 	timePartitioner  store.TimePartitioner
 }
 
-func optionalInterfacesOf(s store.Store) (o optionalInterfaces) {
+func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
+	s := c.Store
 	o.applier, _ = s.(store.Applier)
 	o.diagnoser, _ = s.(store.Diagnoser)
 	o.discardDescriber, _ = s.(store.DiscardDescriber)
@@ -38,7 +43,8 @@ func optionalInterfacesOf(s store.Store) (o optionalInterfaces) {
 	o.retirer, _ = s.(store.Retirer)
 	o.scanner, _ = s.(store.Scanner)
 	o.timePartitioner, _ = s.(store.TimePartitioner)
-	return o
+	db, _ := opsdb.New(c.DB, c.Dialect) // NewService reports the error
+	return (&maskedStore{o, db, c.Table}).interfaces()
 }
 
 // discardWrites describes what a discard changes in the application's table, if there is one.

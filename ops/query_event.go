@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -27,7 +26,7 @@ func (q *Queries) Event(ctx context.Context, r EventRequest) (EventDetails, erro
 	}
 	var out EventDetails
 	for _, d := range details {
-		e := newEventDetail(d, r)
+		e := newEventDetail(ctx, d, r.Full)
 		if e.Resend, err = q.verdictsOn(ctx, d); err != nil {
 			return EventDetails{}, err
 		}
@@ -54,16 +53,13 @@ func (s *Service) Lookup(ctx context.Context, id string) ([]EventDetail, error) 
 	if err != nil {
 		return nil, err
 	}
-	details, err := WithDeliveries(inspector).Show(ctx, id)
+	details, err := s.verbatim(inspector).Show(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	events := make([]EventDetail, len(details))
 	for i, d := range details {
-		if err := s.maskEntries(ctx, addressesOf(d.Entries)); err != nil {
-			return nil, err
-		}
-		e := newEventDetail(d, EventRequest{Full: true, Mask: maskOf(ctx)})
+		e := newEventDetail(ctx, d, true)
 		e.CreatedAt, e.AvailableAt, e.Destinations = d.Record.CreatedAt, d.Record.AvailableAt, convertAll(d.Entries, newVerbatimEvent)
 		if e.Resend, err = s.verdictsOn(ctx, d); err != nil {
 			return nil, err
@@ -81,16 +77,24 @@ func (q *Queries) neighbors(ctx context.Context, row string, p store.ScanParams,
 	return slices.DeleteFunc(events, func(e Event) bool { return e.Row == row || e.Key != p.Key }), err
 }
 
-func newEventDetail(d store.Detail, request EventRequest) EventDetail {
-	r, limit := d.Record, PreviewBytes
-	if request.Full {
+// verbatim sets Entry.Delivery only if the store keeps delivery records.
+func (q *Queries) verbatim(i store.Inspector) store.Inspector {
+	if q.recorder() == nil {
+		return i
+	}
+	return deliveryInspector{i, q.recorder()}
+}
+
+func newEventDetail(ctx context.Context, d store.Detail, full bool) EventDetail {
+	r, mask, limit := d.Record, maskOf(ctx), PreviewBytes
+	if full {
 		limit = 0
 	}
 	return EventDetail{
 		Row: r.Row, ID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
 		Key: r.Key, Unordered: r.Unordered, Lane: r.Lane, ContentType: r.ContentType, Traceparent: r.Traceparent,
 		CreatedAt: jsonTime(r.CreatedAt), AvailableAt: jsonTime(r.AvailableAt), Deleted: d.Gone,
-		Headers: request.Mask.MaskHeaders(r.Headers), Payload: request.Mask.Preview(r.Payload, limit),
+		Headers: mask.MaskHeaders(r.Headers), Payload: mask.Preview(r.Payload, limit),
 		Destinations: convertAll(d.Entries, newEvent),
 	}
 }
@@ -114,11 +118,7 @@ func (q *Queries) lookUp(ctx context.Context, id string) ([]store.Detail, error)
 	if err != nil || id == "" || !filter.Storable(id) {
 		return nil, err
 	}
-	details, err := deliveryInspector{inspector, q.recorder()}.Show(ctx, id)
-	for _, d := range details {
-		err = cmp.Or(err, q.maskEntries(ctx, addressesOf(d.Entries)))
-	}
-	return details, err
+	return deliveryInspector{inspector, q.recorder()}.Show(ctx, id)
 }
 
 // details returns at least one event, with the entries of the requested destination.

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -159,9 +158,8 @@ func (q *Queries) Rows(ctx context.Context, r RowsRequest) (EventPage, error) {
 	}
 	list, convert := deliveryInspector{inspector, q.recorder()}.List, newEvent
 	if r.Verbatim {
-		list, convert = WithDeliveries(inspector).List, newVerbatimEvent
+		list, convert = q.verbatim(inspector).List, newVerbatimEvent
 	}
 	page, err := list(ctx, p)
-	err = cmp.Or(err, q.maskEntries(ctx, addressesOf(page.Entries)))
 	return EventPage{Events: convertAll(page.Entries, convert), Next: page.Next}, err
 }

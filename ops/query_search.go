@@ -26,7 +26,10 @@ type search struct {
 
 func (q *Queries) newSearch(ctx context.Context, f filter.Filter, content store.Content) (*search, error) {
 	s := &search{queries: q, filter: f, done: len(f.States()) == 0}
-	var err error
+	err := maskOf(ctx).checkFilter(f)
+	if err != nil {
+		return nil, err
+	}
 	if f.NeedsClock() {
 		if s.now, err = q.databaseTime(ctx); err != nil {
 			return nil, err
@@ -221,9 +224,5 @@ func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage,
 	if errors.Is(err, errors.ErrUnsupported) {
 		return page, errorf(ErrInvalid, "%w", err)
 	}
-	entries := make([]*store.Entry, len(page.Events))
-	for i := range page.Events {
-		entries[i] = &page.Events[i].Entry
-	}
-	return page, cmp.Or(err, resolveDeliveries(ctx, q.recorder(), entries), q.maskEntries(ctx, entries))
+	return page, cmp.Or(err, resolveDeliveries(ctx, q.recorder(), scannedEntries(page)))
 }

@@ -122,7 +122,7 @@ func (r *Runner) RunOperation(ctx context.Context, id string) (last Operation, _
 		if err != nil {
 			return last, cmp.Or(ctx.Err(), err)
 		}
-		last = op.public()
+		last = op.visible(ctx)
 		r.cfg.Progress(last)
 		switch {
 		case !last.State.Runnable():

@@ -46,7 +46,7 @@ func (r *operationRun) run(ctx context.Context) error {
 		}
 		if r.saved > saved {
 			backoff = minStepDelay
-			r.cfg.Progress(r.op.public())
+			r.cfg.Progress(r.op.visible(ctx))
 		}
 		delay := backoff
 		if r.rateLimited() {
@@ -209,7 +209,7 @@ func (r *operationRun) stop(ctx context.Context, state OperationState, step, rea
 	} else {
 		log.Info("bulk operation finished")
 	}
-	r.cfg.Progress(r.op.public())
+	r.cfg.Progress(r.op.visible(ctx))
 	return nil
 }
 

@@ -140,7 +140,7 @@ func (c ServiceConfig) withDefaults() ServiceConfig {
 	if c.Redact == nil {
 		c.Redact = func(text string) string { return text }
 	}
-	c.optional = optionalInterfacesOf(c.Store)
+	c.optional = optionalInterfacesOf(c)
 	return c
 }
 

@@ -39,7 +39,7 @@ func readEvidence(ctx context.Context, recorder store.DeliveryRecorder, events [
 		v := pending[n]
 		v.unrecorded = len(records[n]) == 0
 		for _, r := range v.releases {
-			if mayHaveProcessed(&store.Entry{Class: r.Class, Message: r.Error}) { // the error that the release has replaced
+			if mayHaveProcessed(&store.Entry{Class: r.Class, Message: r.Error.Visible(withoutMask(ctx))}) { // the error that the release has replaced
 				v.records = append(v.records, store.DeliveryRecord{Delivery: store.DeliveryUnknown, SettledAt: r.AppliedAt.Add(-time.Microsecond)})
 			}
 		}

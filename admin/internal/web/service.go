@@ -8,9 +8,9 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-// Service is an ops.Service as the caller in the context may use it. It overrides the
-// methods that can reveal payloads or headers, so handlers need not mask anything. It
-// also refuses changes that cannot be audited.
+// Service is an ops.Service as the caller in the context may use it. The router puts the
+// caller's ops.Mask in the context, so handlers need not mask anything. Service refuses the
+// actions that require the payload permission, and changes that cannot be audited.
 type Service struct {
 	*ops.Service
 	site *Site
@@ -23,36 +23,6 @@ func (s *Service) requirePayloads(ctx context.Context) error {
 		return NewProblem(http.StatusForbidden, "this action requires permission to view payloads", "ask an administrator to set payloads: true for you")
 	}
 	return nil
-}
-
-// Event masks the payload and headers.
-func (s *Service) Event(ctx context.Context, r ops.EventRequest) (ops.EventDetails, error) {
-	r.Mask = s.mask(ctx)
-	return s.Service.Event(ctx, r)
-}
-
-// Events refuses a filter on a masked header.
-func (s *Service) Events(ctx context.Context, r ops.EventsRequest) (ops.EventPage, error) {
-	if err := s.mask(ctx).CheckFilter(r.Where); err != nil {
-		return ops.EventPage{}, err
-	}
-	return s.Service.Events(ctx, r)
-}
-
-// Failures refuses a filter on a masked header.
-func (s *Service) Failures(ctx context.Context, r ops.FailuresRequest) (ops.FailureReport, error) {
-	if err := s.mask(ctx).CheckFilter(r.Where); err != nil {
-		return ops.FailureReport{}, err
-	}
-	return s.Service.Failures(ctx, r)
-}
-
-// SchemaVersions refuses a filter on a masked header.
-func (s *Service) SchemaVersions(ctx context.Context, r ops.SchemaVersionsRequest) (ops.SchemaVersionList, error) {
-	if err := s.mask(ctx).CheckFilter(r.Where); err != nil {
-		return ops.SchemaVersionList{}, err
-	}
-	return s.Service.SchemaVersions(ctx, r)
 }
 
 // Preview checks the filter, an edit and a reroute. Without the payload permission, samples have no field names.
@@ -85,17 +55,12 @@ func (s *Service) checkEdit(ctx context.Context, payload []byte) error {
 	return s.requirePayloads(ctx)
 }
 
-// OperationPayload requires the payload permission, and masks the result.
+// OperationPayload requires the payload permission.
 func (s *Service) OperationPayload(ctx context.Context, r ops.OperationRequest) (ops.EditedPayload, error) {
 	if err := s.requirePayloads(ctx); err != nil {
 		return ops.EditedPayload{}, err
 	}
-	edit, err := s.Service.OperationPayload(ctx, r)
-	visible := s.mask(ctx).Preview(edit.Payload, 0)
-	if visible.Hidden {
-		return ops.EditedPayload{}, NewProblem(http.StatusForbidden, "the payload is hidden because it is not JSON and masking rules apply", "")
-	}
-	return ops.EditedPayload{Payload: append([]byte(visible.Text), visible.Binary...)}, err
+	return s.Service.OperationPayload(ctx, r)
 }
 
 // ApproveOperation requires the payload permission for an edit.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/ops/internal/untrusted"
 )
 
 // The states of an item.
@@ -50,14 +51,16 @@ type Item struct {
 	Destination, Row, EventID string
 	KeyHash                   int64
 
-	State, Detail string
-	AppliedAt     time.Time
-	ReplayCount   int
-	Edit          string
+	State       string
+	Detail      untrusted.Text
+	AppliedAt   time.Time
+	ReplayCount int
+	Edit        string
 
-	Attempts     int
-	FailedAt     time.Time
-	Class, Error string
+	Attempts int
+	FailedAt time.Time
+	Class    string
+	Error    untrusted.Text
 
 	Archived     []byte // only written; see ArchivedEvents
 	ArchivedSize int    // only read
@@ -77,12 +80,13 @@ func (i *Item) columns() []any {
 // InsertItems adds queued items.
 func (d *DB) InsertItems(ctx context.Context, items []Item) error {
 	const values = `(?, ?, ?, ?, ?, ?, 'queued', ?, ?, ?, ?, ?, ?, ?)`
+	whole := untrusted.Restrict(ctx, false) // other callers read the items
 	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
 		for chunk := range slices.Chunk(items, 50) {
 			var args []any
 			for _, i := range chunk {
 				args = append(args, i.Operation, i.SortKey, i.Destination, i.Row, i.EventID, i.KeyHash, i.ReplayCount, i.Edit,
-					i.Attempts, microsOrZero(i.FailedAt), storable(i.Class, MaxName), storable(i.Error, maxItemText), i.Archived)
+					i.Attempts, microsOrZero(i.FailedAt), storable(i.Class, MaxName), storable(i.Error.Visible(whole), maxItemText), i.Archived)
 			}
 			_, err := d.exec(ctx, tx, `insert into outbox_operation_items (operation, sort_key, destination, row_id, event_id, key_hash, state,
 				replay_count, edit, attempts, failed_at, error_class, error, archived) values `+values+strings.Repeat(`, `+values, len(chunk)-1), args...)
