@@ -19,12 +19,15 @@ type CaptureStatus struct {
 	Mode  string `json:"mode"`
 	Table string `json:"table"`
 	// State is "active", "inactive" (no relay reads the slot), "lost" (a resync is required),
-	// "incomplete" (the installation has not finished) or "unknown" (this role cannot verify it).
+	// "incomplete" (the installation has not finished), "unknown" (this role cannot verify it),
+	// "failing" (the trigger rejects writes) or "installed" (this role cannot verify the trigger's user).
 	State string `json:"state"`
 	// Problem is set if events may not be captured on time, or if capture obstructs the application.
 	Problem *Finding `json:"problem,omitempty"`
 	// Slot is set for the mode "log".
 	Slot *CaptureSlot `json:"slot,omitempty"`
+	// UnverifiedUser is the trigger's user if the State is "installed".
+	UnverifiedUser string `json:"unverified_user,omitempty"`
 }
 
 // CaptureSlot is the position of log capture.
@@ -53,6 +56,9 @@ func (q *Queries) Capture(ctx context.Context) (*CaptureStatus, error) {
 		return nil, err
 	}
 	status := &CaptureStatus{Mode: string(s.Mode), Table: s.Schema + "." + s.Table, State: string(s.Health)}
+	if s.Health == capture.Active && s.UnverifiedUser != "" {
+		status.State, status.UnverifiedUser = "installed", s.UnverifiedUser
+	}
 	if f := captureProblem(s); f.Code != "" {
 		f.Severity = FindingSeverity(f.Code)
 		status.Problem = &f
@@ -67,6 +73,8 @@ func (q *Queries) Capture(ctx context.Context) (*CaptureStatus, error) {
 func captureProblem(s *capture.Status) Finding {
 	lag := fmt.Sprintf("capture is %v behind, and slot %s retains %s of WAL", s.Lag.Round(time.Second), s.Object, humanize.IBytes(uint64(s.Slot.RetainedBytes)))
 	switch {
+	case s.WriteErr != nil:
+		return ErrorFinding("capture-rejects-writes", s.WriteErr)
 	case s.Health == capture.Lost:
 		return ErrorFinding("capture-lost", s.Err())
 	case s.Health == capture.Incomplete:
@@ -93,9 +101,16 @@ func (d *Doctor) captureChecks(ctx context.Context) []Check {
 		return nil
 	}
 	return []Check{{"capture", func(context.Context) ([]Finding, error) {
-		if err != nil || status.Problem == nil {
+		switch {
+		case err != nil:
 			return nil, err
+		case status.Problem != nil:
+			return []Finding{*status.Problem}, nil
+		case status.UnverifiedUser != "":
+			return []Finding{{Code: "capture-user-unverified",
+				Message: "writes to " + status.Table + " fail if " + status.UnverifiedUser + " is dropped or loses its privileges, which this role cannot verify",
+				Fix:     "run outrider doctor as that user; to let this role detect a dropped user, grant it SELECT (user, host) ON mysql.user"}}, nil
 		}
-		return []Finding{*status.Problem}, nil
+		return nil, nil
 	}}}
 }

@@ -24,7 +24,7 @@ var findingCodes = map[Severity][]string{
 		"position-invalid", "rows-missed", "gap-limit", "topology-unsupported", "partition-missing", "failed-rows-deleted", "archive-missing",
 		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
 		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs", "adopted-library-rows",
-		"capture-missing", "capture-unavailable", "capture-mismatch", "capture-inactive", "capture-lost",
+		"capture-missing", "capture-unavailable", "capture-mismatch", "capture-inactive", "capture-lost", "capture-rejects-writes",
 		"aws-credentials-unavailable",
 	},
 	SeverityWarning: {
@@ -45,7 +45,7 @@ var findingCodes = map[Severity][]string{
 	SeverityInfo: {
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",
 		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup",
-		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide",
+		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
 		"aws-credentials", "ids-can-repeat",
 	},
 }

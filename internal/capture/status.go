@@ -22,6 +22,7 @@ const (
 	Lost       Health = "lost"       // a resync is required
 	Incomplete Health = "incomplete" // the installation has not finished
 	Unknown    Health = "unknown"    // this role cannot verify capture
+	Failing    Health = "failing"    // the trigger rejects the application's writes
 )
 
 // Status is the stored State together with the result of verifying it.
@@ -37,6 +38,11 @@ type Status struct {
 	NextEvent int64
 	fix       string
 	reused    bool // the loss is that of reused event IDs
+
+	// WriteErr is set, with a hint, if the trigger's user cannot insert events.
+	WriteErr error
+	// UnverifiedUser is the trigger's user, if this role cannot see whether it has its privileges.
+	UnverifiedUser string
 
 	// deniedOwner is the table's owner, if the trigger prevents it from adding partitions.
 	deniedOwner string

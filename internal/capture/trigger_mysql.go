@@ -151,24 +151,19 @@ func (a Admin) dropMovedTrigger(ctx context.Context, previous *Status) {
 	}
 }
 
-// mysqlTriggerPrivilege finds the privilege if it was granted directly, rather than through a role.
-const mysqlTriggerPrivilege = `
-	select exists (select 1 from information_schema.user_privileges where privilege_type = 'TRIGGER' and grantee = me.name)
-		or exists (select 1 from information_schema.schema_privileges where privilege_type = 'TRIGGER' and grantee = me.name and ? like table_schema)
-		or exists (select 1 from information_schema.table_privileges where privilege_type = 'TRIGGER' and grantee = me.name and table_schema = ? and table_name = ?)
-	from (select cast(concat(char(39), replace(current_user(), '@', char(39, 64, 39)), char(39)) as binary) as name) as me`
-
 // inspectMySQLTrigger allows for a catalog that lists a trigger only to users with the TRIGGER privilege
 // on its table. Other users learn only whether it exists, and RENAME TABLE takes a trigger along.
 func (db DB) inspectMySQLTrigger(ctx context.Context, s *Status) error {
 	moved := "trigger " + s.Object + " is on another table, because " + s.Table + " was renamed or replaced"
 	var onTable, privileged bool
-	err := db.QueryRowContext(ctx, `select event_object_table = ? from information_schema.triggers where trigger_schema = ? and trigger_name = ?`,
-		s.Table, s.Schema, s.Object).Scan(&onTable)
+	var definer string
+	err := db.QueryRowContext(ctx, `select event_object_table = ?, definer from information_schema.triggers where trigger_schema = ? and trigger_name = ?`,
+		s.Table, s.Schema, s.Object).Scan(&onTable, &definer)
+	if onTable {
+		return db.inspectDefiner(ctx, s, definer)
+	}
 	if !errors.Is(err, sql.ErrNoRows) {
-		if !onTable {
-			s.Health, s.Problem = Lost, moved
-		}
+		s.Health, s.Problem = Lost, moved
 		return err
 	}
 	hidden := execAll(ctx, db, "show create trigger "+db.Quote(s.Schema, s.Object))
@@ -179,7 +174,7 @@ func (db DB) inspectMySQLTrigger(ctx context.Context, s *Status) error {
 	if !sqldb.IsDenied(hidden) {
 		return hidden
 	}
-	err = db.QueryRowContext(ctx, mysqlTriggerPrivilege, s.Schema, s.Schema, s.Table).Scan(&privileged)
+	err = db.QueryRowContext(ctx, mysqlHoldsPrivilege, nil, "TRIGGER", s.Schema, s.Table).Scan(&privileged)
 	if privileged {
 		s.Health, s.Problem = Lost, moved
 		return err

@@ -135,6 +135,9 @@ func explainBusy(err error) error {
 func (db DB) inspectPostgresTrigger(ctx context.Context, s *Status) error {
 	var fires, interrupted bool
 	err := db.inspecting(ctx, func(q sqldb.Conn) error {
+		if err := inspectFunctionOwner(ctx, q, s); err != nil {
+			return err
+		}
 		return q.QueryRowContext(ctx, `select coalesce(bool_or(n.nspname = $1 and c.relname = $2) and bool_and(tgenabled in ('O', 'A')), false),
 			coalesce(bool_or(tgenabled = 'O' and not exists (
 				select from pg_depend d where d.classid = t.tableoid and d.objid = t.oid and d.xmin = t.xmin)), false),
@@ -144,7 +147,7 @@ func (db DB) inspectPostgresTrigger(ctx context.Context, s *Status) error {
 	})
 	switch {
 	case !fires:
-		s.Health, s.Problem = Lost, "trigger "+s.Object+" is missing or disabled"
+		s.Health, s.Problem, s.WriteErr = Lost, "trigger "+s.Object+" is missing or disabled", nil
 	case interrupted:
 		s.Health, s.Continues = Lost, true
 		s.Problem = "trigger " + s.Object + " was disabled and enabled again; only the rows inserted in between are missing"

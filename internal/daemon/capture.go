@@ -85,5 +85,8 @@ func (s *captureService) observe(ctx context.Context) error {
 	if s.config.Spec.Mode == capture.Log && (status == nil || !status.Continues && status.Health != capture.Unknown) {
 		return err
 	}
+	if status != nil && status.WriteErr != nil {
+		return status.WriteErr
+	}
 	return cmp.Or(err, status.Err(), status.CheckSpec(s.config.Spec), status.OwnerErr())
 }

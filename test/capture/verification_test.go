@@ -101,9 +101,59 @@ func TestPrintedGrantsVerifyMySQLTrigger(t *testing.T) {
 	d.expect("doctor", "capture-unverified")
 	d.awaitPage(d.console()+"/relays", "Capture cannot be verified")
 	d.Run(onTable)
-	d.expect("status", "app: active")
+	d.expect("status", "app: installed")
+	d.expect("doctor", "capture-user-unverified")
 
 	d.Run(`create table fresh like app`, `rename table app to retired, fresh to app`)
 	d.awaitPage("http://"+d.start().address+"/metrics", `outrider_capture_lost{source="shop"} 1`)
 	d.expect("doctor", "capture-lost", "renamed or replaced")
+}
+
+// repair requires that writes fail and are reported, and that the printed statements restore them.
+func (d *deployment) repair(want string) {
+	d.t.Helper()
+	const insert = `insert into app (k, body) values ('a', '1')`
+	if _, err := d.Exec(insert); err == nil {
+		d.t.Fatal("the table can be written")
+	}
+	d.expect("status", "app: failing", want)
+	d.expect("doctor", "capture-rejects-writes", want)
+	_, statements, _ := strings.Cut(d.output("status"), "as an administrator, run: ")
+	statements, _, _ = strings.Cut(statements, "\n")
+	d.Run(strings.Split(statements[:strings.LastIndex(statements, ";")], ";")...)
+	d.Run(insert)
+	d.expect("status", "app: active")
+}
+
+func TestMySQLTriggerUserIsVerified(t *testing.T) {
+	t.Parallel()
+	for name, create := range map[string]func(testing.TB) string{"mysql": testdb.MySQL, "mariadb": testdb.MariaDB} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dsn, user := create(t), "u"+rand.Text()
+			d := deploy(t, dsn, "trigger")
+			d.expect("migrate up", "exit 0")
+			database, trigger := d.Text("select database()"), d.Text("select trigger_name from information_schema.triggers where trigger_schema = database() and event_object_table = 'app'")
+			var definition string
+			check(t, d.QueryRow("show create trigger "+trigger).Scan(new(any), new(any), &definition, new(any), new(any), new(any), new(any)))
+			definition = definition[strings.Index(strings.ToLower(definition), " trigger "):]
+			t.Cleanup(func() { _, err := d.Exec("drop user if exists " + user); check(t, err) })
+			d.Run("create user "+user, "grant select, trigger on "+database+".* to "+user, "drop trigger "+trigger,
+				"create definer = "+user+definition)
+			d.repair(user + "`@`%`, which lacks INSERT")
+			d.Run("drop user " + user)
+			d.repair(user + "`@`%`, which does not exist")
+		})
+	}
+}
+
+func TestPostgresTriggerOwnerIsVerified(t *testing.T) {
+	t.Parallel()
+	d, role := deploy(t, testdb.Postgres(t), "trigger"), "u"+strings.ToLower(rand.Text())
+	d.expect("migrate up", "exit 0")
+	d.Run("create role "+role, "alter function outbox_capture_row owner to "+role)
+	t.Cleanup(func() { _, err := d.Exec("drop owned by " + role + " cascade; drop role " + role); check(t, err) })
+	d.repair(role + ", which lacks")
+	d.Run("alter table app enable replica trigger " + d.Text("select tgname from pg_trigger where tgrelid = 'app'::regclass"))
+	d.expect("doctor", "capture-lost", "missing or disabled")
 }

@@ -63,14 +63,16 @@ func testUpgradeCapture(t *testing.T, released *build) {
 			stop = d.startRelay(current)
 			insert("upgraded")
 			awaitDelivered(d, "stopped", "upgraded")
+			verified := "active"
 			if c.database == "MySQL" { // hides the trigger from a user with the second release's privileges
 				if released != secondRelease {
 					d.exec("revoke trigger on shop_outbox from " + user)
 				}
 				awaitCapture(d, "unknown")
 				d.exec("grant trigger on shop_outbox to " + user)
+				verified = "installed" // the trigger belongs to another user
 			}
-			awaitCapture(d, "active")
+			awaitCapture(d, verified)
 
 			current.run(t, "outrider", "migrate", "up", "-c", owner)
 			insert("migrated")
@@ -79,7 +81,7 @@ func testUpgradeCapture(t *testing.T, released *build) {
 			stop = d.startRelay(current)
 			insert("restarted")
 			awaitDelivered(d, "restarted")
-			awaitCapture(d, "active")
+			awaitCapture(d, verified)
 			d.check(stop(os.Interrupt))
 			if copies := list(current); len(copies) != d.lastAdoptedID {
 				t.Errorf("%d rows have these copies: %+v", d.lastAdoptedID, copies)
