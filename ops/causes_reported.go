@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sink"
@@ -135,7 +136,9 @@ func (c *causeCollector) unknown(ctx context.Context, processes *processReports)
 		u.Fix += ", or create the tables: outrider migrate up --set ops"
 	case processes.err != nil:
 		u.Reason += c.queries.cfg.Redact(fmt.Sprintf("the %ss' samples cannot be read: %v", process, processes.err))
-		u.Fix += ", or grant this role SELECT on outbox_samples"
+		if sqldb.IsDenied(processes.err) {
+			u.Fix += ", or grant this role SELECT on outbox_samples"
+		}
 	case c.tasks:
 		u.Reason += "no running worker records them"
 		u.Fix = "start a worker; if one is running, read its log, and check that metrics.sample_every is not off"

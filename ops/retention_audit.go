@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
@@ -28,8 +29,11 @@ func (c *Cleaner) auditPeriods(ctx context.Context) {
 		err = c.recordPeriods(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		c.cfg.Logger.Warn("cannot record the retention periods in the audit log; the next cleanup run tries again", "error", err,
-			"hint", "compare the role's privileges with the output of: outrider migrate grants")
+		log := c.cfg.Logger
+		if sqldb.IsDenied(err) {
+			log = log.With("hint", "compare the role's privileges with the output of: outrider migrate grants")
+		}
+		log.Warn("cannot record the retention periods in the audit log; the next cleanup run tries again", "error", err)
 	}
 }
 

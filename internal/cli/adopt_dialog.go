@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/adopt/pollquery"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -59,6 +60,9 @@ func (d *dialog) prompt(label string, accept func(answer string) error) bool {
 			return true
 		}
 		d.printf("%s", line(err.Error(), 500))
+		if hint := outrider.Hint(err); hint != "" {
+			d.printf("hint: %s", line(hint, 500))
+		}
 	}
 	return false
 }

@@ -60,9 +60,7 @@ func (h *heartbeat) run(ctx context.Context, db *sql.DB, dialect outrider.Dialec
 	warn := rate.Sometimes{Interval: 10 * time.Minute}
 	for running := true; running; running = ctxtime.Sleep(ctx, h.every) {
 		if err := h.write(ctx, db, dialect); err != nil && ctx.Err() == nil {
-			warn.Do(func() {
-				log.Warn("cannot write the heartbeat event", "error", err, "hint", "the relay needs the privileges of an application that enqueues events")
-			})
+			warn.Do(func() { log.Warn("cannot write the heartbeat event", "error", err, "hint", outrider.Hint(err)) })
 		}
 	}
 }

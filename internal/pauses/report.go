@@ -132,7 +132,11 @@ func (r *reporter) run(ctx context.Context) {
 			continue
 		}
 		if !warned {
-			r.log.Warn("cannot confirm pauses; this process still follows them", "error", err, "hint", "if the database is available, check that the role has SELECT, INSERT and DELETE on outbox_samples")
+			log := r.log
+			if forbidden(err) {
+				log = log.With("hint", "the role needs SELECT, INSERT and DELETE on outbox_samples")
+			}
+			log.Warn("cannot confirm pauses; this process still follows them", "error", err)
 		}
 		if renew, warned = time.After(retryAfterError), true; forbidden(err) {
 			renew = time.After(retryAfterForbidden)
