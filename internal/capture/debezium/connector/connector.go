@@ -62,12 +62,13 @@ type conversion struct {
 var connectorNames = map[string]string{"PostgresConnector": "postgresql", "MySqlConnector": "mysql", "MariaDbConnector": "mariadb"}
 
 // Convert returns an error that names every option that it refuses, if there are any.
-func Convert(ctx context.Context, file *File, o Options) (*Result, error) {
+func Convert(ctx context.Context, file *File, o Options) (_ *Result, err error) {
 	r := &report{Result: Result{Variables: []config.Variable{}, Warnings: []string{}, Differences: []string{}, Ignored: []string{}}}
 	connector, err := file.connector(o.Name, r)
 	if err != nil {
 		return nil, err
 	}
+	defer func() { err = file.nameConnector(connector, err) }()
 	c := &conversion{options: o, server: connector.isServer()}
 	if c.server {
 		c.settings = newServerSettings(r, connector)

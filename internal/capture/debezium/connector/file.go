@@ -151,3 +151,17 @@ func (f *File) connector(name string, r *report) (Properties, error) {
 	}
 	return f.Connectors[i], nil
 }
+
+// nameConnector adds to an error which of several connectors it concerns.
+func (f *File) nameConnector(chosen Properties, err error) error {
+	if err == nil || len(f.Connectors) == 1 {
+		return err
+	}
+	var others []string
+	for _, p := range f.Connectors {
+		if p["name"] != chosen["name"] {
+			others = append(others, p["name"])
+		}
+	}
+	return fmt.Errorf("connector %q: %w; the file also has %q, which --connector NAME selects", chosen["name"], err, others)
+}
