@@ -48,6 +48,13 @@ func (c *schemaTestCmd) Run(a *app) error {
 		trial.Partial, err = s.VisitRecent(a.ctx, c.Where+" "+ops.FilterTerm("type", trial.Type), c.Limit, func(r *outrider.Record) {
 			trial.add(r.Row, proposed.Validate(r.Payload, r.ContentType))
 		})
+		if err != nil || trial.Events > 0 {
+			return err
+		}
+		status, err := s.Status(a.ctx, ops.StatusRequest{})
+		if err == nil && len(status.Destinations) == 0 && !s.Config().Tasks {
+			return outrider.WithHint(errors.New("stored events cannot be searched, because no destinations are registered yet"), "start a relay first")
+		}
 		return err
 	})
 	if err != nil {

@@ -102,3 +102,9 @@ func TestConfigurationErrors(t *testing.T) {
 		d.expect("config validate", c[2])
 	}
 }
+
+func TestSchemaTestBeforeTheFirstRelay(t *testing.T) {
+	d := deploy(t, sqlite+`, schemas: {dir: schemas}`, "log: {}")
+	d.add("a", "JSONOrder", "1", order)
+	d.expect("schema test schemas/JSONOrder/1.json", "no destinations are registered", "exit 1")
+}
