@@ -17,6 +17,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 )
 
 // database is a file with an outbox, and the connections to it: one that
@@ -109,7 +110,7 @@ func statFile(path string) (os.FileInfo, error) {
 	fi, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		hint := "create it with: outrider migrate up --db sqlite:" + path
+		hint := "create it with: outrider migrate up --db " + shell.Quote("sqlite:"+path)
 		if _, derr := os.Stat(filepath.Dir(path)); derr != nil {
 			hint = "the directory does not exist either: check the path"
 		}
@@ -162,7 +163,7 @@ func (db *database) probe(ctx context.Context) error {
 	}
 	if n == 0 {
 		return outrider.WithHint(fmt.Errorf("sqlitestore: %s has no table outbox_events", db.cfg.Path),
-			"create it with: outrider migrate up --db sqlite:"+db.cfg.Path)
+			"create it with: outrider migrate up --db "+shell.Quote("sqlite:"+db.cfg.Path))
 	}
 	// A file or folder that may only be read is found out here, not at the
 	// first claim.

@@ -203,11 +203,11 @@ func (c *migrateSQLCmd) nextCommand(upgrades []setUpgrade) string {
 	converts := slices.ContainsFunc(upgrades, func(u setUpgrade) bool { return u.Set == migrate.Positions })
 	switch {
 	case converts && c.DB == "" && c.File == "":
-		return "outrider migrate up --db mysql://USER@HOST/" + cmp.Or(u.Schema, "DATABASE") + " --set positions"
+		return "outrider migrate up --db " + quote("mysql://USER@HOST/"+cmp.Or(u.Schema, "DATABASE")) + " --set positions"
 	case converts:
 		return "outrider migrate up" + c.selection.flags() + " --set positions"
 	case u.Dialect == outrider.MySQL && u.Schema != "":
-		return "outrider migrate status --db mysql://USER@HOST/" + u.Schema + optionIfSet("set", c.Set)
+		return "outrider migrate status --db " + quote("mysql://USER@HOST/"+u.Schema) + optionIfSet("set", c.Set)
 	case c.DB == "" && c.File == "":
 		return "outrider migrate status --db DSN" + c.flags()
 	}

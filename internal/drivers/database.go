@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -75,7 +76,7 @@ func checkSchema(ctx context.Context, s config.Source, want Privileges) error {
 	defer db.Close() // nothing was written
 	if s.SQLite != nil {
 		if _, err := os.Stat(string(s.SQLite.Path)); err != nil {
-			return outrider.WithHint(err, "check the path, or create the database with: outrider migrate up --db sqlite:"+string(s.SQLite.Path))
+			return outrider.WithHint(err, "check the path, or create the database with: outrider migrate up --db "+shell.Quote("sqlite:"+string(s.SQLite.Path)))
 		}
 	}
 	if isPostgresStream(s) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -25,7 +26,7 @@ func openAlembic(t Target, dir directory) (*alembic, error) {
 		return &alembic{t.After}, nil
 	}
 	if slices.Contains(dir.names, "env.py") {
-		return nil, outrider.WithHint(fmt.Errorf("%s contains env.py, so it is not the directory of the revisions", dir.path), "use --out "+dir.join("versions"))
+		return nil, outrider.WithHint(fmt.Errorf("%s contains env.py, so it is not the directory of the revisions", dir.path), "use --out "+shell.Quote(dir.join("versions")))
 	}
 	var revisions []string
 	isParent := map[string]bool{}

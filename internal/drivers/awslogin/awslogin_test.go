@@ -195,6 +195,11 @@ sso_start_url = %s
 	} {
 		expect(t, mock, For(&config.AWSLogin{Profile: profile}, ""), want.id, want.failure)
 	}
+	spaced := For(&config.AWSLogin{Profile: "two words"}, "")
+	expect(t, mock, spaced, "", "profile two words")
+	if _, err := spaced.Retrieve(t.Context()); strings.Count(outrider.Hint(err), "--profile 'two words'") != 2 {
+		t.Errorf("the hint does not quote the name: %s", outrider.Hint(err))
+	}
 }
 
 func TestUsersOfABlockShareItsProvider(t *testing.T) {

@@ -9,13 +9,15 @@ import (
 	sdkconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/smithy-go/logging"
+
+	"github.com/outrider-dev/outrider/internal/text/shell"
 )
 
 // profile reads the AWS CLI's files each time, so that it sees new keys and a new SSO login.
 func (p *Provider) profile(ctx context.Context) (aws.Credentials, error) {
 	name := p.login.Profile
 	s := source{name: "profile " + name,
-		hint: "test the profile with: aws sts get-caller-identity --profile " + name + "; renew an SSO session with: aws sso login --profile " + name}
+		hint: "test the profile with: aws sts get-caller-identity --profile " + shell.Quote(name) + "; renew an SSO session with: aws sso login --profile " + shell.Quote(name)}
 	cfg, err := sdkconfig.LoadDefaultConfig(ctx,
 		sdkconfig.WithSharedConfigProfile(name), sdkconfig.WithRegion(p.login.Region), sdkconfig.WithDefaultRegion(p.stsRegion()),
 		sdkconfig.WithHTTPClient(p.client), sdkconfig.WithRetryer(func() aws.Retryer { return aws.NopRetryer{} }),
