@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -48,7 +49,7 @@ func (f Filter) Only(fields ...string) bool {
 }
 
 // NeedsHeaders reports whether Match uses its headers argument.
-func (f Filter) NeedsHeaders() bool { return f.Has("header") }
+func (f Filter) NeedsHeaders() bool { return f.Has("header", "origin") }
 
 // NeedsClock reports whether Match and Params can use their now argument.
 func (f Filter) NeedsClock() bool { return f.Has("since", "until", "created", "failed") }
@@ -75,6 +76,17 @@ func (f Filter) WithStates(states ...store.State) Filter {
 		t.values = append(t.values, value{text: StateName(s), state: s})
 	}
 	return Filter{slices.Concat([]term{t}, f.terms)}
+}
+
+// ByOrigin returns f for the copies of an adopted table, with its IDs and ranges applied to the rows that were copied.
+func (f Filter) ByOrigin() Filter {
+	terms := slices.Clone(f.terms)
+	for i, t := range terms {
+		if t.field == "id" || t.field == "row" {
+			terms[i].field = "origin"
+		}
+	}
+	return Filter{terms}
 }
 
 // String returns the canonical form, which parses to the same filter and
@@ -115,6 +127,11 @@ func (t *term) matches(e *store.Entry, headers map[string]string, now time.Time)
 	case "id", "row":
 		return t.some(func(v *value) bool {
 			return v.hasRow(e.Row) || t.field == "id" && v.id != "" && sameID(v.id, e.EventID)
+		})
+	case "origin":
+		row, isCopy := headers[header.CopyRow]
+		return isCopy && t.some(func(v *value) bool {
+			return v.hasRow(row) || v.id != "" && (sameID(v.id, e.EventID) || sameID(v.id, headers[header.CopyID]))
 		})
 	case "since", "until", "created":
 		return t.some(func(v *value) bool { return v.hasTime(e.CreatedAt, now) })

@@ -67,7 +67,7 @@ func (v *value) narrow(field string, p *store.ScanParams, now time.Time) {
 		p.Key = v.pattern[0]
 	case v.expired:
 		p.Expired = true
-	case field == "failed":
+	case field == "failed", field == "origin":
 		return
 	}
 	if v.from != "" && (p.FromRow == "" || CompareRows(v.from, p.FromRow) > 0) {

@@ -24,7 +24,7 @@ func syntaxOf(field string) syntax {
 		return syntax{"*", stateValue, "a state (" + strings.Join(stateNames[1:], ", ") + ", expired)"}
 	case "delivery":
 		return syntax{"*", deliveryValue, "confirmed, filtered, not_delivered, unknown or not_recorded"}
-	case "id", "row":
+	case "id", "row", "origin":
 		return syntax{"..", idValue, "an ID or an ascending range such as 100..200, 100.. or ..200"}
 	case "since":
 		return syntax{"..", sinceValue, aTime}
