@@ -209,7 +209,7 @@ func (s *selector) samples(ctx context.Context) ([]PreviewSample, error) {
 			}
 		}
 		samples = append(samples, PreviewSample{Row: e.Row, EventID: e.EventID, Destination: e.Destination, Type: e.Type,
-			Key: e.Key, CreatedAt: e.CreatedAt, Error: e.Message, Payload: payloadOutline(e.Record)})
+			Key: e.Key, CreatedAt: e.CreatedAt, Error: e.Message, Payload: payloadOutline(e.Record), OriginRow: originRow(e.Record)})
 	}
 	return samples, nil
 }

@@ -139,6 +139,8 @@ type PreviewSample struct {
 	CreatedAt   time.Time `json:"created_at"`
 	Error       string    `json:"error,omitempty"`
 	Payload     string    `json:"payload,omitempty"`
+	// OriginRow is the row of an adopted table of which the event is a copy.
+	OriginRow string `json:"origin_row,omitempty"`
 }
 
 // StartRequest starts a previewed operation.

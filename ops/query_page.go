@@ -6,9 +6,11 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -30,7 +32,11 @@ func (q *Queries) Events(ctx context.Context, r EventsRequest) (EventPage, error
 	if err != nil {
 		return EventPage{}, err
 	}
-	s, err := q.newSearch(ctx, f, store.EntryOnly)
+	content := store.EntryOnly
+	if strings.HasSuffix(q.cfg.Source, ".copies") { // for Event.OriginRow
+		content = store.WithHeaders
+	}
+	s, err := q.newSearch(ctx, f, content)
 	if err != nil {
 		return EventPage{}, err
 	}
@@ -62,7 +68,18 @@ type searchResult struct {
 }
 
 func (r searchResult) list() []Event {
-	return convertAll(r.events, func(e store.Scanned) Event { return newEvent(e.Entry) })
+	return convertAll(r.events, func(e store.Scanned) Event {
+		event := newEvent(e.Entry)
+		event.OriginRow = originRow(e.Record)
+		return event
+	})
+}
+
+func originRow(r *outrider.Record) string {
+	if r == nil {
+		return ""
+	}
+	return r.Headers[header.CopyRow]
 }
 
 // take returns the next matches, up to limit rows. It reads one row ahead to
