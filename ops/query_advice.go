@@ -24,8 +24,8 @@ func refinedClass(e *store.Entry) sink.Class {
 func adviceFor(e *store.Entry) Advice {
 	if strings.HasPrefix(e.Message, "capture could not map this event: ") {
 		return Advice{"data", "The row could not be copied, so a redrive fails again. Correct the row, or correct the mapping and run outrider migrate up. " +
-			"For a further destination of an adopted table, then run outrider capture resync with --since; otherwise insert the row again. " +
-			"Discard this event only after that."}
+			"For a further destination of an adopted table, then run outrider capture resync --failed, which copies the row again and retries it. " +
+			"Otherwise, insert the row again, and then discard this event."}
 	}
 	switch refinedClass(e) {
 	case sink.ClassInvalid:

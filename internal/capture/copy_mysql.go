@@ -92,13 +92,17 @@ const mysqlTransaction = `coalesce(/*!80016 (select concat_ws('.', thread_id, ev
 // replaceOwnCopy updates a copy that this transaction wrote, which no relay can have seen.
 // It updates by primary key, because a gap lock would block the inserts of other transactions.
 func (s mysqlCopy) replaceOwnCopy() string {
+	return expand("if #changed and #transaction is not null then\nselect max(copied.id) into #own from ") + s.events + " as copied where copied.event_id = " + s.eventID() +
+		expand(` and position(concat('"`+header.CopyTransaction+`":"', #transaction, '"') in copied.headers) > 0;`+"\nif #own is not null then update ") +
+		s.events + " set " + s.assignments() + expand(" where id = #own; leave #copy; end if;\nend if;\n")
+}
+
+func (s mysqlCopy) assignments() string {
 	assignments := s.valueList()
 	for i, name := range strings.Split(EventColumns, ", ") {
 		assignments[i] = name + " = " + assignments[i]
 	}
-	return expand("if #changed and #transaction is not null then\nselect max(copied.id) into #own from ") + s.events + " as copied where copied.event_id = " + s.eventID() +
-		expand(` and position(concat('"`+header.CopyTransaction+`":"', #transaction, '"') in copied.headers) > 0;`+"\nif #own is not null then update ") +
-		s.events + " set " + strings.Join(assignments, ",\n") + expand(" where id = #own; leave #copy; end if;\nend if;\n")
+	return strings.Join(assignments, ",\n")
 }
 
 // identifiesTransactions reports whether a trigger that this role installs can evaluate mysqlTransaction.
@@ -146,9 +150,15 @@ func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill
 	for _, f := range s.fields() {
 		list += ", " + f.expression + " as " + f.name
 	}
-	from := " from (select " + list + " from " + p.QuotedTable() + " where " + where + ") as f where not " + s.copyExists("false")
+	fields := "(select " + list + " from " + p.QuotedTable() + " where " + where + ") as f"
+	from := " from " + fields + " where not " + s.copyExists(fmt.Sprint(rows.Undelivered))
 	if !rows.Since.IsZero() {
 		from += expand(fmt.Sprintf(" and coalesce(#created >= %d, true)", rows.Since.UnixMicro()))
+	}
+	statement := "insert into " + s.events + " (" + EventColumns + ") select " + s.values() + from + expand(" order by #position")
+	if rows.replace != "" {
+		joined := fields + " join " + s.events + " as copied on " + s.replaceable(rows)
+		from, statement = " from "+joined, "update "+joined+" set "+s.assignments()
 	}
 	if !write {
 		err = conn.QueryRowContext(ctx, "select count(*)"+from).Scan(&n)
@@ -159,7 +169,7 @@ func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill
 			return 0, err
 		}
 	}
-	result, err := conn.ExecContext(ctx, "insert into "+s.events+" ("+EventColumns+") select "+s.values()+from+expand(" order by #position"))
+	result, err := conn.ExecContext(ctx, statement)
 	if err != nil && s.HasSQL && !sqldb.IsDenied(err) {
 		return 0, outrider.WithHint(err, "if the mapping's SQL fails on a row, correct or skip that row, or set from: now for the new destinations")
 	} else if err != nil {

@@ -124,15 +124,23 @@ func (p copyPlan) copyPostgresRows(ctx context.Context, tx Querier, rows Backfil
 	if !rows.Since.IsZero() {
 		recent = expand(fmt.Sprintf("coalesce(#created >= %d, true)", rows.Since.UnixMicro()))
 	}
+	wanted := recent + " and not " + s.copyExists(fmt.Sprint(rows.Undelivered)+expand(" or #failure is not null"))
 	if write {
 		action = s.insert()
+	}
+	if rows.replace != "" {
+		target := s.events + " as copied"
+		wanted = "exists (select 1 from " + target + " where " + s.replaceable(rows) + ")"
+		if write {
+			action = "update " + target + " set (" + EventColumns + ") = (" + s.values() + ") where " + s.replaceable(rows) + ";\n"
+		}
 	}
 	block := "#variable_conflict use_column\n" + expand("declare #item record; new record; #count bigint := 0;\nbegin\nfor #item in ") +
 		fmt.Sprintf("select row(%[1]s.*)::%[1]s as content, %[2]s as delivered from %[1]s where %[3]s or %[2]s order by %[4]s loop\n",
 			p.QuotedTable(), isTrue(delivered), isTrue(s.Undelivered), s.OrderBy) +
 		"declare\n" + s.declarations() + expand("begin\nnew := #item.content;\nif not #item.delivered then\n") +
 		s.readSelected() + expand("continue when not #selected;\nend if;\n") + s.readFields() +
-		"if " + recent + " and not " + s.copyExists(expand("#failure is not null")) + " then\n" + action +
+		"if " + wanted + " then\n" + action +
 		expand("#count := #count + 1;\nend if;\nend;\nend loop;\nperform set_config('outrider.copied', #count::text, true);\nend")
 	statements := []string{liftTimeouts, "set local row_security = off"}
 	for _, setting := range p.copySettings() {

@@ -161,7 +161,10 @@ type Backfill struct {
 	// Since omits rows that were created earlier. It requires Mapping.CreatedAt.
 	Since time.Time
 	// Undelivered omits the rows that the first destination of an adopted table has received.
+	// It also omits those whose copy is FAILED, which Recopy repairs.
 	Undelivered bool
+	// replace is set by Recopy to the row IDs of the copies to replace, separated by commas.
+	replace string
 }
 
 // Mechanism creates and drops the database objects of one Mode. Its methods are called

@@ -28,13 +28,14 @@ type captureFlags struct {
 // captureTarget is the database on which a capture command works.
 type captureTarget struct {
 	capture.Admin
-	status *capture.Status
-	audit  *ops.AuditLog
+	status  *capture.Status
+	audit   *ops.AuditLog
+	service *ops.Service
 }
 
 func (c *captureFlags) withTarget(a *app, scope capture.Scope, f func(captureTarget) error) error {
 	return exitFor(withLocalService(a, &c.selection, canInspect, func(s *ops.Service) (err error) {
-		t := captureTarget{Admin: drivers.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog}
+		t := captureTarget{Admin: drivers.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog, service: s}
 		t.Warn = a.captureWarning
 		if t.status, err = t.DB.Verify(a.ctx, scope); err != nil {
 			return err
@@ -49,6 +50,7 @@ type captureResyncCmd struct {
 	captureFlags
 	Since  string `xor:"rows" placeholder:"TIME" help:"Copy only the rows created since this time or age, such as 2026-01-02T15:04Z or 6h. Requires table.created_at."`
 	NoCopy bool   `xor:"rows" help:"Copy no rows, and accept the gap."`
+	Failed bool   `xor:"rows" help:"Only repair and retry the copies of an adopted table on which the mapping has failed."`
 }
 
 func (*captureResyncCmd) Help() string {
@@ -79,6 +81,9 @@ func (c *captureResyncCmd) Run(a *app) error {
 		return usagef("--since must be a time such as 2026-01-02T15:04Z or an age such as 6h, got %q", c.Since)
 	case c.Yes && strings.TrimSpace(c.Reason) == "":
 		return usagef("--reason is required with --yes")
+	}
+	if c.Failed {
+		return c.recopy(a, src)
 	}
 	spec, rows := drivers.CaptureSpec(src), capture.Backfill{Skip: c.NoCopy, Since: since}
 	return c.withTarget(a, capture.Scope{Mapping: &spec.Mapping}, func(t captureTarget) error {

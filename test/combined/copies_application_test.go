@@ -3,6 +3,7 @@ package combined
 import (
 	"database/sql"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -116,32 +117,45 @@ func TestCapturingAnAdoptedTableWarns(t *testing.T) {
 	}
 }
 
-// TestAdviceAfterARenamedColumn follows the advice for a row that only the first destination has received.
+// TestAdviceAfterARenamedColumn follows the advice for rows that only the first destination has received.
 func TestAdviceAfterARenamedColumn(t *testing.T) {
 	t.Parallel()
-	for _, server := range testkit.Variants(t, "postgres", "mysql") {
+	for _, server := range copyServers(t) {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			c := newOrders(t, server)
+			c.db.exec(superuser, insertOrder, "old", "a")
+			c.db.exec(superuser, "update shop_outbox set status = 'PUBLISHED'")
 			c.configure("first", "second")
 			c.run(superuser, "migrate", "up")
 			c.db.exec(superuser, "alter table shop_outbox rename column payload to body")
-			c.db.exec(superuser, strings.Replace(insertOrder, "payload", "body", 1), "one", "a")
+			for i, key := range []string{"a", "a", "b", "deleted"} {
+				c.db.exec(superuser, strings.Replace(insertOrder, "payload", "body", 1), i, key)
+			}
+			c.db.exec(superuser, "delete from shop_outbox where event_key = 'deleted'")
 			c.mapping = strings.Replace(orderMapping, "payload: payload", "payload: body", 1)
 			c.configure("first", "second")
-			c.start(superuser)
-			sent := c.awaitIDs("first", 1)[0]
+			wantText(t, c.local(superuser, "capture", "resync", "--failed").stderr, "migrate up")
 			c.run(superuser, "migrate", "up")
-			await(t, func() error {
-				if out := c.run(superuser, "failures", "--source", "shop.copies"); !strings.Contains(out, "capture resync with --since") {
-					return fmt.Errorf("want advice to resync:\n%s", out)
+			c.db.exec(superuser, strings.Replace(insertOrder, "payload", "body", 1), "later", "a")
+			c.start(superuser)
+			first := c.awaitIDs("first", 4)
+			c.awaitFailedCopies(3)
+			wantText(t, c.run(superuser, "failures"), "outrider capture resync --failed")
+			wantText(t, c.run(superuser, "capture", "resync", "--failed"), "would copy 3 rows", "1 copy cannot be repaired", "--failed --yes")
+			if broken := c.copyCount("position('capture-error' in concat(headers)) > 0"); broken != 4 {
+				t.Errorf("after the preview, %d copies are broken, want 4", broken)
+			}
+			wantText(t, c.run(superuser, "capture", "resync", "--failed", "--yes", "--reason", "test"), "copied 3 rows again; retried 2 FAILED")
+			byKey := func(messages []logged) map[string]string {
+				lines := map[string]string{}
+				for _, m := range messages {
+					lines[m.Key] += strings.Replace(m.line, `"redelivery":true,`, "", 1)
 				}
-				return nil
-			})
-			c.run(superuser, "capture", "resync", "--since", "24h", "--yes", "--reason", "test")
-			c.run(superuser, "skip", "1", "--destination", "second", "--reason", "test")
-			if got := c.awaitIDs("second", 1)[0]; got.line != sent.line {
-				t.Errorf("first has received %s, but second %s", sent.line, got.line)
+				return lines
+			}
+			if second := c.awaitIDs("second", 4); !maps.Equal(byKey(first), byKey(second)) || c.copyCount("1 = 1") != 5 {
+				t.Errorf("first has received %v, but second %v, from %d copies", byKey(first), byKey(second), c.copyCount("1 = 1"))
 			}
 		})
 	}
