@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,7 +51,7 @@ func (f *archiveFlags) with(a *app, names []string, run func(archiveSelection) e
 		return err
 	}
 	if src.Retention == nil || src.Retention.Archive == nil {
-		return outrider.WithHint(fmt.Errorf("source %s has no archive", src.Name), "set retention.archive; see docs/guides/archiving.md")
+		return outrider.WithHint(absentError{fmt.Errorf("source %s has no archive", src.Name)}, "set retention.archive; see docs/guides/archiving.md")
 	}
 	s := archiveSelection{source: src, all: len(names) == 0, names: names}
 	if s.db, s.dialect, err = drivers.OpenExistingDB(src); err != nil {
@@ -159,7 +160,7 @@ func (s archiveSelection) requireAny() error {
 	if len(s.names) > 0 {
 		return nil
 	}
-	return outrider.WithHint(errors.New("no archives found"), "check retention.archive and the source's name; cleanup writes the first archive when events expire")
+	return outrider.WithHint(absentError{errors.New("no archives found")}, "check retention.archive and the source's name; cleanup writes the first archive when events expire")
 }
 
 type archiveVerifyCmd struct {
@@ -169,6 +170,15 @@ type archiveVerifyCmd struct {
 
 func (c *archiveVerifyCmd) Run(a *app) error {
 	return c.with(a, c.Names, func(s archiveSelection) error {
+		if a.collect != nil && !s.all {
+			stored, err := s.List(a.ctx)
+			if err != nil {
+				return err
+			}
+			if !slices.ContainsFunc(s.names, func(name string) bool { return slices.Contains(stored, name) }) {
+				return absentError{fmt.Errorf("%w: %s", archive.ErrNotFound, line(s.names[0], 128))}
+			}
+		}
 		return s.report(a, true)
 	})
 }

@@ -118,6 +118,10 @@ type app struct {
 	file *selection
 	// destination is the one that the command names, or "".
 	destination string
+	// table is the one on which runCommand runs the command, or nil if the selection decides.
+	table *sourceTable
+	// collect, if set, receives the result instead of the output.
+	collect func(v any, text func(io.Writer), next string) error
 	// mentionedCopies is set by mentionCopies.
 	mentionedCopies bool
 	// redact takes secrets out of whatever is printed.
@@ -169,7 +173,7 @@ func (a *app) run(args []string) (code int) {
 			a.recordFlag(p.Flag)
 		}
 	}
-	if err := k.Run(a); err != nil {
+	if err := a.runCommand(k); err != nil {
 		var u *usageError
 		var e *ended
 		switch {
@@ -378,6 +382,9 @@ func (a *app) fail(err error, code int) int {
 // print writes a result: v as JSON, or what text writes, and then the command
 // that is useful next.
 func (a *app) print(v any, text func(w io.Writer), next string) error {
+	if a.collect != nil {
+		return a.collect(v, text, next)
+	}
 	if !a.json {
 		var b strings.Builder
 		text(&b)

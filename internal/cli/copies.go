@@ -9,11 +9,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/text/words"
-	"github.com/outrider-dev/outrider/ops"
 )
 
 // The further destinations of an adopted table belong to a derived source. This file lets
@@ -68,14 +66,18 @@ func (s *selection) tableOrCopies(a *app, src config.Source) (config.Source, err
 	return src, nil
 }
 
-// mentionCopies states once that a command about events omits the further destinations.
+// mentionCopies states once that a command for one table omits the further destinations.
 func (a *app) mentionCopies(copies config.Source) {
 	unrelated := func(prefix string) bool { return strings.HasPrefix(a.command, "outrider "+prefix) }
 	if a.destination != "" || a.mentionedCopies || slices.ContainsFunc([]string{"migrate", "adopt", "route"}, unrelated) {
 		return
 	}
 	a.mentionedCopies = true
-	a.say("this command covers destination %s; for %s, add --source %s", copies.Copies.First.Name, destinationNames(copies.Copies), copies.Name)
+	other := "--copies"
+	if strings.HasPrefix(a.command, "outrider archive ") {
+		other = "--source " + copies.Name
+	}
+	a.say("this command covers destination %s; for %s, add %s", copies.Copies.First.Name, destinationNames(copies.Copies), other)
 }
 
 func destinationNames(copies *config.Copies) string {
@@ -95,25 +97,6 @@ func (s *selection) remoteCopies(a *app) (name string, found bool) {
 	}
 	name = cmp.Or(s.Source, info.Sources[0]) + config.CopiesSuffix
 	return name, slices.Contains(info.Sources, name)
-}
-
-// selectRemoteCopies selects a server's derived source if it has the destination that the command names.
-func (s *selection) selectRemoteCopies(a *app) {
-	if a.destination == "" {
-		return
-	}
-	name, found := s.remoteCopies(a)
-	if !found {
-		return
-	}
-	var status ops.SourceStatus
-	err := s.call(name, false, func(c *admin.Client) (err error) {
-		status, err = readBacklog(a.ctx, c)
-		return err
-	})
-	if err == nil && slices.ContainsFunc(status.Destinations, func(d ops.DestinationStatus) bool { return d.Name == a.destination }) {
-		s.Source = name
-	}
 }
 
 // unusedCopiesWarnings reports copies that no configured destination reads. doctor reports a check that fails.

@@ -20,10 +20,13 @@ type selection struct {
 	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" placeholder:"FILE" help:"Configuration file that defines the database. Alternative to --db."`
 	Source string `name:"source" placeholder:"NAME" help:"Source to use, if the configuration file has several."`
 	Tasks  bool   `name:"tasks" help:"Operate on tasks instead of events."`
+	Copies bool   `name:"copies" help:"Operate on the further destinations of an adopted table instead of its first."`
 	schemaFlag
 	serverFlags
 
-	tasksOnly bool // the selected source has only tasks, so --tasks is implied
+	tasksOnly bool         // the selected source has only tasks, so --tasks is implied
+	copies    *copyService // set by withService for --copies
+	sharesIDs bool         // another table can have the same IDs, and the flags do not exclude it
 }
 
 // flags give the same selection to another command, without a password.
@@ -44,6 +47,9 @@ func (s *selection) flags() string {
 	b.WriteString(s.options())
 	if s.Source != "" {
 		b.WriteString(" --source " + quote(s.Source))
+	}
+	if s.Copies {
+		b.WriteString(" --copies")
 	}
 	if s.Tasks {
 		b.WriteString(" --tasks")
@@ -202,6 +208,10 @@ func (s *selection) sources(a *app) ([]config.Source, error) {
 
 // one is the source of a command that works on one.
 func (s *selection) one(a *app) (config.Source, error) {
+	if a.table != nil {
+		s.tasksOnly = a.table.TasksOnly()
+		return a.table.Source, nil
+	}
 	all, err := s.sources(a)
 	if err != nil {
 		return config.Source{}, err

@@ -36,7 +36,7 @@ func (c *listCmd) Run(a *app) error {
 	if err := checkPageLimit(c.Limit); err != nil {
 		return err
 	}
-	if strings.TrimSpace(c.Where) != "" || c.Reverse {
+	if strings.TrimSpace(c.Where) != "" || c.Reverse || c.Copies {
 		return c.search(a)
 	}
 	return withService(a, &c.selection, canInspect, func(svc service) error {
@@ -369,7 +369,7 @@ func blockedBy(e ops.Event) string { return store.Entry{Reason: e.Reason}.Blocke
 // only are the flags of a command that is about how an event stands with this
 // destination, where there are several.
 func (c *showCmd) only(d ops.EventDetail, e ops.Event) string {
-	if len(d.Destinations) < 2 {
+	if len(d.Destinations) < 2 && !c.sharesIDs {
 		return c.flags()
 	}
 	return " --destination " + quote(e.Destination) + c.flags()

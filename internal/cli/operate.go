@@ -249,7 +249,7 @@ func previewOf(command string, e ops.Event, s *selection) string {
 }
 
 func noEvent(id string, s *selection) error {
-	return outrider.WithHint(fmt.Errorf("%s %q not found", s.noun(), id),
+	return outrider.WithHint(absentError{fmt.Errorf("%s %q not found", s.noun(), id)},
 		s.choose("use an event ID or a row ID; outrider list",
 			"use a task ID or a row ID; outrider list")+s.flags()+" shows both")
 }

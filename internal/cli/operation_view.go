@@ -150,6 +150,7 @@ func commandOf(verb ops.Verb) ops.Verb {
 }
 
 func printOperation(a *app, s *selection, op ops.Operation) error {
+	s.translateBounds(a, &op.Selection)
 	next := "outrider audit list --operation " + op.ID
 	switch {
 	case op.State == ops.OperationPreviewed:

@@ -71,6 +71,9 @@ func (w operationWait) run() (ops.Operation, error) {
 
 // execute competes with the daemons for the operation, so that it also runs without one.
 func (w operationWait) execute(ctx context.Context) (ops.Operation, error) {
+	if copies, ok := w.service.(copyService); ok {
+		w.service = copies.service
+	}
 	local, ok := w.service.(*ops.Service)
 	if !ok {
 		return w.poll(ctx)

@@ -117,9 +117,13 @@ func withServer(a *app, s *selection, f func(service) error) error {
 	if s.DB != "" || s.File != "" {
 		return usagef("both a server and a database are selected: use exactly one of --server, --db and --config")
 	}
-	s.selectRemoteCopies(a)
-	a.flags = s.flags()
-	return s.call(s.Source, s.Tasks, func(c *admin.Client) error { return f(c) })
+	source := s.Source
+	if a.table != nil {
+		source = a.table.Name
+	} else {
+		a.flags = s.flags()
+	}
+	return s.call(source, s.Tasks, func(c *admin.Client) error { return f(c) })
 }
 
 // namedSources is like sources, but also works with a server, whose sources have only a name.

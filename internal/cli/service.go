@@ -58,6 +58,13 @@ var (
 
 // withService calls f with the service of the selected table.
 func withService(a *app, s *selection, need capability, f func(service) error) error {
+	if s.Copies {
+		use := f
+		f = func(copies service) error {
+			s.copies = &copyService{copies, a, s}
+			return use(*s.copies)
+		}
+	}
 	if s.remote(a) {
 		return withServer(a, s, f)
 	}

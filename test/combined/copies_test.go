@@ -150,7 +150,7 @@ func TestOperatingASecondDestination(t *testing.T) {
 
 			wantText(t, c.run(grants.Viewer, "status"), "source shop\n", "first", "source shop.copies", "second")
 			wantText(t, c.run(grants.Viewer, "list", "--destination", "second", "--state", "published"), "second")
-			wantText(t, c.local(grants.Viewer, "show", id).String(), "PUBLISHED", "for second, add --source shop.copies")
+			wantText(t, c.run(grants.Viewer, "show", id), "first: PUBLISHED", "second: PUBLISHED")
 			wantText(t, c.run(grants.Viewer, "show", id, "--source", "shop.copies"), "second", "outrider-copy-row")
 			if report := c.local(grants.Relay, "doctor"); strings.Contains(report.stdout, "capture-") || mentionsDenial(report.String()) {
 				t.Errorf("doctor finds a problem: %v", report)
