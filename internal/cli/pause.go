@@ -38,28 +38,13 @@ func (c *resumeCmd) Run(a *app) error {
 }
 
 func (c *pauseFlags) change(a *app, method func(service, context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error), next string) error {
-	kind := c.selectWorker(a)
 	return exitFor(withService(a, &c.selection, canPause, func(s service) error {
 		r, err := method(s, a.ctx, a.actor(), ops.PauseRequest{Destination: c.Destination, Reason: c.Reason})
 		if err != nil {
 			return err
 		}
-		return a.print(r, func(w io.Writer) { writePauseResult(w, kind, r) }, next+c.flags())
+		return a.print(r, func(w io.Writer) { writePauseResult(w, c.choose("destination", "worker"), r) }, next+c.flags())
 	}))
-}
-
-// selectWorker selects the task table if the name is that of a configured worker. It returns
-// what the name refers to.
-func (c *pauseFlags) selectWorker(a *app) (kind string) {
-	if src, err := c.one(a); err == nil { // withService reports the error, or uses the server
-		for _, w := range a.config.WorkersOf(src.Name) {
-			if w.Name == c.Destination {
-				c.Tasks = !src.TasksOnly()
-				return "worker"
-			}
-		}
-	}
-	return "destination"
 }
 
 func writePauseResult(w io.Writer, kind string, r ops.PauseResult) {

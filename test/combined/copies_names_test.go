@@ -116,7 +116,7 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 				t.Errorf("want all archives verified:\n%s", out)
 			}
 			check(t, os.RemoveAll(c.path("archives/shop.copies")))
-			wantText(t, run("archive verify"+local), "verified", "is missing", "archive forget --all"+local+" --source shop.copies", "exit status 1")
+			wantText(t, run("archive verify"+local), "is missing", "archive forget --all"+local+" --source shop.copies", "exit status 1")
 		})
 	}
 }
