@@ -100,6 +100,9 @@ func (c *Client) Overview(ctx context.Context) (o ops.Overview, err error) {
 	o.Causes, o.CausesErr = c.Causes(ctx, ops.CausesRequest{})
 	unfinished, _ := c.ListOperations(ctx, ops.ListOperationsRequest{Unfinished: true})
 	o.Operations = unfinished.Operations
+	if request, ok := o.FailuresRequest(); ok {
+		o.Failures, _ = c.Failures(ctx, request) // the status has their number
+	}
 	return o, nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -98,7 +99,7 @@ func (s *Sink) call(ctx context.Context, m *sink.Message, to string, u *url.URL)
 }
 
 var (
-	errGone      = errors.New("the endpoint returned 410 Gone, so requests to it are suspended for an hour; restart the relay to retry sooner")
+	errGone      = errors.New(cause.HTTPStatus + "410 Gone, so requests to it are suspended for an hour; restart the relay to retry sooner")
 	errMalformed = errors.New("the endpoint sent a malformed or incomplete HTTP response")
 )
 
@@ -249,7 +250,7 @@ func (s *Sink) verdict(resp *http.Response) sink.Result {
 	case code == http.StatusRequestTimeout, code == http.StatusTooEarly, code >= 500:
 		r.Status = sink.Retry
 	}
-	r.Err = fmt.Errorf("the endpoint returned %s%s", resp.Status, s.evidence(resp))
+	r.Err = fmt.Errorf(cause.HTTPStatus+"%s%s", resp.Status, s.evidence(resp))
 	if hint != "" {
 		r.Err = outrider.WithHint(r.Err, hint)
 	}

@@ -130,7 +130,7 @@ func (h *host) enter(ctx context.Context) (leave func(sink.Result), refused sink
 		turn.Cancel()
 		leave(stopped)
 		return nil, sink.Result{Status: sink.NotSent, Class: sink.ClassThrottled, RetryAfter: wait,
-			Err: fmt.Errorf("rate limit of %v requests per second reached for this host", h.rate.Limit())}
+			Err: fmt.Errorf(cause.RateLimit+"%v requests per second reached for this host", h.rate.Limit())}
 	}
 	t := time.NewTimer(wait)
 	defer t.Stop()

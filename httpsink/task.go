@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -265,7 +266,7 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 	delay := handlerDelay(resp)
 	if delay > 0 && resp.StatusCode == http.StatusTooManyRequests && !slices.Contains(s.unavailable, resp.StatusCode) {
 		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delay,
-			Err: fmt.Errorf("the handler deferred the task%s", s.webhook.evidence(resp))}
+			Err: fmt.Errorf(cause.HandlerDeferred+"%s", s.webhook.evidence(resp))}
 	}
 	r := s.webhook.verdict(resp)
 	r.RetryAfter = retryAfter(resp.Header.Get("Retry-After"), s.webhook.now())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -37,6 +38,10 @@ type CauseReport struct {
 	Causes []Cause `json:"causes"`
 	// Unknown lists the destinations that may be failing with an error that cannot be read.
 	Unknown []UnknownCause `json:"unknown_causes,omitempty"`
+	// Unserved has a finding for each type of pending tasks that no worker runs.
+	Unserved []Finding `json:"unserved,omitempty"`
+	// Delivering lists the destinations with a backlog that have had a recent delivery.
+	Delivering []string `json:"delivering,omitempty"`
 }
 
 // Cause is an error that delays events. FAILED events are not included; see Queries.Failures.
@@ -63,6 +68,10 @@ type Cause struct {
 	Seconds    float64   `json:"seconds,omitempty"`
 	SinceExact bool      `json:"since_exact,omitempty"`
 	LastSeen   time.Time `json:"last_seen,omitzero"`
+	// Until is when the last of the Waiting events is due.
+	Until time.Time `json:"until,omitzero"`
+	// Relay names the relays that report the error, if others do not.
+	Relay string `json:"relay,omitempty"`
 	// Row is an example, or empty.
 	Row    string `json:"row,omitempty"`
 	Advice Advice `json:"advice"`
@@ -72,6 +81,7 @@ type Cause struct {
 	Where string `json:"where"`
 
 	id, hint string
+	rowType  string // empty if there are several
 }
 
 // UnknownCause explains why the errors of a destination's undelivered events are not known.
@@ -98,14 +108,17 @@ func (q *Queries) Causes(ctx context.Context, r CausesRequest) (CauseReport, err
 func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesRequest) (CauseReport, error) {
 	report := CauseReport{Causes: []Cause{}}
 	var processes *processReports
+	var settings settingsInUse
 	for _, d := range status.Destinations {
 		if undeliveredEvents(d) == 0 || r.Destination != "" && r.Destination != d.Name {
 			continue
 		}
 		if processes == nil {
 			processes = q.readProcessReports(ctx)
+			settings = q.settings(ctx, status)
 		}
-		c := causeCollector{queries: q, backlog: d, tasks: q.cfg.Tasks || status.Workers, now: processes.now}
+		c := causeCollector{queries: q, backlog: d, tasks: q.cfg.Tasks || status.Workers, now: processes.now,
+			settings: settings, reporters: map[*Cause][]string{}}
 		err := c.addStored(ctx)
 		if err == nil {
 			err = c.addReported(ctx, processes)
@@ -113,7 +126,11 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		if err != nil {
 			return CauseReport{Causes: []Cause{}}, fmt.Errorf("find the current errors of destination %s: %w", d.Name, err)
 		}
-		report.Causes = append(report.Causes, c.finish()...)
+		report.Causes = append(report.Causes, c.finish(processes)...)
+		report.Unserved = append(report.Unserved, c.unservedFindings()...)
+		if slices.ContainsFunc(processes.samples, func(s timeseries.Sample) bool { return s.Destinations[d.Name].Published > 0 }) {
+			report.Delivering = append(report.Delivering, d.Name)
+		}
 		if unknown, ok := c.unknown(ctx, processes); ok {
 			report.Unknown = append(report.Unknown, unknown)
 		}
@@ -134,6 +151,10 @@ type causeCollector struct {
 	causes  []*Cause
 	stored  map[[2]string]*Cause // by class and ID
 	partial bool                 // the search ended early
+
+	settings  settingsInUse
+	reporters map[*Cause][]string // the relays that have sampled a cause
+	unserved  []store.Entry       // pending tasks that no worker runs
 }
 
 // addStored groups the errors that the store has recorded with undelivered events.
@@ -155,10 +176,10 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+			c.now, p.After, search.wanted = page.Now, page.Next, page.Next != ""
 			for i := range page.Events {
 				c.addEntry(&page.Events[i].Entry)
 			}
-			c.now, p.After, search.wanted = page.Now, page.Next, page.Next != ""
 		}
 		c.partial = c.partial || search.wanted
 	}
@@ -169,22 +190,31 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 func hasError(e *store.Entry) bool {
 	class := sink.Class(e.Class)
 	return e.Message != "" && class != sink.ClassStopped && class != sink.ClassHeld &&
-		(e.Class != classDeferred || !strings.HasPrefix(e.Message, "deferred for "))
+		(e.Class != classDeferred || !strings.HasPrefix(e.Message, cause.Snoozed))
 }
 
 func (c *causeCollector) addEntry(e *store.Entry) {
+	if e.State == store.Pending && !c.settings.serves(e.Type) {
+		c.unserved = append(c.unserved, *e)
+		return
+	}
 	if !hasError(e) {
 		return
 	}
 	key := [2]string{e.Class, cause.ID(e.Message)}
 	group := c.stored[key]
 	if group == nil {
-		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Row: e.Row, id: key[1]}
+		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Row: e.Row, id: key[1], rowType: e.Type}
 		c.stored[key], c.causes = group, append(c.causes, group)
 	}
-	group.Events.N++
+	if group.Events.N++; group.rowType != e.Type {
+		group.rowType = ""
+	}
 	if e.State == store.Waiting && e.DueIn > 0 {
 		group.Waiting++
+		if due := jsonTime(c.now.Add(e.DueIn)); due.After(group.Until) {
+			group.Until = due
+		}
 		group.Backoff = group.Backoff || e.Attempts > 0 || e.DueIn > shortWait
 	}
 	group.occurred(e.LastFailure, e.LastFailure)
@@ -200,7 +230,7 @@ func (c *Cause) occurred(first, last time.Time) {
 	}
 }
 
-func (c *causeCollector) finish() []Cause {
+func (c *causeCollector) finish(processes *processReports) []Cause {
 	all := convertAll(c.causes, func(group *Cause) Cause {
 		out := *group
 		out.Destination, out.Events.Estimate = c.backlog.Name, out.Events.Estimate || c.partial
@@ -209,7 +239,15 @@ func (c *causeCollector) finish() []Cause {
 			out.Seconds = max(0, c.now.Sub(out.Since)).Seconds()
 		}
 		out.Error = c.queries.cfg.Redact(out.Error)
-		out.Advice, out.Text = causeAdvice(out), causeText(out, c.queries.noun())
+		out.Advice, out.Text = c.settings.locate(causeAdvice(out), out.Destination, out.rowType), causeText(out, c.queries.noun())
+		relays := slices.Compact(slices.Sorted(slices.Values(c.reporters[group])))
+		if len(relays) > 0 && !slices.Contains(relays, "") && len(relays) < processes.serving(out.Destination) && out.Advice.Category != "data" {
+			out.Relay = strings.Join(relays, ", ")
+			out.Advice.Text += " Only some relays report this error: " + out.Relay + "."
+		}
+		if out.Backoff {
+			out.Advice.Text += " The wait for the next attempt ends by " + out.Until.Format(time.RFC3339) + "."
+		}
 		out.Where = "state:pending,waiting,publishing " + filter.Term("destination", out.Destination)
 		if out.InFlight == 0 && !out.Outage {
 			out.Where += " " + filter.Term("class", out.Class)
@@ -218,6 +256,22 @@ func (c *causeCollector) finish() []Cause {
 	})
 	slices.SortStableFunc(all, largerCause)
 	return all[:min(len(all), maxCauses)]
+}
+
+// unservedFindings reports the pending tasks that no worker runs, by type.
+func (c *causeCollector) unservedFindings() (findings []Finding) {
+	counts := map[string]int64{}
+	for _, e := range c.unserved {
+		if counts[e.Type]++; counts[e.Type] == 1 {
+			findings = append(findings, Finding{Code: "type-unserved", Destination: c.backlog.Name, Type: e.Type, Since: jsonTime(e.CreatedAt)})
+		}
+	}
+	for i, f := range findings {
+		f.Message = fmt.Sprintf("no known worker lists the type %s; its pending tasks: %s", f.Type, countText(store.Count{N: counts[f.Type], Estimate: c.partial}))
+		findings[i] = f.remedy("add the type to a worker's types, or deploy its handler; to see the tasks",
+			"outrider list"+commandOption("where", "state:pending "+filter.Term("type", f.Type))).completed()
+	}
+	return findings[:min(len(findings), maxCauses)]
 }
 
 func causeText(c Cause, noun string) string {

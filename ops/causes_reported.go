@@ -39,24 +39,34 @@ func (q *Queries) readProcessReports(ctx context.Context) *processReports {
 	return r
 }
 
+// serving counts the processes that record the errors of a destination.
+func (r *processReports) serving(destination string) (n int) {
+	for _, s := range r.samples {
+		if _, serves := s.Destinations[destination]; serves && s.TracksFailures {
+			n++
+		}
+	}
+	return n
+}
+
 // addReported adds the errors that only processes know, and the times at which errors began.
 func (c *causeCollector) addReported(ctx context.Context, processes *processReports) error {
 	for _, s := range processes.samples {
 		for _, f := range s.Destinations[c.backlog.Name].Failures {
-			if err := c.addFailure(ctx, f, s.End); err != nil {
+			if err := c.addFailure(ctx, f, s); err != nil {
 				return err
 			}
 		}
 	}
 	for _, s := range processes.samples {
 		if b := s.Destinations[c.backlog.Name].Breaker; b.State == relay.CircuitOpen.String() && b.Error != "" {
-			c.addOutage(b, s.End)
+			c.addOutage(b, s)
 		}
 	}
 	return nil
 }
 
-func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, sampled time.Time) error {
+func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, s timeseries.Sample) error {
 	// A sample can be older than the recovery, so the store must confirm that a row is undelivered.
 	entries, err := c.queries.entriesOf(ctx, f.Rows)
 	if err != nil {
@@ -73,7 +83,8 @@ func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, s
 	}
 	for _, group := range c.causes {
 		if slices.Contains(ids, group.id) {
-			group.occurred(sampled.Add(-f.Age), sampled.Add(-f.Last))
+			group.occurred(s.End.Add(-f.Age), s.End.Add(-f.Last))
+			c.reporters[group] = append(c.reporters[group], s.Relay)
 			group.SinceExact, group.hint = true, cmp.Or(f.Hint, group.hint)
 		}
 	}
@@ -82,19 +93,20 @@ func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, s
 
 // addOutage attributes the events that have no error to an open breaker. A worker claims no
 // task while it cannot connect, so the breaker can be the only record.
-func (c *causeCollector) addOutage(b timeseries.Breaker, sampled time.Time) {
+func (c *causeCollector) addOutage(b timeseries.Breaker, s timeseries.Sample) {
 	if _, message, ok := strings.Cut(b.Error, ": "); ok && c.tasks && strings.HasPrefix(b.Error, "worker ") {
 		b.Error = message
 	}
 	group := c.causeFor(string(sink.ClassUnreachable), b.Error, "")
-	others := undeliveredEvents(c.backlog)
+	others := undeliveredEvents(c.backlog) - int64(len(c.unserved))
 	for _, other := range c.causes {
 		others -= other.Events.N
 	}
 	group.Events.N = max(1, group.Events.N+max(0, others))
 	group.Events.Estimate = c.backlog.Pending.Estimate
 	group.Outage, group.SinceExact = true, true
-	group.occurred(sampled.Add(-b.Down), sampled)
+	group.occurred(s.End.Add(-b.Down), s.End)
+	c.reporters[group] = append(c.reporters[group], s.Relay)
 }
 
 // causeFor returns the largest cause with a message or an ID, and adds one if there is none.
@@ -114,16 +126,11 @@ func (c *causeCollector) causeFor(class, message, id string) (found *Cause) {
 
 // unknown reports that events are late while a process that can hold their errors records none.
 func (c *causeCollector) unknown(ctx context.Context, processes *processReports) (UnknownCause, bool) {
-	d, reporting := c.backlog, 0
-	for _, s := range processes.samples {
-		if _, serves := s.Destinations[d.Name]; serves && s.TracksFailures {
-			reporting++
-		}
-	}
+	d, reporting := c.backlog, processes.serving(c.backlog.Name)
 	process, what, silent := "relay", "in-flight events", d.Publishing.N > d.Stuck.N && reporting < leaseOwners(d)
 	if c.tasks { // only a worker that cannot connect leaves no error with a task
 		process, what = "worker", "pending tasks"
-		silent = len(c.queries.cfg.Workers) > 0 && d.Pending.N > 0 && d.Publishing.N == 0 && reporting == 0 && len(c.causes) == 0
+		silent = len(c.queries.cfg.Workers) > 0 && d.Pending.N > int64(len(c.unserved)) && d.Publishing.N == 0 && reporting == 0 && len(c.causes) == 0
 	}
 	recent := d.OldestPending > 0 && d.OldestPending < unexplainedAge // 0: the table has no creation times
 	if !silent || recent || c.paused(ctx) {

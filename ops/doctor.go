@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -64,30 +65,31 @@ func (d *Doctor) Diagnose(ctx context.Context, req DoctorRequest) (DoctorReport,
 	report := DoctorReport{Source: d.cfg.Source, Table: d.cfg.Table, Status: SeverityOK, Findings: []Finding{}, Checked: []string{}}
 	var results []checkResult
 	report.Database, results = d.runChecks(ctx)
+	var findings []Finding
 	for _, result := range results {
 		if result.completed {
 			report.Checked = append(report.Checked, result.name)
 		}
 		for _, f := range result.findings {
-			if !slices.Contains(ignored, f.Code) {
-				f.Message, f.Fix = d.cfg.Redact(f.Message), d.cfg.Redact(f.Fix)
-				report.Add(f)
+			f = f.completed()
+			f.Message, f.Fix = d.cfg.Redact(f.Message), d.cfg.Redact(f.Fix)
+			repeated := func(o Finding) bool {
+				return o.Code == f.Code && o.Destination == f.Destination && o.Message == f.Message
+			}
+			if !slices.Contains(ignored, f.Code) && !slices.ContainsFunc(findings, repeated) {
+				findings = append(findings, f)
 			}
 		}
 	}
-	report.omitSymptoms()
-	report.promoteCauses()
-	return report, ctx.Err()
-}
-
-// omitSymptoms removes the findings that follow from invalid positions. Relays then neither
-// register nor deliver, and the repair requires them to be stopped.
-func (r *DoctorReport) omitSymptoms() {
-	symptoms := []string{"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "sla-exceeded",
-		"cause-unknown", "pause-unconfirmed", "capture-inactive", "cleanup-failed", "cleanup-late", "gaps-open", "rows-missed"}
-	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Code == "position-invalid" }) {
-		r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool { return slices.Contains(symptoms, f.Code) })
+	findings = omitUnfounded(findings)
+	for _, f := range findings {
+		explains := func(o Finding) bool { return o.Destination == f.Destination && o.Severity == SeverityCritical }
+		if f.Code == "delivery-failing" && slices.ContainsFunc(findings, explains) {
+			f.Severity = SeverityCritical // so that it precedes its symptoms
+		}
+		report.Add(f)
 	}
+	return report, ctx.Err()
 }
 
 // runChecks checks the destinations concurrently, but sends the database one query at a time.
@@ -99,9 +101,18 @@ func (d *Doctor) runChecks(ctx context.Context) (version string, results []check
 	for i, dest := range d.cfg.Doctor.Destinations {
 		wg.Go(func() { destinations[i] = Check{"destination " + dest.Name, dest.check}.result(ctx) })
 	}
-	version, checks := d.databaseChecks(ctx)
-	for _, check := range checks {
-		results = append(results, check.result(ctx))
+	run := func(ctx context.Context) error {
+		var checks []Check
+		version, checks = d.databaseChecks(ctx)
+		for _, check := range checks {
+			if result := check.result(ctx); !errors.Is(ctx.Err(), context.Canceled) {
+				results = append(results, result)
+			}
+		}
+		return nil
+	}
+	if err := d.cfg.server().Guard(ctx, d.cfg.Table, run); err != nil {
+		results = append(results, checkResult{findings: []Finding{ErrorFinding("database-unreachable", err)}})
 	}
 	wg.Wait()
 	return version, append(results, destinations...)
@@ -114,7 +125,7 @@ func (d *Doctor) databaseChecks(ctx context.Context) (version string, checks []C
 	}
 	ctx, cancel := context.WithTimeout(ctx, doctorCheckTimeout)
 	defer cancel()
-	server := dbcheck.Server{DB: d.cfg.DB, Dialect: d.cfg.Dialect, Limits: serverLimits}
+	server := d.cfg.server()
 	version, err := server.Version(ctx)
 	if err != nil {
 		return "", []Check{FailedCheck("connection", "database-unreachable", err)}
@@ -144,7 +155,11 @@ func (c Check) result(ctx context.Context) checkResult {
 		err = outrider.WithHint(err, "grant this role SELECT on the table; see docs/guides/privileges.md")
 	}
 	if err != nil {
-		findings = append(findings, ErrorFinding("check-failed", wrap("the "+c.Name+" check is incomplete", err)))
+		f := ErrorFinding("check-failed", wrap("the "+c.Name+" check is incomplete", err))
+		if errors.Is(err, context.DeadlineExceeded) { // what it waited for can also delay the relays
+			f.Severity = SeverityCritical
+		}
+		findings = append(findings, f)
 	}
 	return checkResult{c.Name, findings, err == nil}
 }
@@ -154,8 +169,12 @@ func FailedCheck(name, code string, err error) Check {
 	return Check{name, func(context.Context) ([]Finding, error) { return []Finding{ErrorFinding(code, err)}, nil }}
 }
 
-// ErrorFinding describes an error. The fix is its hint (outrider.Hint).
+// ErrorFinding describes an error. The fix is its hint (outrider.Hint). An error that reports
+// a locked table or a server that does not respond keeps its own code.
 func ErrorFinding(code string, err error) Finding {
+	if obstacle, ok := errors.AsType[*dbcheck.Obstacle](err); ok {
+		code = obstacle.Code
+	}
 	return Finding{Code: code, Message: err.Error(), Fix: outrider.Hint(err)}
 }
 
@@ -166,17 +185,24 @@ func storeFindings(found []store.Finding) (findings []Finding) {
 	return findings
 }
 
-// Add inserts a finding in order of severity and updates the status.
-func (r *DoctorReport) Add(f Finding) {
+// completed fills in the severity and the fix of the finding's code.
+func (f Finding) completed() Finding {
 	f.Severity = cmp.Or(f.Severity, FindingSeverity(f.Code), SeverityWarning)
 	f.Message = strings.Join(strings.Fields(f.Message), " ")
 	f.Fix = cmp.Or(f.Fix, "see "+f.Code+" in docs/reference/doctor.md")
-	r.Findings = append(r.Findings, f)
-	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
-		// These explain other findings, so they come first.
-		causes := []string{"cause-unknown", "delivery-failing", "relay-absent", "position-invalid"}
-		return cmp.Or(b.Severity.Compare(a.Severity), slices.Index(causes, b.Code)-slices.Index(causes, a.Code))
-	})
+	return f
+}
+
+// Add inserts a finding in order of severity, and then cause before symptom. It updates the status.
+func (r *DoctorReport) Add(f Finding) {
+	r.Findings = append(r.Findings, f.completed())
+	rank := func(f Finding) int {
+		if !slices.Contains(reasonOrder, f.Code) {
+			return len(reasonOrder)
+		}
+		return reasonRank(f.Code)
+	}
+	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Or(b.Severity.Compare(a.Severity), rank(a)-rank(b)) })
 	if worst := r.Findings[0].Severity; worst != SeverityInfo {
 		r.Status = worst
 	}

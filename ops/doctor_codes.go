@@ -19,7 +19,7 @@ var serverLimits = dbcheck.Limits{
 // findingCodes lists the built-in codes. A test compares it with docs/reference/doctor.md.
 var findingCodes = map[Severity][]string{
 	SeverityCritical: {
-		"config-invalid", "database-unreachable", "store-unavailable", "privileges-missing", "transaction-pooler",
+		"config-invalid", "database-unreachable", "table-locked", "store-unavailable", "privileges-missing", "transaction-pooler",
 		"schema-missing", "schema-incompatible", "schema-drift", "read-only", "binlog-format", "table-not-durable",
 		"position-invalid", "rows-missed", "gap-limit", "topology-unsupported", "partition-missing", "failed-rows-deleted", "archive-missing",
 		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
@@ -33,6 +33,7 @@ var findingCodes = map[Severity][]string{
 		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "gaps-open", "partitions-low", "payload-oversize",
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
 		"rows-expired", "row-ids-reused", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
+		"destination-renamed", "relays-differ", "worker-absent", "type-unserved", "operation-stopped",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"destination-unordered", "destination-unsubscribed", "config-conflict", "privileges-unverified", "retention-short",
 		"archive-failed", "archive-unavailable", "archive-unwritable", "archives-unrecorded", "event-schemas-unavailable",

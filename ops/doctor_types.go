@@ -1,5 +1,7 @@
 package ops
 
+import "time"
+
 // Severity ranks findings.
 type Severity string
 
@@ -18,6 +20,20 @@ type Finding struct {
 	Destination string   `json:"destination,omitempty"`
 	Message     string   `json:"message"`
 	Fix         string   `json:"fix"`
+	// Next is the command to run next, if there is one. It changes nothing that the operator has
+	// not previewed, unless it only ends a pause or a wait, starts a relay or resynchronizes capture.
+	Next string `json:"next,omitempty"`
+	// Because is the code of the finding from which this one follows, if any.
+	Because string `json:"because,omitempty"`
+
+	// The facts that locate the condition are set where they are known. Limit has a key and its
+	// value. Relay names the processes, if only some are affected. Until is when a wait ends.
+	Type   string    `json:"type,omitempty"`
+	Target string    `json:"target,omitempty"`
+	Relay  string    `json:"relay,omitempty"`
+	Limit  string    `json:"limit,omitempty"`
+	Since  time.Time `json:"since,omitzero"`
+	Until  time.Time `json:"until,omitzero"`
 }
 
 // DoctorRequest modifies Doctor.Diagnose.

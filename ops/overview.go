@@ -18,6 +18,8 @@ type Overview struct {
 	Causes   CauseReport
 	// Operations are the unfinished bulk operations. They are omitted if they cannot be read.
 	Operations []Operation
+	// Failures groups the FAILED events by destination and cause, if FailuresRequest asks for them.
+	Failures FailureReport
 	// CanRetire reports that the caller can retire the table's destinations. It is false through a server.
 	CanRetire bool
 	// ReportErr joins the errors of reading SLA, Breakers, Pauses and Status.Capture.
@@ -26,17 +28,33 @@ type Overview struct {
 	CausesErr error
 }
 
-// Overview reads the store's status once and derives the reports from it. It returns an error
-// only if the status cannot be read, and it needs no ops tables. The reports are empty unless
-// the store is a store.Scanner.
+// maxDescribedFailures is the most FAILED events whose causes an Overview includes.
+const maxDescribedFailures = 100
+
+// FailuresRequest returns the request for o.Failures, and false if Status has none or too many.
+func (o Overview) FailuresRequest() (FailuresRequest, bool) {
+	var n int64
+	for _, d := range o.Status.Destinations {
+		n += d.Failed.N
+	}
+	return FailuresRequest{By: "destination,cause"}, n > 0 && n <= maxDescribedFailures
+}
+
+// Overview reads the store's status once and derives the reports from it. It returns an error only
+// if the status cannot be read, a table is locked or the server does not respond. The last two take
+// at most five seconds. It needs no ops tables. The reports are empty unless the store is a store.Scanner.
 func (s *Service) Overview(ctx context.Context) (Overview, error) {
+	return guarded(ctx, s.cfg, func(ctx context.Context) (Overview, error) { return s.overview(ctx, s.cfg.optional.scanner != nil) })
+}
+
+func (s *Service) overview(ctx context.Context, withReports bool) (Overview, error) {
 	status, err := s.storeStatus(ctx)
 	if err != nil {
 		return Overview{}, err
 	}
 	slices.SortStableFunc(status.Destinations, func(a, b store.DestinationStatus) int { return cmp.Compare(b.OldestPending, a.OldestPending) })
 	o := Overview{Status: s.newSourceStatus(status), CanRetire: s.cfg.optional.retirer != nil}
-	if s.cfg.optional.scanner == nil {
+	if !withReports {
 		return o, nil
 	}
 	var slaErr, breakersErr, pausesErr, captureErr error
@@ -49,5 +67,9 @@ func (s *Service) Overview(ctx context.Context) (Overview, error) {
 	o.Causes, o.CausesErr = s.CausesOf(ctx, status, CausesRequest{})
 	unfinished, _ := s.ListOperations(ctx, ListOperationsRequest{Unfinished: true})
 	o.Operations = unfinished.Operations
+	o.Status.Conditions = s.conditions(ctx, status)
+	if request, ok := o.FailuresRequest(); ok {
+		o.Failures, _ = s.failures(ctx, request) // the status has their number
+	}
 	return o, nil
 }

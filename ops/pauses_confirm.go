@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -181,24 +180,4 @@ func (p *Pauses) awaitConfirmation(ctx context.Context, destination string) *Pau
 			return c
 		}
 	}
-}
-
-func (d *Doctor) checkPauses(ctx context.Context) (findings []Finding, _ error) {
-	list, err := d.service.PausedDestinations(ctx)
-	for _, p := range list {
-		message := "delivery is paused"
-		if !p.Confirmation.Confirmed {
-			message = "a pause is recorded, but not confirmed"
-		}
-		message += ": " + cmp.Or(p.Reason, "no reason was given")
-		if p.Confirmation.Unknown != "" {
-			message += "; " + p.Confirmation.Unknown
-		}
-		findings = append(findings, Finding{Code: "destination-paused", Destination: p.Destination, Message: message,
-			Fix: "end the pause with outrider resume"})
-		for _, u := range p.Confirmation.Unconfirmed {
-			findings = append(findings, Finding{Code: "pause-unconfirmed", Destination: p.Destination, Message: u.String(), Fix: u.Fix})
-		}
-	}
-	return findings, err
 }

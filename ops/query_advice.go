@@ -3,56 +3,125 @@ package ops
 import (
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// refinedClass distinguishes the HTTP responses that share the class "refused".
+// Advice is what to do about a failure.
+type Advice struct {
+	// Category is "data", "transient", "environment", "unknown" or "mixed".
+	Category string `json:"category"`
+	Text     string `json:"text"`
+	// Target is where the destination or worker sends, and Limit the setting that the
+	// attempts exceeded. Both are empty if they are unknown.
+	Target string `json:"target,omitempty"`
+	Limit  string `json:"limit,omitempty"`
+}
+
+// refinedClass prefers the HTTP status, because one class can stand for several remedies.
 func refinedClass(e *store.Entry) sink.Class {
-	status, isHTTP := strings.CutPrefix(e.Message, "the endpoint returned ")
-	if isHTTP && sink.Class(e.Class) == sink.ClassRefused {
-		switch code := status[:min(len(status), 3)]; {
-		case code == "400" || code == "415" || code == "422":
-			return sink.ClassInvalid
-		case code == "408" || strings.HasPrefix(code, "5"):
-			return sink.ClassUnreachable
-		}
+	status, isHTTP := strings.CutPrefix(e.Message, cause.HTTPStatus)
+	switch code := status[:min(len(status), 3)]; {
+	case strings.HasPrefix(e.Message, cause.TaskTimedOut):
+		return sink.ClassTimeout
+	case !isHTTP, sink.Class(e.Class) == sink.ClassExpired:
+	case code == "400", code == "415", code == "422":
+		return sink.ClassInvalid
+	case code == "401", code == "403", code == "407":
+		return sink.ClassAuth
+	case code == "429":
+		return sink.ClassThrottled
+	case code == "408", strings.HasPrefix(code, "5"):
+		return sink.ClassUnreachable
 	}
 	return sink.Class(e.Class)
 }
 
+const timeoutAdvice = "No response arrived in time, and the receiver may have done the work."
+
+// adviceFor returns the remedy for the last error of an event, which is FAILED or will be retried.
 func adviceFor(e *store.Entry) Advice {
-	if strings.HasPrefix(e.Message, "capture could not map this event: ") {
-		return Advice{"data", "The row could not be copied, so a redrive fails again. Correct the row, or correct the mapping and run outrider migrate up. " +
-			"For a further destination of an adopted table, then run outrider capture resync --failed, which copies the row again and retries it. " +
-			"Otherwise, insert the row again, and then discard this event."}
+	then := ", then redrive."
+	if awaitsDelivery(e.State) {
+		then = "."
 	}
-	switch refinedClass(e) {
-	case sink.ClassInvalid:
-		return Advice{"data", "The content was rejected, and will be rejected again. Fix the payload or the receiver's schema before you redrive."}
-	case sink.ClassSchema:
-		return schemaAdvice(e.State)
-	case sink.ClassOversize:
-		return Advice{"data", "The message is too large. Raise the destination's limit or edit the payload before you redrive."}
-	case sink.ClassWorkerDied:
-		return Advice{"data", "Processes crashed while handling this content. Fix the crash before you redrive."}
-	case sink.ClassAuth:
-		return Advice{"environment", "Access was denied. Repair the credentials or permissions, then redrive."}
-	case sink.ClassNoTarget:
-		return Advice{"environment", "The topic, queue or URL does not exist. Create it or correct the route, then redrive."}
-	case sink.ClassUnreachable, sink.ClassTimeout, sink.ClassThrottled, sink.ClassStopped, sink.ClassHeld:
-		return Advice{"transient", "The fault is probably temporary. Redrive when the destination is healthy."}
-	case sink.ClassExpired:
-		return Advice{"transient", "Retries reached their maximum age. Redrive if the content is still relevant."}
+	advise := func(category, text string) Advice { return Advice{Category: category, Text: text} }
+	switch class := refinedClass(e); {
+	case strings.HasPrefix(e.Message, cause.NotMapped):
+		return advise("data", "The row could not be copied, so a redrive fails again. Correct the row, or correct the mapping and run outrider migrate up. "+
+			"For a further destination of an adopted table, then run outrider capture resync --failed, which copies the row again and retries it. "+
+			"Otherwise, insert the row again, and then discard this event.")
+	case strings.HasPrefix(e.Message, cause.HandlerDeferred):
+		return advise("transient", "The handler chose to run the task later. Act only if the delay is unintended.")
+	case strings.HasPrefix(e.Message, cause.RateLimit):
+		return advise("transient", "The relay's max_per_second applies (see outrider config explain). Raise it if the receiver allows, and reload the relays.")
+	case class == sink.ClassInvalid:
+		return advise("data", "The content was rejected, and will be rejected again. Fix the payload or the receiver's schema"+then)
+	case class == sink.ClassSchema && awaitsDelivery(e.State):
+		return advise("environment", "The schema is unavailable. Deploy it, or restore the registry.")
+	case class == sink.ClassSchema:
+		return advise("data", "The payload violates its schema. Edit the payload or correct the schema, then redrive with validation.")
+	case class == sink.ClassOversize:
+		return advise("data", "The message is too large. Raise the destination's limit or edit the payload"+then)
+	case class == sink.ClassWorkerDied:
+		return advise("data", "Processes crashed while handling this content. Fix the crash"+then)
+	case class == sink.ClassAuth:
+		return advise("environment", "Access was denied. Repair the credentials or permissions"+then)
+	case class == sink.ClassNoTarget:
+		return advise("environment", "The topic, queue or URL does not exist. Create it or correct the route"+then)
+	case class == sink.ClassTimeout:
+		return advise("transient", timeoutAdvice+" If it is always this slow, raise the timeout or make it faster"+then)
+	case class == sink.ClassUnreachable:
+		return advise("transient", "The destination is down or fails. Restore it, or the connection to it"+then)
+	case class == sink.ClassThrottled:
+		return advise("transient", "The destination is overloaded, or a rate limit applies. Add capacity to it, or raise the limit"+then)
+	case class == sink.ClassStopped, class == sink.ClassHeld:
+		return advise("transient", "The fault is probably temporary. Redrive when the destination is healthy.")
+	case class == sink.ClassExpired:
+		return advise("transient", "Retries reached their maximum age. Redrive if the content is still relevant.")
 	}
-	return Advice{"unknown", "Read the error. Fix bad data or repair the environment first; after a temporary fault, just redrive."}
+	return advise("unknown", "Read the error, and repair its cause"+then)
 }
 
-func schemaAdvice(state store.State) Advice {
-	if awaitsDelivery(state) {
-		return Advice{"environment", "The schema is unavailable. Deploy it or restore the registry; delivery then resumes."}
+// causeAdvice is adviceFor for a current error.
+func causeAdvice(c Cause) Advice {
+	e := store.Entry{State: store.Waiting, Class: c.Class, Message: c.Error}
+	if c.Outage && c.Class == classDeferred {
+		e.Class = string(sink.ClassUnreachable)
 	}
-	return Advice{"data", "The payload violates its schema. Edit the payload or correct the schema, then redrive with validation."}
+	a := adviceFor(&e)
+	if c.hint != "" {
+		a.Text += " Hint: " + c.hint + "."
+	}
+	return a
+}
+
+// NextCommand returns the command to run after the cause is repaired, without the flags that
+// select the source.
+func (c Cause) NextCommand() string {
+	if !c.Backoff {
+		return "outrider status"
+	}
+	return "outrider retry --waiting" + commandOption("destination", c.Destination) + commandOption("class", c.Class)
+}
+
+func commandOption(name, value string) string {
+	switch {
+	case value == "":
+		return ""
+	case value[0] == '-':
+		return " --" + name + "=" + shell.Quote(value)
+	}
+	return " --" + name + " " + shell.Quote(value)
+}
+
+func rowCommand(name, row string) string {
+	if strings.HasPrefix(row, "-") {
+		name += " --"
+	}
+	return "outrider " + name + " " + shell.Quote(row)
 }
 
 func awaitsDelivery(s store.State) bool {

@@ -1,18 +1,24 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // Explain reports why an event is in its state, and whether it is safe to send
 // it again. It returns ErrNotFound for an unknown ID.
 func (q *Queries) Explain(ctx context.Context, r DiagnosisRequest) (Explanations, error) {
+	return guarded(ctx, q.cfg, func(ctx context.Context) (Explanations, error) { return q.explain(ctx, r) })
+}
+
+func (q *Queries) explain(ctx context.Context, r DiagnosisRequest) (Explanations, error) {
 	details, err := q.details(ctx, r)
 	if err != nil {
 		return Explanations{}, err
@@ -39,18 +45,25 @@ func (q *Queries) Explain(ctx context.Context, r DiagnosisRequest) (Explanations
 	return out, ctx.Err()
 }
 
-// explainer reads the leases at most once, and only for undelivered events.
+// explainer reads the diagnosis at most once, and only for events that need it.
 type explainer struct {
-	queries *Queries
-	status  *store.Status
-	causes  *CauseReport
-	notes   []string
+	queries  *Queries
+	overview *Overview
+	leases   store.Status
+	settings settingsInUse
+	notes    []string
 }
 
 // noteUnread records an error of the ops tables, to which a role need not have access.
 func (x *explainer) noteUnread(what string, err error) {
-	if note := fmt.Sprintf("%s could not be read: %v", what, err); err != nil && !slices.Contains(x.notes, note) {
-		x.notes = append(x.notes, note)
+	if err != nil {
+		x.note(fmt.Sprintf("%s could not be read: %v", what, err))
+	}
+}
+
+func (x *explainer) note(text string) {
+	if !slices.Contains(x.notes, text) {
+		x.notes = append(x.notes, text)
 	}
 }
 
@@ -58,11 +71,6 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	out.Event = newEvent(e)
 	if out.Resend, err = x.resend(ctx, e); err != nil {
 		return out, err
-	}
-	if awaitsDelivery(e.State) {
-		if out.Reasons, err = x.obstacles(ctx, e.Destination, lane); err != nil {
-			return out, err
-		}
 	}
 	reason, failing := stateReason(e), e
 	if row := blockingRow(e); row != "" {
@@ -75,77 +83,112 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 			reason.Text = fmt.Sprintf("It waits for row %s on key %q, which is %s.%s", row, e.Key, out.Head.State, lastErrorText(head))
 		}
 	}
+	var obstacles []Finding
+	if awaitsDelivery(e.State) || e.State == store.Failed {
+		if obstacles, err = x.obstacles(ctx, e, &failing, lane); err != nil {
+			return out, err
+		}
+	}
 	if failing.State == store.Failed {
-		out.Advice = adviceFor(&failing)
+		out.Advice = x.settings.locate(adviceFor(&failing), failing.Destination, failing.Type)
 	}
-	if awaitsDelivery(e.State) && awaitsDelivery(failing.State) && e.State != store.Scheduled {
-		out.Reasons = x.withCause(ctx, out.Reasons, &failing)
+	for _, f := range obstacles {
+		code := cmp.Or(stateReasonCodes[f.Code], strings.ReplaceAll(f.Code, "-", "_"))
+		out.Reasons, out.Next = append(out.Reasons, StateReason{code, f.Sentence()}), cmp.Or(out.Next, f.Next)
 	}
-	if reason.Code != "queued" || len(out.Reasons) == 0 {
+	switch {
+	case e.State == store.Failed:
+		out.Reasons, out.Next = slices.Insert(out.Reasons, 0, reason), ""
+	case reason.Code != "queued" || len(out.Reasons) == 0:
 		out.Reasons = append(out.Reasons, reason)
 	}
+	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, out))
 	return out, nil
 }
 
-// obstacles returns the reasons that stop all deliveries in a lane.
-func (x *explainer) obstacles(ctx context.Context, destination string, lane int) ([]StateReason, error) {
-	if x.status == nil {
-		s, err := x.queries.leaseStatus(ctx)
+// stateReasonCodes has the values of StateReason.Code that differ from the code of their finding.
+var stateReasonCodes = map[string]string{
+	"position-invalid": "needs_rebase", "relay-absent": "no_relay", "relay-stopped": "no_relay", "worker-absent": "no_worker",
+	"destination-unserved": "no_lease", "destination-paused": "paused", "delivery-failing": "failing",
+}
+
+// obstacles returns the reasons of the diagnosis that concern an event. failing is the event, or the
+// one that blocks its key.
+func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store.Entry, lane int) (found []Finding, err error) {
+	if q := x.queries; x.overview == nil {
+		o, err := q.service.overview(ctx, true)
+		if err == nil {
+			x.leases, err = q.leaseStatus(ctx)
+		}
 		if err != nil {
 			return nil, err
 		}
-		x.status = &s
+		x.overview, x.settings = &o, q.settings(ctx, x.leases)
+		x.noteUnread("Pauses, circuit breakers or current errors", o.incomplete())
 	}
-	var reasons []StateReason
-	if r := relayReason(x.status, destination, lane); r.Code != "" {
-		reasons = append(reasons, r)
-	}
-	return append(reasons, x.destinationReasons(ctx, destination)...), nil
-}
-
-func (x *explainer) destinationReasons(ctx context.Context, destination string) []StateReason {
-	var reasons []StateReason
-	pauses, err := x.queries.service.PausedDestinations(ctx)
-	x.noteUnread("Pauses", err)
-	for _, p := range pauses {
-		if p.Destination == destination {
-			reasons = append(reasons, StateReason{"paused", strings.TrimSuffix("The destination was paused by "+p.By+": "+p.Reason, ": ")})
-			for _, u := range p.Confirmation.Unconfirmed {
-				reasons = append(reasons, StateReason{"pause_unconfirmed", "However, " + u.String() + "."})
+	for _, f := range x.overview.Reasons() {
+		// A task is also affected by the worker that runs its type.
+		applies := f.Destination == "" || f.Destination == e.Destination ||
+			slices.ContainsFunc(x.settings.of(e.Destination, e.Type), func(s processSettings) bool { return s.Destination == f.Destination })
+		switch {
+		case !applies, e.State == store.Failed && f.Code != "relays-differ":
+		case f.Code == "delivery-failing":
+			if e.State != store.Scheduled && x.settings.serves(e.Type) {
+				found = append(found, x.currentError(failing)...)
 			}
+		case f.Code == "cause-unknown":
+			x.note(f.Sentence())
+		case f.Code == "type-unserved" && f.Type != e.Type, f.Code == "breaker-open" && !x.settings.serves(e.Type):
+		case f.Code == "relay-stopped", f.Code == "relays-differ", x.overview.delays(f, DestinationStatus{Name: f.Destination}, e.Type) &&
+			reasonRank(f.Code) < reasonRank("cause-unknown") && !strings.HasPrefix(f.Code, "capture-"):
+			found = append(found, f)
 		}
 	}
-	breakers, err := x.queries.service.Breakers(ctx)
-	x.noteUnread("Circuit breakers", err)
-	for _, b := range breakers.Destinations {
-		if b.Destination == destination && b.Open > 0 {
-			reasons = append(reasons, StateReason{"breaker_open", fmt.Sprintf(
-				"The destination is unavailable to %d of %d relays. Delivery resumes when it recovers. Error: %s", b.Open, b.Relays, b.Error)})
-		}
+	if len(found) == 0 && awaitsDelivery(e.State) && !x.leases.Workers && !x.isHeld(e.Destination, lane) {
+		found = append(found, Finding{Code: "destination-unserved", Destination: e.Destination, Next: "outrider status",
+			Message: fmt.Sprintf("no running relay holds lane %d", lane), Fix: "a takeover may be in progress"})
 	}
-	return reasons
+	return found, nil
 }
 
-func relayReason(s *store.Status, destination string, lane int) StateReason {
-	serves := func(d store.DestinationStatus) bool {
+func (x *explainer) isHeld(destination string, lane int) bool {
+	return slices.ContainsFunc(x.leases.Destinations, func(d store.DestinationStatus) bool {
 		return d.Name == destination && slices.ContainsFunc(d.Leases, func(l store.LeaseStatus) bool { return l.Held() && l.Lanes.Has(lane) })
+	})
+}
+
+// currentError returns the cause that delays an event, which need not be its destination's most common one.
+func (x *explainer) currentError(e *store.Entry) []Finding {
+	id := cause.ID(e.Message)
+	for _, c := range x.overview.Causes.Causes {
+		if awaitsDelivery(e.State) && c.Destination == e.Destination && (hasError(e) && c.id == id || c.InFlight > 0 || c.Outage) {
+			return []Finding{c.finding()}
+		}
 	}
+	return nil
+}
+
+// stateCommand returns the command that addresses the state of an event, or "". e is the event,
+// or the one that blocks its key.
+func stateCommand(code string, e *store.Entry, x Explanation) string {
 	switch {
-	case s.Workers && len(s.Destinations) == 0:
-		return StateReason{"no_worker", "No worker has polled for tasks yet. Start a worker."}
-	case s.Workers:
-		return StateReason{}
-	case s.NeedsRebase:
-		return StateReason{"needs_rebase", "The database was restored or moved. Relays cannot start until it is rebased."}
-	case !slices.ContainsFunc(s.Relays, func(r store.RelayStatus) bool { return !r.Gone }):
-		return StateReason{"no_relay", "No relay is running. Start a relay."}
-	case s.AtGapLimit:
-		return StateReason{"gap_limit", "New events are not delivered, because the row IDs have reached the limit of open gaps. The usual cause is a very large open transaction."}
-	case !slices.ContainsFunc(s.Destinations, serves):
-		return StateReason{"no_lease", fmt.Sprintf("No running relay holds lane %d of destination %s. "+
-			"Unless a takeover is in progress, add the destination to a relay's configuration.", lane, destination)}
+	case code == "needs_rebase":
+		return "outrider rebase --dry-run"
+	case code == "unmapped":
+		return "outrider doctor"
+	case code == "queued":
+		return "outrider status"
+	case e.Reason == store.ReasonClaimNeverExpires:
+		return rowCommand("retry", e.Row)
+	case code == "excluded" && x.Resend.Verdict != "impossible":
+		return "outrider replay" + commandOption("where", FilterTerm("row", e.Row)+" "+FilterTerm("destination", e.Destination)) + " --dry-run"
+	case e.State == store.Failed && x.Resend.Verdict != "impossible":
+		_, next := failedRemedy(e.Destination, e.Row, x.Advice)
+		return next
+	case code == "failed", code == "blocked":
+		return rowCommand("show", e.Row)
 	}
-	return StateReason{}
+	return ""
 }
 
 func stateReason(e store.Entry) StateReason {
@@ -169,6 +212,9 @@ func stateReason(e store.Entry) StateReason {
 		}
 		return StateReason{"excluded", "It is not sent to this destination: " + e.Reason + "."}
 	case store.InHand:
+		if e.Reason == store.ReasonClaimNeverExpires {
+			return StateReason{"publishing", "It is claimed, and the claim cannot expire. Unless another process is working on it, it needs a retry."}
+		}
 		return StateReason{"publishing", "It is claimed, and its outcome is not recorded yet." + lastErrorText(e)}
 	case store.Waiting:
 		return StateReason{"retry", "Its next attempt is due " + due + "." + lastErrorText(e)}

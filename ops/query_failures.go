@@ -28,6 +28,10 @@ var groupFields = map[string][]string{
 
 // Failures groups the FAILED events that match a filter.
 func (q *Queries) Failures(ctx context.Context, r FailuresRequest) (FailureReport, error) {
+	return guarded(ctx, q.cfg, func(ctx context.Context) (FailureReport, error) { return q.failures(ctx, r) })
+}
+
+func (q *Queries) failures(ctx context.Context, r FailuresRequest) (FailureReport, error) {
 	limit, err := resultLimit(r.Limit)
 	if err != nil {
 		return FailureReport{}, err
@@ -51,7 +55,15 @@ func (q *Queries) Failures(ctx context.Context, r FailuresRequest) (FailureRepor
 	if err != nil {
 		return FailureReport{}, err
 	}
-	return g.report(limit, now), nil
+	report := g.report(limit, now)
+	if len(report.Groups) > 0 {
+		status, _ := q.leaseStatus(ctx) // after an error, the configuration's settings apply
+		settings := q.settings(ctx, status)
+		for i, group := range report.Groups {
+			report.Groups[i].Advice = settings.locate(group.Advice, group.Destination, group.Type)
+		}
+	}
+	return report, nil
 }
 
 // countFailures lets the database count. It returns false if the database's
@@ -166,7 +178,7 @@ func (g *FailureGroup) merge(other *FailureGroup) {
 	g.Class, g.Cause = common(g.Class, other.Class), common(g.Cause, other.Cause)
 	g.Count.N += other.Count.N
 	if g.Advice != other.Advice {
-		g.Advice = Advice{"mixed", "These failures need different remedies. Group them by cause before you redrive them."}
+		g.Advice = Advice{Category: "mixed", Text: "These failures need different remedies. Group them by cause before you redrive them."}
 	}
 	if g.FirstSeen.IsZero() || !other.FirstSeen.IsZero() && other.FirstSeen.Before(g.FirstSeen) {
 		g.FirstSeen = other.FirstSeen

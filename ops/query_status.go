@@ -9,7 +9,7 @@ import (
 
 // StatusRequest has the options of Queries.Status.
 type StatusRequest struct {
-	// Brief saves the queries for Processes and Capture. It is not sent to a server.
+	// Brief saves the queries for Processes, Capture and Conditions. It is not sent to a server.
 	Brief bool `json:"-"`
 }
 
@@ -29,6 +29,8 @@ type SourceStatus struct {
 	// DiscardWrites describes what a discard changes in an adopted table.
 	DiscardWrites string         `json:"discard_writes,omitempty"`
 	Capture       *CaptureStatus `json:"capture,omitempty"`
+	// Conditions are the findings that cannot be derived from the other fields. Overview.Reasons includes them.
+	Conditions []Finding `json:"conditions,omitempty"`
 }
 
 // DestinationStatus is the backlog of a destination; see store.DestinationStatus.
@@ -49,6 +51,11 @@ type DestinationStatus struct {
 	Expired              store.Count      `json:"expired,omitzero"`
 	IncludeSQL           string           `json:"include_sql,omitempty"`
 	Leases               []LeaseStatus    `json:"leases"`
+	// Configured and Unconfigured report whether the configuration defines the destination. Both
+	// are false without one. FromNow reports that it excludes older events on purpose.
+	Configured   bool `json:"configured,omitempty"`
+	Unconfigured bool `json:"unconfigured,omitempty"`
+	FromNow      bool `json:"from_now,omitempty"`
 }
 
 // LeaseStatus is the ownership of a set of lanes; see store.LeaseStatus.
@@ -71,6 +78,10 @@ type RelayStatus struct {
 
 // Status returns the backlog of each destination, oldest first.
 func (q *Queries) Status(ctx context.Context, r StatusRequest) (SourceStatus, error) {
+	return guarded(ctx, q.cfg, func(ctx context.Context) (SourceStatus, error) { return q.status(ctx, r) })
+}
+
+func (q *Queries) status(ctx context.Context, r StatusRequest) (SourceStatus, error) {
 	s, err := q.storeStatus(ctx)
 	if err != nil {
 		return SourceStatus{}, err
@@ -85,6 +96,9 @@ func (q *Queries) Status(ctx context.Context, r StatusRequest) (SourceStatus, er
 	if status.Processes, err = q.service.ProcessesOf(ctx, s); err != nil {
 		q.cfg.Logger.Debug("the versions of relays and workers are unknown", "error", err)
 	}
+	if q.cfg.optional.scanner != nil {
+		status.Conditions = q.conditions(ctx, s)
+	}
 	return status, nil
 }
 
@@ -94,7 +108,10 @@ func (q *Queries) newSourceStatus(s store.Status) SourceStatus {
 		NeedsRebase: s.NeedsRebase, OldestTransactionSeconds: s.OldestTransaction.Seconds(), OpenGaps: s.OpenGaps,
 		Destinations: convertAll(s.Destinations, func(d store.DestinationStatus) DestinationStatus {
 			d.Pending.Estimate = d.Pending.Estimate || s.NeedsRebase // new events can appear finished
-			return newDestinationStatus(d)
+			out := newDestinationStatus(d)
+			configured, ok := q.service.configuredDestination(d.Name)
+			out.Configured, out.Unconfigured, out.FromNow = ok, !ok && len(q.cfg.Doctor.Destinations) > 0, configured.FromNow
+			return out
 		}),
 		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {
 			return RelayStatus{Name: r.Name, SeenSeconds: r.Seen.Seconds(), Gone: r.Gone}

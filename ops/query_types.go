@@ -135,13 +135,6 @@ type FailureGroup struct {
 	Where string `json:"where"`
 }
 
-// Advice is what to do about a failure.
-type Advice struct {
-	// Category is "data", "transient", "environment", "unknown" or "mixed".
-	Category string `json:"category"`
-	Text     string `json:"text"`
-}
-
 // BlockedKeysRequest selects blocked keys.
 type BlockedKeysRequest struct {
 	Destination string `json:"destination,omitempty"`
@@ -190,12 +183,15 @@ type Explanation struct {
 	// Advice concerns the last error of the event, or of Head.
 	Advice Advice `json:"advice,omitzero"`
 	Resend Resend `json:"resend"`
+	// Next is the command that addresses the reasons, without the flags that select the table. It can be empty.
+	Next string `json:"next,omitempty"`
 }
 
 // StateReason is one reason for the state of an event.
 type StateReason struct {
 	// Code is published, failed, discarded, excluded, expired, unmatched, unmapped, needs_rebase, paused, pause_unconfirmed,
 	// breaker_open, failing, no_relay, no_worker, no_lease, gap_limit, blocked, retry, scheduled, publishing or queued.
+	// Any other is the code of a Finding, with underscores.
 	Code string `json:"code"`
 	Text string `json:"text"`
 }

@@ -99,7 +99,8 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 	if !now.After(s.end) { // the clock is coarse, or was set back
 		now = s.end.Add(time.Microsecond)
 	}
-	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations), TracksFailures: true}
+	health := s.health()
+	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations, health), TracksFailures: true, Relay: health.Name}
 	s.end = now
 	if err := s.writeDetail(ctx, next); err != nil {
 		return err
@@ -114,7 +115,7 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 	return s.trim(ctx)
 }
 
-func (s *sampler) measure(destinations []store.DestinationStatus) map[string]timeseries.Measurement {
+func (s *sampler) measure(destinations []store.DestinationStatus, health relay.Health) map[string]timeseries.Measurement {
 	previous := s.backlogs
 	s.backlogs = exactBacklogs(destinations)
 	backlogs := map[string]*timeseries.Backlog{}
@@ -122,7 +123,6 @@ func (s *sampler) measure(destinations []store.DestinationStatus) map[string]tim
 		backlogs[d.Name] = &timeseries.Backlog{Events: undeliveredEvents(d), Oldest: d.OldestPending}
 	}
 	measurements := map[string]timeseries.Measurement{}
-	health := s.health()
 	s.sampledCauses = leadingCauses(health, 0)
 	for _, d := range health.Destinations {
 		m := s.of(d.Name).take()

@@ -62,6 +62,10 @@ type ServiceConfig struct {
 	// omits the events that it would filter out. It does not affect the reported states.
 	Matches map[string]func(*outrider.Record) bool
 
+	// Settings describes the configured destinations or workers. Those that running processes
+	// report take precedence.
+	Settings []DeliverySettings
+
 	// Policy governs bulk operations, and is stored in the database. If it is nil,
 	// the stored policy applies. See Operations.OperationPolicy.
 	Policy *OperationPolicy

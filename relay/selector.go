@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/capture/header"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -104,9 +105,9 @@ func (s *selector) add(c *call, i int, now time.Duration) bool {
 		return false
 	}
 	rec := cl.record(i)
-	delay, probe, cause := s.dest.availability.admitRecord(rec, now)
+	delay, probe, why := s.dest.availability.admitRecord(rec, now)
 	if delay != 0 {
-		s.resolver.deferRecord(cl, i, delay, sink.ClassUnreachable, cause)
+		s.resolver.deferRecord(cl, i, delay, sink.ClassUnreachable, why)
 		return false
 	}
 	if probe { // its successors wait for the result
@@ -128,7 +129,7 @@ func (s *selector) screen(cl *activeClaim, i int) bool {
 		// call with this one. Their keys would otherwise wait forever.
 		s.resolver.deferRecord(cl, i, s.dest.PublishTimeout, sink.ClassTimeout, errCallHung)
 	case problem != "": // before Match, which could skip it unnoticed
-		s.resolver.fail(cl, i, sink.ClassInvalid, errors.New("capture could not map this event: "+problem))
+		s.resolver.fail(cl, i, sink.ClassInvalid, errors.New(cause.NotMapped+problem))
 	default:
 		return true
 	}

@@ -155,6 +155,9 @@ const (
 	ReasonExpired = "expired"
 	// ReasonMinAge is the reason of a row that is Scheduled because it is too young.
 	ReasonMinAge = "younger than min_age"
+	// ReasonClaimNeverExpires is the reason of a claimed row that no running relay owns and
+	// that none will release. Only Inspector.Show sets it.
+	ReasonClaimNeverExpires = "its claim cannot expire"
 )
 
 // ReasonBeforeStart is the Entry.Reason of an Excluded event.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -47,7 +48,7 @@ const minSnooze = 100 * time.Millisecond
 // tables that can keep it. It costs no attempt. The delay is at least 100 ms.
 func Snooze(after time.Duration) error {
 	after = max(after, minSnooze)
-	return &failure{err: fmt.Errorf("deferred for %v", after), free: true, after: after}
+	return &failure{err: fmt.Errorf(cause.Snoozed+"%v", after), free: true, after: after}
 }
 
 // Send is a Handler that sends tasks to a sink; to is the place there.

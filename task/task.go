@@ -215,7 +215,7 @@ func (w *Worker) Wake() {
 // table's destination; see rowstore.Tasks.FollowPause.
 func (w *Worker) Run(ctx context.Context) {
 	if from, ok := w.cfg.Tasks.(pauseFollower); ok {
-		stop := from.FollowPause(ctx, w.cfg.Logger, w.setPaused)
+		stop := from.FollowPause(w.withSettings(ctx), w.cfg.Logger, w.setPaused)
 		defer stop()
 	}
 	if w.cfg.Keep > 0 {

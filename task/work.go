@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
@@ -17,7 +18,7 @@ import (
 
 // Why a handler's context ends.
 var (
-	errTimeout = errors.New("the task timed out")
+	errTimeout = errors.New(cause.TaskTimedOut)
 	errStopped = errors.New("the worker is shutting down")
 	errLost    = errors.New("the worker lost its claim on the task")
 )

@@ -13,8 +13,17 @@ import (
 // message that led to that decision.
 const LastError = "; last error: "
 
+// These begin the errors that diagnosis recognizes. They are stored with events, so they must not change.
 const (
-	httpStatus    = "the endpoint returned "
+	HTTPStatus      = "the endpoint returned "
+	RateLimit       = "rate limit of "
+	Snoozed         = "deferred for "
+	HandlerDeferred = "the handler deferred the task"
+	TaskTimedOut    = "the task timed out"
+	NotMapped       = "capture could not map this event: "
+)
+
+const (
 	httpMalformed = "the endpoint sent a malformed or incomplete HTTP response"
 
 	maxStatusBytes  = 80
@@ -25,7 +34,7 @@ const (
 // response body, which can quote the payload. Other errors can still contain personal data.
 func Summary(message string) string {
 	limit := maxSummaryBytes
-	status, malformed := strings.Index(message, httpStatus), strings.Index(message, httpMalformed)
+	status, malformed := strings.Index(message, HTTPStatus), strings.Index(message, httpMalformed)
 	switch {
 	case malformed >= 0 && (status < 0 || malformed < status):
 		return httpMalformed
@@ -45,7 +54,7 @@ func Summary(message string) string {
 // port numbers. Different HTTP statuses have different IDs.
 func ID(message string) string {
 	summary, h := Summary(message), fnv.New64a()
-	exact := strings.HasPrefix(summary, httpStatus)
+	exact := strings.HasPrefix(summary, HTTPStatus)
 	for word := range strings.FieldsSeq(summary) {
 		if !exact && strings.ContainsFunc(word, unicode.IsDigit) {
 			word = "#"

@@ -23,13 +23,3 @@ func writeCapture(w io.Writer, c *ops.CaptureStatus) {
 	}
 	fmt.Fprintln(w)
 }
-
-func (v monitorView) captureWarnings(configured bool, flags string) []string {
-	switch {
-	case v.Capture == nil && configured:
-		return []string{"capture is not installed, or this role cannot read outbox_capture; run: outrider migrate up" + flags}
-	case v.Capture != nil && v.Capture.Problem != nil:
-		return []string{v.Capture.Problem.Message + "; " + runnable(v.Capture.Problem.Fix, flags)}
-	}
-	return nil
-}

@@ -20,11 +20,6 @@ type causesView struct {
 	Unknown []ops.UnknownCause `json:"unknown_causes,omitempty"`
 }
 
-func readCauses(ctx context.Context, s service, destination string) causesView {
-	report, err := s.Causes(ctx, ops.CausesRequest{Destination: destination})
-	return viewCauses(report, destination, err)
-}
-
 // viewCauses reports an error as an unknown cause, so that the command prints what it does know.
 func viewCauses(report ops.CauseReport, destination string, err error) causesView {
 	if err != nil {
@@ -34,15 +29,17 @@ func viewCauses(report ops.CauseReport, destination string, err error) causesVie
 	return causesView{report.Causes, report.Unknown}
 }
 
-// readMatchingCauses returns nothing for a filter that concerns individual events.
-func readMatchingCauses(ctx context.Context, r service, where filter.Filter) causesView {
+// causesMatching returns the current errors that a filter selects, and none for one that concerns individual events.
+func causesMatching(o ops.Overview, where filter.Filter) causesView {
 	if !where.Only("destination", "class") {
 		return causesView{}
 	}
-	v := readCauses(ctx, r, where.Params(time.Time{}).Destination)
-	v.Causes = slices.DeleteFunc(v.Causes, func(c ops.Cause) bool {
+	destination := where.Params(time.Time{}).Destination
+	v := viewCauses(o.Causes, destination, o.CausesErr)
+	v.Causes = slices.DeleteFunc(slices.Clone(v.Causes), func(c ops.Cause) bool {
 		return !where.Match(&store.Entry{Destination: c.Destination, Class: c.Class}, nil, time.Time{})
 	})
+	v.Unknown = slices.DeleteFunc(slices.Clone(v.Unknown), func(u ops.UnknownCause) bool { return destination != "" && u.Destination != destination })
 	return v
 }
 
@@ -56,7 +53,7 @@ func (s *selection) hasFailingTasks(a *app, source string) (failing bool) {
 	defer cancel()
 	_ = s.call(source, true, func(c *admin.Client) error { // most sources have no task table
 		report, err := c.Causes(ctx, ops.CausesRequest{})
-		failing = len(report.Causes)+len(report.Unknown) > 0
+		failing = len(report.Causes)+len(report.Unknown)+len(report.Unserved) > 0
 		return err
 	})
 	if failing {
@@ -77,18 +74,6 @@ func (s *selection) withFailingTasks(a *app, sources []config.Source) (tables []
 		}
 	}
 	return tables
-}
-
-// writeCauses prints the most common cause of each destination.
-func (v causesView) writeCauses(w io.Writer, flags string) {
-	written := map[string]bool{}
-	for _, c := range v.Causes {
-		if !written[c.Destination] {
-			fmt.Fprintf(w, "%s: %s\n", line(c.Destination, 80), line(c.Text, 500))
-		}
-		written[c.Destination] = true
-	}
-	v.writeUnknown(w, flags)
 }
 
 func (v causesView) writeUnknown(w io.Writer, flags string) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,22 +17,11 @@ type doctorView struct {
 	Tests   []ops.TestPublishResult `json:"test_publishes,omitempty"`
 }
 
-var (
-	finalQuery         = regexp.MustCompile(`outrider (failures|list --(state|where) \S+|retry --waiting .*)$`)
-	finalOnDestination = regexp.MustCompile(`outrider (resume|retire)$`)
-)
-
 // add completes the commands in a report's fixes with the flags that select its source.
 func (v *doctorView) add(report ops.DoctorReport, flags string) {
 	for i := range report.Findings {
-		switch f := &report.Findings[i]; {
-		case finalQuery.MatchString(f.Fix):
-			f.Fix += flags
-		case finalOnDestination.MatchString(f.Fix):
-			f.Fix += " " + quote(f.Destination) + flags
-		default:
-			f.Fix = runnable(f.Fix, flags)
-		}
+		f := &report.Findings[i]
+		f.Fix, f.Next = withFlags(f.Fix, flags), strings.TrimPrefix(withFlags(": "+f.Next, flags), ": ")
 	}
 	v.Sources = append(v.Sources, report)
 	if report.Status.Compare(v.Status) > 0 {

@@ -34,9 +34,13 @@ func (c *failuresCmd) Run(a *app) error {
 		return err
 	}
 	read := func(q service, ctx context.Context, request ops.FailuresRequest) (v failuresView, err error) {
-		if v.FailureReport, err = q.Failures(ctx, request); err == nil {
-			v.causesView = readMatchingCauses(ctx, q, where)
+		if v.FailureReport, err = q.Failures(ctx, request); err != nil {
+			return v, err
 		}
+		o, err := q.Overview(ctx)
+		v.causesView = causesMatching(o, where)
+		// The reasons that precede the errors can be their cause, or keep a redrive from finishing.
+		v.Reasons = slices.DeleteFunc(c.reasons(o), func(f ops.Finding) bool { return ops.CompareReasons(f, ops.Finding{Code: "delivery-failing"}) >= 0 })
 		return v, err
 	}
 	r, err := runQuery(a, &c.selection, read, ops.FailuresRequest{Where: c.Where, By: strings.Join(c.By, ","), Limit: c.Limit})
@@ -44,6 +48,7 @@ func (c *failuresCmd) Run(a *app) error {
 		return err
 	}
 	return a.print(r, func(w io.Writer) {
+		writeReasons(w, r.Reasons)
 		r.writeDetails(w, c.flags())
 		c.write(w, r.FailureReport)
 	}, cmp.Or(r.next(c.flags()), c.next(r.FailureReport)))
@@ -52,6 +57,7 @@ func (c *failuresCmd) Run(a *app) error {
 type failuresView struct {
 	ops.FailureReport
 	causesView
+	Reasons []ops.Finding `json:"reasons,omitempty"`
 }
 
 func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {

@@ -34,8 +34,7 @@ func (c *statusCmd) Run(a *app) error {
 	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 	defer cancel()
 	var view statusView
-	var all []ops.SourceStatus
-	var shown []config.Source
+	var tables []statusOfTable
 	var failed []error // of sources that say nothing; the others do
 	var hintFlags string
 	unreachable := map[string]bool{} // by source; its tables share a database
@@ -49,39 +48,12 @@ func (c *statusCmd) Run(a *app) error {
 			if err != nil {
 				return err
 			}
-			s := overview.Status
-			slices.SortStableFunc(s.Destinations, func(x, y ops.DestinationStatus) int {
-				return cmp.Compare(y.OldestPendingSeconds, x.OldestPendingSeconds)
-			})
-			slices.SortStableFunc(s.Relays, livingFirst)
-			for i, x := range s.Warnings {
-				s.Warnings[i] = runnable(x, a.flags)
-			}
-			forget := func(destination string) string { return "" }
-			if overview.CanRetire {
-				forget = func(destination string) string {
-					return ", or retire it: outrider retire " + quote(destination) + a.flags
-				}
-			}
-			s.Warnings = append(s.Warnings, c.findings(s, forget, c.named(a, src.Name))...)
-			s.Warnings = append(s.Warnings, c.excludedWarnings(a, src.Name, s)...)
-			s.Warnings = append(s.Warnings, expiredWarnings(s, a.flags)...)
-			monitored := viewMonitor(overview)
-			if err := overview.ReportErr; err != nil {
-				s.Warnings = append(s.Warnings, "SLAs, breakers or pauses may be missing: "+err.Error())
-			}
-			s.Warnings = append(s.Warnings, monitored.pauseWarnings(a.flags)...)
-			s.Warnings = append(s.Warnings, monitored.operationWarnings(a.flags)...)
-			s.Warnings = append(s.Warnings, monitored.captureWarnings(src.Captured != nil, a.flags)...)
-			s.Warnings = append(s.Warnings, a.unusedCopiesWarnings(src)...)
-			all = append(all, s)
-			shown = append(shown, src)
-			v := viewStatus(src.Label(), s)
-			v.monitorView = monitored
-			view.Sources = append(view.Sources, v)
+			t := newStatusOfTable(a, c.ofTable(src, sources), src, overview)
+			tables, view.Sources = append(tables, t), append(view.Sources, t.view(src.Label()))
 			return nil
 		})
-		unreachable[src.Name] = errors.As(err, new(*net.OpError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, dbserver.ErrUnresponsive)
+		unreachable[src.Name] = errors.As(err, new(*net.OpError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, dbserver.ErrUnresponsive) ||
+			err != nil && ops.ErrorFinding("", err).Code == "database-unreachable"
 		if err != nil && len(sources) > 1 {
 			err = outrider.WithHint(fmt.Errorf("source %s: %w", src.Name, err), outrider.Hint(err))
 		}
@@ -95,20 +67,80 @@ func (c *statusCmd) Run(a *app) error {
 	if hintFlags != "" { // only the first hint is printed, and its command must name that source
 		a.flags = hintFlags
 	}
-	if len(shown) == 0 {
+	if len(tables) == 0 {
 		return errors.Join(failed...)
 	}
 	err = a.print(view, func(w io.Writer) {
-		for i, s := range all {
+		for i, t := range tables {
 			if len(sources) > 1 {
-				fmt.Fprintf(w, "source %s\n", shown[i].Label())
+				fmt.Fprintf(w, "source %s\n", view.Sources[i].Source)
 			}
-			view.Sources[i].writeCauses(w, c.ofTable(shown[i], shown).flags())
-			writeStatus(w, s)
-			view.Sources[i].write(w)
+			writeReasons(w, t.reasons)
+			writeStatus(w, t.status)
+			t.monitor.write(w)
 		}
-	}, c.next(shown, all, view))
+	}, nextForStatus(tables))
 	return errors.Join(append(failed, err)...)
+}
+
+// statusOfTable is what status prints for one table.
+type statusOfTable struct {
+	status  ops.SourceStatus
+	monitor monitorView
+	reasons []ops.Finding
+	flags   string
+}
+
+func newStatusOfTable(a *app, s *selection, src config.Source, o ops.Overview) statusOfTable {
+	if src.Captured != nil && o.Status.Capture == nil {
+		o.Status.Conditions = append(o.Status.Conditions, ops.Finding{Code: "capture-missing",
+			Message: "capture is not installed, or this role cannot read outbox_capture", Fix: "run: outrider migrate up"})
+	}
+	t := statusOfTable{status: withoutRepeatedWarnings(o.Status), monitor: viewMonitor(o), reasons: s.reasons(o), flags: s.flags()}
+	slices.SortStableFunc(t.status.Destinations, func(x, y ops.DestinationStatus) int {
+		return cmp.Compare(y.OldestPendingSeconds, x.OldestPendingSeconds)
+	})
+	slices.SortStableFunc(t.status.Relays, livingFirst)
+	for i, warning := range t.status.Warnings {
+		t.status.Warnings[i] = runnable(warning, t.flags)
+	}
+	t.status.Warnings = append(t.status.Warnings, a.unusedCopiesWarnings(src)...)
+	return t
+}
+
+// withoutRepeatedWarnings omits the store's warnings that are among the reasons.
+func withoutRepeatedWarnings(s ops.SourceStatus) ops.SourceStatus {
+	s.Warnings = slices.DeleteFunc(slices.Clone(s.Warnings), func(warning string) bool {
+		return slices.ContainsFunc(s.Conditions, func(f ops.Finding) bool { return strings.HasPrefix(warning, f.Message) })
+	})
+	return s
+}
+
+// inOwnField lists the reasons that are not also warnings in JSON, because other fields report them.
+var inOwnField = []string{"relay-stopped", "delivery-failing", "breaker-open", "cause-unknown", "failed-events", "keys-blocked", "sla-exceeded"}
+
+func (t statusOfTable) view(label string) sourceView {
+	v := viewStatus(label, t.status)
+	v.monitorView, v.Warnings = t.monitor, slices.Clone(v.Warnings)
+	v.Reasons = t.reasons
+	for _, f := range t.reasons {
+		if !slices.Contains(inOwnField, f.Code) {
+			v.Warnings = append(v.Warnings, reasonText(f)+"; "+f.Fix)
+		}
+	}
+	return v
+}
+
+// nextForStatus returns the command of the first reason that has one.
+func nextForStatus(tables []statusOfTable) string {
+	var all []ops.Finding
+	for _, t := range tables {
+		all = append(all, t.reasons...)
+	}
+	if all = slices.DeleteFunc(all, func(f ops.Finding) bool { return f.Next == "" }); len(all) == 0 {
+		return "outrider list" + tables[0].flags
+	}
+	return slices.MinFunc(all, ops.CompareReasons).Next
 }
 
 func writeStatus(w io.Writer, s ops.SourceStatus) {
@@ -130,7 +162,7 @@ func writeStatus(w io.Writer, s ops.SourceStatus) {
 		})
 	}
 	if len(rows) == 1 {
-		fmt.Fprintln(w, "no destinations are registered yet; start a relay first")
+		fmt.Fprintln(w, "no destinations are registered yet")
 	} else {
 		table(w, rows...)
 	}
@@ -140,9 +172,6 @@ func writeStatus(w io.Writer, s ops.SourceStatus) {
 			seen = "disconnected, last " + seen
 		}
 		fmt.Fprintf(w, "relay %s, %s\n", line(r.Name, 80), seen)
-	}
-	if alive(s) == 0 && !s.NeedsRebase {
-		fmt.Fprintln(w, "no relay is running")
 	}
 	for _, d := range s.Destinations {
 		for _, left := range leftBehind(d) {
@@ -194,66 +223,18 @@ func since(c store.Count, oldestSeconds float64) string {
 	return count(c) + ", " + age(duration(oldestSeconds))
 }
 
-// next is what helps most: a restored database first, where no relay starts, then
-// what stops delivery now, then what failed, then whatever else delays delivery.
-func (c *statusCmd) next(sources []config.Source, all []ops.SourceStatus, view statusView) string {
-	flags := func(i int) string { return c.ofTable(sources[i], sources).flags() }
-	for i, s := range all {
-		if s.NeedsRebase {
-			return "outrider rebase --dry-run" + flags(i)
-		}
-		if c := view.Sources[i].Capture; c != nil && c.State == "lost" {
-			return "outrider capture resync" + flags(i)
-		}
-		if sources[i].Captured != nil && view.Sources[i].Capture == nil && alive(s) == 0 { // a relay needs capture to be installed
-			return "outrider doctor" + flags(i)
-		}
-	}
-	running, stalled, known, dev, failed := true, false, false, true, ""
-	for i, s := range all {
-		served := s.Tasks || alive(s) > 0
-		for _, d := range s.Destinations {
-			known, dev = true, dev && d.Name == config.Dev
-			stalled = stalled || !served && d.Pending.N+d.Publishing.N+d.Waiting.N > 0
-			if d.Failed.N > 0 && failed == "" {
-				failed = commandForFailed(d) + flags(i)
-			}
-		}
-		running = running && served
-	}
-	if stalled || !running && failed == "" {
-		return c.start(known, known && dev)
-	}
-	for i := range all {
-		if command := commandForCause(view.Sources[i].monitorView); command != "" {
-			return command + flags(i)
-		}
-	}
-	if failed != "" {
-		return failed
-	}
-	for i, s := range all {
-		if command := commandForDelay(s, view.Sources[i].monitorView, sources[i].Captured != nil); command != "" {
-			return command + flags(i)
-		}
-	}
-	return "outrider list" + flags(0)
-}
-
-// start is how a relay is started. For destinations that are known it takes a
-// file, or the program that has the relay in it: another sink would take what is meant
-// for them. dev: there is none but that of outrider dev.
-func (c *statusCmd) start(known, dev bool) string {
+// runCommand returns how to start a relay. It must have the registered destinations, because another
+// sink would receive the events that are meant for them.
+func (s *selection) runCommand(registered []string) string {
 	switch {
-	case c.File != "":
-		return "outrider run -c " + quote(c.File)
-	case dev:
-		return "outrider dev" + c.flags() + " --to URL (use the previous URL)"
-	case known:
-		return "outrider run -c FILE with these destinations, or start the application that embeds the relay"
-	default:
+	case s.File != "":
+		return "outrider run -c " + quote(s.File)
+	case len(registered) == 0:
 		return "outrider run -c FILE (docs/tutorial.md explains the file)"
+	case len(registered) == 1 && registered[0] == config.Dev:
+		return "outrider dev" + s.flags() + " --to URL (use the previous URL)"
 	}
+	return "outrider run -c FILE with these destinations, or start the application that embeds the relay"
 }
 
 // livingFirst: those that are gone are history, and there may be many.
@@ -313,47 +294,5 @@ func leftBehind(d ops.DestinationStatus) []string {
 		out = append(out, fmt.Sprintf("%s of relay %s: %s", plural(n, "lane", "lanes"), line(l.owner, 80), l.how))
 	}
 	slices.Sort(out)
-	return out
-}
-
-// named reports, with a configuration file, whether it has a destination of that
-// name for a source. Without one whoever started the relays knows.
-func (c *statusCmd) named(a *app, source string) func(destination string) bool {
-	return func(name string) bool {
-		return c.File == "" || slices.ContainsFunc(a.config.Destinations, func(d config.Destination) bool {
-			return d.Name == name && d.Source == source
-		})
-	}
-}
-
-// findings are warnings about who serves what. forget tells how a destination is given
-// up, where it can be.
-func (c *statusCmd) findings(s ops.SourceStatus, forget func(string) string, named func(string) bool) []string {
-	var out []string
-	if s.Tasks || s.NeedsRebase { // a running relay cannot register before the rebase
-		return out
-	}
-	var waiting []string
-	for _, d := range s.Destinations {
-		// Not those that are SCHEDULED: a relay would not send them now.
-		var n store.Count
-		for _, x := range []store.Count{d.Pending, d.Publishing, d.Waiting} {
-			n = n.Add(x)
-		}
-		if n.N > 0 && named(d.Name) {
-			waiting = append(waiting, count(n)+" to "+d.Name)
-		}
-		if n.N > 0 && !named(d.Name) && alive(s) == 0 {
-			out = append(out, fmt.Sprintf("backlog of %s for destination %s, which is not defined in %s; "+
-				"add it to that file%s", count(n), d.Name, c.File, forget(d.Name)))
-		}
-		if held, _ := lanesHeld(d); held == 0 && alive(s) > 0 {
-			out = append(out, fmt.Sprintf("no running relay serves destination %s, so its events are not delivered and cannot be cleaned up; "+
-				"add it to a relay's configuration%s", d.Name, forget(d.Name)))
-		}
-	}
-	if alive(s) == 0 && len(waiting) > 0 {
-		out = append(out, "no relay is running, and events are waiting to be sent: "+strings.Join(waiting, ", ")+"; start one: "+c.start(true, false))
-	}
 	return out
 }

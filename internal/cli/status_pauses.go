@@ -10,17 +10,6 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-func (v monitorView) pauseWarnings(flags string) (warnings []string) {
-	for _, p := range v.Pauses {
-		warnings = append(warnings, fmt.Sprintf("destination %s was paused by %s (%s); resume it: outrider resume %s%s",
-			p.Destination, line(p.By, 80), line(p.Reason, 200), quote(p.Destination), flags))
-		for _, doubt := range p.Confirmation.Doubts() {
-			warnings = append(warnings, p.Destination+": "+doubt)
-		}
-	}
-	return warnings
-}
-
 // writeVersions lists the running processes by version.
 func writeVersions(w io.Writer, processes []ops.Process) {
 	byVersion := map[string][]ops.Process{}

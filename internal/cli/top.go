@@ -33,17 +33,18 @@ type topFrame struct {
 	Status   ops.SourceStatus  `json:"status"`
 	Failures ops.FailureReport `json:"failures"`
 	causesView
+	Reasons []ops.Finding `json:"reasons,omitempty"`
 	// Growth is the change of each backlog since the last update, where both counts are exact.
 	Growth map[string]float64 `json:"backlog_change_per_second,omitempty"`
 	Next   string             `json:"next"`
 
 	failuresAt time.Time
-	flags      string
+	selection  *selection
 }
 
 func (c *topCmd) Run(a *app) error {
 	return withService(a, &c.selection, canInspect, func(q service) error {
-		frame := topFrame{flags: c.flags()}
+		frame := topFrame{selection: &c.selection}
 		return c.repeat(a, func(ctx context.Context) error {
 			if err := frame.update(ctx, q); err != nil {
 				return err
@@ -70,7 +71,11 @@ func (f *topFrame) update(ctx context.Context, q service) error {
 	if now.Sub(f.failuresAt) < topFailureInterval {
 		return nil
 	}
-	f.causesView = readCauses(ctx, q, "")
+	o, err := q.Overview(ctx)
+	if err != nil {
+		return err
+	}
+	f.causesView, f.Reasons = viewCauses(o.Causes, "", o.CausesErr), f.selection.reasons(o)
 	if f.Failures, err = q.Failures(ctx, ops.FailuresRequest{Limit: 5}); err == nil {
 		f.failuresAt = time.Now()
 	}
@@ -100,8 +105,8 @@ func exactBacklogs(s ops.SourceStatus) map[string]int64 {
 func (f *topFrame) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  source %s, table %s\n", stamp(f.At), f.Status.Source, f.Status.Table)
-	f.writeCauses(&b, f.flags)
-	writeStatus(&b, f.Status)
+	writeReasons(&b, f.Reasons)
+	writeStatus(&b, withoutRepeatedWarnings(f.Status))
 	for _, d := range f.Status.Destinations {
 		if rate := f.Growth[d.Name]; rate != 0 {
 			fmt.Fprintf(&b, "%s: backlog %+.1f/s\n", d.Name, rate)

@@ -35,7 +35,11 @@ func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused f
 	}
 	c := service.Config()
 	defer c.DB.Close() // the source closes the store
-	stop := pauses.Table{DB: c.DB, Dialect: c.Dialect, Name: c.Table}.Follow(ctx, self, s.log, setPaused)
+	var settings []pauses.Settings
+	for _, each := range s.settings {
+		settings = append(settings, pauses.Settings(each))
+	}
+	stop := pauses.Table{DB: c.DB, Dialect: c.Dialect, Name: c.Table}.Follow(pauses.WithSettings(ctx, settings), self, s.log, setPaused)
 	defer stop()
 	if ctx.Err() != nil {
 		return nil // it was stopped before it could start

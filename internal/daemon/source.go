@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/store"
@@ -31,6 +32,8 @@ type source struct {
 	gauges  *databaseGauges // nil: none
 	engine  relay.Config    // all but the store
 	workers sourceWorkers
+	// settings are reported to operators.
+	settings []ops.DeliverySettings
 
 	store store.Store // nil: not open
 	relay atomic.Pointer[relay.Relay]

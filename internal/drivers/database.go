@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -37,9 +38,28 @@ func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.St
 	return openStore(ctx, s, relayPrivileges(s), false, log)
 }
 
-// OpenInspector is OpenStore for operator commands.
-func OpenInspector(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
-	return openStore(ctx, s, ToInspect, true, log)
+// OpenInspector is OpenStore for operator commands. It does not wait for a locked table or a
+// server that does not respond.
+func OpenInspector(ctx context.Context, s config.Source, log *slog.Logger) (st store.Store, err error) {
+	err = guard(ctx, s, func(ctx context.Context) (err error) {
+		st, err = openStore(ctx, s, ToInspect, true, log)
+		return err
+	})
+	if err != nil && st != nil {
+		_ = st.Close() // err is the error to report
+		return nil, err
+	}
+	return st, err
+}
+
+// guard is dbcheck.Server.Guard for a source. It connects only if work is slow.
+func guard(ctx context.Context, s config.Source, work func(context.Context) error) error {
+	db, dialect, err := OpenExistingDB(s)
+	if err != nil {
+		return work(ctx) // it reports the error with a hint
+	}
+	defer db.Close()
+	return dbcheck.Server{DB: db, Dialect: dialect}.Guard(ctx, tableName(s), work)
 }
 
 func openStore(ctx context.Context, s config.Source, want Privileges, inspect bool, log *slog.Logger) (store.Store, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/sink"
@@ -24,17 +25,10 @@ func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *s
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	cfg := ops.ServiceConfig{Source: src.Name, Table: tableName(src), Tasks: src.IsTasks(), Logger: log}
-	if src.Copies != nil {
-		if err := requireCopySchema(ctx, src.Copies); errors.Is(err, ErrCopiesMissing) {
-			configureDiagnosis(&cfg, c, src)
-			cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.FailedCheck("schema", "schema-missing", err))
-			return use(ops.NewDoctor(cfg))
-		}
-	}
 	db, dialect, err := OpenExistingDB(src)
 	if err == nil {
 		defer db.Close()
-		err = db.PingContext(ctx)
+		err = guard(ctx, src, db.PingContext)
 	}
 	if err != nil {
 		configureDiagnosis(&cfg, c, src)
@@ -42,6 +36,11 @@ func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *s
 		return use(ops.NewDoctor(cfg))
 	}
 	service, err := OpenService(ctx, c, src, log)
+	if errors.Is(err, ErrCopiesMissing) || errors.As(err, new(*dbcheck.Obstacle)) { // an obstacle keeps its own code
+		configureDiagnosis(&cfg, c, src)
+		cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.FailedCheck("schema", "schema-missing", err))
+		return use(ops.NewDoctor(cfg))
+	}
 	if err == nil {
 		defer service.Close()
 		return use(service.Doctor)
@@ -85,6 +84,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	}
 	checks := sourceChecks{config: c, source: src, db: cfg.DB}
 	cfg.Redact, cfg.Doctor.RelayRole = c.Redact, checks.isRelay()
+	cfg.Settings = c.DeliverySettings(src)
 	cfg.Doctor.ReadOnlyRole = checks.exemptFromRelayPrivileges
 	cfg.Doctor.Checks = checks.list(cfg.Store != nil)
 	if checks.hasFile() && cfg.DB != nil {

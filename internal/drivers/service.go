@@ -3,6 +3,7 @@ package drivers
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -113,6 +114,9 @@ func describeWorkers(cfg *ops.ServiceConfig, workers []config.Worker) {
 		for _, t := range w.SLA.EventTypes {
 			limits[t.Type] = t.MaxAge
 		}
+	}
+	if _, ok := limits[""]; !ok && len(limits) > 0 { // a type that no worker lists must not be overlooked
+		limits[""] = slices.Max(slices.Collect(maps.Values(limits)))
 	}
 	// The queue's name depends on which of the workers existed when it was registered.
 	queues := append([]string{worker.SharedQueue}, cfg.Workers...)

@@ -41,8 +41,28 @@ type Report struct {
 	// missing privilege or table.
 	Failing   bool `json:"failing,omitempty"`
 	Forbidden bool `json:"forbidden,omitempty"`
+	// Settings is empty if the process does not report them.
+	Settings []Settings `json:"settings,omitempty"`
 
 	Age time.Duration `json:"-"`
+}
+
+// Settings is the stored form of ops.DeliverySettings.
+type Settings struct {
+	Destination string `json:"destination,omitempty"`
+	Type        string `json:"type,omitempty"`
+	Target      string `json:"target,omitempty"`
+	Timeout     string `json:"timeout,omitempty"`
+	Match       string `json:"match,omitempty"`
+	Order       string `json:"order,omitempty"`
+}
+
+type settingsKey struct{}
+
+// WithSettings makes Follow report settings. A task worker calls Follow through its queue, whose
+// methods cannot have more parameters.
+func WithSettings(ctx context.Context, settings []Settings) context.Context {
+	return context.WithValue(ctx, settingsKey{}, settings)
 }
 
 // Confirms reports whether the process has applied this pause, and not only an earlier one.

@@ -11,14 +11,13 @@ import (
 
 const retryWaitingCommand = "retry --waiting"
 
+func loadDiagnosis(ctx context.Context, v *view) (ops.Overview, error) {
+	return web.CachedFunc(ctx, v.service, "overview", v.service.Overview)
+}
+
 func loadCauses(ctx context.Context, v *view) (ops.CauseReport, error) {
-	status, err := loadStatus(ctx, v)
-	if err != nil {
-		return ops.CauseReport{}, err
-	}
-	return web.CachedFunc(ctx, v.service, "causes", func(ctx context.Context) (ops.CauseReport, error) {
-		return v.service.CausesOf(ctx, status.StoreStatus(), ops.CausesRequest{})
-	})
+	o, err := loadDiagnosis(ctx, v)
+	return o.Causes, cmp.Or(err, o.CausesErr)
 }
 
 // causesOf copies the part of a cached report that concerns one destination.
@@ -41,18 +40,6 @@ func loadFailuresPage(ctx context.Context, v *view) (p failuresPage, err error) 
 		p.Current, causesErr = loadCauses(ctx, v)
 	}
 	return p, cmp.Or(err, causesErr)
-}
-
-// currentCause returns the error that delays a destination, or "".
-func currentCause(d destination, noun string) (string, fix) {
-	switch {
-	case len(d.Current.Causes) > 0:
-		c := d.Current.Causes[0]
-		return "of an error that affects " + counted(c.Events, noun) + ": " + clip(c.Error), fix{"See the error", "/failures"}
-	case len(d.Current.Unknown) > 0:
-		return "of a cause that is not recorded", fix{"Run the doctor", "/doctor"}
-	}
-	return "", fix{}
 }
 
 func retryWaitingRequest(v *view) ops.RetryWaitingRequest {

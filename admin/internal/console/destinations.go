@@ -62,22 +62,14 @@ func (d destination) State() string {
 func slaUsed(a ops.SLAAge) float64 { return a.AgeSeconds / cmp.Or(a.MaxAgeSeconds, 1) }
 
 func loadStatus(ctx context.Context, v *view) (ops.SourceStatus, error) {
-	return web.Cached(ctx, v.service, v.service.Status, ops.StatusRequest{})
+	o, err := loadDiagnosis(ctx, v)
+	return o.Status, err
 }
 
 // loadDestinations sorts by name, so that rows do not move during live updates.
 func loadDestinations(ctx context.Context, v *view) ([]destination, error) {
-	s := v.service
-	status, statusErr := loadStatus(ctx, v)
-	sla, slaErr := web.CachedFunc(ctx, s, "sla", func(ctx context.Context) (ops.SLAReport, error) {
-		if statusErr != nil { // it can be this request's cancellation, which must not be cached
-			return s.SLA(ctx)
-		}
-		return s.SLAOf(ctx, status.StoreStatus())
-	})
-	breakers, breakersErr := web.CachedFunc(ctx, s, "breakers", s.Breakers)
-	pauses, pausesErr := web.CachedFunc(ctx, s, "pauses", s.PausedDestinations)
-	causes, causesErr := loadCauses(ctx, v)
+	o, err := loadDiagnosis(ctx, v)
+	status, sla, breakers, pauses, causes := o.Status, o.SLA, o.Breakers, o.Pauses, o.Causes
 	var all []destination
 	for _, backlog := range status.Destinations {
 		d := destination{DestinationStatus: backlog, Current: causesOf(causes, backlog.Name)}
@@ -95,7 +87,7 @@ func loadDestinations(ctx context.Context, v *view) ([]destination, error) {
 		all = append(all, d)
 	}
 	slices.SortFunc(all, func(a, b destination) int { return cmp.Compare(a.Name, b.Name) })
-	return all, cmp.Or(statusErr, slaErr, causesErr, withoutOpsTables(breakersErr), withoutOpsTables(pausesErr))
+	return all, cmp.Or(err, o.CausesErr, withoutOpsTables(o.ReportErr))
 }
 
 func loadDestinationRates(ctx context.Context, v *view) ([]destination, error) {

@@ -32,7 +32,7 @@ type overview struct {
 type sourceState struct{ Name, State string }
 
 func loadOverview(ctx context.Context, v *view) (overview, error) {
-	status, statusErr := loadStatus(ctx, v)
+	diagnosis, statusErr := loadDiagnosis(ctx, v)
 	destinations, destinationsErr := loadDestinations(ctx, v)
 	failures, failuresErr := web.Cached(ctx, v.service, v.service.Failures, ops.FailuresRequest{Limit: 4})
 	window := v.Param("window")
@@ -41,10 +41,10 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 	}
 	series, seriesErr := readSeries(ctx, v, v.Param("destination"), window)
 	o := overview{
-		Verdict: newVerdict(status, destinations, v.Noun()), Sources: sourceStates(ctx, v.Site), Destinations: destinations,
+		Verdict: newVerdict(diagnosis), Sources: sourceStates(ctx, v.Site), Destinations: destinations,
 		Failures: failureReport{FailureReport: failures}, Window: window, Total: series.Total, Charts: charts(series),
 	}
-	o.Current, _ = loadCauses(ctx, v) // loadDestinations has returned the error
+	o.Current = diagnosis.Causes
 	if v.Tasks && series.Total.Published == nil {
 		o.Charts = nil // no worker has recorded samples
 	}
@@ -97,23 +97,19 @@ func sourceStates(ctx context.Context, site *web.Site) []sourceState {
 }
 
 func lateness(ctx context.Context, site *web.Site, source string) string {
-	var sla ops.SLAReport
-	var capture *ops.CaptureStatus
+	var o ops.Overview
 	s, err := openSource(ctx, site, source, false)
 	if err == nil {
-		sla, err = web.CachedFunc(ctx, s, "sla", s.SLA)
+		o, err = web.CachedFunc(ctx, s, "overview", s.Overview)
 	}
-	if err == nil {
-		capture, err = web.CachedFunc(ctx, s, "capture", s.Capture)
-	}
-	switch {
+	switch capture := o.Status.Capture; {
 	case err != nil:
 		return "unavailable"
-	case sla.Breached, captureIsLate(capture):
+	case o.SLA.Breached, captureIsLate(capture):
 		return "late"
-	case capture != nil && capture.State == "unknown":
+	case capture != nil && capture.State == "unknown", o.ReportErr != nil:
 		return "unknown"
-	case len(sla.Ages) == 0:
+	case len(o.SLA.Ages) == 0:
 		return "no_destinations"
 	}
 	return "on_time"

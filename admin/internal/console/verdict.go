@@ -2,8 +2,8 @@ package console
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -17,87 +17,49 @@ type verdict struct {
 // fix is the page on which to resolve a problem.
 type fix struct{ Label, Path string }
 
-func newVerdict(status ops.SourceStatus, destinations []destination, noun string) verdict {
-	if c := status.Capture; captureIsLate(c) { // uncaptured events are in no destination's backlog
-		return verdict{"bad", sentence(c.Problem.Message + "."), fix{"Check capture", "/relays"}}
-	}
-	if len(destinations) == 0 {
+// fixes has the page for each reason that has a better one than the doctor.
+var fixes = map[string]fix{
+	"relay-absent": {"Check relays", "/relays"}, "relay-stopped": {"Check relays", "/relays"}, "destination-unserved": {"Check relays", "/relays"},
+	"stuck-publishing": {"Check relays", "/relays"}, "destination-paused": {"Review the pause", "/destinations"},
+	"breaker-open": {"See the error", "/destinations"}, "delivery-failing": {"See the error", "/failures"},
+	"failed-events": {"Review failures", "/failures"}, "keys-blocked": {"Unblock keys", "/keys"},
+}
+
+// newVerdict words the first reason of the diagnosis, or the cause of the first delay.
+func newVerdict(o ops.Overview) verdict {
+	reasons := slices.DeleteFunc(o.Reasons(), func(f ops.Finding) bool {
+		return f.Severity == ops.SeverityInfo || f.Code == "operation-stopped" // the page lists those operations
+	})
+	switch {
+	case len(o.Status.Destinations) == 0 && (len(reasons) == 0 || reasons[0].Code == "relay-stopped"):
 		return verdict{"info", "Nothing is being delivered, because no relay has registered a destination yet.", fix{"Check the setup", "/doctor"}}
+	case len(reasons) == 0:
+		return verdict{Tone: "good", Text: "Nothing is late: every destination is within its SLA."}
 	}
-	if late := slices.DeleteFunc(slices.Clone(destinations), func(d destination) bool { return !d.SLA.Breached }); len(late) > 0 {
-		return lateVerdict(status, late, noun)
-	}
-	for _, d := range destinations {
-		if d.pauseUnconfirmed() {
-			return verdict{"warn", fmt.Sprintf("%s paused delivery to %s, but the pause is not confirmed.", d.Pause.By, d.Name), fix{"Review the pause", "/destinations"}}
-		}
-		if cause, remedy := stoppage(status, d); cause != "" {
-			return verdict{"warn", fmt.Sprintf("Nothing is late yet, but delivery to %s has stopped because %s.", d.Name, cause), remedy}
-		}
-	}
-	for _, d := range destinations {
-		if cause, remedy := currentCause(d, noun); cause != "" {
-			return verdict{"warn", fmt.Sprintf("Nothing is late yet, but delivery to %s is delayed because %s.", d.Name, cause), remedy}
+	first, v := reasons[0], verdict{Tone: "warn"}
+	if i := slices.IndexFunc(reasons, func(f ops.Finding) bool { return f.Code == "sla-exceeded" }); i >= 0 {
+		late := reasons[i]
+		first, v.Text = late, "Delivery is late. "
+		if j := slices.IndexFunc(reasons, func(f ops.Finding) bool {
+			return f.Code == late.Because && (f.Destination == "" || f.Destination == late.Destination || o.Status.Tasks)
+		}); j >= 0 {
+			first = reasons[j]
 		}
 	}
-	if failed := sumDestinations(status.Destinations).Failed; failed.N > 0 {
-		return verdict{"warn", fmt.Sprintf("Nothing is late, but %s failed.", counted(failed, noun)), fix{"Review failures", "/failures"}}
+	if v.Text != "" || first.Severity == ops.SeverityCritical && first.Code != "relay-absent" {
+		v.Tone = "bad"
 	}
-	if c := status.Capture; c != nil && c.Problem != nil {
-		return verdict{"warn", sentence(c.Problem.Message + "."), fix{"Check capture", "/relays"}}
+	if first.Destination != "" {
+		first.Message = "destination " + first.Destination + ": " + first.Message
 	}
-	return verdict{Tone: "good", Text: "Nothing is late: every destination is within its SLA."}
+	v.Text, v.Fix = v.Text+sentence(first.Message+"."), cmp.Or(fixes[first.Code], fix{"See the fix", "/doctor"})
+	if strings.HasPrefix(first.Code, "capture-") {
+		v.Fix = fix{"Check capture", "/relays"}
+	}
+	return v
 }
 
 // captureIsLate excludes the problems that are not known to delay events.
 func captureIsLate(c *ops.CaptureStatus) bool {
 	return c != nil && c.Problem != nil && c.Problem.Code != "capture-unverified" && c.Problem.Code != "capture-owner-denied"
-}
-
-func lateVerdict(status ops.SourceStatus, late []destination, noun string) verdict {
-	d := slices.MaxFunc(late, func(a, b destination) int { return cmp.Compare(slaUsed(a.SLA), slaUsed(b.SLA)) })
-	cause, remedy := stoppage(status, d)
-	if cause == "" {
-		cause, remedy = currentCause(d, noun)
-	}
-	if cause == "" {
-		cause, remedy = slowdown(status, d, noun)
-	}
-	text := fmt.Sprintf("delivery to %s is %s behind (SLA %s) because %s.", d.Name, duration(d.SLA.AgeSeconds), duration(d.SLA.MaxAgeSeconds), cause)
-	if len(late) > 1 {
-		text = fmt.Sprintf("%d destinations are late; %s", len(late), text)
-	}
-	return verdict{"bad", sentence(text), remedy}
-}
-
-// stoppage returns why a destination receives nothing, or "".
-func stoppage(status ops.SourceStatus, d destination) (string, fix) {
-	running := d.Breaker.Relays > 0 || slices.ContainsFunc(d.Leases, func(l ops.LeaseStatus) bool { return l.Held }) ||
-		len(d.Leases) == 0 && slices.ContainsFunc(status.Relays, func(r ops.RelayStatus) bool { return !r.Gone })
-	switch {
-	case status.NeedsRebase:
-		return "the database was restored and needs a rebase", fix{"See the fix", "/doctor"}
-	case d.Pause != nil:
-		return d.Pause.By + " paused it", fix{"Review the pause", "/destinations"}
-	case d.Breaker.Open > 0:
-		return "the destination is unavailable", fix{"See the error", "/destinations"}
-	case !running && !status.Tasks:
-		return "no relay is serving it", fix{"Check relays", "/relays"}
-	}
-	return "", fix{}
-}
-
-// slowdown returns the likeliest reason why a running destination is late.
-func slowdown(status ops.SourceStatus, d destination, noun string) (string, fix) {
-	switch limit := d.SLA.MaxAgeSeconds; {
-	case d.BlockedKeys.N > 0 && d.OldestBlockedSeconds > limit:
-		return "failures block " + counted(d.BlockedKeys, "key"), fix{"Unblock keys", "/keys"}
-	case d.Stuck.N > 0:
-		return "the claim on " + counted(d.Stuck, noun) + " has expired", fix{"Check relays", "/relays"}
-	case d.Waiting.N > 0:
-		return counted(d.Waiting, noun) + " must be retried", fix{"See the retries", "/destinations"}
-	case status.Tasks:
-		return "workers are stopped or too slow", fix{"Run the doctor", "/doctor"}
-	}
-	return "of a backlog of " + counted(d.Pending, noun), fix{"Run the doctor", "/doctor"}
 }

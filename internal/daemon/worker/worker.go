@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -69,7 +70,7 @@ func (w *worker) setPaused(paused bool) {
 	}
 }
 
-var errThrottled = errors.New("the endpoint returned 429 Too Many Requests for other tasks of this type")
+var errThrottled = errors.New(cause.HTTPStatus + "429 Too Many Requests for other tasks of this type")
 
 // handle implements task.Handler.
 func (w *worker) handle(ctx context.Context, t *store.Task) error {

@@ -105,6 +105,25 @@ func (s Server) Check(ctx context.Context) ([]store.Finding, error) {
 	return append(findings, skew...), errors.Join(err, clockErr)
 }
 
+var readOnlyRules = map[outrider.Dialect]Rule{
+	outrider.Postgres: {"read-only", `select 'the database is read-only, so delivery cannot be recorded',
+		'connect to the primary, and turn off default_transaction_read_only'
+		where current_setting('transaction_read_only') = 'on'`},
+	outrider.MySQL: {"read-only", `select 'the server is read-only, so delivery cannot be recorded', 'connect to the primary, or turn off read_only'
+		from dual where concat(@@global.read_only) not in ('0', 'OFF')`},
+}
+
+// CheckReadOnly is the part of Check that reports a server that accepts no writes.
+func (s Server) CheckReadOnly(ctx context.Context) ([]store.Finding, error) {
+	rule, ok := readOnlyRules[s.Dialect]
+	if !ok {
+		return nil, nil
+	}
+	return Apply([]Rule{rule}, func(query string, message, fix *string) error {
+		return s.DB.QueryRowContext(ctx, query).Scan(message, fix)
+	})
+}
+
 // checkClock reports only the skew that the duration of the query cannot explain.
 func (s Server) checkClock(ctx context.Context, query string) ([]store.Finding, error) {
 	var micros int64

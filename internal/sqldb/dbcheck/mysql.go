@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/outrider-dev/outrider"
 )
 
 func (s Server) mysqlRules(ctx context.Context) []Rule {
@@ -12,8 +14,7 @@ func (s Server) mysqlRules(ctx context.Context) []Rule {
 		status, isolation = "information_schema.global_status", "@@global.tx_isolation"
 	}
 	return []Rule{
-		{"read-only", `select 'the server is read-only, so delivery cannot be recorded', 'connect to the primary, or turn off read_only'
-			from dual where concat(@@global.read_only) not in ('0', 'OFF')`},
+		readOnlyRules[outrider.MySQL],
 		{"binlog-format", `select 'binlog_format is STATEMENT, which rejects the relay''s READ COMMITTED transactions', 'set binlog_format = ROW'
 			from dual where @@log_bin and @@binlog_format = 'STATEMENT'`},
 		{"async-commit", `select 'InnoDB does not flush its log at commit, so a crash can lose committed events', 'set innodb_flush_log_at_trx_commit = 1'

@@ -1,12 +1,14 @@
 package dbcheck
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/outrider-dev/outrider"
+)
 
 func postgresRules(l Limits) []Rule {
 	return []Rule{
-		{"read-only", `select 'the database is read-only, so delivery cannot be recorded',
-			'connect to the primary, and turn off default_transaction_read_only'
-			where current_setting('transaction_read_only') = 'on'`},
+		readOnlyRules[outrider.Postgres],
 		{"fsync-off", `select 'fsync is off, so a power failure can corrupt the database', 'set fsync = on'
 			where current_setting('fsync') = 'off'`},
 		{"async-commit", `select 'synchronous_commit is off, so a crash can lose committed events',

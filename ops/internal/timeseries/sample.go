@@ -15,6 +15,8 @@ type Sample struct {
 	Destinations map[string]Measurement `json:"destinations"`
 	// TracksFailures is false for a relay whose version does not set Measurement.Failures.
 	TracksFailures bool `json:"tracks_failures,omitempty"`
+	// Relay is the relay's name, or empty.
+	Relay string `json:"relay,omitempty"`
 }
 
 // Measurement is the part of a Sample that concerns one destination.
@@ -79,7 +81,7 @@ func (s *Sample) Append(next Sample) {
 	if s.Destinations == nil {
 		s.Destinations = map[string]Measurement{}
 	}
-	s.Recorder, s.End, s.TTL, s.TracksFailures = next.Recorder, next.End, next.TTL, next.TracksFailures
+	s.Recorder, s.End, s.TTL, s.TracksFailures, s.Relay = next.Recorder, next.End, next.TTL, next.TracksFailures, next.Relay
 	s.Span += next.Span
 	for name, n := range next.Destinations {
 		m, known := s.Destinations[name]

@@ -8,6 +8,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,8 +66,17 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 	if err != nil {
 		return nil, in.wrap("show "+id, err)
 	}
+	var orphans []mapping.SortKey
+	if slices.ContainsFunc(rows, func(r entryRow) bool { return r.entry.State == store.InHand }) {
+		if orphans, err = findOrphans(ctx, o); err != nil {
+			return nil, in.wrap("show "+id, err)
+		}
+	}
 	details := make([]store.Detail, len(rows))
 	for i := range rows {
+		if rows[i].entry.State == store.InHand && slices.Contains(orphans, rows[i].Key) {
+			rows[i].entry.Reason = store.ReasonClaimNeverExpires
+		}
 		details[i] = store.Detail{Record: rows[i].Record, Entries: []store.Entry{rows[i].entry}}
 	}
 	return details, nil

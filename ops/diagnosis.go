@@ -1,0 +1,85 @@
+package ops
+
+import (
+	"errors"
+	"slices"
+	"strings"
+)
+
+// reasonOrder lists the codes of Overview.Reasons, cause before symptom. The empty string stands
+// for the codes that are not listed.
+var reasonOrder = []string{
+	"position-invalid", "capture-lost", "table-locked", "read-only", "capture-missing", "", "gap-limit", "rows-missed",
+	"relay-absent", "worker-absent", "destination-renamed", "destination-unserved", "type-unserved",
+	"destination-paused", "pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "cause-unknown",
+	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing",
+	"relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded",
+	"capture-unverified", "capture-owner-denied", "rows-expired", "events-excluded",
+}
+
+// unfounded has the findings for which a cause leaves no evidence. For example, a relay that cannot
+// write looks as if it had stopped.
+var unfounded = map[string][]string{
+	"read-only":    {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown"},
+	"table-locked": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown"},
+	"position-invalid": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown",
+		"sla-exceeded", "pause-unconfirmed", "capture-inactive", "cleanup-failed", "cleanup-late", "gaps-open", "rows-missed"},
+}
+
+// Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of
+// either, cause before symptom. It is empty only if every report was read and shows no such reason.
+// The commands in a reason lack the flags that select the table.
+func (o Overview) Reasons() []Finding {
+	reasons := slices.Concat(o.tableReasons(), o.relayReasons(), o.pauseReasons(), o.errorReasons(), o.operationReasons())
+	for _, d := range o.Status.Destinations {
+		reasons = append(reasons, o.backlogReasons(d)...)
+	}
+	if err := o.incomplete(); err != nil {
+		reasons = append(reasons, Finding{Code: "check-failed", Message: "the diagnosis is incomplete: " + err.Error(),
+			Fix: "correct this error; a server must have this version, and a role needs the privileges of a viewer", Next: "outrider doctor"})
+	}
+	slices.SortStableFunc(reasons, CompareReasons)
+	reasons = omitUnfounded(append(reasons, o.lateReasons(omitUnfounded(reasons))...))
+	slices.SortStableFunc(reasons, CompareReasons)
+	for i := range reasons {
+		reasons[i] = reasons[i].completed()
+	}
+	return reasons
+}
+
+// CompareReasons orders findings as Overview.Reasons does, to combine those of several tables.
+func CompareReasons(a, b Finding) int { return reasonRank(a.Code) - reasonRank(b.Code) }
+
+func reasonRank(code string) int {
+	if i := slices.Index(reasonOrder, code); i >= 0 {
+		return i
+	}
+	return slices.Index(reasonOrder, "")
+}
+
+func (o Overview) incomplete() error { return errors.Join(o.ReportErr, o.CausesErr) }
+
+func omitUnfounded(findings []Finding) []Finding {
+	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool {
+		return slices.ContainsFunc(findings, func(cause Finding) bool { return slices.Contains(unfounded[cause.Code], f.Code) })
+	})
+}
+
+func hasCode(findings []Finding, code string) bool {
+	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Code == code })
+}
+
+// remedy completes a finding whose fix is one command.
+func (f Finding) remedy(action, command string) Finding {
+	f.Fix, f.Next = action+": "+command, command
+	return f
+}
+
+// Sentence describes the finding and its fix for a reader who sees neither its code nor its destination.
+func (f Finding) Sentence() string {
+	text := f.Message + "; " + f.Fix
+	if f.Destination != "" {
+		return "Destination " + f.Destination + ": " + text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}

@@ -1,0 +1,129 @@
+package ops
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// backlogReasons reports the rows of a destination that need an operator.
+func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
+	counted := func(code, what string, count store.Count) Finding {
+		return Finding{Code: code, Destination: d.Name, Message: what + ": " + countText(count)}
+	}
+	if d.Failed.N > 0 {
+		reasons = append(reasons, o.describeFailures(counted("failed-events", "FAILED rows", d.Failed), d.Failed))
+	}
+	if d.Expired.N > 0 {
+		reasons = append(reasons, counted("rows-expired", "rows that are past expires_at, are not sent and are not cleaned up", d.Expired).
+			remedy("set a later deadline, or discard them", "outrider discard --where state:expired --dry-run"))
+	}
+	if d.Stuck.N > 0 && !hasCode(o.Status.Conditions, "stuck-publishing") { // that one names the rows that need a retry
+		reasons = append(reasons, counted("stuck-publishing", "rows claimed by a process that has stopped", d.Stuck).
+			remedy("a running relay or worker takes them over when the claim expires; to see them", "outrider list --state publishing"))
+	}
+	if d.BlockedKeys.N > 0 && d.OldestBlockedSeconds > DefaultMaxAge.Seconds() { // a key is also blocked during an ordinary retry
+		reasons = append(reasons, counted("keys-blocked", fmt.Sprintf("keys blocked for up to %v", wholeSeconds(d.OldestBlockedSeconds)), d.BlockedKeys).
+			remedy("repair the cause, or discard the first event of each key; to see the causes", "outrider failures"))
+	}
+	renamed := slices.ContainsFunc(o.Status.Conditions, func(f Finding) bool { return f.Code == "destination-renamed" && f.Destination == d.Name })
+	if d.Excluded.N > 0 && !d.FromNow && !renamed {
+		f := counted("events-excluded", "EXCLUDED events, which are older than the destination and were not sent to it", d.Excluded)
+		f.Fix = "set from: now if this is intended; a destination that this one replaces may have delivered them; otherwise send them: " + replayExcluded(d.Name, "")
+		if !d.Configured {
+			f.Severity = SeverityInfo // the relays may have from: now
+		}
+		reasons = append(reasons, f)
+	}
+	return reasons
+}
+
+// replayExcluded previews the events that predate a destination, and not those that it filtered out.
+func replayExcluded(destination, terms string) string {
+	return "outrider replay" + commandOption("destination", destination) + commandOption("where", "state:excluded delivery:not_delivered"+terms) + " --dry-run"
+}
+
+// describeFailures adds the cause, if all FAILED rows of the destination have the same one.
+func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
+	f = f.remedy("find the cause, then redrive or discard them", "outrider failures")
+	for _, g := range o.Failures.Groups {
+		if g.Destination != f.Destination || g.Count != failed {
+			continue
+		}
+		f.Message += fmt.Sprintf("; row %s has the error %s", g.Row, classAndMessage(g.Class, cause.Summary(g.Message)))
+		f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
+		if failed.N == 1 {
+			f.Fix, f.Next = failedRemedy(g.Destination, g.Row, g.Advice)
+		}
+	}
+	return f
+}
+
+// failedRemedy returns what resolves one FAILED row, and the command to start with. A row whose content
+// was rejected would only fail again, so that command is not a redrive.
+func failedRemedy(destination, row string, advice Advice) (fix, next string) {
+	where := commandOption("where", FilterTerm("row", row)+" "+FilterTerm("destination", destination))
+	redrive, discard := "outrider redrive"+where+" --dry-run", "outrider discard"+where+" --dry-run"
+	if advice.Category == "data" {
+		return advice.Text + " To correct it: outrider redrive" + where + " --payload-file FILE --dry-run; to discard it: " + discard, rowCommand("show", row)
+	}
+	return advice.Text + " To redrive it: " + redrive + "; to discard it: " + discard, redrive
+}
+
+// lateReasons reports the SLAs that are exceeded. Each refers to the first of causes that can explain it.
+func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
+	for _, age := range o.SLA.Ages {
+		if !age.Breached {
+			continue
+		}
+		what := "the oldest pending row"
+		if age.Type != "" {
+			what += " of type " + age.Type
+		}
+		limit := secondsToDuration(age.MaxAgeSeconds)
+		f := Finding{Code: "sla-exceeded", Destination: age.Destination, Type: age.Type, Limit: "sla.max_age: " + limit.String(),
+			Message: fmt.Sprintf("%s has waited %v; the limit is %v", what, wholeSeconds(age.AgeSeconds), limit)}
+		var d DestinationStatus
+		if i := slices.IndexFunc(o.Status.Destinations, func(d DestinationStatus) bool { return d.Name == age.Destination }); i >= 0 {
+			d = o.Status.Destinations[i]
+		}
+		advice := o.capacityAdvice(d)
+		if i := slices.IndexFunc(causes, func(c Finding) bool { return o.delays(c, d, age.Type) }); i >= 0 {
+			f.Because, advice = causes[i].Code, "resolve the finding "+causes[i].Code
+		}
+		reasons = append(reasons, f.remedy(advice+"; to see what is waiting", listUndelivered(age.Destination)))
+	}
+	return reasons
+}
+
+// delays reports whether a reason can keep a destination's rows of a type waiting.
+func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
+	switch f.Code {
+	case "destination-renamed", "pause-unconfirmed", "relays-differ", "operation-stopped", "capture-inactive", "capture-lag":
+		return false
+	case "failed-events":
+		return f.Destination == d.Name && d.BlockedKeys.N > 0
+	case "type-unserved":
+		return rowType == "" || rowType == f.Type
+	}
+	// The pause of a task worker has that worker's name.
+	return reasonRank(f.Code) < reasonRank("sla-exceeded") && (f.Destination == "" || f.Destination == d.Name || o.Status.Tasks)
+}
+
+// capacityAdvice is for a delay without a cause. It advises more processes only if the existing ones deliver.
+func (o Overview) capacityAdvice(d DestinationStatus) string {
+	delivering := slices.Contains(o.Causes.Delivering, d.Name)
+	switch {
+	case d.Publishing.N > 0 && d.Pending.N == 0:
+		return "the backlog is in flight and has no result yet; check the destination's response times and rate limits"
+	case delivering && o.Status.Tasks:
+		return "tasks are completed without errors, but too slowly; add workers, or raise their concurrency and rate"
+	case delivering:
+		return "events are delivered without errors, but too slowly; add relays, or raise their limits"
+	case o.Status.Tasks && len(o.Status.Processes) == 0 && d.Publishing.N == 0:
+		return "no task is running, and no worker has reported; start a worker, or read its log"
+	}
+	return "neither an error nor a recent delivery is recorded; check whether the backlog shrinks, and read the logs"
+}

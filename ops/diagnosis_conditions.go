@@ -1,0 +1,134 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// delayingCodes are the findings of a store that explain undelivered rows.
+var delayingCodes = []string{"position-invalid", "gap-limit", "rows-missed", "unmapped-status", "rows-isolated", "stuck-publishing"}
+
+func (c ServiceConfig) server() dbcheck.Server {
+	return dbcheck.Server{DB: c.DB, Dialect: c.Dialect, Limits: serverLimits}
+}
+
+// guarded calls read, and ends it within five seconds if a table is locked or the server does not respond.
+func guarded[T any](ctx context.Context, c ServiceConfig, read func(context.Context) (T, error)) (result T, err error) {
+	err = c.server().Guard(ctx, c.Table, func(ctx context.Context) (err error) {
+		result, err = read(ctx)
+		return err
+	})
+	return result, err
+}
+
+// conditions returns SourceStatus.Conditions. A check that fails is reported among them.
+func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding) {
+	var failures error
+	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
+		q.checkLocks, q.checkWritable, q.checkRows, q.checkRegistered, q.checkRenamed, q.checkSettings,
+	} {
+		found, err := check(ctx, s)
+		all, failures = append(all, found...), errors.Join(failures, err)
+	}
+	if failures != nil {
+		all = append(all, ErrorFinding("check-failed", wrap("the diagnosis is incomplete", failures)))
+	}
+	for i, f := range all {
+		all[i] = f.completed()
+		all[i].Message, all[i].Fix = q.cfg.Redact(all[i].Message), q.cfg.Redact(all[i].Fix)
+	}
+	return all
+}
+
+func (q *Queries) checkLocks(ctx context.Context, _ store.Status) ([]Finding, error) {
+	err := q.cfg.server().CheckLocks(ctx, q.cfg.Table)
+	if errors.As(err, new(*dbcheck.Obstacle)) {
+		return []Finding{ErrorFinding(dbcheck.TableLocked, err)}, nil
+	}
+	return nil, err
+}
+
+// checkWritable is silent while relays renew their leases, because this connection can be to a replica.
+func (q *Queries) checkWritable(ctx context.Context, s store.Status) ([]Finding, error) {
+	late := slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.OldestPending > unexplainedAge })
+	renewing := slices.ContainsFunc(s.Relays, func(r store.RelayStatus) bool { return !r.Gone && (!late || r.Seen < unexplainedAge) })
+	if renewing || s.Workers && !late {
+		return nil, nil
+	}
+	found, err := q.cfg.server().CheckReadOnly(ctx)
+	for i := range found {
+		found[i].Fix += "; if only this connection is read-only, check that a relay or worker is running"
+	}
+	return storeFindings(found), err
+}
+
+// checkRows gives codes to the store's warnings.
+func (q *Queries) checkRows(ctx context.Context, s store.Status) ([]Finding, error) {
+	diagnoser := q.cfg.optional.diagnoser
+	if diagnoser == nil || len(s.Warnings) == 0 {
+		return nil, nil
+	}
+	d, _ := diagnoser.Diagnose(ctx) // without a code, a warning is still reported as such
+	return slices.DeleteFunc(storeFindings(d.Findings), func(f Finding) bool { return !slices.Contains(delayingCodes, f.Code) }), nil
+}
+
+// checkRegistered reports work that is in no backlog, because nothing has registered its destination.
+func (q *Queries) checkRegistered(ctx context.Context, s store.Status) (findings []Finding, _ error) {
+	if q.cfg.Tasks && len(s.Destinations) == 0 {
+		page, err := q.scan(ctx, store.ScanParams{States: []store.State{store.Pending}, Limit: 1})
+		if len(page.Events) > 0 {
+			findings = append(findings, Finding{Code: "worker-absent", Message: "tasks are waiting, and no worker has polled for tasks yet"}.
+				remedy("start a worker; to see the tasks", "outrider list --state pending"))
+		}
+		return findings, err
+	}
+	running := slices.ContainsFunc(s.Relays, func(r store.RelayStatus) bool { return !r.Gone })
+	for _, d := range q.cfg.Doctor.Destinations {
+		if running && !slices.ContainsFunc(s.Destinations, func(known store.DestinationStatus) bool { return known.Name == d.Name }) {
+			findings = append(findings, Finding{Code: "destination-unserved", Destination: d.Name,
+				Message: "the destination is configured, but no relay has registered it", Fix: "restart or reload the relays with this configuration"})
+		}
+	}
+	return findings, nil
+}
+
+// checkRenamed reports events that wait for a destination that nothing serves, and that are older than another one.
+func (q *Queries) checkRenamed(ctx context.Context, s store.Status) (findings []Finding, _ error) {
+	for _, old := range s.Destinations {
+		for _, d := range s.Destinations {
+			if old.Name == d.Name || undeliveredEvents(old) == 0 || d.Excluded.N == 0 ||
+				slices.ContainsFunc(old.Leases, store.LeaseStatus.Held) || !slices.ContainsFunc(d.Leases, store.LeaseStatus.Held) {
+				continue
+			}
+			row, err := q.firstMissedRow(ctx, old.Name, d.Name)
+			if err != nil {
+				return findings, err
+			}
+			if row != "" {
+				findings = append(findings, Finding{Code: "destination-renamed", Destination: d.Name,
+					Message: fmt.Sprintf("it may be the new name of %s, which no relay serves; row %s and later rows that predate it were not sent to it", old.Name, row)}.
+					remedy("if so, send them, which repeats any of them that "+old.Name+" has delivered", replayExcluded(d.Name, " row:"+row+"..")))
+			}
+		}
+	}
+	return findings, nil
+}
+
+// firstMissedRow returns the first undelivered row of old, if it predates successor.
+func (q *Queries) firstMissedRow(ctx context.Context, old, successor string) (string, error) {
+	page, err := q.scan(ctx, store.ScanParams{Destination: old, States: []store.State{store.Pending, store.InHand, store.Waiting}, Limit: 1})
+	if err != nil || len(page.Events) == 0 {
+		return "", err
+	}
+	row := page.Events[0].Row
+	entries, err := q.entriesOf(ctx, []string{row})
+	if entries[entryKey{row, successor}].Reason != store.ReasonBeforeStart {
+		return "", err
+	}
+	return row, err
+}

@@ -1,0 +1,169 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/text/shell"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// tableReasons returns what affects all destinations of a table.
+func (o Overview) tableReasons() []Finding {
+	s := o.Status
+	reasons := slices.Clone(s.Conditions)
+	if s.NeedsRebase && !hasCode(reasons, "position-invalid") {
+		reasons = append(reasons, Finding{Code: "position-invalid", Message: "the database was restored or moved, and relays cannot start until it is rebased"}.
+			remedy("stop the relays, and preview the rebase", "outrider rebase --dry-run"))
+	}
+	if s.Capture != nil && s.Capture.Problem != nil {
+		reasons = append(reasons, *s.Capture.Problem)
+	}
+	commands := map[string]string{"position-invalid": "outrider rebase --dry-run", "capture-lost": "outrider capture resync",
+		"stuck-publishing": "outrider list --state publishing", "rows-isolated": "outrider failures"}
+	for i, f := range reasons {
+		reasons[i].Next = cmp.Or(f.Next, commands[f.Code], "outrider doctor")
+	}
+	return reasons
+}
+
+// relayReasons reports what no relay serves. Workers do not register, so their absence shows only
+// in the age of the tasks.
+func (o Overview) relayReasons() (reasons []Finding) {
+	if o.Status.Tasks {
+		return nil
+	}
+	running := slices.ContainsFunc(o.Status.Relays, func(r RelayStatus) bool { return !r.Gone })
+	var waiting []string
+	for _, d := range o.Status.Destinations {
+		backlog := d.undelivered()
+		held := slices.ContainsFunc(d.Leases, func(l LeaseStatus) bool { return l.Held })
+		if running && !held || !running && d.Unconfigured && backlog.N > 0 {
+			reasons = append(reasons, unservedReason(d))
+		} else if backlog.N > 0 {
+			waiting = append(waiting, countText(backlog)+" to "+d.Name)
+		}
+	}
+	if running {
+		return reasons
+	}
+	stopped := Finding{Code: "relay-stopped", Message: "no relay is running"}
+	if len(waiting) > 0 {
+		stopped = Finding{Code: "relay-absent", Message: "no relay is running, and events are waiting to be sent: " + strings.Join(waiting, ", ")}
+	}
+	return append(reasons, stopped.remedy("start a relay, or the application that embeds one", RunCommand))
+}
+
+// RunCommand is the Finding.Next that starts a relay. Only the caller knows its flags.
+const RunCommand = "outrider run"
+
+func unservedReason(d DestinationStatus) Finding {
+	retire := "outrider retire " + shell.Quote(d.Name) + " --dry-run"
+	f := Finding{Code: "destination-unserved", Destination: d.Name,
+		Message: "no running relay serves this destination, so its events are neither delivered nor cleaned up",
+		Fix:     "add it to a relay's configuration, or retire it: " + retire}
+	if d.Unconfigured {
+		f.Message += "; this configuration does not define it"
+	}
+	if backlog := d.undelivered(); backlog.N > 0 {
+		f.Message += "; its backlog is " + countText(backlog)
+		f.Next = listUndelivered(d.Name)
+	}
+	return f
+}
+
+func (o Overview) pauseReasons() (reasons []Finding) {
+	for _, p := range o.Pauses {
+		f := Finding{Code: "destination-paused", Destination: p.Destination, Since: p.At,
+			Message: fmt.Sprintf("delivery was paused by %s (%s)", p.By, cmp.Or(p.Reason, "no reason was given"))}
+		c := p.Confirmation
+		if c == nil {
+			c = &PauseConfirmation{Unknown: c.Doubts()[0]}
+		}
+		if !c.Confirmed {
+			f.Message += ", but the pause is not confirmed"
+		}
+		if c.Unknown != "" {
+			f.Message += "; " + c.Unknown
+		}
+		reasons = append(reasons, f.remedy("resume it", "outrider resume "+shell.Quote(p.Destination)))
+		for _, u := range c.Unconfirmed {
+			reasons = append(reasons, Finding{Code: "pause-unconfirmed", Destination: p.Destination, Relay: u.Name, Message: u.String(), Fix: u.Fix})
+		}
+	}
+	return reasons
+}
+
+// errorReasons reports the most common current error of each destination.
+func (o Overview) errorReasons() (reasons []Finding) {
+	for _, c := range o.Causes.Causes {
+		if !slices.ContainsFunc(reasons, func(f Finding) bool { return f.Destination == c.Destination }) {
+			reasons = append(reasons, c.finding())
+		}
+	}
+	for _, b := range o.Breakers.Destinations {
+		if b.Open > 0 {
+			reasons = append(reasons, Finding{Code: "breaker-open", Destination: b.Destination, Next: "outrider doctor",
+				Message: fmt.Sprintf("circuit breaker open for %v in %d of %d relays: %s", wholeSeconds(b.DownSeconds), b.Open, b.Relays, b.Error),
+				Fix:     "restore the destination or the relays' connection to it; delivery resumes automatically"})
+		}
+	}
+	for _, u := range o.Causes.Unknown {
+		reasons = append(reasons, Finding{Code: "cause-unknown", Destination: u.Destination, Message: u.Reason, Fix: u.Fix, Next: "outrider doctor"})
+	}
+	return append(reasons, o.Causes.Unserved...)
+}
+
+func (c Cause) finding() Finding {
+	f := Finding{Code: "delivery-failing", Destination: c.Destination, Message: c.Text, Next: "outrider failures",
+		Target: c.Advice.Target, Relay: c.Relay, Limit: c.Advice.Limit, Since: c.Since, Until: c.Until,
+		Fix: c.Advice.Text + " Delivery then resumes automatically; to check: " + c.NextCommand()}
+	if c.Backoff {
+		f.Fix = c.Advice.Text + " Then end the wait for the next attempt: " + c.NextCommand()
+	}
+	if c.Outage {
+		f.Severity = SeverityCritical
+	}
+	return f
+}
+
+// operationReasons reports the unfinished operations that no process runs. They prevent another
+// redrive of their events.
+func (o Overview) operationReasons() (reasons []Finding) {
+	for _, op := range o.Operations {
+		problem := "is unfinished, and no process is running it"
+		switch {
+		case op.State.Runnable() && op.Runner != "":
+			continue
+		case op.State == OperationPaused:
+			problem = "is paused (" + cmp.Or(op.StopReason, "no reason was given") + ")"
+		case op.State == OperationAwaitingApproval:
+			problem = "awaits approval"
+		}
+		reasons = append(reasons, Finding{Code: "operation-stopped", Message: fmt.Sprintf("%s %s %s", op.Verb, op.ID, problem)}.
+			remedy("review it", "outrider ops show "+op.ID))
+	}
+	return reasons
+}
+
+func (d DestinationStatus) undelivered() store.Count {
+	return d.Pending.Add(d.Publishing).Add(d.Waiting)
+}
+
+func listUndelivered(destination string) string {
+	return "outrider list" + commandOption("where", "state:pending,waiting,publishing "+FilterTerm("destination", destination))
+}
+
+func countText(c store.Count) string {
+	if c.Estimate {
+		return fmt.Sprint(c.N, " or more")
+	}
+	return fmt.Sprint(c.N)
+}
+
+func wholeSeconds(seconds float64) time.Duration {
+	return secondsToDuration(seconds).Round(time.Second)
+}

@@ -1,0 +1,124 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// DeliverySettings describes how a destination or a task worker is configured, for diagnosis.
+// Viewers can read it, so it must not contain secrets.
+type DeliverySettings struct {
+	// Destination is the name of the destination or worker.
+	Destination string
+	// Type is one of a worker's task types. It is empty for all types.
+	Type string
+	// Target is the address, with the topic or path.
+	Target string
+	// Timeout is the key and the value that limit an attempt, such as "timeout: 30s".
+	Timeout string
+	// Match and Order are those of a destination.
+	Match, Order string
+}
+
+// settingsInUse are the settings that running processes have reported, or else the configured ones.
+type settingsInUse struct {
+	tasks bool
+	all   []processSettings
+	// complete reports that no process is known to run with other settings.
+	complete bool
+}
+
+type processSettings struct {
+	DeliverySettings
+	process string // empty for the configuration
+}
+
+// settings needs no ops tables. Without them, or the privilege to read them, it uses the configuration.
+func (q *Queries) settings(ctx context.Context, status store.Status) settingsInUse {
+	s := settingsInUse{tasks: q.cfg.Tasks || status.Workers, complete: true}
+	processes, _ := q.service.processes(ctx, status.Relays)
+	for _, p := range processes {
+		if p.report == nil || len(p.report.Settings) == 0 {
+			s.complete = false
+			continue
+		}
+		for _, reported := range p.report.Settings {
+			s.all = append(s.all, processSettings{DeliverySettings(reported), p.Name})
+		}
+	}
+	if len(s.all) == 0 {
+		s.all = convertAll(q.cfg.Settings, func(c DeliverySettings) processSettings { return processSettings{DeliverySettings: c} })
+	}
+	return s
+}
+
+// of returns the settings that apply to a destination's events, or to the tasks of a type.
+// An empty type stands for several.
+func (s settingsInUse) of(destination, rowType string) []processSettings {
+	return slices.DeleteFunc(slices.Clone(s.all), func(p processSettings) bool {
+		if s.tasks {
+			return p.Type != "" && rowType != "" && p.Type != rowType
+		}
+		return p.Destination != destination
+	})
+}
+
+// serves is false only if it is known that no worker runs a type.
+func (s settingsInUse) serves(taskType string) bool {
+	return !s.tasks || !s.complete || len(s.all) == 0 || len(s.of("", taskType)) > 0
+}
+
+// locate adds the target and the limit that an error concerns to its advice.
+func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
+	var targets, timeouts []string
+	for _, p := range s.of(destination, rowType) {
+		targets, timeouts = append(targets, p.Target), append(timeouts, p.Timeout)
+	}
+	if a.Limit = alternatives(timeouts); a.Limit != "" && strings.HasPrefix(a.Text, timeoutAdvice) {
+		a.Text += " The limit is " + a.Limit + "."
+	} else {
+		a.Limit = ""
+	}
+	if a.Target = alternatives(targets); a.Target != "" && a.Category != "data" && a.Category != "mixed" {
+		a.Text += " The target is " + a.Target + "."
+	}
+	return a
+}
+
+func alternatives(values []string) string {
+	values = slices.DeleteFunc(values, func(v string) bool { return v == "" })
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(values))), " or ")
+}
+
+// checkSettings reports each destination or worker whose processes would treat a row differently.
+func (q *Queries) checkSettings(ctx context.Context, status store.Status) (findings []Finding, _ error) {
+	all := q.settings(ctx, status).all
+	for i, p := range all {
+		other := slices.IndexFunc(all[i:], func(o processSettings) bool {
+			return p.Destination != "" && o.Destination == p.Destination && o.Type == p.Type && o.DeliverySettings != p.DeliverySettings
+		})
+		if other >= 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Destination == p.Destination }) {
+			findings = append(findings, Finding{Code: "relays-differ", Destination: p.Destination, Type: p.Type, Next: "outrider failures",
+				Message: "its processes have different configurations: " + differences(p, all[i+other]),
+				Fix:     "unless a deployment is in progress, restart or reload the process that has the outdated configuration"})
+		}
+	}
+	return findings, nil
+}
+
+func differences(a, b processSettings) string {
+	values := map[string][2]string{"target": {a.Target, b.Target}, "limit": {a.Timeout, b.Timeout}, "match": {a.Match, b.Match}, "order": {a.Order, b.Order}}
+	var texts []string
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if v := values[key]; v[0] != v[1] {
+			texts = append(texts, fmt.Sprintf("the %s is %s in %s, but %s in %s", key, cmp.Or(v[0], "not set"), a.process, cmp.Or(v[1], "not set"), b.process))
+		}
+	}
+	return strings.Join(texts, "; ")
+}
