@@ -42,7 +42,8 @@ func TestCurrentCauseInConsoleAndAPI(t *testing.T) {
 	}
 	awaitWaiting()
 
-	o.see("/", "because of an error that affects 2 events: "+status)
+	o.see("/", "2 events failing since")
+	o.see("/", status)
 	o.see("/failures", "/confirm/retry-waiting?class=no_target&amp;subject=orders")
 	o.see("/destinations", status)
 	o.see("/doctor", "delivery-failing")

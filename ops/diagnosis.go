@@ -9,7 +9,7 @@ import (
 // reasonOrder lists the codes of Overview.Reasons, cause before symptom. The empty string stands
 // for the codes that are not listed.
 var reasonOrder = []string{
-	"position-invalid", "capture-lost", "table-locked", "read-only", "capture-missing", "", "gap-limit", "rows-missed",
+	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-renamed", "destination-unserved", "type-unserved",
 	"destination-paused", "pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "cause-unknown",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing",

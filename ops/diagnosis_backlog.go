@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -42,34 +43,29 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 
 // replayExcluded previews the events that predate a destination, and not those that it filtered out.
 func replayExcluded(destination, terms string) string {
-	return "outrider replay" + commandOption("destination", destination) + commandOption("where", "state:excluded delivery:not_delivered"+terms) + " --dry-run"
+	return previewCommand("replay"+commandOption("destination", destination), "state:excluded delivery:not_delivered"+terms)
 }
 
-// describeFailures adds the cause, if all FAILED rows of the destination have the same one.
+// describeFailures adds the cause and its remedies, if all FAILED rows of the destination have the same one.
 func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	f = f.remedy("find the cause, then redrive or discard them", "outrider failures")
 	for _, g := range o.Failures.Groups {
 		if g.Destination != f.Destination || g.Count != failed {
 			continue
 		}
-		f.Message += fmt.Sprintf("; row %s has the error %s", g.Row, classAndMessage(g.Class, cause.Summary(g.Message)))
+		f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), classAndMessage(g.Class, cause.Summary(g.Message)))
 		f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
+		where := "state:failed " + FilterTerm("destination", g.Destination)
 		if failed.N == 1 {
-			f.Fix, f.Next = failedRemedy(g.Destination, g.Row, g.Advice)
+			where = rowFilter(g.Destination, g.Row, g.OriginRow)
 		}
+		f.Fix = g.Advice.Text + " To redrive: " + previewCommand("redrive", where)
+		if failed.N == 1 && g.Advice.Category == "data" {
+			f.Fix += "; to correct the payload: " + editCommand(where)
+		}
+		f.Fix += "; to discard: " + previewCommand("discard", where) + "; for details: " + f.Next
 	}
 	return f
-}
-
-// failedRemedy returns what resolves one FAILED row, and the command to start with. A row whose content
-// was rejected would only fail again, so that command is not a redrive.
-func failedRemedy(destination, row string, advice Advice) (fix, next string) {
-	where := commandOption("where", FilterTerm("row", row)+" "+FilterTerm("destination", destination))
-	redrive, discard := "outrider redrive"+where+" --dry-run", "outrider discard"+where+" --dry-run"
-	if advice.Category == "data" {
-		return advice.Text + " To correct it: outrider redrive" + where + " --payload-file FILE --dry-run; to discard it: " + discard, rowCommand("show", row)
-	}
-	return advice.Text + " To redrive it: " + redrive + "; to discard it: " + discard, redrive
 }
 
 // lateReasons reports the SLAs that are exceeded. Each refers to the first of causes that can explain it.

@@ -111,7 +111,7 @@ func (q *Queries) checkRenamed(ctx context.Context, s store.Status) (findings []
 			}
 			if row != "" {
 				findings = append(findings, Finding{Code: "destination-renamed", Destination: d.Name,
-					Message: fmt.Sprintf("it may be the new name of %s, which no relay serves; row %s and later rows that predate it were not sent to it", old.Name, row)}.
+					Message: fmt.Sprintf("it may be the new name of %[1]s, which no relay serves; events that wait for %[1]s predate it, and were not sent to it", old.Name)}.
 					remedy("if so, send them, which repeats any of them that "+old.Name+" has delivered", replayExcluded(d.Name, " row:"+row+"..")))
 			}
 		}

@@ -20,8 +20,8 @@ type Finding struct {
 	Destination string   `json:"destination,omitempty"`
 	Message     string   `json:"message"`
 	Fix         string   `json:"fix"`
-	// Next is the command to run next, if there is one. It changes nothing that the operator has
-	// not previewed, unless it only ends a pause or a wait, starts a relay or resynchronizes capture.
+	// Next is the command to run next, if there is one. It only reads or previews, unless it ends
+	// a pause or starts a relay.
 	Next string `json:"next,omitempty"`
 	// Because is the code of the finding from which this one follows, if any.
 	Because string `json:"because,omitempty"`

@@ -69,7 +69,7 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 	o.Operations = unfinished.Operations
 	o.Status.Conditions = s.conditions(ctx, status)
 	if request, ok := o.FailuresRequest(); ok {
-		o.Failures, _ = s.failures(ctx, request) // the status has their number
+		o.Failures, _ = s.failures(ctx, request, status) // the status has their number
 	}
 	return o, nil
 }

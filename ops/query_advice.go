@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cause"
-	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -85,6 +84,9 @@ func adviceFor(e *store.Entry) Advice {
 	return advise("unknown", "Read the error, and repair its cause"+then)
 }
 
+// Advice returns the remedy for the event's last error.
+func (e Event) Advice() Advice { return adviceFor(new(e.Entry())) }
+
 // causeAdvice is adviceFor for a current error.
 func causeAdvice(c Cause) Advice {
 	e := store.Entry{State: store.Waiting, Class: c.Class, Message: c.Error}
@@ -105,23 +107,6 @@ func (c Cause) NextCommand() string {
 		return "outrider status"
 	}
 	return "outrider retry --waiting" + commandOption("destination", c.Destination) + commandOption("class", c.Class)
-}
-
-func commandOption(name, value string) string {
-	switch {
-	case value == "":
-		return ""
-	case value[0] == '-':
-		return " --" + name + "=" + shell.Quote(value)
-	}
-	return " --" + name + " " + shell.Quote(value)
-}
-
-func rowCommand(name, row string) string {
-	if strings.HasPrefix(row, "-") {
-		name += " --"
-	}
-	return "outrider " + name + " " + shell.Quote(row)
 }
 
 func awaitsDelivery(s store.State) bool {

@@ -102,7 +102,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	case reason.Code != "queued" || len(out.Reasons) == 0:
 		out.Reasons = append(out.Reasons, reason)
 	}
-	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, out))
+	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, x.queries.originRows(ctx, failing.Row)[failing.Row], out))
 	return out, nil
 }
 
@@ -169,8 +169,12 @@ func (x *explainer) currentError(e *store.Entry) []Finding {
 }
 
 // stateCommand returns the command that addresses the state of an event, or "". e is the event,
-// or the one that blocks its key.
-func stateCommand(code string, e *store.Entry, x Explanation) string {
+// or the one that blocks its key. If it is a copy, origin is its row in the adopted table.
+func stateCommand(code string, e *store.Entry, origin string, x Explanation) string {
+	where, id := rowFilter(e.Destination, e.Row, origin), e.Row
+	if origin != "" {
+		id = e.EventID
+	}
 	switch {
 	case code == "needs_rebase":
 		return "outrider rebase --dry-run"
@@ -181,12 +185,11 @@ func stateCommand(code string, e *store.Entry, x Explanation) string {
 	case e.Reason == store.ReasonClaimNeverExpires:
 		return rowCommand("retry", e.Row)
 	case code == "excluded" && x.Resend.Verdict != "impossible":
-		return "outrider replay" + commandOption("where", FilterTerm("row", e.Row)+" "+FilterTerm("destination", e.Destination)) + " --dry-run"
-	case e.State == store.Failed && x.Resend.Verdict != "impossible":
-		_, next := failedRemedy(e.Destination, e.Row, x.Advice)
-		return next
+		return previewCommand("replay", where)
+	case e.State == store.Failed && x.Resend.Verdict != "impossible" && x.Advice.Category != "data": // rejected content would fail again
+		return previewCommand("redrive", where)
 	case code == "failed", code == "blocked":
-		return rowCommand("show", e.Row)
+		return rowCommand("show", id)
 	}
 	return ""
 }

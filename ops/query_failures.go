@@ -28,10 +28,14 @@ var groupFields = map[string][]string{
 
 // Failures groups the FAILED events that match a filter.
 func (q *Queries) Failures(ctx context.Context, r FailuresRequest) (FailureReport, error) {
-	return guarded(ctx, q.cfg, func(ctx context.Context) (FailureReport, error) { return q.failures(ctx, r) })
+	return guarded(ctx, q.cfg, func(ctx context.Context) (FailureReport, error) {
+		status, _ := q.leaseStatus(ctx) // after an error, the configuration's settings apply
+		return q.failures(ctx, r, status)
+	})
 }
 
-func (q *Queries) failures(ctx context.Context, r FailuresRequest) (FailureReport, error) {
+// failures uses the relays in status to name the targets and limits.
+func (q *Queries) failures(ctx context.Context, r FailuresRequest, status store.Status) (FailureReport, error) {
 	limit, err := resultLimit(r.Limit)
 	if err != nil {
 		return FailureReport{}, err
@@ -57,9 +61,10 @@ func (q *Queries) failures(ctx context.Context, r FailuresRequest) (FailureRepor
 	}
 	report := g.report(limit, now)
 	if len(report.Groups) > 0 {
-		status, _ := q.leaseStatus(ctx) // after an error, the configuration's settings apply
 		settings := q.settings(ctx, status)
+		origins := q.originRows(ctx, convertAll(report.Groups, func(g FailureGroup) string { return g.Row })...)
 		for i, group := range report.Groups {
+			report.Groups[i].OriginRow = origins[group.Row]
 			report.Groups[i].Advice = settings.locate(group.Advice, group.Destination, group.Type)
 		}
 	}

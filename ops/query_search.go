@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -225,4 +226,17 @@ func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage,
 		return page, errorf(ErrInvalid, "%w", err)
 	}
 	return page, cmp.Or(err, resolveDeliveries(ctx, q.recorder(), scannedEntries(page)))
+}
+
+// originRows returns the rows of an adopted table of which up to store.MaxRows rows are copies. It omits
+// those that it cannot read, and is empty for any other table.
+func (q *Queries) originRows(ctx context.Context, rows ...string) map[string]string {
+	origins := map[string]string{}
+	if strings.HasSuffix(q.cfg.Source, ".copies") {
+		page, _ := q.scan(ctx, store.ScanParams{Rows: rows, Limit: store.MaxRows, Content: store.WithHeaders})
+		for _, e := range page.Events {
+			origins[e.Row] = originRow(e.Record)
+		}
+	}
+	return origins
 }

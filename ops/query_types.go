@@ -124,6 +124,8 @@ type FailureGroup struct {
 	// Row and Message are examples.
 	Row     string `json:"row"`
 	Message string `json:"message"`
+	// OriginRow is the row of an adopted table of which Row is a copy.
+	OriginRow string `json:"origin_row,omitempty"`
 	// FirstSeen and LastSeen bound the times of the events' last failures, if known.
 	FirstSeen time.Time `json:"first_seen,omitzero"`
 	LastSeen  time.Time `json:"last_seen,omitzero"`

@@ -87,7 +87,7 @@ func (q *Queries) verdict(v evidence) Resend {
 	case v.Erased:
 		r.Verdict = "impossible"
 		r.Text += " Its row or payload was removed, so it can be sent again only from an archive."
-	case awaitsDelivery(v.State):
+	case awaitsDelivery(v.State) && v.Reason != store.ReasonClaimNeverExpires:
 		r.Verdict = "unnecessary"
 		r.Text += " It is still queued."
 	case q.cfg.Tasks:

@@ -230,13 +230,13 @@ func (c copyService) Failures(ctx context.Context, r ops.FailuresRequest) (ops.F
 	return report, c.translate(ctx, n, err)
 }
 
-func (c copyService) Causes(ctx context.Context, r ops.CausesRequest) (ops.CauseReport, error) {
-	report, err := c.service.Causes(ctx, r)
+func (c copyService) Overview(ctx context.Context) (ops.Overview, error) {
+	o, err := c.service.Overview(ctx)
 	var n rowNames
-	for i := range report.Causes {
-		n.add(&report.Causes[i].Row)
+	for i := range o.Causes.Causes {
+		n.add(&o.Causes.Causes[i].Row)
 	}
-	return report, c.translate(ctx, n, err)
+	return o, c.translate(ctx, n, err)
 }
 
 func (c copyService) Retry(ctx context.Context, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {

@@ -40,7 +40,9 @@ func (c *failuresCmd) Run(a *app) error {
 		o, err := q.Overview(ctx)
 		v.causesView = causesMatching(o, where)
 		// The reasons that precede the errors can be their cause, or keep a redrive from finishing.
-		v.Reasons = slices.DeleteFunc(c.reasons(o), func(f ops.Finding) bool { return ops.CompareReasons(f, ops.Finding{Code: "delivery-failing"}) >= 0 })
+		v.Reasons = slices.DeleteFunc(c.reasons(o), func(f ops.Finding) bool {
+			return ops.CompareReasons(f, ops.Finding{Code: "delivery-failing"}) >= 0 || f.Code == "destination-renamed"
+		})
 		return v, err
 	}
 	r, err := runQuery(a, &c.selection, read, ops.FailuresRequest{Where: c.Where, By: strings.Join(c.By, ","), Limit: c.Limit})

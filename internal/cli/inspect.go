@@ -295,6 +295,7 @@ func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
 			table(w, verdictRows(e, verdict)...)
 		}
 		if stateOf(e) == store.Failed {
+			fmt.Fprintln(w, e.Advice().Text)
 			fmt.Fprintf(w, "to discard it and unblock its key: outrider skip %s%s\n", quote(e.Row), c.only(r, e))
 		}
 	}
@@ -347,7 +348,11 @@ func (c *showCmd) next(events []ops.EventDetail) string {
 	for _, state := range []store.State{store.Failed, store.Waiting} { // what needs somebody first
 		for _, d := range events {
 			for _, e := range d.Destinations {
-				if !d.Deleted && stateOf(e) == state { // else it would fail again
+				switch {
+				case d.Deleted || stateOf(e) != state: // a deleted row would fail again
+				case state == store.Failed && e.Advice().Category == "data":
+					return "outrider redrive" + option("where", ops.FilterTerm("row", e.Row)) + " --payload-file FILE --dry-run" + c.only(d, e)
+				default:
 					return "outrider retry " + quote(e.Row) + c.only(d, e)
 				}
 			}

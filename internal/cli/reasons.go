@@ -53,7 +53,13 @@ func reasonText(f ops.Finding) string {
 
 func writeReasons(w io.Writer, reasons []ops.Finding) {
 	for _, f := range reasons {
-		fmt.Fprintf(w, "%s\n  fix: %s\n", reasonText(f), line(f.Fix, 4000))
+		fix := remedyCommand.ReplaceAllStringFunc(line(f.Fix, 4000), func(command string) string { // so that each can be copied
+			if command, more := strings.CutSuffix(command, ";"); more {
+				return command + "\n      "
+			}
+			return command
+		})
+		fmt.Fprintf(w, "%s\n  fix: %s\n", reasonText(f), fix)
 	}
 	if len(reasons) > 0 {
 		fmt.Fprintln(w)

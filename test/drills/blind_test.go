@@ -40,7 +40,10 @@ func (p *process) ends() *process {
 // suggestion returns the command in the line "next:", or in doctor's first fix.
 func (p *process) suggestion() string {
 	p.term.t.Helper()
-	return p.commandAfter(`^(?:next|  fix):`)
+	if strings.Contains(p.cmd.String(), "outrider doctor") {
+		return p.commandAfter(`^  fix:`)
+	}
+	return p.commandAfter(`^next:`)
 }
 
 // commandAfter returns the first command that follows a label on its line. Unless it is

@@ -75,7 +75,9 @@ func stuckPublishing(d *drill) {
 	d.startDelivery()
 	d.wantDelivered("2")
 
-	status := d.status().prints("warning: .*claim")
+	d.run("outrider explain 1").prints("needs a retry", "^next: outrider retry 1").omits("unnecessary|still queued")
+	d.doctor().prints("stuck-publishing").omits("start a relay")
+	status := d.status().prints("claim")
 	status.follow().captures("ROW", `^(\d+) .*PUBLISHING`)
 	d.run(status.find(`release it with (outrider .*)$`))
 	d.wantDelivered("1", "2")

@@ -45,12 +45,13 @@ type drill struct {
 
 	// writeConfig applies changes to these settings.
 	dsn, listen, metricsEvery, sampleEvery, destination, retry, retention string
+	name, from, worker                                                    string
 }
 
 func newDrill(t *testing.T, table string, procedure []string) *drill {
 	t.Helper()
 	d := &drill{terminal: newTerminal(t, procedure), receiver: newReceiver(t), listen: "off", metricsEvery: "15s",
-		sampleEvery: "1s", retry: "immediate: 0, max_attempts: 1"}
+		sampleEvery: "1s", name: "orders", from: "from: earliest, ", retry: "immediate: 0, max_attempts: 1"}
 	d.dialect, d.kind, _ = strings.Cut(table, "-")
 	if d.httpWorker = d.kind == "workers"; d.httpWorker {
 		d.kind = "tasks"
@@ -115,13 +116,13 @@ func (d *drill) writeConfig() {
 	if d.retention != "" {
 		source += "\n  retention: {busy_percent: 100, max_latency: unlimited, max_replication_lag: unlimited, " + d.retention + "}"
 	}
-	delivery := fmt.Sprintf("destinations: [{name: orders, from: earliest, retry: {%s}, breaker: {cap: 500ms}, %s}]", d.retry, d.destination)
+	delivery := fmt.Sprintf("destinations: [{name: %s, %sretry: {%s}, breaker: {cap: 500ms}, %s}]", d.name, d.from, d.retry, d.destination)
 	if d.httpWorker {
 		delay := "1s"
 		if d.retry == longBackoff {
 			delay = "1h"
 		}
-		delivery = fmt.Sprintf("workers: [{name: orders, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: %s, poll: 100ms}]", d.receiver.url, delay)
+		delivery = fmt.Sprintf("workers: [{name: orders, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: %s, poll: 100ms, %s}]", d.receiver.url, delay, d.worker)
 	}
 	d.writeFile("outrider.yaml", fmt.Sprintf(`
 listen: %s

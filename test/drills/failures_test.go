@@ -16,7 +16,7 @@ func failFirstEvent(d *drill, status int) {
 // diagnoseFailed follows doctor to the causes of the FAILED events.
 func diagnoseFailed(d *drill) *process {
 	d.t.Helper()
-	return d.doctor().choose(fixOf("failed-events"))
+	return d.doctor().choose(fixOf("failed-events") + ".*(?:for details|discard them):")
 }
 
 func poisonDiscarded(d *drill) {
@@ -42,9 +42,9 @@ func poisonEdited(d *drill) {
 func keyBlocked(d *drill) {
 	failFirstEvent(d, http.StatusInternalServerError)
 
-	event := d.status().follow().prints("returned 500").follow().prints("rejected by the receiver")
+	status := d.status().prints("row 1 has the error .*returned 500")
 	d.receiver.repair()
-	event.follow()
+	status.choose("To redrive:").prints("may have taken effect").follow().prints("1 of 1 succeeded")
 	d.wantDelivered("1 2 3", "4")
 }
 

@@ -49,6 +49,7 @@ func (s Server) CheckLocks(ctx context.Context, table string) error {
 // postgresLock needs no privileges. A request that is still waiting blocks later ones too, so it is
 // attributed to the session for which it waits. A session holds a tuple lock while it waits for a row.
 func (s Server) postgresLock(ctx context.Context, table string) (l lock, err error) {
+	_, name := sqldb.SplitName(table) // an adopted table need not be in this connection's search path
 	err = s.DB.QueryRowContext(ctx, `
 		select case locktype when 'tuple' then 'a row of ' else '' end || 'table ' || relation::regclass, blocks_reads, seconds, coalesce(pid, 0), client
 		from (select l.locktype, l.relation, a.pid, l.locktype = 'relation' and l.mode = 'AccessExclusiveLock' as blocks_reads,
@@ -59,10 +60,10 @@ func (s Server) postgresLock(ctx context.Context, table string) (l lock, err err
 		      join pg_class c on c.oid = l.relation and c.relkind in ('r', 'p')
 		      left join pg_stat_activity a on a.pid = case when l.granted and l.locktype = 'relation' then l.pid else (pg_blocking_pids(l.pid))[1] end
 		      where l.database = (select oid from pg_database where datname = current_database())
-		        and (c.oid = to_regclass($1) or c.relname like 'outbox\_%' and pg_table_is_visible(c.oid))
+		        and (c.oid = to_regclass($1) or to_regclass($1) is null and c.relname = $2 or c.relname like 'outbox\_%' and pg_table_is_visible(c.oid))
 		        and (l.locktype = 'tuple' or l.mode in ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock'))) x
 		where seconds >= case when blocks_reads then 1 else 3 end order by blocks_reads desc, seconds desc limit 1`,
-		sqldb.For(s.Dialect).Quote(table)).Scan(&l.subject, &l.blocksReads, &l.seconds, &l.session, &l.client)
+		sqldb.For(s.Dialect).QuoteTable(table), name).Scan(&l.subject, &l.blocksReads, &l.seconds, &l.session, &l.client)
 	return l, err
 }
 

@@ -1,0 +1,146 @@
+package drills
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// capacityAdvice matches the advice that is wrong whenever another cause is known.
+const capacityAdvice = `add (relays|workers)|start a (relay|worker)|no relay is running|no problems`
+
+// TestDiagnosis requires that the commands name the same cause, with the facts that locate it.
+func TestDiagnosis(t *testing.T) {
+	t.Parallel()
+	for _, s := range []scenario{
+		{"TypeUnserved", "", typeUnserved, "sqlite-workers", workers},
+		{"TableLocked", "", tableLocked, "postgres-native mysql-adopted", "postgres-adopted postgres-workers mysql-native mysql-stream"},
+		{"Renamed", "", destinationRenamed, "sqlite-native", "postgres-native mysql-stream"},
+		{"ReadOnly", "", databaseReadOnly, "postgres-native", "postgres-adopted"},
+		{"RelaysDiffer", "", relaysDiffer, "postgres-native", "mysql-native mysql-stream postgres-adopted"},
+		{"HandlerSlow", "", handlerSlow, "sqlite-workers", workers},
+		{"ContentRejected", "", contentRejected, "sqlite-adopted", events},
+	} {
+		for _, table := range s.tables() {
+			t.Run(s.name+"/"+table, func(t *testing.T) {
+				t.Parallel()
+				s.run(newDrill(t, table, nil))
+			})
+		}
+	}
+}
+
+// wantCause requires that status, doctor and explain print a cause, and that doctor has the finding.
+func (d *drill) wantCause(code, row string, patterns ...string) {
+	d.t.Helper()
+	d.awaitOutput("status", patterns[0])
+	for _, p := range []*process{d.status(), d.doctor().prints(`^(CRITICAL|WARNING) ` + code), d.run("outrider explain " + row)} {
+		p.prints(patterns...).omits(capacityAdvice)
+	}
+}
+
+// runPrinted runs the command that follows a label.
+func (p *process) runPrinted(label string) *process {
+	p.term.t.Helper()
+	return p.term.startExactly(strings.Replace(p.find(label+` (outrider .*)$`), "TEXT", "repaired", 1)).exits(0)
+}
+
+func typeUnserved(d *drill) {
+	d.worker = "types: [{name: OrderPlaced}], sla: {max_age: 1s}"
+	d.receiver.respond(http.StatusTooManyRequests, "3")
+	d.enqueue(shipped, "a", "b")
+	d.enqueue(placed, "c")
+	d.startDelivery()
+	d.awaitOutput("status", "(?s)429.*BREACHED")
+
+	d.wantCause("type-unserved", "1", "no known worker lists the type OrderShipped; its pending tasks: 2")
+	d.status().prints("1 task failing").omits("[23] tasks failing")
+	d.run("outrider explain 1").omits("429|waits to be claimed")
+}
+
+func tableLocked(d *drill) {
+	d.enqueue(placed, "a")
+	d.startDelivery()
+	d.wantDelivered("1")
+	session, err := d.db.Conn(d.t.Context())
+	d.check(err)
+	defer session.Close()
+	identify, lock, unlock := "select pg_backend_pid()", "begin; lock table "+d.table, "rollback"
+	if d.dialect == "mysql" {
+		identify, lock, unlock = "select connection_id()", "lock tables "+d.table+" write", "unlock tables"
+	}
+	var id int
+	d.check(session.QueryRowContext(d.t.Context(), identify).Scan(&id))
+	_, err = session.ExecContext(d.t.Context(), lock)
+	d.check(err)
+
+	for _, command := range []string{"status", "doctor", "explain 1", "failures"} {
+		d.start("outrider " + command).exits(exitFailed).prints(fmt.Sprintf(`table %s is locked by session %d `, d.table, id)).omits(capacityAdvice)
+	}
+	_, err = session.ExecContext(d.t.Context(), unlock)
+	d.check(err)
+	d.doctor().omits("table-locked")
+}
+
+func destinationRenamed(d *drill) {
+	d.enqueue(placed, "a", "b")
+	d.startDelivery()
+	d.wantDelivered("1", "2")
+	d.relay.stop()
+	d.enqueue(shipped, "a", "b")
+	d.name, d.from = "billing", ""
+	d.startDelivery()
+	d.awaitOutput("status", "may be the new name of orders")
+
+	d.doctor().prints("destination-renamed")
+	d.status().runPrinted("^next:").prints(`events: +2\b`).runPrinted("^next:").prints("2 of 2 succeeded")
+	d.wantPayloads(d.receiver.accepted(), "1", "2", "3", "4")
+}
+
+func databaseReadOnly(d *drill) {
+	d.startDelivery()
+	d.awaitOutput("status", "64 of 64")
+	d.relay.stop()
+	d.enqueue(placed, "a")
+	var name string
+	d.check(d.db.QueryRow("select current_database()").Scan(&name))
+	d.exec("alter database %s set default_transaction_read_only = on", name)
+
+	d.wantCause("read-only", "1", "the database is read-only")
+}
+
+func relaysDiffer(d *drill) {
+	outdated := newReceiver(d.t)
+	outdated.respondToAll(http.StatusNotFound)
+	d.retry, d.destination = longBackoff, outdated.destination(0)
+	d.startDelivery()
+	d.awaitOutput("status", "64 of 64")
+	d.enqueue(placed, "a")
+	d.awaitState("waiting", 1)
+	d.destination = d.receiver.destination(0)
+	d.startDelivery()
+
+	d.wantCause("relays-differ", "1", `the target is \S+ in \S+, but \S+ in \S+`, outdated.url, d.receiver.url)
+	d.run("outrider failures").prints(outdated.url, "different configurations")
+}
+
+func handlerSlow(d *drill) {
+	d.worker = "timeout: 200ms, max_attempts: 1"
+	d.receiver.respond(noResponse, "1")
+	d.enqueue(placed, "a")
+	d.startDelivery()
+	d.awaitState("failed", 1)
+
+	d.wantCause("failed-events", "1", "The limit is timeout: 200ms", "may have done the work", d.receiver.url)
+	d.run("outrider failures").prints("timeout: 200ms").omits("probably temporary")
+}
+
+func contentRejected(d *drill) {
+	failFirstEvent(d, http.StatusRequestEntityTooLarge)
+
+	d.wantCause("failed-events", "1", "returned 413", "The message is too large")
+	d.run("outrider show 1").prints("^next: outrider redrive .* --payload-file FILE").omits("outrider retry")
+	d.status().runPrinted("to discard:").runPrinted("^next:").prints("1 of 1 succeeded")
+	d.wantDelivered("2 3", "4")
+}
