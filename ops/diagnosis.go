@@ -29,7 +29,10 @@ var unfounded = map[string][]string{
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of
 // either, cause before symptom. It is empty only if every report was read and shows no such reason.
 // The commands in a reason lack the flags that select the table.
-func (o Overview) Reasons() []Finding {
+func (o Overview) Reasons() []Finding { return omitUnfounded(o.allReasons()) }
+
+// allReasons includes the unfounded ones, which apply if the operator ignores their cause.
+func (o Overview) allReasons() []Finding {
 	reasons := slices.Concat(o.tableReasons(), o.relayReasons(), o.pauseReasons(), o.errorReasons(), o.operationReasons())
 	for _, d := range o.Status.Destinations {
 		reasons = append(reasons, o.backlogReasons(d)...)
@@ -39,7 +42,7 @@ func (o Overview) Reasons() []Finding {
 			Fix: "correct this error; a server must have this version, and a role needs the privileges of a viewer", Next: "outrider doctor"})
 	}
 	slices.SortStableFunc(reasons, CompareReasons)
-	reasons = omitUnfounded(append(reasons, o.lateReasons(omitUnfounded(reasons))...))
+	reasons = append(reasons, o.lateReasons(omitUnfounded(reasons))...)
 	slices.SortStableFunc(reasons, CompareReasons)
 	for i := range reasons {
 		reasons[i] = reasons[i].completed()

@@ -32,9 +32,9 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 	renamed := slices.ContainsFunc(o.Status.Conditions, func(f Finding) bool { return f.Code == "destination-renamed" && f.Destination == d.Name })
 	if d.Excluded.N > 0 && !d.FromNow && !renamed {
 		f := counted("events-excluded", "EXCLUDED events, which are older than the destination and were not sent to it", d.Excluded)
-		f.Fix = "set from: now if this is intended; a destination that this one replaces may have delivered them; otherwise send them: " + replayExcluded(d.Name, "")
-		if !d.Configured {
-			f.Severity = SeverityInfo // the relays may have from: now
+		f = f.remedy("set from: now if this is intended; a destination that this one replaces may have delivered them; otherwise send them", replayExcluded(d.Name, ""))
+		if !d.Configured { // the relays may have from: now
+			f.Severity, f.Next = SeverityInfo, ""
 		}
 		reasons = append(reasons, f)
 	}

@@ -54,7 +54,7 @@ func (o Overview) relayReasons() (reasons []Finding) {
 	if len(waiting) > 0 {
 		stopped = Finding{Code: "relay-absent", Message: "no relay is running, and events are waiting to be sent: " + strings.Join(waiting, ", ")}
 	}
-	return append(reasons, stopped.remedy("start a relay, or the application that embeds one", RunCommand))
+	return append(reasons, stopped.remedy("start a relay", RunCommand))
 }
 
 // RunCommand is the Finding.Next that starts a relay. Only the caller knows its flags.

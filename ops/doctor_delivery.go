@@ -42,7 +42,7 @@ func (d *Doctor) checkDelivery(ctx context.Context) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	findings := o.Reasons()
+	findings := o.allReasons()
 	if err = o.incomplete(); err != nil { // the caller reports it
 		findings = slices.DeleteFunc(findings, func(f Finding) bool { return f.Code == "check-failed" })
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -43,6 +44,7 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 	configure := func(keys string) string {
 		return writeConfig(t, "listen: \"off\"\nsources: [{name: shop, "+source+"}]\ndestinations: [{name: out, log: {}"+keys+"}]\n")
 	}
+	const filter = "state:excluded delivery:not_delivered"
 	omitted, now, earliest := configure(""), configure(", from: now"), configure(`, from: earliest, match: "header.tenant:acme"`)
 	listed := func(file, state string) int {
 		var v listView
@@ -89,13 +91,18 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 		var status statusView
 		runInto(t, &status, "status", "-c", file)
 		s := status.Sources[0]
-		if advised := strings.Contains(fmt.Sprint(s.Warnings), "outrider retire out"); s.Destinations[0].Excluded.N != 2 || advised == (file == now) {
+		if advised := strings.Contains(fmt.Sprint(s.Warnings), "outrider replay --destination out --where '"+filter+"' --dry-run"); s.Destinations[0].Excluded.N != 2 || advised == (file == now) {
 			t.Errorf("status: %+v", s)
 		}
 	}
 
-	mustRun(t, "retire", "out", "--yes", "-c", earliest)
-	relayUntil(earliest, "published", 1)
+	mustRun(t, "migrate", "up", "--set", "ops", "-c", earliest)
+	var preview ops.Preview
+	runInto(t, &preview, "replay", "--destination", "out", "--where", filter, "--dry-run", "-c", earliest)
+	p := start(t, "run", "-c", earliest)
+	wantOutput(t, mustRun(t, "replay", "--token", preview.Token, "--reason", "missed", "-c", earliest), "1 of 1 succeeded")
+	p.signal(t, os.Interrupt)
+	p.end(t)
 	if n := listed(earliest, "excluded"); n != 1 {
 		t.Errorf("%d events are excluded by the match, want 1", n)
 	}

@@ -203,14 +203,14 @@ func TestStatusCountsWaiting(t *testing.T) {
 	one := store.Count{N: 1}
 	for _, x := range []expectation{
 		{"two destinations", &countStore{destinations: []store.DestinationStatus{{Name: "a", Pending: one, Waiting: one, Scheduled: one}, {Name: "b", Publishing: one}, {Name: "c", Scheduled: one}}},
-			[]string{"status", "--db", db}, []string{"warning: no relay is running, and events are waiting to be sent: 2 to a, 1 to b; start one: outrider run"}, nil},
+			[]string{"status", "--db", db}, []string{"no relay is running, and events are waiting to be sent: 2 to a, 1 to b\n  fix: start a relay: outrider run"}, nil},
 		{"due later only", &countStore{destinations: []store.DestinationStatus{{Name: "a", Scheduled: one}}},
-			[]string{"status", "--db", db}, []string{"no relay is running\n"}, []string{"warning:"}},
+			[]string{"status", "--db", db}, []string{"no relay is running\n"}, []string{"are waiting"}},
 		{"one that the file does not name", &countStore{destinations: []store.DestinationStatus{{Name: "a", Pending: one}, {Name: "old", Pending: one}}},
-			[]string{"status", "-c", file}, []string{"events are waiting to be sent: 1 to a; start one: outrider run -c " + file,
-				"warning: backlog of 1 for destination old, which is not defined in " + file, "outrider retire old -c " + file}, []string{"1 to old"}},
+			[]string{"status", "-c", file}, []string{"events are waiting to be sent: 1 to a\n  fix: start a relay: outrider run -c " + file,
+				"this configuration does not define it; its backlog is 1", "outrider retire old --dry-run -c " + file}, []string{"1 to old"}},
 		{"nothing that the file names", &countStore{destinations: []store.DestinationStatus{{Name: "old", Pending: one}}},
-			[]string{"status", "-c", file}, []string{"warning: backlog of 1 for destination old"}, []string{"start one"}},
+			[]string{"status", "-c", file}, []string{"old: no running relay serves this destination"}, []string{"next: outrider run"}},
 	} {
 		x.check(t)
 	}

@@ -54,7 +54,7 @@ func TestStatusNamesTheSource(t *testing.T) {
 	file := []string{"status", "-c", "testdata/two.yaml"}
 	failed := store.DestinationStatus{Name: "orders", Failed: store.Count{N: 1}}
 	for _, x := range []expectation{
-		{"failed", &countStore{destinations: []store.DestinationStatus{failed}}, file, []string{"next: outrider list --state failed -c testdata/two.yaml --source shop\n"}, nil},
+		{"failed", &countStore{destinations: []store.DestinationStatus{failed}}, file, []string{"next: outrider failures -c testdata/two.yaml --source shop\n"}, nil},
 		{"moved", &fakeStore{moved: true}, file, []string{
 			"next: outrider rebase --dry-run -c testdata/two.yaml --source shop\n",
 			"`outrider rebase --dry-run -c testdata/two.yaml --source stock`, then run `outrider rebase -c testdata/two.yaml --source stock`\n",

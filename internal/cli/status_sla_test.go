@@ -38,7 +38,7 @@ destinations:
 			}
 		}
 		mustRun(t, "pause", "orders", "--reason", "broker upgrade", "--db", r.owner)
-		if out := mustRun(t, "status", "--db", r.owner); !strings.Contains(out, "(broker upgrade); resume it: outrider resume orders") {
+		if out := mustRun(t, "status", "--db", r.owner); !strings.Contains(out, "(broker upgrade)") || !strings.Contains(out, "resume it: outrider resume orders") {
 			t.Errorf("status does not show the pause:\n%s", out)
 		}
 		if out := mustRun(t, "status", "--db", r.owner, "-o", "json"); !strings.Contains(out, `"max_age_seconds": 3600`) {

@@ -94,7 +94,7 @@ func destinationRenamed(d *drill) {
 	d.awaitOutput("status", "may be the new name of orders")
 
 	d.doctor().prints("destination-renamed")
-	d.status().runPrinted("^next:").prints(`events: +2\b`).runPrinted("^next:").prints("2 of 2 succeeded")
+	d.status().runPrinted("^next:").prints(`selected: +2,`).runPrinted("^next:").prints("2 of 2 succeeded")
 	d.wantPayloads(d.receiver.accepted(), "1", "2", "3", "4")
 }
 
@@ -107,7 +107,7 @@ func databaseReadOnly(d *drill) {
 	d.check(d.db.QueryRow("select current_database()").Scan(&name))
 	d.exec("alter database %s set default_transaction_read_only = on", name)
 
-	d.wantCause("read-only", "1", "the database is read-only")
+	d.wantCause("read-only", "1", "[Tt]he database is read-only")
 }
 
 func relaysDiffer(d *drill) {

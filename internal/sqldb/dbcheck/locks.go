@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -16,7 +17,7 @@ import (
 type lock struct {
 	subject     string
 	blocksReads bool
-	seconds     int64 // for which it is known to have existed
+	seconds     int64 // of the longest wait for it
 	session     int64 // 0: unknown
 	client      string
 }
@@ -42,7 +43,7 @@ func (s Server) CheckLocks(ctx context.Context, table string) error {
 	if l.session != 0 {
 		holder, fix = fmt.Sprintf("session %d (%s)", l.session, l.client), "let that session finish, or end it: "+fmt.Sprintf(end, l.session)
 	}
-	message := fmt.Sprintf("%s is locked by %s, which has been in the way for at least %v", l.subject, holder, time.Duration(l.seconds)*time.Second)
+	message := fmt.Sprintf("%s is locked by %s; statements have waited for %v", l.subject, holder, time.Duration(l.seconds)*time.Second)
 	return outrider.WithHint(&Obstacle{TableLocked, message, l.blocksReads}, fix)
 }
 
@@ -53,7 +54,8 @@ func (s Server) postgresLock(ctx context.Context, table string) (l lock, err err
 	err = s.DB.QueryRowContext(ctx, `
 		select case locktype when 'tuple' then 'a row of ' else '' end || 'table ' || relation::regclass, blocks_reads, seconds, coalesce(pid, 0), client
 		from (select l.locktype, l.relation, a.pid, l.locktype = 'relation' and l.mode = 'AccessExclusiveLock' as blocks_reads,
-		             concat('user ', a.usename, ', application_name ', quote_nullable(a.application_name)) as client,
+		             concat('user ', a.usename, ', application_name ', quote_nullable(a.application_name),
+		                    to_char(a.xact_start at time zone 'UTC', '", in a transaction since "YYYY-MM-DD"T"HH24:MI:SS"Z"')) as client,
 		             floor(extract(epoch from clock_timestamp() - (select min(w.waitstart) from pg_locks w
 		                   where w.pid = l.pid or l.locktype = 'relation' and w.database = l.database and w.relation = l.relation)))::bigint as seconds
 		      from pg_locks l
@@ -80,7 +82,10 @@ func (s Server) mysqlLock(ctx context.Context, table string) (l lock, err error)
 	if err != nil {
 		return l, err
 	}
-	l.subject = "table " + regexp.MustCompile(`(?i)`+ours).FindString(statement) + ", or another that is used with it,"
+	if !strings.Contains(statement, name) {
+		name = regexp.MustCompile(`(?i)` + ours).FindString(statement)
+	}
+	l.subject = "table " + name + ", or another that is used with it,"
 	_ = s.DB.QueryRowContext(ctx, `select concat('table ', h.object_name), t.processlist_id, concat('user ', t.processlist_user)
 		from performance_schema.threads waiter
 		join performance_schema.metadata_locks w on w.owner_thread_id = waiter.thread_id and w.lock_status = 'PENDING'

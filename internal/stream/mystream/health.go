@@ -75,7 +75,7 @@ func (h Health) checkOrder(ctx context.Context) (findings []store.Finding, err e
 	if problem, fix := splitWarning(order.GapWarning); problem != "" {
 		findings = append(findings, store.Finding{Code: "gaps-open", Message: problem, Fix: fix})
 		if order.AtGapLimit {
-			findings = append(findings, store.Finding{Code: "gap-limit", Message: "delivery to all destinations waits for gaps in the row IDs to close", Fix: fix})
+			findings = append(findings, store.Finding{Code: "gap-limit", Message: "the outbox has reached its limit of open gaps in the row IDs, so delivery to all destinations waits", Fix: fix})
 		}
 	}
 	if problem, fix := splitWarning(order.StrayWarning); problem != "" {
