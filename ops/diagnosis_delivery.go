@@ -23,7 +23,7 @@ func (o Overview) tableReasons() []Finding {
 		reasons = append(reasons, *s.Capture.Problem)
 	}
 	commands := map[string]string{"position-invalid": "outrider rebase --dry-run", "capture-lost": "outrider capture resync",
-		"stuck-publishing": "outrider list --state publishing", "rows-isolated": "outrider failures"}
+		"rows-missed": "outrider rebase --force --dry-run", "stuck-publishing": "outrider list --state publishing", "rows-isolated": "outrider failures"}
 	for i, f := range reasons {
 		reasons[i].Next = cmp.Or(f.Next, commands[f.Code], "outrider doctor")
 	}

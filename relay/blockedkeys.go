@@ -30,7 +30,7 @@ func (r *Relay) warnOfBlockedKeys(ctx context.Context) {
 		if slices.Contains(skipping, d.Name) && d.Failed.N > 0 && d.BlockedKeys.N > 0 {
 			r.log.Warn("keys are blocked; order: skip does not apply to events that were marked FAILED under order: block",
 				"destination", d.Name, "blocked_keys", d.BlockedKeys.N, "failed", d.Failed.N,
-				"hint", "retry or skip those events (outrider retry --all); an event that fails again no longer blocks its key")
+				"hint", "redrive or discard those events, which outrider failures lists; an event that fails again no longer blocks its key")
 		}
 	}
 }

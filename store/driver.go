@@ -80,5 +80,5 @@ func SayNew(log *slog.Logger, destination string, passed int64) {
 		return
 	}
 	log.Warn("new destination starts at the next event; existing events are not sent to it", "destination", destination, "events", passed,
-		"hint", "to send them, stop the relay, run outrider retire "+destination+" --yes, and restart the relay with from: earliest; that sends all stored events, including those already published")
+		"hint", "unless that is intended, run the replay that outrider status prints")
 }

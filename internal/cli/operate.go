@@ -426,7 +426,7 @@ func (c *rebaseCmd) Run(a *app) error {
 			return err
 		}
 		view := rebaseView{report.From, report.To, report.Pending, report.Changed, c.DryRun, needed, loss}
-		return a.print(view, func(w io.Writer) { writeRebase(w, view) }, c.next(view))
+		return a.print(view, func(w io.Writer) { writeRebase(w, view, c.Force) }, c.next(view))
 	})
 }
 
@@ -453,7 +453,7 @@ func (c *rebaseCmd) needed(a *app, svc service) (bool, error) {
 	return s.NeedsRebase, err
 }
 
-func writeRebase(w io.Writer, v rebaseView) {
+func writeRebase(w io.Writer, v rebaseView, forced bool) {
 	switch v.From {
 	case "": // MySQL
 		fmt.Fprintln(w, "rows with reused or missed IDs get new IDs; the counts include only those")
@@ -468,7 +468,7 @@ func writeRebase(w io.Writer, v rebaseView) {
 	switch {
 	case v.Changed:
 		fmt.Fprintln(w, "rebase complete: relays can be started")
-	case v.DryRun && !v.Needed:
+	case v.DryRun && !v.Needed && !forced:
 		fmt.Fprintln(w, "dry run: nothing was changed, and no rebase is needed")
 	case v.DryRun:
 		fmt.Fprintln(w, "dry run: nothing was changed")
@@ -483,6 +483,9 @@ func writeRebase(w io.Writer, v rebaseView) {
 func (c *rebaseCmd) next(v rebaseView) string {
 	if v.DryRun && v.Needed {
 		return "outrider rebase" + c.flags()
+	}
+	if v.DryRun && c.Force {
+		return "outrider rebase --force" + c.flags()
 	}
 	if v.CaptureLoss != "" {
 		return c.resyncCommand()

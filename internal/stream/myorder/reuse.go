@@ -17,7 +17,7 @@ var ErrHalted = errors.New("delivery has stopped, because new events could be mi
 
 func haltError(reason string) error {
 	return outrider.WithHint(fmt.Errorf("%w: %s", ErrHalted, reason),
-		"this follows a TRUNCATE, a restore or a failover that lost commits; stop all relays and run: outrider rebase")
+		"this follows a TRUNCATE, a restore or a failover that lost commits; stop all relays and preview the repair: outrider rebase --dry-run")
 }
 
 // Verify returns an error that wraps ErrHalted if the order is halted, or if the table shows that

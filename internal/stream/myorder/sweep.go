@@ -130,5 +130,5 @@ func deleteOrphans(t *sqldb.Tx, after, last int64) error {
 
 func strayWarning(n int64, examples []int64) string {
 	return fmt.Sprintf("rows of outbox_events were inserted with an ID that relays had already passed, and may not be delivered (%d in total, such as %s); "+
-		"leave the id column to the database, and to deliver these rows, stop all relays and run: outrider rebase --force", n, list(examples[:min(len(examples), 5)]))
+		"leave the id column to the database, and to deliver these rows, stop all relays and preview the repair: outrider rebase --force --dry-run", n, list(examples[:min(len(examples), 5)]))
 }
