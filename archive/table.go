@@ -29,7 +29,15 @@ func NewTable(db *sql.DB, dialect outrider.Dialect, source string) (*Archive, er
 	return a, nil
 }
 
-const tableHint = "check the connection and the role's privileges; if the archive tables are missing, run outrider migrate up --set ops"
+func withTableHint(err error) error {
+	switch {
+	case sqldb.IsTableDenied(err):
+		return outrider.WithHint(err, "compare the role's privileges with the output of: outrider migrate grants")
+	case sqldb.SQLState(err) == "42P01", sqldb.IsMySQLError(err, sqldb.MySQLNoSuchTable), err != nil && strings.Contains(err.Error(), "no such table"):
+		return outrider.WithHint(err, "to create the archive tables, run: outrider migrate up --set ops")
+	}
+	return err
+}
 
 // tableStorage stores each JSON line as a row. It holds no connection between
 // statements, so the code that produces or consumes events can share its pool.
@@ -52,12 +60,12 @@ func (t tableStorage) writeData(ctx context.Context, m Manifest, write func(io.W
 		}
 		ordinal++
 		err = batch.add(ctx, len(line), m.Name, ordinal, id, strings.TrimSuffix(string(line), "\n"))
-		return len(line), outrider.WithHint(err, tableHint)
+		return len(line), withTableHint(err)
 	}))
 	if err != nil {
 		return err
 	}
-	return outrider.WithHint(batch.flush(ctx), tableHint)
+	return withTableHint(batch.flush(ctx))
 }
 
 // eventID decodes only the first field of a line.
@@ -68,7 +76,7 @@ func eventID(line []byte) (id string, err error) {
 
 func (t tableStorage) writeManifest(ctx context.Context, name string, data []byte) error {
 	_, err := t.db.ExecContext(ctx, t.db.bind("insert into outbox_archives (name, source, manifest) values (?, ?, ?)"), name, t.source, string(data))
-	return outrider.WithHint(err, tableHint)
+	return withTableHint(err)
 }
 
 func (t tableStorage) openManifest(ctx context.Context, name string) (io.ReadCloser, error) {
@@ -77,7 +85,7 @@ func (t tableStorage) openManifest(ctx context.Context, name string) (io.ReadClo
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil, fs.ErrNotExist
 	}
-	return io.NopCloser(strings.NewReader(manifest)), outrider.WithHint(err, tableHint)
+	return io.NopCloser(strings.NewReader(manifest)), withTableHint(err)
 }
 
 func (t tableStorage) openData(ctx context.Context, m Manifest) (io.ReadCloser, error) {
@@ -87,7 +95,7 @@ func (t tableStorage) openData(ctx context.Context, m Manifest) (io.ReadCloser, 
 func (t tableStorage) names(ctx context.Context) ([]string, error) {
 	rows, err := t.db.QueryContext(ctx, t.db.bind("select name from outbox_archives where source = ?"), t.source)
 	if err != nil {
-		return nil, outrider.WithHint(err, tableHint)
+		return nil, withTableHint(err)
 	}
 	return sqldb.Collect(rows, sqldb.OneColumn[string])
 }
@@ -113,7 +121,7 @@ type tableReader struct {
 func (r *tableReader) Read(p []byte) (int, error) {
 	if r.page.Len() == 0 {
 		if err := r.fetch(); err != nil {
-			return 0, outrider.WithHint(err, tableHint)
+			return 0, withTableHint(err)
 		}
 	}
 	return r.page.Read(p)

@@ -69,7 +69,7 @@ func (r *reader) topic(ctx context.Context, name string) (*topicInfo, error) {
 	}
 	info := r.topics[name]
 	if info.refuse != nil && !info.missing() {
-		return nil, checkError("cannot read the topic", info.refuse.Err, hintRead)
+		return nil, readError(name, info.refuse.Err)
 	}
 	return info, nil
 }
@@ -150,6 +150,10 @@ func (r *reader) Read(ctx context.Context, topic string, visit func(readback.Mes
 	if err == nil {
 		return nil
 	}
+	return readError(topic, err)
+}
+
+func readError(topic string, err error) error {
 	if err = fmt.Errorf("kafka: cannot read topic %q: %w", topic, err); errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return outrider.WithHint(err, hintRead)
 	}

@@ -101,3 +101,12 @@ func TestResolveAnswer(t *testing.T) {
 		t.Error("an empty answer was accepted without a default")
 	}
 }
+
+// No server knows this zone, as one without time zone tables knows none.
+func TestAdoptDialogPrintsTheHintOfAnError(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, "mysql", "t", `create table t (id bigint primary key, aggregate_id text, payload text, created_at datetime, published_at datetime);
+		insert into t values (1, 'a', '{}', utc_timestamp() + interval 317 minute, null)`)
+	_, shown, _ := adoptOnTerminal(t, a, strings.Repeat("skip\n", 4)+"Asia/Atlantis\n", "--to=log:")
+	wantOutput(t, shown, `zone "Asia/Atlantis": unknown time zone`, "hint: use UTC or an offset such as +09:00; named zones require the server's time zone tables")
+}

@@ -32,7 +32,7 @@ func (d *decoder) table(n *node, path string) *rowstore.Table {
 		}
 		*pending = *pending.items[0]
 	}
-	d.requireValue(child(n, "zone"), join(path, "zone"), "the time zone in which the application writes timestamps, such as Asia/Seoul or +09:00")
+	d.requireValue(child(n, "zone"), join(path, "zone"), "the time zone in which the application writes timestamps: UTC, an offset such as +09:00, or a name that the database knows")
 	d.requireValue(child(n, "delivered"), join(path, "delivered"), "delete to delete delivered rows, or note to keep them")
 	d.structure(n, reflect.ValueOf(t).Elem(), path)
 	if slices.Contains(none, "status.published") && t.Status != nil {

@@ -28,3 +28,11 @@ func TestStatusValues(t *testing.T) {
 		}
 	}
 }
+
+// The database may know no names, as MySQL without its time zone tables.
+func TestOpenZoneRecommendsNoName(t *testing.T) {
+	_, err := Parse("f", []byte("sources:\n- name: shop\n  mysql: {dsn: 'mysql://h/d'}\n  table:\n    name: t\n    zone:\n"), environment)
+	if err == nil || !strings.Contains(err.Error(), "an offset such as +09:00, or a name that the database knows") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -63,18 +63,15 @@ func readZone(ctx context.Context, db *sqldb.DB, name string) (zone, error) {
 	case db.Kind() == outrider.MySQL:
 		err = db.Row(ctx, []any{&known}, `select convert_tz('2020-01-01 00:00:00', ?, '+00:00') is not null`, name)
 	}
-	if err == nil && !known {
-		err = errNoZone
-	}
 	if err != nil {
+		return z, fmt.Errorf("rowstore: zone %q: %w", name, err)
+	}
+	if !known {
 		hint := "use UTC or an offset such as +09:00"
 		if db.Kind() == outrider.MySQL {
 			hint += "; named zones require the server's time zone tables: see mysql_tzinfo_to_sql"
 		}
-		if err = outrider.WithHint(fmt.Errorf("zone %q: %w", name, err), hint); errors.Is(err, errNoZone) {
-			err = mismatch(err)
-		}
-		return z, fmt.Errorf("rowstore: %w", err)
+		return z, fmt.Errorf("rowstore: %w", mismatch(outrider.WithHint(fmt.Errorf("zone %q: %w", name, errNoZone), hint)))
 	}
 	return z, nil
 }
