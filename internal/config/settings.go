@@ -31,38 +31,48 @@ func (c *Config) DeliverySettings(src Source) (all []ops.DeliverySettings) {
 			if t := sink.traits(); t.timeout > 0 && t.timeout <= d.PublishTimeout {
 				s.Timeout = fmt.Sprintf("%s.%s: %v", d.sinkKey(), t.timeoutKey, t.timeout)
 			}
-			s.Target = c.visibleTarget(d.targets())
+			s.Target = c.visibleTargets(d)
 		}
 		all = append(all, s)
 	}
 	return all
 }
 
-// targets is Address with the target of each route.
-func (d Destination) targets() string {
+// visibleTargets is Destination.Address with the target of each route.
+func (c *Config) visibleTargets(d Destination) string {
 	if len(d.Routes) == 0 {
-		return d.Address()
+		return c.visibleTarget(d.Address())
 	}
 	var targets []string
 	for _, r := range d.Rules() {
-		targets = append(targets, d.Sink().address("/"+redact.URL(r.To.String())))
+		targets = append(targets, c.visibleTarget(d.Sink().address("/"+redact.URL(r.To.String()))))
 	}
 	return strings.Join(targets, ", ")
 }
 
 var (
-	httpURL = regexp.MustCompile(`https?://[^/\s]+/\S+`)
-	// pathToken matches a segment that may authorize requests, as in the URL of a chat webhook.
-	pathToken = regexp.MustCompile(`/[\w=:-]{20,}($|[/?,])`)
+	// httpURL has groups for the origin, the path, and the start of a query or fragment.
+	httpURL = regexp.MustCompile(`(?i)^((?:https?://|\{)[^/?#]*)([^?#]*)([?#]?)`)
+	// plainSegment matches lowercase words, versions and template fields. Any other segment may be a token.
+	plainSegment = regexp.MustCompile(`^(?:(?:[a-z]{1,16}|v\d{1,2}|\{[^{}]*\})(?:[._-]|$))*$`)
 )
 
+// visibleTarget removes what may authorize requests, as the path of a chat webhook does.
+// Validation refuses credentials before the host.
 func (c *Config) visibleTarget(target string) string {
-	return httpURL.ReplaceAllStringFunc(c.Redact(target), func(url string) string {
-		return pathToken.ReplaceAllStringFunc(url, func(segment string) string {
-			if !strings.ContainsAny(segment, "0123456789") && strings.ToLower(segment) == segment {
-				return segment // words
-			}
-			return pathToken.ReplaceAllString(segment, "/"+Redacted+"$1")
-		})
-	})
+	target = c.Redact(target)
+	url := httpURL.FindStringSubmatch(target)
+	if url == nil {
+		return target
+	}
+	path := strings.Split(url[2], "/")
+	for i, segment := range path {
+		if !plainSegment.MatchString(segment) {
+			path[i] = Redacted
+		}
+	}
+	if url[3] != "" {
+		url[3] += Redacted
+	}
+	return url[1] + strings.Join(path, "/") + url[3]
 }
