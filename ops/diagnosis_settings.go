@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -105,18 +106,21 @@ func (q *Queries) checkSettings(ctx context.Context, status store.Status) (findi
 		})
 		if other >= 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Destination == p.Destination }) {
 			findings = append(findings, Finding{Code: "relays-differ", Destination: p.Destination, Type: p.Type, Next: "outrider failures",
-				Message: "its processes have different configurations: " + differences(p, all[i+other]),
+				Message: "its processes have different configurations: " + differences(ctx, p, all[i+other]),
 				Fix:     "unless a deployment is in progress, restart or reload the process that has the outdated configuration"})
 		}
 	}
 	return findings, nil
 }
 
-func differences(a, b processSettings) string {
+func differences(ctx context.Context, a, b processSettings) string {
 	values := map[string][2]string{"target": {a.Target, b.Target}, "limit": {a.Timeout, b.Timeout}, "match": {a.Match, b.Match}, "order": {a.Order, b.Order}}
 	var texts []string
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if v := values[key]; v[0] != v[1] {
+			if key == "match" && maskOf(ctx).hasRules() && strings.Contains(v[0]+v[1], "header.") {
+				v = [2]string{errtext.Masked, errtext.Masked}
+			}
 			texts = append(texts, fmt.Sprintf("the %s is %s in %s, but %s in %s", key, cmp.Or(v[0], "not set"), a.process, cmp.Or(v[1], "not set"), b.process))
 		}
 	}
