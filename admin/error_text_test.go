@@ -17,6 +17,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -43,7 +44,7 @@ var (
 // destination "orders" has rows 1 and 2 FAILED and row 3 waiting, row 4 is blocked, and row 5
 // has a receipt. The destination "down" is unavailable. A redrive has paused, an edit and a
 // replay from the archive are previewed, and a group has a note. Task 1 has a result, task 2
-// is FAILED and task 3 is waiting.
+// is FAILED and task 3 is waiting. Cleanup has failed, and the destinations' URLs have secrets.
 type quotingOutbox struct {
 	*ops.Service
 	tasks                     *ops.Service
@@ -58,6 +59,28 @@ func (quotingArchive) ReadEvents(_ context.Context, _ []string, _, _ time.Time, 
 	e.ID, e.Headers = "archived", personalHeaders
 	return yield(store.Retained{Record: outrider.Record{Event: e, Row: "99", CreatedAt: time.Now()},
 		States: map[string]store.State{"orders": store.Published}, Columns: map[string]*string{"result": new(personal)}})
+}
+
+// failingArchive quotes the events, as a database can that rejects them.
+type failingArchive struct{ ops.Archive }
+
+func (failingArchive) Write(context.Context, func(func(store.Retained) error) error) (string, error) {
+	return "", errors.New("incorrect string value: " + personalPayload)
+}
+
+const secretURL = "https://hooks.test/services/T01/Xyzzy?k=xyzzy"
+
+// secretSettings has two configurations of "orders" that differ in the value of a header.
+func secretSettings() []ops.DeliverySettings {
+	c := must(config.Parse("f", []byte(`
+sources: [{name: shop, sqlite: {path: x}}]
+destinations:
+- {name: orders, to: "`+secretURL+`", http: {}, match: "header.api-key:xyzzy"}
+- {name: down, to: /orders, rabbitmq: {urls: ["amqp://broker.test"], user: zuzanna, password: quux}}`), nil))
+	settings := c.DeliverySettings(c.Sources[0])
+	other := settings[0]
+	other.Match = ""
+	return append(settings, other)
 }
 
 func quoteTask(ctx context.Context, t *store.Task) error {
@@ -98,6 +121,10 @@ func quoteRequest(_ context.Context, m sink.Message) sink.Result {
 	return r
 }
 
+func quoteTarget(_ context.Context, m sink.Message) sink.Result {
+	return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Receipt: m.To, Err: errors.New("the endpoint returned 404 Not Found: cannot POST " + m.To)}
+}
+
 func waitUntil(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
@@ -113,7 +140,11 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 	db, events, tasks := openTables(t, outrider.SQLite, filepath.Join(t.TempDir(), "shop.db"))
 	var running sync.WaitGroup
 	t.Cleanup(func() { running.Wait(); events.Close(); tasks.Close(); db.Close() })
-	s := must(ops.NewService(ops.ServiceConfig{Store: events, DB: db, Dialect: outrider.SQLite, Logger: quiet, Archive: quotingArchive{}}))
+	s := must(ops.NewService(ops.ServiceConfig{Store: events, DB: db, Dialect: outrider.SQLite, Logger: quiet, Archive: quotingArchive{},
+		Settings: secretSettings(), Doctor: ops.DoctorConfig{Destinations: []ops.DoctorDestination{{Name: "orders",
+			Open: func() (sink.Sink, error) { return memsink.New(memsink.Config{Decide: quoteTarget}), nil },
+			To:   func(*outrider.Record) (string, error) { return secretURL, nil },
+		}}}}))
 	o := quotingOutbox{Service: s, tasks: must(ops.NewService(ops.ServiceConfig{Store: tasks, Tasks: true, DB: db, Dialect: outrider.SQLite, Logger: quiet}))}
 	if err := o.add(ctx); err != nil {
 		t.Fatal(err)
@@ -135,6 +166,12 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 		attempted := must(o.tasks.Events(ctx, ops.EventsRequest{Where: "state:published,failed,waiting"})).Events
 		arrived := must(s.Events(ctx, ops.EventsRequest{Where: "state:published"})).Events
 		return len(failed) == 3 && len(attempted) == 3 && len(arrived) == 1 && len(breakers) > 0 && personalText.MatchString(breakers[0].Error)
+	})
+	cleaner := must(ops.NewCleaner(tasks.(store.Retainer), ops.Config{DB: db, Dialect: outrider.SQLite, Job: "outbox_tasks", Logger: quiet,
+		Policy: ops.Policy{Published: time.Second, Archive: failingArchive{}}}))
+	waitUntil(t, "cleanup fails", func() bool {
+		_, err := cleaner.RunOnce(ctx, ops.RunOptions{})
+		return errors.Is(err, ops.ErrArchive)
 	})
 	group := must(s.Failures(ctx, ops.FailuresRequest{})).Groups[0]
 	must(s.SetFailureNote(ctx, by, ops.NoteRequest{Group: group.Label, Text: "reported to the receiver"}))
@@ -257,6 +294,7 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 		"GET /", "GET /events", "GET /failures", "GET /keys", "GET /event?id=3", "GET /operations/" + o.operation, "GET /api/v1/rows",
 		"GET /api/v1/events/4/explanation", "GET /api/v1/events/1/trace", "GET /api/v1/audit", "POST /api/v1/previews",
 		"GET /api/v1/events/5/trace", "GET /api/v1/tasks/1", "GET /api/v1/tasks/2", "GET /api/v1/tasks/3", "GET /event?id=1&tasks=1",
+		"GET /api/v1/retention?tasks=true", "GET /api/v1/retention/runs?tasks=true", "GET /api/v1/doctor", "GET /api/v1/doctor?tasks=true",
 	} {
 		if !personalText.MatchString(permitted[line]) {
 			t.Errorf("%s does not show the error to an administrator: %.300s", line, permitted[line])
@@ -272,6 +310,9 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 		request{line: "GET /api/v1/events?where=header.api-key:x*", token: token}.want(t, h, http.StatusForbidden, "is masked")
 		request{line: "GET /api/v1/operations/" + o.archived + "/items", token: token}.want(t, h, http.StatusOK, `"event_id":"archived"`)
 		request{line: "GET /failures", token: token}.want(t, h, http.StatusOK, "422 Unprocessable Entity")
+		for _, text := range []string{"has the error refused", "https://hooks.test/services/[redacted]/[redacted]?[redacted]", "amqp://broker.test", "the match is [masked]"} {
+			request{line: "GET /api/v1/doctor", token: token}.want(t, h, http.StatusOK, text)
+		}
 		client := clientOf(listen(t, h), token)
 		group := must(client.Failures(ctx, ops.FailuresRequest{})).Groups[0]
 		for where, want := range map[string]int{
@@ -296,6 +337,9 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 	}
 	request{line: "GET /audit?verify=1", token: "viewer"}.want(t, plain, http.StatusOK, "The hash chain is intact")
 
+	for token, want := range map[string]string{"admin": "cannot POST " + secretURL, "operator": "404 Not Found: [masked]"} {
+		request{line: "POST /api/v1/destinations/orders/test", token: token}.want(t, plain, http.StatusOK, want)
+	}
 	for token, h := range callers {
 		wantMasked(t, token, o.requestAll(h, token, "POST"))
 	}
@@ -320,4 +364,28 @@ func TestApprovingAnEditRequiresThePayloadPermission(t *testing.T) {
 	request{line: "POST /api/v1/operations/" + id + "/approve", token: "approver"}.want(t, h, http.StatusForbidden, "permission to view payloads")
 	request{line: "POST /actions/approve", body: "subject=" + id, token: "approver"}.want(t, h, http.StatusForbidden, "permission to view payloads")
 	request{line: "POST /api/v1/operations/" + id + "/approve", token: "reviewer"}.want(t, h, http.StatusOK, `"approved_by":"reviewer"`)
+}
+
+// A viewer can read the target of a reroute in its operation. The verdict has no more of it.
+func TestVerdictShowsNoMoreOfARerouteThanItsOperation(t *testing.T) {
+	t.Parallel()
+	const target = "https://hooks.test/other?token=secret"
+	ctx, by, s := t.Context(), ops.Actor{Name: "owner"}, failedOutbox(t, true, order("1", "{}"))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	r := must(relay.New(relay.Config{Store: s.Config().Store, Logger: quiet, Destinations: []relay.Destination{{Name: "orders", Sink: memsink.New(memsink.Config{})}}}))
+	running.Go(func() { _ = r.Run(ctx) })
+	id := must(s.Preview(ctx, by, ops.PreviewRequest{Verb: ops.VerbReroute, All: true, Target: target})).Token
+	must(s.StartOperation(ctx, by, ops.StartRequest{Token: id, Reason: "test"}))
+	must(must(ops.NewRunner(s, ops.RunnerConfig{Poll: 20 * time.Millisecond})).RunOperation(ctx, id))
+	replay := must(s.Preview(ctx, by, ops.PreviewRequest{Verb: ops.VerbReplay, All: true, Destination: "orders"})).Token
+
+	h := newHandler(Config{Sources: []Source{SourceOf(s)}, Access: roleTokens()})
+	const redacted = "https://hooks.test/other?token=xxxxx"
+	for line, want := range map[string]string{
+		"GET /operations/" + id: target, "GET /api/v1/audit": target,
+		"GET /api/v1/events/1": `"rerouted_to":"` + redacted, "GET /api/v1/operations/" + replay: "payload to " + redacted,
+	} {
+		request{line: line, token: "viewer"}.want(t, h, http.StatusOK, want)
+	}
 }

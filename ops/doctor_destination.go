@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -82,8 +83,14 @@ func (d *Doctor) TestPublish(ctx context.Context, actor Actor, req TestPublishRe
 		Delivered: r.Status == sink.Delivered, Receipt: d.cfg.Redact(r.Receipt), DurationSeconds: time.Since(start).Seconds(),
 	}
 	if !result.Delivered {
-		result.ErrorClass, result.Error = string(r.Class), d.cfg.Redact(fmt.Sprint(r.Err))
+		result.ErrorClass, result.Error = string(r.Class), visibleError(ctx, d.cfg.Redact(fmt.Sprint(r.Err)))
 		result.Fix = d.cfg.Redact(cmp.Or(outrider.Hint(r.Err), testPublishFix(r.Class)))
+	}
+	if maskOf(ctx).hasRules() {
+		result.Receipt = maskReceipt(result.Receipt)
+		if strings.Contains(result.Target, "://") { // the URL of a webhook can be its credential
+			result.Target = errtext.Masked
+		}
 	}
 	return result, nil
 }

@@ -81,7 +81,7 @@ func (r *Retention) CleanupHistory(ctx context.Context, req CleanupHistoryReques
 		return history, cleanupError(err)
 	}
 	for _, run := range runs {
-		run.Error = r.cfg.Redact(run.Error)
+		run.Error = visibleError(ctx, r.cfg.Redact(run.Error)) // the database's error can quote a row
 		history.Runs = append(history.Runs, run.Report(r.cfg.Source))
 	}
 	history.Job, err = r.cleanupJob(ctx, table)
@@ -133,7 +133,7 @@ func (r *Retention) cleanupJob(ctx context.Context, table string) (CleanupJob, e
 	return CleanupJob{
 		Source: r.cfg.Source, Table: table, Owner: s.Owner,
 		Paused: s.Paused, PausedAt: s.PausedAt, PausedBy: s.PausedBy, PauseReason: s.PauseReason,
-		LastCompletedAt: s.LastCompletedAt, LastVerifiedAt: s.LastVerifiedAt, ArchiveError: r.cfg.Redact(s.ArchiveError),
+		LastCompletedAt: s.LastCompletedAt, LastVerifiedAt: s.LastVerifiedAt, ArchiveError: visibleError(ctx, r.cfg.Redact(s.ArchiveError)),
 	}, cleanupError(err)
 }
 
