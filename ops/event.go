@@ -18,7 +18,7 @@ type Event struct {
 	AggregateID   string `json:"aggregate_id"`
 	Key           string `json:"key"`
 	Unordered     bool   `json:"unordered,omitempty"`
-	// OriginRow is the row of an adopted table of which this event is a copy. Only Queries.Events sets it.
+	// OriginRow is the row of an adopted table of which this event is a copy. Only Queries.Events and Queries.Event set it.
 	OriginRow string `json:"origin_row,omitempty"`
 	// State is PENDING, WAITING (for a retry), SCHEDULED, PUBLISHING, PUBLISHED,
 	// FAILED, DISCARDED or EXCLUDED. It is UNKNOWN for a row of an adopted table

@@ -27,6 +27,9 @@ func (q *Queries) Event(ctx context.Context, r EventRequest) (EventDetails, erro
 	var out EventDetails
 	for _, d := range details {
 		e := newEventDetail(ctx, d, r.Full)
+		for i := range e.Destinations {
+			e.Destinations[i].OriginRow = e.OriginRow
+		}
 		if e.Resend, err = q.verdictsOn(ctx, d); err != nil {
 			return EventDetails{}, err
 		}
@@ -71,7 +74,7 @@ func (s *Service) Lookup(ctx context.Context, id string) ([]EventDetail, error) 
 
 // neighbors reads only one page, because a table need not have an index on the key.
 func (q *Queries) neighbors(ctx context.Context, row string, p store.ScanParams, n int) ([]Event, error) {
-	p.Limit = n + 1
+	p.Limit, p.Content = n+1, q.listedContent()
 	page, err := q.scan(ctx, p)
 	events := searchResult{events: page.Events}.list()
 	return slices.DeleteFunc(events, func(e Event) bool { return e.Row == row || e.Key != p.Key }), err
@@ -91,7 +94,7 @@ func newEventDetail(ctx context.Context, d store.Detail, full bool) EventDetail 
 		limit = 0
 	}
 	return EventDetail{
-		Row: r.Row, ID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
+		Row: r.Row, OriginRow: originRow(&r), ID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
 		Key: r.Key, Unordered: r.Unordered, Lane: r.Lane, ContentType: r.ContentType, Traceparent: r.Traceparent,
 		CreatedAt: jsonTime(r.CreatedAt), AvailableAt: jsonTime(r.AvailableAt), Deleted: d.Gone,
 		Headers: mask.MaskHeaders(r.Headers), Payload: mask.Preview(r.Payload, limit),

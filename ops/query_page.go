@@ -32,11 +32,7 @@ func (q *Queries) Events(ctx context.Context, r EventsRequest) (EventPage, error
 	if err != nil {
 		return EventPage{}, err
 	}
-	content := store.EntryOnly
-	if strings.HasSuffix(q.cfg.Source, ".copies") { // for Event.OriginRow
-		content = store.WithHeaders
-	}
-	s, err := q.newSearch(ctx, f, content)
+	s, err := q.newSearch(ctx, f, q.listedContent())
 	if err != nil {
 		return EventPage{}, err
 	}
@@ -58,6 +54,14 @@ func (q *Queries) Events(ctx context.Context, r EventsRequest) (EventPage, error
 		reverseRows(page.Events)
 	}
 	return page, nil
+}
+
+// listedContent is what searchResult.list needs. The origin of a copy is in a header.
+func (q *Queries) listedContent() store.Content {
+	if strings.HasSuffix(q.cfg.Source, ".copies") {
+		return store.WithHeaders
+	}
+	return store.EntryOnly
 }
 
 // searchResult is a run of matches in scan order.

@@ -77,6 +77,8 @@ type EventDetail struct {
 	CreatedAt     time.Time         `json:"created_at"`
 	AvailableAt   time.Time         `json:"available_at,omitzero"`
 	Payload       Payload           `json:"payload"`
+	// OriginRow is the row of an adopted table of which this event is a copy.
+	OriginRow string `json:"origin_row,omitempty"`
 	// Deleted reports that only the delivery state remains.
 	Deleted      bool    `json:"deleted,omitempty"`
 	Destinations []Event `json:"destinations"`

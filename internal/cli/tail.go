@@ -57,6 +57,9 @@ func printTailEvent(a *app, e ops.Event) error {
 	if a.json {
 		return json.NewEncoder(a.out).Encode(e)
 	}
+	if e.OriginRow != "" {
+		e.Row += " (copy of row " + e.OriginRow + ")"
+	}
 	text := fmt.Sprintf("%s  %s  %-10s  %s  %s  %s  %s", stamp(e.CreatedAt), line(e.Row, 80), e.State,
 		line(cmp.Or(e.Destination, "-"), 80), line(e.Type, 40), keyText(e.Key, e.Unordered), line(why(e), 200))
 	_, err := fmt.Fprintln(a.out, strings.TrimSpace(text))

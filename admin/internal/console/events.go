@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/internal/web"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -29,11 +30,16 @@ func verbsFor(state string) []ops.Verb {
 	return nil
 }
 
-// searchFilter combines the search box and the state tab. A single word is an ID.
+// searchFilter combines the search box and the state tab. A single word is an ID. Among the copies
+// of an adopted table it is that table's, unless it is a UUID, which has an index as an event ID.
 func searchFilter(v *view) string {
 	where := v.Param("where")
 	if where != "" && !strings.ContainsAny(where, ": ") {
-		where = ops.FilterTerm("id", strings.Trim(where, `"'#`))
+		field, id := "id", strings.Trim(where, `"'#`)
+		if _, err := outrider.ParseID(id); err != nil && strings.HasSuffix(v.Source, ".copies") {
+			field = "origin"
+		}
+		where = ops.FilterTerm(field, id)
 	}
 	if state := v.Param("state"); state != "" {
 		where += " " + ops.FilterTerm("state", state)
@@ -80,6 +86,9 @@ func loadEvent(ctx context.Context, v *view) ([]event, error) {
 	var events []event
 	for _, detail := range details.Events {
 		e := event{EventDetail: detail, SameKey: slices.Concat(detail.Before, detail.Destinations, detail.After)}
+		if e.OriginRow != "" {
+			v.Title = "Event " + e.Row + ", copy of row " + clip(e.OriginRow)
+		}
 		for _, x := range explained.Explanations {
 			if x.Event.Row == e.Row {
 				e.Deliveries = append(e.Deliveries, delivery{x, verbsFor(x.Event.State)})
