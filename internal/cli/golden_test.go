@@ -17,6 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -40,7 +41,12 @@ func callWithin(ctx context.Context, st store.Store, args ...string) string {
 	var out, errs strings.Builder
 	a := &app{ctx: ctx, in: strings.NewReader(""), out: &out, err: &errs, open: drivers.OpenInspector}
 	if st != nil {
-		a.open = func(context.Context, config.Source, *slog.Logger) (store.Store, error) { return st, nil }
+		a.open = func(_ context.Context, src config.Source, _ *slog.Logger) (store.Store, error) {
+			if src.Secondary() && src.Name == "db" { // the task table that --db looks for
+				return nil, migrate.ErrMissing
+			}
+			return st, nil
+		}
 	}
 	code := a.run(args)
 	return formatCall(args, out.String(), errs.String(), code)

@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -121,7 +122,7 @@ func (a *app) runCommand(k *kong.Context) error {
 	switch {
 	case s.Copies && err == nil && len(all) == 0:
 		return usagef("--copies requires --config or --server, and an adopted table with several destinations")
-	case s.Copies && err != nil, errors.Is(err, context.DeadlineExceeded):
+	case s.Copies && err != nil, errors.Is(err, context.DeadlineExceeded), errors.As(err, new(*dbcheck.Obstacle)):
 		return exitFor(err)
 	case len(all) == 0:
 		return run() // reports the error after any in its arguments
@@ -165,7 +166,8 @@ func (s scope) identify(a *app, tables, all []*sourceTable) (*sourceTable, error
 		switch m, err := s.search(a, t, all); {
 		case err != nil && unreadable == nil:
 			unreadable = fmt.Errorf("%s: %w", t, err)
-		case m != nil && s.operation != "": // these IDs are random
+		case m != nil && s.operation != "", // these IDs are random
+			m != nil && s.DB != "" && unreadable == nil: // with --db, an event takes precedence over a task
 			return t, nil
 		case m != nil:
 			found = append(found, *m)

@@ -2,12 +2,16 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
+	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -35,7 +39,7 @@ func (t *sourceTable) String() string {
 }
 
 // tables returns the tables that the flags permit. The events of a source precede its other tables.
-func (s *selection) tables(a *app) (tables []*sourceTable, err error) {
+func (s scope) tables(a *app) (tables []*sourceTable, err error) {
 	if s.remote(a) {
 		tables, err = s.remoteTables(a)
 	} else {
@@ -46,14 +50,15 @@ func (s *selection) tables(a *app) (tables []*sourceTable, err error) {
 	}), err
 }
 
-func (s *selection) configuredTables(a *app) (tables []*sourceTable, err error) {
+func (s scope) configuredTables(a *app) (tables []*sourceTable, err error) {
 	c, err := s.config(a)
 	if err != nil {
 		return nil, err
 	}
-	for _, src := range c.WithTaskTables(c.Sources...) {
+	sources, err := s.withTaskTables(a, c.Sources)
+	for _, src := range sources {
 		t := &sourceTable{Source: src}
-		if src.IsTasks() {
+		if src.IsTasks() && s.DB == "" { // with --db, a destination of the events can have any name
 			t.destinations = []string{worker.SharedQueue}
 			for _, w := range c.WorkersOf(src.Name) {
 				t.destinations = append(t.destinations, w.Name)
@@ -65,7 +70,30 @@ func (s *selection) configuredTables(a *app) (tables []*sourceTable, err error) 
 		}
 		tables = append(tables, t)
 	}
-	return tables, nil
+	return tables, err
+}
+
+// withTaskTables is config.Config.WithTaskTables. With --db, which configures no workers, it adds
+// a task table that the role can read. Only a command that reads omits a missing event table,
+// because the ID in a change could be that of an adopted table.
+func (s scope) withTaskTables(a *app, sources []config.Source) ([]config.Source, error) {
+	if s.DB == "" || s.Tasks || s.stored || !s.reads && s.event+s.operation == "" {
+		return a.config.WithTaskTables(sources...), nil
+	}
+	tasks := sources[0].TaskTable()
+	err := withSourceService(a, tasks, canInspect, func(local *ops.Service) error {
+		_, err := readBacklog(a.ctx, local)
+		return err
+	})
+	switch obstacle, blocked := errors.AsType[*dbcheck.Obstacle](err); {
+	case blocked && obstacle.Code == dbcheck.Unreachable:
+		return nil, err
+	case err != nil && !blocked: // the command reports a locked table
+		return sources, nil
+	case s.reads && errors.Is(drivers.CheckTables(a.ctx, sources[0]), migrate.ErrMissing):
+		return []config.Source{tasks}, nil
+	}
+	return []config.Source{sources[0], tasks}, nil
 }
 
 // remoteTables includes a task table if a worker has polled it, because a server does not list its workers.
@@ -106,7 +134,7 @@ func (s scope) use(a *app, t *sourceTable, all []*sourceTable) {
 		s.Source = t.origin()
 	}
 	s.Tasks, s.Copies = t.Secondary(), t.isCopies()
-	s.sharesIDs = !s.Tasks && !s.Copies && slices.ContainsFunc(all, func(other *sourceTable) bool { return other != t && other.origin() == t.origin() })
+	s.sharesIDs = s.DB == "" && !s.Tasks && !s.Copies && slices.ContainsFunc(all, func(other *sourceTable) bool { return other != t && other.origin() == t.origin() })
 	if s.stored && s.Copies {
 		s.Source, s.Copies = t.Name, false
 	}
