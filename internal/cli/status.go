@@ -26,10 +26,10 @@ func (c *statusCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	if !c.remote(a) {
-		sources = a.config.WithTaskTables(sources...)
-	} else {
+	if c.remote(a) {
 		sources = c.withFailingTasks(a, sources)
+	} else if sources, err = (scope{selection: &c.selection, reads: true}).withTaskTables(a, sources); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 	defer cancel()
