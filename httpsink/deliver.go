@@ -85,7 +85,7 @@ func (s *Sink) call(ctx context.Context, m *sink.Message, to string, u *url.URL)
 	if err != nil && responded.Load() && limited.Err() == nil {
 		// The endpoint is reachable, so this counts like a 500. The client's error
 		// quotes the response, which may contain secrets.
-		return sink.Result{Status: sink.Retry, Class: sink.ClassRefused, Err: fmt.Errorf("%w: %.1000s", errMalformed, s.mask(err.Error()))}
+		return sink.Result{Status: sink.Retry, Class: sink.ClassRefused, MayHaveArrived: true, Err: fmt.Errorf("%w: %.1000s", errMalformed, s.mask(err.Error()))}
 	}
 	if err != nil {
 		return failed(ctx, err, left.Load())
@@ -228,7 +228,7 @@ func (s *Sink) verdict(resp *http.Response) sink.Result {
 		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10) // so that the connection can be used again
 		return sink.Result{Status: sink.Delivered, Receipt: strconv.Itoa(code)}
 	}
-	r := sink.Result{Status: sink.Reject, Class: sink.ClassRefused}
+	r := sink.Result{Status: sink.Reject, Class: sink.ClassRefused, MayHaveArrived: code < 300 || code == http.StatusRequestTimeout || code >= 500}
 	hint := ""
 	switch {
 	case code < 300:

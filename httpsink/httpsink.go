@@ -52,6 +52,8 @@
 // until it responds otherwise. A message that is throttled more than 20 times, with deliveries
 // to its host in between, is Retry refused.
 //
+// A 5xx, a 408, a malformed response and a 2xx that is not accepted set Result.MayHaveArrived.
+//
 // The receipt of a delivered message is the status. Of a refused one the first kilobyte of the
 // answer is kept as evidence.
 package httpsink

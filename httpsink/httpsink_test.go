@@ -114,6 +114,9 @@ func TestAnswers(t *testing.T) {
 		if r.Status != test.status || r.Class != test.class || r.RetryAfter < test.atLeast || r.RetryAfter > test.atLeast+10*time.Second {
 			t.Errorf("%d %s: got %v %q after %v", test.code, test.wish, r.Status, r.Class, r.RetryAfter)
 		}
+		if want := test.code >= 500 || test.code == 408; r.MayHaveArrived != want {
+			t.Errorf("%d: MayHaveArrived is %t", test.code, r.MayHaveArrived)
+		}
 		if r.Err != nil && (!strings.Contains(r.Err.Error(), test.evidence) || len(r.Err.Error()) > kept+200 || strings.Contains(r.Err.Error(), "secret")) {
 			t.Errorf("%d: the evidence is %.300q", test.code, r.Err)
 		}

@@ -82,8 +82,8 @@ func hasDelivery(records []store.DeliveryRecord, d store.Delivery) bool {
 	return slices.ContainsFunc(records, func(r store.DeliveryRecord) bool { return r.Delivery == d })
 }
 
-// mayHaveProcessed reports whether the last error is a server error. A relay records it as a
-// refusal, but a receiver can return it after it has processed the event.
+// mayHaveProcessed reports whether the last error is a server error. A receiver can return
+// it after it has processed the event, but relays of earlier releases record it as a refusal.
 func mayHaveProcessed(e *store.Entry) bool {
 	return sink.Class(e.Class) == sink.ClassRefused && refinedClass(e) == sink.ClassUnreachable
 }

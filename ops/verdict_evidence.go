@@ -46,9 +46,6 @@ func readEvidence(ctx context.Context, recorder store.DeliveryRecorder, events [
 		if v.records = append(v.records, records[n]...); recorder == nil {
 			v.records = append(v.records, store.DeliveryRecord{Delivery: v.Delivery})
 		}
-		if mayHaveProcessed(&v.Entry) {
-			v.records = append(v.records, store.DeliveryRecord{Delivery: store.DeliveryUnknown})
-		}
 	}
 	return found, err
 }

@@ -21,7 +21,7 @@ func (l *ledgerFixture) respond(status int, done func()) {
 		if status == 200 {
 			return memsink.Deliver
 		}
-		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: fmt.Errorf("the endpoint returned %d", status)}
+		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, MayHaveArrived: status >= 500, Err: fmt.Errorf("the endpoint returned %d", status)}
 	}})
 	const poll = 20 * time.Millisecond
 	r, err := relay.New(relay.Config{Store: l.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,

@@ -173,7 +173,7 @@ func (r *resolver) failureContext(c *call, j int, a assessment, rc resultContext
 
 func (r *resolver) applyVerdict(c *call, j int, v verdict, rc resultContext) {
 	cl, i, res := c.claim, int(c.indexes[j]), &c.results[j]
-	if res.Status != sink.Reject && res.Status != sink.Retry && res.Status != sink.NotSent {
+	if res.MayHaveArrived || res.Status != sink.Reject && res.Status != sink.Retry && res.Status != sink.NotSent {
 		cl.redelivery[i] = true
 	}
 	if v >= verdictRetryNow {

@@ -198,6 +198,11 @@ type Result struct {
 	// relay has to find that out by trying.
 	Part bool
 
+	// MayHaveArrived reports that the destination may have processed a message
+	// despite its Retry, as after HTTP 500. The delivery is then recorded as
+	// unknown. It affects neither retries nor the breaker.
+	MayHaveArrived bool
+
 	// Receipt says where a delivered message went ("orders/3@17", a stream
 	// sequence, an HTTP status). Kept per batch and shown by trace; may be "".
 	Receipt string
