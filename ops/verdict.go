@@ -21,6 +21,7 @@ type Resend struct {
 	// Event.Delivery has the evidence, but includes reroutes.
 	Delivered string `json:"delivered"`
 	// Content is the payload that the normal target confirmed: "original", "edited" or "both".
+	// It omits deliveries before a replay from an archive, and before the replay of a task.
 	Content string `json:"content,omitempty"`
 	// ReroutedTo is the last other target that has received the event, or may have.
 	ReroutedTo string `json:"rerouted_to,omitempty"`
@@ -32,7 +33,7 @@ type Resend struct {
 }
 
 var contentTexts = map[string]string{
-	"edited": " Only an edited payload was confirmed.",
+	"edited": " An edited payload was confirmed.",
 	"both":   " Both the original and an edited payload were confirmed.",
 }
 
