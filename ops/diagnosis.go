@@ -10,8 +10,8 @@ import (
 // for the codes that are not listed.
 var reasonOrder = []string{
 	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing", "", "gap-limit", "rows-missed",
-	"relay-absent", "worker-absent", "destination-renamed", "destination-unserved", "type-unserved",
-	"destination-paused", "pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "cause-unknown",
+	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
+	"pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "cause-unknown",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing",
 	"relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "events-excluded",

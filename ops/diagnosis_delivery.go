@@ -42,7 +42,7 @@ func (o Overview) relayReasons() (reasons []Finding) {
 		backlog := d.undelivered()
 		held := slices.ContainsFunc(d.Leases, func(l LeaseStatus) bool { return l.Held })
 		if running && !held || !running && d.Unconfigured && backlog.N > 0 {
-			reasons = append(reasons, unservedReason(d))
+			reasons = append(reasons, o.unservedReason(d))
 		} else if backlog.N > 0 {
 			waiting = append(waiting, countText(backlog)+" to "+d.Name)
 		}
@@ -60,7 +60,7 @@ func (o Overview) relayReasons() (reasons []Finding) {
 // RunCommand is the Finding.Next that starts a relay. Only the caller knows its flags.
 const RunCommand = "outrider run"
 
-func unservedReason(d DestinationStatus) Finding {
+func (o Overview) unservedReason(d DestinationStatus) Finding {
 	retire := "outrider retire " + shell.Quote(d.Name) + " --dry-run"
 	f := Finding{Code: "destination-unserved", Destination: d.Name,
 		Message: "no running relay serves this destination, so its events are neither delivered nor cleaned up",
@@ -71,6 +71,11 @@ func unservedReason(d DestinationStatus) Finding {
 	if backlog := d.undelivered(); backlog.N > 0 {
 		f.Message += "; its backlog is " + countText(backlog)
 		f.Next = listUndelivered(d.Name)
+	}
+	if !o.CanRetire {
+		f.Fix = "add it to a relay's configuration, or run " + retire + " with a database connection"
+	} else if d.Unconfigured && f.Next != "" { // the list would lead to a retry, which no relay performs
+		f.Next = retire
 	}
 	return f
 }
