@@ -12,10 +12,10 @@ TIMEOUT ?= $(if $(OUTRIDER_TEST_FULL),2h,45m)
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
 CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = check test test-full test-go test-race lint-go test-env test-short test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills crash failover ledger model bite race
+CHECKS_IN_GO = check test test-full test-go test-race lint-go test-env test-short test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
-drills crash failover ledger model bite: export CGO_ENABLED := 0
+drills accounts crash failover ledger model bite: export CGO_ENABLED := 0
 # The compiler, the linker and the linter spend much of their time on garbage collection unless their heaps can grow.
 compile lint-go: export GOGC := 400
 
@@ -263,6 +263,11 @@ fuzz: ## run each fuzz test: make fuzz EACH=10m
 drills: servers ## run the runbook's drills on every kind of table
 	@eval "$$(scripts/servers env)" && OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -parallel=8 $(ARGS) ./test/drills
+
+.PHONY: accounts
+accounts: servers ## compare all reports on events with a receiver's ledger: make accounts HISTORIES=300 ARGS='-run Histories/0017'
+	@eval "$$(scripts/servers env)" && OUTRIDER_HISTORIES=$(or $(HISTORIES),1000) OUTRIDER_TEST_REQUIRE=1 GOGC=400 \
+		$(GO) test -count=1 -vet=off -timeout=2h -parallel=8 ./test/accounts $(ARGS)
 
 # The short form is part of the tests. OUTRIDER_CRASH_SEED repeats a run, as far as processes let it.
 .PHONY: crash

@@ -1,0 +1,95 @@
+package accounts
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+)
+
+// patience limits waits that normally take less than a second.
+const patience = time.Minute
+
+// Kinds of source.
+const (
+	stream   = "stream"
+	rows     = "rows"
+	adopted  = "adopted"
+	copies   = "copies" // an adopted table with a further destination
+	captured = "captured"
+	tasks    = "tasks"
+)
+
+type source struct{ Dialect, Kind string }
+
+func (s source) String() string { return s.Dialect + "-" + s.Kind }
+
+// sources has each kind of source once, which is the short form, and then further databases.
+var sources = []source{
+	{"postgres", stream}, {"mysql", stream}, {"mysql", rows}, {"sqlite", stream},
+	{"sqlite", adopted}, {"postgres", copies}, {"postgres", captured}, {"sqlite", tasks},
+	{"postgres", adopted}, {"mysql", adopted}, {"postgres", tasks},
+}
+
+const kinds = 8
+
+// sourceOf gives each kind at least one seed in 25. Most seeds use SQLite, which is several times cheaper.
+func sourceOf(seed int) source {
+	switch {
+	case seed%200 < len(sources):
+		return sources[seed%200]
+	case seed%25 < kinds:
+		return sources[seed%25]
+	}
+	return source{"sqlite", []string{stream, adopted, stream, tasks}[seed%4]}
+}
+
+func TestMain(m *testing.M) { os.Exit(testdb.Reusing(m).Run()) }
+
+func TestHistories(t *testing.T) {
+	count, requested := testkit.Form(kinds, len(sources)), os.Getenv("OUTRIDER_HISTORIES")
+	if requested != "" {
+		var err error
+		count, err = strconv.Atoi(requested)
+		check(t, err)
+	}
+	for seed := range count {
+		exhaustive := seed%200 == 3 || testkit.Full() && seed < len(sources)
+		t.Run(fmt.Sprintf("%04d-%v", seed, sourceOf(seed)), func(t *testing.T) {
+			t.Parallel()
+			runHistory(t, uint64(seed), sourceOf(seed), exhaustive)
+		})
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// await repeats attempt until it returns nil, and fails the test with its last error otherwise.
+func await(t *testing.T, attempt func() error) {
+	t.Helper()
+	pause := 150 * time.Millisecond
+	for deadline := time.Now().Add(patience); ; pause = min(2*pause, time.Second) {
+		time.Sleep(pause)
+		err := attempt()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("after %v: %v", patience, err)
+		}
+	}
+}
+
+func selectAll[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}
