@@ -10,7 +10,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/filter"
-	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -40,7 +39,7 @@ type CauseReport struct {
 	Unknown []UnknownCause `json:"unknown_causes,omitempty"`
 	// Unserved has a finding for each type of pending tasks that no worker runs.
 	Unserved []Finding `json:"unserved,omitempty"`
-	// Delivering lists the destinations with a backlog that have had a recent delivery.
+	// Delivering lists the destinations that have had recent deliveries, but fewer than are pending.
 	Delivering []string `json:"delivering,omitempty"`
 }
 
@@ -128,7 +127,11 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 		report.Causes = append(report.Causes, c.finish(processes)...)
 		report.Unserved = append(report.Unserved, c.unservedFindings()...)
-		if slices.ContainsFunc(processes.samples, func(s timeseries.Sample) bool { return s.Destinations[d.Name].Published > 0 }) {
+		var published int64
+		for _, s := range processes.samples {
+			published += s.Destinations[d.Name].Published
+		}
+		if published > 0 && published < d.Pending.N {
 			report.Delivering = append(report.Delivering, d.Name)
 		}
 		if unknown, ok := c.unknown(ctx, processes); ok {
@@ -240,6 +243,9 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 		}
 		out.Error = c.queries.cfg.Redact(out.Error)
 		out.Advice, out.Text = c.settings.locate(causeAdvice(out), out.Destination, out.rowType), causeText(out, c.queries.noun())
+		if c.tasks && out.rowType != "" {
+			out.Advice.Text += " The tasks have the type " + out.rowType + "."
+		}
 		relays := slices.Compact(slices.Sorted(slices.Values(c.reporters[group])))
 		if len(relays) > 0 && !slices.Contains(relays, "") && len(relays) < processes.serving(out.Destination) && out.Advice.Category != "data" {
 			out.Relay = strings.Join(relays, ", ")

@@ -9,21 +9,22 @@ import (
 // reasonOrder lists the codes of Overview.Reasons, cause before symptom. The empty string stands
 // for the codes that are not listed.
 var reasonOrder = []string{
-	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing", "", "gap-limit", "rows-missed",
+	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing",
+	"privileges-missing", "database-failing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
 	"pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "cause-unknown",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing",
 	"relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded",
-	"capture-unverified", "capture-owner-denied", "rows-expired", "events-excluded",
+	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "rows-discarded",
 }
 
 // unfounded has the findings for which a cause leaves no evidence. For example, a relay that cannot
 // write looks as if it had stopped.
 var unfounded = map[string][]string{
 	"read-only":    {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown"},
-	"table-locked": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown"},
+	"table-locked": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown", "database-failing"},
 	"position-invalid": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown",
-		"sla-exceeded", "pause-unconfirmed", "capture-inactive", "cleanup-failed", "cleanup-late", "gaps-open", "rows-missed"},
+		"sla-exceeded", "pause-unconfirmed", "capture-inactive", "cleanup-failed", "cleanup-late", "gaps-open", "rows-missed", "database-failing"},
 }
 
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of

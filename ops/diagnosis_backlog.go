@@ -32,9 +32,10 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 	renamed := slices.ContainsFunc(o.Status.Conditions, func(f Finding) bool { return f.Code == "destination-renamed" && f.Destination == d.Name })
 	if d.Excluded.N > 0 && !d.FromNow && !renamed {
 		f := counted("events-excluded", "EXCLUDED events, which are older than the destination and were not sent to it", d.Excluded)
-		f = f.remedy("set from: now if this is intended; a destination that this one replaces may have delivered them; otherwise send them", replayExcluded(d.Name, ""))
-		if !d.Configured { // the relays may have from: now
-			f.Severity, f.Next = SeverityInfo, ""
+		// There is no next command, because the deliveries of a retired destination are unknown.
+		f.Fix = "set from: now if this is intended, or if a destination that this one replaces has delivered them; otherwise send them: " + replayExcluded(d.Name, "")
+		if !d.Configured {
+			f.Severity = SeverityInfo // the relays may have from: now
 		}
 		reasons = append(reasons, f)
 	}
@@ -113,7 +114,7 @@ func (o Overview) capacityAdvice(d DestinationStatus) string {
 	delivering := slices.Contains(o.Causes.Delivering, d.Name)
 	switch {
 	case d.Publishing.N > 0 && d.Pending.N == 0:
-		return "the backlog is in flight and has no result yet; check the destination's response times and rate limits"
+		return "the backlog is in flight and has no result yet; check the destination's response times and rate limits, and the relays' logs"
 	case delivering && o.Status.Tasks:
 		return "tasks are completed without errors, but too slowly; add workers, or raise their concurrency and rate"
 	case delivering:
@@ -121,5 +122,5 @@ func (o Overview) capacityAdvice(d DestinationStatus) string {
 	case o.Status.Tasks && len(o.Status.Processes) == 0 && d.Publishing.N == 0:
 		return "no task is running, and no worker has reported; start a worker, or read its log"
 	}
-	return "neither an error nor a recent delivery is recorded; check whether the backlog shrinks, and read the logs"
+	return "no error is recorded; check whether the backlog shrinks, and read the logs"
 }

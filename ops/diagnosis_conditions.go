@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ func guarded[T any](ctx context.Context, c ServiceConfig, read func(context.Cont
 func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding) {
 	var failures error
 	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
-		q.checkLocks, q.checkWritable, q.checkRows, q.checkRegistered, q.checkRenamed, q.checkSettings,
+		q.checkLocks, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings, q.checkCleanup, q.checkDiscards,
 	} {
 		found, err := check(ctx, s)
 		all, failures = append(all, found...), errors.Join(failures, err)
@@ -65,6 +66,21 @@ func (q *Queries) checkWritable(ctx context.Context, s store.Status) ([]Finding,
 		found[i].Fix += "; if only this connection is read-only, check that a relay or worker is running"
 	}
 	return storeFindings(found), err
+}
+
+// checkProcesses reports a relay or worker whose own statements fail while rows are waiting.
+func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding, error) {
+	if !slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return undeliveredEvents(d) > 0 }) {
+		return nil, nil
+	}
+	for _, sample := range q.readProcessReports(ctx).samples { // Causes reports why they cannot be read
+		if failure := sample.Database; failure.Error != "" {
+			return []Finding{Finding{Code: "database-failing", Relay: sample.Relay, Since: jsonTime(sample.End.Add(-failure.Age)),
+				Message: fmt.Sprintf("%s cannot claim rows or record results, because its statements fail: %s", cmp.Or(sample.Relay, "a process"), failure.Error)}.
+				remedy(cmp.Or(failure.Hint, "correct this error")+"; delivery then resumes, and can repeat rows that were in flight; to check locks and privileges", "outrider doctor")}, nil
+		}
+	}
+	return nil, nil
 }
 
 // checkRows gives codes to the store's warnings.

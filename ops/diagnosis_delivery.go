@@ -25,7 +25,9 @@ func (o Overview) tableReasons() []Finding {
 	commands := map[string]string{"position-invalid": "outrider rebase --dry-run", "capture-lost": "outrider capture resync",
 		"rows-missed": "outrider rebase --force --dry-run", "stuck-publishing": "outrider list --state publishing", "rows-isolated": "outrider failures"}
 	for i, f := range reasons {
-		reasons[i].Next = cmp.Or(f.Next, commands[f.Code], "outrider doctor")
+		if f.Severity != SeverityInfo {
+			reasons[i].Next = cmp.Or(f.Next, commands[f.Code], "outrider doctor")
+		}
 	}
 	return reasons
 }

@@ -105,12 +105,31 @@ func (q *Queries) checkSettings(ctx context.Context, status store.Status) (findi
 			return p.Destination != "" && o.Destination == p.Destination && o.Type == p.Type && o.DeliverySettings != p.DeliverySettings
 		})
 		if other >= 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Destination == p.Destination }) {
-			findings = append(findings, Finding{Code: "relays-differ", Destination: p.Destination, Type: p.Type, Next: "outrider failures",
-				Message: "its processes have different configurations: " + differences(ctx, p, all[i+other]),
-				Fix:     "unless a deployment is in progress, restart or reload the process that has the outdated configuration"})
+			findings = append(findings, q.differingSettings(ctx, p, all[i+other]))
 		}
 	}
 	return findings, nil
+}
+
+// differingSettings takes the process that agrees with this configuration to be the correct one.
+func (q *Queries) differingSettings(ctx context.Context, a, b processSettings) Finding {
+	f := Finding{Code: "relays-differ", Destination: a.Destination, Type: a.Type, Next: "outrider failures",
+		Message: "its processes have different configurations: " + differences(ctx, a, b)}
+	if slices.Contains(q.cfg.Settings, a.DeliverySettings) {
+		f.Relay = b.process
+	} else if slices.Contains(q.cfg.Settings, b.DeliverySettings) {
+		f.Relay = a.process
+	}
+	f.Fix = "unless a deployment is in progress, restart the process that has the wrong configuration"
+	if f.Relay != "" {
+		f.Fix += " (" + f.Relay + " differs from this one)"
+	}
+	if a.Target != b.Target && !q.cfg.Tasks {
+		f.Message += "; an event counts as delivered if either target has confirmed it"
+		where := FilterTerm("relay", cmp.Or(f.Relay, "NAME")) + " " + FilterTerm("destination", a.Destination)
+		f.Fix += "; then send its events to the correct target: " + previewCommand("replay", where)
+	}
+	return f
 }
 
 func differences(ctx context.Context, a, b processSettings) string {

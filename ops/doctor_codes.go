@@ -22,7 +22,7 @@ var findingCodes = map[Severity][]string{
 		"config-invalid", "database-unreachable", "table-locked", "store-unavailable", "privileges-missing", "transaction-pooler",
 		"schema-missing", "schema-incompatible", "schema-drift", "read-only", "binlog-format", "table-not-durable",
 		"position-invalid", "rows-missed", "gap-limit", "topology-unsupported", "partition-missing", "failed-rows-deleted", "archive-missing",
-		"relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
+		"database-failing", "relay-absent", "sla-exceeded", "keys-blocked", "breaker-open", "destination-unavailable", "test-publish-failed",
 		"adopted-deletes", "adopted-failed-deleted", "adopted-application-data", "adopted-jobs", "adopted-library-rows",
 		"capture-missing", "capture-unavailable", "capture-mismatch", "capture-inactive", "capture-lost", "capture-rejects-writes",
 		"aws-credentials-unavailable",
@@ -47,7 +47,7 @@ var findingCodes = map[Severity][]string{
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",
 		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup",
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
-		"aws-credentials", "ids-can-repeat",
+		"aws-credentials", "ids-can-repeat", "rows-discarded",
 	},
 }
 

@@ -28,6 +28,8 @@ type Event struct {
 	// Delivery is whether the destination received the event: confirmed, filtered, not_delivered,
 	// unknown or not_recorded. It is empty for a pending event about which nothing is recorded yet.
 	Delivery store.Delivery `json:"delivery,omitempty"`
+	// ConfirmedBy is the relay that recorded the last confirmation, if known.
+	ConfirmedBy string `json:"confirmed_by,omitempty"`
 	// BlockedBy is the row that blocks this event's key.
 	BlockedBy string `json:"blocked_by,omitempty"`
 	// Attempts counts failed attempts. Class and Message describe the last one.
@@ -44,7 +46,7 @@ func newEvent(e store.Entry) Event {
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
 		State: strings.ToUpper(filter.StateName(e.State)), Reason: e.Reason, Delivery: e.Delivery, BlockedBy: blockingRow(e),
-		Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		ConfirmedBy: e.ConfirmedBy, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: jsonTime(e.CreatedAt), LastFailure: jsonTime(e.LastFailure), DueInSeconds: e.DueIn.Seconds(),
 	}
 }
@@ -62,7 +64,7 @@ func (e Event) Entry() store.Entry {
 	return store.Entry{
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
-		State: state, Reason: e.Reason, Delivery: e.Delivery, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
+		State: state, Reason: e.Reason, Delivery: e.Delivery, ConfirmedBy: e.ConfirmedBy, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: e.CreatedAt, LastFailure: e.LastFailure, DueIn: secondsToDuration(e.DueInSeconds),
 	}
 }

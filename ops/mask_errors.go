@@ -53,7 +53,8 @@ func maskSamples(ctx context.Context, samples []timeseries.Sample) {
 	if !maskOf(ctx).hasRules() {
 		return
 	}
-	for _, s := range samples {
+	for n, s := range samples {
+		samples[n].Database.Error = errtext.Summary(s.Database.Error)
 		for name, m := range s.Destinations {
 			m.Breaker.Error = errtext.Summary(m.Breaker.Error)
 			for i, f := range m.Failures {

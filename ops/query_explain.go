@@ -89,6 +89,9 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 			return out, err
 		}
 	}
+	if e.State == store.Scheduled && x.queries.cfg.Tasks {
+		reason.Text += " To run it now: " + rowCommand("retry", e.Row)
+	}
 	if failing.State == store.Failed {
 		out.Advice = x.settings.locate(adviceFor(&failing), failing.Destination, failing.Type)
 	}
@@ -184,6 +187,8 @@ func stateCommand(code string, e *store.Entry, origin string, x Explanation) str
 		return "outrider status"
 	case e.Reason == store.ReasonClaimNeverExpires:
 		return rowCommand("retry", e.Row)
+	case code == "discarded" && x.Resend.Verdict != "impossible":
+		return previewCommand("restore", where)
 	case code == "excluded" && x.Resend.Verdict != "impossible":
 		return previewCommand("replay", where)
 	case e.State == store.Failed && x.Resend.Verdict != "impossible" && x.Advice.Category != "data": // rejected content would fail again

@@ -34,9 +34,12 @@ func (s *sampler) awaitSample(ctx context.Context, wait time.Duration) error {
 	return sleep(ctx, time.Until(end))
 }
 
-// leadingCauses identifies each destination's most common error and open breaker, if they
-// have lasted for minAge.
+// leadingCauses identifies the database's error, and each destination's most common error and open
+// breaker, if they have lasted for minAge.
 func leadingCauses(h relay.Health, minAge time.Duration) (ids []string) {
+	if h.StoreError != "" && h.StoreFailing >= minAge {
+		ids = append(ids, "") // not the name of a destination
+	}
 	for _, d := range h.Destinations {
 		if len(d.Failures) > 0 && d.Failures[0].Age >= minAge {
 			ids = append(ids, d.Name+" "+d.Failures[0].ID)

@@ -240,6 +240,8 @@ type Entry struct {
 	// Delivery is set by package ops, not by stores. It is empty for an unfinished
 	// event about which nothing is recorded yet.
 	Delivery Delivery
+	// ConfirmedBy is the relay that recorded the last confirmation, if known. It is also set by package ops.
+	ConfirmedBy string
 }
 
 // BlockedBy returns the row ID in the Reason "held behind ROW", or "" for any

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"sync"
@@ -31,6 +32,9 @@ func (d detachFlag) await(a *app, sel *selection, s service, op ops.Operation) (
 			return err
 		}
 	}
+	if op.Verb == ops.VerbRestore && op.State == ops.OperationDone && op.Progress.Succeeded == op.Events {
+		return printRestore(a, sel, s, op)
+	}
 	if err := printOperation(a, sel, op); err != nil {
 		return err
 	}
@@ -42,6 +46,21 @@ func (d detachFlag) await(a *app, sel *selection, s service, op ops.Operation) (
 	default:
 		return &ended{code: exitPartial}
 	}
+}
+
+// printRestore also previews the redrive of the restored events, unless its filter would select others too.
+func printRestore(a *app, sel *selection, s service, op ops.Operation) error {
+	sel.translateBounds(a, &op.Selection)
+	where := "state:failed " + op.RowRange()
+	p, err := s.Preview(a.ctx, a.actor(), ops.PreviewRequest{Verb: ops.VerbRedrive, Where: where})
+	if err != nil || p.Events != op.Events || p.Token == "" { // the printed command reports the error
+		return a.print(op, func(w io.Writer) { writeOperation(w, op) }, sel.redriveCommand(where))
+	}
+	return a.print(op, func(w io.Writer) {
+		writeOperation(w, op)
+		fmt.Fprintf(w, "\nthe %ss are FAILED, and have not been sent\n", sel.noun())
+		writeOperationPreview(w, p)
+	}, "outrider redrive --token "+p.Token+sel.flags()+" --reason TEXT")
 }
 
 // operationWait follows one operation until it is no longer runnable.

@@ -12,7 +12,7 @@ import (
 // remedyCommand matches a command that follows a colon, up to an unquoted semicolon. Its second
 // group has the arguments that follow --.
 var remedyCommand = regexp.MustCompile(
-	`(: outrider (?:failures|list|show|doctor|retry|resume|retire|replay|redrive|discard)\b(?:'[^']*'|\\'|[^';])*?)( -- (?:'[^']*'|\\'|[^';])*)?(;|$)`)
+	`(: outrider (?:failures|list|show|doctor|retry|resume|retire|replay|redrive|discard|restore)\b(?:'[^']*'|\\'|[^';])*?)( -- (?:'[^']*'|\\'|[^';])*)?(;|$)`)
 
 // withFlags completes the commands in a fix with the flags that select its table.
 func withFlags(fix, flags string) string {

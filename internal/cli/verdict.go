@@ -18,6 +18,8 @@ func verdictRows(e ops.Event, r ops.Resend) [][]string {
 		delivered += " at its normal target; rerouted to " + r.ReroutedTo
 	case r.Content == "edited":
 		delivered += ", with an edited payload"
+	case e.ConfirmedBy != "":
+		delivered += ", to the target of relay " + e.ConfirmedBy
 	}
 	return [][]string{
 		{"  delivered?", line(delivered, 400)},

@@ -142,6 +142,8 @@ func (t *term) matches(e *store.Entry, headers map[string]string, now time.Time)
 		return ok && t.hasText(text)
 	case "delivery":
 		return t.hasText(string(e.Delivery))
+	case "relay":
+		return t.hasText(e.ConfirmedBy)
 	case "aggregate":
 		return t.hasText(e.AggregateType) || t.hasText(e.AggregateID) || t.hasText(e.AggregateType+"/"+e.AggregateID)
 	case "cause":

@@ -21,7 +21,7 @@ const Hint = `example: state:failed type:Order* error:"timed out" since:2h; see 
 
 var fields = []string{
 	"state", "type", "key", "aggregate", "aggregate_type", "aggregate_id", "destination",
-	"class", "error", "cause", "delivery", "id", "row", "origin", "since", "until", "created", "failed",
+	"class", "error", "cause", "delivery", "relay", "id", "row", "origin", "since", "until", "created", "failed",
 }
 
 // aliases are column names that are accepted as fields.

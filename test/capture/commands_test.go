@@ -54,7 +54,7 @@ func operate(d *deployment, lose func(object string)) {
 	lose(d.Text(`select object_name from outbox_capture`))
 	d.Run(`insert into app (k, body) values ('a', '3')`)
 	d.awaitPage("http://"+d.start().address+"/metrics", `outrider_capture_lost{source="shop"} 1`)
-	d.expect("status", "app: lost", "warning: capture has stopped", "next: outrider capture resync -c")
+	d.expect("status", "app: lost", "capture has stopped", "next: outrider capture resync -c")
 	d.expect("doctor", "capture-lost")
 	if d.Text(`select mode from outbox_capture`) == "log" {
 		d.expect("capture remove", "has no slot in this database")

@@ -221,6 +221,13 @@ func requireSameEntries[T any](t *testing.T, released *build, before, after T) {
 	if released.before(thirdRelease) {
 		options = append(options, cmpopts.IgnoreFields(entry{}, "Delivery"))
 	}
+	// Releases up to the third report an event as not delivered after a server error.
+	options = append(options, cmpopts.AcyclicTransformer("corrected", func(e entry) entry {
+		if e.Delivery == "not_delivered" && strings.Contains(e.Message, "returned 500") {
+			e.Delivery = "unknown"
+		}
+		return e
+	}))
 	if diff := cmp.Diff(before, after, options); diff != "" {
 		t.Errorf("list differs (-released +current):\n%s", diff)
 	}

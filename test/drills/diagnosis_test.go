@@ -19,6 +19,10 @@ func TestDiagnosis(t *testing.T) {
 		{"Renamed", "", destinationRenamed, "sqlite-native", "postgres-native mysql-stream"},
 		{"ReadOnly", "", databaseReadOnly, "postgres-native", "postgres-adopted"},
 		{"RelaysDiffer", "", relaysDiffer, "postgres-native", "mysql-native mysql-stream postgres-adopted"},
+		{"WrongTarget", "", wrongTarget, "postgres-adopted", "postgres-native mysql-native mysql-stream"},
+		{"RowsLocked", "", rowsLocked, "postgres-adopted", ""},
+		{"StatementsFail", "", statementsFail, "sqlite-adopted", ""},
+		{"DiscardUndone", "", discardUndone, "sqlite-native", events + tasks},
 		{"HandlerSlow", "", handlerSlow, "sqlite-workers", workers},
 		{"ContentRejected", "", contentRejected, "sqlite-adopted", events},
 	} {
@@ -123,6 +127,62 @@ func relaysDiffer(d *drill) {
 
 	d.wantCause("relays-differ", "1", `the target is \S+ in \S+, but \S+ in \S+`, outdated.url, d.receiver.url)
 	d.run("outrider failures").prints(outdated.url, "different configurations")
+}
+
+func wrongTarget(d *drill) {
+	staging := newReceiver(d.t)
+	d.destination = staging.destination(0)
+	d.startDelivery()
+	outdated := d.relay
+	d.enqueue(placed, "a", "b")
+	d.awaitState("published", 2)
+	d.destination = d.receiver.destination(0)
+	d.startDelivery()
+	d.awaitOutput("status", "different configurations")
+
+	status := d.status().prints(fmt.Sprint("/", outdated.cmd.Process.Pid, " differs from this one"))
+	outdated.stop()
+	d.enqueue(placed, "c")
+	d.awaitState("published", 3)
+	d.run("outrider explain 1").prints(fmt.Sprint("yes, to the target of relay .*/", outdated.cmd.Process.Pid))
+	status.runPrinted("correct target:").runPrinted("^next:").prints("2 of 2 succeeded")
+	d.wantPayloads(d.receiver.accepted(), "1", "2", "3")
+}
+
+func rowsLocked(d *drill) {
+	d.enqueue(placed, "a")
+	tx, err := d.db.BeginTx(d.t.Context(), nil)
+	d.check(err)
+	var id int
+	d.check(tx.QueryRow("select pg_backend_pid() from shop_outbox for no key update").Scan(&id))
+	d.startDelivery()
+
+	d.awaitOutput("status", fmt.Sprintf("a row of table shop_outbox is locked by session %d .*in a transaction since", id))
+	d.check(tx.Rollback())
+	d.awaitState("published", 1)
+}
+
+func statementsFail(d *drill) {
+	d.startDelivery()
+	d.awaitOutput("status", "64 of 64")
+	d.exec("create trigger broken before update on shop_outbox begin insert into missing values (1); end")
+	d.enqueue(placed, "a")
+
+	d.wantCause("database-failing", "1", "its statements fail: .*no such table")
+	d.exec("drop trigger broken")
+	d.awaitState("published", 1)
+	d.status().omits("statements fail")
+}
+
+func discardUndone(d *drill) {
+	previewFailures(d, 2)
+	d.run("outrider discard --all --dry-run").runPrinted("^next:")
+	d.receiver.repair()
+
+	d.run("outrider explain 1").prints("^next: outrider restore")
+	d.status().prints("oncall discarded .*: 2$").runPrinted("restore them:").runPrinted("^next:").runPrinted("^next:")
+	d.wantDelivered("1", "2")
+	d.status().omits("discarded")
 }
 
 func handlerSlow(d *drill) {

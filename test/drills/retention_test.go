@@ -58,6 +58,7 @@ func archiveFailing(d *drill) {
 	d.start("outrider cleanup run").exits(exitFailed)
 	d.wantRows("true", 4)
 
+	d.status().prints("not a directory")
 	history := d.doctor().prints("not a directory").choose(fixOf("(?:archive|cleanup)-failed")).prints("not a directory")
 	d.check(os.Remove(d.path("volume")))
 	history.follow().follow() // a preview and the run

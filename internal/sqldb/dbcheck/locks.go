@@ -49,6 +49,7 @@ func (s Server) CheckLocks(ctx context.Context, table string) error {
 
 // postgresLock needs no privileges. A request that is still waiting blocks later ones too, so it is
 // attributed to the session for which it waits. A session holds a tuple lock while it waits for a row.
+// A relay repeats a statement that times out, so any wait for an abandoned transaction counts.
 func (s Server) postgresLock(ctx context.Context, table string) (l lock, err error) {
 	_, name := sqldb.SplitName(table) // an adopted table need not be in this connection's search path
 	err = s.DB.QueryRowContext(ctx, `
@@ -56,6 +57,7 @@ func (s Server) postgresLock(ctx context.Context, table string) (l lock, err err
 		from (select l.locktype, l.relation, a.pid, l.locktype = 'relation' and l.mode = 'AccessExclusiveLock' as blocks_reads,
 		             concat('user ', a.usename, ', application_name ', quote_nullable(a.application_name),
 		                    to_char(a.xact_start at time zone 'UTC', '", in a transaction since "YYYY-MM-DD"T"HH24:MI:SS"Z"')) as client,
+		             a.state like 'idle in%' and a.state_change < clock_timestamp() - interval '5 s' as abandoned,
 		             floor(extract(epoch from clock_timestamp() - (select min(w.waitstart) from pg_locks w
 		                   where w.pid = l.pid or l.locktype = 'relation' and w.database = l.database and w.relation = l.relation)))::bigint as seconds
 		      from pg_locks l
@@ -64,7 +66,7 @@ func (s Server) postgresLock(ctx context.Context, table string) (l lock, err err
 		      where l.database = (select oid from pg_database where datname = current_database())
 		        and (c.oid = to_regclass($1) or to_regclass($1) is null and c.relname = $2 or c.relname like 'outbox\_%' and pg_table_is_visible(c.oid))
 		        and (l.locktype = 'tuple' or l.mode in ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock'))) x
-		where seconds >= case when blocks_reads then 1 else 3 end order by blocks_reads desc, seconds desc limit 1`,
+		where seconds >= case when abandoned then 0 when blocks_reads then 1 else 3 end order by blocks_reads desc, seconds desc limit 1`,
 		sqldb.For(s.Dialect).QuoteTable(table), name).Scan(&l.subject, &l.blocksReads, &l.seconds, &l.session, &l.client)
 	return l, err
 }

@@ -17,6 +17,8 @@ type Sample struct {
 	TracksFailures bool `json:"tracks_failures,omitempty"`
 	// Relay is the relay's name, or empty.
 	Relay string `json:"relay,omitempty"`
+	// Database is the current error of the relay's own statements. Summaries omit it.
+	Database Failure `json:"database,omitzero"`
 }
 
 // Measurement is the part of a Sample that concerns one destination.

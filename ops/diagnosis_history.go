@@ -1,0 +1,54 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// These checks read the ops tables, which are optional. Doctor reports if they cannot be read.
+
+// recentDiscard is how long the diagnosis mentions a discard.
+const recentDiscard = time.Hour
+
+func (q *Queries) checkCleanup(ctx context.Context, _ store.Status) ([]Finding, error) {
+	if policy := q.cfg.Retention; policy != nil && !policy.hasPeriod() {
+		return nil, nil
+	}
+	history, _ := q.service.CleanupHistory(ctx, CleanupHistoryRequest{Limit: 2})
+	return slices.DeleteFunc(cleanupFindings(history, Policy{}.withDefaults()), func(f Finding) bool {
+		return f.Code != "cleanup-failed" && f.Code != "archive-failed"
+	}), nil
+}
+
+// checkDiscards mentions the last discard, because its events are in no backlog. A later restore ends that.
+func (q *Queries) checkDiscards(ctx context.Context, _ store.Status) ([]Finding, error) {
+	page, _ := q.service.ListOperations(ctx, ListOperationsRequest{State: OperationDone, Limit: 5})
+	i := slices.IndexFunc(page.Operations, func(op Operation) bool { return op.Verb == VerbDiscard || op.Verb == VerbRestore })
+	if i < 0 {
+		return nil, nil
+	}
+	op := page.Operations[i]
+	if op.Verb != VerbDiscard || op.Progress.Succeeded == 0 || time.Since(op.FinishedAt) > recentDiscard {
+		return nil, nil
+	}
+	f := Finding{Code: "rows-discarded", Since: op.FinishedAt,
+		Message: fmt.Sprintf("rows that %s discarded at %s (%s), and that will not be sent: %d", op.RequestedBy, op.FinishedAt.Format(time.RFC3339), op.Reason, op.Progress.Succeeded),
+		Fix:     "none if that was intended; otherwise restore them: " + previewCommand("restore", "state:discarded "+op.RowRange())}
+	if q.cfg.Doctor.DeletesDelivered {
+		f.Fix = "none if that was intended; otherwise enqueue them again, because their rows were deleted: outrider ops show " + op.ID
+	}
+	return []Finding{f}, nil
+}
+
+// RowRange returns a filter that includes the selected rows, and the rows between them.
+func (s Selection) RowRange() string {
+	where := "row:" + s.FromRow + ".." + s.ToRow
+	if len(s.ByDestination) == 1 {
+		where += " " + FilterTerm("destination", s.ByDestination[0].Name)
+	}
+	return where
+}
