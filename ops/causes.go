@@ -164,16 +164,21 @@ type causeCollector struct {
 func (c *causeCollector) addStored(ctx context.Context) error {
 	c.stored = map[[2]string]*Cause{}
 	d := c.backlog
-	for _, search := range []struct {
-		state  store.State
+	type stateSearch struct {
+		states []store.State
 		wanted bool
 		pages  int
-	}{
-		{store.Waiting, d.Waiting.N > 0, maxCausePages},
-		{store.InHand, d.Publishing.N > 0 && (d.OldestPending == 0 || d.OldestPending > time.Second), 1},
-		{store.Pending, d.Pending.N > 0 && c.tasks, 1}, // a task is pending again when its retry is due
-	} {
-		p := store.ScanParams{Destination: d.Name, States: []store.State{search.state}, Limit: store.MaxRows}
+	}
+	searches := []stateSearch{
+		{[]store.State{store.Waiting}, d.Waiting.N > 0, maxCausePages},
+		{[]store.State{store.InHand}, d.Publishing.N > 0 && (d.OldestPending == 0 || d.OldestPending > time.Second), 1},
+		{[]store.State{store.Pending}, d.Pending.N > 0 && c.tasks, 1}, // a task is pending again when its retry is due
+	}
+	if c.tasks && undeliveredEvents(d) < store.MaxRows { // separate searches can miss a task that changes its state
+		searches = []stateSearch{{[]store.State{store.Waiting, store.InHand, store.Pending}, true, 1}}
+	}
+	for _, search := range searches {
+		p := store.ScanParams{Destination: d.Name, States: search.states, Limit: store.MaxRows}
 		for pages := 0; search.wanted && pages < search.pages; pages++ {
 			page, err := c.queries.scan(ctx, p)
 			if err != nil {

@@ -46,17 +46,24 @@ func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding
 	return all
 }
 
-func (q *Queries) checkLocks(ctx context.Context, _ store.Status) ([]Finding, error) {
+func isLate(d store.DestinationStatus) bool { return d.OldestPending > unexplainedAge }
+
+func (q *Queries) checkLocks(ctx context.Context, s store.Status) ([]Finding, error) {
 	err := q.cfg.server().CheckLocks(ctx, q.cfg.Table)
 	if errors.As(err, new(*dbcheck.Obstacle)) {
 		return []Finding{ErrorFinding(dbcheck.TableLocked, err)}, nil
 	}
-	return nil, err
+	// PostgreSQL's native outbox is read without locks.
+	if err != nil || q.cfg.Table == "outbox_events" || !slices.ContainsFunc(s.Destinations, isLate) {
+		return nil, err
+	}
+	found, err := q.cfg.server().CheckIdleWriters(ctx, q.cfg.Table)
+	return storeFindings(found), err
 }
 
 // checkWritable is silent while relays renew their leases, because this connection can be to a replica.
 func (q *Queries) checkWritable(ctx context.Context, s store.Status) ([]Finding, error) {
-	late := slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.OldestPending > unexplainedAge })
+	late := slices.ContainsFunc(s.Destinations, isLate)
 	renewing := slices.ContainsFunc(s.Relays, func(r store.RelayStatus) bool { return !r.Gone && (!late || r.Seen < unexplainedAge) })
 	if renewing || s.Workers && !late {
 		return nil, nil

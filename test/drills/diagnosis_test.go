@@ -52,15 +52,16 @@ func (p *process) runPrinted(label string) *process {
 
 func typeUnserved(d *drill) {
 	d.worker = "types: [{name: OrderPlaced}], sla: {max_age: 1s}"
-	d.receiver.respond(http.StatusTooManyRequests, "3")
+	d.retry = longBackoff
+	d.receiver.respond(http.StatusInternalServerError, "3")
 	d.enqueue(shipped, "a", "b")
 	d.enqueue(placed, "c")
 	d.startDelivery()
-	d.awaitOutput("status", "(?s)429.*BREACHED")
+	d.awaitOutput("status", "(?s)returned 500.*BREACHED")
 
 	d.wantCause("type-unserved", "1", "no known worker lists the type OrderShipped; its pending tasks: 2")
 	d.status().prints("1 task failing").omits("[23] tasks failing")
-	d.run("outrider explain 1").omits("429|waits to be claimed")
+	d.run("outrider explain 1").omits("returned 500|waits to be claimed")
 }
 
 func tableLocked(d *drill) {
@@ -157,8 +158,15 @@ func rowsLocked(d *drill) {
 	d.check(tx.QueryRow("select pg_backend_pid() from shop_outbox for no key update").Scan(&id))
 	d.startDelivery()
 
+	d.wantCause("old-transaction", "1", fmt.Sprintf("[Ss]ession %d .* has locked or written rows of shop_outbox", id))
+	waiter := make(chan error, 1)
+	go func() {
+		_, err := d.db.Exec("update shop_outbox set payload = payload")
+		waiter <- err
+	}()
 	d.awaitOutput("status", fmt.Sprintf("a row of table shop_outbox is locked by session %d .*in a transaction since", id))
 	d.check(tx.Rollback())
+	d.check(<-waiter)
 	d.awaitState("published", 1)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // lock is a lasting lock on a table or one of its rows.
@@ -69,6 +70,23 @@ func (s Server) postgresLock(ctx context.Context, table string) (l lock, err err
 		where seconds >= case when abandoned then 0 when blocks_reads then 1 else 3 end order by blocks_reads desc, seconds desc limit 1`,
 		sqldb.For(s.Dialect).QuoteTable(table), name).Scan(&l.subject, &l.blocksReads, &l.seconds, &l.session, &l.client)
 	return l, err
+}
+
+// CheckIdleWriters reports a PostgreSQL session that may have locked rows of table, and is idle. Such
+// a lock has no waiter, because claims skip locked rows. Seeing other roles requires pg_read_all_stats.
+func (s Server) CheckIdleWriters(ctx context.Context, table string) ([]store.Finding, error) {
+	if s.Dialect != outrider.Postgres {
+		return nil, nil
+	}
+	rule := Rule{"old-transaction", `select format('session %s (user %s, application_name %L) has been idle for %s in a transaction that has locked or written rows of %s; locked rows are not claimed',
+			pid, usename, application_name, date_trunc('second', clock_timestamp() - state_change), relation::regclass),
+			format('let that session finish, or end it: select pg_terminate_backend(%s)', pid)
+		from pg_locks join pg_stat_activity using (pid)
+		where database = datid and datname = current_database() and relation = to_regclass($1) and mode in ('RowShareLock', 'RowExclusiveLock')
+		  and state like 'idle in%' and state_change < clock_timestamp() - interval '5 s' order by state_change limit 1`}
+	return Apply([]Rule{rule}, func(query string, message, fix *string) error {
+		return s.DB.QueryRowContext(ctx, query, sqldb.For(s.Dialect).QuoteTable(table)).Scan(message, fix)
+	})
 }
 
 // mysqlLock starts from a waiting statement, because every user can see its own. The holder is
