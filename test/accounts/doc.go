@@ -7,8 +7,7 @@
 // an exhaustive history reads all of them for all events. Finally, the test
 // repairs the receiver and follows the printed remedies until status reports no problem.
 //
-// The relay and the commands run in the test's process. The short form runs one history for each
-// kind of source, and the full form makes one on each database exhaustive.
-// OUTRIDER_HISTORIES sets their number, as make accounts does. A test's name starts
-// with its seed, and a failure prints the steps and the ledger.
+// The relay and the commands run in the test's process. The short form runs five histories. The full
+// form runs an exhaustive one for each source. OUTRIDER_HISTORIES sets their number, as make accounts
+// does. A test's name starts with its seed, and a failure prints the steps and the ledger.
 package accounts

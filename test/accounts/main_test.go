@@ -29,7 +29,7 @@ type source struct{ Dialect, Kind string }
 
 func (s source) String() string { return s.Dialect + "-" + s.Kind }
 
-// sources has each kind of source once, which is the short form, and then further databases.
+// sources has each kind of source once, and then further databases.
 var sources = []source{
 	{"postgres", stream}, {"mysql", stream}, {"mysql", rows}, {"sqlite", stream},
 	{"sqlite", adopted}, {"postgres", copies}, {"postgres", captured}, {"sqlite", tasks},
@@ -37,6 +37,9 @@ var sources = []source{
 }
 
 const kinds = 8
+
+// shortForm has the seeds of the cheapest sources on each database.
+var shortForm = []int{0, 2, 3, 4, 7}
 
 // sourceOf gives each kind at least one seed in 25. Most seeds use SQLite, which is several times cheaper.
 func sourceOf(seed int) source {
@@ -52,13 +55,16 @@ func sourceOf(seed int) source {
 func TestMain(m *testing.M) { os.Exit(testdb.Reusing(m).Run()) }
 
 func TestHistories(t *testing.T) {
-	count, requested := testkit.Form(kinds, len(sources)), os.Getenv("OUTRIDER_HISTORIES")
+	count, requested := len(sources), os.Getenv("OUTRIDER_HISTORIES")
 	if requested != "" {
 		var err error
 		count, err = strconv.Atoi(requested)
 		check(t, err)
 	}
 	for seed := range count {
+		if requested == "" && !testkit.Full() && !slices.Contains(shortForm, seed) {
+			continue
+		}
 		exhaustive := seed%200 == 3 || testkit.Full() && seed < len(sources)
 		t.Run(fmt.Sprintf("%04d-%v", seed, sourceOf(seed)), func(t *testing.T) {
 			t.Parallel()
