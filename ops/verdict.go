@@ -113,6 +113,8 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 		return unsure("An attempt may have taken effect before a timeout, a server error or a crash.")
 	case e.State == store.Excluded && e.Delivery == store.DeliveryNotRecorded:
 		return unsure("It was filtered out, but whether an earlier attempt arrived is not recorded.")
+	case e.State == store.Excluded && e.Reason == store.ReasonBeforeStart:
+		return safe("No attempt is recorded. It predates this destination, so one that this replaces may have sent it.")
 	case e.State == store.Excluded:
 		return safe("No attempt is recorded.")
 	case e.Delivery == store.DeliveryNone:

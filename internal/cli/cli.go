@@ -131,7 +131,7 @@ type app struct {
 // Run runs the command line and returns the exit code.
 func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
 	a := &app{ctx: ctx, in: in, out: out, err: errOut, open: drivers.OpenInspector}
-	return a.run(args)
+	return a.run(args) //nolint:contextcheck // commands use a.ctx
 }
 
 // exit is how kong ends after it has printed help.

@@ -82,7 +82,7 @@ func TestTaskTableIsOmittedIfDeniedAndReportedIfLocked(t *testing.T) {
 	role := testdb.DatabaseName(t, dsn)
 	db.exec(t, insertPlaced+"; create role "+role+" login; grant select on all tables in schema public to "+role+
 		"; grant select on outbox_events_id_seq to "+role)
-	t.Cleanup(func() { _, _ = db.db.Exec("drop owned by " + role + "; drop role " + role) }) //nolint:noctx // the test's context has ended
+	t.Cleanup(func() { _, _ = db.db.Exec("drop owned by " + role + "; drop role " + role) })
 	address, err := url.Parse(dsn)
 	if err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func TestTaskTableIsOmittedIfDeniedAndReportedIfLocked(t *testing.T) {
 
 	tx, err := db.db.BeginTx(t.Context(), nil)
 	if err == nil {
-		defer tx.Rollback() //nolint:errcheck // it only releases the lock
+		defer tx.Rollback()
 		_, err = tx.ExecContext(t.Context(), "lock table outbox_tasks")
 	}
 	if err != nil {

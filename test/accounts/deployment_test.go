@@ -87,7 +87,8 @@ func (d *deployment) copySQLite() {
 		check(d.t, err)
 		content, _ = sqliteFiles.LoadOrStore(d.Kind, installed)
 	}
-	d.writeFile("shop.db", content.([]byte))
+	file, _ := content.([]byte)
+	d.writeFile("shop.db", file)
 	d.connect(dsn)
 }
 
