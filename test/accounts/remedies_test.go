@@ -21,7 +21,7 @@ var (
 	printedCommand = regexp.MustCompile(`outrider (?:'[^']*'|[^';])*`)
 	shellWord      = regexp.MustCompile(`(?:'[^']*'|[^'\s])+`)
 	// repeatWarning matches the fixes that announce duplicates which a preview cannot know.
-	repeatWarning = regexp.MustCompile(`which repeats any of them|may have delivered them`)
+	repeatWarning = regexp.MustCompile(`which repeats any of them|replaces has delivered them`)
 )
 
 // splitCommand returns the arguments of a printed command.
