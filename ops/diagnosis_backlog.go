@@ -62,7 +62,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 		}
 		f.Fix = g.Advice.Text + " To redrive: " + previewCommand("redrive", where)
 		if failed.N == 1 && g.Advice.Category == "data" {
-			f.Fix += "; to correct the payload: " + editCommand(where)
+			f.Fix += "; to see the payload and the response: " + rowCommand("show", g.Row) + "; to correct the payload: " + editCommand(where)
 		}
 		f.Fix += "; to discard: " + previewCommand("discard", where) + "; for details: " + f.Next
 	}

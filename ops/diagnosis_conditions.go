@@ -84,7 +84,8 @@ func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding
 		if failure := sample.Database; failure.Error != "" {
 			return []Finding{Finding{Code: "database-failing", Relay: sample.Relay, Since: jsonTime(sample.End.Add(-failure.Age)),
 				Message: fmt.Sprintf("%s cannot claim rows or record results, because its statements fail: %s", cmp.Or(sample.Relay, "a process"), failure.Error)}.
-				remedy(cmp.Or(failure.Hint, "correct this error")+"; delivery then resumes, and can repeat rows that were in flight; to check locks and privileges", "outrider doctor")}, nil
+				remedy("correct this error, and restart that process if its configuration changes; rows that were in flight can then be repeated; "+
+					"to check the schema, locks and privileges", "outrider doctor")}, nil
 		}
 	}
 	return nil, nil

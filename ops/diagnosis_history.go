@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -35,9 +36,11 @@ func (q *Queries) checkDiscards(ctx context.Context, _ store.Status) ([]Finding,
 	if op.Verb != VerbDiscard || op.Progress.Succeeded == 0 || time.Since(op.FinishedAt) > recentDiscard {
 		return nil, nil
 	}
+	types := convertAll(op.ByType, func(t Tally) string { return fmt.Sprint(t.Events, " with ", FilterTerm("type", t.Name)) })
 	f := Finding{Code: "rows-discarded", Since: op.FinishedAt,
-		Message: fmt.Sprintf("rows that %s discarded at %s (%s), and that will not be sent: %d", op.RequestedBy, op.FinishedAt.Format(time.RFC3339), op.Reason, op.Progress.Succeeded),
-		Fix:     "none if that was intended; otherwise restore them: " + previewCommand("restore", "state:discarded "+op.RowRange())}
+		Message: fmt.Sprintf("rows that %s discarded at %s (%s), and that will not be sent: %d (selected: %s)",
+			op.RequestedBy, op.FinishedAt.Format(time.RFC3339), op.Reason, op.Progress.Succeeded, strings.Join(types, ", ")),
+		Fix: "none if that was intended; otherwise, adding a type to the filter if needed, restore them: " + previewCommand("restore", "state:discarded "+op.RowRange())}
 	if q.cfg.Doctor.DeletesDelivered {
 		f.Fix = "none if that was intended; otherwise enqueue them again, because their rows were deleted: outrider ops show " + op.ID
 	}

@@ -87,7 +87,7 @@ func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
 		a.Limit = ""
 	}
 	if a.Target = alternatives(targets); a.Target != "" && a.Category != "data" && a.Category != "mixed" {
-		a.Text += " The target is " + a.Target + "."
+		a.Text += " The configured target is now " + a.Target + "."
 	}
 	return a
 }

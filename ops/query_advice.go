@@ -71,7 +71,7 @@ func adviceFor(e *store.Entry) Advice {
 	case class == sink.ClassNoTarget:
 		return advise("environment", "The topic, queue or URL does not exist. Create it or correct the route"+then)
 	case class == sink.ClassTimeout:
-		return advise("transient", timeoutAdvice+" If it is always this slow, raise the timeout or make it faster"+then)
+		return advise("transient", timeoutAdvice+" Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then)
 	case class == sink.ClassUnreachable:
 		return advise("transient", "The destination is down or fails. Restore it, or the connection to it"+then)
 	case class == sink.ClassThrottled:

@@ -101,8 +101,8 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 	}
 	health := s.health()
 	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations, health), TracksFailures: true, Relay: health.Name}
-	if redact := s.monitor.cfg.Redact; health.StoreError != "" {
-		next.Database = timeseries.Failure{Error: redact(cause.Summary(health.StoreError)), Hint: redact(health.StoreHint), Age: health.StoreFailing}
+	if health.StoreError != "" {
+		next.Database = timeseries.Failure{Error: s.monitor.cfg.Redact(cause.Summary(health.StoreError)), Age: health.StoreFailing}
 	}
 	s.end = now
 	if err := s.writeDetail(ctx, next); err != nil {

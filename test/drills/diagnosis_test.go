@@ -188,7 +188,7 @@ func discardUndone(d *drill) {
 	d.receiver.repair()
 
 	d.run("outrider explain 1").prints("^next: outrider restore")
-	d.status().prints("oncall discarded .*: 2$").runPrinted("restore them:").runPrinted("^next:").runPrinted("^next:")
+	d.status().prints("oncall discarded .*: 2 .*2 with type:OrderPlaced").runPrinted("restore them:").runPrinted("^next:").runPrinted("^next:")
 	d.wantDelivered("1", "2")
 	d.status().omits("discarded")
 }
