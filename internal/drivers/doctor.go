@@ -25,21 +25,28 @@ func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *s
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	cfg := ops.ServiceConfig{Source: src.Name, Table: tableName(src), Tasks: src.IsTasks(), Logger: log}
+	report := func(name, code string, err error) error { // a dbcheck.Obstacle keeps its own code
+		configureDiagnosis(&cfg, c, src)
+		cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.FailedCheck(name, code, err))
+		return use(ops.NewDoctor(cfg))
+	}
+	if src.Copies != nil { // on MySQL, connecting fails without their database
+		err := guard(ctx, src.Copies.Origin, func(ctx context.Context) error { return requireCopySchema(ctx, src.Copies) })
+		if errors.Is(err, ErrCopiesMissing) || errors.As(err, new(*dbcheck.Obstacle)) {
+			return report("schema", "schema-missing", err)
+		}
+	}
 	db, dialect, err := OpenExistingDB(src)
 	if err == nil {
 		defer db.Close()
 		err = guard(ctx, src, db.PingContext)
 	}
 	if err != nil {
-		configureDiagnosis(&cfg, c, src)
-		cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.FailedCheck("connection", "database-unreachable", explainConnection(src, err)))
-		return use(ops.NewDoctor(cfg))
+		return report("connection", "database-unreachable", explainConnection(src, err))
 	}
 	service, err := OpenService(ctx, c, src, log)
-	if errors.Is(err, ErrCopiesMissing) || errors.As(err, new(*dbcheck.Obstacle)) { // an obstacle keeps its own code
-		configureDiagnosis(&cfg, c, src)
-		cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.FailedCheck("schema", "schema-missing", err))
-		return use(ops.NewDoctor(cfg))
+	if errors.As(err, new(*dbcheck.Obstacle)) {
+		return report("schema", "store-unavailable", err)
 	}
 	if err == nil {
 		defer service.Close()

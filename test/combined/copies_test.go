@@ -152,7 +152,8 @@ func TestOperatingASecondDestination(t *testing.T) {
 			wantText(t, c.run(grants.Viewer, "list", "--destination", "second", "--state", "published"), "second")
 			wantText(t, c.run(grants.Viewer, "show", id), "first: PUBLISHED", "second: PUBLISHED")
 			wantText(t, c.run(grants.Viewer, "show", id, "--source", "shop.copies"), "second", "outrider-copy-row")
-			if report := c.local(grants.Relay, "doctor"); strings.Contains(report.stdout, "capture-") || mentionsDenial(report.String()) {
+			// On MySQL, the relay's role cannot verify the triggers' user, which is not a problem.
+			if report := c.local(grants.Relay, "doctor"); strings.Count(report.stdout, "capture-") > strings.Count(report.stdout, "INFO capture-user-unverified") || mentionsDenial(report.String()) {
 				t.Errorf("doctor finds a problem: %v", report)
 			}
 			c.client = http.DefaultClient
