@@ -65,6 +65,10 @@ func (q *Queries) verdict(v evidence) Resend {
 			normal = append(normal, record)
 		}
 	}
+	if reroutedTo == "" && v.otherRowTarget != "" {
+		reroutedTo = redact.URL(v.otherRowTarget)
+		rerouteText = "An operation has rerouted another row with the same event ID to " + reroutedTo + "."
+	}
 	e := v.Entry
 	if v.releaseAt(time.Time{}).target != "" { // the state and the error describe the reroute
 		e.State, e.Class, e.Message = store.Failed, "", ""
@@ -127,8 +131,8 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	// Without delivery records, the last error is no evidence: a retry resets the attempts,
 	// so an earlier one may have arrived.
 	unsent := e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled || e.State == store.Unchanged)
-	deferred := e.Class == "deferred" // a deferral uses no attempt, although the handler may have run
-	if unsent && !resent && !deferred {
+	tried := e.Class != "" || e.Message != "" // a deferral uses no attempt, and a task keeps its error after a retry
+	if unsent && !resent && !tried {
 		return safe("No attempt is recorded.")
 	}
 	return unsure("An attempt may have taken effect without being confirmed.")

@@ -18,6 +18,8 @@ type evidence struct {
 	records []store.DeliveryRecord
 	// resent is set if an operation has released the event, and copied if it did so in another row.
 	resent, copied bool
+	// otherRowTarget is that of the last reroute of another row, such as one that is now archived.
+	otherRowTarget string
 	// unrecorded is set if the store has no record of a released event.
 	unrecorded bool
 }
@@ -30,6 +32,11 @@ func readEvidence(ctx context.Context, recorder store.DeliveryRecorder, events [
 		all := released[deliveryID{e.Destination, opsdb.ItemEventID(e.EventID)}]
 		own := slices.DeleteFunc(slices.Clone(all), func(r release) bool { return r.Row != e.Row })
 		found[n] = evidence{Scanned: e, resent: len(all) > 0, copied: len(own) < len(all)}
+		for _, r := range all {
+			if r.Row != e.Row && r.target != "" {
+				found[n].otherRowTarget = r.target
+			}
+		}
 		if len(own) > 0 && e.Reason != store.ReasonNeedsRebase {
 			found[n].releases, pending = own, append(pending, &found[n])
 		}

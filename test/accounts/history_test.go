@@ -30,6 +30,8 @@ type history struct {
 
 	// removed has the events that cleanup has deleted, and restored those that were then replayed from an archive.
 	removed, restored map[scriptKey]bool
+	// unrecorded has the events whose first attempt has no record.
+	unrecorded map[scriptKey]bool
 	// abandoned has the events that a match has rejected or that were discarded, so that they need not arrive.
 	abandoned map[scriptKey]bool
 	archived  map[string]archivedEvent // by line
@@ -57,7 +59,7 @@ func runHistory(t *testing.T, seed uint64, src source, exhaustive bool) {
 	h := &history{
 		random: rand.New(rand.NewPCG(seed, 0)), sampling: rand.New(rand.NewPCG(seed, 1)), exhaustive: exhaustive,
 		numbers: map[string]int{}, verdicts: map[string]verdict{}, checked: map[int]string{}, archived: map[string]archivedEvent{},
-		removed: map[scriptKey]bool{}, restored: map[scriptKey]bool{}, abandoned: map[scriptKey]bool{},
+		removed: map[scriptKey]bool{}, restored: map[scriptKey]bool{}, abandoned: map[scriptKey]bool{}, unrecorded: map[scriptKey]bool{},
 		chosen: map[scriptKey]bool{}, announced: map[string]bool{},
 	}
 	s := settings{source: src, Immediate: h.random.IntN(2), Order: pick(h, "block", "block", "skip"), Archive: !h.oneIn(4)}

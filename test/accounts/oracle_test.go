@@ -33,6 +33,8 @@ func (h *history) checkVerdict(all ledger, a account, v verdict) error {
 	l := all.of(a.Destination, a.event)
 	normal, rerouted := l.normal(), l.rerouted()
 	recorded := !h.wasRestored(a) && h.Kind != tasks // a task's only record is its status
+	// The confirmation of a later reroute replaces this value of delivery.
+	h.unrecorded[a.key()] = h.unrecorded[a.key()] || a.Delivery == "not_recorded"
 	queued := a.State == "PENDING" || a.State == "WAITING"
 	var problem string
 	switch {
@@ -44,13 +46,13 @@ func (h *history) checkVerdict(all ledger, a account, v verdict) error {
 		problem = "the normal target has processed a request"
 	case v.Delivered != "yes" && normal.confirmed() && recorded:
 		problem = "the normal target has confirmed a request"
-	case v.Delivered == "maybe" && normal.refused() && recorded && a.Delivery != "not_recorded":
+	case v.Delivered == "maybe" && normal.refused() && recorded && !h.unrecorded[a.key()]:
 		problem = "the normal target has refused every request"
 	case (v.Content != "") != (v.Delivered == "yes"), v.Content != "" && v.Content != normal.content() && (recorded || normal.content() != "both"):
 		problem = fmt.Sprintf("the confirmed content is %q", normal.content())
 	case v.ReroutedTo == "" && rerouted.processed():
 		problem = "the target of a reroute has processed a request"
-	case v.ReroutedTo != "" && (rerouted.refused() || v.ReroutedTo != h.receiver.parkingURL(a.Destination)):
+	case v.ReroutedTo != "" && (rerouted.refused() && !h.wasRestored(a) || v.ReroutedTo != h.receiver.parkingURL(a.Destination)):
 		problem = "that target cannot have received it"
 	default:
 		return nil
