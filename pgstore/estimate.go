@@ -3,6 +3,7 @@ package pgstore
 import (
 	"context"
 
+	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -17,7 +18,7 @@ const (
 		where h.destination = $4 and h.event_key = coalesce(e.event_key, e.aggregate_id) and e.id > ` + beforeSuccessors + `
 		  and not pg_visible_in_snapshot(e.tx_id, h.base)
 		  and not (h.target is not null and e.id <= h.at and pg_visible_in_snapshot(e.tx_id, h.target))
-		  and not (` + pendingOf + `)
+		  and not (` + pendingOf + `) and ` + expiry.UnmarkedSQL + `
 		  and not exists (select from outbox_exceptions x where x.destination = h.destination and x.id = e.id offset 0) offset 0)`
 )
 

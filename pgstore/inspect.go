@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -255,7 +256,7 @@ const blockedStatusSQL = `
 			  and e.id > ` + beforeSuccessors + `
 			  and not pg_visible_in_snapshot(e.tx_id, h.base)
 			  and not (h.target is not null and e.id <= h.at and pg_visible_in_snapshot(e.tx_id, h.target))
-			  and not (` + pendingOf + `)
+			  and not (` + pendingOf + `) and ` + expiry.UnmarkedSQL + `
 			  and not exists (select from outbox_exceptions x where x.destination = h.destination and x.id = e.id offset 0)
 			order by coalesce(e.event_key, e.aggregate_id), e.id limit $2) p
 		limit $2) x`

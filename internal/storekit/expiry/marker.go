@@ -19,6 +19,10 @@ const (
 	AudienceSuffix = ";outrider-for="
 )
 
+// UnmarkedSQL is the condition that the event e was neither reinserted nor erased for some destinations.
+// Any other event is pending only if it has a delivery state row.
+const UnmarkedSQL = `coalesce(e.content_type, '') not like 'outrider-%outrider-for=%'`
+
 // ReasonErased is the reason of an event that is excluded because it has no payload.
 const ReasonErased = "its payload was erased before the destination started"
 

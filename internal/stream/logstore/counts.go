@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -191,7 +192,7 @@ func (c *counter) readBlockedKeys(ctx context.Context) (keys []countedKey, err e
 // the number and the oldest creation time of those that only the blocked key accounts for.
 func (c *counter) blockedCountSQL() string {
 	d := c.view.db.dialect
-	counted := `(select x.id from {exceptions} x where x.destination = ? and x.id = e.id) is null`
+	counted := `(select x.id from {exceptions} x where x.destination = ? and x.id = e.id) is null and ` + expiry.UnmarkedSQL
 	if c.destination.converted {
 		counted += ` and e.state = 'PENDING'`
 	}
