@@ -60,6 +60,10 @@ const mysqlHoldsPrivilege = `
 
 // inspectDefiner allows for a server that shows another user's privileges only with SELECT on the database mysql.
 func (db DB) inspectDefiner(ctx context.Context, s *Status, definer string) error {
+	if definer == "" { // MariaDB shows it only to users with the TRIGGER privilege
+		s.UnverifiedUser = "the trigger's user"
+		return nil
+	}
 	at := strings.LastIndex(definer, "@")
 	user, host := definer[:max(0, at)], definer[at+1:]
 	account := db.Quote(user) // without a host, it is a role of MariaDB
