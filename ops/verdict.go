@@ -65,9 +65,9 @@ func (q *Queries) verdict(v evidence) Resend {
 			normal = append(normal, record)
 		}
 	}
-	if reroutedTo == "" && v.otherRowTarget != "" {
-		reroutedTo = redact.URL(v.otherRowTarget)
-		rerouteText = "An operation has rerouted another row with the same event ID to " + reroutedTo + "."
+	if reroutedTo == "" && v.earlierTarget != "" {
+		reroutedTo = redact.URL(v.earlierTarget)
+		rerouteText = "An earlier operation rerouted it to " + reroutedTo + "."
 	}
 	e := v.Entry
 	if v.releaseAt(time.Time{}).target != "" { // the state and the error describe the reroute

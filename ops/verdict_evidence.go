@@ -18,8 +18,8 @@ type evidence struct {
 	records []store.DeliveryRecord
 	// resent is set if an operation has released the event, and copied if it did so in another row.
 	resent, copied bool
-	// otherRowTarget is that of the last reroute of another row, such as one that is now archived.
-	otherRowTarget string
+	// earlierTarget is that of a reroute whose records may be gone, because the event was archived since.
+	earlierTarget string
 	// unrecorded is set if the store has no record of a released event.
 	unrecorded bool
 }
@@ -33,8 +33,8 @@ func readEvidence(ctx context.Context, recorder store.DeliveryRecorder, events [
 		own := slices.DeleteFunc(slices.Clone(all), func(r release) bool { return r.Row != e.Row })
 		found[n] = evidence{Scanned: e, resent: len(all) > 0, copied: len(own) < len(all)}
 		for _, r := range all {
-			if r.Row != e.Row && r.target != "" {
-				found[n].otherRowTarget = r.target
+			if r.target != "" && (r.Row != e.Row || r.State == opsdb.ItemSucceeded) {
+				found[n].earlierTarget = r.target
 			}
 		}
 		if len(own) > 0 && e.Reason != store.ReasonNeedsRebase {
