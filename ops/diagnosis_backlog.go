@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -53,6 +54,9 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	for _, g := range o.Failures.Groups {
 		if g.Destination != f.Destination || g.Count != failed {
 			continue
+		}
+		if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row, and status is often logged
+			g.Message = ""
 		}
 		f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), classAndMessage(g.Class, cause.Summary(g.Message)))
 		f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
