@@ -28,7 +28,8 @@ var unfounded = map[string][]string{
 }
 
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of
-// either, cause before symptom. It is empty only if every report was read and shows no such reason.
+// either, cause before symptom. A report on delivery that cannot be read is itself a reason.
+// Operations and cleanup runs are omitted if they cannot be read, because the ops tables are optional.
 // The commands in a reason lack the flags that select the table.
 func (o Overview) Reasons() []Finding { return omitUnfounded(o.allReasons()) }
 

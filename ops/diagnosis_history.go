@@ -10,7 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// These checks read the ops tables, which are optional. Doctor reports if they cannot be read.
+// These checks find nothing if they cannot read the ops tables, which are optional.
 
 // recentDiscard is how long the diagnosis mentions a discard.
 const recentDiscard = time.Hour

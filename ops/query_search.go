@@ -7,7 +7,6 @@ import (
 	"iter"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -232,7 +231,7 @@ func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage,
 // those that it cannot read, and is empty for any other table.
 func (q *Queries) originRows(ctx context.Context, rows ...string) map[string]string {
 	origins := map[string]string{}
-	if strings.HasSuffix(q.cfg.Source, ".copies") {
+	if q.listedContent() == store.WithHeaders {
 		page, _ := q.scan(ctx, store.ScanParams{Rows: rows, Limit: store.MaxRows, Content: store.WithHeaders})
 		for _, e := range page.Events {
 			origins[e.Row] = originRow(e.Record)
