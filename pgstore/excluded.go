@@ -3,6 +3,7 @@ package pgstore
 import (
 	"context"
 
+	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -56,7 +57,7 @@ func (v view) countExcluded(ctx context.Context, destination string) (store.Coun
 	err := v.q.QueryRow(ctx, `
 		with `+starts+`
 		select count(*) from j cross join lateral (
-			select from outbox_events e where `+beforeStart+` order by e.id limit $2) x
+			select from outbox_events e where `+beforeStart+` and `+expiry.OriginalSQL+` order by e.id limit $2) x
 		where j.destination = $1`, destination, countCap+1).Scan(&n)
 	return capped(n), err
 }

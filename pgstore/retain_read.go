@@ -75,7 +75,7 @@ func (s *Store) readRetained(ctx context.Context, ids []int64, states []map[stri
 			}
 			r = one.rows[0]
 		}
-		if err := yield(store.Retained{Record: *r.rec, States: states[i]}); err != nil {
+		if err := yield(store.Retained{Record: *r.rec, States: r.marker.Visible(states[i])}); err != nil {
 			return err
 		}
 	}

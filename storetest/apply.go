@@ -24,6 +24,7 @@ var applyTests = []test{
 	{"DuringDrop", testReplayDuringDrop},
 	{"Reinsert", testReinsert},
 	{"ReinsertOneDestination", testReinsertOneDestination},
+	{"ReinsertHidden", testReinsertHidden},
 }
 
 // action returns the parameters of an action in the member's destination.

@@ -3,6 +3,7 @@ package storetest
 import (
 	"context"
 	"errors"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -155,4 +156,24 @@ func testReinsertOneDestination(b *bench) {
 	wantIDs(b.t, "its own copy", second.drain(1, nil), e[0])
 	second.idle()
 	m.idle()
+}
+
+// A reinserted event has no state for another destination, which may have received its original.
+func testReinsertHidden(b *bench) {
+	b.needFanOut()
+	m, e := b.owner(), event("a")
+	archived := b.retention().remove(allFinished, m.publishNew(e)...).events[e.ID]
+	m.reinsert(archived, nil, true)
+	m.drain(1, nil)
+	m.idle()
+	b.ledger.GivenUp("second", e.ID)
+	b.to("second", both(false)...).idle()
+	status, err := b.inspector().Status(b.ctx)
+	if err != nil || slices.ContainsFunc(status.Destinations, func(d store.DestinationStatus) bool { return d.Excluded.N > 0 }) {
+		b.t.Errorf("status: %+v, %v; want no excluded event", status.Destinations, err)
+	}
+	states := b.retention().remove(allFinished, e).events[e.ID].States
+	if want := map[string]store.State{m.lease.Destination: store.Published}; !maps.Equal(states, want) {
+		b.t.Errorf("archived states: %v, want %v", states, want)
+	}
 }

@@ -114,13 +114,6 @@ func (h *history) follow(r reason, command string) bool {
 				h.removeMatches()
 				return true
 			}
-			// status also counts the rows that were restored for another destination, which a replay cannot select.
-			if previewed.Token == "" && r.Code == "events-excluded" && len(h.restored) > 0 && strings.Contains(r.Fix, "set from: now") {
-				h.log("  set from: now")
-				h.configured(r.Destination).From = "now"
-				h.writeConfig()
-				return true
-			}
 		}
 		command = decode[struct{ Next string }](h.t, output).Next
 	}

@@ -2,6 +2,7 @@ package expiry
 
 import (
 	"encoding/hex"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,9 @@ const (
 // UnmarkedSQL is the condition that the event e was neither reinserted nor erased for some destinations.
 // Any other event is pending only if it has a delivery state row.
 const UnmarkedSQL = `coalesce(e.content_type, '') not like 'outrider-%outrider-for=%'`
+
+// OriginalSQL is the condition that the event e was not reinserted.
+const OriginalSQL = `coalesce(e.content_type, '') not like '%` + reinsertedPrefix + `%'`
 
 // ReasonErased is the reason of an event that is excluded because it has no payload.
 const ReasonErased = "its payload was erased before the destination started"
@@ -78,6 +82,16 @@ func (m *Marker) Excludes(destination string) bool {
 
 // Hides reports whether the event was reinserted for another destination.
 func (m *Marker) Hides(destination string) bool { return m.Reinserted() && m.Excludes(destination) }
+
+// Visible omits the destinations from which the event is hidden. They have no state for it, and can
+// have received its original.
+func (m *Marker) Visible(states map[string]store.State) map[string]store.State {
+	if m.Reinserted() {
+		states = maps.Clone(states)
+		maps.DeleteFunc(states, func(destination string, _ store.State) bool { return m.Hides(destination) })
+	}
+	return states
+}
 
 // State corrects the state and reason that follow from a destination's position,
 // for an event without a delivery state row.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -93,7 +94,7 @@ func (v *view) countExcluded(ctx context.Context, d *destinationView) (store.Cou
 			last := v.order.statementEnd(first-1, end)
 			var n int64
 			query, args := v.excludedSQL(d, ranges, first, last)
-			if err := v.db.row(ctx, []any{&n}, `select count(*) from (`+query+` limit ?) counted`, append(args, countCap+1-total)...); err != nil {
+			if err := v.db.row(ctx, []any{&n}, `select count(*) from (`+query+` and `+expiry.OriginalSQL+` limit ?) counted`, append(args, countCap+1-total)...); err != nil {
 				return store.Count{}, err
 			}
 			if total += n; total > countCap {

@@ -93,7 +93,7 @@ func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(s
 		if !found {
 			return s.retentionError(action, store.ErrSegmentChanged)
 		}
-		if err := yield(store.Retained{Record: r.rec, States: states[i]}); err != nil {
+		if err := yield(store.Retained{Record: r.rec, States: r.marker.Visible(states[i])}); err != nil {
 			return err
 		}
 	}
