@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/cause"
 )
 
 const (
@@ -36,9 +38,6 @@ const (
 func IsDatabaseClass(class string) bool {
 	return class == ClassClaimRejected || class == ClassUpdateRejected || class == ClassCompletionRejected
 }
-
-// httpPrefix starts the errors of the HTTP sink and of HTTP workers.
-const httpPrefix = "the endpoint returned "
 
 // phrases name faults of networks, TLS and brokers.
 var phrases = []string{
@@ -96,7 +95,7 @@ func IsKnown(term string) bool {
 // Status returns the description of the HTTP status with which a message starts, or "".
 // The server chooses the reason phrase, so only the standard one is included.
 func Status(message string) string {
-	rest, ok := strings.CutPrefix(message, httpPrefix)
+	rest, ok := strings.CutPrefix(message, cause.HTTPStatus)
 	code, first, last := "#", 100, 599
 	if !ok {
 		return ""
@@ -111,10 +110,10 @@ func Status(message string) string {
 	}
 	for n := first; n <= last; n++ {
 		if text := http.StatusText(n); text != "" && strings.HasPrefix(rest[len(code):], " "+text) {
-			return httpPrefix + code + " " + text
+			return cause.HTTPStatus + code + " " + text
 		}
 	}
-	return httpPrefix + code
+	return cause.HTTPStatus + code
 }
 
 // deferral is the whole message of a task that its handler has snoozed.
@@ -125,7 +124,7 @@ func firstPhrase(message string) (phrase string) {
 		return message
 	}
 	first := len(message)
-	if at := strings.Index(message, httpPrefix); at >= 0 {
+	if at := strings.Index(message, cause.HTTPStatus); at >= 0 {
 		if phrase = Status(message[at:]); phrase != "" {
 			first = at
 		}
