@@ -96,10 +96,12 @@ func (c *Client) Overview(ctx context.Context) (o ops.Overview, err error) {
 	o.SLA, slaErr = c.SLA(ctx)
 	o.Breakers, breakersErr = c.Breakers(ctx)
 	o.Pauses, pausesErr = c.PausedDestinations(ctx)
-	o.ReportErr = errors.Join(slaErr, breakersErr, pausesErr)
 	o.Causes, o.CausesErr = c.Causes(ctx, ops.CausesRequest{})
-	unfinished, _ := c.ListOperations(ctx, ops.ListOperationsRequest{Unfinished: true})
-	o.Operations = unfinished.Operations
+	unfinished, operationsErr := c.ListOperations(ctx, ops.ListOperationsRequest{Unfinished: true})
+	if errors.Is(operationsErr, ops.ErrNoOpsTables) {
+		operationsErr = nil
+	}
+	o.Operations, o.ReportErr = unfinished.Operations, errors.Join(slaErr, breakersErr, pausesErr, operationsErr)
 	if request, ok := o.FailuresRequest(); ok {
 		o.Failures, _ = c.Failures(ctx, request) // the status has their number
 	}

@@ -28,8 +28,7 @@ var unfounded = map[string][]string{
 }
 
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of
-// either, cause before symptom. A report on delivery that cannot be read is itself a reason.
-// Operations and cleanup runs are omitted if they cannot be read, because the ops tables are optional.
+// either, cause before symptom. A report that cannot be read is itself a reason.
 // The commands in a reason lack the flags that select the table.
 func (o Overview) Reasons() []Finding { return omitUnfounded(o.allReasons()) }
 

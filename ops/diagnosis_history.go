@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,27 +11,33 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// These checks find nothing if they cannot read the ops tables, which are optional.
-
 // recentDiscard is how long the diagnosis mentions a discard.
 const recentDiscard = time.Hour
+
+// unlessOpsMissing ignores the absence of the ops tables, which are optional.
+func unlessOpsMissing(err error) error {
+	if errors.Is(err, ErrNoOpsTables) {
+		return nil
+	}
+	return err
+}
 
 func (q *Queries) checkCleanup(ctx context.Context, _ store.Status) ([]Finding, error) {
 	if policy := q.cfg.Retention; policy != nil && !policy.hasPeriod() {
 		return nil, nil
 	}
-	history, _ := q.service.CleanupHistory(ctx, CleanupHistoryRequest{Limit: 2})
+	history, err := q.service.CleanupHistory(ctx, CleanupHistoryRequest{Limit: 2})
 	return slices.DeleteFunc(cleanupFindings(history, Policy{}.withDefaults()), func(f Finding) bool {
 		return f.Code != "cleanup-failed" && f.Code != "archive-failed"
-	}), nil
+	}), unlessOpsMissing(err)
 }
 
 // checkDiscards mentions the last discard, because its events are in no backlog. A later restore ends that.
 func (q *Queries) checkDiscards(ctx context.Context, _ store.Status) ([]Finding, error) {
-	page, _ := q.service.ListOperations(ctx, ListOperationsRequest{State: OperationDone, Limit: 5})
+	page, err := q.service.ListOperations(ctx, ListOperationsRequest{State: OperationDone, Limit: 5})
 	i := slices.IndexFunc(page.Operations, func(op Operation) bool { return op.Verb == VerbDiscard || op.Verb == VerbRestore })
 	if i < 0 {
-		return nil, nil
+		return nil, unlessOpsMissing(err)
 	}
 	op := page.Operations[i]
 	if op.Verb != VerbDiscard || op.Progress.Succeeded == 0 || time.Since(op.FinishedAt) > recentDiscard {

@@ -16,13 +16,13 @@ type Overview struct {
 	Breakers BreakerReport
 	Pauses   []DestinationPause
 	Causes   CauseReport
-	// Operations are the unfinished bulk operations. They are omitted if they cannot be read.
+	// Operations are the unfinished bulk operations.
 	Operations []Operation
 	// Failures groups the FAILED events by destination and cause, if FailuresRequest asks for them.
 	Failures FailureReport
 	// CanRetire reports that the caller can retire the table's destinations. It is false through a server.
 	CanRetire bool
-	// ReportErr joins the errors of reading SLA, Breakers, Pauses and Status.Capture.
+	// ReportErr joins the errors of reading SLA, Breakers, Pauses, Operations and Status.Capture.
 	ReportErr error
 	// CausesErr is the error of reading Causes.
 	CausesErr error
@@ -62,11 +62,11 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 	o.Breakers, breakersErr = s.Breakers(ctx)
 	o.Pauses, pausesErr = s.PausedDestinations(ctx)
 	o.Status.Capture, captureErr = s.Capture(ctx)
-	o.ReportErr = errors.Join(slaErr, breakersErr, pausesErr, captureErr)
+	unfinished, operationsErr := s.ListOperations(ctx, ListOperationsRequest{Unfinished: true})
+	o.Operations = unfinished.Operations
+	o.ReportErr = errors.Join(slaErr, breakersErr, pausesErr, captureErr, unlessOpsMissing(operationsErr))
 	o.Status.Processes, _ = s.ProcessesOf(ctx, status) // after an error, the versions are empty
 	o.Causes, o.CausesErr = s.CausesOf(ctx, status, CausesRequest{})
-	unfinished, _ := s.ListOperations(ctx, ListOperationsRequest{Unfinished: true})
-	o.Operations = unfinished.Operations
 	o.Status.Conditions = s.conditions(ctx, status)
 	if request, ok := o.FailuresRequest(); ok {
 		o.Failures, _ = s.failures(ctx, request, status) // the status has their number

@@ -2,6 +2,7 @@ package ops_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/outrider-dev/outrider/ops"
@@ -44,5 +45,15 @@ func TestOverviewAndLookup(t *testing.T) {
 		equal(f, "state of a filtered event", lookup(f.Context(), "7")[0].Destinations[0].State, "EXCLUDED")
 		equal(f, "header", lookup(f.Context(), "1")[0].Headers["tenant"], "acme")
 		equal(f, "masked payload is hidden", lookup(ops.WithMask(f.Context(), ops.Mask{All: true}), "1")[0].Payload.Hidden, true)
+	})
+}
+
+func TestUnreadableOperationsAreAReason(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		service := newQueryFixture(f).service
+		f.exec(`alter table outbox_operations rename column verb to renamed`)
+		overview, err := service.Overview(f.Context())
+		f.check(err)
+		equal(f, "check-failed", slices.ContainsFunc(overview.Reasons(), func(r ops.Finding) bool { return r.Code == "check-failed" }), true)
 	})
 }
