@@ -176,6 +176,9 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if p.Keys, err = s.ops.db.CountItemKeys(ctx, s.id); err != nil {
 		return p, wrap("count keys", err)
 	}
+	if p.Keys > 0 && (r.Verb == VerbReplay || r.Verb == VerbRestore) {
+		p.Order = "These events can arrive after newer events of their keys."
+	}
 	if p.EstimatedSeconds, err = s.estimateSeconds(ctx, p); err != nil {
 		return p, err
 	}

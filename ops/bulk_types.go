@@ -102,6 +102,8 @@ type Selection struct {
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
 	// Writes describes what a discard changes in an adopted table.
 	Writes string `json:"writes,omitempty"`
+	// Order is set if the operation can change the order of a key's events.
+	Order string `json:"order,omitempty"`
 
 	// Events is the number of eligible events. Ineligible counts the others by reason.
 	Events        int64   `json:"events"`

@@ -131,6 +131,9 @@ func (c Cause) finding() Finding {
 	if c.Backoff {
 		f.Fix = c.Advice.Text + " Then end the wait for the next attempt: " + c.NextCommand()
 	}
+	if c.Waiting > 0 && c.Row != "" { // the error of a row that is retried in memory is not stored
+		f.Fix += "; for the whole error: " + rowCommand("show", c.Row)
+	}
 	if c.Outage {
 		f.Severity = SeverityCritical
 	}

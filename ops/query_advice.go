@@ -68,6 +68,8 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("data", "Processes crashed while handling this content. Fix the crash"+then)
 	case class == sink.ClassAuth:
 		return advise("environment", "Access was denied. Repair the credentials or permissions"+then)
+	case strings.HasPrefix(e.Message, cause.HTTPStatus+"3"):
+		return advise("environment", "The URL redirects, and redirects are not followed. Configure the new address, which the event's error includes"+then)
 	case class == sink.ClassNoTarget:
 		return advise("environment", "The topic, queue or URL does not exist. Create it or correct the route"+then)
 	case class == sink.ClassTimeout:

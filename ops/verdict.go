@@ -110,9 +110,11 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	unsure := func(text string) Resend { return Resend{Verdict: "may_duplicate", Delivered: "maybe", Text: text} }
 	switch {
 	case e.Delivery == store.DeliveryConfirmed:
-		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "It was confirmed, so a replay is a duplicate."}
+		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "It was confirmed, so a replay to the same target is a duplicate."}
 	case e.Delivery == store.DeliveryFiltered:
 		return safe("It was filtered out and never sent. To send it, correct the match and replay it.")
+	case e.Delivery == store.DeliveryUnknown && e.State == store.InHand:
+		return unsure("It is claimed, and the results of its attempts are not recorded yet.")
 	case e.Delivery == store.DeliveryUnknown:
 		return unsure("An attempt may have taken effect before a timeout, a server error or a crash.")
 	case e.State == store.Excluded && e.Delivery == store.DeliveryNotRecorded:
@@ -135,7 +137,7 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	if unsent && !resent && !tried {
 		return safe("No attempt is recorded.")
 	}
-	return unsure("An attempt may have taken effect without being confirmed.")
+	return unsure("Only its last error is recorded, so an attempt that took effect cannot be ruled out.")
 }
 
 // verdictOn reads the evidence for one entry. If the role cannot read the operations, unread

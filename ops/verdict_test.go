@@ -44,6 +44,7 @@ func (l *ledgerFixture) wantVerdict(row string, verb ops.Verb, want string) ops.
 	p, err := l.service.Preview(l.Context(), bulkRequester, ops.PreviewRequest{Verb: verb, IDs: []string{row}})
 	l.check(err)
 	equal(l.fixture, "previewed verdict", fmt.Sprint(p.ByVerdict), "[{"+r.Verdict+" 1}]")
+	equal(l.fixture, "a warning about the order", p.Order != "", verb == ops.VerbReplay && p.Keys > 0)
 	warnings := "[{" + r.Text + " 1}]"
 	if want == "no safe" {
 		warnings = "[]"

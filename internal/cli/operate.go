@@ -375,6 +375,9 @@ func (c *retireCmd) write(w io.Writer, r store.RetireReport) {
 	default:
 		fmt.Fprintf(w, "%s was retired with no undelivered events; its position and journal were deleted, so reusing the name creates a new destination\n", c.Destination)
 	}
+	if given != "" {
+		fmt.Fprintln(w, "other destinations are not affected: these events stay in the table, and one that replaces it may have delivered them")
+	}
 	if c.DryRun {
 		fmt.Fprintln(w, "dry run: nothing was changed")
 	}

@@ -60,6 +60,7 @@ func (f *fieldList) addSelection(s ops.Selection) {
 	for _, t := range s.Warnings {
 		f.rows = append(f.rows, []string{"warning:", fmt.Sprintf("%d of %d: %s", t.Events, s.Events, line(t.Name, 1000))})
 	}
+	f.add("order", s.Order)
 	f.addTallies("error classes", s.ByClass)
 	f.addBounds(s.FromRow, s.ToRow, s.Oldest, s.Newest)
 }

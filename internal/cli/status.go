@@ -77,7 +77,7 @@ func (c *statusCmd) Run(a *app) error {
 			}
 			writeReasons(w, t.reasons)
 			writeStatus(w, t.status)
-			t.monitor.write(w)
+			t.monitor.write(w, t.status.Destinations)
 		}
 	}, nextForStatus(tables))
 	return errors.Join(append(failed, err)...)

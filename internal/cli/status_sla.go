@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -26,7 +27,7 @@ func viewMonitor(o ops.Overview) monitorView {
 }
 
 // write omits the default SLA unless it is breached.
-func (v monitorView) write(w io.Writer) {
+func (v monitorView) write(w io.Writer, destinations []ops.DestinationStatus) {
 	writeVersions(w, v.Processes)
 	writeCapture(w, v.Capture)
 	for _, s := range v.SLA {
@@ -44,6 +45,9 @@ func (v monitorView) write(w io.Writer) {
 			oldest = "oldest event at most " + age(duration(s.AgeSeconds))
 		} else if s.AgeSeconds > 0 {
 			oldest = "oldest event " + age(duration(s.AgeSeconds))
+		}
+		if !s.Breached && slices.ContainsFunc(destinations, func(d ops.DestinationStatus) bool { return d.Name == s.Destination && d.Failed.N+d.Scheduled.N > 0 }) {
+			oldest += " (FAILED and scheduled rows do not count)"
 		}
 		fmt.Fprintf(w, "%s: SLA of %s %s; %s\n", subject, age(duration(s.MaxAgeSeconds)), verdict, oldest)
 	}
