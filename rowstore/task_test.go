@@ -135,6 +135,28 @@ func TestTasksComeInOrder(t *testing.T) {
 	})
 }
 
+func TestTaskWaitsForAvailableAt(t *testing.T) {
+	onWebsites(t, func(t *testing.T, db *database) {
+		column := map[outrider.Dialect]string{outrider.MySQL: "timestamp(6) null", outrider.Postgres: "timestamptz", outrider.SQLite: "text"}
+		db.exec(t, `alter table website_category_classification_outbox add column run_at `+column[db.dialect])
+		later := db.website(t, "PENDING", 0, 0, 20)
+		db.exec(t, `update website_category_classification_outbox set run_at = '2037-01-01 00:00:00'`)
+		due := db.website(t, "PENDING", 0, 0, 10)
+		table := websites
+		table.AvailableAt, table.Workers = "run_at", true
+		q := db.tasks(t, table, time.Minute)
+		if first, second := take(t, q), take(t, q); first == nil || first.ID != due || second != nil {
+			t.Fatalf("claimed %+v and %+v, want only %s", first, second, due)
+		}
+		if n, err := db.open(t, table).(store.Operator).Retry(t.Context(), store.Target{ID: later}); n != 1 || err != nil {
+			t.Fatalf("retry: %d, %v", n, err)
+		}
+		if x := take(t, q); x == nil || x.ID != later {
+			t.Errorf("claimed %+v after a retry, want %s", x, later)
+		}
+	})
+}
+
 // What becomes of a task is written as the application would, and not over what it has
 // written itself meanwhile.
 func TestTasksEnd(t *testing.T) {

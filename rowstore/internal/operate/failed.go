@@ -96,6 +96,12 @@ func resetFailed(t *state.Tx, o *state.Outbox, keys []mapping.SortKey) error {
 			return err
 		}
 	}
+	if o.HasWorkers() && o.AvailableAt != "" {
+		due := o.Rows.Change().After(o.AvailableAt, -time.Second) // the column may round to seconds
+		if err := o.Rows.Update(t, keys, due, o.Where.Pending+` and `+o.Times.Compare(o.AvailableAt, `>`, `0`)); err != nil {
+			return err
+		}
+	}
 	if o.Workers {
 		due := o.Rows.Change().Reset()
 		if o.DelaysInClaimedAt() && o.ClaimedAt != "" && !o.Columns[o.ClaimedAt].Nullable { // Reset cannot clear it

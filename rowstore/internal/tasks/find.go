@@ -63,6 +63,9 @@ func (f *finder) next(t *state.Tx, allowed filter) (key mapping.SortKey, expired
 	m := f.m
 	where, args := allowed.where(m)
 	where += m.Where.Aged
+	if m.AvailableAt != "" {
+		where += ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, `0`) + `)`
+	}
 	if f.claimOrder != "" {
 		return f.nextInClaimOrder(t, where, args)
 	}
