@@ -39,7 +39,7 @@ type CauseReport struct {
 	Unknown []UnknownCause `json:"unknown_causes,omitempty"`
 	// Unserved has a finding for each type of pending tasks that no worker runs.
 	Unserved []Finding `json:"unserved,omitempty"`
-	// Delivering lists the destinations that have had recent deliveries, but fewer than are pending.
+	// Delivering lists the destinations that have recently delivered more than is in flight, but less than is pending.
 	Delivering []string `json:"delivering,omitempty"`
 }
 
@@ -131,7 +131,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		for _, s := range processes.samples {
 			published += s.Destinations[d.Name].Published
 		}
-		if published > 0 && published < d.Pending.N {
+		if published > d.Publishing.N && published < d.Pending.N {
 			report.Delivering = append(report.Delivering, d.Name)
 		}
 		if unknown, ok := c.unknown(ctx, processes); ok {

@@ -117,8 +117,8 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 func (o Overview) capacityAdvice(d DestinationStatus) string {
 	delivering := slices.Contains(o.Causes.Delivering, d.Name)
 	switch {
-	case d.Publishing.N > 0 && d.Pending.N == 0:
-		return "the backlog is in flight and has no result yet; check the destination's response times and rate limits, and the relays' logs"
+	case d.Publishing.N > 0 && !delivering:
+		return "rows are in flight and have no result yet; check the destination's response times and rate limits, the database's row locks, and the logs"
 	case delivering && o.Status.Tasks:
 		return "tasks are completed without errors, but too slowly; add workers, or raise their concurrency and rate"
 	case delivering:

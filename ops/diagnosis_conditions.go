@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
@@ -12,7 +13,7 @@ import (
 )
 
 // delayingCodes are the findings of a store that explain undelivered rows.
-var delayingCodes = []string{"position-invalid", "gap-limit", "rows-missed", "unmapped-status", "rows-isolated", "stuck-publishing"}
+var delayingCodes = []string{"position-invalid", "gap-limit", "rows-missed", "unmapped-status", "rows-isolated", "stuck-publishing", "times-in-future"}
 
 func (c ServiceConfig) server() dbcheck.Server {
 	return dbcheck.Server{DB: c.DB, Dialect: c.Dialect, Limits: serverLimits}
@@ -31,7 +32,8 @@ func guarded[T any](ctx context.Context, c ServiceConfig, read func(context.Cont
 func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding) {
 	var failures error
 	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
-		q.checkLocks, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings, q.checkCleanup, q.checkDiscards,
+		q.checkLocks, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings,
+		q.checkMatches, q.checkCleanup, q.checkDiscards,
 	} {
 		found, err := check(ctx, s)
 		all, failures = append(all, found...), errors.Join(failures, err)
@@ -75,6 +77,8 @@ func (q *Queries) checkWritable(ctx context.Context, s store.Status) ([]Finding,
 	return storeFindings(found), err
 }
 
+var statementTimeout = regexp.MustCompile(`deadline exceeded|[Ll]ock wait timeout|(lock|statement) timeout`)
+
 // checkProcesses reports a relay or worker whose own statements fail while rows are waiting.
 func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding, error) {
 	if !slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return undeliveredEvents(d) > 0 }) {
@@ -82,10 +86,13 @@ func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding
 	}
 	for _, sample := range q.readProcessReports(ctx).samples { // Causes reports why they cannot be read
 		if failure := sample.Database; failure.Error != "" {
+			action := "correct this error, and restart that process if its configuration changes; rows that were in flight can then be repeated"
+			if statementTimeout.MatchString(failure.Error) {
+				action = "a statement that times out usually waits for a row lock; find and end the transaction that holds it, or check the database's load"
+			}
 			return []Finding{Finding{Code: "database-failing", Relay: sample.Relay, Since: jsonTime(sample.End.Add(-failure.Age)),
 				Message: fmt.Sprintf("%s cannot claim rows or record results, because its statements fail: %s", cmp.Or(sample.Relay, "a process"), failure.Error)}.
-				remedy("correct this error, and restart that process if its configuration changes; rows that were in flight can then be repeated; "+
-					"to check the schema, locks and privileges", "outrider doctor")}, nil
+				remedy(action+"; to check the schema and privileges", "outrider doctor")}, nil
 		}
 	}
 	return nil, nil

@@ -56,7 +56,7 @@ func (o Overview) relayReasons() (reasons []Finding) {
 	if len(waiting) > 0 {
 		stopped = Finding{Code: "relay-absent", Message: "no relay is running, and events are waiting to be sent: " + strings.Join(waiting, ", ")}
 	}
-	return append(reasons, stopped.remedy("start a relay", RunCommand))
+	return append(reasons, stopped.remedy("if one seems to run, check that it uses this database or file; otherwise start a relay", RunCommand))
 }
 
 // RunCommand is the Finding.Next that starts a relay. Only the caller knows its flags.
@@ -85,7 +85,7 @@ func (o Overview) unservedReason(d DestinationStatus) Finding {
 func (o Overview) pauseReasons() (reasons []Finding) {
 	for _, p := range o.Pauses {
 		f := Finding{Code: "destination-paused", Destination: p.Destination, Since: p.At,
-			Message: fmt.Sprintf("delivery was paused by %s (%s)", p.By, cmp.Or(p.Reason, "no reason was given"))}
+			Message: fmt.Sprintf("delivery was paused by %s (%s) at %s", p.By, cmp.Or(p.Reason, "no reason was given"), p.At.UTC().Format(time.RFC3339))}
 		c := p.Confirmation
 		if c == nil {
 			c = &PauseConfirmation{Unknown: c.Doubts()[0]}

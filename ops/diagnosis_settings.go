@@ -70,6 +70,15 @@ func (s settingsInUse) of(destination, rowType string) []processSettings {
 	})
 }
 
+// match returns the match of a destination, if its relays agree on one.
+func (s settingsInUse) match(destination string) string {
+	all := slices.Compact(convertAll(s.of(destination, ""), func(p processSettings) string { return p.Match }))
+	if len(all) != 1 {
+		return ""
+	}
+	return all[0]
+}
+
 // serves is false only if it is known that no worker runs a type.
 func (s settingsInUse) serves(taskType string) bool {
 	return !s.tasks || !s.complete || len(s.all) == 0 || len(s.of("", taskType)) > 0

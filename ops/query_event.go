@@ -131,8 +131,11 @@ func (q *Queries) details(ctx context.Context, r DiagnosisRequest) ([]store.Deta
 		return nil, err
 	}
 	if len(details) == 0 {
-		return nil, outrider.WithHint(errorf(ErrNotFound, "no %s has the ID or row ID %.80q", q.noun(), r.ID),
-			"its transaction may be open or rolled back, retention may have removed it, or a failover or restore may have lost it")
+		hint := "its transaction may be open or rolled back, retention may have removed it, or a failover or restore may have lost it"
+		if q.cfg.Archive != nil {
+			hint += "; removed rows are in the archive (outrider archive list), from which outrider replay --from-archive sends them again"
+		}
+		return nil, outrider.WithHint(errorf(ErrNotFound, "no %s has the ID or row ID %.80q", q.noun(), r.ID), hint)
 	}
 	for i := range details {
 		d := &details[i]

@@ -92,6 +92,12 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	if e.State == store.Scheduled && x.queries.cfg.Tasks {
 		reason.Text += " To run it now: " + rowCommand("retry", e.Row)
 	}
+	if e.Reason == store.ReasonNotMatched {
+		leases, _ := x.queries.leaseStatus(ctx) // without them, the configured match is used
+		if match := x.queries.settings(ctx, leases).match(e.Destination); match != "" && isAboutTypes(match) {
+			reason.Text += " The match is now " + match + "."
+		}
+	}
 	if failing.State == store.Failed {
 		out.Advice = x.settings.locate(adviceFor(&failing), failing.Destination, failing.Type)
 	}
@@ -191,7 +197,8 @@ func stateCommand(code string, e *store.Entry, origin string, x Explanation) str
 		return previewCommand("restore", where)
 	case code == "excluded" && x.Resend.Verdict != "impossible":
 		return previewCommand("replay", where)
-	case e.State == store.Failed && x.Resend.Verdict != "impossible" && x.Advice.Category != "data": // rejected content would fail again
+	case e.State == store.Failed && x.Resend.Verdict != "impossible" && x.Advice.Category != "data" && !strings.HasPrefix(x.Advice.Text, timeoutAdvice):
+		// Rejected content would fail again, and work that timed out may have been done.
 		return previewCommand("redrive", where)
 	case code == "failed", code == "blocked":
 		return rowCommand("show", id)

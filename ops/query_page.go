@@ -46,6 +46,9 @@ func (q *Queries) Events(ctx context.Context, r EventsRequest) (EventPage, error
 	}
 	page := EventPage{Events: found.list(), Where: f.String(), Partial: found.partial}
 	page.Next = pageCursor{found.next, from.backward}.String()
+	if q.cfg.Archive != nil && r.Cursor == "" && len(found.events) == 0 && !found.partial && page.Where != "" && slices.Contains(f.States(), store.Published) {
+		page.ArchiveCommand = previewCommand("replay --from-archive", page.Where)
+	}
 	if r.Cursor != "" && len(found.events) > 0 {
 		page.Previous = pageCursor{found.events[0].Cursor, !from.backward}.String()
 	}

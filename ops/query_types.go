@@ -29,6 +29,8 @@ type EventPage struct {
 	// Partial reports that the search reached its time limit before the page was
 	// full. The cursor continues the search.
 	Partial bool `json:"partial,omitempty"`
+	// ArchiveCommand searches the archive with the same filter. It is set if the table has no match.
+	ArchiveCommand string `json:"archive_command,omitempty"`
 }
 
 // RowsRequest selects events by exact values, as store.ListParams does.

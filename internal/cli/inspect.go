@@ -176,6 +176,8 @@ func (c *listCmd) same() string {
 
 func (c *listCmd) next(page ops.EventPage) string {
 	switch {
+	case page.ArchiveCommand != "":
+		return c.command(page.ArchiveCommand)
 	case len(page.Events) == 0 && page.Next != "":
 		return "outrider list" + c.same() + " --after " + quote(page.Next)
 	case len(page.Events) == 0:

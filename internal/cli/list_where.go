@@ -26,6 +26,8 @@ func (c *listCmd) search(a *app) error {
 	switch {
 	case found.Partial:
 		view.Note = fmt.Sprintf("search limit reached; the remaining rows may contain matching %ss", c.noun())
+	case found.ArchiveCommand != "":
+		view.Note = "no matching " + c.noun() + "s in the table; retention may have moved them to the archive, which the next command searches"
 	case len(found.Events) == 0:
 		view.Note = "no matching " + c.noun() + "s"
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -46,6 +47,9 @@ func TestUnarchive(t *testing.T) {
 		waitForExpiry(t, r.configure("", "published: 1s, ARCHIVE"), 2)
 		r.run(exitOK, "cleanup", "run")
 		r.wantCount(t, "outbox_events", 0)
+		if out := r.run(exitOK, "list", "--where", "key:k2"); !strings.Contains(out, "outrider replay --from-archive --where key:k2 --dry-run") {
+			t.Errorf("list does not lead to the archive: %v", out)
+		}
 		r.perform("replay", "--from-archive", "--destination", "orders", "--where", "key:k2")
 		r.wantAttempts("1", "2", "2")
 	})

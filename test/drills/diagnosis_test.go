@@ -21,6 +21,9 @@ func TestDiagnosis(t *testing.T) {
 		{"RelaysDiffer", "", relaysDiffer, "postgres-native", "mysql-native mysql-stream postgres-adopted"},
 		{"WrongTarget", "", wrongTarget, "postgres-adopted", "postgres-native mysql-native mysql-stream"},
 		{"RowsLocked", "", rowsLocked, "postgres-adopted", ""},
+		{"IdleWriter", "", idleWriter, "mysql-adopted", ""},
+		{"TypeMisspelled", "", typeMisspelled, "sqlite-native", "postgres-native mysql-stream postgres-adopted"},
+		{"ZoneWrong", "", zoneWrong, "sqlite-adopted", ""},
 		{"StatementsFail", "", statementsFail, "sqlite-adopted", ""},
 		{"DiscardUndone", "", discardUndone, "sqlite-native", events + tasks},
 		{"HandlerSlow", "", handlerSlow, "sqlite-workers", workers},
@@ -168,6 +171,45 @@ func rowsLocked(d *drill) {
 	d.check(tx.Rollback())
 	d.check(<-waiter)
 	d.awaitState("published", 1)
+}
+
+func idleWriter(d *drill) {
+	d.enqueue(placed, "a")
+	tx, err := d.db.BeginTx(d.t.Context(), nil)
+	d.check(err)
+	var id int
+	d.check(tx.QueryRow("select connection_id() from shop_outbox for update").Scan(&id))
+	d.startDelivery()
+
+	d.wantCause("old-transaction", "1", fmt.Sprintf("[Ss]ession %d .* has locked rows in this database", id))
+	d.check(tx.Rollback())
+	d.awaitState("published", 1)
+}
+
+func typeMisspelled(d *drill) {
+	d.destination += `, match: "type:OrderPlaced,OrderShiped"`
+	d.enqueue(shipped, "a", "b")
+	d.startDelivery()
+	d.awaitOutput("status", "OrderShipped events that its match has filtered out: 2; no recent event has the type OrderShiped")
+	d.run("outrider explain 1").prints("The match is now type:OrderPlaced,OrderShiped")
+
+	status := d.status()
+	d.destination = strings.Replace(d.destination, "Shiped", "Shipped", 1)
+	d.relay.stop()
+	d.startDelivery()
+	status.runPrinted("send them:").runPrinted("next:")
+	d.wantDelivered("1", "2")
+	d.status().omits("filtered out")
+}
+
+func zoneWrong(d *drill) {
+	d.enqueue(placed, "a")
+	d.exec("update shop_outbox set created_at = datetime('now', '+9 hours')")
+	d.retry = longBackoff
+	d.receiver.respond(http.StatusInternalServerError, "1")
+	d.startDelivery()
+	d.awaitOutput("status", "returned 500")
+	d.wantCause("times-in-future", "1", "column created_at has times up to 9h0m0s in the future")
 }
 
 func statementsFail(d *drill) {

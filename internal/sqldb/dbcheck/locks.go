@@ -72,12 +72,34 @@ func (s Server) postgresLock(ctx context.Context, table string) (l lock, err err
 	return l, err
 }
 
-// CheckIdleWriters reports a PostgreSQL session that may have locked rows of table, and is idle. Such
-// a lock has no waiter, because claims skip locked rows. Seeing other roles requires pg_read_all_stats.
+// CheckIdleWriters reports a session that may have locked rows of table, and is idle. Such a lock need
+// not have a waiter, because claims skip locked rows. Seeing other roles requires pg_read_all_stats or PROCESS.
 func (s Server) CheckIdleWriters(ctx context.Context, table string) ([]store.Finding, error) {
-	if s.Dialect != outrider.Postgres {
-		return nil, nil
+	switch s.Dialect {
+	case outrider.Postgres:
+		return s.postgresIdleWriters(ctx, table)
+	case outrider.MySQL:
+		return s.mysqlIdleWriters(ctx)
 	}
+	return nil, nil
+}
+
+func (s Server) mysqlIdleWriters(ctx context.Context) ([]store.Finding, error) {
+	rule := Rule{"old-transaction", `select concat('session ', p.id, ' (user ', p.user, ') has been idle for ', p.time,
+			's in a transaction that has locked rows in this database; delivery waits if they are rows of this table'),
+			concat('let that session finish, or end it: kill ', p.id)
+		from information_schema.innodb_trx t join information_schema.processlist p on p.id = t.trx_mysql_thread_id
+		where p.db = database() and p.command = 'Sleep' and p.time >= 5 and t.trx_rows_locked > 0 order by p.time desc limit 1`}
+	return Apply([]Rule{rule}, func(query string, message, fix *string) error {
+		err := s.DB.QueryRowContext(ctx, query).Scan(message, fix)
+		if sqldb.IsDenied(err) { // as on PostgreSQL, a role sees only what it may
+			return sql.ErrNoRows
+		}
+		return err
+	})
+}
+
+func (s Server) postgresIdleWriters(ctx context.Context, table string) ([]store.Finding, error) {
 	rule := Rule{"old-transaction", `select format('session %s (user %s, application_name %L) has been idle for %s in a transaction that has locked or written rows of %s; locked rows are not claimed',
 			pid, usename, application_name, date_trunc('second', clock_timestamp() - state_change), relation::regclass),
 			format('let that session finish, or end it: select pg_terminate_backend(%s)', pid)

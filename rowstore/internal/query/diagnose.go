@@ -54,7 +54,9 @@ func (in *Inspector) diagnoseRows(ctx context.Context) (findings []store.Finding
 	add("stuck-publishing", orphanWarning(in.o.Mapping, orphans))
 	sorting, err := tablecheck.SortWarning(ctx, in.o, in.o.AvailableAt)
 	add("index-missing", sorting)
-	return findings, err
+	future, futureErr := tablecheck.FutureWarning(ctx, in.o)
+	add("times-in-future", future)
+	return findings, errors.Join(err, futureErr)
 }
 
 // tableChecks has the checks that need only the table and its mapping.
