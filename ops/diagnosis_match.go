@@ -37,7 +37,11 @@ func (q *Queries) checkMatches(ctx context.Context, s store.Status) (findings []
 			}
 			sent[e.Type] = sent[e.Type] || e.Delivery == store.DeliveryConfirmed
 		}
-		for _, name := range slices.Sorted(maps.Keys(filtered)) {
+		types := slices.Sorted(maps.Keys(filtered))
+		if changed := slices.DeleteFunc(slices.Clone(types), func(name string) bool { return !sent[name] }); len(changed) > 0 {
+			types = changed // that is better evidence than a resemblance
+		}
+		for _, name := range types {
 			if doubt := filterDoubt(match, name, sent); doubt != "" {
 				findings = append(findings, Finding{Code: "events-filtered", Destination: d.Name, Type: name,
 					Message: fmt.Sprintf("recent %s events that its match has filtered out: %d; %s; the match is now %s", name, filtered[name], doubt, match),

@@ -40,6 +40,12 @@ func refinedClass(e *store.Entry) sink.Class {
 
 const timeoutAdvice = "No response arrived in time, and the receiver may have done the work."
 
+// NeedsReview reports whether to look at an event before a redrive: rejected content would fail
+// again, and work that timed out may have been done.
+func (a Advice) NeedsReview() bool {
+	return a.Category == "data" || strings.HasPrefix(a.Text, timeoutAdvice)
+}
+
 // adviceFor returns the remedy for the last error of an event, which is FAILED or will be retried.
 func adviceFor(e *store.Entry) Advice {
 	then := ", then redrive."

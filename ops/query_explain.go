@@ -197,8 +197,7 @@ func stateCommand(code string, e *store.Entry, origin string, x Explanation) str
 		return previewCommand("restore", where)
 	case code == "excluded" && x.Resend.Verdict != "impossible":
 		return previewCommand("replay", where)
-	case e.State == store.Failed && x.Resend.Verdict != "impossible" && x.Advice.Category != "data" && !strings.HasPrefix(x.Advice.Text, timeoutAdvice):
-		// Rejected content would fail again, and work that timed out may have been done.
+	case e.State == store.Failed && x.Resend.Verdict != "impossible" && !x.Advice.NeedsReview():
 		return previewCommand("redrive", where)
 	case code == "failed", code == "blocked":
 		return rowCommand("show", id)

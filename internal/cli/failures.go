@@ -39,9 +39,10 @@ func (c *failuresCmd) Run(a *app) error {
 		}
 		o, err := q.Overview(ctx)
 		v.causesView = causesMatching(o, where)
-		// The reasons that precede the errors can be their cause, or keep a redrive from finishing.
+		// These reasons can cause the errors, keep a redrive from finishing, or delay rows without an error.
 		v.Reasons = slices.DeleteFunc(c.reasons(o), func(f ops.Finding) bool {
-			return ops.CompareReasons(f, ops.Finding{Code: "delivery-failing"}) >= 0 || f.Code == "destination-renamed"
+			return ops.CompareReasons(f, ops.Finding{Code: "failed-events"}) >= 0 ||
+				slices.Contains([]string{"destination-renamed", "delivery-failing", "breaker-open", "cause-unknown", "rows-isolated"}, f.Code)
 		})
 		return v, err
 	}
@@ -86,14 +87,14 @@ func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {
 
 // contentRemedies returns the operator's choices for a group whose content may be at fault.
 func (c *failuresCmd) contentRemedies(g ops.FailureGroup, by []string) (rows [][]string) {
-	if g.Advice.Category != "data" && g.Advice.Category != "unknown" { // a task handler's errors are unknown
+	if !g.Advice.NeedsReview() && g.Advice.Category != "unknown" { // a task handler's errors are unknown
 		return nil
 	}
 	where := option("where", g.Where)
 	rows = append(rows, []string{"", "show", c.rowCommand("show", g.Row)})
-	if g.Count.N == 1 {
+	if g.Count.N == 1 && g.Advice.Category != "transient" {
 		rows = append(rows, []string{"", "correct", "outrider redrive" + where + " --payload-file FILE --dry-run" + c.flags()})
-	} else if !slices.Contains(by, "type") {
+	} else if g.Count.N > 1 && !slices.Contains(by, "type") {
 		rows = append(rows, []string{"", "by type", "outrider failures --by type,cause" + where + c.flags()})
 	}
 	return append(rows,
@@ -116,10 +117,10 @@ func (c *failuresCmd) next(r ops.FailureReport) string {
 		return "outrider status" + c.flags()
 	}
 	largest := r.Groups[0]
-	switch largest.Advice.Category {
-	case "mixed":
+	switch {
+	case largest.Advice.Category == "mixed":
 		return "outrider failures" + option("where", largest.Where) + c.flags()
-	case "data":
+	case largest.Advice.NeedsReview():
 		return c.rowCommand("show", largest.Row)
 	}
 	return c.redriveCommand(largest.Where)

@@ -203,11 +203,11 @@ func TestStatusCountsWaiting(t *testing.T) {
 	one := store.Count{N: 1}
 	for _, x := range []expectation{
 		{"two destinations", &countStore{destinations: []store.DestinationStatus{{Name: "a", Pending: one, Waiting: one, Scheduled: one}, {Name: "b", Publishing: one}, {Name: "c", Scheduled: one}}},
-			[]string{"status", "--db", db}, []string{"no relay is running, and events are waiting to be sent: 2 to a, 1 to b\n  fix: start a relay: outrider run"}, nil},
+			[]string{"status", "--db", db}, []string{"no relay is running, and events are waiting to be sent: 2 to a, 1 to b\n  fix: if one seems to run, check that it uses this database or file; otherwise start a relay: outrider run"}, nil},
 		{"due later only", &countStore{destinations: []store.DestinationStatus{{Name: "a", Scheduled: one}}},
 			[]string{"status", "--db", db}, []string{"no relay is running\n"}, []string{"are waiting"}},
 		{"one that the file does not name", &countStore{destinations: []store.DestinationStatus{{Name: "a", Pending: one}, {Name: "old", Pending: one}}},
-			[]string{"status", "-c", file}, []string{"events are waiting to be sent: 1 to a\n  fix: start a relay: outrider run -c " + file,
+			[]string{"status", "-c", file}, []string{"events are waiting to be sent: 1 to a\n  fix: if one seems to run, check that it uses this database or file; otherwise start a relay: outrider run -c " + file,
 				"this configuration does not define it; its backlog is 1", "outrider retire old --dry-run -c " + file}, []string{"1 to old"}},
 		{"nothing that the file names", &countStore{destinations: []store.DestinationStatus{{Name: "old", Pending: one}}},
 			[]string{"status", "-c", file}, []string{"old: no running relay serves this destination"}, []string{"next: outrider run"}},

@@ -354,6 +354,8 @@ func (c *showCmd) next(events []ops.EventDetail) string {
 				case d.Deleted || stateOf(e) != state: // a deleted row would fail again
 				case state == store.Failed && e.Advice().Category == "data":
 					return "outrider redrive" + option("where", ops.FilterTerm("row", e.Row)) + " --payload-file FILE --dry-run" + c.only(d, e)
+				case state == store.Failed && e.Advice().NeedsReview():
+					return "outrider redrive" + option("where", ops.FilterTerm("row", e.Row)) + " --dry-run" + c.only(d, e)
 				default:
 					return "outrider retry " + quote(e.Row) + c.only(d, e)
 				}

@@ -243,7 +243,7 @@ func handlerSlow(d *drill) {
 	d.awaitState("failed", 1)
 
 	d.wantCause("failed-events", "1", "The limit is timeout: 200ms", "may have done the work", d.receiver.url)
-	d.run("outrider failures").prints("timeout: 200ms").omits("probably temporary")
+	d.run("outrider failures").prints("timeout: 200ms", "outrider discard").omits("probably temporary|next: outrider redrive")
 }
 
 func contentRejected(d *drill) {
