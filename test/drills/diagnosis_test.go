@@ -187,14 +187,14 @@ func idleWriter(d *drill) {
 }
 
 func typeMisspelled(d *drill) {
-	d.destination += `, match: "type:OrderPlaced,OrderShiped"`
+	d.destination += `, match: "type:OrderPlaced,OrderShippd"`
 	d.enqueue(shipped, "a", "b")
 	d.startDelivery()
-	d.awaitOutput("status", "OrderShipped events that its match has filtered out: 2; no recent event has the type OrderShiped")
-	d.run("outrider explain 1").prints("The match is now type:OrderPlaced,OrderShiped")
+	d.awaitOutput("status", "OrderShipped events that its match has filtered out: 2; no recent event has the type OrderShippd")
+	d.run("outrider explain 1").prints("The match is now type:OrderPlaced,OrderShippd")
 
 	status := d.status()
-	d.destination = strings.Replace(d.destination, "Shiped", "Shipped", 1)
+	d.destination = strings.Replace(d.destination, "Shippd", "Shipped", 1)
 	d.relay.stop()
 	d.startDelivery()
 	status.runPrinted("send them:").runPrinted("next:")
