@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -134,7 +135,9 @@ func refusedWhileRunning(t *testing.T, c refusal) {
 	arrive(t, sk, n+keys, "when the cause was gone")
 	until(t, "all is well", func() bool { return r.Health().StoreError == "" })
 	stop()
-	if off, on := log.count(c.hint), log.count("store recovered"); off != 1 || on == 0 {
+	// Maintenance reports its own error, if it happens to run during the refusal.
+	delivery := regexp.MustCompile(`.*store maintenance.*`).ReplaceAllString(log.text(), "")
+	if off, on := strings.Count(delivery, c.hint), log.count("store recovered"); off != 1 || on == 0 {
 		t.Errorf("said %d times what is wrong, and %d times that it is over:\n%s", off, on, log.text())
 	}
 	mustBeOnceInOrder(t, sk, n+keys, keys)
