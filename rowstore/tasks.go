@@ -15,8 +15,8 @@ import (
 // unavailable. It is recorded like a failure, but its delay can be shorter than the retry delay.
 const ClassDeferred = state.ClassDeferred
 
-// Tasks serves the table's rows as tasks. Each is claimed in a short transaction, and no lock or
-// connection is held while it runs. The mapping needs status.publishing, status.failed, claimed_at
+// Tasks serves the table's rows as tasks. They are claimed in short transactions, and no lock or
+// connection is held while they run. The mapping needs status.publishing, status.failed, claimed_at
 // and attempts.
 //
 // claimed_at is written when a task is claimed, and again when it fails: without next_attempt, the
@@ -36,7 +36,7 @@ var _ store.Tasks = (*Tasks)(nil)
 // Tasks returns the table's tasks for a destination. rest is the minimum delay before a failed task
 // is retried.
 func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duration) (*Tasks, error) {
-	queue, err := tasks.New(ctx, s.outbox, s.survey, s.security, s.reuse, destination, rest)
+	queue, err := tasks.New(ctx, s.outbox, s.survey, s.security, s.reuse, s.watcher, destination, rest)
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +51,16 @@ func (q *Tasks) StoresDelays() bool { return q.NextAttempt != "" || q.Workers }
 func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
 	return q.queue.Take(ctx, p)
 }
+
+// Watch implements store.Watcher. It polls for new tasks, at an interval between BusyPoll and twice IdlePoll
+// that follows the arrival rate. A task.Worker calls it when it runs.
+func (q *Tasks) Watch(ctx context.Context, notify func()) error { return q.queue.Watch(ctx, notify) }
+
+// SharesHolds implements store.TaskHolder. It is false if the role cannot write the table of rates.
+func (q *Tasks) SharesHolds() bool { return q.queue.SharesHolds() }
+
+// AcceptsBatch implements store.TaskBatcher.
+func (q *Tasks) AcceptsBatch(called store.Tasks) bool { return called == store.Tasks(q) }
 
 // Renew implements store.Tasks.
 func (q *Tasks) Renew(ctx context.Context, task *store.Task) (time.Time, error) {

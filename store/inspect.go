@@ -135,6 +135,8 @@ type DestinationStatus struct {
 	// Expired counts the rows of an adopted table that are not sent because their
 	// deadline has passed.
 	Expired Count `json:"expired,omitzero"`
+	// HeldTypes has the remaining time for each task type that no worker claims; see Outcome.Hold.
+	HeldTypes map[string]time.Duration `json:"held_types_ns,omitempty"`
 	// IncludeSQL is a statement that makes the excluded events pending, to be run
 	// while the relays are stopped. It is empty for a Retirer, whose destination
 	// is retired and added again instead.

@@ -363,6 +363,10 @@ type Outcome struct {
 	// not, DeliveryNotRecorded if it was filtered out but may have had attempts
 	// under earlier claims, and otherwise empty. A DeliveryRecorder stores it.
 	Attempted Delivery
+
+	// Hold, for a task, is how long no worker may claim another of its type. It applies
+	// only to a TaskHolder that shares holds.
+	Hold time.Duration
 }
 
 // MaxMessage is how much of an error's text is kept.

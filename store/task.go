@@ -38,6 +38,12 @@ type Tasks interface {
 	Clean(ctx context.Context, keep time.Duration) (int, error)
 }
 
+// TaskHolder is a Tasks that can hold a task type in all workers.
+type TaskHolder interface {
+	// SharesHolds reports whether End applies Outcome.Hold. A retry of a task ends the hold of its type.
+	SharesHolds() bool
+}
+
 // ErrCompleted says that a task's own transaction has ended it.
 var ErrCompleted = errors.New("the task is already completed")
 
@@ -51,6 +57,26 @@ type TakeParams struct {
 
 	// Rates that it is to keep, together with all others that are taken under their names.
 	Rates []Rate
+
+	// Batch, if set, lets the store claim several tasks at once. A store may ignore it.
+	Batch *TaskBatch
+}
+
+// TaskBatcher is a Tasks that supports TakeParams.Batch.
+type TaskBatcher interface {
+	// AcceptsBatch reports whether a worker can ask for more than one task from called, which is the receiver or a type
+	// that wraps it. A wrapper is asked for one at a time unless it overrides this method, because its Take may delay or
+	// select tasks.
+	AcceptsBatch(called Tasks) bool
+}
+
+// TaskBatch has the tasks that one call of Take has claimed, and that the following calls return.
+// The caller must End those that remain as Pending.
+type TaskBatch struct {
+	// Size is the number of tasks that the caller can start now.
+	Size int
+	// Claimed is set by the store.
+	Claimed []*Task
 }
 
 // Rate is how often tasks may begin, over all workers.

@@ -17,10 +17,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"math"
 	"reflect"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -102,7 +100,8 @@ type Config struct {
 	// Grace is how long a task may go on when the worker is to stop. Default: 30 s.
 	Grace time.Duration
 
-	// Poll is how often the table is looked at while nothing is due; see Wake. Default: 1 s.
+	// Poll is how often the worker checks for tasks that have become due. If Tasks is a store.Watcher,
+	// new tasks start sooner; see also Wake. Default: 1 s.
 	Poll time.Duration
 
 	// Keep is for how long tasks stay in the table when they are done. Default: for ever,
@@ -228,163 +227,16 @@ func (w *Worker) Run(ctx context.Context) {
 		go func() { defer close(logged); w.logWarnings(ctx, from) }()
 		defer func() { <-logged }()
 	}
-	r := &run{Worker: w, over: make(chan *job), ended: make(chan *job)}
-	for _, k := range w.kinds {
-		r.kinds = append(r.kinds, &k)
+	if from, ok := w.cfg.Tasks.(store.Watcher); ok {
+		watched := make(chan struct{})
+		go func() { defer close(watched); _ = from.Watch(ctx, w.Wake) }() // without it, Poll applies
+		defer func() { <-watched }()
 	}
-	slices.SortFunc(r.kinds, func(a, b *kind) int { return b.Priority - a.Priority })
-	r.loop(ctx)
+	newScheduler(w).run(ctx)
 }
-
-// run is one call of Run.
-type run struct {
-	*Worker
-	kinds   []*kind
-	busy    int       // places that are taken, some by the pause behind a task
-	working int       // tasks that are being done
-	over    chan *job // one that is not any more
-	ended   chan *job // its place is free again
-	alone   *job      // nothing else is taken until it has ended
-	next    time.Time // when the next task may begin, by this worker's own rate
-}
-
-// job is a task that was taken.
-type job struct {
-	*store.Task
-	*kind
-	free  chan struct{} // not nil: it is to be done alone, once this is closed
-	begun bool          // it is
-}
-
-func (r *run) loop(ctx context.Context) {
-	stop, stopping := ctx.Done(), false
-	look := time.NewTimer(0)
-	defer look.Stop()
-	for !stopping || r.busy > 0 {
-		select {
-		case <-stop:
-			stop, stopping = nil, true
-			continue
-		case j := <-r.over:
-			r.working--
-			if r.alone != j {
-				r.beginAlone()
-				continue
-			}
-			r.alone = nil
-		case j := <-r.ended:
-			r.busy--
-			j.busy--
-		case <-look.C:
-		case <-r.wake:
-		}
-		wait := r.cfg.Poll
-		for r.alone == nil && r.busy < r.cfg.Concurrency && ctx.Err() == nil && !r.paused.Load() {
-			var j *job
-			if j, wait = r.take(ctx); j == nil {
-				break
-			}
-			r.busy++
-			j.busy++
-			r.working++
-			if j.Again && j.Attempts == j.MaxAttempts+1 {
-				r.alone, j.free = j, make(chan struct{})
-			}
-			go func() {
-				r.work(ctx, j)
-				r.over <- j
-				pause(ctx, r.cfg.Every)
-				r.ended <- j
-			}()
-		}
-		r.beginAlone()
-		look.Reset(wait)
-	}
-}
-
-// beginAlone lets a task begin that was to be alone, once it is.
-func (r *run) beginAlone() {
-	if r.alone != nil && r.working == 1 && !r.alone.begun {
-		r.alone.begun = true
-		close(r.alone.free)
-	}
-}
-
-// ahead is how long before its turn a task is taken, to be there for it.
-const ahead = time.Second
 
 // storeTimeout bounds each call of the store.
 const storeTimeout = 30 * time.Second
-
-// take gets the next task, or tells when to look again.
-func (r *run) take(ctx context.Context) (*job, time.Duration) {
-	wait := r.cfg.Poll
-	if d := time.Until(r.next.Add(-ahead)); d > 0 {
-		return nil, d
-	}
-	held := r.refusals.Held()
-	for _, d := range held {
-		wait = min(wait, d)
-	}
-	for i, k := range r.kinds {
-		if k.busy >= k.Concurrency || k.name != "" && held[k.name] > 0 {
-			continue
-		}
-		if d := time.Until(k.later); d > 0 {
-			wait = min(wait, d)
-			continue
-		}
-		taking, cancel := context.WithTimeout(ctx, storeTimeout)
-		t, later, err := r.cfg.Tasks.Take(taking, store.TakeParams{Type: k.name, Except: slices.Sorted(maps.Keys(held)), Rates: k.rates})
-		cancel()
-		r.heard(ctx, k, err)
-		switch {
-		case err != nil: // which may be this type's alone
-			k.later = time.Now().Add(r.cfg.Poll)
-		case t == nil && later > 0:
-			k.later = time.Now().Add(later)
-			wait = min(wait, later)
-		case t != nil:
-			r.behind(i)
-			r.refusals.Claimed(t.Type)
-			if r.cfg.Rate > 0 {
-				if t.Start.Before(r.next) {
-					t.Start = r.next
-				}
-				r.next = latest(t.Start, time.Now()).Add(each(r.cfg.Rate))
-			}
-			return &job{Task: t, kind: k}, wait
-		}
-	}
-	return nil, wait
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-// behind puts a kind behind the others of its priority: the next task is one of theirs.
-func (r *run) behind(i int) {
-	for ; i+1 < len(r.kinds) && r.kinds[i+1].Priority == r.kinds[i].Priority; i++ {
-		r.kinds[i], r.kinds[i+1] = r.kinds[i+1], r.kinds[i]
-	}
-}
-
-// heard tells when tasks of a type cannot be had, and when they can again.
-func (r *run) heard(ctx context.Context, k *kind, err error) {
-	switch {
-	case ctx.Err() != nil:
-		return
-	case err != nil && !k.away:
-		r.cfg.Logger.Warn("cannot claim tasks; retrying", "type", k.name, "error", err)
-	case err == nil && k.away:
-		r.cfg.Logger.Info("task claiming resumed", "type", k.name)
-	}
-	k.away = err != nil
-}
 
 // cleanEvery is how often tasks are removed that were done long ago.
 const cleanEvery = time.Minute

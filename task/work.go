@@ -90,7 +90,7 @@ func Result(ctx context.Context, text string) error {
 func (w *Worker) work(ctx context.Context, j *job) {
 	t := j.Task
 	h := &hand{tasks: w.cfg.Tasks, Task: t, until: t.Until}
-	if !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() {
+	if j.unwanted || !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() {
 		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1})
 		return
 	}
@@ -105,6 +105,9 @@ func (w *Worker) work(ctx context.Context, j *job) {
 		return
 	}
 	o := w.try(ctx, h, j)
+	if holder, ok := w.cfg.Tasks.(store.TaskHolder); ok && o.State == store.Waiting && holder.SharesHolds() {
+		o.Hold = w.refusals.Share(t.Type)
+	}
 	if !w.end(ctx, h, o) {
 		return
 	}
@@ -141,6 +144,9 @@ func (h *hand) waits(ctx context.Context, free chan struct{}) bool {
 
 // tell says what became of a task, if people should know.
 func (w *Worker) tell(t *store.Task, o store.Outcome) {
+	if o.State == store.Published {
+		return
+	}
 	log := w.cfg.Logger.With("id", t.ID, "row", t.Row, "attempt", t.Attempts)
 	switch {
 	case o.State == store.Failed:
@@ -207,17 +213,7 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 			cancel(errStopped)
 		}
 	})()
-	// One that does not heed its context has the task for a while longer: it may yet end well.
-	keeping, kept := context.WithTimeout(context.WithoutCancel(ctx), k.Timeout+w.cfg.Grace)
-	over := make(chan struct{})
-	go func() {
-		defer close(over)
-		h.keep(keeping, cancel)
-	}()
-	defer func() {
-		kept()
-		<-over
-	}()
+	defer h.keepLater(ctx, k.Timeout+w.cfg.Grace, cancel)() // a handler that ignores its context can still succeed
 	returned := make(chan error, 1)
 	go func() {
 		err := errNoReturn
@@ -243,6 +239,24 @@ func why(ctx context.Context, err error) error {
 		return context.Cause(ctx)
 	}
 	return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+}
+
+// keepLater runs keep for at most limit, until stop is called. Most tasks end before their first
+// renewal, so it starts no goroutine until then.
+func (h *hand) keepLater(ctx context.Context, limit time.Duration, cancel context.CancelCauseFunc) (stop func()) {
+	keeping, end := context.WithCancel(context.WithoutCancel(ctx))
+	deadline, over := time.Now().Add(limit), make(chan struct{})
+	timer := time.AfterFunc(min(time.Until(h.until)/10, time.Second), func() {
+		defer close(over)
+		keeping, end := context.WithDeadline(keeping, deadline)
+		defer end()
+		h.keep(keeping, cancel)
+	})
+	return func() {
+		if end(); !timer.Stop() {
+			<-over
+		}
+	}
 }
 
 // keep renews a task for as long as it is in hand. Where that cannot be, the handler is to end
@@ -278,17 +292,16 @@ func (h *hand) keep(ctx context.Context, cancel context.CancelCauseFunc) {
 func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 	// A worker that is to stop has done the task all the same. If it is late, nobody may have
 	// taken the task yet.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(time.Until(h.until), storeTimeout))
-	defer cancel()
-	log := w.cfg.Logger.With("id", h.ID, "row", h.Row)
+	ctx, deadline := context.WithoutCancel(ctx), time.Now().Add(max(time.Until(h.until), storeTimeout))
 	for rest := 50 * time.Millisecond; ; rest = min(2*rest, 5*time.Second) {
-		ending, cancel := context.WithTimeout(ctx, storeTimeout)
+		ending, cancel := context.WithTimeout(ctx, min(storeTimeout, time.Until(deadline)))
 		err := w.cfg.Tasks.End(ending, h.Task, o)
 		cancel()
-		h.completed = errors.Is(err, store.ErrCompleted)
-		switch {
-		case err == nil, h.completed:
+		if h.completed = errors.Is(err, store.ErrCompleted); err == nil || h.completed {
 			return true
+		}
+		log := w.cfg.Logger.With("id", h.ID, "row", h.Row)
+		switch {
 		case errors.Is(err, store.ErrFenced):
 			log.Warn("task outcome discarded because the worker no longer holds its claim, for example after a change to the row or a failover")
 			return false
@@ -296,7 +309,7 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", errtext.Logged(err.Error()))
 			return false
 		}
-		if !pause(ctx, rest) {
+		if time.Sleep(rest); time.Now().After(deadline) {
 			log.Error("cannot record the task outcome; the task will run again", "error", err)
 			return false
 		}

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -66,7 +67,7 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 	if p.Type == "" && c.Set() == rowstore.OutboxTasks.Set() {
 		t, wait, err = c.takeInRotation(ctx, p)
 	} else {
-		t, wait, err = c.Tasks.Take(ctx, p)
+		t, wait, err = c.take(ctx, p)
 	}
 	if t != nil {
 		c.breaker.types.Claimed(t.Type)
@@ -74,6 +75,17 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		wait = min(slices.Min(slices.Collect(maps.Values(held))), c.poll)
 	}
 	return t, wait, err
+}
+
+// AcceptsBatch implements store.TaskBatcher.
+func (c *claims) AcceptsBatch(store.Tasks) bool { return true }
+
+// take claims only one task of a type that has an outage, because that task is a probe.
+func (c *claims) take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+	if c.breaker.types.Paced(p.Type) {
+		p.Batch = nil
+	}
+	return c.Tasks.Take(ctx, p)
 }
 
 // FollowPause overrides the embedded method, because the Pool follows the pauses of all its workers.
@@ -90,12 +102,19 @@ func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error 
 			o.Message = cause
 		}
 	}
+	if o.State == store.Waiting && c.SharesHolds() {
+		o.Hold = max(o.Hold, c.breaker.types.Share(t.Type))
+	}
 	return c.Tasks.End(ctx, t, o)
 }
 
 // takeInRotation claims from each type in turn. outbox_tasks is indexed by type, so a claim
 // without one would sort the whole backlog.
 func (c *claims) takeInRotation(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+	if p.Batch != nil && len(p.Batch.Claimed) > 0 {
+		p.Type = c.lastType
+		return c.Tasks.Take(ctx, p)
+	}
 	if len(c.types) == 0 || time.Since(c.listedAt) > rotationAge {
 		types, err := c.Types(ctx, maxRotation)
 		if err != nil {
@@ -107,10 +126,13 @@ func (c *claims) takeInRotation(ctx context.Context, p store.TakeParams) (*store
 		c.types, c.listedAt = types, time.Now()
 	}
 	c.types = slices.DeleteFunc(c.types, func(name string) bool { return name != "" && slices.Contains(p.Except, name) })
-	for len(c.types) > 0 {
+	for free := cmp.Or(p.Batch, &store.TaskBatch{}).Size; len(c.types) > 0; {
 		i := max(0, slices.IndexFunc(c.types, func(name string) bool { return name > c.lastType }))
 		p.Type = c.types[i]
-		t, wait, err := c.Tasks.Take(ctx, p)
+		if p.Batch != nil { // each type gets a share of the free slots
+			p.Batch.Size = (free + len(c.types) - 1) / len(c.types)
+		}
+		t, wait, err := c.take(ctx, p)
 		if t == nil && wait > 0 { // rate-limited, so the type keeps its turn
 			return nil, wait, err
 		}

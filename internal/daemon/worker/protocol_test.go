@@ -61,13 +61,13 @@ func TestResponseVectors(t *testing.T) {
 func TestLongDeferralsHoldBackTheTypeForAnHourAtMost(t *testing.T) {
 	t.Parallel()
 	q := newQueue(t, "Report", "Report", "Report")
-	pool, _ := q.start(q.serve(func(w http.ResponseWriter, _ *http.Request) {
+	q.start(q.serve(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Retry-After", "864000")
 		w.Header().Set("Outrider-Delay", "864000")
 		w.WriteHeader(http.StatusTooManyRequests)
 	}), "concurrency: 1")
 	q.await(3, `attempts = 0 and error like '%the handler deferred the task' and (available_at - claimed_at) / 1e6 > 863999`)
-	if held := pool.Held("Report"); held <= 0 || held > time.Hour {
+	if held := q.held("Report"); held <= time.Minute || held > time.Hour {
 		t.Errorf("the type is held back for %v", held)
 	}
 }

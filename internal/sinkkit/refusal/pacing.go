@@ -18,6 +18,7 @@ type pacing struct {
 	paced          bool
 	probeAt        time.Time     // when the next row may be claimed
 	throttledUntil time.Time     // no request may start before
+	unshared       bool          // throttledUntil has changed since the last call of Share
 	backoff        time.Duration // the last delay after throttling without Retry-After
 }
 
@@ -32,7 +33,7 @@ func (p *pacing) delay(r Refusal, now time.Time, probeInterval time.Duration) {
 		wait = p.backoff
 	}
 	if until := now.Add(wait); until.After(p.throttledUntil) {
-		p.throttledUntil = until
+		p.throttledUntil, p.unshared = until, true
 	}
 }
 
@@ -72,6 +73,22 @@ func (t *Tracker) Held() (held map[string]time.Duration) {
 	return held
 }
 
+// Paced reports whether rows must be claimed one at a time, because a group has an outage.
+// The empty name stands for any group.
+func (t *Tracker) Paced(group string) bool {
+	if !t.tracking.Load() {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, g := range t.groups {
+		if g.paced && (group == "" || group == name) {
+			return true
+		}
+	}
+	return false
+}
+
 // Claimed delays the next claim of a group that has an outage.
 func (t *Tracker) Claimed(group string) {
 	t.mu.Lock()
@@ -89,4 +106,16 @@ func (t *Tracker) Throttled(group string) time.Duration {
 		return max(0, time.Until(g.throttledUntil))
 	}
 	return 0
+}
+
+// Share returns the remaining delay that the endpoint has requested for a group, once. The caller
+// enforces it from then on, and the Tracker keeps only ProbeInterval of it, for rows that are already claimed.
+func (t *Tracker) Share(group string) (wait time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if g := t.groups[group]; g != nil && g.unshared {
+		wait = max(0, time.Until(g.throttledUntil))
+		g.throttledUntil, g.unshared = time.Now().Add(min(wait, ProbeInterval)), false
+	}
+	return wait
 }

@@ -26,7 +26,7 @@ const (
 // highest for throttling, which also affects healthy rows at random.
 func Allowance(class sink.Class) int {
 	switch class {
-	case sink.ClassAuth:
+	case sink.ClassAuth, sink.ClassNoTarget:
 		return 0
 	case sink.ClassThrottled:
 		return 20
@@ -36,7 +36,7 @@ func Allowance(class sink.Class) int {
 
 // Counted converts a refusal to a result that uses an attempt.
 func Counted(r sink.Result) sink.Result {
-	if r.Status = sink.Retry; r.Class != sink.ClassAuth {
+	if r.Status = sink.Retry; r.Class != sink.ClassAuth && r.Class != sink.ClassNoTarget {
 		r.Class = sink.ClassRefused
 	}
 	return r
@@ -63,6 +63,7 @@ type history struct {
 // group describes the refusals since the endpoint last responded to a row of the group.
 type group struct {
 	rows    []string // the first outageRows
+	certain bool     // see Refusal.Certain
 	lastRow string
 	since   time.Time
 	err     error
@@ -70,7 +71,7 @@ type group struct {
 	pacing
 }
 
-func (g *group) down() bool { return g != nil && len(g.rows) >= outageRows }
+func (g *group) down() bool { return g != nil && (g.certain || len(g.rows) >= outageRows) }
 
 // Refusal is a request that the endpoint refused.
 type Refusal struct {
@@ -82,6 +83,8 @@ type Refusal struct {
 	RetryDelay time.Duration
 	// Pace makes an outage hold back the group; see Tracker.Held.
 	Pace bool
+	// Certain reports that the endpoint is known to refuse the whole group, so that its outage begins at once.
+	Certain bool
 }
 
 // Verdict is the meaning of a refusal.
@@ -102,7 +105,7 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	r.Result.RetryAfter = min(r.Result.RetryAfter, maxHold)
 	now, g := time.Now(), t.groups[r.Group]
 	wasDown := g.down()
-	if !wasDown && t.bypassed(r.Row, now) > r.Allowance {
+	if !wasDown && !r.Certain && t.bypassed(r.Row, now) > r.Allowance {
 		return Verdict{Counts: true}
 	}
 	if g == nil {
@@ -112,6 +115,7 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	if !wasDown && !slices.Contains(g.rows, r.Row) {
 		g.rows = append(g.rows, r.Row)
 	}
+	g.certain = g.certain || r.Certain
 	v := Verdict{Outage: g.down(), Began: g.down() && !wasDown, Repeated: g.lastRow == r.Row}
 	g.lastRow, g.err, g.expires = r.Row, r.Result.Err, now.Add(max(r.Result.RetryAfter, r.RetryDelay)+time.Minute)
 	if g.paced = v.Outage && r.Pace; g.paced {
@@ -177,7 +181,7 @@ func (t *Tracker) Responded(r Response) (recovered bool) {
 			t.probeAll()
 		}
 		// The delay that the endpoint requested still applies.
-		if *g = (group{since: time.Now(), pacing: pacing{throttledUntil: g.throttledUntil}}); !g.throttledUntil.After(g.since) {
+		if *g = (group{since: time.Now(), pacing: pacing{throttledUntil: g.throttledUntil, unshared: g.unshared}}); !g.throttledUntil.After(g.since) {
 			delete(t.groups, r.Group)
 		}
 	}

@@ -126,12 +126,18 @@ func (k *Keys) InIDs(ids []any) (string, []any) {
 	return k.table.InList(k.table.Quote(c.Name), columnType, ids)
 }
 
-// ID returns the ID in a sort key.
-func (k *Keys) ID(key SortKey) any {
+// IDKey returns the part of a sort key that identifies its row, even if a column of the order changes.
+func (k *Keys) IDKey(key SortKey) SortKey {
 	rest := string(key)
 	for _, c := range k.table.OrderColumns {
 		_, rest = cutKeyPart(c, rest)
 	}
+	return SortKey(rest)
+}
+
+// ID returns the ID in a sort key.
+func (k *Keys) ID(key SortKey) any {
+	rest := string(k.IDKey(key))
 	switch class := k.table.IDColumn.Class; {
 	case class == sqldb.Integer && len(rest) > 8:
 		return binary.BigEndian.Uint64([]byte(rest[8:]))

@@ -149,12 +149,19 @@ func (op *operation) selectRows(keys []mapping.SortKey) {
 // run performs the operation in one transaction and returns the IDs of the changed rows.
 func (op *operation) run(ctx context.Context) ([]string, error) {
 	o := op.o
+	held, err := op.heldTypes(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var changed []mapping.SortKey
 	rejected, err := o.DB.WriteRows(ctx, func(t *state.Tx) (err error) {
 		if changed, err = op.change(t); err != nil {
 			return err
 		}
 		if err := op.refuseUnselected(t, changed); err != nil {
+			return err
+		}
+		if err := op.endHolds(t, held, changed); err != nil {
 			return err
 		}
 		slices.Sort(changed)

@@ -56,6 +56,9 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 	}
 	if s.registered() {
 		d, err := countDestination(ctx, s, orphans)
+		if err == nil && o.HasWorkers() {
+			d.HeldTypes, err = o.Holds.ReadIfAllowed(ctx, o.DB)
+		}
 		if status.Destinations = append(status.Destinations, d); err != nil {
 			return err
 		}

@@ -33,6 +33,7 @@ type Outbox struct {
 	Claims     *Claims         // {claims}
 	Sources    *Sources        // {sources}
 	Relays     *Relays         // {relays}
+	Holds      Holds           // {rates} under another source
 	Finisher   *Finisher
 	Revisions  *Revisions
 	Isolation  *Isolation
@@ -43,7 +44,7 @@ type Outbox struct {
 func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, log *slog.Logger) *Outbox {
 	o := &Outbox{Mapping: m, DB: &DB{db}, Background: &DB{background}, Log: log}
 	o.Rows, o.States, o.Claims = &EventRows{m: m}, &DeliveryStates{m: m, source: m.Source}, &Claims{m}
-	o.Done = &DoneTable{m: m}
+	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
 	o.Flags = newFlags(m, o.States)
 	o.Sources = &Sources{m, o.Done}
 	o.Relays = newRelays(m, o.Background, presence)

@@ -77,7 +77,11 @@ func (r *Rejections) Err(m *mapping.Mapping) error {
 	if len(r.Rows) == 0 {
 		return nil
 	}
-	keys := r.Keys()
+	return r.ErrOf(m, r.Keys()...)
+}
+
+// ErrOf is Err for some of the rejected rows.
+func (r *Rejections) ErrOf(m *mapping.Mapping, keys ...mapping.SortKey) error {
 	return outrider.WithHint(fmt.Errorf("table %s, %s: %w: %w", m.Name, m.Keys.Describe(keys), store.ErrRowRejected, r.Rows[keys[0]].err),
 		"correct the row, wait until a conflicting row is processed, or change the constraint or trigger that rejects it; "+
 			"deleting an undelivered row loses its event or task")

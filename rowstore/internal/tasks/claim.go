@@ -5,43 +5,63 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/watch"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // claimer claims tasks.
 type claimer struct {
-	o         *state.Outbox
-	finder    *finder
-	rate      sharedRate
-	isolation *isolation
-	owners    ownership
-	contents  contentGuard
-	reuse     *history.Reuse
+	o          *state.Outbox
+	finder     *finder
+	rate       sharedRate
+	isolation  *isolation
+	owners     ownership
+	contents   contentGuard
+	reuse      *history.Reuse
+	watcher    *watch.Watcher
+	readsHolds bool
 }
 
-// Take implements store.Tasks.
+// Take implements store.Tasks. Under a rate, tasks start at different times, so it claims one.
 func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
-	allowed, ok := typeFilter(c.o.Spec, p)
-	if !ok {
-		return nil, 0, nil
+	batch := p.Batch
+	if batch == nil || len(p.Rates) > 0 {
+		batch = &store.TaskBatch{}
 	}
+	if len(batch.Claimed) == 0 {
+		n := min(max(batch.Size, 1), maxBatch)
+		claimed, wait, err := c.claim(ctx, p, n)
+		if c.watcher.Claimed(0, len(claimed) == n); len(claimed) == 0 {
+			return nil, wait, err
+		}
+		batch.Claimed = claimed
+	}
+	next := batch.Claimed[0]
+	batch.Claimed[0], batch.Claimed = nil, batch.Claimed[1:]
+	return next, 0, nil
+}
+
+// claim claims up to n tasks in one transaction, or returns how long the rates forbid that.
+func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*store.Task, time.Duration, error) {
 	if err := c.o.FindSilentFailures(ctx, recheckInterval, c.o.Type); err != nil {
 		return nil, 0, fmt.Errorf("rowstore: evaluate the SQL that selects tasks: %w", err)
 	}
 	c.isolation.recheck(ctx)
 	for {
-		var task *store.Task
+		var tasks []*store.Task
 		var wait time.Duration
 		var isolated bool
 		err := c.o.Isolation.Write(ctx, c.o.DB, func(t *state.Tx) (err error) {
 			if isolated = c.isolation.classifyRejected(t); !isolated {
-				task, wait, err = c.claimNext(t, allowed, p.Rates)
+				tasks, wait, err = c.claimNext(t, p, n)
 			}
 			return err
 		})
@@ -49,134 +69,172 @@ func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, ti
 			return nil, 0, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
 		}
 		if !isolated {
-			return task, wait, nil
+			return tasks, wait, nil
 		}
 	}
 }
 
-// claimNext claims the next task, or returns how long the rates forbid that.
-func (c *claimer) claimNext(t *state.Tx, allowed filter, rates []store.Rate) (task *store.Task, wait time.Duration, err error) {
+func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*store.Task, wait time.Duration, err error) {
 	began := time.Now()
-	start, err := c.rate.next(t, rates)
+	allowed, ok, err := c.allowedTypes(t, p)
+	if !ok || err != nil {
+		return nil, 0, err
+	}
+	start, err := c.rate.next(t, p.Rates)
 	if err != nil || start.wait() > 0 {
 		return nil, start.wait(), err
 	}
-	key, expired, err := c.findSelected(t, allowed)
-	if err != nil || key == "" {
+	keys, expired, err := c.findSelected(t, allowed, n)
+	if err != nil || len(keys) == 0 {
 		return nil, 0, err
 	}
-	if start, err = c.rate.reserve(t, rates); err != nil || start.wait() > 0 { // other workers can have reserved the slot
+	if start, err = c.rate.reserve(t, p.Rates); err != nil || start.wait() > 0 { // other workers can have reserved the slot
 		return nil, start.wait(), err
 	}
-	claimed := &claim{}
-	if err = c.read(t, key, &claimed.row); err == nil {
-		if ok, err := c.stillAllowed(t, &claimed.row, allowed); !ok {
-			return nil, 0, err
-		}
-		err = c.mark(t, claimed, expired)
+	claims, err := c.read(t, keys)
+	if err == nil {
+		claims, err = c.stillAllowed(t, claims, allowed)
 	}
-	if t.Rejected.Has(key) {
+	if err == nil && len(claims) > 0 {
+		err = c.mark(t, claims, expired)
+	}
+	if len(t.Rejected.Rows) > 0 {
 		return nil, 0, state.ErrRestart // also undoes the reservation
 	}
 	if err == nil {
-		err = c.contents.afterClaim(t, claimed)
+		err = c.contents.afterClaim(t, claims)
 	}
-	if err != nil {
-		return nil, 0, err
+	for _, claimed := range claims {
+		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Again: expired, Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
 	}
-	return &store.Task{Record: &claimed.row.Record, Again: expired, Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed}, 0, nil
+	return tasks, 0, err
+}
+
+// allowedTypes is typeFilter without the types that are held.
+func (c *claimer) allowedTypes(t *state.Tx, p store.TakeParams) (allowed filter, ok bool, err error) {
+	var held map[string]time.Duration
+	if c.readsHolds {
+		held, err = c.o.Holds.Read(t)
+	}
+	p.Except = slices.AppendSeq(slices.Clip(p.Except), maps.Keys(held))
+	allowed, ok = typeFilter(c.o.Spec, p)
+	return allowed, ok && (p.Type == "" || held[p.Type] == 0), err
 }
 
 // findSelected is find, except that it releases an expired claim instead of returning it if the task
 // has expired or does not match. The task can then match as a pending one.
-func (c *claimer) findSelected(t *state.Tx, allowed filter) (key mapping.SortKey, expired bool, err error) {
+func (c *claimer) findSelected(t *state.Tx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
 	o := c.o
 	for {
-		if key, expired, err = c.find(t, allowed); err != nil || !expired || o.Where.Selected() == `` {
-			return key, expired, err
+		if keys, expired, err = c.find(t, allowed, n); err != nil || !expired || o.Where.Selected() == `` {
+			return keys, expired, err
 		}
 		change, before := o.Rows.Change().Status(store.Pending), t.Affected
 		if !o.CountsClaims() {
 			change.Set(o.Attempts, state.Increment(o.Mapping, o.Attempts, o.Quote(o.Attempts)))
 		}
-		switch err := o.Rows.Update(t, []mapping.SortKey{key}, change, mapping.Unless(o.Where.Selected())); {
-		case t.Rejected.Has(key):
-			return "", false, state.ErrRestart
+		switch err := o.Rows.Update(t, keys, change, mapping.Unless(o.Where.Selected())); {
+		case len(t.Rejected.Rows) > 0:
+			return nil, false, state.ErrRestart
 		case err != nil, t.Affected == before:
-			return key, true, err
+			return keys, true, err
 		}
 	}
 }
 
 // find is finder.next without the isolated tasks.
-func (c *claimer) find(t *state.Tx, allowed filter) (key mapping.SortKey, expired bool, err error) {
+func (c *claimer) find(t *state.Tx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
 	if c.isolation.none.Load() && !t.Rejected.Searching {
-		if key, expired, err = c.finder.next(t, allowed); err != nil || !expired {
-			return key, expired, err
+		if keys, expired, err = c.finder.next(t, allowed, n); err != nil || !expired {
+			return keys, expired, err
 		}
 	}
 	if allowed.isolated, err = c.isolation.list(t); err != nil {
-		return "", false, err
+		return nil, false, err
 	}
-	return c.finder.next(t, allowed)
+	return c.finder.next(t, allowed, n)
 }
 
-// read reads a task and applies its override.
-func (c *claimer) read(t *state.Tx, key mapping.SortKey, row *state.Row) error {
+// read reads tasks in the order of keys, and applies their overrides. It rejects those that are unreadable.
+func (c *claimer) read(t *state.Tx, keys []mapping.SortKey) (claims []*claim, err error) {
 	o, reader := c.o, c.o.NewSendReader()
-	in, args := o.Keys.In([]mapping.SortKey{key})
-	err := t.Rows(func(r *sql.Rows) error { return reader.Scan(r, row) },
-		`select `+reader.Columns+` from `+o.ByID+o.Records.Join+` where `+in, append([]any{mapping.AnySize}, args...)...)
+	found, rows := make(map[mapping.SortKey]*claim, len(keys)), make(map[mapping.SortKey]*state.Row, len(keys))
+	in, args := o.Keys.In(keys)
+	err = t.Rows(func(r *sql.Rows) error {
+		next := &claim{}
+		err := reader.Scan(r, &next.row)
+		found[next.row.Key], rows[next.row.Key] = next, &next.row
+		return err
+	}, `select `+reader.Columns+` from `+o.ByID+o.Records.Join+` where `+in, append([]any{mapping.AnySize}, args...)...)
 	if err == nil {
-		err = o.Records.Evaluate(t, &row.Row)
+		err = o.Evaluate(t, rows)
 	}
 	if err == nil {
 		within := func(f func(*state.Tx) error) error { return f(t) }
-		err = c.reuse.Check(map[mapping.SortKey]*state.Row{key: row}, within, within)
+		err = c.reuse.Check(rows, within, within)
 	}
 	if errors.Is(err, history.ErrRenumbered) {
-		return c.read(t, key, row)
+		return c.read(t, keys)
 	}
-	if err == nil && key <= reader.LastFlag() {
-		err = o.Flags.Apply(t, row)
+	var flagged []*state.Row
+	for _, key := range keys {
+		if row := rows[key]; row != nil {
+			if claims = append(claims, found[key]); key <= reader.LastFlag() {
+				flagged = append(flagged, row)
+			}
+		}
 	}
-	if err != nil || row.Unreadable == nil {
-		return err
+	if err == nil && len(flagged) > 0 {
+		err = o.Flags.Apply(t, flagged...)
 	}
-	t.Rejected.Add(key, row.Unreadable)
-	return row.Unreadable
+	if err != nil {
+		return nil, err
+	}
+	for _, claimed := range claims {
+		if claimed.row.Unreadable != nil {
+			t.Rejected.Add(claimed.row.Key, claimed.row.Unreadable)
+			err = claimed.row.Unreadable
+		}
+	}
+	return claims, err
 }
 
-// stillAllowed reports whether a task that was read can be claimed. It may have been selected only
+// stillAllowed returns those of some tasks that can be claimed. One may have been selected only
 // because SQL failed on it before the application corrected it.
-func (c *claimer) stillAllowed(t *state.Tx, row *state.Row, allowed filter) (bool, error) {
+func (c *claimer) stillAllowed(t *state.Tx, claims []*claim, allowed filter) ([]*claim, error) {
 	m := c.o.Mapping
 	where, args := allowed.where(m)
-	if row.Stale || !mapping.IsExpression(m.Type) || where == `` {
-		return !row.Stale, nil
+	if len(claims) == 0 || !mapping.IsExpression(m.Type) || where == `` {
+		return claims, nil
 	}
-	in, id := m.Keys.In([]mapping.SortKey{row.Key})
-	keys, err := m.Keys.Select(t, m.ByID+` where `+in+where, append(id, args...)...)
-	return len(keys) > 0, err
+	in, ids := m.Keys.In(keysOf(claims))
+	keys, err := m.Keys.Select(t, m.ByID+` where `+in+where, append(ids, args...)...)
+	return slices.DeleteFunc(claims, func(c *claim) bool { return !slices.Contains(keys, c.row.Key) }), err
 }
 
-// mark writes a claim to its row. If the attempts column counts failures, an expired claim is one.
-func (c *claimer) mark(t *state.Tx, claimed *claim, expired bool) error {
-	o, rec := c.o, &claimed.row.Record
-	if expired && !o.CountsClaims() {
-		rec.Attempts++
+// mark writes claims to their rows. If the attempts column counts failures, an expired claim is one.
+func (c *claimer) mark(t *state.Tx, claims []*claim, expired bool) error {
+	o, byAttempts := c.o, map[int][]mapping.SortKey{}
+	var owner any = state.Owner(rand.Int64N(1e10)) // at most 20 characters
+	for _, claimed := range claims {
+		rec := &claimed.row.Record
+		if expired && !o.CountsClaims() {
+			rec.Attempts++
+		}
+		stored := rec.Attempts
+		if rec.Attempts++; o.CountsClaims() {
+			stored = rec.Attempts
+		}
+		claimed.fence, byAttempts[stored] = owner, append(byAttempts[stored], claimed.row.Key)
 	}
-	stored := rec.Attempts
-	if rec.Attempts++; o.CountsClaims() {
-		stored = rec.Attempts
+	for attempts, keys := range byAttempts {
+		change := o.Rows.Change().Status(store.InHand).Now(o.ClaimedAt).Attempts(attempts).Set(o.ClaimedBy, `?`, owner)
+		if err := o.Rows.Update(t, keys, change, `1 = 1`); err != nil {
+			return err
+		}
 	}
-	change := o.Rows.Change().Status(store.InHand).Now(o.ClaimedAt).Attempts(stored)
 	if o.ClaimedBy != "" {
-		claimed.fence = state.Owner(rand.Int64N(1e10)) // at most 20 characters
-		change.Set(o.ClaimedBy, `?`, claimed.fence)
+		return nil
 	}
-	if err := o.Rows.Update(t, claimed.keys(), change, `1 = 1`); err != nil || o.ClaimedBy != "" {
-		return err
-	}
-	return c.owners.readFence(t, claimed)
+	return c.owners.readFences(t, claims)
 }

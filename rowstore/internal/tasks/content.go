@@ -1,6 +1,8 @@
 package tasks
 
 import (
+	"database/sql"
+
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -16,45 +18,63 @@ type content struct {
 // that the worker's own updates fire.
 type contentGuard struct{ m *mapping.Mapping }
 
-func (g contentGuard) read(t *state.Tx, c *claim) (*content, error) {
-	in, args := g.m.Keys.In(c.keys())
-	query, found := `select `+g.m.Fingerprint.Stored+` from `+g.m.ByID+` where `+in, &content{}
-	if g.m.Kind() != outrider.SQLite {
-		return found, t.Row([]any{&found.fingerprint}, query, args...)
+// read returns nothing unless changes are tracked.
+func (g contentGuard) read(t *state.Tx, claims []*claim) (map[mapping.SortKey]content, error) {
+	m := g.m
+	if !m.Fingerprint.Tracked || len(claims) == 0 {
+		return nil, nil
 	}
-	err := t.Row([]any{&found.text}, query, args...)
-	found.fingerprint = mapping.HashText(found.text)
+	var row content
+	found, scanner := make(map[mapping.SortKey]content, len(claims)), m.Keys.Scanner()
+	dest := scanner.Dest(&row.fingerprint)
+	if m.Kind() == outrider.SQLite {
+		dest = scanner.Dest(&row.text)
+	}
+	in, args := m.Keys.In(keysOf(claims))
+	err := t.Rows(func(r *sql.Rows) error {
+		err := r.Scan(dest...)
+		if m.Kind() == outrider.SQLite {
+			row.fingerprint = mapping.HashText(row.text)
+		}
+		found[m.Keys.IDKey(scanner.Key())] = row
+		return err
+	}, `select `+m.Keys.Columns()+`, `+m.Fingerprint.Stored+` from `+m.ByID+` where `+in, args...)
 	return found, err
 }
 
-// afterClaim records the content of a new claim. The row has been locked since it was read.
-func (g contentGuard) afterClaim(t *state.Tx, c *claim) error {
-	if !g.m.Fingerprint.Tracked {
-		return nil
+// afterClaim records the content of new claims. Their rows have been locked since they were read.
+func (g contentGuard) afterClaim(t *state.Tx, claims []*claim) error {
+	found, err := g.read(t, claims)
+	if found == nil || err != nil {
+		return err
 	}
-	found, err := g.read(t, c)
-	c.row.Fingerprint = found.fingerprint
-	c.content.Store(found)
-	return err
+	for _, c := range claims {
+		row := found[g.m.Keys.IDKey(c.row.Key)]
+		c.row.Fingerprint = row.fingerprint
+		c.content.Store(&row)
+	}
+	return nil
 }
 
-// ignoringUpdate runs update on a locked task, so that what a trigger writes is not a change.
-func (g contentGuard) ignoringUpdate(t *state.Tx, c *claim, update func() error) error {
-	if !g.m.Fingerprint.Tracked {
-		return update()
-	}
-	before, err := g.read(t, c)
+// ignoringUpdate runs update on locked tasks, so that what a trigger writes is not a change.
+func (g contentGuard) ignoringUpdate(t *state.Tx, claims []*claim, update func() error) error {
+	before, err := g.read(t, claims)
 	if err != nil {
 		return err
 	}
-	if err := update(); err != nil || *before != *c.content.Load() {
+	if err := update(); err != nil || before == nil {
 		return err
 	}
-	after, err := g.read(t, c)
-	if err == nil {
-		c.content.Store(after)
+	after, err := g.read(t, claims)
+	if err != nil {
+		return err
 	}
-	return err
+	for _, c := range claims {
+		if id := g.m.Keys.IDKey(c.row.Key); before[id] == *c.content.Load() {
+			c.content.Store(new(after[id]))
+		}
+	}
+	return nil
 }
 
 // unchanged returns a further condition that a row holds what its handler received.

@@ -1,11 +1,8 @@
 package tasks
 
 import (
-	"cmp"
 	"database/sql"
-	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -14,18 +11,22 @@ import (
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
-// finder selects and locks the task that is claimed next.
+// finder selects and locks the tasks that are claimed next.
 type finder struct {
 	m          *mapping.Mapping
 	dueColumn  string        // when a pending task is due, or when it was last attempted
 	dueAfter   time.Duration // from the time in dueColumn until the task is due
 	claimOrder string        // ORDER BY terms for Spec.ClaimOrder, each followed by a comma
+	available  string        // the end of a condition that Spec.AvailableAt has passed, or empty
 }
 
 func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
 	f := &finder{m: m, dueColumn: m.NextAttempt, claimOrder: claimOrderTerms(m)}
 	if m.NextAttempt == "" {
 		f.dueColumn, f.dueAfter = m.ClaimedAt, retryDelay
+	}
+	if m.AvailableAt != "" {
+		f.available = ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, `0`) + `)`
 	}
 	return f
 }
@@ -53,60 +54,63 @@ func claimOrderTerms(m *mapping.Mapping) (terms string) {
 	return terms
 }
 
-// next locks the next task. key is empty if none is due. expired means that the task is still
-// claimed by a worker that has crashed or stopped renewing it.
+// next locks up to n pending tasks that are due, in order. If the next task is still claimed by a worker
+// that has crashed or stopped renewing it, next returns only that one, with expired set.
 //
 // A task is due if it was never attempted, its retry delay has passed, or its claim has expired.
 // Each case is a range of an index on the status, optionally the type, and dueColumn. A single
 // condition would sort all rows.
-func (f *finder) next(t *state.Tx, allowed filter) (key mapping.SortKey, expired bool, err error) {
+func (f *finder) next(t *state.Tx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
 	m := f.m
 	where, args := allowed.where(m)
-	where += m.Where.Aged
-	if m.AvailableAt != "" {
-		where += ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, `0`) + `)`
-	}
+	where += m.Where.Aged + f.available
 	if f.claimOrder != "" {
-		return f.nextInClaimOrder(t, where, args)
+		return f.nextInClaimOrder(t, where, args, n)
 	}
 	due := m.Qualified(f.dueColumn)
 	order := due + `, ` // PostgreSQL needs this term to avoid a sort, whereas MySQL would sort because of it
 	if m.Kind() == outrider.MySQL {
 		order = ``
 	}
-	if key, _, err = f.lockPending(t, order, where+` and `+due+` is null`, args); err != nil || key != "" {
-		return key, false, err
+	pending, err := f.lockPending(t, order, where+` and `+due+` is null`, args, n)
+	if err != nil || len(pending.keys) > 0 {
+		return pending.keys, false, err
 	}
-	key, dueAt, err := f.lockPending(t, m.Times.SortBy(f.dueColumn)+`, `, where+` and `+m.Times.Compare(f.dueColumn, `<=`, `?`), withAge(args, f.dueAfter))
+	pending, err = f.lockPending(t, m.Times.SortBy(f.dueColumn)+`, `, where+` and `+m.Times.Compare(f.dueColumn, `<=`, `?`), withAge(args, f.dueAfter), n)
 	if err != nil {
-		return "", false, err
+		return nil, false, err
 	}
-	abandoned, claimedAt, err := f.lockFirst(t, m.ClaimedAt, m.Times.SortBy(m.ClaimedAt)+`, `, f.expiredClaims(where), withAge(args, m.StuckAfter))
-	if err != nil || abandoned == "" || key != "" && dueAt <= claimedAt {
-		return key, false, err
+	abandoned, err := f.lock(t, m.ClaimedAt, m.Times.SortBy(m.ClaimedAt)+`, `, f.expiredClaims(where), withAge(args, m.StuckAfter), 1)
+	if err != nil || len(abandoned.keys) == 0 {
+		return pending.keys, false, err
 	}
-	return abandoned, true, nil
+	if earlier, _ := slices.BinarySearch(pending.times, abandoned.times[0]+1); earlier > 0 {
+		return pending.keys[:earlier], false, nil
+	}
+	return abandoned.keys, true, nil
 }
 
 // nextInClaimOrder is next for a mapping with a ClaimOrder.
-func (f *finder) nextInClaimOrder(t *state.Tx, where string, args []any) (key mapping.SortKey, expired bool, err error) {
+func (f *finder) nextInClaimOrder(t *state.Tx, where string, args []any, n int) (keys []mapping.SortKey, expired bool, err error) {
 	m := f.m
 	due := where + ` and (` + m.Qualified(f.dueColumn) + ` is null or ` + m.Times.Compare(f.dueColumn, `<=`, `?`) + `)`
-	var keys []mapping.SortKey
 	for _, status := range m.Where.PendingRanges() {
-		if key, err = f.lockFirstSorted(t, status+due, withAge(args, f.dueAfter)); err != nil {
-			return "", false, err
+		found, err := f.lockSorted(t, status+due, withAge(args, f.dueAfter), n)
+		if err != nil {
+			return nil, false, err
 		}
-		keys = append(keys, key)
+		keys = append(keys, found...)
 	}
-	abandoned, err := f.lockFirstSorted(t, f.expiredClaims(where), withAge(args, m.StuckAfter))
-	keys = slices.DeleteFunc(append(keys, abandoned), func(key mapping.SortKey) bool { return key == "" })
-	if err != nil || len(keys) < 2 {
-		return cmp.Or(keys...), abandoned != "", err
+	abandoned, err := f.lockSorted(t, f.expiredClaims(where), withAge(args, m.StuckAfter), 1)
+	if keys = append(keys, abandoned...); err != nil || len(keys) < 2 {
+		return keys, len(abandoned) > 0, err
 	}
 	in, list := m.Keys.In(keys)
-	key, _, err = f.lockFirst(t, m.ClaimedAt, f.claimOrder, in, list)
-	return key, key == abandoned, err
+	sorted, err := f.lock(t, m.ClaimedAt, f.claimOrder, in, list, n)
+	if i := slices.IndexFunc(sorted.keys, func(key mapping.SortKey) bool { return slices.Contains(abandoned, key) }); i >= 0 {
+		return sorted.keys[:max(i, 1)], i == 0, err
+	}
+	return sorted.keys, false, err
 }
 
 // expiredClaims returns the condition for expired claims. Its last placeholder is for withAge.
@@ -119,57 +123,62 @@ func withAge(args []any, age time.Duration) []any {
 	return append(slices.Clip(args), -storekit.CeilMicros(age))
 }
 
-// lockPending is lockFirst for the pending tasks that satisfy further conditions, and for dueColumn.
-func (f *finder) lockPending(t *state.Tx, order, where string, args []any) (key mapping.SortKey, at int64, err error) {
+// lockedRows has rows in order, with their times in one column.
+type lockedRows struct {
+	keys  []mapping.SortKey
+	times []int64
+}
+
+// lockPending is lock for the pending tasks that satisfy further conditions, and for dueColumn.
+func (f *finder) lockPending(t *state.Tx, order, where string, args []any, n int) (found lockedRows, err error) {
 	var keys []mapping.SortKey
 	for _, status := range f.m.Where.PendingRanges() {
-		found, foundAt, err := f.lockFirst(t, f.dueColumn, order, status+where, args)
-		if err != nil {
-			return "", 0, err
+		if found, err = f.lock(t, f.dueColumn, order, status+where, args, n); err != nil {
+			return found, err
 		}
-		if found != "" {
-			keys, key, at = append(keys, found), found, foundAt
-		}
+		keys = append(keys, found.keys...)
 	}
-	if len(keys) < 2 {
-		return key, at, nil
+	if len(keys) == len(found.keys) {
+		return found, nil
 	}
 	in, list := f.m.Keys.In(keys)
-	return f.lockFirst(t, f.dueColumn, order, in, list)
+	return f.lock(t, f.dueColumn, order, in, list, n)
 }
 
-// lockFirstSorted locks the first unlocked row in the claim order. It sorts without locks and then
-// locks one row at a time, because MySQL locks all rows that it sorts, and other workers would find none.
-func (f *finder) lockFirstSorted(t *state.Tx, where string, args []any) (mapping.SortKey, error) {
+// lockSorted locks the first n unlocked rows in the claim order. It sorts without locks and then locks
+// only as many as it needs, because MySQL locks all rows that it sorts, and other workers would find none.
+func (f *finder) lockSorted(t *state.Tx, where string, args []any, n int) (locked []mapping.SortKey, _ error) {
 	m := f.m
-	for limit := 16; ; limit *= 4 {
-		keys, err := m.Keys.Select(t, m.ByStatus+` where `+where+` order by `+f.claimOrder+m.Keys.OrderBy()+` limit `+strconv.Itoa(limit), args...)
+	for limit := n + 15; ; limit *= 4 {
+		keys, err := m.Keys.Select(t, m.ByStatus+` where `+where+` order by `+f.claimOrder+m.Keys.OrderBy()+` limit ?`, append(slices.Clip(args), limit)...)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		for i := range keys {
-			in, list := m.Keys.In(keys[i : i+1])
-			if key, _, err := f.lockFirst(t, f.dueColumn, ``, m.Narrow(in, where), slices.Concat(list, args)); err != nil || key != "" {
-				return key, err
+		for rest := keys; len(rest) > 0 && len(locked) < n; {
+			size := min(len(rest), n-len(locked))
+			in, list := m.Keys.In(rest[:size])
+			found, err := f.lock(t, f.dueColumn, ``, m.Narrow(in, where), slices.Concat(list, args), size)
+			if err != nil {
+				return nil, err
 			}
+			locked, rest = append(locked, found.keys...), rest[size:]
 		}
-		if len(keys) < limit || limit > mapping.MaxBatch {
-			return "", nil
+		if len(locked) > 0 || len(keys) < limit || limit > mapping.MaxBatch {
+			return locked, nil
 		}
 	}
 }
 
-// lockFirst locks the first unlocked row that satisfies a condition, and returns its time in a
-// column. key is empty if there is no such row. order is empty or ends with a comma.
-func (f *finder) lockFirst(t *state.Tx, column, order, where string, args []any) (key mapping.SortKey, at int64, err error) {
+// lock locks the first n unlocked rows that satisfy a condition. order is empty or ends with a comma.
+func (f *finder) lock(t *state.Tx, column, order, where string, args []any, n int) (found lockedRows, err error) {
 	m, scanner := f.m, f.m.Keys.Scanner()
 	var micros sql.NullInt64
-	err = t.Row(scanner.Dest(&micros), `select `+m.Keys.Columns()+`, `+m.Times.Micros(column)+` from `+m.ByStatus+` where `+where+`
-		order by `+order+m.Keys.OrderBy()+` limit 1`+m.SkipLocked(), args...)
-	if errors.Is(err, sql.ErrNoRows) {
-		return "", 0, nil
-	} else if err != nil {
-		return "", 0, err
-	}
-	return scanner.Key(), micros.Int64, nil
+	dest := scanner.Dest(&micros)
+	err = t.Rows(func(r *sql.Rows) error {
+		err := r.Scan(dest...)
+		found.keys, found.times = append(found.keys, scanner.Key()), append(found.times, micros.Int64)
+		return err
+	}, `select `+m.Keys.Columns()+`, `+m.Times.Micros(column)+` from `+m.ByStatus+` where `+where+`
+		order by `+order+m.Keys.OrderBy()+` limit ?`+m.SkipLocked(), append(slices.Clip(args), n)...)
+	return found, err
 }

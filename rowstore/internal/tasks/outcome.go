@@ -3,13 +3,12 @@ package tasks
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -25,7 +24,9 @@ type recorder struct {
 	contents   contentGuard
 	reuse      *history.Reuse
 	// qualified is for a handler's transaction, which has the application's search path or default database.
-	qualified *state.EventRows
+	qualified   *state.EventRows
+	writesHolds bool
+	batches     combiner[*settlement]
 }
 
 // handlerTx is a handler's transaction. It supports only ExecContext.
@@ -58,59 +59,44 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 	return nil
 }
 
-// End implements store.Tasks.
-func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outcome) error {
-	c, err := claimOf(task)
-	if err != nil {
-		return err
+// write writes the outcomes of locked tasks. Successes with the same result share a statement.
+func (r *recorder) write(t *state.Tx, all []*settlement) error {
+	successes := map[string][]*settlement{}
+	for _, s := range all {
+		if s.outcome.State != store.Published {
+			if err := r.writeUnfinished(t, s.claim, s.outcome); err != nil {
+				return err
+			}
+			continue
+		}
+		result := s.outcome.Message
+		if r.o.Result == "" {
+			result = ""
+		}
+		successes[result] = append(successes[result], s)
 	}
-	var rejected error
-	err = r.o.Isolation.Write(ctx, r.o.DB, func(t *state.Tx) error {
-		if err := r.owners.checkServer(t, c); err != nil {
+	for result, group := range successes {
+		if err := r.writeSuccesses(t, group, result); err != nil {
 			return err
 		}
-		before := t.Affected
-		switch err := r.write(t, c, outcome); {
-		case t.Rejected.Has(c.row.Key) && !errors.Is(err, state.ErrRestart):
-			t.Rejected.SetOutcome(c.row.Key, &outcome)
-			rejected = t.Rejected.Err(r.o.Mapping)
-			return nil
-		case err == nil && t.Affected == before:
-			return r.owners.whyLost(t, c)
-		default:
-			return err
-		}
-	})
-	r.report(ctx, c, outcome, errors.Join(err, rejected))
-	switch {
-	case err == nil && rejected != nil:
-		r.isolation.none.Store(false)
-		err = rejected
-	case errors.Is(err, storekit.ErrAmbiguous):
-		c.ambiguous = true
-	case errors.Is(err, store.ErrFenced) && c.ambiguous:
-		return nil // the ambiguous commit has ended the claim
-	}
-	if err != nil {
-		return fmt.Errorf("rowstore: record the outcome of task %s: %w", task.Row, err)
 	}
 	return nil
 }
 
-// write writes an outcome, if the worker still owns the task.
-func (r *recorder) write(t *state.Tx, c *claim, outcome store.Outcome) error {
+func (r *recorder) writeUnfinished(t *state.Tx, c *claim, outcome store.Outcome) error {
 	o, change := r.o, r.o.Rows.Change()
+	if outcome.Hold > 0 && r.writesHolds {
+		if err := o.Holds.Extend(t, c.row.Record.Type, outcome.Hold); err != nil {
+			return err
+		}
+	}
 	switch outcome.State {
-	case store.Published:
-		return r.writeSuccess(t, c, outcome.Message)
 	case store.Pending:
 		change.Release()
 	case store.Waiting:
 		r.addFailure(change.Status(store.Pending), &outcome)
-	case store.Failed:
-		r.addFailure(change.Status(store.Failed), &outcome)
 	default:
-		return fmt.Errorf("%v is not a valid task outcome", outcome.State)
+		r.addFailure(change.Status(store.Failed), &outcome)
 	}
 	if o.CountsClaims() {
 		change.Attempts(outcome.Attempts)
@@ -122,7 +108,7 @@ func (r *recorder) write(t *state.Tx, c *claim, outcome store.Outcome) error {
 		}
 		change.After(o.ClaimedAt, extra)
 	}
-	return o.Rows.Update(t, c.keys(), change, r.owners.owned(), c.fence)
+	return o.Rows.Update(t, c.keys(), change, o.Where.Claimed)
 }
 
 // addFailure adds the error and the next attempt of an outcome. It raises the delay of a real
@@ -139,27 +125,36 @@ func (r *recorder) addFailure(change *state.Change, outcome *store.Outcome) {
 	}
 }
 
-// writeSuccess finishes a task whose row still holds what the handler received. A changed task
-// becomes pending or FAILED instead, and c.changed is set.
-func (r *recorder) writeSuccess(t *state.Tx, c *claim, result string) (err error) {
-	o, owned, sent := r.o, r.owners.owned(), c.row
-	if expected := c.content.Load(); expected != nil {
-		sent.Fingerprint = expected.fingerprint
+// writeSuccesses finishes the tasks whose rows still hold what their handlers received.
+func (r *recorder) writeSuccesses(t *state.Tx, all []*settlement, result string) error {
+	o, sent := r.o, make([]*state.Row, len(all))
+	for i, s := range all {
+		if expected := s.content.Load(); expected != nil {
+			s.row.Fingerprint = expected.fingerprint
+		}
+		sent[i] = &s.row
 	}
-	c.changed, err = o.Revisions.CompleteUnchanged(t, []*state.Row{&sent}, owned, []any{c.fence}, func(rows []*state.Row, where string, args []any) error {
+	changed, err := o.Revisions.CompleteUnchanged(t, sent, o.Where.Claimed, nil, func(rows []*state.Row, where string, args []any) error {
 		return r.finish(t, o.Rows, state.KeysOf(rows), result, where, args)
 	})
-	if err != nil || len(c.changed) == 0 {
-		return err
+	for i := 0; err == nil && i < len(changed); i++ {
+		s := all[slices.Index(sent, changed[i].Sent)]
+		s.changed = changed[i : i+1]
+		err = r.writeChanged(t, s)
 	}
-	change := o.Rows.Change()
+	return err
+}
+
+// writeChanged makes a task pending again because its content has changed, or FAILED if it always does.
+func (r *recorder) writeChanged(t *state.Tx, c *settlement) error {
+	o, change := r.o, r.o.Rows.Change()
 	if c.row.LastRevision() {
 		change.Status(store.Failed).Failure(&store.Outcome{State: store.Failed, Attempts: c.row.Record.Attempts, Class: state.ClassRowChanged,
 			Message: fmt.Sprintf("the row changed during %d runs; a handler must not update the mapped columns of its task", state.MaxRevisions)})
 	} else {
 		change.Reset()
 	}
-	if err := o.Rows.Update(t, c.keys(), change, owned, c.fence); err != nil {
+	if err := o.Rows.Update(t, c.keys(), change, o.Where.Claimed); err != nil {
 		return err
 	}
 	return o.Revisions.Count(t, c.changed)
@@ -176,16 +171,4 @@ func (r *recorder) finish(t *state.Tx, rows *state.EventRows, keys []mapping.Sor
 		change.Set(o.Result, `?`, state.FitText(o.Columns[o.Result], result))
 	}
 	return rows.Update(t, keys, change, where, args...)
-}
-
-// report logs a changed task, or remembers a finished one. err is the result of writing the outcome.
-func (r *recorder) report(ctx context.Context, c *claim, outcome store.Outcome, err error) {
-	switch {
-	case err == nil && len(c.changed) > 0 && c.row.LastRevision():
-		r.o.Log.Error("task marked FAILED because its row changes during every run; retry or skip it", "table", r.o.Name, "row", c.row.Record.Row)
-	case err == nil && len(c.changed) > 0:
-		r.o.Revisions.Report(c.changed)
-	case err == nil && outcome.State == store.Published, errors.Is(err, store.ErrCompleted):
-		r.reuse.Remember(ctx, []*state.Row{&c.row})
-	}
 }

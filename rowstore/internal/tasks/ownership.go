@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"database/sql"
 	"errors"
 	"sync/atomic"
 
@@ -14,15 +15,16 @@ import (
 type claim struct {
 	row        state.Row
 	fence      any         // the value of ownership.fence while the worker owns the task: a string or an int64
-	ambiguous  bool        // an outcome may have been committed
+	ambiguous  atomic.Bool // an outcome may have been committed
+	abandoned  atomic.Bool // a call of End has returned without the result of its batch
+	settled    atomic.Bool // a batch has committed an outcome
 	completing atomic.Bool // Complete was called, and its transaction may be open
 
-	// These are set for a table without claimed_by; see checkServer.
+	// These are set for a table without claimed_by; see current.
 	term      *dbserver.Term
 	claimedAt int64
 
 	content atomic.Pointer[content] // after the worker's last write; nil unless changes are tracked
-	changed []state.ChangedRow      // set if the last outcome was a success for outdated content
 }
 
 func claimOf(task *store.Task) (*claim, error) {
@@ -33,6 +35,14 @@ func claimOf(task *store.Task) (*claim, error) {
 }
 
 func (c *claim) keys() []mapping.SortKey { return []mapping.SortKey{c.row.Key} }
+
+func keysOf(claims []*claim) []mapping.SortKey {
+	keys := make([]mapping.SortKey, len(claims))
+	for i, c := range claims {
+		keys[i] = c.row.Key
+	}
+	return keys
+}
 
 // ownership checks whether a worker still owns a task.
 type ownership struct{ m *mapping.Mapping }
@@ -49,27 +59,56 @@ func (w ownership) fence() string {
 	}
 }
 
-// readFence sets the fence of a new claim, for a table without claimed_by.
-func (w ownership) readFence(t *state.Tx, c *claim) error {
-	var fence int64
-	in, args := w.m.Keys.In(c.keys())
-	err := t.Row([]any{&fence, &c.claimedAt}, `select `+w.fence()+`, `+w.m.Times.Micros(w.m.ClaimedAt)+` from `+w.m.ByID+` where `+in, args...)
-	c.fence, c.term = fence, t.DB.Server.Term()
+// storedClaim is the claim that a row records.
+type storedClaim struct {
+	fence     any
+	claimedAt int64
+}
+
+// read returns the stored claims of those of some tasks that are claimed, by mapping.Keys.IDKey. lock is a locking clause or "".
+func (w ownership) read(t *state.Tx, claims []*claim, lock string) (map[mapping.SortKey]storedClaim, error) {
+	m := w.m
+	var owner sql.NullString
+	var number, claimedAt sql.NullInt64
+	found, scanner := make(map[mapping.SortKey]storedClaim, len(claims)), m.Keys.Scanner()
+	columns, dest := m.Text(m.ClaimedBy), scanner.Dest(&owner)
+	if m.ClaimedBy == "" {
+		columns, dest = w.fence()+`, `+m.Times.Micros(m.ClaimedAt), scanner.Dest(&number, &claimedAt)
+	}
+	in, args := m.Keys.In(keysOf(claims))
+	err := t.Rows(func(r *sql.Rows) error {
+		err := r.Scan(dest...)
+		stored := storedClaim{fence: owner.String}
+		if m.ClaimedBy == "" {
+			stored = storedClaim{number.Int64, claimedAt.Int64}
+		}
+		found[m.Keys.IDKey(scanner.Key())] = stored
+		return err
+	}, `select `+m.Keys.Columns()+`, `+columns+` from `+m.ByID+` where `+m.Narrow(in, m.Where.Claimed)+lock, args...)
+	return found, err
+}
+
+// readFences sets the fences of new claims, for a table without claimed_by.
+func (w ownership) readFences(t *state.Tx, claims []*claim) error {
+	found, err := w.read(t, claims, ``)
+	for _, c := range claims {
+		stored := found[w.m.Keys.IDKey(c.row.Key)]
+		c.fence, c.claimedAt, c.term = stored.fence, stored.claimedAt, t.DB.Server.Term()
+	}
 	return err
 }
 
-// checkServer returns an error if the server has changed and lacks the claim. Another task can then
-// have the same row ID and version. The random value of claimed_by needs no such check.
-func (w ownership) checkServer(t *state.Tx, c *claim) error {
-	if !c.term.Ended() {
-		return nil
+// current returns those of some claims that the worker still owns. After a change of the server, another
+// task can have the same row ID and version, so the time must match too. The random value of claimed_by
+// needs no such check.
+func (w ownership) current(t *state.Tx, claims []*claim, lock string) (map[*claim]bool, error) {
+	found, err := w.read(t, claims, lock)
+	owned := make(map[*claim]bool, len(claims))
+	for _, c := range claims {
+		stored, claimed := found[w.m.Keys.IDKey(c.row.Key)]
+		owned[c] = claimed && stored.fence == c.fence && (!c.term.Ended() || stored.claimedAt == c.claimedAt)
 	}
-	in, args := w.m.Keys.In(c.keys())
-	found, err := w.m.Keys.Select(t, w.m.ByID+` where `+in+` and `+w.m.Times.Micros(w.m.ClaimedAt)+` = ?`, append(args, c.claimedAt)...)
-	if err != nil || len(found) > 0 {
-		return err
-	}
-	return w.whyLost(t, c)
+	return owned, err
 }
 
 // owned returns the condition that a claim is current. Its argument is the claim's fence.
@@ -77,9 +116,9 @@ func (w ownership) owned() string { return w.m.Where.Claimed + ` and ` + w.fence
 
 // whyLost returns store.ErrCompleted if the handler's transaction has ended a claim that is no
 // longer current, and otherwise store.ErrFenced.
-func (w ownership) whyLost(t *state.Tx, c *claim) error {
+func (w ownership) whyLost(t *state.Tx, c *claim) (reason, err error) {
 	if !c.completing.Load() {
-		return store.ErrFenced
+		return store.ErrFenced, nil
 	}
 	m := w.m
 	in, args := m.Keys.In(c.keys())
@@ -88,9 +127,9 @@ func (w ownership) whyLost(t *state.Tx, c *claim) error {
 		foreign, args = foreign+` or coalesce(`+m.Quote(m.ClaimedBy)+`, '') <> ?`, append(args, c.fence)
 	}
 	var n int
-	err := t.Row([]any{&n}, `select count(*) from `+m.ByID+` where `+in+` and (`+foreign+`)`, args...)
-	if err == nil && n == 0 {
-		return store.ErrCompleted
+	err = t.Row([]any{&n}, `select count(*) from `+m.ByID+` where `+in+` and (`+foreign+`)`, args...)
+	if n == 0 {
+		return store.ErrCompleted, err
 	}
-	return errors.Join(store.ErrFenced, err)
+	return store.ErrFenced, err
 }

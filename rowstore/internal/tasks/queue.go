@@ -1,6 +1,7 @@
-// Package tasks treats the rows of a table as a queue of slow tasks. Workers claim them one at a
-// time in short transactions, and hold no lock or connection while a task runs. claim.go claims the
-// task that find.go selects, renew.go extends the claim, and outcome.go ends it.
+// Package tasks treats the rows of a table as a queue of slow tasks. Workers claim them in
+// short transactions, and hold no lock or connection while a task runs. claim.go claims the tasks that
+// find.go selects, renew.go extends claims, and settle.go ends them with the statements of outcome.go.
+// Concurrent renewals and outcomes share transactions; see combiner.go.
 //
 // claimed_at is written when a task is claimed, and again when it fails: without next_attempt, the
 // retry delay counts from there. If claimed_by is mapped, it identifies the owner, and renewals
@@ -25,6 +26,7 @@ import (
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
+	"github.com/outrider-dev/outrider/rowstore/internal/watch"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -45,7 +47,7 @@ var _ store.Tasks = (*Queue)(nil)
 // New registers a destination and returns its queue. retryDelay is the shortest time between a
 // failure of a task and its next attempt.
 func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, security *tablecheck.RowSecurity, reuse *history.Reuse,
-	destination string, retryDelay time.Duration) (*Queue, error) {
+	watcher *watch.Watcher, destination string, retryDelay time.Duration) (*Queue, error) {
 	if err := checkMapping(o.Spec); err != nil {
 		return nil, err
 	}
@@ -65,15 +67,29 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: tasks: %w", err)
 	}
+	sharesHolds, err := o.Holds.Writable(ctx, o.DB)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: tasks: %w", err)
+	}
 	isolated, owners, contents := &isolation{o: o}, ownership{o.Mapping}, contentGuard{o.Mapping}
+	finder := newFinder(o.Mapping, retryDelay)
+	outcomes := &recorder{o: o, retryDelay: retryDelay, isolation: isolated, owners: owners, contents: contents, reuse: reuse,
+		qualified: o.Rows.InSchema(schema), writesHolds: sharesHolds}
+	outcomes.batches.run = func(ctx context.Context, all []*settlement) { outcomes.settle(ctx, all, false) }
 	return &Queue{
-		claimer:  &claimer{o, newFinder(o.Mapping, retryDelay), sharedRate{o.Source}, isolated, owners, contents, reuse},
-		renewer:  &renewer{o, owners, contents},
-		recorder: &recorder{o, retryDelay, isolated, owners, contents, reuse, o.Rows.InSchema(schema)},
+		claimer:  &claimer{o, finder, sharedRate{o.Source}, isolated, owners, contents, reuse, watcher.Of(finder.watchedTasks()), sharesHolds},
+		renewer:  newRenewer(o),
+		recorder: outcomes,
 		cleaner:  &cleaner{o, security},
 		o:        o, survey: survey, destination: destination,
 	}, nil
 }
+
+// SharesHolds implements store.TaskHolder.
+func (q *Queue) SharesHolds() bool { return q.readsHolds }
+
+// Watch implements store.Watcher.
+func (q *Queue) Watch(ctx context.Context, notify func()) error { return q.watcher.Watch(ctx, notify) }
 
 // checkMapping refuses a mapping that lacks what tasks need.
 func checkMapping(s *mapping.Spec) error {

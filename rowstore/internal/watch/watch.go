@@ -30,13 +30,22 @@ const (
 type Watcher struct {
 	o          *state.Outbox
 	busy, idle time.Duration
+	from       string // the part of a query after FROM that selects the polled rows
+	args       []any
 	backlog    atomic.Bool  // the last Fresh claim could not hold all pending rows
 	claimed    atomic.Int64 // the rows of all Fresh claims
 }
 
 // New returns a Watcher. busy and idle are its shortest and its longest interval.
 func New(o *state.Outbox, busy, idle time.Duration) *Watcher {
-	return &Watcher{o: o, busy: busy, idle: idle}
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed() + o.Where.Aged, Stored: true}, 1000)
+	return &Watcher{o: o, busy: busy, idle: idle, from: from, args: args}
+}
+
+// Of returns a Watcher that polls other rows than the first pending ones. from is the part of a query after FROM.
+// Its longest interval is twice as long, which pays for the worker's own polls.
+func (w *Watcher) Of(from string) *Watcher {
+	return &Watcher{o: w.o, busy: w.busy, idle: 2 * w.idle, from: from}
 }
 
 // Claimed records the result of a Fresh claim.
@@ -52,7 +61,7 @@ func (w *Watcher) Watch(ctx context.Context, notify func()) error {
 	claimed := w.claimed.Load()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	query, args := summaryQuery(w.o.Mapping)
+	query, args := summaryQuery(w.o.Mapping, w.from, w.args)
 	var polled, nextNewest time.Time
 	var took, lastTook time.Duration
 	var newest sql.NullString
@@ -127,8 +136,7 @@ var checksums = map[outrider.Dialect]string{
 	outrider.SQLite:   `coalesce(sum(length(x) + unicode(substr(x, -1))), 0)`,
 }
 
-func summaryQuery(m *mapping.Mapping) (string, []any) {
-	from, args := m.Where.FirstPending(mapping.PendingQuery{Where: m.Where.Undelayed() + m.Where.Aged, Stored: true}, 1000)
+func summaryQuery(m *mapping.Mapping, from string, args []any) (string, []any) {
 	lastID := `0`
 	if m.IDColumn.Class == sqldb.Integer {
 		lastID = `coalesce((` + newestQuery(m) + `), 0)`

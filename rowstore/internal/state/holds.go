@@ -1,0 +1,81 @@
+package state
+
+import (
+	"context"
+	"database/sql"
+	"time"
+	"unicode/utf8"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+)
+
+// maxHeldType is the length of the column that names a held type.
+const maxHeldType = 255
+
+// Holds records the task types that no worker may claim for a time, because their handler is
+// throttled. They are rows of {rates} under another source, which workers of earlier releases ignore.
+type Holds struct{ source string }
+
+// Read returns the remaining time of each hold, by type.
+func (h Holds) Read(t *Tx) (held map[string]time.Duration, err error) {
+	err = t.Rows(func(r *sql.Rows) error {
+		var name string
+		var micros int64
+		err := r.Scan(&name, &micros)
+		if held == nil {
+			held = map[string]time.Duration{}
+		}
+		held[name] = mapping.Duration(micros)
+		return err
+	}, `select name, next_at - `+t.Now()+` from {rates} where source = ? and next_at > `+t.Now(), h.source)
+	return held, err
+}
+
+// ReadIfAllowed is Read outside a transaction. It returns nothing to a role without the privilege.
+func (h Holds) ReadIfAllowed(ctx context.Context, db *DB) (held map[string]time.Duration, err error) {
+	err = db.Read(ctx, func(t *Tx) (err error) {
+		held, err = h.Read(t)
+		return err
+	})
+	if sqldb.IsDenied(err) {
+		return nil, nil
+	}
+	return held, err
+}
+
+// Writable reports whether the role can read and extend holds.
+func (h Holds) Writable(ctx context.Context, db *DB) (bool, error) {
+	err := db.Write(ctx, func(t *Tx) error {
+		if _, err := t.Exec(`insert into {rates} (source, name, next_at) select source, name, next_at from {rates} where 1 = 0`); err != nil {
+			return err
+		}
+		_, err := t.Exec(`update {rates} set next_at = 0 where 1 = 0`)
+		return err
+	})
+	if sqldb.IsDenied(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Extend holds a type for at least d.
+func (h Holds) Extend(t *Tx, taskType string, d time.Duration) error {
+	if utf8.RuneCountInString(taskType) > maxHeldType || !utf8.ValidString(taskType) {
+		return nil
+	}
+	_, err := t.Exec(`insert into {rates} (source, name, next_at) values (?, ?, 0)`+t.Upsert(`source, name`, `source`), h.source, taskType)
+	if err != nil {
+		return err
+	}
+	micros := storekit.CeilMicros(d)
+	_, err = t.Exec(`update {rates} set next_at = `+t.Now()+` + ? where source = ? and name = ? and next_at < `+t.Now()+` + ?`, micros, h.source, taskType, micros)
+	return err
+}
+
+// End removes the hold of a type.
+func (h Holds) End(t *Tx, taskType string) error {
+	_, err := t.Exec(`delete from {rates} where source = ? and name = ?`, h.source, taskType)
+	return err
+}

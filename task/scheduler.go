@@ -1,0 +1,250 @@
+package task
+
+import (
+	"context"
+	"maps"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	// claimAhead is how long before its start under Config.Rate a task is claimed.
+	claimAhead = time.Second
+	// A claim fills at most half of the slots, so that it overlaps with the outcomes of the other half.
+	// Below minBatchLimit, the additional transactions would cost more than that gains.
+	minBatchLimit = 50
+	// maxQueuedEvents limits the buffer between running tasks and the scheduler.
+	maxQueuedEvents = 4096
+)
+
+// scheduler claims a task for each free slot, during one call of Run. Only its own goroutine uses it.
+type scheduler struct {
+	*Worker
+	kinds  []*kind // in the order in which they are asked for a task
+	events chan jobEvent
+
+	busy    int       // occupied slots, including those that wait for Config.Every
+	working int       // tasks that have not been settled
+	alone   *job      // nothing else is claimed until it has ended
+	next    time.Time // the earliest start of the next task under Config.Rate
+
+	batching  bool // Config.Tasks accepts a batch
+	batch     store.TaskBatch
+	batchKind *kind
+	claimed   []*job // taken from the batch, and not yet started
+}
+
+// job is a claimed task.
+type job struct {
+	*store.Task
+	*kind
+	free     chan struct{} // if not nil, the task runs alone, after this is closed
+	begun    bool          // free is closed
+	unwanted bool          // the task is released instead of run
+}
+
+// jobEvent reports that a task was settled, that its slot is free, or both.
+type jobEvent struct {
+	*job
+	settled, freed bool
+}
+
+func newScheduler(w *Worker) *scheduler {
+	s := &scheduler{Worker: w, events: make(chan jobEvent, min(w.cfg.Concurrency, maxQueuedEvents))}
+	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
+		s.batching = b.AcceptsBatch(w.cfg.Tasks)
+	}
+	for _, k := range w.kinds {
+		s.kinds = append(s.kinds, &k)
+	}
+	slices.SortFunc(s.kinds, func(a, b *kind) int { return b.Priority - a.Priority })
+	return s
+}
+
+func (s *scheduler) run(ctx context.Context) {
+	stop := ctx.Done()
+	poll := time.NewTimer(0)
+	defer poll.Stop()
+	for stopping := false; !stopping || s.busy > 0; s.beginAlone() {
+		select {
+		case <-stop:
+			stop, stopping = nil, true
+			continue
+		case e := <-s.events:
+			if !s.apply(e) {
+				continue
+			}
+		case <-poll.C:
+		case <-s.wake:
+		}
+		poll.Reset(s.fillSlots(ctx))
+	}
+}
+
+// apply records an event, and reports whether it can allow another task to start.
+func (s *scheduler) apply(e jobEvent) bool {
+	if e.freed {
+		s.busy--
+		e.busy--
+	}
+	if e.settled {
+		if s.working--; s.alone == e.job {
+			s.alone = nil
+			return true
+		}
+	}
+	return e.freed
+}
+
+// fillSlots starts tasks until no slot is free or none is due. It returns when to try again.
+func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
+	wait := s.cfg.Poll
+	for {
+		if len(s.batch.Claimed) == 0 {
+			s.startClaimed(ctx)
+			s.collectEvents()
+		}
+		if s.alone != nil || s.busy >= s.cfg.Concurrency || ctx.Err() != nil || s.paused.Load() {
+			break
+		}
+		var j *job
+		if j, wait = s.claim(ctx); j == nil {
+			break
+		}
+		if j.Again && j.Attempts == j.MaxAttempts+1 {
+			s.alone, j.free = j, make(chan struct{})
+		}
+		s.occupy(j)
+	}
+	for _, t := range s.batch.Claimed {
+		s.occupy(&job{Task: t, kind: s.batchKind, unwanted: true})
+	}
+	s.batch.Claimed = nil
+	s.startClaimed(ctx)
+	return wait
+}
+
+// collectEvents applies the events of all tasks that are about to end, so that one claim fills their slots.
+func (s *scheduler) collectEvents() {
+	for runtime.Gosched(); len(s.events) > 0; runtime.Gosched() {
+		for len(s.events) > 0 {
+			s.apply(<-s.events)
+		}
+	}
+}
+
+func (s *scheduler) occupy(j *job) {
+	s.busy++
+	s.working++
+	j.busy++
+	s.claimed = append(s.claimed, j)
+}
+
+// startClaimed starts the tasks of a batch together, so that their outcomes can share a transaction too.
+func (s *scheduler) startClaimed(ctx context.Context) {
+	for _, j := range s.claimed {
+		go func() {
+			s.work(ctx, j)
+			s.events <- jobEvent{j, true, s.cfg.Every == 0}
+			if s.cfg.Every > 0 {
+				pause(ctx, s.cfg.Every)
+				s.events <- jobEvent{j, false, true}
+			}
+		}()
+	}
+	s.claimed = nil
+}
+
+// beginAlone starts the task that must run alone, if all others have ended.
+func (s *scheduler) beginAlone() {
+	if s.alone != nil && s.working == 1 && !s.alone.begun {
+		s.alone.begun = true
+		close(s.alone.free)
+	}
+}
+
+// claim returns the next task, or when to try again.
+func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
+	wait := s.cfg.Poll
+	if d := time.Until(s.next.Add(-claimAhead)); d > 0 {
+		return nil, d
+	}
+	held := s.refusals.Held()
+	for _, d := range held {
+		wait = min(wait, d)
+	}
+	for i, k := range s.kinds {
+		if k.busy >= k.Concurrency || k.name != "" && held[k.name] > 0 || len(s.batch.Claimed) > 0 && k != s.batchKind {
+			continue
+		}
+		if d := time.Until(k.later); d > 0 {
+			wait = min(wait, d)
+			continue
+		}
+		s.batch.Size, s.batchKind = s.batchSize(i), k
+		taking, cancel := context.WithTimeout(ctx, storeTimeout)
+		t, later, err := s.cfg.Tasks.Take(taking, store.TakeParams{Type: k.name, Except: slices.Sorted(maps.Keys(held)), Rates: k.rates, Batch: &s.batch})
+		cancel()
+		s.logAvailability(ctx, k, err)
+		switch {
+		case err != nil: // it may concern only this type
+			k.later = time.Now().Add(s.cfg.Poll)
+		case t == nil && later > 0:
+			k.later = time.Now().Add(later)
+			wait = min(wait, later)
+		case t != nil:
+			s.endTurn(i)
+			s.refusals.Claimed(t.Type)
+			s.applyRate(t)
+			return &job{Task: t, kind: k}, wait
+		}
+	}
+	return nil, wait
+}
+
+// batchSize returns how many tasks of the kind at index i can start now. It leaves a share of the
+// slots to each kind of the same priority whose turn follows.
+func (s *scheduler) batchSize(i int) int {
+	k, sharing := s.kinds[i], 1
+	if !s.batching || s.cfg.Rate > 0 || s.refusals.Paced(k.name) {
+		return 1
+	}
+	for i+sharing < len(s.kinds) && s.kinds[i+sharing].Priority == k.Priority {
+		sharing++
+	}
+	return min(s.cfg.Concurrency-s.busy, k.Concurrency-k.busy, max(1, s.cfg.Concurrency/sharing), max(minBatchLimit, s.cfg.Concurrency/2))
+}
+
+// applyRate delays the start of a task as Config.Rate requires.
+func (s *scheduler) applyRate(t *store.Task) {
+	if s.cfg.Rate == 0 {
+		return
+	}
+	if t.Start.Before(s.next) {
+		t.Start = s.next
+	}
+	s.next = time.Now().Add(max(0, time.Until(t.Start)) + each(s.cfg.Rate))
+}
+
+// endTurn moves the kind at index i behind the others of its priority.
+func (s *scheduler) endTurn(i int) {
+	for ; i+1 < len(s.kinds) && s.kinds[i+1].Priority == s.kinds[i].Priority; i++ {
+		s.kinds[i], s.kinds[i+1] = s.kinds[i+1], s.kinds[i]
+	}
+}
+
+// logAvailability logs when the claims of a kind begin to fail, and when they succeed again.
+func (s *scheduler) logAvailability(ctx context.Context, k *kind, err error) {
+	switch {
+	case ctx.Err() != nil:
+		return
+	case err != nil && !k.away:
+		s.cfg.Logger.Warn("cannot claim tasks; retrying", "type", k.name, "error", err)
+	case err == nil && k.away:
+		s.cfg.Logger.Info("task claiming resumed", "type", k.name)
+	}
+	k.away = err != nil
+}
