@@ -6,7 +6,7 @@ const secrets = process.env.WEBHOOK_SECRET;
 const app = express();
 
 // Signatures cover the raw body, so these routes precede the body parser.
-app.post("/tasks", toExpress(taskEndpoint({ secrets, handlers })));
+app.all("/tasks", toExpress(taskEndpoint({ secrets, handlers })));
 app.post("/events", toExpress(webhookEndpoint({ secrets, handler: writeDocument.bind(null, "invoice") })));
 app.use(express.text({ type: () => true }));
 

@@ -14,7 +14,7 @@ INSERT_DOCUMENT = "insert into documents (kind, order_id, customer) values (%s, 
 outbox, inbox, tasks, webhooks = Outbox(), Inbox(), Tasks(SECRET), WebhookVerifier(SECRET)
 app = Flask(__name__)
 app.config["MAX_CONTENT_LENGTH"] = 1 << 20
-app.add_url_rule("/tasks", "tasks", lambda: tasks.wsgi, methods=["POST"])
+app.add_url_rule("/tasks", "tasks", lambda: tasks.wsgi, methods=["POST", "OPTIONS"])
 
 
 @dataclass

@@ -5,7 +5,7 @@ import { isHeaderValue, TextHeaders } from "./header.js";
 import type { AnyTasks } from "./message.js";
 import { completion, Fail, failure, isOutcome, textResponse } from "./outcome.js";
 import { decodePayload, JSON_TYPE, type Received } from "./payload.js";
-import { type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
+import { PROBE, type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
 
 /** A handler of the Fetch API, as used by Next.js and Hono. `toExpress` adapts it to Express and node:http. */
 export type FetchHandler = (request: Request) => Promise<Response>;
@@ -31,6 +31,8 @@ export interface Task<Payload = unknown> extends Delivery<Payload> {
   schemaVersion: string | undefined;
   /** Starts at 1. */
   attempt: number;
+  /** When the worker stops waiting for the response, by its clock. Workers of earlier releases send none. */
+  deadline?: Date | undefined;
 }
 
 /**
@@ -59,6 +61,7 @@ export interface EndpointOptions {
 /**
  * Returns the endpoint of an Outrider worker. It verifies each request and calls the handler of its type.
  * A task without a handler gets status 503, and waits. Throws if a secret is missing or invalid.
+ * Route POST and OPTIONS requests to it; the latter are the probes of the worker and `outrider doctor`.
  */
 export function taskEndpoint<Tasks = AnyTasks>(options: EndpointOptions & { handlers: TaskHandlers<Tasks> }): FetchHandler {
   const handlers = new Map(Object.entries(options.handlers as TaskHandlers));
@@ -66,15 +69,38 @@ export function taskEndpoint<Tasks = AnyTasks>(options: EndpointOptions & { hand
     if (!type || !isHeaderValue(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
     checkHandler(`handlers.${type}`, handler);
   }
-  return endpoint(TASK, options, async (request, body) => {
+  const running = new Set<string>();
+  const serveTask = endpoint(TASK, options, async (request, body) => {
     const { headers } = request;
     const type = textHeader(headers, "outrider-type");
     const handler = handlers.get(type);
     if (!handler) return textResponse(503, `this endpoint has no handler for the task type ${type}`);
     const uniqueKey = unescape(textHeader(headers, "outrider-aggregate-id-encoded")) || textHeader(headers, "outrider-aggregate-id") || undefined;
     const schemaVersion = textHeader(headers, "outrider-schema-version") || undefined;
-    return run(handler, request, body, { type, uniqueKey, schemaVersion, attempt: Number(headers.get("outrider-attempt")) || 1 });
+    const millis = textHeader(headers, "outrider-deadline");
+    const deadline = /^\d{1,14}$/.test(millis) ? new Date(Number(millis)) : undefined;
+    const id = textHeader(headers, "webhook-id");
+    if (running.has(id)) return textResponse(429, "an earlier attempt of this task is still running", { "outrider-refusal": "running" });
+    running.add(id);
+    try {
+      return await run(handler, request, body, { type, uniqueKey, schemaVersion, deadline, attempt: Number(headers.get("outrider-attempt")) || 1 });
+    } finally {
+      running.delete(id);
+    }
   });
+  const probes = new Verifier(PROBE, options.secrets);
+  return async (request) => (request.method === "OPTIONS" ? answerProbe(probes, request.headers, [...handlers.keys()]) : serveTask(request));
+}
+
+function answerProbe(verifier: Verifier, headers: Headers, types: string[]): Response {
+  const recognized = { "outrider-probe": "1" };
+  try {
+    verifier.checkHeaders(headers);
+    verifier.checkSignature(headers, new Uint8Array());
+  } catch (error) {
+    return textResponse(401, messageOf(error), recognized);
+  }
+  return textResponse(200, types.map((type) => `${type}\n`).join(""), recognized);
 }
 
 /** Returns the endpoint of an HTTP destination. It verifies each event webhook and calls the handler. */

@@ -34,14 +34,14 @@ async function respond(handler: FetchHandler, request: ParsedRequest, response: 
 }
 
 async function call(handler: FetchHandler, request: ParsedRequest, signal: AbortSignal): Promise<Response> {
-  // The endpoints only distinguish POST from the rest, and the Fetch API forbids some methods.
-  if (request.method !== "POST") return handler(new Request("http://localhost/"));
-  const kept = [request.rawBody, request.body].find((value) => Buffer.isBuffer(value));
-  // With status 503, tasks wait for the fix and use no attempts.
-  if (!kept && request.readableDidRead) return textResponse(503, CONSUMED);
   const headers = Object.entries(request.headers)
     .filter(([name]) => !name.startsWith(":"))
     .map(([name, value]) => [name, String(value)]);
+  // The endpoints refuse all other methods alike, and the Fetch API forbids some of them.
+  if (request.method !== "POST") return handler(new Request("http://localhost/", { method: request.method === "OPTIONS" ? "OPTIONS" : "GET", headers }));
+  const kept = [request.rawBody, request.body].find((value) => Buffer.isBuffer(value));
+  // With status 503, tasks wait for the fix and use no attempts.
+  if (!kept && request.readableDidRead) return textResponse(503, CONSUMED);
   return handler(new Request("http://localhost/", { method: "POST", headers, body: kept ?? bodyOf(request), duplex: "half", signal }));
 }
 

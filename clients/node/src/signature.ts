@@ -33,6 +33,11 @@ export const TASK: Scheme = {
   prefix: (header) => ["outrider-task", ...["webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id", "outrider-aggregate-id-encoded"].map(header), ""].join("\n"),
 };
 
+export const PROBE: Scheme = {
+  header: "outrider-signature",
+  prefix: (header) => `outrider-probe\n${header("webhook-id")}\n${header("webhook-timestamp")}\n`,
+};
+
 function rawHeader(headers: RequestHeaders, name: string): string {
   if (typeof headers.get === "function") return headers.get(name) ?? "";
   return String(Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1] ?? "");

@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import express from "express";
 import { type Task, type TaskHandlers, taskEndpoint, toExpress, verifyWebhook, webhookEndpoint } from "../src/index.js";
 import { runTask } from "../src/testing/index.js";
-import { SECRET, taskRequest } from "./request.js";
+import { probeRequest, SECRET, taskRequest } from "./request.js";
 
 const endpoint = (handlers: TaskHandlers) => taskEndpoint({ secrets: SECRET, handlers, maxBodyBytes: 100, onError: () => undefined });
 const echo = endpoint({ "청구à": (task) => JSON.stringify([task.id, task.attempt, task.payload]) });
@@ -32,6 +32,16 @@ for (const [name, listener] of Object.entries(servers)) {
     assert.deepEqual([response.status, await response.text()], [200, '["17",3,{"a":1}]']);
   });
 }
+
+test("Express passes a probe to the endpoint", async (t) => {
+  const response = await fetch(probeRequest(await listen(t, express().all("/", toExpress(echo)))));
+  assert.deepEqual([response.status, await response.text()], [200, "청구à\n"]);
+});
+
+test("a task can run again after its handler has failed", async () => {
+  const failing = endpoint({ T: () => Promise.reject(new Error("no disk")) });
+  assert.deepEqual([(await failing(taskRequest())).status, (await failing(taskRequest())).status], [500, 500]);
+});
 
 test("a consumed body makes the task wait, and names the fix", async (t) => {
   const url = await listen(t, express().use(express.json()).post("/", toExpress(echo)));

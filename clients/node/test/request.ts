@@ -12,10 +12,16 @@ interface Options {
   headers?: Record<string, string>;
 }
 
+const sign = (text: string): string => `v1,${createHmac("sha256", KEY).update(text).digest("base64")}`;
+
+export function probeRequest(url = "http://localhost/"): Request {
+  const timestamp = String(Math.floor(Date.now() / 1000));
+  return new Request(url, { method: "OPTIONS", headers: { "webhook-id": "probe", "webhook-timestamp": timestamp, "outrider-signature": sign(`outrider-probe\nprobe\n${timestamp}\n`) } });
+}
+
 /** Returns a request as a worker sends it, with both signatures. */
 export function taskRequest({ url = "http://localhost/", type = "T", body = "{}", ageSeconds = 0, headers }: Options = {}): Request {
   const timestamp = String(Math.floor(Date.now() / 1000) - ageSeconds);
-  const sign = (text: string) => `v1,${createHmac("sha256", KEY).update(text).digest("base64")}`;
   return new Request(url, {
     method: "POST",
     body,

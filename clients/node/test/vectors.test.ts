@@ -5,7 +5,7 @@ import { describe, test } from "node:test";
 import { idGenerator } from "../src/id.js";
 import * as outrider from "../src/index.js";
 import { recordingConnection } from "./connection.js";
-import { SECRET, taskRequest } from "./request.js";
+import { probeRequest, SECRET, taskRequest } from "./request.js";
 
 const { Defer, Fail, Inbox, Outbox, Retry, taskEndpoint } = outrider;
 
@@ -168,6 +168,14 @@ describe("signatures.json", () => {
       }
     });
   }
+  for (const c of load("signatures").probes) {
+    test(`probe: ${c.name}`, async (t) => {
+      t.mock.method(Date, "now", () => c.now * 1000);
+      const response = await taskEndpoint({ secrets: c.secrets, handlers: {} })(new Request("http://localhost/", { method: "OPTIONS", headers: c.headers }));
+      assert.deepEqual([response.status, response.headers.get("outrider-probe")], [c.result === "valid" ? 200 : 401, "1"]);
+      assert.match(await response.text(), bodies[c.result] ?? /^$/);
+    });
+  }
   for (const c of webhooks) {
     test(`webhook: ${c.name}`, (t) => {
       t.mock.method(Date, "now", () => c.now * 1000);
@@ -186,7 +194,20 @@ describe("signatures.json", () => {
 });
 
 describe("responses.json", () => {
-  const { outcomes, refusals } = load("responses");
+  const { outcomes, refusals, probes, deadlines } = load("responses");
+  for (const c of probes) {
+    test(`probe: ${c.name}`, async () => {
+      const handlers = Object.fromEntries(c.types.map((type: string) => [type, () => undefined]));
+      assert.equal(await (await taskEndpoint({ secrets: SECRET, handlers })(probeRequest())).text(), c.body);
+    });
+  }
+  for (const c of deadlines) {
+    test(`deadline: ${c.name}`, async () => {
+      const endpoint = taskEndpoint({ secrets: SECRET, handlers: { T: (task) => task.deadline?.toISOString() } });
+      const response = await endpoint(taskRequest({ headers: c.header ? { "outrider-deadline": c.header } : {} }));
+      assert.equal(await response.text(), c.deadline ?? "");
+    });
+  }
   for (const { name, handler, response: expected } of outcomes) {
     test(name, async () => {
       const { outcome, message, result, afterMillis: afterMs } = handler;
@@ -211,12 +232,18 @@ describe("responses.json", () => {
     stale: () => taskRequest({ ageSeconds: 3600 }),
     oversized: () => taskRequest({ body: "1".repeat((1 << 20) + 1) }),
     unknownType: () => taskRequest({ type: "NoSuchType" }),
+    running: () => taskRequest(),
     get: () => new Request("http://localhost/"),
   };
   for (const c of refusals) {
     test(c.name, async () => {
-      const response = await taskEndpoint({ secrets: SECRET, handlers: { T: () => undefined } })(requests[c.request]?.() as Request);
+      const send = (): Promise<Response> => endpoint(requests[c.request]?.() as Request);
+      let whileRunning: Response | undefined;
+      const endpoint = taskEndpoint({ secrets: SECRET, handlers: { T: async () => void (whileRunning = await send()) } });
+      const first = await send();
+      const response = c.request === "running" ? (whileRunning as Response) : first;
       assert.equal(response.status, c.response.status);
+      for (const [name, value] of Object.entries(c.response.headers ?? {})) assert.equal(response.headers.get(name), value);
       assert.match(await response.text(), new RegExp(c.response.bodyContains, "i"));
     });
   }

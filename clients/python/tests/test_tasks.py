@@ -7,8 +7,10 @@ import io
 import re
 import threading
 import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 import fastapi
 import flask
@@ -24,7 +26,7 @@ from opentelemetry import trace
 from outrider import ConfigurationError, Defer, Fail, Retry, Task, TaskRequest, Tasks
 from outrider.django import task_view
 from outrider.testing import run_task
-from vectors import cases
+from vectors import cases, load
 
 KEY = bytes(range(32))
 SECRET = "whsec_" + base64.b64encode(KEY).decode()
@@ -63,7 +65,7 @@ def call_fastapi(tasks, method, headers, body):
 
 def call_flask(tasks, method, headers, body):
     app = flask.Flask(__name__)
-    app.add_url_rule("/tasks", "tasks", lambda: tasks.wsgi, methods=["POST"])
+    app.add_url_rule("/tasks", "tasks", lambda: tasks.wsgi, methods=["POST", "OPTIONS"])
     response = app.test_client().open("/tasks", method=method, headers=headers, data=body)
     return response.status_code, response.headers, response.text
 
@@ -128,9 +130,75 @@ def test_refusal(call, case):
         key=KEY[::-1] if defect == "mismatch" else KEY,
         age=3600 if defect == "stale" else 0,
     )
-    status, _, text = call(tasks, "GET" if defect == "get" else "POST", {} if defect == "unsigned" else headers, body)
+    if defect == "running":
+        status, got, text = call_while_running(call)
+    else:
+        method = "GET" if defect == "get" else "POST"
+        status, got, text = call(tasks, method, {} if defect == "unsigned" else headers, body)
     assert (status, calls) == (case["response"]["status"], [])
     assert case["response"]["bodyContains"].lower() in text.lower()
+    assert all(got[name] == value for name, value in case["response"].get("headers", {}).items())
+
+
+def slow_tasks() -> tuple[Tasks, threading.Event, threading.Event]:
+    tasks, started, may_end = Tasks(SECRET), threading.Event(), threading.Event()
+    tasks.handler("T")(lambda: (started.set(), may_end.wait(60)))
+    return tasks, started, may_end
+
+
+def call_while_running(call: Callable[..., tuple]) -> tuple:
+    """Send a task while its handler runs, and check that it can run again afterwards."""
+    tasks, started, may_end = slow_tasks()
+    request = (tasks, "POST", signed("T", b""), b"")
+    with ThreadPoolExecutor() as pool:
+        first = pool.submit(call_flask, *request)
+        assert started.wait(60)
+        second = call(*request)
+        may_end.set()
+    assert [first.result()[0], call(*request)[0], call(*request)[0]] == [204, 204, 204]
+    return second
+
+
+async def test_handler_in_a_thread_is_running_after_its_request_is_canceled() -> None:
+    tasks, started, may_end = slow_tasks()
+    headers = {name: value.encode() for name, value in signed("T", b"").items()}
+    first = asyncio.ensure_future(tasks._endpoint.serve_async(headers, b""))
+    assert await asyncio.to_thread(started.wait, 60)
+    first.cancel()
+    await asyncio.wait([first])
+    second = await tasks._endpoint.serve_async(headers, b"")
+    may_end.set()
+    assert second.status == 429
+
+
+@cases("signatures", "probes")
+def test_probe(call: Callable[..., tuple], case: dict, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(time, "time", lambda: case["now"])
+    for answer in load("responses")["probes"]:
+        tasks = Tasks(case["secrets"])
+        for task_type in answer["types"]:
+            tasks.handler(task_type)(lambda: pytest.fail("a probe ran a handler"))
+        status, headers, body = call(tasks, "OPTIONS", case["headers"], b"")
+        assert headers["outrider-probe"] == "1"
+        if case["result"] == "valid":
+            assert (status, body) == (200, answer["body"])
+        else:
+            assert status == 401
+            assert case["result"].replace("mismatch", "does not match") in body
+
+
+@cases("responses", "deadlines")
+def test_deadline(case: dict) -> None:
+    tasks, seen = Tasks(SECRET), []
+
+    @tasks.handler("T")
+    def handle(task: TaskRequest) -> None:
+        seen.append(task.deadline)
+
+    call_flask(
+        tasks, "POST", signed("T", b"") | ({"outrider-deadline": case["header"]} if "header" in case else {}), b""
+    )
+    assert seen == [datetime.fromisoformat(case["deadline"].replace("Z", "+00:00")) if "deadline" in case else None]
 
 
 @cases("signatures", "tasks")

@@ -29,8 +29,8 @@ class AsgiApplication:
 
     async def _serve(self, scope: Mapping[str, Any], receive: Receive) -> Response | None:
         headers = {name.decode("latin-1").lower(): value for name, value in scope["headers"]}
-        if refusal := self._endpoint.refusal(scope["method"], content_length(headers)):
-            return refusal
+        if response := self._endpoint.early_response(scope["method"], headers, content_length(headers)):
+            return response
         body = bytearray()
         while len(body) <= self._endpoint.max_body:
             message = await receive()

@@ -1,7 +1,9 @@
 """The task protocol, independent of the web framework."""
 
+import threading
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
 from urllib.parse import unquote
 
 from ._errors import SignatureError
@@ -21,7 +23,7 @@ class Response:
 
 
 def _text(status: int, message: str, *headers: tuple[str, str]) -> Response:
-    body = message[:_MAX_MESSAGE].encode(errors="replace")
+    body = message.encode(errors="replace")
     standard = [("content-type", "text/plain; charset=utf-8"), ("content-length", str(len(body)))]
     return Response(status, [*standard, ("x-content-type-options", "nosniff"), *headers], body)
 
@@ -32,12 +34,18 @@ def _respond(outcome: Outcome) -> Response:
         return _text(200, result, ("outrider-result-in", "body")) if result else Response(204, [])
     names = () if outcome.retry_after is None else ("retry-after", "outrider-delay")
     headers = [(name, str(outcome.retry_after)) for name in names]
-    return _text(_STATUS[outcome.kind], outcome.message, *headers)
+    return _text(_STATUS[outcome.kind], outcome.message[:_MAX_MESSAGE], *headers)
 
 
 def content_length(headers: Mapping[str, bytes]) -> int | None:
     value = headers.get("content-length", b"")
     return int(value[:20]) if value.isdigit() else None
+
+
+def _deadline(millis: bytes) -> datetime | None:
+    if not millis.isdigit() or len(millis) > 14:
+        return None
+    return datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=int(millis))
 
 
 class Endpoint:
@@ -47,17 +55,30 @@ class Endpoint:
         self._keys = keys
         self._handlers = handlers
         self.max_body = max_body
+        self._running: set[str] = set()  # task IDs
+        self._lock = threading.Lock()
 
-    def refusal(self, method: str, size: int | None) -> Response | None:
+    def early_response(self, method: str, headers: Mapping[str, bytes], size: int | None) -> Response | None:
         """Return the response to a request whose body must not be read."""
+        if method == "OPTIONS":
+            return self._answer_probe(headers)
         if method != "POST":
             return _text(405, "a task request must use POST", ("allow", "POST"))
         if size is not None and size > self.max_body:
             return _text(413, f"the body has more than {self.max_body} bytes; raise max_body")
         return None
 
+    def _answer_probe(self, headers: Mapping[str, bytes]) -> Response:
+        recognized = ("outrider-probe", "1")
+        try:
+            self._keys.verify_probe(headers)
+        except SignatureError as error:
+            return _text(401, str(error), recognized)
+        return _text(200, "".join(f"{task_type}\n" for task_type in self._handlers), recognized)
+
     def _route(self, headers: Mapping[str, bytes], body: bytes) -> Response | tuple[Handler, TaskRequest]:
-        if refusal := self.refusal("POST", len(body)):
+        """Refuse a task, or mark it as running. In that case, the caller must remove the mark."""
+        if refusal := self.early_response("POST", headers, len(body)):
             return refusal
         try:
             self._keys.verify_task(headers, body)
@@ -69,15 +90,21 @@ class Endpoint:
         if handler is None:
             return _text(503, f'no handler is registered for the task type "{task_type}"')
         unique_key = unquote(text.get("outrider-aggregate-id-encoded", "")) or text.get("outrider-aggregate-id")
-        return handler, TaskRequest(
+        request = TaskRequest(
             id=text["webhook-id"],
             type=task_type,
             body=body,
             unique_key=unique_key or None,
             schema_version=text.get("outrider-schema-version") or None,
             attempt=int(attempt[:18]) if attempt.isdigit() else 1,
+            deadline=_deadline(headers.get("outrider-deadline", b"")),
             headers=text,
         )
+        with self._lock:
+            if request.id in self._running:
+                return _text(429, "an earlier attempt of this task is still running", ("outrider-refusal", "running"))
+            self._running.add(request.id)
+        return handler, request
 
     def serve(
         self,
@@ -87,14 +114,33 @@ class Endpoint:
         wait: Callable[[Awaitable[object]], object],
     ) -> Response:
         size = content_length(headers)
-        if refusal := self.refusal(method, size):
-            return refusal
+        if response := self.early_response(method, headers, size):
+            return response
         body, most = bytearray(), self.max_body + 1 if size is None else size
         while len(body) < most and (chunk := read(most - len(body))):
             body += chunk
         route = self._route(headers, bytes(body))
-        return route if isinstance(route, Response) else _respond(route[0].run(route[1], wait))
+        if isinstance(route, Response):
+            return route
+        handler, request = route
+        try:
+            return _respond(handler.run(request, wait))
+        finally:
+            self._running.remove(request.id)
 
     async def serve_async(self, headers: Mapping[str, bytes], body: bytes) -> Response:
+        import asyncio  # slow to import, and not needed by synchronous applications
+
         route = self._route(headers, body)
-        return route if isinstance(route, Response) else _respond(await route[0].run_async(route[1]))
+        if isinstance(route, Response):
+            return route
+        handler, request = route
+
+        async def run() -> Outcome:
+            try:
+                return await handler.run_async(request)
+            finally:
+                self._running.remove(request.id)
+
+        # If the server cancels the request, a handler in a thread continues, and must keep its mark.
+        return _respond(await (run() if handler.is_async else asyncio.shield(run())))

@@ -6,7 +6,7 @@ import math
 import typing
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any, Literal
 
 from . import _payloads
@@ -31,6 +31,8 @@ class TaskRequest:
     """The unique key, or an adopted table's aggregate ID."""
     schema_version: str | None = None
     attempt: int
+    deadline: datetime | None = None
+    """When the worker stops waiting for the response, by its clock. Workers of earlier releases send none."""
     headers: Mapping[str, str]
     """The request's headers, with names in lower case."""
 

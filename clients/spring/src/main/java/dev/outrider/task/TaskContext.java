@@ -1,7 +1,9 @@
 package dev.outrider.task;
 
+import java.time.Instant;
 import java.util.Collections;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.UUID;
 
@@ -36,6 +38,16 @@ public record TaskContext(
   /** Returns the payload's schema version, or an empty string if the task has none. */
   public String schemaVersion() {
     return headers.getOrDefault("Outrider-Schema-Version", "");
+  }
+
+  /**
+   * Returns when the worker stops waiting for the response, by its clock. Workers of earlier
+   * releases send no deadline.
+   */
+  public Optional<Instant> deadline() {
+    return Optional.ofNullable(headers.get("Outrider-Deadline"))
+        .filter(millis -> millis.matches("[0-9]{1,14}"))
+        .map(millis -> Instant.ofEpochMilli(Long.parseLong(millis)));
   }
 
   /** Omits the headers, because they contain the signature and may contain credentials. */

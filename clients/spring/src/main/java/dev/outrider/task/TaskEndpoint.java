@@ -1,6 +1,7 @@
 package dev.outrider.task;
 
 import jakarta.servlet.FilterChain;
+import jakarta.servlet.ServletContext;
 import jakarta.servlet.ServletException;
 import jakarta.servlet.http.HttpFilter;
 import jakarta.servlet.http.HttpServletRequest;
@@ -11,28 +12,36 @@ import java.time.Clock;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Collectors;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.util.StringUtils;
+import org.springframework.web.context.ServletContextAware;
 import org.springframework.web.filter.ServerHttpObservationFilter;
 
 /**
- * Serves the requests of Outrider's HTTP workers. It does nothing if there is no handler.
+ * Serves the requests of Outrider's HTTP workers. It does nothing if the application has neither
+ * a handler nor a valid secret.
  *
  * <p>The endpoint is a filter so that it can precede Spring Security and form parsing. It
  * authenticates each request by its signature, and passes none on to the application.
  */
 @SuppressWarnings("serial")
-public final class TaskEndpoint extends HttpFilter implements SmartInitializingSingleton {
+public final class TaskEndpoint extends HttpFilter
+    implements ServletContextAware, SmartInitializingSingleton {
   private static final Log LOG = LogFactory.getLog(TaskEndpoint.class);
 
   private final TaskHandlers handlers;
   private final String path;
   private final List<String> secrets;
   private final int maxBody;
+  private final Set<String> running = ConcurrentHashMap.newKeySet();
+  private String contextPath = "";
   private volatile @Nullable WebhookVerifier verifier;
 
   /**
@@ -60,17 +69,22 @@ public final class TaskEndpoint extends HttpFilter implements SmartInitializingS
   }
 
   @Override
+  public void setServletContext(ServletContext context) {
+    contextPath = context.getContextPath();
+  }
+
+  @Override
   public void afterSingletonsInstantiated() {
-    if (handlers.types().isEmpty()) {
-      return;
-    }
     try {
       verifier = new WebhookVerifier(secrets, Clock.systemUTC());
     } catch (IllegalArgumentException e) {
+      if (handlers.types().isEmpty()) {
+        return;
+      }
       throw new IllegalStateException(
           "set outrider.tasks.secrets to the worker's http.secrets: " + e.getMessage(), e);
     }
-    LOG.info("Serving the task types " + handlers.types() + " at " + path);
+    LOG.info("Serving the task types " + handlers.types() + " at " + contextPath + path);
   }
 
   @Override
@@ -89,6 +103,9 @@ public final class TaskEndpoint extends HttpFilter implements SmartInitializingS
 
   private TaskResponse serve(HttpServletRequest request, WebhookVerifier signatures)
       throws IOException {
+    if (request.getMethod().equals("OPTIONS")) {
+      return answerProbe(request, signatures);
+    }
     if (!request.getMethod().equals("POST")) {
       return new TaskResponse(405, Map.of("Allow", "POST"), "a task request must be a POST");
     }
@@ -106,11 +123,33 @@ public final class TaskEndpoint extends HttpFilter implements SmartInitializingS
     if (!handlers.types().contains(task.type())) {
       return TaskResponse.refusal(503, TaskHandlers.describeMissing(task.type()));
     }
-    TaskOutcome outcome = handlers.run(task, body);
+    if (!running.add(task.id())) {
+      return new TaskResponse(
+          429,
+          Map.of("Outrider-Refusal", "running"),
+          "an earlier attempt of this task is still running");
+    }
+    TaskOutcome outcome;
+    try {
+      outcome = handlers.run(task, body);
+    } finally {
+      running.remove(task.id());
+    }
     if (outcome.kind() == TaskOutcome.Kind.RETRY || outcome.kind() == TaskOutcome.Kind.FAIL) {
       LOG.warn(task + " failed: " + outcome.message(), outcome.cause());
     }
     return TaskResponse.of(outcome);
+  }
+
+  private TaskResponse answerProbe(HttpServletRequest request, WebhookVerifier signatures) {
+    Map<String, String> recognized = Map.of("Outrider-Probe", "1");
+    try {
+      signatures.verifyProbe(request::getHeader);
+    } catch (InvalidSignatureException e) {
+      return new TaskResponse(401, recognized, e.getMessage());
+    }
+    String types = handlers.types().stream().map(type -> type + "\n").collect(Collectors.joining());
+    return new TaskResponse(200, recognized, types);
   }
 
   /** Returns null if the body exceeds the limit. */

@@ -71,6 +71,14 @@ public final class WebhookVerifier {
     check(signatures, timestamp, prefix, body);
   }
 
+  /** Verifies a probe, which has no body. */
+  void verifyProbe(Function<String, @Nullable String> headers) {
+    String signatures = required(headers, "Outrider-Signature");
+    String timestamp = required(headers, "Webhook-Timestamp");
+    String id = required(headers, "Webhook-Id");
+    check(signatures, timestamp, "outrider-probe\n" + id + "\n" + timestamp + "\n", new byte[0]);
+  }
+
   /** Restores a UTF-8 header value that the server has decoded as Latin-1. */
   static String decode(String value) {
     return new String(value.getBytes(StandardCharsets.ISO_8859_1), StandardCharsets.UTF_8);

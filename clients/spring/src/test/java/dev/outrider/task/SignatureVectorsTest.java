@@ -14,6 +14,7 @@ import java.time.Clock;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.util.Base64;
+import java.util.Locale;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
@@ -41,6 +42,22 @@ class SignatureVectorsTest {
   @TestFactory
   Stream<DynamicTest> webhooks() throws IOException {
     return vectors("webhooks").map(v -> dynamicTest(v.get("name").asText(), () -> check(v, false)));
+  }
+
+  @TestFactory
+  Stream<DynamicTest> probes() throws IOException {
+    return vectors("probes").map(v -> dynamicTest(v.get("name").asText(), () -> {
+      var verifier = new WebhookVerifier(
+          v.get("secrets").valueStream().map(JsonNode::asText).toList(),
+          Clock.fixed(Instant.ofEpochSecond(v.get("now").asLong()), ZoneOffset.UTC));
+      String result = "valid";
+      try {
+        verifier.verifyProbe(name -> v.get("headers").path(name.toLowerCase(Locale.ROOT)).textValue());
+      } catch (InvalidSignatureException e) {
+        result = e.reason().name();
+      }
+      assertThat(result).isEqualToIgnoringCase(v.get("result").asText());
+    }));
   }
 
   @Test

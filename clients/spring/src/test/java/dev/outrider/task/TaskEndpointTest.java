@@ -26,6 +26,7 @@ import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.Semaphore;
 import java.util.stream.Stream;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
@@ -64,6 +65,8 @@ class TaskEndpointTest {
   static final String SECRET = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
   private static final HttpClient HTTP =
       HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
+  private static final Semaphore STARTED = new Semaphore(0);
+  private static final Semaphore MAY_END = new Semaphore(0);
   private static TestDatabase database;
 
   @Value("http://127.0.0.1:${local.server.port}/outrider/tasks")
@@ -141,6 +144,12 @@ class TaskEndpointTest {
       return script.play();
     }
 
+    @TaskHandler("Slow")
+    void slow() throws InterruptedException {
+      STARTED.release();
+      MAY_END.acquire();
+    }
+
     @TaskHandler("List")
     TaskOutcome list(List<Script> scripts) throws IOException {
       return scripts.get(0).play();
@@ -158,27 +167,42 @@ class TaskEndpointTest {
     }
   }
 
-  private static Stream<JsonNode> vectors(String list) throws IOException {
+  static Stream<JsonNode> vectors(String list) throws IOException {
     JsonNode cases = new ObjectMapper().readTree(new File("../testdata/responses.json")).get(list);
     assertThat(cases).isNotEmpty();
     return cases.valueStream();
   }
 
+  static String sign(String text) throws Exception {
+    Mac mac = Mac.getInstance("HmacSHA256");
+    mac.init(new SecretKeySpec(Base64.getDecoder().decode(SECRET.substring(6)), "HmacSHA256"));
+    return "v1," + Base64.getEncoder().encodeToString(mac.doFinal(text.getBytes(UTF_8)));
+  }
+
   private HttpRequest.Builder signed(String type, String body, long age) throws Exception {
     String id = UUID.randomUUID().toString();
     String time = Long.toString(Instant.now().getEpochSecond() - age);
-    Mac mac = Mac.getInstance("HmacSHA256");
-    mac.init(new SecretKeySpec(Base64.getDecoder().decode(SECRET.substring(6)), "HmacSHA256"));
-    byte[] signature =
-        mac.doFinal(String.join("\n", "outrider-task", id, time, type, "", "", body).getBytes(UTF_8));
+    String signature = sign(String.join("\n", "outrider-task", id, time, type, "", "", body));
     return HttpRequest.newBuilder(URI.create(url))
         .headers("Webhook-Id", id, "Webhook-Timestamp", time, "Outrider-Type", type)
-        .header("Outrider-Signature", "v1," + Base64.getEncoder().encodeToString(signature))
+        .header("Outrider-Signature", signature)
         .POST(BodyPublishers.ofString(body));
   }
 
   private static HttpResponse<String> send(HttpRequest.Builder request) throws Exception {
     return HTTP.send(request.build(), HttpResponse.BodyHandlers.ofString());
+  }
+
+  /** Sends a task while its handler runs, and checks that it can run again afterwards. */
+  private HttpResponse<String> sendWhileRunning() throws Exception {
+    var request = signed("Slow", "{}", 0).timeout(Duration.ofMinutes(1));
+    var first = HTTP.sendAsync(request.build(), HttpResponse.BodyHandlers.discarding());
+    await().atMost(Duration.ofMinutes(1)).until(STARTED::tryAcquire);
+    var second = send(request);
+    MAY_END.release(2);
+    assertThat(first.get().statusCode()).isEqualTo(204);
+    assertThat(send(request).statusCode()).isEqualTo(204);
+    return second;
   }
 
   private int effects(String value) {
@@ -204,7 +228,8 @@ class TaskEndpointTest {
   Stream<DynamicTest> refusals() throws IOException {
     String body = "{\"outcome\": \"complete\"}";
     return vectors("refusals").map(vector -> dynamicTest(vector.get("name").asText(), () -> {
-      var response = send(switch (vector.get("request").asText()) {
+      String defect = vector.get("request").asText();
+      var response = defect.equals("running") ? sendWhileRunning() : send(switch (defect) {
         case "undecodable" -> signed("Script", "{", 0);
         case "unsigned" -> signed("Script", body, 0).setHeader("Outrider-Signature", "");
         case "mismatch" -> signed("Other", body, 0).setHeader("Outrider-Type", "Script");
@@ -215,6 +240,8 @@ class TaskEndpointTest {
         default -> throw new AssertionError("unknown request in " + vector);
       });
       assertThat(response.statusCode()).isEqualTo(vector.at("/response/status").asInt());
+      vector.at("/response/headers").forEachEntry((name, value) ->
+          assertThat(response.headers().firstValue(name)).hasValue(value.asText()));
       assertThat(response.body())
           .containsIgnoringCase(vector.at("/response/bodyContains").asText());
       assertThat(response.headers().firstValue("content-type").orElseThrow())
@@ -302,6 +329,8 @@ class TaskEndpointTest {
           - {name: b, source: adopted, url: "%2$s", http: {allow: [127.0.0.1/32], secrets: [%3$s]}}
         """.formatted(database.dsn(), url, SECRET));
     TestDatabase.outrider("migrate", "up", "-c", config.toString(), "--source", "adopted");
+    assertThat(TestDatabase.outrider("doctor", "-c", config.toString(), "--ignore", "worker-absent"))
+        .doesNotContain("probe-unanswered", "endpoint-not-found", "type-unserved");
     Path log = dir.resolve("log");
     Process relay =
         new ProcessBuilder(TestDatabase.environment("OUTRIDER_BIN"), "run", "-c", config.toString())

@@ -87,7 +87,7 @@ class TaskStartupTest {
   }
 
   @Test
-  void servesNothingWithoutHandlers() {
+  void servesNothingWithoutHandlersAndSecrets() {
     runner.run(context -> {
       var chain = new MockFilterChain();
       context.getBean(TaskEndpoint.class).doFilter(
