@@ -37,6 +37,10 @@ const (
 	probeWait = 100 * time.Millisecond
 )
 
+// ErrTaskRunning is the error of a task that the endpoint did not start, because it is still
+// running an earlier attempt.
+var ErrTaskRunning = errors.New("the endpoint is still running an earlier attempt; raise timeout if the handler needs more time")
+
 // TaskConfig sets up a TaskSink.
 type TaskConfig struct {
 	// Config describes the requests. The worker limits their rate and concurrency, so MaxPerSecond
@@ -59,7 +63,8 @@ type TaskConfig struct {
 // TaskSink sends tasks to an application's endpoint, for example through task.Send. It differs
 // from Sink as follows:
 //
-//   - Requests also have the headers Idempotency-Key, Outrider-Attempt and Outrider-Row.
+//   - Requests also have the headers Idempotency-Key, Outrider-Attempt, Outrider-Deadline and
+//     Outrider-Row.
 //   - A signed request in the Webhook format also has Outrider-Signature, which covers the type
 //     and the aggregate ID.
 //   - An aggregate ID that a header cannot carry is sent in Outrider-Aggregate-Id-Encoded.
@@ -68,6 +73,7 @@ type TaskConfig struct {
 //   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
 //     is the receipt. With "Outrider-Result-In: body" the body is, and any 2xx status is a success.
 //   - Outrider-Delay, in seconds and up to 30 days, replaces Retry-After in a Retry result.
+//   - An error status with "Outrider-Refusal: running" is throttling, with ErrTaskRunning.
 //   - A status in TaskConfig.Unavailable, 401, 403, 407 and a forbidden address are NotSent, which
 //     normally uses no attempt. 409 is Retry, and 410 affects only its own task.
 type TaskSink struct {
@@ -140,7 +146,8 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 	if err := s.webhook.refreshCredentials(ctx); err != nil {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
 	}
-	limited, cancel := context.WithTimeout(ctx, cmp.Or(s.timeouts[m.Type], s.webhook.cfg.Timeout))
+	timeout := cmp.Or(s.timeouts[m.Type], s.webhook.cfg.Timeout)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var connected atomic.Bool
 	req, err := s.request(httptrace.WithClientTrace(limited, &httptrace.ClientTrace{
@@ -156,13 +163,16 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 	}
 	if err != nil {
 		r := failed(ctx, err, connected.Load())
+		if r.Class == sink.ClassTimeout {
+			r.Err = fmt.Errorf(cause.TaskTimedOut+" without a response (timeout: %v)", timeout)
+		}
 		// The error can quote a malformed response, which may contain secrets.
 		r.Err = outrider.WithHint(fmt.Errorf("%.1000s", s.webhook.mask(r.Err.Error())), outrider.Hint(r.Err))
 		return r
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
 	if resp.StatusCode/100 == 2 && (hasResultBody(resp) || s.webhook.accepts(resp)) {
-		return s.readSuccess(resp)
+		return s.readSuccess(resp, timeout)
 	}
 	return s.classify(resp)
 }
@@ -213,6 +223,9 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	setLowercase(req.Header, "idempotency-key", m.ID)
 	setLowercase(req.Header, "outrider-attempt", strconv.Itoa(m.Attempts))
 	setLowercase(req.Header, "outrider-row", escape(m.Row))
+	if deadline, ok := ctx.Deadline(); ok {
+		setLowercase(req.Header, "outrider-deadline", strconv.FormatInt(deadline.UnixMilli(), 10))
+	}
 	return req, nil
 }
 
@@ -239,7 +252,7 @@ func setLowercase(h http.Header, name string, values ...string) {
 func hasResultBody(resp *http.Response) bool { return resp.Header.Get("Outrider-Result-In") == "body" }
 
 // readSuccess requires the whole body, because a server can send its status before it commits.
-func (s *TaskSink) readSuccess(resp *http.Response) sink.Result {
+func (s *TaskSink) readSuccess(resp *http.Response, timeout time.Duration) sink.Result {
 	r := sink.Result{Status: sink.Unknown, Class: sink.ClassRefused}
 	var result strings.Builder
 	body := io.Discard
@@ -250,7 +263,7 @@ func (s *TaskSink) readSuccess(resp *http.Response) sink.Result {
 	}
 	switch n, err := io.Copy(body, io.LimitReader(resp.Body, maxTaskResponse+1)); {
 	case errors.Is(err, context.DeadlineExceeded):
-		r.Class, r.Err = sink.ClassTimeout, fmt.Errorf("the response did not end in time: %w", err)
+		r.Class, r.Err = sink.ClassTimeout, fmt.Errorf("the response did not end in time (timeout: %v): %w", timeout, err)
 	case err != nil:
 		r.Err = fmt.Errorf("%w: %.1000s", errMalformed, s.webhook.mask(err.Error()))
 	case n > maxTaskResponse:
@@ -263,6 +276,9 @@ func (s *TaskSink) readSuccess(resp *http.Response) sink.Result {
 }
 
 func (s *TaskSink) classify(resp *http.Response) sink.Result {
+	if resp.Header.Get("Outrider-Refusal") == "running" {
+		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, Err: ErrTaskRunning}
+	}
 	delay := handlerDelay(resp)
 	if delay > 0 && resp.StatusCode == http.StatusTooManyRequests && !slices.Contains(s.unavailable, resp.StatusCode) {
 		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delay,

@@ -33,7 +33,7 @@ var findingCodes = map[Severity][]string{
 		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "gaps-open", "partitions-low", "payload-oversize",
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
 		"rows-expired", "row-ids-reused", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
-		"destination-renamed", "relays-differ", "worker-absent", "type-unserved", "operation-stopped", "times-in-future",
+		"destination-renamed", "relays-differ", "worker-absent", "type-unserved", "type-held", "endpoint-not-found", "operation-stopped", "times-in-future",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"destination-unordered", "destination-unsubscribed", "config-conflict", "privileges-unverified", "retention-short",
 		"archive-failed", "archive-unavailable", "archive-unwritable", "archives-unrecorded", "event-schemas-unavailable",
@@ -47,7 +47,7 @@ var findingCodes = map[Severity][]string{
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",
 		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup",
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
-		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered",
+		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered",
 	},
 }
 

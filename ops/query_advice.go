@@ -30,6 +30,8 @@ func refinedClass(e *store.Entry) sink.Class {
 		return sink.ClassInvalid
 	case code == "401", code == "403", code == "407":
 		return sink.ClassAuth
+	case code == "404":
+		return sink.ClassNoTarget
 	case code == "429":
 		return sink.ClassThrottled
 	case code == "408", strings.HasPrefix(code, "5"):

@@ -23,7 +23,7 @@ type doctorCmd struct {
 
 func (*doctorCmd) Help() string {
 	return "With the relay's configuration file, it also checks the destinations, the retention policy and the relay's privileges. " +
-		"It changes no events, and sends nothing without --test-publish. The exit code is 1 if a finding is critical. " +
+		"It changes no events, and sends no message without --test-publish. The exit code is 1 if a finding is critical. " +
 		"With --format nagios, it is 0 (OK), 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN)."
 }
 

@@ -99,7 +99,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	}
 	cfg.Doctor.DeletesDelivered = src.Table != nil && src.Table.Delivered == "delete"
 	if cfg.Tasks {
-		cfg.Doctor.Checks = append(cfg.Doctor.Checks, workerChecks(c.WorkersOf(src.Name))...)
+		cfg.Doctor.Checks = append(cfg.Doctor.Checks, workerChecks(c.WorkersOf(src.Name), cfg.Store)...)
 		return
 	}
 	for _, d := range c.DestinationsOf(src.Name) {
@@ -127,28 +127,6 @@ func doctorDestination(c *config.Config, d config.Destination, log *slog.Logger)
 		dest.To = rules.To
 	}
 	return dest
-}
-
-// workerChecks returns a doctor check for each worker. They connect, but send no request.
-func workerChecks(workers []config.Worker) (checks []ops.Check) {
-	for _, w := range workers {
-		if w.Handlers != nil { // it has no endpoint
-			continue
-		}
-		checks = append(checks, ops.Check{Name: "worker " + w.Name, Run: func(ctx context.Context) (findings []ops.Finding, _ error) {
-			client, err := OpenTaskSink(w, nil)
-			if err == nil {
-				err = CheckSink(ctx, client)
-			}
-			if err != nil {
-				f := ops.ErrorFinding("destination-unavailable", err)
-				f.Destination = w.Name
-				findings = append(findings, f)
-			}
-			return findings, nil
-		}})
-	}
-	return checks
 }
 
 // registeredNameCheck compares the destination of a store that serves only one with the

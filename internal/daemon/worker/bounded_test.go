@@ -57,7 +57,7 @@ func TestOneTaskIsNoOutage(t *testing.T) {
 
 func TestRefusedTaskFailsWhileOthersComplete(t *testing.T) {
 	t.Parallel()
-	for _, status := range []int{403, 429, 502, 503} {
+	for _, status := range []int{302, 403, 404, 429, 502, 503} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			t.Parallel()
 			q := newQueue(t, "A")
@@ -87,9 +87,9 @@ func TestLastTaskThatIsForbiddenFails(t *testing.T) {
 	q.await(1, `status = 'FAILED' and attempts = 2`)
 }
 
-func TestRejectedCredentialsAreAnOutage(t *testing.T) {
+func TestRejectedCredentialsAndWrongURLsAreAnOutage(t *testing.T) {
 	t.Parallel()
-	for _, status := range []int{401, 403} {
+	for _, status := range []int{302, 401, 403, 404} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			t.Parallel()
 			q := newQueue(t, "A", "A", "A", "A", "A")

@@ -27,8 +27,10 @@ const SharedQueue = "tasks"
 type Endpoint struct {
 	config.Worker
 	Sink sink.Sink
-	// Probe checks that the application accepts connections. Sink and Probe are nil with Handlers.
+	// Probe checks that the application accepts connections. Sink and both functions are nil with Handlers.
 	Probe func(context.Context) error
+	// HandledTypes is httpsink.TaskSink.HandledTypes.
+	HandledTypes func(context.Context, *outrider.Record) ([]string, error)
 }
 
 // Table is a rowstore.Store, or a driver that embeds one.

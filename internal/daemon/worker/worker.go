@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
@@ -85,8 +87,10 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	}
 	w.claims.breaker.record(r)
 	switch {
-	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled:
-		return w.refused(t, r)
+	case errors.Is(r.Err, httpsink.ErrTaskRunning):
+		return deferral(r, w.RetryDelay)
+	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
+		return w.refused(ctx, t, r)
 	case r.Status == sink.Unknown:
 		return task.ErrorOf(r)
 	}
@@ -99,14 +103,39 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	return task.ErrorOf(r)
 }
 
+// hasWrongURL reports whether a response is 404 or a redirect, and no probe shows that the endpoint works.
+func (w *worker) hasWrongURL(ctx context.Context, t *store.Task, r sink.Result) bool {
+	if r.Status != sink.Retry || r.Class != sink.ClassNoTarget || r.MayHaveArrived {
+		return false
+	}
+	handled, _ := w.probe(ctx, t) // empty after an error
+	return !slices.Contains(handled, t.Type)
+}
+
+func (w *worker) probe(ctx context.Context, t *store.Task) (handled []string, _ error) {
+	ctx, done := w.pool.begin(ctx)
+	defer done()
+	return w.HandledTypes(ctx, t.Record)
+}
+
+// refusesType probes the endpoint, and reports whether it lacks the handler of a task or rejects
+// the worker's signature.
+func (w *worker) refusesType(ctx context.Context, t *store.Task) bool {
+	handled, err := w.probe(ctx, t)
+	return errors.Is(err, httpsink.ErrProbeRejected) || err == nil && !slices.Contains(handled, t.Type)
+}
+
 // refused defers a task, unless the endpoint keeps refusing it while it completes others.
-func (w *worker) refused(t *store.Task, r sink.Result) error {
+func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) error {
+	certain := r.Status == sink.NotSent && w.refusesType(ctx, t)
 	v := w.claims.breaker.types.Refused(refusal.Refusal{Row: t.Row, Group: t.Type, Result: r,
-		Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true})
+		Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true, Certain: certain})
 	if v.Began {
 		w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
 	}
 	switch {
+	case certain: // this instance holds the type, and another one may have the handler
+		return deferral(r, 0)
 	case v.Counts:
 		return task.ErrorOf(refusal.Counted(r))
 	case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the breaker paces the retries

@@ -57,7 +57,7 @@ func TestResponses(t *testing.T) {
 		"endless body":      {endless, retried},
 		"dies":              {die, retried},
 		"dies in the body":  {afterStatus200(die), retried},
-		"redirect":          {respond(302, "Location", "/Good"), retried},
+		"redirect":          {respond(302, "Location", "/Good"), fmt.Sprintf(deferred, 3600)},
 		"conflict":          {respond(409), retried},
 		"server error":      {respond(500), retried},
 		"gone":              {respond(410), `status = 'FAILED' and attempts = 1`},

@@ -1,0 +1,82 @@
+package httpsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+const (
+	probeID      = "probe"
+	probeTimeout = 3 * time.Second
+)
+
+var (
+	// ErrProbeRejected means that a task endpoint recognized the probe, and rejected its signature.
+	ErrProbeRejected = errors.New("the endpoint rejects the worker's signature")
+	// ErrProbeNotFound means that the response to the probe was 404 or a redirect. Either the URL
+	// is wrong, or the application routes only POST requests to the endpoint.
+	ErrProbeNotFound = errors.New("the probe found no endpoint at the worker's URL")
+)
+
+// HandledTypes sends a signed OPTIONS request to the URL of a task, and returns the types for
+// which the endpoint has a handler. It waits for at most three seconds. An error other than
+// ErrProbeRejected does not show that tasks would fail, because endpoints need not support the probe.
+func (s *TaskSink) HandledTypes(ctx context.Context, task *outrider.Record) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	req, err := s.probeRequest(ctx, task)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := s.webhook.transport.RoundTrip(req)
+	if err != nil {
+		return nil, fmt.Errorf("the probe failed: %.1000s", s.webhook.mask(err.Error()))
+	}
+	defer resp.Body.Close() //nolint:errcheck // it was only read
+	switch code, recognized := resp.StatusCode, resp.Header.Get("Outrider-Probe") == "1"; {
+	case recognized && code == http.StatusOK:
+		body, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, maxTaskResponse))
+		if err != nil {
+			return nil, errMalformed
+		}
+		lines := strings.Split(string(body), "\n")
+		return lines[:len(lines)-1], nil
+	case recognized && code == http.StatusUnauthorized:
+		return nil, fmt.Errorf("%w%s", ErrProbeRejected, s.webhook.evidence(resp))
+	case code == http.StatusNotFound, code/100 == 3:
+		return nil, fmt.Errorf("%w: status %d", ErrProbeNotFound, code)
+	}
+	return nil, fmt.Errorf("the endpoint does not recognize the probe: status %d", resp.StatusCode)
+}
+
+func (s *TaskSink) probeRequest(ctx context.Context, task *outrider.Record) (*http.Request, error) {
+	if err := s.webhook.refreshCredentials(ctx); err != nil {
+		return nil, err
+	}
+	to, err := s.webhook.cfg.URLs.To(task)
+	if err != nil {
+		return nil, err
+	}
+	u, err := parseURL(to)
+	if err != nil {
+		return nil, err
+	}
+	h, credentials, now := http.Header{}, s.webhook.credentials.Load(), strconv.FormatInt(s.webhook.now().Unix(), 10)
+	for name, value := range credentials.headers {
+		h.Set(name, value)
+	}
+	h.Set("Webhook-Id", probeID)
+	h.Set("Webhook-Timestamp", now)
+	if len(credentials.signers) > 0 { // the first line keeps the signature from being valid for a task
+		h.Set("Outrider-Signature", signAll(credentials.signers, []byte("outrider-probe\n"+probeID+"\n"+now+"\n")))
+	}
+	return (&http.Request{Method: http.MethodOptions, URL: u, Host: u.Host, Header: h}).WithContext(ctx), nil
+}
