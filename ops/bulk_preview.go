@@ -166,7 +166,7 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if p.Events == 0 {
 		return p, nil
 	}
-	if r.Verb == VerbDiscard {
+	if p.Queued = s.queued; r.Verb == VerbDiscard {
 		p.Writes = s.ops.cfg.optional.discardWrites()
 	}
 	if r.Verb == VerbEdit {

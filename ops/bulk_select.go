@@ -22,6 +22,7 @@ type selector struct {
 	request PreviewRequest
 	filter  filter.Filter
 	policy  OperationPolicy
+	queued  bool // see Selection.Queued
 
 	listed     map[string]bool // for each requested ID, whether an event matched it
 	unmatched  []UnmatchedID
@@ -38,6 +39,7 @@ type selectedEvent struct {
 
 func newSelector(o *Operations, id string, r PreviewRequest, f filter.Filter, p OperationPolicy) *selector {
 	s := &selector{ops: o, id: id, request: r, filter: f, policy: p, listed: map[string]bool{}}
+	s.queued = s.selectsQueuedTasks()
 	for _, id := range r.IDs {
 		s.listed[fold(id)] = false
 	}
@@ -81,7 +83,7 @@ func (s *selector) markListed(e store.Entry) bool {
 }
 
 func (s *selector) add(ctx context.Context, e selectedEvent) error {
-	if reason := ineligibility(s.request.Verb, e.Scanned, s.ops.cfg.Matches[e.Destination]); reason != "" {
+	if reason := ineligibility(s.request.Verb, e.Scanned, s.ops.cfg.Matches[e.Destination], s.queued); reason != "" {
 		s.summary.ineligible.add(reason)
 		return nil
 	}
@@ -101,10 +103,10 @@ func (s *selector) add(ctx context.Context, e selectedEvent) error {
 }
 
 // ineligibility returns why a verb cannot change an event, or "". match is the destination's
-// current rule, or nil.
-func ineligibility(verb Verb, e store.Scanned, match func(*outrider.Record) bool) string {
+// current rule, or nil. queued is the value of Selection.Queued.
+func ineligibility(verb Verb, e store.Scanned, match func(*outrider.Record) bool, queued bool) string {
 	switch {
-	case !verb.accepts(e.Entry):
+	case !verb.accepts(e.Entry) && (!queued || !isQueued(e.State)):
 		return "the event is " + e.State.String()
 	case e.Erased && verb != VerbDiscard:
 		return "the payload is not stored"

@@ -98,7 +98,7 @@ func (o *Operations) checkFresh(ctx context.Context, op *storedOperation) error 
 			if err == nil && op.verb().delivers() {
 				err = o.checkNotReleased(ctx, items)
 			}
-			if err == nil && !op.FromArchive {
+			if err == nil && !op.FromArchive && !op.Queued { // queued tasks start at any time, and are then skipped
 				err = o.checkEligible(ctx, op.verb(), items)
 			}
 			if err != nil {

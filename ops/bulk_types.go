@@ -102,6 +102,8 @@ type Selection struct {
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
 	// Writes describes what a discard changes in an adopted table.
 	Writes string `json:"writes,omitempty"`
+	// Queued reports that the selection has tasks that have not failed. A redrive runs them now, and a discard cancels them.
+	Queued bool `json:"queued,omitempty"`
 	// Order is set if the operation can change the order of a key's events.
 	Order string `json:"order,omitempty"`
 

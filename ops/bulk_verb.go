@@ -40,6 +40,16 @@ func (v Verb) accepts(e store.Entry) bool {
 	return slices.Contains(v.states(), e.State) || v == VerbDiscard && e.State == store.Unchanged && e.Reason == store.ReasonExpired
 }
 
+// selectsQueuedTasks reports whether a redrive or discard of tasks has asked only for those that have not started.
+func (s *selector) selectsQueuedTasks() bool {
+	verb := s.request.Verb
+	return s.ops.cfg.Tasks && (verb == VerbRedrive || verb == VerbDiscard) && !slices.ContainsFunc(s.filter.States(), func(state store.State) bool { return !isQueued(state) })
+}
+
+func isQueued(s store.State) bool {
+	return s == store.Pending || s == store.Waiting || s == store.Scheduled
+}
+
 // states returns the states that the verb selects unless the filter has states or IDs.
 func (v Verb) states() []store.State {
 	switch v {

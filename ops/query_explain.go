@@ -147,7 +147,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 			}
 		case f.Code == "cause-unknown":
 			x.note(f.Sentence())
-		case f.Code == "type-unserved" && f.Type != e.Type, f.Code == "breaker-open" && !x.settings.serves(e.Type):
+		case f.Type != "" && f.Type != e.Type && f.Code != "relays-differ", f.Code == "breaker-open" && !x.settings.serves(e.Type):
 		case f.Code == "relay-stopped", f.Code == "relays-differ", x.overview.delays(f, DestinationStatus{Name: f.Destination}, e.Type) &&
 			reasonRank(f.Code) < reasonRank("cause-unknown") && !strings.HasPrefix(f.Code, "capture-"):
 			found = append(found, f)

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -51,6 +52,8 @@ type DestinationStatus struct {
 	Expired              store.Count      `json:"expired,omitzero"`
 	IncludeSQL           string           `json:"include_sql,omitempty"`
 	Leases               []LeaseStatus    `json:"leases"`
+	// HeldTypes has the end of the hold of each task type that no worker claims because its handler is throttled.
+	HeldTypes map[string]time.Time `json:"held_types,omitempty"`
 	// Configured and Unconfigured report whether the configuration defines the destination. Both
 	// are false without one. FromNow reports that it excludes older events on purpose.
 	Configured   bool `json:"configured,omitempty"`
@@ -109,6 +112,12 @@ func (q *Queries) newSourceStatus(s store.Status) SourceStatus {
 		Destinations: convertAll(s.Destinations, func(d store.DestinationStatus) DestinationStatus {
 			d.Pending.Estimate = d.Pending.Estimate || s.NeedsRebase // new events can appear finished
 			out := newDestinationStatus(d)
+			if len(d.HeldTypes) > 0 {
+				out.HeldTypes = map[string]time.Time{}
+			}
+			for name, remaining := range d.HeldTypes {
+				out.HeldTypes[name] = jsonTime(time.Now().Add(remaining))
+			}
 			configured, ok := q.service.configuredDestination(d.Name)
 			out.Configured, out.Unconfigured, out.FromNow = ok, !ok && len(q.cfg.Doctor.Destinations) > 0, configured.FromNow
 			return out

@@ -173,7 +173,7 @@ func (r *operationRun) apply(ctx context.Context, batch []opsdb.Item, overrides 
 	if applier == nil {
 		return errNoBulkSupport
 	}
-	p := store.ApplyParams{Action: r.op.verb().action(), Destination: batch[0].Destination, Rows: itemRows(batch), Overrides: overrides}
+	p := store.ApplyParams{Action: r.op.verb().action(), Destination: batch[0].Destination, Rows: itemRows(batch), Named: r.op.Queued, Overrides: overrides}
 	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 		changes, _ := r.applied(batch, changed)
 		return r.ops.db.SaveItems(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)

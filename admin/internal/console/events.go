@@ -55,6 +55,9 @@ func loadEvents(ctx context.Context, v *view) (eventList, error) {
 	for _, e := range found.Events {
 		verbs = append(verbs, verbsFor(e.State)...)
 	}
+	if v.Tasks && len(found.Events) > 0 && slices.Contains([]string{"pending", "waiting", "scheduled"}, v.Param("state")) {
+		verbs = []ops.Verb{ops.VerbRedrive, ops.VerbDiscard} // run now, and cancel
+	}
 	slices.Sort(verbs)
 	return eventList{found, slices.Compact(verbs)}, err
 }
