@@ -203,7 +203,7 @@ test-publishers: servers ## verify and replace a Spring Modulith publisher and a
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/publishers/run -v $(ARGS)
 
 .PHONY: bench-workers
-bench-workers: example-tools ## measure the throughput and the shared rate of HTTP workers
+bench-workers: example-tools ## measure the shared rate of HTTP workers
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -benchtime $(or $(PAIRS),5)x
 
 .PHONY: example-tools
@@ -315,9 +315,16 @@ departures: servers ## run the departures example: make departures FILE=departur
 # More than an hour in full, on a machine that does nothing else. docs/benchmarks.md says what it measures.
 .PHONY: bench
 bench: servers ## run the benchmarks (all of them take over an hour): make bench SCENARIOS='kafka memsink' PAIRS=3
-	@eval "$$(scripts/servers env)" && fsync() { psql "$$OUTRIDER_TEST_POSTGRES" -qXAt -c "alter system $$1 fsync $$2" -c 'select pg_reload_conf()' >/dev/null; } && \
-		trap "fsync reset" EXIT && fsync set "= on" && \
-		$(GO) run ./bench -pairs $(or $(PAIRS),5) $(if $(JSON),-json $(JSON)) $(ARGS) $(SCENARIOS)
+	@$(WITH_FSYNC) && $(GO) run ./bench -pairs $(or $(PAIRS),5) $(if $(JSON),-json $(JSON)) $(ARGS) $(SCENARIOS)
+
+WITH_FSYNC = eval "$$(scripts/servers env)" && \
+	fsync() { psql "$$OUTRIDER_TEST_POSTGRES" -qXAt -c "alter system $$1 fsync $$2" -c 'select pg_reload_conf()' >/dev/null; } && \
+	trap "fsync reset" EXIT && fsync set "= on"
+
+.PHONY: bench-tasks
+bench-tasks: servers ## compare the task queue with River and with plain SQL: make bench-tasks BENCH=Postgres PAIRS=3
+	@$(WITH_FSYNC) && OUTRIDER_BIN=$$(scripts/program) OUTRIDER_TEST_REQUIRE=1 \
+		$(GO) test -C bench/tasks -mod=mod -timeout=1h -run '^$$' -bench '$(or $(BENCH),.)' -benchtime $(or $(PAIRS),5)x $(ARGS)
 
 .PHONY: bench-ops
 bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and redrive: make bench-ops ARGS='-db mysql queries'

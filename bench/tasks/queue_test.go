@@ -1,0 +1,227 @@
+package tasks
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/mystore"
+	"github.com/outrider-dev/outrider/pgstore"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
+)
+
+const concurrency = 200
+
+// queue is one side of a comparison.
+type queue struct {
+	name string
+	db   *database
+	// fill replaces the due tasks with n new ones, and enqueue adds one.
+	fill    func(n int)
+	enqueue func()
+	// start runs workers that call handle for each task.
+	start func(handle func()) (stop func())
+	// unfinished counts the due tasks that are not recorded as complete.
+	unfinished string
+}
+
+type database struct {
+	*testing.B
+	pool    *sql.DB
+	dsn     string
+	dialect outrider.Dialect
+}
+
+func newDatabase(b *testing.B, dialect outrider.Dialect) *database {
+	d := &database{B: b, dialect: dialect}
+	var err error
+	if dialect == outrider.Postgres {
+		d.dsn = testdb.Postgres(b)
+		d.pool, err = sql.Open("pgx", d.dsn)
+	} else {
+		d.dsn = testdb.MySQL(b)
+		d.pool, err = sql.Open("mysql", testdb.MySQLDriverDSN(b, d.dsn))
+	}
+	d.check(err)
+	b.Cleanup(func() { d.check(d.pool.Close()) })
+	for _, set := range []migrate.Set{migrate.Stream, migrate.Tasks} {
+		_, err = migrate.Up(b.Context(), d.pool, migrate.Options{Dialect: dialect, Set: set})
+		d.check(err)
+	}
+	return d
+}
+
+func (d *database) check(err error) {
+	if d.Helper(); err != nil {
+		d.Fatal(err)
+	}
+}
+
+func (d *database) exec(statements ...string) {
+	for _, statement := range statements {
+		_, err := d.pool.ExecContext(d.Context(), statement)
+		d.check(err)
+	}
+}
+
+// series returns a FROM item with n rows.
+func (d *database) series(n int) string {
+	if d.dialect == outrider.Postgres {
+		return fmt.Sprintf(`generate_series(1, %d)`, n)
+	}
+	return fmt.Sprintf(`(with recursive s (i) as (select 1 union all select i + 1 from s where i < 1000) select 1 from s a, s b limit %d) series`, n)
+}
+
+// nativeQueue has the statements for outbox_tasks. It keeps the rows that exist when it is called.
+func (d *database) nativeQueue(name string, start func(handle func()) (stop func())) queue {
+	var kept int64
+	d.check(d.pool.QueryRowContext(d.Context(), `select coalesce(max(id), 0) from outbox_tasks`).Scan(&kept))
+	const insert = `insert into outbox_tasks (task_type, payload) select 'job', '{"n": 1}'`
+	return queue{name: name, db: d, start: start, enqueue: func() { d.exec(insert) },
+		unfinished: `select count(*) from outbox_tasks where task_type = 'job' and status in ('PENDING', 'RUNNING') and available_at is null`,
+		fill: func(n int) {
+			if kept == 0 {
+				d.exec(`truncate outbox_tasks`)
+			}
+			if d.exec(insert + ` from ` + d.series(n)); d.dialect == outrider.Postgres {
+				d.exec(`vacuum analyze outbox_tasks`, `checkpoint`)
+			} else {
+				d.exec(`analyze table outbox_tasks`)
+			}
+		}}
+}
+
+func background(ctx context.Context, run func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { run(ctx) })
+	return func() { cancel(); running.Wait() }
+}
+
+func (d *database) openTable() *rowstore.Store {
+	if d.dialect == outrider.MySQL {
+		table, err := mystore.OpenTable(d.Context(), mystore.Config{DSN: d.dsn}, rowstore.OutboxTasks)
+		d.check(err)
+		return table.Store
+	}
+	table, err := pgstore.OpenTable(d.Context(), pgstore.Config{DSN: d.dsn}, rowstore.OutboxTasks)
+	d.check(err)
+	return table
+}
+
+func (d *database) goHandlers(name string) queue {
+	return d.nativeQueue(name, func(handle func()) func() {
+		table := d.openTable()
+		tasks, err := table.Tasks(d.Context(), "tasks", time.Minute)
+		d.check(err)
+		worker, err := task.New(task.Config{Tasks: tasks, Concurrency: concurrency, Logger: slog.New(slog.DiscardHandler),
+			Types: map[string]task.Type{"job": {Do: func(context.Context, *store.Task) error { handle(); return nil }}}})
+		d.check(err)
+		stop := background(d.Context(), worker.Run)
+		return func() { stop(); d.check(table.Close()) }
+	})
+}
+
+// run starts the outrider command with one source and more configuration.
+func (d *database) run(more string) (pid int, stop func()) {
+	file := filepath.Join(d.TempDir(), "outrider.yaml")
+	d.check(os.WriteFile(file, fmt.Appendf(nil, "listen: \"off\"\nsources: [{name: shop, postgres: {dsn: %q}}]\n%s\n", d.dsn, more), 0o600))
+	cmd := exec.CommandContext(d.Context(), os.Getenv("OUTRIDER_BIN"), "run", "-c", file)
+	d.check(cmd.Start())
+	return cmd.Process.Pid, func() {
+		d.check(cmd.Process.Signal(os.Interrupt))
+		d.check(cmd.Wait())
+	}
+}
+
+func (d *database) runHTTPWorker(handle func()) (pid int, stop func()) {
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			handle()
+		}
+	}))
+	pid, stopWorker := d.run(fmt.Sprintf("workers: [{name: tasks, url: %q, concurrency: %d, types: [job], http: {allow: [127.0.0.1/32], secrets: [whsec_%s]}}]",
+		server.URL, concurrency, strings.Repeat("a", 32)))
+	return pid, func() { stopWorker(); server.Close() }
+}
+
+func (d *database) httpWorker() queue {
+	return d.nativeQueue("http", func(handle func()) func() {
+		_, stop := d.runHTTPWorker(handle)
+		return stop
+	})
+}
+
+// plainSQL claims and completes full batches on MySQL in two connections, without a worker.
+func (d *database) plainSQL() queue {
+	return d.nativeQueue("sql", func(handle func()) func() {
+		return background(d.Context(), func(ctx context.Context) {
+			var loops sync.WaitGroup
+			for range 2 {
+				loops.Go(func() {
+					for ctx.Err() == nil {
+						if err := d.runBatch(ctx, handle); err != nil && ctx.Err() == nil {
+							d.Error(err)
+						}
+					}
+				})
+			}
+			loops.Wait()
+		})
+	})
+}
+
+func (d *database) runBatch(ctx context.Context, handle func()) error {
+	tx, err := d.pool.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() //nolint:errcheck // it has no effect after the commit
+	rows, err := tx.QueryContext(ctx, fmt.Sprintf(`select id, payload from outbox_tasks force index (outbox_tasks_next_idx)
+		where status = 'PENDING' and task_type = 'job' and available_at is null order by id limit %d for update skip locked`, concurrency/2))
+	if err != nil {
+		return err
+	}
+	defer rows.Close() //nolint:errcheck // Err reports any failure
+	var ids []string
+	for rows.Next() {
+		var id, payload string
+		if err := rows.Scan(&id, &payload); err != nil {
+			return err
+		}
+		ids = append(ids, id)
+	}
+	if len(ids) == 0 || rows.Err() != nil {
+		return rows.Err()
+	}
+	const update, now = `update outbox_tasks force index (primary) set `, `unix_timestamp(now(6)) * 1000000`
+	where := ` where id in (` + strings.Join(ids, ",") + `)`
+	if _, err := tx.ExecContext(ctx, update+`status = 'RUNNING', attempts = 1, claimed_by = 'me', claimed_at = `+now+where); err != nil {
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return err
+	}
+	for range ids {
+		handle()
+	}
+	_, err = d.pool.ExecContext(ctx, update+`status = 'DONE', done_at = `+now+where+` and claimed_by = 'me'`)
+	return err
+}

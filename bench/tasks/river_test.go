@@ -1,0 +1,53 @@
+package tasks
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/riverqueue/river"
+	"github.com/riverqueue/river/riverdriver/riverpgxv5"
+	"github.com/riverqueue/river/rivermigrate"
+)
+
+// tunedCooldown is River's shortest FetchCooldown. The default is 100 ms.
+const tunedCooldown = time.Millisecond
+
+type job struct {
+	N int `json:"n"`
+}
+
+func (job) Kind() string { return "job" }
+
+// river returns River's queue. A cooldown of 0 is the default.
+func (d *database) river(cooldown time.Duration) queue {
+	pool, err := pgxpool.New(d.Context(), d.dsn)
+	d.check(err)
+	d.Cleanup(pool.Close)
+	driver, logger := riverpgxv5.New(pool), slog.New(slog.DiscardHandler)
+	migrator, err := rivermigrate.New(driver, &rivermigrate.Config{Logger: logger})
+	d.check(err)
+	_, err = migrator.Migrate(d.Context(), rivermigrate.DirectionUp, nil)
+	d.check(err)
+	inserter, err := river.NewClient(driver, &river.Config{FetchCooldown: cooldown, Logger: logger})
+	d.check(err)
+	return queue{name: "river", db: d, unfinished: `select count(*) from river_job where state in ('available', 'running')`,
+		fill: func(n int) {
+			d.exec(`truncate river_job`, `insert into river_job (kind, args, max_attempts) select 'job', '{"n": 1}', 5 from `+d.series(n),
+				`vacuum analyze river_job`, `checkpoint`)
+		},
+		enqueue: func() {
+			_, err := inserter.Insert(d.Context(), job{1}, nil)
+			d.check(err)
+		},
+		start: func(handle func()) func() {
+			workers := river.NewWorkers()
+			river.AddWorker(workers, river.WorkFunc(func(context.Context, *river.Job[job]) error { handle(); return nil }))
+			client, err := river.NewClient(driver, &river.Config{FetchCooldown: cooldown, Workers: workers, Logger: logger,
+				Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: concurrency}}})
+			d.check(err)
+			d.check(client.Start(d.Context()))
+			return func() { d.check(client.Stop(d.Context())) }
+		}}
+}

@@ -1,0 +1,165 @@
+package tasks
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+const (
+	backlog = 30_000
+	million = 1_000_000
+	// interval is the time between tasks under a steady load, and window how long that load or an idle measurement lasts.
+	interval, window = 20 * time.Millisecond, 5 * time.Second
+)
+
+// compare measures two sides in alternating order, and reports the medians of both and of their ratio.
+func compare(b *testing.B, unit string, names [2]string, measure func(side int) float64) {
+	var values [3][]float64
+	for pair := 0; b.Loop(); pair++ {
+		for _, side := range []int{pair % 2, 1 - pair%2} {
+			values[side] = append(values[side], measure(side))
+		}
+		values[2] = append(values[2], values[0][pair]/values[1][pair])
+	}
+	b.Logf("ratios: %.2f", values[2])
+	b.ReportMetric(0, "ns/op")
+	for i, label := range []string{names[0] + "-" + unit, names[1] + "-" + unit, "ratio"} {
+		b.ReportMetric(median(values[i]), label)
+	}
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+func compareDrains(b *testing.B, sides ...queue) {
+	compare(b, "tasks/s", [2]string{sides[0].name, sides[1].name}, func(side int) float64 { return sides[side].drain() })
+}
+
+// drain returns the rate from the first handler's call until the last task is recorded as complete.
+func (q queue) drain() float64 {
+	q.fill(backlog)
+	var handled atomic.Int64
+	var began time.Time
+	first, last := make(chan struct{}), make(chan struct{})
+	defer q.start(func() {
+		switch handled.Add(1) {
+		case 1:
+			began = time.Now()
+			close(first)
+		case backlog:
+			close(last)
+		}
+	})()
+	<-first
+	<-last
+	for left := 1; left > 0; time.Sleep(time.Millisecond) {
+		q.db.check(q.db.pool.QueryRowContext(q.db.Context(), q.unfinished).Scan(&left))
+	}
+	return backlog / time.Since(began).Seconds()
+}
+
+// latency returns the median milliseconds from a commit to its handler. Tasks start in the order of their commits.
+func (q queue) latency() float64 {
+	const warmUp, n = 50, 50 + int(window/interval)
+	q.fill(0)
+	started := make(chan time.Time, n)
+	defer q.start(func() { started <- time.Now() })()
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	var committed []time.Time
+	for range n {
+		<-ticker.C
+		q.enqueue()
+		committed = append(committed, time.Now())
+	}
+	var delays []float64
+	for _, at := range committed {
+		delays = append(delays, (<-started).Sub(at).Seconds()*1000)
+	}
+	return median(delays[warmUp:])
+}
+
+func BenchmarkPostgres(b *testing.B) {
+	d := newDatabase(b, outrider.Postgres)
+	compareDrains(b, d.goHandlers("go"), d.river(tunedCooldown))
+}
+
+func BenchmarkHTTP(b *testing.B) {
+	d := newDatabase(b, outrider.Postgres)
+	compareDrains(b, d.httpWorker(), d.river(tunedCooldown))
+}
+
+func BenchmarkMySQL(b *testing.B) {
+	d := newDatabase(b, outrider.MySQL)
+	compareDrains(b, d.goHandlers("go"), d.plainSQL())
+}
+
+func BenchmarkLatency(b *testing.B) {
+	d := newDatabase(b, outrider.Postgres)
+	sides := []queue{d.goHandlers("go"), d.river(0)}
+	compare(b, "p50-ms", [2]string{"go", "river"}, func(side int) float64 { return sides[side].latency() })
+}
+
+func BenchmarkMillion(b *testing.B) {
+	for name, values := range map[string]string{"scheduled": `'PENDING', now() + interval '1 day', null`, "finished": `'DONE', null, now()`} {
+		b.Run(name, func(b *testing.B) {
+			full := newDatabase(b, outrider.Postgres)
+			full.exec(`insert into outbox_tasks (task_type, status, available_at, done_at) select 'job', ` + values + ` from ` + full.series(million))
+			compareDrains(b, full.goHandlers(name), newDatabase(b, outrider.Postgres).goHandlers("empty"))
+		})
+	}
+}
+
+// BenchmarkIdle compares the CPU time of a process and its database sessions. It requires Linux and a local server.
+func BenchmarkIdle(b *testing.B) {
+	d := newDatabase(b, outrider.Postgres)
+	compare(b, "cpu-%", [2]string{"worker", "relay"}, func(side int) float64 {
+		pid, stop := []func() (int, func()){
+			func() (int, func()) { return d.runHTTPWorker(func() {}) },
+			func() (int, func()) { return d.run("destinations: [{name: out, to: out, log: {}, from: now}]") },
+		}[side]()
+		defer stop()
+		time.Sleep(window / 2) // polling slows down
+		pids := append(d.sessions(), pid)
+		before := d.cpuTime(pids)
+		time.Sleep(window)
+		return 100 * (d.cpuTime(pids) - before).Seconds() / window.Seconds()
+	})
+}
+
+func (d *database) sessions() (pids []int) {
+	rows, err := d.pool.QueryContext(d.Context(), `select pid from pg_stat_activity where datname = current_database() and backend_type = 'client backend'`)
+	d.check(err)
+	defer rows.Close() //nolint:errcheck // Err reports any failure
+	for rows.Next() {
+		var pid int
+		d.check(rows.Scan(&pid))
+		pids = append(pids, pid)
+	}
+	d.check(rows.Err())
+	return pids
+}
+
+func (d *database) cpuTime(pids []int) (total time.Duration) {
+	for _, pid := range pids {
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+		if d.check(err); len(threads) == 0 {
+			d.Fatalf("process %d has ended, or is on another machine", pid)
+		}
+		for _, file := range threads {
+			text, err := os.ReadFile(file)
+			d.check(err)
+			var nanoseconds int64
+			_, err = fmt.Sscan(string(text), &nanoseconds)
+			d.check(err)
+			total += time.Duration(nanoseconds)
+		}
+	}
+	return total
+}
