@@ -29,6 +29,7 @@ func takeBatch(t *testing.T, q store.Tasks, n int) []*store.Task {
 
 // endAll completes tasks concurrently. Each result is valid after wait has returned.
 func endAll(t *testing.T, q store.Tasks, tasks []*store.Task) (results []error, wait func()) {
+	t.Helper()
 	var ending sync.WaitGroup
 	results = make([]error, len(tasks))
 	for i, x := range tasks {

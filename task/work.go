@@ -309,7 +309,7 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", errtext.Logged(err.Error()))
 			return false
 		}
-		if time.Sleep(rest); time.Now().After(deadline) {
+		if !pause(ctx, rest) || time.Now().After(deadline) {
 			log.Error("cannot record the task outcome; the task will run again", "error", err)
 			return false
 		}

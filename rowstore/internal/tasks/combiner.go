@@ -61,7 +61,7 @@ func (c *combiner[T]) next() (calls []*combined[T]) {
 	defer c.mu.Unlock()
 	if len(c.queue) > 0 && len(c.queue) < c.previous/2 { // tasks that were claimed together often end together
 		c.mu.Unlock()
-		time.Sleep(linger)
+		<-time.After(linger)
 		c.mu.Lock()
 	}
 	c.queue = slices.DeleteFunc(c.queue, func(call *combined[T]) bool { return call.ctx.Err() != nil })
