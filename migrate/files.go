@@ -46,7 +46,7 @@ type migrator struct {
 
 var (
 	fileName    = regexp.MustCompile(`^(\d{4})_(\w+)\.up\.sql$`)
-	alterTable  = regexp.MustCompile(`(?m)^alter table `)
+	alterTable  = regexp.MustCompile(`(?m)(^|')alter table `)
 	createTable = regexp.MustCompile(`(?mi)^create (?:table (?:if not exists )?(\w+) \(|view (\w+) as$)`)
 )
 
@@ -171,6 +171,9 @@ func (m *migrator) recordSQL(f file) string {
 }
 
 func (m *migrator) render(text string) string {
+	if m.Dialect == outrider.MySQL {
+		text = repeatableAlters(text)
+	}
 	return strings.ReplaceAll(text, "{{payload}}", m.Payload.String())
 }
 

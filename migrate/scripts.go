@@ -171,6 +171,10 @@ func (m *migrator) mysqlStatements(f file) ([]string, error) {
 			statements = append(statements, "alter table "+qualifier+change)
 			continue
 		}
+		if strings.Contains(part, alterName) {
+			statements = append(statements, strings.NewReplacer("database()", current, "'alter table ", "'alter table "+qualifier).Replace(strings.TrimSpace(part)))
+			continue
+		}
 		definition, ok := strings.CutPrefix(strings.TrimSpace(part), create)
 		if !ok {
 			return nil, fmt.Errorf("migrate: version %d of the set %s has a statement that cannot be repeated: %.40s", f.version, m.Set, part)

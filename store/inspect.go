@@ -137,6 +137,10 @@ type DestinationStatus struct {
 	Expired Count `json:"expired,omitzero"`
 	// HeldTypes has the remaining time for each task type that no worker claims; see Outcome.Hold.
 	HeldTypes map[string]time.Duration `json:"held_types_ns,omitempty"`
+	// HeldGroups is the same for groups of tasks.
+	HeldGroups []GroupHold `json:"held_groups,omitempty"`
+	// Schedules has the recurring tasks, by name.
+	Schedules []ScheduleStatus `json:"schedules,omitempty"`
 	// IncludeSQL is a statement that makes the excluded events pending, to be run
 	// while the relays are stopped. It is empty for a Retirer, whose destination
 	// is retired and added again instead.

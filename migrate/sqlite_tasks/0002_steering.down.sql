@@ -1,0 +1,11 @@
+drop table outbox_task_schedules;
+drop index outbox_tasks_ready_idx;
+drop index outbox_tasks_timed_idx;
+alter table outbox_tasks drop column group_key;
+alter table outbox_tasks drop column priority;
+alter table outbox_tasks drop column reached_at;
+alter table outbox_tasks drop column started_at;
+alter table outbox_tasks drop column worker;
+alter table outbox_tasks drop column max_attempts;
+alter table outbox_tasks drop column errors;
+alter table outbox_tasks drop column cancel_requested_at;

@@ -1,0 +1,74 @@
+package state
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+)
+
+// steeringRecheck is how soon a running process notices that the migration was applied.
+const steeringRecheck = time.Second
+
+// Steering detects the optional migration "steering" of outbox_tasks. It adds groups, priorities,
+// the details of attempts, cancellation of running tasks and the table of schedules.
+type Steering struct {
+	m  *mapping.Mapping
+	db *DB
+
+	mu      sync.Mutex
+	present bool
+	checked time.Time
+}
+
+// Present reports whether the table has the migration. It is false for an adopted table. Call it
+// outside a transaction, because it can need a connection.
+func (s *Steering) Present(ctx context.Context) (bool, error) {
+	if !s.m.NativeTasks {
+		return false, nil
+	}
+	s.mu.Lock()
+	present, checked := s.present, s.checked
+	s.mu.Unlock()
+	if present || time.Since(checked) < steeringRecheck {
+		return present, nil
+	}
+	indexes, err := sqldb.Indexes(s.db.With(ctx), s.m.Dialect, s.m.Name)
+	if err != nil {
+		return false, fmt.Errorf("read the indexes of %s: %w", s.m.Name, s.db.Explain(err))
+	}
+	// On MySQL, the migration is not atomic, and this index is its last change.
+	present = slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Name == ReadyIndex })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.present, s.checked = present, time.Now()
+	return present, nil
+}
+
+// ReadyIndex is the index of the pending tasks that are due.
+const ReadyIndex = "outbox_tasks_ready_idx"
+
+// Forget makes Present check again. Call it after a statement has failed, because the migration may
+// have been reverted.
+func (s *Steering) Forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.present, s.checked = false, time.Time{}
+}
+
+// Require returns an error that names a feature, unless the table has the migration.
+func (s *Steering) Require(ctx context.Context, feature string) error {
+	switch present, err := s.Present(ctx); {
+	case err != nil || present:
+		return err
+	case !s.m.NativeTasks:
+		return s.m.Unsupported("an adopted table cannot store "+feature, "use the table outbox_tasks")
+	}
+	return outrider.WithHint(fmt.Errorf("table %s needs a migration for %s", s.m.Name, feature),
+		"upgrade all workers, and then run: outrider migrate up --set tasks")
+}
