@@ -58,6 +58,11 @@ func (s *TaskSink) HandledTypes(ctx context.Context, task *outrider.Record) ([]s
 }
 
 func (s *TaskSink) probeRequest(ctx context.Context, task *outrider.Record) (*http.Request, error) {
+	return s.signedOptions(ctx, task, "outrider-probe", probeID)
+}
+
+// signedOptions returns an OPTIONS request to the URL of a task. purpose is the first line of the signed text.
+func (s *TaskSink) signedOptions(ctx context.Context, task *outrider.Record, purpose, id string) (*http.Request, error) {
 	if err := s.webhook.refreshCredentials(ctx); err != nil {
 		return nil, err
 	}
@@ -73,10 +78,10 @@ func (s *TaskSink) probeRequest(ctx context.Context, task *outrider.Record) (*ht
 	for name, value := range credentials.headers {
 		h.Set(name, value)
 	}
-	h.Set("Webhook-Id", probeID)
+	h.Set("Webhook-Id", id)
 	h.Set("Webhook-Timestamp", now)
 	if len(credentials.signers) > 0 { // the first line keeps the signature from being valid for a task
-		h.Set("Outrider-Signature", signAll(credentials.signers, []byte("outrider-probe\n"+probeID+"\n"+now+"\n")))
+		h.Set("Outrider-Signature", signAll(credentials.signers, []byte(purpose+"\n"+id+"\n"+now+"\n")))
 	}
 	return (&http.Request{Method: http.MethodOptions, URL: u, Host: u.Host, Header: h}).WithContext(ctx), nil
 }

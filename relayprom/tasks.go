@@ -10,7 +10,7 @@ import (
 
 // Tasks counts what workers of package task do. Register it, and give Ended to task.Config.
 //
-//	outrider_tasks_total{task_type,outcome}      tries that ended: done, retried (or put off), failed
+//	outrider_tasks_total{task_type,outcome}      tries that ended: done, retried (or put off), failed, canceled
 //	outrider_task_duration_seconds{task_type}    how long they took
 type Tasks struct {
 	ended *prometheus.CounterVec
@@ -36,6 +36,8 @@ func (t *Tasks) Ended(x *store.Task, o store.Outcome, took time.Duration) {
 		outcome = "done"
 	case store.Failed:
 		outcome = "failed"
+	case store.Discarded:
+		outcome = "canceled"
 	}
 	t.ended.WithLabelValues(x.Type, outcome).Inc()
 	t.took.WithLabelValues(x.Type).Observe(took.Seconds())

@@ -59,6 +59,14 @@ func (q *Tasks) Watch(ctx context.Context, notify func()) error { return q.queue
 // SharesHolds implements store.TaskHolder. It is false if the role cannot write the table of rates.
 func (q *Tasks) SharesHolds() bool { return q.queue.SharesHolds() }
 
+// StoresGroups implements store.TaskGrouper. It is false for an adopted table.
+func (q *Tasks) StoresGroups() bool { return q.Set() == OutboxTasks.Set() }
+
+// CancelRequested implements store.TaskCanceler.
+func (q *Tasks) CancelRequested(ctx context.Context, task *store.Task) (bool, error) {
+	return q.queue.CancelRequested(ctx, task)
+}
+
 // AcceptsBatch implements store.TaskBatcher.
 func (q *Tasks) AcceptsBatch(called store.Tasks) bool { return called == store.Tasks(q) }
 

@@ -206,6 +206,7 @@ func (c Config) worker() (*config.Worker, error) {
 		w.Handlers[name] = t.Do
 		typed := config.TaskType{
 			Name: name, Priority: t.Priority, Concurrency: t.Concurrency, Rate: config.Rate(t.SharedRate), Timeout: t.Timeout, MaxAttempts: t.MaxAttempts,
+			GroupConcurrency: t.GroupConcurrency,
 		}
 		switch {
 		case t.Do == nil:

@@ -367,6 +367,8 @@ type Outcome struct {
 	// Hold, for a task, is how long no worker may claim another of its type. It applies
 	// only to a TaskHolder that shares holds.
 	Hold time.Duration
+	// GroupHold is the same for the tasks of its type and group.
+	GroupHold time.Duration
 }
 
 // MaxMessage is how much of an error's text is kept.

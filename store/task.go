@@ -44,6 +44,19 @@ type TaskHolder interface {
 	SharesHolds() bool
 }
 
+// TaskCanceler is a Tasks whose running tasks can be canceled. Its End also accepts the state Discarded.
+type TaskCanceler interface {
+	// CancelRequested reports whether the handler of a claimed task should stop. Workers call it every
+	// second for each running task.
+	CancelRequested(ctx context.Context, t *Task) (bool, error)
+}
+
+// TaskGrouper is a Tasks that can apply TakeParams.GroupLimit.
+type TaskGrouper interface {
+	// StoresGroups reports whether tasks can have a group, now or after a migration.
+	StoresGroups() bool
+}
+
 // ErrCompleted says that a task's own transaction has ended it.
 var ErrCompleted = errors.New("the task is already completed")
 
@@ -60,6 +73,12 @@ type TakeParams struct {
 
 	// Batch, if set, lets the store claim several tasks at once. A store may ignore it.
 	Batch *TaskBatch
+
+	// GroupLimit is the number of tasks of Type in one group that all workers together can have claimed. 0: any number.
+	GroupLimit int
+
+	// MaxAttempts is the worker's limit, which a store can record for operators. 0: unknown.
+	MaxAttempts int
 }
 
 // TaskBatcher is a Tasks that supports TakeParams.Batch.
@@ -88,6 +107,9 @@ type Rate struct {
 // Task is a record that one worker has in hand.
 type Task struct {
 	*outrider.Record // Attempts counts this one, too
+
+	// Group is the task's group, or empty.
+	Group string
 
 	// Again says that whoever had it before has not told what became of it: it may have
 	// been done.

@@ -41,6 +41,13 @@ func Postpone(err error, after time.Duration) error {
 	return &failure{err: err, class: sink.ClassUnreachable, free: true, after: after}
 }
 
+// Throttle reports that a rate limit, such as HTTP status 429, has refused the task. Like Postpone, it
+// uses no attempt. If the task has a group, no worker starts a task of that type and group until after
+// has passed, for at most one hour. Otherwise the type is held once three tasks in a row are throttled.
+func Throttle(err error, after time.Duration) error {
+	return &failure{err: err, class: sink.ClassThrottled, free: true, after: after}
+}
+
 // minSnooze keeps a task that always snoozes from occupying the worker and the database.
 const minSnooze = 100 * time.Millisecond
 

@@ -186,7 +186,8 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 		}
 		s.batch.Size, s.batchKind = s.batchSize(i), k
 		taking, cancel := context.WithTimeout(ctx, storeTimeout)
-		t, later, err := s.cfg.Tasks.Take(taking, store.TakeParams{Type: k.name, Except: slices.Sorted(maps.Keys(held)), Rates: k.rates, Batch: &s.batch})
+		t, later, err := s.cfg.Tasks.Take(taking, store.TakeParams{Type: k.name, Except: slices.Sorted(maps.Keys(held)), Rates: k.rates, Batch: &s.batch,
+			GroupLimit: k.GroupConcurrency, MaxAttempts: k.MaxAttempts})
 		cancel()
 		s.logAvailability(ctx, k, err)
 		switch {

@@ -31,7 +31,7 @@ import (
 // Handler does a task. nil: it is done, whether there was anything to do or not; Result keeps
 // which. An error costs an attempt, and the task is tried again after a rest; see Reject,
 // RetryAfter, Postpone and Snooze for others. ctx ends when the task has had its time, when it
-// is not this worker's any more, and when the worker is to stop.
+// is not this worker's any more, when it is canceled (see ErrCanceled), and when the worker is to stop.
 type Handler func(ctx context.Context, t *store.Task) error
 
 // Type says how tasks of one type are done.
@@ -44,6 +44,10 @@ type Type struct {
 
 	// Concurrency is how many the worker does at once at most. Default: as many as of all.
 	Concurrency int
+
+	// GroupConcurrency is how many tasks of one group run at once, across all workers, which must
+	// agree on it. It does not limit tasks without a group. 0: any number.
+	GroupConcurrency int
 
 	// SharedRate is how many may begin in a second, over all workers. 0: any number.
 	SharedRate float64
@@ -131,8 +135,9 @@ type Worker struct {
 	kinds []kind // those that go first in front
 	wake  chan struct{}
 
-	paused   atomic.Bool
-	refusals refusal.Tracker // by task type
+	paused          atomic.Bool
+	refusals        refusal.Tracker // by task type
+	throttledGroups refusal.Tracker // by groupOf
 }
 
 // New makes a Worker.
@@ -168,8 +173,11 @@ func New(cfg Config) (*Worker, error) {
 		types = map[string]Type{"": {Do: cfg.Do}}
 	}
 	for name, t := range types {
-		if t.Do == nil || name == "" && cfg.Do == nil || t.Concurrency < 0 || t.Timeout < 0 || t.MaxAttempts < 0 || !(t.SharedRate >= 0) {
+		if t.Do == nil || name == "" && cfg.Do == nil || t.Concurrency < 0 || t.GroupConcurrency < 0 || t.Timeout < 0 || t.MaxAttempts < 0 || !(t.SharedRate >= 0) {
 			return nil, errors.New("task: Config.Types: " + name + ": a name and Do are required, and numbers must not be negative")
+		}
+		if grouper, ok := cfg.Tasks.(store.TaskGrouper); t.GroupConcurrency > 0 && (!ok || !grouper.StoresGroups()) {
+			return nil, errors.New("task: Config.Types: " + name + ": GroupConcurrency requires the table outbox_tasks, because other tables store no groups")
 		}
 		orDefault(&t.Concurrency, cfg.Concurrency)
 		orDefault(&t.Timeout, cfg.Timeout)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -34,7 +35,8 @@ type hand struct {
 	mu        sync.Mutex
 	until     time.Time // when others take it
 	result    string
-	completed bool // Complete was called
+	completed bool        // Complete was called
+	canceled  atomic.Bool // see watchCancel
 }
 
 type handKey struct{}
@@ -116,6 +118,9 @@ func (w *Worker) work(ctx context.Context, j *job) {
 	}
 	if o.State == store.Published || o.State == store.Failed {
 		w.refusals.Responded(refusal.Response{Row: t.Row, Group: t.Type, Began: began, Success: o.State == store.Published})
+		if t.Group != "" {
+			w.throttledGroups.Responded(refusal.Response{Row: t.Row, Group: groupOf(t), Began: began, Success: o.State == store.Published})
+		}
 	}
 	w.tell(t, o)
 	if w.cfg.Ended != nil {
@@ -151,6 +156,8 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	switch {
 	case o.State == store.Failed:
 		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", errtext.Logged(o.Message))
+	case o.State == store.Discarded:
+		log.Info("task canceled")
 	case o.State == store.Waiting && o.Attempts < t.Attempts:
 		log.Info("task deferred", "why", errtext.Logged(o.Message))
 	case o.State == store.Waiting:
@@ -175,8 +182,13 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 	var why *failure
 	if errors.As(err, &why) {
 		o.Class, o.Due = string(why.class), why.after
+		if why.class == sink.ClassThrottled && h.Group != "" {
+			o.GroupHold = min(max(why.after, minGroupHold), maxGroupHold)
+		}
 	}
 	switch {
+	case h.canceled.Load():
+		o.State = store.Discarded
 	case errors.Is(err, errStopped), why != nil && why.free && !w.usesAttempt(h.Task, why):
 		o.Attempts--
 	case why != nil && why.final, h.Attempts >= j.MaxAttempts:
@@ -193,11 +205,19 @@ func (w *Worker) usesAttempt(t *store.Task, f *failure) bool {
 	if f.class == "" { // Snooze
 		return false
 	}
+	if f.class == sink.ClassThrottled && t.Group != "" { // the store holds the group
+		return w.throttledGroups.Refused(refusal.Refusal{Row: t.Row, Group: groupOf(t), Allowance: w.cfg.MaxPostponements}).Counts
+	}
 	return w.refusals.Refused(refusal.Refusal{
 		Row: t.Row, Group: t.Type, Result: sink.Result{Class: f.class, RetryAfter: f.after, Err: f},
 		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.class == sink.ClassThrottled,
 	}).Counts
 }
+
+func groupOf(t *store.Task) string { return t.Type + "\x00" + t.Group }
+
+// The hold of a throttled group is within these limits.
+const minGroupHold, maxGroupHold = time.Second, time.Hour
 
 // maxThrottleBackoff limits the wait of a type that is throttled without a requested delay.
 const maxThrottleBackoff = 30 * time.Second
@@ -241,7 +261,7 @@ func why(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 }
 
-// keepLater runs keep for at most limit, until stop is called. Most tasks end before their first
+// keepLater runs keep and watchCancel for at most limit, until stop is called. Most tasks end before their first
 // renewal, so it starts no goroutine until then.
 func (h *hand) keepLater(ctx context.Context, limit time.Duration, cancel context.CancelCauseFunc) (stop func()) {
 	keeping, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -250,6 +270,9 @@ func (h *hand) keepLater(ctx context.Context, limit time.Duration, cancel contex
 		defer close(over)
 		keeping, end := context.WithDeadline(keeping, deadline)
 		defer end()
+		var watching sync.WaitGroup
+		defer watching.Wait()
+		watching.Go(func() { h.watchCancel(keeping, cancel) })
 		h.keep(keeping, cancel)
 	})
 	return func() {

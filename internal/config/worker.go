@@ -111,6 +111,10 @@ type TaskType struct {
 	// Maximum number of tasks of this type that each instance runs at once.
 	Concurrency int `yaml:"concurrency" means:"the worker's" min:"1" max:"10000"`
 
+	// Maximum number of tasks of this type in one group that run at once, across all instances. It does
+	// not limit tasks without a group. Requires `outbox_tasks`.
+	GroupConcurrency int `yaml:"group_concurrency" means:"no limit" min:"1" max:"1000000"`
+
 	// Maximum rate of this type across all instances. The worker's `rate` also applies.
 	Rate Rate `yaml:"rate" means:"no limit"`
 

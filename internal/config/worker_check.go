@@ -122,6 +122,9 @@ func (k taskChecker) mapping(path string, w Worker, table *rowstore.Table) {
 	for i, t := range w.Types {
 		at := fmt.Sprintf("%s.types[%d]", path, i)
 		checkTimeout(at+".timeout", t.Timeout)
+		if t.GroupConcurrency > 0 {
+			k.bad(at+".group_concurrency", "requires outbox_tasks, because an adopted table stores no groups")
+		}
 		if (isConstant || table.Type == "") && t.Name != constant {
 			k.bad(at, "matches no task, because every row has the type %q; remove types, or map a column as table.type", constant)
 		}

@@ -47,7 +47,7 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 			}
 			d.cleanups.add("worker "+w.Name, client.Close)
 			sinks[w.Name] = client
-			s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, Probe: client.Probe, HandledTypes: client.HandledTypes})
+			s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, Probe: client.Probe, HandledTypes: client.HandledTypes, Cancel: client.Cancel})
 		}
 	}
 	return nil
@@ -66,7 +66,9 @@ func (s *source) connectWorkers(c *config.Config, sinks map[string]sink.Sink, re
 	metrics := relayprom.NewTasks(s.conf.Label())
 	unlabeled := &store.Task{Record: &outrider.Record{Event: outrider.Event{Type: relayprom.Other}}}
 	s.workers.config.Ended = func(queue string, t *store.Task, o store.Outcome, took time.Duration) {
-		s.engine.Hooks.Event(queue, t.Record, eventOutcome(t, o))
+		if o.State != store.Discarded {
+			s.engine.Hooks.Event(queue, t.Record, eventOutcome(t, o))
+		}
 		if !slices.Contains(labeled, t.Type) && s.conf.Table.Type != "="+t.Type {
 			t = unlabeled
 		}

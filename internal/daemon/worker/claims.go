@@ -102,6 +102,9 @@ func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error 
 			o.Message = cause
 		}
 	}
+	if o.State == store.Waiting && o.GroupHold > 0 && o.Attempts < t.Attempts && !c.inProcess {
+		o.Class = rowstore.ClassDeferred
+	}
 	if o.State == store.Waiting && c.SharesHolds() {
 		o.Hold = max(o.Hold, c.breaker.types.Share(t.Type))
 	}

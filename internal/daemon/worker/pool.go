@@ -27,10 +27,12 @@ const SharedQueue = "tasks"
 type Endpoint struct {
 	config.Worker
 	Sink sink.Sink
-	// Probe checks that the application accepts connections. Sink and both functions are nil with Handlers.
+	// Probe checks that the application accepts connections. Sink and the functions are nil with Handlers.
 	Probe func(context.Context) error
 	// HandledTypes is httpsink.TaskSink.HandledTypes.
 	HandledTypes func(context.Context, *outrider.Record) ([]string, error)
+	// Cancel is httpsink.TaskSink.Cancel.
+	Cancel func(context.Context, *outrider.Record) error
 }
 
 // Table is a rowstore.Store, or a driver that embeds one.

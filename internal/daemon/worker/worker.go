@@ -50,7 +50,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 	}
 	for _, t := range e.Types {
 		c.Types[t.Name] = task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: float64(t.Rate),
-			Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}
+			GroupConcurrency: t.GroupConcurrency, Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}
 	}
 	if len(e.Types) == 0 {
 		c.Do = w.handlerOf("")
@@ -89,6 +89,8 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	switch {
 	case errors.Is(r.Err, httpsink.ErrTaskRunning):
 		return deferral(r, w.RetryDelay)
+	case r.Class == sink.ClassThrottled && t.Group != "":
+		return task.Throttle(r.Err, cmp.Or(r.RetryAfter, w.RetryDelay))
 	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
 		return w.refused(ctx, t, r)
 	case r.Status == sink.Unknown:
@@ -142,16 +144,6 @@ func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) erro
 		return deferral(r, min(w.RetryDelay, probeInterval))
 	}
 	return deferral(r, w.RetryDelay)
-}
-
-func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
-	ctx, done := w.pool.begin(ctx)
-	defer done()
-	w.Sink.Publish(ctx, sink.Batch{
-		Messages: []sink.Message{{Record: t.Record, Redelivery: t.Again || t.Attempts > 1}},
-		Report:   func(_ int, r sink.Result) { result = r },
-	})
-	return result
 }
 
 // deferral returns a task to the queue without using an attempt. Retry-After overrides the delay.

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"database/sql"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -9,17 +10,51 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// holds are the task types and groups that are held.
+type holds struct{ types, groups map[string]time.Duration }
+
 // heldTypes returns the holds that the operation can end, because it makes tasks due.
-func (op *operation) heldTypes(ctx context.Context) (map[string]time.Duration, error) {
-	if !op.o.HasWorkers() || op.Action != store.Redrive && op.Action != store.Replay {
-		return nil, nil
+func (op *operation) heldTypes(ctx context.Context) (held holds, err error) {
+	o := op.o
+	if !o.HasWorkers() || op.Action != store.Redrive && op.Action != store.Replay {
+		return held, nil
 	}
-	return op.o.Holds.ReadIfAllowed(ctx, op.o.DB)
+	if held.types, err = o.Holds.ReadIfAllowed(ctx, o.DB); err != nil {
+		return held, err
+	}
+	present, err := o.Steering.Present(ctx)
+	if present {
+		held.groups, err = o.GroupHolds.ReadIfAllowed(ctx, o.DB)
+	}
+	return held, err
 }
 
-// endHolds ends the holds of the changed tasks' types, so that these tasks can start now.
-func (op *operation) endHolds(t *state.Tx, held map[string]time.Duration, changed []mapping.SortKey) error {
-	if len(held) == 0 || len(changed) == 0 {
+// endHolds ends the holds of the changed tasks' types and groups, so that these tasks can start now.
+func (op *operation) endHolds(t *state.Tx, held holds, changed []mapping.SortKey) error {
+	if len(changed) == 0 {
+		return nil
+	}
+	if err := op.endTypeHolds(t, held.types, changed); err != nil || len(held.groups) == 0 {
+		return err
+	}
+	var names []string
+	in, args := op.o.Keys.In(changed)
+	err := t.Rows(func(r *sql.Rows) error {
+		var taskType, group string
+		err := r.Scan(&taskType, &group)
+		names = append(names, state.GroupName(taskType, group))
+		return err
+	}, `select distinct task_type, group_key from `+op.o.ByID+` where `+in, args...)
+	for _, name := range names {
+		if err == nil && held.groups[name] > 0 {
+			err = op.o.GroupHolds.End(t, name)
+		}
+	}
+	return err
+}
+
+func (op *operation) endTypeHolds(t *state.Tx, held map[string]time.Duration, changed []mapping.SortKey) error {
+	if len(held) == 0 {
 		return nil
 	}
 	rows, err := state.ReadOpen(t, op.o.Mapping, changed)

@@ -59,6 +59,11 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 		if err == nil && o.HasWorkers() {
 			d.HeldTypes, err = o.Holds.ReadIfAllowed(ctx, o.DB)
 		}
+		if err == nil && o.NativeTasks {
+			var held map[string]time.Duration
+			held, err = o.GroupHolds.ReadIfAllowed(ctx, o.DB)
+			d.HeldGroups = state.HeldGroups(held)
+		}
 		if status.Destinations = append(status.Destinations, d); err != nil {
 			return err
 		}

@@ -3,12 +3,17 @@ package state
 import (
 	"context"
 	"database/sql"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // maxHeldType is the length of the column that names a held type.
@@ -65,13 +70,54 @@ func (h Holds) Extend(t *Tx, taskType string, d time.Duration) error {
 	if utf8.RuneCountInString(taskType) > maxHeldType || !utf8.ValidString(taskType) {
 		return nil
 	}
-	_, err := t.Exec(`insert into {rates} (source, name, next_at) values (?, ?, 0)`+t.Upsert(`source, name`, `source`), h.source, taskType)
-	if err != nil {
+	if err := LockRate(t, h.source, taskType); err != nil {
 		return err
 	}
 	micros := storekit.CeilMicros(d)
-	_, err = t.Exec(`update {rates} set next_at = `+t.Now()+` + ? where source = ? and name = ? and next_at < `+t.Now()+` + ?`, micros, h.source, taskType, micros)
+	_, err := t.Exec(`update {rates} set next_at = `+t.Now()+` + ? where source = ? and name = ? and next_at < `+t.Now()+` + ?`, micros, h.source, taskType, micros)
 	return err
+}
+
+// DeleteEnded deletes the holds that have ended, which would otherwise accumulate with the names of groups.
+func (h Holds) DeleteEnded(t *Tx) error {
+	var ended []any
+	err := t.Rows(func(r *sql.Rows) error {
+		var name string
+		err := r.Scan(&name)
+		ended = append(ended, name)
+		return err
+	}, `select name from {rates} where source = ? and next_at <= `+t.Now()+` limit 100`+t.SkipLocked(), h.source)
+	if err == nil && len(ended) > 0 {
+		_, err = t.Exec(`delete from {rates} where source = ? and name in `+sqldb.Placeholders(1, len(ended)), append([]any{h.source}, ended...)...)
+	}
+	return err
+}
+
+// LockRate locks a row of {rates}, and creates it if necessary.
+func LockRate(t *Tx, source, name string) error {
+	_, err := t.Exec(`insert into {rates} (source, name, next_at) values (?, ?, 0)`+t.Upsert(`source, name`, `source`), source, name)
+	return err
+}
+
+// groupSeparator is the ASCII unit separator.
+const groupSeparator = "\x1f"
+
+// GroupName returns the name under which a group is held. If it would be too long, it ends with a hash.
+func GroupName(taskType, group string) string {
+	name := taskType + groupSeparator + strings.TrimRight(group, " ") // MySQL ignores trailing spaces
+	if utf8.RuneCountInString(name) <= maxHeldType {
+		return name
+	}
+	return fmt.Sprintf("%.100s%s%.100s...%x", taskType, groupSeparator, group, uint64(mapping.HashText(name))) //nolint:gosec // only the bits matter
+}
+
+// HeldGroups converts the result of Read for groups, in the order of their names.
+func HeldGroups(held map[string]time.Duration) (holds []store.GroupHold) {
+	for _, name := range slices.Sorted(maps.Keys(held)) {
+		taskType, group, _ := strings.Cut(name, groupSeparator)
+		holds = append(holds, store.GroupHold{Type: taskType, Group: group, Remaining: held[name]})
+	}
+	return holds
 }
 
 // End removes the hold of a type.

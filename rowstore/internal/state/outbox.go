@@ -34,6 +34,7 @@ type Outbox struct {
 	Sources    *Sources        // {sources}
 	Relays     *Relays         // {relays}
 	Holds      Holds           // {rates} under another source
+	GroupHolds Holds           // the same, by GroupName
 	Steering   *Steering
 	Finisher   *Finisher
 	Revisions  *Revisions
@@ -46,7 +47,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o := &Outbox{Mapping: m, DB: &DB{db}, Background: &DB{background}, Log: log}
 	o.Rows, o.States, o.Claims = &EventRows{m: m}, &DeliveryStates{m: m, source: m.Source}, &Claims{m}
 	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
-	o.Steering = &Steering{m: m, db: o.Background}
+	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
 	o.Flags = newFlags(m, o.States)
 	o.Sources = &Sources{m, o.Done}
 	o.Relays = newRelays(m, o.Background, presence)

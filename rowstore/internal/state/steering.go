@@ -23,7 +23,7 @@ type Steering struct {
 
 	mu      sync.Mutex
 	present bool
-	checked time.Time
+	checked time.Time // zero if present must be checked again
 }
 
 // Present reports whether the table has the migration. It is false for an adopted table. Call it
@@ -35,7 +35,7 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 	s.mu.Lock()
 	present, checked := s.present, s.checked
 	s.mu.Unlock()
-	if present || time.Since(checked) < steeringRecheck {
+	if present && !checked.IsZero() || time.Since(checked) < steeringRecheck {
 		return present, nil
 	}
 	indexes, err := sqldb.Indexes(s.db.With(ctx), s.m.Dialect, s.m.Name)
@@ -50,6 +50,13 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 	return present, nil
 }
 
+// Detected returns the last result of Present, without a query.
+func (s *Steering) Detected() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.present
+}
+
 // ReadyIndex is the index of the pending tasks that are due.
 const ReadyIndex = "outbox_tasks_ready_idx"
 
@@ -58,7 +65,7 @@ const ReadyIndex = "outbox_tasks_ready_idx"
 func (s *Steering) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.present, s.checked = false, time.Time{}
+	s.checked = time.Time{}
 }
 
 // Require returns an error that names a feature, unless the table has the migration.

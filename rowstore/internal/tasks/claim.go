@@ -21,6 +21,8 @@ import (
 type claimer struct {
 	o          *state.Outbox
 	finder     *finder
+	fair       *fairFinder
+	attempts   attemptLog
 	rate       sharedRate
 	isolation  *isolation
 	owners     ownership
@@ -28,6 +30,13 @@ type claimer struct {
 	reuse      *history.Reuse
 	watcher    *watch.Watcher
 	readsHolds bool
+}
+
+// selection is the tasks that a search has locked.
+type selection struct {
+	keys    []mapping.SortKey
+	expired bool // keys is one task whose claim has expired
+	again   bool // another search can find more at once
 }
 
 // Take implements store.Tasks. Under a rate, tasks start at different times, so it claims one.
@@ -54,6 +63,9 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 	if err := c.o.FindSilentFailures(ctx, recheckInterval, c.o.Type); err != nil {
 		return nil, 0, fmt.Errorf("rowstore: evaluate the SQL that selects tasks: %w", err)
 	}
+	if _, err := c.o.Steering.Present(ctx); err != nil {
+		return nil, 0, fmt.Errorf("rowstore: claim a task: %w", err)
+	}
 	c.isolation.recheck(ctx)
 	for {
 		var tasks []*store.Task
@@ -66,6 +78,7 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 			return err
 		})
 		if err != nil {
+			c.o.Steering.Forget()
 			return nil, 0, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
 		}
 		if !isolated {
@@ -84,19 +97,25 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 	if err != nil || start.wait() > 0 {
 		return nil, start.wait(), err
 	}
-	keys, expired, err := c.findSelected(t, allowed, n)
-	if err != nil || len(keys) == 0 {
-		return nil, 0, err
+	found, err := c.findSelected(t, allowed, n)
+	if found.again {
+		wait = time.Millisecond
+	}
+	if err != nil || len(found.keys) == 0 {
+		return nil, wait, err
 	}
 	if start, err = c.rate.reserve(t, p.Rates); err != nil || start.wait() > 0 { // other workers can have reserved the slot
 		return nil, start.wait(), err
 	}
-	claims, err := c.read(t, keys)
+	claims, err := c.read(t, found.keys)
 	if err == nil {
 		claims, err = c.stillAllowed(t, claims, allowed)
 	}
+	if err == nil && found.expired && len(claims) > 0 {
+		claims, err = c.endExpired(t, claims[0])
+	}
 	if err == nil && len(claims) > 0 {
-		err = c.mark(t, claims, expired)
+		err = c.mark(t, claims, found.expired, p.MaxAttempts)
 	}
 	if len(t.Rejected.Rows) > 0 {
 		return nil, 0, state.ErrRestart // also undoes the reservation
@@ -105,9 +124,10 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 		err = c.contents.afterClaim(t, claims)
 	}
 	for _, claimed := range claims {
-		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Again: expired, Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
+		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Group: claimed.group, Again: found.expired,
+			Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
 	}
-	return tasks, 0, err
+	return tasks, wait, err
 }
 
 // allowedTypes is typeFilter without the types that are held.
@@ -123,46 +143,79 @@ func (c *claimer) allowedTypes(t *state.Tx, p store.TakeParams) (allowed filter,
 
 // findSelected is find, except that it releases an expired claim instead of returning it if the task
 // has expired or does not match. The task can then match as a pending one.
-func (c *claimer) findSelected(t *state.Tx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
+func (c *claimer) findSelected(t *state.Tx, allowed filter, n int) (found selection, err error) {
 	o := c.o
 	for {
-		if keys, expired, err = c.find(t, allowed, n); err != nil || !expired || o.Where.Selected() == `` {
-			return keys, expired, err
+		if found, err = c.find(t, allowed, n); err != nil || !found.expired || o.Where.Selected() == `` {
+			return found, err
 		}
 		change, before := o.Rows.Change().Status(store.Pending), t.Affected
 		if !o.CountsClaims() {
 			change.Set(o.Attempts, state.Increment(o.Mapping, o.Attempts, o.Quote(o.Attempts)))
 		}
-		switch err := o.Rows.Update(t, keys, change, mapping.Unless(o.Where.Selected())); {
+		switch err := o.Rows.Update(t, found.keys, change, mapping.Unless(o.Where.Selected())); {
 		case len(t.Rejected.Rows) > 0:
-			return nil, false, state.ErrRestart
+			return selection{}, state.ErrRestart
 		case err != nil, t.Affected == before:
-			return keys, true, err
+			return found, err
 		}
 	}
 }
 
-// find is finder.next without the isolated tasks.
-func (c *claimer) find(t *state.Tx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
+// find is search without the isolated tasks.
+func (c *claimer) find(t *state.Tx, allowed filter, n int) (found selection, err error) {
 	if c.isolation.none.Load() && !t.Rejected.Searching {
-		if keys, expired, err = c.finder.next(t, allowed, n); err != nil || !expired {
-			return keys, expired, err
+		if found, err = c.search(t, allowed, n); err != nil || !found.expired {
+			return found, err
 		}
 	}
 	if allowed.isolated, err = c.isolation.list(t); err != nil {
-		return nil, false, err
+		return selection{}, err
 	}
-	return c.finder.next(t, allowed, n)
+	return c.search(t, allowed, n)
+}
+
+func (c *claimer) search(t *state.Tx, allowed filter, n int) (found selection, err error) {
+	if c.o.Steering.Detected() {
+		return c.fair.next(t, allowed, n)
+	}
+	found.keys, found.expired, err = c.finder.next(t, allowed, n)
+	return found, err
+}
+
+// endExpired records that the attempt of an expired claim has failed. It discards the task if its cancellation was
+// requested, and otherwise returns it.
+func (c *claimer) endExpired(t *state.Tx, expired *claim) ([]*claim, error) {
+	o, change, claims := c.o, c.o.Rows.Change(), []*claim{expired}
+	if !o.Steering.Detected() {
+		return claims, nil
+	}
+	stored, err := c.owners.read(t, claims, ``)
+	if err == nil {
+		err = c.attempts.addCrash(t, expired, change)
+	}
+	if stored[o.Keys.IDKey(expired.row.Key)].canceled {
+		change, claims = change.Finish(store.Discarded), nil
+	}
+	if err != nil || change.Empty() {
+		return claims, err
+	}
+	return claims, o.Rows.Update(t, expired.keys(), change, `1 = 1`)
 }
 
 // read reads tasks in the order of keys, and applies their overrides. It rejects those that are unreadable.
 func (c *claimer) read(t *state.Tx, keys []mapping.SortKey) (claims []*claim, err error) {
 	o, reader := c.o, c.o.NewSendReader()
 	found, rows := make(map[mapping.SortKey]*claim, len(keys)), make(map[mapping.SortKey]*state.Row, len(keys))
+	var group string
+	if o.Steering.Detected() {
+		reader.Also(`, group_key`, &group)
+	}
 	in, args := o.Keys.In(keys)
 	err = t.Rows(func(r *sql.Rows) error {
 		next := &claim{}
 		err := reader.Scan(r, &next.row)
+		next.group = group
 		found[next.row.Key], rows[next.row.Key] = next, &next.row
 		return err
 	}, `select `+reader.Columns+` from `+o.ByID+o.Records.Join+` where `+in, append([]any{mapping.AnySize}, args...)...)
@@ -213,7 +266,7 @@ func (c *claimer) stillAllowed(t *state.Tx, claims []*claim, allowed filter) ([]
 }
 
 // mark writes claims to their rows. If the attempts column counts failures, an expired claim is one.
-func (c *claimer) mark(t *state.Tx, claims []*claim, expired bool) error {
+func (c *claimer) mark(t *state.Tx, claims []*claim, expired bool, maxAttempts int) error {
 	o, byAttempts := c.o, map[int][]mapping.SortKey{}
 	var owner any = state.Owner(rand.Int64N(1e10)) // at most 20 characters
 	for _, claimed := range claims {
@@ -229,6 +282,7 @@ func (c *claimer) mark(t *state.Tx, claims []*claim, expired bool) error {
 	}
 	for attempts, keys := range byAttempts {
 		change := o.Rows.Change().Status(store.InHand).Now(o.ClaimedAt).Attempts(attempts).Set(o.ClaimedBy, `?`, owner)
+		c.attempts.addStart(change, maxAttempts)
 		if err := o.Rows.Update(t, keys, change, `1 = 1`); err != nil {
 			return err
 		}

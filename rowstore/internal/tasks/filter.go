@@ -15,6 +15,7 @@ type filter struct {
 	onlyType    string
 	exceptTypes []string // ignored if onlyType is set
 	isolated    []mapping.SortKey
+	groupLimit  int // see store.TakeParams; where ignores it
 }
 
 // constantType returns the type of all tasks, if no column is mapped for it.
@@ -28,7 +29,7 @@ func typeFilter(s *mapping.Spec, p store.TakeParams) (f filter, ok bool) {
 	if name, constant := constantType(s); constant {
 		return filter{}, (p.Type == "" || p.Type == name) && !slices.Contains(p.Except, name)
 	}
-	return filter{onlyType: p.Type, exceptTypes: p.Except}, true
+	return filter{onlyType: p.Type, exceptTypes: p.Except, groupLimit: p.GroupLimit}, true
 }
 
 // where returns the filter as conditions that each begin with " and ".

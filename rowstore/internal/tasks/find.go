@@ -80,7 +80,7 @@ func (f *finder) next(t *state.Tx, allowed filter, n int) (keys []mapping.SortKe
 	if err != nil {
 		return nil, false, err
 	}
-	abandoned, err := f.lock(t, m.ClaimedAt, m.Times.SortBy(m.ClaimedAt)+`, `, f.expiredClaims(where), withAge(args, m.StuckAfter), 1)
+	abandoned, err := f.lockExpired(t, where, args)
 	if err != nil || len(abandoned.keys) == 0 {
 		return pending.keys, false, err
 	}
@@ -111,6 +111,12 @@ func (f *finder) nextInClaimOrder(t *state.Tx, where string, args []any, n int) 
 		return sorted.keys[:max(i, 1)], i == 0, err
 	}
 	return sorted.keys, false, err
+}
+
+// lockExpired locks the task whose claim expired first.
+func (f *finder) lockExpired(t *state.Tx, where string, args []any) (lockedRows, error) {
+	m := f.m
+	return f.lock(t, m.ClaimedAt, m.Times.SortBy(m.ClaimedAt)+`, `, f.expiredClaims(where), withAge(args, m.StuckAfter), 1)
 }
 
 // expiredClaims returns the condition for expired claims. Its last placeholder is for withAge.

@@ -22,6 +22,7 @@ type recorder struct {
 	isolation  *isolation
 	owners     ownership
 	contents   contentGuard
+	attempts   attemptLog
 	reuse      *history.Reuse
 	// qualified is for a handler's transaction, which has the application's search path or default database.
 	qualified   *state.EventRows
@@ -49,6 +50,10 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 	t := &state.Tx{Tx: r.o.DB.On(ctx, handlerTx{to: to})}
 	unchanged, args := r.contents.unchanged(c)
 	err = r.finish(t, r.qualified, c.keys(), result, r.owners.owned()+unchanged, append([]any{c.fence}, args...))
+	if err == nil && t.Affected == 0 && r.o.NativeTasks {
+		err = r.qualified.Update(t, c.keys(), r.releaseReplacement(), r.owners.owned(), fmt.Sprint(c.fence, replacedMark))
+		c.replaced.Store(t.Affected > 0)
+	}
 	if err == nil && t.Affected == 0 {
 		err = store.ErrFenced
 	}
@@ -63,8 +68,8 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 func (r *recorder) write(t *state.Tx, all []*settlement) error {
 	successes := map[string][]*settlement{}
 	for _, s := range all {
-		if s.outcome.State != store.Published {
-			if err := r.writeUnfinished(t, s.claim, s.outcome); err != nil {
+		if s.outcome.State != store.Published || s.stored.replaced {
+			if err := r.writeOther(t, s); err != nil {
 				return err
 			}
 			continue
@@ -83,13 +88,58 @@ func (r *recorder) write(t *state.Tx, all []*settlement) error {
 	return nil
 }
 
-func (r *recorder) writeUnfinished(t *state.Tx, c *claim, outcome store.Outcome) error {
-	o, change := r.o, r.o.Rows.Change()
-	if outcome.Hold > 0 && r.writesHolds {
-		if err := o.Holds.Extend(t, c.row.Record.Type, outcome.Hold); err != nil {
+// writeOther writes an outcome that does not complete the row.
+func (r *recorder) writeOther(t *state.Tx, s *settlement) error {
+	if err := r.writeHolds(t, s); err != nil {
+		return err
+	}
+	o, outcome := r.o, s.outcome
+	if s.stored.replaced {
+		return o.Rows.Update(t, s.keys(), r.releaseReplacement(), o.Where.Claimed)
+	}
+	change := r.unfinished(outcome)
+	if s.stored.canceled || outcome.State == store.Discarded {
+		outcome.State = store.Discarded
+		if change = o.Rows.Change().Finish(store.Discarded).Attempts(outcome.Attempts); outcome.Class != "" {
+			change.Failure(&outcome)
+		}
+	}
+	if outcome.Attempts == s.row.Record.Attempts && outcome.Class != "" { // a deferral is not an attempt
+		if err := r.attempts.addFailure(t, s.claim, change, outcome.Class, outcome.Message); err != nil {
 			return err
 		}
 	}
+	return o.Rows.Update(t, s.keys(), change, o.Where.Claimed)
+}
+
+func (r *recorder) writeHolds(t *state.Tx, s *settlement) (err error) {
+	o, taskType := r.o, s.row.Record.Type
+	if s.outcome.Hold > 0 && r.writesHolds {
+		err = o.Holds.Extend(t, taskType, s.outcome.Hold)
+	}
+	if err != nil || s.outcome.GroupHold <= 0 || s.group == "" || !r.writesHolds {
+		return err
+	}
+	if err := o.GroupHolds.Extend(t, state.GroupName(taskType, s.group), s.outcome.GroupHold); err != nil {
+		return err
+	}
+	return o.GroupHolds.DeleteEnded(t)
+}
+
+// releaseReplacement ends the claim of a row that already holds the next run, whatever the outcome of this one.
+func (r *recorder) releaseReplacement() *state.Change {
+	o := r.o
+	if !o.Steering.Detected() {
+		return o.Rows.Change().Release()
+	}
+	return o.Rows.Change().Clear(o.ClaimedBy, o.ClaimedAt).
+		Set(o.Status.Column, `case when cancel_requested_at is null then 'PENDING' else 'DISCARDED' end`).
+		Set(o.PublishedAt, `case when cancel_requested_at is not null then `+o.Times.NowPlus(o.PublishedAt, `0`)+` end`)
+}
+
+// unfinished returns the change for a task that is released, waits or has failed.
+func (r *recorder) unfinished(outcome store.Outcome) *state.Change {
+	o, change := r.o, r.o.Rows.Change()
 	switch outcome.State {
 	case store.Pending:
 		change.Release()
@@ -108,7 +158,7 @@ func (r *recorder) writeUnfinished(t *state.Tx, c *claim, outcome store.Outcome)
 		}
 		change.After(o.ClaimedAt, extra)
 	}
-	return o.Rows.Update(t, c.keys(), change, o.Where.Claimed)
+	return change
 }
 
 // addFailure adds the error and the next attempt of an outcome. It raises the delay of a real

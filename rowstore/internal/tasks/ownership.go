@@ -3,6 +3,7 @@ package tasks
 import (
 	"database/sql"
 	"errors"
+	"strings"
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
@@ -14,11 +15,13 @@ import (
 // claim is a worker's state for one claimed task. It is the Driver of the store.Task.
 type claim struct {
 	row        state.Row
+	group      string
 	fence      any         // the value of ownership.fence while the worker owns the task: a string or an int64
 	ambiguous  atomic.Bool // an outcome may have been committed
 	abandoned  atomic.Bool // a call of End has returned without the result of its batch
 	settled    atomic.Bool // a batch has committed an outcome
 	completing atomic.Bool // Complete was called, and its transaction may be open
+	replaced   atomic.Bool // Complete has found a replacement, and has released the row instead of finishing it
 
 	// These are set for a table without claimed_by; see current.
 	term      *dbserver.Term
@@ -45,7 +48,19 @@ func keysOf(claims []*claim) []mapping.SortKey {
 }
 
 // ownership checks whether a worker still owns a task.
-type ownership struct{ m *mapping.Mapping }
+type ownership struct {
+	m        *mapping.Mapping
+	steering *state.Steering
+}
+
+// replacedMark follows claimed_by in outbox_tasks if the application has replaced a running task. The row
+// then holds the next run. A worker that does not know the mark loses its claim, so it cannot complete that run.
+const replacedMark = "+"
+
+func cutReplaced(claimedBy string) (fence string, replaced bool) {
+	fence = strings.TrimRight(claimedBy, replacedMark)
+	return fence, fence != claimedBy
+}
 
 // fence returns the expression that differs between any two claims of a row.
 func (w ownership) fence() string {
@@ -63,6 +78,8 @@ func (w ownership) fence() string {
 type storedClaim struct {
 	fence     any
 	claimedAt int64
+	replaced  bool
+	canceled  bool // its cancellation is requested
 }
 
 // read returns the stored claims of those of some tasks that are claimed, by mapping.Keys.IDKey. lock is a locking clause or "".
@@ -75,12 +92,18 @@ func (w ownership) read(t *state.Tx, claims []*claim, lock string) (map[mapping.
 	if m.ClaimedBy == "" {
 		columns, dest = w.fence()+`, `+m.Times.Micros(m.ClaimedAt), scanner.Dest(&number, &claimedAt)
 	}
+	var canceled bool
+	if w.steering.Detected() {
+		columns, dest = columns+`, cancel_requested_at is not null`, append(dest, &canceled)
+	}
 	in, args := m.Keys.In(keysOf(claims))
 	err := t.Rows(func(r *sql.Rows) error {
 		err := r.Scan(dest...)
-		stored := storedClaim{fence: owner.String}
+		stored := storedClaim{fence: owner.String, canceled: canceled}
 		if m.ClaimedBy == "" {
-			stored = storedClaim{number.Int64, claimedAt.Int64}
+			stored.fence, stored.claimedAt = number.Int64, claimedAt.Int64
+		} else if m.NativeTasks {
+			stored.fence, stored.replaced = cutReplaced(owner.String)
 		}
 		found[m.Keys.IDKey(scanner.Key())] = stored
 		return err
@@ -101,12 +124,14 @@ func (w ownership) readFences(t *state.Tx, claims []*claim) error {
 // current returns those of some claims that the worker still owns. After a change of the server, another
 // task can have the same row ID and version, so the time must match too. The random value of claimed_by
 // needs no such check.
-func (w ownership) current(t *state.Tx, claims []*claim, lock string) (map[*claim]bool, error) {
+func (w ownership) current(t *state.Tx, claims []*claim, lock string) (map[*claim]*storedClaim, error) {
 	found, err := w.read(t, claims, lock)
-	owned := make(map[*claim]bool, len(claims))
+	owned := make(map[*claim]*storedClaim, len(claims))
 	for _, c := range claims {
 		stored, claimed := found[w.m.Keys.IDKey(c.row.Key)]
-		owned[c] = claimed && stored.fence == c.fence && (!c.term.Ended() || stored.claimedAt == c.claimedAt)
+		if claimed && stored.fence == c.fence && (!c.term.Ended() || stored.claimedAt == c.claimedAt) {
+			owned[c] = &stored
+		}
 	}
 	return owned, err
 }
@@ -119,6 +144,9 @@ func (w ownership) owned() string { return w.m.Where.Claimed + ` and ` + w.fence
 func (w ownership) whyLost(t *state.Tx, c *claim) (reason, err error) {
 	if !c.completing.Load() {
 		return store.ErrFenced, nil
+	}
+	if c.replaced.Load() { // the row now describes another run
+		return store.ErrCompleted, nil
 	}
 	m := w.m
 	in, args := m.Keys.In(c.keys())

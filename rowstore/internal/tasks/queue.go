@@ -1,7 +1,8 @@
 // Package tasks treats the rows of a table as a queue of slow tasks. Workers claim them in
 // short transactions, and hold no lock or connection while a task runs. claim.go claims the tasks that
-// find.go selects, renew.go extends claims, and settle.go ends them with the statements of outcome.go.
-// Concurrent renewals and outcomes share transactions; see combiner.go.
+// find.go selects, or fair.go in a table with groups and priorities. renew.go extends claims, and
+// settle.go ends them with the statements of outcome.go. Concurrent renewals and outcomes share
+// transactions; see combiner.go.
 //
 // claimed_at is written when a task is claimed, and again when it fails: without next_attempt, the
 // retry delay counts from there. If claimed_by is mapped, it identifies the owner, and renewals
@@ -32,10 +33,11 @@ import (
 
 // Queue implements store.Tasks for one table.
 type Queue struct {
-	*claimer  // Take
-	*renewer  // Renew
-	*recorder // Complete and End
-	*cleaner  // Clean
+	*claimer       // Take
+	*renewer       // Renew
+	*recorder      // Complete and End
+	*cleaner       // Clean
+	*cancellations // CancelRequested
 
 	o           *state.Outbox
 	survey      *tablecheck.Survey
@@ -71,17 +73,19 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: tasks: %w", err)
 	}
-	isolated, owners, contents := &isolation{o: o}, ownership{o.Mapping}, contentGuard{o.Mapping}
-	finder := newFinder(o.Mapping, retryDelay)
-	outcomes := &recorder{o: o, retryDelay: retryDelay, isolation: isolated, owners: owners, contents: contents, reuse: reuse,
+	isolated, owners, contents := &isolation{o: o}, ownership{o.Mapping, o.Steering}, contentGuard{o.Mapping}
+	finder, attempts := newFinder(o.Mapping, retryDelay), newAttemptLog(o)
+	outcomes := &recorder{o: o, retryDelay: retryDelay, isolation: isolated, owners: owners, contents: contents, attempts: attempts, reuse: reuse,
 		qualified: o.Rows.InSchema(schema), writesHolds: sharesHolds}
 	outcomes.batches.run = func(ctx context.Context, all []*settlement) { outcomes.settle(ctx, all, false) }
 	return &Queue{
-		claimer:  &claimer{o, finder, sharedRate{o.Source}, isolated, owners, contents, reuse, watcher.Of(finder.watchedTasks()), sharesHolds},
-		renewer:  newRenewer(o),
-		recorder: outcomes,
-		cleaner:  &cleaner{o, security},
-		o:        o, survey: survey, destination: destination,
+		claimer: &claimer{o, finder, newFairFinder(o, finder), attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
+			watcher.Of(finder.watchedTasks()), sharesHolds},
+		renewer:       newRenewer(o),
+		recorder:      outcomes,
+		cleaner:       &cleaner{o, security},
+		cancellations: &cancellations{o: o},
+		o:             o, survey: survey, destination: destination,
 	}, nil
 }
 

@@ -48,7 +48,7 @@ func (s sharedRate) next(t *state.Tx, rates []store.Rate) (slot, error) {
 // rates until the transaction ends.
 func (s sharedRate) reserve(t *state.Tx, rates []store.Rate) (slot, error) {
 	for _, r := range rates {
-		if _, err := t.Exec(`insert into {rates} (source, name, next_at) values (?, ?, 0)`+t.Upsert(`source, name`, `source`), s.source, r.Name); err != nil {
+		if err := state.LockRate(t, s.source, r.Name); err != nil {
 			return slot{}, err
 		}
 	}

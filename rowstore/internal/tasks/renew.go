@@ -25,7 +25,7 @@ type renewal struct {
 }
 
 func newRenewer(o *state.Outbox) *renewer {
-	r := &renewer{o: o, owners: ownership{o.Mapping}, contents: contentGuard{o.Mapping}}
+	r := &renewer{o: o, owners: ownership{o.Mapping, o.Steering}, contents: contentGuard{o.Mapping}}
 	r.batches.run = r.renewAll
 	return r
 }
@@ -62,7 +62,7 @@ func (r *renewer) renewAll(ctx context.Context, calls []*renewal) {
 		}
 		var owned []*claim
 		for _, call := range calls {
-			if call.extended, call.err = locked[call.claim], nil; call.extended {
+			if call.extended, call.err = locked[call.claim] != nil, nil; call.extended {
 				call.completing.Store(false) // the handler's transaction was rolled back
 				owned = append(owned, call.claim)
 			} else if err := r.checkSkipped(t, call); err != nil {
@@ -88,7 +88,7 @@ func (r *renewer) checkSkipped(t *state.Tx, call *renewal) error {
 	if err != nil {
 		return err
 	}
-	if !current[call.claim] {
+	if current[call.claim] == nil {
 		call.err, err = r.owners.whyLost(t, call.claim)
 		return err
 	}

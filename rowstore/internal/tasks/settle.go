@@ -16,6 +16,7 @@ type settlement struct {
 	*claim
 	outcome store.Outcome
 
+	stored  *storedClaim       // of the locked row
 	skipped bool               // the batch did not settle it, so it needs a transaction of its own
 	changed []state.ChangedRow // set if the outcome was a success for outdated content
 	err     error
@@ -28,7 +29,7 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	if err != nil {
 		return err
 	}
-	if !slices.Contains([]store.State{store.Published, store.Pending, store.Waiting, store.Failed}, outcome.State) {
+	if !slices.Contains([]store.State{store.Published, store.Pending, store.Waiting, store.Failed, store.Discarded}, outcome.State) {
 		return fmt.Errorf("rowstore: record the outcome of task %s: %v is not a valid task outcome", task.Row, outcome.State)
 	}
 	s := &settlement{claim: c, outcome: outcome}
@@ -63,6 +64,10 @@ func (r *recorder) settle(ctx context.Context, all []*settlement, wait bool) {
 		}
 		return r.checkWritten(t, owned, t.Affected-before >= int64(len(owned)))
 	})
+	if err != nil { // the migration may have been reverted, and no claim may follow to notice it
+		r.o.Steering.Forget()
+		_, _ = r.o.Steering.Present(ctx) // the next claim reports an error
+	}
 	for _, s := range all {
 		if err != nil {
 			s.skipped, s.err = len(all) > 1, err // one row may be the cause
@@ -86,9 +91,9 @@ func (r *recorder) lock(t *state.Tx, all []*settlement, wait bool) (owned []*set
 	}
 	current, err := r.owners.current(t, claimsOf(all), clause)
 	for _, s := range all {
-		switch {
+		switch s.stored = current[s.claim]; {
 		case err != nil:
-		case current[s.claim]:
+		case s.stored != nil:
 			owned = append(owned, s)
 		default: // only a completion is certain without the lock
 			s.err, err = r.owners.whyLost(t, s.claim)
@@ -100,7 +105,7 @@ func (r *recorder) lock(t *state.Tx, all []*settlement, wait bool) (owned []*set
 
 // checkWritten sets the errors of the tasks whose rows were rejected, or which a trigger has left unchanged.
 func (r *recorder) checkWritten(t *state.Tx, written []*settlement, complete bool) (err error) {
-	var unchanged map[*claim]bool
+	var unchanged map[*claim]*storedClaim
 	if !complete {
 		unchanged, err = r.owners.current(t, claimsOf(written), ``)
 	}
@@ -108,7 +113,7 @@ func (r *recorder) checkWritten(t *state.Tx, written []*settlement, complete boo
 		if t.Rejected.Has(s.row.Key) {
 			t.Rejected.SetOutcome(s.row.Key, &s.outcome)
 			s.err = t.Rejected.ErrOf(r.o.Mapping, s.row.Key)
-		} else if unchanged[s.claim] {
+		} else if unchanged[s.claim] != nil {
 			s.err = store.ErrFenced
 		}
 	}

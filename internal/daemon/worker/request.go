@@ -1,0 +1,37 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
+)
+
+// cancelRetry is the time between requests to cancel a task, until one reaches the process that runs it.
+const cancelRetry = 2 * time.Second
+
+// send posts a task to the endpoint. If the task is canceled, it keeps waiting, because only the response
+// shows that the handler has ended.
+func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
+	w.pool.inFlight.Add(1)
+	defer w.pool.inFlight.Add(-1)
+	request, abort := context.WithCancel(w.pool.canceled)
+	defer abort()
+	defer context.AfterFunc(ctx, func() {
+		if !errors.Is(context.Cause(ctx), task.ErrCanceled) {
+			abort()
+			return
+		}
+		for w.Cancel != nil && w.Cancel(request, t.Record) != nil && ctxtime.Sleep(request, cancelRetry) { //nolint:revive // the condition does the work
+		}
+	})()
+	w.Sink.Publish(request, sink.Batch{ //nolint:contextcheck // ctx ends it through abort
+		Messages: []sink.Message{{Record: t.Record, Redelivery: t.Again || t.Attempts > 1}},
+		Report:   func(_ int, r sink.Result) { result = r },
+	})
+	return result
+}

@@ -1,0 +1,132 @@
+package tasks
+
+import (
+	"database/sql"
+	"errors"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+)
+
+// readyIndex has the queries on the index of ready tasks, which is ordered by type, priority and group.
+//
+// A pending task is ready if it has no available_at, or if a worker has copied that time to reached_at
+// after it passed. Scheduled tasks therefore cost a claim nothing, whatever their groups and priorities.
+// Any later change of available_at makes the task wait again.
+type readyIndex struct {
+	o            *state.Outbox
+	ready, timed string // the part of a query from the table to the end of a condition
+	inGroup      string // ORDER BY terms
+}
+
+func newReadyIndex(o *state.Outbox) readyIndex {
+	if !o.NativeTasks {
+		return readyIndex{}
+	}
+	x := readyIndex{o: o, inGroup: `available_at, ` + o.Keys.OrderBy()}
+	const waitUntil, pending = `nullif(available_at, reached_at)`, ` where status = 'PENDING' and `
+	ready, timed := o.Quoted, o.Quoted
+	switch o.Kind() {
+	case outrider.MySQL:
+		from := o.ForceIndex(o.Quoted, state.ReadyIndex) + pending
+		x.ready, x.timed = from+`wait_until is null`, from+`wait_until <= `+o.Now()
+		return x
+	case outrider.SQLite:
+		ready, timed = ready+` indexed by `+state.ReadyIndex, timed+` indexed by outbox_tasks_timed_idx`
+	default:
+		x.inGroup = `available_at nulls first, ` + o.Keys.OrderBy()
+	}
+	x.ready = ready + pending + waitUntil + ` is null`
+	x.timed = timed + pending + waitUntil + ` is not null and ` + o.Times.Compare(o.NextAttempt, `<=`, `0`)
+	return x
+}
+
+// promote makes up to maxBatch tasks ready whose time has come, and reports whether more may be due.
+func (x readyIndex) promote(t *state.Tx, isolated []mapping.SortKey) (more bool, _ error) {
+	o, order := x.o, `available_at`
+	if o.Kind() == outrider.MySQL {
+		order = `wait_until`
+	}
+	where, args := filter{isolated: isolated}.where(o.Mapping)
+	keys, err := o.Keys.Select(t, x.timed+where+` order by `+order+` limit ?`+o.SkipLocked(), append(args, maxBatch)...)
+	if err == nil {
+		err = o.Rows.Update(t, keys, o.Rows.Change().Set("reached_at", `available_at`), `1 = 1`)
+	}
+	if len(t.Rejected.Rows) > 0 {
+		return false, state.ErrRestart
+	}
+	return len(keys) == maxBatch, err
+}
+
+// typeAfter returns the first type with a ready task that follows a name, or the first of all if after is nil.
+func (x readyIndex) typeAfter(t *state.Tx, after *string) (name string, ok bool, err error) {
+	where, args := ``, []any{}
+	if after != nil {
+		where, args = ` and task_type > ?`, []any{*after}
+	}
+	ok, err = found(t.Row([]any{&name}, `select task_type from `+x.ready+where+` order by task_type limit 1`, args...))
+	return name, ok, err
+}
+
+func found(err error) (bool, error) {
+	if errors.Is(err, sql.ErrNoRows) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// readyTasks selects the ready tasks of one type in a transaction.
+type readyTasks struct {
+	readyIndex
+	t        *state.Tx
+	taskType string
+	from     string
+	args     []any
+}
+
+func (x readyIndex) of(t *state.Tx, taskType string, isolated []mapping.SortKey) readyTasks {
+	where, args := filter{isolated: isolated}.where(x.o.Mapping)
+	return readyTasks{x, t, taskType, x.ready + where + ` and task_type = ?`, append(args, taskType)}
+}
+
+func (r readyTasks) with(args ...any) []any { return slices.Concat(r.args, args) }
+
+// lockFirst locks the first n unlocked tasks, and reports whether any has a group. Within a priority, those come first.
+func (r readyTasks) lockFirst(n int) (keys []mapping.SortKey, grouped bool, err error) {
+	var group string
+	scanner := r.o.Keys.Scanner()
+	dest := scanner.Dest(&group)
+	err = r.t.Rows(func(rows *sql.Rows) error {
+		err := rows.Scan(dest...)
+		keys, grouped = append(keys, scanner.Key()), grouped || group != ""
+		return err
+	}, `select `+r.o.Keys.Columns()+`, group_key from `+r.from+` order by priority desc, group_key desc, `+r.inGroup+` limit ?`+r.o.SkipLocked(), r.with(n)...)
+	return keys, grouped, err
+}
+
+// highestPriority returns the highest priority of a task that does not exceed a limit.
+func (r readyTasks) highestPriority(limit int) (priority int, ok bool, err error) {
+	ok, err = found(r.t.Row([]any{&priority}, `select priority from `+r.from+` and priority <= ? order by priority desc limit 1`, r.with(limit)...))
+	return priority, ok, err
+}
+
+// groupsAfter returns the groups of the first n tasks that follow a group, in descending order. The tasks
+// without a group are last, so the empty name starts from the beginning.
+func (r readyTasks) groupsAfter(priority int, after string, n int) (groups []string, err error) {
+	where, args := ``, r.with(priority, n)
+	if after != "" {
+		where, args = ` and group_key < ?`, r.with(priority, after, n)
+	}
+	err = r.t.Rows(func(rows *sql.Rows) error {
+		groups = append(groups, "")
+		return rows.Scan(&groups[len(groups)-1])
+	}, `select group_key from `+r.from+` and priority = ?`+where+` order by group_key desc limit ?`, args...)
+	return slices.Compact(groups), err
+}
+
+// lockInGroup locks the first n unlocked tasks of a group.
+func (r readyTasks) lockInGroup(priority int, group string, n int) ([]mapping.SortKey, error) {
+	return r.o.Keys.Select(r.t, r.from+` and priority = ? and group_key = ? order by `+r.inGroup+` limit ?`+r.o.SkipLocked(), r.with(priority, group, n)...)
+}
