@@ -95,7 +95,7 @@ func (d *database) nativeQueue(name string, start func(handle func()) (stop func
 	d.check(d.pool.QueryRowContext(d.Context(), `select coalesce(max(id), 0) from outbox_tasks`).Scan(&kept))
 	const insert = `insert into outbox_tasks (task_type, payload) select 'job', '{"n": 1}'`
 	return queue{name: name, db: d, start: start, enqueue: func() { d.exec(insert) },
-		unfinished: `select count(*) from outbox_tasks where task_type = 'job' and status in ('PENDING', 'RUNNING') and available_at is null`,
+		unfinished: fmt.Sprintf(`select count(*) from outbox_tasks where task_type = 'job' and status in ('PENDING', 'RUNNING') and available_at is null and id > %d`, kept),
 		fill: func(n int) {
 			if kept == 0 {
 				d.exec(`truncate outbox_tasks`)
@@ -124,6 +124,17 @@ func (d *database) openTable() *rowstore.Store {
 	table, err := pgstore.OpenTable(d.Context(), pgstore.Config{DSN: d.dsn}, rowstore.OutboxTasks)
 	d.check(err)
 	return table
+}
+
+// holdFirstGroup throttles one task.
+func (d *database) holdFirstGroup() {
+	table := d.openTable()
+	tasks, err := table.Tasks(d.Context(), "tasks", time.Minute)
+	d.check(err)
+	first, _, err := tasks.Take(d.Context(), store.TakeParams{Type: "job"})
+	d.check(err)
+	d.check(tasks.End(d.Context(), first, store.Outcome{State: store.Waiting, GroupHold: time.Hour}))
+	d.check(table.Close())
 }
 
 func (d *database) goHandlers(name string) queue {

@@ -107,10 +107,17 @@ func BenchmarkLatency(b *testing.B) {
 }
 
 func BenchmarkMillion(b *testing.B) {
-	for name, values := range map[string]string{"scheduled": `'PENDING', now() + interval '1 day', null`, "finished": `'DONE', null, now()`} {
+	for name, values := range map[string]string{
+		"scheduled": `'PENDING', now() + interval '1 day', null, gen_random_uuid()`, // each in a group of its own
+		"finished":  `'DONE', null, now(), ''`,
+		"held":      `'PENDING', null, null, 'throttled'`,
+	} {
 		b.Run(name, func(b *testing.B) {
 			full := newDatabase(b, outrider.Postgres)
-			full.exec(`insert into outbox_tasks (task_type, status, available_at, done_at) select 'job', ` + values + ` from ` + full.series(million))
+			full.exec(`insert into outbox_tasks (task_type, status, available_at, done_at, group_key) select 'job', ` + values + ` from ` + full.series(million))
+			if name == "held" {
+				full.holdFirstGroup()
+			}
 			compareDrains(b, full.goHandlers(name), newDatabase(b, outrider.Postgres).goHandlers("empty"))
 		})
 	}

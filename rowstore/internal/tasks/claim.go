@@ -63,6 +63,9 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 	if err := c.o.FindSilentFailures(ctx, recheckInterval, c.o.Type); err != nil {
 		return nil, 0, fmt.Errorf("rowstore: evaluate the SQL that selects tasks: %w", err)
 	}
+	if p.GroupLimit > 0 && !c.o.Steering.Detected() { // the limit must apply to the first task after the migration
+		c.o.Steering.Forget()
+	}
 	if _, err := c.o.Steering.Present(ctx); err != nil {
 		return nil, 0, fmt.Errorf("rowstore: claim a task: %w", err)
 	}
