@@ -185,10 +185,7 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 			continue
 		}
 		s.batch.Size, s.batchKind = s.batchSize(i), k
-		taking, cancel := context.WithTimeout(ctx, storeTimeout)
-		t, later, err := s.cfg.Tasks.Take(taking, store.TakeParams{Type: k.name, Except: slices.Sorted(maps.Keys(held)), Rates: k.rates, Batch: &s.batch,
-			GroupLimit: k.GroupConcurrency, MaxAttempts: k.MaxAttempts})
-		cancel()
+		t, later, err := s.take(ctx, k, held)
 		s.logAvailability(ctx, k, err)
 		switch {
 		case err != nil: // it may concern only this type
@@ -204,6 +201,19 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 		}
 	}
 	return nil, wait
+}
+
+func (s *scheduler) take(ctx context.Context, k *kind, held map[string]time.Duration) (*store.Task, time.Duration, error) {
+	p := store.TakeParams{Type: k.name, Rates: k.rates, Batch: &s.batch, GroupLimit: k.GroupConcurrency, MaxAttempts: k.MaxAttempts}
+	if len(held) > 0 {
+		p.Except = slices.Sorted(maps.Keys(held))
+	}
+	if len(s.batch.Claimed) == 0 { // otherwise the call needs no database
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+	}
+	return s.cfg.Tasks.Take(ctx, p)
 }
 
 // batchSize returns how many tasks of the kind at index i can start now. It leaves a share of the
