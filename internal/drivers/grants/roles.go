@@ -105,13 +105,14 @@ func (p *plan) app() {
 		p.onSequence("usage", "outbox_events_id_seq")
 	}
 	if p.Features[Tasks] {
-		p.onTables("insert", "outbox_tasks")
-		if !p.postgres() { // to find and count a duplicate task
-			p.onTables("select (id), select (task_type), select (unique_now), select (asked), update (asked)", "outbox_tasks")
-			// For ON DUPLICATE KEY UPDATE, MariaDB requires UPDATE on every inserted column.
-			for _, column := range []string{"task_id", "task_type", "payload", "unique_key", "unique_kept", "content_type", "headers", "available_at"} {
-				p.onTables("update ("+column+")", "outbox_tasks")
-			}
+		// UPDATE is on the table, because a grant cannot name the columns of a migration that is still to come.
+		p.onTables("insert, update", "outbox_tasks")
+		read := []string{"task_type", "unique_key", "unique_kept", "status", "claimed_by"}
+		if !p.postgres() {
+			read = []string{"id", "task_type", "unique_now", "unique_kept", "status", "claimed_by", "asked"}
+		}
+		for _, column := range read {
+			p.onTables("select ("+column+")", "outbox_tasks")
 		}
 	}
 }
