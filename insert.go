@@ -41,6 +41,8 @@ const (
 	colContentType
 	colHeaders
 	colAvailableAt
+	colGroup
+	colPriority
 
 	fixedColumns = 5
 )
@@ -50,6 +52,7 @@ var optional = []struct {
 	name string
 }{
 	{colKey, "event_key"}, {colContentType, "content_type"}, {colHeaders, "headers"}, {colAvailableAt, "available_at"},
+	{colGroup, "group_key"}, {colPriority, "priority"},
 }
 
 func (c columns) count() int {
@@ -73,6 +76,8 @@ type row struct {
 	headers string // a JSON object; empty: none
 	needs   columns
 	size    int
+
+	replaces bool // the INSERT must lock a duplicate
 }
 
 // newRow prepares an event that was checked.
@@ -189,6 +194,9 @@ func (o *Outbox) begin(s *statement, rows []row) (end string) {
 		if end = " ON CONFLICT DO NOTHING"; s.dialect == MySQL {
 			end = onDuplicate
 		}
+		if rows[0].replaces && s.dialect == Postgres {
+			end = lockDuplicate
+		}
 	}
 	s.WriteString("INSERT INTO " + o.table + " (task_id, task_type, payload, unique_key, unique_kept")
 	return end
@@ -235,6 +243,14 @@ func (o *Outbox) writeRow(s *statement, r *row, cols columns) {
 	if cols&colAvailableAt != 0 {
 		s.WriteString(", ")
 		writeAvailableAt(s, r)
+	}
+	if cols&colGroup != 0 {
+		s.WriteString(", ")
+		s.param(r.task.Group, "")
+	}
+	if cols&colPriority != 0 {
+		s.WriteString(", ")
+		s.param(int64(r.task.Priority), "::smallint")
 	}
 }
 

@@ -174,6 +174,9 @@ func (o *Outbox) hintMigrate() string { return "create the table: outrider migra
 
 // explain adds a hint to what drivers report.
 func (o *Outbox) explain(err error) error {
+	if fix := o.taskTableFix(err); fix != "" {
+		return WithHint(fmt.Errorf("%w: %s", err, fix), fix)
+	}
 	var coded interface{ SQLState() string }
 	if !errors.As(err, &coded) {
 		if explained := o.explainMySQL(err); explained != nil {
@@ -206,6 +209,29 @@ func (o *Outbox) explain(err error) error {
 	}
 	return err
 }
+
+// taskTableFix names the command for a task table that lacks a column, or for a missing privilege on it.
+func (o *Outbox) taskTableFix(err error) string {
+	if o.tasks != nil { // the table of events
+		return ""
+	}
+	var code string
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) {
+		code = coded.SQLState()
+	} else if m := mysqlNumber.FindStringSubmatch(err.Error()); m != nil {
+		code = m[1]
+	}
+	switch {
+	case code == "42703", code == "1054", code == "" && sqliteNoColumn.MatchString(err.Error()):
+		return "upgrade the table: outrider migrate up" + o.migrate
+	case code == "42501", code == "1044", code == "1142", code == "1143":
+		return "grant the privileges of the role app: outrider migrate grants"
+	}
+	return ""
+}
+
+var sqliteNoColumn = regexp.MustCompile(`no such column|has no column named`)
 
 // lockedFile is what SQLite says while another connection writes.
 var lockedFile = regexp.MustCompile(`database( table| schema)? is locked`)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 	"unicode/utf8"
 )
@@ -33,9 +34,9 @@ type Task struct {
 	Traceparent string
 
 	// Unique keeps a second task from being added for the same thing: of one Type and Unique
-	// there is one that is not over. It is not over while it is being done, so for data that
-	// has changed since let Unique name their version, too: what a worker has read already, it
-	// does not read again. At most 255 characters; empty: there can be any number.
+	// there is one that is not over. It is not over while it is being done, so use ReplaceTask
+	// to have it run again for data that has changed since.
+	// At most 255 characters; empty: there can be any number.
 	Unique string
 
 	// Once has Unique hold after the task is done, too, for as long as it is kept.
@@ -48,6 +49,14 @@ type Task struct {
 	// Delay is the same counted from the insert, by the database's clock. Only one of
 	// AvailableAt and Delay may be set.
 	Delay time.Duration
+
+	// Group names what the task belongs to, such as an account, so that a worker can limit the
+	// concurrency of each group. At most 255 characters; empty means none. Group and Priority
+	// need the latest migration of the set tasks.
+	Group string
+
+	// Priority orders the due tasks of a type: higher values run first. From -32768 to 32767.
+	Priority int
 }
 
 // AddTasks stores tasks, as Add does events, and tells how many were added: there is none for
@@ -72,30 +81,46 @@ func (o *Outbox) AddTasks(ctx context.Context, tx Execer, tasks ...Task) (added 
 	}
 	rows, traceparent := make([]row, len(tasks)), o.config.currentTraceparent(ctx)
 	for i := range tasks {
-		t := &tasks[i]
-		e := &Event{
-			ID: t.ID, AggregateType: "task", AggregateID: "task", Type: t.Type, Payload: t.Payload, ContentType: t.ContentType,
-			Headers: t.Headers, Traceparent: cmp.Or(t.Traceparent, traceparent), AvailableAt: t.AvailableAt, Delay: t.Delay,
+		r, refused := o.taskRow(&tasks[i], traceparent)
+		if refused != nil {
+			return 0, refused.ofTask(i)
 		}
-		r := o.config.check(e)
-		if r == nil {
-			r = checkTask(t)
-		}
-		if r != nil {
-			return 0, WithHint(&EventError{Index: i, Field: r.field, Problem: r.problem, task: true}, r.hint)
-		}
-		rows[i] = newRow(e)
-		rows[i].task, rows[i].index = t, i
-		rows[i].size += len(t.Unique)
+		rows[i] = r
+		rows[i].index = i
 	}
 	return o.tasks.writeTasks(ctx, tx, rows)
+}
+
+// taskRow checks a task, and prepares it for a statement.
+func (o *Outbox) taskRow(t *Task, traceparent string) (row, *refusal) {
+	e := &Event{
+		ID: t.ID, AggregateType: "task", AggregateID: "task", Type: t.Type, Payload: t.Payload, ContentType: t.ContentType,
+		Headers: t.Headers, Traceparent: cmp.Or(t.Traceparent, traceparent), AvailableAt: t.AvailableAt, Delay: t.Delay,
+	}
+	if refused := cmp.Or(o.config.check(e), checkTask(t)); refused != nil {
+		return row{}, refused
+	}
+	r := newRow(e)
+	r.task = t
+	r.size += len(t.Unique) + len(t.Group)
+	if t.Group != "" {
+		r.needs |= colGroup
+	}
+	if t.Priority != 0 {
+		r.needs |= colPriority
+	}
+	return r, nil
+}
+
+func (r *refusal) ofTask(index int) error {
+	return WithHint(&EventError{Index: index, Field: r.field, Problem: r.problem, task: true}, r.hint)
 }
 
 // maxTaskText is how many characters the columns of tasks take.
 const maxTaskText = 255
 
 func checkTask(t *Task) *refusal {
-	for _, f := range []struct{ name, value string }{{"Type", t.Type}, {"ContentType", t.ContentType}, {"Unique", t.Unique}} {
+	for _, f := range []struct{ name, value string }{{"Type", t.Type}, {"ContentType", t.ContentType}, {"Unique", t.Unique}, {"Group", t.Group}} {
 		if problem := checkText(f.value); problem != "" {
 			return &refusal{f.name, problem, textHint}
 		}
@@ -105,6 +130,9 @@ func checkTask(t *Task) *refusal {
 	}
 	if t.Once && t.Unique == "" {
 		return &refusal{"Once", "requires Unique", "set Unique to the key that identifies duplicate tasks"}
+	}
+	if t.Priority < math.MinInt16 || t.Priority > math.MaxInt16 {
+		return &refusal{"Priority", "is out of range", "use a value from -32768 to 32767"}
 	}
 	return nil
 }

@@ -42,9 +42,12 @@ type queryTx interface {
 	Commit() error
 }
 
+// lockless is outridertest.Recorder.
+type lockless interface{ KeepTaskOrder() }
+
 // writeTasks inserts checked tasks, and returns how many were new.
 func (o *Outbox) writeTasks(ctx context.Context, tx Execer, rows []row) (added int, err error) {
-	_, recorder := tx.(interface{ KeepTaskOrder() }) // outridertest.Recorder
+	_, recorder := tx.(lockless)
 	if recorder || o.config.Dialect == SQLite || !slices.ContainsFunc(rows, row.isUnique) {
 		return o.write(ctx, tx, rows)
 	}

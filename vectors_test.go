@@ -45,6 +45,8 @@ func (v vectorConfig) config() Config {
 type vectorRow struct {
 	ID, SchemaVersion, Traceparent                                string
 	AggregateType, AggregateID, Type, Key, ContentType, UniqueKey vectors.Text
+	Group                                                         vectors.Text
+	Priority                                                      int
 	Payload                                                       *vectors.Text
 	Headers                                                       map[string]vectors.Text
 	Unordered, Once                                               bool
@@ -67,6 +69,16 @@ func (v vectorRow) event() Event {
 	return e
 }
 
+func (v vectorRow) task() Task {
+	e := v.event()
+	task := Task{ID: e.ID, Type: e.Type, Payload: e.Payload, ContentType: e.ContentType, Headers: e.Headers, Traceparent: e.Traceparent,
+		Unique: string(v.UniqueKey), Once: v.Once, Delay: e.Delay, AvailableAt: e.AvailableAt, Group: string(v.Group), Priority: v.Priority}
+	if v.SchemaVersion != "" {
+		task = task.WithSchemaVersion(v.SchemaVersion)
+	}
+	return task
+}
+
 type vectorInput struct {
 	Name          string
 	Config        vectorConfig
@@ -86,13 +98,7 @@ func (v vectorInput) enqueue(t *testing.T, db Execer) error {
 	}
 	var tasks []Task
 	for _, row := range v.Tasks {
-		e := row.event()
-		task := Task{ID: e.ID, Type: e.Type, Payload: e.Payload, ContentType: e.ContentType, Headers: e.Headers, Traceparent: e.Traceparent,
-			Unique: string(row.UniqueKey), Once: row.Once, Delay: e.Delay, AvailableAt: e.AvailableAt}
-		if row.SchemaVersion != "" {
-			task = task.WithSchemaVersion(row.SchemaVersion)
-		}
-		tasks = append(tasks, task)
+		tasks = append(tasks, row.task())
 	}
 	_, err := o.AddTasks(t.Context(), db, tasks...)
 	return errors.Join(err, o.Add(t.Context(), db, events...))

@@ -18,8 +18,8 @@ import (
 
 // Recorder is an outrider.Execer that keeps events and tasks in memory. Pass it to Outbox.Add and
 // Outbox.AddTasks, of any dialect, in place of a transaction. The Outbox applies its usual checks,
-// and a task whose type and unique key are already recorded is not added. It is safe for
-// concurrent use.
+// and a task whose type and unique key are already recorded is not added. CancelTask, MoveTask and
+// ReplaceTask treat every recorded task as waiting. It is safe for concurrent use.
 type Recorder struct {
 	t testing.TB
 
@@ -68,6 +68,9 @@ func (r *Recorder) ExecContext(ctx context.Context, query string, args ...any) (
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	if strings.HasPrefix(query, "UPDATE ") {
+		return r.update(query, args)
+	}
 	rows, isTask, err := parseInsert(query, args)
 	if err != nil {
 		return nil, fmt.Errorf("outridertest: %w", err)
@@ -95,11 +98,15 @@ var (
 	placeholder = regexp.MustCompile(`(\+ )?(\?|\$\d+)`)
 )
 
+func foreignStatement(query string) error {
+	return fmt.Errorf("a Recorder accepts only the statements of an Outbox; use Watch with a database for %.80q", query)
+}
+
 // parseInsert decodes the INSERT of an Outbox, which has one argument for each column of each row.
 func parseInsert(query string, args []any) (rows []row, isTask bool, err error) {
 	m := insertStatement.FindStringSubmatch(query)
 	if m == nil {
-		return nil, false, fmt.Errorf("a Recorder accepts only the statements of an Outbox; use Watch with a database for %.80q", query)
+		return nil, false, foreignStatement(query)
 	}
 	columns, placeholders := strings.Split(m[1], ", "), placeholder.FindAllString(m[2], -1)
 	if len(placeholders) != len(args) || len(args)%len(columns) != 0 {
@@ -114,7 +121,7 @@ func parseInsert(query string, args []any) (rows []row, isTask bool, err error) 
 	return rows, columns[0] == "task_id", nil
 }
 
-// set assigns an argument of the INSERT. An integer is in microseconds.
+// set assigns an argument of the INSERT. A time or delay is in microseconds.
 func (r *row) set(column string, arg any, isDelay bool) error {
 	switch v := arg.(type) {
 	case nil:
@@ -127,9 +134,12 @@ func (r *row) set(column string, arg any, isDelay bool) error {
 	case time.Time:
 		r.availableAt = v.UTC()
 	case int64:
-		if isDelay {
+		switch {
+		case column == "priority":
+			r.priority = int(v)
+		case isDelay:
 			r.delay = time.Duration(v) * time.Microsecond
-		} else {
+		default:
 			r.availableAt = time.UnixMicro(v).UTC()
 		}
 	default:
@@ -152,6 +162,8 @@ func (r *row) setBytes(column string, value []byte) error {
 		r.key = new(string(value))
 	case "unique_key":
 		r.unique = string(value)
+	case "group_key":
+		r.group = string(value)
 	case "content_type":
 		r.contentType = string(value)
 	case "payload":

@@ -12,11 +12,12 @@ import (
 // row has the columns of an event or a task.
 type row struct {
 	id, aggregateType, aggregateID, messageType string
-	contentType, unique                         string
+	contentType, unique, group                  string
 	key                                         *string // nil: the aggregate ID; empty: unordered
 	payload                                     []byte
 	headers                                     map[string]string
 	traceparent                                 string
+	priority                                    int
 	once                                        bool
 	availableAt                                 time.Time
 	delay                                       time.Duration
@@ -62,5 +63,6 @@ func (r *row) task() outrider.Task {
 	return outrider.Task{
 		ID: r.id, Type: r.messageType, Payload: r.payload, ContentType: cmp.Or(r.contentType, defaultContentType),
 		Headers: r.headers, Traceparent: r.traceparent, Unique: r.unique, Once: r.once, AvailableAt: r.availableAt, Delay: r.delay,
+		Group: r.group, Priority: r.priority,
 	}
 }

@@ -109,19 +109,32 @@ func (w *Watcher) each(scan func(PgxRows) error, query string, args ...any) erro
 // Events returns the events in order. ID and ContentType are filled in, and a Delay appears as AvailableAt.
 func (w *Watcher) Events() (events []outrider.Event) {
 	w.t.Helper()
-	for _, r := range w.read(w.events, "event_id", "event_type, aggregate_type, aggregate_id, event_key, '', false", "") {
+	for _, r := range w.read(w.events, "event_id", "event_type, aggregate_type, aggregate_id, event_key, '', false, '', 0", "") {
 		events = append(events, r.event())
 	}
 	return events
 }
 
-// Tasks returns the tasks in order. ID and ContentType are filled in, and a Delay appears as AvailableAt.
+// Tasks returns the tasks in order, without the canceled ones. ID and ContentType are filled in, and a Delay appears as AvailableAt.
 func (w *Watcher) Tasks() (tasks []outrider.Task) {
 	w.t.Helper()
-	for _, r := range w.read(w.tasks, "task_id", "task_type, '', '', null, coalesce(unique_key, ''), unique_kept", " --set tasks") {
+	for _, r := range w.read(w.tasks, "task_id", "task_type, '', '', null, coalesce(unique_key, ''), unique_kept, "+w.steeringColumns(), " --set tasks") {
 		tasks = append(tasks, r.task())
 	}
 	return tasks
+}
+
+// steeringColumns selects the group and the priority, or their defaults if the table lacks them.
+func (w *Watcher) steeringColumns() string {
+	query, args := "select count(priority) + 1 from "+w.tasks.name+" where 1 = 0", []any(nil)
+	if w.dialect == outrider.Postgres { // a query of a missing column would abort the transaction
+		query, args = "select count(*) from pg_attribute where attrelid = to_regclass($1::text) and attname = 'priority'", []any{w.tasks.name}
+	}
+	var found int64
+	if err := w.each(func(r PgxRows) error { return r.Scan(&found) }, query, args...); err != nil || found == 0 {
+		return "'', 0"
+	}
+	return "group_key, priority"
 }
 
 // Event returns the event of a type. It fails the test unless there is exactly one.
@@ -147,6 +160,9 @@ func (w *Watcher) read(table watchedTable, idColumn, columns, migrateFlags strin
 		w.t.Fatalf("cannot watch %s: %v; to create the table, run: outrider migrate up%s", table.name, table.err, migrateFlags)
 	}
 	varying, where := idColumn+", headers, available_at", fmt.Sprintf("id > %d", table.after)
+	if idColumn == "task_id" {
+		where += " and status <> 'DISCARDED'"
+	}
 	if w.dialect == outrider.Postgres {
 		varying = idColumn + "::text, headers::text, (extract(epoch from available_at) * 1000000)::bigint"
 		if w.inTransaction {
@@ -167,7 +183,7 @@ func (w *Watcher) read(table watchedTable, idColumn, columns, migrateFlags strin
 func scanRow(from PgxRows) (r row, err error) {
 	var id, headers []byte
 	var availableAt *int64
-	err = from.Scan(&id, &headers, &availableAt, &r.payload, &r.contentType, &r.messageType, &r.aggregateType, &r.aggregateID, &r.key, &r.unique, &r.once)
+	err = from.Scan(&id, &headers, &availableAt, &r.payload, &r.contentType, &r.messageType, &r.aggregateType, &r.aggregateID, &r.key, &r.unique, &r.once, &r.group, &r.priority)
 	if err != nil {
 		return r, err
 	}

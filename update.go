@@ -1,0 +1,106 @@
+package outrider
+
+import "cmp"
+
+const (
+	// unfinished repeats a term of the unique index's predicate, so that the database can use that index.
+	unfinished = "status IN ('PENDING', 'RUNNING', 'FAILED')"
+
+	// replaced matches a running task whose row holds a replacement, which a + after the worker's
+	// name marks. The changed name also keeps a worker of any release from completing the row.
+	replaced = "status = 'RUNNING' AND claimed_by LIKE '%+'"
+
+	// lockDuplicate ends an INSERT on PostgreSQL. Unlike DO NOTHING, it locks the existing row.
+	lockDuplicate = " ON CONFLICT (task_type, unique_key) WHERE unique_kept OR " + unfinished + " DO UPDATE SET attempts = 0 WHERE false"
+)
+
+// taskUpdate is an UPDATE of an unfinished task, up to its WHERE clause.
+type taskUpdate struct {
+	statement
+	only string // a further condition; empty: none
+}
+
+func (o *Outbox) newUpdate(only string) *taskUpdate {
+	u := &taskUpdate{statement: statement{dialect: o.config.Dialect}, only: only}
+	u.WriteString("UPDATE " + o.table + " SET ")
+	return u
+}
+
+// cancellation assigns status last, because on MySQL an assignment sees the earlier ones.
+func (o *Outbox) cancellation() *taskUpdate {
+	now := map[Dialect]string{Postgres: "clock_timestamp()", MySQL: mysqlNow, SQLite: sqliteNow}[o.config.Dialect]
+	u := o.newUpdate("status <> 'RUNNING' OR " + replaced)
+	u.WriteString("cancel_requested_at = CASE WHEN status = 'RUNNING' THEN " + now + " END" +
+		", done_at = CASE WHEN status <> 'RUNNING' THEN " + now + " END" +
+		", unique_kept = (unique_kept AND status = 'RUNNING')" +
+		", status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END")
+	return u
+}
+
+func (o *Outbox) move(r *row) *taskUpdate {
+	u := o.newUpdate("status = 'PENDING' OR " + replaced)
+	u.WriteString("available_at = ")
+	writeAvailableAt(&u.statement, r)
+	if u.dialect == MySQL { // which counts only the rows that change
+		u.WriteString(", asked = asked + 1")
+	}
+	return u
+}
+
+func (o *Outbox) replacement(r *row) *taskUpdate {
+	u := o.newUpdate("")
+	set := func(assignment string, arg any, cast string) {
+		u.WriteString(assignment)
+		u.param(arg, cast)
+	}
+	var headers any
+	if r.headers != "" {
+		headers = r.headers
+	}
+	set("task_id = ", eventID(u.dialect, r.id), "::uuid")
+	set(", payload = ", o.payload(r), "::"+o.config.Payload.String())
+	set(", content_type = ", cmp.Or(r.ContentType, defaultContentType), "")
+	set(", headers = ", headers, "::json")
+	u.WriteString(", available_at = ")
+	writeAvailableAt(&u.statement, r)
+	set(", group_key = ", r.task.Group, "")
+	set(", priority = ", int64(r.task.Priority), "::smallint")
+
+	now, marked := "DEFAULT", "rtrim(claimed_by, '+') || '+'"
+	if u.dialect == SQLite {
+		now = sqliteNow
+	}
+	if u.dialect == MySQL {
+		marked = "concat(trim(TRAILING '+' FROM claimed_by), '+')"
+	}
+	u.WriteString(", created_at = " + now + ", attempts = 0, error = NULL, errors = NULL, cancel_requested_at = NULL" +
+		", status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END, claimed_by = " + marked)
+	return u
+}
+
+func (u *taskUpdate) whereID(id int64) *statement {
+	u.WriteString(" WHERE id = ")
+	u.param(id, "")
+	return u.end()
+}
+
+func (u *taskUpdate) whereKey(r *row) *statement {
+	u.WriteString(" WHERE task_type = ")
+	u.param(r.Type, "")
+	if u.dialect == MySQL {
+		u.WriteString(" AND unique_now = ")
+		u.param(r.indexKey(), "")
+	} else {
+		u.WriteString(" AND unique_key = ")
+		u.param(r.task.Unique, "")
+	}
+	return u.end()
+}
+
+func (u *taskUpdate) end() *statement {
+	u.WriteString(" AND " + unfinished)
+	if u.only != "" {
+		u.WriteString(" AND (" + u.only + ")")
+	}
+	return &u.statement
+}
