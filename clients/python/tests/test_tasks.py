@@ -4,6 +4,7 @@ import asyncio
 import base64
 import hmac
 import io
+import json
 import re
 import threading
 import time
@@ -37,9 +38,9 @@ class Receipt:
     order: int
 
 
-def signed(task_type, body, *, key=KEY, age=0, unique_key=""):
+def signed(task_type, body, *, key=KEY, age=0, unique_key="", task_id="task-1"):
     headers = {
-        "webhook-id": "task-1",
+        "webhook-id": task_id,
         "webhook-timestamp": str(int(time.time()) - age),
         "outrider-type": task_type,
         "outrider-aggregate-id": unique_key,
@@ -185,6 +186,45 @@ def test_probe(call: Callable[..., tuple], case: dict, monkeypatch: pytest.Monke
         else:
             assert status == 401
             assert case["result"].replace("mismatch", "does not match") in body
+
+
+@cases("responses", "schedules")
+def test_schedules(call: Callable[..., tuple], case: dict, monkeypatch: pytest.MonkeyPatch) -> None:
+    probe, tasks = load("signatures")["probes"][0], Tasks(SECRET)
+
+    def register() -> None:
+        for h in case["handlers"]:
+            every = timedelta(milliseconds=h["everyMillis"]) if "everyMillis" in h else None
+            tasks.handler(h["type"], cron=h.get("cron"), zone=h.get("zone"), every=every)(lambda: None)
+
+    if case.get("refused"):
+        with pytest.raises(ConfigurationError, match=r"cron|every"):
+            register()
+        return
+    register()
+    monkeypatch.setattr(time, "time", lambda: probe["now"])
+    status, headers, body = call(tasks, "OPTIONS", probe["headers"] | {"outrider-probe": "schedules"}, b"")
+    assert (status, headers["outrider-probe"], headers["content-type"]) == (200, "1", "application/json")
+    assert json.loads(body) == case["body"]
+    assert call(tasks, "OPTIONS", {"outrider-probe": "schedules"}, b"")[0] == 401
+    assert call(tasks, "POST", signed("X", b"{}"), b"{}")[0] == 204
+
+
+@cases("signatures", "cancels")
+def test_cancel(call: Callable[..., tuple], case: dict, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(time, "time", lambda: case["now"])
+    tasks, valid = Tasks(case["secrets"]), case["result"] == "valid"
+
+    def cancel() -> int:
+        return call(tasks, "OPTIONS", case["headers"], b"")[0]
+
+    @tasks.handler("T")
+    def handle(task: TaskRequest) -> str:
+        return f"{task.canceled} {cancel()} {task.canceled}"
+
+    headers = signed("T", b"", task_id=case["headers"]["webhook-id"])
+    assert call_flask(tasks, "POST", headers, b"")[2] == ("False 204 True" if valid else "False 401 False")
+    assert cancel() == (404 if valid else 401)
 
 
 @cases("responses", "deadlines")

@@ -3,7 +3,7 @@
 import pytest
 
 from backends import BACKENDS, Backend, done
-from outrider import Task
+from outrider import ConfigurationError, Task
 from servers import Database
 
 MYSQL = [name for name, (server, *_) in BACKENDS.items() if server != "postgres"]
@@ -34,6 +34,8 @@ async def test_keys_need_not_be_readable(db: Backend) -> None:
         db.database = Database(admin.server, f"mysql://{user}@{admin.url.rpartition('@')[2]}")
         async with db.begin() as tx:
             assert await done(db.Outbox().add_tasks(tx, tasks("k", "k"))) == 1
+            with pytest.raises(ConfigurationError, match="outrider migrate grants"):
+                await done(db.Outbox().cancel_task(tx, "T", "k"))
         assert admin.run("select asked from outbox_tasks") == [(1,)]
     finally:
         admin.run(f"drop user {user}")

@@ -80,23 +80,61 @@ def with_format_placeholders(sql):
     return re.sub(r"\$\d+|\?", "%s", sql.replace("%", "%%"))
 
 
-@cases("statements", "cases")
-def test_statement(case):
-    tx = Recorder(case["config"])
-    enqueue(case, tx)
-    [(sql, args)] = tx.statements
-    assert sql == with_format_placeholders(case["sql"])
-    for actual, expected in zip(args, case["args"], strict=True):
+def assert_arguments(args, wanted):
+    for actual, expected in zip(args, wanted, strict=True):
         if not isinstance(expected, dict):
             assert actual == expected
         elif "json" in expected:
             assert json.loads(actual) == expected["json"]
         else:
             assert actual == instant(expected["time"])
+
+
+@cases("statements", "cases")
+def test_statement(case):
+    tx = Recorder(case["config"])
+    enqueue(case, tx)
+    [(sql, args)] = tx.statements
+    assert sql == with_format_placeholders(case["sql"])
+    assert_arguments(args, case["args"])
     if tx.syntax is Syntax.POSTGRES:
         tx.syntax = Syntax.POSTGRES_NUMBERED
         enqueue(case, tx)
         assert tx.statements[1][0] == case["sql"]
+
+
+class Script(Recorder):
+    def __init__(self, case):
+        super().__init__(case["config"])
+        self.rest = list(case["statements"])
+
+    def execute(self, sql, args):
+        expected = self.rest.pop(0)
+        assert sql == with_format_placeholders(expected["sql"])
+        assert_arguments(args, expected["args"])
+        return expected["result"]
+
+    def query(self, sql, args=()):
+        row_id = self.execute(sql, args)
+        return [] if row_id is None else [(row_id,)]
+
+
+@cases("statements", "changes")
+def test_change(case):
+    tx, outbox, task = Script(case), outbox_for(case["config"]), message(Task, case["task"])
+    call = {
+        "cancel": lambda: outbox.cancel_task(tx, task.type, task.unique_key),
+        "move": lambda: outbox.move_task(
+            tx, task.type, task.unique_key, delay=task.delay, available_at=task.available_at
+        ),
+        "replace": lambda: outbox.replace_task(tx, task),
+    }[case["call"]]
+    if "refused" in case:
+        with pytest.raises(ValidationError, match=snake(case["refused"])):
+            call()
+    else:
+        assert call() is case["returns"]
+    assert not tx.rest
 
 
 @cases("statements", "splits")

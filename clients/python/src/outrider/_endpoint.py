@@ -1,5 +1,6 @@
 """The task protocol, independent of the web framework."""
 
+import json
 import threading
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
@@ -22,9 +23,9 @@ class Response:
     body: bytes = b""
 
 
-def _text(status: int, message: str, *headers: tuple[str, str]) -> Response:
+def _text(status: int, message: str, *headers: tuple[str, str], media: str = "text/plain; charset=utf-8") -> Response:
     body = message.encode(errors="replace")
-    standard = [("content-type", "text/plain; charset=utf-8"), ("content-length", str(len(body)))]
+    standard = [("content-type", media), ("content-length", str(len(body)))]
     return Response(status, [*standard, ("x-content-type-options", "nosniff"), *headers], body)
 
 
@@ -55,13 +56,13 @@ class Endpoint:
         self._keys = keys
         self._handlers = handlers
         self.max_body = max_body
-        self._running: set[str] = set()  # task IDs
+        self._running: dict[str, TaskRequest] = {}  # by task ID
         self._lock = threading.Lock()
 
     def early_response(self, method: str, headers: Mapping[str, bytes], size: int | None) -> Response | None:
         """Return the response to a request whose body must not be read."""
         if method == "OPTIONS":
-            return self._answer_probe(headers)
+            return self._cancel(headers) if headers.get("outrider-cancel") == b"1" else self._answer_probe(headers)
         if method != "POST":
             return _text(405, "a task request must use POST", ("allow", "POST"))
         if size is not None and size > self.max_body:
@@ -71,10 +72,25 @@ class Endpoint:
     def _answer_probe(self, headers: Mapping[str, bytes]) -> Response:
         recognized = ("outrider-probe", "1")
         try:
-            self._keys.verify_probe(headers)
+            self._keys.verify_options(b"outrider-probe", headers)
         except SignatureError as error:
             return _text(401, str(error), recognized)
+        if headers.get("outrider-probe") == b"schedules":
+            schedules = [{"type": name, **h.schedule} for name, h in sorted(self._handlers.items()) if h.schedule]
+            body = json.dumps({"schedules": schedules}, separators=(",", ":"))
+            return _text(200, body, recognized, media="application/json")
         return _text(200, "".join(f"{task_type}\n" for task_type in self._handlers), recognized)
+
+    def _cancel(self, headers: Mapping[str, bytes]) -> Response:
+        try:
+            self._keys.verify_options(b"outrider-cancel", headers)
+        except SignatureError as error:
+            return _text(401, str(error))
+        request = self._running.get(headers["webhook-id"].decode(errors="replace"))
+        if request is None:
+            return _text(404, "this task is not running in this process")
+        object.__setattr__(request, "canceled", True)  # the request is read-only for the handler
+        return Response(204, [])
 
     def _route(self, headers: Mapping[str, bytes], body: bytes) -> Response | tuple[Handler, TaskRequest]:
         """Refuse a task, or mark it as running. In that case, the caller must remove the mark."""
@@ -103,7 +119,7 @@ class Endpoint:
         with self._lock:
             if request.id in self._running:
                 return _text(429, "an earlier attempt of this task is still running", ("outrider-refusal", "running"))
-            self._running.add(request.id)
+            self._running[request.id] = request
         return handler, request
 
     def serve(
@@ -126,7 +142,7 @@ class Endpoint:
         try:
             return _respond(handler.run(request, wait))
         finally:
-            self._running.remove(request.id)
+            del self._running[request.id]
 
     async def serve_async(self, headers: Mapping[str, bytes], body: bytes) -> Response:
         import asyncio  # slow to import, and not needed by synchronous applications
@@ -140,7 +156,7 @@ class Endpoint:
             try:
                 return await handler.run_async(request)
             finally:
-                self._running.remove(request.id)
+                del self._running[request.id]
 
         # If the server cancels the request, a handler in a thread continues, and must keep its mark.
         return _respond(await (run() if handler.is_async else asyncio.shield(run())))

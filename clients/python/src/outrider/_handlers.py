@@ -5,13 +5,14 @@ import logging
 import math
 import typing
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Any, Literal
 
 from . import _payloads
 from ._errors import ConfigurationError
 from ._rows import DEFAULT_CONTENT_TYPE
+from ._schedules import Schedule
 from ._tracing import continued_trace
 
 _log = logging.getLogger("outrider")
@@ -35,6 +36,8 @@ class TaskRequest:
     """When the worker stops waiting for the response, by its clock. Workers of earlier releases send none."""
     headers: Mapping[str, str]
     """The request's headers, with names in lower case."""
+    canceled: bool = field(default=False, compare=False)
+    """Becomes True when the worker asks the handler to stop. Raising then cancels the task; returning completes it."""
 
 
 def _seconds(after: timedelta | float) -> int:
@@ -97,8 +100,9 @@ def _outcome(request: TaskRequest, result: object) -> Outcome:
 
 
 class Handler:
-    def __init__(self, function: Callable[..., object]) -> None:
+    def __init__(self, function: Callable[..., object], schedule: Schedule) -> None:
         self._function = function
+        self.schedule = schedule
         self.is_async = inspect.iscoroutinefunction(function)
         name = getattr(function, "__qualname__", repr(function))
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):

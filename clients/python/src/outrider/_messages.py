@@ -49,6 +49,10 @@ class Task:
     """The task is not added while an unfinished task has the same type and unique key."""
     once: bool = False
     """Keep the unique key reserved after the task is done, until retention deletes the task."""
+    group: str | int | UUID | None = None
+    """What the task belongs to, such as an account. A worker can limit the concurrency of each group."""
+    priority: int = 0
+    """From -32768 to 32767. Among the due tasks of a type, higher values run first."""
     headers: Mapping[str, str] | None = None
     delay: timedelta | None = None
     available_at: datetime | None = None

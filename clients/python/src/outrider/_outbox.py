@@ -1,8 +1,11 @@
 """Enqueueing in the caller's transaction."""
 
 from collections.abc import Callable, Coroutine, Iterable
+from datetime import datetime, timedelta
 from typing import Any, Literal, TypeVar
+from uuid import UUID
 
+from ._changes import Call, Change
 from ._drivers import guarded, transaction
 from ._drivers.base import AsyncDriver
 from ._errors import ConfigurationError
@@ -34,6 +37,9 @@ class BaseOutbox:
         self._rows = RowBuilder(self._limits, self._json_only)
         self._events = InsertBuilder(Table(schema, "outbox_events", "stream"), payload_column)
         self._tasks = InsertBuilder(Table(schema, "outbox_tasks", "tasks"), payload_column)
+
+    def _change(self, call: Call, task: Task) -> Change:
+        return Change(self._tasks, call, self._rows.keyed_task(task))
 
     def _check_dialect(self, syntax: Syntax) -> None:
         if syntax is Syntax.MYSQL:
@@ -71,6 +77,44 @@ class Outbox(BaseOutbox):
         """Enqueue tasks, and return how many were not duplicates. If one is invalid, none is written."""
         return self._write(tx, self._tasks, self._rows.tasks(tasks))
 
+    def cancel_task(self, tx: object, task_type: str, unique_key: str | int | UUID) -> bool:
+        """Discard a waiting or failed task, and free its key. Return False if there is none.
+
+        A running task is left alone, unless it has a replacement: then the worker asks the handler to stop,
+        and discards the replacement.
+        """
+        return self._apply(tx, self._change("cancel", Task(task_type, unique_key=unique_key)))
+
+    def move_task(
+        self,
+        tx: object,
+        task_type: str,
+        unique_key: str | int | UUID,
+        *,
+        delay: timedelta | None = None,
+        available_at: datetime | None = None,
+    ) -> bool:
+        """Set the time of a waiting task or a replacement, by default to now. Return False if there is none."""
+        task = Task(task_type, unique_key=unique_key, delay=delay, available_at=available_at)
+        return self._apply(tx, self._change("move", task))
+
+    def replace_task(self, tx: object, task: Task) -> bool:
+        """Enqueue a task in place of the one with its type and unique key, or after it if that one is running.
+
+        Return False only if a finished task with once holds the key.
+        """
+        return self._apply(tx, self._change("replace", task))
+
+    def _apply(self, tx: object, change: Change) -> bool:
+        db = transaction(tx)
+        self._check_dialect(db.syntax)
+        db.flush()
+        try:
+            return change.run(db)
+        except Exception as error:
+            self._tasks.table.explain_write(error)
+            raise
+
     def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
         db = transaction(tx)
         self._check_dialect(db.syntax)
@@ -81,7 +125,7 @@ class Outbox(BaseOutbox):
                 for insert in builder.statements(db.syntax, batch):
                     added += insert.added(db.execute(insert.sql, insert.args))
         except Exception as error:
-            builder.table.explain(error)
+            builder.table.explain_write(error)
             raise
         return added
 
@@ -112,6 +156,39 @@ class AsyncOutbox(BaseOutbox):
         """See Outbox.add_tasks."""
         return self._write(tx, self._tasks, self._rows.tasks(tasks), int)
 
+    def cancel_task(self, tx: object, task_type: str, unique_key: str | int | UUID) -> Coroutine[Any, Any, bool]:
+        """See Outbox.cancel_task."""
+        return self._apply(tx, self._change("cancel", Task(task_type, unique_key=unique_key)))
+
+    def move_task(
+        self,
+        tx: object,
+        task_type: str,
+        unique_key: str | int | UUID,
+        *,
+        delay: timedelta | None = None,
+        available_at: datetime | None = None,
+    ) -> Coroutine[Any, Any, bool]:
+        """See Outbox.move_task."""
+        task = Task(task_type, unique_key=unique_key, delay=delay, available_at=available_at)
+        return self._apply(tx, self._change("move", task))
+
+    def replace_task(self, tx: object, task: Task) -> Coroutine[Any, Any, bool]:
+        """See Outbox.replace_task."""
+        return self._apply(tx, self._change("replace", task))
+
+    def _apply(self, tx: object, change: Change) -> Coroutine[Any, Any, bool]:
+        async def apply(db: AsyncDriver) -> bool:
+            self._check_dialect(db.syntax)
+            await db.flush()
+            try:
+                return await change.run_async(db)
+            except Exception as error:
+                self._tasks.table.explain_write(error)
+                raise
+
+        return guarded(tx, apply)
+
     def _write(
         self, tx: object, builder: InsertBuilder, rows: list[Row], result: Callable[[int], _T]
     ) -> Coroutine[Any, Any, _T]:
@@ -132,7 +209,7 @@ class AsyncOutbox(BaseOutbox):
                 else:
                     added = await insert_all(db, rows)
             except Exception as error:
-                builder.table.explain(error)
+                builder.table.explain_write(error)
                 raise
             return result(added)
 

@@ -20,12 +20,13 @@ RESERVED_HEADERS = frozenset(
 MICROSECOND = timedelta(microseconds=1)
 
 # Bits for the optional columns. A statement names a column only if one of its rows needs it.
-KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT = 1, 2, 4, 8
+KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT, GROUP, PRIORITY = 1, 2, 4, 8, 16, 32
 
 NOT_A_HEADER_VALUE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udfff]|^[ \t]|[ \t]$")
 _HEADER_NAME = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]+")
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 _MAX_TASK_TEXT = 255  # characters
+_PRIORITY = range(-32768, 32768)
 _MAX_DELAY = MICROSECOND * (2**63 // 1000)  # about 292 years, as in Go
 
 _Message = TypeVar("_Message", Event, Task)
@@ -43,6 +44,8 @@ class Row:
     """None means the aggregate ID, and an empty string means unordered."""
     unique_key: str | None = None
     once: bool = False
+    group: str = ""
+    priority: int = 0
     content_type: str = DEFAULT_CONTENT_TYPE
     headers: str | None = None
     delay: int = 0
@@ -53,7 +56,7 @@ class Row:
         """Return the bytes of the payload and all strings."""
         content_type = self.content_type if self.columns & CONTENT_TYPE else None
         texts = (self.id, self.type, self.aggregate_type, self.aggregate_id, self.key, self.unique_key, self.headers)
-        return len(self.payload or b"") + len("".join(filter(None, (*texts, content_type))).encode())
+        return len(self.payload or b"") + len("".join(filter(None, (*texts, self.group, content_type))).encode())
 
 
 def text_size(field: str, value: object, limit: int | None = None) -> int:
@@ -125,6 +128,15 @@ class RowBuilder:
     def tasks(self, tasks: Iterable[Task]) -> list[Row]:
         return self._build(tasks, Task, self._task)
 
+    def keyed_task(self, task: Task) -> Row:
+        """Check the task of a call that finds it by type and unique key."""
+        [row] = self.tasks((task,))
+        if row.unique_key is None:
+            raise ValidationError("unique_key", "is required to find the task")
+        if row.once:
+            raise ValidationError("once", "cannot be used to replace a task; use add_task")
+        return row
+
     @staticmethod
     def _build(messages: Iterable[_Message], kind: type[_Message], build: Callable[[_Message], Row]) -> list[Row]:
         rows: list[Row] = []
@@ -157,7 +169,10 @@ class RowBuilder:
         row = self._common(task)
         unique_key = "" if task.unique_key is None else _identifier("unique_key", task.unique_key)
         text_size("unique_key", unique_key)
-        for field, text in (("type", row.type), ("content_type", row.content_type), ("unique_key", unique_key)):
+        row.group = "" if task.group is None else _identifier("group", task.group)
+        text_size("group", row.group)
+        texts = {"type": row.type, "content_type": row.content_type, "unique_key": unique_key, "group": row.group}
+        for field, text in texts.items():
             if len(text) > _MAX_TASK_TEXT:
                 raise ValidationError(field, f"has {len(text)} characters, at most {_MAX_TASK_TEXT} are allowed")
         _check_http_value("type", row.type)
@@ -165,6 +180,10 @@ class RowBuilder:
         if task.once and not unique_key:
             raise ValidationError("once", "requires unique_key")
         row.unique_key, row.once = unique_key or None, bool(task.once)
+        if isinstance(task.priority, bool) or not isinstance(task.priority, int) or int(task.priority) not in _PRIORITY:
+            raise ValidationError("priority", "must be an integer from -32768 to 32767")
+        row.priority = int(task.priority)
+        row.columns |= (GROUP if row.group else 0) | (PRIORITY if row.priority else 0)
         return row
 
     def _common(self, message: Event | Task) -> Row:

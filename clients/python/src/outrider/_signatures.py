@@ -96,9 +96,10 @@ class Keys:
         if any(b"\n" in field for field in fields):  # would move the boundaries between the signed fields
             raise SignatureError("the signature does not match, because a header has a line break")
 
-    def verify_probe(self, headers: Mapping[str, bytes]) -> None:
+    def verify_options(self, purpose: bytes, headers: Mapping[str, bytes]) -> None:
+        """Verify a probe or a cancellation."""
         fields = [headers.get(name, b"") for name in ("webhook-id", "webhook-timestamp")]
-        self._verify(headers, "outrider-signature", b"\n".join([b"outrider-probe", *fields, b""]))
+        self._verify(headers, "outrider-signature", b"\n".join([purpose, *fields, b""]))
 
     def verify_webhook(self, headers: Mapping[str, bytes], body: bytes) -> None:
         fields = [headers.get(name, b"") for name in ("webhook-id", "webhook-timestamp")]

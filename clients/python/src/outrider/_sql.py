@@ -8,7 +8,7 @@ from enum import Enum
 from functools import lru_cache
 
 from ._errors import ConfigurationError, MissingTableError, ValidationError
-from ._rows import AVAILABLE_AT, CONTENT_TYPE, HEADERS, KEY, MICROSECOND, Row, text_size
+from ._rows import AVAILABLE_AT, CONTENT_TYPE, GROUP, HEADERS, KEY, MICROSECOND, PRIORITY, Row, text_size
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 
@@ -46,7 +46,7 @@ class Table:
                 raise ConfigurationError("schema has more than 63 bytes, and PostgreSQL would truncate it")
             name = f"{mark}{self.schema.replace(mark, mark * 2)}{mark}.{name}"
         if syntax is not Syntax.POSTGRES_NUMBERED:
-            return before + name.replace("%", "%%") + after.replace("?", "%s")
+            return before + name.replace("%", "%%") + after.replace("%", "%%").replace("?", "%s")
         first, *rest = after.split("?")
         return before + name + first + "".join(f"${n}{text}" for n, text in enumerate(rest, 1))
 
@@ -54,14 +54,28 @@ class Table:
         """Raise an error that names the remedy, if the driver's error has one."""
         code = error_code(error)
         if code in ("42P01", "3F000", 1146, 1049):
-            command = "outrider migrate up"
-            if self.migration_set != "stream":
-                command += f" --set {self.migration_set}"
-            if self.schema:
-                command += f" --schema {shlex.quote(self.schema)}"
+            command = self._migration()
             raise MissingTableError(f"{self.name} does not exist or is not visible; create it: {command}") from error
         if code == "42804":
             raise ConfigurationError(f"payload_column does not match the type of {self.name}.payload") from error
+
+    def explain_write(self, error: Exception) -> None:
+        """Like explain. Writing a task can also need a later migration, or more privileges."""
+        self.explain(error)
+        code = error_code(error) if self.migration_set == "tasks" else None
+        if code in ("42703", 1054):
+            raise ConfigurationError(f"{self.name} lacks a column; upgrade it: {self._migration()}") from error
+        if code in ("42501", 1044, 1142, 1143):
+            remedy = "grant those of the role app: outrider migrate grants"
+            raise ConfigurationError(f"the database user lacks a privilege on {self.name}; {remedy}") from error
+
+    def _migration(self) -> str:
+        command = "outrider migrate up"
+        if self.migration_set != "stream":
+            command += f" --set {self.migration_set}"
+        if self.schema:
+            command += f" --schema {shlex.quote(self.schema)}"
+        return command
 
 
 def error_code(error: BaseException) -> str | int | None:
@@ -77,9 +91,35 @@ def error_code(error: BaseException) -> str | int | None:
     return None
 
 
-_OPTIONAL = ((KEY, "event_key"), (CONTENT_TYPE, "content_type"), (HEADERS, "headers"), (AVAILABLE_AT, "available_at"))
+_OPTIONAL = (
+    (KEY, "event_key"),
+    (CONTENT_TYPE, "content_type"),
+    (HEADERS, "headers"),
+    (AVAILABLE_AT, "available_at"),
+    (GROUP, "group_key"),
+    (PRIORITY, "priority"),
+)
+_CASTS = {
+    "event_id": "::uuid",
+    "task_id": "::uuid",
+    "unique_key": "::text",
+    "unique_kept": "::boolean",
+    "headers": "::json",
+    "available_at": "::timestamptz",
+    "priority": "::smallint",
+}
 _MYSQL = Syntax.MYSQL  # looking up an Enum member is slow before Python 3.12
-_MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))"
+MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))"
+DO_NOTHING = " ON CONFLICT DO NOTHING"
+
+
+def id_argument(row: Row, mysql: bool) -> object:
+    return bytes.fromhex(row.id.replace("-", "")) if mysql else row.id
+
+
+def time_argument(row: Row, mysql: bool) -> object:
+    at = row.available_at
+    return row.delay or ((at - EPOCH) // MICROSECOND if at and mysql else at)
 
 
 @dataclass(slots=True)
@@ -133,10 +173,7 @@ class InsertBuilder:
         delayed = []
         unique = False
         for row in rows:
-            row_id = bytes.fromhex(row.id.replace("-", "")) if mysql else row.id
-            payload: bytes | str | None = row.payload
-            if self._payload_column == "json" and row.payload is not None:
-                payload = row.payload.decode()
+            row_id, payload = id_argument(row, mysql), self.payload_argument(row)
             if self._tasks:
                 args += (row_id, row.type, payload, row.unique_key, row.once)
                 unique = unique or row.unique_key is not None
@@ -152,10 +189,24 @@ class InsertBuilder:
             if columns & HEADERS:
                 args.append(row.headers)
             if columns & AVAILABLE_AT:
-                at = row.available_at
-                args.append(row.delay or ((at - EPOCH) // MICROSECOND if at and mysql else at))
+                args.append(time_argument(row, mysql))
+            if columns & GROUP:
+                args.append(row.group)
+            if columns & PRIORITY:
+                args.append(row.priority)
         build = self._cached_sql if len(rows) <= 200 else self._sql
         return Insert(build(syntax, columns, tuple(delayed), unique), args, len(rows), unique and mysql)
+
+    def payload_argument(self, row: Row) -> bytes | str | None:
+        return row.payload.decode() if self._payload_column == "json" and row.payload is not None else row.payload
+
+    def placeholder(self, column: str, mysql: bool, delayed: bool) -> str:
+        if delayed and column == "available_at":
+            return f"{MYSQL_NOW} + ?" if mysql else "clock_timestamp() + ?::bigint * interval '1 microsecond'"
+        if mysql:
+            return "?"
+        # Without the cast, PostgreSQL would read JSON text as bytea and interpret its backslashes.
+        return f"?::{self._payload_column}" if column == "payload" else "?" + _CASTS.get(column, "")
 
     def _sql(self, syntax: Syntax, columns: int, delayed: tuple[bool, ...], unique: bool) -> str:
         mysql = syntax is Syntax.MYSQL
@@ -164,19 +215,8 @@ class InsertBuilder:
         else:
             names = ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"]
         names += [name for bit, name in _OPTIONAL if columns & bit]
-        # Without the cast, PostgreSQL would read JSON text as bytea and interpret its backslashes.
-        casts = {
-            names[0]: "::uuid",
-            "payload": f"::{self._payload_column}",
-            "unique_key": "::text",
-            "unique_kept": "::boolean",
-            "headers": "::json",
-            "available_at": "::timestamptz",
-        }
-        values = ["?" if mysql else "?" + casts.get(name, "") for name in names]
-        delay = f"{_MYSQL_NOW} + ?" if mysql else "clock_timestamp() + ?::bigint * interval '1 microsecond'"
-        forms = {False: f"({', '.join(values)})", True: f"({', '.join([*values[:-1], delay])})"}
+        forms = {d: f"({', '.join(self.placeholder(name, mysql, d) for name in names)})" for d in (False, True)}
         after = f" ({', '.join(names)}) VALUES {', '.join(forms[d] for d in delayed)}"
         if unique:
-            after += " ON DUPLICATE KEY UPDATE asked = asked + 1" if mysql else " ON CONFLICT DO NOTHING"
+            after += " ON DUPLICATE KEY UPDATE asked = asked + 1" if mysql else DO_NOTHING
         return self.table.statement(syntax, "INSERT INTO ", after)

@@ -1,6 +1,7 @@
 """The registry of task handlers."""
 
 from collections.abc import Callable, Iterable
+from datetime import timedelta
 from typing import TypeVar
 
 from ._asgi import AsgiApplication
@@ -8,6 +9,7 @@ from ._endpoint import Endpoint
 from ._errors import ConfigurationError
 from ._handlers import Handler
 from ._rows import NOT_A_HEADER_VALUE
+from ._schedules import schedule
 from ._signatures import Keys
 from ._wsgi import WsgiApplication
 
@@ -30,23 +32,29 @@ class Tasks:
         self.wsgi = WsgiApplication(self._endpoint)
         """The endpoint for Flask. It runs each call of an async handler on a new event loop."""
 
-    def handler(self, task_type: str) -> Callable[[_Function], _Function]:
+    def handler(
+        self, task_type: str, *, cron: str | None = None, zone: str | None = None, every: timedelta | None = None
+    ) -> Callable[[_Function], _Function]:
         """Register a function, synchronous or async, for a task type.
 
         It may take the payload, a TaskRequest, or both. The payload's annotation selects the decoding:
         bytes, str, a dataclass, a Pydantic model, or by default the content type.
         Returning completes the task, and a returned string is stored as its result. Raise Retry, Defer or Fail for
         the other outcomes. Any other exception is a retry.
+
+        cron or every makes the task recur, with an empty payload, if the worker has endpoint_schedules: true.
+        cron has five fields, or six with seconds first. zone is its IANA time zone, by default UTC.
         """
         if not isinstance(task_type, str):
             raise ConfigurationError('name the task type, as in @tasks.handler("SendReceipt")')
         if not task_type or NOT_A_HEADER_VALUE.search(task_type):
             raise ConfigurationError(f"a worker cannot send the task type {task_type!r} in a header")
+        recurrence = schedule(cron, zone, every)
 
         def register(function: _Function) -> _Function:
             if task_type in self._handlers:
                 raise ConfigurationError(f"the task type {task_type!r} already has a handler")
-            self._handlers[task_type] = Handler(function)
+            self._handlers[task_type] = Handler(function, recurrence)
             return function
 
         return register

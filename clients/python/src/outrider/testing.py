@@ -2,12 +2,13 @@
 
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, TypeVar
 from uuid import UUID
 
 from . import _payloads
+from ._changes import Change
 from ._drivers import async_driver, driver
 from ._handlers import Handler, Outcome, TaskRequest, wait_in_new_loop
 from ._ids import new_id
@@ -63,6 +64,8 @@ class EnqueuedEvent(_Enqueued):
 class EnqueuedTask(_Enqueued):
     unique_key: str | None
     once: bool
+    group: str | None = None
+    priority: int = 0
 
 
 _Item = TypeVar("_Item", EnqueuedEvent, EnqueuedTask)
@@ -91,19 +94,33 @@ def _event(values: Sequence[Any]) -> EnqueuedEvent:
 
 
 def _task(values: Sequence[Any]) -> EnqueuedTask:
-    return EnqueuedTask(**_common(values[:6]), unique_key=values[6], once=bool(values[7]))
+    key, once, group, priority = values[6:]
+    return EnqueuedTask(**_common(values[:6]), unique_key=key, once=bool(once), group=group or None, priority=priority)
+
+
+def _values(row: Row) -> tuple[object, ...]:
+    at = datetime.now(timezone.utc) + timedelta(microseconds=row.delay) if row.delay else row.available_at
+    micros = None if at is None else (at - EPOCH) // timedelta(microseconds=1)
+    return row.id, row.type, row.payload, row.content_type, row.headers, micros
+
+
+def _recorded_task(row: Row) -> EnqueuedTask:
+    return _task((*_values(row), row.unique_key, row.once, row.group, row.priority))
 
 
 def _select(syntax: Syntax, outbox: BaseOutbox, table: Table) -> str:
     kind, rest = "event", "aggregate_type, aggregate_id, event_key"
+    where = ""
     if table.migration_set == "tasks":
-        kind, rest = "task", "unique_key, unique_kept"
+        kind, rest = "task", "unique_key, unique_kept, group_key, priority"
+        # The join supplies the columns that an older table lacks.
+        where = " NATURAL LEFT JOIN (SELECT '' AS group_key, 0 AS priority) absent WHERE status <> 'DISCARDED'"
     columns = f"{kind}_id, {kind}_type, payload, content_type, headers, available_at"
     if syntax is not Syntax.MYSQL:  # casts, because drivers decode uuid, json and timestamptz differently
         payload = "payload::text" if outbox._json_only else "payload"
         micros = "(extract(epoch from available_at) * 1000000)::bigint"
         columns = f"{kind}_id::text, {kind}_type, {payload}, content_type, headers::text, {micros}"
-    return table.statement(syntax, f"SELECT {columns}, {rest} FROM ", " ORDER BY id")
+    return table.statement(syntax, f"SELECT {columns}, {rest} FROM ", f"{where} ORDER BY id")
 
 
 def _read(tx: object, outbox: BaseOutbox, table: Table) -> Sequence[Sequence[Any]]:
@@ -131,7 +148,7 @@ def read_events(outbox: Outbox | AsyncOutbox, tx: object) -> list[EnqueuedEvent]
 
 
 def read_tasks(outbox: Outbox | AsyncOutbox, tx: object) -> list[EnqueuedTask]:
-    """Return the tasks that tx can see, oldest first."""
+    """Return the tasks that tx can see, oldest first, without the canceled ones."""
     return [_task(row) for row in _read(tx, outbox, outbox._tasks.table)]
 
 
@@ -187,17 +204,30 @@ class _Recorder(BaseOutbox):
     def _record(self, builder: InsertBuilder, rows: list[Row]) -> int:
         added = 0
         for row in rows:
-            at = datetime.now(timezone.utc) + timedelta(microseconds=row.delay) if row.delay else row.available_at
-            micros = None if at is None else (at - EPOCH) // timedelta(microseconds=1)
-            values = (row.id, row.type, row.payload, row.content_type, row.headers, micros)
             if builder is self._events:
-                self.events.append(_event((*values, row.aggregate_type, row.aggregate_id, row.key)))
+                self.events.append(_event((*_values(row), row.aggregate_type, row.aggregate_id, row.key)))
             elif row.unique_key and any((t.type, t.unique_key) == (row.type, row.unique_key) for t in self.tasks):
                 continue
             else:
-                self.tasks.append(_task((*values, row.unique_key, row.once)))
+                self.tasks.append(_recorded_task(row))
             added += 1
         return added
+
+    def _record_change(self, change: Change) -> bool:
+        """Treat every recorded task as waiting."""
+        given = _recorded_task(change.row)
+        for i, task in enumerate(self.tasks):
+            if (task.type, task.unique_key) == (given.type, given.unique_key):
+                if change.call == "cancel":
+                    del self.tasks[i]
+                elif change.call == "move":
+                    self.tasks[i] = replace(task, available_at=given.available_at)
+                else:
+                    self.tasks[i] = replace(given, once=task.once)
+                return True
+        if change.call == "replace":
+            self.tasks.append(given)
+        return change.call == "replace"
 
 
 class FakeOutbox(_Recorder, Outbox):
@@ -206,12 +236,18 @@ class FakeOutbox(_Recorder, Outbox):
     def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
         return self._record(builder, rows)
 
+    def _apply(self, tx: object, change: Change) -> bool:
+        return self._record_change(change)
+
 
 class FakeAsyncOutbox(_Recorder, AsyncOutbox):
     """The asynchronous form of FakeOutbox. A call that is not awaited records nothing."""
 
     async def _write(self, tx: object, builder: InsertBuilder, rows: list[Row], result: Callable[[int], _T]) -> _T:
         return result(self._record(builder, rows))
+
+    async def _apply(self, tx: object, change: Change) -> bool:
+        return self._record_change(change)
 
 
 class FakeInbox(Inbox):

@@ -1,0 +1,115 @@
+"""Canceling, moving and replacing a task by its type and unique key.
+
+A + at the end of claimed_by marks a running task whose row holds a replacement.
+"""
+
+from collections.abc import Generator, Sequence
+from typing import Any, Literal, NamedTuple
+
+from ._drivers.base import AsyncDriver, Driver
+from ._rows import Row
+from ._sql import DO_NOTHING, MYSQL_NOW, InsertBuilder, Syntax, id_argument, time_argument
+
+Call = Literal["cancel", "move", "replace"]
+
+_UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')"
+_REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'"
+_CONDITIONS = {
+    "cancel": f"{_UNFINISHED} AND (status <> 'RUNNING' OR {_REPLACED})",
+    "move": f"{_UNFINISHED} AND (status = 'PENDING' OR {_REPLACED})",
+    "replace": _UNFINISHED,
+}
+# Unlike DO NOTHING, this locks the existing row.
+_LOCK_DUPLICATE = (
+    f" ON CONFLICT (task_type, unique_key) WHERE unique_kept OR {_UNFINISHED} DO UPDATE SET attempts = 0 WHERE false"
+)
+
+
+class _Statement(NamedTuple):
+    sql: str
+    args: Sequence[object]
+    is_query: bool = False
+
+
+# Yields statements, and receives their rows or their numbers of affected rows.
+_Steps = Generator[_Statement, Any, bool]
+
+
+class Change:
+    """One call. Its steps do no I/O, so that the synchronous and asynchronous drivers share them."""
+
+    def __init__(self, builder: InsertBuilder, call: Call, row: Row) -> None:
+        self._builder, self.call, self.row = builder, call, row
+
+    def run(self, db: Driver) -> bool:
+        steps, result = self._steps(db.syntax), None
+        while not isinstance(step := _advance(steps, result), bool):
+            result = (db.query if step.is_query else db.execute)(step.sql, step.args)
+        return step
+
+    async def run_async(self, db: AsyncDriver) -> bool:
+        steps, result = self._steps(db.syntax), None
+        while not isinstance(step := _advance(steps, result), bool):
+            result = await (db.query if step.is_query else db.execute)(step.sql, step.args)
+        return step
+
+    def _steps(self, syntax: Syntax) -> _Steps:
+        row, table = self.row, self._builder.table
+        assignments, args = self._assignments(syntax is Syntax.MYSQL)
+
+        def update(where: str, *values: object) -> _Statement:
+            after = f" SET {assignments} WHERE {where} AND {_CONDITIONS[self.call]}"
+            return _Statement(table.statement(syntax, "UPDATE ", after), [*args, *values])
+
+        if syntax is Syntax.MYSQL:  # an UPDATE of an absent key would lock a range of the unique index
+            where, key = "task_type = ? AND unique_now = ?", (row.type, f"{row.unique_key}.")
+            found = yield _Statement(table.statement(syntax, "SELECT id FROM ", f" WHERE {where}"), key, is_query=True)
+            changed = bool(found) and (yield update("id = ?", found[0][0])) > 0
+        else:
+            where, key = "task_type = ? AND unique_key = ?", (row.type, f"{row.unique_key}")
+            changed = (yield update(where, *key)) > 0
+        if changed or self.call != "replace":
+            return changed
+        [insert] = self._builder.statements(syntax, [row])
+        sql = insert.sql if syntax is Syntax.MYSQL else insert.sql.removesuffix(DO_NOTHING) + _LOCK_DUPLICATE
+        if insert.added((yield _Statement(sql, insert.args))):
+            return True
+        # The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
+        return bool((yield update(where, *key)))
+
+    def _assignments(self, mysql: bool) -> tuple[str, list[object]]:
+        if self.call == "cancel":
+            now = MYSQL_NOW if mysql else "clock_timestamp()"
+            return (  # status is last, because on MySQL an assignment sees the earlier ones
+                f"cancel_requested_at = CASE WHEN status = 'RUNNING' THEN {now} END, "
+                f"done_at = CASE WHEN status <> 'RUNNING' THEN {now} END, "
+                "unique_kept = (unique_kept AND status = 'RUNNING'), "
+                "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END"
+            ), []
+        row, builder = self.row, self._builder
+        values = {"available_at": time_argument(row, mysql)}
+        rest = ", asked = asked + 1" if mysql else ""  # MySQL counts only the rows that change
+        if self.call == "replace":
+            values = {
+                "task_id": id_argument(row, mysql),
+                "payload": builder.payload_argument(row),
+                "content_type": row.content_type,
+                "headers": row.headers,
+                **values,
+                "group_key": row.group,
+                "priority": row.priority,
+            }
+            marked = "concat(trim(TRAILING '+' FROM claimed_by), '+')" if mysql else "rtrim(claimed_by, '+') || '+'"
+            rest = (
+                ", created_at = DEFAULT, attempts = 0, error = NULL, errors = NULL, cancel_requested_at = NULL, "
+                f"status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END, claimed_by = {marked}"
+            )
+        bound = ", ".join(f"{name} = {builder.placeholder(name, mysql, row.delay > 0)}" for name in values)
+        return bound + rest, list(values.values())
+
+
+def _advance(steps: _Steps, result: object) -> _Statement | bool:
+    try:
+        return steps.send(result)
+    except StopIteration as end:
+        return bool(end.value)
