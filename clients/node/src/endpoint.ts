@@ -5,7 +5,8 @@ import { isHeaderValue, TextHeaders } from "./header.js";
 import type { AnyTasks } from "./message.js";
 import { completion, Fail, failure, isOutcome, textResponse } from "./outcome.js";
 import { decodePayload, JSON_TYPE, type Received } from "./payload.js";
-import { PROBE, type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
+import { describeSchedules, type Schedule } from "./schedule.js";
+import { CANCEL, PROBE, type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
 
 /** A handler of the Fetch API, as used by Next.js and Hono. `toExpress` adapts it to Express and node:http. */
 export type FetchHandler = (request: Request) => Promise<Response>;
@@ -19,7 +20,7 @@ export interface Delivery<Payload = unknown> {
   body: Buffer;
   /** Includes custom headers and `traceparent`. Names are case-insensitive. The signature does not cover them. */
   headers: ReadonlyMap<string, string>;
-  /** Aborted if Outrider stops waiting for the response. */
+  /** Aborted if Outrider stops waiting for the response, or cancels the task. Throwing then cancels it; returning completes it. */
   signal: AbortSignal;
 }
 
@@ -61,15 +62,19 @@ export interface EndpointOptions {
 /**
  * Returns the endpoint of an Outrider worker. It verifies each request and calls the handler of its type.
  * A task without a handler gets status 503, and waits. Throws if a secret is missing or invalid.
- * Route POST and OPTIONS requests to it; the latter are the probes of the worker and `outrider doctor`.
+ * Route POST and OPTIONS requests to it; the latter are probes and cancellations.
+ * `schedules` makes the tasks of some types recur.
  */
-export function taskEndpoint<Tasks = AnyTasks>(options: EndpointOptions & { handlers: TaskHandlers<Tasks> }): FetchHandler {
+export function taskEndpoint<Tasks = AnyTasks>(
+  options: EndpointOptions & { handlers: TaskHandlers<Tasks>; schedules?: Partial<Record<keyof Tasks, Schedule>> | undefined },
+): FetchHandler {
   const handlers = new Map(Object.entries(options.handlers as TaskHandlers));
   for (const [type, handler] of handlers) {
     if (!type || !isHeaderValue(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
     checkHandler(`handlers.${type}`, handler);
   }
-  const running = new Set<string>();
+  const schedules = describeSchedules(options.schedules ?? {}, handlers);
+  const running = new Map<string, AbortController>();
   const serveTask = endpoint(TASK, options, async (request, body) => {
     const { headers } = request;
     const type = textHeader(headers, "outrider-type");
@@ -81,26 +86,53 @@ export function taskEndpoint<Tasks = AnyTasks>(options: EndpointOptions & { hand
     const deadline = /^\d{1,14}$/.test(millis) ? new Date(Number(millis)) : undefined;
     const id = textHeader(headers, "webhook-id");
     if (running.has(id)) return textResponse(429, "an earlier attempt of this task is still running", { "outrider-refusal": "running" });
-    running.add(id);
+    const controller = new AbortController();
+    const disconnect = (): void => {
+      controller.abort(request.signal.reason);
+    };
+    if (request.signal.aborted) disconnect();
+    request.signal.addEventListener("abort", disconnect);
+    running.set(id, controller);
     try {
-      return await run(handler, request, body, { type, uniqueKey, schemaVersion, deadline, attempt: Number(headers.get("outrider-attempt")) || 1 });
+      const attempt = Number(headers.get("outrider-attempt")) || 1;
+      return await run(handler, { headers, signal: controller.signal }, body, { type, uniqueKey, schemaVersion, deadline, attempt });
     } finally {
+      request.signal.removeEventListener("abort", disconnect);
       running.delete(id);
     }
   });
   const probes = new Verifier(PROBE, options.secrets);
-  return async (request) => (request.method === "OPTIONS" ? answerProbe(probes, request.headers, [...handlers.keys()]) : serveTask(request));
+  const cancels = new Verifier(CANCEL, options.secrets);
+  return async (request) => {
+    const { method, headers } = request;
+    if (method !== "OPTIONS") return serveTask(request);
+    if (headers.get("outrider-cancel") === "1") return unauthorized(cancels, headers, {}) ?? cancel(running.get(textHeader(headers, "webhook-id")));
+    return unauthorized(probes, headers, RECOGNIZED) ?? answerProbe(headers, [...handlers.keys()], schedules);
+  };
 }
 
-function answerProbe(verifier: Verifier, headers: Headers, types: string[]): Response {
-  const recognized = { "outrider-probe": "1" };
+const RECOGNIZED = { "outrider-probe": "1" };
+
+/** Returns the refusal of an OPTIONS request that is not correctly signed. */
+function unauthorized(verifier: Verifier, headers: Headers, responseHeaders: Record<string, string>): Response | undefined {
   try {
     verifier.checkHeaders(headers);
     verifier.checkSignature(headers, new Uint8Array());
+    return undefined;
   } catch (error) {
-    return textResponse(401, messageOf(error), recognized);
+    return textResponse(401, messageOf(error), responseHeaders);
   }
-  return textResponse(200, types.map((type) => `${type}\n`).join(""), recognized);
+}
+
+function answerProbe(headers: Headers, types: string[], schedules: string): Response {
+  if (headers.get("outrider-probe") === "schedules") return new Response(schedules, { headers: { ...RECOGNIZED, "content-type": "application/json" } });
+  return textResponse(200, types.map((type) => `${type}\n`).join(""), RECOGNIZED);
+}
+
+function cancel(task: AbortController | undefined): Response {
+  if (!task) return textResponse(404, "this task is not running in this process");
+  task.abort(new DOMException("the task was canceled", "AbortError"));
+  return new Response(null, { status: 204 });
 }
 
 /** Returns the endpoint of an HTTP destination. It verifies each event webhook and calls the handler. */
@@ -154,7 +186,7 @@ async function readBody(request: Request, limit: number): Promise<Buffer | undef
   return Buffer.concat(chunks);
 }
 
-async function run<Message extends Delivery>(handler: Handler<Message>, request: Request, body: Buffer, details: Omit<Message, keyof Delivery>): Promise<Response> {
+async function run<Message extends Delivery>(handler: Handler<Message>, request: Pick<Request, "headers" | "signal">, body: Buffer, details: Omit<Message, keyof Delivery>): Promise<Response> {
   const { headers, signal } = request;
   let payload: unknown;
   try {

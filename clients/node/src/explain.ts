@@ -40,6 +40,11 @@ function shellQuote(word: string): string {
 
 function hint(code: string | undefined, { set, schema }: TableName): string | undefined {
   const flags = set === "stream" ? "" : ` --set ${set}`;
+  if (set === "tasks") {
+    if (code === "42703") return `upgrade the table: outrider migrate up${flags}${schema === undefined ? "" : ` --schema ${shellQuote(schema)}`}`;
+    if (code === "1054") return `upgrade the table: outrider migrate up${flags}`;
+    if (["42501", "1044", "1142", "1143"].includes(code ?? "")) return "grant the privileges of the role app: outrider migrate grants";
+  }
   switch (code) {
     case "42P01":
     case "3F000":

@@ -7,9 +7,10 @@ export { DatabaseError, OutriderError, SignatureError, TransactionRequiredError,
 export { toExpress } from "./express.js";
 export { newId } from "./id.js";
 export { Inbox } from "./inbox.js";
-export type { AnyTasks, MessageOptions, NewEvent, NewTask, TaskOptions } from "./message.js";
+export type { AnyTasks, Due, MessageOptions, NewEvent, NewTask, TaskOptions } from "./message.js";
 export { Outbox } from "./outbox.js";
 export { Defer, Fail, Retry } from "./outcome.js";
 export type { Jsonify, Received } from "./payload.js";
+export type { Schedule } from "./schedule.js";
 export { verifyWebhook } from "./signature.js";
 export type { RequestHeaders, Secrets } from "./signature.js";

@@ -36,7 +36,14 @@ export interface TaskOptions extends MessageOptions {
   uniqueKey?: string | undefined;
   /** Keeps `uniqueKey` in force after the task is done, until retention deletes the task. */
   once?: boolean | undefined;
+  /** What the task belongs to, such as an account. A worker can limit the concurrency of each group. At most 255 characters. */
+  group?: string | undefined;
+  /** From -32768 to 32767. Among the due tasks of a type, higher values run first. Default: 0. */
+  priority?: number | undefined;
 }
+
+/** The earliest time at which a task runs. Without either property, it is due now. */
+export type Due = Pick<MessageOptions, "delayMs" | "availableAt">;
 
 /** The default for a type that maps task types to payload types, such as `{ SendMail: { to: string } }`. */
 export type AnyTasks = Record<string, unknown>;

@@ -1,10 +1,11 @@
 import { channel } from "node:diagnostics_channel";
+import { type Call, Change } from "./change.js";
 import { checkDialect, type Config, configure, type OutboxOptions } from "./config.js";
 import { sessionOf, type Transaction } from "./drivers/index.js";
 import { OutriderError } from "./errors.js";
 import { explain } from "./explain.js";
-import type { AnyTasks, NewEvent, NewTask } from "./message.js";
-import { type Row, RowBuilder } from "./row.js";
+import type { AnyTasks, Due, NewEvent, NewTask } from "./message.js";
+import { type Row, RowBuilder, type TaskRow } from "./row.js";
 import { Insert, TABLES } from "./statement.js";
 import { isUnique, sortUnique, withoutDuplicates } from "./unique.js";
 
@@ -15,6 +16,8 @@ export interface Enqueued {
   outbox: object;
   schema: string | undefined;
   rows: readonly Row[];
+  /** Set if the call has changed the task with the key of its one row. */
+  change?: Call;
 }
 
 /**
@@ -61,6 +64,43 @@ export class Outbox<Tasks = AnyTasks> {
     const rows = Array.from(isBatch(input) ? input : [input], (task, i) => new RowBuilder(this.config, "task", i).task(task));
     const added = await this.write(tx, "task", rows);
     return isBatch(input) ? added : added === 1;
+  }
+
+  /**
+   * Discards a waiting or failed task, and frees its key. Returns false if there is none. A running task is left alone,
+   * unless it has a replacement: then the worker asks the handler to stop, and discards the replacement.
+   */
+  async cancelTask(tx: Transaction, type: keyof Tasks & string, uniqueKey: string): Promise<boolean> {
+    return this.change(tx, "cancel", new RowBuilder(this.config, "task", 0).keyedTask({ type, uniqueKey }));
+  }
+
+  /** Sets the time of a waiting task or a replacement, by default to now. Returns false if there is none. */
+  async moveTask(tx: Transaction, type: keyof Tasks & string, uniqueKey: string, to: Due = {}): Promise<boolean> {
+    return this.change(tx, "move", new RowBuilder(this.config, "task", 0).movedTask(type, uniqueKey, to));
+  }
+
+  /**
+   * Enqueues a task in place of the one with its type and `uniqueKey`, or after it if that one is running.
+   * Returns false only if a finished task with `once` holds the key.
+   */
+  async replaceTask(tx: Transaction, task: NewTask<Tasks> & { uniqueKey: string }): Promise<boolean> {
+    return this.change(tx, "replace", new RowBuilder(this.config, "task", 0).keyedTask(task));
+  }
+
+  /** Applies a call to the task that holds the key of a checked row. */
+  protected async change(tx: Transaction, call: Call, row: TaskRow): Promise<boolean> {
+    const { config } = this;
+    const session = sessionOf(tx);
+    checkDialect(config, session.dialect);
+    let changed: boolean;
+    try {
+      changed = await new Change(config, session, call, row).run();
+    } catch (error) {
+      if (error instanceof OutriderError) throw error;
+      throw explain(`${call} a task in`, { set: "tasks", name: TABLES.task, schema: config.schema }, error);
+    }
+    if (changed && enqueued.hasSubscribers) enqueued.publish({ outbox: this, schema: config.schema, rows: [row], change: call } satisfies Enqueued);
+    return changed;
   }
 
   /** Inserts checked rows, and returns how many were new. */

@@ -3,7 +3,7 @@ import type { Config, Limits } from "./config.js";
 import { messageOf, ValidationError } from "./errors.js";
 import { isHeaderName, isHeaderValue } from "./header.js";
 import { isId, newId } from "./id.js";
-import type { MessageOptions, NewEvent, NewTask } from "./message.js";
+import type { Due, MessageOptions, NewEvent, NewTask } from "./message.js";
 import { asBuffer, JSON_TYPE, parseJson, stringifyJson } from "./payload.js";
 import { currentTraceparent, isTraceparent } from "./trace.js";
 
@@ -34,6 +34,9 @@ export interface TaskRow {
   content: Content;
   uniqueKey: string | null;
   once: boolean;
+  /** An empty string means none. */
+  group: string;
+  priority: number;
 }
 
 export type Row = EventRow | TaskRow;
@@ -41,7 +44,7 @@ export type Row = EventRow | TaskRow;
 const SHARED = ["type", "payload", "id", "contentType", "headers", "schemaVersion", "traceparent", "delayMs", "availableAt"];
 const PROPERTIES = {
   event: new Set(["aggregateType", "aggregateId", ...SHARED, "key", "unordered"]),
-  task: new Set([...SHARED, "uniqueKey", "once"]),
+  task: new Set([...SHARED, "uniqueKey", "once", "group", "priority"]),
 };
 const RESERVED_HEADERS = ["id", "type", "aggregate_type", "aggregate_id", "content_type", "created_at", "traceparent", "sequence"];
 const MAX_TASK_CHARACTERS = 255;
@@ -85,7 +88,25 @@ export class RowBuilder {
     this.checkHttpValue("type", content.type);
     this.checkHttpValue("contentType", content.contentType);
     if (task.once && !uniqueKey) this.refuse("once", "requires uniqueKey");
-    return { kind: "task", content, uniqueKey: uniqueKey || null, once: Boolean(task.once) };
+    const group = this.text("group", task.group ?? "");
+    this.checkCharacters("group", group);
+    const priority = task.priority ?? 0;
+    if (!Number.isInteger(priority) || priority < -32768 || priority > 32767) this.refuse("priority", "is not an integer from -32768 to 32767");
+    return { kind: "task", content, uniqueKey: uniqueKey || null, once: Boolean(task.once), group, priority };
+  }
+
+  /** Checks the task of a call that finds it by type and unique key. */
+  keyedTask(task: NewTask): TaskRow {
+    const row = this.task(task);
+    if (row.uniqueKey === null) this.refuse("uniqueKey", "is required to find the task");
+    if (row.once) this.refuse("once", "cannot be used to replace a task; use enqueueTask");
+    return row;
+  }
+
+  /** Checks the arguments of moveTask. */
+  movedTask(type: string, uniqueKey: string, to: Due): TaskRow {
+    if (typeof to !== "object" || isDate(to)) this.refuse("availableAt", "must be given as { availableAt } or { delayMs }");
+    return this.keyedTask({ ...to, type, uniqueKey });
   }
 
   private refuse(field: string, problem: string): never {

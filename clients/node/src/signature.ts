@@ -38,6 +38,11 @@ export const PROBE: Scheme = {
   prefix: (header) => `outrider-probe\n${header("webhook-id")}\n${header("webhook-timestamp")}\n`,
 };
 
+export const CANCEL: Scheme = {
+  header: "outrider-signature",
+  prefix: (header) => `outrider-cancel\n${header("webhook-id")}\n${header("webhook-timestamp")}\n`,
+};
+
 function rawHeader(headers: RequestHeaders, name: string): string {
   if (typeof headers.get === "function") return headers.get(name) ?? "";
   return String(Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1] ?? "");

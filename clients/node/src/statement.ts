@@ -16,6 +16,7 @@ const CASTS: Partial<Record<string, string>> = {
   unique_kept: "::boolean",
   headers: "::json",
   available_at: "::timestamptz",
+  priority: "::smallint",
 };
 const FIXED_COUNT = 5;
 
@@ -24,12 +25,15 @@ const KEY = 1;
 const CONTENT_TYPE = 2;
 const HEADERS = 4;
 const AVAILABLE_AT = 8;
-const OPTIONAL_COLUMNS = Array.from({ length: 16 }, (_, set) =>
-  ["event_key", "content_type", "headers", "available_at"].filter((_name, bit) => set & (1 << bit)),
+const GROUP = 16;
+const PRIORITY = 32;
+const OPTIONAL_COLUMNS = Array.from({ length: 64 }, (_, set) =>
+  ["event_key", "content_type", "headers", "available_at", "group_key", "priority"].filter((_name, bit) => set & (1 << bit)),
 );
 
 const MAX_BYTES = { postgres: 8 << 20, mysql: 4 << 20 };
-const MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))";
+export const DO_NOTHING = " ON CONFLICT DO NOTHING";
+export const MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))";
 
 /** Statement texts by their shape. Only small batches recur often enough to be worth keeping. */
 const texts = new WeakMap<Config, Map<string, string>>();
@@ -84,7 +88,7 @@ export class Insert {
     const { content } = row;
     const { parameters, columns } = this;
     const id = idParameter(this.dialect, content.id);
-    const payload = this.config.payloadColumn === "json" ? (content.payload?.toString() ?? null) : content.payload;
+    const payload = payloadParameter(this.config, content);
     if (row.kind === "event") {
       parameters.push(id, row.aggregateType, row.aggregateId, content.type, payload);
       if (columns & KEY) parameters.push(row.key);
@@ -93,13 +97,10 @@ export class Insert {
     }
     if (columns & CONTENT_TYPE) parameters.push(content.contentType);
     if (columns & HEADERS) parameters.push(content.headers);
-    if (columns & AVAILABLE_AT) parameters.push(this.availableAt(content));
-  }
-
-  private availableAt({ delayMicros, availableAt }: Content): Parameter {
-    if (delayMicros > 0) return BigInt(delayMicros);
-    // A Date parameter would depend on the time zones of the driver and the session.
-    return availableAt && (this.dialect === "postgres" ? availableAt.toISOString() : BigInt(availableAt.getTime()) * 1000n);
+    if (columns & AVAILABLE_AT) parameters.push(timeParameter(this.dialect, content));
+    if (row.kind === "event") return;
+    if (columns & GROUP) parameters.push(row.group);
+    if (columns & PRIORITY) parameters.push(BigInt(row.priority));
   }
 
   private cachedText(): string {
@@ -120,16 +121,9 @@ export class Insert {
     const mysql = dialect === "mysql";
     const names = [...FIXED_COLUMNS[kind], ...optionalColumns(this.columns)];
     let position = 0;
-    const value = (name: string, { content }: Row): string => {
-      position++;
-      if (name === "available_at" && content.delayMicros > 0) {
-        return mysql ? `${MYSQL_NOW} + ?` : `clock_timestamp() + $${position}::bigint * interval '1 microsecond'`;
-      }
-      return mysql ? "?" : `$${position}${name === "payload" ? `::${config.payloadColumn}` : (CASTS[name] ?? "")}`;
-    };
-    const values = this.rows.map((row) => `(${names.map((name) => value(name, row)).join(", ")})`);
+    const values = this.rows.map(({ content }) => `(${names.map((name) => placeholder(config, dialect, name, content, ++position)).join(", ")})`);
     // The update always changes the row, so the count does not depend on the connection's FOUND_ROWS flag.
-    const conflict = mysql ? " ON DUPLICATE KEY UPDATE asked = asked + 1" : " ON CONFLICT DO NOTHING";
+    const conflict = mysql ? " ON DUPLICATE KEY UPDATE asked = asked + 1" : DO_NOTHING;
     const table = qualifier(dialect, config.schema) + quote(dialect, TABLES[kind]);
     return `INSERT INTO ${table} (${names.join(", ")}) VALUES ${values.join(", ")}${this.unique ? conflict : ""}`;
   }
@@ -138,6 +132,25 @@ export class Insert {
 /** Returns an ID in the form of its column. MySQL has no UUID type. */
 export function idParameter(dialect: Dialect, id: string): Parameter {
   return dialect === "mysql" ? Buffer.from(id.replaceAll("-", ""), "hex") : id;
+}
+
+export function payloadParameter(config: Config, { payload }: Content): Parameter {
+  return config.payloadColumn === "json" ? (payload?.toString() ?? null) : payload;
+}
+
+export function timeParameter(dialect: Dialect, { delayMicros, availableAt }: Content): Parameter {
+  if (delayMicros > 0) return BigInt(delayMicros);
+  // A Date parameter would depend on the time zones of the driver and the session.
+  return availableAt && (dialect === "postgres" ? availableAt.toISOString() : BigInt(availableAt.getTime()) * 1000n);
+}
+
+/** Returns the expression for a column's parameter. Positions start at 1. */
+export function placeholder(config: Config, dialect: Dialect, column: string, content: Content, position: number): string {
+  const mysql = dialect === "mysql";
+  if (column === "available_at" && content.delayMicros > 0) {
+    return mysql ? `${MYSQL_NOW} + ?` : `clock_timestamp() + $${position}::bigint * interval '1 microsecond'`;
+  }
+  return mysql ? "?" : `$${position}${column === "payload" ? `::${config.payloadColumn}` : (CASTS[column] ?? "")}`;
 }
 
 function optionalColumns(set: number): string[] {
@@ -150,7 +163,9 @@ function neededColumns(row: Row): number {
     (row.kind === "event" && row.key !== null ? KEY : 0) |
     (contentType === JSON_TYPE ? 0 : CONTENT_TYPE) |
     (headers === null ? 0 : HEADERS) |
-    (delayMicros > 0 || availableAt ? AVAILABLE_AT : 0)
+    (delayMicros > 0 || availableAt ? AVAILABLE_AT : 0) |
+    (row.kind === "task" && row.group ? GROUP : 0) |
+    (row.kind === "task" && row.priority ? PRIORITY : 0)
   );
 }
 
@@ -160,6 +175,6 @@ function mostBytes(text: string): number {
 
 function sizeOf(row: Row, bytes: (text: string) => number): number {
   const { id, type, payload, contentType, headers } = row.content;
-  const names = row.kind === "event" ? row.aggregateType + row.aggregateId + (row.key ?? "") : (row.uniqueKey ?? "");
+  const names = row.kind === "event" ? row.aggregateType + row.aggregateId + (row.key ?? "") : (row.uniqueKey ?? "") + row.group;
   return (payload?.length ?? 0) + id.length + bytes(type + names + (contentType === JSON_TYPE ? "" : contentType) + (headers ?? ""));
 }

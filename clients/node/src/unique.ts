@@ -7,7 +7,7 @@ import { TABLES } from "./statement.js";
 const MAX_LOOKUP = 100;
 
 /** Returns the values of task_type and unique_now, or nothing for a row without a unique key. */
-function indexKey(row: Row): string[] {
+export function indexKey(row: Row): string[] {
   return row.kind === "task" && row.uniqueKey !== null ? [row.content.type, `${row.uniqueKey}.`] : [];
 }
 

@@ -5,7 +5,7 @@ import mysql from "mysql2/promise";
 import pg from "pg";
 import { sessionOf } from "../src/drivers/index.js";
 import { DatabaseError, Inbox, newId, Outbox, type Transaction, TransactionRequiredError, ValidationError } from "../src/index.js";
-import { record } from "../src/testing/index.js";
+import { FakeOutbox, record } from "../src/testing/index.js";
 import { Database, missing, type Server } from "./database.js";
 import { libraries, type Library, olderMysql, olderPg } from "./libraries.js";
 
@@ -35,6 +35,7 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
         before(() => (library = connect(db.url)));
         after(() => library.close());
         testOutbox(db, () => library);
+        testChanges(db, () => library);
         testInbox(db, () => library);
         testRollback(db, () => library);
         if (server !== "postgres") testDuplicateLocks(db, connect);
@@ -69,6 +70,43 @@ function testDuplicateLocks(db: Database, connect: (url: string) => Library): vo
     const library = connect(Object.assign(new URL(db.url), { username: db.name, password: "" }).href);
     const task = { type: newId(), uniqueKey: "k" };
     assert.equal(await library.transaction((tx) => outbox.enqueueTask(tx, [task, task])).finally(() => library.close()), 1);
+  });
+}
+
+function testChanges(db: Database, library: () => Library): void {
+  test("tasks are canceled, moved and replaced, and the test helpers follow", async (t) => {
+    const [type, availableAt, real, fake] = [newId(), new Date("2031-02-03T04:05:06.789Z"), new Outbox(), new FakeOutbox()];
+    const enqueued = record(real);
+    t.after(() => enqueued.stop());
+    await library().transaction(async (tx) => {
+      for (const outbox of [real, fake]) {
+        await outbox.enqueueTask(tx, [{ type, uniqueKey: "canceled" }, { type, uniqueKey: "moved", group: AWKWARD, priority: 1 }]);
+        assert.ok(await outbox.replaceTask(tx, { type, uniqueKey: AWKWARD, payload: 1, delayMs: 60_000 }));
+        assert.ok(await outbox.replaceTask(tx, { type, uniqueKey: AWKWARD, payload: 2, headers: { a: "b" }, priority: -2 }));
+        for (const to of [{ delayMs: 1000 }, {}, undefined, { availableAt }]) assert.ok(await outbox.moveTask(tx, type, "moved", to));
+        await assert.rejects(outbox.moveTask(tx, type, "moved", availableAt as object), ValidationError);
+        assert.ok(await outbox.cancelTask(tx, type, "canceled"));
+        assert.deepEqual([await outbox.cancelTask(tx, type, "canceled"), await outbox.moveTask(tx, type, "canceled")], [false, false]);
+      }
+      for (const tasks of [await enqueued.tasks(tx), fake.tasks]) {
+        const summary = tasks.map((task) => [task.uniqueKey, task.payload, task.group, task.priority, task.availableAt]);
+        assert.deepEqual(summary, [["moved", undefined, AWKWARD, 1, availableAt], [AWKWARD, 2, undefined, -2, undefined]]);
+      }
+    });
+    const rows = await db.query(`select payload, group_key, priority, available_at from outbox_tasks where task_type = '${type}' and status = 'PENDING' order by id`);
+    assert.deepEqual(rows.map((row) => [row.payload, row.group_key, row.priority, row.available_at === null]), [[null, AWKWARD, 1, false], [Buffer.from("2"), "", -2, true]]);
+  });
+
+  test("a running task gets a replacement, and a finished one keeps its key", async () => {
+    const [type, outbox] = [newId(), new Outbox()];
+    await db.query(`insert into outbox_tasks (task_type, unique_key, unique_kept, status, claimed_by) values ('${type}', 'running', false, 'RUNNING', 'w'), ('${type}', 'done', true, 'DONE', null)`);
+    const results = await library().transaction(async (tx) => [
+      await outbox.replaceTask(tx, { type, uniqueKey: "done" }),
+      await outbox.cancelTask(tx, type, "running"),
+      await outbox.replaceTask(tx, { type, uniqueKey: "running" }),
+      await outbox.cancelTask(tx, type, "running"),
+    ]);
+    assert.deepEqual(results, [false, false, true, true]);
   });
 }
 

@@ -5,6 +5,7 @@ export const SECRET = `whsec_${KEY.toString("base64")}`;
 
 interface Options {
   url?: string;
+  id?: string;
   type?: string;
   body?: string;
   ageSeconds?: number;
@@ -20,18 +21,18 @@ export function probeRequest(url = "http://localhost/"): Request {
 }
 
 /** Returns a request as a worker sends it, with both signatures. */
-export function taskRequest({ url = "http://localhost/", type = "T", body = "{}", ageSeconds = 0, headers }: Options = {}): Request {
+export function taskRequest({ url = "http://localhost/", id = "17", type = "T", body = "{}", ageSeconds = 0, headers }: Options = {}): Request {
   const timestamp = String(Math.floor(Date.now() / 1000) - ageSeconds);
   return new Request(url, {
     method: "POST",
     body,
     headers: {
       "content-type": "application/json",
-      "webhook-id": "17",
+      "webhook-id": id,
       "webhook-timestamp": timestamp,
-      "webhook-signature": sign(`17.${timestamp}.${body}`),
+      "webhook-signature": sign(`${id}.${timestamp}.${body}`),
       "outrider-type": Buffer.from(type).toString("latin1"),
-      "outrider-signature": sign(`outrider-task\n17\n${timestamp}\n${type}\n\n\n${body}`),
+      "outrider-signature": sign(`outrider-task\n${id}\n${timestamp}\n${type}\n\n\n${body}`),
       ...headers,
     },
   });

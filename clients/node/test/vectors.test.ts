@@ -62,6 +62,31 @@ describe("statements.json", () => {
       statements[0]?.args.forEach((actual, i) => assertArgument(actual, c.args[i]));
     });
   }
+  for (const c of load("statements").changes) {
+    test(c.name, async () => {
+      const rest = [...c.statements];
+      const query = (query: string | { sql: string }, args: unknown[]) => {
+        const { sql, args: expected, result } = rest.shift();
+        assert.deepEqual([typeof query === "string" ? query : query.sql, args.length], [sql, expected.length]);
+        args.forEach((actual, i) => assertArgument(actual, expected[i]));
+        if (sql.startsWith("SELECT")) return Promise.resolve([result === null ? [] : [{ id: result }]]);
+        return Promise.resolve(c.config.dialect === "mysql" ? [{ affectedRows: result }] : { rowCount: result });
+      };
+      const tx = { ...recordingConnection(c.config.dialect).tx, query };
+      const task = toMessage<outrider.NewTask & { uniqueKey: string }>(c.task);
+      const { type, uniqueKey, delayMs, availableAt } = task;
+      const outbox = new Outbox();
+      const calls: Record<string, () => Promise<boolean>> = {
+        cancel: () => outbox.cancelTask(tx, type, uniqueKey),
+        move: () => outbox.moveTask(tx, type, uniqueKey, { delayMs, availableAt }),
+        replace: () => outbox.replaceTask(tx, task),
+      };
+      const call = calls[c.call] ?? assert.fail(c.call);
+      if (c.refused) await assert.rejects(call, { field: new RegExp(`^${c.refused}`) });
+      else assert.equal(await call(), c.returns);
+      assert.deepEqual(rest, []);
+    });
+  }
   for (const c of splits) {
     test(c.name, async () => {
       const { statements } = await enqueue({ config: c.config, events: Array(c.count).fill(c.event) });
@@ -176,6 +201,16 @@ describe("signatures.json", () => {
       assert.match(await response.text(), bodies[c.result] ?? /^$/);
     });
   }
+  for (const c of load("signatures").cancels) {
+    test(`cancel: ${c.name}`, async (t) => {
+      t.mock.method(Date, "now", () => c.now * 1000);
+      const valid = c.result === "valid";
+      const cancel = async (): Promise<number> => (await endpoint(new Request("http://localhost/", { method: "OPTIONS", headers: c.headers }))).status;
+      const endpoint = taskEndpoint({ secrets: [SECRET, ...c.secrets], handlers: { T: async ({ signal }) => [signal.aborted, await cancel(), signal.aborted].join() } });
+      const response = await endpoint(taskRequest({ id: c.headers["webhook-id"] }));
+      assert.deepEqual([await response.text(), await cancel()], valid ? ["false,204,true", 404] : ["false,401,false", 401]);
+    });
+  }
   for (const c of webhooks) {
     test(`webhook: ${c.name}`, (t) => {
       t.mock.method(Date, "now", () => c.now * 1000);
@@ -201,6 +236,26 @@ describe("responses.json", () => {
       assert.equal(await (await taskEndpoint({ secrets: SECRET, handlers })(probeRequest())).text(), c.body);
     });
   }
+  for (const c of load("responses").schedules) {
+    test(`schedules: ${c.name}`, async () => {
+      const handlers: outrider.TaskHandlers = {};
+      const schedules: Record<string, outrider.Schedule> = {};
+      for (const { type, everyMillis: everyMs, ...rest } of c.handlers) {
+        handlers[type] = () => undefined;
+        if (everyMs !== undefined || Object.keys(rest).length > 0) schedules[type] = { ...rest, everyMs };
+      }
+      const create = () => taskEndpoint({ secrets: SECRET, handlers, schedules });
+      if (c.refused) return assert.throws(create, /the option schedules\.X/);
+      const request = probeRequest();
+      request.headers.set("outrider-probe", "schedules");
+      const response = await create()(request);
+      assert.deepEqual([response.status, Object.fromEntries(response.headers)], [200, { "content-type": "application/json", "outrider-probe": "1" }]);
+      assert.equal(await response.text(), JSON.stringify(c.body));
+    });
+  }
+  test("a schedule needs a handler", () => {
+    assert.throws(() => taskEndpoint<outrider.AnyTasks>({ secrets: SECRET, handlers: {}, schedules: { X: { everyMs: 1000 } } }), /has no handler/);
+  });
   for (const c of deadlines) {
     test(`deadline: ${c.name}`, async () => {
       const endpoint = taskEndpoint({ secrets: SECRET, handlers: { T: (task) => task.deadline?.toISOString() } });

@@ -1,7 +1,8 @@
+import type { Call } from "../change.js";
 import { checkEntry, Inbox } from "../inbox.js";
 import type { AnyTasks } from "../message.js";
 import { Outbox } from "../outbox.js";
-import type { Row } from "../row.js";
+import type { Row, TaskRow } from "../row.js";
 import { assertOne, type Expected, storedEvent, type StoredEvent, storedTask, type StoredTask } from "./stored.js";
 
 /** An Outbox that keeps messages in memory. It applies the limits and unique keys, but ignores transactions and rollbacks. */
@@ -26,6 +27,21 @@ export class FakeOutbox<Tasks = AnyTasks> extends Outbox<Tasks> {
       else if (!this.tasks.some((task) => task.type === row.content.type && task.uniqueKey === row.uniqueKey)) this.tasks.push(storedTask(row));
     }
     return Promise.resolve(this.events.length + this.tasks.length - before);
+  }
+
+  /** Treats every task as waiting. */
+  protected override change(_tx: unknown, call: Call, row: TaskRow): Promise<boolean> {
+    const given = storedTask(row);
+    const i = this.tasks.findIndex((task) => task.type === given.type && task.uniqueKey === given.uniqueKey);
+    const task = this.tasks[i];
+    if (!task) {
+      if (call === "replace") this.tasks.push(given);
+    } else if (call === "cancel") {
+      this.tasks.splice(i, 1);
+    } else {
+      this.tasks[i] = call === "move" ? { ...task, availableAt: given.availableAt } : { ...given, once: task.once };
+    }
+    return Promise.resolve(task !== undefined || call === "replace");
   }
 }
 

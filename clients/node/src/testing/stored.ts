@@ -26,6 +26,10 @@ export interface StoredEvent extends StoredMessage {
 export interface StoredTask extends StoredMessage {
   uniqueKey: string | undefined;
   once: boolean;
+  /** Absent if the task has none. */
+  group?: string;
+  /** Absent if it is 0. */
+  priority?: number;
 }
 
 /** The properties to compare. Plain objects, such as a JSON payload, may have more properties than expected. */
@@ -56,8 +60,8 @@ export function storedEvent({ content, aggregateType, aggregateId, key }: EventR
   return { ...storedMessage(content), aggregateType, aggregateId, key: key === "" ? undefined : (key ?? aggregateId) };
 }
 
-export function storedTask({ content, uniqueKey, once }: TaskRow): StoredTask {
-  return { ...storedMessage(content), uniqueKey: uniqueKey ?? undefined, once };
+export function storedTask({ content, uniqueKey, once, group, priority }: TaskRow): StoredTask {
+  return { ...storedMessage(content), uniqueKey: uniqueKey ?? undefined, once, ...(group !== "" && { group }), ...(priority !== 0 && { priority }) };
 }
 
 /** Returns the only message that matches, or throws an AssertionError that lists all messages. */

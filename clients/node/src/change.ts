@@ -1,0 +1,104 @@
+import { type Config, qualifier, quote } from "./config.js";
+import type { TaskRow } from "./row.js";
+import type { Parameter, Session } from "./session.js";
+import { DO_NOTHING, idParameter, Insert, MYSQL_NOW, payloadParameter, placeholder, TABLES, timeParameter } from "./statement.js";
+import { indexKey } from "./unique.js";
+
+export type Call = "cancel" | "move" | "replace";
+
+const UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
+/** A + after the worker's name marks a running task whose row holds a replacement. */
+const REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'";
+const CONDITIONS = {
+  cancel: `${UNFINISHED} AND (status <> 'RUNNING' OR ${REPLACED})`,
+  move: `${UNFINISHED} AND (status = 'PENDING' OR ${REPLACED})`,
+  replace: UNFINISHED,
+};
+/** Unlike DO NOTHING, this locks the existing row. */
+const LOCK_DUPLICATE = ` ON CONFLICT (task_type, unique_key) WHERE unique_kept OR ${UNFINISHED} DO UPDATE SET attempts = 0 WHERE false`;
+
+/** Cancels, moves or replaces the task that holds a row's type and unique key. */
+export class Change {
+  private readonly mysql: boolean;
+  private readonly table: string;
+
+  constructor(
+    private readonly config: Config,
+    private readonly session: Session,
+    private readonly call: Call,
+    private readonly row: TaskRow,
+  ) {
+    this.mysql = session.dialect === "mysql";
+    this.table = qualifier(session.dialect, config.schema) + quote(session.dialect, TABLES.task);
+  }
+
+  async run(): Promise<boolean> {
+    const changed = await (this.mysql ? this.updateById() : this.updateByKey());
+    if (changed || this.call !== "replace") return changed;
+    for (const insert of Insert.split(this.config, this.session, "task", [this.row])) {
+      const sql = this.mysql ? insert.sql : insert.sql.slice(0, -DO_NOTHING.length) + LOCK_DUPLICATE;
+      if (insert.added(await this.execute(sql, insert.parameters)) > 0) return true;
+    }
+    // The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
+    return this.updateByKey();
+  }
+
+  /** On MySQL, an UPDATE of an absent key would lock a range of the unique index. */
+  private async updateById(): Promise<boolean> {
+    this.session.requireTransaction();
+    const sql = `SELECT id FROM ${this.table} WHERE task_type = ? AND unique_now = ?`;
+    const [found] = (await this.session.select(sql, indexKey(this.row))) as { id: number | string | bigint }[];
+    return found !== undefined && this.update({ id: BigInt(found.id) });
+  }
+
+  private updateByKey(): Promise<boolean> {
+    const { content, uniqueKey } = this.row;
+    return this.update({ task_type: content.type, ...(this.mysql ? { unique_now: `${uniqueKey ?? ""}.` } : { unique_key: uniqueKey }) });
+  }
+
+  private async update(where: Record<string, Parameter>): Promise<boolean> {
+    const { config, session, row } = this;
+    const values = this.boundColumns();
+    let position = 0;
+    const set = Object.keys(values).map((name) => `${name} = ${placeholder(config, session.dialect, name, row.content, ++position)}`);
+    const conditions = Object.keys(where).map((name) => `${name} = ${this.mysql ? "?" : `$${++position}`}`);
+    const sql = `UPDATE ${this.table} SET ${[...set, ...this.computedColumns()].join(", ")} WHERE ${[...conditions, CONDITIONS[this.call]].join(" AND ")}`;
+    return (await this.execute(sql, [...Object.values(values), ...Object.values(where)])) > 0;
+  }
+
+  private boundColumns(): Record<string, Parameter> {
+    if (this.call === "cancel") return {};
+    const { dialect } = this.session;
+    const { content, group, priority } = this.row;
+    const time = { available_at: timeParameter(dialect, content) };
+    if (this.call === "move") return time;
+    const payload = payloadParameter(this.config, content);
+    return { task_id: idParameter(dialect, content.id), payload, content_type: content.contentType, headers: content.headers, ...time, group_key: group, priority: BigInt(priority) };
+  }
+
+  private computedColumns(): string[] {
+    const now = this.mysql ? MYSQL_NOW : "clock_timestamp()";
+    switch (this.call) {
+      case "cancel": // status is last, because on MySQL an assignment sees the earlier ones
+        return [
+          `cancel_requested_at = CASE WHEN status = 'RUNNING' THEN ${now} END`,
+          `done_at = CASE WHEN status <> 'RUNNING' THEN ${now} END`,
+          "unique_kept = (unique_kept AND status = 'RUNNING')",
+          "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END",
+        ];
+      case "move": // MySQL counts only the rows that change
+        return this.mysql ? ["asked = asked + 1"] : [];
+      case "replace":
+        return [
+          "created_at = DEFAULT, attempts = 0, error = NULL, errors = NULL, cancel_requested_at = NULL",
+          "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END",
+          `claimed_by = ${this.mysql ? "concat(trim(TRAILING '+' FROM claimed_by), '+')" : "rtrim(claimed_by, '+') || '+'"}`,
+        ];
+    }
+  }
+
+  private execute(sql: string, parameters: Parameter[]): Promise<number> {
+    this.session.requireTransaction();
+    return this.session.execute(sql, parameters);
+  }
+}
