@@ -1,5 +1,7 @@
 package dev.outrider;
 
+import java.time.Duration;
+import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
@@ -47,4 +49,40 @@ public interface Outbox {
 
   /** Stores tasks, and returns how many of them were not duplicates. */
   int enqueueAll(Collection<Task> tasks);
+
+  /**
+   * Discards a waiting or failed task, and frees its key. Returns false if there is none. A running
+   * task is left alone, unless it has a replacement: then the worker asks the handler to stop, and
+   * discards the replacement.
+   */
+  default boolean cancel(String type, Object uniqueKey) {
+    throw unsupported("cancel");
+  }
+
+  /** Makes a waiting task or a replacement due now. Returns false if there is none. */
+  default boolean move(String type, Object uniqueKey) {
+    return move(type, uniqueKey, Duration.ZERO);
+  }
+
+  /** Like {@link #move(String, Object)}, but after a delay by the database's clock. */
+  default boolean move(String type, Object uniqueKey, Duration delay) {
+    throw unsupported("move");
+  }
+
+  /** Like {@link #move(String, Object)}, but at the given time. */
+  default boolean move(String type, Object uniqueKey, Instant time) {
+    throw unsupported("move");
+  }
+
+  /**
+   * Stores a task in place of the one with its type and unique key, or after it if that one is
+   * running. Returns false only if a finished task with {@link Task#once} holds the key.
+   */
+  default boolean replace(Task task) {
+    throw unsupported("replace");
+  }
+
+  private UnsupportedOperationException unsupported(String method) {
+    return new UnsupportedOperationException(getClass().getName() + " lacks Outbox." + method);
+  }
 }

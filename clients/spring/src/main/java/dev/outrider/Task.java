@@ -7,11 +7,17 @@ import org.springframework.lang.CheckReturnValue;
 public final class Task extends Message<Task> {
   private final @Nullable String uniqueKey;
   private final boolean once;
+  private final @Nullable String group;
+  private final int priority;
 
-  private Task(Fields fields, @Nullable String uniqueKey, boolean once) {
+  private Task(
+      Fields fields, @Nullable String uniqueKey, boolean once, @Nullable String group,
+      int priority) {
     super(fields);
     this.uniqueKey = uniqueKey;
     this.once = once;
+    this.group = group;
+    this.priority = priority;
   }
 
   /** Creates a task whose type is the simple name of the payload's class. */
@@ -21,24 +27,39 @@ public final class Task extends Message<Task> {
 
   /** Creates a task with the given type. */
   public static Task of(String type, @Nullable Object payload) {
-    return new Task(new Fields(type, payload), null, false);
+    return new Task(new Fields(type, payload), null, false, null, 0);
   }
 
   /**
    * Skips this task if an unfinished task has the same type and key. A running task is unfinished,
-   * so include the data's version in the key if each change needs a run.
+   * so use {@link Outbox#replace} if each change of the data needs a run.
    *
    * <p>On MySQL, the existing task cannot finish until this transaction ends: enqueue last.
    */
   @CheckReturnValue
   public Task unique(Object key) {
-    return new Task(fields, identifier("uniqueKey", key), once);
+    return new Task(fields, identifier("uniqueKey", key), once, group, priority);
   }
 
   /** Keeps the unique key in effect after the task is done, until retention deletes it. */
   @CheckReturnValue
   public Task once() {
-    return new Task(fields, uniqueKey, true);
+    return new Task(fields, uniqueKey, true, group, priority);
+  }
+
+  /**
+   * Names what the task belongs to, such as an account, in at most 255 characters. A worker can
+   * limit the concurrency of each group.
+   */
+  @CheckReturnValue
+  public Task group(Object group) {
+    return new Task(fields, uniqueKey, once, identifier("group", group), priority);
+  }
+
+  /** Orders the due tasks of a type: higher values run first. From -32768 to 32767; default 0. */
+  @CheckReturnValue
+  public Task priority(int priority) {
+    return new Task(fields, uniqueKey, once, group, priority);
   }
 
   public @Nullable String getUniqueKey() {
@@ -49,9 +70,17 @@ public final class Task extends Message<Task> {
     return once;
   }
 
+  public @Nullable String getGroup() {
+    return group;
+  }
+
+  public int getPriority() {
+    return priority;
+  }
+
   @Override
   Task copy(Fields changed) {
-    return new Task(changed, uniqueKey, once);
+    return new Task(changed, uniqueKey, once, group, priority);
   }
 
   @Override

@@ -46,6 +46,10 @@ record Checks(String kind, int index, Limits limits) {
     taskColumn("type", task.getType());
     taskColumn("contentType", task.getContentType());
     taskColumn("uniqueKey", task.getUniqueKey());
+    taskColumn("group", task.getGroup());
+    if (task.getPriority() < Short.MIN_VALUE || task.getPriority() > Short.MAX_VALUE) {
+      throw refuse("priority", "is not between -32768 and 32767", null);
+    }
     httpValue("type", task.getType());
     httpValue("contentType", task.getContentType());
     task.getHeaders().forEach(this::httpHeader);

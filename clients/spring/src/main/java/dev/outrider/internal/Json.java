@@ -31,6 +31,13 @@ public final class Json {
     return out.append('}').toString();
   }
 
+  /** Writes a JSON string. */
+  public static String quoted(String value) {
+    var out = new StringBuilder();
+    quote(out, value);
+    return out.toString();
+  }
+
   private static void quote(StringBuilder out, String value) {
     out.append('"');
     for (int i = 0; i < value.length(); i++) {

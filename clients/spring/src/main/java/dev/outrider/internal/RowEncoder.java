@@ -56,6 +56,19 @@ public final class RowEncoder {
     return rows;
   }
 
+  /** Converts the task of a call that finds it by type and unique key. */
+  public Row<Task> keyedTask(Task task) {
+    Row<Task> row = tasks(List.of(task)).get(0);
+    var check = new Checks("task", 0, limits);
+    if (row.key() == null) {
+      throw check.refuse("uniqueKey", "is required to find the task", null);
+    }
+    if (task.isOnce()) {
+      throw check.refuse("once", "cannot be used to replace a task; use enqueue", null);
+    }
+    return row;
+  }
+
   /** Ignores an invalid trace, such as that of a no-op tracer: the caller did not ask for it. */
   private @Nullable String trace() {
     String trace = currentTrace.get();

@@ -145,11 +145,13 @@ public final class Database {
       case "42P01", "3F000", "1146", "1049" ->
           "create the table: outrider migrate up" + flags
               + "; or set outrider.migrations.enabled=true; or check outrider.schema";
-      case "42703", "1054" ->
-          "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
+      case "42703", "1054" -> table == Table.TASKS
+          ? "upgrade the table: outrider migrate up" + flags
+          : "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
       case "42804" -> "set outrider.payload-column to the type of the payload column";
       case "42501", "1044", "1142", "1143" ->
-          "the database user lacks a privilege; see docs/guides/privileges.md";
+          "the database user lacks a privilege: outrider migrate grants;"
+              + " see docs/guides/privileges.md";
       default -> null;
     };
     if (remedy == null) {

@@ -19,6 +19,9 @@ import org.jspecify.annotations.Nullable;
 
 /** One multi-row INSERT of events or of tasks. The Go package generates the same statements. */
 final class Insert {
+  static final String DO_NOTHING = " ON CONFLICT DO NOTHING";
+  static final String MYSQL_NOW =
+      "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))";
   private static final int MAX_PARAMETERS = 65_535;
   private static final int FIXED_COLUMNS = 5;
   private static final int ID_LENGTH = 36;
@@ -28,8 +31,11 @@ final class Insert {
 
   /** The columns that a statement names only if one of its rows needs them. */
   private enum Column {
-    EVENT_KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT
+    EVENT_KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT, GROUP_KEY, PRIORITY
   }
+
+  /** A column of a task, with the expression and the argument that write it. */
+  record Assignment(String column, String expression, @Nullable Object argument) {}
 
   private record Values(Row<?> row, @Nullable String headers) {}
 
@@ -88,6 +94,21 @@ final class Insert {
     return arguments;
   }
 
+  /** Returns the content of the first task, for an UPDATE that writes it over another. */
+  List<Assignment> content() {
+    Values values = rows.get(0);
+    Row<?> row = values.row();
+    var content = new ArrayList<Assignment>();
+    content.add(new Assignment("task_id", cast("uuid"), dialect.uuid(row.id())));
+    content.add(new Assignment("payload", payloadExpression(), payload(row)));
+    for (Column column : EnumSet.range(Column.CONTENT_TYPE, Column.PRIORITY)) {
+      content.add(new Assignment(
+          column.name().toLowerCase(Locale.ROOT), expression(column, row),
+          argument(column, values)));
+    }
+    return content;
+  }
+
   /**
    * Returns how many rows were new. On MySQL a duplicate changes the column {@code asked}, so it
    * counts twice whether the driver reports found or changed rows.
@@ -128,14 +149,28 @@ final class Insert {
     if (row.delayMicros() > 0 || row.availableAt() != null) {
       needed.add(Column.AVAILABLE_AT);
     }
+    if (!group(row).isEmpty()) {
+      needed.add(Column.GROUP_KEY);
+    }
+    if (priority(row) != 0) {
+      needed.add(Column.PRIORITY);
+    }
     return needed;
+  }
+
+  private static String group(Row<?> row) {
+    return row.message() instanceof Task task && task.getGroup() != null ? task.getGroup() : "";
+  }
+
+  private static long priority(Row<?> row) {
+    return row.message() instanceof Task task ? task.getPriority() : 0;
   }
 
   private static long size(Values values) {
     Row<?> row = values.row();
     long size = ID_LENGTH + (row.payload() == null ? 0 : row.payload().length)
         + size(row.message().getType()) + size(row.key()) + size(row.message().getContentType())
-        + size(values.headers());
+        + size(values.headers()) + size(group(row));
     return row.message() instanceof Event event
         ? size + size(event.getAggregateType()) + size(event.getAggregateId())
         : size;
@@ -175,7 +210,7 @@ final class Insert {
     for (Column column : columns) {
       sql.append(", ").append(column.name().toLowerCase(Locale.ROOT));
     }
-    String payload = cast(payloadColumn == PayloadColumn.BYTEA ? "bytea" : "json");
+    String payload = payloadExpression();
     String fixed = cast("uuid") + (isEvents()
         ? ", ?, ?, ?, " + payload
         : ", ?, " + payload + ", " + cast("text") + ", " + cast("boolean"));
@@ -191,14 +226,19 @@ final class Insert {
     if (unique) {
       sql.append(dialect == Dialect.MYSQL
           ? " ON DUPLICATE KEY UPDATE asked = asked + 1"
-          : " ON CONFLICT DO NOTHING");
+          : DO_NOTHING);
     }
     return sql.toString();
   }
 
+  private String payloadExpression() {
+    return cast(payloadColumn == PayloadColumn.BYTEA ? "bytea" : "json");
+  }
+
   private String expression(Column column, Row<?> row) {
     return switch (column) {
-      case EVENT_KEY, CONTENT_TYPE -> "?";
+      case EVENT_KEY, CONTENT_TYPE, GROUP_KEY -> "?";
+      case PRIORITY -> cast("smallint");
       case HEADERS -> cast("json");
       case AVAILABLE_AT -> row.delayMicros() > 0 ? delayExpression() : cast("timestamptz");
     };
@@ -208,7 +248,7 @@ final class Insert {
   private String delayExpression() {
     return dialect == Dialect.POSTGRES
         ? "clock_timestamp() + ?::bigint * interval '1 microsecond'"
-        : "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6)) + ?";
+        : MYSQL_NOW + " + ?";
   }
 
   private String cast(String postgresType) {
@@ -228,6 +268,8 @@ final class Insert {
       case CONTENT_TYPE -> values.row().contentType();
       case HEADERS -> values.headers();
       case AVAILABLE_AT -> availableAt(values.row());
+      case GROUP_KEY -> group(values.row());
+      case PRIORITY -> priority(values.row());
     };
   }
 

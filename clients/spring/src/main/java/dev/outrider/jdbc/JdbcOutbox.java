@@ -7,6 +7,8 @@ import dev.outrider.PayloadCodec;
 import dev.outrider.Task;
 import dev.outrider.internal.Row;
 import dev.outrider.internal.RowEncoder;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
@@ -75,6 +77,33 @@ public final class JdbcOutbox implements Outbox {
   public int enqueueAll(Collection<Task> tasks) {
     database.requireTransaction("Outbox.enqueue");
     return new UniqueTasks(database, rows -> insert(Table.TASKS, rows)).write(encoder.tasks(tasks));
+  }
+
+  @Override
+  public boolean cancel(String type, Object uniqueKey) {
+    return change("Outbox.cancel", Task.of(type, null).unique(uniqueKey)).cancel();
+  }
+
+  @Override
+  public boolean move(String type, Object uniqueKey, Duration delay) {
+    return change("Outbox.move", Task.of(type, null).unique(uniqueKey).delay(delay)).move();
+  }
+
+  @Override
+  public boolean move(String type, Object uniqueKey, Instant time) {
+    return change("Outbox.move", Task.of(type, null).unique(uniqueKey).availableAt(time)).move();
+  }
+
+  @Override
+  public boolean replace(Task task) {
+    return change("Outbox.replace", task).replace();
+  }
+
+  private TaskChange change(String operation, Task task) {
+    database.requireTransaction(operation);
+    Row<Task> row = encoder.keyedTask(task);
+    options.requireSupport(database.dialect());
+    return new TaskChange(database, options.payloadColumn(), row);
   }
 
   private int insert(Table table, List<? extends Row<?>> rows) {

@@ -109,7 +109,7 @@ final class UniqueTasks {
   }
 
   /** Returns the value of the column unique_now. */
-  private static String indexKey(Row<Task> row) {
+  static String indexKey(Row<Task> row) {
     return row.key() + ".";
   }
 }

@@ -10,6 +10,7 @@ import java.lang.reflect.UndeclaredThrowableException;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.GenericTypeResolver;
@@ -30,8 +31,11 @@ final class HandlerMethod {
   private final Method method;
   private final @Nullable Type payloadType;
   private final String type;
+  private final @Nullable Schedule schedule;
 
-  HandlerMethod(Object bean, Class<?> beanClass, Method declared, TaskHandler annotation) {
+  HandlerMethod(
+      Object bean, Class<?> beanClass, Method declared, TaskHandler annotation,
+      UnaryOperator<String> placeholders) {
     this.bean = bean;
     name = ClassUtils.getQualifiedMethodName(declared, beanClass);
     requireSynchronous(beanClass, declared);
@@ -53,6 +57,14 @@ final class HandlerMethod {
     require(
         Text.isHeaderValue(type),
         "has a type that an HTTP header cannot carry: remove control characters and outer spaces");
+    try {
+      schedule = Schedule.of(
+          type, placeholders.apply(annotation.cron()), placeholders.apply(annotation.zone()),
+          placeholders.apply(annotation.every()));
+    } catch (IllegalArgumentException e) {
+      throw new IllegalStateException(
+          "@TaskHandler " + name + " has an invalid schedule: " + e.getMessage(), e);
+    }
   }
 
   private void requireSynchronous(Class<?> beanClass, Method declared) {
@@ -84,6 +96,10 @@ final class HandlerMethod {
 
   String type() {
     return type;
+  }
+
+  @Nullable Schedule schedule() {
+    return schedule;
   }
 
   /** Runs one attempt. Whatever the handler throws becomes an outcome. */

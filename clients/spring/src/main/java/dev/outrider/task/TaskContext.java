@@ -1,10 +1,8 @@
 package dev.outrider.task;
 
 import java.time.Instant;
-import java.util.Collections;
 import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
 import java.util.UUID;
 
 /**
@@ -20,9 +18,7 @@ public record TaskContext(
     String id, String type, String aggregateId, int attempt, Map<String, String> headers) {
   /** Copies the headers. */
   public TaskContext {
-    var copy = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
-    copy.putAll(headers);
-    headers = Collections.unmodifiableMap(copy);
+    headers = headers instanceof AttemptHeaders ? headers : new AttemptHeaders(headers);
   }
 
   /** Returns the first attempt of a new task, for {@link TaskHandlers#run}. */
@@ -48,6 +44,18 @@ public record TaskContext(
     return Optional.ofNullable(headers.get("Outrider-Deadline"))
         .filter(millis -> millis.matches("[0-9]{1,14}"))
         .map(millis -> Instant.ofEpochMilli(Long.parseLong(millis)));
+  }
+
+  /**
+   * Reports whether the worker has asked the handler to stop. No thread is interrupted. If the
+   * handler then throws, the task is canceled; if it returns normally, the task is complete.
+   */
+  public boolean isCanceled() {
+    return ((AttemptHeaders) headers).canceled;
+  }
+
+  void cancel() {
+    ((AttemptHeaders) headers).canceled = true;
   }
 
   /** Omits the headers, because they contain the signature and may contain credentials. */

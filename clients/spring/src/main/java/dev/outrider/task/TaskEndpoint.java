@@ -12,7 +12,6 @@ import java.time.Clock;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
@@ -40,7 +39,7 @@ public final class TaskEndpoint extends HttpFilter
   private final String path;
   private final List<String> secrets;
   private final int maxBody;
-  private final Set<String> running = ConcurrentHashMap.newKeySet();
+  private final Map<String, TaskContext> running = new ConcurrentHashMap<>();
   private String contextPath = "";
   private volatile @Nullable WebhookVerifier verifier;
 
@@ -104,7 +103,9 @@ public final class TaskEndpoint extends HttpFilter
   private TaskResponse serve(HttpServletRequest request, WebhookVerifier signatures)
       throws IOException {
     if (request.getMethod().equals("OPTIONS")) {
-      return answerProbe(request, signatures);
+      return "1".equals(request.getHeader("Outrider-Cancel"))
+          ? cancel(request, signatures)
+          : answerProbe(request, signatures);
     }
     if (!request.getMethod().equals("POST")) {
       return new TaskResponse(405, Map.of("Allow", "POST"), "a task request must be a POST");
@@ -123,7 +124,7 @@ public final class TaskEndpoint extends HttpFilter
     if (!handlers.types().contains(task.type())) {
       return TaskResponse.refusal(503, TaskHandlers.describeMissing(task.type()));
     }
-    if (!running.add(task.id())) {
+    if (running.putIfAbsent(task.id(), task) != null) {
       return new TaskResponse(
           429,
           Map.of("Outrider-Refusal", "running"),
@@ -144,12 +145,33 @@ public final class TaskEndpoint extends HttpFilter
   private TaskResponse answerProbe(HttpServletRequest request, WebhookVerifier signatures) {
     Map<String, String> recognized = Map.of("Outrider-Probe", "1");
     try {
-      signatures.verifyProbe(request::getHeader);
+      signatures.verifyOptions("outrider-probe", request::getHeader);
     } catch (InvalidSignatureException e) {
       return new TaskResponse(401, recognized, e.getMessage());
     }
+    if ("schedules".equals(request.getHeader("Outrider-Probe"))) {
+      String body = handlers.schedules().stream()
+          .map(Schedule::json)
+          .collect(Collectors.joining(",", "{\"schedules\":[", "]}"));
+      return new TaskResponse(
+          200, Map.of("Outrider-Probe", "1", "Content-Type", "application/json"), body);
+    }
     String types = handlers.types().stream().map(type -> type + "\n").collect(Collectors.joining());
     return new TaskResponse(200, recognized, types);
+  }
+
+  private TaskResponse cancel(HttpServletRequest request, WebhookVerifier signatures) {
+    try {
+      signatures.verifyOptions("outrider-cancel", request::getHeader);
+    } catch (InvalidSignatureException e) {
+      return TaskResponse.refusal(401, e.getMessage());
+    }
+    TaskContext task = running.get(WebhookVerifier.decode(request.getHeader("Webhook-Id")));
+    if (task == null) {
+      return TaskResponse.refusal(404, "this task is not running in this process");
+    }
+    task.cancel();
+    return new TaskResponse(204, Map.of(), "");
   }
 
   /** Returns null if the body exceeds the limit. */

@@ -22,4 +22,17 @@ public @interface TaskHandler {
    * parameter, the method runs the tasks of an adopted table that has no type.
    */
   String value() default "";
+
+  /**
+   * Returns the cron expression of a recurring task: five fields, or six with seconds first. Each
+   * occurrence has the payload {@code {}}. The worker enqueues them only if its configuration has
+   * {@code endpoint_schedules: true}. This attribute and the next two accept placeholders.
+   */
+  String cron() default "";
+
+  /** Returns the IANA time zone of {@link #cron}. The default is UTC. */
+  String zone() default "";
+
+  /** Returns the interval of a recurring task in whole seconds, such as "5m". Excludes cron. */
+  String every() default "";
 }

@@ -4,7 +4,9 @@ import dev.outrider.PayloadCodec;
 import dev.outrider.inbox.CurrentMessage;
 import java.lang.reflect.Method;
 import java.util.Collections;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import org.apache.commons.logging.Log;
@@ -42,6 +44,14 @@ public final class TaskHandlers implements SmartInitializingSingleton {
   /** Returns the task types that have a handler. */
   public Set<String> types() {
     return byType.obtain().keySet();
+  }
+
+  /** Returns the schedules of the recurring tasks, sorted by type. */
+  List<Schedule> schedules() {
+    return byType.obtain().values().stream()
+        .map(HandlerMethod::schedule)
+        .filter(Objects::nonNull)
+        .toList();
   }
 
   /** Runs a new task whose type is the simple name of the payload's class. */
@@ -86,7 +96,9 @@ public final class TaskHandlers implements SmartInitializingSingleton {
       }
       Class<?> beanClass = ClassUtils.getUserClass(target);
       annotatedMethods(beanClass).forEach((method, annotation) -> {
-        var handler = new HandlerMethod(beans.getBean(name), beanClass, method, annotation);
+        var handler = new HandlerMethod(
+            beans.getBean(name), beanClass, method, annotation,
+            text -> Objects.requireNonNullElse(beans.resolveEmbeddedValue(text), ""));
         HandlerMethod other = handlers.put(handler.type(), handler);
         if (other != null) {
           throw new IllegalStateException(

@@ -47,7 +47,7 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
     headers.forEach(response::setHeader);
     if (!body.isEmpty()) {
       byte[] bytes = body.getBytes(StandardCharsets.UTF_8);
-      response.setContentType("text/plain; charset=utf-8");
+      response.setContentType(headers.getOrDefault("Content-Type", "text/plain; charset=utf-8"));
       response.setContentLength(bytes.length);
       response.getOutputStream().write(bytes);
     }

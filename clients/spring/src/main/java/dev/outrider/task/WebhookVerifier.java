@@ -71,12 +71,12 @@ public final class WebhookVerifier {
     check(signatures, timestamp, prefix, body);
   }
 
-  /** Verifies a probe, which has no body. */
-  void verifyProbe(Function<String, @Nullable String> headers) {
+  /** Verifies a probe or a cancellation, which have no body. */
+  void verifyOptions(String purpose, Function<String, @Nullable String> headers) {
     String signatures = required(headers, "Outrider-Signature");
     String timestamp = required(headers, "Webhook-Timestamp");
     String id = required(headers, "Webhook-Id");
-    check(signatures, timestamp, "outrider-probe\n" + id + "\n" + timestamp + "\n", new byte[0]);
+    check(signatures, timestamp, purpose + "\n" + id + "\n" + timestamp + "\n", new byte[0]);
   }
 
   /** Restores a UTF-8 header value that the server has decoded as Latin-1. */

@@ -29,6 +29,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 /**
  * Reads events and tasks from the tables. In a transaction, it returns the rows that this
  * transaction inserted. Otherwise it returns the committed rows since the last {@link #clear}.
+ * Canceled tasks are omitted.
  */
 public final class DatabaseMessages implements RecordedMessages {
   private final Database database;
@@ -51,8 +52,21 @@ public final class DatabaseMessages implements RecordedMessages {
 
   @Override
   public List<RecordedTask> tasks() {
-    return read(Table.TASKS, (row, index) -> new RecordedTask(
-        fields(row, "task"), row.getString("unique_key"), row.getBoolean("unique_kept")));
+    return read(Table.TASKS, (row, index) -> {
+      boolean migrated = hasColumn(row, "priority");
+      return new RecordedTask(
+          fields(row, "task"), row.getString("unique_key"), row.getBoolean("unique_kept"),
+          migrated ? row.getString("group_key") : null, migrated ? row.getInt("priority") : 0);
+    });
+  }
+
+  private static boolean hasColumn(ResultSet row, String name) throws SQLException {
+    for (int i = row.getMetaData().getColumnCount(); i > 0; i--) {
+      if (row.getMetaData().getColumnLabel(i).equals(name)) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Deletes nothing. A table may be missing, because an application may not use it. */
@@ -67,7 +81,8 @@ public final class DatabaseMessages implements RecordedMessages {
   }
 
   private <T> List<T> read(Table table, RowMapper<T> mapper) {
-    String from = " from " + database.name(table) + " where id > ? order by id";
+    String wanted = table == Table.TASKS ? " and status <> 'DISCARDED'" : "";
+    String from = " from " + database.name(table) + " where id > ?" + wanted + " order by id";
     long after = cleared.getOrDefault(table, 0L);
     List<Map.Entry<Long, T>> rows = database.query(table, "select *" + from,
         (row, index) -> Map.entry(row.getLong("id"), mapper.mapRow(row, index)), after);

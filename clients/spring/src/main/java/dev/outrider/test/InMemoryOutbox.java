@@ -8,6 +8,7 @@ import dev.outrider.Task;
 import dev.outrider.internal.Row;
 import dev.outrider.internal.RowEncoder;
 import dev.outrider.json.PayloadCodecs;
+import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
@@ -19,7 +20,8 @@ import java.util.UUID;
 
 /**
  * An outbox for tests without a database. It applies the same checks, serialization and unique keys
- * as the real one. It needs no transaction, and a rollback does not affect it.
+ * as the real one. It needs no transaction, and a rollback does not affect it. Every task counts
+ * as waiting.
  */
 public final class InMemoryOutbox implements Outbox, RecordedMessages {
   private final PayloadCodec codec;
@@ -55,10 +57,43 @@ public final class InMemoryOutbox implements Outbox, RecordedMessages {
     int before = tasks.size();
     for (Row<Task> row : encoder.tasks(batch)) {
       if (row.key() == null || uniqueKeys.add(List.of(row.message().getType(), row.key()))) {
-        tasks.add(new RecordedTask(fields(row), row.key(), row.message().isOnce()));
+        tasks.add(recorded(row, row.message().isOnce()));
       }
     }
     return tasks.size() - before;
+  }
+
+  @Override
+  public synchronized boolean cancel(String type, Object uniqueKey) {
+    Row<Task> row = encoder.keyedTask(Task.of(type, null).unique(uniqueKey));
+    tasks.removeIf(task -> holdsKey(task, row));
+    return uniqueKeys.remove(List.of(type, row.key()));
+  }
+
+  @Override
+  public boolean move(String type, Object uniqueKey, Duration delay) {
+    return move(encoder.keyedTask(Task.of(type, null).unique(uniqueKey).delay(delay)));
+  }
+
+  @Override
+  public boolean move(String type, Object uniqueKey, Instant time) {
+    return move(encoder.keyedTask(Task.of(type, null).unique(uniqueKey).availableAt(time)));
+  }
+
+  private synchronized boolean move(Row<Task> row) {
+    tasks.replaceAll(task -> holdsKey(task, row) ? task.movedTo(fields(row).availableAt()) : task);
+    return uniqueKeys.contains(List.of(row.message().getType(), row.key()));
+  }
+
+  @Override
+  public synchronized boolean replace(Task replacement) {
+    Row<Task> row = encoder.keyedTask(replacement);
+    if (uniqueKeys.add(List.of(replacement.getType(), row.key()))) {
+      tasks.add(recorded(row, false));
+    } else {
+      tasks.replaceAll(task -> holdsKey(task, row) ? recorded(row, task.isOnce()) : task);
+    }
+    return true;
   }
 
   @Override
@@ -76,6 +111,15 @@ public final class InMemoryOutbox implements Outbox, RecordedMessages {
     events.clear();
     tasks.clear();
     uniqueKeys.clear();
+  }
+
+  private static boolean holdsKey(RecordedTask task, Row<Task> row) {
+    return task.getType().equals(row.message().getType()) && row.key().equals(task.getUniqueKey());
+  }
+
+  private RecordedTask recorded(Row<Task> row, boolean once) {
+    Task task = row.message();
+    return new RecordedTask(fields(row), row.key(), once, task.getGroup(), task.getPriority());
   }
 
   private RecordedMessage.Fields fields(Row<?> row) {

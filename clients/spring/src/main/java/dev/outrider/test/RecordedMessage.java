@@ -70,6 +70,12 @@ public abstract sealed class RecordedMessage permits RecordedEvent, RecordedTask
     }
   }
 
+  Fields fieldsAt(@Nullable Instant availableAt) {
+    return new Fields(
+        fields.id(), fields.type(), fields.payload(), fields.contentType(), fields.headers(),
+        availableAt, fields.codec());
+  }
+
   String payloadText() {
     return fields.payload() == null ? "" : new String(fields.payload(), StandardCharsets.UTF_8);
   }

@@ -2,6 +2,7 @@ package dev.outrider.jdbc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.tuple;
 
 import dev.outrider.Event;
 import dev.outrider.InvalidMessageException;
@@ -11,6 +12,7 @@ import dev.outrider.TestDatabase;
 import dev.outrider.TestDatabase.Server;
 import dev.outrider.json.Jackson2Codec;
 import dev.outrider.test.DatabaseMessages;
+import dev.outrider.test.InMemoryOutbox;
 import dev.outrider.test.RecordedEvent;
 import dev.outrider.test.RecordedMessages;
 import java.time.Duration;
@@ -113,9 +115,53 @@ class JdbcOutboxTest {
       new TransactionTemplate(new JdbcTransactionManager(dataSource)).executeWithoutResult(status -> {
         status.setRollbackOnly();
         assertThat(outbox.enqueueAll(Collections.nCopies(2, Task.of("T", null).unique("k")))).isEqualTo(1);
+        assertThatThrownBy(() -> outbox.cancel("T", "k")).hasMessageContaining("outrider migrate grants");
       });
     } finally {
       db.jdbc().execute("drop user " + user);
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void cancelsMovesAndReplacesTasks(Server server) {
+    rolledBack(server, JdbcOutboxTest::changeTasks);
+  }
+
+  @Test
+  void inMemoryOutboxChangesTasksAlike() {
+    var outbox = new InMemoryOutbox();
+    changeTasks(outbox, outbox);
+  }
+
+  private static void changeTasks(Outbox outbox, RecordedMessages messages) {
+    Instant at = Instant.parse("2040-01-02T03:04:05.000006Z");
+    Task task = Task.of("T", null);
+    outbox.enqueueAll(List.of(task.unique("canceled"), task.unique("moved").group("🎉").priority(1)));
+    assertThat(List.of(
+        outbox.replace(task.unique(7).delay(Duration.ofHours(1))),
+        outbox.replace(Task.of("T", new Placed(2)).unique(7).priority(-2).header("a", "b")),
+        outbox.move("T", "moved", Duration.ofDays(1)), outbox.move("T", "moved"), outbox.move("T", "moved"),
+        outbox.move("T", "moved", at), outbox.cancel("T", "canceled"))).containsOnly(true);
+    assertThat(List.of(outbox.cancel("T", "canceled"), outbox.move("T", "canceled"))).containsOnly(false);
+    assertThat(messages.tasks()).extracting("uniqueKey", "group", "priority", "availableAt")
+        .containsExactly(tuple("moved", "🎉", 1, at), tuple("7", null, -2, null));
+    assertThat(messages.tasks().get(1).payload(Placed.class)).isEqualTo(new Placed(2));
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"POSTGRES", "MYSQL"})
+  void namesTheMigrationThatTasksNeed(Server server) {
+    try (var db = TestDatabase.empty(server)) {
+      db.migrate("--set", "tasks", "--to", "1");
+      var database = new Database(db.dataSource(), null);
+      var outbox = new JdbcOutbox(database, CODEC);
+      db.transactions().executeWithoutResult(status -> {
+        status.setRollbackOnly();
+        outbox.enqueue(Task.of("T", null).unique("k"));
+        assertThat(new DatabaseMessages(database, CODEC).tasks()).extracting("priority").containsExactly(0);
+        assertThatThrownBy(() -> outbox.cancel("T", "k")).hasMessageContaining("outrider migrate up --set tasks");
+      });
     }
   }
 

@@ -15,17 +15,23 @@ import dev.outrider.internal.RowEncoder;
 import dev.outrider.json.Jackson2Codec;
 import java.io.File;
 import java.io.IOException;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.time.OffsetDateTime;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
 import java.util.UUID;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
+import javax.sql.DataSource;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
@@ -41,20 +47,87 @@ class VectorsTest {
     return cases("statements", "cases", test -> {
       List<Insert> inserts = inserts(test);
       assertThat(inserts).hasSize(1);
-      assertThat(inserts.get(0).sql()).isEqualTo(test.get("sql").asText().replaceAll("\\$\\d+", "?"));
-      Object[] arguments = inserts.get(0).arguments();
-      assertThat(arguments).hasSize(test.get("args").size());
-      for (int i = 0; i < arguments.length; i++) {
-        JsonNode expected = test.get("args").get(i);
-        if (expected.has("json")) {
-          assertThat(JSON.readTree((String) arguments[i])).isEqualTo(expected.get("json"));
-        } else if (expected.has("time")) {
-          assertThat((OffsetDateTime) arguments[i]).isEqualTo(expected.get("time").asText());
-        } else {
-          assertThat(arguments[i] instanceof UUID id ? id.toString() : arguments[i]).isEqualTo(value(expected));
-        }
-      }
+      assertStatement(test, inserts.get(0).sql(), inserts.get(0).arguments());
     });
+  }
+
+  private static void assertStatement(JsonNode test, String sql, Object[] arguments) throws IOException {
+    assertThat(sql).isEqualTo(test.get("sql").asText().replaceAll("\\$\\d+", "?"));
+    assertThat(arguments).hasSize(test.get("args").size());
+    for (int i = 0; i < arguments.length; i++) {
+      JsonNode expected = test.get("args").get(i);
+      if (expected.has("json")) {
+        assertThat(JSON.readTree((String) arguments[i])).isEqualTo(expected.get("json"));
+      } else if (expected.has("time")) {
+        assertThat((OffsetDateTime) arguments[i]).isEqualTo(expected.get("time").asText());
+      } else {
+        assertThat(arguments[i] instanceof UUID id ? id.toString() : arguments[i]).isEqualTo(value(expected));
+      }
+    }
+  }
+
+  @TestFactory
+  Stream<DynamicTest> changes() throws IOException {
+    return cases("statements", "changes", test -> {
+      Iterator<JsonNode> statements = test.get("statements").iterator();
+      var database = new Database(scripted(test.at("/config/dialect").asText(), statements), null);
+      var encoder = new RowEncoder(CODEC, Limits.DEFAULT, false, () -> null);
+      Supplier<Boolean> call = () -> {
+        var change = new TaskChange(database, PayloadColumn.BYTEA, encoder.keyedTask(task(test.get("task"))));
+        return switch (test.get("call").asText()) {
+          case "cancel" -> change.cancel();
+          case "move" -> change.move();
+          default -> change.replace();
+        };
+      };
+      if (test.has("refused")) {
+        assertThat(catchThrowableOfType(InvalidMessageException.class, call::get).getField()).isEqualTo(test.get("refused").asText());
+      } else {
+        assertThat(call.get()).isEqualTo(test.get("returns").asBoolean());
+      }
+      assertThat(statements).isExhausted();
+    });
+  }
+
+  /** Returns a data source that expects the statements in order. One handler plays every JDBC role. */
+  private static DataSource scripted(String dialect, Iterator<JsonNode> statements) {
+    var handler = new InvocationHandler() {
+      private final List<Object> arguments = new ArrayList<>();
+      private String sql;
+      private JsonNode result;
+      private int rows;
+
+      @Override
+      public Object invoke(Object self, Method method, Object[] args) throws IOException {
+        switch (method.getName()) {
+          case "prepareStatement" -> {
+            sql = (String) args[0];
+            arguments.clear();
+          }
+          case "setString", "setBytes", "setObject" -> arguments.add(args[1]);
+          case "executeUpdate", "executeQuery" -> {
+            JsonNode expected = statements.next();
+            assertStatement(expected, sql, arguments.toArray());
+            result = expected.get("result");
+            rows = result.isNull() ? 0 : 1;
+          }
+          default -> { }
+        }
+        return switch (method.getName()) {
+          case "getDatabaseProductName" -> dialect.equals("mysql") ? "MySQL" : "PostgreSQL";
+          case "executeUpdate" -> result.asInt();
+          case "getLong" -> result.asLong();
+          case "next" -> rows-- > 0;
+          case "hashCode" -> 0;
+          default -> method.getReturnType().isInterface() ? proxy(method.getReturnType(), this) : null;
+        };
+      }
+    };
+    return proxy(DataSource.class, handler);
+  }
+
+  private static <T> T proxy(Class<T> type, InvocationHandler handler) {
+    return type.cast(Proxy.newProxyInstance(VectorsTest.class.getClassLoader(), new Class<?>[] {type}, handler));
   }
 
   @TestFactory
@@ -139,6 +212,8 @@ class VectorsTest {
   private static Task task(JsonNode node) {
     Task task = Task.of(text(node, "type"), value(node.path("payload")));
     task = node.has("uniqueKey") ? task.unique(text(node, "uniqueKey")) : task;
+    task = node.has("group") ? task.group(text(node, "group")) : task;
+    task = task.priority(node.path("priority").asInt());
     return options(node.path("once").asBoolean() ? task.once() : task, node);
   }
 

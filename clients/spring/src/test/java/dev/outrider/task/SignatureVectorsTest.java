@@ -46,13 +46,22 @@ class SignatureVectorsTest {
 
   @TestFactory
   Stream<DynamicTest> probes() throws IOException {
-    return vectors("probes").map(v -> dynamicTest(v.get("name").asText(), () -> {
+    return options("probes", "outrider-probe");
+  }
+
+  @TestFactory
+  Stream<DynamicTest> cancels() throws IOException {
+    return options("cancels", "outrider-cancel");
+  }
+
+  private static Stream<DynamicTest> options(String list, String purpose) throws IOException {
+    return vectors(list).map(v -> dynamicTest(v.get("name").asText(), () -> {
       var verifier = new WebhookVerifier(
           v.get("secrets").valueStream().map(JsonNode::asText).toList(),
           Clock.fixed(Instant.ofEpochSecond(v.get("now").asLong()), ZoneOffset.UTC));
       String result = "valid";
       try {
-        verifier.verifyProbe(name -> v.get("headers").path(name.toLowerCase(Locale.ROOT)).textValue());
+        verifier.verifyOptions(purpose, name -> v.get("headers").path(name.toLowerCase(Locale.ROOT)).textValue());
       } catch (InvalidSignatureException e) {
         result = e.reason().name();
       }

@@ -12,12 +12,14 @@ import dev.outrider.PayloadCodec;
 import dev.outrider.autoconfigure.OutriderTaskAutoConfiguration;
 import dev.outrider.json.PayloadCodecs;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.WebApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
+import org.springframework.core.env.MapPropertySource;
 import org.springframework.mock.web.MockFilterChain;
 import org.springframework.mock.web.MockHttpServletRequest;
 import org.springframework.mock.web.MockHttpServletResponse;
@@ -39,8 +41,11 @@ class TaskAgreementTest {
   }
 
   private static MockHttpServletResponse send(
-      ApplicationContext context, String method, String signedFormat) throws Exception {
+      ApplicationContext context, String method, String signedFormat, String... headers) throws Exception {
     var request = new MockHttpServletRequest(method, "/outrider/tasks");
+    for (int i = 0; i < headers.length; i += 2) {
+      request.addHeader(headers[i], headers[i + 1]);
+    }
     long now = Instant.now().getEpochSecond();
     request.addHeader("Webhook-Id", "1");
     request.addHeader("Webhook-Timestamp", Long.toString(now));
@@ -64,6 +69,68 @@ class TaskAgreementTest {
         assertThat(rejected.getHeader("Outrider-Probe")).isEqualTo("1");
       });
     }
+  }
+
+  static class Recurring {
+    @TaskHandler(value = "영수증 \"1\"", cron = "${cron3:}", zone = "${zone3:}", every = "${every3:}")
+    void quoted() {}
+
+    @TaskHandler(value = "Y", cron = "${cronY:}", zone = "${zoneY:}", every = "${everyY:}")
+    void second() {}
+
+    @TaskHandler(value = "X", cron = "${cronX:}", zone = "${zoneX:}", every = "${everyX:}")
+    void first() {}
+  }
+
+  @Test
+  void reportsSchedules() throws Exception {
+    for (JsonNode vector : TaskEndpointTest.vectors("schedules").toList()) {
+      var properties = new HashMap<String, Object>();
+      for (JsonNode handler : vector.get("handlers")) {
+        String type = handler.get("type").asText().replaceFirst("영수증.*", "3");
+        properties.put("cron" + type, handler.path("cron").asText());
+        properties.put("zone" + type, handler.path("zone").asText());
+        properties.put("every" + type, handler.has("everyMillis") ? handler.get("everyMillis") + "ms" : "");
+      }
+      runner.withBean(Recurring.class)
+          .withInitializer(context -> context.getEnvironment().getPropertySources().addFirst(new MapPropertySource("vector", properties)))
+          .run(context -> {
+            if (vector.has("refused")) {
+              assertThat(context).getFailure().hasMessageContaining("first has an invalid schedule");
+              return;
+            }
+            var answer = send(context, "OPTIONS", "outrider-probe\n1\n%d\n", "Outrider-Probe", "schedules");
+            assertThat(answer.getStatus()).isEqualTo(200);
+            assertThat(answer.getHeader("Outrider-Probe")).isEqualTo("1");
+            assertThat(answer.getContentType()).isEqualTo("application/json");
+            assertThat(answer.getContentAsString(UTF_8)).isEqualTo(vector.get("body").toString());
+            assertThat(send(context, "OPTIONS", "other", "Outrider-Probe", "schedules").getStatus()).isEqualTo(401);
+            assertThat(context.getBean(TaskHandlers.class).run(TaskContext.of("X")).isComplete()).isTrue();
+          });
+    }
+  }
+
+  record Cancelable(ApplicationContext context) {
+    int cancel(String purpose) throws Exception {
+      return send(context, "OPTIONS", purpose + "\n1\n%d\n", "Outrider-Cancel", "1").getStatus();
+    }
+
+    @TaskHandler
+    TaskOutcome run(TaskContext task) throws Exception {
+      TaskContext copy = task.withAggregateId("copy");
+      return TaskOutcome.complete(
+          cancel("outrider-probe") + " " + task.isCanceled() + " " + cancel("outrider-cancel") + " " + copy.isCanceled());
+    }
+  }
+
+  @Test
+  void signalsTheRunningHandler() {
+    runner.withBean(Cancelable.class).run(context -> {
+      for (int attempt = 0; attempt < 2; attempt++) {
+        assertThat(send(context, "POST", "outrider-task\n1\n%d\n\n\n\n").getContentAsString()).isEqualTo("401 false 204 true");
+        assertThat(context.getBean(Cancelable.class).cancel("outrider-cancel")).isEqualTo(404);
+      }
+    });
   }
 
   @Test

@@ -1,0 +1,111 @@
+package dev.outrider.jdbc;
+
+import dev.outrider.Task;
+import dev.outrider.internal.Row;
+import dev.outrider.jdbc.Insert.Assignment;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Cancels, moves or replaces the task that holds a row's type and unique key. */
+final class TaskChange {
+  private static final String UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
+  /** A + after the worker's name marks a running task whose row holds a replacement. */
+  private static final String REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'";
+  /** Unlike DO NOTHING, this locks the existing row. */
+  private static final String LOCK_DUPLICATE = " ON CONFLICT (task_type, unique_key)"
+      + " WHERE unique_kept OR " + UNFINISHED + " DO UPDATE SET attempts = 0 WHERE false";
+
+  /** An UPDATE: the assignments with arguments, those without, and a further condition. */
+  private record Update(List<Assignment> bound, List<String> computed, String condition) {}
+
+  private final Database database;
+  private final Row<Task> row;
+  private final boolean mysql;
+  private final String table;
+  private final Insert insert;
+
+  TaskChange(Database database, PayloadColumn payloadColumn, Row<Task> row) {
+    this.database = database;
+    this.row = row;
+    mysql = database.dialect() == Dialect.MYSQL;
+    table = database.name(Table.TASKS);
+    insert = Insert.of(database.dialect(), payloadColumn, table, List.of(row)).get(0);
+  }
+
+  boolean cancel() {
+    String now = mysql ? Insert.MYSQL_NOW : "clock_timestamp()";
+    // The status is last, because on MySQL an assignment sees the earlier ones.
+    List<String> computed = List.of(
+        "cancel_requested_at = CASE WHEN status = 'RUNNING' THEN " + now + " END",
+        "done_at = CASE WHEN status <> 'RUNNING' THEN " + now + " END",
+        "unique_kept = (unique_kept AND status = 'RUNNING')",
+        "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END");
+    return apply(new Update(List.of(), computed, " AND (status <> 'RUNNING' OR " + REPLACED + ")"));
+  }
+
+  boolean move() {
+    List<Assignment> time =
+        insert.content().stream().filter(value -> value.column().equals("available_at")).toList();
+    // MySQL counts only the rows that change.
+    List<String> computed = mysql ? List.of("asked = asked + 1") : List.of();
+    return apply(new Update(time, computed, " AND (status = 'PENDING' OR " + REPLACED + ")"));
+  }
+
+  boolean replace() {
+    List<String> computed = List.of(
+        "created_at = DEFAULT, attempts = 0, error = NULL, errors = NULL",
+        "cancel_requested_at = NULL",
+        "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END",
+        mysql
+            ? "claimed_by = concat(trim(TRAILING '+' FROM claimed_by), '+')"
+            : "claimed_by = rtrim(claimed_by, '+') || '+'");
+    var update = new Update(insert.content(), computed, "");
+    // An INSERT that adds nothing locks the row with the key, which then cannot finish.
+    return apply(update) || insertOrLock() || byKey(update);
+  }
+
+  private boolean insertOrLock() {
+    String sql = insert.sql();
+    if (!mysql) {
+      sql = sql.substring(0, sql.length() - Insert.DO_NOTHING.length()) + LOCK_DUPLICATE;
+    }
+    return insert.added(database.update(Table.TASKS, sql, insert.arguments())) > 0;
+  }
+
+  /** On MySQL, an UPDATE of an absent key would lock a range of the unique index. */
+  private boolean apply(Update update) {
+    if (!mysql) {
+      return byKey(update);
+    }
+    List<Long> ids = database.query(Table.TASKS, "SELECT id FROM " + table + " WHERE " + key(),
+        (result, n) -> result.getLong(1), keyArguments().toArray());
+    return !ids.isEmpty() && run(update, "id = ?", ids);
+  }
+
+  private boolean byKey(Update update) {
+    return run(update, key(), keyArguments());
+  }
+
+  private String key() {
+    return "task_type = ? AND " + (mysql ? "unique_now" : "unique_key") + " = ?";
+  }
+
+  private List<String> keyArguments() {
+    return List.of(row.message().getType(), mysql ? UniqueTasks.indexKey(row) : row.key());
+  }
+
+  private boolean run(Update update, String where, List<?> whereArguments) {
+    var assignments = new ArrayList<String>();
+    var arguments = new ArrayList<@Nullable Object>();
+    for (Assignment value : update.bound()) {
+      assignments.add(value.column() + " = " + value.expression());
+      arguments.add(value.argument());
+    }
+    assignments.addAll(update.computed());
+    arguments.addAll(whereArguments);
+    String sql = "UPDATE " + table + " SET " + String.join(", ", assignments)
+        + " WHERE " + where + " AND " + UNFINISHED + update.condition();
+    return database.update(Table.TASKS, sql, arguments.toArray()) > 0;
+  }
+}

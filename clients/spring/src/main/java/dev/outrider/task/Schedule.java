@@ -1,0 +1,45 @@
+package dev.outrider.task;
+
+import dev.outrider.internal.Json;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.convert.DurationStyle;
+
+/** When a recurring task runs. The worker parses the cron expression and the time zone. */
+record Schedule(String type, String cron, String zone, long everySeconds) {
+  /**
+   * Checks the attributes of a {@link TaskHandler}. Returns null if all are empty.
+   *
+   * @throws IllegalArgumentException if they are not one cron expression or one interval
+   */
+  static @Nullable Schedule of(String type, String cron, String zone, String every) {
+    if ((cron + zone + every).isEmpty()) {
+      return null;
+    }
+    require(!type.isEmpty(), "it needs a task type");
+    if (every.isEmpty()) {
+      require(!cron.isBlank(), "it needs a cron expression");
+      return new Schedule(type, cron, zone, 0);
+    }
+    require((cron + zone).isEmpty(), "every cannot be combined with cron or zone");
+    Duration interval = DurationStyle.detectAndParse(every);
+    require(
+        interval.getSeconds() >= 1 && interval.getNano() == 0,
+        "every must be whole seconds, and at least 1s");
+    return new Schedule(type, "", "", interval.getSeconds());
+  }
+
+  private static void require(boolean condition, String problem) {
+    if (!condition) {
+      throw new IllegalArgumentException(problem);
+    }
+  }
+
+  /** Returns its entry in the answer to a probe. */
+  String json() {
+    String when =
+        cron.isEmpty() ? "\"every_seconds\":" + everySeconds : "\"cron\":" + Json.quoted(cron);
+    return "{\"type\":" + Json.quoted(type) + "," + when
+        + (zone.isEmpty() ? "" : ",\"zone\":" + Json.quoted(zone)) + "}";
+  }
+}
