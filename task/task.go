@@ -57,6 +57,9 @@ type Type struct {
 
 	// MaxAttempts is how often one is tried. Default: Config.MaxAttempts.
 	MaxAttempts int
+
+	// Schedule makes the worker enqueue a task of this type at each occurrence. Default: none.
+	Schedule Schedule
 }
 
 // Config sets up a Worker.
@@ -192,6 +195,9 @@ func New(cfg Config) (*Worker, error) {
 		}
 		w.kinds = append(w.kinds, k)
 	}
+	if err := w.checkSchedules(); err != nil {
+		return nil, err
+	}
 	return w, nil
 }
 
@@ -240,6 +246,7 @@ func (w *Worker) Run(ctx context.Context) {
 		go func() { defer close(watched); _ = from.Watch(ctx, w.Wake) }() // without it, Poll applies
 		defer func() { <-watched }()
 	}
+	defer w.startSchedules(ctx)()
 	newScheduler(w).run(ctx)
 }
 

@@ -13,7 +13,20 @@
 
 -- Recurring tasks.
 create table if not exists outbox_task_schedules (
-    name varchar(255) not null,
+    name          varchar(255) not null,
+    task_type     varchar(255) not null,
+    -- The rule is cron with an optional zone, or every_seconds.
+    cron          text,
+    zone          text,
+    every_seconds bigint,
+    payload       longtext check (payload is null or json_valid(payload)),
+    -- Workers write the remaining columns. Times are microseconds since 1970.
+    declared_at   bigint, -- when a worker last declared the schedule; NULL if the application inserted it
+    planned_rule  text, -- the rule from which next_at was computed
+    next_at       bigint,
+    last_at       bigint,
+    last_task_id  char(36),
+    problem       text,
     primary key (name)
 ) engine = InnoDB default character set utf8mb4 collate utf8mb4_bin;
 

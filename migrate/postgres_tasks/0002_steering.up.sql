@@ -35,6 +35,19 @@ select set_config('lock_timeout', saved, true) from current_setting('outrider.lo
 
 -- Recurring tasks.
 create table outbox_task_schedules (
-    name varchar(255) not null,
+    name          varchar(255) not null,
+    task_type     varchar(255) not null,
+    -- The rule is cron with an optional zone, or every_seconds.
+    cron          text,
+    zone          text,
+    every_seconds bigint,
+    payload       json,
+    -- Workers write the remaining columns. Times are microseconds since 1970.
+    declared_at   bigint, -- when a worker last declared the schedule; NULL if the application inserted it
+    planned_rule  text, -- the rule from which next_at was computed
+    next_at       bigint,
+    last_at       bigint,
+    last_task_id  uuid,
+    problem       text,
     primary key (name)
 );

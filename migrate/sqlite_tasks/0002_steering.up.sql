@@ -28,5 +28,18 @@ create index outbox_tasks_timed_idx on outbox_tasks (available_at)
 
 -- Recurring tasks.
 create table outbox_task_schedules (
-    name text not null primary key
+    name          text not null primary key check (typeof(name) = 'text'),
+    task_type     text not null check (length(task_type) <= 255),
+    -- The rule is cron with an optional zone, or every_seconds.
+    cron          text,
+    zone          text,
+    every_seconds integer check (typeof(every_seconds) in ('integer', 'null')),
+    payload       text check (payload is null or json_valid(payload)),
+    -- Workers write the remaining columns. Times are microseconds since 1970.
+    declared_at   integer, -- when a worker last declared the schedule; NULL if the application inserted it
+    planned_rule  text, -- the rule from which next_at was computed
+    next_at       integer,
+    last_at       integer,
+    last_task_id  text,
+    problem       text
 );

@@ -64,6 +64,9 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 			held, err = o.GroupHolds.ReadIfAllowed(ctx, o.DB)
 			d.HeldGroups = state.HeldGroups(held)
 		}
+		if err == nil {
+			d.Schedules, err = readSchedules(ctx, o)
+		}
 		if status.Destinations = append(status.Destinations, d); err != nil {
 			return err
 		}

@@ -38,6 +38,7 @@ type Queue struct {
 	*recorder      // Complete and End
 	*cleaner       // Clean
 	*cancellations // CancelRequested
+	*recurrer      // RunSchedules
 
 	o           *state.Outbox
 	survey      *tablecheck.Survey
@@ -85,6 +86,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 		recorder:      outcomes,
 		cleaner:       &cleaner{o, security},
 		cancellations: &cancellations{o: o},
+		recurrer:      newRecurrer(o),
 		o:             o, survey: survey, destination: destination,
 	}, nil
 }

@@ -1,0 +1,199 @@
+package tasks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	// schedulePoll is how soon a worker notices a row that another process has written.
+	schedulePoll = 3 * time.Second
+	// lockedSchedulePoll applies while another transaction has locked a row that needs a change.
+	lockedSchedulePoll = 500 * time.Millisecond
+	// deniedSchedulePoll applies to a worker without declarations and privileges, because the server can log each refusal.
+	deniedSchedulePoll = time.Minute
+	// scheduleBatch limits the application's rows in one call, so that they cannot delay declarations.
+	scheduleBatch = 200
+
+	// A row that is no longer declared is deleted after pruneOwnAfter by a worker that runs its type.
+	// Other workers wait for pruneAnyAfter, because its worker may only be down.
+	pruneOwnAfter = 10 * time.Minute
+	pruneAnyAfter = 7 * 24 * time.Hour
+)
+
+// recurrer finds the schedules that need a change. recur_plan.go decides the change, and
+// recur_enqueue.go writes it.
+type recurrer struct {
+	writer scheduleWriter
+
+	mu       sync.Mutex
+	checked  bool // CheckSchedules has succeeded since the last error
+	recorded map[state.ScheduleDefinition]bool
+}
+
+func newRecurrer(o *state.Outbox) *recurrer {
+	return &recurrer{writer: scheduleWriter{o}, recorded: map[state.ScheduleDefinition]bool{}}
+}
+
+// RunSchedules implements store.ScheduleRunner.
+func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	result := store.ScheduleResult{Wait: schedulePoll, Problems: map[string]string{}}
+	rows, err := c.read(ctx, p)
+	polled := err == nil
+	if polled {
+		err = c.run(ctx, p, rows, &result)
+	}
+	if err == nil {
+		return result, nil
+	}
+	c.checked = false
+	switch {
+	case len(p.Declared) == 0 && sqldb.IsTableDenied(err):
+		result.Wait = deniedSchedulePoll
+		return result, nil
+	case len(p.Declared) == 0 && !polled: // claims report an unavailable database
+		return result, nil
+	}
+	return result, fmt.Errorf("rowstore: schedules: %w", err)
+}
+
+// read returns the rows that the worker declares, followed by those that need a change before the next poll.
+func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []state.ScheduleRow, err error) {
+	o := c.writer.o
+	if len(p.Declared) > 0 && !c.checked {
+		if err := CheckSchedules(ctx, o); err != nil {
+			return nil, err
+		}
+		c.checked = true
+	}
+	if present, err := o.Steering.Present(ctx); !present {
+		return nil, err
+	}
+	var names []string
+	for _, s := range p.Declared {
+		names = append(names, s.Name)
+	}
+	declared, args := inOr(o, `name`, names, `1 = 0`)
+	runs, types := inOr(o, `task_type`, p.Types, `1 = 1`)
+	wanted := state.ScheduleRuleChanged
+	if !p.Paused {
+		wanted += ` or next_at <= ` + nowPlus(o, schedulePoll)
+	}
+	wanted = `declared_at is null and (` + wanted + `)`
+	if p.Prune {
+		wanted += ` or declared_at < ` + nowPlus(o, -pruneOwnAfter)
+	}
+	where := declared + ` or ` + runs + ` and (` + wanted + `)`
+	if p.Prune {
+		where += ` or declared_at < ` + nowPlus(o, -pruneAnyAfter)
+	}
+	err = o.Background.Read(ctx, func(t *state.Tx) (err error) {
+		rows, err = state.ReadSchedules(t, `where `+where+` order by case when `+declared+` then 0 else 1 end, coalesce(next_at, 0)
+			limit `+strconv.Itoa(len(names)+scheduleBatch), slices.Concat(args, types, args)...)
+		return err
+	})
+	if err != nil && !sqldb.IsTableDenied(err) {
+		o.Steering.Forget()
+	}
+	return rows, err
+}
+
+// run applies a step to each declaration and each other row. A row that fails does not stop the others.
+func (c *recurrer) run(ctx context.Context, p store.ScheduleParams, rows []state.ScheduleRow, result *store.ScheduleResult) (err error) {
+	pass := schedulePass{writer: c.writer, result: result, readAt: time.Now()}
+	for _, s := range p.Declared {
+		var found *state.ScheduleRow
+		if i := slices.IndexFunc(rows, func(r state.ScheduleRow) bool { return r.Name == s.Name }); i >= 0 {
+			found = new(rows[i])
+			rows = slices.Delete(rows, i, i+1)
+		}
+		d := state.DefinitionOf(s)
+		applied, failure := pass.visit(ctx, s.Name, found, scheduleStep{declared: &d, fresh: !c.recorded[d], paused: p.Paused})
+		c.recorded[d], err = c.recorded[d] || applied, cmp.Or(err, failure)
+	}
+	for _, r := range rows {
+		if r.DeclaredAt != 0 {
+			err = cmp.Or(err, c.prune(ctx, r))
+			continue
+		}
+		_, failure := pass.visit(ctx, r.Name, &r, scheduleStep{paused: p.Paused})
+		err = cmp.Or(err, failure)
+	}
+	if pass.wrote && len(rows) >= scheduleBatch {
+		result.Wait = 0
+	} else if err == nil {
+		result.Wait = max(0, result.Wait-time.Since(pass.readAt))
+	}
+	return err
+}
+
+// schedulePass collects the result of one call. Until its end, result.Wait counts from readAt.
+type schedulePass struct {
+	writer scheduleWriter
+	result *store.ScheduleResult
+	readAt time.Time
+	wrote  bool
+}
+
+// visit applies a step to a row, which is nil if it does not exist. It starts a transaction only
+// if the row needs a change.
+func (p *schedulePass) visit(ctx context.Context, name string, found *state.ScheduleRow, step scheduleStep) (applied bool, err error) {
+	var out scheduleOutcome
+	var elapsed time.Duration
+	if found != nil {
+		out.row, _ = step.apply(*found)
+	}
+	if found == nil || out.row != *found {
+		if out, err = p.writer.write(ctx, name, step, found == nil); err != nil {
+			return false, err
+		}
+		elapsed, p.wrote = time.Since(p.readAt), p.wrote || !out.missed
+	}
+	if out.missed {
+		p.result.Wait = min(p.result.Wait, elapsed+lockedSchedulePoll)
+	} else if out.row.NextAt != 0 && !step.paused {
+		p.result.Wait = min(p.result.Wait, elapsed+mapping.Duration(out.row.NextAt-out.row.Now))
+	}
+	if out.enqueued {
+		p.result.Enqueued++
+	}
+	if out.row.Problem != "" {
+		p.result.Problems[name] = out.row.Problem
+	}
+	return !out.missed, nil
+}
+
+// prune deletes a row, unless a worker has declared it since it was read.
+func (c *recurrer) prune(ctx context.Context, r state.ScheduleRow) error {
+	return c.writer.o.DB.Write(ctx, func(t *state.Tx) error {
+		_, err := t.Exec(`delete from {schedules} where name = ? and declared_at = ?`, r.Name, r.DeclaredAt)
+		return err
+	})
+}
+
+// inOr returns the condition that a text column has one of the values, or otherwise if there are none.
+func inOr(o *state.Outbox, column string, values []string, otherwise string) (condition string, args []any) {
+	if len(values) == 0 {
+		return otherwise, nil
+	}
+	for _, v := range values {
+		args = append(args, v)
+	}
+	return o.InList(column, "text", args)
+}
+
+func nowPlus(o *state.Outbox, d time.Duration) string {
+	return o.Now() + ` + ` + strconv.FormatInt(d.Microseconds(), 10)
+}

@@ -1,0 +1,22 @@
+package rowstore
+
+import (
+	"context"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/tasks"
+	"github.com/outrider-dev/outrider/store"
+)
+
+var _ store.ScheduleRunner = (*Tasks)(nil)
+
+// StoresSchedules implements store.ScheduleRunner. It is true only for OutboxTasks.
+func (q *Tasks) StoresSchedules() bool { return q.Set() == OutboxTasks.Set() }
+
+// RunSchedules implements store.ScheduleRunner.
+func (q *Tasks) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
+	return q.queue.RunSchedules(ctx, p)
+}
+
+// CheckSchedules returns an error with a hint if the table is adopted, or if the migration or the
+// privileges for recurring tasks are missing. It changes nothing.
+func (s *Store) CheckSchedules(ctx context.Context) error { return tasks.CheckSchedules(ctx, s.outbox) }

@@ -1,0 +1,56 @@
+package store
+
+import (
+	"context"
+	"time"
+)
+
+// HeaderScheduledAt is the header of a recurring task that holds the time of its occurrence, in
+// RFC 3339 format and UTC. After missed occurrences, it is the first of them.
+const HeaderScheduledAt = "scheduled-at"
+
+// Schedule declares a recurring task.
+type Schedule struct {
+	// Name identifies the schedule among those of the table.
+	Name string
+	Type string
+	// Cron, Zone and Every are the rule; see task.Schedule.
+	Cron, Zone string
+	Every      time.Duration
+	// Payload is JSON, or empty.
+	Payload string
+}
+
+// ScheduleRunner is a Tasks that enqueues recurring tasks. A task.Worker calls it when it runs.
+type ScheduleRunner interface {
+	// StoresSchedules reports whether the table can have schedules. An adopted table cannot.
+	StoresSchedules() bool
+
+	// RunSchedules records the caller's declarations, and enqueues the occurrences that are due.
+	// Each is enqueued once, also with concurrent callers and after an error. Without declarations,
+	// a missing migration or privilege is not an error. The result is valid also with an error.
+	RunSchedules(ctx context.Context, p ScheduleParams) (ScheduleResult, error)
+}
+
+// ScheduleParams describes the worker that calls RunSchedules.
+type ScheduleParams struct {
+	// Declared are the worker's own schedules, with distinct names.
+	Declared []Schedule
+	// Types are the task types that the worker runs; empty means all. The worker also enqueues the
+	// schedules of these types that the application has inserted.
+	Types []string
+	// Paused keeps the declarations current, but enqueues nothing.
+	Paused bool
+	// Prune deletes schedules that workers no longer declare. Set it only if Declared is complete.
+	Prune bool
+}
+
+// ScheduleResult is the result of RunSchedules.
+type ScheduleResult struct {
+	// Enqueued is the number of new tasks.
+	Enqueued int
+	// Wait is the time until the next call.
+	Wait time.Duration
+	// Problems has, by name, the problems of the declared schedules and those that the call found in others.
+	Problems map[string]string
+}

@@ -1,0 +1,113 @@
+package task
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// pruneDelay is how long a worker runs before it deletes undeclared schedules. After an outage,
+// the other workers have that long to declare theirs again.
+const pruneDelay = 5 * time.Minute
+
+// Schedule is the rule of a recurring task. Set either Cron or Every. The schedule is named after
+// its task type, and needs the table outbox_tasks with all its migrations.
+//
+// Each occurrence is enqueued once, however many workers declare the schedule. The task has no
+// payload, and its header store.HeaderScheduledAt holds the time of the occurrence. Occurrences that
+// are missed while no worker runs, or during a pause, result in one task. An occurrence is skipped
+// while the previous task is pending or running.
+type Schedule struct {
+	// Cron has five fields as in "0 3 * * *", six with the seconds first, or is a name such as @daily.
+	// A time that daylight saving time skips occurs at the end of the gap, and a repeated one occurs
+	// once. An expression that matches every hour follows elapsed time instead.
+	Cron string
+
+	// Zone is the IANA time zone of Cron, such as "Asia/Seoul". Default: UTC.
+	Zone string
+
+	// Every is an interval of whole seconds. Occurrences are its multiples since 1970-01-01 UTC.
+	Every time.Duration
+}
+
+func (w *Worker) checkSchedules() error {
+	for _, s := range w.scheduleParams().Declared {
+		if err := recurrence.CheckName(s.Name); err != nil {
+			return fmt.Errorf("task: Config.Types: the name %q of a type with a Schedule %w", s.Name, err)
+		}
+		if _, err := (recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}).Parse(); err != nil {
+			return fmt.Errorf("task: Config.Types: %s: Schedule: %w", s.Name, err)
+		}
+		if w.scheduleRunner() == nil {
+			return outrider.WithHint(errors.New("task: Config.Types: "+s.Name+": Config.Tasks cannot store a Schedule"),
+				"use the table outbox_tasks instead of an adopted table; a type that wraps *rowstore.Tasks must embed it")
+		}
+	}
+	return nil
+}
+
+// scheduleRunner returns nil if the table cannot have schedules.
+func (w *Worker) scheduleRunner() store.ScheduleRunner {
+	if runner, ok := w.cfg.Tasks.(store.ScheduleRunner); ok && runner.StoresSchedules() {
+		return runner
+	}
+	return nil
+}
+
+func (w *Worker) scheduleParams() (p store.ScheduleParams) {
+	for _, k := range w.kinds {
+		if k.name != "" {
+			p.Types = append(p.Types, k.name)
+		}
+		if s := k.Schedule; s != (Schedule{}) {
+			p.Declared = append(p.Declared, store.Schedule{Name: k.name, Type: k.name, Cron: s.Cron, Zone: s.Zone, Every: s.Every})
+		}
+	}
+	return p
+}
+
+// startSchedules enqueues recurring tasks until ctx ends. wait returns after that.
+func (w *Worker) startSchedules(ctx context.Context) (wait func()) {
+	var running sync.WaitGroup
+	if runner := w.scheduleRunner(); runner != nil {
+		running.Go(func() { w.runSchedules(ctx, runner) })
+	}
+	return running.Wait
+}
+
+func (w *Worker) runSchedules(ctx context.Context, runner store.ScheduleRunner) {
+	p, started, log := w.scheduleParams(), time.Now(), w.cfg.Logger
+	var last store.ScheduleResult
+	var lastErr error
+	for pause(ctx, last.Wait) {
+		p.Paused, p.Prune = w.paused.Load(), time.Since(started) > pruneDelay
+		running, cancel := context.WithTimeout(ctx, storeTimeout)
+		result, err := runner.RunSchedules(running, p)
+		cancel()
+		if result.Enqueued > 0 {
+			w.Wake()
+		}
+		for name, problem := range result.Problems {
+			if problem != last.Problems[name] {
+				log.Error("a recurring task is not enqueued", "schedule", name, "error", problem)
+			}
+		}
+		switch {
+		case ctx.Err() != nil:
+		case err != nil && (lastErr == nil || outrider.Hint(err) != outrider.Hint(lastErr)):
+			log.Error("cannot enqueue recurring tasks; retrying", "error", err, "hint", outrider.Hint(err))
+		case err == nil && lastErr != nil:
+			log.Info("recurring tasks resumed")
+		}
+		if last, lastErr = result, err; err != nil {
+			last.Wait = cmp.Or(last.Wait, w.cfg.Poll)
+		}
+	}
+}
