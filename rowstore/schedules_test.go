@@ -1,15 +1,18 @@
 package rowstore_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -129,6 +132,39 @@ func TestSchedulesWithConcurrentWorkers(t *testing.T) {
 	}, "Postgres", "MySQL", "SQLite")
 }
 
+func TestScheduleAfterALostResponse(t *testing.T) {
+	t.Parallel()
+	onKinds(t, serverKinds, func(t *testing.T, db *database) {
+		_, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Tasks})
+		noError(t, err)
+		address, err := url.Parse(db.dsn)
+		noError(t, err)
+		proxy := faults.NewProxy(t, address.Host)
+		address.Host = proxy.Addr()
+		q := (&database{db.DB, db.dialect, address.String()}).tasks(t, rowstore.OutboxTasks, time.Hour)
+		p := declare(store.Schedule{Name: "a", Type: "a", Every: decade})
+		runSchedules(t, q, p, 0)
+		for i, request := range []string{store.HeaderScheduledAt, "commit"} { // the insert of the task, and its commit
+			db.makeDue(t, i+1)
+			inserted := false
+			proxy.LoseAnswer(func(b []byte) bool {
+				inserted = inserted || bytes.Contains(b, []byte(store.HeaderScheduledAt))
+				return inserted && bytes.Contains(bytes.ToLower(b), []byte(request))
+			})
+			if _, err := q.RunSchedules(t.Context(), p); err == nil {
+				t.Fatalf("the response to %q was not lost", request)
+			}
+			db.exec(t, `update outbox_task_schedules set problem = null`) // waits for the interrupted transaction
+			db.exec(t, `update outbox_tasks set status = 'DONE'`)
+			runSchedules(t, q, p, 1-i)
+			if got := db.text(t, `select count(*) from outbox_tasks`); got != fmt.Sprint(i+1) {
+				t.Fatalf("%s tasks after %d occurrences", got, i+1)
+			}
+			db.exec(t, `update outbox_tasks set status = 'DONE'`)
+		}
+	}, "Postgres", "MySQL")
+}
+
 func TestScheduleDuringADeployment(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
@@ -157,6 +193,13 @@ func TestScheduleDuringADeployment(t *testing.T) {
 		db.ageDeclarations(t, 2*time.Minute) // the new instance was rolled back
 		runSchedules(t, old, before, 0)
 		wantRule("every 87600h")
+
+		db.exec(t, `delete from outbox_tasks`)
+		db.exec(t, `update outbox_task_schedules set last_at = null`)
+		runSchedules(t, db.tasks(t, rowstore.OutboxTasks, time.Hour), after, 0)
+		db.ageDeclarations(t, decade) // the old rule had an occurrence while the new instance was gone
+		runSchedules(t, old, before, 0)
+		runSchedules(t, old, before, 1)
 	})
 }
 

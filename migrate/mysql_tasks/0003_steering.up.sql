@@ -21,7 +21,7 @@ create table if not exists outbox_task_schedules (
     every_seconds bigint,
     payload       longtext check (payload is null or json_valid(payload)),
     -- Workers write the remaining columns. Times are microseconds since 1970.
-    declared_at   bigint, -- when a worker last declared the schedule; NULL if the application inserted it
+    declared_at   bigint, -- when a worker last declared the schedule, or NULL if the application inserted it
     planned_rule  text, -- the rule from which next_at was computed
     next_at       bigint,
     last_at       bigint,

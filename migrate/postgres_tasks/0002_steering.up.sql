@@ -43,7 +43,7 @@ create table outbox_task_schedules (
     every_seconds bigint,
     payload       json,
     -- Workers write the remaining columns. Times are microseconds since 1970.
-    declared_at   bigint, -- when a worker last declared the schedule; NULL if the application inserted it
+    declared_at   bigint, -- when a worker last declared the schedule, or NULL if the application inserted it
     planned_rule  text, -- the rule from which next_at was computed
     next_at       bigint,
     last_at       bigint,

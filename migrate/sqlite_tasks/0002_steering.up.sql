@@ -36,7 +36,7 @@ create table outbox_task_schedules (
     every_seconds integer check (typeof(every_seconds) in ('integer', 'null')),
     payload       text check (payload is null or json_valid(payload)),
     -- Workers write the remaining columns. Times are microseconds since 1970.
-    declared_at   integer, -- when a worker last declared the schedule; NULL if the application inserted it
+    declared_at   integer, -- when a worker last declared the schedule, or NULL if the application inserted it
     planned_rule  text, -- the rule from which next_at was computed
     next_at       integer,
     last_at       integer,

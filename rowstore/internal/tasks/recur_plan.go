@@ -23,6 +23,7 @@ type scheduleStep struct {
 // A declaration replaces a different one only if it is fresh, or if the other has lapsed. During a
 // rolling deployment, all instances therefore follow the newest rule.
 func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrence int64) {
+	from := r.Now
 	switch {
 	case s.declared == nil:
 		if r.DeclaredAt != 0 {
@@ -32,8 +33,10 @@ func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrenc
 		if r.Now-r.DeclaredAt > renewDeclarationAfter.Microseconds() {
 			r.DeclaredAt = r.Now
 		}
-	case s.fresh || r.Lapsed() || r.DeclaredAt == 0:
+	case s.fresh || r.DeclaredAt == 0:
 		r.ScheduleDefinition, r.DeclaredAt = *s.declared, r.Now
+	case r.Lapsed(): // an instance that keeps crashing must not hide the occurrences of this rule
+		from, r.ScheduleDefinition, r.DeclaredAt = r.DeclaredAt, *s.declared, r.Now
 	}
 	if r.PlannedRule == r.RuleKey() && (!r.Due() || s.paused) {
 		return r, 0
@@ -47,8 +50,8 @@ func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrenc
 	case r.Due() && s.paused: // a change of the rule does not drop an occurrence that is already due
 		return r, 0
 	case r.Due() && r.NextAt > r.LastAt:
-		occurrence = r.NextAt
+		from, occurrence = r.Now, r.NextAt
 	}
-	r.NextAt = next(time.UnixMicro(max(r.Now, r.LastAt))).UnixMicro() // the clock can have moved back
+	r.NextAt = next(time.UnixMicro(max(from, r.LastAt))).UnixMicro() // the clock can have moved back
 	return r, occurrence
 }
