@@ -30,11 +30,24 @@ var (
 // which the endpoint has a handler. It waits for at most three seconds. An error other than
 // ErrProbeRejected does not show that tasks would fail, because endpoints need not support the probe.
 func (s *TaskSink) HandledTypes(ctx context.Context, task *outrider.Record) ([]string, error) {
+	body, err := s.probe(ctx, task, "")
+	if err != nil {
+		return nil, err
+	}
+	lines := strings.Split(string(body), "\n")
+	return lines[:len(lines)-1], nil
+}
+
+// probe returns the body of the endpoint's response. subject is the request header Outrider-Probe, or empty.
+func (s *TaskSink) probe(ctx context.Context, task *outrider.Record, subject string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	req, err := s.probeRequest(ctx, task)
 	if err != nil {
 		return nil, err
+	}
+	if subject != "" {
+		req.Header.Set("Outrider-Probe", subject)
 	}
 	resp, err := s.webhook.transport.RoundTrip(req)
 	if err != nil {
@@ -47,8 +60,7 @@ func (s *TaskSink) HandledTypes(ctx context.Context, task *outrider.Record) ([]s
 		if err != nil {
 			return nil, errMalformed
 		}
-		lines := strings.Split(string(body), "\n")
-		return lines[:len(lines)-1], nil
+		return body, nil
 	case recognized && code == http.StatusUnauthorized:
 		return nil, fmt.Errorf("%w%s", ErrProbeRejected, s.webhook.evidence(resp))
 	case code == http.StatusNotFound, code/100 == 3:

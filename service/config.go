@@ -217,7 +217,7 @@ func (c Config) worker() (*config.Worker, error) {
 			return nil, errors.New("Config.Tasks[AnyTask] must be the only entry and have only Do; set its limits in Config.Worker")
 		}
 	}
-	return w, nil
+	return w, c.addSchedules(w)
 }
 
 func (c Config) newOutbox(src config.Source) (*outrider.Outbox, error) {

@@ -203,7 +203,7 @@ func (m merger) worker(p Worker) {
 		w.Backoff = cmp.Or(w.Backoff, new(defaults[TaskBackoff]()))
 		m.overlay(w.Backoff, *p.Backoff, path+".backoff")
 	}
-	p.Types, p.Backoff = nil, nil
+	p.Types, p.Backoff, p.Schedules = nil, nil, append(w.Schedules, p.Schedules...)
 	m.overlay(w, p, path)
 }
 

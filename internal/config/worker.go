@@ -65,6 +65,12 @@ type Worker struct {
 	// Polling interval while no task is due.
 	Poll time.Duration `yaml:"poll" default:"250ms" min:"1ms" max:"1h"`
 
+	// Recurring tasks that the worker enqueues. They need `outbox_tasks` with all its migrations.
+	Schedules []Schedule `yaml:"schedules" means:"none"`
+
+	// Asks the endpoint every 30 seconds for the schedules that its handlers declare.
+	EndpointSchedules bool `yaml:"endpoint_schedules" default:"false"`
+
 	// Handlers replace URL and HTTP in a Go program.
 	Handlers TaskHandlers `json:"-"`
 }

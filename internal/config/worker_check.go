@@ -50,9 +50,11 @@ func (k *checker) workers(names map[string]bool) {
 		return
 	}
 	tasks := taskChecker{k.report, map[[2]string]string{}}
+	schedules := scheduleChecker{k.report, map[[2]string]bool{}}
 	for i, w := range k.Workers {
 		path := fmt.Sprintf("workers[%d]", i)
 		tasks.types(path, w)
+		schedules.worker(path, w)
 		for _, s := range k.Sources {
 			if s.Name == w.Source && s.Table != nil && s.Capture == "" {
 				tasks.mapping(path, w, s.Table)

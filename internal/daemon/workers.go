@@ -47,7 +47,9 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 			}
 			d.cleanups.add("worker "+w.Name, client.Close)
 			sinks[w.Name] = client
-			s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, Probe: client.Probe, HandledTypes: client.HandledTypes, Cancel: client.Cancel})
+			s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{
+				Worker: w, Probe: client.Probe, HandledTypes: client.HandledTypes, DeclaredSchedules: client.Schedules, Cancel: client.Cancel,
+			})
 		}
 	}
 	return nil

@@ -31,6 +31,7 @@ type claims struct {
 	poll     time.Duration
 	// inProcess is set for Go handlers, whose task.Snooze schedules a task.
 	inProcess bool
+	schedules *declarations
 
 	paused  atomic.Bool
 	failing atomic.Pointer[fault]

@@ -85,7 +85,8 @@ func (q queue) start(url string, settings ...string) (pool *worker.Pool, stop fu
 			URLs: route.Rules{{To: w.URL}}, Secrets: []string{"whsec_" + base64.StdEncoding.EncodeToString([]byte(signingKey))},
 			Timeout: w.Timeout, Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}})
 		q.must(err)
-		c.Endpoints = append(c.Endpoints, worker.Endpoint{Worker: w, Sink: client, Probe: client.Probe, HandledTypes: client.HandledTypes, Cancel: client.Cancel})
+		c.Endpoints = append(c.Endpoints, worker.Endpoint{Worker: w, Sink: client, Probe: client.Probe, HandledTypes: client.HandledTypes,
+			DeclaredSchedules: client.Schedules, Cancel: client.Cancel})
 	}
 	pool, err = worker.New(q.Context(), q.table, c)
 	q.must(err)

@@ -33,6 +33,8 @@ type Endpoint struct {
 	HandledTypes func(context.Context, *outrider.Record) ([]string, error)
 	// Cancel is httpsink.TaskSink.Cancel.
 	Cancel func(context.Context, *outrider.Record) error
+	// DeclaredSchedules is httpsink.TaskSink.Schedules. It is used only with EndpointSchedules.
+	DeclaredSchedules func(ctx context.Context, taskType string) ([]store.Schedule, error)
 }
 
 // Table is a rowstore.Store, or a driver that embeds one.
@@ -103,6 +105,7 @@ func (p *Pool) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, w := range p.workers {
 		running.Go(func() { w.scheduler.Run(ctx) })
+		running.Go(func() { w.claims.schedules.followEndpoint(ctx, w.log) })
 	}
 	<-ctx.Done()
 	defer time.AfterFunc(p.cfg.Relay.SoftTimeout, p.Cut).Stop()

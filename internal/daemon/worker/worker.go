@@ -36,6 +36,7 @@ type worker struct {
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
 	w.claims = &claims{Tasks: tasks, poll: e.Poll, inProcess: e.Handlers != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
 		margin = 0

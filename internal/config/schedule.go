@@ -1,0 +1,97 @@
+package config
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// Schedule declares a recurring task. Set either `cron` or `every`.
+type Schedule struct {
+	// Name of the schedule, unique among those of the source.
+	Name string `yaml:"name" means:"the type"`
+
+	// Type of the task. The worker must run this type.
+	Type string `yaml:"type" needed:"true"`
+
+	// Cron expression, in quotes: five fields as in `"0 3 * * *"`, six with the seconds first, or a
+	// name such as `"@daily"`.
+	Cron string `yaml:"cron" means:"none"`
+
+	// IANA time zone of `cron`, such as `Asia/Seoul`.
+	Zone string `yaml:"zone" means:"UTC"`
+
+	// Interval in whole seconds. Occurrences are its multiples since 1970-01-01 UTC.
+	Every time.Duration `yaml:"every" means:"none" min:"1s" max:"3650d"`
+
+	// Payload of each task, as JSON in quotes: `'{"full": true}'`.
+	Payload string `yaml:"payload" means:"none"`
+}
+
+// Declaration returns the schedule with its default name.
+func (s Schedule) Declaration() store.Schedule {
+	return store.Schedule{Name: cmp.Or(s.Name, s.Type), Type: s.Type, Cron: s.Cron, Zone: s.Zone, Every: s.Every, Payload: s.Payload}
+}
+
+// Runs reports whether the worker runs a task type.
+func (w Worker) Runs(taskType string) bool {
+	return len(w.Types) == 0 || slices.ContainsFunc(w.Types, func(t TaskType) bool { return t.Name == taskType })
+}
+
+// scheduleChecker checks the schedules of all workers.
+type scheduleChecker struct {
+	*report
+	names map[[2]string]bool // by source and name
+}
+
+func (k scheduleChecker) worker(path string, w Worker) {
+	const adoptedTable = "requires outbox_tasks, because an adopted table cannot store recurring tasks"
+	adopted := slices.ContainsFunc(k.Sources, func(s Source) bool { return s.Name == w.Source && s.Table != nil && s.Capture == "" })
+	_, oneURL := w.URL.Constant()
+	switch at := path + ".endpoint_schedules"; {
+	case !w.EndpointSchedules:
+	case adopted:
+		k.bad(at, adoptedTable)
+	case w.Handlers != nil:
+		k.bad(at, "requires an endpoint; in a Go program, set task.Type.Schedule")
+	case !oneURL && len(w.Types) == 0:
+		k.bad(at, "requires types, because url contains a field")
+	}
+	if adopted && len(w.Schedules) > 0 {
+		k.bad(path+".schedules", adoptedTable)
+	}
+	for i, s := range w.Schedules {
+		k.schedule(fmt.Sprintf("%s.schedules[%d]", path, i), w, s)
+	}
+}
+
+func (k scheduleChecker) schedule(path string, w Worker, s Schedule) {
+	if err := recurrence.CheckName(s.Type); err != nil {
+		k.bad(path+".type", "%v", err)
+	} else if !w.Runs(s.Type) {
+		k.bad(path+".type", "is %q, which worker %q does not run; add it to types", s.Type, w.Name)
+	}
+	if err := recurrence.CheckName(s.Name); s.Name != "" && err != nil {
+		k.bad(path+".name", "%v", err)
+	}
+	key := [2]string{w.Source, s.Declaration().Name}
+	if k.names[key] {
+		k.bad(path, "another schedule is named %q; give each one its own name", key[1])
+	}
+	k.names[key] = true
+	_, err := recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}.Parse()
+	if invalid, ok := errors.AsType[*recurrence.Error](err); ok && invalid.Key == "" {
+		k.bad(path, "requires exactly one of cron and every")
+	} else if ok {
+		k.bad(path+"."+invalid.Key, "%s", invalid.Message)
+	}
+	if s.Payload != "" && !json.Valid([]byte(s.Payload)) {
+		k.bad(path+".payload", `is not JSON; write it in quotes, as in '{"full": true}'`)
+	}
+}
