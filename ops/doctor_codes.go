@@ -42,6 +42,7 @@ var findingCodes = map[Severity][]string{
 		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object",
 		"aws-refresh-failing",
+		"schedules-unavailable", "endpoint-schedule-ignored", "endpoint-schedule-invalid",
 	},
 	SeverityInfo: {
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",

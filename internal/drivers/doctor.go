@@ -100,6 +100,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	cfg.Doctor.DeletesDelivered = src.Table != nil && src.Table.Delivered == "delete"
 	if cfg.Tasks {
 		cfg.Doctor.Checks = append(cfg.Doctor.Checks, workerChecks(c.WorkersOf(src.Name), cfg.Store)...)
+		cfg.Doctor.Checks = append(cfg.Doctor.Checks, checks.scheduleChecks(cfg.Store)...)
 		return
 	}
 	for _, d := range c.DestinationsOf(src.Name) {

@@ -63,6 +63,7 @@ func checkEndpoint(ctx context.Context, w config.Worker, pending []string) (find
 			return []ops.Finding{probeFinding(err)}
 		}
 	}
+	findings = checkEndpointSchedules(ctx, w, client)
 	for _, name := range pending {
 		if !oneURL {
 			if handled, err = client.HandledTypes(ctx, &outrider.Record{Event: outrider.Event{Type: name}}); err != nil {

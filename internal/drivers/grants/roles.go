@@ -100,6 +100,7 @@ func (p *plan) copier() {
 }
 
 func (p *plan) app() {
+	p.declareSchedules()
 	p.onEvents("insert")
 	if p.stream() {
 		p.onSequence("usage", "outbox_events_id_seq")
@@ -134,7 +135,7 @@ func (p *plan) viewer() {
 		p.onTables("select", "outbox_state")
 	}
 	if p.Features[Tasks] {
-		p.onTables("select", append(rowStateTables("outbox_task_"), "outbox_tasks")...)
+		p.onTables("select", append(rowStateTables("outbox_task_"), "outbox_tasks", scheduleTable)...)
 	}
 	if p.Features[Inbox] {
 		p.onTables("select", "inbox_events")
@@ -216,6 +217,9 @@ func (p *plan) retention() {
 // relay includes operator, because relays run bulk operations and serve the admin API.
 func (p *plan) relay() {
 	p.operator()
+	if p.Features[Tasks] {
+		p.runSchedules()
+	}
 	if p.hasOps() {
 		p.onTables("insert, delete", "outbox_samples")
 	}
@@ -253,6 +257,7 @@ func (p *plan) changeTasks() {
 
 func (p *plan) worker() {
 	p.changeTasks()
+	p.runSchedules()
 	if p.hasOps() {
 		// To confirm pauses. The measurements can contain errors of events, so they stay hidden.
 		p.onTables("select (table_name), select (tier), select (sampled_at), select (recorder), insert, delete", "outbox_samples")

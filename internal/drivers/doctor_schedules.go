@@ -1,0 +1,66 @@
+package drivers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/httpsink"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon/worker"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// scheduleChecks returns the check of the table if a worker declares recurring tasks. st can be nil.
+func (s sourceChecks) scheduleChecks(st store.Store) []ops.Check {
+	table, ok := st.(interface{ CheckSchedules(context.Context) error })
+	declares := func(w config.Worker) bool { return len(w.Schedules) > 0 || w.EndpointSchedules }
+	if !ok || !slices.ContainsFunc(s.config.WorkersOf(s.source.Name), declares) {
+		return nil
+	}
+	return []ops.Check{{Name: "recurring tasks", Run: func(ctx context.Context) ([]ops.Finding, error) {
+		switch err := table.CheckSchedules(ctx); {
+		case outrider.Hint(err) == "":
+			return nil, err
+		case sqldb.IsTableDenied(err) && !s.mayRunWorkers(ctx):
+			return nil, nil
+		default:
+			return []ops.Finding{ops.ErrorFinding("schedules-unavailable", err)}, nil
+		}
+	}}}
+}
+
+// mayRunWorkers is false for a role that is clearly a viewer's or an operator's.
+func (s sourceChecks) mayRunWorkers(ctx context.Context) bool {
+	return s.role(ctx) != grants.Viewer && (!s.deniesInsert(ctx, "outbox_samples") || s.deniesInsert(ctx, "outbox_pauses"))
+}
+
+// checkEndpointSchedules leaves an endpoint that does not answer to the other checks of the probe.
+func checkEndpointSchedules(ctx context.Context, w config.Worker, client *httpsink.TaskSink) (findings []ops.Finding) {
+	const fix = "correct the declaration of the handler"
+	schedules, err := worker.Endpoint{Worker: w, DeclaredSchedules: client.Schedules}.AskSchedules(ctx)
+	if errors.Is(err, httpsink.ErrInvalidSchedules) {
+		return []ops.Finding{{Code: "endpoint-schedule-invalid", Message: err.Error(), Fix: fix}}
+	}
+	for _, s := range schedules {
+		if slices.ContainsFunc(w.Schedules, func(own config.Schedule) bool { return own.Declaration().Name == s.Name }) {
+			continue
+		}
+		if !w.EndpointSchedules {
+			findings = append(findings, ops.Finding{Code: "endpoint-schedule-ignored", Type: s.Type,
+				Message: fmt.Sprintf("the endpoint declares a schedule for the type %q, and the worker does not ask for it", s.Type),
+				Fix:     "set endpoint_schedules: true on the worker"})
+		}
+		if _, err := (recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}).Parse(); err != nil {
+			findings = append(findings, ops.Finding{Code: "endpoint-schedule-invalid", Type: s.Type,
+				Message: fmt.Sprintf("the endpoint's schedule for the type %q is invalid: %v", s.Type, err), Fix: fix})
+		}
+	}
+	return findings
+}

@@ -1,0 +1,80 @@
+package drivers
+
+import (
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+func TestDoctorChecksSchedules(t *testing.T) {
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	bodies := map[string]string{
+		"/old":     "A\n",
+		"/valid":   `{"schedules":[{"type":"A","cron":"@daily"}]}`,
+		"/invalid": `{"schedules":[{"type":"A","cron":"daily"}]}`,
+		"/twice":   `{"schedules":[{"type":"A","every_seconds":1},{"type":"A","every_seconds":2}]}`,
+		"/by/A":    `{"schedules":[{"type":"A","every_seconds":1},{"type":"B","every_seconds":1}]}`,
+		"/by/B":    `{"schedules":[]}`,
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Outrider-Probe", "1")
+		fmt.Fprint(w, bodies[r.URL.Path])
+	}))
+	defer server.Close()
+
+	for _, test := range []struct {
+		version        int
+		path, settings string
+		want           []string
+	}{
+		{1, "/old", "", nil},
+		{1, "/old", "schedules: [{type: A, every: 1h}]", []string{"schedules-unavailable "}},
+		{0, "/valid", "endpoint_schedules: true", nil},
+		{0, "/valid", "", []string{"endpoint-schedule-ignored A"}},
+		{0, "/valid", "types: [B]", nil},
+		{0, "/by/{type}", "types: [A, B]", []string{"endpoint-schedule-ignored A"}},
+		{0, "/invalid", "endpoint_schedules: true", []string{"endpoint-schedule-invalid A"}},
+		{0, "/twice", "endpoint_schedules: true", []string{"endpoint-schedule-invalid "}},
+	} {
+		path := filepath.Join(t.TempDir(), "shop.db")
+		db, err := sql.Open("sqlite", path)
+		must(err)
+		_, err = migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.SQLite, Set: migrate.Tasks, To: test.version})
+		must(err)
+		must(db.Close())
+		c, err := config.Parse("outrider.yaml", fmt.Appendf(nil, "sources: [{name: s, sqlite: {path: %q}}]\nworkers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, %s}]",
+			path, server.URL+test.path, test.settings), os.LookupEnv)
+		must(err)
+		var got []string
+		must(WithDoctor(t.Context(), c, c.Sources[0].TaskTable(), slog.New(slog.DiscardHandler), func(d *ops.Doctor) error {
+			report, err := d.Diagnose(t.Context(), ops.DoctorRequest{})
+			for _, f := range report.Findings {
+				if strings.Contains(f.Code, "schedule") || f.Code == "check-failed" {
+					got = append(got, f.Code+" "+f.Type)
+				}
+			}
+			return err
+		}))
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s %s: got %q, want %q", test.path, test.settings, got, test.want)
+		}
+	}
+}
