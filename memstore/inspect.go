@@ -228,6 +228,12 @@ func (s *Store) Retry(ctx context.Context, t store.Target) (int, error) {
 				}
 				x.attempts, x.starts, x.waited = 0, 0, 0
 			case store.Waiting:
+			case store.Scheduled:
+				if t.Scheduled {
+					x.due = now
+					n++
+				}
+				continue
 			default:
 				continue
 			}
@@ -253,7 +259,7 @@ func (s *Store) Skip(ctx context.Context, t store.Target) (int, error) {
 			case x.finished() && x.state == store.Failed:
 				x.state = store.Discarded
 				x.dest.forget()
-			case x.state == store.Failed, x.state == store.Waiting:
+			case x.state == store.Failed, x.state == store.Waiting, x.state == store.Scheduled && t.Scheduled:
 				x.finish(store.Discarded)
 			default:
 				continue

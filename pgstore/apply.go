@@ -80,6 +80,9 @@ func resolveFailed(ctx context.Context, tx pgx.Tx, p store.ApplyParams, ids []in
 	if p.Named {
 		states = append(states, "WAITING")
 	}
+	if p.Scheduled {
+		states = append(states, "SCHEDULED")
+	}
 	ids, err := queryIDs(ctx, tx, lockRowsSQL, p.Destination, ids, states)
 	if err != nil {
 		return nil, err

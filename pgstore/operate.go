@@ -18,7 +18,8 @@ const chosen = `(select unnest($2::bigint[]) as n order by 1) ids
 
 const (
 	redriveSQL = `
-		update outbox_exceptions x set state = 'WAITING', due_at = clock_timestamp(), starts = 0,
+		update outbox_exceptions x set due_at = clock_timestamp(), starts = 0,
+			state = case when state = 'SCHEDULED' then state else 'WAITING' end,
 			attempts = case when state = 'FAILED' then 0 else attempts end,
 			waited = case when state = 'FAILED' then 0 else waited end
 		from ` + chosen + ` returning x.id`
@@ -81,7 +82,8 @@ func (s *Store) changeTarget(ctx context.Context, t store.Target, action store.A
 		}
 		selections, err := pgx.CollectRows(rows, pgx.RowToStructByPos[selection])
 		for _, x := range selections {
-			changed, err := resolveFailed(ctx, tx, store.ApplyParams{Action: action, Destination: x.Destination, Named: t.ID != ""}, x.IDs)
+			p := store.ApplyParams{Action: action, Destination: x.Destination, Named: t.ID != "", Scheduled: t.Scheduled && t.ID != ""}
+			changed, err := resolveFailed(ctx, tx, p, x.IDs)
 			if err != nil {
 				return err
 			}

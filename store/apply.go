@@ -32,6 +32,10 @@ const (
 	// Replay makes a PUBLISHED or EXCLUDED event due, with the same event ID. An
 	// erased event is left unchanged. The store need not order replayed events.
 	Replay
+	// RequestCancel asks the worker of a running task to stop it. The task stays
+	// claimed until its handler has ended. A table that cannot store the request
+	// returns errors.ErrUnsupported, even if no row is given.
+	RequestCancel
 )
 
 // ApplyParams describe one call of Apply.
@@ -44,6 +48,8 @@ type ApplyParams struct {
 	// Named extends Redrive and Discard to all states that Operator.Retry and
 	// Operator.Skip accept for a Target.ID, with the same effect.
 	Named bool
+	// Scheduled extends Redrive and Discard as Target.Scheduled does.
+	Scheduled bool
 	// Overrides are stored for the changed rows, by row ID. Each replaces the row's
 	// previous override. They require the tables of the migration set migrate.Ops.
 	Overrides map[string]Override

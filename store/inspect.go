@@ -248,6 +248,8 @@ type Entry struct {
 	Delivery Delivery
 	// ConfirmedBy is the relay that recorded the last confirmation, if known. It is also set by package ops.
 	ConfirmedBy string
+	// Task is nil for an event.
+	Task *TaskDetails
 }
 
 // BlockedBy returns the row ID in the Reason "held behind ROW", or "" for any
@@ -283,6 +285,11 @@ type Target struct {
 	// what waits: of two who act on the same rows, one changes each event. They
 	// are changed in one transaction. One that is no row id means nothing.
 	Rows []string
+
+	// Scheduled extends ID to an event whose AvailableAt is in the future. Retry makes
+	// it due, and Skip discards it. A store need not support this, and can leave an
+	// event unchanged that no relay has read yet.
+	Scheduled bool
 }
 
 // MaxRows is how many rows a Target may have: so many are locked at once.

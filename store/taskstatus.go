@@ -18,6 +18,33 @@ type AttemptError struct {
 	Message string `json:"error"`
 }
 
+// TaskDetails is what a table stores about a task in addition to its Entry. A field is zero if
+// the table has no column for it.
+type TaskDetails struct {
+	// Attempt is the number of the running or latest attempt, whereas Entry.Attempts counts only
+	// failures. It is 0 before the first attempt, and while Replaced is set.
+	Attempt, MaxAttempts int
+	// Worker is the host and process of that attempt.
+	Worker string
+	// ClaimedBy identifies its claim. ClaimedAt is when the claim was made, renewed or ended.
+	ClaimedBy string
+	ClaimedAt time.Time
+
+	DueAt, StartedAt, FinishedAt time.Time
+
+	Group    string
+	Priority int
+	// Replaced reports that the application has replaced a running task, which runs once more afterward.
+	Replaced bool
+	// CancelRequestedAt is set only while the task is running.
+	CancelRequestedAt time.Time
+
+	// Errors has the failed attempts, oldest first. UnreadableErrors counts the stored ones that
+	// are malformed. Only Inspector.Show sets them.
+	Errors           []AttemptError
+	UnreadableErrors int
+}
+
 // GroupHold is a group of tasks that no worker claims, because its handler is throttled.
 type GroupHold struct {
 	Type      string        `json:"type"`

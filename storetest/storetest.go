@@ -38,6 +38,10 @@ type Harness struct {
 	// MaxID is the highest row ID that the store supports. Default: that of int64.
 	MaxID int64
 
+	// ChangesScheduled: the store supports store.Target.Scheduled, and
+	// store.ApplyParams.Scheduled if it is a store.Applier.
+	ChangesScheduled bool
+
 	// Serial: tests run one after another.
 	Serial bool
 
@@ -116,6 +120,7 @@ func Run(t *testing.T, h Harness) {
 		{"Intent", intentTests},
 		{"FanOut", fanOutTests},
 		{"Operate", operateTests},
+		{"Scheduled", scheduledTests},
 		{"Retire", retireTests},
 		{"Rebase", rebaseTests},
 		{"Retain", retainTests},

@@ -54,8 +54,26 @@ func StateName(s store.State) string {
 	return stateNames[s]
 }
 
-// ParseState is the inverse of StateName. It ignores case.
+// taskStates has the names under which the states of tasks are displayed.
+var taskStates = map[string]store.State{
+	"queued": store.Pending, "retrying": store.Waiting, "running": store.InHand, "completed": store.Published, "canceled": store.Discarded,
+}
+
+// TaskStateName returns the name of a task's state for display, in lower case.
+func TaskStateName(s store.State) string {
+	for name, state := range taskStates {
+		if state == s {
+			return name
+		}
+	}
+	return StateName(s)
+}
+
+// ParseState is the inverse of StateName and TaskStateName. It ignores case.
 func ParseState(name string) (store.State, bool) {
+	if s, ok := taskStates[strings.ToLower(name)]; ok {
+		return s, true
+	}
 	i := slices.Index(stateNames[:], strings.ToLower(name))
 	return store.State(max(i, 0)), i >= 0
 }

@@ -51,7 +51,7 @@ func (s *Store) writeRecorded(ctx context.Context, action string, record store.A
 
 // resolveFailed redrives or discards events.
 func resolveFailed(t *tx, p store.ApplyParams, ids []int64) (changed []int64, err error) {
-	selected, err := selectRows(t, p.Destination, ids, p.Named)
+	selected, err := selectRows(t, p.Destination, ids, acceptedStates{waiting: p.Named, scheduled: p.Scheduled})
 	switch {
 	case err != nil:
 		return nil, err

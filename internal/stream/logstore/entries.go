@@ -131,7 +131,7 @@ func (x *storedState) describe(e *store.Entry, r *row, k *keyProgress, now int64
 		e.State = store.Failed
 	case x.state == stateDiscarded:
 		e.State = store.Discarded
-	case x.state == storekit.StateScheduled && r.later:
+	case x.state == storekit.StateScheduled && r.later && x.due.Int64 > now: // an operator can make it due earlier
 		e.State, e.Reason = store.Scheduled, reasonScheduled
 	case x.state == storekit.StateWaiting && x.due.Valid:
 		e.State, e.Reason = store.Waiting, "retry"

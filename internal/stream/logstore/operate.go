@@ -63,8 +63,11 @@ func targetDestinations(t *tx, target store.Target) (names []string, err error) 
 type selection struct {
 	destination string
 	failed      selectedRows
-	waiting     selectedRows
+	waiting     selectedRows // with the scheduled ones
 }
+
+// acceptedStates are the states that an operator changes in addition to FAILED.
+type acceptedStates struct{ waiting, scheduled bool }
 
 // selectedRows separates the events that block their keys from the others.
 type selectedRows struct{ heads, others []int64 }
@@ -79,23 +82,24 @@ func (s *selection) ids() []int64 {
 // selectTarget finds the events of a store.Target.
 func selectTarget(t *tx, destination string, target store.Target) (*selection, error) {
 	s, d := &selection{destination: destination}, t.dialect
+	byID := acceptedStates{waiting: true, scheduled: target.Scheduled}
 	switch rowID, eventID := parseTargetID(target.ID); {
 	case target.Rows != nil:
-		return selectRows(t, destination, slices.Compact(slices.Sorted(slices.Values(target.RowIDs()))), false)
+		return selectRows(t, destination, slices.Compact(slices.Sorted(slices.Values(target.RowIDs()))), acceptedStates{})
 	case target.Key != "":
-		return s, s.add(t, `primary`, `x.id = (select h.head from {held_keys} h where h.destination = ?1 and `+d.blockedKeyOf(`?3`)+`)`, false, target.Key)
+		return s, s.add(t, `primary`, `x.id = (select h.head from {held_keys} h where h.destination = ?1 and `+d.blockedKeyOf(`?3`)+`)`, acceptedStates{}, target.Key)
 	case eventID != "":
-		return s, s.add(t, `outbox_stream_exceptions_event_id_idx`, `x.event_id = ?3`, true, eventID)
+		return s, s.add(t, `outbox_stream_exceptions_event_id_idx`, `x.event_id = ?3`, byID, eventID)
 	default:
-		return selectRows(t, destination, []int64{rowID}, true)
+		return selectRows(t, destination, []int64{rowID}, byID)
 	}
 }
 
-// selectRows finds the FAILED events among distinct rows, and optionally the waiting ones.
-func selectRows(t *tx, destination string, ids []int64, waiting bool) (*selection, error) {
+// selectRows finds the FAILED events among distinct rows, and those in the other accepted states.
+func selectRows(t *tx, destination string, ids []int64, also acceptedStates) (*selection, error) {
 	s := &selection{destination: destination}
 	for chunk := range slices.Chunk(ids, maxListSize) {
-		if err := s.add(t, `primary`, `x.id in {list ?3}`, waiting, idList(chunk)); err != nil {
+		if err := s.add(t, `primary`, `x.id in {list ?3}`, also, idList(chunk)); err != nil {
 			return nil, err
 		}
 	}
@@ -103,7 +107,7 @@ func selectRows(t *tx, destination string, ids []int64, waiting bool) (*selectio
 }
 
 // add selects the delivery state rows that meet a condition, whose argument is ?3.
-func (s *selection) add(t *tx, index, condition string, waiting bool, arg any) error {
+func (s *selection) add(t *tx, index, condition string, also acceptedStates, arg any) error {
 	d := t.dialect
 	return t.rows(func(r *sql.Rows) error {
 		var id int64
@@ -113,7 +117,7 @@ func (s *selection) add(t *tx, index, condition string, waiting bool, arg any) e
 			return err
 		}
 		rows := &s.failed
-		if state == storekit.StateWaiting {
+		if state != storekit.StateFailed {
 			rows = &s.waiting
 		}
 		if head {
@@ -124,7 +128,8 @@ func (s *selection) add(t *tx, index, condition string, waiting bool, arg any) e
 		return nil
 	}, `select x.id, x.state, coalesce(h.head = x.id, false) from {exceptions} x`+d.forceIndex(index)+`
 		left join {held_keys} h on h.destination = ?1 and `+d.blockedKeyOf(`x.event_key`)+`
-		where x.destination = ?1 and `+condition+` and (x.state = 'FAILED' or ?2 and x.state = 'WAITING')`, s.destination, waiting, arg)
+		where x.destination = ?1 and `+condition+` and (x.state = 'FAILED' or ?2 and x.state = 'WAITING' or ?4 and x.state = 'SCHEDULED')`,
+		s.destination, also.waiting, arg, also.scheduled)
 }
 
 // updateStates assigns columns of delivery state rows. ?3 is the current time.

@@ -36,6 +36,8 @@ func CheckApply(p store.ApplyParams) ([]int64, error) {
 	switch {
 	case p.Destination == "":
 		return nil, errors.New("ApplyParams.Destination is required")
+	case p.Action == store.RequestCancel:
+		return nil, fmt.Errorf("only a task can be canceled while it runs: %w", errors.ErrUnsupported)
 	case p.Action < store.Redrive || p.Action > store.Replay:
 		return nil, fmt.Errorf("unknown action %d", p.Action)
 	}

@@ -149,6 +149,13 @@ func (op *operation) discard(t *state.Tx) ([]mapping.SortKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if op.Scheduled {
+		scheduled, err := op.lockScheduled(t, mapping.Without(op.keys, slices.Concat(keys, stranded)))
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, scheduled...)
+	}
 	if err := o.Finisher.Finish(t, stranded, store.Discarded, o.Where.Unfinished); err != nil {
 		return nil, err
 	}
@@ -167,9 +174,10 @@ func (op *operation) discard(t *state.Tx) ([]mapping.SortKey, error) {
 }
 
 // addMissingStates ensures that discarded rows have a delivery state row, unless the table records
-// both the discard and its time. Tasks have none yet, nor do rows that another publisher failed.
+// both the discard and its time. Tasks have none yet, nor do scheduled rows and those that another
+// publisher failed.
 func addMissingStates(t *state.Tx, o *state.Outbox, keys []mapping.SortKey) error {
-	if o.Delivered != mapping.ByMark || o.HasDiscardedStatus() && o.PublishedAt != "" {
+	if o.Delivered == mapping.ByDelete || o.HasDiscardedStatus() && o.PublishedAt != "" {
 		return nil
 	}
 	rows, err := o.States.Lock(t, keys)

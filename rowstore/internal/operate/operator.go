@@ -1,6 +1,7 @@
 // Package operate changes rows on an operator's request: it retries, discards, restores and replays
 // events and tasks. operator.go runs the transaction. failed.go has the actions on failed rows,
-// and finished.go those on delivered and discarded rows.
+// finished.go those on delivered and discarded rows, scheduled.go those on scheduled events, and
+// cancel.go those on running tasks.
 package operate
 
 import (
@@ -49,7 +50,9 @@ func (p *Operator) applyToTarget(ctx context.Context, command string, action sto
 	if err := target.Check(); err != nil {
 		return 0, fmt.Errorf("rowstore: %s: %w", command, err)
 	}
-	op := &operation{o: p.outbox, ApplyParams: store.ApplyParams{Action: action, Destination: target.Destination, Rows: target.Rows, Named: target.ID != ""}}
+	op := &operation{o: p.outbox, ApplyParams: store.ApplyParams{
+		Action: action, Destination: target.Destination, Rows: target.Rows, Named: target.ID != "", Scheduled: target.Scheduled && target.ID != "",
+	}}
 	if err := op.findTarget(ctx, target); err != nil {
 		return 0, fmt.Errorf("rowstore: find %s: %w", target.ID, p.outbox.DB.Explain(err))
 	}
@@ -81,6 +84,10 @@ func (op *operation) prepare(ctx context.Context) (err error) {
 	case op.Destination == "":
 		return errors.New("a destination is required")
 	case op.Action == store.Redrive, op.Action == store.Discard:
+	case op.Action == store.RequestCancel:
+		if err := op.checkCancelRequests(ctx); err != nil {
+			return err
+		}
 	case op.Action != store.Restore && op.Action != store.Replay:
 		return fmt.Errorf("unknown action %d", op.Action)
 	case op.o.Delivered == mapping.ByDelete:
@@ -153,6 +160,10 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	clearsRequests, err := op.clearsCancelRequests(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var changed []mapping.SortKey
 	rejected, err := o.DB.WriteRows(ctx, func(t *state.Tx) (err error) {
 		if changed, err = op.change(t); err != nil {
@@ -164,6 +175,11 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 		if err := op.endHolds(t, held, changed); err != nil {
 			return err
 		}
+		if clearsRequests {
+			if err := clearCancelRequests(t, o, changed); err != nil {
+				return err
+			}
+		}
 		slices.Sort(changed)
 		if err := o.Announce(t, changed, op.Overrides); err != nil || op.record == nil {
 			return err
@@ -171,6 +187,7 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 		return op.record(ctx, t.Conn, o.Keys.RowIDs(changed))
 	})
 	if err != nil {
+		o.Steering.Forget()
 		return nil, err
 	}
 	for _, key := range slices.Concat(changed, op.unselected) { // a retry in place was accepted
@@ -199,11 +216,17 @@ func (op *operation) change(t *state.Tx) ([]mapping.SortKey, error) {
 	}
 	switch op.Action {
 	case store.Redrive:
-		return op.redrive(t)
+		retried, err := op.redrive(t)
+		if err != nil {
+			return nil, err
+		}
+		return op.makeDue(t, retried)
 	case store.Discard:
 		return op.discard(t)
 	case store.Restore:
 		return op.restore(t)
+	case store.RequestCancel:
+		return op.requestCancel(t)
 	}
 	return op.replay(t)
 }

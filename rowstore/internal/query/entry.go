@@ -18,6 +18,7 @@ type rowStatus struct {
 	state             string // a value of mapping.Conditions.ShownState
 	lastError, result sql.NullString
 	attemptEnd        sql.NullInt64 // of a task that is not running, in microseconds
+	task              taskRow
 }
 
 // statusColumns returns the select list of a rowStatus.

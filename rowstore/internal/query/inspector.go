@@ -53,6 +53,9 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	s, err := in.snapshot(ctx)
+	if err == nil {
+		s.taskColumns, err = findTaskColumns(ctx, in.o, true)
+	}
 	if err != nil {
 		return nil, in.wrap("show "+id, err)
 	}

@@ -37,6 +37,9 @@ func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *sear
 	if q.snap, err = in.snapshot(ctx); err != nil || p.Destination != "" && p.Destination != q.snap.destination {
 		return q, err
 	}
+	if q.snap.taskColumns, err = findTaskColumns(ctx, in.o, false); err != nil {
+		return nil, err
+	}
 	return q, q.build(ctx, q.snap.inFlight)
 }
 

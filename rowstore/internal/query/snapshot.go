@@ -24,6 +24,7 @@ type snapshot struct {
 	inFlight    map[mapping.SortKey]bool
 	live        *state.StateSet      // only the rows that loadLive has read
 	unmapped    *tablecheck.Unmapped // nil before loadUnmapped
+	taskColumns taskColumns          // zero if the entries need no details
 }
 
 // entryRow is a row with the entry that operators see.
@@ -92,6 +93,8 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	var statuses []rowStatus
 	var status rowStatus
 	reader := o.Records.Reader(s.number, &status.state, &status.lastError, &status.result, &status.attemptEnd)
+	taskList, taskDest := s.taskColumns.selectInto(o.Mapping, &status.task)
+	reader.Also(taskDest...)
 	scan := func(r *sql.Rows) error {
 		if len(rows) == cap(rows) { // append would grow by a quarter, and copy each large element five times
 			rows = slices.Grow(rows, len(rows))
@@ -103,8 +106,11 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	}
 	err := sqldb.Repeat(func() error {
 		rows, statuses = nil, nil
-		return o.DB.Rows(ctx, scan, `select `+columns+`, `+statusColumns(o.Mapping)+` from `+from, args...)
+		return o.DB.Rows(ctx, scan, `select `+columns+`, `+statusColumns(o.Mapping)+taskList+` from `+from, args...)
 	})
+	if err != nil {
+		o.Steering.Forget()
+	}
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
@@ -134,6 +140,9 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	}
 	for i := range rows {
 		rows[i].entry = s.entry(&rows[i].Row, &statuses[i], states[rows[i].Key])
+		if s.taskColumns.tasks {
+			rows[i].entry.Task = s.taskDetails(&rows[i], &statuses[i].task)
+		}
 	}
 	return rows, nil
 }

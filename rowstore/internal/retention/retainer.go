@@ -142,6 +142,10 @@ func (r *Retainer) Drop(ctx context.Context, segment store.Segment, record store
 func (r *Retainer) ErasePayloads(ctx context.Context, segment store.Segment, record store.TxFunc) error {
 	x, err := r.newExpiry(ctx, segment.Periods, true)
 	if err == nil {
+		r.o.Steering.Forget() // a row is erased only once, so a cached answer is not enough
+		x.erasesAttempts, err = r.o.Steering.Present(ctx)
+	}
+	if err == nil {
 		err = r.changeSegment(ctx, x, segment, x.eraseRows, record)
 	}
 	return r.wrap("erase payloads", err)

@@ -1,0 +1,115 @@
+package query
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// taskColumns selects the columns of store.TaskDetails that a table has. The zero value selects none.
+type taskColumns struct{ tasks, steering, errors bool }
+
+// taskRow has the values of taskColumns. Times are in microseconds.
+type taskRow struct {
+	claimedBy, worker, group, errors                    sql.NullString
+	claimedAt, finishedAt, startedAt, cancelRequestedAt sql.NullInt64
+	maxAttempts, priority                               sql.NullInt64
+}
+
+func findTaskColumns(ctx context.Context, o *state.Outbox, withErrors bool) (taskColumns, error) {
+	steering, err := o.Steering.Present(ctx)
+	return taskColumns{tasks: o.HasWorkers(), steering: steering, errors: steering && withErrors}, err
+}
+
+// selectInto returns a select list that is empty or begins with a comma, and its destinations in r.
+func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, dest []any) {
+	add := func(expression string, to any) { list, dest = list+`, `+expression, append(dest, to) }
+	micros := func(column string) string { // the mapping lacks the columns of a later migration
+		if m.Kind() == outrider.Postgres {
+			return `case when isfinite(` + m.Qualified(column) + `) then (extract(epoch from ` + m.Qualified(column) + `) * 1000000)::bigint end`
+		}
+		return m.Qualified(column)
+	}
+	if c.tasks {
+		add(m.Text(m.ClaimedBy), &r.claimedBy)
+		add(m.Times.Micros(m.ClaimedAt), &r.claimedAt)
+		add(m.Times.Micros(m.PublishedAt), &r.finishedAt)
+	}
+	if c.steering {
+		add(m.Qualified("worker"), &r.worker)
+		add(m.Qualified("group_key"), &r.group)
+		add(m.Qualified("priority"), &r.priority)
+		add(m.Qualified("max_attempts"), &r.maxAttempts)
+		add(micros("started_at"), &r.startedAt)
+		add(micros("cancel_requested_at"), &r.cancelRequestedAt)
+	}
+	if c.errors {
+		add(m.Qualified("errors"), &r.errors)
+	}
+	return list, dest
+}
+
+// taskDetails describes a task whose entry is complete otherwise.
+func (s *snapshot) taskDetails(r *entryRow, stored *taskRow) *store.TaskDetails {
+	e := &r.entry
+	d := &store.TaskDetails{
+		Attempt: r.Record.Attempts, MaxAttempts: int(stored.maxAttempts.Int64), Worker: stored.worker.String,
+		ClaimedBy: stored.claimedBy.String, StartedAt: timeOf(stored.startedAt), DueAt: r.Record.AvailableAt,
+		Group: stored.group.String, Priority: int(stored.priority.Int64),
+	}
+	d.Errors, d.UnreadableErrors = parseAttemptErrors(stored.errors.String)
+	if stored.claimedAt.Int64 <= s.now || e.State == store.InHand { // otherwise it stores a delay
+		d.ClaimedAt = timeOf(stored.claimedAt)
+	}
+	if e.DueIn > 0 && r.NextAttempt <= s.now {
+		d.DueAt = time.UnixMicro(s.now).UTC().Add(e.DueIn)
+	} else if r.NextAttempt > 0 {
+		d.DueAt = time.UnixMicro(r.NextAttempt).UTC()
+	}
+	if !s.o.CountsClaims() && (e.State == store.InHand || e.State == store.Published) {
+		d.Attempt++
+	}
+	switch e.State {
+	case store.InHand:
+		d.CancelRequestedAt = timeOf(stored.cancelRequestedAt)
+		if s.o.NativeTasks {
+			d.ClaimedBy, d.Replaced = strings.CutSuffix(d.ClaimedBy, "+")
+		}
+	case store.Published:
+		d.Attempt, d.FinishedAt = max(d.Attempt, 1), timeOf(stored.finishedAt)
+	case store.Discarded:
+		d.FinishedAt = timeOf(stored.finishedAt)
+	case store.Failed:
+		d.FinishedAt = e.LastFailure
+	}
+	return d
+}
+
+func timeOf(micros sql.NullInt64) time.Time {
+	if !micros.Valid {
+		return time.Time{}
+	}
+	return time.UnixMicro(micros.Int64).UTC()
+}
+
+// parseAttemptErrors returns the latest valid lines of the column errors, and the number of malformed ones.
+func parseAttemptErrors(text string) (attempts []store.AttemptError, malformed int) {
+	for line := range strings.Lines(text) {
+		var a store.AttemptError
+		switch {
+		case strings.TrimSpace(line) == "":
+		case json.Unmarshal([]byte(line), &a) != nil, a.Class == "" && a.Message == "":
+			malformed++
+		default:
+			attempts = append(attempts, a)
+		}
+	}
+	return attempts[max(0, len(attempts)-store.MaxAttemptErrors):], malformed
+}
