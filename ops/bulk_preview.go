@@ -166,7 +166,16 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if p.Events == 0 {
 		return p, nil
 	}
-	if p.Queued = s.queued; r.Verb == VerbDiscard {
+	if s.running { // a request for no rows reports whether the table can store one
+		probe := store.ApplyParams{Action: store.RequestCancel, Destination: p.ByDestination[0].Name}
+		if _, err := s.ops.cfg.optional.applier.Apply(ctx, probe, nil); err != nil {
+			return p, unsupportedAsConflict(err)
+		}
+	}
+	if p.Queued, p.Running = s.queued, s.running; p.Queued {
+		p.Effect = r.Verb.queuedEffect(s.ops.cfg.Tasks, p.Running)
+	}
+	if r.Verb == VerbDiscard {
 		p.Writes = s.ops.cfg.optional.discardWrites()
 	}
 	if r.Verb == VerbEdit {

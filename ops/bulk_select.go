@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,6 +24,7 @@ type selector struct {
 	filter  filter.Filter
 	policy  OperationPolicy
 	queued  bool // see Selection.Queued
+	running bool // see Selection.Running
 
 	listed     map[string]bool // for each requested ID, whether an event matched it
 	unmatched  []UnmatchedID
@@ -39,7 +41,8 @@ type selectedEvent struct {
 
 func newSelector(o *Operations, id string, r PreviewRequest, f filter.Filter, p OperationPolicy) *selector {
 	s := &selector{ops: o, id: id, request: r, filter: f, policy: p, listed: map[string]bool{}}
-	s.queued = s.selectsQueuedTasks()
+	s.queued = r.Verb.acceptsOnly(f.States(), o.cfg.Tasks)
+	s.running = s.queued && slices.Contains(f.States(), store.InHand)
 	for _, id := range r.IDs {
 		s.listed[fold(id)] = false
 	}
@@ -103,11 +106,13 @@ func (s *selector) add(ctx context.Context, e selectedEvent) error {
 }
 
 // ineligibility returns why a verb cannot change an event, or "". match is the destination's
-// current rule, or nil. queued is the value of Selection.Queued.
+// current rule, or nil. queued reports that the verb accepts every state of the filter.
 func ineligibility(verb Verb, e store.Scanned, match func(*outrider.Record) bool, queued bool) string {
 	switch {
-	case !verb.accepts(e.Entry) && (!queued || !isQueued(e.State)):
-		return "the event is " + e.State.String()
+	case !verb.accepts(e.Entry) && !queued:
+		return describeState(e.Entry)
+	case e.Task == nil && e.Reason == store.ReasonMinAge:
+		return whyStillScheduled(e.Entry)
 	case e.Erased && verb != VerbDiscard:
 		return "the payload is not stored"
 	case verb.delivers() && match != nil && e.Record != nil && !match(e.Record):

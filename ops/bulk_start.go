@@ -98,7 +98,7 @@ func (o *Operations) checkFresh(ctx context.Context, op *storedOperation) error 
 			if err == nil && op.verb().delivers() {
 				err = o.checkNotReleased(ctx, items)
 			}
-			if err == nil && !op.FromArchive && !op.Queued { // queued tasks start at any time, and are then skipped
+			if err == nil && !op.FromArchive && !op.Queued { // queued rows start at any time, and are then skipped
 				err = o.checkEligible(ctx, op.verb(), items)
 			}
 			if err != nil {
@@ -131,7 +131,7 @@ func (o *Operations) checkEligible(ctx context.Context, verb Verb, items []opsdb
 		if e, found := entries[i.Row]; !found {
 			return staleToken(i, "was deleted")
 		} else if !verb.accepts(e) {
-			return staleToken(i, "became "+e.State.String())
+			return staleToken(i, "became "+displayState(e))
 		}
 	}
 	return nil

@@ -102,8 +102,13 @@ type Selection struct {
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
 	// Writes describes what a discard changes in an adopted table.
 	Writes string `json:"writes,omitempty"`
-	// Queued reports that the selection has tasks that have not failed. A redrive runs them now, and a discard cancels them.
-	Queued bool `json:"queued,omitempty"`
+	// Queued reports that the selection has scheduled events, or tasks that have not failed. A redrive
+	// runs them now, and a discard cancels them. Effect describes that.
+	Queued bool   `json:"queued,omitempty"`
+	Effect string `json:"effect,omitempty"`
+	// Running reports that a discard also requests the cancellation of running tasks. Their items are
+	// released until their handlers have ended.
+	Running bool `json:"running,omitempty"`
 	// Order is set if the operation can change the order of a key's events.
 	Order string `json:"order,omitempty"`
 
@@ -233,7 +238,7 @@ type ItemState string
 // The states of an item.
 const (
 	ItemQueued    ItemState = "queued"   // not changed yet
-	ItemReleased  ItemState = "released" // made due; the outcome is not known yet
+	ItemReleased  ItemState = "released" // made due, or asked to stop; the outcome is not known yet
 	ItemSucceeded ItemState = "succeeded"
 	ItemFailed    ItemState = "failed"
 	ItemSkipped   ItemState = "skipped" // left unchanged, or finished without a confirmation

@@ -40,14 +40,46 @@ func (v Verb) accepts(e store.Entry) bool {
 	return slices.Contains(v.states(), e.State) || v == VerbDiscard && e.State == store.Unchanged && e.Reason == store.ReasonExpired
 }
 
-// selectsQueuedTasks reports whether a redrive or discard of tasks has asked only for those that have not started.
-func (s *selector) selectsQueuedTasks() bool {
-	verb := s.request.Verb
-	return s.ops.cfg.Tasks && (verb == VerbRedrive || verb == VerbDiscard) && !slices.ContainsFunc(s.filter.States(), func(state store.State) bool { return !isQueued(state) })
+// unfailedStates returns the states without a failure that the verb can change. It does so only if
+// the filter selects no other state.
+func (v Verb) unfailedStates(tasks bool) []store.State {
+	switch {
+	case v != VerbRedrive && v != VerbDiscard:
+		return nil
+	case !tasks:
+		return []store.State{store.Scheduled}
+	case v == VerbDiscard:
+		return []store.State{store.Pending, store.Waiting, store.Scheduled, store.InHand}
+	}
+	return []store.State{store.Pending, store.Waiting, store.Scheduled}
 }
 
-func isQueued(s store.State) bool {
-	return s == store.Pending || s == store.Waiting || s == store.Scheduled
+// acceptsOnly reports whether all of some states are among the verb's unfailedStates.
+func (v Verb) acceptsOnly(states []store.State, tasks bool) bool {
+	accepted := v.unfailedStates(tasks)
+	return len(states) > 0 && !slices.ContainsFunc(states, func(s store.State) bool { return !slices.Contains(accepted, s) })
+}
+
+// QueuedVerbs returns the verbs that run now or cancel the events or tasks of a filter that selects
+// no failure, such as state:scheduled. It returns none for any other filter.
+func QueuedVerbs(where string, tasks bool) []Verb {
+	f, err := parseFilter(where)
+	return slices.DeleteFunc([]Verb{VerbRedrive, VerbDiscard}, func(v Verb) bool { return err != nil || !v.acceptsOnly(f.States(), tasks) })
+}
+
+// queuedEffect is the value of Selection.Effect.
+func (v Verb) queuedEffect(tasks, running bool) string {
+	switch {
+	case running:
+		return "Running tasks are asked to stop. Each is canceled when its handler has ended, unless the handler succeeds. Other tasks are canceled at once."
+	case tasks && v == VerbDiscard:
+		return "The tasks are canceled, unless they have started since the preview."
+	case tasks:
+		return "The tasks become due now."
+	case v == VerbDiscard:
+		return "The scheduled events are discarded, unless they have been sent since the preview."
+	}
+	return "The scheduled events become due now."
 }
 
 // states returns the states that the verb selects unless the filter has states or IDs.

@@ -14,7 +14,7 @@ import (
 
 // ChangeRequest selects events for Retry or Skip. Set one of ID, Key and Rows.
 type ChangeRequest struct {
-	// ID is the event ID or row ID of a FAILED or waiting event.
+	// ID is the event ID or row ID of a FAILED, waiting or scheduled event, or of an unfinished task.
 	ID string `json:"id,omitempty"`
 	// Key selects the FAILED event that blocks this key.
 	Key string `json:"key,omitempty"`
@@ -37,17 +37,23 @@ type ChangeResult struct {
 	Audited bool `json:"audited"`
 	// Writes describes what Skip has changed in an adopted table.
 	Writes string `json:"writes,omitempty"`
+	// CancelRequested counts the running tasks whose cancellation is requested. They are not
+	// in Changed, because their handlers can still succeed.
+	CancelRequested int `json:"cancel_requested,omitempty"`
 }
 
 // Retry makes events due now, like store.Operator.Retry. Each destination's change
 // commits with an audit entry. It also works without the ops tables. The error is
-// ErrRefused if a redrive of the same events would require approval.
+// ErrRefused if a redrive of the same events would require approval, and ErrConflict
+// if the store cannot change a scheduled event.
 func (s *Service) Retry(ctx context.Context, by Actor, r ChangeRequest) (ChangeResult, error) {
 	return directChange{s, by, r, "retry", VerbRedrive, store.Operator.Retry}.run(ctx)
 }
 
 // Skip discards events, like store.Operator.Skip. It is audited like Retry. The
-// error is ErrRefused if a discard of the same events would require approval.
+// error is ErrRefused if a discard of the same events would require approval. For a
+// running task, it requests the cancellation, or returns ErrConflict if the table
+// cannot store the request.
 func (s *Service) Skip(ctx context.Context, by Actor, r ChangeRequest) (ChangeResult, error) {
 	result, err := directChange{s, by, r, "skip", VerbDiscard, store.Operator.Skip}.run(ctx)
 	if result.Changed > 0 {
@@ -68,7 +74,7 @@ type directChange struct {
 }
 
 func (c directChange) target() store.Target {
-	return store.Target{Destination: c.Destination, ID: c.ID, Key: c.Key, Rows: c.Rows}
+	return store.Target{Destination: c.Destination, ID: c.ID, Key: c.Key, Rows: c.Rows, Scheduled: c.ID != ""}
 }
 
 func (c directChange) run(ctx context.Context) (ChangeResult, error) {
@@ -97,7 +103,11 @@ func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 		return ChangeResult{}, err
 	}
 	changed, err := c.apply(ctx, applier, policy, entries)
-	return ChangeResult{Changed: changed, Audited: true}, err
+	result := ChangeResult{Changed: changed, Audited: true}
+	if err != nil || changed == len(entries) {
+		return result, err
+	}
+	return c.handleUnchanged(ctx, policy, result)
 }
 
 func (c directChange) runUnaudited(ctx context.Context) (ChangeResult, error) {
@@ -109,7 +119,10 @@ func (c directChange) runUnaudited(ctx context.Context) (ChangeResult, error) {
 		return ChangeResult{}, err
 	}
 	changed, err := c.unaudited(operator, ctx, c.target())
-	return ChangeResult{Changed: changed}, err
+	if err != nil {
+		return ChangeResult{Changed: changed}, unsupportedAsConflict(err)
+	}
+	return c.handleUnchanged(ctx, c.configuredPolicy(), ChangeResult{Changed: changed})
 }
 
 func (c directChange) configuredPolicy() OperationPolicy {
@@ -197,7 +210,7 @@ func (c directChange) apply(ctx context.Context, applier store.Applier, policy O
 		rows[e.Destination] = append(rows[e.Destination], e.Row)
 	}
 	for _, destination := range slices.Sorted(maps.Keys(rows)) {
-		p := store.ApplyParams{Action: c.verb.action(), Destination: destination, Rows: rows[destination], Named: c.ID != ""}
+		p := store.ApplyParams{Action: c.verb.action(), Destination: destination, Rows: rows[destination], Named: c.ID != "", Scheduled: c.ID != ""}
 		changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 			if len(changed) == 0 {
 				return nil
@@ -208,7 +221,7 @@ func (c directChange) apply(ctx context.Context, applier store.Applier, policy O
 			return c.service.Append(ctx, tx, c.by, c.describe(destination, entries, changed))
 		})
 		if total += len(changed); err != nil {
-			return total, err
+			return total, unsupportedAsConflict(err)
 		}
 	}
 	return total, nil

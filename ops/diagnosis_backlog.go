@@ -3,9 +3,7 @@ package ops
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
@@ -20,11 +18,7 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 	if d.Failed.N > 0 {
 		reasons = append(reasons, o.describeFailures(counted("failed-events", "FAILED rows", d.Failed), d.Failed))
 	}
-	for _, name := range slices.Sorted(maps.Keys(d.HeldTypes)) {
-		f := Finding{Code: "type-held", Destination: d.Name, Type: name, Until: d.HeldTypes[name],
-			Message: fmt.Sprintf("no worker starts tasks of type %s until %s, because their handler is throttled", name, d.HeldTypes[name].Format(time.RFC3339))}
-		reasons = append(reasons, f.remedy("wait, or raise its limit and then end the hold by retrying a task of this type", "outrider retry --waiting"+commandOption("destination", d.Name)))
-	}
+	reasons = slices.Concat(reasons, heldTypeReasons(d), heldGroupReasons(d), scheduleReasons(d))
 	if d.Expired.N > 0 {
 		reasons = append(reasons, counted("rows-expired", "rows that are past expires_at, are not sent and are not cleaned up", d.Expired).
 			remedy("set a later deadline, or discard them", "outrider discard --where state:expired --dry-run"))
@@ -113,7 +107,7 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 		return false
 	case "failed-events":
 		return f.Destination == d.Name && d.BlockedKeys.N > 0
-	case "type-unserved", "type-held":
+	case "type-unserved", "type-held", "group-held":
 		return rowType == "" || rowType == f.Type
 	}
 	// The pause of a task worker has that worker's name.

@@ -39,6 +39,8 @@ type Event struct {
 	CreatedAt    time.Time `json:"created_at"`
 	LastFailure  time.Time `json:"last_failure,omitzero"`
 	DueInSeconds float64   `json:"due_in_seconds,omitempty"`
+	// Task is nil for an event.
+	Task *TaskDetails `json:"task,omitempty"`
 }
 
 func newEvent(e store.Entry) Event {
@@ -48,6 +50,7 @@ func newEvent(e store.Entry) Event {
 		State: strings.ToUpper(filter.StateName(e.State)), Reason: e.Reason, Delivery: e.Delivery, BlockedBy: blockingRow(e),
 		ConfirmedBy: e.ConfirmedBy, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: jsonTime(e.CreatedAt), LastFailure: jsonTime(e.LastFailure), DueInSeconds: e.DueIn.Seconds(),
+		Task: newTaskDetails(e),
 	}
 }
 
@@ -65,7 +68,7 @@ func (e Event) Entry() store.Entry {
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
 		State: state, Reason: e.Reason, Delivery: e.Delivery, ConfirmedBy: e.ConfirmedBy, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
-		CreatedAt: e.CreatedAt, LastFailure: e.LastFailure, DueIn: secondsToDuration(e.DueInSeconds),
+		CreatedAt: e.CreatedAt, LastFailure: e.LastFailure, DueIn: secondsToDuration(e.DueInSeconds), Task: e.Task.stored(),
 	}
 }
 

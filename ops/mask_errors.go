@@ -71,6 +71,20 @@ type hiddenText struct {
 	text  string
 }
 
+// quotingFields returns the fields of an entry that can quote its payload, each with its error class.
+func quotingFields(e *store.Entry) map[*string]string {
+	fields := map[*string]string{&e.Message: e.Class}
+	if e.State == store.Published { // the reason is the task's result
+		fields[&e.Reason] = e.Class
+	}
+	if e.Task != nil {
+		for i, a := range e.Task.Errors {
+			fields[&e.Task.Errors[i].Message] = a.Class
+		}
+	}
+	return fields
+}
+
 // maskEntries masks the errors and task results of entries in place.
 func (m *maskedStore) maskEntries(ctx context.Context, entries []*store.Entry) error {
 	if !maskOf(ctx).hasRules() {
@@ -79,14 +93,10 @@ func (m *maskedStore) maskEntries(ctx context.Context, entries []*store.Entry) e
 	hidden := map[entryKey][]hiddenText{}
 	var rows []string
 	for _, e := range entries {
-		fields := []*string{&e.Message}
-		if e.State == store.Published { // the reason is the task's result
-			fields = append(fields, &e.Reason)
-		}
-		for _, field := range fields {
+		for field, class := range quotingFields(e) {
 			text, key := *field, entryKey{e.Row, e.Destination}
 			// These errors quote another event, or a value that is missing from the event.
-			foreign := strings.Contains(text, cause.LastError) || strings.Contains(text, errtext.ExpressionFailed) || errtext.IsDatabaseClass(e.Class)
+			foreign := strings.Contains(text, cause.LastError) || strings.Contains(text, errtext.ExpressionFailed) || errtext.IsDatabaseClass(class)
 			if *field = errtext.Summary(text); *field != text && !foreign {
 				hidden[key], rows = append(hidden[key], hiddenText{field, text}), append(rows, e.Row)
 			}

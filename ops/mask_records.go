@@ -101,7 +101,8 @@ func visibleReasons(ctx context.Context, reasons []Tally) []Tally {
 }
 
 // runnerDetail matches the details of failed items that are not delivery errors.
-var runnerDetail = regexp.MustCompile(`^(?:the event is [A-Z]+|FAILED row \S+ blocks the key; [a-z ]+|the relay's match filtered the event out; [a-z ]+)$`)
+var runnerDetail = regexp.MustCompile(`^(?:the event is [A-Z]+|the task is [A-Z][a-z]+|` + stillScheduled + `[a-z ,'_]+|` +
+	`FAILED row \S+ blocks the key; [a-z ]+|the relay's match filtered the event out; [a-z ]+)$`)
 
 func visibleDetail(ctx context.Context, i opsdb.Item) string {
 	if detail := i.Detail.Visible(withoutMask(ctx)); i.State != opsdb.ItemFailed || runnerDetail.MatchString(detail) {

@@ -26,6 +26,8 @@ type Overview struct {
 	ReportErr error
 	// CausesErr is the error of reading Causes.
 	CausesErr error
+
+	heldGroups []store.GroupHold // including those that Status omits
 }
 
 // maxDescribedFailures is the most FAILED events whose causes an Overview includes.
@@ -54,6 +56,9 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 	}
 	slices.SortStableFunc(status.Destinations, func(a, b store.DestinationStatus) int { return cmp.Compare(b.OldestPending, a.OldestPending) })
 	o := Overview{Status: s.newSourceStatus(status), CanRetire: s.cfg.optional.retirer != nil}
+	for _, d := range status.Destinations {
+		o.heldGroups = append(o.heldGroups, d.HeldGroups...)
+	}
 	if !withReports {
 		return o, nil
 	}

@@ -73,6 +73,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 		return out, err
 	}
 	reason, failing := stateReason(e), e
+	reason.Text = cmp.Or(taskStateText(e), reason.Text)
 	if row := blockingRow(e); row != "" {
 		heads, err := x.queries.entriesOf(ctx, []string{row})
 		if err != nil {
@@ -140,7 +141,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		applies := f.Destination == "" || f.Destination == e.Destination ||
 			slices.ContainsFunc(x.settings.of(e.Destination, e.Type), func(s processSettings) bool { return s.Destination == f.Destination })
 		switch {
-		case !applies, e.State == store.Failed && f.Code != "relays-differ":
+		case !applies, f.Code == "group-held", e.State == store.Failed && f.Code != "relays-differ":
 		case f.Code == "delivery-failing":
 			if e.State != store.Scheduled && x.settings.serves(e.Type) {
 				found = append(found, x.currentError(failing)...)
@@ -153,6 +154,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 			found = append(found, f)
 		}
 	}
+	found = append(found, x.overview.holdOfGroup(e)...)
 	if len(found) == 0 && awaitsDelivery(e.State) && !x.leases.Workers && !x.isHeld(e.Destination, lane) {
 		found = append(found, Finding{Code: "destination-unserved", Destination: e.Destination, Next: "outrider status",
 			Message: fmt.Sprintf("no running relay holds lane %d", lane), Fix: "a takeover may be in progress"})

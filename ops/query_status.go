@@ -54,6 +54,11 @@ type DestinationStatus struct {
 	Leases               []LeaseStatus    `json:"leases"`
 	// HeldTypes has the end of the hold of each task type that no worker claims because its handler is throttled.
 	HeldTypes map[string]time.Time `json:"held_types,omitempty"`
+	// HeldGroups has the 100 holds of groups that end last. OmittedHeldGroups counts the others.
+	HeldGroups        []HeldGroup `json:"held_groups,omitempty"`
+	OmittedHeldGroups int         `json:"omitted_held_groups,omitempty"`
+	// Schedules has the recurring tasks, by name.
+	Schedules []RecurringTask `json:"schedules,omitempty"`
 	// Configured and Unconfigured report whether the configuration defines the destination. Both
 	// are false without one. FromNow reports that it excludes older events on purpose.
 	Configured   bool `json:"configured,omitempty"`
@@ -112,12 +117,7 @@ func (q *Queries) newSourceStatus(s store.Status) SourceStatus {
 		Destinations: convertAll(s.Destinations, func(d store.DestinationStatus) DestinationStatus {
 			d.Pending.Estimate = d.Pending.Estimate || s.NeedsRebase // new events can appear finished
 			out := newDestinationStatus(d)
-			if len(d.HeldTypes) > 0 {
-				out.HeldTypes = map[string]time.Time{}
-			}
-			for name, remaining := range d.HeldTypes {
-				out.HeldTypes[name] = jsonTime(time.Now().Add(remaining))
-			}
+			out.setTaskStatus(d)
 			configured, ok := q.service.configuredDestination(d.Name)
 			out.Configured, out.Unconfigured, out.FromNow = ok, !ok && len(q.cfg.Doctor.Destinations) > 0, configured.FromNow
 			return out

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -17,6 +19,9 @@ func (q *Queries) Trace(ctx context.Context, r DiagnosisRequest) (Traces, error)
 	var out Traces
 	for _, d := range details {
 		t := EventTrace{Row: d.Record.Row, EventID: d.Record.ID, Type: d.Record.Type, Traceparent: d.Record.Traceparent}
+		for _, e := range d.Entries {
+			t.addTaskAttempts(e)
+		}
 		// A role that can read events need not have access to the other tables.
 		if err := q.traceOperations(ctx, &t); err != nil {
 			t.addNote("Operations could not be read: " + err.Error())
@@ -37,9 +42,50 @@ func (t *EventTrace) addNote(note string) {
 	}
 }
 
-// addAttempt adds the last failure of e, unless an operation has recorded it already.
+// addTaskAttempts adds the stored failures of a task, and the start of an attempt that has not failed.
+func (t *EventTrace) addTaskAttempts(e store.Entry) {
+	task := newTaskDetails(e)
+	if task == nil {
+		return
+	}
+	for _, a := range task.Errors {
+		first, _, _ := strings.Cut(strings.TrimSpace(a.Message), "\n")
+		t.Steps = append(t.Steps, TraceStep{
+			At: a.EndedAt, Kind: "attempt", Destination: e.Destination, Attempts: a.Attempt, Class: a.Class, Message: a.Message, Relay: a.Worker,
+			Text: fmt.Sprintf("attempt %d failed%s: %s", a.Attempt, onWorker(a.Worker), classAndMessage(a.Class, first)),
+		})
+	}
+	if !task.StartedAt.IsZero() && (e.State == store.InHand || e.State == store.Published) {
+		t.Steps = append(t.Steps, TraceStep{At: task.StartedAt, Kind: "start", Destination: e.Destination, Relay: task.Worker,
+			Text: strings.TrimSpace("attempt "+task.AttemptText()) + " started" + onWorker(task.Worker)})
+	}
+	if cancelRequested(e) {
+		t.Steps = append(t.Steps, TraceStep{At: task.CancelRequestedAt, Kind: "operation", Destination: e.Destination, Text: "cancellation requested"})
+	}
+	if task.UnreadableErrors > 0 {
+		t.addNote(fmt.Sprintf("Malformed lines in the column errors are omitted: %d.", task.UnreadableErrors))
+	}
+}
+
+func onWorker(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " on " + name
+}
+
+// hasTaskError reports whether addTaskAttempts has added the last error of e. The column error
+// can have a shorter copy of it.
+func (t *EventTrace) hasTaskError(e store.Entry) bool {
+	start := func(message string) string { return fmt.Sprintf("%.100s", strings.Join(strings.Fields(message), " ")) }
+	return slices.ContainsFunc(t.Steps, func(s TraceStep) bool {
+		return s.Kind == "attempt" && s.Relay != "" && s.Class == e.Class && start(s.Message) == start(e.Message)
+	})
+}
+
+// addAttempt adds the last failure of e, unless it is among the steps already.
 func (t *EventTrace) addAttempt(e store.Entry) {
-	if e.Class == "" && e.Message == "" {
+	if e.Class == "" && e.Message == "" || t.hasTaskError(e) {
 		return
 	}
 	step := TraceStep{
@@ -97,13 +143,16 @@ func (t *EventTrace) finish(d store.Detail, destination string) {
 	enqueued := TraceStep{At: jsonTime(d.Record.CreatedAt), Kind: "enqueued", Text: "written as row " + t.Row}
 	t.Steps = slices.Concat([]TraceStep{enqueued}, timed, untimed)
 	for _, e := range d.Entries {
-		text := newEvent(e).State
+		text, at := newEvent(e).State, time.Time{}
+		if task := newTaskDetails(e); task != nil {
+			text, at = task.State, task.FinishedAt
+		}
 		if e.Reason != "" {
 			text += " (" + e.Reason + ")"
 		}
 		if e.State == store.Published && e.Delivery == store.DeliveryNotRecorded {
 			text += " (delivery not recorded)"
 		}
-		t.Steps = append(t.Steps, TraceStep{Kind: "state", Destination: e.Destination, Text: text, Delivery: e.Delivery})
+		t.Steps = append(t.Steps, TraceStep{At: at, Kind: "state", Destination: e.Destination, Text: text, Delivery: e.Delivery})
 	}
 }

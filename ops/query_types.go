@@ -222,7 +222,7 @@ type EventTrace struct {
 // TraceStep is one step in the history of an event.
 type TraceStep struct {
 	At time.Time `json:"at,omitzero"`
-	// Kind is "enqueued", "attempt", "batch", "operation" or "state".
+	// Kind is "enqueued", "attempt" (a failure), "start" (of a task), "batch", "operation" or "state".
 	Kind        string   `json:"kind"`
 	Destination string   `json:"destination,omitempty"`
 	Text        string   `json:"text"`

@@ -32,6 +32,12 @@ func (r *operationRun) observe(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+			if r.op.Running {
+				if err := r.observeCancellations(ctx, q, items, entries); err != nil {
+					return err
+				}
+				continue
+			}
 			blockers, err := r.ops.queries.entriesOf(ctx, blockingRows(entries))
 			if err != nil {
 				return wrap("read the blocking events", err)
@@ -104,7 +110,7 @@ func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map
 		case v != nil:
 			changes.Add(i, opsdb.ItemSkipped, "the event is finished, but no confirmation is recorded; check the receiver")
 		case e.State == store.Failed || e.State == store.Discarded || e.State == store.Excluded:
-			message := cmp.Or(e.Message, "the event is "+e.State.String())
+			message := cmp.Or(e.Message, describeState(e))
 			changes.Add(i, opsdb.ItemFailed, message)
 			r.recent.add(true, message)
 		case blockers[entryKey{blockingRow(e), e.Destination}].State == store.Failed:
@@ -119,7 +125,7 @@ func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map
 		}
 	}
 	if e := unfinished; e.Row != "" {
-		q.waitingFor = fmt.Sprintf("row %s is %s: %s", e.Row, e.State, cmp.Or(e.Message, e.Reason, "no error"))
+		q.waitingFor = fmt.Sprintf("row %s is %s: %s", e.Row, displayState(e), cmp.Or(e.Message, e.Reason, "no error"))
 	}
 	return changes
 }
@@ -167,41 +173,62 @@ func (r *operationRun) overrides(ctx context.Context, batch []opsdb.Item) (map[s
 	return overrides, nil
 }
 
-// apply changes events and their items in one transaction.
+// apply changes the events of a batch, and settles the items of those that stay unchanged.
 func (r *operationRun) apply(ctx context.Context, batch []opsdb.Item, overrides map[string]store.Override) error {
+	p := store.ApplyParams{Action: r.op.verb().action(), Named: r.op.Queued, Scheduled: r.op.Queued, Overrides: overrides}
+	unchanged, err := r.applyAction(ctx, batch, p)
+	if err == nil && r.op.Running {
+		unchanged, err = r.applyAction(ctx, unchanged, store.ApplyParams{Action: store.RequestCancel})
+	}
+	if err == nil && r.op.Queued && !r.ops.cfg.Tasks {
+		unchanged, err = r.failStillScheduled(ctx, unchanged)
+	}
+	if err != nil {
+		return err
+	}
+	return r.settleUnchanged(ctx, unchanged, opsdb.ItemSkipped, "the event changed after the operation started")
+}
+
+// applyAction changes events and their items in one transaction, and returns the items that are still queued.
+func (r *operationRun) applyAction(ctx context.Context, batch []opsdb.Item, p store.ApplyParams) ([]opsdb.Item, error) {
 	applier := r.ops.cfg.optional.applier
 	if applier == nil {
-		return errNoBulkSupport
+		return nil, errNoBulkSupport
+	} else if len(batch) == 0 {
+		return nil, nil
 	}
-	p := store.ApplyParams{Action: r.op.verb().action(), Destination: batch[0].Destination, Rows: itemRows(batch), Named: r.op.Queued, Overrides: overrides}
+	p.Destination, p.Rows = batch[0].Destination, itemRows(batch)
 	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
-		changes, _ := r.applied(batch, changed)
+		changes, _ := applied(p.Action, batch, changed)
 		return r.ops.db.SaveItems(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)
 	})
 	if err != nil && !errors.Is(err, store.ErrRowRejected) {
-		return wrap(r.op.Verb+" events", err)
+		return nil, wrap(r.op.Verb+" events", err)
 	}
-	changes, unchanged := r.applied(batch, changed)
+	changes, unchanged := applied(p.Action, batch, changed)
 	r.committed(changes)
 	if err != nil {
 		for range unchanged {
 			r.recent.add(true, err.Error())
 		}
-		return r.settleUnchanged(ctx, unchanged, opsdb.ItemFailed, err.Error())
+		return nil, r.settleUnchanged(ctx, unchanged, opsdb.ItemFailed, err.Error())
 	}
-	return r.settleUnchanged(ctx, unchanged, opsdb.ItemSkipped, "the event changed after the operation started")
+	return unchanged, nil
 }
 
 // applied splits a batch by whether the store changed the rows.
-func (r *operationRun) applied(batch []opsdb.Item, changed []string) (changes opsdb.ItemChanges, unchanged []opsdb.Item) {
-	state := opsdb.ItemSucceeded
-	if r.op.verb().delivers() {
-		state = opsdb.ItemReleased
+func applied(action store.Action, batch []opsdb.Item, changed []string) (changes opsdb.ItemChanges, unchanged []opsdb.Item) {
+	state, detail := opsdb.ItemReleased, ""
+	switch action {
+	case store.Discard, store.Restore:
+		state = opsdb.ItemSucceeded
+	case store.RequestCancel:
+		detail = "cancellation requested"
 	}
 	changes, changed = opsdb.ItemChanges{}, slices.Sorted(slices.Values(changed))
 	for _, i := range batch {
 		if _, found := slices.BinarySearch(changed, i.Row); found {
-			changes.Add(i, state, "")
+			changes.Add(i, state, detail)
 		} else {
 			unchanged = append(unchanged, i)
 		}

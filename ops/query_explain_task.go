@@ -1,0 +1,40 @@
+package ops
+
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// taskStateText replaces the text of stateReason for the states in which tasks differ from events.
+// It is empty for the others.
+func taskStateText(e store.Entry) string {
+	t := newTaskDetails(e)
+	switch {
+	case t == nil, e.Reason == store.ReasonClaimNeverExpires:
+		return ""
+	case e.State == store.Discarded:
+		return "It was canceled." + lastErrorText(e)
+	case e.State == store.Pending:
+		return "It is due, and waits for a worker. If this persists, check the backlog and the workers' limits."
+	case e.State != store.InHand:
+		return ""
+	}
+	text := "A worker"
+	if t.Worker != "" {
+		text = "Worker " + t.Worker
+	}
+	text += " has claimed it"
+	if attempt := t.AttemptText(); attempt != "" {
+		text += " for attempt " + attempt
+	}
+	text += ", and has not recorded the outcome yet."
+	if cancelRequested(e) {
+		text += " Its cancellation was requested at " + t.CancelRequestedAt.Format(time.RFC3339) +
+			". It is canceled when its handler has ended, unless the handler succeeds."
+	}
+	if t.Replaced {
+		text += " The application has replaced it, so it runs once more afterward."
+	}
+	return text + lastErrorText(e)
+}
