@@ -44,7 +44,7 @@ var (
 // destination "orders" has rows 1 and 2 FAILED and row 3 waiting, row 4 is blocked, and row 5
 // has a receipt. The destination "down" is unavailable. A redrive has paused, an edit and a
 // replay from the archive are previewed, and a group has a note. Task 1 has a result, task 2
-// is FAILED and task 3 is waiting. Cleanup has failed, and the destinations' URLs have secrets.
+// is FAILED and task 3 is waiting; each has an earlier attempt. Cleanup has failed, and the destinations' URLs have secrets.
 type quotingOutbox struct {
 	*ops.Service
 	tasks                     *ops.Service
@@ -167,6 +167,8 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 		arrived := must(s.Events(ctx, ops.EventsRequest{Where: "state:published"})).Events
 		return len(failed) == 3 && len(attempted) == 3 && len(arrived) == 1 && len(breakers) > 0 && personalText.MatchString(breakers[0].Error)
 	})
+	earlier := must(json.Marshal(store.AttemptError{Attempt: 1, Class: "other", Message: "at first, " + personal + " had no teapot\n\tfor " + apiKey}))
+	must(db.ExecContext(ctx, `update outbox_tasks set errors = ?`, string(earlier)+"\n{"+personal+" teapot\n"))
 	cleaner := must(ops.NewCleaner(tasks.(store.Retainer), ops.Config{DB: db, Dialect: outrider.SQLite, Job: "outbox_tasks", Logger: quiet,
 		Policy: ops.Policy{Published: time.Second, Archive: failingArchive{}}}))
 	waitUntil(t, "cleanup fails", func() bool {
@@ -329,6 +331,8 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 	// With the payload permission, only the masked values are missing.
 	request{line: "GET /api/v1/events", token: "admin"}.want(t, masked, http.StatusOK, `no mailbox [masked] in {\"email\":\"[masked]\",\"item\":\"teapot\"}`)
 	request{line: "GET /api/v1/tasks/1", token: "reader"}.want(t, masked, http.StatusOK, "wrote to [masked] with [masked] about a teapot")
+	request{line: "GET /api/v1/tasks/2", token: "reader"}.want(t, masked, http.StatusOK, `at first, [masked] had no teapot\n\tfor [masked]`)
+	request{line: "GET /event?id=2&tasks=1", token: "admin"}.want(t, plain, http.StatusOK, "had no teapot\n\tfor "+apiKey+"</pre>")
 
 	// A preview stores the whole error, regardless of the caller's permissions.
 	p := must(clientOf(listen(t, plain), "operator").Preview(ctx, ops.Actor{}, ops.PreviewRequest{Verb: ops.VerbRedrive, All: true}))

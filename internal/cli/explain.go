@@ -42,7 +42,7 @@ func (c *explainCmd) Run(a *app) error {
 }
 
 func writeExplanation(w io.Writer, x ops.Explanation, flags string) {
-	state := stateName(x.Event)
+	state := displayState(x.Event)
 	if x.Event.Attempts > 0 {
 		state += " after " + plural(x.Event.Attempts, "failed attempt", "failed attempts")
 	}

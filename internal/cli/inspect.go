@@ -16,7 +16,7 @@ import (
 
 type listCmd struct {
 	selection
-	State       string `enum:"any,pending,waiting,publishing,scheduled,published,failed,discarded,excluded" default:"any" help:"Only events in this state: pending, waiting (for their next attempt), publishing, scheduled, published, failed, discarded, excluded."`
+	State       string `enum:"any,pending,waiting,publishing,scheduled,published,failed,discarded,excluded,queued,retrying,running,completed,canceled" default:"any" help:"Only events in this state: pending, waiting (for their next attempt), publishing, scheduled, published, failed, discarded, excluded. The names of tasks' states also work: queued, retrying, running, completed, canceled."`
 	Type        string `placeholder:"TYPE" help:"Only events of this type."`
 	Key         string `placeholder:"KEY" help:"Only events with this key."`
 	Destination string `placeholder:"NAME" help:"Only this destination."`
@@ -28,8 +28,8 @@ type listCmd struct {
 
 func (*listCmd) Help() string {
 	return "Events are listed in row order, oldest first, once per destination. " +
-		"ATTEMPTS counts failed attempts only. " +
-		"The count is not kept for PUBLISHED events."
+		"For events, ATTEMPTS counts failed attempts only, and is not kept for PUBLISHED ones. " +
+		"For tasks, it includes the running or successful attempt."
 }
 
 func (c *listCmd) Run(a *app) error {
@@ -137,7 +137,7 @@ func (c *listCmd) write(w io.Writer, page ops.EventPage, note string) {
 	for _, e := range page.Events {
 		rows = append(rows, []string{
 			e.Row, e.EventID, stamp(e.CreatedAt), line(e.Type, 40), keyText(e.Key, e.Unordered), e.Destination,
-			stateName(e), attempts(e), why(e),
+			displayState(e), attempts(e), why(e),
 		})
 	}
 	table(w, rows...)
@@ -198,8 +198,14 @@ func keyText(key string, unordered bool) string {
 	return line(key, 40)
 }
 
-// attempts are those that failed. Of what has arrived they are not kept.
+// attempts are those that failed. Of what has arrived they are not kept. A task shows all of its attempts.
 func attempts(e ops.Event) string {
+	switch {
+	case e.Task != nil && e.Task.Replaced:
+		return "-"
+	case e.Task != nil:
+		return strconv.Itoa(e.Task.Attempt)
+	}
 	if stateOf(e) == store.Published && e.Attempts == 0 {
 		return "-"
 	}
@@ -209,8 +215,11 @@ func attempts(e ops.Event) string {
 // why is the one thing to know of an entry.
 func why(e ops.Event) string {
 	var parts []string
-	if e.Reason != "" {
-		parts = append(parts, e.Reason)
+	if reason := reasonOf(e); reason != "" {
+		parts = append(parts, reason)
+	}
+	if e.Task != nil && e.Task.Group != "" {
+		parts = append(parts, "group "+line(e.Task.Group, 40))
 	}
 	if note := deliveryNote(e); note != "" {
 		parts = append(parts, note)
@@ -223,6 +232,9 @@ func why(e ops.Event) string {
 	}
 	return strings.Join(parts, ", ")
 }
+
+// reasonOf returns the reason of an entry on one line. That of a completed task is its result.
+func reasonOf(e ops.Event) string { return line(e.Reason, 1000) }
 
 // deliveryNote describes an entry's delivery, unless its state implies it.
 func deliveryNote(e ops.Event) string {
@@ -279,7 +291,9 @@ func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
 		{c.noun(), r.ID}, {"row", r.Row}, {"type", line(r.Type, 200)}, {"aggregate", aggregate},
 		{"key", keyText(r.Key, r.Unordered)}, {"created", stamp(r.CreatedAt)},
 	}
-	if !r.AvailableAt.IsZero() {
+	if len(r.Destinations) > 0 && r.Destinations[0].Task != nil {
+		rows = append(rows, taskRows(r.Destinations[0].Task)...)
+	} else if !r.AvailableAt.IsZero() {
 		rows = append(rows, []string{"not before", stamp(r.AvailableAt)})
 	}
 	if r.Traceparent != "" {
@@ -296,9 +310,12 @@ func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
 		if verdict, ok := r.Resend[e.Destination]; ok { // an older server has none
 			table(w, verdictRows(e, verdict)...)
 		}
+		if e.Task != nil {
+			writeAttemptErrors(w, e.Task)
+		}
 		if stateOf(e) == store.Failed {
 			fmt.Fprintln(w, e.Advice().Text)
-			fmt.Fprintf(w, "to discard it and unblock its key: outrider skip %s%s\n", quote(e.Row), c.only(r, e))
+			fmt.Fprintf(w, "to %s: outrider skip %s%s\n", c.choose("discard it and unblock its key", "cancel it"), quote(e.Row), c.only(r, e))
 		}
 	}
 }
@@ -324,8 +341,8 @@ func (c *showCmd) writePayload(w io.Writer, payload []byte) {
 
 // standing is a sentence on how an event stands with a destination.
 func standing(e ops.Event) string {
-	s := stateName(e)
-	if w := e.Reason; w != "" {
+	s := displayState(e)
+	if w := reasonOf(e); w != "" {
 		s += ", " + w
 	}
 	if note := deliveryNote(e); note != "" {

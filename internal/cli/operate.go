@@ -20,7 +20,7 @@ import (
 type target struct {
 	ID          string `arg:"" optional:"" help:"Event ID or row ID. Put -- before an ID that starts with a hyphen."`
 	Key         string `placeholder:"KEY" help:"Select the FAILED event that blocks this key, instead of an ID. Use --key=KEY if the key starts with a hyphen."`
-	Destination string `placeholder:"NAME" help:"Apply to this destination only. Default: every destination where the event is FAILED or waiting."`
+	Destination string `placeholder:"NAME" help:"Apply to this destination only. Default: every destination where the event is FAILED, waiting or scheduled."`
 	auditReason
 }
 
@@ -43,6 +43,8 @@ func (t *target) String() string {
 
 type operated struct {
 	Changed int `json:"changed"`
+	// CancelRequested counts the running tasks that were asked to stop.
+	CancelRequested int `json:"cancel_requested,omitempty"`
 }
 
 type retryCmd struct {
@@ -81,6 +83,8 @@ type skipCmd struct {
 
 func (*skipCmd) Help() string {
 	return "A discarded event is not sent again unless you restore and redrive it. " +
+		"An ID can also name a scheduled event, or any unfinished task. " +
+		"A running task is asked to stop, and is canceled when its handler has ended, unless the handler succeeds. " +
 		"--all requires --class or --destination, and selects only FAILED events, not those waiting for a retry. " +
 		"Without --yes, --all only counts the events."
 }
@@ -123,6 +127,9 @@ func discarded(ctx context.Context, svc service, t *target) string {
 	if t.Key == "" {
 		events, err := svc.Lookup(ctx, t.ID)
 		if err == nil && !slices.ContainsFunc(events, func(e ops.EventDetail) bool { return !e.Unordered }) {
+			if len(events) > 0 && len(events[0].Destinations) > 0 && events[0].Destinations[0].Task != nil {
+				return "canceled"
+			}
 			return "discarded"
 		}
 	}
@@ -143,10 +150,15 @@ func operate(a *app, s *selection, t *target, timeout time.Duration, change chan
 		if err != nil {
 			return err
 		}
+		if r.CancelRequested > 0 {
+			return a.print(operated{r.Changed, r.CancelRequested}, func(w io.Writer) {
+				fmt.Fprintf(w, "%s: cancel requested; it is canceled when its handler has ended, unless the handler succeeds\n", s.count(r.CancelRequested))
+			}, s.rowCommand("show", t.ID))
+		}
 		if r.Changed == 0 {
 			return notOperated(ctx, svc, s, t)
 		}
-		return a.print(operated{r.Changed}, func(w io.Writer) {
+		return a.print(operated{Changed: r.Changed}, func(w io.Writer) {
 			fmt.Fprintf(w, "%s: %s\n", s.count(r.Changed), outcome(ctx, svc, t))
 		}, "outrider status"+s.flags())
 	}))
@@ -185,7 +197,8 @@ func notOperated(ctx context.Context, svc service, s *selection, t *target) erro
 	if states == nil {
 		states = []string{"no destinations are registered yet"}
 	}
-	return outrider.WithHint(fmt.Errorf("%s %s is neither FAILED nor waiting for its next attempt (%s)", s.noun(), t.ID, strings.Join(states, "; ")), hint)
+	problem := s.choose("is neither FAILED nor waiting for its next attempt", "was not changed")
+	return outrider.WithHint(fmt.Errorf("%s %s %s (%s)", s.noun(), t.ID, problem, strings.Join(states, "; ")), hint)
 }
 
 // over orders how an event stands with its destinations: what is still to be
@@ -222,8 +235,8 @@ func instead(e ops.Event, s *selection) string {
 	case stateOf(e) == store.InHand:
 		return "a " + s.processor() + " has claimed it; repeat the command when the attempt has ended, or start a " + s.processor() + " if none is running: outrider status" + s.flags()
 	case stateOf(e) == store.Scheduled:
-		return s.choose("the event will be sent at its scheduled time and cannot be retried or skipped before then",
-			"the task will run at its scheduled time and cannot be retried or skipped before then")
+		return s.choose("the event will be sent at its scheduled time; an earlier release of the server cannot retry or skip it before then",
+			"the task will run at its scheduled time, which this table cannot change")
 	case e.Reason == store.ReasonUnmappedStatus:
 		return "a row with this status is never processed; to process it, add the value to status.pending in the mapping; " +
 			"to leave it and unblock its key, add the value to ignore_status; or change the status of this row in the table"

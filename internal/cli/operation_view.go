@@ -49,6 +49,7 @@ func (f *fieldList) addSelection(s ops.Selection) {
 	f.add("filter", s.Where)
 	f.add("archives", strings.Join(s.Archives, ", "))
 	f.add("new target", s.Target)
+	f.add("effect", s.Effect)
 	f.add("effect", s.Writes)
 	f.add("new payload SHA-256", s.PayloadSHA256)
 	f.add("selected", fmt.Sprintf("%d, with %s", s.Events, plural(int(s.Keys), "key", "keys")))

@@ -20,7 +20,7 @@ type changeNotices struct {
 }
 
 func (n *changeNotices) print(a *app, r ops.ChangeResult) {
-	if r.Changed > 0 && !r.Audited && n.reason != "" && !n.printedAudit {
+	if r.Changed+r.CancelRequested > 0 && !r.Audited && n.reason != "" && !n.printedAudit {
 		n.printedAudit = true
 		a.say("warning: the reason was not recorded; to create the audit log, run: %s", runnable("outrider migrate up --set ops", a.flags))
 	}

@@ -235,7 +235,7 @@ func (s scope) search(a *app, t *sourceTable, all []*sourceTable) (m *tableMatch
 			if one.Source != s.Source {
 				choice += option("source", one.Source)
 			}
-			m.choices = append(m.choices, fmt.Sprintf("%s (%s, %s)", choice[1:], line(e.Type, 40), stateName(e)))
+			m.choices = append(m.choices, fmt.Sprintf("%s (%s, %s)", choice[1:], line(e.Type, 40), displayState(e)))
 		}
 	}
 	return m, nil

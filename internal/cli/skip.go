@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,14 +17,15 @@ const skipPoll = 100 * time.Millisecond
 
 // skip discards the target. If the event is PUBLISHING, skip waits up to c.Wait
 // for the attempt to end: discarding it earlier would let the next event of its
-// key overtake a request that may still succeed.
+// key overtake a request that may still succeed. It also waits for a running task
+// whose table cannot store a request to cancel it.
 func (c *skipCmd) skip(ctx context.Context, a *app, svc service, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
 	result, err := svc.Skip(ctx, by, r)
 	if r.ID == "" || c.Wait <= 0 {
 		return result, err
 	}
 	deadline := time.Now().Add(c.Wait)
-	for first := true; result.Changed == 0 && err == nil && time.Now().Before(deadline); first = false {
+	for first := true; result.Changed+result.CancelRequested == 0 && (err == nil || errors.Is(err, ops.ErrConflict)) && time.Now().Before(deadline); first = false {
 		events, lookupErr := svc.Lookup(ctx, r.ID)
 		if lookupErr != nil {
 			return result, lookupErr
@@ -34,6 +36,9 @@ func (c *skipCmd) skip(ctx context.Context, a *app, svc service, by ops.Actor, r
 		}
 		if len(events) == 1 {
 			r.ID = entry.Row // a lookup by event ID can scan the table
+		}
+		if first && !a.json && err != nil {
+			fmt.Fprintf(a.err, "%s\n", line(err.Error(), 1000))
 		}
 		if first && !a.json {
 			fmt.Fprintf(a.err, "waiting up to %v for the current attempt to end\n", c.Wait)

@@ -202,7 +202,7 @@ func writeWarnings(w io.Writer, s ops.SourceStatus) {
 
 // writeTasks is the same for tasks, of which any worker takes the next.
 func writeTasks(w io.Writer, s ops.SourceStatus) {
-	rows := [][]string{{"WORKERS", "OLDEST", "PENDING", "RUNNING", "WAITING", "SCHEDULED", "FAILED"}}
+	rows := [][]string{{"WORKERS", "OLDEST", "QUEUED", "RUNNING", "RETRYING", "SCHEDULED", "FAILED"}}
 	for _, d := range s.Destinations {
 		rows = append(rows, []string{
 			d.Name, age(duration(d.OldestPendingSeconds)), count(d.Pending), count(d.Publishing), count(d.Waiting), count(d.Scheduled), since(d.Failed, d.OldestFailedSeconds),
@@ -213,6 +213,7 @@ func writeTasks(w io.Writer, s ops.SourceStatus) {
 		return
 	}
 	table(w, rows...)
+	writeSchedules(w, s.Destinations)
 }
 
 // since shows a number with the age of the oldest.

@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sqlitestore"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // The commands of operators speak of tasks, too.
@@ -46,6 +48,43 @@ func TestTasks(t *testing.T) {
 	var states string
 	if err := db.QueryRow(`select group_concat(status || attempts) from (select * from outbox_tasks order by id)`).Scan(&states); err != nil || states != "PENDING0,PENDING0,DISCARDED5,DONE1" {
 		t.Errorf("the tasks are %s: %v", states, err)
+	}
+}
+
+func TestRunningTask(t *testing.T) {
+	t.Parallel()
+	path, db := withTasks(t)
+	lookForTasks(t, path)
+	_, err := db.Exec(`insert into outbox_tasks (task_type, status, attempts, max_attempts, worker, group_key, claimed_at, errors)
+		values ('mail', 'RUNNING', 2, 5, 'web-1/7', 'acme', ?, '{"attempt":1,"class":"other","error":"busy\u001b[2J\n\tat main"}')`, time.Now().UnixMicro())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range [][2]string{
+		{"list --state running", "Running  2"},
+		{"explain 1", "Worker web-1/7 has claimed it for attempt 2 of 5"},
+		{"show 1", "attempt 1 failed (other):\n    busy\ufffd[2J\n    \tat main\n"},
+		{"skip 1", "1 task: cancel requested"},
+		{"skip 1 -o json", `"cancel_requested": 1`},
+		{"show 1", "workers: Cancel requested"},
+		{"list -o json", `"state": "PUBLISHING"`},
+	} {
+		if got := mustRun(t, append(strings.Fields(step[0]), "--tasks", "--db", "sqlite:"+path)...); !strings.Contains(got, step[1]) {
+			t.Errorf("%s does not print %q:\n%s", step[0], step[1], got)
+		}
+	}
+}
+
+func TestStatusListsRecurringTasks(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	last := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
+	writeStatus(&out, ops.SourceStatus{Tasks: true, Destinations: []ops.DestinationStatus{{Name: "workers", Schedules: []ops.RecurringTask{{
+		ScheduleStatus: store.ScheduleStatus{Name: "digest", Type: "mail", Rule: "1h", LastAt: last, LastTask: "7", NextAt: last.Add(time.Hour)}, Overdue: true,
+	}}}}})
+	const want = "digest mail 1h 2026-01-02T03:00:00.000Z 7 2026-01-02T04:00:00.000Z (overdue)"
+	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, want) {
+		t.Errorf("status prints:\n%s", &out)
 	}
 }
 

@@ -41,6 +41,11 @@ type destinationView struct {
 	Excluded      store.Count       `json:"excluded,omitzero"`
 	Expired       store.Count       `json:"expired,omitzero"`
 	Leases        []ops.LeaseStatus `json:"leases"`
+
+	HeldTypes         map[string]time.Time `json:"held_types,omitempty"`
+	HeldGroups        []ops.HeldGroup      `json:"held_groups,omitempty"`
+	OmittedHeldGroups int                  `json:"omitted_held_groups,omitempty"`
+	Schedules         []ops.RecurringTask  `json:"schedules,omitempty"`
 }
 
 type entryView struct {
@@ -61,6 +66,8 @@ type entryView struct {
 	CreatedAt     instant  `json:"created_at"`
 	LastFailure   *instant `json:"last_failure,omitempty"`
 	DueIn         float64  `json:"due_in_seconds,omitempty"`
+
+	Task *ops.TaskDetails `json:"task,omitempty"`
 }
 
 type listView struct {
@@ -122,6 +129,7 @@ func viewStatus(source string, s ops.SourceStatus) sourceView {
 			OldestFailed: seconds(duration(d.OldestFailedSeconds)), Pending: d.Pending, Publishing: d.Publishing,
 			Waiting: d.Waiting, Scheduled: d.Scheduled, Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys,
 			Excluded: d.Excluded, Expired: d.Expired, Leases: []ops.LeaseStatus{},
+			HeldTypes: d.HeldTypes, HeldGroups: d.HeldGroups, OmittedHeldGroups: d.OmittedHeldGroups, Schedules: d.Schedules,
 		}
 		for _, l := range d.Leases {
 			l.ExpiresSeconds = seconds(duration(l.ExpiresSeconds))
@@ -141,7 +149,7 @@ func viewEntry(e ops.Event) entryView {
 		Destination: e.Destination, Row: e.Row, EventID: e.EventID, Type: e.Type,
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
 		State: stateName(e), Reason: e.Reason, Delivery: string(e.Delivery), Attempts: e.Attempts, Class: e.Class, Message: e.Message,
-		CreatedAt: instant{e.CreatedAt.UTC()}, LastFailure: timeOrNil(e.LastFailure), DueIn: seconds(duration(e.DueInSeconds)),
+		CreatedAt: instant{e.CreatedAt.UTC()}, LastFailure: timeOrNil(e.LastFailure), DueIn: seconds(duration(e.DueInSeconds)), Task: e.Task,
 	}
 }
 

@@ -17,9 +17,9 @@ var (
 	Failures     = get("listFailures", "/failures", "Group FAILED events", cached(service.Failures))
 	Causes       = get("listCauses", "/causes", "List the current errors of undelivered events", cached(service.Causes))
 	BlockedKeys  = get("listBlockedKeys", "/blocked-keys", "List blocked keys", cached(service.BlockedKeys))
-	Retry        = post(access.Operator, "retry", "/retry", "Retry FAILED or waiting events now", service.Retry)
+	Retry        = post(access.Operator, "retry", "/retry", "Retry FAILED, waiting or scheduled events now", service.Retry)
 	RetryWaiting = post(access.Operator, "retryWaiting", "/retry-waiting", "Make waiting events due now", service.RetryWaiting)
-	Skip         = post(access.Operator, "skip", "/skip", "Discard FAILED or waiting events", service.Skip)
+	Skip         = post(access.Operator, "skip", "/skip", "Discard FAILED, waiting or scheduled events, or cancel a task", service.Skip)
 )
 
 // Notes on failure groups.

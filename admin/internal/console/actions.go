@@ -14,8 +14,9 @@ func actions() []action {
 	type service = *web.Service
 	return []action{{
 		Name: "retry", Title: "Retry now", Role: access.Operator, Reason: true, command: "retry", back: "/event",
-		Effect: "It is sent again at once, with the same ID. If it succeeds, its key is unblocked.",
+		Effect: "It is sent at once, with the same ID. If it succeeds, its key is unblocked.",
 		done:   "The retry is queued.", run: changeEvent(service.Retry),
+		task: wording{"Run now", "The task becomes due now, and any hold of its type or group ends.", "The task is due."},
 	}, {
 		Name: "retry-waiting", Title: "Retry waiting now", Role: access.Operator, Reason: true, command: retryWaitingCommand, back: "/failures",
 		Effect: "All that wait for their next attempt with this error class are due at once. Repair the cause first.",
@@ -23,7 +24,8 @@ func actions() []action {
 	}, {
 		Name: "skip", Title: "Skip", Role: access.Operator, Reason: true, Danger: true, command: "skip", back: "/event",
 		Effect: "It is discarded, and the rest of its key is delivered without it. You can restore it later.",
-		done:   "Skipped. The key is no longer blocked by this row.", run: changeEvent(service.Skip),
+		done:   "Skipped. This row is not sent, and does not block its key.", run: changeEvent(service.Skip),
+		task: wording{"Cancel task", "The task does not run again. If it is running, its handler is asked to stop, and can still succeed.", "The task was canceled."},
 	}, {
 		Name: "note", Title: "Save note", Role: access.Operator, Note: true, command: "note", back: "/failures",
 		Effect: "All users see the note on this group, also if the failure recurs. An empty note removes it.",
@@ -87,8 +89,10 @@ func changeEvent(m method[ops.ChangeRequest, ops.ChangeResult]) effect {
 	return func(ctx context.Context, v *view) error {
 		request := ops.ChangeRequest{ID: v.Param("subject"), Destination: v.Param("destination"), Reason: v.Param("reason")}
 		result, err := m(v.service, ctx, v.Caller.Actor(), request)
-		if err == nil && result.Changed == 0 {
-			return web.NewProblem(http.StatusConflict, "nothing changed, because the row is not FAILED or waiting", "go back to see its current state")
+		if result.CancelRequested > 0 {
+			v.outcome = cancelRequested
+		} else if err == nil && result.Changed == 0 {
+			return web.NewProblem(http.StatusConflict, "nothing changed, because the row is claimed, finished or already due", "go back to see its current state")
 		}
 		return err
 	}

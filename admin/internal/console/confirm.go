@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/web"
@@ -22,6 +23,20 @@ type action struct {
 	back    string // the page to return to; empty for the operation's page
 	done    string // the notice on that page
 	run     effect
+	task    wording // replaces Title, Effect and done for a task
+}
+
+type wording struct{ title, effect, done string }
+
+// cancelRequested is the view.outcome of a skip that has asked a running task to stop.
+const cancelRequested = "cancel-requested"
+
+// forView returns the action as it is worded for the view's table.
+func (a action) forView(v *view) action {
+	if v.Tasks && a.task.title != "" {
+		a.Title, a.Effect, a.done = a.task.title, a.task.effect, a.task.done
+	}
+	return a
 }
 
 type effect func(context.Context, *view) error
@@ -46,13 +61,13 @@ func findAction(name string) (action, bool) {
 
 func (a action) page() page {
 	self := func(ctx context.Context, v *view) (action, error) {
-		if a.Name != "skip" {
-			return a, nil
+		shown := a.forView(v)
+		if v.Title = shown.Title; a.Name != "skip" {
+			return shown, nil
 		}
-		shown := a
 		status, err := loadStatus(ctx, v)
 		if status.DiscardWrites != "" {
-			shown.Effect = "It is discarded, and the rest of its key is delivered without it. Note: " + status.DiscardWrites + "."
+			shown.Effect = strings.TrimSuffix(shown.Effect, " You can restore it later.") + " Note: " + status.DiscardWrites + "."
 		}
 		return shown, err
 	}
@@ -60,7 +75,8 @@ func (a action) page() page {
 }
 
 func (a action) perform(ctx context.Context, v *view) (string, error) {
-	return a.Back(v, "done", a.Name), a.run(ctx, v)
+	err := a.run(ctx, v)
+	return a.Back(v, "done", cmp.Or(v.outcome, a.Name)), err
 }
 
 // Back returns the address of the page that shows the subject.
@@ -89,6 +105,9 @@ func (a action) Command(v *view) string {
 
 // Notice describes the action that led to this page, if any.
 func (v *view) Notice() string {
+	if v.Param("done") == cancelRequested {
+		return "The cancellation was requested. The task is canceled when its handler has ended, unless the handler succeeds."
+	}
 	a, _ := findAction(v.Param("done"))
-	return a.done
+	return a.forView(v).done
 }

@@ -15,6 +15,8 @@ type eventList struct {
 	ops.EventPage
 	// Verbs apply to at least one of the listed events.
 	Verbs []ops.Verb
+	// Queued reports that they run or cancel rows that have not failed.
+	Queued bool
 }
 
 // verbsFor returns the operations to offer for an event in a state.
@@ -28,6 +30,17 @@ func verbsFor(state string) []ops.Verb {
 		return []ops.Verb{ops.VerbReplay}
 	}
 	return nil
+}
+
+// QueuedLabel names a redrive or discard of rows that have not failed.
+func (v *view) QueuedLabel(verb ops.Verb) string {
+	switch {
+	case verb == ops.VerbDiscard:
+		return "Cancel"
+	case v.Tasks:
+		return "Run now"
+	}
+	return "Send now"
 }
 
 // searchFilter combines the search box and the state tab. A single word is an ID. Among the copies
@@ -55,11 +68,11 @@ func loadEvents(ctx context.Context, v *view) (eventList, error) {
 	for _, e := range found.Events {
 		verbs = append(verbs, verbsFor(e.State)...)
 	}
-	if v.Tasks && len(found.Events) > 0 && slices.Contains([]string{"pending", "waiting", "scheduled"}, v.Param("state")) {
-		verbs = []ops.Verb{ops.VerbRedrive, ops.VerbDiscard} // run now, and cancel
+	if queued := ops.QueuedVerbs(found.Where, v.Tasks); len(queued) > 0 && len(found.Events) > 0 {
+		return eventList{found, queued, true}, err
 	}
 	slices.Sort(verbs)
-	return eventList{found, slices.Compact(verbs)}, err
+	return eventList{found, slices.Compact(verbs), false}, err
 }
 
 // event is a row with its diagnosis.
@@ -69,6 +82,7 @@ type event struct {
 	Trace      ops.EventTrace
 	Notes      []string
 	SameKey    []ops.Event
+	Task       *ops.TaskDetails // nil for an event
 }
 
 // delivery is the state of an event for one destination.
@@ -89,6 +103,9 @@ func loadEvent(ctx context.Context, v *view) ([]event, error) {
 	var events []event
 	for _, detail := range details.Events {
 		e := event{EventDetail: detail, SameKey: slices.Concat(detail.Before, detail.Destinations, detail.After)}
+		if len(detail.Destinations) > 0 {
+			e.Task = detail.Destinations[0].Task
+		}
 		if e.OriginRow != "" {
 			v.Title = "Event " + e.Row + ", copy of row " + clip(e.OriginRow)
 		}

@@ -140,7 +140,7 @@ func tone(state string) string {
 		return "good"
 	case "failed", "archive_failed", "critical", "late", "failing", "open", "unavailable", "disconnected", "lost", "inactive", "incomplete", "new", "ongoing":
 		return "bad"
-	case "waiting", "blocked", "paused", "pause_unconfirmed", "awaiting_approval", "warning", "ramping", "partial", "unowned", "may_duplicate", "duplicates":
+	case "waiting", "retrying", "cancel requested", "overdue", "blocked", "paused", "pause_unconfirmed", "awaiting_approval", "warning", "ramping", "partial", "unowned", "may_duplicate", "duplicates":
 		return "warn"
 	case "pending", "publishing", "running", "canary", "released", "info":
 		return "info"

@@ -27,6 +27,8 @@ type overview struct {
 	Window       string
 	Total        ops.SeriesPoint
 	Charts       []chart
+	Tasks        *taskSummary // nil unless the page concerns the events of a source with tasks
+	Schedules    []ops.RecurringTask
 }
 
 type sourceState struct{ Name, State string }
@@ -48,12 +50,40 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 	if v.Tasks && series.Total.Published == nil {
 		o.Charts = nil // no worker has recorded samples
 	}
+	if v.HasTasks && !v.Tasks {
+		o.Tasks = loadTaskSummary(ctx, v)
+	}
 	for _, d := range destinations {
+		o.Schedules = append(o.Schedules, d.Schedules...)
 		if d.SLA.AgeSeconds >= o.Oldest.AgeSeconds {
 			o.Oldest = d.SLA
 		}
 	}
 	return o, cmp.Or(statusErr, destinationsErr, failuresErr, seriesErr)
+}
+
+// taskSummary is the state of the tasks on the overview of the events.
+type taskSummary struct {
+	totals
+	Verdict verdict
+}
+
+// loadTaskSummary returns nil if no worker has polled for tasks.
+func loadTaskSummary(ctx context.Context, v *view) *taskSummary {
+	ctx, cancel := context.WithTimeout(ctx, otherSourceTimeout)
+	defer cancel()
+	var o ops.Overview
+	s, err := v.Site.Service(ctx, v.Source, true)
+	if err == nil {
+		o, err = web.CachedFunc(ctx, s, "overview", s.Overview)
+	}
+	switch {
+	case err != nil:
+		return &taskSummary{Verdict: verdict{Tone: "neutral", Text: "Their state could not be read."}}
+	case len(o.Status.Destinations) == 0:
+		return nil
+	}
+	return &taskSummary{sumDestinations(o.Status.Destinations), newVerdict(o)}
 }
 
 func readSeries(ctx context.Context, v *view, destination, window string) (ops.Series, error) {

@@ -112,7 +112,11 @@ func narrowToChecked(v *view) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	v.Params.Set("where", "row:"+strings.Join(rows, ","))
+	where := "row:" + strings.Join(rows, ",")
+	if len(ops.QueuedVerbs(v.Param("where"), v.Tasks)) > 0 { // such rows are eligible only if the filter names their states
+		where = v.Param("where") + " " + where
+	}
+	v.Params.Set("where", where)
 	if len(destinations) > 1 {
 		return badRequest("the selected rows belong to several destinations", "choose one destination, or preview these rows for all destinations")
 	}

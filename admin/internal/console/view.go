@@ -31,6 +31,8 @@ type view struct {
 	Totals     totals
 	Unfinished []ops.Operation
 
+	outcome string // of an action, if it has a notice of its own
+
 	Problem *web.Problem
 	Data    any // what the page's loader returned; nil if it failed
 }
@@ -116,15 +118,20 @@ func (v *view) Noun() string {
 	return "event"
 }
 
-// StateName returns the name to show for the state of a row. Tasks run and complete.
+// StateName returns the name to show for a state. Tasks have their own.
 func (v *view) StateName(state string) string {
-	switch {
-	case v.Tasks && strings.EqualFold(state, "publishing"):
-		return "running"
-	case v.Tasks && strings.EqualFold(state, "published"):
-		return "completed"
+	if v.Tasks {
+		return ops.TaskStateName(state)
 	}
 	return state
+}
+
+// StateOf returns the name to show for the state of a row.
+func (v *view) StateOf(e ops.Event) string {
+	if e.Task != nil {
+		return e.Task.State
+	}
+	return v.StateName(e.State)
 }
 
 // States returns the states by which the rows can be filtered.
