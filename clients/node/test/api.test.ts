@@ -33,7 +33,9 @@ function* describeType(path: string, type: ts.Type, input: boolean, parents: ts.
   }
   const inner = [...parents, type.symbol];
   for (const member of members) yield* describeType(`${path}.${member.name}`, checker.getTypeOfSymbol(member), input, inner);
-  if (input && members.length > 0) {
+  if (input && type.symbol.flags & ts.SymbolFlags.Class) {
+    yield `${path} requires an instance`;
+  } else if (input && members.length > 0) {
     yield `${path} requires {${members.filter(({ flags }) => !(flags & ts.SymbolFlags.Optional)).map(({ name }) => name).sort().join(", ")}}`;
   }
   for (const signature of signatures) {
@@ -69,5 +71,7 @@ test("the released API is kept", () => {
   if (commit) writeFileSync(join(root, `api/${commit}.txt`), [...current].sort().join("\n") + "\n");
   const released = readdirSync(join(root, "api")).flatMap((file) => read(`api/${file}`).trim().split("\n"));
   assert.ok(released.includes(". value newId(): string"));
-  assert.deepEqual(released.filter((line) => !current.has(line)), []);
+  // An instance has every member of its class, so a class may gain members.
+  const kept = (line: string): boolean => current.has(line) || current.has(line.replace(/ requires \{.*\}$/, " requires an instance"));
+  assert.deepEqual(released.filter((line) => !kept(line)), []);
 });
