@@ -112,7 +112,7 @@ class Outbox(BaseOutbox):
         try:
             return change.run(db)
         except Exception as error:
-            self._tasks.table.explain_write(error)
+            self._tasks.table.explain_change(error)
             raise
 
     def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
@@ -184,7 +184,7 @@ class AsyncOutbox(BaseOutbox):
             try:
                 return await change.run_async(db)
             except Exception as error:
-                self._tasks.table.explain_write(error)
+                self._tasks.table.explain_change(error)
                 raise
 
         return guarded(tx, apply)

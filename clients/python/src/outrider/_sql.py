@@ -60,12 +60,15 @@ class Table:
             raise ConfigurationError(f"payload_column does not match the type of {self.name}.payload") from error
 
     def explain_write(self, error: Exception) -> None:
-        """Like explain. Writing a task can also need a later migration, or more privileges."""
+        """Like explain. Writing a task can also need a later migration."""
         self.explain(error)
-        code = error_code(error) if self.migration_set == "tasks" else None
-        if code in ("42703", 1054):
+        if self.migration_set == "tasks" and error_code(error) in ("42703", 1054):
             raise ConfigurationError(f"{self.name} lacks a column; upgrade it: {self._migration()}") from error
-        if code in ("42501", 1044, 1142, 1143):
+
+    def explain_change(self, error: Exception) -> None:
+        """Like explain_write. Changing a task needs more privileges than enqueuing one."""
+        self.explain_write(error)
+        if error_code(error) in ("42501", 1044, 1142, 1143):
             remedy = "grant those of the role app: outrider migrate grants"
             raise ConfigurationError(f"the database user lacks a privilege on {self.name}; {remedy}") from error
 
