@@ -24,7 +24,8 @@ final class Migrator {
   private static final Log LOG = LogFactory.getLog(Migrator.class);
   private static final long POSTGRES_LOCK = 0x6f75747269646572L;
   private static final int MYSQL_LOCK_TIMEOUT = 1205;
-  private static final int ALTER_ATTEMPTS = 30;
+  private static final String POSTGRES_LOCK_TIMEOUT = "55P03";
+  private static final int LOCK_ATTEMPTS = 30;
 
   private final Connection connection;
   private final Dialect dialect;
@@ -47,7 +48,7 @@ final class Migrator {
     try {
       List<Script> missing = missing(scripts);
       if (dialect == Dialect.POSTGRES) {
-        missing.forEach(this::applyToPostgres);
+        missing.forEach(script -> retry(() -> applyToPostgres(script)));
       } else if (!missing.isEmpty()) {
         applyToMysql(missing);
       }
@@ -91,13 +92,16 @@ final class Migrator {
       throw new IllegalStateException("timed out waiting for another Outrider migration");
     }
     String original = connection.getCatalog();
+    Long lockTimeout = jdbc.queryForObject("select @@lock_wait_timeout", Long.class);
     try {
       if (!exists("information_schema.schemata where schema_name = ?")) {
         jdbc.execute("create database if not exists " + dialect.quote(schema));
       }
       connection.setCatalog(schema);
-      scripts.forEach(this::apply);
+      jdbc.execute("set session lock_wait_timeout = 1");
+      scripts.forEach(script -> retry(() -> apply(script)));
     } finally {
+      jdbc.execute("set session lock_wait_timeout = " + lockTimeout);
       if (original != null && !original.isEmpty()) {
         connection.setCatalog(original);
       }
@@ -110,11 +114,7 @@ final class Migrator {
     try (Statement statement = connection.createStatement()) {
       statement.setEscapeProcessing(false);
       for (String sql : script.statements(dialect)) {
-        if (dialect == Dialect.MYSQL && sql.strip().startsWith("alter table ")) {
-          alterMysqlTable(statement, sql);
-        } else {
-          statement.execute(sql);
-        }
+        statement.execute(sql);
       }
     } catch (SQLException e) {
       throw new IllegalStateException(
@@ -124,27 +124,25 @@ final class Migrator {
     }
   }
 
-  /** Waits for the table in short attempts, because inserts queue behind a waiting ALTER. */
-  private void alterMysqlTable(Statement statement, String sql) throws SQLException {
-    Long original = jdbc.queryForObject("select @@lock_wait_timeout", Long.class);
-    statement.execute("set session lock_wait_timeout = 1");
-    try {
-      for (int attempt = 0; attempt < ALTER_ATTEMPTS; attempt++) {
-        try {
-          statement.execute(sql);
-          return;
-        } catch (SQLException e) {
-          if (e.getErrorCode() != MYSQL_LOCK_TIMEOUT) {
-            throw e;
-          }
-          statement.execute("do sleep(1)");
+  /** A script waits for a table only briefly, because inserts queue behind a waiting ALTER. */
+  private void retry(Runnable script) {
+    for (int attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
+      try {
+        script.run();
+        return;
+      } catch (IllegalStateException e) {
+        if (!(e.getCause() instanceof SQLException cause && isLockTimeout(cause))) {
+          throw e;
         }
+        jdbc.execute(dialect == Dialect.MYSQL ? "do sleep(1)" : "select pg_sleep(1)");
       }
-      throw new IllegalStateException("a long transaction or a backup is using a table that an"
-          + " Outrider migration must alter; start again when it has ended");
-    } finally {
-      statement.execute("set session lock_wait_timeout = " + original);
     }
+    throw new IllegalStateException("a long transaction or a backup is using a table that an"
+        + " Outrider migration must alter; start again when it has ended");
+  }
+
+  private static boolean isLockTimeout(SQLException e) {
+    return e.getErrorCode() == MYSQL_LOCK_TIMEOUT || POSTGRES_LOCK_TIMEOUT.equals(e.getSQLState());
   }
 
   private boolean exists(String from) {

@@ -150,16 +150,19 @@ class MigrationsTest {
         .run(context -> assertThat(context).getFailure().hasMessageContaining("outrider.migrations.versions.tasks is 99"));
   }
 
-  @Test
-  void insertsContinueWhileAMigrationWaitsForATransaction() throws Exception {
+  @ParameterizedTest
+  @CsvSource({"MYSQL, 2", "MYSQL, 3", "POSTGRES, 2"})
+  void insertsContinueWhileAMigrationWaitsForATransaction(Server server, int version) throws Exception {
     String insert = "insert into outbox_tasks (task_type) values ('T')";
-    try (var db = TestDatabase.empty(Server.MYSQL); var open = db.dataSource().getConnection()) {
-      db.migrate("--set", "tasks", "--to", "1");
+    try (var db = TestDatabase.empty(server); var open = db.dataSource().getConnection()) {
+      db.migrate("--set", "tasks", "--to", String.valueOf(version - 1));
       open.setAutoCommit(false);
       open.createStatement().execute(insert);
       var migration = CompletableFuture.runAsync(new Migrations(new Database(db.dataSource(), null),
-          List.of(MigrationSet.TASKS), PayloadColumn.BYTEA, Map.of(MigrationSet.TASKS, 2))::ensureApplied);
-      String waiting = "select 1 from information_schema.processlist where db = database() and state like '%metadata lock'";
+          List.of(MigrationSet.TASKS), PayloadColumn.BYTEA, Map.of(MigrationSet.TASKS, version))::ensureApplied);
+      String waiting = server == Server.POSTGRES
+          ? "select 1 from pg_stat_activity where datname = current_database() and wait_event = 'relation'"
+          : "select 1 from information_schema.processlist where db = database() and state like '%metadata lock'";
       while (!migration.isDone() && db.jdbc().queryForList(waiting).isEmpty()) {
         Thread.sleep(20);
       }
@@ -168,7 +171,7 @@ class MigrationsTest {
       other.update(insert);
       open.commit();
       migration.join();
-      assertThat(versions(db)).containsExactly("tasks 2");
+      assertThat(versions(db)).containsExactly("tasks " + version);
     }
   }
 
