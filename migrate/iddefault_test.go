@@ -19,7 +19,7 @@ func TestMySQLStoresIDs(t *testing.T) {
 			{migrate.Stream, 2, "outbox_events", "event_id", "(aggregate_type, aggregate_id, event_type) values ('a', 'k', 'T'), ('a', 'k', 'T')"},
 			{migrate.Tasks, 1, "outbox_tasks", "task_id", "(task_type) values ('T'), ('T')"},
 		} {
-			newest := migrate.Options{Dialect: outrider.MySQL, Set: c.set}
+			newest := migrate.Options{Dialect: outrider.MySQL, Set: c.set, To: c.before + 1}
 			previous := migrate.Options{Dialect: outrider.MySQL, Set: c.set, To: c.before}
 			insert := func(wantIDs int) {
 				t.Helper()

@@ -69,13 +69,12 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, pay
 // startupVersion returns the version to which a starting program migrates a set. Existing tables stay
 // at a version that the previous release accepts, so that the program can be rolled back.
 func startupVersion(o migrate.Options, state migrate.State) int {
-	if state.Version > 0 && o.Dialect == outrider.MySQL {
-		switch o.Set {
-		case migrate.Stream:
-			return 2
-		case migrate.Tasks:
-			return 1
-		}
+	switch {
+	case state.Version == 0:
+	case o.Set == migrate.Tasks:
+		return 1
+	case o.Set == migrate.Stream && o.Dialect == outrider.MySQL:
+		return 2
 	}
 	return state.Newest
 }
