@@ -7,19 +7,25 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/recurrence"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // ErrInvalidSchedules means that an endpoint answered the probe with a list of schedules that cannot be read.
 var ErrInvalidSchedules = errors.New("the endpoint's list of schedules is invalid")
 
+// Schedule is a recurring task that a handler declares. Its rule can be invalid.
+type Schedule struct {
+	Type, Cron, Zone string
+	Every            time.Duration
+}
+
 // Schedules sends the probe of HandledTypes to the URL of a task type, and returns the schedules that
-// the endpoint's handlers declare. Each is named after its type, and its rule can be invalid. An
-// endpoint that answers with its types, as older clients do, declares none.
-func (s *TaskSink) Schedules(ctx context.Context, taskType string) (schedules []store.Schedule, err error) {
+// the endpoint's handlers declare. An endpoint that answers with its types, as older clients do,
+// declares none.
+func (s *TaskSink) Schedules(ctx context.Context, taskType string) (schedules []Schedule, err error) {
 	body, err := s.probe(ctx, &outrider.Record{Event: outrider.Event{Type: taskType}}, "schedules")
 	if err != nil || !bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
 		return nil, err
@@ -42,7 +48,7 @@ func (s *TaskSink) Schedules(ctx context.Context, taskType string) (schedules []
 			return nil, fmt.Errorf("%w: the type %q has several schedules", ErrInvalidSchedules, d.Type)
 		}
 		seen[d.Type] = true
-		schedules = append(schedules, store.Schedule{Name: d.Type, Type: d.Type, Cron: storable(d.Cron), Zone: storable(d.Zone), Every: recurrence.Interval(d.EverySeconds)})
+		schedules = append(schedules, Schedule{Type: d.Type, Cron: storable(d.Cron), Zone: storable(d.Zone), Every: recurrence.Interval(d.EverySeconds)})
 	}
 	return schedules, nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/relay"
@@ -34,7 +35,7 @@ type Endpoint struct {
 	// Cancel is httpsink.TaskSink.Cancel.
 	Cancel func(context.Context, *outrider.Record) error
 	// DeclaredSchedules is httpsink.TaskSink.Schedules. It is used only with EndpointSchedules.
-	DeclaredSchedules func(ctx context.Context, taskType string) ([]store.Schedule, error)
+	DeclaredSchedules func(ctx context.Context, taskType string) ([]httpsink.Schedule, error)
 }
 
 // Table is a rowstore.Store, or a driver that embeds one.

@@ -26,7 +26,10 @@ func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
 			abort()
 			return
 		}
-		for w.Cancel != nil && w.Cancel(request, t.Record) != nil && ctxtime.Sleep(request, cancelRetry) { //nolint:revive // the condition does the work
+		for w.Cancel != nil && w.Cancel(request, t.Record) != nil {
+			if !ctxtime.Sleep(request, cancelRetry) {
+				return
+			}
 		}
 	})()
 	w.Sink.Publish(request, sink.Batch{ //nolint:contextcheck // ctx ends it through abort

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/httpsink"
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -71,16 +72,21 @@ func (d *declarations) followEndpoint(ctx context.Context, log *slog.Logger) {
 // AskSchedules returns the schedules that the endpoint declares for the worker's types. If the URL
 // depends on the type, it asks at the URL of each.
 func (e Endpoint) AskSchedules(ctx context.Context) (all []store.Schedule, _ error) {
-	if _, oneURL := e.URL.Constant(); oneURL {
-		schedules, err := e.DeclaredSchedules(ctx, "")
-		return slices.DeleteFunc(schedules, func(s store.Schedule) bool { return !e.Runs(s.Type) }), err
+	_, oneURL := e.URL.Constant()
+	types := e.Types
+	if oneURL {
+		types = []config.TaskType{{}}
 	}
-	for _, t := range e.Types {
+	for _, t := range types {
 		schedules, err := e.DeclaredSchedules(ctx, t.Name)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, slices.DeleteFunc(schedules, func(s store.Schedule) bool { return s.Type != t.Name })...)
+		for _, s := range schedules {
+			if oneURL && e.Runs(s.Type) || s.Type == t.Name {
+				all = append(all, store.Schedule{Name: s.Type, Type: s.Type, Cron: s.Cron, Zone: s.Zone, Every: s.Every})
+			}
+		}
 	}
 	return all, nil
 }
