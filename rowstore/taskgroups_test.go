@@ -109,7 +109,7 @@ func TestGroupLimitHoldsAcrossWorkers(t *testing.T) {
 			claiming.Go(func() { claimed[i] = claimAll(t, q, i+1, 2) })
 		}
 		claiming.Wait()
-		tasks := slices.Concat(append(claimed, claimAll(t, queues[0], 10, 2))...)
+		tasks := append(slices.Concat(claimed...), claimAll(t, queues[0], 10, 2)...)
 		const running = `select count(*) from outbox_tasks where status = 'RUNNING' group by group_key order by group_key`
 		db.expectColumn(t, running, "3 2 2 2")
 

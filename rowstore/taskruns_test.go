@@ -106,3 +106,46 @@ func TestHandlerSeesTheCancellation(t *testing.T) {
 		db.until(t, "it is canceled", `select status = 'DISCARDED' and error like '%canceled' from outbox_tasks`)
 	})
 }
+
+func TestReplacementRunsAfterTheRunningTask(t *testing.T) {
+	t.Parallel()
+	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
+		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
+		replace := func(payload string) {
+			_, err := o.ReplaceTask(t.Context(), db.DB, outrider.Task{Type: "sync", Unique: "doc", Payload: []byte(payload)})
+			noError(t, err)
+		}
+		done := store.Outcome{State: store.Published, Attempts: 1}
+		replace("first")
+		running := take(t, q)
+		for name, end := range map[string]func(){
+			"success": func() { noError(t, q.End(t.Context(), running, done)) },
+			"failure": func() {
+				noError(t, q.End(t.Context(), running, store.Outcome{State: store.Failed, Attempts: 1, Class: "other"}))
+			},
+			"Complete": func() {
+				noError(t, q.Complete(t.Context(), db.DB, running, ""))
+				if err := q.End(t.Context(), running, done); !errors.Is(err, store.ErrCompleted) {
+					t.Error(err)
+				}
+			},
+			"crash": func() { db.exec(t, `update outbox_tasks set claimed_at = `+db.taskTime(-time.Hour)) },
+		} {
+			replace("outdated")
+			replace(name)
+			if until, err := q.Renew(t.Context(), running); err != nil || until.IsZero() || take(t, q) != nil {
+				t.Fatalf("%s: the running task lost its claim: %v", name, err)
+			}
+			end()
+			next := take(t, q)
+			if next == nil || string(next.Payload) != name || next.ID == running.ID || next.Attempts != 1 {
+				t.Fatalf("%s: the next run is %+v", name, next)
+			}
+			running = next
+		}
+		replace("withdrawn")
+		_, err := o.CancelTask(t.Context(), db.DB, "sync", "doc")
+		noError(t, errors.Join(err, q.End(t.Context(), running, done)))
+		db.expectColumn(t, `select status from outbox_tasks where done_at is not null and errors is null`, "DISCARDED")
+	}, "Postgres", "MySQL", "SQLite")
+}

@@ -1,0 +1,91 @@
+package compat
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+)
+
+// taskEndpoint counts the requests for each task, and delays the response to the first of the type slow.
+type taskEndpoint struct {
+	mu      sync.Mutex
+	calls   map[string]int
+	release chan struct{}
+}
+
+func (e *taskEndpoint) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	e.mu.Lock()
+	e.calls[r.Header.Get("Webhook-Id")]++
+	e.mu.Unlock()
+	if r.Header.Get("Outrider-Type") == "slow" {
+		select {
+		case <-e.release:
+		case <-r.Context().Done():
+		}
+	}
+}
+
+func (d *deployment) awaitTasks(want int, where string) {
+	d.t.Helper()
+	for n, deadline := -1, time.Now().Add(time.Minute); n != want; <-time.After(20 * time.Millisecond) {
+		d.check(d.db.QueryRowContext(d.t.Context(), `select count(*) from outbox_tasks where `+where).Scan(&n))
+		if time.Now().After(deadline) {
+			d.t.Fatalf("%d tasks have %s, want %d", n, where, want)
+		}
+	}
+}
+
+// A released worker that keeps running through the migration shares the table, and cannot complete a replacement.
+func TestWorkersOfTwoReleases(t *testing.T) {
+	t.Parallel()
+	for _, database := range testkit.Variants(t, "Postgres", "MySQL") {
+		t.Run(database, func(t *testing.T) {
+			t.Parallel()
+			d, endpoint := newDeployment(t, database), &taskEndpoint{calls: map[string]int{}, release: make(chan struct{})}
+			server := httptest.NewServer(endpoint)
+			t.Cleanup(server.Close)
+			d.configure(fmt.Sprintf("\nsources:\n  - name: shop\n    DATABASE\nworkers: [{name: tasks, url: %q, concurrency: 4, timeout: 5m, http: {allow: [127.0.0.1/32]}}]\n", server.URL))
+			thirdRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
+			d.app(thirdRelease, "task", "slow")
+			stopOld := d.startRelay(thirdRelease)
+			d.awaitTasks(1, `status = 'RUNNING'`)
+			stopNew := d.startRelay(current)
+			share := func(round int) {
+				d.app(thirdRelease, "task", fmt.Sprint("released-client-", round))
+				for range 49 {
+					d.exec(`insert into outbox_tasks (task_type) values ('quick')`)
+				}
+				d.awaitTasks(50*round, `status = 'DONE'`)
+			}
+			share(1)
+			current.run(t, "outrider", "migrate", "up", "-c", d.config)
+			share(2)
+
+			outbox, err := outrider.New(outrider.Config{Dialect: map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL}[database]})
+			d.check(err)
+			_, err = outbox.ReplaceTask(t.Context(), d.db, outrider.Task{Type: "slow", Unique: "slow"})
+			d.check(err)
+			close(endpoint.release)
+			d.check(stopOld(os.Interrupt))
+			d.awaitTasks(1, `task_type = 'slow' and status = 'RUNNING'`)
+			d.exec(`update outbox_tasks set claimed_at = ` + map[string]string{"Postgres": `'2000-01-01'`, "MySQL": `1`}[database] + ` where task_type = 'slow'`)
+			d.awaitTasks(101, `status = 'DONE'`)
+			d.check(stopNew(os.Interrupt))
+
+			endpoint.mu.Lock()
+			defer endpoint.mu.Unlock()
+			for id, n := range endpoint.calls {
+				if n != 1 || len(endpoint.calls) != 102 {
+					t.Fatalf("task %s ran %d times, among %d tasks", id, n, len(endpoint.calls))
+				}
+			}
+		})
+	}
+}
