@@ -12,21 +12,24 @@ import (
 // maxGroupFindings is the number of held groups that get a finding of their own.
 const maxGroupFindings = 5
 
+// heldStates selects the tasks that a hold delays.
+const heldStates = "state:pending,waiting "
+
 func heldTypeReasons(d DestinationStatus) (reasons []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(d.HeldTypes)) {
 		f := Finding{Code: "type-held", Destination: d.Name, Type: name, Until: d.HeldTypes[name],
 			Message: fmt.Sprintf("no worker starts tasks of type %s until %s, because their handler is throttled", name, d.HeldTypes[name].Format(time.RFC3339))}
 		reasons = append(reasons, f.remedy("wait, or raise its limit and then end the hold by retrying a task of this type",
-			previewCommand("redrive", "state:waiting "+FilterTerm("type", name))))
+			previewCommand("redrive", heldStates+FilterTerm("type", name))))
 	}
 	return reasons
 }
 
 func heldGroupReasons(d DestinationStatus) (reasons []Finding) {
-	const fix = "wait, or raise the limit and then end the hold by retrying a task of the group; to find one"
+	const fix = "wait, or raise the limit and then end the hold by retrying a task of the group"
 	named := d.HeldGroups[:min(len(d.HeldGroups), maxGroupFindings)]
 	for _, g := range named {
-		reasons = append(reasons, g.finding(d.Name).remedy(fix, "outrider list"+commandOption("where", "state:waiting "+FilterTerm("type", g.Type))))
+		reasons = append(reasons, g.finding(d.Name).remedy(fix, previewCommand("redrive", heldStates+FilterTerm("type", g.Type)+" "+FilterTerm("group", g.Group))))
 	}
 	if others := d.HeldGroups[len(named):]; len(others) > 0 {
 		f := Finding{Code: "group-held", Destination: d.Name, Until: others[0].Until, Message: fmt.Sprintf(

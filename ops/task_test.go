@@ -238,7 +238,7 @@ func TestHoldsAndRecurringTasksAreReported(t *testing.T) {
 		equal(f, "findings "+code, len(byCode[code]), n)
 	}
 	equal(f, "the other groups are counted", strings.HasSuffix(byCode["group-held"][5].Message, ": 2995"), true)
-	equal(f, "the remedy", byCode["type-held"][0].Next, `outrider redrive --where 'state:waiting type:"it'\''s"' --dry-run`)
+	equal(f, "the remedy", byCode["type-held"][0].Next, `outrider redrive --where 'state:pending,waiting type:"it'\''s"' --dry-run`)
 
 	for row, want := range map[string]string{"1": "group_held", "2": "", "3": "", "4": "type_held"} {
 		x, err := s.Explain(f.Context(), ops.DiagnosisRequest{ID: row})

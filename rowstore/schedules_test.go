@@ -219,6 +219,9 @@ func TestUndeclaredSchedulesAreDeleted(t *testing.T) {
 			}
 		}
 		prune(2*time.Minute, true, 4)
+		if s := status()["own"]; !s.Undeclared || !s.NextAt.IsZero() {
+			t.Errorf("an undeclared schedule is shown as %+v", s)
+		}
 		prune(time.Hour, false, 4)
 		prune(0, true, 3)
 		db.makeDue(t, 1)
@@ -240,7 +243,7 @@ func TestSchedulesInPlainSQL(t *testing.T) {
 			t.Error("the table accepts a payload that is not JSON")
 		}
 		logged := runSchedules(t, q, p, 0).Problems["a"]
-		if s := status(); !strings.Contains(logged, "no time matches") || s["a"].Problem != logged || !s["a"].NextAt.IsZero() || !s["b"].NextAt.IsZero() {
+		if s := status(); !strings.Contains(logged, "no time matches") || s["a"].Problem != logged || !s["a"].NextAt.IsZero() || !strings.Contains(s["b"].Problem, "no worker has read") {
 			t.Fatalf("logged %q; status %+v", logged, s)
 		}
 		db.exec(t, `update outbox_task_schedules set cron = '0 0 29 2 *'`)
@@ -248,6 +251,11 @@ func TestSchedulesInPlainSQL(t *testing.T) {
 		if s := status()["a"]; s.Problem != "" || s.NextAt.Format("01-02 15") != "02-28 15" {
 			t.Fatalf("after the correction: %+v", s)
 		}
+		conflict := runSchedules(t, q, declare(store.Schedule{Name: "a", Type: "other", Every: decade}), 0).Problems["a"]
+		if s := status()["a"]; s.Type != "report" || !strings.Contains(conflict, "declaration is ignored") {
+			t.Fatalf("after a declaration of the same name: %+v; logged %q", s, conflict)
+		}
+		db.exec(t, `delete from outbox_task_schedules where name = 'b'`)
 		db.makeDue(t, 1)
 		if db.dialect != outrider.SQLite { // a row that the application has locked is left for the next call
 			tx, err := db.Begin()

@@ -214,3 +214,16 @@ func TestPlansOfGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestTrailingSpacesDoNotDistinguishGroups(t *testing.T) {
+	onAllTasks(t, func(t *testing.T, db *database) {
+		for _, group := range []string{"m", "m ", "m", "m  ", " ", "", " "} {
+			db.exec(t, `insert into outbox_tasks (task_type, group_key) values ('sync', '`+group+`')`)
+		}
+		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
+		if limited, others := claimAll(t, q, 10, 2), claimAll(t, q, 10, 0); len(limited) != 5 || len(others) != 2 {
+			t.Errorf("claimed %d tasks with a limit and %d without, want 5 and 2", len(limited), len(others))
+		}
+		db.expectColumn(t, `select distinct attempts from outbox_tasks`, "1")
+	})
+}

@@ -63,6 +63,8 @@ type ScheduleStatus struct {
 	LastTask string    `json:"last_task,omitempty"`
 	// NextAt is zero if no worker has computed it.
 	NextAt time.Time `json:"next_at,omitzero"`
+	// Undeclared reports that no worker has declared it for a minute. Its NextAt is then zero until it is overdue.
+	Undeclared bool `json:"undeclared,omitempty"`
 	// Problem is the reason why occurrences are not enqueued, if one is known.
 	Problem string `json:"problem,omitempty"`
 }

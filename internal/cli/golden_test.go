@@ -186,6 +186,9 @@ func TestOperate(t *testing.T) {
 	got.WriteString(call(t, bareStore{}, "retry", "17", "--db", db))
 	golden(t, "operate", got.String())
 	want := []store.Target{{ID: "17"}, {ID: "17", Destination: "orders"}, {Key: "customer-7"}, {ID: "99"}, {ID: "broken"}, {ID: "18"}, {ID: "9007199254740993"}, {Key: "nobody's"}, {ID: "17", Destination: "order"}}
+	for i := range want {
+		want[i].Scheduled = want[i].ID != ""
+	}
 	if diff := cmp.Diff(want, f.targets); diff != "" {
 		t.Errorf("targets (-want +got)\n%s", diff)
 	}

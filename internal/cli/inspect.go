@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -292,6 +293,9 @@ func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
 		{"key", keyText(r.Key, r.Unordered)}, {"created", stamp(r.CreatedAt)},
 	}
 	if len(r.Destinations) > 0 && r.Destinations[0].Task != nil {
+		if r.AggregateType == "task" {
+			rows = slices.Replace(rows, 3, 5, []string{"unique key", line(cmp.Or(r.AggregateID, "-"), 255)})
+		}
 		rows = append(rows, taskRows(r.Destinations[0].Task)...)
 	} else if !r.AvailableAt.IsZero() {
 		rows = append(rows, []string{"not before", stamp(r.AvailableAt)})

@@ -97,8 +97,8 @@ func runManualSQL(t *testing.T, dsn string, b doctest.Block) {
 	defer conn.Close()
 	for _, statement := range doctest.Statements(b.Code) {
 		args := slices.Repeat([]any{`"say \"hi\""`}, len(sqlParameter.FindAllString(statement, -1)))
-		if b.ID == "binary-payload" {
-			args[len(args)-1] = []byte{0, 0xff}
+		if last, ok := map[string]any{"binary-payload": []byte{0, 0xff}, "task-group": 5, "move-task": nil}[b.ID]; ok {
+			args[len(args)-1] = last
 		}
 		if _, err := conn.ExecContext(t.Context(), statement, args...); err != nil {
 			t.Fatalf("%s: %v", statement, err)

@@ -60,6 +60,9 @@ func (c *migrateGrantsCmd) Run(a *app) error {
 
 func (v grantsView) write(w io.Writer) {
 	fmt.Fprintf(w, "-- Grants for %v. Add features with --with.\n", v.Features)
+	if slices.Contains(v.Features, grants.Tasks) {
+		fmt.Fprintln(w, "-- They include outbox_task_schedules, which needs the latest migration of the set tasks.")
+	}
 	for _, r := range v.Roles {
 		fmt.Fprintf(w, "\n-- %s\n", r.Role)
 		for _, statement := range r.Statements {

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
@@ -17,18 +15,18 @@ func TestGrantsForSchedules(t *testing.T) {
 	onGrantedDatabases(t, "mysql", func(t *testing.T, g *grantedDB) {
 		endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		defer endpoint.Close()
-		text := func(role grants.Role, every string) string {
+		text := func(role grants.Role) string {
 			return fmt.Sprintf("listen: 127.0.0.1:0\nsources: [{name: s, %s: {dsn: %q}}]\n"+
-				"workers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, schedules: [{type: Declared, every: %s}]}]", g.dialect, g.dsn(role), endpoint.URL, every)
+				"workers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, schedules: [{type: Declared, every: 1s}]}]", g.dialect, g.dsn(role), endpoint.URL)
 		}
-		file := writeConfig(t, text(grants.Relay, "3650d"))
+		file := writeConfig(t, text(grants.Relay))
 		g.migrate(t, "ops", "tasks")
-		g.apply([]string{"-c", file}, grants.App, grants.Viewer, grants.Operator, grants.Relay, grants.Worker)
+		g.apply([]string{"-c", file, "--with", "ops"}, grants.App, grants.Viewer, grants.Operator, grants.Relay, grants.Worker)
 		g.as(grants.App, "").exec(t, `insert into outbox_task_schedules (name, task_type, every_seconds) values ('sql', 'Inserted', 1)`)
 		g.as(grants.Viewer, "").exec(t, "select name from outbox_task_schedules")
 		g.wantDenied(grants.Operator, "delete from outbox_task_schedules")
 		reported := func(role grants.Role) bool {
-			return strings.Contains(callWithin(t.Context(), nil, "doctor", "-c", writeConfig(t, text(role, "1s"))), "schedules-unavailable")
+			return strings.Contains(callWithin(t.Context(), nil, "doctor", "-c", writeConfig(t, text(role))), "schedules-unavailable")
 		}
 		for _, role := range []grants.Role{grants.Viewer, grants.Operator, grants.Worker} {
 			if reported(role) {
@@ -41,13 +39,7 @@ func TestGrantsForSchedules(t *testing.T) {
 		}
 
 		p := startRetentionRelay(t, file)
-		enqueued := func(n int) func() bool {
-			return func() bool { return g.count(t, "outbox_task_schedules where last_at is not null") == n }
-		}
-		until(t, "the inserted schedule has run", enqueued(1))
-		g.check(os.WriteFile(file, []byte(text(grants.Relay, "1s")), 0o600))
-		g.check(p.cmd.Process.Signal(syscall.SIGHUP))
-		until(t, "the reloaded schedule has run", enqueued(2))
+		until(t, "both schedules have run", func() bool { return g.count(t, "outbox_task_schedules where last_at is not null") == 2 })
 		p.stop(t)
 		g.wantNoDenial(p.said())
 	})

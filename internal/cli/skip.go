@@ -38,7 +38,7 @@ func (c *skipCmd) skip(ctx context.Context, a *app, svc service, by ops.Actor, r
 			r.ID = entry.Row // a lookup by event ID can scan the table
 		}
 		if first && !a.json && err != nil {
-			fmt.Fprintf(a.err, "%s\n", line(err.Error(), 1000))
+			fmt.Fprintln(a.err, "this table cannot store a request to stop the handler")
 		}
 		if first && !a.json {
 			fmt.Fprintf(a.err, "waiting up to %v for the current attempt to end\n", c.Wait)

@@ -77,7 +77,9 @@ func writeSchedules(w io.Writer, destinations []ops.DestinationStatus) {
 	for _, d := range destinations {
 		for _, r := range d.Schedules {
 			next := stamp(r.NextAt)
-			if r.Overdue {
+			if r.Undeclared {
+				next = "none; no running worker declares it"
+			} else if r.Overdue {
 				next += " (overdue)"
 			}
 			rows = append(rows, []string{line(r.Name, 80), line(r.Type, 40), line(r.Rule, 80), stamp(r.LastAt), line(cmp.Or(r.LastTask, "-"), 40), next})

@@ -76,8 +76,8 @@ func (s *workerSetup) operate(t *testing.T, table, insert, row string) {
 	p.waitForMetric(t, "failed_events", 1)
 	p.waitForMetric(t, "tasks_total", 1)
 	p.waitForMetric(t, "sla_max_age_seconds", 7*3600)
-	for command, want := range map[string]string{"status": "WORKERS", "list": "TASK", "list --tasks": "FAILED", "show " + row: "422",
-		"failures": "refused", "explain " + row: "FAILED", "doctor --format json": "worker classify"} {
+	for command, want := range map[string]string{"status": "WORKERS", "list": "TASK", "list --tasks": "Failed", "show " + row: "422",
+		"failures": "refused", "explain " + row: "Failed", "doctor --format json": "worker classify"} {
 		s.expect(t, command, want)
 	}
 	s.expect(t, "pause classify", "worker classify paused")

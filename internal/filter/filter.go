@@ -144,6 +144,8 @@ func (t *term) matches(e *store.Entry, headers map[string]string, now time.Time)
 		return t.hasText(string(e.Delivery))
 	case "relay":
 		return t.hasText(e.ConfirmedBy)
+	case "group":
+		return e.Task != nil && t.hasText(e.Task.Group)
 	case "aggregate":
 		return t.hasText(e.AggregateType) || t.hasText(e.AggregateID) || t.hasText(e.AggregateType+"/"+e.AggregateID)
 	case "cause":

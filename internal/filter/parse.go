@@ -20,12 +20,12 @@ const (
 const Hint = `example: state:failed type:Order* error:"timed out" since:2h; see docs/reference/filters.md`
 
 var fields = []string{
-	"state", "type", "key", "aggregate", "aggregate_type", "aggregate_id", "destination",
+	"state", "type", "key", "aggregate", "aggregate_type", "aggregate_id", "destination", "group",
 	"class", "error", "cause", "delivery", "relay", "id", "row", "origin", "since", "until", "created", "failed",
 }
 
 // aliases are column names that are accepted as fields.
-var aliases = map[string]string{"status": "state", "event_type": "type", "event_key": "key", "event_id": "id", "created_at": "created"}
+var aliases = map[string]string{"status": "state", "event_type": "type", "event_key": "key", "event_id": "id", "created_at": "created", "unique_key": "aggregate_id"}
 
 // SyntaxError describes a malformed filter.
 type SyntaxError struct {

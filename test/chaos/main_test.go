@@ -13,7 +13,7 @@ import (
 // TestMain makes a relay or a writer of the test's binary when it is started as
 // one.
 func TestMain(m *testing.M) {
-	played := play(envRelay, runRelay) || play(envWriter, runWriter) || play(envEndpoint, runEndpoint)
+	played := play(envRelay, runRelay) || play(envWriter, runWriter) || play(envEndpoint, runEndpoint) || play(envWorker, runWorker)
 	if played {
 		os.Exit(0)
 	}

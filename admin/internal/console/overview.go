@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -29,6 +30,7 @@ type overview struct {
 	Charts       []chart
 	Tasks        *taskSummary // nil unless the page concerns the events of a source with tasks
 	Schedules    []ops.RecurringTask
+	Holds        []ops.HeldGroup // without a Group for a whole type
 }
 
 type sourceState struct{ Name, State string }
@@ -54,7 +56,10 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 		o.Tasks = loadTaskSummary(ctx, v)
 	}
 	for _, d := range destinations {
-		o.Schedules = append(o.Schedules, d.Schedules...)
+		for _, name := range slices.Sorted(maps.Keys(d.HeldTypes)) {
+			o.Holds = append(o.Holds, ops.HeldGroup{Type: name, Until: d.HeldTypes[name]})
+		}
+		o.Holds, o.Schedules = append(o.Holds, d.HeldGroups...), append(o.Schedules, d.Schedules...)
 		if d.SLA.AgeSeconds >= o.Oldest.AgeSeconds {
 			o.Oldest = d.SLA
 		}

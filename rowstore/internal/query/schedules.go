@@ -28,12 +28,17 @@ func readSchedules(ctx context.Context, o *state.Outbox) (schedules []store.Sche
 	}
 	for _, r := range rows {
 		s := store.ScheduleStatus{Name: r.Name, Type: r.Type, Rule: r.Rule().String(), LastAt: timeOrZero(r.LastAt), LastTask: r.LastTask}
-		if r.PlannedRule == r.RuleKey() {
-			s.NextAt, s.Problem = timeOrZero(r.NextAt), r.Problem
-		}
-		if r.Lapsed() && r.Due() {
+		switch {
+		case r.Lapsed() && r.Due():
+			s.NextAt = timeOrZero(r.NextAt)
 			s.Problem = "no running worker declares this schedule; start its worker, or delete the row from outbox_task_schedules"
+		case r.Lapsed():
+		case r.PlannedRule == r.RuleKey():
+			s.NextAt, s.Problem = timeOrZero(r.NextAt), r.Problem
+		default:
+			s.Problem = "no worker has read this rule yet; that needs a running worker of its type, with the privileges that outrider migrate grants prints"
 		}
+		s.Undeclared = r.Lapsed()
 		schedules = append(schedules, s)
 	}
 	return schedules, nil

@@ -62,7 +62,7 @@ func (s *snapshot) taskDetails(r *entryRow, stored *taskRow) *store.TaskDetails 
 	d := &store.TaskDetails{
 		Attempt: r.Record.Attempts, MaxAttempts: int(stored.maxAttempts.Int64), Worker: stored.worker.String,
 		ClaimedBy: stored.claimedBy.String, StartedAt: timeOf(stored.startedAt), DueAt: r.Record.AvailableAt,
-		Group: stored.group.String, Priority: int(stored.priority.Int64),
+		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64),
 	}
 	d.Errors, d.UnreadableErrors = parseAttemptErrors(stored.errors.String)
 	if stored.claimedAt.Int64 <= s.now || e.State == store.InHand { // otherwise it stores a delay

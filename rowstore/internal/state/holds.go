@@ -104,12 +104,17 @@ const groupSeparator = "\x1f"
 
 // GroupName returns the name under which a group is held. If it would be too long, it ends with a hash.
 func GroupName(taskType, group string) string {
-	name := taskType + groupSeparator + strings.TrimRight(group, " ") // MySQL ignores trailing spaces
+	group = GroupOf(group)
+	name := taskType + groupSeparator + group
 	if utf8.RuneCountInString(name) <= maxHeldType {
 		return name
 	}
 	return fmt.Sprintf("%.100s%s%.100s...%x", taskType, groupSeparator, group, uint64(mapping.HashText(name))) //nolint:gosec // only the bits matter
 }
+
+// GroupOf returns the group that a value of group_key names. Trailing spaces do not count on any
+// database, because MySQL ignores them when it compares values.
+func GroupOf(key string) string { return strings.TrimRight(key, " ") }
 
 // HeldGroups converts the result of Read for groups, in the order of their names.
 func HeldGroups(held map[string]time.Duration) (holds []store.GroupHold) {

@@ -51,6 +51,11 @@ func (d ScheduleDefinition) RuleKey() string {
 // Due reports whether the next occurrence has been reached.
 func (r ScheduleRow) Due() bool { return r.NextAt != 0 && r.NextAt <= r.Now }
 
+// Inserted reports whether the application wrote the row. One that a worker is creating has no rule yet.
+func (r ScheduleRow) Inserted() bool {
+	return r.DeclaredAt == 0 && (r.Cron != "" || r.EverySeconds != 0)
+}
+
 // Lapsed reports whether the row was declared, and no worker renews that declaration.
 func (r ScheduleRow) Lapsed() bool {
 	return r.DeclaredAt != 0 && r.Now-r.DeclaredAt > declarationTTL.Microseconds()

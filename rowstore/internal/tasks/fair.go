@@ -149,6 +149,7 @@ func (f *fairFinder) lockInTurn(r readyTasks, priority int, free freeSlots, n in
 			}
 			f.lastGroup.set(turn, group)
 			locked, err := r.lockInGroup(priority, group, size)
+			free.take(group, len(locked))
 			if keys = append(keys, locked...); err != nil || len(keys) == n {
 				return keys, err
 			}

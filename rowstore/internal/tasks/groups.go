@@ -3,7 +3,6 @@ package tasks
 import (
 	"database/sql"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -21,17 +20,16 @@ type freeSlots struct {
 }
 
 func (s freeSlots) of(group string) int {
-	switch {
+	switch group = state.GroupOf(group); {
 	case group != "" && s.held[state.GroupName(s.taskType, group)] > 0:
 		return 0
 	case group == "" || s.limit == 0:
 		return math.MaxInt
 	}
-	return s.limit - s.running[withoutPadding(group)]
+	return s.limit - s.running[group]
 }
 
-// withoutPadding removes trailing spaces, which MySQL ignores when it compares names.
-func withoutPadding(group string) string { return strings.TrimRight(group, " ") }
+func (s freeSlots) take(group string, n int) { s.running[state.GroupOf(group)] += n }
 
 // read returns the free slots. With a limit, other workers cannot claim grouped tasks of the type until the
 // transaction ends. A task whose claim has expired keeps its slot, and passes it to the claim that recovers it.
@@ -47,7 +45,7 @@ func (g groupSlots) read(t *state.Tx, taskType string, allowed filter) (s freeSl
 			var group string
 			var n int
 			err := r.Scan(&group, &n)
-			s.running[withoutPadding(group)] += n
+			s.take(group, n)
 			return err
 		}, `select group_key, count(*) from `+o.ByStatus+` where `+o.Where.Claimed+where+` group by group_key`, args...)
 	}

@@ -120,8 +120,13 @@ func (r readyTasks) groupsAfter(priority int, after string, n int) (groups []str
 		where, args = ` and group_key < ?`, r.with(priority, after, n)
 	}
 	err = r.t.Rows(func(rows *sql.Rows) error {
-		groups = append(groups, "")
-		return rows.Scan(&groups[len(groups)-1])
+		var group string
+		err := rows.Scan(&group)
+		if r.o.Kind() == outrider.MySQL { // lockInGroup would find the same rows for each spelling
+			group = state.GroupOf(group)
+		}
+		groups = append(groups, group)
+		return err
 	}, `select group_key from `+r.from+` and priority = ?`+where+` order by group_key desc limit ?`, args...)
 	return slices.Compact(groups), err
 }

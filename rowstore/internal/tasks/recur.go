@@ -171,6 +171,8 @@ func (p *schedulePass) visit(ctx context.Context, name string, found *state.Sche
 	}
 	if out.row.Problem != "" {
 		p.result.Problems[name] = out.row.Problem
+	} else if step.declared != nil && out.row.Inserted() {
+		p.result.Problems[name] = "the declaration is ignored, because the application has inserted a schedule of this name; rename or delete one of them"
 	}
 	return !out.missed, nil
 }

@@ -29,6 +29,7 @@ func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrenc
 		if r.DeclaredAt != 0 {
 			return r, 0
 		}
+	case r.Inserted(): // the application's row is not overwritten
 	case *s.declared == r.ScheduleDefinition:
 		if r.Now-r.DeclaredAt > renewDeclarationAfter.Microseconds() {
 			r.DeclaredAt = r.Now

@@ -7,6 +7,7 @@ sources:
 workers:
   - name: orders
 {{- template "worker" .}}
+    schedules: [{name: recurring, type: OrderPlaced, every: 3650d}]
     types:
       - {name: OrderPlaced, priority: 1, timeout: 1m}
       {{- if .Corrected}}

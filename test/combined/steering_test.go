@@ -1,0 +1,60 @@
+package combined
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
+)
+
+// A reload changes a schedule and adds a limit for groups, and every role has only the privileges that migrate grants prints.
+func TestTaskSteering(t *testing.T) {
+	t.Parallel()
+	for _, v := range testkit.Variants(t, variant{tasks, "mysql", "table", nil, ""}, variant{tasks, "postgres", "jsonl", nil, ""}) {
+		t.Run(v.Dialect, func(t *testing.T) {
+			t.Parallel()
+			s := &scenario{deployment: newDeployment(t, v)}
+			s.startRelay()
+			for _, role := range roles {
+				text, err := os.ReadFile(s.path(string(role) + ".yaml"))
+				check(t, err)
+				s.writeFile(string(role)+".yaml", strings.NewReplacer("priority: 1,", "group_concurrency: 1,", "every: 3650d",
+					"every: 1s, payload: '"+newEvent("recurring-1").payload()+"'").Replace(string(text)))
+			}
+			s.remote(access.Admin, "reload").want(t, 0)
+
+			outbox, err := outrider.New(outrider.Config{Dialect: map[string]outrider.Dialect{"postgres": outrider.Postgres, "mysql": outrider.MySQL}[v.Dialect]})
+			check(t, err)
+			app := s.db.connect(grants.App)
+			changed := func(ok bool, err error) {
+				t.Helper()
+				if check(t, err); !ok {
+					t.Fatal("the task was not found")
+				}
+			}
+			for _, ref := range []string{"moved-1", "canceled-1"} {
+				changed(outbox.ReplaceTask(t.Context(), app, outrider.Task{Type: placed, Unique: ref, Group: "account", Priority: 1,
+					Payload: []byte(newEvent(ref).payload()), Delay: time.Hour}))
+			}
+			changed(outbox.CancelTask(t.Context(), app, placed, "canceled-1"))
+			changed(outbox.MoveTask(t.Context(), app, placed, "moved-1", outrider.Due{}))
+			await(t, func() error {
+				if got := s.webhook.ledger("/tasks"); got.count("moved-1", accepted) != 1 || got.count("recurring-1", accepted) < 2 || got.count("canceled-1", accepted) > 0 {
+					return fmt.Errorf("the endpoint has received %v", got)
+				}
+				return nil
+			})
+			for _, report := range []string{s.run(grants.Viewer, "status"), s.get(access.Viewer, "/")} {
+				if !strings.Contains(report, "every 1s") {
+					t.Errorf("the report omits the schedule:\n%s", report)
+				}
+			}
+		})
+	}
+}
