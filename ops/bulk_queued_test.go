@@ -1,6 +1,7 @@
 package ops_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -84,7 +85,7 @@ func TestUnreadScheduledEventIsRefused(t *testing.T) {
 	b := &bulkFixture{fixture: f, table: "outbox_events", events: f.store.(bulkStore)}
 	b.service = b.newService(ops.ServiceConfig{})
 	b.addScheduled("Unread")
-	_, err := b.skip("2")
+	_, err := b.skip(strconv.FormatInt(f.count("outbox_events"), 10))
 	b.wantError(err, ops.ErrConflict, "until a relay has read the event")
 	op := b.start(ops.PreviewRequest{Verb: ops.VerbDiscard, Where: "state:scheduled"}, ops.StartRequest{})
 	b.runTo(op.ID, ops.OperationDone, ops.OperationProgress{Failed: 1})
@@ -99,7 +100,7 @@ func TestScheduledEventsInAdoptedTables(t *testing.T) {
 		t.Run(delivered, func(t *testing.T) {
 			f := openDatabase(t, "sqlite")
 			f.migrate(migrate.Rows)
-			f.exec(`create table adopted (id integer primary key, aggregate_id text, event_type text, payload text, send_at integer, sent_at integer)`)
+			f.exec(`create table adopted (id integer primary key autoincrement, aggregate_id text, event_type text, payload text, send_at integer, sent_at integer)`)
 			f.exec(`insert into adopted values (1, 'k', 'Placed', '1', 4000000000000, null), (2, 'k', 'Placed', '2', 4000000000000, null), (3, 'k', 'Placed', '3', null, null)`)
 			table := rowstore.Table{Name: "adopted", AggregateID: "aggregate_id", Type: "event_type", Payload: "payload", AvailableAt: "send_at", Delivered: delivered}
 			if delivered == "mark" {

@@ -15,7 +15,7 @@ import (
 type migrateGrantsCmd struct {
 	selection
 	Role []string `placeholder:"ROLE[=USER]" help:"Roles to print: owner, app, relay, operator, viewer, worker or consumer. USER defaults to outrider_ROLE; on MySQL it can be NAME@HOST. Default: all roles that apply."`
-	With []string `enum:"ops,tasks,inbox,retention,insert,doorbell,partitions,positions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, inbox, retention, insert, doorbell, partitions or positions (MySQL's stream layout)."`
+	With []string `enum:"ops,tasks,schedules,inbox,retention,insert,doorbell,partitions,positions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, schedules, inbox, retention, insert, doorbell, partitions or positions (MySQL's stream layout)."`
 }
 
 func (*migrateGrantsCmd) Help() string {
@@ -60,9 +60,6 @@ func (c *migrateGrantsCmd) Run(a *app) error {
 
 func (v grantsView) write(w io.Writer) {
 	fmt.Fprintf(w, "-- Grants for %v. Add features with --with.\n", v.Features)
-	if slices.Contains(v.Features, grants.Tasks) {
-		fmt.Fprintln(w, "-- They include outbox_task_schedules, which needs the latest migration of the set tasks.")
-	}
 	for _, r := range v.Roles {
 		fmt.Fprintf(w, "\n-- %s\n", r.Role)
 		for _, statement := range r.Statements {

@@ -44,6 +44,9 @@ func (w Worker) Runs(taskType string) bool {
 	return len(w.Types) == 0 || slices.ContainsFunc(w.Types, func(t TaskType) bool { return t.Name == taskType })
 }
 
+// DeclaresSchedules reports whether the worker can have recurring tasks of its own.
+func (w Worker) DeclaresSchedules() bool { return len(w.Schedules) > 0 || w.EndpointSchedules }
+
 // scheduleChecker checks the schedules of all workers.
 type scheduleChecker struct {
 	*report

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
@@ -173,6 +174,7 @@ func Deployment(c *config.Config, s config.Source) (d grants.Deployment, err err
 	d = grants.Deployment{Dialect: s.Dialect(), Features: map[grants.Feature]bool{
 		grants.Outbox:     !onlyTasks,
 		grants.Tasks:      onlyTasks || r != nil && r.Tasks != nil || !s.TasksOnly() && len(c.WorkersOf(s.Name)) > 0,
+		grants.Schedules:  slices.ContainsFunc(c.WorkersOf(s.Name), config.Worker.DeclaresSchedules),
 		grants.Ops:        r != nil || s.Operations != nil || s.Captured != nil,
 		grants.Retention:  r != nil,
 		grants.Inbox:      r != nil && r.Inbox > 0,

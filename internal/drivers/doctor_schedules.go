@@ -20,8 +20,7 @@ import (
 // scheduleChecks returns the check of the table if a worker declares recurring tasks. st can be nil.
 func (s sourceChecks) scheduleChecks(st store.Store) []ops.Check {
 	table, ok := st.(interface{ CheckSchedules(context.Context) error })
-	declares := func(w config.Worker) bool { return len(w.Schedules) > 0 || w.EndpointSchedules }
-	if !ok || !slices.ContainsFunc(s.config.WorkersOf(s.source.Name), declares) {
+	if !ok || !slices.ContainsFunc(s.config.WorkersOf(s.source.Name), config.Worker.DeclaresSchedules) {
 		return nil
 	}
 	return []ops.Check{{Name: "recurring tasks", Run: func(ctx context.Context) ([]ops.Finding, error) {

@@ -122,7 +122,7 @@ func (d *drill) resolveBlindly(cause string, repair func()) {
 	}
 	diagnosis := d.status().prints(`\A(source .*\n)?orders: .*` + cause).follow().prints(cause)
 	if list := regexp.MustCompile(`(?m)^  list +(outrider .*)$`).FindStringSubmatch(diagnosis.output()); list != nil {
-		d.startExactly(list[1]).exits(0).prints("PENDING|PUBLISHING").omits("FAILED")
+		d.startExactly(list[1]).exits(0).prints("PENDING|PUBLISHING|Queued|Retrying|Running").omits("FAILED|Failed")
 	}
 	repair()
 	diagnosis.follow()

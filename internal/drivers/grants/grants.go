@@ -33,6 +33,7 @@ const (
 	Outbox     Feature = "outbox" // the native outbox or an adopted table
 	Ops        Feature = "ops"
 	Tasks      Feature = "tasks"
+	Schedules  Feature = "schedules" // recurring tasks, in addition to Tasks
 	Inbox      Feature = "inbox"
 	Retention  Feature = "retention" // implies Ops
 	Insert     Feature = "insert"    // Outrider itself adds events

@@ -100,7 +100,7 @@ func (p *plan) copier() {
 }
 
 func (p *plan) app() {
-	p.declareSchedules()
+	p.onSchedules(readWrite)
 	p.onEvents("insert")
 	if p.stream() {
 		p.onSequence("usage", "outbox_events_id_seq")
@@ -135,8 +135,9 @@ func (p *plan) viewer() {
 		p.onTables("select", "outbox_state")
 	}
 	if p.Features[Tasks] {
-		p.onTables("select", append(rowStateTables("outbox_task_"), "outbox_tasks", scheduleTable)...)
+		p.onTables("select", append(rowStateTables("outbox_task_"), "outbox_tasks")...)
 	}
+	p.onSchedules("select") // a role that writes the table can enqueue tasks
 	if p.Features[Inbox] {
 		p.onTables("select", "inbox_events")
 	}
@@ -217,9 +218,7 @@ func (p *plan) retention() {
 // relay includes operator, because relays run bulk operations and serve the admin API.
 func (p *plan) relay() {
 	p.operator()
-	if p.Features[Tasks] {
-		p.runSchedules()
-	}
+	p.runSchedules()
 	if p.hasOps() {
 		p.onTables("insert, delete", "outbox_samples")
 	}
@@ -261,5 +260,18 @@ func (p *plan) worker() {
 	if p.hasOps() {
 		// To confirm pauses. The measurements can contain errors of events, so they stay hidden.
 		p.onTables("select (table_name), select (tier), select (sampled_at), select (recorder), insert, delete", "outbox_samples")
+	}
+}
+
+// onSchedules needs its own feature, because the table does not exist before the steering migration.
+func (p *plan) onSchedules(privileges string) {
+	if p.Features[Schedules] {
+		p.onTables(privileges, "outbox_task_schedules")
+	}
+}
+
+func (p *plan) runSchedules() {
+	if p.onSchedules(readWrite); p.Features[Schedules] {
+		p.onTables("insert", "outbox_tasks")
 	}
 }

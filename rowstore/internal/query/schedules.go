@@ -36,7 +36,7 @@ func readSchedules(ctx context.Context, o *state.Outbox) (schedules []store.Sche
 		case r.PlannedRule == r.RuleKey():
 			s.NextAt, s.Problem = timeOrZero(r.NextAt), r.Problem
 		default:
-			s.Problem = "no worker has read this rule yet; that needs a running worker of its type, with the privileges that outrider migrate grants prints"
+			s.Problem = "no worker has read this rule yet; that needs a running worker of its type, with the privileges that outrider migrate grants --with schedules prints"
 		}
 		s.Undeclared = r.Lapsed()
 		schedules = append(schedules, s)

@@ -116,7 +116,7 @@ func CheckSchedules(ctx context.Context, o *state.Outbox) error {
 	})
 	if sqldb.IsTableDenied(err) {
 		return outrider.WithHint(fmt.Errorf("recurring tasks need more privileges: %w", err),
-			"grant SELECT, INSERT, UPDATE and DELETE on outbox_task_schedules, and INSERT on outbox_tasks; outrider migrate grants prints the statements")
+			"grant SELECT, INSERT, UPDATE and DELETE on outbox_task_schedules, and INSERT on outbox_tasks; outrider migrate grants --with schedules prints the statements")
 	}
 	return err
 }
