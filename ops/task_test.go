@@ -22,9 +22,11 @@ func stagedTasks(f *fixture) *bulkFixture {
 }
 
 func withoutWorker(f *fixture, table string, s bulkStore) *bulkFixture {
-	_, err := s.(interface {
+	queue, ok := s.(interface {
 		Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
-	}).Tasks(f.Context(), "tasks", time.Minute)
+	})
+	equal(f, "the store has tasks", ok, true)
+	_, err := queue.Tasks(f.Context(), "tasks", time.Minute)
 	f.check(err)
 	service, err := ops.NewService(ops.ServiceConfig{Store: s, DB: f.db, Dialect: f.dialect, Table: table, Tasks: true})
 	f.check(err)
@@ -185,7 +187,7 @@ func TestErasureRemovesTheErrorsOfAttempts(t *testing.T) {
 		f.addOldTasks("DONE", 1)
 		f.addOldTasks("FAILED", 1)
 		f.exec(`update outbox_tasks set payload = '1', errors = '{"attempt":1,"class":"other","error":"mismatch"}'`)
-		run := f.run(f.cleaner(b.events.(store.Retainer), ops.Config{Job: b.table, Policy: ops.Policy{Payloads: time.Second}}), nil)
+		run := f.run(f.cleaner(b.events.(store.Retainer), ops.Config{Job: b.table, Policy: ops.Policy{Payloads: time.Second, Published: 100 * 365 * 24 * time.Hour}}), nil)
 		equal(f, "erased payloads", run.Erased, 1)
 		equal(f, "the errors of the completed and the failed task", [2]int{len(b.task("1").Errors), len(b.task("2").Errors)}, [2]int{0, 1})
 	})

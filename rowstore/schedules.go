@@ -2,7 +2,9 @@ package rowstore
 
 import (
 	"context"
+	"fmt"
 
+	"github.com/outrider-dev/outrider/internal/recurrence"
 	"github.com/outrider-dev/outrider/rowstore/internal/tasks"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -11,6 +13,15 @@ var _ store.ScheduleRunner = (*Tasks)(nil)
 
 // StoresSchedules implements store.ScheduleRunner. It is true only for OutboxTasks.
 func (q *Tasks) StoresSchedules() bool { return q.Set() == OutboxTasks.Set() }
+
+// ValidateSchedule implements store.ScheduleRunner.
+func (*Tasks) ValidateSchedule(s store.Schedule) error {
+	if err := recurrence.CheckName(s.Name); err != nil {
+		return fmt.Errorf("its name %w", err)
+	}
+	_, err := recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}.Parse()
+	return err
+}
 
 // RunSchedules implements store.ScheduleRunner.
 func (q *Tasks) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {

@@ -50,6 +50,7 @@ func (db *database) ageDeclarations(t *testing.T, by time.Duration) {
 
 // scheduleStatus returns a function that reads the status of the schedules, by name.
 func (db *database) scheduleStatus(t *testing.T) func() map[string]store.ScheduleStatus {
+	t.Helper()
 	inspector := db.open(t, rowstore.OutboxTasks).(store.Inspector)
 	return func() map[string]store.ScheduleStatus {
 		t.Helper()

@@ -26,6 +26,9 @@ type ScheduleRunner interface {
 	// StoresSchedules reports whether the table can have schedules. An adopted table cannot.
 	StoresSchedules() bool
 
+	// ValidateSchedule checks the name and the rule of a schedule.
+	ValidateSchedule(s Schedule) error
+
 	// RunSchedules records the caller's declarations, and enqueues the occurrences that are due.
 	// Each is enqueued once, also with concurrent callers and after an error. Without declarations,
 	// a missing migration or privilege is not an error. The result is valid also with an error.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/recurrence"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -39,15 +38,12 @@ type Schedule struct {
 
 func (w *Worker) checkSchedules() error {
 	for _, s := range w.scheduleParams().Declared {
-		if err := recurrence.CheckName(s.Name); err != nil {
-			return fmt.Errorf("task: Config.Types: the name %q of a type with a Schedule %w", s.Name, err)
-		}
-		if _, err := (recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}).Parse(); err != nil {
-			return fmt.Errorf("task: Config.Types: %s: Schedule: %w", s.Name, err)
-		}
 		if w.scheduleRunner() == nil {
 			return outrider.WithHint(errors.New("task: Config.Types: "+s.Name+": Config.Tasks cannot store a Schedule"),
 				"use the table outbox_tasks instead of an adopted table; a type that wraps *rowstore.Tasks must embed it")
+		}
+		if err := w.scheduleRunner().ValidateSchedule(s); err != nil {
+			return fmt.Errorf("task: Config.Types: %s: Schedule: %w", s.Name, err)
 		}
 	}
 	return nil

@@ -50,7 +50,7 @@ func parseExpression(text string) (*cron.SpecSchedule, error) {
 		return nil, errors.New(`expected five fields as in "0 3 * * *", six with the seconds first, or a name such as @daily`)
 	}
 	fields[len(fields)-1] = lastWeekday.ReplaceAllString(fields[len(fields)-1], "$1#L")
-	parsed, err := cron.NewParser(options).WithMaxSearchYears(searchYears).Parse(strings.Join(fields, " "))
+	parsed, err := cron.MustNewParser(options).WithMaxSearchYears(searchYears).Parse(strings.Join(fields, " "))
 	if err != nil {
 		return nil, err
 	}
