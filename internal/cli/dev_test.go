@@ -4,11 +4,18 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"database/sql"
 	"encoding/json"
+	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/config"
 )
 
 // One command on a database that has nothing: it says that it makes the tables,
@@ -46,6 +53,46 @@ func TestDev(t *testing.T) {
 	for _, want := range []string{"has no outbox yet: creating the tables", dsn + " -> log:", "outrider status --db " + dsn} {
 		if !strings.Contains(errs.String(), want) {
 			t.Errorf("%q was not said:\n%s", want, errs.String())
+		}
+	}
+}
+
+func TestDevAndInitRunTasks(t *testing.T) {
+	t.Parallel()
+	types := make(chan string, 2)
+	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			types <- r.Header.Get("Outrider-Type")
+		}
+	}))
+	defer endpoint.Close()
+	dir := t.TempDir()
+	dsn, file := "sqlite:"+filepath.Join(dir, "new.db"), filepath.Join(dir, "outrider.yaml")
+	dev := start(t, "dev", "--db", dsn, "--task-url", endpoint.URL)
+	dev.wait(t, "relaying")
+	db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "new.db")+"?_pragma=busy_timeout(60000)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.ExecContext(t.Context(), insertTask); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the task has run", func() bool { return len(types) > 0 })
+	if dev.signal(t, os.Interrupt); dev.end(t) != exitOK {
+		t.Errorf("dev has failed:\n%s", dev.said())
+	}
+
+	for destinations, flags := range [][]string{nil, {"--to", "log:"}} {
+		name := fmt.Sprint(file, destinations)
+		mustRun(t, append([]string{"init", "-c", name, "--db", dsn, "--task-url", endpoint.URL}, flags...)...)
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := config.Parse(name, text, func(string) (string, bool) { return "whsec_" + strings.Repeat("c2Vj", 8), true })
+		if err != nil || len(c.Destinations) != destinations || c.Workers[0].URL.String() != endpoint.URL {
+			t.Errorf("%v:\n%s", err, text)
 		}
 	}
 }

@@ -20,6 +20,7 @@ type initCmd struct {
 	File        string `name:"config" short:"c" default:"outrider.yaml" placeholder:"FILE" help:"File to create. Default: outrider.yaml."`
 	DB          string `name:"db" env:"OUTRIDER_DB" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
 	To          string `placeholder:"URL" help:"Destination, as for outrider dev, such as kafka://host:9092/topic. Default: log: (standard output)."`
+	TaskURL     string `name:"task-url" placeholder:"URL" help:"Endpoint of the application that runs tasks. With it, --to has no default."`
 	Source      string `default:"main" placeholder:"NAME" help:"Name of the new source. Default: main."`
 	Destination string `default:"events" placeholder:"NAME" help:"Name of the new destination. Default: events."`
 	schemaFlag
@@ -34,6 +35,8 @@ type initView struct {
 	File      string            `json:"file"`
 	Variables []config.Variable `json:"variables"`
 	Steps     []string          `json:"steps"`
+
+	retention string
 }
 
 func (c *initCmd) Run(a *app) error {
@@ -43,15 +46,18 @@ func (c *initCmd) Run(a *app) error {
 	if err := c.complete(a); err != nil {
 		return err
 	}
-	a.redact = redactArguments([]string{c.DB, c.To, c.File})
-	text, variables, err := config.Starter(config.StarterOptions{File: c.File, DB: c.DB, Schema: c.Schema, To: c.To, Source: c.Source, Destination: c.Destination})
+	a.redact = redactArguments([]string{c.DB, c.To, c.TaskURL, c.File})
+	text, variables, err := config.Starter(config.StarterOptions{File: c.File, DB: c.DB, Schema: c.Schema, To: c.To, TaskURL: c.TaskURL, Source: c.Source, Destination: c.Destination})
 	if err != nil {
 		return usageOf(err)
 	}
 	if err := createNewFile(c.File, text); err != nil {
 		return explainCreation(c.File, err)
 	}
-	view := initView{File: c.File, Variables: variables}
+	view := initView{File: c.File, Variables: variables, retention: "published events are deleted after 7 days, and discarded events after 30"}
+	if c.TaskURL != "" {
+		view.retention = "finished work is deleted after 7 days, and discarded work after 30"
+	}
 	for _, command := range []string{"migrate up", "doctor", "run"} {
 		view.Steps = append(view.Steps, "outrider "+command+" -c "+quote(c.File))
 	}
@@ -76,6 +82,9 @@ func (c *initCmd) complete(a *app) error {
 	ask(&c.DB, "Database (postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:file.db)")
 	if c.DB == "" {
 		return usagef("no database specified: use --db DSN")
+	}
+	if c.TaskURL != "" {
+		return answers.Err()
 	}
 	ask(&c.To, "Destination (kafka://host:9092/topic, or an amqp, nats, redis, sqs, sns, pubsub or https URL; Enter for standard output)")
 	c.To = cmp.Or(c.To, "log:")
@@ -111,7 +120,7 @@ func explainCreation(file string, err error) error {
 }
 
 func (v initView) write(w io.Writer) {
-	fmt.Fprintf(w, "created %s\npublished events are deleted after 7 days, and discarded events after 30\n\nnext steps:\n", printable(v.File))
+	fmt.Fprintf(w, "created %s\n%s\n\nnext steps:\n", printable(v.File), v.retention)
 	for _, variable := range v.Variables {
 		fmt.Fprintf(w, "  export %s=...  # %s\n", variable.Name, variable.Purpose)
 	}

@@ -135,8 +135,9 @@ func (a *app) relay(cfg *config.Config, from *configFile, strict bool, next stri
 }
 
 type devCmd struct {
-	DB string `name:"db" env:"OUTRIDER_DB" required:"" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
-	To string `name:"to" required:"" placeholder:"URL" help:"Destination: kafka://host:9092/topic, amqp://host:5672/exchange/routing-key, nats://host:4222/subject, redis://host:6379/stream, sqs://region/queue, sns://region/account/topic, an SQS or SNS ARN, pubsub://project/topic?region=us-east1, https://host/path, log: (standard output) or log:FILE. The target can contain event fields, as in {aggregate_type}-events. Topics, queues, exchanges and NATS streams must already exist; Redis streams are created."`
+	DB      string `name:"db" env:"OUTRIDER_DB" required:"" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
+	To      string `name:"to" placeholder:"URL" help:"Destination: kafka://host:9092/topic, amqp://host:5672/exchange/routing-key, nats://host:4222/subject, redis://host:6379/stream, sqs://region/queue, sns://region/account/topic, an SQS or SNS ARN, pubsub://project/topic?region=us-east1, https://host/path, log: (standard output) or log:FILE. The target can contain event fields, as in {aggregate_type}-events. Topics, queues, exchanges and NATS streams must already exist; Redis streams are created."`
+	TaskURL string `name:"task-url" placeholder:"URL" help:"Endpoint of the application that runs tasks, instead of --to or in addition. Requests are signed with WEBHOOK_SECRET."`
 	schemaFlag
 }
 
@@ -152,37 +153,58 @@ func (c *devCmd) Help() string {
 }
 
 func (c *devCmd) Run(a *app) error {
+	if c.To == "" && c.TaskURL == "" {
+		return usagef("missing flags: --to=URL or --task-url=URL")
+	}
 	cfg, err := config.AdhocInSchema(c.DB, c.Schema, c.To)
+	if err == nil && c.TaskURL != "" {
+		err = cfg.AddWorker(c.TaskURL, os.Getenv("WEBHOOK_SECRET"))
+	}
 	if err != nil {
 		return usageOf(err)
 	}
 	a.redact = cfg.Redact
 	s := selection{DB: c.DB, schemaFlag: c.schemaFlag}
 	a.flags = s.flags()
-	if err := c.prepare(a, cfg.Sources[0]); err != nil {
+	if err := c.prepare(a, cfg.Sources[0], migrate.Stream); err != nil {
 		return err
 	}
-	a.say("%s -> %s", config.RedactDSN(c.DB), cfg.Destinations[0].Address())
-	if err := c.tellBefore(a, cfg, &s); err != nil {
-		return err
+	if c.TaskURL != "" {
+		if err := c.prepare(a, cfg.Sources[0], migrate.Tasks); err != nil {
+			return err
+		}
+		a.say("tasks of %s -> %s", config.RedactDSN(c.DB), c.TaskURL)
+		if len(cfg.Workers[0].HTTP.Secrets) == 0 {
+			a.say("requests are not signed; the clients' endpoints need their secret in WEBHOOK_SECRET")
+		}
 	}
-	return a.relay(cfg, nil, true, "outrider status"+s.flags())
+	if c.To != "" {
+		a.say("%s -> %s", config.RedactDSN(c.DB), cfg.Destinations[0].Address())
+		if err := c.tellBefore(a, cfg, &s); err != nil {
+			return err
+		}
+	}
+	return a.relay(cfg, nil, c.TaskURL == "", "outrider status"+s.flags()) // the application can start later
 }
 
-// prepare makes the tables in a database that has none.
-func (c *devCmd) prepare(a *app, src config.Source) error {
+// prepare creates a set of tables if it is missing.
+func (c *devCmd) prepare(a *app, src config.Source, set migrate.Set) error {
 	db, dialect, err := drivers.OpenDB(src)
 	if err != nil {
 		return err
 	}
 	defer db.Close() // the migration has told
-	o := migrate.Options{Dialect: dialect, Schema: c.Schema}
+	o := migrate.Options{Dialect: dialect, Schema: c.Schema, Set: set}
 	err = migrate.Check(a.ctx, db, o)
 	if !errors.Is(err, migrate.ErrMissing) {
 		return drivers.Explain(err)
 	}
-	a.say("%s has no outbox yet: creating the tables (to see the SQL: outrider migrate sql --dialect %s%s)",
-		config.RedactDSN(c.DB), dialect, c.schemaOption())
+	missing, flag := "outbox", ""
+	if set == migrate.Tasks {
+		missing, flag = "task queue", " --set tasks"
+	}
+	a.say("%s has no %s yet: creating the tables (to see the SQL: outrider migrate sql --dialect %s%s%s)",
+		config.RedactDSN(c.DB), missing, dialect, flag, c.schemaOption())
 	_, err = migrate.Up(a.ctx, db, o)
 	return drivers.Explain(err)
 }

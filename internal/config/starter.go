@@ -19,7 +19,8 @@ var starterTemplate string
 // StarterOptions describe a first configuration.
 type StarterOptions struct {
 	File                string // where it will be written
-	DB, To              string // as for Adhoc; both are required
+	DB, To              string // as for Adhoc
+	TaskURL             string // as for AddWorker; it or To is required
 	Source, Destination string // names
 	Schema              string // as for AdhocInSchema
 }
@@ -37,7 +38,17 @@ func Starter(o StarterOptions) ([]byte, []Variable, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s := &starter{Source: &c.Sources[0], Destination: &c.Destinations[0], variables: []Variable{}}
+	s := &starter{Source: &c.Sources[0], Destination: &Destination{Log: &LogSink{}}, HasEvents: o.To != "", variables: []Variable{}}
+	if s.HasEvents {
+		s.Destination = &c.Destinations[0]
+	}
+	if o.TaskURL != "" {
+		if err := c.AddWorker(o.TaskURL, ""); err != nil {
+			return nil, nil, err
+		}
+		s.Worker = &c.Workers[0]
+		s.variable("WEBHOOK_SECRET", signingKeyPurpose, NewSecret("whsec_"+strings.Repeat("A", 32))) // only to check the file
+	}
 	if err := s.adapt(o); err != nil {
 		return nil, nil, err
 	}
@@ -52,10 +63,14 @@ func Starter(o StarterOptions) ([]byte, []Variable, error) {
 	return text, s.variables, err
 }
 
+const signingKeyPurpose = "the signing key that the endpoint verifies: whsec_ followed by the output of openssl rand -base64 32"
+
 // starter is the data of the template.
 type starter struct {
 	Source      *Source
 	Destination *Destination
+	HasEvents   bool
+	Worker      *Worker // nil without tasks
 	variables   []Variable
 }
 

@@ -49,7 +49,7 @@ func WorkerSection(source, to string) (Section, error) {
 		url, allow = s.Target(), s.Destination.HTTP.Allow
 		section.Variables = s.variables
 	}
-	section.Variables = append(section.Variables, Variable{Name: "WEBHOOK_SECRET", Purpose: "the signing key that the endpoint verifies: whsec_ followed by the output of openssl rand -base64 32"})
+	section.Variables = append(section.Variables, Variable{Name: "WEBHOOK_SECRET", Purpose: signingKeyPurpose})
 	section.Text = fmt.Sprintf(`workers:
   - name: tasks
     source: %s
