@@ -81,6 +81,7 @@ type commands struct {
 	Archive archiveCmd `cmd:"" group:"act" help:"List, verify and restore archived events."`
 
 	Completion completionCmd `cmd:"" help:"Print a completion script for bash, zsh or fish."`
+	Embedded   embeddedCmd   `cmd:"" hidden:""`
 	Complete   completeCmd   `cmd:"" name:"__complete" hidden:""`
 
 	Version versionCmd `cmd:"" help:"Print the version."`

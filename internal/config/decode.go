@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/route"
+	"github.com/outrider-dev/outrider/secret"
 )
 
 // Parse reads what a file holds; lookup gives environment variables.
@@ -21,20 +22,32 @@ func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Confi
 
 // parseWith calls amend, unless it is nil, between decoding and checking.
 func parseWith(file string, data []byte, lookup func(string) (string, bool), amend func(*decoder, *Config)) (*Config, error) {
+	root, err := parseRoot(file, data)
+	if err != nil {
+		return nil, err
+	}
 	d := newDecoder(file, lookup)
-	c := &Config{file: file, at: d.at, noLines: amend != nil && len(data) == 0}
+	return d.config(root, &Config{file: file, at: d.at, noLines: amend != nil && len(data) == 0}, amend)
+}
+
+// parseRoot returns the map of a file, which is null if the file is empty.
+func parseRoot(file string, data []byte) (*node, error) {
 	if len(data) > maxFile {
 		return nil, &Error{File: file, Problems: []Problem{{Line: 1, Message: fmt.Sprintf("the file exceeds the limit of %d bytes", maxFile)}}}
 	}
 	root, problem := parse(data)
+	if problem == nil && (root.kind == scalar || root.kind == sequence) {
+		problem = &Problem{Line: max(1, root.line), Column: root.column, Message: "the file must be a YAML map with the keys sources and destinations"}
+	}
 	if problem != nil {
 		return nil, &Error{File: file, Problems: []Problem{*problem}}
 	}
-	if root.kind == scalar || root.kind == sequence {
-		d.fail(root.position, "", "the file must be a YAML map with the keys sources and destinations")
-		return nil, &Error{File: file, Problems: d.problems}
-	}
 	root.dropExtensions()
+	return root, nil
+}
+
+// config decodes root into c, and checks it.
+func (d *decoder) config(root *node, c *Config, amend func(*decoder, *Config)) (*Config, error) {
 	d.structure(root, reflect.ValueOf(c).Elem(), "")
 	d.translateURLs(c.Sources)
 	if amend != nil {
@@ -57,6 +70,8 @@ type decoder struct {
 	at        map[string]position
 
 	programURLs []string // those of a Program, whose credentials must be masked too
+
+	rotating map[string]secret.Source // see Draft.Rotate
 }
 
 func newDecoder(file string, lookup func(string) (string, bool)) *decoder {

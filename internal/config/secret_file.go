@@ -93,6 +93,10 @@ func (d *decoder) newSecret(n *node, text string) Secret {
 	s := NewSecret(text)
 	if file := child(n, "file"); file != nil {
 		s.file = &secretFile{path: d.path(file.text), content: secret.File(d.path(file.text))}
+	} else if env := child(n, "env"); env != nil && d.rotating[env.text] != nil {
+		s.file = &secretFile{content: d.rotating[env.text]}
+	}
+	if s.file != nil {
 		d.secrets = slices.Insert(d.secrets, 0, s) // first, because a new value can contain the loaded one
 	}
 	return s

@@ -19,7 +19,7 @@ func (l layer) has(name string) bool {
 var layers = []layer{
 	{"main", `cmd/outrider`},
 	{"commands", `internal/cli(/demo)?`},
-	{"embedding", `service(/cloud)?`},
+	{"embedding", `service(/cloud)?|internal/embedded`},
 	{"daemon", `internal/daemon`},
 	{"drivers", `internal/drivers(/cloud)?`},
 	{"program", `internal/(adopt(/.+)?|daemon/worker|capture/(pgcdc|debezium(/.+)?)|cli/follow|drivers/(grants|kafkalogin|awslogin))`},

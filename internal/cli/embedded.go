@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"syscall"
+
+	"github.com/outrider-dev/outrider/internal/embedded"
+)
+
+// embeddedMemory is the size of the heap from which the child collects garbage more often.
+const embeddedMemory = 80 << 20
+
+// embeddedCmd is for the clients, which start it as their child process.
+type embeddedCmd struct{}
+
+func (*embeddedCmd) Run(a *app) error {
+	// A terminal signals the whole process group, but the parent must lead the shutdown.
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGHUP, syscall.SIGPIPE)
+	ctx, stop := signal.NotifyContext(a.ctx, syscall.SIGTERM)
+	defer stop()
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(embeddedMemory)
+	}
+	if !embedded.Run(ctx, a.in, a.out, version()) {
+		return &ended{code: exitFailed}
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package embedded
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	awaitPoll = 10 * time.Millisecond
+	maxRows   = 1000
+)
+
+// awaiter waits for the work that a test has committed.
+type awaiter struct {
+	*child
+	daemon *daemon.Supervisor
+	tables []*drivers.Service // those of tasks first, because a task can publish an event
+	// earlier has the rows that earlier tests have left.
+	earlier map[rowKey]bool
+}
+
+type rowKey struct{ kind, row, id string }
+
+// serve answers each request with the rows that remain, the failed ones, and then the message settled.
+func (a *awaiter) serve(ctx context.Context, requests <-chan request) {
+	defer func() {
+		for _, t := range a.tables {
+			t.Close()
+		}
+	}()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case r := <-requests:
+			if err := a.await(ctx, r); err != nil {
+				a.out.send("remaining", a.config.Redact("cannot read the tables: "+err.Error()))
+			}
+			a.out.send("settled", "")
+		}
+	}
+}
+
+func (a *awaiter) open(ctx context.Context) error {
+	for _, source := range a.config.WithTaskTables(a.config.Sources...)[len(a.tables):] {
+		table, err := drivers.OpenService(ctx, a.config, source, a.log)
+		if err != nil {
+			return err
+		}
+		a.tables = append(a.tables, table)
+	}
+	slices.SortStableFunc(a.tables, func(x, y *drivers.Service) int { return cmp.Compare(kindOf(y), kindOf(x)) })
+	return nil
+}
+
+func kindOf(table *drivers.Service) string {
+	if table.Config().Tasks {
+		return "task"
+	}
+	return "event"
+}
+
+func (a *awaiter) await(ctx context.Context, r request) error {
+	if err := a.open(ctx); err != nil {
+		return err
+	}
+	remaining, settled := map[rowKey]string{}, false
+	for deadline := time.Now().Add(time.Duration(r.AwaitMillis) * time.Millisecond); ; {
+		// A task that ends during the queries can have added rows that they missed.
+		before := a.completed()
+		if err := a.find(ctx, "state:pending,waiting,publishing", remaining); err != nil {
+			return err
+		}
+		if settled = len(remaining) == 0 && a.completed() == before; settled || time.Now().After(deadline) || !ctxtime.Sleep(ctx, awaitPoll) {
+			break
+		}
+		clear(remaining)
+	}
+	if !settled && len(remaining) == 0 {
+		a.out.send("remaining", "the handlers keep adding tasks")
+	}
+	failed := map[rowKey]string{}
+	err := a.find(ctx, "state:failed", failed)
+	for kind, rows := range map[string]map[rowKey]string{"remaining": remaining, "failure": failed} {
+		for _, key := range slices.SortedFunc(maps.Keys(rows), func(x, y rowKey) int { return filter.CompareRows(x.row, y.row) }) {
+			a.earlier[key] = r.Begin
+			a.out.send(kind, rows[key])
+		}
+	}
+	return err
+}
+
+func (a *awaiter) completed() (n uint64) {
+	for _, s := range a.daemon.Current().Ready().Sources {
+		for _, d := range s.Destinations {
+			n += d.Delivered
+		}
+	}
+	return n
+}
+
+// find describes the rows that match, among the newest of each table. It makes the waiting ones due.
+func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]string) error {
+	for _, table := range a.tables {
+		page, err := table.Events(ctx, ops.EventsRequest{Where: where, Descending: true, Limit: maxRows})
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Events {
+			key := rowKey{kindOf(table), e.Row, e.EventID}
+			if a.earlier[key] {
+				continue
+			}
+			found[key] = describeRow(key.kind, e)
+			if operator, ok := table.Config().Store.(store.Operator); ok && e.State == "WAITING" {
+				if _, err := operator.Retry(ctx, store.Target{Destination: e.Destination, ID: e.Row}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func describeRow(kind string, e ops.Event) string {
+	state := e.State
+	if e.Task != nil {
+		state = e.Task.State
+	}
+	text := fmt.Sprintf("%s %s (row %s) is %s", kind, e.Type, e.Row, strings.ToLower(state))
+	if detail := cmp.Or(e.Message, e.Reason); detail != "" {
+		text += ": " + detail
+	}
+	return strings.Join(strings.Fields(text), " ")
+}

@@ -1,0 +1,155 @@
+package embedded
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+// maxMessage limits a line of the parent, which can contain the JVM's trusted certificates twice.
+const maxMessage = 8 << 20
+
+// child is one run.
+type child struct {
+	version string
+	out     *output
+	in      *bufio.Scanner
+	login   login
+	config  *config.Config // nil until it is valid
+	log     *slog.Logger
+}
+
+// Run reads the settings from in, and delivers until in or ctx ends. It reports an error to the parent, and returns false.
+func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok bool) {
+	c := &child{version: version, out: &output{w: out}, in: bufio.NewScanner(in)}
+	c.in.Buffer(nil, maxMessage)
+	err := c.run(ctx)
+	if err == nil {
+		return true
+	}
+	text := err.Error()
+	if hint := outrider.Hint(err); hint != "" {
+		text += "\nhint: " + hint
+	}
+	if c.config != nil {
+		text = c.config.Redact(text + c.describeGrants(err))
+	}
+	c.out.send("failed", text)
+	return false
+}
+
+func (c *child) run(ctx context.Context) (err error) {
+	var s Settings
+	if !c.in.Scan() {
+		return errors.Join(errors.New("expected the settings on standard input"), c.in.Err())
+	}
+	if err := decode(c.in.Bytes(), &s); err != nil || !slices.Contains([]string{modeRun, modePrint, modeTest}, s.Mode) {
+		return errors.Join(fmt.Errorf("outrider %s cannot read the settings; use the binary of the client's version", c.version), err)
+	}
+	files := &certificateFiles{parent: s.Directory, onlyNames: s.Mode == modePrint}
+	defer func() { err = errors.Join(err, files.remove()) }()
+	draft, err := configure(s, files, &c.login)
+	if err != nil {
+		return err
+	}
+	text := draft.YAML()
+	if c.config, err = draft.Parse(); err != nil {
+		return err
+	}
+	if s.Mode == modePrint {
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(files.names))) {
+			text = "# Export " + name + " from the application's key store.\n" + text
+		}
+		c.out.send("config", text)
+		return nil
+	}
+	c.log = c.out.logger(c.config.Log.Level, c.config.Redact)
+	return c.serve(ctx, s)
+}
+
+func (c *child) serve(ctx context.Context, s Settings) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	awaits := make(chan request, 1)
+	go func() { defer stop(); c.readRequests(awaits) }()
+
+	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
+	if s.Mode == modeTest {
+		options.Stdout = writerFunc(c.out.sendEvent)
+	}
+	if s.CreateTables {
+		payload := outrider.PayloadBytea
+		if s.JSONPayload {
+			payload = outrider.PayloadJSON
+		}
+		if err := drivers.MigrateAll(ctx, c.config, payload, c.log); err != nil {
+			return err
+		}
+	}
+	supervisor, err := daemon.NewSupervisor(ctx, options, nil)
+	if err != nil {
+		return err
+	}
+	go func() {
+		for !supervisor.Current().Ready().Ready {
+			if !ctxtime.Sleep(ctx, 5*time.Millisecond) {
+				return
+			}
+		}
+		relay := c.config.Relay
+		c.out.send("ready", fmt.Sprint((max(0, relay.SoftTimeout) + relay.SettleTimeout).Milliseconds()))
+		(&awaiter{child: c, daemon: supervisor, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
+	}()
+	return supervisor.Run(ctx)
+}
+
+// readRequests returns at the end of the input.
+func (c *child) readRequests(awaits chan<- request) {
+	for c.in.Scan() {
+		var r request
+		err := decode(c.in.Bytes(), &r)
+		if err == nil && r.Database != nil {
+			err = c.login.set(*r.Database)
+		} else if err == nil {
+			awaits <- r
+		}
+		if err != nil {
+			c.log.Error("cannot follow the application's request", "error", err)
+		}
+	}
+}
+
+// describeGrants returns the statements for the child's login if an error is about its privileges.
+func (c *child) describeGrants(err error) string {
+	dsn, invalid := url.Parse(*c.login.dsn.Load())
+	if invalid != nil || !sqldb.IsTableDenied(err) && !strings.Contains(outrider.Hint(err), "privilege") {
+		return ""
+	}
+	var statements []string
+	for _, source := range c.config.Sources {
+		if d, err := drivers.Deployment(c.config, source); err == nil {
+			if d.Schema == "" {
+				d.Schema = "public"
+			}
+			d.Users = map[grants.Role]string{grants.Relay: dsn.User.Username()}
+			statements = append(statements, d.Statements(grants.Relay)...)
+		}
+	}
+	return "\nGrant these privileges, or set outrider.embedded.username and outrider.embedded.password to a login that has them:\n" +
+		strings.Join(statements, ";\n") + ";"
+}

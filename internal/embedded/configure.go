@@ -1,0 +1,177 @@
+package embedded
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/config/dburl"
+	"github.com/outrider-dev/outrider/secret"
+)
+
+const dsnVariable = "OUTRIDER_DB"
+
+// login provides the current DSN, which the parent changes when its password rotates.
+type login struct {
+	files  dburl.TLSFiles
+	schema string // replaces the MySQL database
+	dsn    atomic.Pointer[string]
+}
+
+func (l *login) set(d Database) error {
+	if !strings.HasPrefix(d.URL, "jdbc:postgresql:") {
+		d.Database = cmp.Or(l.schema, d.Database)
+	}
+	dsn, err := d.DSN(l.files)
+	if err != nil {
+		return outrider.WithHint(fmt.Errorf("cannot use the application's data source: %w", err),
+			"give Outrider its own connection with outrider.embedded.url, or set outrider.embedded.enabled=false")
+	}
+	l.dsn.Store(&dsn)
+	return nil
+}
+
+// configurer completes the file with the settings. Properties override the file. The application's
+// connections override both for the first source, and fill in what is missing elsewhere.
+type configurer struct {
+	Settings
+	draft *config.Draft
+	files *certificateFiles
+	login *login
+	first config.Block // the source on the application's database
+}
+
+func configure(s Settings, files *certificateFiles, l *login) (*config.Draft, error) {
+	draft, err := config.NewDraft(cmp.Or(s.FileName, "outrider.yaml"), []byte(s.FileText))
+	if err != nil {
+		return nil, err
+	}
+	c := &configurer{Settings: s, draft: draft, files: files, login: l}
+	for _, step := range []func() error{c.source, c.destinationProperties, c.workers, c.otherProperties, c.destinations} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	draft.Default("listen", config.Off)
+	if s.Console != "" {
+		draft.From("outrider.embedded.console").Map("admin").Set("listen", s.Console)
+	}
+	if relay := draft.Map("relay"); !relay.Has("max_bytes") && !relay.Has("max_bytes_in_flight") { // the child shares the application's memory
+		relay.Set("max_bytes", "2MiB")
+		relay.Set("max_bytes_in_flight", "8MiB")
+	}
+	if s.Mode == modeTest {
+		c.adaptToTest()
+	}
+	return draft, nil
+}
+
+func isAdopted(source config.Block) bool { return source.Has("table") && !source.Has("capture") }
+
+func (c *configurer) source() (err error) {
+	if len(c.draft.Items("sources")) == 0 {
+		c.draft.Item("sources", "main")
+	}
+	c.first = c.draft.Items("sources")[0]
+	if c.DSN != "" {
+		c.login.dsn.Store(new(dburl.Translate(c.DSN, dburl.Options{})))
+	} else {
+		if !isAdopted(c.first) {
+			c.login.schema = c.Schema
+		}
+		if c.login.files, err = c.files.write("database", c.Database.TLS); err != nil {
+			return err
+		}
+		if err := c.login.set(c.Database); err != nil {
+			return err
+		}
+	}
+	if zone := dburl.LocalZone(c.Database.URL); zone != "" && c.first.Has("table") && !c.first.Map("table").Has("zone") {
+		return fmt.Errorf("the JDBC URL names the time zone %s; set table.zone to the zone of the times in the table", zone)
+	}
+	c.connect(c.first)
+	c.draft.Rotate(dsnVariable, secret.Func(func(context.Context) (string, error) { return *c.login.dsn.Load(), nil }))
+	return nil
+}
+
+// connect points a source at the application's database.
+func (c *configurer) connect(source config.Block) {
+	dsn, key := *c.login.dsn.Load(), "mysql"
+	if strings.HasPrefix(dsn, "postgres") {
+		key = "postgres"
+	}
+	source.Map(key).SetSecret("dsn", dsnVariable, "the database address, with its password", dsn)
+	if key == "postgres" && c.Schema != "" {
+		source.From("outrider.schema").Map(key).Default("schema", c.Schema)
+	}
+}
+
+// setProperties applies the properties that begin with a prefix.
+func (c *configurer) setProperties(prefix string, set func(property, key, value string) error) error {
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(c.Properties)) {
+		if strings.HasPrefix(name, prefix) {
+			errs = append(errs, set("outrider."+name, name, c.Properties[name]))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (c *configurer) destinationProperties() error {
+	return c.setProperties("destinations.", func(property, key, value string) error {
+		return config.SetProperty[config.Config](c.draft.Block, property, key, value)
+	})
+}
+
+func (c *configurer) otherProperties() error {
+	return c.setProperties("retention.", func(property, key, value string) error {
+		return config.SetProperty[config.Source](c.first, property, key, value)
+	})
+}
+
+// destinations gives the application's Kafka to those that have no other sink.
+func (c *configurer) destinations() error {
+	first, further := c.first.Text("name"), false
+	for _, d := range c.draft.Items("destinations") {
+		if d.Default("source", first); d.Text("source") == first {
+			if !further { // the application can commit events before the child first starts
+				d.Default("from", "earliest")
+			}
+			further = isAdopted(c.first) // earliest would resend the table's delivered rows
+		}
+		switch key := d.SinkKey(); {
+		case c.Mode == modeTest:
+			d.Remove(key, "wire_format")
+			d.Map("log")
+		case key == "" || key == "kafka" && !d.Map(key).Has("brokers"):
+			if err := c.connectKafka(d.Map("kafka")); err != nil {
+				return fmt.Errorf("destination %s: %w", d.Text("name"), err)
+			}
+		}
+	}
+	return nil
+}
+
+// adaptToTest removes what would make a test wait, or change rows that the test has not written.
+func (c *configurer) adaptToTest() {
+	for _, w := range c.draft.Items("workers") {
+		w.Remove("every", "rate", "instance_rate", "schedules", "endpoint_schedules")
+		w.Set("poll", "20ms")
+		for _, t := range w.Items("types") {
+			t.Remove("rate")
+		}
+	}
+	for _, s := range c.draft.Items("sources") {
+		s.Remove("retention", "heartbeat")
+	}
+	c.draft.Map("relay").Set("due_poll", "20ms")
+	c.draft.Remove("admin")
+	c.draft.Set("listen", config.Off)
+}

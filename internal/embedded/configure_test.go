@@ -1,0 +1,206 @@
+package embedded
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/config/dburl"
+)
+
+const (
+	password   = "p@ss w${ord}"
+	signingKey = "whsec_c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0"
+	ownTable   = `
+sources:
+  - name: jobs
+    postgres: {dsn: "postgres://dev@laptop/dev"}
+    table: {name: jobs, payload: (none), attempts: attempts, claimed_at: claimed_at, status: {pending: [NEW, "NULL"], publishing: RUNNING, failed: FAILED}}
+workers:
+  - {name: classify, source: jobs, url: , every: 1s, http: {secrets: [{env: WEBHOOK_SECRET}]}}
+`
+)
+
+// application has Kafka, one handler and one destination.
+func application() Settings {
+	return Settings{
+		Mode:       modePrint,
+		Database:   Database{JDBC: dburl.JDBC{URL: "jdbc:postgresql://db:5432/shop?prepareThreshold=0&unknownTuning=1", User: "app", Password: password}},
+		Kafka:      &Kafka{Properties: map[string]string{"bootstrap.servers": "PLAINTEXT://a:9092,b:9092", "linger.ms": "5", "interceptor.classes": "x.Y"}},
+		Tasks:      &Tasks{URL: "http://127.0.0.1:8081/outrider/tasks", Secret: signingKey, Handlers: []Handler{{Type: "mail.Send"}}},
+		Properties: map[string]string{"destinations.orders.to": "order-events"},
+	}
+}
+
+// printed returns the text of the messages of one kind, and of all messages.
+func printed(t *testing.T, s Settings, kind string) (text, all string) {
+	t.Helper()
+	line, err := json.Marshal(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	Run(t.Context(), bytes.NewReader(line), &out, "v1")
+	for line := range strings.Lines(out.String()) {
+		if rest, ok := strings.CutPrefix(line, kind+" "); ok {
+			text += rest
+		}
+	}
+	if strings.Contains(out.String(), "p@ss") || strings.Contains(out.String(), "p%40ss") || strings.Contains(out.String(), signingKey) {
+		t.Errorf("the output has a credential:\n%s", &out)
+	}
+	return text, out.String()
+}
+
+// separateRelay returns the printed configuration, as a relay reads it.
+func separateRelay(t *testing.T, s Settings) *config.Config {
+	t.Helper()
+	text, all := printed(t, s, "config")
+	c, err := config.Parse("outrider.yaml", []byte(text), func(name string) (string, bool) {
+		if !strings.Contains(text, "# Set "+name) {
+			return os.LookupEnv(name)
+		}
+		return map[string]string{dsnVariable: "postgres://app@db/shop", "WEBHOOK_SECRET": signingKey, "KAFKA_PASSWORD": password}[name], true
+	})
+	if err != nil {
+		t.Fatalf("%v\n%s", err, all)
+	}
+	return c
+}
+
+func TestPrintedConfiguration(t *testing.T) {
+	t.Parallel()
+	s := application()
+	s.Tasks.Handlers = append(s.Tasks.Handlers, Handler{Type: "Digest", Cron: "0 3 * * *", Zone: "Asia/Seoul"})
+	maps.Copy(s.Properties, map[string]string{
+		"destinations.orders.retry.maxattempts": "7", "worker.retry.delay": "10m", "worker.types.mail.Send.rate": "5/s", "worker.types.digest.max-attempts": "2",
+		"retention.tasks.done": "7d",
+	})
+	maps.Copy(s.Kafka.Properties, map[string]string{
+		"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "key.serializer": kafkaPackage + "serialization.LongSerializer",
+		"sasl.jaas.config": `x.ScramLoginModule required username='a "b"' password="` + password + `";`,
+	})
+	s.Kafka.TLS.CA = "certificates"
+	const want = `# Export kafka-ca.pem from the application's key store.
+# Set OUTRIDER_DB to the database address, with its password.
+# Set WEBHOOK_SECRET to the application's outrider.tasks.secrets.
+# Set KAFKA_PASSWORD to the password for Kafka.
+sources:
+  - name: main
+    postgres:
+      dsn: {env: OUTRIDER_DB}
+    retention:
+      tasks:
+        done: 7d
+destinations:
+  - name: orders
+    retry:
+      max_attempts: 7
+    to: order-events
+    source: main
+    from: earliest
+    kafka:
+      brokers: "a:9092,b:9092"
+      key_format: int64
+      tls:
+        ca_file: kafka-ca.pem
+      sasl:
+        mechanism: SCRAM-SHA-512
+        user: "a \"b\""
+        password: {env: KAFKA_PASSWORD}
+workers:
+  - name: tasks
+    source: main
+    types:
+      - name: mail.Send
+        rate: 5/s
+      - name: Digest
+        max_attempts: 2
+    schedules:
+      - name: Digest
+        type: Digest
+        cron: "0 3 * * *"
+        zone: Asia/Seoul
+    url: "http://127.0.0.1:8081/outrider/tasks"
+    http:
+      allow: "127.0.0.1/32, ::1/128"
+      secrets: {env: WEBHOOK_SECRET}
+    retry_delay: 10m
+listen: off
+relay:
+  max_bytes: 2MiB
+  max_bytes_in_flight: 8MiB
+`
+	if got, all := printed(t, s, "config"); got != want {
+		t.Errorf("got:\n%s", all)
+	}
+	if c := separateRelay(t, s); len(c.Destinations[0].Kafka.Brokers) != 2 || c.Admin != nil {
+		t.Errorf("a relay reads %+v", c)
+	}
+}
+
+func TestMappingIsCombinedWithTheApplication(t *testing.T) {
+	t.Parallel()
+	s := application()
+	s.FileText, s.Properties, s.Tasks.Handlers = ownTable, nil, []Handler{{Type: ""}, {Type: "Mail"}}
+	c := separateRelay(t, s)
+	own, native := c.Workers[0], c.Workers[1]
+	if own.Name != "classify" || len(own.Types) != 0 || own.URL.String() != s.Tasks.URL || native.Types[0].Name != "Mail" || native.Source == own.Source {
+		t.Errorf("the workers are %+v", c.Workers)
+	}
+	if table := c.Sources[0].Table; !table.NoPayload || len(table.AlsoPending) != 1 || strings.Contains(c.Sources[0].Postgres.DSN.Reveal(), "laptop") {
+		t.Errorf("the table is %+v", table)
+	}
+}
+
+func TestRefusalsNameTheSetting(t *testing.T) {
+	t.Parallel()
+	kafka := func(pairs ...string) func(*Settings) {
+		return func(s *Settings) {
+			for i := 0; i < len(pairs); i += 2 {
+				s.Kafka.Properties[pairs[i]] = pairs[i+1]
+			}
+		}
+	}
+	for want, change := range map[string]func(*Settings){
+		"socketFactory":                         func(s *Settings) { s.Database.URL += "&socketFactory=x.Y" },
+		"sslhostnameverifier":                   func(s *Settings) { s.Database.Properties = map[string]string{"sslhostnameverifier": "x.Y"} },
+		"jdbc:h2:mem... is not supported":       func(s *Settings) { s.Database.URL = "jdbc:h2:mem:test;PASSWORD=" + password },
+		"several hosts":                         func(s *Settings) { s.Database.URL = "jdbc:mysql://a,b/shop" },
+		"partitioner.class":                     kafka("partitioner.class", "x.Y"),
+		"key.serializer":                        kafka("key.serializer", "x.JsonSerializer"),
+		"sasl.mechanism":                        kafka("security.protocol", "SASL_PLAINTEXT"),
+		"ssl.endpoint.identification.algorithm": kafka("security.protocol", "SSL", "ssl.endpoint.identification.algorithm", ""),
+		"no Kafka ProducerFactory":              func(s *Settings) { s.Kafka = nil },
+		"outrider.worker.evry: unknown":         func(s *Settings) { s.Properties["worker.evry"] = "1s" },
+		"outrider.worker.every: ":               func(s *Settings) { s.Properties["worker.every"] = "soon" },
+		"outrider.worker.types.Typo.rate names": func(s *Settings) { s.Properties["worker.types.Typo.rate"] = "1" },
+		"the handler for mail.Send: ":           func(s *Settings) { s.Tasks.Handlers[0].Cron = "often" },
+		"extra.yaml:2: log.level":               func(s *Settings) { s.FileName, s.FileText = "extra.yaml", "log:\n  level: loud" },
+		"outrider v1 cannot read the settings":  func(s *Settings) { s.Mode = "later" },
+	} {
+		s := application()
+		change(&s)
+		if got, all := printed(t, s, "failed"); !strings.Contains(got, want) {
+			t.Errorf("want %q, got:\n%s", want, all)
+		}
+	}
+}
+
+func TestVerificationIsNotWeakened(t *testing.T) {
+	t.Parallel()
+	files := dburl.TLSFiles{CA: "ca", Cert: "cert", Key: "key"}
+	for url, want := range map[string]string{
+		"jdbc:postgresql://h/d?sslmode=require&sslfactory=org.postgresql.ssl.DefaultJavaSSLFactory": "postgresql://h/d?sslcert=cert&sslkey=key&sslmode=verify-ca&sslrootcert=ca",
+		"jdbc:mysql://h/d?sslMode=VERIFY_CA&trustCertificateKeyStoreUrl=file:x&useUnknown=1":        "mysql://h/d?ssl-ca=ca&ssl-cert=cert&ssl-key=key&ssl-mode=VERIFY_CA",
+		"jdbc:mariadb://h/d?sslMode=verify-full&trustStore=x":                                       "mariadb://h/d?ssl-ca=ca&ssl-cert=cert&ssl-key=key&ssl-mode=verify-full",
+	} {
+		if got, err := (dburl.JDBC{URL: url}).DSN(files); got != want || err != nil {
+			t.Errorf("%s: got %s, %v", url, got, err)
+		}
+	}
+}

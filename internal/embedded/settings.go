@@ -1,0 +1,101 @@
+// Package embedded runs Outrider as the child process of an application or a test. The parent describes
+// what it has, such as its data source and handlers, and this package derives the configuration.
+// docs/internals/embedded.md specifies the protocol.
+//
+// settings.go has the parent's messages, and output.go the child's. configure.go, workers.go and kafka.go
+// derive the configuration. child.go runs the daemon, and await.go serves a test.
+package embedded
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/outrider-dev/outrider/internal/config/dburl"
+)
+
+// The values of Settings.Mode.
+const (
+	modeRun   = "run"
+	modePrint = "print" // write the configuration, and exit
+	modeTest  = "test"  // write events to the parent instead of their destinations, without delays and schedules
+)
+
+// Settings is the first message of the parent.
+type Settings struct {
+	Mode string `json:"mode"`
+	// Database is required, except that DSN can replace it with a native URL.
+	Database Database `json:"database"`
+	DSN      string   `json:"dsn"`
+	// Schema is the PostgreSQL schema or MySQL database of Outrider's tables.
+	Schema string `json:"schema"`
+	// CreateTables creates missing tables. JSONPayload applies to new ones on PostgreSQL.
+	CreateTables bool `json:"create_tables"`
+	JSONPayload  bool `json:"json_payload"`
+
+	Kafka *Kafka `json:"kafka"`
+	Tasks *Tasks `json:"tasks"`
+
+	// Properties has keys that begin with destinations., worker. or retention.
+	Properties map[string]string `json:"properties"`
+	// Console is the address of the console, or empty.
+	Console string `json:"console"`
+	// FileName and FileText are an optional configuration file.
+	FileName string `json:"file_name"`
+	FileText string `json:"file_text"`
+	// Directory is where the child can create a private directory. Default: the temporary directory.
+	Directory string `json:"directory"`
+}
+
+// Database is the application's JDBC connection.
+type Database struct {
+	dburl.JDBC
+	TLS Certificates `json:"tls"`
+}
+
+// Kafka is the configuration of the application's producer.
+type Kafka struct {
+	Properties map[string]string `json:"properties"`
+	TLS        Certificates      `json:"tls"`
+	// Problem is why the parent cannot provide it. It is an error only if a destination needs it.
+	Problem string `json:"problem"`
+}
+
+// Certificates has the content of Java's key stores as PEM. Any field can be empty.
+type Certificates struct {
+	CA   string `json:"ca"`
+	Cert string `json:"cert"`
+	Key  string `json:"key"`
+}
+
+// Tasks describes the application's endpoint.
+type Tasks struct {
+	URL    string `json:"url"`
+	Secret string `json:"secret"`
+	// Handlers is empty if the parent does not know them. The worker then runs all types.
+	Handlers []Handler `json:"handlers"`
+}
+
+// Handler is a task type, with its schedule if it has one.
+type Handler struct {
+	Type         string `json:"type"`
+	Cron         string `json:"cron"`
+	Zone         string `json:"zone"`
+	EverySeconds int64  `json:"every_seconds"`
+}
+
+// request is a later message of the parent.
+type request struct {
+	// Database has a new login.
+	Database *Database `json:"database"`
+	// AwaitMillis is the timeout of a test's wait.
+	AwaitMillis int64 `json:"await_ms"`
+	// Begin makes later waits ignore the rows that remain or have failed after this one.
+	Begin bool `json:"begin"`
+}
+
+// decode refuses unknown fields, so that an older binary does not ignore a setting of a newer parent.
+func decode(line []byte, to any) error {
+	decoder := json.NewDecoder(bytes.NewReader(line))
+	decoder.DisallowUnknownFields()
+	return decoder.Decode(to)
+}
