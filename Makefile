@@ -203,7 +203,7 @@ test-publishers: servers ## verify and replace a Spring Modulith publisher and a
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/publishers/run -v $(ARGS)
 
 .PHONY: bench-workers
-bench-workers: example-tools ## measure the shared rate of HTTP workers
+bench-workers: example-tools ## measure the shared rate of HTTP workers, and embedded mode
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -benchtime $(or $(PAIRS),5)x
 
 .PHONY: example-tools
@@ -220,7 +220,7 @@ dist: ## build archives, deb and rpm packages and the clients in dist/ (needs Go
 	@$(MAKE) --no-print-directory dist-clients
 
 .PHONY: dist-clients
-dist-clients: $(if $(CLIENTS),client-tools) ## build the jar, the npm tarball and the wheel in dist/clients/
+dist-clients: $(if $(CLIENTS),client-tools) ## build the clients and their binaries in dist/clients/: make dist-clients PLATFORMS=host
 	@for client in $(CLIENTS); do clients/$$client/run dist "$(CURDIR)/dist/clients" || exit 1; done
 
 .PHONY: test-packages
@@ -344,7 +344,7 @@ GOLANGCI = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 .PHONY: lint-shell
 lint-shell:
 	@scripts/need shellcheck:shellcheck
-	@shellcheck -x .ci/run $$(find scripts -maxdepth 1 -type f -perm -u+x) clients/*/run test/*/run test/*/*.sh test/compat/build \
+	@shellcheck -x .ci/run $$(find scripts -maxdepth 1 -type f -perm -u+x) clients/*/run clients/spring/package-embedded test/*/run test/*/*.sh test/compat/build \
 		test/deploy/helm test/deploy/packages deploy/package/*.sh internal/cli/completion/*.bash
 
 .PHONY: lint-js

@@ -14,6 +14,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.core.env.Environment;
 
 /** Configures the bundled migrations, and their cooperation with the application's Flyway. */
 @AutoConfiguration(after = OutriderAutoConfiguration.class)
@@ -22,10 +23,12 @@ public class OutriderMigrationAutoConfiguration {
 
   @Bean
   @ConditionalOnProperty(ENABLED)
-  Migrations outriderMigrations(Database database, OutriderProperties properties) {
+  Migrations outriderMigrations(
+      Database database, OutriderProperties properties, Environment environment) {
     var settings = properties.getMigrations();
     return new Migrations(
-        database, settings.getSets(), properties.getPayloadColumn(), settings.getVersions());
+        database, settings.getSets(), properties.getPayloadColumn(), settings.getVersions(),
+        EmbeddedCondition.isAvailable(environment));
   }
 
   /** Covers an application without Flyway, or one whose Flyway manages another database. */

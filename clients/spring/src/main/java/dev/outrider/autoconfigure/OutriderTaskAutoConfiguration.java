@@ -3,6 +3,7 @@ package dev.outrider.autoconfigure;
 import dev.outrider.PayloadCodec;
 import dev.outrider.task.TaskEndpoint;
 import dev.outrider.task.TaskHandlers;
+import dev.outrider.task.TaskListener;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -17,7 +18,7 @@ import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 
 /** Finds the task handlers, and serves them in a servlet application. */
-@AutoConfiguration(after = OutriderAutoConfiguration.class)
+@AutoConfiguration(after = OutriderEmbeddedAutoConfiguration.class)
 @EnableConfigurationProperties(OutriderTaskProperties.class)
 public class OutriderTaskAutoConfiguration {
   @Bean
@@ -27,18 +28,19 @@ public class OutriderTaskAutoConfiguration {
   }
 
   @Bean
-  @ConditionalOnMissingBean(name = "outriderTaskEndpoint")
+  @ConditionalOnMissingBean(value = TaskListener.class, name = "outriderTaskEndpoint")
   SmartInitializingSingleton outriderUnservedTasksWarning(TaskHandlers handlers) {
     return () -> {
       if (!handlers.types().isEmpty()) {
-        LogFactory.getLog(TaskHandlers.class).warn(
-            "The task types " + handlers.types() + " have no endpoint; it requires Spring MVC");
+        LogFactory.getLog(TaskHandlers.class).warn("The task types " + handlers.types()
+            + " have no endpoint; use Spring MVC or embedded mode, or set outrider.tasks.listen");
       }
     };
   }
 
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
+  @ConditionalOnMissingBean(TaskListener.class)
   static class Endpoint {
     /** After the filter that continues the trace, and before form parsing and Spring Security. */
     private static final int FILTER_ORDER = Ordered.HIGHEST_PRECEDENCE + 10;

@@ -16,6 +16,17 @@ public class OutriderTaskProperties {
   /** Maximum size of a request body. */
   private DataSize maxBody = DataSize.ofMegabytes(1);
 
+  /** Address (HOST:PORT) of a listener that serves tasks instead of Spring MVC. */
+  private String listen = "";
+
+  public String getListen() {
+    return listen;
+  }
+
+  public void setListen(String listen) {
+    this.listen = listen;
+  }
+
   public String getPath() {
     return path;
   }

@@ -3,9 +3,11 @@ package dev.outrider.internal;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
+import java.util.List;
 import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /** The JSON handling that must work without Jackson and regardless of its configuration. */
 public final class Json {
@@ -29,6 +31,19 @@ public final class Json {
       quote(out.append(':'), value);
     });
     return out.append('}').toString();
+  }
+
+  /** Writes a tree of maps, lists, strings, numbers and booleans. */
+  public static String of(Object value) {
+    if (value instanceof Map<?, ?> members) {
+      return members.entrySet().stream()
+          .map(member -> quoted(member.getKey().toString()) + ":" + of(member.getValue()))
+          .collect(Collectors.joining(",", "{", "}"));
+    }
+    if (value instanceof List<?> items) {
+      return items.stream().map(Json::of).collect(Collectors.joining(",", "[", "]"));
+    }
+    return value instanceof String text ? quoted(text) : value.toString();
   }
 
   /** Writes a JSON string. */

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.springframework.jdbc.UncategorizedSQLException;
 import org.springframework.jdbc.core.ConnectionCallback;
@@ -29,6 +30,7 @@ public final class Migrations {
   private final Set<MigrationSet> sets;
   private final PayloadColumn payload;
   private final Map<MigrationSet, Integer> versions;
+  private final boolean createLatest;
   private final Location application;
   private volatile boolean applied;
 
@@ -45,6 +47,19 @@ public final class Migrations {
   public Migrations(
       Database database, Collection<MigrationSet> sets, PayloadColumn payload,
       Map<MigrationSet, Integer> versions) {
+    this(database, sets, payload, versions, false);
+  }
+
+  /**
+   * Like the other constructors.
+   *
+   * @param createLatest whether a missing set gets the latest version, which is safe if the relay
+   *     has the starter's version
+   */
+  public Migrations(
+      Database database, Collection<MigrationSet> sets, PayloadColumn payload,
+      Map<MigrationSet, Integer> versions, boolean createLatest) {
+    this.createLatest = createLatest;
     this.database = database;
     this.sets = Set.copyOf(sets);
     this.payload = payload;
@@ -77,12 +92,17 @@ public final class Migrations {
     if (schema == null || schema.isEmpty()) {
       throw new IllegalStateException("the connection has no default schema: set outrider.schema");
     }
-    new Migrator(connection, schema).migrate(scripts(Dialect.of(connection)));
+    Dialect dialect = Dialect.of(connection);
+    new Migrator(connection, schema).migrate(existing -> scripts(dialect, existing));
     applied = true;
   }
 
-  private List<Script> scripts(Dialect dialect) {
+  private List<Script> scripts(Dialect dialect, Predicate<String> exists) {
     return sets.stream().sorted().flatMap(set -> {
+      List<Script> all = Script.of(dialect, payload, set);
+      if (createLatest && !versions.containsKey(set) && !exists.test(all.get(0).set())) {
+        return all.stream();
+      }
       int version = versions.getOrDefault(set, set.defaultVersion(dialect));
       return Script.upTo(dialect, payload, set, version).stream();
     }).toList();

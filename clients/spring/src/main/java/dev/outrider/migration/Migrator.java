@@ -7,6 +7,8 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.HashSet;
 import java.util.List;
+import java.util.function.Function;
+import java.util.function.Predicate;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -42,11 +44,12 @@ final class Migrator {
     transaction = new TransactionTemplate(new JdbcTransactionManager(dataSource));
   }
 
-  void migrate(List<Script> scripts) throws SQLException {
+  /** Applies the scripts of a plan, which can ask whether a set exists. */
+  void migrate(Function<Predicate<String>, List<Script>> plan) throws SQLException {
     boolean autoCommit = connection.getAutoCommit();
     connection.setAutoCommit(true);
     try {
-      List<Script> missing = missing(scripts);
+      List<Script> missing = missing(plan);
       if (dialect == Dialect.POSTGRES) {
         missing.forEach(script -> retry(() -> applyToPostgres(script)));
       } else if (!missing.isEmpty()) {
@@ -58,14 +61,14 @@ final class Migrator {
   }
 
   /** Reads without a lock, so that a current schema needs no privilege to create objects. */
-  private List<Script> missing(List<Script> scripts) {
+  private List<Script> missing(Function<Predicate<String>, List<Script>> plan) {
     var applied = new HashSet<String>();
     if (exists("information_schema.tables where table_name = 'outbox_migrations'"
         + " and table_schema = ?")) {
       applied.addAll(jdbc.queryForList("select concat(set_name, ' ', version) from "
           + dialect.quote(schema) + ".outbox_migrations", String.class));
     }
-    return scripts.stream()
+    return plan.apply(set -> applied.contains(set + " 1")).stream()
         .filter(script -> !applied.contains(script.set() + " " + script.version()))
         .toList();
   }

@@ -1,7 +1,8 @@
 package dev.outrider.task;
 
-import dev.outrider.internal.Json;
 import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.convert.DurationStyle;
 
@@ -36,10 +37,13 @@ record Schedule(String type, String cron, String zone, long everySeconds) {
   }
 
   /** Returns its entry in the answer to a probe. */
-  String json() {
-    String when =
-        cron.isEmpty() ? "\"every_seconds\":" + everySeconds : "\"cron\":" + Json.quoted(cron);
-    return "{\"type\":" + Json.quoted(type) + "," + when
-        + (zone.isEmpty() ? "" : ",\"zone\":" + Json.quoted(zone)) + "}";
+  Map<String, Object> entry() {
+    var entry = new LinkedHashMap<String, Object>();
+    entry.put("type", type);
+    entry.put(cron.isEmpty() ? "every_seconds" : "cron", cron.isEmpty() ? everySeconds : cron);
+    if (!zone.isEmpty()) {
+      entry.put("zone", zone);
+    }
+    return entry;
   }
 }

@@ -1,9 +1,8 @@
 package dev.outrider.task;
 
-import jakarta.servlet.http.HttpServletResponse;
-import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.Map;
 
 /** The response to a task request. The worker stores the body as the task's error or result. */
@@ -42,14 +41,16 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
         200, Map.of("Outrider-Result-In", "body"), new String(codePoints, 0, codePoints.length));
   }
 
-  void writeTo(HttpServletResponse response) throws IOException {
-    response.setStatus(status);
-    headers.forEach(response::setHeader);
+  byte[] bytes() {
+    return body.getBytes(StandardCharsets.UTF_8);
+  }
+
+  /** Returns the headers, with the content type of a body. */
+  Map<String, String> allHeaders() {
+    var all = new HashMap<>(headers);
     if (!body.isEmpty()) {
-      byte[] bytes = body.getBytes(StandardCharsets.UTF_8);
-      response.setContentType(headers.getOrDefault("Content-Type", "text/plain; charset=utf-8"));
-      response.setContentLength(bytes.length);
-      response.getOutputStream().write(bytes);
+      all.putIfAbsent("Content-Type", "text/plain; charset=utf-8");
     }
+    return all;
   }
 }

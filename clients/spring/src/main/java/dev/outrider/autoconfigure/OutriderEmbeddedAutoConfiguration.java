@@ -1,0 +1,71 @@
+package dev.outrider.autoconfigure;
+
+import dev.outrider.embedded.Binary;
+import dev.outrider.embedded.ChildSettings;
+import dev.outrider.embedded.EmbeddedOutrider;
+import dev.outrider.jdbc.Database;
+import dev.outrider.task.TaskHandlers;
+import dev.outrider.task.TaskListener;
+import io.micrometer.observation.ObservationRegistry;
+import java.net.InetSocketAddress;
+import java.net.URI;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.util.Base64;
+import java.util.List;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Conditional;
+
+/** Configures the child process, and the listener through which it runs tasks. */
+@AutoConfiguration(after = OutriderAutoConfiguration.class)
+@EnableConfigurationProperties({OutriderEmbeddedProperties.class, OutriderTaskProperties.class})
+public class OutriderEmbeddedAutoConfiguration {
+  /** A bean of this name marks the context of a test, in which nothing starts by itself. */
+  public static final String TEST_MARKER = "outriderTestContext";
+
+  @Bean
+  @Conditional(EmbeddedCondition.OrListen.class)
+  TaskListener outriderTaskListener(
+      TaskHandlers handlers, OutriderTaskProperties tasks, ApplicationContext context,
+      ObjectProvider<ObservationRegistry> observations) {
+    long maxBody = tasks.getMaxBody().toBytes();
+    var options = EmbeddedCondition.isEnabled(context.getEnvironment())
+        ? new TaskListener.Options(
+            new InetSocketAddress("127.0.0.1", 0), List.of(newSecret()), maxBody, false)
+        : new TaskListener.Options(
+            address(tasks), tasks.getSecrets(), maxBody, !context.containsBean(TEST_MARKER));
+    return new TaskListener(
+        handlers, options, observations.getIfUnique(() -> ObservationRegistry.NOOP));
+  }
+
+  private static String newSecret() {
+    byte[] key = new byte[32];
+    new SecureRandom().nextBytes(key);
+    return "whsec_" + Base64.getEncoder().encodeToString(key);
+  }
+
+  private static InetSocketAddress address(OutriderTaskProperties tasks) {
+    if (!tasks.getListen().matches("[\\w.\\[\\]:-]*:\\d{1,5}") || tasks.getSecrets().isEmpty()) {
+      throw new IllegalStateException("outrider.tasks.listen must be HOST:PORT, such as"
+          + " 0.0.0.0:8081, and requires outrider.tasks.secrets");
+    }
+    URI uri = URI.create("//" + tasks.getListen().replaceFirst("^:", "0.0.0.0:"));
+    return new InetSocketAddress(uri.getHost(), uri.getPort());
+  }
+
+  @Bean
+  @Conditional(EmbeddedCondition.class)
+  EmbeddedOutrider outriderEmbedded(
+      ApplicationContext context, OutriderEmbeddedProperties embedded, TaskListener listener,
+      ObjectProvider<Database> database) {
+    Path named = embedded.getBinary() == null ? null : Path.of(embedded.getBinary());
+    return new EmbeddedOutrider(
+        new Binary(named, Path.of(embedded.getDirectory())),
+        new ChildSettings(context, embedded, listener, database::getObject),
+        embedded.getStartTimeout(), !context.containsBean(TEST_MARKER));
+  }
+}

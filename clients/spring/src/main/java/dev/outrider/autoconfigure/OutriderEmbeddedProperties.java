@@ -1,0 +1,108 @@
+package dev.outrider.autoconfigure;
+
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.context.properties.ConfigurationProperties;
+
+/** The settings for the child process. */
+@ConfigurationProperties("outrider.embedded")
+public class OutriderEmbeddedProperties {
+  /** Whether to run Outrider as a child process. Default: true with the embedded package. */
+  private @Nullable Boolean enabled;
+
+  /** Path of the binary to run instead of the packaged one. */
+  private @Nullable String binary;
+
+  /** Where a private directory for the binary is created. Default: java.io.tmpdir. */
+  private String directory = System.getProperty("java.io.tmpdir");
+
+  /** Configuration file with further settings, such as classpath:outrider.yaml. */
+  private @Nullable String file;
+
+  /** Address of the web console, such as 127.0.0.1:9478. Default: no console. */
+  private String console = "";
+
+  /** JDBC URL for the child. Default: that of the data source. */
+  private @Nullable String url;
+
+  /** Database login of the child. Default: that of the data source. */
+  private @Nullable String username;
+
+  /** Password of that login. */
+  private String password = "";
+
+  /** Time that the child has to become ready. */
+  private Duration startTimeout = Duration.ofSeconds(60);
+
+  public @Nullable Boolean getEnabled() {
+    return enabled;
+  }
+
+  public void setEnabled(@Nullable Boolean enabled) {
+    this.enabled = enabled;
+  }
+
+  public @Nullable String getBinary() {
+    return binary;
+  }
+
+  public void setBinary(@Nullable String binary) {
+    this.binary = binary;
+  }
+
+  public String getDirectory() {
+    return directory;
+  }
+
+  public void setDirectory(String directory) {
+    this.directory = directory;
+  }
+
+  public @Nullable String getFile() {
+    return file;
+  }
+
+  public void setFile(@Nullable String file) {
+    this.file = file;
+  }
+
+  public String getConsole() {
+    return console;
+  }
+
+  public void setConsole(String console) {
+    this.console = console;
+  }
+
+  public @Nullable String getUrl() {
+    return url;
+  }
+
+  public void setUrl(@Nullable String url) {
+    this.url = url;
+  }
+
+  public @Nullable String getUsername() {
+    return username;
+  }
+
+  public void setUsername(@Nullable String username) {
+    this.username = username;
+  }
+
+  public String getPassword() {
+    return password;
+  }
+
+  public void setPassword(String password) {
+    this.password = password;
+  }
+
+  public Duration getStartTimeout() {
+    return startTimeout;
+  }
+
+  public void setStartTimeout(Duration startTimeout) {
+    this.startTimeout = startTimeout;
+  }
+}

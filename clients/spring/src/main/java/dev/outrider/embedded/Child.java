@@ -1,0 +1,153 @@
+package dev.outrider.embedded;
+
+import dev.outrider.internal.Json;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.Writer;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+
+/** One process of {@code outrider embedded}. It ends when its input does, so also with the JVM. */
+final class Child {
+  private static final Log LOG = LogFactory.getLog("dev.outrider.relay");
+  private static final int MAX_KEPT_LINES = 200;
+  private static final Duration STOP_MARGIN = Duration.ofSeconds(5);
+
+  private final Path binary;
+  private final Process process;
+  private final Writer input;
+  private final BiConsumer<String, String> listener;
+  /** The time that it needs to stop. */
+  private final CompletableFuture<Duration> ready = new CompletableFuture<>();
+  /** The exit code, after all output has been read. */
+  private final CompletableFuture<Integer> ended = new CompletableFuture<>();
+  private final List<String> failure = new CopyOnWriteArrayList<>();
+  private final List<String> otherOutput = new CopyOnWriteArrayList<>();
+
+  /** Starts the process. The listener gets the kind and text of the messages that are no logs. */
+  Child(Path binary, Map<String, Object> settings, BiConsumer<String, String> listener) {
+    this.binary = binary;
+    this.listener = listener;
+    try {
+      process = new ProcessBuilder(binary.toString(), "embedded").redirectErrorStream(true).start();
+    } catch (IOException e) {
+      throw new IllegalStateException(e.getMessage() + "; " + Binary.DIRECTORY_REMEDY, e);
+    }
+    input = process.outputWriter(StandardCharsets.UTF_8);
+    inBackground("outrider-output", this::read);
+    inBackground("outrider-input", () -> send(settings)); // a hung process does not read
+  }
+
+  static void inBackground(String name, Runnable work) {
+    var thread = new Thread(work, name);
+    thread.setDaemon(true);
+    thread.start();
+  }
+
+  private void read() {
+    try (BufferedReader output = process.inputReader(StandardCharsets.UTF_8)) {
+      for (String line = output.readLine(); line != null; line = output.readLine()) {
+        receive(line);
+      }
+    } catch (IOException e) {
+      LOG.debug("the output of Outrider has ended", e);
+    } finally {
+      ended.complete(process.onExit().join().exitValue());
+    }
+  }
+
+  private void receive(String line) {
+    String[] parts = line.split(" ", 2);
+    String text = parts.length == 2 ? parts[1] : "";
+    switch (parts[0]) {
+      case "debug" -> LOG.debug(text);
+      case "info" -> LOG.info(text);
+      case "warn" -> LOG.warn(text);
+      case "error" -> LOG.error(text);
+      case "ready" -> ready.complete(Duration.ofMillis(Long.parseLong(text)));
+      case "failed" -> failure.add(text);
+      case "config", "sent", "remaining", "failure", "settled" -> listener.accept(parts[0], text);
+      default -> {
+        if (otherOutput.size() < MAX_KEPT_LINES) {
+          otherOutput.add(line);
+        }
+      }
+    }
+  }
+
+  /** Sends a message. If the process has ended, {@link #ended} reports that. */
+  void send(Map<String, Object> message) {
+    try {
+      input.write(Json.of(message) + "\n");
+      input.flush();
+    } catch (IOException e) {
+      LOG.debug("Outrider does not read its input", e);
+    }
+  }
+
+  /** Waits until it delivers, or has ended successfully. Otherwise it ends it, and throws. */
+  void awaitStart(Duration timeout) {
+    CompletableFuture.anyOf(ready, ended)
+        .completeOnTimeout(null, timeout.toMillis(), TimeUnit.MILLISECONDS).join();
+    if (ready.isDone() || ended.getNow(-1) == 0) {
+      return;
+    }
+    String problem = ended.isDone()
+        ? describeEnd()
+        : "it was not ready within outrider.embedded.start-timeout (" + timeout.toSeconds()
+            + " s)\n" + String.join("\n", otherOutput);
+    process.destroyForcibly().onExit().join();
+    throw new IllegalStateException("Outrider did not start: " + problem.strip() + "\n(starter "
+        + Objects.requireNonNullElse(Child.class.getPackage().getImplementationVersion(), "devel")
+        + "; " + binary + " is " + binaryVersion() + ")");
+  }
+
+  private String binaryVersion() {
+    try {
+      Process asked = new ProcessBuilder(binary.toString(), "version").start();
+      asked.onExit().completeOnTimeout(asked, 5, TimeUnit.SECONDS).join();
+      asked.toHandle().destroyForcibly();
+      byte[] text = asked.getInputStream().readNBytes(asked.getInputStream().available());
+      return new String(text, StandardCharsets.UTF_8).lines().findFirst().orElse("unknown");
+    } catch (IOException e) {
+      return "unknown";
+    }
+  }
+
+  CompletableFuture<Integer> ended() {
+    return ended;
+  }
+
+  /** Returns why a process that has ended did so. */
+  String describeEnd() {
+    return failure.isEmpty()
+        ? "exit code " + ended.join() + "\n" + String.join("\n", otherOutput)
+        : String.join("\n", failure);
+  }
+
+  /** Lets deliveries in progress finish, and ends a process that does not stop in time. */
+  void stop() {
+    inBackground("outrider-input", () -> {
+      try {
+        input.close();
+      } catch (IOException e) {
+        LOG.debug("Outrider has already ended", e);
+      }
+    });
+    long limit = ready.getNow(Duration.ZERO).plus(STOP_MARGIN).toMillis();
+    if (ended.copy().completeOnTimeout(-1, limit, TimeUnit.MILLISECONDS).join() == -1) {
+      LOG.warn("Outrider did not stop in time, and is ended; unconfirmed work is repeated");
+      process.destroyForcibly().onExit().join();
+    }
+  }
+}

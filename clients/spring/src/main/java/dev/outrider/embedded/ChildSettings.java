@@ -1,0 +1,113 @@
+package dev.outrider.embedded;
+
+import dev.outrider.autoconfigure.OutriderEmbeddedProperties;
+import dev.outrider.autoconfigure.OutriderProperties;
+import dev.outrider.jdbc.Database;
+import dev.outrider.jdbc.PayloadColumn;
+import dev.outrider.task.TaskListener;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.Supplier;
+import org.springframework.boot.context.properties.bind.Bindable;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.context.ApplicationContext;
+import org.springframework.core.io.FileSystemResourceLoader;
+import org.springframework.core.io.Resource;
+import org.springframework.util.ClassUtils;
+
+/** Describes the application to the child, which derives its configuration from that. */
+public final class ChildSettings {
+  private final ApplicationContext context;
+  private final OutriderEmbeddedProperties embedded;
+  private final TaskListener listener;
+  private final Supplier<Database> database;
+  private final Map<String, String> properties = new HashMap<>();
+
+  /** Reads the properties. The beans are read when a child starts. */
+  public ChildSettings(
+      ApplicationContext context, OutriderEmbeddedProperties embedded, TaskListener listener,
+      Supplier<Database> database) {
+    this.context = context;
+    this.embedded = embedded;
+    this.listener = listener;
+    this.database = database;
+    for (String block : List.of("destinations", "worker", "retention")) {
+      Binder.get(context.getEnvironment())
+          .bind("outrider." + block, Bindable.mapOf(String.class, String.class))
+          .orElse(Map.of())
+          .forEach((key, value) -> properties.put(block + "." + key, value));
+    }
+  }
+
+  boolean isEmpty() {
+    return listener.handlers().isEmpty() && !mayHaveDestinations();
+  }
+
+  private boolean mayHaveDestinations() {
+    return embedded.getFile() != null
+        || properties.keySet().stream().anyMatch(key -> key.startsWith("destinations."));
+  }
+
+  /** Returns a value that changes with the password, without using the database. */
+  Object login() {
+    return new DataSourceSettings(database.get(), embedded).connection();
+  }
+
+  Map<String, Object> database() {
+    return new DataSourceSettings(database.get(), embedded).describe();
+  }
+
+  /** Returns the first message. Unless the mode is print, it starts the listener. */
+  Map<String, Object> forMode(String mode) {
+    OutriderProperties outrider = context.getBean(OutriderProperties.class);
+    var settings = new HashMap<String, Object>(Map.of(
+        "mode", mode,
+        "database", database(),
+        "schema", Objects.requireNonNullElse(database.get().schema(), ""),
+        "create_tables", outrider.getMigrations().isEnabled(),
+        "json_payload", outrider.getPayloadColumn() == PayloadColumn.JSON,
+        "properties", properties,
+        "console", embedded.getConsole(),
+        "directory", embedded.getDirectory()));
+    if (!listener.handlers().isEmpty()) {
+      settings.put("tasks", Map.of("url", "http://" + taskAddress(mode) + "/outrider/tasks",
+          "secret", listener.secret(), "handlers", listener.handlers()));
+    }
+    if (mayHaveDestinations() && !mode.equals("test") && ClassUtils.isPresent(
+        "org.springframework.kafka.core.ProducerFactory", context.getClassLoader())) {
+      settings.put("kafka", KafkaSettings.describe(context));
+    }
+    if (embedded.getFile() != null) {
+      addFile(settings, embedded.getFile());
+    }
+    return settings;
+  }
+
+  private String taskAddress(String mode) {
+    if (mode.equals("print")) {
+      return context.getEnvironment().getProperty("outrider.tasks.listen", "127.0.0.1:8081")
+          .replaceFirst("^(0\\.0\\.0\\.0|\\[::])?:", "127.0.0.1:");
+    }
+    listener.start();
+    return "127.0.0.1:" + listener.port();
+  }
+
+  private void addFile(Map<String, Object> settings, String location) {
+    var loader = new FileSystemResourceLoader();
+    loader.setClassLoader(context.getClassLoader());
+    Resource file = loader.getResource(location.startsWith("/") ? "file:" + location : location);
+    try {
+      settings.put("file_text", file.getContentAsString(StandardCharsets.UTF_8));
+      settings.put("file_name", location.startsWith("classpath:")
+          ? Objects.requireNonNull(file.getFilename())
+          : file.getFile().getPath());
+    } catch (IOException e) {
+      throw new UncheckedIOException("cannot read outrider.embedded.file: " + e.getMessage(), e);
+    }
+  }
+}

@@ -1,0 +1,155 @@
+package dev.outrider.embedded;
+
+import dev.outrider.task.TaskListener;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
+import org.springframework.context.SmartLifecycle;
+
+/** Keeps a child process running while the application does. */
+public final class EmbeddedOutrider implements SmartLifecycle {
+  private static final Log LOG = LogFactory.getLog(EmbeddedOutrider.class);
+  private static final long MAX_PAUSE_SECONDS = 30;
+
+  private final Binary binary;
+  private final ChildSettings settings;
+  private final Duration startTimeout;
+  private final boolean autoStartup;
+  private volatile @Nullable Supervision supervision;
+
+  /** Creates an instance that is not started. */
+  public EmbeddedOutrider(
+      Binary binary, ChildSettings settings, Duration startTimeout, boolean autoStartup) {
+    this.binary = binary;
+    this.settings = settings;
+    this.startTimeout = startTimeout;
+    this.autoStartup = autoStartup;
+  }
+
+  /** Returns the equivalent outrider.yaml. */
+  public String configuration() {
+    var text = new StringBuilder();
+    new Child(binary.locate(), settings.forMode("print"), (kind, line) -> text.append(line + "\n"))
+        .awaitStart(startTimeout);
+    return text.toString();
+  }
+
+  @Override
+  public void start() {
+    if (settings.isEmpty()) {
+      LOG.warn("Nothing is delivered: the application has no @TaskHandler, and neither"
+          + " outrider.destinations.NAME.to nor outrider.embedded.file is set");
+    } else {
+      start("run", (kind, text) -> {});
+    }
+  }
+
+  /** Starts a child, and waits until it is ready. The listener gets its messages. */
+  public synchronized void start(String mode, BiConsumer<String, String> listener) {
+    if (supervision == null) {
+      var started = new Supervision(mode, listener);
+      Child.inBackground("outrider-supervisor", started::watch);
+      supervision = started;
+    }
+  }
+
+  /** Sends a message to the running child. */
+  public void send(Map<String, Object> message) {
+    Supervision current = supervision;
+    if (current != null) {
+      current.child.send(message);
+    }
+  }
+
+  @Override
+  public synchronized void stop() {
+    Supervision current = supervision;
+    if (current != null) {
+      current.stop();
+      supervision = null;
+    }
+  }
+
+  @Override
+  public boolean isRunning() {
+    return supervision != null;
+  }
+
+  @Override
+  public boolean isAutoStartup() {
+    return autoStartup;
+  }
+
+  /** Stops before the handlers, so that running tasks finish. */
+  @Override
+  public int getPhase() {
+    return TaskListener.PHASE + 1;
+  }
+
+  /** Replaces a child that ends, and passes on a new password. */
+  private final class Supervision {
+    private final String mode;
+    private final BiConsumer<String, String> listener;
+    private final CountDownLatch stopping = new CountDownLatch(1);
+    private volatile Child child;
+    private Object login = settings.login();
+
+    Supervision(String mode, BiConsumer<String, String> listener) {
+      this.mode = mode;
+      this.listener = listener;
+      child = new Child(binary.locate(), settings.forMode(mode), listener);
+      child.awaitStart(startTimeout);
+    }
+
+    void watch() {
+      long pause = 1;
+      while (!stopsWithin(pause)) {
+        try {
+          if (child.ended().isDone()) {
+            restart();
+          } else if (!login.equals(settings.login())) {
+            login = settings.login();
+            child.send(Map.of("database", settings.database()));
+          }
+          pause = 1;
+        } catch (RuntimeException e) {
+          pause = Math.min(2 * pause, MAX_PAUSE_SECONDS);
+          if (stopping.getCount() > 0) {
+            LOG.error(e.getMessage() + "\nTrying again in " + pause + " s");
+          }
+        }
+      }
+    }
+
+    private void restart() {
+      synchronized (this) {
+        if (stopping.getCount() == 0) {
+          return;
+        }
+        LOG.warn("Starting Outrider again, because it has ended: " + child.describeEnd().strip());
+        login = settings.login();
+        child = new Child(binary.locate(), settings.forMode(mode), listener);
+      }
+      child.awaitStart(startTimeout);
+    }
+
+    private boolean stopsWithin(long seconds) {
+      try {
+        return stopping.await(seconds, TimeUnit.SECONDS);
+      } catch (InterruptedException e) {
+        LOG.warn("Outrider is no longer supervised", e);
+        return true;
+      }
+    }
+
+    synchronized void stop() {
+      stopping.countDown();
+      child.stop();
+    }
+  }
+}

@@ -1,0 +1,168 @@
+package dev.outrider.task;
+
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
+import io.micrometer.observation.Observation;
+import io.micrometer.observation.ObservationRegistry;
+import io.micrometer.observation.transport.ReceiverContext;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.InetSocketAddress;
+import java.time.Clock;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
+import org.springframework.context.SmartLifecycle;
+import org.springframework.scheduling.concurrent.CustomizableThreadFactory;
+
+/**
+ * Serves tasks on an address of its own, with the JDK's HTTP server. It needs no web framework, and
+ * no filter of the application applies to it.
+ */
+public final class TaskListener implements SmartLifecycle {
+  /** Starts before the web server, and stops after its requests have ended. */
+  public static final int PHASE = DEFAULT_PHASE - 4096;
+
+  private static final Log LOG = LogFactory.getLog(TaskListener.class);
+  private static final int BACKLOG = 1024;
+  private static final int STOP_SECONDS = 10;
+
+  /**
+   * How a listener serves.
+   *
+   * @param maxBody the maximum size of a request body in bytes
+   * @param autoStartup whether it starts with the application context
+   */
+  public record Options(
+      InetSocketAddress address, List<String> secrets, long maxBody, boolean autoStartup) {
+    @Override
+    public String toString() {
+      return address.toString();
+    }
+  }
+
+  private record Running(HttpServer server, ExecutorService threads) {}
+
+  private final TaskHandlers handlers;
+  private final Options options;
+  private final ObservationRegistry observations;
+  private final TaskProtocol protocol;
+  private volatile @Nullable Running running;
+
+  /** Creates a listener that is not started. */
+  public TaskListener(TaskHandlers handlers, Options options, ObservationRegistry observations) {
+    this.handlers = handlers;
+    this.options = options;
+    this.observations = observations;
+    protocol = new TaskProtocol(handlers, new WebhookVerifier(options.secrets(), Clock.systemUTC()),
+        TaskProtocol.checkMaxBody(options.maxBody()));
+  }
+
+  /** Returns the type of each handler, with its schedule if it has one. */
+  public List<Map<String, Object>> handlers() {
+    var byType = new TreeMap<String, Map<String, Object>>();
+    handlers.types().forEach(type -> byType.put(type, Map.of("type", type)));
+    handlers.schedules().forEach(schedule -> byType.put(schedule.type(), schedule.entry()));
+    return List.copyOf(byType.values());
+  }
+
+  /** Returns the first secret. */
+  public String secret() {
+    return options.secrets().get(0);
+  }
+
+  /** Returns the port of a started listener. */
+  public int port() {
+    return Objects.requireNonNull(running, "not started").server().getAddress().getPort();
+  }
+
+  @Override
+  public synchronized void start() {
+    if (running != null) {
+      return;
+    }
+    // The server sends a body after its headers, which would otherwise wait for an acknowledgment.
+    System.getProperties().putIfAbsent("sun.net.httpserver.nodelay", "true");
+    HttpServer server;
+    try {
+      server = HttpServer.create(options.address(), BACKLOG);
+    } catch (IOException e) {
+      throw new UncheckedIOException("cannot listen for tasks on " + options.address(), e);
+    }
+    var threads = new CustomizableThreadFactory("outrider-task-");
+    threads.setDaemon(true);
+    ExecutorService executor = Executors.newCachedThreadPool(threads);
+    server.setExecutor(executor);
+    server.createContext("/", this::serve);
+    server.start();
+    running = new Running(server, executor);
+    LOG.info("Serving the task types " + handlers.types() + " on " + server.getAddress());
+  }
+
+  private void serve(HttpExchange exchange) throws IOException {
+    try (exchange) {
+      var headers = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
+      exchange.getRequestHeaders().forEach((name, values) -> headers.put(name, values.get(0)));
+      TaskResponse answer = observation(headers).observeChecked(
+          () -> protocol.serve(exchange.getRequestMethod(), headers, exchange.getRequestBody()));
+      byte[] body = answer.bytes();
+      answer.allHeaders().forEach(exchange.getResponseHeaders()::set);
+      exchange.sendResponseHeaders(answer.status(), body.length == 0 ? -1 : body.length);
+      if (body.length > 0) {
+        exchange.getResponseBody().write(body);
+      }
+    }
+  }
+
+  /** Continues the trace of the code that enqueued the task. */
+  private Observation observation(Map<String, String> headers) {
+    String type = WebhookVerifier.decode(headers.getOrDefault("Outrider-Type", "-"));
+    if (!handlers.types().contains(type)) {
+      return Observation.NOOP;
+    }
+    var context = new ReceiverContext<Map<String, String>>(Map::get);
+    context.setCarrier(headers);
+    return Observation.createNotStarted("outrider.task", () -> context, observations)
+        .lowCardinalityKeyValue("type", type);
+  }
+
+  /** Lets running handlers finish for ten seconds, and then interrupts them. */
+  @Override
+  public synchronized void stop() {
+    Running stopping = running;
+    if (stopping == null) {
+      return;
+    }
+    running = null;
+    stopping.threads().shutdown();
+    try {
+      stopping.threads().awaitTermination(STOP_SECONDS, TimeUnit.SECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    stopping.server().stop(0);
+    stopping.threads().shutdownNow();
+  }
+
+  @Override
+  public boolean isRunning() {
+    return running != null;
+  }
+
+  @Override
+  public boolean isAutoStartup() {
+    return options.autoStartup();
+  }
+
+  @Override
+  public int getPhase() {
+    return PHASE;
+  }
+}

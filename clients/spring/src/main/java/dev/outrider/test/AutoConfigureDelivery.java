@@ -1,0 +1,20 @@
+package dev.outrider.test;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Inherited;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+import org.springframework.context.annotation.Import;
+
+/**
+ * Runs Outrider during the tests of a SpringBootTest class, and adds a {@link Delivery} bean. Tasks
+ * reach their handlers. Events reach that bean instead of their destinations.
+ */
+@Target(ElementType.TYPE)
+@Retention(RetentionPolicy.RUNTIME)
+@Documented
+@Inherited
+@Import(Delivery.class)
+public @interface AutoConfigureDelivery {}

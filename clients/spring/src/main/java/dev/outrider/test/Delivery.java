@@ -1,0 +1,107 @@
+package dev.outrider.test;
+
+import dev.outrider.PayloadCodec;
+import dev.outrider.embedded.EmbeddedOutrider;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** Waits for the work that a test has committed, and shows what was sent. */
+public final class Delivery {
+  private static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(30);
+  /** The wait for the work of earlier tests, which is ignored afterward. */
+  private static final Duration EARLIER_TIMEOUT = Duration.ofSeconds(2);
+
+  private final EmbeddedOutrider outrider;
+  private final PayloadCodec codec;
+  private final List<String> sent = new CopyOnWriteArrayList<>();
+  private final List<String> remaining = new CopyOnWriteArrayList<>();
+  private final List<String> failures = new CopyOnWriteArrayList<>();
+  private volatile CompletableFuture<Boolean> settled = new CompletableFuture<>();
+
+  Delivery(ObjectProvider<EmbeddedOutrider> outrider, PayloadCodec codec) {
+    this.outrider = outrider.getIfAvailable(() -> {
+      throw new IllegalStateException("@AutoConfigureDelivery requires @SpringBootTest and embedded"
+          + " mode: add outrider-spring-boot-embedded, and keep outrider.embedded.enabled");
+    });
+    this.codec = codec;
+  }
+
+  void begin() {
+    outrider.start("test", this::receive);
+    ask(EARLIER_TIMEOUT, true);
+    sent.clear();
+    failures.clear();
+  }
+
+  void end() {
+    outrider.stop();
+  }
+
+  private void receive(String kind, String text) {
+    switch (kind) {
+      case "sent" -> sent.add(text);
+      case "remaining" -> remaining.add(text);
+      case "failure" -> failures.add(text);
+      default -> settled.complete(true);
+    }
+  }
+
+  private synchronized void ask(Duration timeout, boolean begin) {
+    remaining.clear();
+    failures.clear();
+    settled = new CompletableFuture<>();
+    outrider.send(Map.of("await_ms", timeout.toMillis(), "begin", begin));
+    long limit = timeout.plus(DEFAULT_TIMEOUT).toMillis();
+    if (!settled.completeOnTimeout(false, limit, TimeUnit.MILLISECONDS).join()) {
+      throw new IllegalStateException("Outrider does not answer; see the log");
+    }
+  }
+
+  /** Like {@link #await(Duration)}, for 30 seconds. */
+  public Delivery await() {
+    return await(DEFAULT_TIMEOUT);
+  }
+
+  /**
+   * Waits until every committed task and event has finished or failed. It skips the delays of
+   * retries and deferrals, and ignores work that is scheduled for later.
+   *
+   * @throws AssertionError after the timeout, with the rows that remain
+   */
+  public Delivery await(Duration timeout) {
+    if (TransactionSynchronizationManager.isActualTransactionActive()) {
+      throw new IllegalStateException(
+          "Outrider delivers only what is committed; remove @Transactional from the test");
+    }
+    ask(timeout, false);
+    if (!remaining.isEmpty()) {
+      throw new AssertionError("Unfinished after " + timeout.toMillis() + " ms:\n  "
+          + String.join("\n  ", remaining));
+    }
+    return this;
+  }
+
+  /** Describes the tasks and events that had failed for good at the last {@link #await}. */
+  public List<String> failures() {
+    return List.copyOf(failures);
+  }
+
+  /** Returns the events that were sent during this test method, once for each destination. */
+  public List<SentEvent> events() {
+    return sent.stream().map(line -> new SentEvent(line, codec)).toList();
+  }
+
+  /** Returns the decoded payloads of the events whose type is that of the class. */
+  public <T> List<T> events(Class<T> type) {
+    return events().stream()
+        .filter(event -> event.getType().equals(type.getSimpleName()))
+        .map(event -> event.payload(type))
+        .toList();
+  }
+}

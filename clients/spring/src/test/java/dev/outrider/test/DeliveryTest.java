@@ -1,0 +1,98 @@
+package dev.outrider.test;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.outrider.Outbox;
+import dev.outrider.Task;
+import dev.outrider.TestDatabase;
+import dev.outrider.embedded.EmbeddedOutrider;
+import dev.outrider.task.TaskContext;
+import dev.outrider.task.TaskHandler;
+import dev.outrider.task.TaskOutcome;
+import java.math.BigDecimal;
+import java.time.Duration;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.test.context.SpringBootTest;
+import org.springframework.test.context.DynamicPropertyRegistry;
+import org.springframework.test.context.DynamicPropertySource;
+import org.springframework.transaction.support.TransactionTemplate;
+
+@SpringBootTest(classes = DeliveryTest.Application.class, webEnvironment = SpringBootTest.WebEnvironment.NONE,
+    properties = {"outrider.migrations.enabled=true", "outrider.destinations.orders.to={aggregate_type}-events", "outrider.worker.retry-delay=1h",
+        "outrider.worker.every=1h"})
+@AutoConfigureDelivery
+class DeliveryTest {
+  private static TestDatabase db;
+  @Autowired Delivery delivery;
+  @Autowired Outbox outbox;
+  @Autowired TransactionTemplate transaction;
+
+  record Charge(BigDecimal amount) {}
+
+  record Charged(BigDecimal amount, int attempt) {}
+
+  @EnableAutoConfiguration
+  static class Application {
+    @Autowired Outbox outbox;
+    @Autowired TransactionTemplate transaction;
+
+    @TaskHandler
+    TaskOutcome charge(Charge charge, TaskContext task) {
+      if (charge.amount().signum() < 0) {
+        return TaskOutcome.fail("negative");
+      }
+      if (task.attempt() < 3) {
+        return TaskOutcome.retry("not yet");
+      }
+      transaction.executeWithoutResult(status -> outbox.publish("order", 7, new Charged(charge.amount(), task.attempt())));
+      return TaskOutcome.complete();
+    }
+  }
+
+  @DynamicPropertySource
+  static void configure(DynamicPropertyRegistry registry) {
+    db = TestDatabase.empty(TestDatabase.Server.POSTGRES);
+    db.register(registry);
+    registry.add("outrider.embedded.binary", () -> TestDatabase.environment("OUTRIDER_BIN"));
+  }
+
+  @BeforeAll
+  static void noChildStartsWithTheContext(@Autowired EmbeddedOutrider outrider) {
+    assertThat(outrider.isRunning()).isFalse();
+  }
+
+  @AfterAll
+  static void dropDatabase(@Autowired EmbeddedOutrider outrider) {
+    outrider.stop();
+    db.close();
+  }
+
+  private void enqueue(Task task) {
+    transaction.executeWithoutResult(status -> outbox.enqueue(task));
+  }
+
+  @Test
+  void skipsRetryDelaysAndIgnoresLaterWork() {
+    enqueue(Task.of(new Charge(new BigDecimal("12.50"))));
+    enqueue(Task.of(new Charge(BigDecimal.ONE)).delay(Duration.ofHours(1)));
+    enqueue(Task.of(new Charge(BigDecimal.ONE.negate())));
+
+    assertThat(delivery.await().events(Charged.class)).containsExactly(new Charged(new BigDecimal("12.50"), 3));
+    assertThat(delivery.events()).map(event -> event.getTo() + " " + event.getKey()).containsExactly("order-events 7");
+    assertThat(delivery.failures()).singleElement().asString().contains("task Charge", "negative");
+  }
+
+  @Test
+  void namesWhatRemainsAndHidesItFromLaterTests() {
+    enqueue(Task.of("Unhandled", null));
+    assertThatThrownBy(() -> delivery.await(Duration.ofMillis(100))).hasMessageContaining("task Unhandled").hasMessageContaining("is queued");
+    delivery.begin();
+    assertThat(delivery.await().events()).isEmpty();
+    assertThatThrownBy(() -> transaction.executeWithoutResult(status -> delivery.await())).hasMessageContaining("@Transactional");
+  }
+}
