@@ -20,7 +20,7 @@
   <dependencies>
     <dependency>
       <groupId>io.github.outrider-dev</groupId>
-      <artifactId>outrider-spring-boot-starter</artifactId>
+      <artifactId>outrider-spring-boot-embedded</artifactId>
       <version>0.1.0</version>
     </dependency>
     <dependency>
@@ -30,6 +30,11 @@
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-data-jpa</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-test</artifactId>
+      <scope>test</scope>
     </dependency>
   </dependencies>
 

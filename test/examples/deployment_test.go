@@ -2,7 +2,9 @@ package examples
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -29,7 +31,7 @@ type deployment struct {
 	env     []string
 }
 
-// deploy uses the application in dir, and its outrider.yaml.
+// deploy uses the application in dir, and its outrider.yaml if it has one.
 func deploy(t testing.TB, dir string, database func(testing.TB) string) *deployment {
 	t.Helper()
 	d := &deployment{TB: t, dir: dir}
@@ -44,7 +46,9 @@ func deploy(t testing.TB, dir string, database func(testing.TB) string) *deploym
 	t.Cleanup(func() { d.db.Close() })
 
 	text, err := os.ReadFile(filepath.Join(dir, "outrider.yaml"))
-	d.must(err)
+	if !errors.Is(err, fs.ErrNotExist) {
+		d.must(err)
+	}
 	file, port := filepath.Join(t.TempDir(), "outrider.yaml"), testdb.AssignedPort(t)
 	d.must(os.WriteFile(file, append(text, "listen: 127.0.0.1:0\n"...), 0o600))
 	d.address = fmt.Sprint("127.0.0.1:", port)

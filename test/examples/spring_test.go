@@ -7,7 +7,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -21,15 +24,53 @@ import (
 
 var installSpring = installer("spring")
 
-func (d *deployment) startSpring(args ...string) process {
-	d.Helper()
+// deploySpring configures only the data source, from which the application derives the rest.
+func deploySpring(t testing.TB, name string, database func(testing.TB) string) *deployment {
+	t.Helper()
+	d := deploy(t, filepath.Join(installSpring(t), name), database)
 	u, err := url.Parse(d.dsn)
 	d.must(err)
 	password, _ := u.User.Password()
 	driver := map[string]string{"mysql": "mysql", "postgres": "postgresql", "postgresql": "postgresql"}[u.Scheme]
-	return d.startApplication("java", append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.timezone=Asia/Seoul",
-		"-jar", "target/" + filepath.Base(d.dir) + ".jar", "--spring.datasource.url=jdbc:" + driver + "://" + u.Host + u.Path,
-		"--spring.datasource.username=" + u.User.Username(), "--spring.datasource.password=" + password}, args...)...)
+	d.env = append(d.env, "SPRING_DATASOURCE_URL=jdbc:"+driver+"://"+u.Host+u.Path, "SPRING_DATASOURCE_USERNAME="+u.User.Username(),
+		"SPRING_DATASOURCE_PASSWORD="+password, "OUTRIDER_EMBEDDED_DIRECTORY="+t.TempDir())
+	return d
+}
+
+func (d *deployment) javaArguments(args ...string) []string {
+	return append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.timezone=Asia/Seoul", "-jar", "target/" + filepath.Base(d.dir) + ".jar"}, args...)
+}
+
+func (d *deployment) startSpring(args ...string) process {
+	d.Helper()
+	return d.startApplication("java", d.javaArguments(args...)...)
+}
+
+// child returns the process that an application has started.
+func (d *deployment) child(app process) (child *os.Process) {
+	d.Helper()
+	d.until("the application has a child", func() bool {
+		lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", app.Process.Pid))
+		d.must(err)
+		for _, list := range lists {
+			text, _ := os.ReadFile(list) // the thread can have ended
+			if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+				child, err = os.FindProcess(pid)
+				d.must(err)
+			}
+		}
+		return child != nil
+	})
+	return child
+}
+
+// runDeliveryTest runs the application's own test.
+func (d *deployment) runDeliveryTest() {
+	d.Helper()
+	p := d.start("mvn", "--batch-mode", "--quiet", "-DfailIfNoTests", "surefire:test")
+	if <-p.exited; !p.ProcessState.Success() {
+		d.Fatal("the delivery test failed")
+	}
 }
 
 // classifier is an API that charges once per idempotency key.
@@ -56,12 +97,13 @@ func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "about %s", site)
 }
 
-// killDuringCall kills the process that start returns, while the API has not yet responded.
-func (c *classifier) killDuringCall(d *deployment, start func() process) {
+// killDuringCall calls kill while the API has not yet responded to one of the calls that follow start.
+func (c *classifier) killDuringCall(d *deployment, start, kill func()) {
 	c.mu.Lock()
 	call := c.calls + 5
-	c.during[call] = start().kill
+	c.during[call] = kill
 	c.mu.Unlock()
+	start()
 	d.until("the kill", func() bool {
 		calls, _ := c.totals()
 		return calls >= call
@@ -74,31 +116,75 @@ func (c *classifier) totals() (calls, charges int) {
 	return c.calls, len(c.charges)
 }
 
-func TestSpringWebsites(t *testing.T) {
-	t.Parallel()
-	const sites, tasks = 30, "outbox_tasks"
-	d := deploy(t, filepath.Join(installSpring(t), "websites"), testdb.MySQL)
+func deployWebsites(t testing.TB) (*deployment, *classifier) {
+	t.Helper()
+	d := deploySpring(t, "websites", testdb.MySQL)
 	api := &classifier{charges: map[string]bool{}, during: map[int]func(){}}
 	server := httptest.NewServer(api)
 	t.Cleanup(server.Close)
-	d.env = append(d.env, "CLASSIFIER_URL="+server.URL, "EVERY=10ms", "RETRY_DELAY=100ms")
-	app := d.startSpring()
-	d.migrate()
-	d.requiresSignature("/outrider/tasks")
-	for i := range sites {
+	d.env = append(d.env, "CLASSIFIER_URL="+server.URL, "OUTRIDER_WORKER_EVERY=10ms")
+	return d, api
+}
+
+func (d *deployment) addWebsites(from, to int) {
+	for i := from; i < to; i++ {
 		d.post(http.StatusOK, fmt.Sprintf("/websites?url=site-%d.example", i), "")
 	}
-	d.post(http.StatusConflict, "/websites?url=site-0.example", "")
-	d.expect(sites, tasks)
+}
 
-	api.killDuringCall(d, func() process { return d.outrider("run") })
-	d.expect(1, tasks+" where status = 'RUNNING'")
-	d.exec("update " + tasks + " set claimed_at = claimed_at - 60000000 where status = 'RUNNING'") // expires the claim
-	api.killDuringCall(d, func() process {
-		d.outrider("run")
-		return app
-	})
+func TestSpringDeliveryTests(t *testing.T) {
+	t.Parallel()
+	websites, _ := deployWebsites(t)
+	websites.runDeliveryTest()
+	deploySpring(t, "orders", testdb.Postgres).runDeliveryTest()
+}
+
+// The same jar works with a separate relay, whose file it prints, and afterward with its child again.
+func TestSpringMovesToASeparateRelay(t *testing.T) {
+	t.Parallel()
+	d, api := deployWebsites(t)
+	listen := fmt.Sprint("--outrider.tasks.listen=127.0.0.1:", testdb.AssignedPort(t))
+	printing := exec.CommandContext(t.Context(), "java", d.javaArguments("--outrider.print-config", listen, "--outrider.worker.retry-delay=100ms")...)
+	printing.Dir, printing.Env = d.dir, append(os.Environ(), d.env...)
+	text, err := printing.Output()
+	d.must(err)
+	d.must(os.WriteFile(d.config, text, 0o600))
+
+	relay := d.outrider("run")
+	app := d.startSpring("--outrider.embedded.enabled=false", listen, "--outrider.tasks.secrets=${WEBHOOK_SECRET}")
+	d.addWebsites(0, 5)
+	d.await(5, "outbox_tasks where status = 'DONE'")
+	relay.kill()
+	d.addWebsites(5, 10)
+	app.kill()
 	d.startSpring()
+	d.await(10, "outbox_tasks where status = 'DONE'")
+	if calls, charges := api.totals(); calls != 11 || charges != 10 {
+		t.Errorf("%d charges in %d calls; want 10, and one throttled call", charges, calls)
+	}
+}
+
+func TestSpringWebsites(t *testing.T) {
+	t.Parallel()
+	const sites, tasks, quickRetries = 30, "outbox_tasks", "--outrider.worker.retry-delay=100ms"
+	d, api := deployWebsites(t)
+	app := d.startSpring(quickRetries)
+	child := d.child(app)
+	api.killDuringCall(d, func() { d.addWebsites(0, sites/2) }, func() { _ = child.Kill() }) // a failure shows as a missing repetition
+	d.post(http.StatusConflict, "/websites?url=site-0.example", "")
+	d.await(sites/2-1, tasks+" where status = 'DONE'")                                             // by the child's successor
+	d.exec("update " + tasks + " set claimed_at = claimed_at - 60000000 where status = 'RUNNING'") // expires the claim
+	d.await(sites/2, tasks+" where status = 'DONE'")
+
+	var posted sync.WaitGroup
+	posted.Add(1)
+	child = d.child(app)
+	api.killDuringCall(d, func() { defer posted.Done(); d.addWebsites(sites/2, sites) }, func() { posted.Wait(); app.kill() })
+	d.until("the child ends with the application", func() bool {
+		state, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", child.Pid))
+		return err != nil || strings.Contains(string(state), ") Z ")
+	})
+	d.startSpring(quickRetries)
 
 	d.await(sites, tasks+" where status in ('DONE', 'FAILED')")
 	d.expect(sites, tasks+" where status = 'DONE'")
@@ -132,12 +218,10 @@ func (d *deployment) createTopic() (admin *kadm.Client, topic string) {
 func TestSpringOrders(t *testing.T) {
 	t.Parallel()
 	const batch = 30
-	d := deploy(t, filepath.Join(installSpring(t), "orders"), testdb.Postgres)
+	d := deploySpring(t, "orders", testdb.Postgres)
 	kafka, topic := d.createTopic()
 	// With a static member ID, the restarted consumer need not wait for a session timeout.
 	consumer := strings.Fields("--spring.kafka.consumer.properties.group.instance.id=billing --spring.kafka.consumer.group-id=" + topic)
-	d.migrate()
-	d.migrate("--set", "inbox")
 	app := d.startSpring(consumer...)
 	placeOrders := func() {
 		for i := range batch {
@@ -147,14 +231,12 @@ func TestSpringOrders(t *testing.T) {
 	}
 
 	// The relay dies after it has sent events, and before it has recorded its position.
-	placeOrders()
 	d.exec(`create function keep_position() returns trigger language plpgsql as 'begin raise ''injected failure''; end';
 		create trigger keep_position before update on outbox_leases for each row when (new.hi > old.hi) execute function keep_position()`)
-	relay := d.outrider("run")
+	placeOrders()
 	d.await(1, "invoices")
-	relay.kill()
+	d.must(d.child(app).Kill())
 	d.exec("drop trigger keep_position on outbox_leases")
-	d.outrider("run")
 
 	// The consumer dies between the inbox entry and the invoice.
 	killWriter := d.blockWrites("insert", "invoices")

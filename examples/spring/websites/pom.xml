@@ -30,6 +30,7 @@
 
   <build>
     <sourceDirectory>src/main/kotlin</sourceDirectory>
+    <testSourceDirectory>src/test/kotlin</testSourceDirectory>
     <plugins>
       <plugin>
         <groupId>org.jetbrains.kotlin</groupId>
@@ -61,6 +62,9 @@
         <groupId>com.github.gantsign.maven</groupId>
         <artifactId>ktlint-maven-plugin</artifactId>
         <version>3.5.0</version>
+        <configuration>
+          <includeTestSources>false</includeTestSources>
+        </configuration>
         <executions>
           <execution>
             <goals>
