@@ -10,7 +10,10 @@
   <properties>
     <!-- The jar is compiled against the oldest supported line and also runs on Spring Boot 4. -->
     <spring-boot.version>3.5.7</spring-boot.version>
+    <spring-boot4.version>4.0.10</spring-boot4.version>
     <jackson3.version>3.1.4</jackson3.version>
+    <!-- This module of Spring Boot 4 is needed to compile, but cannot run on 3.5. -->
+    <maven.test.dependency.excludes>org.springframework.boot:spring-boot-health</maven.test.dependency.excludes>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
@@ -64,6 +67,27 @@
     <dependency>
       <groupId>jakarta.persistence</groupId>
       <artifactId>jakarta.persistence-api</artifactId>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>org.hibernate.orm</groupId>
+      <artifactId>hibernate-core</artifactId>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-actuator</artifactId>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-health</artifactId>
+      <version>${spring-boot4.version}</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-core</artifactId>
       <optional>true</optional>
     </dependency>
     <dependency>
@@ -234,7 +258,8 @@
     <profile>
       <id>boot4</id>
       <properties>
-        <spring-boot.version>4.0.10</spring-boot.version>
+        <spring-boot.version>${spring-boot4.version}</spring-boot.version>
+        <maven.test.dependency.excludes>none:none</maven.test.dependency.excludes>
         <jackson3.version>3.1.8</jackson3.version>
       </properties>
       <dependencies>
