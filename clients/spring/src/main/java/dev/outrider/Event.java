@@ -21,7 +21,7 @@ public final class Event extends Message<Event> {
     this.unordered = unordered;
   }
 
-  /** Creates an event whose type is the simple name of the payload's class. */
+  /** Creates an event whose type is the {@link MessageType} or simple name of the payload. */
   public static Event of(String aggregateType, Object aggregateId, Object payload) {
     String type = typeOf(payload, "Event.of(aggregateType, aggregateId, type, payload)");
     return of(aggregateType, aggregateId, type, payload);

@@ -1,13 +1,18 @@
 package dev.outrider;
 
+import dev.outrider.internal.Proxies;
+import dev.outrider.internal.TypeNames;
+import java.lang.reflect.Modifier;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.springframework.lang.CheckReturnValue;
 
@@ -20,6 +25,9 @@ import org.springframework.lang.CheckReturnValue;
  * @param <T> the kind of message
  */
 public abstract sealed class Message<T extends Message<T>> permits Event, Task {
+  /** The start of the generated toString() of a record, or of a Kotlin or Lombok class. */
+  private static final Pattern GENERATED_TEXT = Pattern.compile("(?U)[\\w.$]+[\\[(]\\w+=");
+
   final Fields fields;
 
   Message(Fields fields) {
@@ -116,12 +124,12 @@ public abstract sealed class Message<T extends Message<T>> permits Event, Task {
     return copy(changed);
   }
 
-  /** Returns the default type: the simple name of an application's class. */
+  /** Returns the default type: the type that an application's class names. */
   static String typeOf(Object payload, String alternative) {
     Class<?> type =
         Objects.requireNonNull(payload, "payload is null") instanceof Enum<?> constant
             ? constant.getDeclaringClass()
-            : payload.getClass();
+            : Proxies.unwrap(payload).getClass();
     String name = type.getName();
     if (type.isArray() || type.isAnonymousClass() || type.isSynthetic()
         || payload instanceof Map || payload instanceof Iterable || payload instanceof Message
@@ -129,7 +137,7 @@ public abstract sealed class Message<T extends Message<T>> permits Event, Task {
       throw new IllegalArgumentException(
           "a payload of " + type.getTypeName() + " does not name a type: use " + alternative);
     }
-    return type.getSimpleName();
+    return TypeNames.of(type);
   }
 
   /** Converts an identifier to text, and refuses text that would differ between instances. */
@@ -143,13 +151,31 @@ public abstract sealed class Message<T extends Message<T>> permits Event, Task {
           field + " is a " + value.getClass().getTypeName()
               + " without toString(): pass a string, number or UUID");
     }
+    if (isWrapper(value, text)) {
+      throw new IllegalArgumentException(
+          field + " is a " + value.getClass().getTypeName() + ", which wraps the value: pass the"
+              + " value itself, or the wrapper's toString() to keep the keys of existing rows");
+    }
     return text;
+  }
+
+  /** A composite key has several fields, and no plain value that another caller could pass. */
+  private static boolean isWrapper(Object value, String text) {
+    Class<?> type = value.getClass();
+    if (type.getName().startsWith("java.")) {
+      return type.getName().startsWith("java.util.Optional");
+    }
+    return GENERATED_TEXT.matcher(text).lookingAt()
+        && Arrays.stream(type.getDeclaredFields())
+            .filter(field -> !Modifier.isStatic(field.getModifiers()))
+            .count() == 1;
   }
 
   /** Changed only between its creation and the creation of the message that holds it. */
   static final class Fields {
     final String type;
     final @Nullable Object payload;
+    boolean typeDerived;
     @Nullable UUID id;
     Map<String, String> headers = Map.of();
     @Nullable String contentType;
@@ -159,11 +185,12 @@ public abstract sealed class Message<T extends Message<T>> permits Event, Task {
 
     Fields(String type, @Nullable Object payload) {
       this.type = Objects.requireNonNull(type, "type is null");
-      this.payload = payload;
+      this.payload = payload == null ? null : Proxies.unwrap(payload);
     }
 
     Fields(Fields other) {
       this(other.type, other.payload);
+      typeDerived = other.typeDerived;
       id = other.id;
       headers = other.headers;
       contentType = other.contentType;

@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * open read-write transaction, each method throws {@code IllegalTransactionStateException}.
  */
 public interface Outbox {
-  /** Stores an event whose type is the simple name of the payload's class, and returns its ID. */
+  /** Stores an event whose type is that of the payload's class, and returns its ID. */
   default UUID publish(String aggregateType, Object aggregateId, Object payload) {
     return publish(Event.of(aggregateType, aggregateId, payload));
   }

@@ -20,9 +20,11 @@ public final class Task extends Message<Task> {
     this.priority = priority;
   }
 
-  /** Creates a task whose type is the simple name of the payload's class. */
+  /** Creates a task whose type is the {@link MessageType} or simple name of the payload class. */
   public static Task of(Object payload) {
-    return of(typeOf(payload, "Task.of(type, payload)"), payload);
+    var fields = new Fields(typeOf(payload, "Task.of(type, payload)"), payload);
+    fields.typeDerived = true;
+    return new Task(fields, null, false, null, 0);
   }
 
   /** Creates a task with the given type. */
@@ -60,6 +62,11 @@ public final class Task extends Message<Task> {
   @CheckReturnValue
   public Task priority(int priority) {
     return new Task(fields, uniqueKey, once, group, priority);
+  }
+
+  /** Reports whether the type comes from the payload's class. */
+  public boolean isTypeDerived() {
+    return fields.typeDerived;
   }
 
   public @Nullable String getUniqueKey() {

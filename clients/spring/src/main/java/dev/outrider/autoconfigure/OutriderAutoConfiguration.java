@@ -6,6 +6,7 @@ import dev.outrider.PayloadCodec;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.JdbcOutbox;
 import dev.outrider.json.PayloadCodecs;
+import dev.outrider.task.TaskHandlers;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -25,8 +26,8 @@ import org.springframework.context.annotation.Bean;
 public class OutriderAutoConfiguration {
   @Bean
   @ConditionalOnMissingBean
-  PayloadCodec outriderPayloadCodec(BeanFactory beans) {
-    return PayloadCodecs.of(beans);
+  PayloadCodec outriderPayloadCodec(BeanFactory beans, OutriderProperties properties) {
+    return PayloadCodecs.of(beans, properties.getJacksonVersion());
   }
 
   @Bean
@@ -52,6 +53,8 @@ public class OutriderAutoConfiguration {
             given.getMaxHeaders(), given.getMaxHeaderBytes().toBytes());
     var options =
         new JdbcOutbox.Options(limits, properties.getPayloadColumn(), properties.isFlushJpa());
-    return new JdbcOutbox(database, codec, options, new CurrentTrace(beans));
+    TaskHandlers handlers = beans.getBeanProvider(TaskHandlers.class).getIfAvailable();
+    return new JdbcOutbox(database, codec, options, new CurrentTrace(beans),
+        handlers == null ? (task, body) -> {} : handlers::check);
   }
 }

@@ -22,6 +22,9 @@ public class OutriderProperties {
   /** Whether to flush JPA changes before an ordered event, so that row locks order the events. */
   private boolean flushJpa = true;
 
+  /** Jackson version that converts payloads: 2 or 3. Required if both have a mapper bean. */
+  private @Nullable Integer jacksonVersion;
+
   private final Limits limits = new Limits();
 
   private final Migrations migrations = new Migrations();
@@ -48,6 +51,14 @@ public class OutriderProperties {
 
   public void setFlushJpa(boolean flushJpa) {
     this.flushJpa = flushJpa;
+  }
+
+  public @Nullable Integer getJacksonVersion() {
+    return jacksonVersion;
+  }
+
+  public void setJacksonVersion(@Nullable Integer jacksonVersion) {
+    this.jacksonVersion = jacksonVersion;
   }
 
   public Limits getLimits() {

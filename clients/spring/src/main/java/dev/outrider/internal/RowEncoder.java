@@ -1,6 +1,7 @@
 package dev.outrider.internal;
 
 import dev.outrider.Event;
+import dev.outrider.InvalidMessageException;
 import dev.outrider.Limits;
 import dev.outrider.Message;
 import dev.outrider.PayloadCodec;
@@ -12,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.function.BiConsumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -21,15 +23,17 @@ public final class RowEncoder {
   private final Limits limits;
   private final boolean jsonOnly;
   private final Supplier<@Nullable String> currentTrace;
+  private final BiConsumer<Task, byte[]> handlerCheck;
 
   /** Creates an encoder. With {@code jsonOnly}, it refuses payloads that are not JSON. */
   public RowEncoder(
       PayloadCodec codec, Limits limits, boolean jsonOnly,
-      Supplier<@Nullable String> currentTrace) {
+      Supplier<@Nullable String> currentTrace, BiConsumer<Task, byte[]> handlerCheck) {
     this.codec = codec;
     this.limits = limits;
     this.jsonOnly = jsonOnly;
     this.currentTrace = currentTrace;
+    this.handlerCheck = handlerCheck;
   }
 
   /** Converts all events, or refuses the first invalid one. */
@@ -51,9 +55,22 @@ public final class RowEncoder {
     for (Task task : tasks) {
       var check = new Checks("task", rows.size(), limits);
       check.task(task);
-      rows.add(row(task, emptyToNull(task.getUniqueKey()), trace, check));
+      Row<Task> row = row(task, emptyToNull(task.getUniqueKey()), trace, check);
+      if (row.payload() != null) {
+        checkHandler(row, rows.size());
+      }
+      rows.add(row);
     }
     return rows;
+  }
+
+  private void checkHandler(Row<Task> row, int index) {
+    try {
+      handlerCheck.accept(row.message(), row.payload());
+    } catch (InvalidMessageException e) {
+      throw new InvalidMessageException(
+          index, e.getField(), "task " + index + ": " + e.getMessage(), e.getCause());
+    }
   }
 
   /** Converts the task of a call that finds it by type and unique key. */

@@ -12,6 +12,7 @@ import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
+import java.util.function.BiConsumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.util.ClassUtils;
@@ -52,10 +53,17 @@ public final class JdbcOutbox implements Outbox {
   public JdbcOutbox(
       Database database, PayloadCodec codec, Options options,
       Supplier<@Nullable String> currentTrace) {
+    this(database, codec, options, currentTrace, (task, body) -> {});
+  }
+
+  /** Creates an outbox that passes each task with a payload to {@code TaskHandlers::check}. */
+  public JdbcOutbox(
+      Database database, PayloadCodec codec, Options options,
+      Supplier<@Nullable String> currentTrace, BiConsumer<Task, byte[]> handlerCheck) {
     this.database = database;
     this.options = options;
     boolean jsonOnly = options.payloadColumn() == PayloadColumn.JSON;
-    this.encoder = new RowEncoder(codec, options.limits(), jsonOnly, currentTrace);
+    this.encoder = new RowEncoder(codec, options.limits(), jsonOnly, currentTrace, handlerCheck);
   }
 
   @Override

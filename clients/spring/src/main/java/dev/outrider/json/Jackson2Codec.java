@@ -41,7 +41,9 @@ public final class Jackson2Codec implements PayloadCodec {
   @Override
   public @Nullable Object deserialize(byte[] bytes, Type type) {
     try {
-      return mapper.readValue(bytes, mapper.constructType(type));
+      return mapper.readerFor(mapper.constructType(type))
+          .without(DeserializationFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
+          .readValue(bytes);
     } catch (IOException e) {
       throw new IllegalArgumentException(e.getMessage(), e);
     }

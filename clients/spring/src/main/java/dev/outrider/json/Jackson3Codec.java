@@ -4,6 +4,7 @@ import dev.outrider.PayloadCodec;
 import java.lang.reflect.Type;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.core.JacksonException;
+import tools.jackson.databind.cfg.DateTimeFeature;
 import tools.jackson.databind.json.JsonMapper;
 
 /** Converts payloads with Jackson 3. */
@@ -32,7 +33,9 @@ public final class Jackson3Codec implements PayloadCodec {
   @Override
   public @Nullable Object deserialize(byte[] bytes, Type type) {
     try {
-      return mapper.readValue(bytes, mapper.constructType(type));
+      return mapper.readerFor(mapper.constructType(type))
+          .without(DateTimeFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
+          .readValue(bytes);
     } catch (JacksonException e) {
       throw new IllegalArgumentException(e.getMessage(), e);
     }

@@ -17,19 +17,34 @@ public final class PayloadCodecs {
 
   /** Returns a codec for the application's mapper, or {@link #standalone} if it has none. */
   public static PayloadCodec of(BeanFactory beans) {
-    if (JACKSON_3) {
-      JsonMapper mapper = beans.getBeanProvider(JsonMapper.class).getIfAvailable();
-      if (mapper != null) {
-        return new Jackson3Codec(mapper);
+    return of(beans, null);
+  }
+
+  /**
+   * Returns a codec for the application's mapper of a Jackson version, or with its own mapper.
+   *
+   * @param version 2 or 3; null selects the version that has a mapper bean
+   * @throws IllegalStateException if the version is absent, or is null although both have a bean
+   */
+  public static PayloadCodec of(BeanFactory beans, @Nullable Integer version) {
+    boolean has2 = JACKSON_2 && beans.getBeanProvider(ObjectMapper.class).iterator().hasNext();
+    boolean has3 = JACKSON_3 && beans.getBeanProvider(JsonMapper.class).iterator().hasNext();
+    if (version == null) {
+      if (has2 && has3) {
+        throw new IllegalStateException(
+            "The application has mappers of Jackson 2 and 3, which can write different JSON:"
+                + " set outrider.jackson-version to 2 or 3. Earlier releases of Outrider used 3");
       }
+      return has2 ? of(beans, 2) : has3 ? of(beans, 3) : standalone();
     }
-    if (JACKSON_2) {
-      ObjectMapper mapper = beans.getBeanProvider(ObjectMapper.class).getIfAvailable();
-      if (mapper != null) {
-        return new Jackson2Codec(mapper);
-      }
+    if (version == 2 && JACKSON_2) {
+      return has2 ? new Jackson2Codec(beans.getBean(ObjectMapper.class)) : new Jackson2Codec();
     }
-    return standalone();
+    if (version == 3 && JACKSON_3) {
+      return has3 ? new Jackson3Codec(beans.getBean(JsonMapper.class)) : new Jackson3Codec();
+    }
+    throw new IllegalStateException(
+        "outrider.jackson-version is " + version + ", but must be 2 or 3 and on the class path");
   }
 
   /** Returns a codec with its own mapper. Without Jackson, it accepts only bytes and strings. */

@@ -2,6 +2,7 @@ package dev.outrider.task;
 
 import dev.outrider.PayloadCodec;
 import dev.outrider.internal.Text;
+import dev.outrider.internal.TypeNames;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
@@ -11,6 +12,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.GenericTypeResolver;
@@ -67,6 +69,32 @@ final class HandlerMethod {
     }
   }
 
+  private HandlerMethod(HandlerMethod sealed, Class<?> subclass) {
+    bean = sealed.bean;
+    name = sealed.name;
+    method = sealed.method;
+    payloadType = subclass;
+    type = TypeNames.of(subclass);
+    schedule = null;
+  }
+
+  /** Returns a handler for each concrete subclass of a sealed payload class that names the type. */
+  Stream<HandlerMethod> forSubclasses() {
+    return isNamedAfterPayload()
+        ? permitted(payloadClass())
+            .filter(subclass -> subclass.isEnum() || !Modifier.isAbstract(subclass.getModifiers()))
+            .distinct()
+            .map(subclass -> new HandlerMethod(this, subclass))
+        : Stream.empty();
+  }
+
+  private static Stream<Class<?>> permitted(Class<?> parent) {
+    return parent.isSealed() && !parent.isEnum()
+        ? Arrays.stream(parent.getPermittedSubclasses())
+            .flatMap(child -> Stream.concat(Stream.of(child), permitted(child)))
+        : Stream.empty();
+  }
+
   private void requireSynchronous(Class<?> beanClass, Method declared) {
     require(
         RETURN_TYPES.contains(declared.getReturnType().getName()),
@@ -81,11 +109,15 @@ final class HandlerMethod {
     if (payloadType == null) {
       return "";
     }
-    Class<?> payloadClass = ResolvableType.forType(payloadType).toClass();
+    Class<?> payloadClass = payloadClass();
     require(
         !payloadClass.isArray() && !payloadClass.getPackageName().startsWith("java."),
         "needs a task type, as in @TaskHandler(\"SendReceipt\")");
-    return payloadClass.getSimpleName();
+    return TypeNames.of(payloadClass);
+  }
+
+  private Class<?> payloadClass() {
+    return ResolvableType.forType(payloadType).toClass();
   }
 
   private void require(boolean condition, String problem) {
@@ -96,6 +128,18 @@ final class HandlerMethod {
 
   String type() {
     return type;
+  }
+
+  @Nullable Type payloadType() {
+    return payloadType;
+  }
+
+  boolean isNamedAfterPayload() {
+    return payloadType != null && type.equals(TypeNames.of(payloadClass()));
+  }
+
+  boolean takes(Class<?> given) {
+    return payloadClass().isAssignableFrom(given);
   }
 
   @Nullable Schedule schedule() {

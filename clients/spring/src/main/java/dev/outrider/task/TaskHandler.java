@@ -18,8 +18,9 @@ import java.lang.annotation.Target;
 @Retention(RetentionPolicy.RUNTIME)
 public @interface TaskHandler {
   /**
-   * Returns the task type. The default is the simple name of the payload class. Without a payload
-   * parameter, the method runs the tasks of an adopted table that has no type.
+   * Returns the task type. The default is the {@link dev.outrider.MessageType} or simple name of
+   * the payload class. For a sealed class, the method also runs the types of its subclasses.
+   * Without a payload parameter, it runs the tasks of an adopted table that has no type.
    */
   String value() default "";
 

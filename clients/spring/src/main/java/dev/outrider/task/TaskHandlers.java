@@ -1,6 +1,7 @@
 package dev.outrider.task;
 
 import dev.outrider.PayloadCodec;
+import dev.outrider.Task;
 import dev.outrider.inbox.CurrentMessage;
 import java.lang.reflect.Method;
 import java.util.Collections;
@@ -9,6 +10,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
@@ -29,6 +31,7 @@ public final class TaskHandlers implements SmartInitializingSingleton {
 
   private final PayloadCodec codec;
   private final SingletonSupplier<Map<String, HandlerMethod>> byType;
+  private volatile boolean started;
 
   /** Creates an instance that finds the handlers among the beans when they have been created. */
   public TaskHandlers(ConfigurableListableBeanFactory beans, PayloadCodec codec) {
@@ -39,6 +42,22 @@ public final class TaskHandlers implements SmartInitializingSingleton {
   @Override
   public void afterSingletonsInstantiated() {
     byType.obtain();
+    started = true;
+  }
+
+  /**
+   * Refuses a task that would reach the wrong handler, or that its handler would not receive as it
+   * is. It accepts every task while the singletons are created, because the handlers are not known.
+   *
+   * @param body the encoded payload, which is not null
+   * @throws dev.outrider.InvalidMessageException if the task is refused
+   */
+  public void check(Task task, byte[] body) {
+    if (started) {
+      var check = new PayloadCheck(byType.obtain(), codec);
+      check.type(task);
+      check.payload(task, body);
+    }
   }
 
   /** Returns the task types that have a handler. */
@@ -54,9 +73,11 @@ public final class TaskHandlers implements SmartInitializingSingleton {
         .toList();
   }
 
-  /** Runs a new task whose type is the simple name of the payload's class. */
+  /** Runs a new task with the type that {@link Task#of(Object)} derives. */
   public TaskOutcome run(Object payload) {
-    return run(TaskContext.of(payload.getClass().getSimpleName()), payload);
+    Task task = Task.of(payload);
+    new PayloadCheck(byType.obtain(), codec).type(task);
+    return run(TaskContext.of(task.getType()), task.getPayload());
   }
 
   /** Runs a task that has no payload. */
@@ -107,7 +128,20 @@ public final class TaskHandlers implements SmartInitializingSingleton {
         }
       });
     }
+    addSubclasses(handlers);
     return Collections.unmodifiableMap(handlers);
+  }
+
+  /** A type keeps its own handler. One that several subclasses share gets none. */
+  private static void addSubclasses(Map<String, HandlerMethod> handlers) {
+    handlers.values().stream()
+        .flatMap(HandlerMethod::forSubclasses)
+        .collect(Collectors.groupingBy(HandlerMethod::type))
+        .forEach((type, candidates) -> {
+          if (candidates.size() == 1) {
+            handlers.putIfAbsent(type, candidates.get(0));
+          }
+        });
   }
 
   private static Map<Method, TaskHandler> annotatedMethods(Class<?> beanClass) {

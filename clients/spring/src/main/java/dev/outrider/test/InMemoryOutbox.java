@@ -38,7 +38,7 @@ public final class InMemoryOutbox implements Outbox, RecordedMessages {
   /** Uses the given codec and limits. */
   public InMemoryOutbox(PayloadCodec codec, Limits limits) {
     this.codec = codec;
-    this.encoder = new RowEncoder(codec, limits, false, () -> null);
+    this.encoder = new RowEncoder(codec, limits, false, () -> null, (task, body) -> {});
   }
 
   @Override

@@ -14,7 +14,7 @@ public final class OutboxAssert extends AbstractAssert<OutboxAssert, RecordedMes
     super(actual, OutboxAssert.class);
   }
 
-  /** Requires exactly one such event, whose type is the simple name of the payload's class. */
+  /** Requires exactly one such event, whose type is that of the payload's class. */
   public OutboxAssert hasEvent(String aggregateType, Object aggregateId, Object payload) {
     String type = Event.of(aggregateType, aggregateId, payload).getType();
     return hasEvent(aggregateType, aggregateId, type, payload);
@@ -32,7 +32,7 @@ public final class OutboxAssert extends AbstractAssert<OutboxAssert, RecordedMes
             && event.hasPayload(payload));
   }
 
-  /** Requires exactly one such task, whose type is the simple name of the payload's class. */
+  /** Requires exactly one such task, whose type is that of the payload's class. */
   public OutboxAssert hasTask(Object payload) {
     return hasTask(Task.of(payload).getType(), payload);
   }

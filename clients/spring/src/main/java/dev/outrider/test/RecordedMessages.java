@@ -1,5 +1,6 @@
 package dev.outrider.test;
 
+import dev.outrider.internal.TypeNames;
 import java.util.List;
 import org.assertj.core.api.AssertProvider;
 
@@ -8,7 +9,7 @@ public interface RecordedMessages extends AssertProvider<OutboxAssert> {
   /** Returns the events in the order in which they were stored. */
   List<RecordedEvent> events();
 
-  /** Returns the decoded payloads of the events whose type is the simple name of the class. */
+  /** Returns the decoded payloads of the events whose type is that of the class. */
   default <T> List<T> events(Class<T> type) {
     return payloads(events(), type);
   }
@@ -16,7 +17,7 @@ public interface RecordedMessages extends AssertProvider<OutboxAssert> {
   /** Returns the tasks in the order in which they were stored, without duplicates. */
   List<RecordedTask> tasks();
 
-  /** Returns the decoded payloads of the tasks whose type is the simple name of the class. */
+  /** Returns the decoded payloads of the tasks whose type is that of the class. */
   default <T> List<T> tasks(Class<T> type) {
     return payloads(tasks(), type);
   }
@@ -31,7 +32,7 @@ public interface RecordedMessages extends AssertProvider<OutboxAssert> {
 
   private static <T> List<T> payloads(List<? extends RecordedMessage> messages, Class<T> type) {
     return messages.stream()
-        .filter(message -> message.getType().equals(type.getSimpleName()))
+        .filter(message -> message.getType().equals(TypeNames.of(type)))
         .map(message -> message.payload(type))
         .toList();
   }

@@ -71,7 +71,7 @@ class VectorsTest {
     return cases("statements", "changes", test -> {
       Iterator<JsonNode> statements = test.get("statements").iterator();
       var database = new Database(scripted(test.at("/config/dialect").asText(), statements), null);
-      var encoder = new RowEncoder(CODEC, Limits.DEFAULT, false, () -> null);
+      var encoder = new RowEncoder(CODEC, Limits.DEFAULT, false, () -> null, (task, body) -> {});
       Supplier<Boolean> call = () -> {
         var change = new TaskChange(database, PayloadColumn.BYTEA, encoder.keyedTask(task(test.get("task"))));
         return switch (test.get("call").asText()) {
@@ -198,7 +198,7 @@ class VectorsTest {
     var dialect = Dialect.valueOf(config.get("dialect").asText().toUpperCase(Locale.ROOT));
     var column = PayloadColumn.valueOf(config.path("payload").asText("bytea").toUpperCase(Locale.ROOT));
     new JdbcOutbox.Options(limits, column, true).requireSupport(dialect);
-    var encoder = new RowEncoder(CODEC, limits, column == PayloadColumn.JSON, () -> null);
+    var encoder = new RowEncoder(CODEC, limits, column == PayloadColumn.JSON, () -> null, (task, body) -> {});
     String table = (events == null ? Table.TASKS : Table.EVENTS).name(dialect, config.path("schema").textValue());
     return Insert.of(dialect, column, table, events == null ? UniqueTasks.sort(encoder.tasks(tasks)) : encoder.events(events));
   }

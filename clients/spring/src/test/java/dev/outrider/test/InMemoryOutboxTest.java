@@ -9,6 +9,8 @@ import dev.outrider.InvalidMessageException;
 import dev.outrider.Task;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
 import org.junit.jupiter.api.Test;
 
 class InMemoryOutboxTest {
@@ -48,6 +50,32 @@ class InMemoryOutboxTest {
         .isInstanceOf(InvalidMessageException.class)
         .hasMessage("event 1: key has 513 bytes, but outrider.limits.max-key allows 512");
     assertThat(outbox).hasNoEvents();
+  }
+
+  /** A Kotlin value class, as the JVM sees it. */
+  record SiteId(int v) {
+    @Override
+    public String toString() {
+      return "SiteId(v=" + v + ")";
+    }
+  }
+
+  record Sku(String code) {
+    @Override
+    public String toString() {
+      return code;
+    }
+  }
+
+  @Test
+  void refusesWrappedIdentifiers() {
+    for (Object wrapper : List.of(Optional.of(1), Optional.empty(), OptionalLong.of(1), new SiteId(7), new SendReceipt(7))) {
+      assertThatIllegalArgumentException().isThrownBy(() -> Event.of("order", wrapper, "T", null)).withMessageContaining("wraps the value");
+      assertThatIllegalArgumentException().isThrownBy(() -> Task.of("T", null).unique(wrapper)).withMessageContaining("wraps the value");
+    }
+    for (Object key : List.of(new Sku("a"), new OrderPlaced(1, 2), "SiteId(v=7)")) {
+      assertThat(Event.of("order", key, "T", null).getAggregateId()).isEqualTo(key.toString());
+    }
   }
 
   @Test
