@@ -9,6 +9,7 @@ import dev.outrider.json.PayloadCodecs;
 import dev.outrider.task.TaskHandlers;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -28,6 +29,13 @@ public class OutriderAutoConfiguration {
   @ConditionalOnMissingBean
   PayloadCodec outriderPayloadCodec(BeanFactory beans, OutriderProperties properties) {
     return PayloadCodecs.of(beans, properties.getJacksonVersion());
+  }
+
+  /** Exists without an outbox, so that an annotated event then fails. */
+  @Bean
+  @ConditionalOnMissingBean
+  static OutboxEventListener outriderOutboxEventListener(ObjectProvider<Outbox> outbox) {
+    return new OutboxEventListener(outbox);
   }
 
   @Bean

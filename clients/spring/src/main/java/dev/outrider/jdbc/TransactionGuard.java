@@ -81,8 +81,8 @@ public final class TransactionGuard implements TransactionExecutionListener {
 
   private static IllegalTransactionStateException ended(String operation) {
     return new IllegalTransactionStateException(
-        operation + " was called after the transaction ended: use @EventListener or"
-            + " @TransactionalEventListener(phase = BEFORE_COMMIT), or begin another transaction"
+        operation + " was called after the transaction ended: use @OutboxEvent or"
+            + " @EventListener, or begin another transaction"
             + " with REQUIRES_NEW. If the transaction manager is not a bean, REQUIRES_NEW also"
             + " needs manager.addListener(new TransactionGuard())");
   }

@@ -4,11 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
+import dev.outrider.MessageType;
 import dev.outrider.Outbox;
+import dev.outrider.OutboxEvent;
 import dev.outrider.Task;
 import dev.outrider.TestDatabase;
 import dev.outrider.app.Shop.OrderPaid;
+import dev.outrider.app.Shop.OrderShipped;
 import dev.outrider.app.Shop.Purchase;
+import dev.outrider.task.TaskHandler;
 import dev.outrider.test.AutoConfigureOutbox;
 import dev.outrider.test.RecordedMessages;
 import io.micrometer.tracing.Tracer;
@@ -17,17 +21,23 @@ import io.micrometer.tracing.otel.bridge.OtelTracer;
 import io.opentelemetry.sdk.trace.SdkTracerProvider;
 import jakarta.persistence.EntityManager;
 import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import org.jooq.DSLContext;
 import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.SpringBootTest;
 import org.springframework.boot.test.context.TestConfiguration;
+import org.springframework.context.ApplicationEvent;
+import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
 import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.test.context.DynamicPropertyRegistry;
 import org.springframework.test.context.DynamicPropertySource;
+import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.transaction.event.TransactionPhase;
+import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
@@ -43,6 +53,39 @@ class ApplicationTest {
     }
   }
 
+  @TestConfiguration(proxyBeanMethods = false)
+  static class Shipping {
+    record SendReceipt(String address) {}
+
+    @Autowired ApplicationEventPublisher events;
+
+    @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
+    void ship(OrderPaid paid) {
+      events.publishEvent(new OrderShipped(paid.orderId()));
+    }
+
+    @TaskHandler
+    void send(SendReceipt receipt) {}
+  }
+
+  @OutboxEvent(aggregateType = "order", aggregateId = "order.id")
+  interface OrderEvent {}
+
+  @MessageType("order.packed")
+  record Packed(Shop.Purchase order, List<String> items) implements OrderEvent {}
+
+  record Orphan(long id) implements OrderEvent {}
+
+  @OutboxEvent(aggregateType = "order", aggregateId = "timestamp")
+  @SuppressWarnings("serial")
+  static class Classic extends ApplicationEvent {
+    Classic() {
+      super("source");
+    }
+  }
+
+  @Autowired ApplicationEventPublisher events;
+  @Autowired Purchases purchases;
   @Autowired Outbox outbox;
   @Autowired RecordedMessages messages;
   @Autowired TransactionTemplate transactions;
@@ -125,6 +168,67 @@ class ApplicationTest {
     }));
     assertThat(errors).hasSize(2).allSatisfy(error -> assertThat(error).hasMessageContaining("after the transaction ended"));
     assertThat(messages.events(OrderPaid.class)).containsExactly(new OrderPaid(6));
+  }
+
+  @Test
+  void storesAnnotatedEventsOnlyInATransaction() {
+    assertThatThrownBy(() -> events.publishEvent(new OrderShipped(10L))).isInstanceOf(IllegalTransactionStateException.class);
+    transactions.executeWithoutResult(status -> {
+      events.publishEvent(new OrderShipped(11L));
+      status.setRollbackOnly();
+    });
+    transactions.executeWithoutResult(status -> {
+      events.publishEvent(new OrderPaid(13));
+      events.publishEvent(new OrderShipped(12L));
+    });
+    var shipped = new Purchase(14, 7);
+    shipped.state = "shipped";
+    purchases.save(shipped);
+
+    assertThat(messages.events()).map(Object::toString).containsExactly(
+        "OrderShipped of order 12 {\"order_id\":12}", "OrderShipped of order 13 {\"order_id\":13}", "OrderShipped of order 14 {\"order_id\":14}");
+  }
+
+  @Test
+  void explainsMistakesInAnnotatedEvents() {
+    transactions.executeWithoutResult(status -> {
+      assertThatThrownBy(() -> events.publishEvent(new OrderShipped(null))).hasMessageContainingAll("OrderShipped", "orderId is null");
+      assertThatThrownBy(() -> events.publishEvent(new Orphan(1))).hasMessageContainingAll("Orphan", "\"order\", which is not a property");
+      assertThatThrownBy(() -> events.publishEvent(new Classic())).hasMessageContaining("must not extend ApplicationEvent");
+    });
+    assertThat(messages).hasNoEvents();
+  }
+
+  @Test
+  void fixesTheRowAtTheCall() {
+    transactions.executeWithoutResult(status -> {
+      var items = new ArrayList<>(List.of("book"));
+      byte[] bytes = {'1'};
+      events.publishEvent(new Packed(new Purchase(15, 7), items));
+      outbox.enqueue(Task.of("Bytes", bytes));
+      items.clear();
+      bytes[0] = '2';
+    });
+    assertThat(messages.events()).map(Object::toString)
+        .containsExactly("order.packed of order 15 {\"order\":{\"state\":\"new\"},\"items\":[\"book\"]}");
+    assertThat(messages).hasTask("Bytes", "1");
+  }
+
+  @Test
+  void storesTheEntityOfAProxy() {
+    transactions.executeWithoutResult(status -> entities.persist(new Purchase(16, 7)));
+    transactions.executeWithoutResult(status -> {
+      Purchase proxy = entities.getReference(Purchase.class, 16L);
+      assertThat(proxy.getClass()).isNotEqualTo(Purchase.class);
+      outbox.publish("order", 16, proxy);
+    });
+    assertThat(messages).hasEvent("order", 16, "Purchase", "{\"state\":\"new\"}");
+  }
+
+  @Test
+  void comparesTasksWithTheHandlers() {
+    assertThatThrownBy(() -> transactions.executeWithoutResult(status -> outbox.enqueue(Task.of(new Shop.SendReceipt(1)))))
+        .hasMessageContaining("task 0: type SendReceipt belongs to");
   }
 
   @Test

@@ -1,6 +1,7 @@
 package dev.outrider.app;
 
 import dev.outrider.Outbox;
+import dev.outrider.OutboxEvent;
 import dev.outrider.Task;
 import dev.outrider.TestDatabase;
 import jakarta.persistence.Entity;
@@ -10,9 +11,11 @@ import jakarta.persistence.Id;
 import jakarta.persistence.PostUpdate;
 import jakarta.persistence.Table;
 import jakarta.persistence.Version;
+import java.util.List;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.SpringBootConfiguration;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.data.domain.DomainEvents;
 import org.springframework.test.context.DynamicPropertyRegistry;
 import org.springframework.transaction.annotation.Transactional;
 
@@ -23,6 +26,9 @@ class Shop {
   record OrderPaid(long orderId) {}
 
   record OrderPlaced(long orderId, int total) {}
+
+  @OutboxEvent(aggregateType = "order", aggregateId = "orderId")
+  record OrderShipped(Long orderId) {}
 
   record SendReceipt(long orderId) {}
 
@@ -58,6 +64,15 @@ class Shop {
     Purchase(long id, int total) {
       this.id = id;
       this.total = total;
+    }
+
+    public String getState() {
+      return state;
+    }
+
+    @DomainEvents
+    List<OrderShipped> events() {
+      return state.equals("shipped") ? List.of(new OrderShipped(id)) : List.of();
     }
   }
 
