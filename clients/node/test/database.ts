@@ -40,8 +40,12 @@ export class Database {
     return url.href;
   }
 
-  async create(...migrateFlags: string[]): Promise<void> {
+  async createEmpty(): Promise<void> {
     await query(this.server, address(this.server), `create database ${this.name}`);
+  }
+
+  async create(...migrateFlags: string[]): Promise<void> {
+    await this.createEmpty();
     // A time must not depend on the session's zone.
     if (this.server === "postgres") await this.query(`alter database ${this.name} set timezone = 'Asia/Seoul'`);
     for (const set of ["stream", "tasks", "inbox"]) {

@@ -1,4 +1,6 @@
-/** Test support that needs no relay. It works with any test runner. */
+/** Test support for any test runner. Only `startDelivery` needs the outrider binary. */
+export { startDelivery } from "./delivery.js";
+export type { DeliveryOptions, TestDelivery } from "./delivery.js";
 export { FakeInbox, FakeOutbox } from "./fakes.js";
 export { record } from "./recording.js";
 export type { Recording } from "./recording.js";

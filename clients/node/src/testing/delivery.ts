@@ -1,0 +1,85 @@
+import { AssertionError } from "node:assert";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { invalidOption, type OutboxOptions } from "../config.js";
+import { type EndpointOptions, taskEndpoint, type TaskHandlers } from "../endpoint.js";
+import { toExpress } from "../express.js";
+import type { AnyTasks } from "../message.js";
+import { Child } from "./child.js";
+import { assertOne, type Expected, storedEvent, type StoredEvent } from "./stored.js";
+
+/** How long the rows of earlier tests can delay the start. */
+const EARLIER_ROWS_MS = 2000;
+
+export interface DeliveryOptions<Tasks = AnyTasks> extends Pick<OutboxOptions, "schema" | "payloadColumn">, Pick<EndpointOptions, "onError"> {
+  /** The URL of the test's database. Default: the variable OUTRIDER_DB. */
+  db?: string | undefined;
+  handlers?: TaskHandlers<Tasks> | undefined;
+}
+
+/** A running Outrider that calls the handlers, and records events instead of sending them. */
+export interface TestDelivery {
+  /** The events that it has delivered since the start. */
+  readonly events: readonly StoredEvent[];
+  /**
+   * Waits for the committed tasks and events, except those scheduled for later. It skips retry delays.
+   * Throws an AssertionError that names the ones that have failed, or remain after `timeoutMs` (default: 30,000).
+   */
+  settle(options?: { timeoutMs?: number }): Promise<void>;
+  /** Returns the event that matches. Throws unless exactly one does. */
+  assertEvent(expected: Expected<StoredEvent>): StoredEvent;
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts the binary that OUTRIDER_BIN names, or else the installed one, and creates missing tables for events and tasks.
+ * Run one at a time on a database, and call `stop` after the test.
+ */
+export async function startDelivery<Tasks = AnyTasks>(options: DeliveryOptions<Tasks> = {}): Promise<TestDelivery> {
+  const { db = process.env.OUTRIDER_DB, handlers = {} as TaskHandlers<Tasks>, schema, payloadColumn, onError } = options;
+  if (!db) throw invalidOption("db", "is required, unless OUTRIDER_DB is set");
+  const secret = `whsec_${randomBytes(32).toString("base64")}`;
+  const server = createServer(toExpress(taskEndpoint({ secrets: secret, handlers, onError, maxBodyBytes: Infinity })));
+  const events: StoredEvent[] = [];
+  const child = new Child((json) => events.push(sentEvent(json)));
+  const stop = async (): Promise<void> => {
+    server.close().closeAllConnections();
+    await child.stop();
+  };
+  try {
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const tasks = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`, secret };
+    const properties = { "destinations.test.from": "earliest" };
+    await child.request({ mode: "test", dsn: db, schema, create_tables: true, json_payload: payloadColumn === "json", tasks, properties });
+    await child.request({ await_ms: EARLIER_ROWS_MS, begin: true });
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  events.length = 0;
+  return {
+    events,
+    async settle({ timeoutMs = 30_000 } = {}) {
+      const problems = await child.request({ await_ms: Math.ceil(timeoutMs) });
+      if (problems.length > 0) throw new AssertionError({ message: ["outrider: delivery is incomplete", ...problems].join("\n") });
+    },
+    assertEvent: (expected) => assertOne("event", events, expected),
+    stop,
+  };
+}
+
+/** A line of the log destination. */
+interface Sent extends Record<"id" | "type" | "aggregate_type" | "aggregate_id" | "content_type" | "payload_base64", string> {
+  key?: string;
+  traceparent?: string;
+  headers?: Record<string, string>;
+}
+
+function sentEvent(json: string): StoredEvent {
+  const { id, type, key = "", traceparent, ...sent } = JSON.parse(json) as Sent;
+  const [payload, headers] = [Buffer.from(sent.payload_base64, "base64"), JSON.stringify({ ...sent.headers, traceparent })];
+  const content = { id, type, payload, contentType: sent.content_type, headers, delayMicros: 0, availableAt: null };
+  return storedEvent({ kind: "event", content, aggregateType: sent.aggregate_type, aggregateId: sent.aggregate_id, key });
+}
