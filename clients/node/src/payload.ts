@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { isAnyArrayBuffer, isDate } from "node:util/types";
 import { messageOf } from "./errors.js";
 
@@ -31,11 +32,9 @@ export function asBuffer(value: unknown): Buffer | undefined {
   return isAnyArrayBuffer(value) ? Buffer.from(value) : undefined;
 }
 
-/** Like JSON.stringify, but throws on values that it would replace with null or {}. */
+/** Like JSON.stringify, but throws on values whose content it would lose. */
 export function stringifyJson(value: unknown): string {
-  const json = JSON.stringify(value);
-  // A replacer is several times slower, so it runs only if the result is suspect.
-  return json.includes("null") || json.includes("{}") ? JSON.stringify(value, refuseLoss) : json;
+  return JSON.stringify(value, refuseLoss);
 }
 
 function refuseLoss(this: Record<string, unknown>, key: string, value: unknown): unknown {
@@ -48,12 +47,32 @@ function lostValue(value: unknown): string | undefined {
   if (typeof value === "number") return Number.isFinite(value) ? undefined : String(value);
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
   const tag = Object.prototype.toString.call(value).slice("[object ".length, -1);
-  return tag !== "Object" && JSON.stringify(value) === "{}" ? `of the type ${tag}` : undefined;
+  if (tag !== "Object") return `of the type ${tag}`;
+  return Object.keys(value).length === 0 && inheritsGetter(value) ? "an object with only getters" : undefined;
+}
+
+function inheritsGetter(value: object): boolean {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === null) return false;
+  return Object.entries(Object.getOwnPropertyDescriptors(prototype)).some(([name, member]) => name !== "__proto__" && "get" in member) || inheritsGetter(prototype);
 }
 
 /** Parses JSON, and throws on invalid UTF-8 instead of replacing it. */
 export function parseJson(body: Uint8Array): unknown {
-  return JSON.parse(utf8.decode(body));
+  const text = utf8.decode(body);
+  const value: unknown = JSON.parse(text);
+  return /\d{16}/.test(text) ? (parseLongIntegers(text) ?? value) : value;
+}
+
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+/** Parses valid JSON, with a bigint for each integer whose digits a number would change. Returns undefined if there is none. */
+function parseLongIntegers(text: string): unknown {
+  // In Node.js 20, a reviver cannot see a number's text, so such integers become marked strings.
+  const mark = randomUUID();
+  const marked = text.replace(STRING_OR_NUMBER, (token) => (/^-?\d{16,}$/.test(token) && String(Number(token)) !== token ? `"${mark}${token}"` : token));
+  if (marked === text) return undefined;
+  return JSON.parse(marked, (_key, value: unknown) => (typeof value === "string" && value.startsWith(mark) ? BigInt(value.slice(mark.length)) : value));
 }
 
 /** Returns parsed JSON (undefined if empty), a string for `text/*`, or else the bytes. Throws if the body does not match its type. */

@@ -4,7 +4,7 @@ import { messageOf, ValidationError } from "./errors.js";
 import { isHeaderName, isHeaderValue } from "./header.js";
 import { isId, newId } from "./id.js";
 import type { Due, MessageOptions, NewEvent, NewTask } from "./message.js";
-import { asBuffer, JSON_TYPE, parseJson, stringifyJson } from "./payload.js";
+import { asBuffer, decodePayload, JSON_TYPE, parseJson, stringifyJson } from "./payload.js";
 import { currentTraceparent, isTraceparent } from "./trace.js";
 
 /** The checked values that events and tasks share. */
@@ -87,6 +87,7 @@ export class RowBuilder {
     this.checkCharacters("uniqueKey", uniqueKey);
     this.checkHttpValue("type", content.type);
     this.checkHttpValue("contentType", content.contentType);
+    if (content.payload && (typeof task.payload === "string" || asBuffer(task.payload))) this.checkDecodable(content.payload, content.contentType);
     if (task.once && !uniqueKey) this.refuse("once", "requires uniqueKey");
     const group = this.text("group", task.group ?? "");
     this.checkCharacters("group", group);
@@ -180,6 +181,16 @@ export class RowBuilder {
     this.checkHttpValue(field, value);
   }
 
+  /** An endpoint would fail the task after the commit. A worker sends an empty JSON payload as {}. */
+  private checkDecodable(payload: Buffer, contentType: string): void {
+    try {
+      if (decodePayload(payload, contentType) !== undefined) return;
+    } catch {
+      // The parser's message quotes the payload, which may be confidential.
+    }
+    this.refuse("payload", `is not valid ${contentType}; wrap a string in an object, or set contentType to text/plain or application/octet-stream`);
+  }
+
   private payload(value: unknown): Buffer | null {
     if (value === undefined || value === null) return null;
     if (typeof value === "string" && !value.isWellFormed()) this.refuse("payload", "has a lone surrogate, which UTF-8 cannot represent");
@@ -193,7 +204,8 @@ export class RowBuilder {
         this.refuse("payload", "is not valid JSON, which the payload column requires");
       }
     }
-    return bytes;
+    // The caller can reuse its bytes before the statement is sent.
+    return verbatim && typeof value !== "string" ? Buffer.from(bytes) : bytes;
   }
 
   private serialize(value: unknown): Buffer {
@@ -239,7 +251,7 @@ export class RowBuilder {
   private availableAt(time: Date | undefined): Date | null {
     if (time === undefined) return null;
     if (!isDate(time) || !(time.getUTCFullYear() >= 1 && time.getUTCFullYear() <= 9999)) this.refuse("availableAt", "is not a Date in the years 1 to 9999");
-    return time;
+    return new Date(time);
   }
 }
 

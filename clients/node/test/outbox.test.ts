@@ -114,8 +114,13 @@ test("a handler's payload has the type and the value that JSON gives it", async 
   assert.deepEqual(outcomes, ['["1970",24,null,{}]', "0", "ff"].map((result) => ({ outcome: "complete", result })));
 });
 
-test("text without a content type fails with the remedy", async () => {
-  assert.match(JSON.stringify(await runTask({ T: () => undefined }, { type: "T", payload: "hello" })), /"fail".*not JSON.*set contentType/);
+test("a task's text without a content type is refused with the remedy", async () => {
+  await assert.rejects(new Outbox().enqueueTask(tx, { type: "T", payload: "hello" }), /not valid application\/json.*set contentType/);
+});
+
+test("an event's text without a content type fails with the remedy", async () => {
+  const response = await webhookEndpoint({ secrets: SECRET, handler: () => undefined })(taskRequest({ body: "hello" }));
+  assert.match(`${response.status} ${await response.text()}`, /^422 .*not JSON.*set contentType/);
 });
 
 test("handlers receive headers as text", async () => {
