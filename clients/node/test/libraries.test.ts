@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { drizzle } from "drizzle-orm/node-postgres";
+import { type Kysely, sql } from "kysely";
 import mysql from "mysql2/promise";
 import pg from "pg";
 import { sessionOf } from "../src/drivers/index.js";
@@ -18,7 +19,7 @@ const handWritten = (type: string) => `insert into outbox_events (aggregate_type
 
 const full = Boolean(process.env.OUTRIDER_TEST_FULL);
 /** The short form runs each of the client's adapters on one server. */
-const shortForm: Record<Server, string[]> = { postgres: ["pg", "Kysely", "Prisma"], mysql: ["mysql2", "Drizzle, awkward settings"], mariadb: [] };
+const shortForm: Record<Server, string[]> = { postgres: ["pg", "older Kysely", "Prisma"], mysql: ["mysql2", "Drizzle, awkward settings"], mariadb: [] };
 
 for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
   const names = full ? Object.keys(libraries[server]) : shortForm[server];
@@ -38,6 +39,7 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
         testChanges(db, () => library);
         testInbox(db, () => library);
         testRollback(db, () => library);
+        testQueued(db, connect);
         if (server !== "postgres") testDuplicateLocks(db, connect);
       });
     }
@@ -308,6 +310,40 @@ function testRollback(db: Database, library: () => Library): void {
     );
     assert.ok(handled && first < second);
     assert.deepEqual(await db.query(`select event_key from outbox_events where event_type = '${type}' order by id`), [{ event_key: "1" }, { event_key: "2" }]);
+  });
+}
+
+/** A call waits behind a statement of the application. */
+function testQueued(db: Database, connect: (url: string) => Library): void {
+  const outbox = new Outbox();
+  const statement = (tx: Transaction) => sessionOf(tx).select("select 1", []);
+
+  test("a call that a ROLLBACK overtakes commits nothing, on a new or a used connection", async (t) => {
+    const [type, library] = [newId(), connect(db.url)];
+    t.after(() => library.close());
+    for (let i = 0; i < 2; i++) {
+      let calls: Promise<unknown>[] = [];
+      const rolledBack = library.transaction((tx) => {
+        const own = "executeQuery" in tx ? sql`select 1`.execute(tx as Kysely<object>) : statement(tx);
+        return Promise.all((calls = [own, outbox.enqueue(tx, order(type)), Promise.reject(new Error("roll back"))]));
+      });
+      await assert.rejects(rolledBack, /roll back/);
+      await Promise.allSettled(calls);
+    }
+    assert.deepEqual(await db.query(`select 1 from outbox_events where event_type = '${type}'`), []);
+  });
+
+  test("later changes to the arguments do not reach the row", async (t) => {
+    const [type, library, payload, availableAt] = [newId(), connect(db.url), Buffer.from("1"), new Date(0)];
+    t.after(() => library.close());
+    await library.transaction((tx) => {
+      const calls = [statement(tx), outbox.enqueueTask(tx, { type, uniqueKey: "k", payload, availableAt }), outbox.replaceTask(tx, { type, uniqueKey: "l", payload, availableAt })];
+      payload.write("2");
+      availableAt.setTime(1000);
+      return Promise.all(calls);
+    });
+    const rows = await db.query(`select payload from outbox_tasks where task_type = '${type}' and available_at = ${db.server === "postgres" ? "'epoch'" : "0"}`);
+    assert.deepEqual(rows, Array(2).fill({ payload: Buffer.from("1") }));
   });
 }
 

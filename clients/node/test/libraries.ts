@@ -2,7 +2,7 @@ import { PrismaMariaDb } from "@prisma/adapter-mariadb";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { drizzle as drizzleMysql } from "drizzle-orm/mysql2";
 import { drizzle as drizzlePg } from "drizzle-orm/node-postgres";
-import { CamelCasePlugin, type Dialect, Kysely, MysqlDialect, PostgresDialect } from "kysely";
+import * as kysely from "kysely";
 import { createRequire } from "node:module";
 import mysql from "mysql2";
 import pg from "pg";
@@ -13,6 +13,7 @@ import type { Server } from "./database.js";
 const load = createRequire(__filename);
 export const olderPg = load("pg-older") as typeof pg;
 export const olderMysql = load("mysql2-older") as typeof mysql;
+const olderKysely = load("kysely-older") as typeof kysely;
 
 /** A library that is connected to a database. */
 export interface Library {
@@ -75,7 +76,8 @@ function withDrizzleMysql(pool: mysql.Pool): Library {
   return { root: db, transaction: (work) => db.transaction(work), close: () => pool.promise().end() };
 }
 
-function withKysely(dialect: Dialect): Library {
+function withKysely({ CamelCasePlugin, Kysely, MysqlDialect, PostgresDialect }: typeof kysely, pool: pg.Pool | mysql.Pool): Library {
+  const dialect = pool instanceof pg.Pool ? new PostgresDialect({ pool }) : new MysqlDialect({ pool: pool as never });
   const db = new Kysely<object>({ dialect, plugins: [new CamelCasePlugin()] });
   return { root: db, transaction: (work) => db.transaction().execute(work), close: () => db.destroy() };
 }
@@ -106,7 +108,8 @@ const onMysql: Libraries = {
   mysql2: (url) => withMysql(mysql.createPool(url), "promise"),
   "older mysql2, callbacks, awkward settings": (url) => withMysql(awkwardPool(olderMysql, url), "callback"),
   "Drizzle, awkward settings": (url) => withDrizzleMysql(awkwardPool(olderMysql, url)),
-  "Kysely, awkward settings": (url) => withKysely(new MysqlDialect({ pool: awkwardPool(olderMysql, url) as never })),
+  "Kysely, awkward settings": (url) => withKysely(kysely, awkwardPool(olderMysql, url)),
+  "older Kysely": (url) => withKysely(olderKysely, mysql.createPool(url)),
   Prisma: (url) => withPrisma(prisma("mysql", mariadbAdapter(url))),
 };
 
@@ -115,7 +118,8 @@ export const libraries: Record<Server, Libraries> = {
     pg: (url) => withPg(pg, url),
     "older pg": (url) => withPg(olderPg, url),
     Drizzle: withDrizzlePg,
-    Kysely: (url) => withKysely(new PostgresDialect({ pool: new pg.Pool({ connectionString: url }) })),
+    Kysely: (url) => withKysely(kysely, new pg.Pool({ connectionString: url })),
+    "older Kysely": (url) => withKysely(olderKysely, new pg.Pool({ connectionString: url })),
     Prisma: (url) => withPrisma(prisma("postgres", new PrismaPg({ connectionString: url }))),
     "extended Prisma": (url) => withExtendedPrisma(prisma("postgres", new PrismaPg({ connectionString: url }))),
   },

@@ -1,12 +1,12 @@
 import type { Dialect } from "../config.js";
 import { OutriderError } from "../errors.js";
 import { MAX_PARAMETERS, notATransaction, type Parameter, portable, type Session } from "../session.js";
+import { type KyselyConnection, type KyselyResult, rawQuery, TransactionGuard } from "./kysely-guard.js";
 
 export interface KyselyDatabase {
   isTransaction: boolean;
-  getExecutor(): { adapter: object };
+  getExecutor(): { adapter: object; provideConnection<T>(consumer: (connection: KyselyConnection) => Promise<T>): Promise<T> };
   selectFrom(table: string): { where(column: string, operator: "=", value: number): { compile(): { sql: string } } };
-  executeQuery(query: { sql: string; parameters: Parameter[]; query: object; queryId: object }): Promise<{ numAffectedRows?: bigint; rows: unknown[] }>;
 }
 
 const dialects = new WeakMap<object, Dialect>();
@@ -27,6 +27,7 @@ function dialectOf(db: KyselyDatabase): Dialect {
 export class KyselySession implements Session {
   readonly dialect: Dialect;
   readonly maxParameters = MAX_PARAMETERS;
+  private readonly guard = new TransactionGuard();
 
   constructor(private readonly db: KyselyDatabase) {
     this.dialect = dialectOf(db);
@@ -34,6 +35,10 @@ export class KyselySession implements Session {
 
   requireTransaction(): void {
     if (!this.db.isTransaction) throw notATransaction("a Kysely instance", "pass the trx of db.transaction().execute(async (trx) => ...)");
+  }
+
+  confirmTransaction(): Promise<void> {
+    return this.withConnection(() => Promise.resolve());
   }
 
   async execute(sql: string, parameters: Parameter[]): Promise<number> {
@@ -46,9 +51,11 @@ export class KyselySession implements Session {
     return (await this.run(sql, parameters)).rows;
   }
 
-  /** Builds the equivalent of CompiledQuery.raw, so that this package need not import kysely. */
-  private run(sql: string, parameters: Parameter[]): ReturnType<KyselyDatabase["executeQuery"]> {
-    const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] };
-    return this.db.executeQuery({ sql, parameters: portable(this.dialect, parameters), query, queryId: { queryId: "outrider" } });
+  private run(sql: string, parameters: Parameter[]): Promise<KyselyResult> {
+    return this.withConnection((connection) => connection.executeQuery(rawQuery(sql, portable(this.dialect, parameters))));
+  }
+
+  private withConnection<T>(work: (connection: KyselyConnection) => Promise<T>): Promise<T> {
+    return this.db.getExecutor().provideConnection((connection) => (this.db.isTransaction ? this.guard.run(connection, work) : work(connection)));
   }
 }
