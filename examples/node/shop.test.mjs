@@ -1,7 +1,7 @@
-// Needs the database of OUTRIDER_DB with Outrider's tables, but no relay.
+// Needs the database of OUTRIDER_DB with Outrider's tables.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { record, runTask } from "@outrider-dev/client/testing";
+import { record, runTask, startDelivery } from "@outrider-dev/client/testing";
 import { eq } from "drizzle-orm";
 import { db, documents } from "./db.mjs";
 import { handlers, outbox, placeOrder } from "./shop.mjs";
@@ -18,5 +18,15 @@ test("an order gets one receipt", async (t) => {
   assert.deepEqual(await runTask(handlers, task), { outcome: "complete" });
 
   await runTask(handlers, task); // a duplicate
+  assert.equal(await db.$count(documents, eq(documents.customer, customer)), 1);
+});
+
+test("an order is delivered", async (t) => {
+  const delivery = await startDelivery({ handlers });
+  t.after(() => delivery.stop());
+  const customer = crypto.randomUUID();
+  await placeOrder(customer);
+  await delivery.settle();
+  delivery.assertEvent({ type: "OrderPlaced", payload: { customer } });
   assert.equal(await db.$count(documents, eq(documents.customer, customer)), 1);
 });

@@ -1,6 +1,8 @@
 package examples
 
 import (
+	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -13,13 +15,34 @@ func TestNode(t *testing.T) {
 	deploy(t, installNode(t), testdb.Postgres).checkShop("/tasks", "node", "app.mjs")
 }
 
-// TestNodeWithoutRelay runs the example's own tests, which use the client's test helpers.
-func TestNodeWithoutRelay(t *testing.T) {
+// TestNodeCommand follows the first section of the guide with the packaged command.
+func TestNodeCommand(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, installNode(t), testdb.Postgres)
+	command := filepath.Join(d.dir, "node_modules/.bin/outrider")
+	d.expectExit(2, d.start(command, "--no-such-flag"))
+	d.expectExit(0, d.start("npx", "--offline", "outrider", "migrate", "up", "--set", "all"))
+	d.startApplication("node", "hello.mjs")
+	relay := d.start(command, "dev", "--task-url", "http://"+d.address+"/tasks")
+	defer func() { // SIGKILL would not reach the binary
+		d.must(relay.Process.Signal(syscall.SIGTERM))
+		d.expectExit(0, relay)
+	}()
+	d.await(1, "outbox_tasks where status = 'DONE'")
+}
+
+// TestNodeTestHelpers runs the example's own tests, one of which delivers with the packaged binary.
+func TestNodeTestHelpers(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, installNode(t), testdb.Postgres)
 	d.migrate("--set", "all")
-	p := d.start("node", "--test", "shop.test.mjs")
-	if <-p.exited; !p.ProcessState.Success() {
-		t.Fatal("the example's tests failed")
+	d.env = append(d.env, "OUTRIDER_BIN=")
+	d.expectExit(0, d.start("node", "--test", "shop.test.mjs"))
+}
+
+func (d *deployment) expectExit(want int, p process) {
+	d.Helper()
+	if <-p.exited; p.ProcessState.ExitCode() != want {
+		d.Fatalf("%s: %s, want exit status %d", p, p.ProcessState, want)
 	}
 }
