@@ -362,7 +362,7 @@ def test_content_type_selects_the_decoding_without_an_annotation(content_type, p
     assert seen == [payload]
 
 
-def test_text_without_a_content_type_fails_with_the_remedy():
+def test_text_that_is_labeled_as_json_fails_with_the_remedy():
     class Model(pydantic.BaseModel):
         order: int
 
@@ -373,9 +373,9 @@ def test_text_without_a_content_type_fails_with_the_remedy():
     for function in (untyped, typed, validated):
         tasks = Tasks(SECRET)
         tasks.handler("T")(function)
-        outcome = run_task(tasks, Task("T", "hello"))
-        assert outcome.kind == "fail"
-        assert "set content_type" in outcome.message
+        status, _, message = call_flask(tasks, "POST", signed("T", b"hello"), b"hello")
+        assert status == 422
+        assert "set content_type" in message
 
 
 def test_only_a_string_is_stored_as_the_result():

@@ -58,6 +58,7 @@ class Task:
     available_at: datetime | None = None
     id: str | UUID | None = None
     content_type: str | None = None
+    """Default: application/json, or text/plain or application/octet-stream for a str or bytes that is not JSON."""
     schema_version: str | int | None = None
     traceparent: str | None = None
 

@@ -7,6 +7,7 @@ import re
 import sys
 import types
 import typing
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, datetime, time
 from decimal import Decimal
@@ -20,6 +21,7 @@ Decoder = Callable[[bytes, str], Any]
 """Takes a body and its content type."""
 
 _JSON_TYPE = re.compile(r"[^;]*[/+]json\s*(;|$)", re.IGNORECASE)
+_MASK = "**********"  # what Pydantic writes for a secret
 
 
 def _is_model(kind: object) -> bool:
@@ -27,27 +29,42 @@ def _is_model(kind: object) -> bool:
     return pydantic is not None and isinstance(kind, type) and pydantic.BaseModel in kind.__mro__
 
 
-def _check_values(value: object) -> None:
+def _key_text(key: object) -> str:
+    if isinstance(key, str):
+        return key
+    return to_json(key) if key is None or isinstance(key, int | float) else str(key)
+
+
+def _check_values(value: object, masked: bool = False) -> None:
     """Refuse values whose meaning JSON would lose. Pydantic writes NaN as null without an error."""
+    if type(value) in (str, int):
+        return
+    if masked and hasattr(value, "get_secret_value"):
+        raise ValueError("a secret would be stored as asterisks; pass the result of get_secret_value()")
     if isinstance(value, datetime) and value.utcoffset() is None:
         raise ValueError("a datetime has no time zone")
     if (isinstance(value, float) and not math.isfinite(value)) or (
         isinstance(value, Decimal) and not value.is_finite()
     ):
         raise ValueError("a number is NaN or infinite")
-    if isinstance(value, dict):
+    if isinstance(value, Mapping):
+        if len({_key_text(key) for key in value}) < len(value):
+            raise ValueError("two keys of a mapping become the same string")
         value = list(value.values())
-    if isinstance(value, list | tuple | set | frozenset):
+    if isinstance(value, list | tuple | set | frozenset | deque):
         for item in value:
-            _check_values(item)
+            _check_values(item, masked)
 
 
 def _json_value(value: Any) -> object:
     if _is_model(type(value)):
-        _check_values(value.model_dump())
-        return value.model_dump(mode="json", by_alias=True)
+        dumped = value.model_dump(mode="json", by_alias=True)
+        _check_values(value.model_dump(), masked=_MASK in repr(dumped))  # a serializer can reveal a secret
+        return dumped
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        members = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        _check_values(members)
+        return members
     if isinstance(value, date | time | Decimal | UUID):
         _check_values(value)
         return value.isoformat() if isinstance(value, date | time) else str(value)
@@ -67,6 +84,7 @@ def encode(payload: object) -> bytes | None:
     if isinstance(payload, (bytes, bytearray, memoryview)):
         return bytes(payload)
     try:
+        _check_values(payload)
         return (payload if isinstance(payload, str) else to_json(payload)).encode()
     except UnicodeEncodeError:
         raise ValidationError("payload", "is not valid UTF-8; pass binary data as bytes") from None
@@ -129,7 +147,12 @@ def decoder(annotation: Any) -> Decoder:
 
         return validate
     convert = _converter(annotation, {})
-    return lambda body, content_type: convert(_require_json(body, content_type))
+
+    def decode(body: bytes, content_type: str) -> Any:
+        is_text = content_type.lower().startswith("text/") and not is_json(body)  # such as a member of a str Enum
+        return convert(body.decode() if is_text else _require_json(body, content_type))
+
+    return decode
 
 
 _Converter = Callable[[Any], Any]
@@ -169,7 +192,8 @@ def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
         item = _converter(args[0] if args else Any, known)
         return lambda value: (tuple if origin is tuple else list)(map(item, _expect(value, list)))
     if origin in (dict, Mapping) or typing.is_typeddict(kind):
-        key: _Converter = int if args and args[0] is int else _converter(args[0] if args else Any, known)
+        text: _Converter = int if args and args[0] is int else _converter(args[0] if args else Any, known)
+        key = _union([text, lambda name: text(json.loads(name))])  # JSON quotes a number, a bool or None as a key
         member = _converter(args[1] if args else Any, known)
         return lambda value: {key(k): member(v) for k, v in _expect(value, dict).items()}
     if _is_model(kind):

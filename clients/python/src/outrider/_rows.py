@@ -7,7 +7,7 @@ from datetime import datetime, timedelta, timezone
 from typing import TypeVar
 from uuid import UUID
 
-from . import _payloads
+from . import _payloads, _round_trip
 from ._errors import ValidationError
 from ._ids import new_id, parse_id
 from ._messages import Event, Limits, Task
@@ -197,8 +197,12 @@ class RowBuilder:
                 raise ValidationError("payload", "is not valid JSON, and the payload column has the type json")
         given_id = message.id
         row = Row(new_id() if given_id is None or given_id == "" else parse_id(given_id), message_type, payload)
-        if message.content_type and message.content_type != DEFAULT_CONTENT_TYPE:
-            row.content_type = _required("content_type", message.content_type, limits.max_type)
+        content_type = message.content_type
+        if isinstance(message, Task):
+            _round_trip.check_models(message.payload)
+            content_type = _round_trip.content_type(message.payload, payload, content_type)
+        if content_type and content_type != DEFAULT_CONTENT_TYPE:
+            row.content_type = _required("content_type", content_type, limits.max_type)
             if _CONTROL.search(row.content_type):
                 raise ValidationError("content_type", "has control characters")
             row.columns |= CONTENT_TYPE
