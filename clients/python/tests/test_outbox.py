@@ -12,7 +12,7 @@ from sqlalchemy import String, create_engine, event, text
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, scoped_session, sessionmaker
 
-from backends import ASYNC, SESSIONS, done
+from backends import ASYNC, SESSIONS, Backend, done
 from outrider import (
     AsyncInbox,
     AsyncOutbox,
@@ -26,7 +26,7 @@ from outrider import (
     ValidationError,
 )
 from outrider.testing import assert_enqueued, read_events
-from servers import new_database
+from servers import Database, new_database
 
 PLACED = Event("order", 42, "OrderPlaced", {"total": 7})
 AWKWARD = "김 🎉 \\n \\\\x41 'a' \"b\" %s %(x)s $1 ? :name"
@@ -261,6 +261,55 @@ async def test_call_does_not_continue_in_the_next_transaction(db):
         with pytest.raises(NoTransactionError if db.driver else (NoTransactionError, psycopg.OperationalError)):
             await late
         assert counts(db.database) == (0, 0)
+
+
+@pytest.mark.parametrize("db", [name for name in ASYNC if name != "psycopg-async"], indirect=True)
+async def test_call_does_not_outlive_its_savepoint(db: Backend) -> None:
+    async with db.begin() as tx:
+        await db.execute(tx, INSERT_ORDER)
+        savepoint = await tx.begin_nested()
+        late = db.Outbox().add(tx, PLACED)
+        await savepoint.rollback()
+        with pytest.raises(NoTransactionError):
+            await late
+    assert counts(db.database) == (1, 0)
+
+
+async def test_savepoint_rollback_after_a_sibling_raises(postgres: Database) -> None:
+    async with await psycopg.AsyncConnection.connect(postgres.url) as conn:
+        await conn.execute(INSERT_ORDER)
+        async with conn.transaction():
+            running = asyncio.ensure_future(AsyncOutbox().add_all(conn, [Event("a", 1, "T", bytes(1 << 20))] * 9))
+            await asyncio.sleep(0)  # the first of two statements takes the connection's lock
+            raise psycopg.Rollback
+        with pytest.raises(NoTransactionError):
+            await running
+    assert counts(postgres) == (1, 0)
+
+
+@pytest.mark.parametrize("db", ASYNC, indirect=True)
+async def test_row_is_fixed_by_the_call(db: Backend) -> None:
+    outbox, payload, headers = db.Outbox(), {"items": [1]}, {"tenant": "a"}
+    async with db.begin() as tx:
+        call = outbox.add_task(tx, Task("T", payload, headers=headers))
+        payload["items"].append(2)
+        headers["tenant"] = "b"
+        await call
+        [task] = await db.read_tasks(outbox, tx)
+    assert (task.payload, task.headers) == ({"items": [1]}, {"tenant": "a"})
+
+
+@never_awaited
+async def test_derived_engine(postgres: Database) -> None:
+    outbox, engine = AsyncOutbox(), create_async_engine(postgres.sqlalchemy_url("asyncpg"))
+    derived = engine.execution_options(isolation_level="SERIALIZABLE")
+    async with derived.begin() as conn:
+        await outbox.add(conn, PLACED)
+    with pytest.raises(NotAwaitedError):
+        async with derived.begin() as conn:
+            outbox.add(conn, PLACED)
+    await engine.dispose()
+    assert counts(postgres) == (0, 1)
 
 
 @pytest.mark.parametrize("autocommit", [False, True])

@@ -95,8 +95,11 @@ class AsyncPsycopg(AsyncDriver):
         self._conn = conn
         # Without autocommit, the first statement begins the transaction.
         self._begun = conn.autocommit or conn.pgconn.transaction_status != TransactionStatus.IDLE
+        self._depth = conn._num_transactions  # changes when a savepoint's block begins or ends
 
     def _check(self) -> None:
+        if self._conn._num_transactions != self._depth:
+            raise ended_error()
         if self._begun and self._conn.pgconn.transaction_status == TransactionStatus.IDLE:
             raise ended_error()
         self._begun = True

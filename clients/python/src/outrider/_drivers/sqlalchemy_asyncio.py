@@ -6,6 +6,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from sqlalchemy import Connection, event
+from sqlalchemy.exc import InvalidRequestError
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, SessionTransaction
 
@@ -38,6 +39,13 @@ def _before_connection_rollback(conn: Connection) -> None:
     _unawaited[conn].clear()
 
 
+def _listen(conn: Connection, name: str, listener: Callable[[Connection], None]) -> None:
+    try:
+        event.listen(conn, name, listener)
+    except InvalidRequestError:  # before 2.0.38, for an engine that execution_options has derived
+        event.registry._EventKey(conn, name, listener, conn).listen()
+
+
 class AsyncSQLAlchemy(AsyncDriver):
     def __init__(self, tx: AsyncSession | async_scoped_session[AsyncSession] | AsyncConnection) -> None:
         self._tx = tx() if isinstance(tx, async_scoped_session) else tx
@@ -49,9 +57,13 @@ class AsyncSQLAlchemy(AsyncDriver):
             raise NoTransactionError("the connection has not been started; use async with engine.begin()")
         return target
 
+    def _innermost(self) -> object:
+        target = self._target()
+        return target.get_nested_transaction() or target.get_transaction()
+
     def guard(self) -> Callable[[], None]:
         target = self._target()
-        self._transaction = target.get_transaction()
+        self._transaction = self._innermost()
         calls = _unawaited.get(target)
         if calls is None:
             calls = _unawaited[target] = set()
@@ -59,15 +71,15 @@ class AsyncSQLAlchemy(AsyncDriver):
                 event.listen(target, "before_commit", _before_session_commit)
                 event.listen(target, "after_transaction_end", _after_session_transaction)
             else:
-                event.listen(target, "commit", _before_connection_commit)
-                event.listen(target, "rollback", _before_connection_rollback)
+                _listen(target, "commit", _before_connection_commit)
+                _listen(target, "rollback", _before_connection_rollback)
         call = object()
         calls.add(call)
         return lambda: calls.discard(call)
 
     def _check(self) -> None:
         """After a rollback, SQLAlchemy would begin another transaction, which the caller might commit."""
-        current = self._target().get_transaction()
+        current = self._innermost()
         if self._transaction is None:
             self._transaction = current
         elif current is not self._transaction:
@@ -101,7 +113,8 @@ class AsyncSQLAlchemy(AsyncDriver):
 
     @asynccontextmanager
     async def savepoint(self) -> AsyncIterator[None]:
-        nested = await self._tx.run_sync(lambda _: self._driver.begin_nested())
+        self._check()
+        nested = self._transaction = await self._tx.run_sync(lambda _: self._driver.begin_nested())
         try:
             yield
             await self._tx.run_sync(lambda _: nested.commit())
