@@ -1,7 +1,10 @@
-"""Test support. Nothing here needs a relay, and the fakes need no database."""
+"""Test support. Only Delivery needs the outrider binary, and the fakes need no database."""
 
+import asyncio
+import base64
 import sys
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, fields, replace
 from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, TypeVar
@@ -9,10 +12,12 @@ from uuid import UUID
 
 from . import _payloads
 from ._changes import Change
+from ._child import Child
 from ._drivers import async_driver, driver
-from ._handlers import Handler, Outcome, TaskRequest, wait_in_new_loop
+from ._handlers import Handler, Outcome, TaskRequest, await_value, wait_in_new_loop
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox, inbox_key, require_callable, run_async_work, run_work
+from ._listener import listen
 from ._messages import Limits, Task
 from ._outbox import AsyncOutbox, BaseOutbox, Outbox
 from ._rows import Row
@@ -20,6 +25,7 @@ from ._sql import EPOCH, InsertBuilder, Syntax, Table
 from ._tasks import Tasks
 
 __all__ = [
+    "Delivery",
     "EnqueuedEvent",
     "EnqueuedTask",
     "FakeAsyncInbox",
@@ -313,15 +319,98 @@ def _attempt(tasks: Tasks, task: Task | EnqueuedTask, attempt: int) -> tuple[Han
 def run_task(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1) -> Outcome:
     """Call the task's handler once, with the payload encoded and decoded as in production."""
     handler, request = _attempt(tasks, task, attempt)
+    return handler.run(request, _wait_in_thread)
+
+
+def _wait_in_thread(awaitable: Awaitable[object]) -> object:
     if "django.db" not in sys.modules:
-        return handler.run(request, wait_in_new_loop)
+        return wait_in_new_loop(awaitable)
     # As in the view, the handler's queries then run in this thread, and thus in the test's transaction.
     from .django import _wait
 
-    return handler.run(request, _wait)
+    return _wait(awaitable)
 
 
 async def run_task_async(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1) -> Outcome:
     """run_task for a test that has an event loop."""
     handler, request = _attempt(tasks, task, attempt)
     return await handler.run_async(request)
+
+
+class Delivery:
+    """Runs the outrider binary for one test, in a with or async with block.
+
+    Committed tasks reach their handlers, and committed events are recorded in the list events.
+    The binary is OUTRIDER_BIN, or else that of the package outrider-bin. It creates missing event and task tables.
+    With async with, async handlers run on the test's event loop.
+    """
+
+    def __init__(
+        self,
+        dsn: str,
+        tasks: Tasks | None = None,
+        *,
+        schema: str | None = None,
+        payload_column: Literal["bytea", "json"] = "bytea",
+        properties: Mapping[str, str] | None = None,
+    ) -> None:
+        """dsn is the URL of a test database, and schema and payload_column are those of its Outbox on PostgreSQL.
+
+        properties configure the worker, as in {"worker.max-attempts": "3"}.
+        """
+        self.events: list[EnqueuedEvent] = []
+        self._tasks = tasks
+        self._settings: dict[str, object] = {
+            "mode": "test",
+            "dsn": dsn,
+            "schema": schema,
+            "create_tables": True,
+            "json_payload": payload_column == "json",
+            "properties": {"destinations.test.to": "{type}", **(properties or {})},
+        }
+
+    def wait(self, timeout: float = 30) -> None:
+        """Wait for the committed tasks and events that are due, and skip retry delays. timeout is in seconds.
+
+        Raise AssertionError, which names the rows, if any has failed or remains after the timeout.
+        """
+        __tracebackhide__ = True
+        if rows := self._child.ask({"await_ms": round(timeout * 1000)}, "settled", timeout):
+            problem = f"did not finish in {timeout} s" if "remaining" in dict(rows) else "failed"
+            raise AssertionError(f"delivery {problem}:" + "".join(f"\n  {text}" for _, text in rows))
+
+    async def wait_async(self, timeout: float = 30) -> None:
+        """wait for an async with block."""
+        await asyncio.to_thread(self.wait, timeout)
+
+    def __enter__(self) -> "Delivery":
+        return self._start(_wait_in_thread)
+
+    def __exit__(self, *error: object) -> None:
+        self._running.close()
+
+    async def __aenter__(self) -> "Delivery":
+        loop = asyncio.get_running_loop()
+        return await asyncio.to_thread(
+            self._start, lambda awaitable: asyncio.run_coroutine_threadsafe(await_value(awaitable), loop).result()
+        )
+
+    async def __aexit__(self, *error: object) -> None:
+        await asyncio.to_thread(self._running.close)
+
+    def _start(self, wait: Callable[[Awaitable[object]], object]) -> "Delivery":
+        with ExitStack() as stack:
+            endpoint = stack.enter_context(listen(self._tasks, wait)) if self._tasks else None
+            self._child = Child(self._record)
+            stack.callback(self._child.stop)
+            self._child.ask(self._settings | {"tasks": endpoint}, "ready")
+            self._child.ask({"await_ms": 2000, "begin": True}, "settled")  # for the rows of earlier tests
+            self.events.clear()
+            self._running = stack.pop_all()
+        return self
+
+    def _record(self, sent: dict[str, Any]) -> None:
+        headers = sent.get("headers", {}) | ({"traceparent": sent["traceparent"]} if "traceparent" in sent else {})
+        body = base64.b64decode(sent["payload_base64"]) or None
+        common = sent["id"], sent["type"], body, sent["content_type"], _payloads.to_json(headers), None
+        self.events.append(_event((*common, sent["aggregate_type"], sent["aggregate_id"], sent.get("key", ""))))

@@ -1,0 +1,131 @@
+"""The fixture for real delivery, with the outrider binary."""
+
+import asyncio
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+from django.db import connection
+
+from conftest import empty_database
+from outrider import ConfigurationError, Event, Fail, Outbox, OutriderError, Retry, Task, TaskRequest, Tasks
+from outrider.testing import Delivery, FakeOutbox
+from servers import Database, new_database
+from test_outbox import TRACE
+from test_tasks import SECRET, Receipt
+
+
+@pytest.fixture(scope="module", params=["postgres", "mysql"])
+def database(request: pytest.FixtureRequest, databases: dict[str, Database]) -> Iterator[Database]:
+    """A database that starts without tables. The tests leave their rows to the next ones."""
+    with new_database(empty_database(databases, request.param).server) as database:
+        yield database
+
+
+def commit(database: Database, *messages: Event | Task, schema: str | None = None) -> None:
+    outbox = Outbox(schema=schema)
+    with database.connect() as conn:
+        for message in messages:
+            outbox.add(conn, message) if isinstance(message, Event) else outbox.add_task(conn, message)
+        conn.commit()
+
+
+def test_task_is_retried_and_its_event_is_recorded(database: Database) -> None:
+    tasks, attempts = Tasks(SECRET), []
+
+    @tasks.handler("Send")
+    def send(receipt: Receipt, task: TaskRequest) -> None:
+        attempts.append(task.attempt)
+        if task.attempt < 3:
+            raise Retry("busy", after=timedelta(hours=1))
+        commit(database, Task("Confirm", f"order-{receipt.order}"))
+
+    @tasks.handler("Confirm")
+    async def confirm(order) -> None:
+        commit(database, Event("order", order, "Sent"))
+
+    with Delivery(database.url, tasks) as delivery:
+        commit(database, Task("Send", Receipt(7)), Task("Send", Receipt(8), delay=timedelta(hours=1)))
+        delivery.wait()
+        assert (attempts, [event.aggregate_id for event in delivery.events]) == ([1, 2, 3], ["order-7"])
+
+
+def test_events_are_recorded_as_enqueued(database: Database) -> None:
+    events = [
+        Event("a", 1, "Json", {"n": 2**63, "s": "김 <\u2028"}, headers={"X": "y"}, schema_version=2, traceparent=TRACE),
+        Event("a", 1, "Binary", b"\xff", content_type="image/png", key="k"),
+        Event("a", 1, "Null", unordered=True),
+    ]
+    expected = FakeOutbox()
+    ids = expected.add_all(None, events)
+    with Delivery(database.url):
+        commit(database, Event("a", 1, "Earlier"))
+    with Delivery(database.url) as delivery:
+        commit(database, *(replace(event, id=given) for event, given in zip(events, ids, strict=True)))
+        delivery.wait()
+    assert sorted(delivery.events, key=lambda event: event.id) == expected.events
+
+
+def test_failed_and_remaining_tasks_are_named(database: Database) -> None:
+    tasks = Tasks(SECRET)
+    tasks.handler("Broken")(lambda: 1 / 0)
+    tasks.handler("Refused")(lambda: Fail("no such order"))
+    with Delivery(database.url, tasks, properties={"worker.max-attempts": "2"}) as delivery:
+        commit(database, Task("Broken"), Task("Refused"))
+        with pytest.raises(
+            AssertionError, match=r"delivery failed:\n.*Broken.*ZeroDivision.*\n.*Refused.*no such order"
+        ):
+            delivery.wait()
+        commit(database, Task("Unhandled"))
+        with pytest.raises(AssertionError, match=r"(?s)did not finish in 0.1 s.*task Unhandled \(row \d+\) is"):
+            delivery.wait(0.1)
+    with Delivery(database.url, tasks) as delivery:
+        delivery.wait()  # the rows of earlier tests do not count
+    database.run("delete from outbox_tasks")
+
+
+async def test_async_handler_runs_on_the_loop_of_the_test(postgres: Database) -> None:
+    tasks, loops = Tasks(SECRET), []
+
+    @tasks.handler("T")
+    async def handle() -> None:
+        loops.append(asyncio.get_running_loop())
+
+    postgres.run("create schema app")
+    async with Delivery(postgres.sqlalchemy_url("asyncpg"), tasks, schema="app") as delivery:
+        commit(postgres, Task("T"), schema="app")
+        await delivery.wait_async()
+    assert loops == [asyncio.get_running_loop()]
+
+
+def test_django_connection_of_a_handler_is_closed(postgres: Database) -> None:
+    tasks, opened = Tasks(SECRET), []
+    tasks.handler("T")(lambda: opened.append(connection.cursor().connection))
+    with Delivery(postgres.url, tasks) as delivery:
+        commit(postgres, Task("T"))
+        delivery.wait()
+    assert [conn.closed for conn in opened] == [True]
+
+
+def test_error_of_the_child_is_reported(postgres: Database) -> None:
+    delivery = Delivery(postgres.url, Tasks(SECRET), properties={"worker.atempts": "2"})
+    with pytest.raises(OutriderError, match=r"(?s)exit status 1.*worker\.atempts"), delivery:
+        pass
+
+
+def test_silent_child_is_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    program = tmp_path / "outrider"
+    program.write_text("#!/bin/sh\nexec sleep 600\n")
+    program.chmod(0o700)
+    monkeypatch.setenv("OUTRIDER_BIN", str(program))
+    monkeypatch.setattr("outrider._child._PATIENCE", 0.1)
+    with pytest.raises(OutriderError, match="did not respond, and was killed"), Delivery("unused"):
+        pass
+
+
+def test_missing_binary_names_the_package(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("OUTRIDER_BIN")
+    with pytest.raises(ConfigurationError, match="outrider-bin"), Delivery("unused"):
+        pass
