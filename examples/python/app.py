@@ -54,7 +54,11 @@ def write_invoice() -> Response:
     return Response(status=204)  # only after the commit
 
 
-if __name__ == "__main__":
+def create_tables() -> None:
     with psycopg.connect(DSN) as connection:
         connection.execute(Path(__file__).with_name("schema.sql").read_bytes())
+
+
+if __name__ == "__main__":
+    create_tables()
     app.run("127.0.0.1", int(os.environ.get("PORT", "8080")))

@@ -3,8 +3,10 @@
 import base64
 import hmac
 import re
+import sys
 import time
 from pathlib import Path
+from types import ModuleType
 from unittest.mock import Mock
 
 import pytest
@@ -15,11 +17,15 @@ from test_tasks import KEY, SECRET
 
 
 @pytest.mark.parametrize("db", ["session-psycopg"], indirect=True)
-def test_guide(db, monkeypatch):
+def test_guide(db, monkeypatch, capsys):
     monkeypatch.setenv("WEBHOOK_SECRET", SECRET)
+    monkeypatch.setenv("OUTRIDER_DB", db.database.url)
     guide = {"__name__": __name__, "mailer": Mock(), "write_invoice": Mock()}
     text = (Path(__file__).parents[3] / "docs/guides/python.md").read_text(encoding="utf-8")
-    for block in re.findall(r"```python\n(.*?)```", text, re.DOTALL):
+    application, *blocks = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
+    monkeypatch.setitem(sys.modules, "app", ModuleType("app"))
+    exec(application, vars(sys.modules["app"]))
+    for block in blocks:
         exec(block, guide)
 
     now = str(int(time.time()))
@@ -33,3 +39,4 @@ def test_guide(db, monkeypatch):
         guide["test_payment"](session, order)
     guide["write_invoice"].assert_called_once_with(session, [7])
     guide["mailer"].send.assert_called_once()
+    guide["test_signup"](capsys)
