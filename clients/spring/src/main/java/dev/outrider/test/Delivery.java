@@ -2,6 +2,7 @@ package dev.outrider.test;
 
 import dev.outrider.PayloadCodec;
 import dev.outrider.embedded.EmbeddedOutrider;
+import dev.outrider.internal.TypeNames;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -100,7 +101,7 @@ public final class Delivery {
   /** Returns the decoded payloads of the events whose type is that of the class. */
   public <T> List<T> events(Class<T> type) {
     return events().stream()
-        .filter(event -> event.getType().equals(type.getSimpleName()))
+        .filter(event -> event.getType().equals(TypeNames.of(type)))
         .map(event -> event.payload(type))
         .toList();
   }
