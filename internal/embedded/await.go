@@ -76,7 +76,8 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 	if err := a.open(ctx); err != nil {
 		return err
 	}
-	remaining, settled := map[rowKey]string{}, false
+	var settled bool
+	remaining := map[rowKey]string{}
 	for deadline := time.Now().Add(time.Duration(r.AwaitMillis) * time.Millisecond); ; {
 		// A task that ends during the queries can have added rows that they missed.
 		before := a.completed()

@@ -68,7 +68,7 @@ func (c *child) run(ctx context.Context) (err error) {
 		return err
 	}
 	text := draft.YAML()
-	if c.config, err = draft.Parse(); err != nil {
+	if c.config, err = draft.Parse(); err != nil { //nolint:contextcheck // it only looks up the name of a port
 		return err
 	}
 	if s.Mode == modePrint {
