@@ -150,8 +150,8 @@ func TestSpringMovesToASeparateRelay(t *testing.T) {
 	d.must(err)
 	d.must(os.WriteFile(d.config, text, 0o600))
 
-	relay := d.outrider("run")
 	app := d.startSpring("--outrider.embedded.enabled=false", listen, "--outrider.tasks.secrets=${WEBHOOK_SECRET}")
+	relay := d.outrider("run")
 	d.addWebsites(0, 5)
 	d.await(5, "outbox_tasks where status = 'DONE'")
 	relay.kill()
