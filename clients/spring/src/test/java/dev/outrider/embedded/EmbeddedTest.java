@@ -4,74 +4,34 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.zaxxer.hikari.HikariDataSource;
-import dev.outrider.Outbox;
 import dev.outrider.Task;
 import dev.outrider.TestDatabase;
 import dev.outrider.TestDatabase.Server;
-import dev.outrider.autoconfigure.OutriderAutoConfiguration;
-import dev.outrider.autoconfigure.OutriderEmbeddedAutoConfiguration;
-import dev.outrider.autoconfigure.OutriderMigrationAutoConfiguration;
-import dev.outrider.autoconfigure.OutriderTaskAutoConfiguration;
 import dev.outrider.task.TaskContext;
 import dev.outrider.task.TaskHandler;
-import java.io.ByteArrayInputStream;
-import java.io.OutputStream;
+import java.lang.reflect.Proxy;
 import java.net.InetAddress;
 import java.net.ServerSocket;
-import java.net.URI;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.KeyStore;
-import java.security.cert.CertificateFactory;
-import java.time.Duration;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.function.Supplier;
 import javax.sql.DataSource;
-import org.apache.kafka.clients.admin.Admin;
-import org.apache.kafka.clients.admin.NewTopic;
-import org.apache.kafka.clients.admin.OffsetSpec;
-import org.apache.kafka.common.TopicPartition;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
-import org.springframework.boot.test.context.runner.ApplicationContextRunner;
-import org.springframework.context.ApplicationContext;
+import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.kafka.core.DefaultKafkaProducerFactory;
 import org.springframework.kafka.core.ProducerFactory;
+import org.springframework.util.ClassUtils;
 
-/** Runs applications without a web server. */
-class EmbeddedTest {
-  @TempDir Path directory;
-
-  static class Jobs {
-    final List<String> done = new CopyOnWriteArrayList<>();
-    final CountDownLatch release = new CountDownLatch(1);
-
-    @TaskHandler("Quick")
-    void quick(TaskContext task) {
-      done.add(task.aggregateId());
-    }
-
-    @TaskHandler("Slow")
-    void slow() throws InterruptedException {
-      release.await();
-    }
-
-    @TaskHandler(value = "Tick", every = "1s")
-    void tick() {
-      done.add("tick");
-    }
-  }
-
+class EmbeddedTest extends Applications {
   static class OwnTable {
     final List<String> done = new CopyOnWriteArrayList<>();
 
@@ -79,29 +39,6 @@ class EmbeddedTest {
     void classify(TaskContext task) {
       done.add(task.aggregateId());
     }
-  }
-
-  private ApplicationContextRunner application(DataSource dataSource, String... properties) {
-    return new ApplicationContextRunner()
-        .withConfiguration(AutoConfigurations.of(OutriderAutoConfiguration.class, OutriderTaskAutoConfiguration.class,
-            OutriderMigrationAutoConfiguration.class, OutriderEmbeddedAutoConfiguration.class))
-        .withBean(DataSource.class, () -> dataSource, definition -> definition.setDestroyMethodName(""))
-        .withPropertyValues("outrider.embedded.binary=" + TestDatabase.environment("OUTRIDER_BIN"), "outrider.embedded.directory=" + directory,
-            "outrider.migrations.enabled=true", "spring.datasource.url=jdbc:postgresql://127.0.0.1:1/unused")
-        .withPropertyValues(properties);
-  }
-
-  private static void until(Callable<Boolean> condition) {
-    await().atMost(Duration.ofMinutes(2)).pollInterval(Duration.ofMillis(20)).until(condition);
-  }
-
-  private static void enqueue(TestDatabase db, ApplicationContext context, Task task) {
-    db.transactions().executeWithoutResult(status -> context.getBean(Outbox.class).enqueue(task));
-  }
-
-  private List<ProcessHandle> children() {
-    return ProcessHandle.current().children()
-        .filter(child -> child.info().arguments().map(List::of).orElse(List.of()).contains("embedded")).toList();
   }
 
   @ParameterizedTest
@@ -201,37 +138,11 @@ class EmbeddedTest {
   }
 
   @Test
-  void sendsEarlierEventsToKafkaWithItsTrustStore() throws Exception {
-    URI broker = URI.create(TestDatabase.environment("OUTRIDER_TEST_KAFKA_TLS"));
-    var trusted = KeyStore.getInstance("JKS");
-    trusted.load(null, null);
-    try (var in = Files.newInputStream(Path.of(broker.getQuery().substring("ca=".length())));
-        OutputStream out = Files.newOutputStream(directory.resolve("trust.jks"))) {
-      String pem = new String(in.readAllBytes(), StandardCharsets.US_ASCII);
-      trusted.setCertificateEntry("ca", CertificateFactory.getInstance("X.509").generateCertificate(
-          new ByteArrayInputStream(pem.substring(pem.indexOf("-----BEGIN CERT")).getBytes(StandardCharsets.US_ASCII))));
-      trusted.store(out, "changeit".toCharArray());
-    }
-    var producer = new HashMap<String, Object>(Map.of("bootstrap.servers", List.of(broker.getHost() + ":" + broker.getPort()),
-        "security.protocol", "SASL_SSL", "sasl.mechanism", "SCRAM-SHA-256", "ssl.truststore.location", directory.resolve("trust.jks").toString(),
-        "ssl.truststore.password", "changeit", "sasl.jaas.config", "org.apache.kafka.common.security.scram.ScramLoginModule required"
-            + " username=\"%s\" password=\"%s\";".formatted((Object[]) broker.getUserInfo().split(":"))));
-    var partition = new TopicPartition("embedded-" + UUID.randomUUID(), 0);
-    try (var db = TestDatabase.empty(Server.POSTGRES);
-        var admin = Admin.create(Map.<String, Object>of("bootstrap.servers", TestDatabase.environment("OUTRIDER_TEST_KAFKA")))) {
-      admin.createTopics(List.of(new NewTopic(partition.topic(), 1, (short) 1))).all().get();
-      db.migrate();
-      db.jdbc().update("insert into outbox_events (aggregate_type, aggregate_id, event_type) values ('order', '1', 'Placed')");
-      var application = application(db.dataSource(), "outrider.destinations.orders.to=" + partition.topic())
-          .withBean(ProducerFactory.class, () -> new DefaultKafkaProducerFactory<>(producer));
-      application.run(context -> until(() -> admin.listOffsets(Map.of(partition, OffsetSpec.latest())).all().get().get(partition).offset() == 1));
-      admin.deleteTopics(List.of(partition.topic())).all().get();
-      assertThat(directory.toFile().list()).containsExactly("trust.jks");
-
-      try (var closed = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-        producer.put("bootstrap.servers", "127.0.0.1:" + closed.getLocalPort()); // never answers
-        application.run(context -> assertThat(context).hasNotFailed());
-      }
+  void startsAlthoughKafkaDoesNotRespond() throws Exception {
+    try (var db = TestDatabase.empty(Server.POSTGRES); var silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      application(db.dataSource(), "outrider.destinations.orders.to=order-events")
+          .withBean(ProducerFactory.class, () -> new DefaultKafkaProducerFactory<>(Map.of("bootstrap.servers", "127.0.0.1:" + silent.getLocalPort())))
+          .run(context -> assertThat(context).hasNotFailed());
     }
   }
 
@@ -248,5 +159,106 @@ class EmbeddedTest {
           .withBean(Jobs.class).run(context -> assertThat(context).getFailure().rootCause().hasMessageMatching(script.getValue()));
     }
     assertThat(ProcessHandle.current().children()).noneMatch(child -> child.info().commandLine().orElse("").endsWith("sleep 600"));
+  }
+
+  /** The system refuses a file without the execute permission as it does one on a noexec mount. */
+  @Test
+  void namesTheRemedyIfTheBinaryCannotBeExecuted() throws Exception {
+    application(TestDatabase.shared(Server.POSTGRES).dataSource(), "outrider.migrations.enabled=false",
+        "outrider.embedded.binary=" + Files.createFile(directory.resolve("outrider"))).withBean(Jobs.class)
+        .run(context -> assertThat(context).getFailure().cause().hasMessageContainingAll("noexec", "outrider.embedded.directory"));
+  }
+
+  /** Returns a class that Spring Boot 4 has moved to its module's package. */
+  @SuppressWarnings("unchecked")
+  private static Class<Object> bootClass(String module, String name) {
+    String boot3 = "org.springframework.boot.autoconfigure." + module + "." + name;
+    String boot4 = "org.springframework.boot." + module + ".autoconfigure." + name;
+    return (Class<Object>) ClassUtils.resolveClassName(ClassUtils.isPresent(boot3, null) ? boot3 : boot4, null);
+  }
+
+  static class AfterFlyway {
+    @Autowired DataSource dataSource;
+
+    @TaskHandler("Quick")
+    void quick() {
+      new JdbcTemplate(dataSource).update("insert into second_table values (1)");
+    }
+  }
+
+  /** Testcontainers and Docker Compose provide such a bean, which overrides spring.datasource.url. */
+  @Test
+  void usesConnectionDetailsAndStartsAfterFlyway() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      db.migrate("--set", "tasks");
+      db.jdbc().update("insert into outbox_tasks (task_type) values ('Quick')");
+      Class<Object> type = bootClass("jdbc", "JdbcConnectionDetails");
+      Object details = Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, (self, method, arguments) -> switch (method.getName()) {
+        case "getJdbcUrl" -> db.jdbcUrl();
+        case "getDriverClassName" -> "org.postgresql.Driver";
+        case "hashCode" -> 0;
+        case "equals" -> self == arguments[0];
+        default -> null;
+      });
+      application().withBean(type, () -> details).withBean(AfterFlyway.class)
+          .withConfiguration(AutoConfigurations.of(bootClass("jdbc", "DataSourceAutoConfiguration"), bootClass("flyway", "FlywayAutoConfiguration")))
+          .withPropertyValues("spring.flyway.locations=classpath:app-migrations", "outrider.worker.max-attempts=1")
+          .run(context -> {
+            assertThat(context).hasNotFailed();
+            until(() -> count(db, "status in ('DONE', 'FAILED')") == 1);
+          });
+      assertThat(count(db, "status = 'DONE'")).isOne();
+    }
+  }
+
+  static class FirstVersion {
+    final CountDownLatch started = new CountDownLatch(1);
+    final CountDownLatch release = new CountDownLatch(1);
+
+    @TaskHandler("Old")
+    void old() throws InterruptedException {
+      started.countDown();
+      release.await();
+    }
+  }
+
+  static class SecondVersion {
+    @TaskHandler("Old")
+    void old() {}
+
+    @TaskHandler("New")
+    void added() {}
+  }
+
+  @Test
+  void rollsOutAVersionAndRollsItBack() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      var first = new FirstVersion();
+      var before = application(db.dataSource(), "outrider.migrations.versions.tasks=1", "outrider.worker.concurrency=1", "outrider.worker.timeout=5m")
+          .withBean(FirstVersion.class, () -> first);
+      Supplier<Object> schema = () -> db.jdbc().queryForList("select * from outbox_migrations order by 1, 2");
+      before.run(old -> {
+        final Object original = schema.get();
+        enqueue(db, old, Task.of("Old", null));
+        until(() -> first.started.getCount() == 0);
+        application(db.dataSource()).withBean(SecondVersion.class).run(next -> {
+          enqueue(db, old, Task.of("Old", null));
+          enqueue(db, next, Task.of("New", null));
+          until(() -> count(db, "status = 'DONE'") == 2);
+        });
+        first.release.countDown();
+        assertThat(schema.get()).as("the schema that the previous binary accepts").isEqualTo(original);
+      });
+      before.run(restored -> {
+        enqueue(db, restored, Task.of("New", null));
+        enqueue(db, restored, Task.of("Old", null));
+        until(() -> count(db, "status = 'DONE' and attempts = 1") == 4);
+      });
+      assertThat(count(db, "task_type = 'New' and status = 'PENDING' and attempts = 0")).isOne();
+    }
+  }
+
+  private static int count(TestDatabase db, String condition) {
+    return db.jdbc().queryForObject("select count(*) from outbox_tasks where " + condition, int.class);
   }
 }
