@@ -1,9 +1,11 @@
 package dev.outrider.autoconfigure;
 
 import dev.outrider.jdbc.Database;
+import dev.outrider.jdbc.Dialect;
 import dev.outrider.migration.FlywayCallback;
 import dev.outrider.migration.FlywayHistoryInitializer;
 import dev.outrider.migration.Migrations;
+import java.util.List;
 import javax.sql.DataSource;
 import org.flywaydb.core.api.callback.Callback;
 import org.jspecify.annotations.Nullable;
@@ -12,9 +14,11 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
-import org.springframework.core.env.Environment;
+import org.springframework.jdbc.core.ConnectionCallback;
+import org.springframework.jdbc.core.JdbcTemplate;
 
 /** Configures the bundled migrations, and their cooperation with the application's Flyway. */
 @AutoConfiguration(after = OutriderAutoConfiguration.class)
@@ -24,11 +28,15 @@ public class OutriderMigrationAutoConfiguration {
   @Bean
   @ConditionalOnProperty(ENABLED)
   Migrations outriderMigrations(
-      Database database, OutriderProperties properties, Environment environment) {
+      Database database, OutriderProperties properties, ApplicationContext context) {
     var settings = properties.getMigrations();
+    // The application's other tests keep working on a database such as H2.
+    boolean skip = context.containsBean(OutriderEmbeddedAutoConfiguration.TEST_MARKER)
+        && Boolean.FALSE.equals(new JdbcTemplate(database.dataSource())
+            .execute((ConnectionCallback<Boolean>) Dialect::supports));
     return new Migrations(
-        database, settings.getSets(), properties.getPayloadColumn(), settings.getVersions(),
-        EmbeddedCondition.isAvailable(environment));
+        database, skip ? List.of() : settings.getSets(), properties.getPayloadColumn(),
+        settings.getVersions(), EmbeddedCondition.isAvailable(context.getEnvironment()));
   }
 
   /** Covers an application without Flyway, or one whose Flyway manages another database. */

@@ -4,6 +4,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.Map;
 import java.util.UUID;
 
 /** The kind of database that holds the Outrider tables. */
@@ -13,17 +14,23 @@ public enum Dialect {
   MYSQL;
 
   private static final int MAX_POSTGRES_IDENTIFIER = 63;
+  private static final Map<String, Dialect> PRODUCTS =
+      Map.of("PostgreSQL", POSTGRES, "MySQL", MYSQL, "MariaDB", MYSQL);
+
+  /** Reports whether {@link #of} accepts a connection. */
+  public static boolean supports(Connection connection) throws SQLException {
+    return PRODUCTS.containsKey(connection.getMetaData().getDatabaseProductName());
+  }
 
   /** Detects the dialect of a connection. */
   public static Dialect of(Connection connection) throws SQLException {
     String product = connection.getMetaData().getDatabaseProductName();
-    return switch (product) {
-      case "PostgreSQL" -> POSTGRES;
-      case "MySQL", "MariaDB" -> MYSQL;
-      default -> throw new IllegalStateException(
+    if (!PRODUCTS.containsKey(product)) {
+      throw new IllegalStateException(
           "Outrider supports PostgreSQL, MySQL and MariaDB, but the DataSource is " + product
               + ". In a test, use @AutoConfigureTestDatabase(replace = NONE) or InMemoryOutbox");
-    };
+    }
+    return PRODUCTS.get(product);
   }
 
   /** Quotes an identifier. */

@@ -7,7 +7,6 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.flywaydb.core.Flyway;
@@ -24,7 +23,6 @@ import org.springframework.beans.factory.config.BeanPostProcessor;
  */
 public final class FlywayHistoryInitializer implements BeanPostProcessor {
   private static final Log LOG = LogFactory.getLog(FlywayHistoryInitializer.class);
-  private static final Set<String> PRODUCTS = Set.of("PostgreSQL", "MySQL", "MariaDB");
   private static final String[] TABLE_TYPES = {
     "TABLE", "PARTITIONED TABLE", "FOREIGN TABLE", "VIEW", "MATERIALIZED VIEW"
   };
@@ -48,7 +46,7 @@ public final class FlywayHistoryInitializer implements BeanPostProcessor {
   /** Returns the name of the history table if Flyway's schemas have only Outrider tables. */
   private static @Nullable String missingHistory(Configuration flyway) throws SQLException {
     try (Connection connection = flyway.getDataSource().getConnection()) {
-      if (!PRODUCTS.contains(connection.getMetaData().getDatabaseProductName())) {
+      if (!Dialect.supports(connection)) {
         return null;
       }
       Dialect dialect = Dialect.of(connection);

@@ -31,7 +31,7 @@ public final class Migrations {
   private final PayloadColumn payload;
   private final Map<MigrationSet, Integer> versions;
   private final boolean createLatest;
-  private final Location application;
+  private final @Nullable Location application;
   private volatile boolean applied;
 
   /** Migrates each set to its default version, which is the same in every release. */
@@ -64,9 +64,8 @@ public final class Migrations {
     this.sets = Set.copyOf(sets);
     this.payload = payload;
     this.versions = Map.copyOf(versions);
-    this.application = Objects.requireNonNull(
-        new JdbcTemplate(database.dataSource())
-            .execute((ConnectionCallback<Location>) Location::of));
+    this.application = sets.isEmpty() ? null : new JdbcTemplate(database.dataSource())
+        .execute((ConnectionCallback<Location>) Location::of);
   }
 
   /** Migrates through the application's data source, unless Flyway has done so. */
@@ -82,6 +81,9 @@ public final class Migrations {
 
   /** Migrates through a connection. Does nothing if the connection is to another database. */
   void apply(Connection connection) throws SQLException {
+    if (application == null) {
+      return;
+    }
     Location current = Location.of(connection);
     if (!Objects.equals(current.catalog(), application.catalog())) {
       return;
