@@ -194,7 +194,7 @@ test-examples: example-tools ## lint the Spring, Node.js and Python examples, te
 
 .PHONY: test-spring
 test-spring: example-tools
-	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run SpringWebsites
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run $(if $(OUTRIDER_TEST_FULL),Spring,SpringWebsites)
 	@MAVEN_OPTS="$$MAVEN_OPTS -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" mvn --batch-mode --quiet --file test/publishers checkstyle:check
 
 .PHONY: test-publishers

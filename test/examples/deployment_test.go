@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +26,7 @@ type deployment struct {
 	testing.TB
 	dir     string // of the application
 	address string // of the application
+	jar     string // of a Spring application, relative to dir
 	config  string
 	dsn     string
 	db      *sql.DB
@@ -53,8 +55,19 @@ func deploy(t testing.TB, dir string, database func(testing.TB) string) *deploym
 	d.must(os.WriteFile(file, append(text, "listen: 127.0.0.1:0\n"...), 0o600))
 	d.address = fmt.Sprint("127.0.0.1:", port)
 	d.env = []string{"OUTRIDER_DB=" + d.dsn, fmt.Sprint("PORT=", port), "WEBHOOK_SECRET=whsec_" + strings.Repeat("c2Vj", 8)}
+	d.env = append(d.env, "PATH="+pathWithoutGo())
 	d.config = file
 	return d
+}
+
+// pathWithoutGo removes the toolchain, unless it shares its directory with the system's programs.
+func pathWithoutGo() string {
+	has := func(dir, program string) bool {
+		_, err := os.Stat(filepath.Join(dir, program))
+		return err == nil
+	}
+	dirs := slices.DeleteFunc(filepath.SplitList(os.Getenv("PATH")), func(dir string) bool { return has(dir, "go") && !has(dir, "env") })
+	return strings.Join(dirs, string(os.PathListSeparator))
 }
 
 func (d *deployment) must(err error) {
@@ -91,6 +104,19 @@ func (d *deployment) start(program string, args ...string) process {
 		}
 	})
 	return p
+}
+
+// output runs a program that must succeed, and returns its standard output.
+func (d *deployment) output(program string, args ...string) []byte {
+	d.Helper()
+	var log strings.Builder
+	command := exec.CommandContext(d.Context(), program, args...)
+	command.Dir, command.Env, command.Stderr = d.dir, append(os.Environ(), d.env...), &log
+	text, err := command.Output()
+	if err != nil {
+		d.Fatalf("%s: %v\n%s%s", command, err, text, &log)
+	}
+	return text
 }
 
 func (d *deployment) outrider(args ...string) process {

@@ -8,11 +8,11 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -28,6 +28,7 @@ var installSpring = installer("spring")
 func deploySpring(t testing.TB, name string, database func(testing.TB) string) *deployment {
 	t.Helper()
 	d := deploy(t, filepath.Join(installSpring(t), name), database)
+	d.jar = "target/" + name + ".jar"
 	u, err := url.Parse(d.dsn)
 	d.must(err)
 	password, _ := u.User.Password()
@@ -38,7 +39,7 @@ func deploySpring(t testing.TB, name string, database func(testing.TB) string) *
 }
 
 func (d *deployment) javaArguments(args ...string) []string {
-	return append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.timezone=Asia/Seoul", "-jar", "target/" + filepath.Base(d.dir) + ".jar"}, args...)
+	return append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.timezone=Asia/Seoul", "-jar", d.jar}, args...)
 }
 
 func (d *deployment) startSpring(args ...string) process {
@@ -67,10 +68,7 @@ func (d *deployment) child(app process) (child *os.Process) {
 // runDeliveryTest runs the application's own test.
 func (d *deployment) runDeliveryTest() {
 	d.Helper()
-	p := d.start("mvn", "--batch-mode", "--quiet", "-DfailIfNoTests", "surefire:test")
-	if <-p.exited; !p.ProcessState.Success() {
-		d.Fatal("the delivery test failed")
-	}
+	d.output("mvn", "--batch-mode", "--quiet", "-DfailIfNoTests", "surefire:test")
 }
 
 // classifier is an API that charges once per idempotency key.
@@ -144,10 +142,7 @@ func TestSpringMovesToASeparateRelay(t *testing.T) {
 	t.Parallel()
 	d, api := deployWebsites(t)
 	listen := fmt.Sprint("--outrider.tasks.listen=127.0.0.1:", testdb.AssignedPort(t))
-	printing := exec.CommandContext(t.Context(), "java", d.javaArguments("--outrider.print-config", listen, "--outrider.worker.retry-delay=100ms")...)
-	printing.Dir, printing.Env = d.dir, append(os.Environ(), d.env...)
-	text, err := printing.Output()
-	d.must(err)
+	text := d.output("java", d.javaArguments("--outrider.print-config", listen, "--outrider.worker.retry-delay=100ms")...)
 	d.must(os.WriteFile(d.config, text, 0o600))
 
 	app := d.startSpring("--outrider.embedded.enabled=false", listen, "--outrider.tasks.secrets=${WEBHOOK_SECRET}")
@@ -166,15 +161,25 @@ func TestSpringMovesToASeparateRelay(t *testing.T) {
 
 func TestSpringWebsites(t *testing.T) {
 	t.Parallel()
-	const sites, tasks, quickRetries = 30, "outbox_tasks", "--outrider.worker.retry-delay=100ms"
 	d, api := deployWebsites(t)
+	d.classifyThroughCrashes(api, 0, taskTable{
+		name: "outbox_tasks", done: "DONE", attempts: "attempts", expireClaims: "claimed_at = claimed_at - 60000000 where status = 'RUNNING'",
+	})
+	d.post(http.StatusConflict, "/websites?url=site-0.example", "")
+}
+
+type taskTable struct{ name, done, attempts, expireClaims string }
+
+// classifyThroughCrashes kills the child, and then the application. existing counts the websites that are already classified.
+func (d *deployment) classifyThroughCrashes(api *classifier, existing int, tasks taskTable) {
+	const sites, quickRetries = 30, "--outrider.worker.retry-delay=100ms"
+	done := tasks.name + " where status = '" + tasks.done + "'"
 	app := d.startSpring(quickRetries)
 	child := d.child(app)
-	api.killDuringCall(d, func() { d.addWebsites(0, sites/2) }, func() { _ = child.Kill() }) // a failure shows as a missing repetition
-	d.post(http.StatusConflict, "/websites?url=site-0.example", "")
-	d.await(sites/2-1, tasks+" where status = 'DONE'")                                             // by the child's successor
-	d.exec("update " + tasks + " set claimed_at = claimed_at - 60000000 where status = 'RUNNING'") // expires the claim
-	d.await(sites/2, tasks+" where status = 'DONE'")
+	api.killDuringCall(d, func() { d.addWebsites(existing, sites/2) }, func() { _ = child.Kill() }) // a failure shows as a missing repetition
+	d.await(sites/2-1, done)                                                                        // by the child's successor
+	d.exec("update " + tasks.name + " set " + tasks.expireClaims)
+	d.await(sites/2, done)
 
 	var posted sync.WaitGroup
 	posted.Add(1)
@@ -186,18 +191,18 @@ func TestSpringWebsites(t *testing.T) {
 	})
 	d.startSpring(quickRetries)
 
-	d.await(sites, tasks+" where status in ('DONE', 'FAILED')")
-	d.expect(sites, tasks+" where status = 'DONE'")
+	d.await(sites, done+" or status = 'FAILED'")
+	d.expect(sites, done)
 	d.expect(sites, "websites where category = concat('about ', url)")
 	calls, charges := api.totals()
 	if charges != sites || calls < sites+2 {
-		t.Errorf("%d charges in %d calls; want %d, with a throttled call and a repeated one", charges, calls, sites)
+		d.Errorf("%d charges in %d calls; want %d, with a throttled call and a repeated one", charges, calls, sites)
 	}
 
-	d.exec("update " + tasks + " set status = 'PENDING', attempts = 0")
-	d.await(sites, tasks+" where status = 'DONE'")
+	d.exec("update " + tasks.name + " set status = 'PENDING', " + tasks.attempts + " = 0")
+	d.await(sites, done)
 	if after, _ := api.totals(); after != calls {
-		t.Errorf("tasks that already had a result made %d calls", after-calls)
+		d.Errorf("tasks that already had a result made %d calls", after-calls)
 	}
 }
 
@@ -213,6 +218,31 @@ func (d *deployment) createTopic() (admin *kadm.Client, topic string) {
 	})
 	d.env = append(d.env, "KAFKA_BROKER="+broker, "TOPIC="+topic)
 	return admin, topic
+}
+
+// A destination keeps its position when it moves from the child to a separate relay, and back.
+func TestSpringMovesADestination(t *testing.T) {
+	t.Parallel()
+	const noConsumer, order = "--spring.kafka.listener.auto-startup=false", "insert into outbox_events (aggregate_type, aggregate_id, event_type) values ('order', '1', 'Placed')"
+	d := deploySpring(t, "orders", testdb.Postgres)
+	kafka, topic := d.createTopic()
+	d.must(os.WriteFile(d.config, d.output("java", d.javaArguments("--outrider.print-config")...), 0o600))
+	d.migrate()
+	messages := func() int {
+		ends, err := kafka.ListEndOffsets(t.Context(), topic)
+		d.must(err)
+		return int(ends[topic][0].Offset)
+	}
+	child, separate := func() process { return d.startSpring(noConsumer) }, func() process { return d.outrider("run") }
+	for i, start := range []func() process{child, separate, child} {
+		d.exec(order)
+		relay := start()
+		d.until("Kafka has the event", func() bool { return messages() > i })
+		d.must(relay.Process.Signal(syscall.SIGTERM))
+		if <-relay.exited; messages() != i+1 {
+			t.Fatalf("%d messages for %d events", messages(), i+1)
+		}
+	}
 }
 
 func TestSpringOrders(t *testing.T) {

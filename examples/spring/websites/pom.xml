@@ -64,6 +64,10 @@
         <version>3.5.0</version>
         <configuration>
           <includeTestSources>false</includeTestSources>
+          <sourceRoots>
+            <root>${project.basedir}/src/main/kotlin</root>
+            <root>${project.basedir}/../websites-adopted/src/main/kotlin</root>
+          </sourceRoots>
         </configuration>
         <executions>
           <execution>

@@ -1,0 +1,2 @@
+pluginManagement { repositories { mavenCentral() } }
+rootProject.name = "websites-adopted"
