@@ -9,8 +9,11 @@ import (
 	"github.com/outrider-dev/outrider/internal/embedded"
 )
 
-// embeddedMemory is the size of the heap from which the child collects garbage more often.
-const embeddedMemory = 80 << 20
+// The child shares the application's memory, so it collects garbage more often than a separate relay.
+const (
+	embeddedMemory    = 80 << 20
+	embeddedGCPercent = 50
+)
 
 // embeddedCmd is for the clients, which start it as their child process.
 type embeddedCmd struct{}
@@ -22,6 +25,9 @@ func (*embeddedCmd) Run(a *app) error {
 	defer stop()
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(embeddedMemory)
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(embeddedGCPercent)
 	}
 	if !embedded.Run(ctx, a.in, a.out, version()) {
 		return &ended{code: exitFailed}
