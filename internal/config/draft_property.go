@@ -9,6 +9,9 @@ import (
 
 var notAlphanumeric = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
+// fold returns a name as Spring reads it from an environment variable.
+func fold(s string) string { return strings.ToLower(notAlphanumeric.ReplaceAllString(s, "")) }
+
 // SetProperty sets a key that is written as in a Java properties file, such as retry.max-attempts. T is
 // the type of the block. Case and punctuation do not matter, because an environment variable loses them.
 // In a list of named blocks, the next part of the key is the name. Errors begin with property.
@@ -38,6 +41,8 @@ func SetProperty[T any](b Block, property, key, value string) error {
 			b = b.Map(name)
 		case keysOf(t)[0] != "name":
 			return fmt.Errorf("%s: set %s in a configuration file", property, name)
+		case strings.Trim(parts[0], "0123456789") == "":
+			return fmt.Errorf("%s: select an item by its name instead of an index, as in %s.NAME.%s", property, name, keysOf(t)[1])
 		default:
 			b, parts = b.namedItem(name, parts)
 		}
@@ -46,7 +51,6 @@ func SetProperty[T any](b Block, property, key, value string) error {
 
 // findField returns the field whose key is spelled by the most parts, and the remaining parts.
 func findField(t reflect.Type, parts []string) (_ reflect.StructField, rest []string, ok bool) {
-	fold := func(s string) string { return strings.ToLower(notAlphanumeric.ReplaceAllString(s, "")) }
 	for n := len(parts); n > 0; n-- {
 		for i := range t.NumField() {
 			if key := t.Field(i).Tag.Get("yaml"); key != "" && fold(key) == fold(strings.Join(parts[:n], "")) {
@@ -59,7 +63,7 @@ func findField(t reflect.Type, parts []string) (_ reflect.StructField, rest []st
 
 // namedItem returns the item that the first parts name. It prefers an existing one, whose name can contain dots.
 func (b Block) namedItem(key string, parts []string) (_ Block, rest []string) {
-	for _, equal := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
+	for _, equal := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold, func(a, b string) bool { return fold(a) == b }} {
 		for n := len(parts) - 1; n > 0; n-- {
 			for _, item := range b.Items(key) {
 				if equal(item.Text("name"), strings.Join(parts[:n], ".")) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/drivers"
@@ -92,6 +93,10 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 	if !settled && len(remaining) == 0 {
 		a.out.send("remaining", "the handlers keep adding tasks")
 	}
+	if n := a.out.events.Swap(0); r.Begin && n > 0 {
+		a.log.Warn("events from before this test now count as delivered, although no broker has received them", "events", n,
+			"hint", "unless tests have written them, replay them and give the tests their own database")
+	}
 	failed := map[rowKey]string{}
 	err := a.find(ctx, "state:failed", failed)
 	for kind, rows := range map[string]map[rowKey]string{"remaining": remaining, "failure": failed} {
@@ -145,4 +150,16 @@ func describeRow(kind string, e ops.Event) string {
 		text += ": " + detail
 	}
 	return strings.Join(strings.Fields(text), " ")
+}
+
+// continueRowIDs undoes a test's TRUNCATE with RESTART IDENTITY, after which no relay would start.
+// It ignores errors, because the relay reports a database that it cannot use.
+func continueRowIDs(ctx context.Context, source config.Source) {
+	if source.Postgres == nil || source.Table != nil {
+		return
+	}
+	if db, _, err := drivers.OpenDB(source); err == nil {
+		defer db.Close()
+		_, _ = db.ExecContext(ctx, `select setval('outbox_events_id_seq', seen_id) from outbox_source, outbox_events_id_seq where seen_id > last_value`)
+	}
 }

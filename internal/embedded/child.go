@@ -101,21 +101,41 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 			return err
 		}
 	}
+	if s.Mode == modeTest {
+		continueRowIDs(ctx, c.config.Sources[0])
+	}
+	if !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
+		c.log.Info("no destination delivers the events of Outbox.publish", "hint", "if the application has any, set outrider.destinations.NAME.to")
+	}
 	supervisor, err := daemon.NewSupervisor(ctx, options, nil)
 	if err != nil {
 		return err
 	}
 	go func() {
-		for !supervisor.Current().Ready().Ready {
-			if !ctxtime.Sleep(ctx, 5*time.Millisecond) {
-				return
-			}
+		if !c.awaitReady(ctx, supervisor) {
+			return
 		}
 		relay := c.config.Relay
 		c.out.send("ready", fmt.Sprint((max(0, relay.SoftTimeout) + relay.SettleTimeout).Milliseconds()))
 		(&awaiter{child: c, daemon: supervisor, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
 	}()
 	return supervisor.Run(ctx)
+}
+
+// awaitReady reports false if ctx ends first. The parent adds the reasons to its error if it gives up.
+func (c *child) awaitReady(ctx context.Context, supervisor *daemon.Supervisor) bool {
+	const reportAfter = 400 // polls
+	for polls := 1; ; polls++ {
+		state := supervisor.Current().Ready()
+		if state.Ready || !ctxtime.Sleep(ctx, 5*time.Millisecond) {
+			return state.Ready
+		}
+		for _, source := range state.Sources {
+			if polls == reportAfter && !source.Ready {
+				c.out.send("waiting", "for source "+source.Name+": "+strings.Join(source.Reasons, "; "))
+			}
+		}
+	}
 }
 
 // readRequests returns at the end of the input.
@@ -146,10 +166,12 @@ func (c *child) describeGrants(err error) string {
 			if d.Schema == "" {
 				d.Schema = "public"
 			}
+			d.Features[grants.Ops] = true
 			d.Users = map[grants.Role]string{grants.Relay: dsn.User.Username()}
 			statements = append(statements, d.Statements(grants.Relay)...)
 		}
 	}
-	return "\nGrant these privileges, or set outrider.embedded.username and outrider.embedded.password to a login that has them:\n" +
+	return "\nIf the tables do not exist, set outrider.migrations.enabled=true." +
+		"\nOtherwise grant these privileges, or set outrider.embedded.username and outrider.embedded.password to a login that has them:\n" +
 		strings.Join(statements, ";\n") + ";"
 }

@@ -107,7 +107,11 @@ func (c *configurer) connect(source config.Block) {
 	if strings.HasPrefix(dsn, "postgres") {
 		key = "postgres"
 	}
-	source.Map(key).SetSecret("dsn", dsnVariable, "the database address, with its password", dsn)
+	purpose := "the database address, with its password"
+	if _, parameters, ok := strings.Cut(dsn, "?"); ok && c.DSN == "" { // those from JDBC include no credential
+		purpose += " and the parameters ?" + parameters
+	}
+	source.Map(key).SetSecret("dsn", dsnVariable, purpose, dsn)
 	if key == "postgres" && c.Schema != "" {
 		source.From("outrider.schema").Map(key).Default("schema", c.Schema)
 	}
@@ -116,7 +120,9 @@ func (c *configurer) connect(source config.Block) {
 // setProperties applies the properties that begin with a prefix.
 func (c *configurer) setProperties(prefix string, set func(property, key, value string) error) error {
 	var errs []error
-	for _, name := range slices.Sorted(maps.Keys(c.Properties)) {
+	// An item gets its name from order-events, before an environment variable refers to it as orderevents.
+	sortKey := strings.NewReplacer("_", "-").Replace
+	for _, name := range slices.SortedFunc(maps.Keys(c.Properties), func(a, b string) int { return cmp.Or(cmp.Compare(sortKey(a), sortKey(b)), cmp.Compare(a, b)) }) {
 		if strings.HasPrefix(name, prefix) {
 			errs = append(errs, set("outrider."+name, name, c.Properties[name]))
 		}

@@ -179,6 +179,7 @@ func TestRefusalsNameTheSetting(t *testing.T) {
 		"outrider.worker.evry: unknown":         func(s *Settings) { s.Properties["worker.evry"] = "1s" },
 		"outrider.worker.every: ":               func(s *Settings) { s.Properties["worker.every"] = "soon" },
 		"outrider.worker.types.Typo.rate names": func(s *Settings) { s.Properties["worker.types.Typo.rate"] = "1" },
+		"its name instead of an index":          func(s *Settings) { s.Properties["worker.types.0.name"] = "mail.Send" },
 		"the handler for mail.Send: ":           func(s *Settings) { s.Tasks.Handlers[0].Cron = "often" },
 		"extra.yaml:2: log.level":               func(s *Settings) { s.FileName, s.FileText = "extra.yaml", "log:\n  level: loud" },
 		"outrider v1 cannot read the settings":  func(s *Settings) { s.Mode = "later" },
@@ -202,5 +203,25 @@ func TestVerificationIsNotWeakened(t *testing.T) {
 		if got, err := (dburl.JDBC{URL: url}).DSN(files); got != want || err != nil {
 			t.Errorf("%s: got %s, %v", url, got, err)
 		}
+	}
+}
+
+func TestEnvironmentOverridesADestinationWithPunctuation(t *testing.T) {
+	t.Parallel()
+	for name, variable := range map[string]string{"order-events": "orderevents", "orders_2": "orders2"} {
+		s := application()
+		s.Properties = map[string]string{"destinations." + name + ".to": "orders", "destinations." + variable + ".retry.maxattempts": "7"}
+		if d := separateRelay(t, s).Destinations; len(d) != 1 || d[0].Name != name || d[0].Retry.MaxAttempts != 7 {
+			t.Errorf("%s: %+v", name, d)
+		}
+	}
+}
+
+func TestPrintedConfigurationNamesTheConnectionParameters(t *testing.T) {
+	t.Parallel()
+	s := application()
+	s.Database.URL += "&currentSchema=s1&sslmode=verify-full&password=p%40ss"
+	if got, all := printed(t, s, "config"); !strings.Contains(got, "?search_path=s1&sslmode=verify-full") {
+		t.Error(all)
 	}
 }

@@ -7,12 +7,14 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // output writes the child's messages. Each is one line: a kind, a space and text.
 type output struct {
-	mu sync.Mutex
-	w  io.Writer
+	mu     sync.Mutex
+	w      io.Writer
+	events atomic.Int64 // sent since the last wait of a test
 }
 
 // send writes one message for each line of text. It ignores errors, because the child ends with its input.
@@ -40,6 +42,7 @@ func (o *output) sendEvent(line string) {
 			line = string(text)
 		}
 	}
+	o.events.Add(1)
 	o.send("sent", line)
 }
 
