@@ -202,7 +202,10 @@ def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
         return kind
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
         return known.get(kind) or _dataclass(kind, known)
-    raise TypeError(f"a payload cannot be decoded as {kind!r}; use a dataclass, a Pydantic model, dict, str or bytes")
+    raise TypeError(
+        f"a payload cannot be decoded as {kind!r}; use a dataclass, a Pydantic model, dict or str, "
+        "or bytes for the whole payload but not for a field"
+    )
 
 
 def _union(alternatives: list[_Converter]) -> _Converter:

@@ -3,12 +3,18 @@ package dev.outrider.task;
 import dev.outrider.InvalidMessageException;
 import dev.outrider.PayloadCodec;
 import dev.outrider.Task;
+import java.math.BigDecimal;
+import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.Map;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** Refuses a task that would reach the wrong handler of this application, or arrive changed. */
 record PayloadCheck(Map<String, HandlerMethod> handlers, PayloadCodec codec) {
+  private static final Pattern DECIMAL =
+      Pattern.compile("(?<=[\\[:, -])\\d{1,40}\\.\\d{1,40}([eE][+-]?\\d{1,3})?");
+
   /** Checks a type that was derived from the payload's class. */
   void type(Task task) {
     if (!task.isTypeDerived()) {
@@ -57,17 +63,17 @@ record PayloadCheck(Map<String, HandlerMethod> handlers, PayloadCodec codec) {
   /** Needs no equals method. An encoding that differs between two calls allows no conclusion. */
   private boolean isLossy(Object sent, byte[] body, Object received) {
     return !sent.equals(received)
-        && !equalInAnyOrder(body, codec.encode(received))
+        && !Arrays.equals(normalize(body), normalize(codec.encode(received)))
         && Arrays.equals(body, codec.encode(sent));
   }
 
-  /** Decoding can reorder the members of sets and maps. */
-  private static boolean equalInAnyOrder(byte[] first, byte[] second) {
-    byte[] a = first.clone();
-    byte[] b = second.clone();
-    Arrays.sort(a);
-    Arrays.sort(b);
-    return Arrays.equals(a, b);
+  /** Decoding can reorder the members of sets and maps, and turn 19.90 into 19.9. */
+  private static char[] normalize(byte[] body) {
+    char[] text = DECIMAL.matcher(new String(body, StandardCharsets.ISO_8859_1))
+        .replaceAll(number -> new BigDecimal(number.group()).stripTrailingZeros().toString())
+        .toCharArray();
+    Arrays.sort(text);
+    return text;
   }
 
   private static InvalidMessageException refuse(

@@ -97,10 +97,11 @@ class RoundTripTest {
   void appliesTheDocumentedConversions(PayloadCodec codec) {
     var zoned = ZonedDateTime.of(2026, 1, 2, 3, 4, 5, 0, ZoneId.of("Asia/Seoul"));
     var times = new Times(null, null, zoned, null, null, null, null);
-    new Loopback(receiver, codec).deliver(Task.of(new Sample(null, times, null, null, null, null, null, List.of(1L, DayOfWeek.MONDAY))));
+    new Loopback(receiver, codec).deliver(Task.of(new Sample(null, times, null, null, null, null, null,
+        List.of(1L, DayOfWeek.MONDAY, new BigDecimal("19.90"), new BigDecimal("-12000000.00")))));
 
     assertThat(receiver.received.times.zoned).hasToString("2026-01-02T03:04:05+09:00");
-    assertThat(receiver.received.any).isEqualTo(List.of(1, "MONDAY"));
+    assertThat(receiver.received.any).isEqualTo(List.of(1, "MONDAY", 19.9, -1.2e7));
   }
 
   @ParameterizedTest
