@@ -5,7 +5,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 
 /** The settings for the child process. */
-@ConfigurationProperties("outrider.embedded")
+@ConfigurationProperties(prefix = "outrider.embedded", ignoreUnknownFields = false)
 public class OutriderEmbeddedProperties {
   /** Whether to run Outrider as a child process. Default: true with the embedded package. */
   private @Nullable Boolean enabled;

@@ -12,9 +12,16 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.function.Supplier;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.boot.context.properties.bind.Bindable;
 import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
+import org.springframework.boot.context.properties.source.ConfigurationPropertyName.Form;
+import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
+import org.springframework.boot.context.properties.source.IterableConfigurationPropertySource;
+import org.springframework.boot.context.properties.source.UnboundElementsSourceFilter;
 import org.springframework.context.ApplicationContext;
 import org.springframework.core.io.FileSystemResourceLoader;
 import org.springframework.core.io.Resource;
@@ -22,6 +29,11 @@ import org.springframework.util.ClassUtils;
 
 /** Describes the application to the child, which derives its configuration from that. */
 public final class ChildSettings {
+  /** The names that can follow "outrider.", without punctuation. */
+  private static final Set<String> KNOWN = Set.of("destinations", "embedded", "flushjpa", "health",
+      "jacksonversion", "limits", "migrations", "payloadcolumn", "printconfig", "retention",
+      "schema", "tasks", "worker");
+
   private final ApplicationContext context;
   private final OutriderEmbeddedProperties embedded;
   private final TaskListener listener;
@@ -41,6 +53,22 @@ public final class ChildSettings {
           .bind("outrider." + block, Bindable.mapOf(String.class, String.class))
           .orElse(Map.of())
           .forEach((key, value) -> properties.put(block + "." + key, value));
+    }
+    warnAboutUnknownProperties();
+  }
+
+  /** Skips the environment, which can have variables for the outrider command. */
+  private void warnAboutUnknownProperties() {
+    var prefix = ConfigurationPropertyName.of("outrider");
+    for (var source : ConfigurationPropertySources.get(context.getEnvironment())) {
+      if (source instanceof IterableConfigurationPropertySource names
+          && new UnboundElementsSourceFilter().apply(source)) {
+        names.stream()
+            .filter(prefix::isAncestorOf)
+            .filter(name -> !KNOWN.contains(name.getElement(1, Form.UNIFORM)))
+            .forEach(name -> LogFactory.getLog(ChildSettings.class).warn("The property " + name
+                + " is ignored; delivery is set by outrider.destinations and outrider.worker"));
+      }
     }
   }
 

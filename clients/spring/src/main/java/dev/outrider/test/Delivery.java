@@ -4,6 +4,7 @@ import dev.outrider.PayloadCodec;
 import dev.outrider.embedded.EmbeddedOutrider;
 import dev.outrider.internal.TypeNames;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -80,7 +81,15 @@ public final class Delivery {
       throw new IllegalStateException(
           "Outrider delivers only what is committed; remove @Transactional from the test");
     }
-    ask(timeout, false);
+    boolean outsideTest = !outrider.isRunning(); // as in a BeforeEach method
+    outrider.start("test", this::receive);
+    try {
+      ask(timeout, false);
+    } finally {
+      if (outsideTest) {
+        end();
+      }
+    }
     if (!remaining.isEmpty()) {
       throw new AssertionError("Unfinished after " + timeout.toMillis() + " ms:\n  "
           + String.join("\n  ", remaining));
@@ -98,10 +107,11 @@ public final class Delivery {
     return sent.stream().map(line -> new SentEvent(line, codec)).toList();
   }
 
-  /** Returns the decoded payloads of the events whose type is that of the class. */
+  /** Returns the decoded payloads of the events whose type is that of the class, once each. */
   public <T> List<T> events(Class<T> type) {
+    var ids = new HashSet<String>();
     return events().stream()
-        .filter(event -> event.getType().equals(TypeNames.of(type)))
+        .filter(event -> event.getType().equals(TypeNames.of(type)) && ids.add(event.getId()))
         .map(event -> event.payload(type))
         .toList();
   }

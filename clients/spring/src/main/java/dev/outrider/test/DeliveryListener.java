@@ -12,19 +12,20 @@ import org.springframework.test.context.TestContextAnnotationUtils;
 import org.springframework.test.context.TestExecutionListener;
 
 /**
- * Runs the child process only during a class with {@link AutoConfigureDelivery}. Spring keeps the
- * contexts of other classes alive, and their children would take this one's tasks.
+ * Runs the child process only during a test method with {@link AutoConfigureDelivery}. The methods
+ * before and after it can reset the database. Spring also keeps the contexts of other classes
+ * alive, and their children would take this one's tasks.
  */
 final class DeliveryListener implements TestExecutionListener {
   @Override
-  public void beforeTestMethod(TestContext test) {
+  public void beforeTestExecution(TestContext test) {
     if (delivers(test)) {
       test.getApplicationContext().getBean(Delivery.class).begin();
     }
   }
 
   @Override
-  public void afterTestClass(TestContext test) {
+  public void afterTestExecution(TestContext test) {
     if (delivers(test) && test.hasApplicationContext()) {
       test.getApplicationContext().getBean(Delivery.class).end();
     }

@@ -22,10 +22,13 @@ import java.util.concurrent.CountDownLatch;
 import java.util.function.Supplier;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.kafka.core.DefaultKafkaProducerFactory;
 import org.springframework.kafka.core.ProducerFactory;
@@ -119,7 +122,7 @@ class EmbeddedTest extends Applications {
         var application = application(pool, "outrider.migrations.enabled=false").withBean(Jobs.class, () -> jobs);
         application.run(context -> {
           String message = context.getStartupFailure().getCause().getMessage();
-          assertThat(message).contains("outrider.embedded.username").doesNotContain("secret");
+          assertThat(message).contains("outrider.embedded.username", "outbox_pauses").doesNotContain("secret");
           message.lines().filter(line -> line.startsWith("grant ")).forEach(db.jdbc()::execute);
         });
         application.run(context -> {
@@ -167,6 +170,16 @@ class EmbeddedTest extends Applications {
     application(TestDatabase.shared(Server.POSTGRES).dataSource(), "outrider.migrations.enabled=false",
         "outrider.embedded.binary=" + Files.createFile(directory.resolve("outrider"))).withBean(Jobs.class)
         .run(context -> assertThat(context).getFailure().cause().hasMessageContainingAll("noexec", "outrider.embedded.directory"));
+  }
+
+  @Test
+  @ExtendWith(OutputCaptureExtension.class)
+  void namesMisspelledProperties(CapturedOutput log) {
+    var application = application(TestDatabase.shared(Server.POSTGRES).dataSource(), "outrider.migrations.enabled=false");
+    application.withPropertyValues("outrider.destination.orders.to=x", "outrider.flush-jpa=true")
+        .run(context -> assertThat(log).contains("outrider.destination.orders.to is ignored").containsOnlyOnce("is ignored"));
+    application.withPropertyValues("outrider.embedded.enable=false")
+        .run(context -> assertThat(context).getFailure().rootCause().hasMessageContaining("outrider.embedded.enable"));
   }
 
   /** Returns a class that Spring Boot 4 has moved to its module's package. */

@@ -12,19 +12,25 @@ import dev.outrider.task.TaskHandler;
 import dev.outrider.task.TaskOutcome;
 import java.math.BigDecimal;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.test.context.SpringBootTest;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.test.context.DynamicPropertyRegistry;
 import org.springframework.test.context.DynamicPropertySource;
 import org.springframework.transaction.support.TransactionTemplate;
 
 @SpringBootTest(classes = DeliveryTest.Application.class, webEnvironment = SpringBootTest.WebEnvironment.NONE,
     properties = {"outrider.migrations.enabled=true", "outrider.destinations.orders.to={aggregate_type}-events", "outrider.worker.retry-delay=1h",
-        "outrider.worker.every=1h"})
+        "outrider.worker.every=1h", "outrider.destinations.audit.to=audit"})
 @AutoConfigureDelivery
 class DeliveryTest {
   private static TestDatabase db;
@@ -72,6 +78,28 @@ class DeliveryTest {
     db.close();
   }
 
+  @BeforeEach
+  void resetRowIds(@Autowired EmbeddedOutrider outrider) {
+    assertThat(outrider.isRunning()).isFalse();
+    db.jdbc().execute("truncate outbox_events restart identity");
+  }
+
+  @RepeatedTest(2)
+  void deliversAfterAReset() {
+    var events = List.of(new Charged(BigDecimal.ONE, 1), new Charged(BigDecimal.TEN, 1));
+    transaction.executeWithoutResult(status -> events.forEach(event -> outbox.publish("order", 7, event)));
+    assertThat(delivery.await().events(Charged.class)).isEqualTo(events);
+  }
+
+  @Test
+  @ExtendWith(OutputCaptureExtension.class)
+  void reportsEarlierEventsThatItConsumes(CapturedOutput log) {
+    delivery.end();
+    transaction.executeWithoutResult(status -> outbox.publish("order", 7, new Charged(BigDecimal.ONE, 1)));
+    delivery.begin();
+    assertThat(log).contains("events from before this test", "events=2");
+  }
+
   private void enqueue(Task task) {
     transaction.executeWithoutResult(status -> outbox.enqueue(task));
   }
@@ -83,7 +111,7 @@ class DeliveryTest {
     enqueue(Task.of(new Charge(BigDecimal.ONE.negate())));
 
     assertThat(delivery.await().events(Charged.class)).containsExactly(new Charged(new BigDecimal("12.50"), 3));
-    assertThat(delivery.events()).map(event -> event.getTo() + " " + event.getKey()).containsExactly("order-events 7");
+    assertThat(delivery.events()).map(event -> event.getTo() + " " + event.getKey()).containsExactlyInAnyOrder("order-events 7", "audit 7");
     assertThat(delivery.failures()).singleElement().asString().contains("task Charge", "negative");
   }
 
