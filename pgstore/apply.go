@@ -95,7 +95,7 @@ func (s *Store) revive(ctx context.Context, tx pgx.Tx, p store.ApplyParams, ids 
 	if err := lockFinished(ctx, tx, p.Destination); err != nil {
 		return nil, err
 	}
-	ids, excluded, err := streamscan.Revivable(ctx, scanSource{view: view{s, tx}, destination: p.Destination}, p.Action, ids)
+	ids, excluded, err := streamscan.Revivable(ctx, scanSource{view: view{s.database, tx}, destination: p.Destination}, p.Action, ids)
 	if err != nil {
 		return nil, err
 	}

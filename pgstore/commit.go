@@ -2,22 +2,21 @@ package pgstore
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
 	"github.com/outrider-dev/outrider/store"
 )
 
-type commandTag = pgconn.CommandTag
-
 // Commit implements store.Session.
 func (ses *session) Commit(ctx context.Context, p store.CommitParams) (err error) {
-	defer ses.st.explain(&err)
+	defer ses.db.explain(&err)
 	l := ses.leases.Get(p.Lease)
 	if l == nil {
 		return store.ErrFenced
@@ -33,378 +32,220 @@ func (ses *session) Commit(ctx context.Context, p store.CommitParams) (err error
 	return l.commit(ctx, p, p)
 }
 
-// commit writes with the lease's writing lock held. asked is what it may be repeated
-// as, if it was asked for.
-func (l *lease) commit(ctx context.Context, p, asked store.CommitParams) error {
+// flush commits what the relay does not: empty claims, rejoined keys and the position of an idle
+// lease. needed is optional, and is called with mu held when no other write is in progress.
+func (l *lease) flush(ctx context.Context, needed func() bool) error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if err := l.resolve(ctx); err != nil {
+		return err
+	}
 	l.mu.Lock()
-	pl := newPlan(l)
-	err := pl.build(p)
+	skip := needed != nil && !needed()
+	l.mu.Unlock()
+	if skip {
+		return nil
+	}
+	return l.commit(ctx, store.CommitParams{Lease: l.Lease}, store.CommitParams{})
+}
+
+// commit writes c. repeatable is the call that the relay may repeat, if any. The caller holds writing.
+func (l *lease) commit(ctx context.Context, c, repeatable store.CommitParams) error {
+	l.mu.Lock()
+	p := newPlan(&l.leaseState)
+	err := p.build(c)
 	l.mu.Unlock()
 	if err != nil {
 		return fmt.Errorf("pgstore: %w", err)
 	}
-	what := &storekit.Write{Params: asked, Apply: pl.apply}
-	st := l.ses.st
-	return st.deliveryLog.Commit(ctx, overrideConn(st.pool), p.Settle, func(records []deliverylog.Record) error {
-		pl.deliveries = records
-		first, others, err := pl.statements()
+	w := &storekit.Write{Params: repeatable, Apply: l.locked(p.apply)}
+	return l.db.deliveryLog.Commit(ctx, overrideConn(l.db.pool), c.Settle, func(records []deliverylog.Record) error {
+		l.mu.Lock()
+		b, err := p.statements(&l.fence, records)
+		l.mu.Unlock()
 		if err != nil {
 			return err
 		}
-		return l.write(ctx, what, first, others...)
+		return l.write(ctx, w, b)
 	})
 }
 
-// plan is what one commit changes: in the database by statements, in memory by
-// apply, once it is known to be written.
-type plan struct {
-	l       *lease
-	done    position
-	open    []*fresh // what stays in hand
-	redo    []page   // what is to be read again, as of open
-	started []*fresh
-	settled []*fresh
-	dues    []*due // settled for the first time
-	alone   *due   // started with nothing beside it
-
-	put     map[int64]storekit.DeliveryState
-	drop    []int64
-	keys    map[string]*heldKey
-	lows    map[string]int64
-	stopped map[string]bool // keys held from a record of a settled page on
-	dropKey []string
-	// rejoined is how many of the lease's rejoined keys are in dropKey; a claim
-	// beside the commit can add more.
-	rejoined int
-	passed   []int64
-	journal  storekit.Journal
-
-	deliveries []deliverylog.Record
-}
-
-func newPlan(l *lease) *plan {
-	return &plan{l: l, done: l.done, open: l.open, redo: l.redo, put: map[int64]storekit.DeliveryState{}, keys: map[string]*heldKey{}, lows: map[string]int64{}, stopped: map[string]bool{}}
-}
-
-// build works out the changes. Called with mu held.
-func (p *plan) build(c store.CommitParams) error {
-	if err := storekit.ValidateCommit(c); err != nil {
-		return err
-	}
-	for i := range c.Settle {
-		s := &c.Settle[i]
-		switch d := s.Claim.Driver.(type) {
-		case *fresh:
-			if d.settled {
-				p.later(s, d.ids)
-				continue
-			}
-			p.passEmpty()
-			if len(p.open) == 0 || p.open[0] != d || !d.started {
-				return storekit.ErrSettleOrder
-			}
-			p.settleFresh(d, s)
-		case *due:
-			if d.settled {
-				p.later(s, d.ids())
-				continue
-			}
-			p.settleDue(d, s)
-		default:
-			return storekit.ErrForeignClaim
-		}
-	}
-	p.passEmpty()
-	for _, c := range c.Start {
-		if f, ok := c.Driver.(*fresh); ok {
-			if !slices.Contains(p.open, f) {
-				return storekit.ErrNotOutstanding
-			}
-			p.started = append(p.started, f)
-		}
-		if d, ok := c.Driver.(*due); ok && c.Alone {
-			p.alone = d
-		}
-	}
-	p.rejoined = len(p.l.rejoined)
-	p.dropKey = append(p.dropKey, p.l.rejoined...)
-	return nil
-}
-
-// passEmpty settles claims without records at the head of what is in hand.
-func (p *plan) passEmpty() {
-	for len(p.open) > 0 && len(p.open[0].records.Records) == 0 {
-		p.settleFresh(p.open[0], &store.Settlement{})
+// locked returns a function that calls f with mu held.
+func (l *lease) locked(f func()) func() {
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		f()
 	}
 }
 
-// key is a held key as the plan has it so far, to be changed; nil if it is not
-// held.
-func (p *plan) key(name string) *heldKey {
-	if k, ok := p.keys[name]; ok {
-		return k
+// statements returns the batch for fence.write.
+func (p *plan) statements(l *fence, deliveries []deliverylog.Record) (*pgx.Batch, error) {
+	args, err := p.leaseArguments(l, deliveries)
+	if err != nil {
+		return nil, err
 	}
-	if k := p.l.held[name]; k != nil && name != "" {
-		copied := *k
-		copied.noted = true // by this commit
-		p.keys[name] = &copied
-		return &copied
-	}
-	return nil
-}
-
-// peek is key to be looked at only.
-func (p *plan) peek(name string) *heldKey {
-	if k, ok := p.keys[name]; ok {
-		return k
-	}
-	if name == "" {
-		return nil
-	}
-	return p.l.held[name]
-}
-
-// settleFresh ends a page: what is not done becomes an exception, and its key is
-// held back from there.
-func (p *plan) settleFresh(f *fresh, s *store.Settlement) {
-	p.open = p.open[1:]
-	p.done = f.after
-	p.settled = append(p.settled, f)
-	for i := range s.Outcomes {
-		o := &s.Outcomes[i]
-		if o.State == store.Published {
-			continue
-		}
-		rec, id := &f.records.Records[i], f.ids[i]
-		if rec.Unordered {
-			p.except(rec, id, o)
-			continue
-		}
-		if k := p.peek(rec.Key); k != nil && (k.born < f.no || k.born == f.no && k.at < id) {
-			// Held since before, or behind the one that stopped it: it is read
-			// again by its key.
-			p.passOver(f, k, id)
-			continue
-		}
-		if storekit.UnblocksKey(o) {
-			p.except(rec, id, o)
-			continue
-		}
-		p.hold(f, rec, id, o)
-	}
-	for i := range f.scheduled {
-		r := &f.scheduled[i]
-		if k := p.peek(r.rec.Key); k != nil && (k.born < f.no || k.born == f.no && k.at < r.id) {
-			p.passOver(f, k, r.id) // the key's own reading comes to it
-			continue
-		}
-		p.put[r.id] = storekit.Delayed(r.rec)
-	}
-	for _, r := range f.passed {
-		if k := p.peek(r.key); k != nil && (k.born < f.no || k.born == f.no && k.at < r.id) {
-			p.passOver(f, k, r.id) // the key's own reading comes to it, and passes over it as well
-			continue
-		}
-		p.passed = append(p.passed, r.id)
-	}
-	for key, id := range f.skipped {
-		if k := p.l.held[key]; k != nil {
-			p.passOver(f, k, id)
-		}
-	}
-	for _, k := range f.burst {
-		p.key(k.key)
-	}
-	p.journal.AddFresh(s, f.page.From, f.page.To)
-}
-
-// passOver notes that the lease leaves a row of a held key behind, unless it lies
-// in the stretch that the key is reading anyway, for whoever has the lease next, too.
-func (p *plan) passOver(f *fresh, k *heldKey, id int64) {
-	if !k.noted || k.target == nil || k.target.text != f.page.Snap {
-		p.lows[k.key] = lowest(p.lows[k.key], id)
-	}
-}
-
-// hold takes a key out of its lease's way, from a record on.
-func (p *plan) hold(f *fresh, rec *outrider.Record, id int64, o *store.Outcome) {
-	k := p.key(rec.Key)
-	if k == nil || k.born > f.no {
-		// Not held, or held for a burst from a later page on only.
-		base, err := parseSnapshot(f.page.Base)
-		snap, err2 := parseSnapshot(f.page.Snap)
-		if err != nil || err2 != nil {
-			panic("pgstore: cannot parse the previously valid snapshots of a page: " + f.page.Base + ", " + f.page.Snap)
-		}
-		k = &heldKey{key: rec.Key, lane: rec.Lane, base: base, target: &snap, noted: true, born: f.no}
-		p.keys[rec.Key] = k
-	}
-	p.stopped[rec.Key] = true
-	k.at, k.near = id-1, false
-	if o.State != store.Pending {
-		k.head = id
-		p.except(rec, id, o)
-	}
-}
-
-// except writes an exception for a record.
-func (p *plan) except(rec *outrider.Record, id int64, o *store.Outcome) {
-	p.put[id] = storekit.StateAfter(rec, o)
-}
-
-// later ends slow records of a claim that was settled before.
-func (p *plan) later(s *store.Settlement, ids []int64) {
-	var ended []int64
-	for i := range s.Outcomes {
-		o := &s.Outcomes[i]
-		if o.State == store.Unchanged || o.State == store.InHand {
-			continue
-		}
-		ended = append(ended, ids[i])
-		p.end(&s.Claim.Records[i], ids[i], o)
-	}
-	p.journal.AddLater(s, ended)
-}
-
-// end gives an exception in hand its outcome, and its key its way.
-func (p *plan) end(rec *outrider.Record, id int64, o *store.Outcome) {
-	if o.State == store.Published {
-		delete(p.put, id)
-		p.drop = append(p.drop, id)
+	var b pgx.Batch
+	if len(deliveries) > 0 {
+		b.Queue(recordingLeaseSQL, args...)
 	} else {
-		p.except(rec, id, o)
+		b.Queue(leaseSQL, args...)
 	}
-	if rec.Unordered || !storekit.UnblocksKey(o) {
-		return
+	p.writeStateRows(l, &b)
+	p.writeKeys(l, &b)
+	if p.isolated != nil {
+		p.isolated.putIsolated(&b)
 	}
-	// A key that it does not hold is not written: that may have a burst in hand, or
-	// rejoin its lease meanwhile.
-	if k := p.peek(rec.Key); k != nil && k.head == id {
-		k = p.key(rec.Key)
-		k.head, k.at = 0, id
+	return &b, nil
+}
+
+// leaseArguments returns the parameters of leaseSQL, or with deliveries those of recordingLeaseSQL.
+func (p *plan) leaseArguments(l *fence, deliveries []deliverylog.Record) ([]any, error) {
+	open, err := json.Marshal(p.claims.unsettled(p.started))
+	if err != nil {
+		return nil, err
+	}
+	journal, err := json.Marshal(p.journal)
+	pos := &p.done
+	args := []any{l.ID, l.Epoch, l.writes.Count(), pos.base.text, pos.target.textOrNull(), pos.at, pos.top, pos.hi, pos.page,
+		open, l.ttl.Microseconds(), journal, l.run}
+	if err != nil || len(deliveries) == 0 {
+		return args, err
+	}
+	records, err := json.Marshal(deliveries)
+	return append(args, records), err
+}
+
+// leaseSQL writes the position, the open pages and the journal. It returns a row unless it is fenced.
+var leaseSQL = leaseWrites + `
+	select from l`
+
+var leaseWrites = `
+	with l as (
+		update outbox_leases set writes = writes + 1, base = $4::pg_snapshot, target = $5::pg_snapshot,
+			at = $6, top = $7, hi = $8, page = greatest(page, $9), open = $10,
+			expires_at = clock_timestamp() + $11 * interval '1 microsecond'
+		where lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5
+		  and ` + sameRun("$13") + `
+		returning lease, lanes, destination, epoch, owner),
+	j as (
+		insert into outbox_journal (destination, lease, lanes, epoch, relay, kind, from_id, to_id, records, published, receipts)
+		select l.destination, l.lease, l.lanes, l.epoch, l.owner, r.kind, r."from", r."to", r.records, r.published, r.receipts
+		from l, json_to_recordset($12) as r(kind text, "from" bigint, "to" bigint, records int, published int, receipts json))`
+
+// named selects the delivery state rows with the IDs $5, as x. It is a join, because many rows can
+// appear before the table is analyzed, and the planner would then compare each with the whole array.
+const named = `(select unnest($5::bigint[]) as n order by 1) ids where ` + fenced + ` and x.destination = $4 and x.id = ids.n`
+
+func (p *plan) writeStateRows(l *fence, b *pgx.Batch) {
+	if len(p.put) > 0 {
+		l.putStateRows(b, p.put)
+	}
+	if len(p.drop) > 0 {
+		l.queue(b, `delete from outbox_exceptions x using `+named+` and not pass`, p.drop)
+	}
+	// A rebased row remains until the position has passed its event.
+	if kept := slices.DeleteFunc(slices.Clone(p.drop), func(id int64) bool { return !p.state.rows.rebased.has(id) }); len(kept) > 0 {
+		l.queue(b, `update outbox_exceptions x set state = 'PUBLISHED' from `+named+` and pass`, kept)
+	}
+	if len(p.rebased) > 0 {
+		l.queue(b, `delete from outbox_exceptions x using `+named+` and pass and state = 'PUBLISHED'`, p.rebased)
+		l.queue(b, `update outbox_exceptions x set pass = false from `+named+` and pass`, p.rebased)
 	}
 }
 
-// settleDue ends a claim of exceptions and of held keys' successors.
-func (p *plan) settleDue(d *due, s *store.Settlement) {
-	p.dues = append(p.dues, d)
-	for i := range d.singles {
-		o := &s.Outcomes[i]
-		if o.State != store.InHand {
-			p.end(&d.claim.Records[i], d.singles[i], o)
+func (p *plan) writeKeys(l *fence, b *pgx.Batch) {
+	if len(p.rejoined) > 0 {
+		l.queue(b, `delete from outbox_held_keys where `+fenced+` and destination = $4 and event_key = any($5)`, p.rejoined)
+	}
+	for _, k := range p.keys {
+		l.putKey(b, k, lowest(k.lowestSkipped(), p.skipped[k.key]), k.claimed)
+	}
+	var keys []string
+	var lows []int64
+	for key, id := range p.skipped {
+		if k := p.state.keys.get(key); k != nil && p.keys[key] == nil && lowest(k.lowestSkipped(), id) != k.lowestSkipped() {
+			keys, lows = append(keys, key), append(lows, id)
 		}
+	}
+	if len(keys) > 0 {
+		l.queue(b, `
+			update outbox_held_keys h set low = least(h.low, r.low)
+			from unnest($5::text[], $6::bigint[]) as r(key, low)
+			where `+fenced+` and h.destination = $4 and h.event_key = r.key`, keys, lows)
+	}
+}
+
+// putIsolated makes a crash count against the claim's record. Before its start, a crash does not.
+func (d *dueClaim) putIsolated(b *pgx.Batch) {
+	l := d.l
+	for _, id := range d.heads {
+		l.queue(b, `update outbox_exceptions set alone = true where `+fenced+` and destination = $4 and id = $5`, id)
 	}
 	for _, dr := range d.drains {
-		p.settleDrain(d, dr, s)
-	}
-	p.journal.AddDue(s, d.ids())
-}
-
-// settleDrain moves a held key on by the successors that are done.
-func (p *plan) settleDrain(d *due, dr *drain, s *store.Settlement) {
-	k := p.key(dr.key)
-	if k == nil {
-		return
-	}
-	k.inHand = 0
-	if k.head != 0 {
-		return // its head is still to come, and nothing behind it was sent
-	}
-	k.starts = 0
-	if k.suspects -= len(dr.ids); k.suspects <= 0 {
-		k.suspects, k.together = 0, 0
-	}
-	stopped := false
-	for j, id := range dr.ids {
-		o := &s.Outcomes[dr.first+j]
-		rec := &d.claim.Records[dr.first+j]
-		if o.State == store.Published {
-			k.at = id
-			continue
-		}
-		if storekit.UnblocksKey(o) {
-			p.except(rec, id, o)
-			k.at = id
-			continue
-		}
-		k.at, stopped = id-1, true
-		if o.State != store.Pending {
-			k.head = id
-			p.except(rec, id, o)
-		}
-		break
-	}
-	for _, id := range dr.passed {
-		if !stopped || id <= k.at {
-			p.passed = append(p.passed, id)
-		}
-	}
-	for i := range dr.scheduled {
-		if r := &dr.scheduled[i]; !stopped || r.id <= k.at {
-			p.put[r.id] = storekit.Delayed(r.rec)
-		}
-	}
-	switch {
-	case stopped:
-	case dr.all:
-		k.base, k.target, k.at, k.near = *k.target, nil, 0, true
-	default:
-		k.at = dr.to
+		l.queue(b, `update outbox_held_keys set alone = true where `+fenced+` and destination = $4 and event_key = $5`, dr.key)
 	}
 }
 
-// apply makes the changes in memory.
-func (p *plan) apply() {
-	l := p.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(p.settled) > 0 {
-		l.done = p.done // else an idle look beside the commit may have moved it on
-	}
-	l.saved = p.done.base.xmax
-	l.open = l.open[len(p.settled):]
-	for _, f := range p.settled {
-		f.settled = true
-		l.note(f)
-	}
-	for _, f := range p.started {
-		f.started = true
-	}
-	for _, d := range p.dues {
-		d.settled = true
-	}
-	for id, e := range p.put {
-		delete(l.waiting, id)
-		delete(l.inHand, id)
-		switch e.State {
-		case storekit.StatePublishing:
-			l.waiting[id], l.inHand[id] = e.Record.Lane, e.Record.Lane
-		case storekit.StateWaiting:
-			l.waiting[id] = e.Record.Lane
+func (l *fence) putStateRows(b *pgx.Batch, rows map[int64]storekit.DeliveryState) {
+	n := len(rows)
+	ids, lanes, attempts := make([]int64, 0, n), make([]int32, 0, n), make([]int32, 0, n)
+	keys, events, types, states := make([]string, 0, n), make([]string, 0, n), make([]string, 0, n), make([]string, 0, n)
+	classes, messages := make([]string, 0, n), make([]string, 0, n)
+	dues, waited := make([]int64, 0, n), make([]int64, 0, n)
+	ats, starts := make([]*time.Time, 0, n), make([]int32, 0, n)
+	created, failures := make([]time.Time, 0, n), make([]bool, 0, n)
+	for id, e := range rows {
+		ids, lanes, attempts = append(ids, id), append(lanes, int32(e.Record.Lane)), append(attempts, int32(e.Attempts))
+		keys, events, types = append(keys, e.Record.Key), append(events, e.Record.ID), append(types, e.Record.Type)
+		states, classes, messages = append(states, e.State), append(classes, e.Class), append(messages, e.Message)
+		dues, waited = append(dues, e.DueIn.Microseconds()), append(waited, e.Waited.Microseconds())
+		var at *time.Time
+		if !e.DueAt.IsZero() {
+			at = &e.DueAt
 		}
+		ats, starts = append(ats, at), append(starts, int32(e.Record.Starts))
+		created, failures = append(created, e.Record.CreatedAt), append(failures, e.NewFailure)
 	}
-	for _, id := range p.drop {
-		delete(l.waiting, id)
-		delete(l.inHand, id)
-	}
-	for _, id := range p.passed {
-		delete(l.pass, id)
-	}
-	for key, k := range p.keys {
-		if low := p.lows[key]; low != 0 {
-			k.skip(low)
-		}
-		l.held[key] = k
-		if p.stopped[key] {
-			// Claims that were handed out by now may have records of it: they
-			// are given back, and passed over when those are settled.
-			k.wait = l.claims
-		}
-	}
-	for key, low := range p.lows {
-		if _, ok := p.keys[key]; !ok && l.held[key] != nil {
-			l.held[key].skip(low)
-		}
-	}
-	l.rejoined = slices.Delete(l.rejoined, 0, p.rejoined)
+	b.Queue(`
+		insert into outbox_exceptions as x (destination, id, lane, event_key, event_id, event_type, state, due_at,
+			attempts, class, message, created_at, waited, starts, last_failed)
+		select $17, r.id, r.lane, r.key, r.event::uuid, r.type, r.state,
+			coalesce(r.at, clock_timestamp() + r.due * interval '1 microsecond'),
+			r.attempts, r.class, r.message, r.created,
+			r.waited, r.starts, case when r.failure then clock_timestamp() end
+		from unnest($4::bigint[], $5::int[], $6::text[], $7::text[], $8::text[], $9::text[], $10::timestamptz[],
+			$11::bigint[], $12::int[], $13::text[], $14::text[], $15::timestamptz[], $16::bool[], $18::bigint[], $19::int[])
+			as r(id, lane, key, event, type, state, at, due, attempts, class, message, created, failure, waited, starts)
+		where `+fenced+`
+		on conflict (destination, id) do update set state = excluded.state, due_at = excluded.due_at,
+			attempts = excluded.attempts, waited = excluded.waited, together = 0, alone = false,
+			class = case when excluded.last_failed is null then x.class else excluded.class end,
+			message = case when excluded.last_failed is null then x.message else excluded.message end,
+			last_failed = coalesce(excluded.last_failed, x.last_failed)`,
+		l.ID, l.Epoch, l.writes.Count()+1, ids, lanes, keys, events, types, states, ats, dues, attempts,
+		classes, messages, created, failures, l.Destination, waited, starts)
 }
+
+func (l *fence) putKey(b *pgx.Batch, k *blockedKey, low int64, claimed int) {
+	l.queue(b, putKeySQL, k.key, k.lane, k.head, k.base.text, k.target.textOrNull(), k.at, low, claimed, k.starts, k.batchSize, k.suspects)
+}
+
+// putKeySQL writes a blocked key. It does not restore a head that an operator has skipped, either
+// since the key was read or while the statement waits for its row.
+const putKeySQL = `
+	insert into outbox_held_keys as h (destination, event_key, lane, head, base, target, at, low, in_hand, starts, together, suspects, freed)
+	select $4, $5, $6::smallint, case when x.stands then nullif($7::bigint, 0) end, $8::pg_snapshot, $9::pg_snapshot,
+		case when x.stands then $10::bigint else greatest($10::bigint, $7::bigint) end, nullif($11::bigint, 0),
+		$12::int, $13::int, $14::int, $15::int, not x.stands
+	from (select $7::bigint = 0 or exists (select from outbox_exceptions where destination = $4 and id = $7::bigint
+		and state in ('WAITING', 'PUBLISHING', 'FAILED')) as stands) x
+	where ` + fenced + `
+	on conflict (destination, event_key) do update set
+		head = case when ` + headSkipped + ` then null else excluded.head end,
+		at = case when ` + headSkipped + ` then h.at else excluded.at end,
+		freed = excluded.freed or ` + headSkipped + `,
+		base = excluded.base, target = excluded.target, low = excluded.low, in_hand = excluded.in_hand,
+		starts = excluded.starts, together = excluded.together, suspects = excluded.suspects, alone = false`
+
+const headSkipped = `(h.freed and h.at is not distinct from excluded.head)`

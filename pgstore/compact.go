@@ -31,10 +31,10 @@ const compactRows = 50_000
 // vacuuming, works whatever snapshot is held somewhere. Whoever reads the table
 // in a transaction that goes on, as a dump does, is in the way; then it is left
 // for the next round.
-func (s *Store) compact(ctx context.Context) error {
+func (m maintenance) compact(ctx context.Context) error {
 	for _, h := range hot {
 		var size, rows int64
-		err := s.pool.QueryRow(ctx, `select pg_relation_size(c.oid), pg_stat_get_live_tuples(c.oid)
+		err := m.pool.QueryRow(ctx, `select pg_relation_size(c.oid), pg_stat_get_live_tuples(c.oid)
 			from pg_class c where c.oid = $1::text::regclass`, h.table).Scan(&size, &rows)
 		if err != nil {
 			return fmt.Errorf("pgstore: size of %s: %w", h.table, err)
@@ -42,10 +42,10 @@ func (s *Store) compact(ctx context.Context) error {
 		if size <= h.bytes || rows > compactRows || size < 4*rows*averageRow {
 			continue
 		}
-		err = s.rewrite(ctx, h.table)
+		err = m.rewrite(ctx, h.table)
 		switch {
 		case err == nil:
-			s.cfg.Logger.Info("compacted a table because an old snapshot prevents vacuum", "table", h.table, "bytes", size)
+			m.cfg.Logger.Info("compacted a table because an old snapshot prevents vacuum", "table", h.table, "bytes", size)
 		case isCode(err, "55P03"), errors.Is(err, errFull): // a lock could not be had; or it has that many rows
 		case isCode(err, "42501"):
 			return outrider.WithHint(fmt.Errorf("pgstore: %s has grown to %d bytes: %w", h.table, size, err),
@@ -61,8 +61,8 @@ func (s *Store) compact(ctx context.Context) error {
 const averageRow = 500
 
 // rewrite moves a table's rows to a new file.
-func (s *Store) rewrite(ctx context.Context, table string) error {
-	return s.inTx(ctx, func(tx pgx.Tx) error {
+func (m maintenance) rewrite(ctx context.Context, table string) error {
+	return m.inTx(ctx, func(tx pgx.Tx) error {
 		name := pgx.Identifier{table}.Sanitize()
 		if _, err := tx.Exec(ctx, `set local lock_timeout = '20ms'`); err != nil {
 			return err

@@ -135,7 +135,7 @@ func TestFullTablesAreNotRewritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.rewrite(ctx, "outbox_exceptions"); err != errFull { //nolint:errorlint // as it is
+	if err := (maintenance{s.database}).rewrite(ctx, "outbox_exceptions"); err != errFull { //nolint:errorlint // as it is
 		t.Errorf("rewriting %d rows: %v", compactRows+1, err)
 	}
 }

@@ -1,11 +1,13 @@
 package pgstore
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 )
 
@@ -78,3 +80,7 @@ func parseDSN(dsn string) (*pgx.ConnConfig, error) {
 	pglogin.SetDefaults(c)
 	return c, nil
 }
+
+// ErrDSN reports an invalid DSN without revealing it.
+var ErrDSN = outrider.WithHint(errors.New("pgstore: cannot parse the DSN"),
+	"use postgres://USER:PASSWORD@HOST:PORT/DATABASE, with special characters in the password percent-encoded (@ is %40)")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
-	"github.com/outrider-dev/outrider/internal/storekit/override"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -21,14 +20,9 @@ var recordingLeaseSQL = leaseWrites + `,
 		from l, json_to_recordset($14) as r(first_id bigint, nonce bigint, last_id bigint, marks text))
 	select from l`
 
-// inspectConn runs each statement as an operator's query, which works through a pooler.
-func (s *Store) inspectConn(ctx context.Context, each func(override.Row) error, query string, args ...any) error {
-	return s.look(ctx, func(ctx context.Context, v view) error { return overrideConn(v.q)(ctx, each, query, args...) })
-}
-
 // DeliveryRecords implements store.DeliveryRecorder.
 func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) (records [][]store.DeliveryRecord, err error) {
-	err = s.look(ctx, func(ctx context.Context, v view) error {
+	err = s.inspect(ctx, func(ctx context.Context, v view) error {
 		records, err = s.deliveryLog.Read(ctx, overrideConn(v.q), entries)
 		return err
 	})

@@ -29,7 +29,7 @@ func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, failures error
 	for _, check := range []func(view, context.Context, *store.Diagnosis) error{
 		view.diagnoseTables, view.diagnosePartitions, view.diagnosePosition, view.diagnoseDeliveries, view.measurePayloads,
 	} {
-		failures = errors.Join(failures, s.look(ctx, func(ctx context.Context, v view) error { return check(v, ctx, &d) }))
+		failures = errors.Join(failures, s.inspect(ctx, func(ctx context.Context, v view) error { return check(v, ctx, &d) }))
 	}
 	return d, failures
 }
@@ -99,7 +99,7 @@ func (v view) measurePayloads(ctx context.Context, d *store.Diagnosis) error {
 
 // ListPartitions implements store.PartitionLister.
 func (s *Store) ListPartitions(ctx context.Context) (list []store.Partition, err error) {
-	err = s.look(ctx, func(ctx context.Context, v view) error {
+	err = s.inspect(ctx, func(ctx context.Context, v view) error {
 		_, parts, err := v.partitions(ctx)
 		if len(parts) == 0 { // otherwise the error is a gap, which the list shows
 			return err

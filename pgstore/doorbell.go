@@ -16,22 +16,25 @@ const doorbellSilence = 250
 
 var errDoorbellPooled = errors.New("the doorbell (LISTEN/NOTIFY wake-up) does not work through a transaction pooler")
 
-// watchDoorbell polls while events arrive, and otherwise waits for a notification.
-func (s *Store) watchDoorbell(ctx context.Context, poll *poller) error {
+// doorbell is a poller that can also wait for LISTEN/NOTIFY.
+type doorbell struct{ *poller }
+
+// watch polls while events arrive, and otherwise waits for a notification.
+func (d doorbell) watch(ctx context.Context) error {
 	for ctx.Err() == nil {
-		if poll.pacer.Silence() < doorbellSilence*s.cfg.BusyPoll {
-			if poll.wait(ctx) == nil {
-				poll.step(ctx)
+		if d.pacer.Silence() < doorbellSilence*d.db.cfg.BusyPoll {
+			if d.wait(ctx) == nil {
+				d.step(ctx)
 			}
 			continue
 		}
-		switch err := s.sleepUntilRung(ctx, poll); {
+		switch err := d.sleepUntilRung(ctx); {
 		case errors.Is(err, errDoorbellPooled):
-			s.cfg.Logger.Warn(err.Error()+"; polling instead", "hint", hintOwnSession)
-			return poll.run(ctx)
+			d.db.cfg.Logger.Warn(err.Error()+"; polling instead", "hint", hintOwnSession)
+			return d.run(ctx)
 		case err != nil && ctx.Err() == nil:
-			s.cfg.Logger.Warn("doorbell (LISTEN/NOTIFY wake-up) failed; polling instead", "error", err)
-			poll.observe(1) // postpones the next attempt
+			d.db.cfg.Logger.Warn("doorbell (LISTEN/NOTIFY wake-up) failed; polling instead", "error", err)
+			d.observe(1) // postpones the next attempt
 		}
 	}
 	return ctx.Err()
@@ -39,13 +42,13 @@ func (s *Store) watchDoorbell(ctx context.Context, poll *poller) error {
 
 // sleepUntilRung sets the flag that makes writers notify, and waits for a notification. It
 // first polls until the running transactions have ended, because they may have missed the flag.
-func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
-	cfg, err := parseDSN(s.cfg.DSN)
+func (d doorbell) sleepUntilRung(ctx context.Context) error {
+	cfg, err := parseDSN(d.db.cfg.DSN)
 	if err != nil {
 		return err
 	}
-	setSession(cfg, s.cfg, s.mode)
-	conn, err := s.login.Connect(ctx, cfg)
+	setSession(cfg, d.db.cfg, d.db.mode)
+	conn, err := d.db.login.Connect(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -78,13 +81,13 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 			if err := conn.QueryRow(ctx, `select pg_snapshot_xmin(pg_current_snapshot())`).Scan(&xmin); err != nil {
 				return err
 			}
-			if poll.poll(ctx) {
-				return s.lowerFlag(ctx, conn, true)
+			if d.poll(ctx) {
+				return d.lowerFlag(ctx, conn, true)
 			}
 			if xmin >= open.xmax {
 				break
 			}
-			if err := poll.wait(ctx); err != nil {
+			if err := d.wait(ctx); err != nil {
 				return err
 			}
 		}
@@ -92,9 +95,9 @@ func (s *Store) sleepUntilRung(ctx context.Context, poll *poller) error {
 		err = waitForRing(wctx, conn, own)
 		cancel()
 		if err == nil {
-			poll.observe(1)
-			poll.notify()
-			return s.lowerFlag(ctx, conn, false)
+			d.observe(1)
+			d.notify()
+			return d.lowerFlag(ctx, conn, false)
 		}
 		if conn.IsClosed() {
 			return err
@@ -118,7 +121,7 @@ func waitForRing(ctx context.Context, conn *pgx.Conn, own string) error {
 
 // lowerFlag stops writers from notifying. With ring, it wakes the other relays, because
 // the transaction that caused this call may roll back without notifying them.
-func (s *Store) lowerFlag(ctx context.Context, conn *pgx.Conn, ring bool) error {
+func (d doorbell) lowerFlag(ctx context.Context, conn *pgx.Conn, ring bool) error {
 	_, err := conn.Exec(ctx, `
 		select setval('outbox_doorbell', 1),
 			case when $1 and pg_notification_queue_usage() < 0.5 then pg_notify('outrider_events', 'relay') end`, ring)

@@ -112,22 +112,15 @@ func ofSession(err error) bool {
 	return isCode(err, "25006") || isCode(err, "42P01") || isCode(err, "3F000")
 }
 
-// explain is Explain for what a call of a relay's returns. Connections that may
-// have been set up badly are made anew.
-func (s *Store) explain(err *error) {
-	if *err == nil {
-		return
-	}
-	if ofSession(*err) {
-		s.pool.Reset()
-	}
-	*err = Explain(*err)
-}
-
 // connectError is one of making a connection.
 func connectError(err error) error {
 	if errors.As(err, new(*pgconn.ParseConfigError)) {
 		return ErrDSN
 	}
 	return Explain(fmt.Errorf("pgstore: connect: %w", err))
+}
+
+func isCode(err error, code string) bool {
+	var pg *pgconn.PgError
+	return errors.As(err, &pg) && pg.Code == code
 }

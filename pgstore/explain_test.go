@@ -82,7 +82,7 @@ func TestPlans(t *testing.T) {
 				{"rows behind a position", s.sql.behind, fmt.Sprintf(`-1, %d, %s, 'd', '{}'`, hi, q(snap)), few},
 				{"rows behind an old position", s.sql.behind, fmt.Sprintf(`-1, 0, %s, 'd', '{}'`, all), 4 * sweepRows},
 				{"the last id given out", s.sql.given, ``, few},
-				{"which partitions there are", setSQL, ``, 60},
+				{"which partitions there are", fingerprintSQL, ``, 60},
 				{"due exceptions", s.sql.due, `-1, 4096, 'd', '{}', 1000, '{}'`, few},
 				{"how events stand", entriesSQL, `'{1,2,3}', 'd'`, few},
 			} {

@@ -52,7 +52,7 @@ func KnowsDead(s store.Session) bool {
 	ses := s.(*session)
 	ses.connMu.Lock()
 	defer ses.connMu.Unlock()
-	return len(ses.gone) > 0
+	return len(ses.disconnected) > 0
 }
 
 // WarnOf sets the age of transactions from which on they are warned of.
@@ -92,13 +92,13 @@ func MeetNoMore(s store.Session) {
 	ses := s.(*session)
 	for _, l := range ses.leases.All() {
 		l.mu.Lock()
-		l.stopUntil = time.Time{}
+		l.pos.stopUntil = time.Time{}
 		l.mu.Unlock()
 	}
 }
 
 // Reach sets how many rows one statement goes over.
-func Reach(s *Store, rows int64) { s.reach = rows }
+func Reach(s *Store, rows int64) { s.log.scanLimit = rows }
 
 // RunAhead has a session's leases stand at a transaction that is still to come, as they do
 // when the server's files of before are put back under an idle relay.
@@ -106,12 +106,12 @@ func RunAhead(s store.Session, by uint64) {
 	ses := s.(*session)
 	for _, l := range ses.leases.All() {
 		l.mu.Lock()
-		xid := l.read.base.xmax + by
-		l.read.base = snapshot{text: fmt.Sprintf("%d:%d:", xid, xid), xmin: xid, xmax: xid}
-		l.done.base = l.read.base
+		xid := l.pos.read.base.xmax + by
+		l.pos.read.base = snapshot{text: fmt.Sprintf("%d:%d:", xid, xid), xmin: xid, xmax: xid}
+		l.pos.done.base = l.pos.read.base
 		l.mu.Unlock()
 	}
 }
 
 // DropWait sets how long the removal of a partition waits for its lock.
-func DropWait(s *Store, d time.Duration) { s.dropWait = d }
+func DropWait(s *Store, d time.Duration) { s.retention.dropWait = d }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/storekit/expiry"
@@ -23,9 +22,6 @@ var _ store.Inspector = (*Store)(nil)
 // countCap bounds what is counted one by one; beyond it a count is "at least".
 const countCap = 10000
 
-// inspectTimeout bounds every query made for people.
-const inspectTimeout = 10 * time.Second
-
 // pendingOf is the condition under which the event e is not done for the lease
 // l: not visible in base, and in a window not passed yet. Exceptions come on
 // top.
@@ -36,39 +32,9 @@ const pendingOf = `
 // openLease matches an event with the lease of its lane.
 const openLease = `(l.lanes = -1 or ((l.lanes >> e.lane::int) & 1) = 1)`
 
-// querier is the pool or a transaction.
-type querier interface {
-	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
-	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
-	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
-}
-
-// view is what people look through.
-type view struct {
-	*Store
-	q querier
-}
-
-func (s *Store) view() view { return view{s, s.pool} }
-
-// look calls f within inspectTimeout. Where a pooler may stand in front, that is
-// in one transaction, which has the settings to itself.
-func (s *Store) look(ctx context.Context, f func(context.Context, view) error) error {
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
-	defer cancel()
-	if !s.cfg.Inspect {
-		return f(ctx, s.view())
-	}
-	err := s.inTx(ctx, func(tx pgx.Tx) error { return f(ctx, view{s, tx}) })
-	if errors.Is(err, pgx.ErrTxCommitRollback) {
-		return nil // f has seen to the error, and there was nothing to be kept
-	}
-	return err
-}
-
 // Status implements store.Inspector.
 func (s *Store) Status(ctx context.Context) (out store.Status, err error) {
-	err = s.look(ctx, func(ctx context.Context, v view) error {
+	err = s.inspect(ctx, func(ctx context.Context, v view) error {
 		out, err = v.status(ctx)
 		return err
 	})
@@ -293,7 +259,7 @@ func (s *Store) List(ctx context.Context, p store.ListParams) (page store.Page, 
 
 // Show implements store.Inspector.
 func (s *Store) Show(ctx context.Context, id string) (out []store.Detail, err error) {
-	err = s.look(ctx, func(ctx context.Context, v view) error {
+	err = s.inspect(ctx, func(ctx context.Context, v view) error {
 		out, err = v.show(ctx, id)
 		return err
 	})

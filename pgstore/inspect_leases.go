@@ -18,7 +18,7 @@ var _ store.LeaseInspector = (*Store)(nil)
 
 // InspectLeases implements store.LeaseInspector.
 func (s *Store) InspectLeases(ctx context.Context) (out store.Status, err error) {
-	err = s.look(ctx, func(ctx context.Context, v view) error {
+	err = s.inspect(ctx, func(ctx context.Context, v view) error {
 		leases, err := v.leaseStatus(ctx)
 		if err != nil {
 			return err

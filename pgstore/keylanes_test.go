@@ -181,14 +181,15 @@ func TestListedKeysSelectTheSameLateRows(t *testing.T) {
 	if err != nil || len(keys.own) == 0 || len(keys.other) == 0 {
 		t.Fatalf("sample %+v: %v", keys, err)
 	}
-	l := &lease{ses: &session{st: s}, reader: newReader(), keys: keys}
-	if err := s.checkPartitions(t.Context()); err != nil {
+	scanner := &pageScanner{log: s.log, reader: newReader(), keyLanes: keys}
+	if err := s.log.checkPartitions(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var hashed, listed batch
-	p := store.ClaimParams{MaxBytes: 1 << 20}
-	args := []any{mask(half), 4096, 0, 6000, target, base, 6000}
-	if err := errors.Join(l.query(t.Context(), p, &hashed, s.sql.again, args...), l.queryListed(t.Context(), p, &listed, s.sql.againListed, args...)); err != nil {
+	p := store.ClaimParams{Lease: store.Lease{Lanes: half}, MaxRecords: 6000, MaxBytes: 1 << 20}
+	into := func(b *batch) *pageScan { return &pageScan{pageScanner: scanner, params: p, found: b} }
+	args := []any{0, 6000, target, base, 6000}
+	if err := errors.Join(into(&hashed).query(t.Context(), s.sql.again, args...), into(&listed).queryListed(t.Context(), s.sql.againListed, args...)); err != nil {
 		t.Fatal(err)
 	}
 	if len(hashed.rows) == 0 || !slices.EqualFunc(listed.rows, hashed.rows, func(a, b row) bool { return a.id == b.id }) {

@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -45,26 +43,19 @@ func TestLateWriteChangesNothing(t *testing.T) {
 	// What is on its way, in the session's own words.
 	l := ses.(*session).leases.Get(leases[0])
 	l.mu.Lock()
-	pl := newPlan(l)
+	pl := newPlan(&l.leaseState)
 	err = pl.build(settle(store.Waiting))
 	l.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, others, err := pl.statements()
+	late, err := pl.statements(&l.fence, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var late pgx.Batch
-	late.Queue(`begin`)
-	first(&late)
-	for _, o := range others {
-		o(&late)
-	}
-	late.Queue(`commit`)
 
 	commit(settle(store.Published))
-	if err := s.pool.SendBatch(ctx, &late).Close(); err != nil {
+	if err := s.pool.SendBatch(ctx, late).Close(); err != nil {
 		t.Fatal(err)
 	}
 	var writes int64
@@ -112,7 +103,7 @@ func TestLargePayloadsAreLeftOutOfThePage(t *testing.T) {
 			t.Errorf("row %d of %d bytes came with a payload of %d, left out %v", i, r.size, len(r.rec.Payload), r.large)
 		}
 	}
-	if err := s.fetchLarge(t.Context(), rows); err != nil {
+	if err := s.log.fetchLarge(t.Context(), rows); err != nil {
 		t.Fatal(err)
 	}
 	for i, r := range rows {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -13,28 +12,22 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var (
-	_ store.Merger  = (*session)(nil)
-	_ store.Sweeper = (*session)(nil)
-)
-
-// Merge implements store.Merger. Two leases stand at the same place when their
-// bases are the same snapshot; since each takes its own, one is set for both up
-// to which they then work.
+// Merge implements store.Merger. Each lease takes its own snapshots, so two leases reach the same
+// position only if they are given a common one at which to stop.
 func (ses *session) Merge(ctx context.Context, a, b store.Lease) (_ store.Lease, _ bool, err error) {
-	defer ses.st.explain(&err)
+	defer ses.db.explain(&err)
 	la, lb := ses.leases.Get(a), ses.leases.Get(b)
 	if la == nil {
 		return a, false, store.ErrFenced
 	}
 	if lb == nil {
-		return ses.merged(ctx, la, b)
+		return la.resolveMerge(ctx, b)
 	}
 	if la == lb || la.Destination != lb.Destination {
 		return a, false, errors.New("pgstore: a merge requires two leases of the same destination")
 	}
 	first, second := la, lb
-	if la.ID > lb.ID { // one order of locking
+	if la.ID > lb.ID { // a fixed order prevents deadlocks
 		first, second = lb, la
 	}
 	first.writing.Lock()
@@ -45,101 +38,96 @@ func (ses *session) Merge(ctx context.Context, a, b store.Lease) (_ store.Lease,
 		return a, false, err
 	}
 	if ses.leases.Get(b) == nil {
-		return la.holds(b) // by an earlier call, whose answer was lost
+		return la.includes(b) // an ambiguous commit has merged them
 	}
 	if err := lb.resolve(ctx); err != nil {
 		return a, false, err
 	}
-	if !la.restsWith(lb) {
-		return a, false, ses.meet(ctx, la, lb)
+	pair := leasePair{la, lb}
+	if !pair.aligned() {
+		return a, false, pair.setStop(ctx)
 	}
-	if err := ses.join(ctx, la, lb); err != nil {
+	if err := pair.merge(ctx, func() { ses.leases.Drop(lb.Lease) }); err != nil {
 		return a, false, err
 	}
 	return la.Lease, true, nil
 }
 
-// merged answers for a lease that is gone: it may be so because an earlier call,
-// whose answer was lost, has joined it into l.
-func (ses *session) merged(ctx context.Context, l *lease, gone store.Lease) (store.Lease, bool, error) {
+// resolveMerge is Merge for a lease that the session no longer has, possibly because of an ambiguous merge.
+func (l *fence) resolveMerge(ctx context.Context, other store.Lease) (store.Lease, bool, error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.resolve(ctx); err != nil {
 		return l.Lease, false, err
 	}
-	return l.holds(gone)
+	return l.includes(other)
 }
 
-// holds says whether a lease that is gone was joined into this one.
-func (l *lease) holds(gone store.Lease) (store.Lease, bool, error) {
-	if gone.ID == l.ID || gone.Lanes == 0 || gone.Lanes&^l.Lanes != 0 {
+// includes returns the result of Merge if the lease already has the lanes of another, and otherwise store.ErrFenced.
+func (l *fence) includes(other store.Lease) (store.Lease, bool, error) {
+	if other.ID == l.ID || other.Lanes == 0 || other.Lanes&^l.Lanes != 0 {
 		return l.Lease, false, store.ErrFenced
 	}
 	return l.Lease, true, nil
 }
 
-// restsWith reports whether two leases stand at the same place with nothing in
-// hand.
-func (l *lease) restsWith(o *lease) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return l.rests() && o.rests() && l.done.base.text == o.done.base.text
-}
+// leasePair is two leases whose writing the caller holds. The first absorbs the second.
+type leasePair [2]*lease
 
-func (l *lease) rests() bool {
-	for _, k := range l.held {
-		if k.inHand > 0 {
-			return false
-		}
+// lock returns the function that unlocks both.
+func (p leasePair) lock() func() {
+	p[0].mu.Lock()
+	p[1].mu.Lock()
+	return func() {
+		p[1].mu.Unlock()
+		p[0].mu.Unlock()
 	}
-	return len(l.open) == 0 && len(l.redo) == 0 && l.done.target == nil && l.read.target == nil && len(l.inHand) == 0
 }
 
-// meet sets a place at which both leases stop.
-func (ses *session) meet(ctx context.Context, a, b *lease) error {
-	sa, sb := a.stopAt(), b.stopAt()
-	if sa != nil && sb != nil && sa.text == sb.text {
+// aligned reports whether both are idle at the same position.
+func (p leasePair) aligned() bool {
+	defer p.lock()()
+	return p[0].idle() && p[1].idle() && p[0].pos.done.base.text == p[1].pos.done.base.text
+}
+
+// maxMergeWait limits how long a lease stops for the other one, which can be lost.
+const maxMergeWait = time.Second
+
+// setStop makes the Fresh claims of both end at the current snapshot, unless they have a common stop.
+func (p leasePair) setStop(ctx context.Context) error {
+	unlock := p.lock()
+	a, b := p[0].pos.mergeStop(), p[1].pos.mergeStop()
+	unlock()
+	if a != nil && b != nil && a.text == b.text {
 		return nil
 	}
-	var text string
-	if err := ses.st.pool.QueryRow(ctx, `select pg_current_snapshot()::text`).Scan(&text); err != nil {
+	var now snapshot
+	if err := p[0].db.pool.QueryRow(ctx, `select pg_current_snapshot()::text`).Scan(&now); err != nil {
 		return fmt.Errorf("pgstore: %w", err)
 	}
-	snap, err := parseSnapshot(text)
-	if err != nil {
-		return err
-	}
-	for _, l := range []*lease{a, b} {
-		l.mu.Lock()
-		l.stop, l.stopUntil = &snap, time.Now().Add(meetLimit) //nolint:forbidigo // monotonic, of this process alone: how long to wait
-		l.mu.Unlock()
+	defer p.lock()()
+	for _, l := range p {
+		l.pos.stop, l.pos.stopUntil = &now, time.Now().Add(maxMergeWait) //nolint:forbidigo // an interval in this process
 	}
 	return nil
 }
 
-// meetLimit is how long leases wait for each other; the other one may be lost.
-const meetLimit = time.Second
-
-// stopAt is the place at which the lease's fresh claims stop, nil for none.
-func (l *lease) stopAt() *snapshot {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.stop != nil && time.Now().After(l.stopUntil) { //nolint:forbidigo // as in meet
-		l.stop = nil
-	}
-	return l.stop
-}
-
-// join moves b's lanes to a.
-func (ses *session) join(ctx context.Context, a, b *lease) error {
-	hi, page := max(a.done.hi, b.done.hi), max(a.read.page, b.read.page)
+// merge moves the lanes of the second lease to the first. It calls drop once that is known to have committed.
+func (p leasePair) merge(ctx context.Context, drop func()) error {
+	a, b := p[0], p[1]
+	hi, page := max(a.pos.done.hi, b.pos.done.hi), max(a.pos.read.page, b.pos.read.page)
 	lanes := a.Lanes | b.Lanes
-	joined := &storekit.Write{Apply: func() { a.takeIn(b, lanes, hi, page) }}
-	a.move(joined)
-	b.move(&storekit.Write{Apply: func() {}}) // if it took effect, there is no b
-	err := ses.st.inTx(ctx, func(tx pgx.Tx) error {
+	a.beginMove(&storekit.Write{Apply: func() {
+		drop()
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.Lanes, a.pos.done.hi, a.pos.done.page = lanes, hi, page
+		a.pos.read, a.pos.stop = a.pos.done, nil // read can have skipped events of the other's lanes
+		a.keys.absorb(&b.keys)
+		a.rows.absorb(&b.rows)
+	}})
+	b.beginMove(&storekit.Write{Apply: func() {}}) // the merge deletes its row
+	err := a.db.inTx(ctx, func(tx pgx.Tx) error {
 		if err := lockDestination(ctx, tx, a.Destination); err != nil {
 			return err
 		}
@@ -149,7 +137,7 @@ func (ses *session) join(ctx context.Context, a, b *lease) error {
 			     kept as (update outbox_leases l set lanes = l.lanes | gone.lanes, base = $5::pg_snapshot,
 			                target = null, at = 0, top = 0, hi = $6, page = $7, writes = writes + 1
 			              from gone where lease = $3 and epoch = $4 and writes = $9 and `+sameRun("$10")+` returning 1)
-			select count(*) from kept`, b.ID, b.Epoch, a.ID, a.Epoch, a.done.base.text, hi, page, b.writes.Count(), a.writes.Count(), a.run).Scan(&n); err != nil {
+			select count(*) from kept`, b.ID, b.Epoch, a.ID, a.Epoch, a.pos.done.base.text, hi, page, b.writes.Count(), a.writes.Count(), a.run).Scan(&n); err != nil {
 			return err
 		}
 		if n == 0 {
@@ -157,28 +145,10 @@ func (ses *session) join(ctx context.Context, a, b *lease) error {
 		}
 		return nil
 	})
-	a.moved(err)
+	a.finishMove(err)
 	if err != nil {
-		b.moved(err)
+		b.finishMove(err)
 		return fmt.Errorf("pgstore: merge lease %d into %d: %w", b.ID, a.ID, err)
 	}
 	return nil
-}
-
-// takeIn makes the changes of a join in memory.
-func (l *lease) takeIn(b *lease, lanes store.LaneSet, hi, page int64) {
-	l.ses.leases.Drop(b.Lease)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.Lanes = lanes
-	l.done.hi, l.done.page = hi, page
-	l.read = l.done // it may have looked ahead, for its own lanes alone
-	l.stop = nil
-	maps.Copy(l.waiting, b.waiting)
-	l.rejoined = append(l.rejoined, b.rejoined...)
-	maps.Copy(l.pass, b.pass)
-	for key, k := range b.held {
-		k.wait, k.born = 0, 0
-		l.held[key] = k
-	}
 }

@@ -63,7 +63,7 @@ func (s *Store) changeTarget(ctx context.Context, t store.Target, action store.A
 	}
 	ids := slices.Compact(slices.Sorted(slices.Values(t.RowIDs())))
 	if t.ID != "" {
-		err = s.look(ctx, func(ctx context.Context, v view) error {
+		err = s.inspect(ctx, func(ctx context.Context, v view) error {
 			ids, err = v.find(ctx, t.ID)
 			return err
 		})

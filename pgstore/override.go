@@ -27,19 +27,19 @@ func overrideConn(q querier) override.Conn {
 }
 
 // applyOverrides changes the due events, before their sizes limit the claim.
-func (l *lease) applyOverrides(ctx context.Context, singles []single) error {
+func (b *dueBuilder) applyOverrides(ctx context.Context) error {
 	var rows []string
-	for _, s := range singles {
-		if s.again && s.failure == "" {
+	for _, s := range b.rows {
+		if s.redelivery && s.failure == "" {
 			rows = append(rows, s.rec.Row)
 		}
 	}
-	set, err := overrideTable.Load(ctx, overrideConn(l.ses.st.pool), l.Destination, rows)
+	set, err := overrideTable.Load(ctx, overrideConn(b.l.db.pool), b.l.Destination, rows)
 	if err != nil {
-		return fmt.Errorf("pgstore: lease %d: %w", l.ID, err)
+		return fmt.Errorf("pgstore: lease %d: %w", b.l.ID, err)
 	}
-	for i := range singles {
-		s := &singles[i]
+	for i := range b.rows {
+		s := &b.rows[i]
 		if err := set.Apply(s.rec); err != nil {
 			s.failure = err.Error()
 		}

@@ -1,25 +1,17 @@
 package pgstore
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"regexp"
 	"slices"
 	"strconv"
-	"sync"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
-
-// Rows of a partition that is detached are seen by no query. A position that
-// moved on meanwhile would have passed them for good, so every read of events
-// is followed by a look at which partitions there are (readEvents): by itself it
-// only compares a number, and the ranges are compared when that has changed.
 
 // partition is a range of ids of outbox_events.
 type partition struct {
@@ -30,68 +22,14 @@ type partition struct {
 
 const noEnd = math.MaxInt64
 
-// setSQL is a number that changes with every partition that is attached or
-// detached, be it the same one again. What a statement has read was all there
-// if the number is, after it, what it was when the ranges were looked at. One
-// that is being detached concurrently counts as gone: queries pass it over.
-const setSQL = `select coalesce(bit_xor(hashtextextended(i.xmin::text, i.inhrelid::bigint)), 0)
-	from pg_inherits i where i.inhparent = 'outbox_events'::regclass and not i.inhdetachpending`
-
-// partitionsKnown is the set of partitions that was found to be whole.
-type partitionsKnown struct {
-	sync.Mutex
-	set int64
-}
-
-// errSetChanged says that partitions came or went while events were read, and
-// that they are all there now: what was read has to be read again.
-var errSetChanged = errors.New("the partitions of outbox_events changed concurrently")
-
-// changes is how many of these in a row a claim bears.
-const changes = 5
-
-// readEvents runs queries that read events, and then makes sure that they had
-// all of them before their eyes. What counts is what was known before: other
-// leases find out meanwhile that what was missing has come back.
-func (s *Store) readEvents(ctx context.Context, b *pgx.Batch) error {
-	s.parts.Lock()
-	known := s.parts.set
-	s.parts.Unlock()
-	var set int64
-	b.Queue(setSQL).QueryRow(func(r pgx.Row) error { return r.Scan(&set) })
-	if err := s.pool.SendBatch(ctx, b).Close(); err != nil {
-		return err
-	}
-	if set == known {
-		return nil
-	}
-	if err := s.checkPartitions(ctx); err != nil {
-		return err
-	}
-	return errSetChanged
-}
-
-// checkPartitions makes sure that there is a partition for every id that is not
-// known to have been removed, and remembers that.
-func (s *Store) checkPartitions(ctx context.Context) error {
-	set, _, err := s.view().partitions(ctx)
-	if err != nil {
-		return err
-	}
-	s.parts.Lock()
-	defer s.parts.Unlock()
-	s.parts.set = set
-	return nil
-}
-
 // partitions are those there are, in order, and the number of their set. The
 // error says which ids have none.
 func (v view) partitions(ctx context.Context) (set int64, parts []partition, err error) {
 	var names, bounds []string
 	var divided *string
 	var first int64
-	for range changes {
-		err = v.q.QueryRow(ctx, `select (`+setSQL+`), 
+	for range maxReads {
+		err = v.q.QueryRow(ctx, `select (`+fingerprintSQL+`), 
 			-- however much was declared removed: new ids need their partition
 			least(coalesce((select first_id from outbox_source), 1) - 1, (select last_value from outbox_events_id_seq)) + 1,
 			coalesce(array_agg(c.oid::regclass::text), '{}'), coalesce(array_agg(coalesce(pg_get_expr(c.relpartbound, c.oid), '')), '{}'),
@@ -115,7 +53,7 @@ func (v view) partitions(ctx context.Context) (set int64, parts []partition, err
 			parts = append(parts, p)
 		}
 	}
-	slices.SortFunc(parts, func(a, b partition) int { return cmpInt(a.from, b.from) })
+	slices.SortFunc(parts, func(a, b partition) int { return cmp.Compare(a.from, b.from) })
 	return set, parts, gap(v.cfg.Schema, parts, first)
 }
 

@@ -68,7 +68,7 @@ func TestSetTellsOfAPartitionThatCameBack(t *testing.T) {
 	s := openStore(t)
 	set := func() (n int64) {
 		t.Helper()
-		if err := s.pool.QueryRow(ctx, setSQL).Scan(&n); err != nil {
+		if err := s.pool.QueryRow(ctx, fingerprintSQL).Scan(&n); err != nil {
 			t.Fatal(err)
 		}
 		return n
@@ -92,7 +92,7 @@ func TestSetTellsOfAPartitionThatCameBack(t *testing.T) {
 // empty payload.
 func TestLargePayloadThatWentAway(t *testing.T) {
 	rows := []row{{id: 7, size: 1 << 20, large: true, rec: &outrider.Record{}}}
-	if err := openStore(t).fetchLarge(context.Background(), rows); err == nil || !strings.Contains(err.Error(), "row 7 was deleted concurrently") {
+	if err := openStore(t).log.fetchLarge(context.Background(), rows); err == nil || !strings.Contains(err.Error(), "row 7 was deleted concurrently") {
 		t.Errorf("it says %v", err)
 	}
 }

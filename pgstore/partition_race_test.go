@@ -32,7 +32,7 @@ func execPool(t *testing.T, s *Store, queries ...string) {
 func TestWhatAnotherReadingFoundProvesNothing(t *testing.T) {
 	ctx := context.Background()
 	s := openStore(t)
-	if err := s.checkPartitions(ctx); err != nil {
+	if err := s.log.checkPartitions(ctx); err != nil {
 		t.Fatal(err)
 	}
 	execPool(t, s, `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values ('a', 'k', 'T', '{}')`)
@@ -51,7 +51,7 @@ func TestWhatAnotherReadingFoundProvesNothing(t *testing.T) {
 		var b pgx.Batch
 		b.Queue(`select count(*) from outbox_events`).QueryRow(func(r pgx.Row) error { return r.Scan(&rows) })
 		b.Queue(`select pg_advisory_xact_lock(hashtextextended('partition race', 0))`)
-		got <- s.readEvents(ctx, &b)
+		got <- s.log.read(ctx, &b)
 	}()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		var waits bool
@@ -67,13 +67,13 @@ func TestWhatAnotherReadingFoundProvesNothing(t *testing.T) {
 		}
 	}
 	execPool(t, s, attachAll)
-	if err := s.readEvents(ctx, &pgx.Batch{}); !errors.Is(err, errSetChanged) {
+	if err := s.log.read(ctx, &pgx.Batch{}); !errors.Is(err, errReadAgain) {
 		t.Fatalf("the other reading: %v", err)
 	}
 	if _, err := gate.Exec(ctx, `select pg_advisory_unlock(hashtextextended('partition race', 0))`); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-got; !errors.Is(err, errSetChanged) || rows != 0 {
+	if err := <-got; !errors.Is(err, errReadAgain) || rows != 0 {
 		t.Errorf("a reading that found %d rows of 1: %v, want that it is done again", rows, err)
 	}
 }
@@ -94,10 +94,10 @@ func TestPartitionMissingForTheBordersOfAWindow(t *testing.T) {
 		t.Fatalf("acquire: %v, %v", leases, err)
 	}
 	l := j.(*session).leases.Get(leases[0])
-	pos := l.read
+	pos := l.pos.read
 	pos.hi = 100
 	execPool(t, s, detachAll)
-	for what, err := range map[string]error{"first": errOf(l.lowest(ctx, pos)), "highest": errOf(l.highest(ctx))} {
+	for what, err := range map[string]error{"first": errOf(l.scanner.lowestID(ctx, pos)), "highest": errOf(s.log.highestID(ctx))} {
 		if err == nil || !strings.Contains(err.Error(), "no partition for the ids from 1 on") {
 			t.Errorf("%s: %v", what, err)
 		}

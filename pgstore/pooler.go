@@ -2,6 +2,8 @@ package pgstore
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -76,19 +78,19 @@ const pooledSessionSQL = `
 
 // connected reports whether the lease connection is usable. A pooler keeps it open while the server
 // is down, so it is closed here if the relay has to join again. The caller holds connMu.
-func (ses *session) connected(ctx context.Context) bool {
-	if ses.conn == nil || ses.conn.IsClosed() {
+func (m *member) connected(ctx context.Context) bool {
+	if m.conn == nil || m.conn.IsClosed() {
 		return false
 	}
-	valid := pglogin.Reusable(ses.conn)
+	valid := pglogin.Reusable(m.conn)
 	var err error
-	if valid && pglogin.Pooled(ses.conn.PgConn()) {
-		err = ses.conn.QueryRow(ctx, pooledSessionSQL, ses.run, ses.highestXID(), ses.lock).Scan(&valid)
+	if valid && pglogin.Pooled(m.conn.PgConn()) {
+		err = m.conn.QueryRow(ctx, pooledSessionSQL, m.run, m.highestXID(), m.lock).Scan(&valid)
 	}
 	if valid && err == nil {
 		return true
 	}
-	_ = ses.conn.Close(ctx) // the new connection reports an error that persists
+	_ = m.conn.Close(ctx) // the new connection reports an error that persists
 	return false
 }
 
@@ -96,12 +98,12 @@ func (ses *session) connected(ctx context.Context) bool {
 // A direct connection takes the advisory lock with that number. A relay behind a pooler has a
 // negative number instead. It keeps its previous one, if any, because leases that an ambiguous
 // commit had moved to an unknown number would be unavailable until they expire.
-func (ses *session) identify(ctx context.Context, conn *pgx.Conn, previous int64) (lock int64, grace time.Duration, err error) {
+func (m *member) identify(ctx context.Context, conn *pgx.Conn, previous int64) (lock int64, grace time.Duration, err error) {
 	switch {
 	case !pglogin.Pooled(conn.PgConn()):
 		lock = randomLock()
 		_, err = conn.Exec(ctx, `select pg_advisory_lock($1)`, lock)
-		return lock, ses.params.Grace, err
+		return lock, m.params.Grace, err
 	case previous < 0:
 		return previous, neverDisconnected, nil
 	}
@@ -140,4 +142,11 @@ func checkPooler(ctx context.Context, dsn string, login *pglogin.Login) error {
 		pids[i] = pid
 	}
 	return nil
+}
+
+// randomLock returns a key for an advisory lock that no other relay has.
+func randomLock() int64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails: see crypto/rand
+	return int64(binary.BigEndian.Uint64(b[:]) >> 1)
 }

@@ -1,45 +1,33 @@
 package pgstore
 
 import (
+	"time"
+
 	"github.com/outrider-dev/outrider/internal/storekit"
-	"github.com/outrider-dev/outrider/store"
 )
 
-// position is where a lease stands.
+// position is the progress of a lease. It includes every event that is visible in base.
 //
-// Everything visible in base is done. When more has come since than fits a
-// page, target is the snapshot up to which the lease is working, and at is the
-// id up to which it has: of the rows visible in target and not in base, those
-// up to at are done as well.
+// If the later events do not fit in one page, the lease reads them as a window, in ID order. The
+// position then also includes the events up to the ID at that are visible in target.
 type position struct {
 	base   snapshot
-	target *snapshot
-	at     int64 // 0 outside a window
-	top    int64 // no row visible in target has a higher id
-	hi     int64 // no row visible in base has a higher id
-	page   int64 // number of the last page
+	target *snapshot // nil outside a window
+	at     int64     // 0 outside a window
+	top    int64     // no row visible in target has a higher ID
+	hi     int64     // no row visible in base has a higher ID
+	page   int64     // the last page number
 }
 
-// page is what a claim covers: the rows visible in Snap and not in Base, with
-// From < id <= To. These bounds are committed before it is sent, so that who
-// comes after a crash reads the same rows. Its JSON form is kept in
-// outbox_leases.open.
-type page struct {
-	Base string `json:"base"`
-	Snap string `json:"snap"`
-	From int64  `json:"from"`
-	To   int64  `json:"to"`
-	Top  int64  `json:"top,omitempty"`
-	// Last: with this page everything visible in Snap is done.
-	Last bool  `json:"last,omitempty"`
-	Page int64 `json:"page"`
-	storekit.Recovery
+// end returns the snapshot up to which the lease is reading.
+func (pos position) end() snapshot {
+	if pos.target != nil {
+		return *pos.target
+	}
+	return pos.base
 }
 
-// hand lists the unsettled pages of a lease.
-type hand = storekit.Unsettled[page]
-
-// after is the position once p is done.
+// after returns the position at the end of a page.
 func (pos position) after(p page) (position, error) {
 	snap, err := parseSnapshot(p.Snap)
 	if err != nil {
@@ -56,52 +44,71 @@ func (pos position) after(p page) (position, error) {
 	return pos, nil
 }
 
-// heldKey is a key that does not move with its lease: because its head failed,
-// waits or is slow, or because it has more than its share. It has a position
-// of its own, of the same kind: what is visible in base is done, and of what
-// is visible in target what is up to at.
-type heldKey struct {
-	key  string
-	lane int
-	head int64 // its exception; 0: free, to be drained
-
-	base   snapshot
-	target *snapshot
-	noted  bool // the database knows of target
-	at     int64
-	low    int64 // no successor that came up since is below this id; 0: none came
-	next   int64 // the same for those beyond target
-
-	inHand int // successors in hand
-	// After a death: how many of the next successors were in hand, how many
-	// of them go together, and how often the first was alone.
-	suspects int
-	together int
-	starts   int
-
-	// born is the number of the claim at which the key was held back.
-	born int64
-	// near: the last look found nothing left up to where the lease then stood.
-	near bool
-	// wait is the number of the last claim that may hold records of the key
-	// in hand; the key is drained once that one is settled.
-	wait int64
+// page is the range of a Fresh claim: the rows in (From, To] that are visible in Snap and not in
+// Base. It is committed before the claim is sent, so that the next owner reads the same events
+// after a crash. The JSON form is stored data.
+type page struct {
+	Base string `json:"base"`
+	Snap string `json:"snap"`
+	From int64  `json:"from"`
+	To   int64  `json:"to"`
+	Top  int64  `json:"top,omitempty"`
+	// Last reports that no later page has rows of Snap.
+	Last bool  `json:"last,omitempty"`
+	Page int64 `json:"page"`
+	storekit.Recovery
 }
 
-// skip notes that a page passed over a record of the key.
-func (k *heldKey) skip(id int64) {
-	if k.next == 0 || id < k.next {
-		k.next = id
+// progress has the positions of one lease.
+type progress struct {
+	done  position // up to which claims are settled
+	read  position // up to which events are claimed
+	saved uint64   // done.base.xmax, as stored in the database
+
+	stop      *snapshot // at which Fresh claims wait for a merge
+	stopUntil time.Time
+}
+
+func newProgress(stored position) progress {
+	return progress{done: stored, read: stored, saved: stored.base.xmax}
+}
+
+// nextPage numbers a claim of either kind.
+func (p *progress) nextPage() int64 {
+	p.read.page++
+	return p.read.page
+}
+
+// rewind returns to an earlier read position, without reusing page numbers.
+func (p *progress) rewind(to position) {
+	to.page = p.read.page
+	p.read = to
+}
+
+func (p *progress) inWindow() bool { return p.done.target != nil || p.read.target != nil }
+
+// skipEmpty advances in memory across two snapshots between which the lease has no events. It
+// reports whether done has advanced too, which requires that all claims are settled.
+func (p *progress) skipEmpty(from, to snapshot, settled bool) bool {
+	if p.read.base.text != from.text || p.read.target != nil {
+		return false
 	}
-}
-
-// lowest is from where on successors may be.
-func lowest(a, b int64) int64 {
-	if a == 0 || (b != 0 && b < a) {
-		return b
+	p.read.base = to
+	if settled {
+		p.done.base = to
 	}
-	return a
+	return settled
 }
 
-// mask is the lanes as a bigint.
-func mask(s store.LaneSet) int64 { return int64(s) }
+// maxUnsavedXIDs limits how far an idle lease advances only in memory, and so the first query of its next owner.
+const maxUnsavedXIDs = 10_000
+
+func (p *progress) needsSaving() bool { return p.done.base.xmax-p.saved >= maxUnsavedXIDs }
+
+// mergeStop returns the snapshot at which Fresh claims end, or nil.
+func (p *progress) mergeStop() *snapshot {
+	if p.stop != nil && time.Until(p.stopUntil) < 0 {
+		p.stop = nil
+	}
+	return p.stop
+}

@@ -2,7 +2,7 @@ package pgstore
 
 import (
 	"bytes"
-	"context"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -62,7 +62,7 @@ func (b *batch) cut(n int) {
 
 // sort puts rows in the order of their ids.
 func (b *batch) sort() {
-	byID := func(x, y row) int { return cmpInt(x.id, y.id) }
+	byID := func(x, y row) int { return cmp.Compare(x.id, y.id) }
 	if slices.IsSortedFunc(b.rows, byID) {
 		return
 	}
@@ -199,60 +199,35 @@ func (r *reader) rows(res pgx.Rows, b *batch, limit, hint int) error {
 	return res.Err()
 }
 
-// takeBatch gives a batch to read into, and giveRows takes back its rows once
-// they have been made a claim of. Growing new ones for each page took a tenth of
-// a drain's time, and a sync.Pool forgets every other one.
-func (s *Store) takeBatch() *batch {
-	select {
-	case rows := <-s.rows:
-		return &batch{rows: rows}
-	default:
-		return &batch{}
-	}
-}
+// inlineLimit returns the size up to which a payload is read with its row.
+func inlineLimit(p store.ClaimParams) int { return max(p.MaxBytes/p.MaxRecords, 4<<10) }
 
-func (s *Store) giveRows(b *batch) {
-	clear(b.rows)
-	select {
-	case s.rows <- b.rows[:0]:
-	default:
-	}
-	b.rows = nil
-}
-
-// fetchLarge reads the payloads that were left out of rows, which are known by
-// now to fit a claim.
-func (s *Store) fetchLarge(ctx context.Context, rows []row) error {
-	at := map[int64]int{}
-	var ids []int64
+// countFitting returns how many rows fit in a number of bytes. The first one always does.
+func countFitting(rows []row, limit int) int {
+	sum := 0
 	for i := range rows {
-		if rows[i].large {
-			ids = append(ids, rows[i].id)
-			at[rows[i].id] = i
+		sum += rows[i].size
+		if sum > limit && i > 0 {
+			return i
 		}
 	}
-	if len(ids) == 0 {
-		return nil
-	}
-	res, err := s.pool.Query(ctx, s.sql.large, ids)
-	if err != nil {
-		return fmt.Errorf("pgstore: read large payloads: %w", err)
-	}
-	var id int64
-	var payload []byte
-	_, err = pgx.ForEachRow(res, []any{&id, &payload}, func() error {
-		r := &rows[at[id]]
-		r.rec.Payload, r.large = payload, false
-		payload = nil
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("pgstore: read large payloads: %w", err)
-	}
-	for i := range rows {
-		if rows[i].large {
-			return fmt.Errorf("pgstore: read large payloads: row %d was deleted concurrently", rows[i].id)
-		}
-	}
-	return nil
+	return len(rows)
 }
+
+func bytesOf(rows []row) int {
+	sum := 0
+	for i := range rows {
+		sum += rows[i].size
+	}
+	return sum
+}
+
+// number reads a binary int4 or int8.
+func number(b []byte) int64 {
+	if len(b) == 4 {
+		return int64(int32(binary.BigEndian.Uint32(b)))
+	}
+	return int64(binary.BigEndian.Uint64(b))
+}
+
+func itoa(n int64) string { return strconv.FormatInt(n, 10) }

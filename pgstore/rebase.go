@@ -48,7 +48,7 @@ func (s *Store) Rebase(ctx context.Context, dry bool) (store.RebaseReport, error
 		}
 		// What is pending in a partition that is missing would not be counted,
 		// and its rows would keep the old cluster's transaction ids.
-		if _, _, err := (view{s, tx}).partitions(ctx); err != nil {
+		if _, _, err := (view{s.database, tx}).partitions(ctx); err != nil {
 			return err
 		}
 		// Taken before this transaction has an id, which is beyond it then:

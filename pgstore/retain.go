@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -41,11 +42,29 @@ const (
 		where id = any($1)`
 )
 
+// retention finds, reads and removes expired events.
+type retention struct {
+	db *database
+	// dropWait is how long the removal of a partition waits for its lock.
+	dropWait time.Duration
+	// contended is the end of the last partition that could not be locked. Rows below it are
+	// deleted instead, so that long transactions cannot postpone retention forever.
+	contended atomic.Int64
+}
+
+// retentionView is one transaction of retention.
+type retentionView struct {
+	view
+	retention *retention
+}
+
+func (r *retention) in(tx pgx.Tx) retentionView { return retentionView{view{r.db, tx}, r} }
+
 // Segments implements store.Retainer. It fails on a restored database until a
 // rebase, because undelivered events can appear published there.
 func (s *Store) Segments(ctx context.Context, p store.SegmentParams) (page store.SegmentPage, err error) {
 	err = s.inTx(ctx, func(tx pgx.Tx) error {
-		page, err = view{s, tx}.segments(ctx, p)
+		page, err = s.retention.in(tx).segments(ctx, p)
 		return err
 	})
 	return page, retentionError("list expired events", err)
@@ -53,7 +72,7 @@ func (s *Store) Segments(ctx context.Context, p store.SegmentParams) (page store
 
 // segments ends each page at a partition boundary, so that the next partition can
 // be considered as a whole.
-func (v view) segments(ctx context.Context, p store.SegmentParams) (page store.SegmentPage, err error) {
+func (v retentionView) segments(ctx context.Context, p store.SegmentParams) (page store.SegmentPage, err error) {
 	step, err := expiry.NewStep(p)
 	if err != nil {
 		return page, err
@@ -93,11 +112,11 @@ func (v view) segments(ctx context.Context, p store.SegmentParams) (page store.S
 // Drop implements store.Retainer.
 func (s *Store) Drop(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	if seg.Partition != "" {
-		return retentionError("remove partition "+seg.Partition, s.changeEvents(ctx, record, func(v view) error {
+		return retentionError("remove partition "+seg.Partition, s.retention.changeEvents(ctx, record, func(v retentionView) error {
 			return v.removePartition(ctx, seg)
 		}))
 	}
-	return retentionError("delete expired events", s.changeEvents(ctx, record, func(v view) error {
+	return retentionError("delete expired events", s.retention.changeEvents(ctx, record, func(v retentionView) error {
 		return v.changeRows(ctx, seg, false, func(ids []int64) error {
 			if _, err := v.q.Exec(ctx, deleteExceptionsSQL, idRanges(ids)); err != nil {
 				return err
@@ -110,7 +129,7 @@ func (s *Store) Drop(ctx context.Context, seg store.Segment, record store.TxFunc
 
 // ErasePayloads implements store.Retainer.
 func (s *Store) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
-	return retentionError("erase payloads", s.changeEvents(ctx, record, func(v view) error {
+	return retentionError("erase payloads", s.retention.changeEvents(ctx, record, func(v retentionView) error {
 		return v.changeRows(ctx, seg, true, func(ids []int64) error {
 			if _, err := v.q.Exec(ctx, eraseErrorsSQL, idRanges(ids)); err != nil {
 				return err
@@ -123,12 +142,12 @@ func (s *Store) ErasePayloads(ctx context.Context, seg store.Segment, record sto
 
 // changeEvents runs change and record in one transaction. Its table lock excludes
 // a rebase, but neither writers nor relays.
-func (s *Store) changeEvents(ctx context.Context, record store.TxFunc, change func(view) error) error {
-	return s.inTx(ctx, func(tx pgx.Tx) error {
+func (r *retention) changeEvents(ctx context.Context, record store.TxFunc, change func(retentionView) error) error {
+	return r.db.inTx(ctx, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `set local lock_timeout = '2s'; lock table only outbox_events in row exclusive mode`); err != nil {
 			return err
 		}
-		v := view{s, tx}
+		v := r.in(tx)
 		if err := v.checkSource(ctx, false); err != nil {
 			return err
 		}
@@ -141,7 +160,7 @@ func (s *Store) changeEvents(ctx context.Context, record store.TxFunc, change fu
 
 // changeRows checks a segment again and calls change with its row ids. It needs
 // no row locks: whatever makes a finished event unfinished takes retentionLock.
-func (v view) changeRows(ctx context.Context, seg store.Segment, payloads bool, change func(ids []int64) error) error {
+func (v retentionView) changeRows(ctx context.Context, seg store.Segment, payloads bool, change func(ids []int64) error) error {
 	ids, err := expiry.Rows(seg)
 	if err != nil {
 		return err
@@ -184,7 +203,7 @@ func (s *Store) Trim(ctx context.Context, keep time.Duration, limit int) (int64,
 // of pg_read_all_stats. Clients that never replay, such as pg_receivewal, are ignored.
 func (s *Store) ReplicationLag(ctx context.Context) (time.Duration, error) {
 	var seconds float64
-	err := s.look(ctx, func(ctx context.Context, v view) error {
+	err := s.inspect(ctx, func(ctx context.Context, v view) error {
 		return v.q.QueryRow(ctx, `
 			select coalesce(extract(epoch from max(replay_lag)), 0)::float8 from pg_stat_replication
 			where replay_lsn is not null`).Scan(&seconds)

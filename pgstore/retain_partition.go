@@ -40,7 +40,7 @@ const (
 func (p partition) firstID() int64 { return max(p.from, 1) }
 
 // findPartition returns the partition of a segment.
-func (v view) findPartition(ctx context.Context, name string) (part partition, oldest bool, err error) {
+func (v retentionView) findPartition(ctx context.Context, name string) (part partition, oldest bool, err error) {
 	_, parts, err := v.partitions(ctx)
 	if err != nil {
 		return part, false, err
@@ -54,7 +54,7 @@ func (v view) findPartition(ctx context.Context, name string) (part partition, o
 
 // partitionSegment reports whether a partition can be removed as a whole. It scans
 // the partition only after the cheaper checks have passed.
-func (v view) partitionSegment(ctx context.Context, part partition, oldest bool, p store.Periods) (seg store.Segment, ok bool, err error) {
+func (v retentionView) partitionSegment(ctx context.Context, part partition, oldest bool, p store.Periods) (seg store.Segment, ok bool, err error) {
 	err = v.q.QueryRow(ctx, `
 		select bool_and(pg_has_role(relowner, 'usage')) and $2 <= (select last_value from outbox_events_id_seq)
 			and ($3 or pg_relation_size($1::text::regclass) > 0)
@@ -64,7 +64,7 @@ func (v view) partitionSegment(ctx context.Context, part partition, oldest bool,
 	}
 	var lastIsOld *bool // nil if the partition is empty
 	err = v.q.QueryRow(ctx, `select (select `+olderThan+` from `+part.name+` order by id desc limit 1)`, p.Published.Seconds()).Scan(&lastIsOld)
-	if err != nil || lastIsOld != nil && (!*lastIsOld || part.to <= v.contended.Load()) {
+	if err != nil || lastIsOld != nil && (!*lastIsOld || part.to <= v.retention.contended.Load()) {
 		return seg, false, err
 	}
 	if needed, err := v.partitionNeeded(ctx, part, p); err != nil || needed {
@@ -74,7 +74,7 @@ func (v view) partitionSegment(ctx context.Context, part partition, oldest bool,
 	return store.Segment{Partition: part.name, Events: c.events, Periods: p, Token: c.token}, c.old, err
 }
 
-func (v view) partitionNeeded(ctx context.Context, part partition, p store.Periods) (needed bool, err error) {
+func (v retentionView) partitionNeeded(ctx context.Context, part partition, p store.Periods) (needed bool, err error) {
 	err = v.q.QueryRow(ctx, fmt.Sprintf(partitionNeededSQL, part.name), part.from, part.to, p.Discarded.Seconds(), p.Published.Seconds()).Scan(&needed)
 	return needed, err
 }
@@ -87,7 +87,7 @@ type partitionContent struct {
 	old      bool // all are older than the period of published events
 }
 
-func (v view) scanPartition(ctx context.Context, part partition, p store.Periods) (c partitionContent, err error) {
+func (v retentionView) scanPartition(ctx context.Context, part partition, p store.Periods) (c partitionContent, err error) {
 	if _, err := v.q.Exec(ctx, liftTransactionTimeout+`set local statement_timeout = '15min'`); err != nil {
 		return c, err
 	}
@@ -100,7 +100,7 @@ func (v view) scanPartition(ctx context.Context, part partition, p store.Periods
 // removePartition drops the oldest partition. Any other one is truncated, and is
 // dropped once it is the oldest, because relays stop at a gap between partitions.
 // The slow checks come before the lock that blocks writers.
-func (v view) removePartition(ctx context.Context, seg store.Segment) error {
+func (v retentionView) removePartition(ctx context.Context, seg store.Segment) error {
 	part, oldest, err := v.findPartition(ctx, seg.Partition)
 	if err != nil {
 		return err
@@ -142,14 +142,14 @@ func (v view) removePartition(ctx context.Context, seg store.Segment) error {
 // lockPartition blocks all access to the events, and checks that the partition
 // has not changed since a snapshot. Writers queue behind the lock request, so the
 // rest of the transaction has short timeouts.
-func (v view) lockPartition(ctx context.Context, part partition, snapshot string) error {
+func (v retentionView) lockPartition(ctx context.Context, part partition, snapshot string) error {
 	_, err := v.q.Exec(ctx, `
-		set local lock_timeout = `+itoa(v.dropWait.Milliseconds())+`;
+		set local lock_timeout = `+itoa(v.retention.dropWait.Milliseconds())+`;
 		set local statement_timeout = '10s';
 		set local idle_in_transaction_session_timeout = '5s';
 		lock table only outbox_events, `+part.name+` in access exclusive mode`)
 	if err != nil {
-		v.contended.Store(max(v.contended.Load(), part.to))
+		v.retention.contended.Store(max(v.retention.contended.Load(), part.to))
 		return err
 	}
 	var changed bool

@@ -16,7 +16,7 @@ const segmentInline = 16 << 10
 // ReadSegment implements store.Retainer. No transaction is open while yield runs.
 func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
 	if seg.Partition != "" {
-		return s.readPartition(ctx, seg, yield)
+		return s.retention.readPartition(ctx, seg, yield)
 	}
 	ids, err := expiry.Rows(seg)
 	if err != nil {
@@ -26,12 +26,12 @@ func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(s
 	if err != nil {
 		return retentionError("read expired events", err)
 	}
-	return s.readRetained(ctx, ids, states, yield)
+	return s.retention.readRetained(ctx, ids, states, yield)
 }
 
-func (s *Store) readPartition(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
+func (r *retention) readPartition(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
 	var part partition
-	err := s.readStep(ctx, func(v view) (err error) {
+	err := r.readStep(ctx, func(v retentionView) (err error) {
 		part, _, err = v.findPartition(ctx, seg.Partition)
 		return err
 	})
@@ -41,7 +41,7 @@ func (s *Store) readPartition(ctx context.Context, seg store.Segment, yield func
 	for after := part.firstID() - 1; ; {
 		var ids []int64
 		var events []expiry.Event
-		err := s.readStep(ctx, func(v view) (err error) {
+		err := r.readStep(ctx, func(v retentionView) (err error) {
 			if ids, err = v.candidates(ctx, expiry.Step{After: after}, part.to-1); err != nil {
 				return err
 			}
@@ -53,7 +53,7 @@ func (s *Store) readPartition(ctx context.Context, seg store.Segment, yield func
 		if err != nil || len(ids) == 0 {
 			return err
 		}
-		if err := s.readRetained(ctx, ids, expiry.States(events), yield); err != nil {
+		if err := r.readRetained(ctx, ids, expiry.States(events), yield); err != nil {
 			return err
 		}
 		after = ids[len(ids)-1]
@@ -61,21 +61,21 @@ func (s *Store) readPartition(ctx context.Context, seg store.Segment, yield func
 }
 
 // readRetained yields the given rows with their states.
-func (s *Store) readRetained(ctx context.Context, ids []int64, states []map[string]store.State, yield func(store.Retained) error) error {
+func (r *retention) readRetained(ctx context.Context, ids []int64, states []map[string]store.State, yield func(store.Retained) error) error {
 	found := batch{rows: make([]row, 0, len(ids))}
-	err := s.readStep(ctx, func(v view) error { return v.records(ctx, ids, segmentInline, &found) })
+	err := r.readStep(ctx, func(v retentionView) error { return v.records(ctx, ids, segmentInline, &found) })
 	if err != nil {
 		return err
 	}
-	for i, r := range found.rows {
-		if r.large {
+	for i, event := range found.rows {
+		if event.large {
 			var one batch
-			if err := s.readStep(ctx, func(v view) error { return v.records(ctx, []int64{r.id}, math.MaxInt32, &one) }); err != nil {
+			if err := r.readStep(ctx, func(v retentionView) error { return v.records(ctx, []int64{event.id}, math.MaxInt32, &one) }); err != nil {
 				return err
 			}
-			r = one.rows[0]
+			event = one.rows[0]
 		}
-		if err := yield(store.Retained{Record: *r.rec, States: r.marker.Visible(states[i])}); err != nil {
+		if err := yield(store.Retained{Record: *event.rec, States: event.marker.Visible(states[i])}); err != nil {
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ func (s *Store) readRetained(ctx context.Context, ids []int64, states []map[stri
 }
 
 // records reads all the given rows in order, with payloads of up to inline bytes.
-func (v view) records(ctx context.Context, ids []int64, inline int, into *batch) error {
+func (v retentionView) records(ctx context.Context, ids []int64, inline int, into *batch) error {
 	rows, err := v.q.Query(ctx, v.sql.inRanges, idRanges(ids), inline)
 	if err != nil {
 		return err
@@ -98,6 +98,6 @@ func (v view) records(ctx context.Context, ids []int64, inline int, into *batch)
 	return nil
 }
 
-func (s *Store) readStep(ctx context.Context, f func(view) error) error {
-	return retentionError("read expired events", s.inTx(ctx, func(tx pgx.Tx) error { return f(view{s, tx}) }))
+func (r *retention) readStep(ctx context.Context, f func(retentionView) error) error {
+	return retentionError("read expired events", r.db.inTx(ctx, func(tx pgx.Tx) error { return f(r.in(tx)) }))
 }

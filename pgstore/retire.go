@@ -22,7 +22,7 @@ func (s *Store) Retire(ctx context.Context, destination string, dry bool) (store
 	ctx, cancel := context.WithTimeout(ctx, retireTimeout)
 	defer cancel()
 	var d store.DestinationStatus
-	err := s.look(ctx, func(ctx context.Context, v view) (err error) {
+	err := s.inspect(ctx, func(ctx context.Context, v view) (err error) {
 		d, err = v.destinationStatus(ctx, destination, 0)
 		return err
 	})

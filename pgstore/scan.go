@@ -28,7 +28,7 @@ func (s *Store) Scan(ctx context.Context, p store.ScanParams) (page store.ScanPa
 
 // diagnose calls read within inspectTimeout. An empty destination selects all.
 func (s *Store) diagnose(ctx context.Context, action, destination string, read func(context.Context, scanSource) error) error {
-	err := s.look(ctx, func(ctx context.Context, v view) error {
+	err := s.inspect(ctx, func(ctx context.Context, v view) error {
 		source := scanSource{view: v, destination: destination}
 		err := v.q.QueryRow(ctx, `
 			select clock_timestamp(), array(select distinct destination from outbox_leases where $1 = '' or destination = $1)`,

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // snapshot is a pg_snapshot: which transactions had ended when it was taken.
@@ -49,4 +51,18 @@ func (s snapshot) xipText() []string {
 		out[i] = strconv.FormatUint(x, 10)
 	}
 	return out
+}
+
+// ScanText implements pgtype.TextScanner.
+func (s *snapshot) ScanText(v pgtype.Text) (err error) {
+	*s, err = parseSnapshot(v.String)
+	return err
+}
+
+// textOrNull returns the parameter for an optional snapshot.
+func (s *snapshot) textOrNull() *string {
+	if s == nil {
+		return nil
+	}
+	return &s.text
 }

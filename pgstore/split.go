@@ -24,18 +24,20 @@ const (
 	splitCheck = "outbox_events_bound"
 )
 
-// makeAhead splits the last partition ahead of the sequence. One relay does it
-// at a time; the others leave it to that one.
-func (s *Store) makeAhead(ctx context.Context) error {
+// partitioner creates the partitions of outbox_events.
+type partitioner struct{ *database }
+
+// makeAhead splits the last partition before the sequence reaches it, unless another relay is doing so.
+func (p partitioner) makeAhead(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, splitTime)
 	defer cancel()
-	end, border, err := s.view().due(ctx)
+	end, border, err := p.view().due(ctx)
 	if err != nil || end == nil {
 		return err
 	}
 	tried := false
-	err = s.aloneAtIt(ctx, func(conn *pgxpool.Conn) error {
-		if end, border, err = (view{s, conn}).due(ctx); err != nil || end == nil {
+	err = p.exclusively(ctx, func(conn *pgxpool.Conn) error {
+		if end, border, err = (view{p.database, conn}).due(ctx); err != nil || end == nil {
 			return err // another was faster
 		}
 		tried = true
@@ -46,7 +48,7 @@ func (s *Store) makeAhead(ctx context.Context) error {
 	}
 	if tried && err != nil {
 		err = fmt.Errorf("pgstore: create the next partition: %w", err)
-		if left := s.unbind(ctx, end); left != nil {
+		if left := p.dropCheck(ctx, end); left != nil {
 			err = fmt.Errorf("%w; %w", err, left)
 		}
 		if errors.Is(err, errInTheWay) {
@@ -56,7 +58,7 @@ func (s *Store) makeAhead(ctx context.Context) error {
 			"inserts continue into the last partition, which keeps growing; make the relay's role the owner of the tables, or attach partitions manually as their owner")
 	}
 	if tried {
-		s.cfg.Logger.Info("created the next partition", "from_id", border)
+		p.cfg.Logger.Info("created the next partition", "from_id", border)
 	}
 	return err
 }
@@ -227,13 +229,12 @@ func inTheWay(ctx context.Context, conn *pgxpool.Conn, last *partition) error {
 // still tried.
 const heldFor = time.Second
 
-// unbind removes the check that a split left which failed, or whose relay died:
-// inserts beyond the border would fail once the sequence has come there. It has
-// its own time: that of the split may be over.
-func (s *Store) unbind(ctx context.Context, last *partition) error {
+// dropCheck removes the constraint that a failed split has left, which would reject later inserts.
+// It has its own timeout, because that of the split can have ended.
+func (p partitioner) dropCheck(ctx context.Context, last *partition) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	err := s.aloneAtIt(ctx, func(conn *pgxpool.Conn) (err error) {
+	err := p.exclusively(ctx, func(conn *pgxpool.Conn) (err error) {
 		for range 3 {
 			var bound bool
 			if err = conn.QueryRow(ctx, `select exists (select from pg_constraint
@@ -256,11 +257,10 @@ func (s *Store) unbind(ctx context.Context, last *partition) error {
 	return fmt.Errorf("drop check constraint %s of %s, which rejects ids beyond the partition boundary until the next attempt: %w", splitCheck, last.name, err)
 }
 
-// aloneAtIt calls f unless somebody else is at work on the partitions: two who
-// split at once would take each other's check away, and the strong lock would be
-// held for a scan. The lock ends with the connection.
-func (s *Store) aloneAtIt(ctx context.Context, f func(*pgxpool.Conn) error) error {
-	conn, err := s.pool.Acquire(ctx)
+// exclusively calls f unless another relay is changing the partitions. Concurrent splits would drop
+// each other's constraint, and then scan the partition under an exclusive lock.
+func (p partitioner) exclusively(ctx context.Context, f func(*pgxpool.Conn) error) error {
+	conn, err := p.pool.Acquire(ctx)
 	if err != nil {
 		return fmt.Errorf("pgstore: %w", err)
 	}

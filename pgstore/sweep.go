@@ -9,68 +9,74 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// sample is what a lease saw of one whole window: every row of its lanes that
-// is visible in snap and not in base.
+const (
+	maxSampleRows = 10_000 // a larger window is not sampled
+	sweepRows     = 10_000 // rows after a checkpoint that a sweep examines
+	sweepFar      = 100    // explicit IDs that a checkpoint lists
+)
+
+// sample has the IDs that a lease has read between two snapshots.
 type sample struct {
 	lanes      store.LaneSet
 	base, snap string
 	seen       []int64
 }
 
-// mark is a place that a lease had reached: all visible in base was done, and
-// no row of it had an id beyond top but those in far.
-type mark struct {
+// checkpoint is a settled position, with the IDs that its events can have.
+type checkpoint struct {
 	lanes store.LaneSet
 	base  string
-	top   int64
-	far   []int64 // rows whose ids somebody chose, beyond those given out
+	ids   assignedIDs
 }
 
-// watched is what a lease keeps for the next sweep.
-type watched struct {
-	wanted bool    // a window is to be sampled
-	part   *sample // the window that is being read
-	whole  *sample // one that has been read to its end
-	mark   *mark
+// sampler collects the evidence for the next sweep of a lease.
+type sampler struct {
+	wanted     bool
+	partial    *sample // of the current window
+	complete   *sample
+	checkpoint *checkpoint
 }
 
-const (
-	sampleMost = 10_000 // rows of a window that is sampled; larger ones are left out
-	sweepRows  = 10_000 // rows behind a mark that are looked at
-	sweepFar   = 100    // rows beyond the ids given out that are noted one by one
-)
+// idsOf returns nil unless a sample is wanted.
+func (s *sampler) idsOf(rows []row) []int64 {
+	if !s.wanted {
+		return nil
+	}
+	ids := make([]int64, len(rows))
+	for i := range rows {
+		ids[i] = rows[i].id
+	}
+	return ids
+}
 
-// note adds a page that has been settled to the sample of its window. Called
-// with mu held.
-func (l *lease) note(f *fresh) {
-	w := &l.watched
+// add adds a settled page to the sample of its window.
+func (s *sampler) add(f *freshClaim) {
+	lanes := f.claim.Lease.Lanes
 	switch {
-	case !w.wanted || f.seen == nil:
-		w.part = nil
+	case !s.wanted || f.seen == nil:
+		s.partial = nil
 		return
 	case f.before.target == nil:
-		w.part = &sample{l.Lanes, f.page.Base, f.page.Snap, f.seen}
-	case w.part == nil, w.part.lanes != l.Lanes, w.part.base != f.page.Base, w.part.snap != f.page.Snap:
-		w.part = nil
+		s.partial = &sample{lanes, f.page.Base, f.page.Snap, f.seen}
+	case s.partial == nil, s.partial.lanes != lanes, s.partial.base != f.page.Base, s.partial.snap != f.page.Snap:
+		s.partial = nil
 		return
 	default:
-		w.part.seen = append(w.part.seen, f.seen...)
+		s.partial.seen = append(s.partial.seen, f.seen...)
 	}
 	switch {
-	case len(w.part.seen) > sampleMost:
-		w.part = nil
-	case f.page.Last && len(w.part.seen) > 0:
-		w.whole, w.part, w.wanted = w.part, nil, false
+	case len(s.partial.seen) > maxSampleRows:
+		s.partial = nil
+	case f.page.Last && len(s.partial.seen) > 0:
+		s.complete, s.partial, s.wanted = s.partial, nil, false
 	}
 }
 
-// Sweep implements store.Sweeper. It asks two questions that do not share their
-// answer's way with claims. Does a window that was read hold rows that were not
-// seen? And are there rows behind an earlier position, with ids that had not
-// been given out then: such as were written with another transaction's id, or
-// with one that is yet to come?
+// Sweep implements store.Sweeper, with two queries that are independent of claims. One finds rows of
+// a settled window that the lease did not read. The other finds rows that were inserted after a
+// checkpoint with the ID of an earlier or a future transaction.
 func (ses *session) Sweep(ctx context.Context) (_ store.Swept, err error) {
-	defer ses.st.explain(&err)
+	defer ses.db.explain(&err)
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	var out store.Swept
@@ -86,79 +92,51 @@ func (ses *session) Sweep(ctx context.Context) (_ store.Swept, err error) {
 	return out, nil
 }
 
-func (l *lease) sweep(ctx context.Context) ([]int64, error) {
-	st := l.ses.st
+func (l *lease) sweep(ctx context.Context) (missed []int64, err error) {
 	l.mu.Lock()
-	whole, last := l.watched.whole, l.watched.mark
-	l.watched.whole, l.watched.mark, l.watched.wanted = nil, nil, true
-	lanes, base := l.Lanes, l.done.base.text
+	window, last := l.sampler.complete, l.sampler.checkpoint
+	l.sampler.complete, l.sampler.checkpoint, l.sampler.wanted = nil, nil, true
+	next := checkpoint{lanes: l.Lanes, base: l.pos.done.base.text}
 	l.mu.Unlock()
-	var found []int64
-	look := func(sql string, args ...any) error {
-		res, err := st.pool.Query(ctx, sql, args...)
-		if err != nil {
-			return err
-		}
-		defer res.Close()
-		for res.Next() {
-			var id int64
-			if err := res.Scan(&id); err != nil {
-				return err
-			}
-			if !slices.Contains(found, id) {
-				found = append(found, id)
-			}
-		}
-		return res.Err()
-	}
-	if whole != nil {
-		base, err := parseSnapshot(whole.base)
-		if err != nil {
-			return nil, err
-		}
-		snap, err := parseSnapshot(whole.snap)
-		if err != nil {
-			return nil, err
-		}
-		if err := look(st.sql.unseen, mask(whole.lanes), base.xmax, base.xipText(), snap.xmax, snap.text, whole.seen); err != nil {
+	if window != nil {
+		if missed, err = window.missed(ctx, l.db); err != nil {
 			return nil, err
 		}
 	}
 	if last != nil {
-		if err := look(st.sql.behind, mask(last.lanes), last.top, last.base, l.Destination, last.far); err != nil {
+		ids, err := queryIDs(ctx, l.db.pool, l.db.sql.behind, mask(last.lanes), last.ids.top, last.base, l.Destination, last.ids.explicit)
+		if err != nil {
+			return nil, err
+		}
+		missed = append(missed, ids...)
+	}
+	if len(missed) > 0 { // the evidence is invalid after a takeover or a rebase
+		var owned bool
+		err := l.db.pool.QueryRow(ctx, `select exists (select from outbox_leases where lease = $1 and epoch = $2)`, l.ID, l.Epoch).Scan(&owned)
+		if err != nil || !owned {
 			return nil, err
 		}
 	}
-	if len(found) > 0 {
-		// Somebody else may have had the lease since, or a rebase has given rows other
-		// transaction ids: what was remembered of them means nothing then.
-		var ours bool
-		if err := st.pool.QueryRow(ctx, `select exists (select from outbox_leases where lease = $1 and epoch = $2)`,
-			l.ID, l.Epoch).Scan(&ours); err != nil {
-			return nil, err
-		}
-		if !ours {
-			return nil, nil
-		}
+	// The IDs are read after the position, so that they include all of its events.
+	if next.ids, err = l.log.assigned(ctx); err != nil {
+		return nil, err
 	}
-	// Asked after base was read: what is visible in base had its id by now.
-	next, err := st.given(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sampler.checkpoint = &next
+	slices.Sort(missed)
+	return slices.Compact(missed), nil
+}
+
+// missed returns the rows of the window that are not in the sample.
+func (s *sample) missed(ctx context.Context, db *database) ([]int64, error) {
+	base, err := parseSnapshot(s.base)
 	if err != nil {
 		return nil, err
 	}
-	next.lanes, next.base = lanes, base
-	l.mu.Lock()
-	l.watched.mark = &next
-	l.mu.Unlock()
-	return found, nil
-}
-
-// given looks up how far ids have been given out. Those that somebody chose are
-// no measure of it: above one near the end of all numbers nothing ever comes.
-func (s *Store) given(ctx context.Context) (m mark, err error) {
-	err = s.pool.QueryRow(ctx, s.sql.given).Scan(&m.top, &m.far)
-	if n := len(m.far); n > sweepFar { // nobody takes them from the sequence
-		m.top, m.far = m.far[n-1], m.far[:n-1]
+	snap, err := parseSnapshot(s.snap)
+	if err != nil {
+		return nil, err
 	}
-	return m, err
+	return queryIDs(ctx, db.pool, db.sql.unseen, mask(s.lanes), base.xmax, base.xipText(), snap.xmax, snap.text, s.seen)
 }

@@ -11,10 +11,10 @@ import (
 // interval between BusyPoll and IdlePoll that follows the arrival rate. It reads no table, and
 // ignores transactions that cannot have inserted an event.
 func (s *Store) Watch(ctx context.Context, notify func()) error {
-	p := &poller{store: s, notify: notify, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
+	p := &poller{db: s.database, notify: notify, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
 	p.poll(ctx)
 	if s.cfg.Doorbell {
-		return s.watchDoorbell(ctx, p)
+		return doorbell{p}.watch(ctx)
 	}
 	return p.run(ctx)
 }
@@ -29,7 +29,7 @@ func (p *poller) run(ctx context.Context) error {
 
 // poller runs the queries of Watch.
 type poller struct {
-	store   *Store
+	db      *database
 	notify  func()
 	pacer   storekit.PollPacer
 	commits commitDetector
@@ -44,7 +44,7 @@ const maxSkippedPolls = 7
 func (p *poller) wait(ctx context.Context) error {
 	interval := p.pacer.Interval()
 	if p.failed {
-		interval = p.store.cfg.IdlePoll
+		interval = p.db.cfg.IdlePoll
 	}
 	select {
 	case <-ctx.Done():
@@ -66,7 +66,7 @@ func (p *poller) step(ctx context.Context) {
 
 // poll queries the database once. It reports whether the sequence has advanced.
 func (p *poller) poll(ctx context.Context) (advanced bool) {
-	state, err := p.store.writerState(ctx)
+	state, err := p.db.writerState(ctx)
 	if p.failed = err != nil; p.failed {
 		p.commits = commitDetector{} // the server may have restarted
 		p.notify()                   // the next claim reports the error
@@ -101,12 +101,12 @@ const writerStateSQL = `
 		age(pg_snapshot_xmax(pg_current_snapshot())::xid)
 	from outbox_events_id_seq`
 
-func (s *Store) writerState(ctx context.Context) (state writerState, err error) {
+func (db *database) writerState(ctx context.Context) (state writerState, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var text string
 	var unlisted int32
-	if err := s.pool.QueryRow(ctx, writerStateSQL).Scan(&state.lastID, &text, &unlisted); err != nil {
+	if err := db.pool.QueryRow(ctx, writerStateSQL).Scan(&state.lastID, &text, &unlisted); err != nil {
 		return state, err
 	}
 	state.snap, err = parseSnapshot(text)

@@ -10,7 +10,7 @@
 //	gone: the fault that the patch introduces
 //	test: pgstore TestStore/Lease/SettleAfterTakeOver
 //	says: a regular expression that matches the failure
-//	--- pgstore/writes.go
+//	--- pgstore/commit.go
 //	 a context line
 //	-a removed line
 //	+an added line
