@@ -29,11 +29,11 @@ func (l *AuditLog) unapprovedRequests(ctx context.Context, tx outrider.Execer, b
 		return nil, nil
 	}
 	if tx != nil {
-		if err := l.db.LockAudit(ctx, tx); err != nil {
+		if err := l.db.Audit.Lock(ctx, tx); err != nil {
 			return nil, wrap("lock the audit log", err)
 		}
 	}
-	rows, err := l.db.RecentRequests(ctx, tx, l.cfg.Table, ApprovalWindow)
+	rows, err := l.db.Audit.RecentRequests(ctx, tx, l.cfg.Table, ApprovalWindow)
 	for _, row := range rows {
 		if e := auditEntry(ctx, row); fold(row.Actor) == fold(by.Name) && e.Outcome != string(OperationAwaitingApproval) {
 			u = append(u, e)

@@ -44,11 +44,11 @@ func (i ArchiveInventory) Missing() []ArchiveInfo {
 
 // recordArchive precedes the deletion of the archive's events. The table of records is optional.
 func (e *execution) recordArchive(ctx context.Context, name string, events int64) error {
-	access, err := e.db.ArchiveRecordAccess(ctx)
+	access, err := e.db.Archives.Access(ctx)
 	if err != nil || !access.Insert {
 		return err
 	}
-	return e.db.RecordArchive(ctx, e.cfg.Job, name, events)
+	return e.db.Archives.Add(ctx, e.cfg.Job, name, events)
 }
 
 // ArchiveInventory compares the storage with the archives that cleanup has recorded. It
@@ -63,9 +63,9 @@ func archiveInventory(ctx context.Context, cfg ServiceConfig, db *opsdb.DB) (inv
 	}
 	// The records are read first, because a running cleanup stores an archive before it records it.
 	var records []opsdb.ArchiveRecord
-	access, err := db.ArchiveRecordAccess(ctx)
+	access, err := db.Archives.Access(ctx)
 	if inventory.Checked = access.Read; access.Read {
-		records, err = db.ArchiveRecords(ctx, cfg.Table)
+		records, err = db.Archives.List(ctx, cfg.Table)
 	}
 	if err != nil {
 		return inventory, wrap("read the recorded archives", err)
@@ -124,7 +124,7 @@ func (r *Retention) ForgetArchives(ctx context.Context, actor Actor, req ForgetA
 	record := AuditRecord{Action: "archive.forget", Outcome: auditDone, Reason: req.Reason, Detail: describeArchives(chosen)}
 	err = r.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
 		for names := range slices.Chunk(convertAll(chosen, func(a ArchiveInfo) string { return a.Name }), store.MaxRows) {
-			if err := r.db.DeleteArchiveRecords(ctx, tx, r.cfg.Table, names); err != nil {
+			if err := r.db.Archives.Delete(ctx, tx, r.cfg.Table, names); err != nil {
 				return err
 			}
 		}
@@ -200,7 +200,7 @@ func (d *Doctor) checkArchives(ctx context.Context) []Finding {
 	case d.cfg.ArchiveCatalog == nil:
 		return nil
 	}
-	if access, err := d.service.Retention.db.ArchiveRecordAccess(ctx); err == nil && (!access.Read || !access.Insert) {
+	if access, err := d.service.Retention.db.Archives.Access(ctx); err == nil && (!access.Read || !access.Insert) {
 		return append(findings, Finding{Code: "archives-unrecorded", Fix: archiveRecordsFix,
 			Message: "table outbox_archive_records is missing, or this role cannot read and write it, so a lost archive would not be noticed"})
 	}

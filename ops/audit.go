@@ -111,7 +111,7 @@ func (l *AuditLog) Append(ctx context.Context, tx outrider.Execer, by Actor, r A
 	}
 	details, err := json.Marshal(r)
 	if err == nil {
-		err = l.db.AppendAudit(ctx, tx, opsdb.AuditRow{
+		err = l.db.Audit.Append(ctx, tx, opsdb.AuditRow{
 			Table: l.cfg.Table, Actor: by.Name, Origin: by.Origin,
 			Action: r.Action, Operation: r.Operation, Destination: r.Destination, Details: string(details),
 		})

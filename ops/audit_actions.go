@@ -75,9 +75,9 @@ func (l *AuditLog) setCleanupPaused(ctx context.Context, job string, paused bool
 	r := AuditRecord{Action: "cleanup.resume", Outcome: auditDone, Reason: reason, Detail: "job " + job}
 	return l.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) (err error) {
 		if paused {
-			r.Action, err = "cleanup.pause", l.db.Pause(ctx, tx, job, by.Name, reason)
+			r.Action, err = "cleanup.pause", l.db.Jobs.Pause(ctx, tx, job, by.Name, reason)
 		} else {
-			err = l.db.Resume(ctx, tx, job)
+			err = l.db.Jobs.Resume(ctx, tx, job)
 		}
 		if err != nil || !enabled {
 			return err

@@ -61,7 +61,7 @@ func (l *AuditLog) ListAudit(ctx context.Context, r AuditRequest) (AuditPage, er
 		return AuditPage{}, err
 	}
 	limit := cmp.Or(r.Limit, 50)
-	rows, err := l.db.AuditRows(ctx, selected, limit+1)
+	rows, err := l.db.Audit.Rows(ctx, selected, limit+1)
 	if err != nil {
 		return AuditPage{}, fmt.Errorf("read the audit log: %w", err)
 	}

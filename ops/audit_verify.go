@@ -56,11 +56,11 @@ type chainCheck struct {
 }
 
 func (c *chainCheck) run(ctx context.Context, db *opsdb.DB) (err error) {
-	if c.head, err = db.AuditHead(ctx); err != nil {
+	if c.head, err = db.Audit.Head(ctx); err != nil {
 		return err
 	}
 	for after, more := int64(math.MinInt64), true; more; after = c.last.ID {
-		rows, err := db.AuditRowsAfter(ctx, after, maxAuditPage)
+		rows, err := db.Audit.RowsAfter(ctx, after, maxAuditPage)
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (c *chainCheck) run(ctx context.Context, db *opsdb.DB) (err error) {
 		more = len(rows) == maxAuditPage
 	}
 	// Concurrent appends can have moved the head.
-	current, err := db.AuditHead(ctx)
+	current, err := db.Audit.Head(ctx)
 	if err != nil {
 		return err
 	}

@@ -164,7 +164,7 @@ func (r *operationRun) reinsert(ctx context.Context, batch []opsdb.Item, overrid
 	if reinserter == nil {
 		return errNoBulkSupport
 	}
-	encoded, err := r.ops.db.ArchivedEvents(ctx, batch)
+	encoded, err := r.ops.db.Items.ArchivedEvents(ctx, batch)
 	if err != nil {
 		return wrap("read archived events", err)
 	}
@@ -216,11 +216,11 @@ func (r *operationRun) saveReinserted(ctx context.Context, tx outrider.Execer, b
 		}
 		changes.Add(i, opsdb.ItemReleased, "")
 	}
-	if err := r.ops.db.SaveItems(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes); err != nil {
+	if err := r.ops.db.Items.Save(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes); err != nil {
 		return nil, err
 	}
 	for _, i := range moved {
-		if err := r.ops.db.SetItemRow(ctx, tx, i); err != nil {
+		if err := r.ops.db.Items.SetRow(ctx, tx, i); err != nil {
 			return nil, err
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 // eventOperations returns the operations that changed an event, oldest first.
 func eventOperations(ctx context.Context, db *opsdb.DB, table, eventID string) ([]EventOperation, error) {
-	items, err := db.AppliedItems(ctx, table, []string{eventID})
-	if err != nil && !db.LacksOperations(ctx) {
+	items, err := db.Items.Applied(ctx, table, []string{eventID})
+	if err != nil && !db.Operations.Missing(ctx) {
 		return nil, wrap("read the event's operations", err)
 	}
 	var history []EventOperation
@@ -55,8 +55,8 @@ func (r releases) storedEdit(i opsdb.Item) string {
 }
 
 func (q *Queries) releases(ctx context.Context, eventIDs []string) (releases, error) {
-	applied, err := q.db.AppliedItems(ctx, q.cfg.Table, convertAll(eventIDs, opsdb.ItemEventID))
-	if err != nil && !q.db.LacksOperations(ctx) {
+	applied, err := q.db.Items.Applied(ctx, q.cfg.Table, convertAll(eventIDs, opsdb.ItemEventID))
+	if err != nil && !q.db.Operations.Missing(ctx) {
 		return nil, wrap("read earlier operations", err)
 	}
 	found, operations := releases{}, map[string]*storedOperation{}

@@ -106,7 +106,7 @@ func (o *Operations) OperationPolicy(ctx context.Context) (OperationPolicy, erro
 		return OperationPolicy{}, err
 	}
 	var stored OperationPolicy
-	text, err := o.db.OperationPolicy(ctx, o.cfg.Table)
+	text, err := o.db.Operations.Policy(ctx, o.cfg.Table)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &stored)
 	}
@@ -136,11 +136,11 @@ func (o *Operations) storePolicy(ctx context.Context, actor Actor, p OperationPo
 	if err != nil {
 		return err
 	}
-	if stored, err := o.db.OperationPolicy(ctx, o.cfg.Table); err != nil || stored == string(text) {
+	if stored, err := o.db.Operations.Policy(ctx, o.cfg.Table); err != nil || stored == string(text) {
 		return wrap("read the stored policy", err)
 	}
 	return wrap("store the policy", o.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		if err := o.db.SetOperationPolicy(ctx, tx, o.cfg.Table, string(text)); err != nil {
+		if err := o.db.Operations.SetPolicy(ctx, tx, o.cfg.Table, string(text)); err != nil {
 			return err
 		}
 		return o.audit.Append(ctx, tx, actor, AuditRecord{Action: "policy.set", Outcome: "done", Reason: "configuration", Detail: string(text)})

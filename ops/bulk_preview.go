@@ -56,7 +56,7 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 		return Preview{}, err
 	}
 	draft := opsdb.Operation{ID: s.id, Source: o.cfg.Table, Verb: string(r.Verb), State: string(operationDraft)}
-	if err := o.db.CreateOperation(ctx, draft, r.Payload, draftLifetime); err != nil {
+	if err := o.db.Operations.Create(ctx, draft, r.Payload, draftLifetime); err != nil {
 		return Preview{}, wrap("store the preview", err)
 	}
 	if p, err = s.preview(ctx); err == nil && p.Events > 0 {
@@ -68,7 +68,7 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 	if p.Token == "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 		defer cancel()
-		_ = o.db.TrimOperation(ctx, s.id) // otherwise it is trimmed after draftLifetime
+		_ = o.db.Retention.TrimOperation(ctx, s.id) // otherwise it is trimmed after draftLifetime
 	}
 	return p, err
 }
@@ -182,7 +182,7 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 		sum := sha256.Sum256(r.Payload)
 		p.PayloadSHA256 = hex.EncodeToString(sum[:])
 	}
-	if p.Keys, err = s.ops.db.CountItemKeys(ctx, s.id); err != nil {
+	if p.Keys, err = s.ops.db.Items.CountKeys(ctx, s.id); err != nil {
 		return p, wrap("count keys", err)
 	}
 	if p.Keys > 0 && (r.Verb == VerbReplay || r.Verb == VerbRestore) {
@@ -203,7 +203,7 @@ func (s *selector) estimateSeconds(ctx context.Context, p Preview) (float64, err
 	if !p.Verb.delivers() || p.Keys == 0 || p.Keys == p.Events {
 		return seconds, nil
 	}
-	most, err := s.ops.db.MaxItemsPerKey(ctx, s.id)
+	most, err := s.ops.db.Items.MaxPerKey(ctx, s.id)
 	return max(seconds, float64(most-1)*defaultDuePoll.Seconds()), wrap("count events per key", err)
 }
 

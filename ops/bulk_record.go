@@ -123,7 +123,7 @@ func (o *Operations) load(ctx context.Context, id string) (*storedOperation, err
 }
 
 func readOperation(ctx context.Context, db *opsdb.DB, table, id string) (*storedOperation, error) {
-	row, err := db.Operation(ctx, table, id)
+	row, err := db.Operations.Get(ctx, table, id)
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil, unknownOperation(table, id)
 	} else if err != nil {
@@ -155,7 +155,7 @@ type admission func(context.Context, outrider.Execer, *storedOperation) error
 
 // updateAndAdmit is update with an admission, which can be nil.
 func (o *Operations) updateAndAdmit(ctx context.Context, id string, t transition, admit admission, change func(*storedOperation) error) (op *storedOperation, err error) {
-	err = o.db.UpdateOperation(ctx, o.cfg.Table, id, func(ctx context.Context, tx *sql.Tx, row *opsdb.Operation) (err error) {
+	err = o.db.Operations.Update(ctx, o.cfg.Table, id, func(ctx context.Context, tx *sql.Tx, row *opsdb.Operation) (err error) {
 		if op, err = decodeOperation(row); err != nil {
 			return err
 		}
@@ -182,9 +182,9 @@ func (o *Operations) updateAndAdmit(ctx context.Context, id string, t transition
 }
 
 func (o *Operations) updateScopes(ctx context.Context, tx *sql.Tx, op *storedOperation, before OperationState) error {
-	change := o.db.ReserveScope
+	change := o.db.Operations.ReserveScope
 	if op.state().Finished() {
-		change = o.db.ReleaseScope
+		change = o.db.Operations.ReleaseScope
 	} else if before != OperationPreviewed {
 		return nil
 	}

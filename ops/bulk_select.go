@@ -179,7 +179,7 @@ func (s *selector) flush(ctx context.Context) error {
 		return outrider.WithHint(errorf(ErrInvalid, "more than %d events are selected", MaxOperationEvents), "split the selection into ID or time ranges")
 	}
 	s.batch, s.batchBytes = nil, 0
-	return wrap("store the selection", s.ops.db.InsertItems(ctx, items))
+	return wrap("store the selection", s.ops.db.Items.Insert(ctx, items))
 }
 
 func (s *selector) newItem(e selectedEvent, released releases) opsdb.Item {

@@ -81,7 +81,7 @@ func (op *storedOperation) start(actor Actor, r StartRequest, p OperationPolicy)
 
 // conflicts returns the other operations that have reserved a destination of op.
 func (o *Operations) conflicts(ctx context.Context, op *storedOperation) ([]string, error) {
-	scopes, err := o.db.Scopes(ctx, o.cfg.Table)
+	scopes, err := o.db.Operations.Scopes(ctx, o.cfg.Table)
 	var ids []string
 	for _, s := range scopes {
 		if s.Operation != op.ID && slices.Contains(op.destinations(), s.Destination) {

@@ -43,7 +43,7 @@ func (s *selector) violation(ctx context.Context, e selectedEvent, item opsdb.It
 	}
 	r := *e.Record
 	if item.Edit != "" {
-		edited, err := s.ops.db.OperationPayload(ctx, item.Edit)
+		edited, err := s.ops.db.Operations.Payload(ctx, item.Edit)
 		if err != nil {
 			return "", wrap("read the edited payload", err)
 		}

@@ -56,7 +56,7 @@ func TestFormerOwnerIsFenced(t *testing.T) {
 			f.run(f.cleaner(f.store, ops.Config{}), ops.ErrBusy)
 			f.run(f.cleaner(f.store, ops.Config{Job: "other", Policy: ops.Policy{Published: time.Hour}}), nil)
 			f.expireLease()
-			_, err := db.Acquire(f.Context(), opsdb.AcquireParams{Job: "outbox_events", Owner: "successor", TTL: time.Hour})
+			_, err := db.Jobs.Acquire(f.Context(), opsdb.AcquireParams{Job: "outbox_events", Owner: "successor", TTL: time.Hour})
 			return err
 		})}, ops.Config{})
 		f.run(c, ops.ErrLeaseLost)

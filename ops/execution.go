@@ -57,7 +57,7 @@ func (e *execution) acquire(ctx context.Context, interval time.Duration) error {
 	if err := e.checkBlackouts(); err != nil {
 		return err
 	}
-	lease, err := e.db.Acquire(ctx, opsdb.AcquireParams{Job: e.cfg.Job, Owner: e.cfg.Owner, TTL: e.cfg.LeaseTTL, Interval: interval})
+	lease, err := e.db.Jobs.Acquire(ctx, opsdb.AcquireParams{Job: e.cfg.Job, Owner: e.cfg.Owner, TTL: e.cfg.LeaseTTL, Interval: interval})
 	if errors.Is(err, opsdb.ErrRefused) {
 		return e.explainRefusal(ctx)
 	} else if err != nil {
@@ -70,7 +70,7 @@ func (e *execution) acquire(ctx context.Context, interval time.Duration) error {
 
 // explainRefusal returns the reason for an opsdb.ErrRefused.
 func (e *execution) explainRefusal(ctx context.Context) error {
-	job, err := e.db.Job(ctx, e.cfg.Job)
+	job, err := e.db.Jobs.Get(ctx, e.cfg.Job)
 	switch {
 	case err != nil:
 		return fmt.Errorf("read the cleanup status: %w", err)

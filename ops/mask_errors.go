@@ -141,8 +141,8 @@ func (m *maskedStore) restoreTexts(ctx context.Context, rows []string, hidden ma
 // editedEvents reports which events may have been sent with another payload than their own.
 func (m *maskedStore) editedEvents(ctx context.Context, eventIDs []string) map[string]bool {
 	edited := map[string]bool{}
-	items, err := m.db.AppliedItems(ctx, m.table, eventIDs)
-	if err != nil && !m.db.LacksOperations(ctx) { // a role need not have access to the ops tables
+	items, err := m.db.Items.Applied(ctx, m.table, eventIDs)
+	if err != nil && !m.db.Operations.Missing(ctx) { // a role need not have access to the ops tables
 		for _, id := range eventIDs {
 			edited[opsdb.ItemEventID(id)] = true
 		}

@@ -87,7 +87,7 @@ func (m *Monitor) samplesOf(ctx context.Context, g timeseries.Grid) ([]timeserie
 
 // readSamples returns the newest samples after a time, newest first. A malformed row becomes a gap.
 func (m *Monitor) readSamples(ctx context.Context, tier int, after time.Time, limit int) ([]timeseries.Sample, error) {
-	rows, err := m.db.Samples(ctx, opsdb.SampleSet{Table: m.cfg.Table, Tier: tier}, after, limit)
+	rows, err := m.db.Samples.List(ctx, opsdb.SampleSet{Table: m.cfg.Table, Tier: tier}, after, limit)
 	if err != nil {
 		return nil, fmt.Errorf("read the samples: %w", err)
 	}

@@ -44,7 +44,7 @@ func (o *Operations) ListOperations(ctx context.Context, r ListOperationsRequest
 		}
 		after = op.Operation
 	}
-	rows, err := o.db.Operations(ctx, o.cfg.Table, states, after, r.Limit+1)
+	rows, err := o.db.Operations.List(ctx, o.cfg.Table, states, after, r.Limit+1)
 	if err != nil {
 		return OperationPage{}, wrap("list operations", err)
 	}
@@ -100,7 +100,7 @@ func (o *Operations) OperationItems(ctx context.Context, r ItemsRequest) (ItemPa
 	if err != nil {
 		return ItemPage{}, err
 	}
-	items, err := o.db.Items(ctx, opsdb.ItemFilter{Operation: op.ID, State: state, After: r.After}, r.Limit+1)
+	items, err := o.db.Items.List(ctx, opsdb.ItemFilter{Operation: op.ID, State: state, After: r.After}, r.Limit+1)
 	if err != nil {
 		return ItemPage{}, wrap("list items", err)
 	}
@@ -126,7 +126,7 @@ func (o *Operations) OperationPayload(ctx context.Context, r OperationRequest) (
 	if err != nil {
 		return EditedPayload{}, err
 	}
-	payload, err := o.db.OperationPayload(ctx, op.ID)
+	payload, err := o.db.Operations.Payload(ctx, op.ID)
 	if err == nil && len(payload) == 0 {
 		return EditedPayload{}, outrider.WithHint(errorf(ErrNotFound, "operation %s has no payload", op.ID),
 			"only an edit has one, until its history period ends or retention erases the event's payload")
@@ -145,7 +145,7 @@ func (o *Operations) OperationPayload(ctx context.Context, r OperationRequest) (
 func (o *Operations) itemPages(ctx context.Context, f opsdb.ItemFilter) iter.Seq2[[]opsdb.Item, error] {
 	return func(yield func([]opsdb.Item, error) bool) {
 		for {
-			items, err := o.db.Items(ctx, f, store.MaxRows)
+			items, err := o.db.Items.List(ctx, f, store.MaxRows)
 			if err == nil && len(items) == 0 || !yield(items, wrap("read items", err)) || len(items) < store.MaxRows {
 				return
 			}

@@ -71,7 +71,7 @@ func (e *execution) checkBlackouts() error {
 // also detects a pause or takeover.
 func (e *execution) probe(ctx context.Context) (reason string, err error) {
 	policy, start := e.cfg.Policy, time.Now()
-	job, err := e.db.Job(ctx, e.cfg.Job)
+	job, err := e.db.Jobs.Get(ctx, e.cfg.Job)
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("read the cleanup status: %w", err)

@@ -70,7 +70,7 @@ func (p *Pauses) PausedDestinations(ctx context.Context) ([]DestinationPause, er
 // workers to confirm the pause; a missing confirmation is not an error.
 func (p *Pauses) PauseDestination(ctx context.Context, by Actor, r PauseRequest) (PauseResult, error) {
 	changed, err := p.change(ctx, by, "destination.pause", r, func(ctx context.Context, tx *sql.Tx) (bool, error) {
-		return p.db.InsertPause(ctx, tx, p.cfg.Table, opsdb.PauseRow{Destination: r.Destination, By: by.Name, Reason: r.Reason})
+		return p.db.Pauses.Insert(ctx, tx, p.cfg.Table, opsdb.PauseRow{Destination: r.Destination, By: by.Name, Reason: r.Reason})
 	})
 	result := PauseResult{Destination: r.Destination, Paused: true, Changed: changed}
 	if err == nil {
@@ -82,7 +82,7 @@ func (p *Pauses) PauseDestination(ctx context.Context, by Actor, r PauseRequest)
 // ResumeDestination ends a pause.
 func (p *Pauses) ResumeDestination(ctx context.Context, by Actor, r PauseRequest) (PauseResult, error) {
 	changed, err := p.change(ctx, by, "destination.resume", r, func(ctx context.Context, tx *sql.Tx) (bool, error) {
-		return p.db.DeletePause(ctx, tx, p.cfg.Table, r.Destination)
+		return p.db.Pauses.Delete(ctx, tx, p.cfg.Table, r.Destination)
 	})
 	return PauseResult{Destination: r.Destination, Changed: changed}, err
 }

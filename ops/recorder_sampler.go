@@ -169,7 +169,7 @@ func (s *sampler) flush(ctx context.Context, tier int, sample *timeseries.Sample
 		return err
 	}
 	set := opsdb.SampleSet{Table: s.monitor.cfg.Table, Tier: tier}
-	if err := s.monitor.db.AddSample(ctx, set, opsdb.Sample{Recorder: s.id, End: sample.End, Measurements: data}); err != nil {
+	if err := s.monitor.db.Samples.Add(ctx, set, opsdb.Sample{Recorder: s.id, End: sample.End, Measurements: data}); err != nil {
 		return err
 	}
 	*sample = timeseries.Sample{}
@@ -179,7 +179,7 @@ func (s *sampler) flush(ctx context.Context, tier int, sample *timeseries.Sample
 
 func (s *sampler) trim(ctx context.Context) error {
 	for tier, keep := range []time.Duration{detailTier: detailWindow, summaryTier: summaryWindow} {
-		if err := s.monitor.db.TrimSamples(ctx, opsdb.SampleSet{Table: s.monitor.cfg.Table, Tier: tier}, s.end.Add(-keep)); err != nil {
+		if err := s.monitor.db.Samples.Trim(ctx, opsdb.SampleSet{Table: s.monitor.cfg.Table, Tier: tier}, s.end.Add(-keep)); err != nil {
 			return err
 		}
 	}

@@ -48,12 +48,12 @@ func (e *execution) trim(ctx context.Context) error {
 
 func (e *execution) cleanInbox(ctx context.Context) (err error) {
 	if e.DryRun {
-		e.run.Deleted, err = e.db.CountInbox(ctx, e.inboxKeep)
+		e.run.Deleted, err = e.db.Inbox.Count(ctx, e.inboxKeep)
 		return wrap("count expired inbox entries", err)
 	}
 	return e.repeatBatch(ctx, &e.run.Deleted, func() (n int64, err error) {
 		err = e.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) (err error) {
-			if n, err = e.db.DeleteInbox(ctx, tx, e.inboxKeep, e.cfg.Policy.Batch); err != nil {
+			if n, err = e.db.Inbox.Delete(ctx, tx, e.inboxKeep, e.cfg.Policy.Batch); err != nil {
 				return err
 			}
 			totals := e.run.Totals

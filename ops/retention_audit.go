@@ -42,7 +42,7 @@ func (c *Cleaner) recordPeriods(ctx context.Context) error {
 	if enabled, err := log.enabled(ctx); !enabled {
 		return err
 	}
-	newest, err := c.db.AuditRows(ctx, opsdb.AuditFilter{Table: c.cfg.Job, Action: retentionSetAction}, 1)
+	newest, err := c.db.Audit.Rows(ctx, opsdb.AuditFilter{Table: c.cfg.Job, Action: retentionSetAction}, 1)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (c *Cleaner) recordPeriods(ctx context.Context) error {
 		if err := log.Append(ctx, tx, Actor{Name: "cleanup", Origin: c.cfg.Owner}, r); err != nil {
 			return err
 		}
-		n, err := c.db.CountAuditRowsAfter(ctx, tx, after, c.cfg.Job, retentionSetAction)
+		n, err := c.db.Audit.CountAfter(ctx, tx, after, c.cfg.Job, retentionSetAction)
 		if err == nil && n > 1 {
 			return errConcurrentEntry
 		}

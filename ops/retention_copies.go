@@ -61,14 +61,14 @@ func (r *Runner) sweepCopies(ctx context.Context) {
 }
 
 func (s copySweep) run(ctx context.Context) error {
-	ids, err := s.db.OperationsWithItems(ctx, s.table)
-	if err != nil && !s.db.LacksOperations(ctx) {
+	ids, err := s.db.Retention.OperationsWithItems(ctx, s.table)
+	if err != nil && !s.db.Operations.Missing(ctx) {
 		return err
 	}
 	for _, id := range ids {
 		for after, more := "", true; more; {
 			err := s.step(ctx, func() error {
-				items, err := s.db.ItemsWithCopies(ctx, id, after, store.MaxRows)
+				items, err := s.db.Retention.ItemsWithCopies(ctx, id, after, store.MaxRows)
 				if more = len(items) == store.MaxRows; err != nil || len(items) == 0 {
 					return err
 				}
@@ -98,7 +98,7 @@ func (s copySweep) sweep(ctx context.Context, items []opsdb.Item) error {
 	if err := s.concealOperation(ctx, id); err != nil {
 		return err
 	}
-	return s.db.EraseCopies(ctx, items, items[0].Edit == id && !s.archived)
+	return s.db.Retention.EraseCopies(ctx, items, items[0].Edit == id && !s.archived)
 }
 
 // storedEvents returns the event ID of each row that still has its payload.

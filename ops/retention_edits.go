@@ -14,7 +14,7 @@ func (e *execution) eraseSegment(ctx context.Context, s store.Segment, record st
 	if e.noOperations {
 		return e.store.ErasePayloads(ctx, s, record)
 	}
-	edits, err := e.db.StoredEdits(ctx, e.cfg.Job)
+	edits, err := e.db.Retention.StoredEdits(ctx, e.cfg.Job)
 	if err != nil {
 		return wrap("list edited payloads", err)
 	}
@@ -23,7 +23,7 @@ func (e *execution) eraseSegment(ctx context.Context, s store.Segment, record st
 			if !slices.Contains(s.Rows, edit.Row) {
 				continue
 			}
-			if err := e.db.EraseEdit(ctx, tx, edit); err != nil {
+			if err := e.db.Retention.EraseEdit(ctx, tx, edit); err != nil {
 				return wrap("erase an edited payload", err)
 			}
 		}

@@ -13,8 +13,8 @@ func (e *execution) withoutHeldRows(ctx context.Context, segments []store.Segmen
 	if e.noOperations || len(segments) == 0 {
 		return segments, nil
 	}
-	holds, err := e.db.HoldsRows(ctx, e.cfg.Job)
-	if e.noOperations = err != nil && e.db.LacksOperations(ctx); e.noOperations {
+	holds, err := e.db.Retention.HoldsRows(ctx, e.cfg.Job)
+	if e.noOperations = err != nil && e.db.Operations.Missing(ctx); e.noOperations {
 		return segments, nil
 	}
 	if err != nil || !holds {
@@ -22,7 +22,7 @@ func (e *execution) withoutHeldRows(ctx context.Context, segments []store.Segmen
 	}
 	var free []store.Segment
 	for _, s := range segments {
-		held, err := e.db.HeldRows(ctx, e.cfg.Job, s.Rows)
+		held, err := e.db.Retention.HeldRows(ctx, e.cfg.Job, s.Rows)
 		if err != nil {
 			return nil, wrap("check for unfinished operations", err)
 		}

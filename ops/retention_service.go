@@ -51,7 +51,7 @@ func (r *Retention) RetentionStatus(ctx context.Context, _ RetentionRequest) (Re
 	switch job, err := r.cleanupJob(ctx, r.cfg.Table); {
 	case err == nil:
 		status.Job = &job
-		if status.Tables, err = r.db.JobNames(ctx); err != nil {
+		if status.Tables, err = r.db.Jobs.Names(ctx); err != nil {
 			return status, wrap("list the cleanup jobs", err)
 		}
 	case !errors.Is(err, ErrNoOpsTables):
@@ -112,7 +112,7 @@ func (r *Retention) changeCleanup(ctx context.Context, req CleanupRequest, chang
 // cleanupTable refuses an unknown name, so that a misspelled pause does not appear to succeed.
 func (r *Retention) cleanupTable(ctx context.Context, table string) (string, error) {
 	table = cmp.Or(table, r.cfg.Table)
-	known, err := r.db.JobNames(ctx)
+	known, err := r.db.Jobs.Names(ctx)
 	switch {
 	case err != nil:
 		return "", cleanupError(r.cleaner(table).explain(ctx, "list the cleanup jobs", err))

@@ -27,7 +27,7 @@ func (e *execution) archiveIfDeletable(ctx context.Context, segments []store.Seg
 }
 
 func (e *execution) tryDropAfterFailure(ctx context.Context, s store.Segment) error {
-	runs, err := e.db.History(ctx, e.cfg.Job, 2) // this run and the previous one
+	runs, err := e.db.Jobs.History(ctx, e.cfg.Job, 2) // this run and the previous one
 	if err != nil || len(runs) < 2 || runs[1].Outcome != opsdb.Failed {
 		return wrap("read the previous run", err)
 	}

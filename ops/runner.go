@@ -110,7 +110,7 @@ func (r *Runner) poll(ctx context.Context, maintain bool) ([]string, error) {
 			return nil, err
 		}
 	}
-	return r.ops.db.UnownedOperations(ctx, r.ops.cfg.Table)
+	return r.ops.db.Operations.Unowned(ctx, r.ops.cfg.Table)
 }
 
 // RunOperation performs one operation, or waits while another process does, and
@@ -166,7 +166,7 @@ func (r *Runner) runWithRetries(ctx context.Context, id string) error {
 }
 
 func (o *Operations) trimOperations(ctx context.Context) {
-	if err := o.db.TrimOperations(ctx, o.cfg.Table); err != nil && ctx.Err() == nil {
+	if err := o.db.Retention.TrimOperations(ctx, o.cfg.Table); err != nil && ctx.Err() == nil {
 		o.cfg.Logger.Warn("cannot trim old bulk operations", "table", o.cfg.Table, "error", err)
 	}
 }

@@ -133,7 +133,7 @@ func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map
 // release applies the verb to at most limit events of a destination.
 func (r *operationRun) release(ctx context.Context, q *releaseQueue, limit int) error {
 	if !q.loaded && len(q.queued) < lookahead {
-		items, err := r.ops.db.Items(ctx, opsdb.ItemFilter{Operation: r.id, Destination: q.destination, State: opsdb.ItemQueued, After: q.cursor}, store.MaxRows)
+		items, err := r.ops.db.Items.List(ctx, opsdb.ItemFilter{Operation: r.id, Destination: q.destination, State: opsdb.ItemQueued, After: q.cursor}, store.MaxRows)
 		if err != nil {
 			return wrap("read items", err)
 		}
@@ -164,7 +164,7 @@ func (r *operationRun) overrides(ctx context.Context, batch []opsdb.Item) (map[s
 		o := store.Override{Target: r.op.Target, Headers: map[string]string{HeaderReplayCount: strconv.Itoa(i.ReplayCount), HeaderReplayID: r.id}}
 		if i.Edit != "" {
 			var err error
-			if o.Payload, err = r.ops.db.OperationPayload(ctx, i.Edit); err != nil {
+			if o.Payload, err = r.ops.db.Operations.Payload(ctx, i.Edit); err != nil {
 				return nil, wrap("read the edited payload", err)
 			}
 		}
@@ -200,7 +200,7 @@ func (r *operationRun) applyAction(ctx context.Context, batch []opsdb.Item, p st
 	p.Destination, p.Rows = batch[0].Destination, itemRows(batch)
 	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 		changes, _ := applied(p.Action, batch, changed)
-		return r.ops.db.SaveItems(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)
+		return r.ops.db.Items.Save(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)
 	})
 	if err != nil && !errors.Is(err, store.ErrRowRejected) {
 		return nil, wrap(r.op.Verb+" events", err)

@@ -231,7 +231,7 @@ func (r *operationRun) update(ctx context.Context, step, reason string, change f
 // save commits changes of items whose events stay unchanged, and renews the lease.
 func (r *operationRun) save(ctx context.Context, changes opsdb.ItemChanges) error {
 	err := r.ops.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		return r.ops.db.SaveItems(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)
+		return r.ops.db.Items.Save(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)
 	})
 	if err == nil {
 		r.committed(changes)

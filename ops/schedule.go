@@ -50,7 +50,7 @@ type scheduler struct {
 
 // poll performs a run if one is due.
 func (s *scheduler) poll(ctx context.Context) error {
-	job, err := s.db.Job(ctx, s.cfg.Job)
+	job, err := s.db.Jobs.Get(ctx, s.cfg.Job)
 	switch {
 	case err != nil:
 		return s.explain(ctx, "read the cleanup status", err)

@@ -62,7 +62,7 @@ func (c *Cleaner) History(ctx context.Context, limit int) ([]Run, error) {
 	if limit <= 0 {
 		limit = opsdb.MaxRuns
 	}
-	rows, err := c.db.History(ctx, c.cfg.Job, limit)
+	rows, err := c.db.Jobs.History(ctx, c.cfg.Job, limit)
 	if err != nil {
 		return nil, c.explain(ctx, "read the cleanup history", err)
 	}
@@ -88,7 +88,7 @@ type Status struct {
 
 // Status reads the job's state with one primary key lookup.
 func (c *Cleaner) Status(ctx context.Context) (Status, error) {
-	j, err := c.db.Job(ctx, c.cfg.Job)
+	j, err := c.db.Jobs.Get(ctx, c.cfg.Job)
 	if err != nil {
 		return Status{}, c.explain(ctx, "read the cleanup status", err)
 	}

@@ -7,6 +7,9 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
+// Archives records the archives that retention has written.
+type Archives struct{ *database }
+
 // ArchiveRecord is an archive that cleanup has written and verified.
 type ArchiveRecord struct {
 	Name       string
@@ -27,29 +30,29 @@ var archiveRecordAccess = map[outrider.Dialect]string{
 	outrider.SQLite: `select 1, 1 from sqlite_schema where name = 'outbox_archive_records'`,
 }
 
-// ArchiveRecordAccess checks the table and the role's privileges.
-func (d *DB) ArchiveRecordAccess(ctx context.Context) (ArchiveRecordAccess, error) {
-	found, err := selectRows(ctx, d, func(a *ArchiveRecordAccess) []any { return []any{&a.Read, &a.Insert} }, archiveRecordAccess[d.dialect])
+// Access checks the table and the role's privileges.
+func (d Archives) Access(ctx context.Context) (ArchiveRecordAccess, error) {
+	found, err := selectRows(ctx, d.database, func(a *ArchiveRecordAccess) []any { return []any{&a.Read, &a.Insert} }, archiveRecordAccess[d.dialect])
 	if len(found) == 0 {
 		return ArchiveRecordAccess{}, err
 	}
 	return found[0], err
 }
 
-// RecordArchive stores the name of an archive of a table's events.
-func (d *DB) RecordArchive(ctx context.Context, table, name string, events int64) error {
+// Add stores the name of an archive of a table's events.
+func (d Archives) Add(ctx context.Context, table, name string, events int64) error {
 	return d.execAlone(ctx, `insert into outbox_archive_records (table_name, name, events, archived_at) values (?, ?, ?, {now})`,
 		table, storable(name, MaxName), events)
 }
 
-// ArchiveRecords lists the recorded archives of a table, by name.
-func (d *DB) ArchiveRecords(ctx context.Context, table string) ([]ArchiveRecord, error) {
-	return selectRows(ctx, d, func(r *ArchiveRecord) []any { return []any{&r.Name, &r.Events, micros{&r.ArchivedAt}} },
+// List lists the recorded archives of a table, by name.
+func (d Archives) List(ctx context.Context, table string) ([]ArchiveRecord, error) {
+	return selectRows(ctx, d.database, func(r *ArchiveRecord) []any { return []any{&r.Name, &r.Events, micros{&r.ArchivedAt}} },
 		`select name, events, archived_at from outbox_archive_records where table_name = ? order by name`, table)
 }
 
-// DeleteArchiveRecords removes the records of at most 1,000 archives.
-func (d *DB) DeleteArchiveRecords(ctx context.Context, tx outrider.Execer, table string, names []string) error {
+// Delete removes the records of at most 1,000 archives.
+func (d Archives) Delete(ctx context.Context, tx outrider.Execer, table string, names []string) error {
 	args := []any{table}
 	query := `delete from outbox_archive_records where table_name = ? and name in ` + inList(&args, names)
 	_, err := d.exec(ctx, tx, query, args...)

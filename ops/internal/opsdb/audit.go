@@ -12,6 +12,9 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
+// Audit is the hash chain of operator actions.
+type Audit struct{ *database }
+
 // AuditLink is a position in the audit log's hash chain. It is zero for an empty log.
 type AuditLink struct {
 	ID   int64
@@ -49,9 +52,9 @@ var hashInSQL = map[outrider.Dialect]string{
 	outrider.MySQL:    `sha2(concat_ws(':', hash, entries, recorded_at, ?), 256)`,
 }
 
-// AppendAudit adds an entry in tx, and assigns its AuditLink. Other appends wait
+// Append adds an entry in tx, and assigns its AuditLink. Other appends wait
 // until tx ends.
-func (d *DB) AppendAudit(ctx context.Context, tx outrider.Execer, r AuditRow) error {
+func (d Audit) Append(ctx context.Context, tx outrider.Execer, r AuditRow) error {
 	for _, name := range []*string{&r.Table, &r.Actor, &r.Origin, &r.Action, &r.Operation, &r.Destination} {
 		*name = storable(*name, MaxName)
 	}
@@ -80,7 +83,7 @@ type headReader interface {
 }
 
 // hashAuditHead replaces the previous entry's hash in the head row with that of r.
-func (d *DB) hashAuditHead(ctx context.Context, tx outrider.Execer, r AuditRow) error {
+func (d Audit) hashAuditHead(ctx context.Context, tx outrider.Execer, r AuditRow) error {
 	if hash, ok := hashInSQL[d.dialect]; ok {
 		_, err := d.exec(ctx, tx, `update outbox_audit_head set hash = `+hash+` where id = 1`, r.digest())
 		return err
@@ -107,8 +110,8 @@ func readAuditHead(ctx context.Context, from headReader) (AuditLink, error) {
 	return head, err
 }
 
-// AuditHead returns the recorded position of the newest entry.
-func (d *DB) AuditHead(ctx context.Context) (AuditLink, error) {
+// Head returns the recorded position of the newest entry.
+func (d Audit) Head(ctx context.Context) (AuditLink, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return readAuditHead(ctx, d.db)
@@ -123,8 +126,8 @@ type AuditFilter struct {
 	BeforeID     int64
 }
 
-// AuditRows returns up to limit matching entries, newest first.
-func (d *DB) AuditRows(ctx context.Context, f AuditFilter, limit int) ([]AuditRow, error) {
+// Rows returns up to limit matching entries, newest first.
+func (d Audit) Rows(ctx context.Context, f AuditFilter, limit int) ([]AuditRow, error) {
 	where, args := `1 = 1`, []any(nil)
 	and := func(set bool, condition string, values ...any) {
 		if set {
@@ -143,16 +146,16 @@ func (d *DB) AuditRows(ctx context.Context, f AuditFilter, limit int) ([]AuditRo
 	return d.queryAudit(ctx, where+` order by id desc limit ?`, append(args, limit)...)
 }
 
-// AuditRowsAfter returns up to limit entries that follow id, oldest first.
-func (d *DB) AuditRowsAfter(ctx context.Context, id int64, limit int) ([]AuditRow, error) {
+// RowsAfter returns up to limit entries that follow id, oldest first.
+func (d Audit) RowsAfter(ctx context.Context, id int64, limit int) ([]AuditRow, error) {
 	return d.queryAudit(ctx, `id > ? order by id limit ?`, id, limit)
 }
 
-func (d *DB) queryAudit(ctx context.Context, where string, args ...any) ([]AuditRow, error) {
+func (d Audit) queryAudit(ctx context.Context, where string, args ...any) ([]AuditRow, error) {
 	columns := func(r *AuditRow) []any {
 		return []any{&r.ID, micros{&r.At}, &r.Hash, &r.Table, &r.Actor, &r.Origin, &r.Action, &r.Operation, &r.Destination, &r.Details}
 	}
-	return selectRows(ctx, d, columns, `
+	return selectRows(ctx, d.database, columns, `
 		select id, recorded_at, hash, table_name, actor, origin, action, operation, destination, details
 		from outbox_audit where `+where, args...)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
-// LockAudit makes other appends wait until tx ends.
-func (d *DB) LockAudit(ctx context.Context, tx outrider.Execer) error {
+// Lock makes other appends wait until tx ends.
+func (d Audit) Lock(ctx context.Context, tx outrider.Execer) error {
 	upsert := `on conflict (id) do update set`
 	if d.dialect == outrider.MySQL {
 		upsert = `on duplicate key update`
@@ -26,7 +26,7 @@ type rowsReader interface {
 
 // RecentRequests returns the actor and details of a table's retries, skips and starts
 // of operations within a period. It uses tx if that can return rows; tx can be nil.
-func (d *DB) RecentRequests(ctx context.Context, tx outrider.Execer, table string, period time.Duration) ([]AuditRow, error) {
+func (d Audit) RecentRequests(ctx context.Context, tx outrider.Execer, table string, period time.Duration) ([]AuditRow, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reader, ok := tx.(rowsReader)

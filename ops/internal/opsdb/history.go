@@ -70,7 +70,7 @@ func (l *Lease) saveTotals(ctx context.Context, tx outrider.Execer, t Totals) er
 
 // History returns a job's latest runs, newest first. A run whose lease has
 // expired is reported as interrupted.
-func (d *DB) History(ctx context.Context, job string, limit int) ([]Run, error) {
+func (d Jobs) History(ctx context.Context, job string, limit int) ([]Run, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	query := d.render(`

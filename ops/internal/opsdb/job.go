@@ -5,7 +5,12 @@ import (
 	"database/sql"
 	"errors"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
+
+// Jobs has the state, leases and history of cleanup jobs.
+type Jobs struct{ *database }
 
 // Job is the state of a cleanup job.
 type Job struct {
@@ -29,8 +34,8 @@ func (j Job) Due(interval time.Duration) bool {
 	return j.Owner == "" && !j.Paused() && (j.IdleAt.IsZero() || j.Now.Sub(j.IdleAt).Abs() >= interval)
 }
 
-// Job returns the state of a job, which is zero if it has never been used.
-func (d *DB) Job(ctx context.Context, job string) (Job, error) {
+// Get returns the state of a job, which is zero if it has never been used.
+func (d Jobs) Get(ctx context.Context, job string) (Job, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var j Job
@@ -46,13 +51,13 @@ func (d *DB) Job(ctx context.Context, job string) (Job, error) {
 	return j, err
 }
 
-func (d *DB) createJob(ctx context.Context, tx *sql.Tx, job string) error {
+func (d Jobs) createJob(ctx context.Context, tx *sql.Tx, job string) error {
 	_, err := d.exec(ctx, tx, `insert into outbox_cleanup_jobs (job) values (?) {unless job exists}`, job)
 	return err
 }
 
 // Pause makes Acquire, Lease.Renew and Lease.Save fail until Resume is called.
-func (d *DB) Pause(ctx context.Context, tx *sql.Tx, job, by, reason string) error {
+func (d Jobs) Pause(ctx context.Context, tx *sql.Tx, job, by, reason string) error {
 	if err := d.createJob(ctx, tx, job); err != nil {
 		return err
 	}
@@ -62,7 +67,12 @@ func (d *DB) Pause(ctx context.Context, tx *sql.Tx, job, by, reason string) erro
 }
 
 // Resume ends a pause.
-func (d *DB) Resume(ctx context.Context, tx *sql.Tx, job string) error {
+func (d Jobs) Resume(ctx context.Context, tx *sql.Tx, job string) error {
 	_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = 0, paused_by = '', pause_reason = null where job = ?`, job)
 	return err
+}
+
+// Names returns the cleanup jobs that have been run or paused, sorted.
+func (d Jobs) Names(ctx context.Context) ([]string, error) {
+	return selectRows(ctx, d.database, sqldb.OneColumn[string], `select job from outbox_cleanup_jobs order by job`)
 }

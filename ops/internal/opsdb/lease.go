@@ -23,7 +23,7 @@ type Lease struct {
 	// Checkpoint is where the previous run stopped.
 	Checkpoint Checkpoint
 
-	db  *DB
+	db  *database
 	job string
 	ttl time.Duration
 }
@@ -37,9 +37,9 @@ type AcquireParams struct {
 }
 
 // Acquire takes the job's lease and adds a run to its history, or returns ErrRefused.
-func (d *DB) Acquire(ctx context.Context, p AcquireParams) (*Lease, error) {
+func (d Jobs) Acquire(ctx context.Context, p AcquireParams) (*Lease, error) {
 	p.Owner = storable(p.Owner, MaxName)
-	l := &Lease{db: d, job: p.Job, ttl: p.TTL}
+	l := &Lease{db: d.database, job: p.Job, ttl: p.TTL}
 	err := d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
 		if err := d.createJob(ctx, tx, p.Job); err != nil {
 			return err

@@ -4,12 +4,16 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/migrate"
 )
+
+// Operations has the bulk operations, with their scopes and policy.
+type Operations struct{ *database }
 
 // ErrFenced reports that an operation was paused, canceled or taken over.
 var ErrFenced = errors.New("this process no longer runs the operation")
@@ -43,25 +47,25 @@ func (o *Operation) columns() []any {
 		&o.Owner, &o.Epoch, micros{&o.ExpiresAt}, micros{&o.CreatedAt}, micros{&o.StartedAt}, micros{&o.FinishedAt}, micros{&o.TrimAt}, micros{&o.Now}}
 }
 
-// CreateOperation inserts an operation that can be trimmed after keep.
-func (d *DB) CreateOperation(ctx context.Context, o Operation, payload []byte, keep time.Duration) error {
+// Create inserts an operation that can be trimmed after keep.
+func (d Operations) Create(ctx context.Context, o Operation, payload []byte, keep time.Duration) error {
 	return d.execAlone(ctx, `insert into outbox_operations (id, source, verb, state, details, payload, created_at, trim_at)
 		values (?, ?, ?, ?, '{}', ?, {now}, {now} + ?)`, o.ID, o.Source, o.Verb, o.State, payload, keep.Microseconds())
 }
 
-// Operation returns an operation or sql.ErrNoRows.
-func (d *DB) Operation(ctx context.Context, source, id string) (Operation, error) {
-	return onlyRow(selectRows(ctx, d, (*Operation).columns, selectOperation+`id = ?`, source, storable(id, MaxName)))
+// Get returns an operation or sql.ErrNoRows.
+func (d Operations) Get(ctx context.Context, source, id string) (Operation, error) {
+	return onlyRow(selectRows(ctx, d.database, (*Operation).columns, selectOperation+`id = ?`, source, storable(id, MaxName)))
 }
 
-// OperationPayload returns the payload of an edit, or nil if it was trimmed.
-func (d *DB) OperationPayload(ctx context.Context, id string) ([]byte, error) {
-	return onlyRow(selectRows(ctx, d, sqldb.OneColumn[[]byte], `select payload from outbox_operations where id = ?`, id))
+// Payload returns the payload of an edit, or nil if it was trimmed.
+func (d Operations) Payload(ctx context.Context, id string) ([]byte, error) {
+	return onlyRow(selectRows(ctx, d.database, sqldb.OneColumn[[]byte], `select payload from outbox_operations where id = ?`, id))
 }
 
-// UpdateOperation locks an operation, calls change and saves the result, except for
+// Update locks an operation, calls change and saves the result, except for
 // the counts. The error is sql.ErrNoRows if the operation does not exist.
-func (d *DB) UpdateOperation(ctx context.Context, source, id string, change func(context.Context, *sql.Tx, *Operation) error) error {
+func (d Operations) Update(ctx context.Context, source, id string, change func(context.Context, *sql.Tx, *Operation) error) error {
 	id = storable(id, MaxName)
 	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
 		if _, err := d.exec(ctx, tx, `update outbox_operations set writes = writes + 1 where id = ?`, id); err != nil {
@@ -81,9 +85,9 @@ func (d *DB) UpdateOperation(ctx context.Context, source, id string, change func
 	})
 }
 
-// Operations lists started operations, newest first. They follow after, if it is
+// List lists started operations, newest first. They follow after, if it is
 // not nil, and have one of the states, if any are given.
-func (d *DB) Operations(ctx context.Context, source string, states []string, after *Operation, limit int) ([]Operation, error) {
+func (d Operations) List(ctx context.Context, source string, states []string, after *Operation, limit int) ([]Operation, error) {
 	where, args := `started_at > 0`, []any{source}
 	if len(states) > 0 {
 		where += ` and state in ` + inList(&args, states)
@@ -92,12 +96,12 @@ func (d *DB) Operations(ctx context.Context, source string, states []string, aft
 		where += ` and (started_at, id) < (?, ?)`
 		args = append(args, microsOrZero(after.StartedAt), after.ID)
 	}
-	return selectRows(ctx, d, (*Operation).columns, selectOperation+where+` order by started_at desc, id desc limit ?`, append(args, limit)...)
+	return selectRows(ctx, d.database, (*Operation).columns, selectOperation+where+` order by started_at desc, id desc limit ?`, append(args, limit)...)
 }
 
-// UnownedOperations returns the IDs of the operations that need a runner.
-func (d *DB) UnownedOperations(ctx context.Context, source string) ([]string, error) {
-	return selectRows(ctx, d, sqldb.OneColumn[string],
+// Unowned returns the IDs of the operations that need a runner.
+func (d Operations) Unowned(ctx context.Context, source string) ([]string, error) {
+	return selectRows(ctx, d.database, sqldb.OneColumn[string],
 		`select id from outbox_operations where source = ? and state in ('canary', 'running') and expires_at <= {now}`, source)
 }
 
@@ -105,30 +109,30 @@ func (d *DB) UnownedOperations(ctx context.Context, source string) ([]string, er
 type Scope struct{ Destination, Operation string }
 
 // Scopes returns the reserved destinations of a table.
-func (d *DB) Scopes(ctx context.Context, source string) ([]Scope, error) {
-	return selectRows(ctx, d, func(s *Scope) []any { return []any{&s.Destination, &s.Operation} },
+func (d Operations) Scopes(ctx context.Context, source string) ([]Scope, error) {
+	return selectRows(ctx, d.database, func(s *Scope) []any { return []any{&s.Destination, &s.Operation} },
 		`select destination, operation from outbox_operation_scopes where source = ? order by operation`, source)
 }
 
 // ReserveScope fails if another operation has reserved the destination.
-func (d *DB) ReserveScope(ctx context.Context, tx *sql.Tx, o *Operation, destination string) error {
+func (d Operations) ReserveScope(ctx context.Context, tx *sql.Tx, o *Operation, destination string) error {
 	_, err := d.exec(ctx, tx, `insert into outbox_operation_scopes (source, destination, operation) values (?, ?, ?)`, o.Source, destination, o.ID)
 	return err
 }
 
 // ReleaseScope ends a reservation.
-func (d *DB) ReleaseScope(ctx context.Context, tx *sql.Tx, o *Operation, destination string) error {
+func (d Operations) ReleaseScope(ctx context.Context, tx *sql.Tx, o *Operation, destination string) error {
 	_, err := d.exec(ctx, tx, `delete from outbox_operation_scopes where source = ? and destination = ? and operation = ?`, o.Source, destination, o.ID)
 	return err
 }
 
-// OperationPolicy returns the stored policy of a table, or "{}".
-func (d *DB) OperationPolicy(ctx context.Context, source string) (string, error) {
-	return onlyRow(selectRows(ctx, d, sqldb.OneColumn[string], `select coalesce(max(policy), '{}') from outbox_operation_policies where source = ?`, source))
+// Policy returns the stored policy of a table, or "{}".
+func (d Operations) Policy(ctx context.Context, source string) (string, error) {
+	return onlyRow(selectRows(ctx, d.database, sqldb.OneColumn[string], `select coalesce(max(policy), '{}') from outbox_operation_policies where source = ?`, source))
 }
 
-// SetOperationPolicy replaces the stored policy of a table.
-func (d *DB) SetOperationPolicy(ctx context.Context, tx *sql.Tx, source, policy string) error {
+// SetPolicy replaces the stored policy of a table.
+func (d Operations) SetPolicy(ctx context.Context, tx *sql.Tx, source, policy string) error {
 	onConflict := `on conflict (source) do update set`
 	if d.dialect == outrider.MySQL {
 		onConflict = `on duplicate key update`
@@ -137,51 +141,11 @@ func (d *DB) SetOperationPolicy(ctx context.Context, tx *sql.Tx, source, policy 
 	return err
 }
 
-// selectRows scans each row of a query into the columns of a new T.
-func selectRows[T any](ctx context.Context, d *DB, columns func(*T) []any, query string, args ...any) ([]T, error) {
+// Missing reports whether the migration that creates the tables of operations
+// is known to be pending.
+func (d Operations) Missing(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	rows, err := d.db.QueryContext(ctx, d.render(query), args...)
-	if err != nil {
-		return nil, err
-	}
-	return sqldb.Collect(rows, columns)
-}
-
-func onlyRow[T any](rows []T, err error) (row T, _ error) {
-	if err != nil {
-		return row, err
-	}
-	if len(rows) == 0 {
-		return row, sql.ErrNoRows
-	}
-	return rows[0], nil
-}
-
-// execAlone runs a statement in its own transaction.
-func (d *DB) execAlone(ctx context.Context, query string, args ...any) error {
-	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		_, err := d.exec(ctx, tx, query, args...)
-		return err
-	})
-}
-
-// inList appends values to args and returns their placeholders. It pads the list
-// to a power of two, because drivers keep a prepared statement for each length.
-func inList(args *[]any, values []string) string {
-	if len(values) == 0 {
-		return `(null)`
-	}
-	n := 0
-	for ; n < len(values) || n&(n-1) != 0; n++ {
-		*args = append(*args, storable(values[min(n, len(values)-1)], MaxName))
-	}
-	return `(?` + strings.Repeat(`, ?`, n-1) + `)`
-}
-
-func microsOrZero(t time.Time) int64 {
-	if t.IsZero() {
-		return 0
-	}
-	return t.UnixMicro()
+	state, err := migrate.Status(ctx, d.db, migrate.Options{Dialect: d.dialect, Set: migrate.Ops})
+	return err == nil && slices.ContainsFunc(state.Steps, func(s migrate.Step) bool { return s.Name == "operations" && s.Version > state.Version })
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/outrider-dev/outrider/ops/internal/untrusted"
 )
 
+// Items has the events that each bulk operation has selected.
+type Items struct{ *database }
+
 // The states of an item.
 const (
 	ItemQueued    = "queued"
@@ -77,8 +80,8 @@ func (i *Item) columns() []any {
 		&i.ReplayCount, &i.Edit, &i.Attempts, micros{&i.FailedAt}, &i.Class, &i.Error, &i.ArchivedSize}
 }
 
-// InsertItems adds queued items.
-func (d *DB) InsertItems(ctx context.Context, items []Item) error {
+// Insert adds queued items.
+func (d Items) Insert(ctx context.Context, items []Item) error {
 	const values = `(?, ?, ?, ?, ?, ?, 'queued', ?, ?, ?, ?, ?, ?, ?)`
 	whole := untrusted.Restrict(ctx, false) // other callers read the items
 	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
@@ -101,10 +104,10 @@ func (d *DB) InsertItems(ctx context.Context, items []Item) error {
 // ItemFilter selects items of one operation. An empty field is no condition.
 type ItemFilter struct{ Operation, Destination, State, After string }
 
-// Items returns items in the order of their sort keys.
-func (d *DB) Items(ctx context.Context, f ItemFilter, limit int) ([]Item, error) {
+// List returns items in the order of their sort keys.
+func (d Items) List(ctx context.Context, f ItemFilter, limit int) ([]Item, error) {
 	query, args := f.query(limit)
-	return selectPage(ctx, d, (*Item).columns, query, args...)
+	return selectPage(ctx, d.database, (*Item).columns, query, args...)
 }
 
 func (f ItemFilter) query(limit int) (string, []any) {
@@ -118,31 +121,31 @@ func (f ItemFilter) query(limit int) (string, []any) {
 	return selectItem + where + ` order by sort_key limit ?`, append(args, limit)
 }
 
-// AppliedItems returns the items that changed the given events, oldest first. Its
+// Applied returns the items that changed the given events, oldest first. Its
 // scalar subquery keeps the planner from reading all items of each operation.
-func (d *DB) AppliedItems(ctx context.Context, source string, eventIDs []string) ([]Item, error) {
+func (d Items) Applied(ctx context.Context, source string, eventIDs []string) ([]Item, error) {
 	args := []any{source}
 	query := selectItem + `applied_at <> 0 and ? = (select source from outbox_operations o where o.id = i.operation)
 		and event_id in ` + inList(&args, eventIDs) + ` order by applied_at`
-	return selectRows(ctx, d, (*Item).columns, query, args...)
+	return selectRows(ctx, d.database, (*Item).columns, query, args...)
 }
 
-// CountItemKeys returns the number of distinct ordering keys in an operation.
-func (d *DB) CountItemKeys(ctx context.Context, id string) (int64, error) {
-	return onlyRow(selectRows(ctx, d, sqldb.OneColumn[int64], `select count(distinct key_hash) from outbox_operation_items where operation = ? and key_hash <> 0`, id))
+// CountKeys returns the number of distinct ordering keys in an operation.
+func (d Items) CountKeys(ctx context.Context, id string) (int64, error) {
+	return onlyRow(selectRows(ctx, d.database, sqldb.OneColumn[int64], `select count(distinct key_hash) from outbox_operation_items where operation = ? and key_hash <> 0`, id))
 }
 
-// MaxItemsPerKey returns the largest number of items that share a destination and an ordering key.
-func (d *DB) MaxItemsPerKey(ctx context.Context, id string) (int64, error) {
-	return onlyRow(selectRows(ctx, d, sqldb.OneColumn[int64], `select coalesce(max(n), 0) from (select count(*) as n
+// MaxPerKey returns the largest number of items that share a destination and an ordering key.
+func (d Items) MaxPerKey(ctx context.Context, id string) (int64, error) {
+	return onlyRow(selectRows(ctx, d.database, sqldb.OneColumn[int64], `select coalesce(max(n), 0) from (select count(*) as n
 		from outbox_operation_items where operation = ? and key_hash <> 0 group by destination, key_hash) k`, id))
 }
 
 // ArchivedEvents returns Item.Archived of sorted items of one operation.
-func (d *DB) ArchivedEvents(ctx context.Context, items []Item) ([][]byte, error) {
+func (d Items) ArchivedEvents(ctx context.Context, items []Item) ([][]byte, error) {
 	var args []any
 	query := `select archived from outbox_operation_items where ` + matchItems(&args, items) + ` order by sort_key`
-	return selectRows(ctx, d, sqldb.OneColumn[[]byte], query, args...)
+	return selectRows(ctx, d.database, sqldb.OneColumn[[]byte], query, args...)
 }
 
 // matchItems returns a condition for one or more items of an operation. The range
@@ -168,9 +171,9 @@ func (c ItemChanges) Add(i Item, state, detail string) {
 	c[change] = append(c[change], i)
 }
 
-// SaveItems extends the lease of o by ttl and changes its items, or returns
+// Save extends the lease of o by ttl and changes its items, or returns
 // ErrFenced. The row lock delays a pause or takeover until tx ends.
-func (d *DB) SaveItems(ctx context.Context, tx outrider.Execer, o *Operation, ttl time.Duration, changes ItemChanges) error {
+func (d Items) Save(ctx context.Context, tx outrider.Execer, o *Operation, ttl time.Duration, changes ItemChanges) error {
 	var c ItemCounts
 	for change, items := range changes {
 		c.Move(change.From, change.To, len(items))
@@ -191,7 +194,7 @@ func (d *DB) SaveItems(ctx context.Context, tx outrider.Execer, o *Operation, tt
 	return nil
 }
 
-func (d *DB) changeItems(ctx context.Context, tx outrider.Execer, c ItemChange, items []Item) error {
+func (d Items) changeItems(ctx context.Context, tx outrider.Execer, c ItemChange, items []Item) error {
 	set, args := `state = ?, detail = ?, archived = null`, []any{c.To, c.Detail, c.From}
 	if c.From == ItemQueued && (c.To == ItemReleased || c.To == ItemSucceeded) {
 		set += `, applied_at = {now}`
@@ -204,8 +207,8 @@ func (d *DB) changeItems(ctx context.Context, tx outrider.Execer, c ItemChange, 
 	return err
 }
 
-// SetItemRow records the row into which an archived event was inserted.
-func (d *DB) SetItemRow(ctx context.Context, tx outrider.Execer, i Item) error {
+// SetRow records the row into which an archived event was inserted.
+func (d Items) SetRow(ctx context.Context, tx outrider.Execer, i Item) error {
 	_, err := d.exec(ctx, tx, `update outbox_operation_items set row_id = ? where operation = ? and sort_key = ?`, i.Row, i.Operation, i.SortKey)
 	return err
 }

@@ -4,57 +4,58 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"slices"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/migrate"
 )
+
+// Retention finds the events that bulk operations still need, and removes their expired data.
+type Retention struct{ *database }
 
 // needsFinishedEvents matches the operations whose events retention could remove.
 const needsFinishedEvents = `o.verb in ('replay', 'restore') and o.state in ('awaiting_approval', 'canary', 'running', 'paused')`
 
 // HoldsRows reports whether an unfinished operation selects finished events.
-func (d *DB) HoldsRows(ctx context.Context, source string) (bool, error) {
-	ids, err := selectRows(ctx, d, sqldb.OneColumn[string], `select id from outbox_operations o where source = ? and `+needsFinishedEvents, source)
+func (d Retention) HoldsRows(ctx context.Context, source string) (bool, error) {
+	ids, err := selectRows(ctx, d.database, sqldb.OneColumn[string], `select id from outbox_operations o where source = ? and `+needsFinishedEvents, source)
 	return len(ids) > 0, err
 }
 
 // HeldRows returns those of rows that such an operation has yet to change.
-func (d *DB) HeldRows(ctx context.Context, source string, rows []string) ([]string, error) {
+func (d Retention) HeldRows(ctx context.Context, source string, rows []string) ([]string, error) {
 	args := []any{source}
 	query := `select row_id from outbox_operation_items i where i.state = 'queued'
 		and ? = (select source from outbox_operations o where o.id = i.operation and ` + needsFinishedEvents + `)
 		and row_id in ` + inList(&args, rows)
-	return selectRows(ctx, d, sqldb.OneColumn[string], query, args...)
+	return selectRows(ctx, d.database, sqldb.OneColumn[string], query, args...)
 }
 
 // StoredEdit is an edit operation that still has its payload.
 type StoredEdit struct{ Operation, Row string }
 
 // StoredEdits lists the edits of a source's events.
-func (d *DB) StoredEdits(ctx context.Context, source string) ([]StoredEdit, error) {
-	return selectRows(ctx, d, func(e *StoredEdit) []any { return []any{&e.Operation, &e.Row} }, `
+func (d Retention) StoredEdits(ctx context.Context, source string) ([]StoredEdit, error) {
+	return selectRows(ctx, d.database, func(e *StoredEdit) []any { return []any{&e.Operation, &e.Row} }, `
 		select id, coalesce((select row_id from outbox_operation_items where operation = o.id order by sort_key limit 1), '')
 		from outbox_operations o where source = ? and verb = 'edit' and payload is not null`, source)
 }
 
 // EraseEdit removes the payload of an edit.
-func (d *DB) EraseEdit(ctx context.Context, tx outrider.Execer, e StoredEdit) error {
+func (d Retention) EraseEdit(ctx context.Context, tx outrider.Execer, e StoredEdit) error {
 	_, err := d.exec(ctx, tx, `update outbox_operations set payload = null where id = ?`, e.Operation)
 	return err
 }
 
 // TrimOperations deletes expired previews, and the items and payloads of operations
 // whose history period has passed.
-func (d *DB) TrimOperations(ctx context.Context, source string) error {
-	ids, err := selectRows(ctx, d, sqldb.OneColumn[string], `select id from outbox_operations where source = ? and trim_at between 1 and {now}`, source)
+func (d Retention) TrimOperations(ctx context.Context, source string) error {
+	ids, err := selectRows(ctx, d.database, sqldb.OneColumn[string], `select id from outbox_operations where source = ? and trim_at between 1 and {now}`, source)
 	if err != nil {
 		return err
 	}
 	for _, id := range ids {
 		var due bool // checked under the lock, because a start may have been in progress
-		err := d.UpdateOperation(ctx, source, id, func(_ context.Context, _ *sql.Tx, o *Operation) error {
+		err := Operations(d).Update(ctx, source, id, func(_ context.Context, _ *sql.Tx, o *Operation) error {
 			due = !o.TrimAt.IsZero() && !o.TrimAt.After(o.Now)
 			return nil
 		})
@@ -70,9 +71,9 @@ func (d *DB) TrimOperations(ctx context.Context, source string) error {
 
 // TrimOperation deletes the items and payload of an operation in small batches, and
 // the operation itself if it never started.
-func (d *DB) TrimOperation(ctx context.Context, id string) error {
+func (d Retention) TrimOperation(ctx context.Context, id string) error {
 	for after := ""; ; {
-		keys, err := selectRows(ctx, d, sqldb.OneColumn[string],
+		keys, err := selectRows(ctx, d.database, sqldb.OneColumn[string],
 			`select sort_key from outbox_operation_items where operation = ? and sort_key > ? order by sort_key limit 1000`, id, after)
 		if err != nil {
 			return err
@@ -89,13 +90,4 @@ func (d *DB) TrimOperation(ctx context.Context, id string) error {
 		return err
 	}
 	return d.execAlone(ctx, `update outbox_operations set payload = null, trim_at = 0 where id = ?`, id)
-}
-
-// LacksOperations reports whether the migration that creates the tables of operations
-// is known to be pending.
-func (d *DB) LacksOperations(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	state, err := migrate.Status(ctx, d.db, migrate.Options{Dialect: d.dialect, Set: migrate.Ops})
-	return err == nil && slices.ContainsFunc(state.Steps, func(s migrate.Step) bool { return s.Name == "operations" && s.Version > state.Version })
 }

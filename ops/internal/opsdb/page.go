@@ -10,7 +10,7 @@ import (
 
 // selectPage is selectRows for a query that reads a page in the order of an index. Without
 // statistics for new rows, PostgreSQL would read and sort all remaining rows for each page.
-func selectPage[T any](ctx context.Context, d *DB, columns func(*T) []any, query string, args ...any) (page []T, err error) {
+func selectPage[T any](ctx context.Context, d *database, columns func(*T) []any, query string, args ...any) (page []T, err error) {
 	if d.dialect != outrider.Postgres {
 		return selectRows(ctx, d, columns, query, args...)
 	}

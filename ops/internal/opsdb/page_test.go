@@ -29,7 +29,7 @@ func TestItemsOfNewOperationAreNotSorted(t *testing.T) {
 		t.Fatal(err)
 	}
 	query, args := ItemFilter{Operation: "new", Destination: "main", State: ItemQueued}.query(1000)
-	lines, err := selectPage(t.Context(), &DB{db: db, dialect: outrider.Postgres}, sqldb.OneColumn[string], "explain "+query, args...)
+	lines, err := selectPage(t.Context(), &database{db: db, dialect: outrider.Postgres}, sqldb.OneColumn[string], "explain "+query, args...)
 	if plan := strings.Join(lines, "\n"); err != nil || strings.Contains(plan, "Sort") || !strings.Contains(plan, "Index Scan") {
 		t.Errorf("error %v, plan:\n%s", err, plan)
 	}

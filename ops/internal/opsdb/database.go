@@ -1,0 +1,144 @@
+package opsdb
+
+import (
+	"context"
+	"database/sql"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+// database runs statements in one dialect.
+type database struct {
+	db      *sql.DB
+	dialect outrider.Dialect
+}
+
+var fragments = map[outrider.Dialect]*strings.Replacer{
+	outrider.Postgres: strings.NewReplacer(
+		"{now}", sqldb.PostgresClock,
+		"{greatest}", `greatest`,
+		"{unless job exists}", `on conflict do nothing`,
+		"{seconds ago}", `now() - ?::bigint * interval '1 second'`),
+	outrider.MySQL: strings.NewReplacer(
+		"{now}", sqldb.MySQLNow,
+		"{greatest}", `greatest`,
+		"{unless job exists}", `on duplicate key update job = job`,
+		"{seconds ago}", `current_timestamp(6) - interval ? second`),
+	outrider.SQLite: strings.NewReplacer(
+		"{now}", sqldb.SQLiteNow,
+		"{greatest}", `max`,
+		"{unless job exists}", `on conflict do nothing`,
+		"{seconds ago}", `cast((julianday('now') - 2440587.5 - ? / 86400.0) * 86400000000 as integer)`),
+}
+
+// render translates the {fragments} and ? placeholders of a statement.
+func (d *database) render(query string) string {
+	return sqldb.Rebind(d.dialect, fragments[d.dialect].Replace(query))
+}
+
+// exec returns the number of affected rows.
+func (d *database) exec(ctx context.Context, tx outrider.Execer, query string, args ...any) (int64, error) {
+	result, err := tx.ExecContext(ctx, d.render(query), args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
+}
+
+// Transact runs f in a transaction. Its first statement must be a write, because
+// SQLite does not wait for the write lock after a read.
+func (d *database) Transact(ctx context.Context, f func(context.Context, *sql.Tx) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var options sql.TxOptions
+	if d.dialect != outrider.SQLite {
+		options.Isolation = sql.LevelReadCommitted // no gap locks or serialization failures
+	}
+	tx, err := d.db.BeginTx(ctx, &options)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := f(ctx, tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+// micros scans microseconds since 1970 into a time. 0 is the zero time.
+type micros struct{ time *time.Time }
+
+// Scan implements sql.Scanner.
+func (m micros) Scan(value any) error {
+	var n sql.NullInt64
+	err := n.Scan(value)
+	if n.Int64 != 0 {
+		*m.time = time.UnixMicro(n.Int64).UTC()
+	}
+	return err
+}
+
+// storable shortens s and replaces the bytes that a text column rejects.
+func storable(s string, limit int) string {
+	return strings.ToValidUTF8(strings.ReplaceAll(s[:min(len(s), limit)], "\x00", "?"), "?")
+}
+
+// selectRows scans each row of a query into the columns of a new T.
+func selectRows[T any](ctx context.Context, d *database, columns func(*T) []any, query string, args ...any) ([]T, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	rows, err := d.db.QueryContext(ctx, d.render(query), args...)
+	if err != nil {
+		return nil, err
+	}
+	return sqldb.Collect(rows, columns)
+}
+
+func onlyRow[T any](rows []T, err error) (row T, _ error) {
+	if err != nil {
+		return row, err
+	}
+	if len(rows) == 0 {
+		return row, sql.ErrNoRows
+	}
+	return rows[0], nil
+}
+
+// execAlone runs a statement in its own transaction.
+func (d *database) execAlone(ctx context.Context, query string, args ...any) error {
+	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
+		_, err := d.exec(ctx, tx, query, args...)
+		return err
+	})
+}
+
+// inList appends values to args and returns their placeholders. It pads the list
+// to a power of two, because drivers keep a prepared statement for each length.
+func inList(args *[]any, values []string) string {
+	if len(values) == 0 {
+		return `(null)`
+	}
+	n := 0
+	for ; n < len(values) || n&(n-1) != 0; n++ {
+		*args = append(*args, storable(values[min(n, len(values)-1)], MaxName))
+	}
+	return `(?` + strings.Repeat(`, ?`, n-1) + `)`
+}
+
+func microsOrZero(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMicro()
+}
+
+// Clock returns the time by the database's clock. It needs no tables.
+func (d *database) Clock(ctx context.Context) (now time.Time, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err = d.db.QueryRowContext(ctx, d.render(`select {now}`)).Scan(micros{&now})
+	return now, err
+}
