@@ -139,6 +139,9 @@ func (s storm) faults(d *dice) (before, after memstore.Fault) {
 // tune makes the relays of a storm quick to despair.
 func (s storm) tune(c *Config) {
 	c.MaxRecords = s.MaxRecords
+	if s.Seed%2 == 1 {
+		c.Store = &advancingStore{Store: c.Store.(*memstore.Store), declineEvery: 3}
+	}
 	c.Destinations[0].Breakers = chaosBreakers(s.breakers)
 	dest := &c.Destinations[0]
 	dest.PublishTimeout = 3 * time.Second

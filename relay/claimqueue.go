@@ -143,6 +143,11 @@ func (q *claimQueue) hasDueRoom() bool { return q.due == nil }
 // canStartFresh reports whether a new Fresh claim could start before any claim is settled.
 func (q *claimQueue) canStartFresh() bool { return len(q.fresh) < q.limit-1 && !q.hasExclusive() }
 
+// canAdvance reports whether a commit could start a Fresh claim that has not been fetched yet.
+func (q *claimQueue) canAdvance(c *commit) bool {
+	return len(q.fresh)-len(c.first) < q.limit-1 && !slices.ContainsFunc(q.all(), func(cl *activeClaim) bool { return cl.stage < stageStarted })
+}
+
 // compatible reports whether a claim may start concurrently with the claims that have
 // started, and with those that start in the same commit.
 func (q *claimQueue) compatible(cl *activeClaim, starting []*activeClaim) bool {

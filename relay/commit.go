@@ -14,6 +14,8 @@ type commit struct {
 	late   []*activeClaim // have outcomes of detached records; params.Settle ends with these
 	starts []*activeClaim
 	events int // records in first
+	// advancing reports that it is part of a fetch, whose claim it may start.
+	advancing bool
 
 	// Set by storeClient.
 	err   error
@@ -43,10 +45,15 @@ func (c *commit) addStart(cl *activeClaim) {
 	c.starts = append(c.starts, cl)
 }
 
+func (c *commit) empty() bool { return len(c.params.Settle)+len(c.params.Start) == 0 }
+
 // routine reports whether a commit only records the delivery of a few new events. No key or
 // retry waits for such a commit, and a crash before it causes few duplicates.
-func (c *commit) routine() bool {
-	return c.events <= maxRoutineEvents && len(c.late) == 0 && !slices.ContainsFunc(c.first, func(cl *activeClaim) bool {
+func (c *commit) routine() bool { return c.events <= maxRoutineEvents && c.onlyDeliveries() }
+
+// onlyDeliveries reports whether all settlements are of new events that were delivered.
+func (c *commit) onlyDeliveries() bool {
+	return len(c.late) == 0 && !slices.ContainsFunc(c.first, func(cl *activeClaim) bool {
 		return cl.mixed || cl.claim.Kind == store.Due || cl.claim.NextDue > 0 || cl.claim.Redelivery || cl.exclusive()
 	})
 }
@@ -74,14 +81,16 @@ type commitSchedule struct {
 
 func (s *commitSchedule) busy() bool { return s.current != nil }
 
-// starting reports whether the commit in progress starts a claim.
-func (s *commitSchedule) starting() bool { return s.busy() && len(s.current.starts) > 0 }
+// starting reports whether the commit in progress may start a claim.
+func (s *commitSchedule) starting() bool {
+	return s.busy() && (len(s.current.starts) > 0 || s.current.advancing)
+}
 
 // ready reports whether a commit should begin now. A commit that starts nothing waits until
 // retryAt, which is at most maxWait after it first became possible.
 func (s *commitSchedule) ready(c *commit, maxWait, now time.Duration) (ok bool, retryAt time.Duration) {
 	switch {
-	case len(c.params.Settle)+len(c.params.Start) == 0:
+	case c.empty():
 		s.lingering = false
 		return false, 0
 	case len(c.starts) > 0 || maxWait == 0:
@@ -102,10 +111,7 @@ func (s *commitSchedule) expectsStart() bool { return s.steady }
 func (s *commitSchedule) begin(c *commit, now time.Duration) {
 	s.current, s.lingering = c, false
 	if len(c.starts) > 0 && c.starts[0].claim.Kind == store.Fresh {
-		s.steady, s.lastStart = s.lastStart != 0 && now-s.lastStart <= lingerSteady, now
-		if c.starts[len(c.starts)-1].claim.More { // the next claim is no new arrival
-			s.lastStart = 0
-		}
+		s.freshStarted(c.starts[len(c.starts)-1].claim, now)
 	}
 	for _, cl := range c.first {
 		cl.stage = stageSettling
@@ -115,6 +121,14 @@ func (s *commitSchedule) begin(c *commit, now time.Duration) {
 	}
 	for _, cl := range c.starts {
 		cl.stage = stageStarting
+	}
+}
+
+// freshStarted records the start of a Fresh claim.
+func (s *commitSchedule) freshStarted(c *store.Claim, now time.Duration) {
+	s.steady, s.lastStart = s.lastStart != 0 && now-s.lastStart <= lingerSteady, now
+	if c.More { // the next claim is no new arrival
+		s.lastStart = 0
 	}
 }
 

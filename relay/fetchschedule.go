@@ -13,11 +13,14 @@ type fetch struct {
 	share       share
 	settlements int  // fetchSchedule.settlements when it began
 	tentative   bool // see store.ClaimParams
+	// commit is set if the same call also commits these settlements; see store.Advancer.
+	commit *commit
 
 	// Set by storeClient.
-	claim *store.Claim
-	err   error
-	took  time.Duration
+	claim   *store.Claim
+	err     error
+	took    time.Duration
+	started bool // commit has started the claim
 }
 
 // fetchSchedule decides when a worker asks the store for a claim, and for which kind:
@@ -38,6 +41,7 @@ type fetchSchedule struct {
 	dueEmpty   bool // the last fetch was Due and found nothing
 	overBudget bool // the budget has refused a fetch since the last Fresh one
 	recovering bool // more crash-recovery batches follow
+	steady     bool // Claim.Steady of the last Fresh fetch
 }
 
 // kindSchedule is the state of one kind of claim. One kind can fail alone, for example
@@ -150,6 +154,7 @@ func (s *fetchSchedule) failed(f *fetch, now time.Duration) {
 	k := &s.kinds[f.kind]
 	k.wanted, k.retryAt = true, now+jitter(doubled(50*time.Millisecond, 5*time.Second, k.failures))
 	k.failures++
+	s.steady = false
 }
 
 // succeeded schedules the next fetch. It reports whether this one ended a series of errors.
@@ -169,7 +174,7 @@ func (s *fetchSchedule) succeeded(f *fetch, now time.Duration) (recovered bool) 
 		s.requestDueBy(now + delay)
 		return recovered
 	}
-	s.recovering = c.Exclusive && c.More
+	s.recovering, s.steady = c.Exclusive && c.More, c.Steady
 	if len(c.Records) == 0 && c.NextDue > 0 { // no settlement will request it
 		s.request(store.Due)
 	}

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -65,13 +66,13 @@ func (m *mailbox) sendCommand(c command) {
 	m.waker.signal()
 }
 
-// sendFetch delivers a completed fetch. It returns false if the mailbox is closed;
+// sendFetch delivers a completed fetch, with its commit if it has one. It returns false if the mailbox is closed;
 // the sender must then release the fetch's share of the budget.
 func (m *mailbox) sendFetch(f *fetch) bool {
 	m.mu.Lock()
 	open := !m.closed
 	if open {
-		m.pending.fetch = f
+		m.pending.fetch, m.pending.commit = f, cmp.Or(f.commit, m.pending.commit)
 	}
 	m.mu.Unlock()
 	m.waker.signal()

@@ -12,10 +12,11 @@ import (
 
 // storeClient runs a worker's store calls in the background and sends the results to its mailbox.
 type storeClient struct {
-	relay   *Relay
-	dest    *destination
-	session store.Session
-	mailbox *mailbox
+	relay    *Relay
+	dest     *destination
+	session  store.Session
+	advancer store.Advancer // session, or nil
+	mailbox  *mailbox
 
 	fetcher, committer callRunner
 
@@ -38,13 +39,41 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 	s.fetcher.run(&s.relay.storeCalls, func() {
 		began := s.relay.now()
 		callCtx, cancel := context.WithTimeout(ctx, cfg.LeaseTTL)
-		f.claim, f.err = s.session.Claim(callCtx, params)
+		if f.commit == nil {
+			f.claim, f.err = s.session.Claim(callCtx, params)
+		} else {
+			s.advance(ctx, callCtx, f, params)
+			f.commit.took = s.relay.now() - began
+		}
 		cancel()
 		f.took = s.relay.now() - began
 		if !s.mailbox.sendFetch(f) {
 			s.dest.budget.release(f.share)
 		}
 	})
+}
+
+// advance runs a fetch and its commit, in one call if the store can. The fetch ends with fetchCtx.
+func (s *storeClient) advance(ctx, fetchCtx context.Context, f *fetch, params store.ClaimParams) {
+	rest := f.commit.params
+	f.claim, f.err = s.advancer.Advance(fetchCtx, params, rest.Settle)
+	switch {
+	case errors.Is(f.err, store.ErrFenced):
+		f.commit.err = f.err
+		return
+	case f.err != nil:
+	case f.claim != nil:
+		f.started = true
+		return
+	default:
+		f.claim, f.err = s.session.Claim(fetchCtx, params)
+		if f.started = f.err == nil && f.claim.Steady && len(f.claim.Records) > 0; f.started {
+			rest.Start = []*store.Claim{f.claim}
+		}
+	}
+	if len(rest.Settle) > 0 || f.started {
+		f.commit.err = s.commit(ctx, rest)
+	}
 }
 
 // startCommit first publishes the commit's dead letters, under sendCtx.

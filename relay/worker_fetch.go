@@ -24,9 +24,26 @@ func (w *worker) fetch() {
 	}
 	kind, ok, retryAt := w.fetches.next(now, w.claims.hasFreshRoom(), w.claims.hasDueRoom())
 	w.alarm.set(retryAt)
-	if ok {
+	if ok && !(w.prefersAdvance(kind) && w.commits.busy()) { // its start would wait for that commit too
 		w.startFetch(kind)
 	}
+}
+
+// prefersAdvance reports whether a fetch should be combined with a commit.
+func (w *worker) prefersAdvance(kind store.Kind) bool {
+	return kind == store.Fresh && w.fetches.steady && w.store.advancer != nil && !w.late.reconciling()
+}
+
+// beginAdvance returns the commit for a combined call, or nil if the claims need a separate one.
+func (w *worker) beginAdvance() *commit {
+	w.keys.returnBlocked(w.claims.all())
+	c := w.newCommit()
+	if !c.onlyDeliveries() || !w.claims.canAdvance(c) {
+		return nil
+	}
+	c.advancing = true
+	w.commits.begin(c, w.relay.now())
+	return c
 }
 
 // startFetch reports whether the budget allowed the fetch.
@@ -38,6 +55,9 @@ func (w *worker) startFetch(kind store.Kind) bool {
 	}
 	f := w.fetches.begin(kind, reserved)
 	f.tentative = !w.late.reconciling() // a reconciliation does not forget claims
+	if w.prefersAdvance(kind) {
+		f.commit = w.beginAdvance()
+	}
 	w.store.startFetch(w.ctx, f, w.lease)
 	return true
 }
@@ -76,5 +96,10 @@ func (w *worker) finishFetch(f *fetch) {
 		return
 	}
 	w.dest.claimed.Add(int64(used.records))
-	w.claims.add(c, f.seq, used).probesAtFetch = w.probes.count
+	cl := w.claims.add(c, f.seq, used)
+	cl.probesAtFetch = w.probes.count
+	if f.started {
+		f.commit.addStart(cl)
+		w.commits.freshStarted(c, r.now())
+	}
 }

@@ -15,8 +15,7 @@ func (w *worker) settle() {
 		w.leaveGateQueue()
 		return
 	}
-	c := &commit{params: store.CommitParams{Lease: w.lease}}
-	w.claims.addSettlements(c)
+	c := w.newCommit()
 	w.addStarts(c)
 	now := w.relay.now()
 	ok, retryAt := w.commits.ready(c, w.maxLinger(c), now)
@@ -25,6 +24,13 @@ func (w *worker) settle() {
 		w.commits.begin(c, now)
 		w.store.startCommit(w.ctx, w.sendCtx, c)
 	}
+}
+
+// newCommit returns a commit with everything that can be settled.
+func (w *worker) newCommit() *commit {
+	c := &commit{params: store.CommitParams{Lease: w.lease}}
+	w.claims.addSettlements(c)
+	return c
 }
 
 func (w *worker) addStarts(c *commit) {
@@ -59,7 +65,7 @@ func (w *worker) finishCommit(c *commit) {
 		}
 		return
 	}
-	if hook := w.relay.cfg.Hooks.Settle; hook != nil {
+	if hook := w.relay.cfg.Hooks.Settle; hook != nil && !c.empty() {
 		hook(w.dest.Name, c.events, c.took)
 	}
 	for _, cl := range c.starts {

@@ -288,6 +288,10 @@ type Claim struct {
 	// again once some of that is settled.
 	Waits bool
 
+	// Steady reports that the lease has caught up, so that its next Fresh claim
+	// should use Advancer. The claim is neither Exclusive nor tentative.
+	Steady bool
+
 	// Driver is the driver's own.
 	Driver any
 }
