@@ -117,21 +117,26 @@ func (p *plan) leaseArguments(l *fence, deliveries []deliverylog.Record) ([]any,
 }
 
 // leaseSQL writes the position, the open pages and the journal. It returns a row unless it is fenced.
-var leaseSQL = leaseWrites + `
+var leaseSQL = `with ` + leaseWrites("$10", "") + `
 	select from l`
 
-var leaseWrites = `
-	with l as (
+// ownedSQL is the condition on the row of a lease for which leaseArguments are valid.
+var ownedSQL = `lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5 and ` + sameRun("$13")
+
+// leaseWrites returns WITH queries. open is the expression for that column, and condition is appended to ownedSQL.
+func leaseWrites(open, condition string) string {
+	return `
+	l as (
 		update outbox_leases set writes = writes + 1, base = $4::pg_snapshot, target = $5::pg_snapshot,
-			at = $6, top = $7, hi = $8, page = greatest(page, $9), open = $10,
+			at = $6, top = $7, hi = $8, page = greatest(page, $9), open = ` + open + `,
 			expires_at = clock_timestamp() + $11 * interval '1 microsecond'
-		where lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5
-		  and ` + sameRun("$13") + `
+		where ` + ownedSQL + condition + `
 		returning lease, lanes, destination, epoch, owner),
 	j as (
 		insert into outbox_journal (destination, lease, lanes, epoch, relay, kind, from_id, to_id, records, published, receipts)
 		select l.destination, l.lease, l.lanes, l.epoch, l.owner, r.kind, r."from", r."to", r.records, r.published, r.receipts
 		from l, json_to_recordset($12) as r(kind text, "from" bigint, "to" bigint, records int, published int, receipts json))`
+}
 
 // named selects the delivery state rows with the IDs $5, as x. It is a join, because many rows can
 // appear before the table is analyzed, and the planner would then compare each with the whole array.

@@ -12,13 +12,15 @@ var _ store.DeliveryRecorder = (*Store)(nil)
 
 // recordingLeaseSQL is leaseSQL that also writes the delivery records in $14. A commit
 // therefore needs no additional statement for them.
-var recordingLeaseSQL = leaseWrites + `,
+var recordingLeaseSQL = `with ` + leaseWrites("$10", "") + deliveryWrites + `
+	select from l`
+
+const deliveryWrites = `,
 	d as (
 		insert into outbox_deliveries (` + deliverylog.Columns + `)
 		select '', r.first_id, r.nonce, r.last_id, '', l.destination, r.marks, 0, 0, coalesce(l.owner, ''),
 			(extract(epoch from clock_timestamp()) * 1000000)::bigint
-		from l, json_to_recordset($14) as r(first_id bigint, nonce bigint, last_id bigint, marks text))
-	select from l`
+		from l, json_to_recordset($14) as r(first_id bigint, nonce bigint, last_id bigint, marks text))`
 
 // DeliveryRecords implements store.DeliveryRecorder.
 func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) (records [][]store.DeliveryRecord, err error) {

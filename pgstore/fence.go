@@ -27,6 +27,7 @@ type fence struct {
 	writing sync.Mutex // serializes the writes of the lease
 	writes  storekit.WriteTracker
 	moving  atomic.Bool // the pending write changes what the lease reads next
+	stored  unsettled   // the open pages that readBack has last found
 }
 
 // resolve determines the result of an ambiguous write. The caller holds writing, and calls it
@@ -48,7 +49,8 @@ func (l *fence) readBack(ctx context.Context) (count, epoch int64, err error) {
 	if err != nil {
 		return 0, 0, fmt.Errorf("pgstore: fence an unconfirmed write to lease %d: %w", l.ID, err)
 	}
-	err = l.db.pool.QueryRow(ctx, `select writes, epoch from outbox_leases where lease = $1`, l.ID).Scan(&count, &epoch)
+	l.stored = unsettled{}
+	err = l.db.pool.QueryRow(ctx, `select writes, epoch, open from outbox_leases where lease = $1`, l.ID).Scan(&count, &epoch, &l.stored)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return 0, 0, store.ErrFenced // merged into another lease, or retired
 	}
@@ -58,7 +60,7 @@ func (l *fence) readBack(ctx context.Context) (count, epoch int64, err error) {
 	return count, epoch, nil
 }
 
-// resolveMove must precede a read, which depends on the result of an ambiguous move.
+// resolveMove must precede a read, which depends on the result of an ambiguous move or Advance.
 func (l *fence) resolveMove(ctx context.Context) error {
 	if !l.moving.Load() {
 		return nil

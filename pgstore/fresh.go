@@ -12,14 +12,8 @@ import (
 // Claim implements store.Session.
 func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (_ *store.Claim, err error) {
 	defer ses.db.explain(&err)
-	l := ses.leases.Get(p.Lease)
-	if l == nil {
-		return nil, store.ErrFenced
-	}
-	if p.MaxRecords <= 0 || p.MaxBytes <= 0 {
-		return nil, fmt.Errorf("pgstore: ClaimParams.MaxRecords and MaxBytes are required")
-	}
-	if err := l.resolveMove(ctx); err != nil {
+	l, err := ses.leaseFor(ctx, p)
+	if err != nil {
 		return nil, err
 	}
 	claim := l.claimFresh
@@ -33,6 +27,18 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (_ *store.Cl
 		}
 	}
 	return nil, errReadAgain
+}
+
+// leaseFor returns the lease of a claim, ready to be read.
+func (ses *session) leaseFor(ctx context.Context, p store.ClaimParams) (*lease, error) {
+	l := ses.leases.Get(p.Lease)
+	if l == nil {
+		return nil, store.ErrFenced
+	}
+	if p.MaxRecords <= 0 || p.MaxBytes <= 0 {
+		return nil, fmt.Errorf("pgstore: ClaimParams.MaxRecords and MaxBytes are required")
+	}
+	return l, l.resolveMove(ctx)
 }
 
 // Forget implements store.Session.
@@ -58,21 +64,25 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*store.Cla
 			return nil, err
 		}
 		if len(c.Records) > 0 || c.Driver == nil {
-			return l.announceDrains(c), nil
+			return l.addHints(c, p), nil
 		}
 		if err := l.flush(ctx, l.claims.firstIsEmpty); err != nil {
 			return nil, err
 		}
 	}
-	return l.announceDrains(&store.Claim{Lease: l.Lease, More: true}), nil
+	return l.addHints(&store.Claim{Lease: l.Lease, More: true}, p), nil
 }
 
-// announceDrains asks the relay for a Due claim if Fresh claims have skipped events that it can take.
-func (l *lease) announceDrains(c *store.Claim) *store.Claim {
+// addHints tells the relay and the poller what should follow a Fresh claim.
+func (l *lease) addHints(c *store.Claim, p store.ClaimParams) *store.Claim {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.keys.drainable {
 		c.NextDue, l.keys.drainable = dueNow, false
+	}
+	c.Steady = !c.More && !c.Waits && l.steady(p.MaxExceptions)
+	if len(c.Records) == 0 {
+		l.log.exhausted.Store(true)
 	}
 	return c
 }

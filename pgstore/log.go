@@ -17,6 +17,7 @@ type eventLog struct {
 	db          *database
 	fingerprint atomic.Int64 // of partitions that are known to cover all IDs
 	spare       chan []row   // see takeBatch
+	exhausted   atomic.Bool  // a claim has found nothing since the poller's last step
 	// scanLimit is the number of rows that one statement examines at most, including those of other lanes.
 	scanLimit int64
 }

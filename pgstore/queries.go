@@ -8,6 +8,7 @@ import (
 // statements are the store's queries in the form that fits the payload's type.
 // $1 is always the lanes' mask in those that read events.
 type statements struct {
+	steady string // see steadySQL
 	fresh  string // rows of transactions not begun in base, for a small window
 	late   string // rows of transactions open in base, for a small window
 	many   string // how many rows of other lanes, too, the next two would go over, up to reach
@@ -67,7 +68,8 @@ func newStatements(payload string) statements {
 			order by e.id limit $7`
 	}
 	return statements{
-		size: size,
+		size:   size,
+		steady: steadySQL(cols),
 		// A row that was written with the id of a transaction yet to come, as
 		// one copied from elsewhere may be, would be new at every look.
 		fresh: `select ` + cols + ` from (

@@ -11,7 +11,7 @@ import (
 // interval between BusyPoll and IdlePoll that follows the arrival rate. It reads no table, and
 // ignores transactions that cannot have inserted an event.
 func (s *Store) Watch(ctx context.Context, notify func()) error {
-	p := &poller{db: s.database, notify: notify, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
+	p := &poller{db: s.database, log: s.log, notify: notify, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
 	p.poll(ctx)
 	if s.cfg.Doorbell {
 		return doorbell{p}.watch(ctx)
@@ -30,19 +30,23 @@ func (p *poller) run(ctx context.Context) error {
 // poller runs the queries of Watch.
 type poller struct {
 	db      *database
+	log     *eventLog
 	notify  func()
 	pacer   storekit.PollPacer
 	commits commitDetector
-	skips   int // steps that may still signal without a query
+	steps   int // until the next query, or 0 unless events arrive steadily
 	failed  bool
 }
 
-// maxSkippedPolls is the number of consecutive steps that signal new events without a query.
-const maxSkippedPolls = 7
+// steadySteps is the number of steps per query while events arrive steadily.
+const steadySteps = 16
 
 // wait sleeps until the next step is due, or ctx ends.
 func (p *poller) wait(ctx context.Context) error {
 	interval := p.pacer.Interval()
+	if delay, steady := p.pacer.SteadyInterval(); steady && p.steps > 0 {
+		interval = max(interval, delay*2/3) // spans more than one event, so that few claims are empty
+	}
 	if p.failed {
 		interval = p.db.cfg.IdlePoll
 	}
@@ -53,14 +57,15 @@ func (p *poller) wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// step signals new events. At a high commit rate the leases' reads serve as the poll, and
+// step signals new events. While they arrive steadily, the leases' reads serve as the poll, and
 // only an occasional query measures the rate.
 func (p *poller) step(ctx context.Context) {
-	if p.skips > 0 {
-		p.skips--
+	if exhausted := p.log.exhausted.Swap(false); p.steps > 1 && !exhausted {
+		p.steps--
 		p.notify()
 		return
 	}
+	p.steps = 0
 	p.poll(ctx)
 }
 
@@ -77,8 +82,8 @@ func (p *poller) poll(ctx context.Context) (advanced bool) {
 		p.notify()
 	}
 	p.observe(arrivals)
-	if committed && p.pacer.Saturated() { // a bulk insert also advances the sequence, but has nothing to read yet
-		p.skips = maxSkippedPolls
+	if _, steady := p.pacer.SteadyInterval(); committed && steady { // a bulk insert also advances the sequence, but has nothing to read yet
+		p.steps = steadySteps
 	}
 	return arrivals > 0
 }

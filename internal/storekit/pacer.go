@@ -60,6 +60,3 @@ func (p *PollPacer) SteadyInterval() (delay time.Duration, steady bool) {
 
 // Silence returns the time since an event arrived.
 func (p *PollPacer) Silence() time.Duration { return p.silence }
-
-// Saturated reports whether events arrive so often that almost every poll finds one.
-func (p *PollPacer) Saturated() bool { return p.gap > 0 && 2*max(p.gap, p.silence) <= p.busy }

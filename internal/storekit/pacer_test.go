@@ -20,28 +20,27 @@ func TestPollPacer(t *testing.T) {
 	for _, c := range []struct {
 		name               string
 		gap, silence, want time.Duration
-		saturated          bool
 	}{
-		{"2,000 events per second", ms / 2, 0, 2 * ms, true},
-		{"125 events per second", 8 * ms, 0, 4 * ms, false},
-		{"just after a rare event", time.Hour, 0, 10 * ms, false},
-		{"a pause after a burst", ms / 2, 200 * ms, 20 * ms, false},
-		{"idle", 8 * ms, time.Hour, 100 * ms, false},
+		{"2,000 events per second", ms / 2, 0, 2 * ms},
+		{"125 events per second", 8 * ms, 0, 4 * ms},
+		{"just after a rare event", time.Hour, 0, 10 * ms},
+		{"a pause after a burst", ms / 2, 200 * ms, 20 * ms},
+		{"idle", 8 * ms, time.Hour, 100 * ms},
 	} {
 		p, now := pacedAt(c.gap)
 		p.Observe(now.Add(c.silence), 0)
-		if got := p.Interval().Round(time.Microsecond); got != c.want || p.Saturated() != c.saturated || p.Silence() != c.silence {
-			t.Errorf("%s: interval %v, saturated %t, silence %v; want %v, %t, %v",
-				c.name, got, p.Saturated(), p.Silence(), c.want, c.saturated, c.silence)
+		if got := p.Interval().Round(time.Microsecond); got != c.want || p.Silence() != c.silence {
+			t.Errorf("%s: interval %v, silence %v; want %v, %v",
+				c.name, got, p.Silence(), c.want, c.silence)
 		}
 	}
 }
 
-func TestPollPacerStartsBusyButNotSaturated(t *testing.T) {
+func TestPollPacerStartsBusyButNotSteady(t *testing.T) {
 	p := NewPollPacer(2*time.Millisecond, time.Second)
 	p.Observe(time.Unix(1, 0), 0)
-	if p.Interval() != 2*time.Millisecond || p.Saturated() {
-		t.Errorf("interval %v, saturated %t", p.Interval(), p.Saturated())
+	if _, steady := p.SteadyInterval(); p.Interval() != 2*time.Millisecond || steady {
+		t.Errorf("interval %v, steady %t", p.Interval(), steady)
 	}
 }
 
