@@ -48,7 +48,7 @@ func (s TermSession) Acquire(ctx context.Context, p store.AcquireParams) (leases
 
 // Release implements store.Session.
 func (s TermSession) Release(ctx context.Context, l store.Lease, keep store.LaneSet) (kept store.Lease, err error) {
-	err = s.underLease(ctx, l, func(ctx context.Context) error {
+	err = s.UnderLease(ctx, l, func(ctx context.Context) error {
 		kept, err = s.Session.Release(ctx, l, keep)
 		return err
 	})
@@ -69,7 +69,7 @@ func (s TermSession) Merge(ctx context.Context, a, b store.Lease) (merged store.
 
 // Claim implements store.Session.
 func (s TermSession) Claim(ctx context.Context, p store.ClaimParams) (c *store.Claim, err error) {
-	err = s.underLease(ctx, p.Lease, func(ctx context.Context) error {
+	err = s.UnderLease(ctx, p.Lease, func(ctx context.Context) error {
 		c, err = s.Session.Claim(ctx, p)
 		return err
 	})
@@ -78,10 +78,11 @@ func (s TermSession) Claim(ctx context.Context, p store.ClaimParams) (c *store.C
 
 // Commit implements store.Session.
 func (s TermSession) Commit(ctx context.Context, p store.CommitParams) error {
-	return s.underLease(ctx, p.Lease, func(ctx context.Context) error { return s.Session.Commit(ctx, p) })
+	return s.UnderLease(ctx, p.Lease, func(ctx context.Context) error { return s.Session.Commit(ctx, p) })
 }
 
-func (s TermSession) underLease(ctx context.Context, l store.Lease, f func(context.Context) error) error {
+// UnderLease runs a further call of the session within the term.
+func (s TermSession) UnderLease(ctx context.Context, l store.Lease, f func(context.Context) error) error {
 	err := s.Term.Run(ctx, f)
 	if errors.Is(err, store.ErrFenced) {
 		s.Drop(l)

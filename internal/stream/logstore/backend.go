@@ -81,6 +81,8 @@ type Order interface {
 	// Refresh is Advance for a lease that has read all of View. While the order is watched, it can
 	// leave events for the watcher to announce.
 	Refresh(ctx context.Context) (myorder.View, error)
+	// PollWith gives positions to one batch of events, and passes their content to prefetch.
+	PollWith(ctx context.Context, prefetch myorder.Prefetch) (myorder.Progress, error)
 	// Watched reports whether a watcher advances the order and notifies the relay.
 	Watched() bool
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
+	"github.com/outrider-dev/outrider/internal/stream/myorder"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -34,6 +35,11 @@ func (ses *session) Commit(ctx context.Context, p store.CommitParams) error {
 // commit writes p. repeatable is the call that the relay repeats after an ambiguous result; it is
 // empty for a commit that the lease makes itself. The caller holds writing.
 func (l *lease) commit(ctx context.Context, p, repeatable store.CommitParams) error {
+	return l.commitWith(ctx, p, repeatable, nil)
+}
+
+// commitWith is commit that also runs a statement of the sequencer, unless that is nil.
+func (l *lease) commitWith(ctx context.Context, p, repeatable store.CommitParams, order *myorder.Statement) error {
 	l.mu.Lock()
 	changes := newPlan(l)
 	err := changes.build(p)
@@ -51,6 +57,9 @@ func (l *lease) commit(ctx context.Context, p, repeatable store.CommitParams) er
 		return l.write(ctx, &storekit.Write{Params: repeatable, Apply: changes.apply}, func(t *tx) error {
 			err := l.update(t, `, base = ?, page = {greatest}(page, ?), open = ?, expires_at = ?`,
 				changes.done, page, string(open), t.after(l.ses.params.TTL))
+			if err == nil && order != nil {
+				err = t.in.Require(order.SQL, order.Args...)
+			}
 			if err != nil {
 				return err
 			}

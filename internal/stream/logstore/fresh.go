@@ -79,12 +79,19 @@ func (ses *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Clai
 	if c == nil {
 		c = &store.Claim{Lease: l.Lease, Kind: store.Fresh, More: more}
 	}
+	return l.addHints(c, p), nil
+}
+
+// addHints tells the relay and the watcher what should follow a Fresh claim.
+func (l *lease) addHints(c *store.Claim, p store.ClaimParams) *store.Claim {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.drainable {
 		c.NextDue, l.drainable = time.Nanosecond, false // 0 would mean never
 	}
-	return c, nil
+	c.Steady = !c.More && !c.Waits && l.steady(p)
+	l.ses.st.leasePolls.Store(c.Steady)
+	return c
 }
 
 // claimFresh reads the next page. The claim is nil if the page has nothing to send.
@@ -93,10 +100,11 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (c *store.C
 	l.mu.Lock()
 	unflushed := len(l.open) > 0 && l.open[0].empty()
 	l.mu.Unlock()
-	if unflushed {
+	if unflushed || l.unresolved {
 		if err := l.flush(ctx); err != nil {
 			return nil, false, err
 		}
+		l.unresolved = false
 	}
 	if full, err := l.full(ctx, p.MaxExceptions); err != nil {
 		return nil, false, err

@@ -14,6 +14,8 @@ type lease struct {
 	fence
 	ses       *session
 	converted bool // the row layout served its destination before the conversion
+	// unresolved reports that an ambiguous Advance may have started a page. Only claims use it.
+	unresolved bool
 
 	// mu guards the fields below. It is never held during a query.
 	mu    sync.Mutex

@@ -21,11 +21,18 @@ const (
 // Prefetch returns a receiver for one poll of MySQL's sequencer, or nil if it would not pay. The
 // leases then claim those events without a query.
 func (s *Store) Prefetch() myorder.Prefetch {
-	log, ok := s.log.(*sequencedLog)
-	if !ok || s.number.Load() == 0 || log.eventSize.Load() > minInline {
+	if log := s.prefetchLog(); log != nil {
+		return &prefetch{log: log}
+	}
+	return nil
+}
+
+func (db *database) prefetchLog() *sequencedLog {
+	log, ok := db.log.(*sequencedLog)
+	if !ok || db.number.Load() == 0 || log.eventSize.Load() > minInline {
 		return nil
 	}
-	return &prefetch{log: log}
+	return log
 }
 
 // prefetch implements myorder.Prefetch.
@@ -49,7 +56,8 @@ func (p *prefetch) Scan(rows *sql.Rows, first []any) (id, createdAt int64, err e
 	return r.id, r.created.UnixMicro(), err
 }
 
-func (p *prefetch) Sequenced(after, upTo int64) {
+// keep discards the rows outside (after, upTo], and sets the positions of the others.
+func (p *prefetch) keep(after, upTo int64) recentBatch {
 	b := recentBatch{after: after, upTo: upTo, rows: p.rows[:0], readAt: p.log.db.backend.Elapsed()}
 	for _, r := range p.rows {
 		if r.id > after>>myorder.Shift && r.id <= upTo>>myorder.Shift {
@@ -57,6 +65,12 @@ func (p *prefetch) Sequenced(after, upTo int64) {
 			b.rows, b.bytes = append(b.rows, r), b.bytes+r.size
 		}
 	}
+	p.rows = b.rows
+	return b
+}
+
+func (p *prefetch) Sequenced(after, upTo int64) {
+	b := p.keep(after, upTo)
 	if len(b.rows) > 0 {
 		p.log.eventSize.Store(int64(max(1, b.bytes/len(b.rows))))
 	}
@@ -114,10 +128,15 @@ func (e *recentEvents) read(after, upTo int64, limit int, rows []row, now time.D
 	for _, b := range e.batches {
 		for i := 0; b.upTo > after && i < len(b.rows) && len(rows) < limit; i++ {
 			if r := b.rows[i]; r.pos > after && r.pos <= upTo {
-				r.rec.Payload, r.rec.Headers = slices.Clone(r.rec.Payload), maps.Clone(r.rec.Headers)
-				rows = append(rows, r)
+				rows = append(rows, r.clone())
 			}
 		}
 	}
 	return rows, true
+}
+
+// clone returns a copy that a sink can change.
+func (r row) clone() row {
+	r.rec.Payload, r.rec.Headers = slices.Clone(r.rec.Payload), maps.Clone(r.rec.Headers)
+	return r
 }

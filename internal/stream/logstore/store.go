@@ -7,6 +7,7 @@ package logstore
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -35,6 +36,7 @@ type Store struct {
 	*database
 	members     members
 	deliveryLog *deliverylog.Table
+	leasePolls  atomic.Bool // see LeasePolls
 }
 
 // New returns the Store of a database. The caller remains responsible for closing the database.

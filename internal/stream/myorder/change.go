@@ -12,8 +12,9 @@ import (
 
 // A change leads from one View to the next.
 type change struct {
-	from, to View
-	late     []int64 // IDs that take the positions after from.End
+	from, to  View
+	late      []int64   // IDs that take the positions after from.End
+	committer Committer // optional
 }
 
 func newChange(from View) *change {
@@ -127,13 +128,19 @@ var errConflict = errors.New("another relay changed the order")
 // single reports whether write runs only one statement.
 func (c *change) single() bool { return len(c.late) == 0 && slices.Equal(c.from.gaps, c.to.gaps) }
 
+// update returns the statement for outbox_stream, which matches no row after a conflict.
+func (c *change) update() Statement {
+	v := c.to
+	return Statement{`update outbox_stream set version = ?, token = ?, high = ?, end_position = ?, last_late = ?,
+			top_id = ?, top_at = ?, newest_at = ? where singleton = 1 and token = ?`,
+		[]any{v.version, v.token, v.High, v.End, v.LastLate, v.top.id, v.top.at, v.newestAt, c.from.token}}
+}
+
 // write records the change, or returns errConflict if the stored order is no longer c.from.
 func (c *change) write(t *sqldb.Tx) error {
-	v := c.to
 	matched, err := t.Expect(1, func() error {
-		_, err := t.Exec(`update outbox_stream set version = ?, token = ?, high = ?, end_position = ?, last_late = ?,
-			top_id = ?, top_at = ?, newest_at = ? where singleton = 1 and token = ?`,
-			v.version, v.token, v.High, v.End, v.LastLate, v.top.id, v.top.at, v.newestAt, c.from.token)
+		update := c.update()
+		_, err := t.Exec(update.SQL, update.Args...)
 		return err
 	})
 	if err != nil {

@@ -169,7 +169,13 @@ func (c *connection) reload(t *sqldb.Tx) error {
 // the next connection reads it from the database.
 func (c *connection) commit(t *sqldb.Tx, ch *change) (err error) {
 	if ch.single() {
-		err = ch.write(t)
+		var committed bool
+		if ch.committer != nil {
+			committed, err = ch.committer.Commit(t.Ctx, ch.from.End, ch.to.End, ch.update())
+		}
+		if !committed && err == nil {
+			err = ch.write(t)
+		}
 	} else if batch := t.DB.Record(t.Ctx, ch.write); batch == nil {
 		err = c.transact(t, ch.write)
 	} else if err = batch.SendOn(t.Ctx, c.conn); sqldb.IsMySQLError(err, codeFailedAssertion) {

@@ -111,6 +111,7 @@ func (c *connection) step(t *sqldb.Tx, patience int64, prefetch Prefetch) (p Pro
 		return p, err
 	}
 	ch := newChange(v)
+	ch.committer, _ = prefetch.(Committer)
 	why := ch.sequence(rows, bounds{closed: closed, patience: patience, maxCost: c.cfg.MaxGaps, credible: found.credible})
 	p, err = c.finish(t, ch, why, p)
 	if committed := c.current().token == ch.to.token; committed && prefetch != nil && len(ch.late) == 0 && why != atFullSlot {

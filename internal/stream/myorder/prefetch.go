@@ -1,6 +1,7 @@
 package myorder
 
 import (
+	"context"
 	"database/sql"
 	"fmt"
 
@@ -20,6 +21,14 @@ type Prefetch interface {
 	// Sequenced reports that the events in (after, upTo] are exactly the scanned rows whose ID, shifted
 	// by Shift, is in that range. It is not called if the poll assigned no position or a late one.
 	Sequenced(after, upTo int64)
+}
+
+// A Committer is a Prefetch that can record the new positions in a transaction of its own.
+type Committer interface {
+	Prefetch
+	// Commit precedes Sequenced, if the poll has changed no gap. The positions are valid only if update
+	// matches one row and is committed. If it returns false and no error, it has written nothing.
+	Commit(ctx context.Context, after, upTo int64, update Statement) (bool, error)
 }
 
 // readContent is connection.read with a Prefetch. It avoids a union, whose temporary table would

@@ -28,7 +28,8 @@ func (o *order) Refresh(ctx context.Context) (v myorder.View, err error) {
 }
 
 // Watch implements store.Watcher. Its polls are those of the sequencer, so new events already have
-// positions when the leases read them. The interval follows the arrival rate.
+// positions when the leases read them. Under a steady load, a single lease polls
+// instead. The interval follows the arrival rate.
 func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 	pacer := storekit.NewPollPacer(o.cfg.BusyPoll, o.cfg.IdlePoll)
 	var counted int32 // in watchers
@@ -36,7 +37,11 @@ func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 	announced := int64(-1)
 	var prefetch myorder.Prefetch
 	for wait := time.Duration(0); ctxtime.Sleep(ctx, wait); {
-		p, err := o.order.PollWith(ctx, prefetch)
+		var err error
+		p, delegated := myorder.Progress{End: o.order.End()}, prefetch != nil && o.Engine.LeasePolls()
+		if !delegated {
+			p, err = o.order.PollWith(ctx, prefetch)
+		}
 		prefetch = nil
 		if err != nil {
 			o.order.watchers.Add(-counted)
@@ -48,10 +53,10 @@ func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 		o.order.watchers.Add(1 - counted)
 		counted = 1
 		var arrivals int64
-		if p.End != announced {
-			if announced >= 0 {
-				arrivals = max(1, (p.End-announced)>>myorder.Shift)
-			}
+		if p.End != announced && announced >= 0 {
+			arrivals = max(1, (p.End-announced)>>myorder.Shift)
+		}
+		if p.End != announced || delegated {
 			announced = p.End
 			notify()
 		}
