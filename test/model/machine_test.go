@@ -110,6 +110,8 @@ func run(tb testing.TB, t *rapid.T, s *subject) {
 		"commit 3": m.commit,
 		"work":     m.workOn,
 		"work 2":   m.workOn,
+		"advance":  m.advanceLease,
+		"steady":   m.steadily,
 		"resolve":  m.resolve,
 		"forget":   m.forget,
 		"release":  m.release,

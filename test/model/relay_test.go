@@ -235,6 +235,11 @@ func (m *machine) claimOf(h *holding, p store.ClaimParams) *work {
 		m.refused(h, "claim", err)
 		return nil
 	}
+	return m.keep(h, c)
+}
+
+// keep adds a claim to the work of a lease, unless it is empty.
+func (m *machine) keep(h *holding, c *store.Claim) *work {
 	if len(c.Records) == 0 {
 		h.r.s.Forget(c)
 		return nil
@@ -244,7 +249,7 @@ func (m *machine) claimOf(h *holding, p store.ClaimParams) *work {
 	for k := range h.holds {
 		w.stops[k] = true
 	}
-	if p.Kind == store.Fresh {
+	if c.Kind == store.Fresh {
 		h.fresh = append(h.fresh, w)
 	} else {
 		h.due = append(h.due, w)
