@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -85,6 +86,20 @@ func runningTime(pid int) (time.Duration, error) {
 		}
 	}
 	return total, nil
+}
+
+// countWakeUps returns how often the threads of a process have slept.
+func countWakeUps(pid int) (total int) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
+	for _, file := range files {
+		status, _ := os.ReadFile(file) // empty if the thread has just exited
+		_, rest, _ := strings.Cut(string(status), "\nvoluntary_ctxt_switches:")
+		var n int
+		if _, err := fmt.Sscan(rest, &n); err == nil {
+			total += n
+		}
+	}
+	return total
 }
 
 // cpuMeter measures the CPU time of a publisher and of its database server.

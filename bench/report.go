@@ -26,6 +26,7 @@ const (
 	peakMiB    quantity = "peak MiB"
 	offered    quantity = "committed per s"
 	rowWrites  quantity = "row writes/event" // inserts, updates and deletes, as the server counts them
+	wakeUps    quantity = "wake-ups/event"   // of the publisher's threads
 
 	// The longest from a commit to its delivery.
 	waitKilled quantity = "its keys s"
@@ -33,7 +34,7 @@ const (
 )
 
 // order in which they are shown.
-var quantities = []quantity{perSecond, p50, p95, p99, longest, waitKilled, waitOthers, offered, cpuSeconds, serverCPU, totalCPU, peakMiB, rowWrites}
+var quantities = []quantity{perSecond, p50, p95, p99, longest, waitKilled, waitOthers, offered, cpuSeconds, serverCPU, totalCPU, wakeUps, peakMiB, rowWrites}
 
 func (q quantity) unit() string { return string(q)[strings.LastIndex(string(q), " ")+1:] }
 

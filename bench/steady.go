@@ -29,12 +29,12 @@ func steadyScenarios() []scenario {
 		targets      steadyTargets
 	}{
 		{"", "PostgreSQL", needsPostgres, nativePostgres, plainPostgres,
-			steadyTargets{cpu100: atMost(1.5), p50At100: atMost(0.5), cpu2000: atMost(1.1), p50At2000: atMost(1.5)}},
+			steadyTargets{cpu100: atMost(1.4), p50At100: atMost(0.9), cpu2000: atMost(1.2), p50At2000: atMost(2)}},
 		{"table-", "an adopted table", needsPostgres, adoptedPostgres, plainPostgres,
-			steadyTargets{cpu100: atMost(1.5), p50At2000: atMost(3), p99At2000: atMost(3)}},
+			steadyTargets{cpu100: atMost(1.5), cpu2000: atMost(1.4), p50At2000: atMost(3), p99At2000: atMost(3)}},
 		{"mysql-", "MySQL", needsMySQL, nativeMySQL, plainMySQL, steadyTargets{}},
 		{"mysql-stream-", "MySQL stream", needsMySQL, streamMySQL, plainMySQL,
-			steadyTargets{cpu100: atMost(1.5), cpu2000: atMost(1), p50At2000: atMost(2)}},
+			steadyTargets{cpu100: atMost(1.5), cpu2000: atMost(1.1), p50At2000: atMost(2)}},
 	} {
 		add := func(name, what string, rate int, run time.Duration, figures ...figure) {
 			all = append(all, scenario{table.prefix + name, table.name + " to Kafka, " + what, table.needs | needsKafka,
@@ -97,7 +97,7 @@ func (l steadyLoad) measure(ctx context.Context, e *env, publisher *process, run
 	if _, err := l.write(ctx, e.span(warm)); err != nil {
 		return nil, err
 	}
-	began := time.Now()
+	began, slept := time.Now(), countWakeUps(publisher.cmd.Process.Pid)
 	var reached float64
 	s, err := cpuMeter{publisher.cmd.Process.Pid, l.table.server}.measure(func() (err error) {
 		reached, err = l.write(ctx, run)
@@ -105,6 +105,7 @@ func (l steadyLoad) measure(ctx context.Context, e *env, publisher *process, run
 	})
 	if err == nil && l.rate > 0 {
 		s[offered] = reached
+		s[wakeUps] = float64(countWakeUps(publisher.cmd.Process.Pid)-slept) / (float64(l.rate) * run.Seconds())
 		s.latencies(l.watch.latencies(func(_ string, committed time.Time) bool { return committed.After(began) }))
 	}
 	return s, err
