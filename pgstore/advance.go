@@ -193,5 +193,5 @@ func advanceWrites(more, fingerprint, save string) string {
 	with read as materialized (
 		select nullif(current_setting('outrider.page', true), '')::jsonb as page where (` + fingerprintSQL + `) = ` + fingerprint + `),` +
 		leaseWrites(`coalesce(jsonb_insert($10::json::jsonb, '{open,-1}', `+found+`, true)::json, $10)`, ` and (`+save+` or exists `+found+`)`) + more + `
-	select (select page from read), exists (select from l), exists (select from outbox_leases where ` + ownedSQL + `)`
+	select (select page from read), exists (select from l), exists (select from l) or exists (select from outbox_leases where ` + ownedSQL + `)`
 }

@@ -20,7 +20,7 @@ type fetch struct {
 	claim   *store.Claim
 	err     error
 	took    time.Duration
-	started bool // commit has started the claim
+	started bool // commit includes the start of the claim
 }
 
 // fetchSchedule decides when a worker asks the store for a claim, and for which kind:

@@ -12,11 +12,10 @@ import (
 
 // storeClient runs a worker's store calls in the background and sends the results to its mailbox.
 type storeClient struct {
-	relay    *Relay
-	dest     *destination
-	session  store.Session
-	advancer store.Advancer // session, or nil
-	mailbox  *mailbox
+	relay   *Relay
+	dest    *destination
+	session store.Session
+	mailbox *mailbox
 
 	fetcher, committer callRunner
 
@@ -55,24 +54,24 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 
 // advance runs a fetch and its commit, in one call if the store can. The fetch ends with fetchCtx.
 func (s *storeClient) advance(ctx, fetchCtx context.Context, f *fetch, params store.ClaimParams) {
-	rest := f.commit.params
-	f.claim, f.err = s.advancer.Advance(fetchCtx, params, rest.Settle)
-	switch {
-	case errors.Is(f.err, store.ErrFenced):
-		f.commit.err = f.err
-		return
-	case f.err != nil:
-	case f.claim != nil:
-		f.started = true
-		return
-	default:
-		f.claim, f.err = s.session.Claim(fetchCtx, params)
-		if f.started = f.err == nil && f.claim.Steady && len(f.claim.Records) > 0; f.started {
-			rest.Start = []*store.Claim{f.claim}
+	c := f.commit
+	if advancer, ok := s.session.(store.Advancer); ok {
+		f.claim, f.err = advancer.Advance(fetchCtx, params, c.params.Settle)
+		if f.started = f.err == nil && f.claim != nil; f.started {
+			return
 		}
 	}
-	if len(rest.Settle) > 0 || f.started {
-		f.commit.err = s.commit(ctx, rest)
+	if f.err == nil {
+		f.claim, f.err = s.session.Claim(fetchCtx, params)
+	}
+	rest := c.params
+	if f.started = f.err == nil && f.claim.Steady && len(f.claim.Records) > 0; f.started {
+		rest.Start = []*store.Claim{f.claim}
+	}
+	if errors.Is(f.err, store.ErrFenced) {
+		c.err = f.err
+	} else if len(rest.Settle) > 0 || f.started {
+		c.stale, c.err = s.commitOrSettle(ctx, rest)
 	}
 }
 
@@ -83,15 +82,21 @@ func (s *storeClient) startCommit(ctx, sendCtx context.Context, c *commit) {
 			s.dest.deadLetters.publish(sendCtx, c.params.Settle)
 		}
 		began := s.relay.now()
-		c.err = s.commit(ctx, c.params)
-		if c.stale = errors.Is(c.err, store.ErrStaleClaim); c.stale {
-			if c.err = nil; len(c.params.Settle) > 0 {
-				c.err = s.commit(ctx, store.CommitParams{Lease: c.params.Lease, Settle: c.params.Settle})
-			}
-		}
+		c.stale, c.err = s.commitOrSettle(ctx, c.params)
 		c.took = s.relay.now() - began
 		s.mailbox.sendCommit(c)
 	})
+}
+
+// commitOrSettle commits only the settlements if the store refuses the starts as stale.
+func (s *storeClient) commitOrSettle(ctx context.Context, params store.CommitParams) (stale bool, err error) {
+	if err := s.commit(ctx, params); !errors.Is(err, store.ErrStaleClaim) {
+		return false, err
+	}
+	if params.Start = nil; len(params.Settle) > 0 {
+		err = s.commit(ctx, params)
+	}
+	return true, err
 }
 
 // commit retries until the store accepts, refuses or fences the commit, or ctx ends. The parameters

@@ -66,7 +66,6 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	}
 	history := newFailureHistory(d.Breaker.Unknowns)
 	w.store = &storeClient{relay: r, dest: d, session: m.sess, mailbox: w.mailbox}
-	w.store.advancer, _ = m.sess.(store.Advancer)
 	w.calls = newDispatcher(d, w.mailbox.waker)
 	w.probes = &probePolicy{maxExceptions: r.cfg.MaxExceptions, keys: w.keys, history: history}
 	w.resolver = &resolver{dest: d, keys: w.keys, late: w.late, history: history}

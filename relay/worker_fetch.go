@@ -31,7 +31,7 @@ func (w *worker) fetch() {
 
 // prefersAdvance reports whether a fetch should be combined with a commit.
 func (w *worker) prefersAdvance(kind store.Kind) bool {
-	return kind == store.Fresh && w.fetches.steady && w.store.advancer != nil && !w.late.reconciling()
+	return kind == store.Fresh && w.fetches.steady && !w.late.reconciling()
 }
 
 // beginAdvance returns the commit for a combined call, or nil if the claims need a separate one.

@@ -288,8 +288,9 @@ type Claim struct {
 	// again once some of that is settled.
 	Waits bool
 
-	// Steady reports that the lease has caught up, so that its next Fresh claim
-	// should use Advancer. The claim is neither Exclusive nor tentative.
+	// Steady reports that the lease has caught up, and that the claim is not
+	// Exclusive. The relay then reads the next Fresh claim only when it can
+	// commit it at once, and uses Advancer if the session has it.
 	Steady bool
 
 	// Driver is the driver's own.

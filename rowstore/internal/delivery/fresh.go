@@ -49,6 +49,7 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, er
 	if c.tentative = b.mayBeTentative(); len(c.rows) > 0 {
 		l.backoff.claimed()
 	}
+	c.Steady = len(c.rows) > 0 && c.category == state.New && !c.More && !c.Waits && (c.tentative || !marksClaims)
 	l.mu.Lock()
 	if l.claims.open(c); l.bursts.hasRows() {
 		c.NextDue = dueNow
