@@ -15,7 +15,8 @@ import (
 // advancingStore gives the sessions of a memstore the method Advance.
 type advancingStore struct {
 	*memstore.Store
-	declineEvery int64 // 0: never
+	declineEvery int64       // 0: never
+	locked       atomic.Bool // reads of new events wait
 
 	advances, freshClaims, commits atomic.Int64 // calls by the relay
 }
@@ -35,6 +36,10 @@ func (s *advancingStore) Join(ctx context.Context, p store.JoinParams) (store.Se
 }
 
 func (s *advancingSession) claim(ctx context.Context, p store.ClaimParams) (*store.Claim, error) {
+	if p.Kind == store.Fresh && s.st.locked.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	c, err := s.Session.Claim(ctx, p)
 	if err == nil {
 		c.Steady = p.Kind == store.Fresh && !c.More && !c.Waits && !c.Exclusive
@@ -92,4 +97,21 @@ func TestSteadyLoadNeedsOneCallPerBatch(t *testing.T) {
 			w.mustBe(store.Published, ids...)
 		})
 	}
+}
+
+func TestShutdownSettlesWhileAReadIsBlocked(t *testing.T) {
+	inWorld(t, memsink.Config{}, func(w *world) {
+		s := &advancingStore{Store: w.store}
+		r := w.start(unhurried, func(c *Config) { c.Store = s })
+		var ids []string
+		for range 50 {
+			ids = append(ids, w.add("k")...)
+			time.Sleep(10 * time.Millisecond)
+		}
+		s.locked.Store(true)
+		w.add("k")
+		time.Sleep(10 * time.Millisecond)
+		r.end()
+		w.mustBe(store.Published, ids...)
+	})
 }

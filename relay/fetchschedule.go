@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"context"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -17,6 +18,8 @@ type fetch struct {
 	commit *commit
 
 	// Set by storeClient.
+	began   time.Duration
+	cancel  context.CancelFunc
 	claim   *store.Claim
 	err     error
 	took    time.Duration
@@ -41,7 +44,7 @@ type fetchSchedule struct {
 	dueEmpty   bool // the last fetch was Due and found nothing
 	overBudget bool // the budget has refused a fetch since the last Fresh one
 	recovering bool // more crash-recovery batches follow
-	steady     bool // Claim.Steady of the last Fresh fetch
+	caughtUp   bool // Claim.Steady of the last Fresh fetch
 }
 
 // kindSchedule is the state of one kind of claim. One kind can fail alone, for example
@@ -154,7 +157,7 @@ func (s *fetchSchedule) failed(f *fetch, now time.Duration) {
 	k := &s.kinds[f.kind]
 	k.wanted, k.retryAt = true, now+jitter(doubled(50*time.Millisecond, 5*time.Second, k.failures))
 	k.failures++
-	s.steady = false
+	s.caughtUp = false
 }
 
 // succeeded schedules the next fetch. It reports whether this one ended a series of errors.
@@ -174,7 +177,7 @@ func (s *fetchSchedule) succeeded(f *fetch, now time.Duration) (recovered bool) 
 		s.requestDueBy(now + delay)
 		return recovered
 	}
-	s.recovering, s.steady = c.Exclusive && c.More, c.Steady
+	s.recovering, s.caughtUp = c.Exclusive && c.More, c.Steady
 	if len(c.Records) == 0 && c.NextDue > 0 { // no settlement will request it
 		s.request(store.Due)
 	}

@@ -35,9 +35,10 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 		MaxRecords: f.share.records, MaxBytes: f.share.bytes, KeyShare: cfg.KeyShare,
 		MaxExceptions: cfg.MaxExceptions, OrderSkip: s.dest.Order == Skip, Tentative: f.tentative,
 	}
+	began := s.relay.now()
+	callCtx, cancel := context.WithTimeout(ctx, cfg.LeaseTTL)
+	f.began, f.cancel = began, cancel
 	s.fetcher.run(&s.relay.storeCalls, func() {
-		began := s.relay.now()
-		callCtx, cancel := context.WithTimeout(ctx, cfg.LeaseTTL)
 		if f.commit == nil {
 			f.claim, f.err = s.session.Claim(callCtx, params)
 		} else {

@@ -110,6 +110,7 @@ func (w *worker) step() {
 
 	w.collect()
 	w.bypassStalls()
+	w.interruptAdvance()
 	w.abandonIfStopping()
 	w.releaseIfPaused()
 	w.yieldGate()

@@ -1,6 +1,10 @@
 package relay
 
-import "github.com/outrider-dev/outrider/store"
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
 
 // claimsSuspended reports whether the worker must neither fetch nor start claims.
 func (w *worker) claimsSuspended() bool {
@@ -27,6 +31,20 @@ func (w *worker) forgetUnstarted() {
 	if w.claims.stale {
 		w.claims.stale = false
 		w.mailbox.waker.signal() // this step has already skipped its fetch
+	}
+}
+
+// interruptAdvance cancels a slow fetch that keeps a draining worker from committing, such as one
+// that waits for a lock on the events. Its settlements are then committed separately.
+func (w *worker) interruptAdvance() {
+	f := w.fetches.current
+	if !w.drain.draining || f == nil || f.commit == nil {
+		return
+	}
+	if at := f.began + min(time.Second, w.relay.cfg.SettleTimeout/2); w.relay.now() < at {
+		w.alarm.set(at)
+	} else {
+		f.cancel()
 	}
 }
 

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"context"
 	"errors"
 
 	"github.com/outrider-dev/outrider/store"
@@ -31,7 +32,7 @@ func (w *worker) fetch() {
 
 // prefersAdvance reports whether a fetch should be combined with a commit.
 func (w *worker) prefersAdvance(kind store.Kind) bool {
-	return kind == store.Fresh && w.fetches.steady && !w.late.reconciling()
+	return kind == store.Fresh && w.fetches.caughtUp && !w.late.reconciling()
 }
 
 // beginAdvance returns the commit for a combined call, or nil if the claims need a separate one.
@@ -70,7 +71,7 @@ func (w *worker) finishFetch(f *fetch) {
 		w.fetches.failed(f, r.now())
 		if errors.Is(f.err, store.ErrFenced) {
 			w.fenced()
-		} else if w.ctx.Err() == nil {
+		} else if w.ctx.Err() == nil && !errors.Is(f.err, context.Canceled) {
 			r.claimError(w.dest.Name, f.kind, f.err)
 		}
 		return
