@@ -118,6 +118,8 @@ func testProducers(t *testing.T, on bool) {
 		}
 	}
 	notified := listening(t, db, dsnOf(s), byWriter)
+	// A relay that is still polling can see the first ID before its writer checks the flag. It then notifies instead.
+	relayNotified := listening(t, db, dsnOf(s), byRelay)
 	if on {
 		rung(t, s)
 		flagged(t, db, true)
@@ -158,7 +160,7 @@ func testProducers(t *testing.T, on bool) {
 	}
 	// The relay may fall asleep in between, and a few ring while it wakes.
 	switch got := notified(); {
-	case on && (got < 1 || got > int64(producers*each)/20):
+	case on && (got+relayNotified() < 1 || got > int64(producers*each)/20):
 		t.Errorf("%d notifications of %d commits", got, events)
 	case !on && got > 0:
 		t.Errorf("%d notifications without the doorbell", got)
