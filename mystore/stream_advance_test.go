@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -47,10 +48,9 @@ func TestStreamAdvanceTakesAPollAndOneCommit(t *testing.T) {
 func TestStreamAdvanceResolvesAnAmbiguousCommit(t *testing.T) {
 	t.Parallel()
 	onEachStream(t, func(t *testing.T, db *testDB) {
-		s, proxy := db.openThroughProxy(t)
-		o := db.own(t, s)
+		o := db.own(t, db.openStream(t, mystore.Config{}))
 		o.insert("a1")
-		proxy.LoseAnswer(func(request []byte) bool { return bytes.Contains(request, []byte("update outbox_stream set version")) })
+		o.session.(faultySession).LoseAnswer(true)
 		if _, err := o.tryAdvance(nil); err == nil {
 			t.Fatal("the response was not lost")
 		}

@@ -18,7 +18,8 @@ var _ store.Advancer = (*session)(nil)
 
 // Advance implements store.Advancer with two statements in one round trip. The first reads the new
 // events, and leaves their page in a setting of the transaction. The second checks the partitions
-// in a later snapshot, and writes the settlements and that page. It writes nothing if there is neither.
+// in a later snapshot, and writes the settlements and that page. Without either, it writes only if
+// the position needs saving.
 func (ses *session) Advance(ctx context.Context, p store.ClaimParams, settle []store.Settlement) (_ *store.Claim, err error) {
 	defer ses.db.explain(&err)
 	l, err := ses.leaseFor(ctx, p)
@@ -87,7 +88,9 @@ func (l *lease) newAdvance(p store.ClaimParams, c store.CommitParams) (*advance,
 // run sends both statements, and applies the settlements.
 func (a *advance) run(ctx context.Context, deliveries []deliverylog.Record) error {
 	l, p, from := a.l, a.scan.params, a.scan.from
+	l.mu.Lock()
 	args, err := a.plan.leaseArguments(&l.fence, deliveries)
+	l.mu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -124,7 +127,7 @@ func (a *advance) run(ctx context.Context, deliveries []deliverylog.Record) erro
 	return nil
 }
 
-// recoverPage schedules the page that an ambiguous Advance has started, if any, to be read again.
+// recoverPage schedules the page that Advance has started but cannot return, if any, to be read again.
 func (s *leaseState) recoverPage(stored unsettled, number int64) {
 	if i := slices.IndexFunc(stored.Open, func(pg page) bool { return pg.Page == number }); i >= 0 {
 		s.claims.redo, s.pos.read.page = stored.Open[i:i+1], number
@@ -138,6 +141,9 @@ func (a *advance) claim() (*store.Claim, error) {
 	defer l.mu.Unlock()
 	switch {
 	case a.read == nil:
+		return &store.Claim{Lease: l.Lease, More: true}, nil
+	case s.found.more: // steadySQL has underestimated the size, so some rows were not scanned
+		l.recoverPage(unsettled{Open: []page{*a.read}}, a.read.Page)
 		return &store.Claim{Lease: l.Lease, More: true}, nil
 	case a.read.To == 0:
 		now, err := parseSnapshot(a.read.Snap)

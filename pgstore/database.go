@@ -79,7 +79,7 @@ func (db *database) detect(ctx context.Context, q querier) error {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	if encoding != "UTF8" {
-		return outrider.WithHint(fmt.Errorf("pgstore: the database encoding is %db, but UTF8 is required", encoding),
+		return outrider.WithHint(fmt.Errorf("pgstore: the database encoding is %s, but UTF8 is required", encoding),
 			"convert the database to UTF8, or put the outbox in a separate UTF8 database; other encodings cannot store every response from a destination")
 	}
 	var typ *string

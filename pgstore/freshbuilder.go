@@ -25,7 +25,7 @@ func (s *leaseState) claimPage(scan *pageScan) (*freshClaim, error) {
 	// already reported those, and will not do so again.
 	more := scan.redo || scan.from.target != nil
 	f.claim = &store.Claim{Lease: scan.params.Lease, Kind: store.Fresh, Driver: f, Redelivery: scan.redo, More: more}
-	s.selectRecords(f, scan)
+	s.choose(f, scan)
 	f.page.N = len(f.ids)
 	if scan.redo {
 		f.markRecovery()
@@ -38,8 +38,8 @@ func (s *leaseState) claimPage(scan *pageScan) (*freshClaim, error) {
 	return f, nil
 }
 
-// selectRecords adds the events that can be sent now. It blocks a key that exceeds its share.
-func (s *leaseState) selectRecords(f *freshClaim, scan *pageScan) {
+// choose adds the events that can be sent now. It blocks a key that exceeds its share.
+func (s *leaseState) choose(f *freshClaim, scan *pageScan) {
 	rows := scan.found.rows
 	f.claim.Records, f.ids = scan.found.recs[:0], make([]int64, 0, len(rows)) // the records are compacted in place
 	clear(s.shares)

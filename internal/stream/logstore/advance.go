@@ -58,6 +58,8 @@ func (l *lease) pollAndClaim(ctx context.Context, p store.ClaimParams, settle st
 	case poll.claim != nil: // an error is that of the periodic work, and the next poll repeats its checks
 		poll.claim.More = more || len(poll.rows) >= myorder.MaxPrefetch/2
 		return poll.claim, nil
+	case err != nil && l.unresolved:
+		return nil, err
 	case err != nil:
 		return nil, l.db.errorf("read lease %d: %w", l.ID, err)
 	case progress.End != read:

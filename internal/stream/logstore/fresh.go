@@ -212,7 +212,7 @@ func (l *lease) claimPage(s *pageScan) (c *store.Claim, more, flush bool) {
 	f.setSequences()
 	c.More = s.more || len(l.redo) > 0
 	if f.empty() && len(f.delayed) == 0 && !f.omits {
-		return nil, c.More, l.advance(f)
+		return nil, c.More, l.skipEmpty(f)
 	}
 	l.addOpen(f)
 	if f.empty() {
@@ -301,9 +301,9 @@ func (l *lease) addOpen(f *freshClaim) {
 // reads them again.
 const maxUnsavedRows = 10_000
 
-// advance moves the lease past a page that has nothing to send or to record. It reports whether the
+// skipEmpty moves the lease past a page that has nothing to send or to record. It reports whether the
 // position should be written. The caller holds mu.
-func (l *lease) advance(f *freshClaim) bool {
+func (l *lease) skipEmpty(f *freshClaim) bool {
 	if f.page.To <= l.read {
 		return false
 	}
