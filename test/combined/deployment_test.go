@@ -138,8 +138,9 @@ type result struct {
 	code           int
 }
 
+// String begins with the error, because CI truncates a long output.
 func (r result) String() string {
-	return fmt.Sprintf("outrider %s: exit code %d\n%s%s", r.command, r.code, r.stdout, r.stderr)
+	return fmt.Sprintf("outrider %s: exit code %d\n%s%s", r.command, r.code, r.stderr, r.stdout)
 }
 
 // want returns the standard output, and fails the test for another exit code or a missing privilege.

@@ -111,16 +111,21 @@ func (s Server) postgresIdleWriters(ctx context.Context, table string) ([]store.
 	})
 }
 
+// mysqlTableWaits matches the states of a statement that waits for a table, or for a lock on all
+// tables. Other waits are routine, such as the one for the cache of privileges during any GRANT.
+const mysqlTableWaits = `^Waiting for (table metadata|table level|schema metadata|global read|commit|backup) lock`
+
 // mysqlLock starts from a waiting statement, because every user can see its own. The holder is
-// known only with SELECT on performance_schema.
+// known only with SELECT on performance_schema. The server subtracts whole seconds, so a statement
+// that has just begun can have a time of 1.
 func (s Server) mysqlLock(ctx context.Context, table string) (l lock, err error) {
 	_, name := sqldb.SplitName(table)
 	ours := `outbox_\w+|` + regexp.QuoteMeta(name)
 	var waiter int64
 	var statement string
 	err = s.DB.QueryRowContext(ctx, `select id, time, info, info regexp '^\\s*(select|with)' as is_read from information_schema.processlist
-		where db = database() and state like 'Waiting for %lock' and info regexp ? having time >= if(is_read, 1, 3) order by is_read desc, time desc limit 1`,
-		ours).Scan(&waiter, &l.seconds, &statement, &l.blocksReads)
+		where db = database() and state regexp ? and info regexp ? having time >= if(is_read, 2, 3) order by is_read desc, time desc limit 1`,
+		mysqlTableWaits, ours).Scan(&waiter, &l.seconds, &statement, &l.blocksReads)
 	if err != nil {
 		return l, err
 	}
