@@ -112,12 +112,12 @@ func (s Server) postgresIdleWriters(ctx context.Context, table string) ([]store.
 }
 
 // mysqlTableWaits matches the states of a statement that waits for a table, or for a lock on all
-// tables. Other waits are routine, such as the one for the cache of privileges during any GRANT.
+// tables. It omits other waits, such as the brief one for the cache of privileges during a GRANT.
 const mysqlTableWaits = `^Waiting for (table metadata|table level|schema metadata|global read|commit|backup) lock`
 
 // mysqlLock starts from a waiting statement, because every user can see its own. The holder is
-// known only with SELECT on performance_schema. The server subtracts whole seconds, so a statement
-// that has just begun can have a time of 1.
+// known only with SELECT on performance_schema. A read must have a time of 2 to have lasted a second,
+// because the process list can show 1 for a statement that has just begun.
 func (s Server) mysqlLock(ctx context.Context, table string) (l lock, err error) {
 	_, name := sqldb.SplitName(table)
 	ours := `outbox_\w+|` + regexp.QuoteMeta(name)

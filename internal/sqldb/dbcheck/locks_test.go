@@ -34,7 +34,7 @@ func blockStatement(t *testing.T, dsn, statement string, seconds int) {
 	}
 }
 
-// A GRANT makes every statement on MySQL wait briefly for the cache of privileges. The lock on a
+// A GRANT can make other statements on MySQL wait briefly for the cache of privileges. The lock on a
 // function stands in for that one, because a test can hold it.
 func TestMySQLReportsOnlyLocksOnTables(t *testing.T) {
 	t.Parallel()
