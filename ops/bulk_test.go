@@ -1,6 +1,7 @@
 package ops_test
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"strings"
@@ -188,6 +189,37 @@ func TestBulkReplayHoldsRowsAndReadsArchives(t *testing.T) {
 			equal(f, "event ID", d.id, ids[d.payload])
 		}
 		equal(f, "copies of archived events", f.count("outbox_operation_items where archived is not null"), 0)
+	})
+}
+
+func TestCleanupKeepsAnEventUntilItsRedriveHasTheOutcome(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := newBulk(f, "outbox_events")
+		b.addFailed(1, 1)
+		op := b.start(redriveAll, ops.StartRequest{})
+
+		// The runner stops after the release, before it can observe the delivery.
+		ctx, stop := context.WithCancel(f.Context())
+		defer stop()
+		runner, err := ops.NewRunner(b.service, ops.RunnerConfig{LeaseTTL: time.Hour, Progress: func(op ops.Operation) {
+			if op.Progress.Released > 0 {
+				stop()
+			}
+		}})
+		f.check(err)
+		_, _ = runner.RunOperation(ctx, op.ID)
+		equal(f, "released", f.count("outbox_operation_items where state = 'released'"), 1)
+
+		cleaner := f.cleaner(f.store, ops.Config{})
+		otherJob := f.cleaner(f.store, ops.Config{Job: "without operations"})
+		f.until("the event expires", func() bool {
+			r, err := otherJob.RunOnce(f.Context(), ops.RunOptions{DryRun: true})
+			f.check(err)
+			return r.Deleted == 1
+		})
+		equal(f, "deleted before the outcome is recorded", f.run(cleaner, nil).Deleted, 0)
+		b.runTo(op.ID, ops.OperationDone, ops.OperationProgress{Succeeded: 1})
+		equal(f, "deleted afterward", f.run(cleaner, nil).Deleted, 1)
 	})
 }
 

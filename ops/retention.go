@@ -145,7 +145,10 @@ func (e *execution) scan(ctx context.Context, p pass) error {
 		if err != nil {
 			return err
 		}
-		free, err := e.withoutHeldRows(ctx, page.Segments)
+		free, err := e.withoutHeldRows(ctx, page.Segments, opsdb.HoldToChange)
+		if err == nil && !p.params.Payloads { // erasure keeps the evidence of delivery
+			free, err = e.withoutHeldRows(ctx, free, opsdb.HoldToObserve)
+		}
 		if err != nil {
 			return err
 		}

@@ -12,20 +12,30 @@ import (
 // Retention finds the events that bulk operations still need, and removes their expired data.
 type Retention struct{ *database }
 
-// needsFinishedEvents matches the operations whose events retention could remove.
-const needsFinishedEvents = `o.verb in ('replay', 'restore') and o.state in ('awaiting_approval', 'canary', 'running', 'paused')`
+// Hold is a reason for which unfinished operations need finished events.
+type Hold struct{ operations, items string }
 
-// HoldsRows reports whether an unfinished operation selects finished events.
-func (d Retention) HoldsRows(ctx context.Context, source string) (bool, error) {
-	ids, err := selectRows(ctx, d.database, sqldb.OneColumn[string], `select id from outbox_operations o where source = ? and `+needsFinishedEvents, source)
+const unfinished = `o.state in ('awaiting_approval', 'canary', 'running', 'paused')`
+
+var (
+	// HoldToChange covers the events that a replay or restore has yet to change.
+	HoldToChange = Hold{operations: `o.verb in ('replay', 'restore') and ` + unfinished, items: ItemQueued}
+	// HoldToObserve covers released events whose outcome is not recorded yet.
+	// Deleting one would remove the evidence of its delivery.
+	HoldToObserve = Hold{operations: `o.released > 0 and ` + unfinished, items: ItemReleased}
+)
+
+// HoldsRows reports whether any operation can have such a hold.
+func (d Retention) HoldsRows(ctx context.Context, source string, h Hold) (bool, error) {
+	ids, err := selectRows(ctx, d.database, sqldb.OneColumn[string], `select id from outbox_operations o where source = ? and `+h.operations, source)
 	return len(ids) > 0, err
 }
 
-// HeldRows returns those of rows that such an operation has yet to change.
-func (d Retention) HeldRows(ctx context.Context, source string, rows []string) ([]string, error) {
-	args := []any{source}
-	query := `select row_id from outbox_operation_items i where i.state = 'queued'
-		and ? = (select source from outbox_operations o where o.id = i.operation and ` + needsFinishedEvents + `)
+// HeldRows returns those of rows that the hold covers.
+func (d Retention) HeldRows(ctx context.Context, source string, h Hold, rows []string) ([]string, error) {
+	args := []any{h.items, source}
+	query := `select row_id from outbox_operation_items i where i.state = ?
+		and ? = (select source from outbox_operations o where o.id = i.operation and ` + h.operations + `)
 		and row_id in ` + inList(&args, rows)
 	return selectRows(ctx, d.database, sqldb.OneColumn[string], query, args...)
 }
