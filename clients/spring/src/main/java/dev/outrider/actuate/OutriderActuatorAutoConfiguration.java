@@ -18,13 +18,16 @@ import org.springframework.context.annotation.Configuration;
 @ConditionalOnBean(Database.class)
 @EnableConfigurationProperties(OutriderHealthProperties.class)
 public class OutriderActuatorAutoConfiguration {
+  private static final int QUERY_TIMEOUT_SECONDS = 5;
+
   /** The two versions of Spring Boot have this condition in different packages. */
   private static final String HEALTH_ENABLED =
       "${management.health.outrider.enabled:${management.health.defaults.enabled:true}}";
 
   @Bean
   StatusCache outriderStatusCache(Database database) {
-    return new StatusCache(() -> StatusReader.read(database), () -> System.nanoTime() / 1_000_000);
+    return new StatusCache(() -> StatusReader.read(database, QUERY_TIMEOUT_SECONDS),
+        () -> System.nanoTime() / 1_000_000);
   }
 
   @Configuration(proxyBeanMethods = false)

@@ -15,17 +15,15 @@ final class Queries {
   /** The number at which counting stops. */
   static final int LIMIT = 10_000;
 
-  private static final int TIMEOUT_SECONDS = 5;
-
   final boolean mysql;
   private final String qualifier;
   private final JdbcTemplate jdbc;
 
-  Queries(Database database) {
+  Queries(Database database, int timeoutSeconds) {
     mysql = database.dialect() == Dialect.MYSQL;
     qualifier = database.schema() == null ? "" : database.dialect().quote(database.schema()) + ".";
     jdbc = new JdbcTemplate(database.dataSource());
-    jdbc.setQueryTimeout(TIMEOUT_SECONDS);
+    jdbc.setQueryTimeout(timeoutSeconds);
   }
 
   <T> List<T> list(String sql, RowMapper<T> mapper, Object... arguments) {

@@ -36,8 +36,8 @@ final class StatusReader {
   }
 
   /** Returns the status by table name, or throws if it cannot find out which tables exist. */
-  static Map<String, TableStatus> read(Database database) {
-    return new StatusReader(new Queries(database)).tables();
+  static Map<String, TableStatus> read(Database database, int timeoutSeconds) {
+    return new StatusReader(new Queries(database, timeoutSeconds)).tables();
   }
 
   private Map<String, TableStatus> tables() {

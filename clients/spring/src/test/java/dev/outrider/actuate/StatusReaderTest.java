@@ -35,6 +35,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class StatusReaderTest {
   private static final String HTTP = "{allow: [127.0.0.1/32], secrets: [whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=]}";
+  /** Other tests load the same servers, so results must not depend on the time that a query takes. */
+  private static final int NO_TIMEOUT = 0;
 
   @TempDir Path dir;
   private HttpServer receiver;
@@ -118,7 +120,7 @@ class StatusReaderTest {
 
     whileRunning(config, () -> assertStatus(tables, "jobs", 1, Double.NaN, true));
 
-    TableStatus stopped = StatusReader.read(tables).get("jobs");
+    TableStatus stopped = StatusReader.read(tables, NO_TIMEOUT).get("jobs");
     assertThat(stopped.get(BACKLOG)).isNaN();
     assertThat(stopped.get(LAST_SEEN)).isLessThan(3600);
     assertThat(stopped.reasons()).anyMatch(reason -> reason.contains("no running relay"));
@@ -154,7 +156,7 @@ class StatusReaderTest {
   }
 
   private static void assertStatus(Database tables, String table, double backlog, double failed, boolean seen) {
-    TableStatus status = StatusReader.read(tables).get(table);
+    TableStatus status = StatusReader.read(tables, NO_TIMEOUT).get(table);
     assertThat(status).as(table).isNotNull();
     assertThat(List.of(status.get(BACKLOG), status.get(FAILED))).as("%s %s", table, status.reasons()).containsExactly(backlog, failed);
     assertThat(status.get(OLDEST_AGE)).isBetween(7200.0, 10_000.0);
