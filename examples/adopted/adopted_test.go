@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -51,20 +50,14 @@ func open(t *testing.T, folder, topic, kind string) *example {
 	}
 	t.Cleanup(func() { _ = e.Close() })
 	testdb.Script(t, e.DB, filepath.Join(folder, kind+".sql"))
-	t.Setenv("SHOP_DSN", dsn)
+	t.Setenv("OUTRIDER_DSN", dsn)
 	t.Setenv("KAFKA_BROKER", e.broker)
-	file, err := os.ReadFile(filepath.Join(folder, "outrider.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := strings.Replace(string(file), "to: "+topic, "to: "+e.topic, 1)
+	t.Setenv("ARCHIVE_DIR", t.TempDir())
+	replacements := []string{"to: " + topic, "to: " + e.topic}
 	if e.mysql {
-		text = strings.Replace(text, "postgres:", "mysql:", 1)
+		replacements = append(replacements, "postgres:", "mysql:")
 	}
-	e.config = filepath.Join(t.TempDir(), "outrider.yaml")
-	if err := os.WriteFile(e.config, []byte("listen: 127.0.0.1:0\n"+text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	e.configure(folder, replacements...)
 	e.kafka, err = kgo.NewClient(kgo.SeedBrokers(e.broker), kgo.ConsumeTopics(e.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
@@ -179,6 +172,7 @@ func TestOrders(t *testing.T) {
 			placing.Wait()
 			messages, again := e.consume(writers * each)
 			e.published("order_outbox", writers*each)
+			e.expire("order_outbox", "published_at")
 			stop()
 			if again != unmarked {
 				t.Errorf("%d came again, want the %d that were not marked", again, unmarked)
@@ -276,4 +270,5 @@ func TestEvents(t *testing.T) {
 		last[m.key] = i
 	}
 	e.published("outbox_events", n)
+	e.expire("outbox_events", "published_at")
 }

@@ -1,6 +1,6 @@
 // Package embedded runs Outrider as the child process of an application or a test. The parent describes
 // what it has, such as its data source and handlers, and this package derives the configuration.
-// docs/internals/embedded.md specifies the protocol.
+// README.md specifies the protocol.
 //
 // settings.go has the parent's messages, and output.go the child's. configure.go, workers.go and kafka.go
 // derive the configuration. child.go runs the daemon, and await.go serves a test.

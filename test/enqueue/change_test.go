@@ -175,7 +175,7 @@ func testTransitions(t *testing.T, db taskTable, calls map[string]func() (bool, 
 
 func documentedChanges(t *testing.T, db taskTable) map[string]func() (bool, error) {
 	t.Helper()
-	block := func(id string) []string { return doctest.Statements(doctest.SQL(t, "docs/guides/plain-sql.md", id)) }
+	block := func(id string) []string { return doctest.Statements(doctest.SQL(t, "docs/reference/clients.md", id)) }
 	run := func(query string, args ...any) (bool, error) {
 		if db.Dialect() == outrider.MySQL {
 			var id int64

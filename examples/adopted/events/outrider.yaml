@@ -1,7 +1,10 @@
+listen: 127.0.0.1:9477 # metrics and health checks
+admin:
+  listen: 127.0.0.1:9478 # the console and the API
 sources:
   - name: shop
     postgres:
-      dsn: {env: SHOP_DSN}
+      dsn: {env: OUTRIDER_DSN}
     table:
       name: outbox_events
       order: [created_at]
@@ -19,10 +22,21 @@ sources:
       claimed_by: locked_by
       claimed_at: locked_at
       stuck_after: 5m
-
+    operations:
+      approval: {above: 100, verbs: [discard, replay]}
+    retention:
+      published: 14d
+      discarded: 30d
+      archive: {dir: "${ARCHIVE_DIR:-/var/lib/outrider/archive}"}
+      blackouts:
+        - {days: [mon-fri], from: "09:00", to: "18:00", zone: Asia/Seoul}
 destinations:
   - name: events
     kafka:
       brokers: ["${KAFKA_BROKER:-127.0.0.1:9092}"]
     to: shop-events
     from: earliest
+    sla:
+      max_age: 5m
+      event_types:
+        - {type: PaymentCaptured, max_age: 30s}

@@ -1,10 +1,11 @@
+listen: 127.0.0.1:9477 # metrics
 sources:
   - name: shop
     postgres: # or mysql
-      dsn: {env: SHOP_DSN}
+      dsn: {env: OUTRIDER_DSN}
     table:
       name: order_outbox
-      event_id: event_id
+      event_id: event_id # the header id, by which consumers drop duplicates
       aggregate_type: aggregate_type
       aggregate_id: aggregate_id # also the key: an order's events stay in order
       type: event_type
@@ -14,7 +15,8 @@ sources:
       status: {failed: FAILED} # and PENDING, PUBLISHED
       attempts: retry_count
       next_attempt: next_retry_at
-
+    retention:
+      published: 7d
 destinations:
   - name: orders
     kafka:
@@ -22,3 +24,4 @@ destinations:
     to: order-events
     from: earliest
     retry: {immediate: 3, base: 1s, cap: 5m, max_attempts: 10}
+    sla: {max_age: 2m}

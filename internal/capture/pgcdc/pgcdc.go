@@ -1,5 +1,5 @@
 // Package pgcdc copies inserts and logical decoding messages from the PostgreSQL
-// write-ahead log into the native outbox. See docs/internals/capture.md.
+// write-ahead log into the native outbox. See internal/capture/README.md.
 package pgcdc
 
 import (

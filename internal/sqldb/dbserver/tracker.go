@@ -4,7 +4,7 @@
 // one. A [Tracker] therefore admits each new connection, a [Link], by the identity of its server.
 // When a new primary appears, it closes all other connections and ends the [Term], to which stores
 // bind their state in memory. It also closes the connections to a server that has stopped
-// responding. docs/internals/failover.md has the design.
+// responding. README.md has the design.
 package dbserver
 
 import (

@@ -1,6 +1,6 @@
 // Package myconvert moves the delivery state of a MySQL outbox from the row layout to the stream
 // layout. Package migrate calls it, holds the migration lock, and stops the row layout between
-// Prepare and Move. docs/internals/mysql-conversion.md has the design.
+// Prepare and Move. README.md has the design.
 package myconvert
 
 import (

@@ -2,7 +2,7 @@
 // appears at or below the last position that a reader has seen.
 //
 // A [Sequencer] assigns positions. A [View] is a committed state of the order; it maps row IDs to
-// positions, and [Read] reads events by position. docs/internals/mysql-stream.md has the design.
+// positions, and [Read] reads events by position. README.md has the design.
 package myorder
 
 import (

@@ -57,12 +57,15 @@ func Read(t testing.TB, path string) Page {
 	return Page{Path: path, Text: string(text)}
 }
 
-// Pages returns the pages in the module's root, the manual, the examples and the clients.
+// Pages returns the pages in the module's root, the manual, the examples, the clients and the packages' designs.
 func Pages(t testing.TB) []Page {
 	t.Helper()
 	root := os.DirFS(moduleRoot(t))
 	var pages []Page
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "examples/*/*.md", "clients/*.md", "clients/*/*.md"} {
+	for _, pattern := range []string{
+		"*.md", "docs/*.md", "docs/*/*.md", "examples/*/*.md", "clients/*.md", "clients/*/*.md",
+		"relay/README.md", "ops/README.md", "internal/*/README.md", "internal/*/*/README.md",
+	} {
 		paths, err := fs.Glob(root, pattern)
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("no page matches %s: %v", pattern, err)

@@ -14,7 +14,7 @@ function binary(): string {
   }
 }
 
-/** A run of `outrider embedded`, whose protocol is in docs/internals/embedded.md. */
+/** A run of `outrider embedded`, whose protocol is in internal/embedded/README.md. */
 export class Child {
   private readonly process: ChildProcessWithoutNullStreams = spawn(binary(), ["embedded"]);
   private readonly ended: Promise<OutriderError>;
