@@ -418,7 +418,7 @@ type Route struct {
 	To route.Template `yaml:"to" needed:"true"`
 }
 
-// TLS is the same for MySQL sources and all destinations that have a `tls` key.
+// TLS configures an outgoing connection. Every `tls` key except `admin.tls` has this form.
 type TLS struct {
 	// PEM file with the trusted CA certificates.
 	CAFile Path `yaml:"ca_file" means:"system CAs"`

@@ -8,6 +8,7 @@ import (
 	"go/token"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,9 +19,34 @@ var update = flag.Bool("update", false, "write the generated reference")
 
 // The configuration reference is generated from the comments and tags of the structs.
 func TestReference(t *testing.T) {
-	w := referenceWriter{comments: comments(t), anchors: map[reflect.Type]string{}}
-	w.section(t, reflect.TypeFor[Config](), "")
+	w := referenceWriter{comments: comments(t), described: map[reflect.Type]bool{}}
+	w.section(t, block{typ: reflect.TypeFor[Config](), title: "Top level"})
+	for _, b := range sharedBlocks {
+		w.section(t, b)
+	}
 	doctest.CheckGenerated(t, "docs/reference/configuration.md", w.String(), *update)
+}
+
+// block is a section of the reference. Its path prefixes the titles of the blocks in it.
+type block struct {
+	typ         reflect.Type
+	path, title string
+}
+
+func (b block) anchor() string {
+	return strings.NewReplacer("`", "", "[]", "", ".", "", " ", "-").Replace(strings.ToLower(b.title))
+}
+
+// sharedBlocks are the blocks that several keys hold. Each is described once, under a name instead of one key's path.
+var sharedBlocks = []block{
+	{reflect.TypeFor[TLS](), "tls", "TLS settings"},
+	{reflect.TypeFor[AWSLogin](), "aws", "AWS credentials"},
+	{reflect.TypeFor[Header](), "headers[]", "HTTP headers"},
+	{reflect.TypeFor[Retry](), "retry", "Retry policy"},
+	{reflect.TypeFor[Breaker](), "breaker", "Circuit breaker"},
+	{reflect.TypeFor[SLA](), "sla", "SLA"},
+	{reflect.TypeFor[Credential](), "tokens[]", "Tokens and users"},
+	{reflect.TypeFor[DebeziumColumn](), "column", "Debezium columns"},
 }
 
 // walk calls f for each field of a file, in its order.
@@ -96,25 +122,24 @@ func flat(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 type referenceWriter struct {
 	strings.Builder
-	comments map[string]string
-	anchors  map[reflect.Type]string // a block with several uses is described once
+	comments  map[string]string
+	described map[reflect.Type]bool
 }
 
 // section writes a struct's table, then the sections of its blocks.
-func (w *referenceWriter) section(t *testing.T, typ reflect.Type, path string) {
+func (w *referenceWriter) section(t *testing.T, b block) {
 	t.Helper()
-	if path == "" {
-		w.WriteString("\n## Top level\n\n")
-	} else {
+	typ := b.typ
+	if w.described[typ] {
+		t.Errorf("several keys hold %s; add it to sharedBlocks", typ.Name())
+	}
+	w.described[typ] = true
+	fmt.Fprintf(w, "\n## %s\n\n", b.title)
+	if b.path != "" {
 		// A doc comment begins with the name of the Go type, which users never see.
-		doc := strings.Replace(w.comments[typ.Name()], typ.Name(), "This block", 1)
-		fmt.Fprintf(w, "\n## `%s`\n\n%s\n\n", path, doc)
+		w.WriteString(strings.Replace(w.comments[typ.Name()], typ.Name(), "This block", 1) + "\n\n")
 	}
 	w.WriteString("| Key | Default | Description |\n|---|---|---|\n")
-	type block struct {
-		typ  reflect.Type
-		path string
-	}
 	var blocks []block
 	for i := range typ.NumField() {
 		f := typ.Field(i)
@@ -128,20 +153,22 @@ func (w *referenceWriter) section(t *testing.T, typ reflect.Type, path string) {
 		}
 		key := "`" + name + "`"
 		if inner := blockType(f.Type); inner != nil {
-			if w.anchors[inner] == "" {
-				at := join(path, name)
-				if f.Type.Kind() == reflect.Slice {
-					at += "[]"
-				}
-				w.anchors[inner] = strings.NewReplacer("[]", "", ".", "").Replace(at)
-				blocks = append(blocks, block{inner, at})
+			at := join(b.path, name)
+			if f.Type.Kind() == reflect.Slice {
+				at += "[]"
 			}
-			key = "[" + key + "](#" + w.anchors[inner] + ")"
+			target := block{inner, at, "`" + at + "`"}
+			if shared := slices.IndexFunc(sharedBlocks, func(s block) bool { return s.typ == inner }); shared >= 0 {
+				target = sharedBlocks[shared]
+			} else {
+				blocks = append(blocks, target)
+			}
+			key = "[" + key + "](#" + target.anchor() + ")"
 		}
 		w.WriteString(doctest.Row(key, defaultText(f), doc+limits(f)))
 	}
-	for _, b := range blocks {
-		w.section(t, b.typ, b.path)
+	for _, inner := range blocks {
+		w.section(t, inner)
 	}
 }
 
