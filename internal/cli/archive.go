@@ -23,7 +23,7 @@ type archiveCmd struct {
 	Verify  archiveVerifyCmd  `cmd:"" help:"Read archives back and check them against their manifests. Report those that are missing."`
 	Forget  archiveForgetCmd  `cmd:"" help:"Acknowledge that missing archives were removed on purpose."`
 	Restore archiveRestoreCmd `cmd:"" help:"Copy archived events to a separate table or to standard output. Nothing is delivered."`
-	Upgrade archiveUpgradeCmd `cmd:"" help:"Rewrite the Parquet archives of earlier releases into the directory that analysts query."`
+	Upgrade archiveUpgradeCmd `cmd:"" help:"Rewrite Parquet archives of format version 1 into the directory that analysts query."`
 }
 
 // archiveFlags select the archives of one source.
@@ -51,7 +51,7 @@ func (f *archiveFlags) with(a *app, names []string, run func(archiveSelection) e
 		return err
 	}
 	if src.Retention == nil || src.Retention.Archive == nil {
-		return outrider.WithHint(absentError{fmt.Errorf("source %s has no archive", src.Name)}, "set retention.archive; see docs/guides/archiving.md")
+		return outrider.WithHint(absentError{fmt.Errorf("source %s has no archive", src.Name)}, "set retention.archive; see docs/guides/cleanup.md#archives")
 	}
 	s := archiveSelection{source: src, all: len(names) == 0, names: names}
 	if s.db, s.dialect, err = drivers.OpenExistingDB(src); err != nil {

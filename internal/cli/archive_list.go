@@ -34,7 +34,7 @@ func listRemoteArchives(a *app, s service) error {
 			return err
 		}
 		if !page.Configured {
-			return outrider.WithHint(absentError{errors.New("the source has no archive")}, "set retention.archive on the server; see docs/guides/archiving.md")
+			return outrider.WithHint(absentError{errors.New("the source has no archive")}, "set retention.archive on the server; see docs/guides/cleanup.md#archives")
 		}
 		for _, info := range page.Archives {
 			views = append(views, archiveView{ArchiveInfo: info})

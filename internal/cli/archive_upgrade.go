@@ -14,7 +14,7 @@ type archiveUpgradeCmd struct {
 }
 
 func (*archiveUpgradeCmd) Help() string {
-	return "Each original file is deleted after its replacement was verified. Earlier releases cannot read an upgraded archive. " +
+	return "Each original file is deleted after its replacement was verified. Upgrade all relays first; see docs/guides/upgrading.md. " +
 		"Other formats are not changed. If the command is interrupted, run it again."
 }
 
@@ -58,6 +58,6 @@ func (s archiveSelection) warnOfQueryResults(a *app, views []archiveView) {
 		a.say("warning: files without a manifest cannot be detected: %s", line(a.redact(err.Error()), 500))
 	}
 	for _, file := range stray {
-		a.say("warning: %s has no manifest, but queries of its directory read it; see docs/guides/archiving.md#maintain-archives", line(file, 200))
+		a.say("warning: %s has no manifest, but queries of its directory read it; see docs/reference/archive-format.md#maintenance", line(file, 200))
 	}
 }

@@ -106,7 +106,7 @@ func (c *auditVerifyCmd) Run(a *app) error {
 		}
 		if !v.Valid {
 			err := a.print(v, func(w io.Writer) { fmt.Fprintln(w, printable(strings.Join(v.Problems, "\n"))) }, "")
-			return cmp.Or(err, outrider.WithHint(errors.New("the audit log is inconsistent"), "compare outbox_audit with a backup; see docs/guides/audit.md"))
+			return cmp.Or(err, outrider.WithHint(errors.New("the audit log is inconsistent"), "compare outbox_audit with a backup; see docs/guides/access.md#audit-log"))
 		}
 		return a.print(v, func(w io.Writer) {
 			fmt.Fprintf(w, "the audit log is intact: %s\nhead: %s\n", plural(int(v.Entries), "entry", "entries"), cmp.Or(v.Head, "-"))

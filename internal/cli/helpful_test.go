@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -148,10 +149,28 @@ func TestFlagOverEnvironment(t *testing.T) {
 	}
 }
 
+func TestHelpBeginsWithEverydayCommands(t *testing.T) {
+	t.Parallel()
+	help := call(t, nil, "--help")
+	var listed []string
+	for _, m := range regexp.MustCompile(`(?m)^  (\S+)`).FindAllStringSubmatch(help, -1) {
+		listed = append(listed, m[1])
+	}
+	const first, last = "init adopt run status failures redrive ", " retire rebase note completion version -h, -o,"
+	if got := strings.Join(listed, " "); !strings.HasPrefix(got, first) || !strings.HasSuffix(got, last) {
+		t.Errorf("the help lists %q, want it to begin with %q and end with %q", got, first, last)
+	}
+	for short, long := range map[string]string{"retry": "redrive", "skip": "discard"} {
+		if !regexp.MustCompile(`(?m)^  ` + short + ` +Short form of ` + long + ` `).MatchString(help) {
+			t.Errorf("the help does not describe %s as the short form of %s:\n%s", short, long, help)
+		}
+	}
+}
+
 func TestUnknownCommand(t *testing.T) {
 	t.Parallel()
 	for _, x := range []expectation{
-		{"far", nil, []string{"nonsense"}, []string{"error: unknown command nonsense\n", "hint: available commands: demo, init, dev, run, ", "; see outrider --help\n--- exit 2"}, nil},
+		{"far", nil, []string{"nonsense"}, []string{"error: unknown command nonsense\n", "hint: available commands: init, adopt, run, ", "; see outrider --help\n--- exit 2"}, nil},
 		{"below", nil, []string{"migrate", "foo"}, []string{"error: unknown command foo\n", "hint: available commands: up, status, down, ", "; see outrider migrate --help\n"}, nil},
 		{"near", nil, []string{"lst"}, []string{`error: unknown command lst, did you mean "list"?`}, nil},
 		{"an argument too many", nil, []string{"show", "1", "2"}, []string{"unexpected argument 2\nhint: outrider show --help"}, nil},

@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,52 +25,84 @@ func commandTree(t *testing.T) *kong.Node {
 // The command reference is generated from the parser's model, like --help.
 func TestReference(t *testing.T) {
 	t.Parallel()
-	const header = "\n| Option | Description |\n|---|---|\n"
 	root := commandTree(t)
-	uses := map[string]int{}
+	w := referenceWriter{uses: map[string]int{}, links: map[string]string{}}
 	for _, command := range root.Leaves(true) {
-		for _, f := range command.Flags {
-			uses[flagRow(f)]++
+		for _, f := range visibleFlags(command) {
+			w.uses[flagRow(f)]++
 		}
 	}
+	w.commonOptions(t, root)
+	for _, command := range root.Leaves(true) {
+		w.command(command)
+	}
+	doctest.CheckGenerated(t, "docs/reference/cli.md", w.String(), *update)
+}
 
-	// A flag that more than two commands have is described once.
-	var common, sections strings.Builder
-	for _, f := range root.Flags {
-		common.WriteString(flagRow(f))
+const optionsHeader = "\n| Option | Description |\n|---|---|\n"
+
+// referenceWriter describes a flag once if more than two commands have it. Both maps have the flag's row as their key.
+type referenceWriter struct {
+	strings.Builder
+	uses  map[string]int
+	links map[string]string
+}
+
+// commonOptions writes the global flags, and those that at least ten commands have.
+func (w *referenceWriter) commonOptions(t *testing.T, root *kong.Node) {
+	t.Helper()
+	w.WriteString("\n## Common options\n" + optionsHeader)
+	for _, f := range visibleFlags(root) {
+		w.WriteString(flagRow(f))
 	}
+	listed := map[string]bool{}
 	for _, command := range root.Leaves(true) {
-		fmt.Fprintf(&sections, "\n## %s\n\n%s\n", command.FullPath(), strings.TrimSpace(command.Help+"\n\n"+command.Detail))
-		var rows, shared []string
-		for _, arg := range command.Positional {
-			rows = append(rows, doctest.Row("`"+arg.Summary()+"`", arg.Help))
-		}
-		for _, f := range command.Flags {
-			switch row := flagRow(f); {
-			case f.Hidden:
-			case uses[row] <= 2:
-				rows = append(rows, row)
-			default:
-				shared = append(shared, "`--"+f.Name+"`")
-				if !strings.Contains(common.String(), row) {
-					common.WriteString(row)
-				}
+		for _, f := range visibleFlags(command) {
+			row := flagRow(f)
+			if w.uses[row] < 10 || w.links[row] != "" {
+				continue
 			}
-		}
-		if len(rows) > 0 {
-			sections.WriteString(header + strings.Join(rows, ""))
-		}
-		if len(shared) > 0 {
-			fmt.Fprintf(&sections, "\n[Common options](#common-options): %s.\n", strings.Join(shared, ", "))
+			if listed[f.Name] {
+				t.Errorf("the common option --%s has several descriptions", f.Name)
+			}
+			listed[f.Name], w.links[row] = true, "[Common options](#common-options)"
+			w.WriteString(row)
 		}
 	}
-	doctest.CheckGenerated(t, "docs/reference/cli.md", "\n## Common options\n"+header+common.String()+sections.String(), *update)
+}
+
+func (w *referenceWriter) command(command *kong.Node) {
+	name := command.FullPath()
+	fmt.Fprintf(w, "\n## %s\n\n%s\n", name, strings.TrimSpace(command.Help+"\n\n"+command.Detail))
+	var rows []string
+	for _, arg := range command.Positional {
+		rows = append(rows, doctest.Row("`"+arg.Summary()+"`", arg.Help))
+	}
+	shared := map[string][]string{}
+	for _, f := range visibleFlags(command) {
+		row := flagRow(f)
+		if link := w.links[row]; link != "" {
+			shared[link] = append(shared[link], "`--"+f.Name+"`")
+			continue
+		}
+		rows = append(rows, row)
+		if w.uses[row] > 2 {
+			w.links[row] = fmt.Sprintf("As for [%s](#%s)", name, strings.ReplaceAll(name, " ", "-"))
+		}
+	}
+	if len(rows) > 0 {
+		w.WriteString(optionsHeader + strings.Join(rows, ""))
+	}
+	for _, link := range slices.Sorted(maps.Keys(shared)) {
+		fmt.Fprintf(w, "\n%s: %s.\n", link, strings.Join(shared[link], ", "))
+	}
+}
+
+func visibleFlags(command *kong.Node) []*kong.Flag {
+	return slices.DeleteFunc(slices.Clone(command.Flags), func(f *kong.Flag) bool { return f.Hidden })
 }
 
 func flagRow(f *kong.Flag) string {
-	if f.Hidden {
-		return ""
-	}
 	help := f.Help
 	if f.Required {
 		help += " Required."
