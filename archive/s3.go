@@ -162,7 +162,7 @@ func (s s3Storage) explain(err error) error {
 	}
 	hint := "check that the S3 endpoint is reachable, the bucket exists in this region, and the credentials can list, read and write it"
 	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
-		hint = "check the permissions on the bucket and its KMS key, and whether the bucket's policy requires server-side encryption; see docs/guides/archiving.md"
+		hint = "check the permissions on the bucket and its KMS key, and whether the bucket's policy requires server-side encryption; see docs/reference/archive-format.md#s3"
 	}
 	return outrider.WithHint(fmt.Errorf("bucket %s: %w", s.bucket, err), cmp.Or(outrider.Hint(err), hint))
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-const queryGuide = "docs/guides/querying-archives.md"
+const queryGuide = "docs/reference/archive-format.md"
 
 func TestDuckDBReadsArchives(t *testing.T) {
 	clients := os.Getenv("OUTRIDER_TEST_CLIENTS")
