@@ -151,30 +151,30 @@ func (p *parser) term() (term, error) {
 // value reads one value, up to a comma, a space or the end.
 func (p *parser) value(name string) (pattern, error) {
 	start := p.at
-	parts := pattern{""}
-	last := func() *string { return &parts[len(parts)-1] }
+	var parts pattern
+	var last []byte
 	for p.at < len(p.in) && p.in[p.at] != ',' && !isSpace(p.in[p.at]) {
 		switch p.in[p.at] {
 		case '*':
 			p.at++
-			if n := len(parts); n == 1 || parts[n-1] != "" { // ** is *
-				parts = append(parts, "")
+			if len(parts) == 0 || len(last) > 0 { // ** is *
+				parts, last = append(parts, string(last)), last[:0]
 			}
 		case '"':
 			s, err := p.quoted()
 			if err != nil {
 				return nil, err
 			}
-			*last() += s
+			last = append(last, s...)
 		default:
-			*last() += p.in[p.at : p.at+1]
+			last = append(last, p.in[p.at])
 			p.at++
 		}
 	}
 	if p.at == start {
 		return nil, p.fail(start, "a value is missing for %s; for the empty value write \"\"", name)
 	}
-	return parts, nil
+	return append(parts, string(last)), nil
 }
 
 // quoted reads "..." where \" and \\ stand for " and \.

@@ -1,12 +1,17 @@
 package route
 
-import "regexp"
+import (
+	"regexp"
+
+	"github.com/outrider-dev/outrider/internal/text/regexlimit"
+)
 
 // Rewritten returns a Template that replaces each name that matches the whole of pattern.
 // Other names are unchanged. The replacement has the syntax of [regexp.Regexp.Expand].
-// String and MarshalText still return the text of t. It fails if pattern is invalid.
+// String and MarshalText still return the text of t. It fails if pattern is invalid, is longer
+// than 4 KiB, or expands to more than 20,000 terms and character ranges.
 func (t Template) Rewritten(pattern, replacement string) (Template, error) {
-	first, err := regexp.Compile(pattern)
+	first, _, err := regexlimit.Compile(pattern)
 	if err != nil {
 		return t, err
 	}

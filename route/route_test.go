@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func event() *outrider.Record {
@@ -302,14 +303,22 @@ func BenchmarkRules(b *testing.B) {
 	}
 }
 
+// fileBytes is the limit on a configuration file, which contains the expressions.
+const fileBytes = 256 << 10
+
 // FuzzMatch: no text makes the parser or the compiled Match panic, errors
 // point into the text, and a value in quotes matches exactly itself.
 func FuzzMatch(f *testing.F) {
 	for _, s := range []string{"", "type:Order* key:42", `!key:"a \" \\ b",c*d`, "header.x:*", "typ:", `type:"`} {
 		f.Add(s)
 	}
+	for _, unit := range []string{"a", "a*", `"a"`, "a,", "a key:"} {
+		f.Add("key:" + testkit.Fill(unit, fileBytes))
+	}
+	f.Add(testkit.Fill("a", fileBytes) + ":a")
 	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 	f.Fuzz(func(t *testing.T, s string) {
+		testkit.LimitCost(t)
 		m, err := ParseMatch(s)
 		var se *SyntaxError
 		switch {
@@ -338,14 +347,19 @@ func FuzzTemplate(f *testing.F) {
 	for _, s := range []string{"", "a{type|kebab}b", "{{}}", "{", "}", "{header.}", "{type|x}"} {
 		f.Add(s)
 	}
+	for _, unit := range []string{"a", "{{", "{key}", "&key=a"} {
+		f.Add(testkit.Fill(unit, fileBytes) + "{header.absent}")
+	}
+	f.Add("{key" + testkit.Fill("|kebab", fileBytes) + "}")
 	escape := strings.NewReplacer("{", "{{", "}", "}}")
 	f.Fuzz(func(t *testing.T, s string) {
+		testkit.LimitCost(t)
 		tpl, err := ParseTemplate(s)
 		var se *SyntaxError
 		switch {
 		case err == nil:
 			rec := event()
-			rec.Type = s
+			rec.Type = s[:min(len(s), 255)] // the limit on types
 			_, _ = tpl.Expand(rec)
 			joinWords(s, '.')
 		case !errors.As(err, &se) || se.Column < 1 || se.Column > len(s)+1:

@@ -16,10 +16,12 @@ const mask = "xxxxx"
 // before @, and parameters with names such as password and token. It does not recognize
 // a secret in a path.
 func URL(s string) string {
-	for _, c := range slices.Backward(credentials(s)) {
-		s = s[:c.start] + mask + s[c.end:]
+	var kept []string
+	from := 0
+	for _, c := range credentials(s) {
+		kept, from = append(kept, s[from:c.start]), c.end
 	}
-	return s
+	return strings.Join(append(kept, s[from:]), mask)
 }
 
 // Replacer returns a replacer that masks the credentials of the given URLs wherever a
