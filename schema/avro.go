@@ -15,6 +15,11 @@ type avroCodec struct {
 
 // compileAvro takes the definitions of referenced types in dependency order.
 func compileAvro(text string, references []string) (*avroCodec, error) {
+	for _, file := range append([]string{text}, references...) {
+		if err := checkSchemaLimits(file); err != nil {
+			return nil, err
+		}
+	}
 	var names avro.SchemaCache
 	for _, reference := range references {
 		if _, err := names.Parse(reference); err != nil {

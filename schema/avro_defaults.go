@@ -3,6 +3,7 @@ package schema
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 
@@ -13,8 +14,8 @@ import (
 // Confluent's registry accepts such defaults, and a registered version cannot be corrected.
 func compileRegisteredAvro(ctx context.Context, text string, references []string) (*avroCodec, error) {
 	compiled, err := compileAvro(text, references)
-	if err == nil {
-		return compiled, nil
+	if err == nil || errors.Is(err, errSchemaLimit) {
+		return compiled, err
 	}
 	var d avroDefaults
 	for _, text := range append(slices.Clone(references), text) {

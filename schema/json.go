@@ -41,6 +41,9 @@ func (l *jsonLoader) Load(address string) (_ any, err error) {
 		}
 		l.texts[address] = text
 	}
+	if err := checkSchemaLimits(text); err != nil {
+		return nil, err
+	}
 	document, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
 	if err != nil {
 		return nil, cmp.Or(checkSyntax(text), err)
@@ -87,7 +90,7 @@ func compileJSON(name, text string, open opener, o jsonOptions) (*jsonCodec, err
 
 // validate lets the library decide on, and explain, every payload that the scanner does not accept.
 func (c *jsonCodec) validate(payload []byte, _ bool) *InvalidError {
-	scanner := jsonScanner{data: payload, library: libraryRun{codec: c, budget: budgetFor(payload)}}
+	scanner := jsonScanner{data: payload, library: libraryRun{codec: c, work: work{budget: budgetFor(payload)}}}
 	library := &scanner.library
 	defer library.release()
 	accepted := scanner.document(c.rule)
@@ -101,7 +104,7 @@ func (c *jsonCodec) validate(payload []byte, _ bool) *InvalidError {
 	if invalid != nil {
 		return invalid
 	}
-	library.restart()
+	library.budget = budgetFor(payload) // for the second pass
 	violation, violated := errors.AsType[*jsonschema.ValidationError](library.validate(c.schema, value))
 	switch {
 	case library.exceeded():

@@ -24,6 +24,8 @@ type jsonCompiler struct {
 	ignoreFormats bool
 	// draft applies to the files that have no $schema.
 	draft *jsonschema.Draft
+	// patterns are shared by all copies.
+	patterns ecmaregexp.Compiler
 }
 
 // chooseDraft sets the draft, and compiles the schema for the first time. It prefers draft 7 for a
@@ -84,7 +86,7 @@ func (c *jsonCompiler) compile(owner *meteredValidator) (*jsonschema.Schema, err
 	compiler.DefaultDraft(c.draft)
 	compiler.AssertFormat()
 	compiler.UseRegexpEngine(func(source string) (jsonschema.Regexp, error) {
-		compiled, err := ecmaregexp.Compile(source)
+		compiled, err := c.patterns.Compile(source)
 		return &jsonPattern{compiled, owner}, err
 	})
 	if err := compiler.AddResource(c.address, document); err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/outrider-dev/outrider/schema/internal/ecmaregexp"
 )
 
-// patternStepsPerStep is how many steps of backtracking count as one step of the work limit.
+// patternStepsPerStep is how many steps of a match count as one step of the work limit.
 const patternStepsPerStep = 16
 
 // regexFormat checks the syntax only. The library's format would compile a pattern for each payload.
@@ -21,29 +21,26 @@ var regexFormat = &jsonschema.Format{Name: "regex", Validate: func(value any) er
 // it reports the work limit through the budget of its owner.
 type jsonPattern struct {
 	*ecmaregexp.Regexp
-	// owner is nil in the copy of a schema that is not metered. A pattern that backtracks
-	// then has a limit of its own, at which it does not match, so it must not decide on a payload.
+	// owner is nil in the copy of a schema that is not metered. A pattern then has a limit
+	// of its own, at which it does not match, so it must not decide on a payload.
 	owner *meteredValidator
 }
 
 func (p *jsonPattern) MatchString(text string) bool {
-	owner := p.owner
-	if owner == nil {
-		matched, _ := p.Match(text, baseSteps*patternStepsPerStep)
-		return matched
+	if p.owner == nil {
+		return (&work{budget: baseSteps}).match(p, text)
 	}
-	if owner.exceeded() {
-		return false
-	}
-	matched, remaining := p.Match(text, int(owner.budget)*patternStepsPerStep)
-	if owner.budget = budget(remaining / patternStepsPerStep); remaining < 0 {
-		owner.budget, owner.exhaustedBy = -1, p
-	}
-	return matched
+	return p.owner.match(p, text)
 }
 
-// backtracks reports whether a pattern, which can be nil, needs a metered validator.
-func backtracks(pattern jsonschema.Regexp) bool {
-	p, ok := pattern.(*jsonPattern)
-	return ok && p.Backtracks()
+// match compares text with a pattern. The result is meaningless if exceeded is true.
+func (w *work) match(p *jsonPattern, text string) bool {
+	if w.exceeded() {
+		return false
+	}
+	matched, remaining := p.Match(text, int(w.budget)*patternStepsPerStep)
+	if w.budget = budget(remaining / patternStepsPerStep); remaining < 0 {
+		w.budget, w.exhaustedBy = -1, p
+	}
+	return matched
 }

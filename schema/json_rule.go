@@ -61,7 +61,7 @@ func (set ruleSet) compile(s *jsonschema.Schema) *jsonRule {
 		return r
 	}
 	items, tuple := arrayItems(s)
-	if r.delegated = tuple || len(s.Required) > 64 || backtracks(s.Pattern) && allowedValues(s) != nil || len(keywords(s, scannedKeywords...)) > 0; r.delegated {
+	if r.delegated = tuple || len(s.Required) > 64 || s.Pattern != nil && allowedValues(s) != nil || len(keywords(s, scannedKeywords...)) > 0; r.delegated {
 		return r
 	}
 	r.items, r.additional = set.compile(items), set.compile(additionalProperties(s))
@@ -119,17 +119,19 @@ func (r *jsonRule) allows(t typeSet) bool { return r == nil || r.types&t != 0 }
 // acceptsText checks a string, given with its quotes.
 func (r *jsonRule) acceptsText(quoted []byte, escaped bool, library *libraryRun) bool {
 	s, text := r.schema, quoted[1:len(quoted)-1]
-	switch {
-	case escaped && backtracks(s.Pattern):
+	if escaped {
 		var decoded string
-		return json.Unmarshal(quoted, &decoded) == nil && library.validate(s, decoded) == nil
-	case escaped:
-		return r.delegate(quoted)
-	case r.allowed != nil:
+		if json.Unmarshal(quoted, &decoded) != nil {
+			return false
+		}
+		text = []byte(decoded)
+	}
+	if r.allowed != nil {
 		return r.allowed[string(text)]
 	}
+	pattern, _ := s.Pattern.(*jsonPattern)
 	return inRange(utf8.RuneCount(text), s.MinLength, s.MaxLength) &&
-		(s.Pattern == nil || library.matches(s, string(text))) &&
+		(s.Pattern == nil || pattern != nil && library.match(pattern, string(text))) &&
 		(s.Format == nil || s.Format.Validate(string(text)) == nil)
 }
 
@@ -152,8 +154,7 @@ func (r *jsonRule) acceptsNumber(text []byte, t typeSet) bool {
 	return aboveLow && belowHigh || r.delegate(text)
 }
 
-// delegate leaves a scalar to the library. It needs no work limit, because r has no union,
-// and a string with a pattern that backtracks is not passed here.
+// delegate leaves a number to the library. It needs no work limit, because r has no union.
 func (r *jsonRule) delegate(text []byte) bool {
 	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 	return err == nil && r.schema.Validate(value) == nil

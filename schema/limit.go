@@ -52,15 +52,28 @@ func workLimitError() *InvalidError {
 	return invalidf("%s; give each branch of the schema's nested unions a tag", workLimitProblem)
 }
 
+// work is the state of the work limit for one JSON payload.
+type work struct {
+	budget
+	// exhaustedBy is the pattern that took the last step, if any.
+	exhaustedBy *jsonPattern
+}
+
+// limitError requires that exceeded is true.
+func (w *work) limitError() *InvalidError {
+	if w.exhaustedBy != nil {
+		return invalidf("%s while matching the pattern %s", workLimitProblem, w.exhaustedBy)
+	}
+	return workLimitError()
+}
+
 // meteredValidator is a copy of a JSON Schema that counts its steps. It validates one payload at a time.
 //
 // The library cannot be interrupted, but it checks a subschema's format before anything nested,
 // and abandons the subschema if that fails. Each subschema therefore gets a format that counts.
 type meteredValidator struct {
-	budget
+	work
 	byLocation map[string]*jsonschema.Schema
-	// exhaustedBy is the pattern that took the last step, if any.
-	exhaustedBy *jsonPattern
 }
 
 func newMeteredValidator(compiler *jsonCompiler) *meteredValidator {
@@ -176,52 +189,24 @@ func (e *tagError) Error() string { return e.property + " selects another branch
 // libraryRun is the use of the library for one payload. Most payloads need none, so it borrows a
 // validator only on first use.
 type libraryRun struct {
+	work
 	codec     *jsonCodec
-	budget    budget
 	validator *meteredValidator
 }
 
 // validate compares a value with the validator's copy of s. The result is meaningless if exceeded is true.
 func (r *libraryRun) validate(s *jsonschema.Schema, value any) error {
-	return r.metered(s).Validate(value)
-}
-
-// matches compares text with the pattern of s. The result is meaningless if exceeded is true.
-func (r *libraryRun) matches(s *jsonschema.Schema, text string) bool {
-	if backtracks(s.Pattern) {
-		s = r.metered(s)
-	}
-	return s.Pattern.MatchString(text)
-}
-
-// metered returns the validator's copy of s.
-func (r *libraryRun) metered(s *jsonschema.Schema) *jsonschema.Schema {
 	if r.validator == nil {
 		select {
 		case r.validator = <-r.codec.idle:
 		default:
 			r.validator = r.codec.newValidator()
 		}
-		r.validator.budget, r.validator.exhaustedBy = r.budget, nil
 	}
-	return r.validator.byLocation[s.Location]
-}
-
-// restart restores the budget for a second pass over the payload.
-func (r *libraryRun) restart() {
-	if r.validator != nil {
-		r.validator.budget = r.budget
-	}
-}
-
-func (r *libraryRun) exceeded() bool { return r.validator != nil && r.validator.exceeded() }
-
-// limitError requires that exceeded is true.
-func (r *libraryRun) limitError() *InvalidError {
-	if pattern := r.validator.exhaustedBy; pattern != nil {
-		return invalidf("%s while matching the pattern %s", workLimitProblem, pattern)
-	}
-	return workLimitError()
+	r.validator.work = r.work
+	err := r.validator.byLocation[s.Location].Validate(value)
+	r.work = r.validator.work
+	return err
 }
 
 func (r *libraryRun) release() {

@@ -37,6 +37,9 @@ func compileProto(ctx context.Context, name, text, eventType string, open opener
 		if path != name {
 			source, err = open(path)
 		}
+		if err == nil {
+			err = checkProtoLimits(source)
+		}
 		return protocompile.SearchResult{Source: strings.NewReader(source)}, err
 	})
 	compiler := protocompile.Compiler{Resolver: withBuiltinImports(resolver)}

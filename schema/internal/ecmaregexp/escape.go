@@ -20,16 +20,14 @@ var (
 
 // reference starts after a backslash. It returns nil if no backreference follows.
 func (p *parser) reference() *node {
-	name := p.consumeForm(numberForm)
-	if name == nil && p.consume("k") {
-		if name = p.consumeForm(nameForm); name == nil {
-			p.fail(`\k needs the name of a group, as in \k<name>`)
-		}
-	}
-	if name == nil {
+	n := &node{kind: nodeReference, ignoreCase: p.ignoreCase}
+	if number := p.consumeForm(numberForm); number != nil {
+		n.name = number[1]
+	} else if !p.consume("k") {
 		return nil
+	} else if n.name = p.groupName(); n.name == "" {
+		p.fail(`\k needs the name of a group, as in \k<name>`)
 	}
-	n := &node{kind: nodeReference, name: name[1]}
 	p.references = append(p.references, n)
 	return n
 }
@@ -46,6 +44,8 @@ func (p *parser) escape() (_ charSet, single bool) {
 		return only(p.codePoint(hex[1]+hex[2]+hex[3], hex[2] != "")), true
 	}
 	switch c := p.next(); {
+	case c == 'W' && p.ignoreCase:
+		return p.fold(word).complement(), false
 	case classEscapes[c] != nil:
 		return classEscapes[c], false
 	case c == 'p':

@@ -190,11 +190,25 @@ func (m *matcher) reference(i *instruction, pos int) (_ int, ok bool) {
 		return pos, true
 	}
 	captured := m.text[start:end]
+	if i.ignoreCase {
+		return m.referenceInAnyCase(captured, pos, i.backward)
+	}
 	m.steps -= len(captured) / bytesPerStep
 	if i.backward {
 		return pos - len(captured), strings.HasSuffix(m.text[:pos], captured)
 	}
 	return pos + len(captured), strings.HasPrefix(m.text[pos:], captured)
+}
+
+// referenceInAnyCase counts characters, because the cases of one can differ in length.
+func (m *matcher) referenceInAnyCase(captured string, pos int, backward bool) (_ int, ok bool) {
+	end := pos
+	for range captured {
+		_, width := m.read(end, backward)
+		end += width
+	}
+	m.steps -= len(captured)
+	return end, strings.EqualFold(captured, m.text[min(pos, end):max(pos, end)])
 }
 
 // loop returns the preferred address, and records the other one as a choice.

@@ -1,16 +1,18 @@
 package ecmaregexp
 
-import "strings"
+import "github.com/outrider-dev/outrider/internal/text/regexlimit"
 
 // Outline returns a pattern for package regexp that matches at least the same strings, and whether
 // it matches no others.
 func (r *Regexp) Outline() (source string, exact bool) {
 	if r.linear != nil {
-		return r.linear.String(), true
+		return r.linear.source, true
 	}
-	var translation strings.Builder
-	if tree, err := parse(r.source, property); err == nil && tree.root.relaxed().translate(&translation) {
-		return translation.String(), false
+	tree, _ := parse(r.source, property) // Compile has accepted it
+	if translation, native := tree.root.relaxed().native(); native != nil {
+		if terms, _ := regexlimit.Expanded(native); terms <= maxSize {
+			return translation, false
+		}
 	}
 	return "", false
 }
@@ -21,7 +23,7 @@ func (n *node) relaxed() *node {
 	case nodeLook:
 		return &node{kind: nodeSequence}
 	case nodeReference:
-		return &node{kind: nodeRepeat, max: unbounded, children: []*node{{kind: nodeSet, set: charSet{}.complement()}}}
+		return &node{kind: nodeRepeat, max: unbounded, children: []*node{{kind: nodeSet, set: anyChar}}}
 	}
 	result := *n
 	result.children = nil

@@ -17,7 +17,7 @@ func TestOutlineMatchesWhatThePatternDoes(t *testing.T) {
 		{`^(a\n)\1$`, "a\na\n", "b", false},
 		{`^a{1200,1300}$`, strings.Repeat("a", 1250), "a", false},
 	} {
-		r, err := Compile(c.pattern)
+		r, err := new(Compiler).Compile(c.pattern)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,20 +16,23 @@ const (
 	maxSize    = 500_000
 )
 
+var errTooLarge = fmt.Errorf("the pattern is too large: it has more than %d terms and character ranges", maxSize)
+
 var (
 	countForm = regexp.MustCompile(`^\{(\d+)(,?)(\d*)\}`)
-	nameForm  = regexp.MustCompile(`^<([\pL\p{Nl}$_][\pL\p{Nl}\p{Mn}\p{Mc}\p{Nd}\p{Pc}$\x{200c}\x{200d}]*)>`)
+	nameForm  = regexp.MustCompile(`^[\pL\p{Nl}$_][\pL\p{Nl}\p{Mn}\p{Mc}\p{Nd}\p{Pc}$\x{200c}\x{200d}]*$`)
 	posixForm = regexp.MustCompile(`^\[:\^?[a-z]+:\]`)
 )
 
 // parser reads a pattern. After an error, rest is empty, so that all loops end.
 type parser struct {
 	tree
+	modifiers
 	rest     string
 	err      error
 	property func(name string) (charSet, bool)
 
-	depth, size int
+	depth int
 	// byName has the indexes of the groups, under their names and their numbers.
 	byName map[string][]int
 	// sawAnyClass reports [^], which in Go's syntax is the start of a class that excludes ].
@@ -59,7 +62,7 @@ func (p *parser) fail(format string, args ...any) {
 
 func (p *parser) grow(size int) {
 	if p.size += size; p.size > maxSize {
-		p.fail("the pattern is too large")
+		p.fail("%w", errTooLarge)
 	}
 }
 
@@ -122,11 +125,11 @@ func (p *parser) term() *node {
 func (p *parser) assertion() *node {
 	switch start := p.rest; {
 	case p.consume("^"):
-		return &node{kind: nodeStart}
+		return p.anchor(nodeStart)
 	case p.consume("$"):
-		return &node{kind: nodeEnd}
+		return p.anchor(nodeEnd)
 	case p.consume(`\b`), p.consume(`\B`):
-		return &node{kind: nodeBoundary, negate: start[1] == 'B'}
+		return p.boundary(start[1] == 'B')
 	case p.consume("(?="), p.consume("(?!"):
 		return &node{kind: nodeLook, negate: start[2] == '!', children: []*node{p.enclosed()}}
 	case p.consume("(?<="), p.consume("(?<!"):
@@ -170,6 +173,9 @@ func count(digits string) int {
 func (p *parser) atom() *node {
 	switch c := p.next(); c {
 	case '.':
+		if p.dotAll {
+			return &node{set: anyChar}
+		}
 		return &node{set: dot}
 	case '[':
 		return &node{set: p.class()}
@@ -180,30 +186,50 @@ func (p *parser) atom() *node {
 			return n
 		}
 		set, _ := p.escape()
-		return &node{set: set}
+		return &node{set: p.fold(set)}
 	default:
 		p.ambiguous = p.ambiguous || c == ']' && p.sawAnyClass
-		return &node{set: only(c)}
+		return &node{set: p.fold(only(c))}
 	}
 }
 
 // group starts after the opening parenthesis.
 func (p *parser) group() *node {
-	if p.consume("?:") {
-		return p.enclosed()
+	if form := p.consumeForm(modifierForm); form != nil {
+		return p.modified(form)
 	}
 	n := &node{kind: nodeGroup, group: p.groups}
 	p.groups++
 	p.byName[strconv.Itoa(p.groups)] = []int{n.group}
 	if p.consume("?") {
-		if name := p.consumeForm(nameForm); name != nil {
-			p.byName[name[1]] = append(p.byName[name[1]], n.group)
+		start := p.rest
+		if name := p.groupName(); name != "" {
+			p.byName[name] = append(p.byName[name], n.group)
 		} else {
-			p.fail("ECMA-262 has no group that starts with (?%.2s", p.rest)
+			p.fail("ECMA-262 has no group that starts with (?%.2s", start)
 		}
 	}
 	n.children = []*node{p.enclosed()}
 	return n
+}
+
+// groupName reads <NAME>, which can have \u escapes. It returns "" if no valid name follows.
+func (p *parser) groupName() string {
+	if !p.consume("<") {
+		return ""
+	}
+	var name []rune
+	for p.rest != "" && p.rest[0] != '>' {
+		if c := p.next(); c != '\\' || !strings.HasPrefix(p.rest, "u") {
+			name = append(name, c)
+		} else if escaped, single := p.escape(); single {
+			name = append(name, escaped[0].first)
+		}
+	}
+	if !p.consume(">") || !nameForm.MatchString(string(name)) {
+		return ""
+	}
+	return string(name)
 }
 
 // enclosed reads the content of a group and its closing parenthesis.
@@ -235,9 +261,9 @@ func (p *parser) class() charSet {
 		ranges = append(ranges, member...)
 	}
 	if negate {
-		return newCharSet(ranges).complement()
+		return p.fold(newCharSet(ranges)).complement()
 	}
-	return newCharSet(ranges)
+	return p.fold(newCharSet(ranges))
 }
 
 // classRange reads a member of a class. A hyphen next to an escape such as \w stands for itself.

@@ -82,7 +82,7 @@ func (p *program) add(n *node, backward bool) {
 		p.land(look)
 	case nodeReference:
 		for _, group := range n.targets { // a group without a capture matches the empty string
-			p.emit(instruction{op: opReference, backward: backward, register: 2 * group})
+			p.emit(instruction{node: n, op: opReference, backward: backward, register: 2 * group})
 		}
 	default:
 		p.emit(instruction{node: n, op: simpleOpcodes[n.kind], backward: backward})

@@ -1,17 +1,21 @@
 package ecmaregexp
 
 import (
+	"errors"
 	"math/rand/v2"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const ample = 1 << 30
 
 func compile(t *testing.T, source string) *Regexp {
 	t.Helper()
-	r, err := Compile(source)
+	r, err := new(Compiler).Compile(source)
 	if err != nil || Check(source) != nil {
 		t.Fatalf("%s: Compile returns %v, and Check %v", source, err, Check(source))
 	}
@@ -24,8 +28,8 @@ func checkExamples(t *testing.T, backtracks bool, examples []example) {
 	t.Helper()
 	for _, e := range examples {
 		r := compile(t, e.pattern)
-		if r.Backtracks() != backtracks || r.String() != e.pattern {
-			t.Errorf("%s: compiled as %s, with Backtracks %t", e.pattern, r, r.Backtracks())
+		if (r.program != nil) != backtracks || r.String() != e.pattern {
+			t.Errorf("%s: compiled as %s, and backtracks: %t", e.pattern, r, r.program != nil)
 		}
 		for text, want := range map[string]bool{e.match: true, e.mismatch: false} {
 			if got, remaining := r.Match(text, ample); got != want || remaining < 0 {
@@ -88,6 +92,44 @@ func TestBacktrackingPatterns(t *testing.T) {
 	})
 }
 
+func TestModifiers(t *testing.T) {
+	t.Parallel()
+	checkExamples(t, false, []example{
+		{`^(?i:eur)\s\d+$`, "EuR\u00a012", "eur12"},
+		{`^(?i:a(?-i:b)c)d$`, "AbCd", "ABCd"},
+		{`^(?i:a)b$`, "Ab", "AB"},
+		{`^(?i:[^k])$`, "a", "\u212a"},
+		{`^(?i:\W)$`, "-", "s"},
+		{`^(?i:\p{Lu}[à-ä])$`, "aÄ", "1Ä"},
+		{`^(?s:.).$`, "\u2028a", "a\n"},
+		{`^(?is-m:a.$)`, "A\n", "A\n\n"},
+	})
+	checkExamples(t, true, []example{
+		{`^(?!x)(?i:eur)$`, "EUR", "xEUR"},
+		{`(?m:^b$)`, "a\rb\u2029c", "ab\n"},
+		{`(?i:\bx\B)`, "-X\u017f", "\u017fxa"},
+		{`^(k+)(?i:\1)$`, "kk\u212aK", "kkK"},
+		{`(?<=(?i:\1)(é))$`, "Éé", "eé"},
+		{`^(?<\u0061\u{62}>.)\k<ab>$`, "xx", "xy"},
+	})
+}
+
+func TestPatternsShareALimit(t *testing.T) {
+	t.Parallel()
+	var c Compiler
+	const large = `a{1000}b{1000}`
+	first, _ := c.Compile(large)
+	for i := range maxTotalSize / 2000 {
+		if again, err := c.Compile(large); again != first || err != nil {
+			t.Fatalf("an equal pattern is compiled again: %v", err)
+		}
+		if _, err := c.Compile(large + strconv.Itoa(i)); errors.Is(err, errTotalSize) {
+			return
+		}
+	}
+	t.Error("different patterns are not limited")
+}
+
 func TestSyntaxErrors(t *testing.T) {
 	t.Parallel()
 	for source, want := range map[string]string{
@@ -95,9 +137,10 @@ func TestSyntaxErrors(t *testing.T) {
 		`+`: "nothing to repeat", `a**`: "nothing to repeat", `(?=a)*`: "nothing to repeat", `\`: "ends with", `(a)\2`: "group 2", `\k<x>`: "group x",
 		`\k`: "needs the name", `\p{Nothing}`: "property Nothing", `\p`: "needs the name", `\u{110000}`: "not a code point", `\u12`: `\u does not`,
 		`(?i)(?=a)`: "starts with (?i)", `(?=a)\z`: `\z does not`, `(?=a)[[:alpha:]]`: "[:alpha:]",
+		`(?=a)(?ii:a)`: "at most once", `(?i-i:a)(?=a)`: "at most once", `(?-:a)`: "at least one", `(?<\u0030>a)(?=a)`: "starts with (?<",
 		strings.Repeat("(?=", 1001): "nested", "(?=a)" + strings.Repeat(`\s`, maxSize/10): "too large",
 	} {
-		if _, err := Compile(source); err == nil || !strings.Contains(err.Error(), want) || Check(source) == nil {
+		if _, err := new(Compiler).Compile(source); err == nil || !strings.Contains(err.Error(), want) || Check(source) == nil {
 			t.Errorf("%.40s: got %v, want %q", source, err, want)
 		}
 	}
@@ -112,6 +155,7 @@ func TestMatchIsLimited(t *testing.T) {
 		{`^(?=a)(a+)+$`, strings.Repeat("a", 60) + "!", 100_000},
 		{`^(?!(a|a)+$)`, strings.Repeat("a", 60) + "!", 100_000},
 		{`(?=a*b)`, strings.Repeat("a", 10_000), 100_000},
+		{`\S{1,1000}@`, strings.Repeat("a", 10_000), 100_000},
 		{`(?:){2000000000}`, "", ample}, // fills the stack
 	} {
 		if _, remaining := compile(t, c.pattern).Match(c.text, c.steps); remaining >= 0 {
@@ -146,4 +190,30 @@ func TestMatchersAgreeWithPackageRegexp(t *testing.T) {
 			}
 		}
 	}
+}
+
+// FuzzPattern compares the two matchers.
+func FuzzPattern(f *testing.F) {
+	letters := strings.Repeat("a", 10_000)
+	for _, source := range []string{
+		`^[\p{L}\p{N} .'-]{1,255}$`, `\S{1,1000}@`, `(?i:\bk[^s]\W)|(?ms:^.$)`, `(?i)\pL{900}`, `(?<n>a|aa)+\k<n>b`,
+		testkit.Fill(`a{1000}`, 6900), testkit.Fill(`a{1000}`, 7100), testkit.Fill(`(?i:\S)`, 2000), testkit.Fill(`\pL`, 1<<20),
+		testkit.Fill(`(`, 1<<20), testkit.Fill(`(?<a>)\k<a>`, 1<<16), testkit.Fill(`a§|`, 1<<16),
+	} {
+		f.Add(source, letters)
+	}
+	f.Fuzz(func(t *testing.T, source, text string) {
+		testkit.LimitCost(t)
+		r, err := new(Compiler).Compile(source)
+		if err != nil {
+			return
+		}
+		const steps = 1 << 20
+		matched, remaining := r.Match(text, steps)
+		if tree, err := parse(source, property); err == nil && !tree.ambiguous && remaining >= 0 {
+			if want, remaining := assemble(tree).search(text, steps); remaining >= 0 && matched != want {
+				t.Errorf("%.100s on %.100q: got %t, and %t by backtracking", source, text, matched, want)
+			}
+		}
+	})
 }

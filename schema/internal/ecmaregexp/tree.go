@@ -3,6 +3,7 @@ package ecmaregexp
 import (
 	"fmt"
 	"math"
+	"regexp/syntax"
 	"strings"
 )
 
@@ -28,6 +29,7 @@ const (
 type tree struct {
 	root       *node
 	groups     int
+	size       int // its terms and character ranges
 	references []*node
 	// ambiguous reports a class that is probably meant in Go's syntax, such as []a] or [^]a].
 	ambiguous bool
@@ -44,8 +46,19 @@ type node struct {
 	// group is the index of a group, from 0. A repetition contains those from group up to endGroup.
 	group, endGroup int
 	// name is the name or number in a reference, and targets are the groups that have it.
-	name    string
-	targets []int
+	name       string
+	targets    []int
+	ignoreCase bool
+}
+
+// native returns n in the syntax of package regexp, as text and parsed. The latter is nil if that package cannot express n.
+func (n *node) native() (string, *syntax.Regexp) {
+	var translation strings.Builder
+	if !n.translate(&translation) {
+		return "", nil
+	}
+	parsed, _ := syntax.Parse(translation.String(), syntax.Perl) // it limits nested repeat counts
+	return translation.String(), parsed
 }
 
 // translate writes n in the syntax of package regexp, or returns false if that has no equivalent.

@@ -2,8 +2,11 @@ package subset
 
 import "regexp/syntax"
 
-// maxMatchSteps limits the backtracking of one match.
-const maxMatchSteps = 100_000
+// One match may take matchSteps, and matchStepsPerByte for each byte of the text.
+const (
+	matchSteps        = 100_000
+	matchStepsPerByte = 16
+)
 
 // Pattern is what the comparison needs of the compiled patterns in a schema.
 type Pattern interface {
@@ -15,8 +18,9 @@ type Pattern interface {
 }
 
 func (s *solver) patternHolds(n *node, text string) truth {
-	matched, remaining := n.pattern.Match(text, maxMatchSteps)
-	if s.spend(len(text)/4 + (maxMatchSteps-remaining)/16); remaining < 0 {
+	steps := matchSteps + matchStepsPerByte*len(text)
+	matched, remaining := n.pattern.Match(text, steps)
+	if s.spend(1 + (steps-remaining)/16); remaining < 0 {
 		return maybe
 	}
 	return truthOf(matched)
@@ -31,6 +35,7 @@ func (s *solver) program(source string) *syntax.Prog {
 	s.spend(len(source))
 	if tree, err := syntax.Parse(source, syntax.Perl); err == nil {
 		program, _ = syntax.Compile(tree.Simplify()) // it never fails
+		s.spend(len(program.Inst))
 	}
 	s.programs[source] = program
 	return program
