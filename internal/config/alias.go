@@ -20,12 +20,14 @@ const extensionPrefix = "x-"
 type converter struct {
 	anchors       map[string]*node
 	values, bytes int // added by aliases
+	// foreign accepts tags, repeated keys and keys that are not strings, which other programs' files can have.
+	foreign bool
 }
 
-func (c *converter) anchor(n *ast.AnchorNode, depth int) (*node, *Problem) {
+func (c *converter) anchor(n *ast.AnchorNode) (*node, *Problem) {
 	name := n.Name.GetToken().Value
 	delete(c.anchors, name) // a value cannot contain itself
-	value, problem := c.convert(n.Value, depth)
+	value, problem := c.convert(n.Value)
 	c.anchors[name] = value
 	return value, problem
 }
@@ -60,8 +62,8 @@ func (c *converter) clone(n *node) *node {
 }
 
 // mergedEntries returns the entries that a merge key (<<) offers, in order of precedence.
-func (c *converter) mergedEntries(merge *ast.MappingValueNode, depth int) ([]entry, *Problem) {
-	value, problem := c.convert(merge.Value, depth+1)
+func (c *converter) mergedEntries(merge *ast.MappingValueNode) ([]entry, *Problem) {
+	value, problem := c.convert(merge.Value)
 	if problem != nil {
 		return nil, problem
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // environment is what the files of the tests refer to.
@@ -309,10 +310,11 @@ func FuzzParse(f *testing.F) {
 	f.Add(string(full))
 	f.Add(minimal("  kafka: {brokers: ['k:9092']}\n  to: '{type}'\n"))
 	f.Add("a: &x [*x]\n<<: *x\n? {}\n: !!binary |\n  x\n---\n")
+	for _, costly := range costlyFiles() {
+		f.Add(costly.text)
+	}
 	f.Fuzz(func(t *testing.T, s string) {
-		if len(s) > 4000 {
-			t.Skip("the library takes the square of the depth of a nest")
-		}
+		testkit.LimitCost(t)
 		c, err := Parse("testdata/f", []byte(s), environment)
 		var e *Error
 		switch {

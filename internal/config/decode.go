@@ -48,6 +48,10 @@ func parseRoot(file string, data []byte) (*node, error) {
 
 // config decodes root into c, and checks it.
 func (d *decoder) config(root *node, c *Config, amend func(*decoder, *Config)) (*Config, error) {
+	if d.variableBytes(root) > maxVariableBytes {
+		d.fail(root.position, "", "environment variables expand to more than %v", Size(maxVariableBytes))
+		return nil, c.invalid(d.problems)
+	}
 	d.structure(root, reflect.ValueOf(c).Elem(), "")
 	d.translateURLs(c.Sources)
 	if amend != nil {

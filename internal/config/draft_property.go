@@ -12,11 +12,17 @@ var notAlphanumeric = regexp.MustCompile(`[^A-Za-z0-9]+`)
 // fold returns a name as Spring reads it from an environment variable.
 func fold(s string) string { return strings.ToLower(notAlphanumeric.ReplaceAllString(s, "")) }
 
+// maxPropertyParts limits a property's name, because each of its prefixes is compared with keys and names.
+const maxPropertyParts = 32
+
 // SetProperty sets a key that is written as in a Java properties file, such as retry.max-attempts. T is
 // the type of the block. Case and punctuation do not matter, because an environment variable loses them.
 // In a list of named blocks, the next part of the key is the name. Errors begin with property.
 func SetProperty[T any](b Block, property, key, value string) error {
 	b, t, parts := b.From(property), reflect.TypeFor[T](), strings.Split(key, ".")
+	if len(parts) > maxPropertyParts || len(key) > maxPathBytes {
+		return fmt.Errorf("%.60s: the name has more than %d parts or %d bytes", property, maxPropertyParts, maxPathBytes)
+	}
 	for {
 		field, rest, ok := findField(t, parts)
 		if !ok {
@@ -63,10 +69,12 @@ func findField(t reflect.Type, parts []string) (_ reflect.StructField, rest []st
 
 // namedItem returns the item that the first parts name. It prefers an existing one, whose name can contain dots.
 func (b Block) namedItem(key string, parts []string) (_ Block, rest []string) {
+	items := b.Items(key)
 	for _, equal := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold, func(a, b string) bool { return fold(a) == b }} {
 		for n := len(parts) - 1; n > 0; n-- {
-			for _, item := range b.Items(key) {
-				if equal(item.Text("name"), strings.Join(parts[:n], ".")) {
+			name := strings.Join(parts[:n], ".")
+			for _, item := range items {
+				if equal(item.Text("name"), name) {
 					return item, parts[n:]
 				}
 			}

@@ -35,6 +35,25 @@ func interpolate(s string, lookup func(string) (string, bool)) (string, error) {
 	}
 }
 
+// maxVariableBytes limits what all ${NAME} together add to a file.
+const maxVariableBytes = 4 << 20
+
+// variableBytes returns what interpolation would add to a node, without building the result.
+func (d *decoder) variableBytes(n *node) (total int) {
+	_, _ = interpolate(n.text, func(name string) (string, bool) { // decoding reports any error
+		value, _ := d.lookup(name)
+		total += len(value)
+		return "", true
+	})
+	for _, e := range n.entries {
+		total += d.variableBytes(e.value)
+	}
+	for _, item := range n.items {
+		total += d.variableBytes(item)
+	}
+	return total
+}
+
 // unsetError reports an environment variable that is not set.
 type unsetError struct{ error }
 

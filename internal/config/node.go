@@ -8,6 +8,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 )
@@ -48,20 +49,29 @@ func (k kind) String() string {
 	return [...]string{"a single value", "empty", "a map", "a list"}[k]
 }
 
-// maxDepth is how deep a file may be nested; a configuration needs six.
-const maxDepth = 32
-
 // parse reads one YAML document.
-func parse(data []byte) (n *node, err *Problem) {
+func parse(data []byte) (*node, *Problem) { return new(converter).parse(plainText(data)) }
+
+func (c *converter) parse(data []byte) (n *node, err *Problem) {
 	// The library has been seen to panic on texts that no person writes.
 	defer func() {
 		if r := recover(); r != nil {
 			n, err = nil, &Problem{Line: 1, Message: "invalid YAML"}
 		}
 	}()
-	data = plainText(data)
-	file, perr := parser.ParseBytes(data, 0)
-	if perr != nil {
+	tokens := lexer.Tokenize(string(data))
+	if err := checkShape(tokens); err != nil {
+		return nil, err
+	}
+	var options []parser.Option
+	if c.foreign {
+		options = append(options, parser.AllowDuplicateMapKey())
+	}
+	file, perr := parser.Parse(tokens, 0, options...)
+	switch {
+	case perr != nil && c.foreign: // the library's message can quote a password
+		return nil, &Problem{Line: syntaxProblem(perr).Line, Message: "invalid YAML"}
+	case perr != nil:
 		return nil, explainSyntax(data, syntaxProblem(perr))
 	}
 	var body ast.Node
@@ -77,8 +87,8 @@ func parse(data []byte) (n *node, err *Problem) {
 	if body == nil {
 		return &node{kind: null, position: position{line: 1, column: 1}}, nil
 	}
-	c := converter{anchors: map[string]*node{}}
-	return c.convert(body, 0)
+	c.anchors = map[string]*node{}
+	return c.convert(body)
 }
 
 func syntaxProblem(err error) *Problem {
@@ -134,10 +144,7 @@ func positionOf(t *token.Token) position {
 	return position{line: t.Position.Line, column: t.Position.Column}
 }
 
-func (c *converter) convert(n ast.Node, depth int) (*node, *Problem) {
-	if depth > maxDepth {
-		return nil, problemAt(n, "the YAML is nested too deeply")
-	}
+func (c *converter) convert(n ast.Node) (*node, *Problem) {
 	out := &node{position: positionOf(n.GetToken())}
 	switch n := n.(type) {
 	case *ast.StringNode:
@@ -149,23 +156,26 @@ func (c *converter) convert(n ast.Node, depth int) (*node, *Problem) {
 	case *ast.NullNode:
 		out.kind = null
 	case *ast.MappingNode:
-		return out, c.addEntries(out, n.Values, depth)
+		return out, c.addEntries(out, n.Values)
 	case *ast.MappingValueNode:
-		return out, c.addEntries(out, []*ast.MappingValueNode{n}, depth)
+		return out, c.addEntries(out, []*ast.MappingValueNode{n})
 	case *ast.SequenceNode:
 		out.kind = sequence
 		for _, v := range n.Values {
-			item, err := c.convert(v, depth+1)
+			item, err := c.convert(v)
 			if err != nil {
 				return nil, err
 			}
 			out.items = append(out.items, item)
 		}
 	case *ast.AnchorNode:
-		return c.anchor(n, depth)
+		return c.anchor(n)
 	case *ast.AliasNode:
 		return c.alias(n)
 	case *ast.TagNode:
+		if c.foreign {
+			return c.convert(n.Value)
+		}
 		return nil, problemAt(n, "tags such as %s are not supported", n.Start.Value)
 	default:
 		return nil, problemAt(n, "this YAML syntax is not supported")
@@ -174,7 +184,7 @@ func (c *converter) convert(n ast.Node, depth int) (*node, *Problem) {
 }
 
 // addEntries takes a map's keys. The library has refused a key that stands twice.
-func (c *converter) addEntries(out *node, values []*ast.MappingValueNode, depth int) *Problem {
+func (c *converter) addEntries(out *node, values []*ast.MappingValueNode) *Problem {
 	out.kind = mapping
 	var merged []entry
 	for i, v := range values {
@@ -184,25 +194,24 @@ func (c *converter) addEntries(out *node, values []*ast.MappingValueNode, depth 
 			out.position = at
 		}
 		if v.Key.IsMergeKey() {
-			entries, err := c.mergedEntries(v, depth)
+			entries, err := c.mergedEntries(v)
 			if err != nil {
 				return err
 			}
 			merged = append(merged, entries...)
 			continue
 		}
-		key, ok := v.Key.(*ast.StringNode)
-		if !ok {
+		if _, ok := v.Key.(*ast.StringNode); !ok && !c.foreign {
 			return problemAt(v.Key, "a key must be a plain string")
 		}
-		value, err := c.convert(v.Value, depth+1)
+		value, err := c.convert(v.Value)
 		if err != nil {
 			return err
 		}
 		if value.kind == null {
 			value.position = at
 		}
-		out.entries = append(out.entries, entry{at, key.Value, value})
+		out.entries = append(out.entries, entry{at, v.Key.GetToken().Value, value})
 	}
 	out.inherit(merged)
 	return nil

@@ -18,6 +18,9 @@ import (
 
 const dsnVariable = "OUTRIDER_DB"
 
+// maxProperties limits the properties, and the handlers. Adding one searches the earlier ones.
+const maxProperties = 1000
+
 // login provides the current DSN, which the parent changes when its password rotates.
 type login struct {
 	files  dburl.TLSFiles
@@ -49,6 +52,9 @@ type configurer struct {
 }
 
 func configure(s Settings, files *certificateFiles, l *login) (*config.Draft, error) {
+	if len(s.Properties) > maxProperties || s.Tasks != nil && len(s.Tasks.Handlers) > maxProperties {
+		return nil, fmt.Errorf("the application has more than %d outrider.* properties or task handlers", maxProperties)
+	}
 	draft, err := config.NewDraft(cmp.Or(s.FileName, "outrider.yaml"), []byte(s.FileText))
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/config/dburl"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const (
@@ -224,4 +225,42 @@ func TestPrintedConfigurationNamesTheConnectionParameters(t *testing.T) {
 	if got, all := printed(t, s, "config"); !strings.Contains(got, "?search_path=s1&sslmode=verify-full") {
 		t.Error(all)
 	}
+}
+
+func TestPropertiesAreLimited(t *testing.T) {
+	s := application()
+	s.Tasks.Handlers = make([]Handler, maxProperties+1)
+	if failure, all := printed(t, s, "failed"); !strings.Contains(failure, "more than 1000") {
+		t.Errorf("got %s", all)
+	}
+}
+
+// FuzzProperties only prints the configuration. Each line is a property, or else a task type.
+func FuzzProperties(f *testing.F) {
+	f.Add("destinations.a.to=b\nretention.published=7d\ntasks.concurrency=2\nmail.Other")
+	for _, line := range []string{"destinations.d§.to=t\n", "destinations.orders.http.headers.h§=v\n", "unknown§=v\n", "type§\n"} {
+		lines := strings.SplitAfter(testkit.Fill(line, 64<<10), "\n")
+		f.Add(strings.Join(lines[:maxProperties-2], ""))
+		f.Add(strings.Join(lines, ""))
+	}
+	f.Add("destinations." + testkit.Fill("a.", 64<<10) + "to=t")
+	f.Fuzz(func(t *testing.T, text string) {
+		testkit.LimitCost(t)
+		s := application()
+		for line := range strings.Lines(text) {
+			if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
+				s.Properties[name] = value
+			} else {
+				s.Tasks.Handlers = append(s.Tasks.Handlers, Handler{Type: name})
+			}
+		}
+		line, err := json.Marshal(s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out bytes.Buffer
+		if ok := Run(t.Context(), bytes.NewReader(line), &out, "v1"); !strings.HasPrefix(out.String(), map[bool]string{true: "config ", false: "failed "}[ok]) {
+			t.Errorf("Run returned %t, and sent %.200q", ok, &out)
+		}
+	})
 }

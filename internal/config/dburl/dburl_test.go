@@ -1,6 +1,11 @@
 package dburl
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
+)
 
 func TestTranslate(t *testing.T) {
 	const pg, my = "postgresql://h/shop", "mysql://h/shop"
@@ -45,4 +50,20 @@ func TestOtherStringsAreUnchanged(t *testing.T) {
 			t.Errorf("%s became %s", dsn, got)
 		}
 	}
+}
+
+func FuzzTranslate(f *testing.F) {
+	for _, start := range []string{"jdbc:postgresql://db/shop?ssl=true&user=a", "jdbc:mariadb://db/shop?useSSL=true", "mysql+pymysql://a:b@db"} {
+		f.Add(start)
+		f.Add(start + testkit.Fill("&p§=%41", 16<<10))
+	}
+	f.Fuzz(func(t *testing.T, dsn string) {
+		testkit.LimitCost(t)
+		if native := Translate(dsn, Options{}); native != dsn && strings.HasPrefix(native, "jdbc:") {
+			t.Errorf("%.100q becomes %.100q", dsn, native)
+		}
+		if native, err := (JDBC{URL: dsn}).DSN(TLSFiles{}); err == nil && !strings.Contains(native, "://") {
+			t.Errorf("%.100q becomes %.100q", dsn, native)
+		}
+	})
 }
