@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/kafkasink"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -51,11 +52,13 @@ func TestExpansionKeepsMembersOfDifferingObjects(t *testing.T) {
 }
 
 func FuzzValueIsJSON(f *testing.F) {
-	for _, seed := range []string{`{"a":[[],[{"b":null}],[{"b":1e999}]]}`, `{"a":[[],1]}`, `{"a"}`, `{]`, "\xff😀\x00", strings.Repeat(`{"a":`, 2*maxDepth)} {
+	for _, seed := range []string{`{"a":[[],[{"b":null}],[{"b":1e999}]]}`, `{"a":[[],1]}`, `{"a"}`, `{]`, "\xff😀\x00", strings.Repeat(`{"a":`, 2*maxDepth),
+		`{"a":[` + testkit.Fill(`{"k§":1},`, 32<<10) + `{}]}`} {
 		f.Add([]byte(seed), false)
 		f.Add([]byte(seed), true)
 	}
 	f.Fuzz(func(t *testing.T, payload []byte, keep bool) {
+		testkit.LimitCost(t)
 		if r, err := encode(t, outrider.Event{Key: "1", Payload: payload}, keep); err == nil && !json.Valid(r.Value) {
 			t.Errorf("invalid JSON: %s", r.Value)
 		}

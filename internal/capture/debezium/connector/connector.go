@@ -3,6 +3,7 @@ package connector
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"database/sql"
 	_ "embed" // the template
@@ -69,6 +70,9 @@ func Convert(ctx context.Context, file *File, o Options) (_ *Result, err error) 
 		return nil, err
 	}
 	defer func() { err = file.nameConnector(connector, err) }()
+	if err := cmp.Or(connector.checkLimits(), file.Worker.checkLimits()); err != nil {
+		return nil, err
+	}
 	c := &conversion{options: o, server: connector.isServer()}
 	if c.server {
 		c.settings = newServerSettings(r, connector)

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/magiconair/properties"
+
+	"github.com/outrider-dev/outrider/internal/config"
 )
 
 // Properties are the settings of a connector or a Kafka Connect worker.
@@ -26,6 +28,9 @@ type File struct {
 
 	// conditional is set if template directives, such as Helm's if, were skipped.
 	conditional bool
+	yaml        config.ForeignYAML
+	// depth counts the files that are being read, such as a ConfigMap and a script in it.
+	depth int
 }
 
 var (
@@ -35,6 +40,8 @@ var (
 	pairsMarker = regexp.MustCompile(`["']connector\.class["']\s*=`)
 	// quotedPair is an option in ksqlDB's CREATE CONNECTOR or in a Terraform map.
 	quotedPair = regexp.MustCompile(`["']([\w.$-]+)["']\s*=\s*(?:'((?:[^']|'')*)'|("(?:[^"\\]|\\.)*")|([^\s,]+))`)
+
+	unescapeQuotes = strings.NewReplacer(`\\`, `\`, `\"`, `"`)
 )
 
 // Parse reads Java properties, the JSON of Kafka Connect's REST API, Kubernetes resources, or a script
@@ -42,10 +49,21 @@ var (
 func Parse(data []byte) (*File, error) {
 	text := strings.TrimSpace(string(data))
 	f := &File{Version: versionIn(text)}
-	return f, f.read(text)
+	if err := f.read(text); err != nil {
+		return f, err
+	}
+	if len(f.Connectors) > maxConnectors {
+		return f, fmt.Errorf("the file has more than %d connectors", maxConnectors)
+	}
+	return f, nil
 }
 
 func (f *File) read(text string) error {
+	if f.depth == maxFileDepth {
+		return fmt.Errorf("files are embedded in each other more than %d levels deep", maxFileDepth)
+	}
+	f.depth++
+	defer func() { f.depth-- }()
 	switch {
 	case jsonStart.MatchString(text):
 		return f.readJSON(text)
@@ -91,7 +109,7 @@ func (f *File) readPairs(text string) {
 			}
 			switch expression := pair[4]; {
 			case pair[3] != "":
-				p[pair[1]] = strings.NewReplacer(`\\`, `\`, `\"`, `"`).Replace(pair[3][1 : len(pair[3])-1])
+				p[pair[1]] = unescapeQuotes.Replace(pair[3][1 : len(pair[3])-1])
 			case strings.Contains(expression, "."): // such as var.host
 				p[pair[1]] = "${" + variableName(expression) + "}"
 			default:

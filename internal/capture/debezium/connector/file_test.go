@@ -5,6 +5,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestForms(t *testing.T) {
@@ -26,6 +28,7 @@ func TestForms(t *testing.T) {
 		"kind: List\nitems:\n  - kind: KafkaConnector\n    spec: {class: C, config: {a: \"é${b}\", n: 1}}",
 		`{"kind": "KafkaConnector", "spec": {"class": "C", "config": {"a": "é${b}", "n": 1}}}`,
 		"{{- if .Values.on }}\nkind: KafkaConnector\nspec:\n  class: C\n  config:\n    a: é{{ \"${b}\" }}\n    n: 1\n{{- end }}",
+		"kind: KafkaConnector\n1: !custom x\nx: &x {a: old, n: 1}\nspec:\n  class: old\n  class: C\n  config:\n    <<: *x\n    a: !!str é${b}\n",
 		"kind: ConfigMap\ndata:\n  x.json: |\n    {" + members + "}\n",
 	} {
 		file := parse(t, text)
@@ -155,7 +158,11 @@ func FuzzImport(f *testing.F) {
 	for _, seed := range []string{minimal, strimzi, server + "redis", `curl -d '{"connector.class": "MySqlConnector", "transforms": "r", "transforms.r.type": "` + eventRouter + `"}'`} {
 		f.Add(seed)
 	}
+	for _, costly := range costlyFiles() {
+		f.Add(costly.text)
+	}
 	f.Fuzz(func(t *testing.T, text string) {
+		testkit.LimitCost(t)
 		file, err := Parse([]byte(text))
 		if err != nil {
 			return

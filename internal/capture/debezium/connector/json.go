@@ -10,7 +10,8 @@ import (
 )
 
 // jsonToken matches the next part of a document that can have comments and unquoted placeholders.
-var jsonToken = regexp.MustCompile(`^(?:"(?:\{\{[^}\n]*}}|[^"\\\n]|\\.)*"|//.*|#.*|/\*(?s:.*?)\*/|\{\{.*?}}|\$\{[^}\n]*}|\$\w+|\s+|[\w.+-]+|(?s:.))`)
+// A token that is not closed extends to where the search for its end stops, so that no text is searched twice.
+var jsonToken = regexp.MustCompile(`^(?:"(?:\{\{[^{}\n]*}}|[^"\\\n]|\\.)*"?|//.*|#.*|/\*(?s:.*?)(?:\*/|$)|\{\{.*?(?:}}|(?m:$))|\$\{[^}\n]*}?|\$\w+|\s+|[\w.+-]+|(?s:.))`)
 
 // strictJSON converts the value at the start of text to standard JSON with the same line numbers.
 // It also returns the text after the value.
@@ -27,7 +28,7 @@ func strictJSON(text string) (value []byte, rest string) {
 			token = templateExpression.ReplaceAllStringFunc(token, templateValue)
 		case c == '$':
 			token = strconv.Quote(token)
-		case strings.HasPrefix(token, "{{"):
+		case strings.HasPrefix(token, "{{") && strings.HasSuffix(token, "}}"):
 			token = strconv.Quote(templateValue(token))
 		case c == '{' || c == '[':
 			depth++
@@ -58,36 +59,42 @@ func (f *File) readValue(text string, line int) (rest string, _ error) {
 		}
 		return rest, fmt.Errorf("invalid JSON on line %d: %w", line+strings.Count(string(value), "\n"), err)
 	}
-	return rest, (&walker{File: f}).visit(document, "")
+	return rest, f.visit(document, "")
 }
 
 func (f *File) readJSON(text string) error {
-	for rest := text; jsonStart.MatchString(rest); {
-		var err error
-		if rest, err = f.readValue(rest, 1+strings.Count(text, "\n")-strings.Count(rest, "\n")); err != nil {
+	for line := 1; jsonStart.MatchString(text); {
+		rest, err := f.readValue(text, line)
+		if err != nil {
 			return err
 		}
+		text, line = rest, line+strings.Count(text[:len(text)-len(rest)], "\n")
 	}
 	return nil
 }
 
 var (
 	// shellSplice is a variable between two single-quoted parts of a shell word.
-	shellSplice = regexp.MustCompile(`'"(\$\{[^}]+}|\$\w+)"'|'(\$\{[^}]+}|\$\w+)'`)
-	objectStart = regexp.MustCompile(`\{\s*(?:(?://|#).*\s*)*"(?:name|config|[a-z]+\.[\w.]+)"\s*:`)
+	shellSplice = regexp.MustCompile(`'"(\$\{[^}']+}|\$\w+)"'|'(\$\{[^}']+}|\$\w+)'`)
+	// objectStart matches a brace and the comments after it. Its group is set if a connector's key follows.
+	objectStart = regexp.MustCompile(`\{\s*(?:(?://|#).*\s*)*("(?:name|config|[a-z]+\.[\w.]+)"\s*:)?`)
 )
 
 // readScript finds the JSON in a shell script or a similar file.
 func (f *File) readScript(text string) (firstError error) {
 	if strings.Contains(text, `\"connector.class\"`) {
-		text = strings.NewReplacer(`\\`, `\`, `\"`, `"`).Replace(text)
+		text = unescapeQuotes.Replace(text)
 	}
 	text = strings.NewReplacer(`'\''`, "'", `'"'"'`, "'", `\\`, `\\`, `\$`, "$", "\\\n", "\n").Replace(text)
 	text = shellSplice.ReplaceAllString(text, "$1$2")
 	for line := 1; ; {
-		at := objectStart.FindStringIndex(text)
+		at := objectStart.FindStringSubmatchIndex(text)
 		if at == nil {
 			return firstError
+		}
+		if at[2] < 0 {
+			text, line = text[at[1]:], line+strings.Count(text[:at[1]], "\n")
+			continue
 		}
 		rest, err := f.readValue(text[at[0]:], line+strings.Count(text[:at[0]], "\n"))
 		consumed := text[:len(text)-len(rest)]

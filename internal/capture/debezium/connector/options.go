@@ -92,9 +92,12 @@ func (c *conversion) plugins(option, effect string) {
 
 // matchesAny applies one of Debezium's lists of patterns, which ignore case. A pattern that
 // cannot be evaluated gives the result ifUnknown.
-func matchesAny(patterns, name string, ifUnknown bool) bool {
+func (s *settings) matchesAny(patterns, name string, ifUnknown bool) bool {
+	if s.patternWork > maxPatternWork {
+		return ifUnknown
+	}
 	return slices.ContainsFunc(splitList(patterns), func(pattern string) bool {
-		compiled, err := regexp.Compile("(?i)^(?:" + pattern + ")$")
+		compiled, err := s.compile("(?i)^(?:"+pattern+")$", name)
 		if err != nil || isDeferred(name) || isDeferred(pattern) || placeholder.MatchString(pattern) {
 			return ifUnknown
 		}
@@ -109,15 +112,15 @@ func (c *conversion) columnOptions() {
 			name, patterns := c.Source.Table+"."+used, c.values[option]
 			switch kind, _, _ := strings.Cut(option[len("column."):], "."); kind {
 			case "mask", "truncate":
-				if matchesAny(patterns, name, true) {
+				if c.matchesAny(patterns, name, true) {
 					c.refuse(option, "applies to column %q, which Outrider would send in full", used)
 				}
 			case "exclude", "blacklist":
-				if matchesAny(patterns, name, true) {
+				if c.matchesAny(patterns, name, true) {
 					c.refuse(option, "hides column %q, which the event router uses", used)
 				}
 			case "include", "whitelist":
-				if patterns != "" && !matchesAny(patterns, name, true) {
+				if patterns != "" && !c.matchesAny(patterns, name, true) {
 					c.refuse(option, "hides column %q, which the event router uses", used)
 				}
 			}

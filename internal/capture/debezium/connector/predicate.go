@@ -1,9 +1,6 @@
 package connector
 
-import (
-	"regexp"
-	"strings"
-)
+import "strings"
 
 // topicSet describes the topics that the outbox's records can have at one point in the chain of transformations.
 type topicSet struct {
@@ -22,10 +19,13 @@ const (
 	always    verdict = 1
 )
 
-func (t topicSet) matches(pattern string) verdict {
+func (s *settings) topicMatches(t topicSet, pattern string) verdict {
+	if s.patternWork > maxPatternWork {
+		return sometimes
+	}
 	pattern = markVariables(pattern)
-	compiled, err := regexp.Compile("^(?:" + pattern + ")$")
-	unanchored, unbalanced := regexp.Compile(pattern)
+	compiled, err := s.compile("^(?:"+pattern+")$", t.prefix)
+	unanchored, unbalanced := s.compile(pattern, "")
 	if err != nil || unbalanced != nil {
 		return sometimes
 	}
@@ -53,7 +53,7 @@ func (s *settings) applies(prefix string, topics topicSet) (v verdict) {
 	}
 	switch options := "predicates." + alias + "."; simpleName(s.values[options+"type"]) {
 	case "TopicNameMatches":
-		v = topics.matches(s.values[options+"pattern"])
+		v = s.topicMatches(topics, s.values[options+"pattern"])
 	case "RecordIsTombstone":
 		if !topics.tombstones {
 			v = notAtAll

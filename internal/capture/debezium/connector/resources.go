@@ -4,36 +4,35 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/goccy/go-yaml"
 )
 
-// templateDirective is a line of a Helm template that has no key of its own.
-var templateDirective = regexp.MustCompile(`(?m)^[ \t]*(?:\{\{-?\s*/\*(?s:.*?)\*/\s*-?}}|\{\{[^\n]*}})[ \t]*$`)
+// templateDirectives match the lines of a Helm template that have no key of their own. As one
+// pattern, they would search for the end of an unclosed comment again on each line.
+var templateDirectives = []*regexp.Regexp{
+	regexp.MustCompile(`(?m)^[ \t]*\{\{-?\s*/\*(?s:.*?)\*/\s*-?}}[ \t]*$`),
+	regexp.MustCompile(`(?m)^[ \t]*\{\{[^\n]*}}[ \t]*$`),
+}
 
 func (f *File) readYAML(text string) error {
-	text = templateDirective.ReplaceAllStringFunc(text, func(directive string) string {
-		f.conditional = true
-		return strings.Repeat("\n", strings.Count(directive, "\n"))
-	})
+	for _, form := range templateDirectives {
+		text = form.ReplaceAllStringFunc(text, func(directive string) string {
+			f.conditional = true
+			return strings.Repeat("\n", strings.Count(directive, "\n"))
+		})
+	}
 	text = templateExpression.ReplaceAllStringFunc(text, templateValue)
-	w := &walker{File: f}
-	// The decoder stops at an empty document, so it gets one document at a time.
+	// The parser stops at an empty document, so it gets one document at a time.
 	line := 0
 	for _, part := range documentSeparator.Split(text, -1) {
-		var document any
-		if err := yaml.UnmarshalWithOptions([]byte(part), &document, yaml.AllowDuplicateMapKey()); err != nil && !errors.Is(err, io.EOF) {
-			if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
-				line += syntax.GetToken().Position.Line
-			}
-			return fmt.Errorf("invalid YAML near line %d", max(line, 1))
+		document, problem := f.yaml.Decode(part)
+		if problem != nil {
+			return fmt.Errorf("%s near line %d", problem.Message, line+problem.Line)
 		}
-		if err := w.visit(document, ""); err != nil {
+		if err := f.visit(document, ""); err != nil {
 			return err
 		}
 		line += strings.Count(part, "\n")
@@ -43,33 +42,20 @@ func (f *File) readYAML(text string) error {
 
 var documentSeparator = regexp.MustCompile(`(?m)^---[ \t]*(?:#.*)?$`)
 
-// walker finds connectors and workers anywhere in a decoded JSON or YAML document.
-type walker struct {
-	*File
-	visited int
-}
-
-// maxNodes bounds the expansion of YAML aliases.
-const maxNodes = 1 << 20
-
-var errTooLarge = fmt.Errorf("the document has more than %d values", maxNodes)
-
-// visit searches a value. name is that of the closest enclosing object that has one.
-func (w *walker) visit(node any, name string) error {
-	if w.visited++; w.visited > maxNodes {
-		return errTooLarge
-	}
+// visit finds connectors and workers anywhere in a decoded JSON or YAML value. name is that of
+// the closest enclosing object that has one.
+func (f *File) visit(node any, name string) error {
 	var children []any
 	switch node := node.(type) {
 	case string: // a file in a ConfigMap
 		if strings.Contains(node, "connector.class") && strings.Contains(node, eventRouter) {
-			return w.read(strings.TrimSpace(node))
+			return f.read(strings.TrimSpace(node))
 		}
 	case []any:
 		children = node
 	case map[string]any:
 		name = cmp.Or(scalar(node["name"]), scalar(member(node, "metadata")["name"]), name)
-		if found, err := w.object(node, name); found {
+		if found, err := f.object(node, name); found {
 			return err
 		}
 		for _, key := range slices.Sorted(maps.Keys(node)) {
@@ -77,7 +63,7 @@ func (w *walker) visit(node any, name string) error {
 		}
 	}
 	for _, child := range children {
-		if err := w.visit(child, name); err != nil {
+		if err := f.visit(child, name); err != nil {
 			return err
 		}
 	}
@@ -85,36 +71,36 @@ func (w *walker) visit(node any, name string) error {
 }
 
 // object reads a connector or worker, and reports whether the node is one.
-func (w *walker) object(node map[string]any, name string) (found bool, err error) {
+func (f *File) object(node map[string]any, name string) (found bool, err error) {
 	p, spec := Properties{"name": name}, member(node, "spec")
 	switch kind := scalar(node["kind"]); {
 	case kind == "KafkaConnector" || kind == "Connector" && spec["class"] != nil: // Strimzi, Confluent for Kubernetes
-		err = errors.Join(w.flatten(p, "", member(spec, "config")), w.flatten(p, "", member(spec, "configs")))
+		err = errors.Join(flatten(p, "", member(spec, "config")), flatten(p, "", member(spec, "configs")))
 		p["connector.class"] = cmp.Or(scalar(spec["class"]), p["connector.class"])
 	case kind == "KafkaConnect":
 		p = strimziWorker(spec)
-		err = w.flatten(p, "", member(spec, "config"))
+		err = flatten(p, "", member(spec, "config"))
 	case member(node, "debezium")["source"] != nil:
-		err = w.flatten(p, "debezium.", member(node, "debezium"))
+		err = flatten(p, "debezium.", member(node, "debezium"))
 	case node["connector.class"] != nil || node["bootstrap.servers"] != nil || node["debezium.source.connector.class"] != nil:
-		err = w.flatten(p, "", node)
+		err = flatten(p, "", node)
 	default:
 		return false, nil
 	}
-	w.add(p)
+	f.add(p)
 	return true, err
 }
 
 // flatten joins the keys of nested objects with dots, and the items of a list with commas.
-func (w *walker) flatten(p Properties, prefix string, node map[string]any) error {
+func flatten(p Properties, prefix string, node map[string]any) error {
 	for key, value := range node {
-		if w.visited++; w.visited > maxNodes {
-			return errTooLarge
+		if len(prefix)+len(key) > maxNameBytes {
+			return errLongName
 		}
 		switch value := value.(type) {
 		case nil:
 		case map[string]any:
-			if err := w.flatten(p, prefix+key+".", value); err != nil {
+			if err := flatten(p, prefix+key+".", value); err != nil {
 				return err
 			}
 		case []any:

@@ -185,14 +185,14 @@ var (
 	// wholeValue matches a pattern whose only group is the whole text.
 	wholeValue = regexp.MustCompile(`^\^?(?:\((?:\?<\w+>)?\.\*\)|\.\*)\$?$`)
 	// javaReference matches an escape, a group reference or a placeholder in a replacement string.
-	javaReference = regexp.MustCompile(`\\.|\$(\d|\{[^}]+})?`)
+	javaReference = regexp.MustCompile(`\\.|\$(\d|\{[^${}]+})?`)
 	// externalName matches a placeholder that is unlikely to be a misspelled group.
 	externalName = regexp.MustCompile(`^[A-Z0-9_]+$|^[a-z]\w*[:._]`)
 )
 
 // replacement converts a replacement string from Java's syntax to Go's, and reports whether the pattern is valid.
 func (s *settings) replacement(patternOption, pattern, option, fallback string) (string, bool) {
-	compiled, err := regexp.Compile(pattern)
+	compiled, err := s.compile(pattern, "")
 	if err != nil {
 		s.refuse(patternOption, "%v; only RE2 syntax is supported", err)
 		s.read[option] = true

@@ -19,6 +19,8 @@ type settings struct {
 	// spelling maps a name to the one in the file, if that differs.
 	spelling map[string]string
 	version  Version
+	// patternWork is what compile has spent.
+	patternWork int
 }
 
 // newSettings merges a connector with the settings that it inherits from its worker.

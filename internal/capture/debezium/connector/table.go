@@ -86,7 +86,7 @@ func literalTables(list string) (names []string, exact bool) {
 	for _, entry := range splitList(list) {
 		entry = strings.Trim(patternLiterals.Replace(entry), "^$")
 		parts := alternatives.FindStringSubmatch(entry)
-		if parts == nil {
+		if parts == nil || len(parts[1])+len(parts[3]) > maxTableBytes {
 			parts = []string{entry, "", entry, ""}
 		}
 		for choice := range strings.SplitSeq(parts[2], "|") {
@@ -119,17 +119,18 @@ func (t *table) candidates(ctx context.Context, list string, names []string, exa
 		}
 	}
 	found, err := t.tablesWith(ctx, payload)
-	return slices.DeleteFunc(found, func(name string) bool { return list != "" && !matchesAny(list, name, true) || t.filter(name) != "" }), err
+	return slices.DeleteFunc(found, func(name string) bool { return list != "" && !t.matchesAny(list, name, true) || t.filter(name) != "" }), err
 }
 
 // likeliest prefers a table that a router's predicate selects, and then one that is named like an outbox.
 func (t *table) likeliest(candidates []string) (best string) {
 	highest := -1
+	routers := slices.DeleteFunc(t.names("transforms."), func(option string) bool { return t.values[option] != eventRouter })
 	for _, name := range candidates {
 		score := 0
-		for _, option := range t.names("transforms.") {
+		for _, option := range routers {
 			prefix := strings.TrimSuffix(option, "type")
-			if t.values[option] == eventRouter && t.values[prefix+"predicate"] != "" && t.applies(prefix, topicSet{prefix: t.topic(name), exact: true}) == always {
+			if t.values[prefix+"predicate"] != "" && t.applies(prefix, topicSet{prefix: t.topic(name), exact: true}) == always {
 				score = 4
 			}
 		}
@@ -154,14 +155,14 @@ func (t *table) filter(name string) string {
 		level = "database"
 	}
 	for _, suffix := range []string{".include.list", ".whitelist"} {
-		if list := t.values[level+suffix]; list != "" && !matchesAny(list, schema, true) {
+		if list := t.values[level+suffix]; list != "" && !t.matchesAny(list, schema, true) {
 			return level + suffix
 		}
 	}
 	for _, suffix := range []string{".exclude.list", ".blacklist"} {
-		if matchesAny(t.values[level+suffix], schema, false) {
+		if t.matchesAny(t.values[level+suffix], schema, false) {
 			return level + suffix
-		} else if matchesAny(t.values["table"+suffix], name, false) {
+		} else if t.matchesAny(t.values["table"+suffix], name, false) {
 			return "table" + suffix
 		}
 	}

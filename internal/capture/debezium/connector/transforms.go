@@ -28,6 +28,10 @@ type chain struct {
 func (c *conversion) transforms() {
 	ch := &chain{conversion: c, topics: topicSet{prefix: c.Format.SchemaPrefix, exact: true}}
 	aliases := c.list("transforms")
+	if len(aliases) > maxTransforms {
+		c.refuse("transforms", "lists more than %d transformations", maxTransforms)
+		return
+	}
 	routers := slices.DeleteFunc(slices.Clone(aliases), func(alias string) bool { return c.values["transforms."+alias+".type"] != eventRouter })
 	if len(routers) == 0 {
 		c.refuse("transforms", "lacks %s; Outrider sends outbox events, not change events", eventRouter)
@@ -129,7 +133,7 @@ func (ch *chain) apply(prefix string, applies verdict) {
 // rename applies a transformation that replaces the topic if a pattern matches all of it.
 func (ch *chain) rename(patternOption, replacementOption string) {
 	pattern := ch.text(patternOption, "")
-	if ch.topics.matches(pattern) == notAtAll {
+	if ch.topicMatches(ch.topics, pattern) == notAtAll {
 		return
 	}
 	replacement, ok := ch.replacement(patternOption, pattern, replacementOption, "")
