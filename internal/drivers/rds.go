@@ -32,7 +32,7 @@ var (
 	errRDSPassword = outrider.WithHint(errors.New("a password cannot be combined with IAM authentication"), "remove the password from the DSN, or remove the aws block")
 	errRDSAddress  = outrider.WithHint(errors.New("IAM authentication requires exactly one TCP address"), "use the endpoint of the instance, cluster or proxy")
 	errRDSUser     = outrider.WithHint(errors.New("IAM authentication requires a user name"), "add the user to the DSN")
-	errRDSRegion   = outrider.WithHint(errors.New("IAM authentication requires a region, but the host name has none"), "set aws.region")
+	errRDSRegion   = outrider.WithHint(errors.New("IAM authentication requires a region, but the host name has none"), "set aws.region; for a global database, use the region of the current writer")
 	errRDSTLS      = errors.New("IAM authentication requires TLS")
 )
 
@@ -99,8 +99,11 @@ func (l *rdsLogin) latest(ctx context.Context) (rdsDSN, error) {
 	return dsn, err
 }
 
+// regionLabel has the form of a region's name. The endpoint of a global database has "global" in its place.
+const regionLabel = `([a-z]+(?:-[a-z]+)+-\d+)`
+
 // rdsHost matches the endpoints of instances, clusters and proxies. In China, rds precedes the region.
-var rdsHost = regexp.MustCompile(`\.([a-z0-9-]+)\.rds\.amazonaws\.com(?:\.cn)?\.?:\d+$|\.rds\.([a-z0-9-]+)\.amazonaws\.com\.cn\.?:\d+$`)
+var rdsHost = regexp.MustCompile(`\.` + regionLabel + `\.rds\.amazonaws\.com(?:\.cn)?\.?:\d+$|\.rds\.` + regionLabel + `\.amazonaws\.com\.cn\.?:\d+$`)
 
 // rdsRegion returns the region in an address, or "".
 func rdsRegion(address string) string {
@@ -177,7 +180,8 @@ func explainLogin(s config.Source, err error) error {
 	my, _ := errors.AsType[*mysql.MySQLError](err)
 	if s.RDSLogin() != nil && (pg != nil && strings.HasPrefix(pg.Code, "28") || my != nil && my.Number == mysqlAccessDenied) {
 		return outrider.WithHint(err, "the server refused the IAM token: check that IAM authentication is enabled for the database and the user, "+
-			"that the policy allows rds-db:connect, and that the DSN has the RDS endpoint, not an alias or a tunnel; see docs/guides/aws.md")
+			"that the policy allows rds-db:connect, that the DSN has the RDS endpoint, not an alias or a tunnel, "+
+			"and for a global database, that aws.region is the region of the current writer; see docs/guides/aws.md")
 	}
 	return Explain(err)
 }

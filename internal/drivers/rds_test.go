@@ -61,6 +61,8 @@ func TestRDSRegion(t *testing.T) {
 		"shop.cluster-abc.eu-west-1.rds.amazonaws.com:5432":   "eu-west-1",
 		"shop.proxy-abc.US-GOV-WEST-1.rds.amazonaws.com:3306": "us-gov-west-1",
 		"shop.abc.rds.cn-north-1.amazonaws.com.cn:5432":       "cn-north-1",
+		"shop.global-abc.global.rds.amazonaws.com:5432":       "",
+		"shop.abc.rds.global.amazonaws.com.cn:5432":           "",
 		"db.example.com:5432":                                 "",
 	} {
 		if got := rdsRegion(address); got != want {
