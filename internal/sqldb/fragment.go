@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -115,7 +116,7 @@ func (p *fragmentParser) addName(n Name, rest string) {
 }
 
 func (p *fragmentParser) isFunctionOrType(rest string) bool {
-	return strings.HasPrefix(rest, "(") || strings.HasSuffix(strings.TrimSpace(p.out.String()), "::")
+	return strings.HasPrefix(rest, "(") || strings.HasSuffix(strings.TrimRightFunc(p.out.String(), unicode.IsSpace), "::")
 }
 
 func (p *fragmentParser) nest(symbol string) error {
@@ -183,7 +184,7 @@ var (
 		},
 		outrider.SQLite: {
 			blockComment, rule(commentToken, `--[^\n]*`), plainString, quotedName, backtickName, rule(nameToken, `\[[^\]]*\]`),
-			rule(parameterToken, `\?\d*|[:@$]\w+`),
+			rule(refusedToken, `\[`), rule(parameterToken, `\?\d*|[:@$]\w+`),
 		},
 	}
 	commonRules = []tokenRule{

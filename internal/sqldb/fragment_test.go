@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestFragmentSurvivesBind(t *testing.T) {
@@ -65,4 +66,21 @@ func TestFragmentNames(t *testing.T) {
 	if want := []Name{{`A"b`, true, ""}, {"Content", false, ""}, {"id", false, "t"}, {"meta", false, ""}, {"x", false, ""}}; err != nil || !slices.Equal(f.Names, want) {
 		t.Errorf("got %v, %v; want %v", f.Names, err, want)
 	}
+}
+
+func FuzzFragment(f *testing.F) {
+	const size = 16 << 10
+	f.Add(`status = 'a''b' /* c */ and "t".x::text between $a$ ? $a$ and [y] -- z`)
+	for _, unit := range []string{"(", "[", "/*", "a and ", "$a", `e'\`} {
+		f.Add(testkit.Fill(unit, size))
+	}
+	f.Add(testkit.Fill(" ", size/2) + testkit.Fill("a ", size/2))
+	f.Fuzz(func(t *testing.T, text string) {
+		testkit.LimitCost(t)
+		for _, kind := range []outrider.Dialect{outrider.Postgres, outrider.MySQL, outrider.SQLite} {
+			if _, err := ParseFragment(kind, text); err == nil && len(strings.Join(Conjuncts(kind, text), "and")) > len(text) {
+				t.Errorf("%s: the conjuncts of %.100q overlap", kind, text)
+			}
+		}
+	})
 }
