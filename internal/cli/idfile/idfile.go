@@ -19,6 +19,8 @@ const (
 	maxIDBytes = 255
 	// headLines is how many of the first lines can be the header, or show the separator.
 	headLines = 20
+	// maxSeparators limits the values in all columns. Each takes memory, even if it is empty.
+	maxSeparators = 4_000_000
 )
 
 // List is the content of a file.
@@ -136,6 +138,9 @@ func readRecords(text string, limit int) (records []record, _ error) {
 	r := csv.NewReader(strings.NewReader(text))
 	r.Comma, r.Comment, r.FieldsPerRecord, r.LazyQuotes = separator(text), '#', -1, true
 	r.TrimLeadingSpace = r.Comma != '\t'
+	if strings.Count(text, string(r.Comma)) > maxSeparators {
+		return nil, fmt.Errorf("it has more than %d values; remove the columns other than the IDs", maxSeparators)
+	}
 	for len(records) <= limit+headLines {
 		fields, err := r.Read()
 		if errors.Is(err, io.EOF) {

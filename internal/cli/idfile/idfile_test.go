@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const first, second = "0190163d-8694-739b-aea5-966c26f8ad91", "0190163d-8694-739b-aea5-966c26f8ad92"
@@ -88,4 +90,26 @@ func TestParseRefusesAHeaderWithoutAnIDColumn(t *testing.T) {
 			t.Errorf("%q: got %v, %v; want an error with the accepted headers", file, list.IDs, err)
 		}
 	}
+}
+
+func TestValuesAreLimited(t *testing.T) {
+	t.Parallel()
+	if _, err := Parse([]byte("1"+strings.Repeat(",", maxSeparators+1)), 10); err == nil || !strings.Contains(err.Error(), "more than 4000000 values") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	const limit = 100_000
+	f.Add([]byte("name;event_id\r\n\"a\"\"b\";7\n"))
+	for _, unit := range []string{"§\n", "§,", "a,", "\n", `"`, "\"\n\","} {
+		f.Add([]byte(testkit.Fill(unit, 256<<10)))
+	}
+	f.Add([]byte(testkit.Fill(",", 2*maxSeparators)))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		testkit.LimitCost(t)
+		if list, err := Parse(data, limit); err == nil && (len(list.IDs) == 0 || len(list.IDs) > limit || len(list.Lines) != len(list.IDs)) {
+			t.Errorf("%.100q has %d IDs on %d lines", data, len(list.IDs), len(list.Lines))
+		}
+	})
 }
