@@ -254,10 +254,11 @@ model: servers ## run long model tests on each store: make model CHECKS=20000 AR
 		$(GO) test -count=1 -timeout=4h -run '^Test(Store|Stream)$$' ./memstore ./pgstore ./sqlitestore ./mystore ./rowstore
 
 # Their seeds are part of the tests. What fails is kept under testdata/fuzz, for good.
+# testkit.LimitCost limits each input's memory and CPU time. Minimizing an input of the largest size would take all the time.
 .PHONY: fuzz
 fuzz: ## run each fuzz test: make fuzz EACH=10m
 	@grep -ro --include='*_test.go' 'func Fuzz[A-Za-z]*' . | sed 's|/[^/]*:func | |' | sort | while read -r package name; do \
-		$(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $(or $(EACH),1m) "$$package" || exit 1; done
+		$(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $(or $(EACH),1m) -fuzzminimizetime 20x "$$package" || exit 1; done
 
 .PHONY: drills
 drills: servers ## run the runbook's drills on every kind of table

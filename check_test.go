@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -187,6 +189,7 @@ func FuzzCheck(f *testing.F) {
 	f.Add("", "order", "42", "OrderPlaced", "", false, "", "x", "\x00", "", int64(0), int64(0), []byte("{}"))
 	f.Add("", "order", "42", "OrderPlaced\xff", "", false, "", "x", "y", "", int64(0), int64(0), []byte("{}"))
 	f.Fuzz(func(t *testing.T, id, aggType, aggID, typ, key string, unordered bool, contentType, name, value, trace string, delay, at int64, payload []byte) {
+		testkit.LimitCost(t)
 		e := Event{
 			ID: id, AggregateType: aggType, AggregateID: aggID, Type: typ, Key: key, Unordered: unordered, ContentType: contentType,
 			Headers: map[string]string{name: value}, Traceparent: trace, Delay: time.Duration(delay), Payload: payload,
@@ -222,6 +225,7 @@ func FuzzTableName(f *testing.F) {
 	f.Add(`a."b""c"`)
 	f.Add(`"`)
 	f.Fuzz(func(t *testing.T, name string) {
+		testkit.LimitCost(t)
 		quoted, err := quoteTable(Postgres, name)
 		if err != nil {
 			return

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -173,7 +174,9 @@ func FuzzManifest(f *testing.F) {
 		f.Add(data)
 	}
 	f.Add([]byte(`{"version": 3, "events": []}`))
+	f.Add([]byte(testkit.Fill(`{"a":`, maxManifestBytes+5)))
 	f.Fuzz(func(t *testing.T, data []byte) {
+		testkit.LimitCost(t)
 		m, err := readManifest(bytes.NewReader(data))
 		if errors.Is(err, ErrCorrupt) || errors.Is(err, ErrNewer) {
 			return
@@ -188,6 +191,7 @@ func FuzzManifest(f *testing.F) {
 func FuzzEvent(f *testing.F) {
 	f.Add("%\xff\x00", []byte("\u2028"), int64(-1))
 	f.Fuzz(func(t *testing.T, text string, payload []byte, micros int64) {
+		testkit.LimitCost(t)
 		e := event(1, payload)
 		e.Record.Row, e.Record.CreatedAt = text, time.UnixMicro(micros)
 		e.Record.Headers, e.Columns = map[string]string{text: string(payload)}, map[string]*string{text: &text}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -96,7 +97,12 @@ func FuzzLine(f *testing.F) {
 		check(f, err)
 		f.Add(line[:len(line)-1])
 	}
-	f.Fuzz(func(t *testing.T, line []byte) { expectSameDecoding(t, new(lineDecoder), line) })
+	f.Add([]byte(`{"headers":{` + testkit.Fill(`"h§":"\u0041",`, 1<<20) + `"h":""}}`))
+	f.Add([]byte(`{"payload":` + testkit.Fill(`[`, 1<<20)))
+	f.Fuzz(func(t *testing.T, line []byte) {
+		testkit.LimitCost(t)
+		expectSameDecoding(t, new(lineDecoder), line)
+	})
 }
 
 func TestTimesFollowTheLayout(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -82,7 +83,12 @@ func FuzzParse(f *testing.F) {
 	for _, text := range slices.Concat(matching, notMatching) {
 		f.Add(text)
 	}
+	for _, unit := range []string{"a", "*", "a*", `""`, `"\n"`, "a,", "a key:"} {
+		f.Add("key:" + testkit.Fill(unit, MaxBytes-4))
+		f.Add("key:" + testkit.Fill(unit, MaxBytes+8))
+	}
 	f.Fuzz(func(t *testing.T, text string) {
+		testkit.LimitCost(t)
 		parsed, err := Parse(text)
 		if err != nil || len(parsed.String()) > MaxBytes {
 			return
@@ -106,6 +112,7 @@ func FuzzTerm(f *testing.F) {
 	}
 	digits := regexp.MustCompile(`\d+`)
 	f.Fuzz(func(t *testing.T, s string) {
+		testkit.LimitCost(t)
 		s = s[:min(len(s), 2048)]
 		parsed, err := Parse(Term("key", s) + " " + Term("cause", Cause(s)))
 		if err != nil || parsed.Match(&store.Entry{Key: s + "x", Message: s}, nil, now) ||

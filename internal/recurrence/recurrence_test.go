@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestOccurrences(t *testing.T) {
@@ -86,4 +87,17 @@ func TestRuleString(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+}
+
+func FuzzCron(f *testing.F) {
+	for _, cron := range []string{"0 3 * * *", "@daily", "* * * 31 2 *", "0 0 0 29 2 FRIL", testkit.Fill("1,", 1000) + "1 * * * *", testkit.Fill("1L,", 256<<10) + " * * * 1L"} {
+		f.Add(cron)
+	}
+	f.Fuzz(func(t *testing.T, cron string) {
+		testkit.LimitCost(t)
+		after := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
+		if next, err := (recurrence.Rule{Cron: cron, Zone: "Europe/Berlin"}).Parse(); err == nil && !next(after).After(after) {
+			t.Errorf("%q occurs at %v", cron, next(after))
+		}
+	})
 }

@@ -155,3 +155,12 @@ func TestDriversRunTheirSuite(t *testing.T) {
 		t.Errorf("only %d drivers were found", found)
 	}
 }
+
+// make fuzz relies on each target to limit its own memory and time.
+func TestFuzzTargetsLimitTheirCost(t *testing.T) {
+	for name, code := range files(t, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		if strings.Count(code, "\nfunc Fuzz") > strings.Count(code, "testkit.LimitCost(t)") {
+			t.Errorf("%s has a fuzz target that does not call testkit.LimitCost", name)
+		}
+	}
+}
