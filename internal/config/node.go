@@ -59,6 +59,9 @@ func (c *converter) parse(data []byte) (n *node, err *Problem) {
 			n, err = nil, &Problem{Line: 1, Message: "invalid YAML"}
 		}
 	}()
+	if err := checkRuns(data); err != nil {
+		return nil, err
+	}
 	tokens := lexer.Tokenize(string(data))
 	if err := checkShape(tokens); err != nil {
 		return nil, err
@@ -91,14 +94,15 @@ func (c *converter) parse(data []byte) (n *node, err *Problem) {
 	return c.convert(body)
 }
 
+// syntaxProblem avoids the Error method of the library's errors, which takes quadratic time to quote a line.
 func syntaxProblem(err error) *Problem {
-	p := &Problem{Line: 1, Message: "invalid YAML: " + firstLine(err.Error())}
-	var at yaml.Error
-	if errors.As(err, &at) {
-		p.Message = "invalid YAML: " + firstLine(at.GetMessage())
-		if t := at.GetToken(); t != nil && t.Position != nil {
-			p.Line, p.Column = t.Position.Line, t.Position.Column
-		}
+	at, ok := errors.AsType[yaml.Error](err)
+	if !ok {
+		return &Problem{Line: 1, Message: "invalid YAML: " + firstLine(err.Error())}
+	}
+	p := &Problem{Line: 1, Message: "invalid YAML: " + firstLine(at.GetMessage())}
+	if t := at.GetToken(); t != nil && t.Position != nil {
+		p.Line, p.Column = t.Position.Line, t.Position.Column
 	}
 	return p
 }
@@ -120,7 +124,7 @@ func explainSyntax(data []byte, p *Problem) *Problem {
 		return p
 	}
 	value := m[2]
-	for strings.Count(value, "}") > strings.Count(value, "{") { // of the map around it
+	for range strings.Count(value, "}") - strings.Count(value, "{") { // of the map around it
 		value = strings.TrimSuffix(value, "}")
 	}
 	p.Message = fmt.Sprintf("invalid YAML: put a value that begins with { in quotes, as in %s: %q", m[1], value)

@@ -15,6 +15,30 @@ const (
 	maxValues    = 30_000
 )
 
+// maxRun limits consecutive empty lines, and repetitions of <, - or a dot. The library's lexer is quadratic in both.
+const maxRun = 250
+
+// checkRuns applies maxRun before the lexer runs.
+func checkRuns(data []byte) *Problem {
+	line, breaks, repeats := 1, 0, 0
+	for i, c := range data {
+		switch c {
+		case '\n', '\r':
+			line, breaks = line+1, breaks+1
+		case ' ', '\t':
+		default:
+			breaks = 0
+		}
+		if repeats++; i == 0 || c != data[i-1] || c != '<' && c != '-' && c != '.' {
+			repeats = 1
+		}
+		if breaks-1 > maxRun || repeats > maxRun {
+			return &Problem{Line: line, Message: fmt.Sprintf("the YAML repeats an empty line, <, - or a dot more than %d times in a row", maxRun)}
+		}
+	}
+	return nil
+}
+
 // collection is a map or list that encloses a token.
 type collection struct {
 	// indent is 0 within brackets. Otherwise it is twice the column, plus one for a list, which can have the column of its key.
