@@ -95,11 +95,28 @@ func TestDocumentedInsert(t *testing.T) {
 	}
 }
 
+// pointers are pages that only link to another one. They remain because released messages name them.
+var pointers = []string{"docs/guides/archiving.md", "docs/guides/audit.md", "docs/guides/several-destinations.md", "docs/guides/single-sign-on.md"}
+
+// The messages, alerts and generated files of released versions cannot be changed.
+func TestLinksOfReleasesWork(t *testing.T) {
+	docs := documents(t)
+	for _, link := range strings.Fields(doctest.Read(t, "internal/testkit/layout/testdata/released-links.txt").Text) {
+		page, anchor, _ := strings.Cut(link, "#")
+		if docs[page] == "" || anchor != "" && !slices.Contains(anchors(docs[page]), anchor) {
+			t.Errorf("a release links to %s, which does not exist", link)
+		}
+	}
+}
+
 func TestIndexListsEveryPage(t *testing.T) {
 	index := doctest.Read(t, "docs/README.md").Text
 	for page := range files(t, isDocument) {
 		if path.Dir(page) == "docs/runbook" && path.Base(page) != "README.md" {
 			continue // test/monitoring checks the runbook's own index
+		}
+		if slices.Contains(pointers, page) {
+			continue
 		}
 		if name, ok := strings.CutPrefix(page, "docs/"); ok && name != "README.md" && !strings.Contains(index, "]("+name+")") {
 			t.Errorf("docs/README.md has no link to %s", name)
