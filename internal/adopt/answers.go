@@ -13,6 +13,7 @@ import (
 	"github.com/goccy/go-yaml/parser"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -139,7 +140,7 @@ type answerValue struct{ node ast.Node }
 
 func parseAnswer(key, answer string) (answerValue, error) {
 	if _, err := strconv.Unquote(answer); key == "where" && err != nil {
-		answer = strconv.Quote(answer)
+		answer = yamltext.Quote(answer)
 	}
 	file, err := parser.ParseBytes([]byte(answer), 0)
 	if err != nil || len(file.Docs) != 1 || file.Docs[0].Body == nil {
@@ -151,7 +152,7 @@ func parseAnswer(key, answer string) (answerValue, error) {
 // text returns a scalar, an expression, or a header that has an expression.
 func (v answerValue) text() (string, error) {
 	if scalar, ok := v.node.(ast.ScalarNode); ok && scalar.GetToken().Value != "" {
-		return scalar.GetToken().Value, nil
+		return yamltext.Unescape(scalar.GetToken().Value), nil
 	}
 	switch fields, _ := v.assignments(); { // after an error, there are no fields
 	case fields["sql"] == "":

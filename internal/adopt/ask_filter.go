@@ -3,11 +3,11 @@ package adopt
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -95,7 +95,7 @@ func (f *filterQuestions) askForCondition() {
 	add := func(c rowstore.Column, evidence string, conditions []string, best string) {
 		columns, q.Evidence = append(columns, c), append(q.Evidence, evidence)
 		for _, condition := range conditions {
-			q.Choices = append(q.Choices, Choice{Answer: strconv.Quote(condition)})
+			q.Choices = append(q.Choices, Choice{Answer: yamltext.Quote(condition)})
 		}
 		likely = append(likely, best)
 	}
@@ -138,7 +138,7 @@ func (f *filterQuestions) askForCondition() {
 	}
 	if conditions := slices.DeleteFunc(likely, func(s string) bool { return s == "" }); !slices.Contains(conditions, undecided) {
 		if q.Default = None; len(conditions) > 0 && (len(selected) > 0 || len(f.profile.pending) == 0) {
-			q.Default, q.Likely = strconv.Quote(strings.Join(conditions, " AND ")), f.profile.informative() && !limit.guessed
+			q.Default, q.Likely = yamltext.Quote(strings.Join(conditions, " AND ")), f.profile.informative() && !limit.guessed
 		}
 		if len(conditions) > 1 && q.Default != None {
 			q.Choices = append(q.Choices, Choice{Answer: q.Default})

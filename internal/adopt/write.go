@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -116,22 +115,16 @@ func (x Line) yaml() string {
 	return key + yamlValue(x.Value)
 }
 
-// plainForm matches the texts that need no quotes, except for keywords.
-var plainForm = regexp.MustCompile(`^[A-Za-z_=][A-Za-z0-9_.=/-]*$`)
-
 // yamlValue formats a text, an expression, or a header that has an expression.
 func yamlValue(value string) string {
 	if expression, ok := rowstore.Expression(value); ok {
-		return "{sql: " + strconv.Quote(expression) + "}"
+		return "{sql: " + yamltext.Quote(expression) + "}"
 	}
 	name, source, _ := strings.Cut(value, "=")
 	if expression, ok := rowstore.Expression(source); ok {
-		return "{name: " + yamlValue(name) + ", sql: " + strconv.Quote(expression) + "}"
+		return "{name: " + yamlValue(name) + ", sql: " + yamltext.Quote(expression) + "}"
 	}
-	if plainForm.MatchString(value) && !isKeyword(value) {
-		return value
-	}
-	return strconv.Quote(value)
+	return yamltext.Value(value)
 }
 
 // flowList formats values as a YAML sequence on one line.
@@ -147,7 +140,7 @@ func flowList(values ...string) string {
 func flowMap(values map[string]string) string {
 	var items []string
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		items = append(items, yamlValue(key)+": "+yamlValue(values[key]))
+		items = append(items, yamltext.Key(key)+": "+yamlValue(values[key]))
 	}
 	return "{" + strings.Join(items, ", ") + "}"
 }
@@ -161,13 +154,4 @@ func Comment(text string) string {
 		}
 		return r
 	}, text)
-}
-
-// isKeyword reports whether a text has a special meaning without quotes.
-func isKeyword(s string) bool {
-	switch strings.ToLower(s) {
-	case "true", "false", "yes", "no", "on", "off", "null", "y", "n":
-		return true
-	}
-	return false
 }

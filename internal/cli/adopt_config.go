@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 )
 
 const (
@@ -86,7 +87,7 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 // DSN itself, unless that has a secret.
 func (c *adoptCmd) adoptedAddress(src config.Source, complete bool) string {
 	if src.SQLite != nil {
-		return fmt.Sprintf("path: %q", src.SQLite.Path)
+		return "path: " + yamltext.Quote(string(src.SQLite.Path))
 	}
 	if dsn, ok := config.PublicDSN(src); ok && complete {
 		return "dsn: " + dsn

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 )
 
 // Debezium describes the records of Debezium's outbox event router.
@@ -110,7 +112,7 @@ func (l *Literal) UnmarshalText(text []byte) error {
 }
 
 // YAML quotes the text for a configuration file.
-func (l Literal) YAML() string { return yamlText(l) }
+func (l Literal) YAML() string { return yamltext.Quote(string(l)) }
 
 // DebeziumField is an entry of table.fields.additional.placement.
 type DebeziumField struct {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 )
 
 // PostgresSchema returns the schema setting, or "" if the source has none.
@@ -69,5 +70,5 @@ func (s *Source) SchemaKey() string {
 	if s.PostgresSchema() == "" {
 		return ""
 	}
-	return "schema: " + yamlText(s.Postgres.Schema)
+	return "schema: " + yamltext.Quote(s.Postgres.Schema)
 }

@@ -8,9 +8,10 @@ import (
 	"net/netip"
 	"net/url"
 	"path/filepath"
-	"strconv"
 	"strings"
 	texttemplate "text/template"
+
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 )
 
 //go:embed starter.yaml.tmpl
@@ -115,7 +116,7 @@ func networksOf(target string) []string {
 
 func (s *starter) render(name string) ([]byte, error) {
 	t, err := texttemplate.New("starter").Funcs(texttemplate.FuncMap{
-		"text": yamlText[string], "path": yamlText[Path], "list": yamlList,
+		"text": yamltext.Quote, "path": func(p Path) string { return yamltext.Quote(string(p)) }, "list": yamlList,
 		"password": func(p Secret) string {
 			return "{env: " + s.variable("OUTRIDER_BROKER_PASSWORD", "the destination's password", p) + "}"
 		},
@@ -137,7 +138,7 @@ func (s *starter) DSN() string {
 		dsn = s.Source.Postgres.DSN
 	}
 	if text := dsn.Reveal(); RedactDSN(text) == text && len(dsnSecrets(text)) == 1 {
-		return yamlText(text)
+		return yamltext.Quote(text)
 	}
 	return "{env: " + s.variable("OUTRIDER_DB", "the database address, with its password", dsn) + "}"
 }
@@ -146,7 +147,7 @@ func (s *starter) DSN() string {
 func (s *starter) Target() string {
 	target := s.Destination.To.String()
 	if !s.Destination.Sink().traits().targetIsURL || RedactDSN(target) == target {
-		return yamlText(target)
+		return yamltext.Quote(target)
 	}
 	return `"${` + s.variable("OUTRIDER_WEBHOOK_URL", "the webhook URL, with its credentials", NewSecret(target)) + `}"`
 }
@@ -165,15 +166,10 @@ func (s *starter) lookup(name string) (string, bool) {
 	return "", false
 }
 
-// yamlText quotes a value, so that neither YAML nor interpolation changes it.
-func yamlText[T ~string](value T) string {
-	return strconv.Quote(strings.ReplaceAll(string(value), "${", "$${"))
-}
-
 func yamlList(values []string) string {
 	quoted := make([]string, len(values))
 	for i, value := range values {
-		quoted[i] = yamlText(value)
+		quoted[i] = yamltext.Quote(value)
 	}
 	return "[" + strings.Join(quoted, ", ") + "]"
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -101,7 +102,7 @@ func (tr *translation) askForMarker() {
 		if tr.isTime(column) {
 			key = "published_at"
 		}
-		questions[key].Choices = append(questions[key].Choices, adopt.Choice{Answer: strconv.Quote(column.Name)})
+		questions[key].Choices = append(questions[key].Choices, adopt.Choice{Answer: yamltext.Quote(column.Name)})
 	}
 	for _, key := range []string{"status.column", "published_at"} {
 		if choices := questions[key].Choices; len(choices) > 0 && !tr.deletes {

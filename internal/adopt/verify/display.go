@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -107,7 +107,7 @@ func (d display) yamlValues(column string, values ...string) []string {
 			value = errtext.Masked
 		}
 		if values[i] = value; !plainYAML.MatchString(value) || strings.EqualFold(value, "NULL") {
-			values[i] = strconv.Quote(value)
+			values[i] = yamltext.Quote(value)
 		}
 	}
 	return values

@@ -3,10 +3,10 @@ package verify
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/observed"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -90,7 +90,7 @@ func (e *evidence) valueSeparators(c rowstore.Column, samples []*observed.Row) (
 		}
 	}
 	add := func(condition string, excludes func(value string, null bool) bool) {
-		found = append(found, separator{column: c.Name, key: "table.where", value: strconv.Quote(e.shown.identifier(c.Name) + condition),
+		found = append(found, separator{column: c.Name, key: "table.where", value: yamltext.Quote(e.shown.identifier(c.Name) + condition),
 			excludes: func(o *observed.Row) bool { value, ok := o.Values[c.Name]; return excludes(value, !ok) }})
 	}
 	if nulls == len(samples) {

@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sinkkit/kafkakey"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -95,7 +96,7 @@ func (a adviser) source(samples []sample, same func(a, b []byte) bool) (column, 
 func (a adviser) setting(samples []sample, same func(a, b []byte) bool) string {
 	switch column, sql := a.source(samples, same); {
 	case column != "":
-		return yamlText(column)
+		return yamltext.Value(column)
 	case sql != "":
 		return expression(sql)
 	}
@@ -131,10 +132,10 @@ func (a adviser) fixTarget() Fix {
 		if !isConstant {
 			constant = string(samples[0].value)
 		}
-		return Fix{Key: "to", Value: yamlText(escapeBraces(constant))}
+		return Fix{Key: "to", Value: yamltext.Value(escapeBraces(constant))}
 	}
 	if template, ok := findTemplate(samples); ok {
-		return Fix{Key: "to", Value: yamlText(template)}
+		return Fix{Key: "to", Value: yamltext.Value(template)}
 	}
 	if value := a.setting(samples, sameBytes); value != "" {
 		return Fix{Key: "table.topic", Value: value, Advice: `also set to: "{header.topic}"`}
@@ -232,7 +233,7 @@ func (a adviser) fixTombstones() Fix {
 	case slices.ContainsFunc(types, func(name string) bool { return other[name] || !plainScalar.MatchString(name) }):
 		return Fix{Key: a.keys.Tombstones}
 	}
-	return Fix{Key: a.keys.Tombstones, Value: yamlText("type:" + strings.Join(types, ","))}
+	return Fix{Key: a.keys.Tombstones, Value: yamltext.Value("type:" + strings.Join(types, ","))}
 }
 
 // headerKeys are the keys of the table block that supply Outrider's own headers.
@@ -271,9 +272,9 @@ func (a adviser) fixHeader(name string, rows []*expected) Fix {
 	case key != "":
 		return Fix{Key: "table." + key, Value: a.setting(samples, sameBytes)}
 	case column == name:
-		return Fix{Key: "table.header_columns", Value: yamlText(name)}
+		return Fix{Key: "table.header_columns", Value: yamltext.Value(name)}
 	case column != "":
-		return Fix{Key: "table.header_columns", Value: yamlText(name + "=" + column)}
+		return Fix{Key: "table.header_columns", Value: yamltext.Value(name + "=" + column)}
 	case sql != "":
 		return Fix{Key: "table.header_columns", Value: headerExpression(name, sql)}
 	}

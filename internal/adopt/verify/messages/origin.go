@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -110,11 +109,3 @@ func findConstant(samples []sample) (string, bool) {
 func sameJSON(a, b []byte) bool { return sameBytes(a, b) || digestOf(a) == digestOf(b) }
 
 var plainScalar = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.=-]*$`)
-
-// yamlText quotes a YAML string if necessary.
-func yamlText(text string) string {
-	if plainScalar.MatchString(text) && !slices.Contains([]string{"true", "false", "null"}, strings.ToLower(text)) {
-		return text
-	}
-	return strconv.Quote(text)
-}

@@ -2,9 +2,9 @@ package messages
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -27,7 +27,7 @@ func (s *Settings) has(f Fix) bool {
 			if sql, ok := rowstore.Expression(value); ok {
 				return f.Value == headerExpression(name, sql)
 			}
-			return f.Value == yamlText(item) || name == value && f.Value == yamlText(name)
+			return f.Value == yamltext.Value(item) || name == value && f.Value == yamltext.Value(name)
 		})
 	}
 	value, ok := map[string]string{
@@ -40,13 +40,13 @@ func (s *Settings) has(f Fix) bool {
 	if sql, ok := rowstore.Expression(value); ok {
 		return f.Value == expression(sql)
 	}
-	return f.Value == value || f.Value == yamlText(value)
+	return f.Value == value || f.Value == yamltext.Value(value)
 }
 
 // expression returns the YAML value of a SQL expression.
-func expression(sql string) string { return "{sql: " + strconv.Quote(sql) + "}" }
+func expression(sql string) string { return "{sql: " + yamltext.Quote(sql) + "}" }
 
 // headerExpression returns an item of header_columns with a SQL expression.
 func headerExpression(name, sql string) string {
-	return "{name: " + yamlText(name) + ", sql: " + strconv.Quote(sql) + "}"
+	return "{name: " + yamltext.Value(name) + ", sql: " + yamltext.Quote(sql) + "}"
 }

@@ -2,9 +2,10 @@ package connector
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 )
 
 // A placeholder stands for a value that the file does not contain. Those of shells and
@@ -69,4 +70,7 @@ func isDeferred(text string) bool { return strings.Contains(text, variableStart)
 // showVariables writes the variables of a message or of quoted text as ${NAME}.
 var showVariables = strings.NewReplacer(variableStart, "${", variableEnd, "}", `\ue000`, "${", `\ue001`, "}")
 
-func quote(text string) string { return showVariables.Replace(config.Literal(text).YAML()) }
+var expandVariables = strings.NewReplacer(variableStart, "${", variableEnd, "}")
+
+// quote returns a value in which only the marked variables are expanded when the file is loaded.
+func quote(text string) string { return strconv.Quote(expandVariables.Replace(yamltext.Escape(text))) }
