@@ -64,10 +64,28 @@ func (a *accounting) use(c rowstore.Column) ColumnUse {
 		return ColumnUse{c.Name, "unused", "it is not part of the mapping for " + cmp.Or(facts.Library, "this publisher")}
 	}
 	why := "the publisher's query does not test it"
+	if assumed := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !a.draft.open(key) }); len(assumed) > 0 {
+		why = "it is assumed not to matter for " + strings.Join(assumed, " or ")
+	}
 	if answered := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return facts.Why[key] != yourAnswer }); len(answered) > 0 {
 		why = "your publisher does not use it for " + strings.Join(answered, " or ")
 	}
 	return ColumnUse{c.Name, "unused", cmp.Or(a.notContent(c), why)}
+}
+
+// publishes reports whether the rows are messages, whose publisher makes decisions in code.
+func (a *accounting) publishes() bool { return a.draft.report.HasMessages() && !a.draft.report.Tasks }
+
+// withoutRole returns the unmapped columns, and those that only the payload's expression or where
+// reads. Each can supply another part of the message.
+func (a *accounting) withoutRole() []rowstore.Column {
+	t := *a.mapping
+	if _, isSQL := rowstore.Expression(t.Payload); isSQL {
+		t.Payload = ""
+	}
+	t.Where = ""
+	mapped := mappedColumns(&t, a.table.Columns)
+	return filter(a.table.Columns, func(c rowstore.Column) bool { return !mapped[c.Name] && a.draft.facts.Ignored[c.Name] == "" })
 }
 
 // content returns the unmapped columns that may contribute to a message.

@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -22,6 +23,9 @@ func (f *filterQuestions) attemptsLimit(overtaken sample.Rows) limitChoices {
 	t, counter := f.mapping, f.mapping.Attempts
 	if counter == "" && len(f.evidence.counters) > 0 {
 		counter = f.evidence.counters[0]
+	}
+	if name := cmp.Or(counter, t.Error); name != "" && mentions(t.Where, name) { // the query has the limit
+		return limitChoices{}
 	}
 	if counter == "" {
 		if n := overtaken.CountSet(t.Error); n > 0 {
@@ -75,7 +79,7 @@ func (f *filterQuestions) limitInCode(c rowstore.Column, attempts string, waitin
 			x.conditions = append(x.conditions, condition)
 		}
 	}
-	if !reached && f.draft.confirms() { // no row suggests a limit
+	if !reached && !f.draft.mayRetry && !slices.ContainsFunc(f.mapping.AlsoPending, isFailure) { // no row suggests a limit
 		x.best = ""
 	}
 	if reached && !f.sentAtLimit(c.Name, most) {

@@ -2,12 +2,12 @@ package adopt
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
-	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -23,8 +23,8 @@ func (f *filterQuestions) ask() {
 
 // askForMinAge asks whether the publisher leaves new rows to the application, which no table shows.
 func (f *filterQuestions) askForMinAge() {
-	if created := f.mapping.CreatedAt; created != "" && f.draft.confirms() {
-		f.draft.ask(Question{Key: "min_age", Text: "Does your publisher send a row only after it has reached a certain age? Enter that age.", Default: None, routine: true,
+	if created := f.mapping.CreatedAt; created != "" {
+		f.draft.ask(Question{Key: "min_age", Text: "Does your publisher send a row only after it has reached a certain age? Enter that age.", routine: true,
 			Evidence: []string{"this is usual if the application sends each event itself after the commit, and polls for those that it missed", "the age is measured from " + created},
 			Choices:  []Choice{{Answer: None, Label: "send rows at once"}, {Answer: "10s"}, {Answer: "5m"}}})
 	}
@@ -77,75 +77,25 @@ func (f *filterQuestions) askForTime(key, text, none string, columns []rowstore.
 	f.draft.ask(q, columns...)
 }
 
+var flagValue = regexp.MustCompile(`^(?:0|1|true|false)$`)
+
+// isFlag reports whether the rows of a boolean or numeric column have both of its two values.
+func (f *filterQuestions) isFlag(c rowstore.Column) bool {
+	counts := isNumber(c) && nameHas(c.Name, "id", "count", "attempt", "retry", "version", "partition")
+	return (c.Is("truth") || isNumber(c)) && !counts && !c.Unique && f.profile.distinct(c) == 2 && f.table.AllMatch(c, flagValue)
+}
+
 // isState reports whether a column may hold a second state.
 func (f *filterQuestions) isState(c rowstore.Column) bool {
+	if f.isFlag(c) {
+		return true
+	}
 	if c.Is("time") || sample.IsJSON(c) || c.Unique || f.profile.distinct(c) > maxStates || nameHas(c.Name, "id", "key", "version", "attempt", "last", "error", "response") {
 		return false
 	}
 	values := slices.Concat(c.Words, f.table.Values(c.Name), []string{f.table.DefaultValue(c.Name)})
 	return c.Is("truth") || nameHas(c.Name, "status", "is", "pending") || nameHas(c.Name, "sent") && !nameHas(c.Name, "time", "by", "count") ||
 		slices.ContainsFunc(values, func(value string) bool { return stateOf(value) != "" })
-}
-
-// askForCondition asks about columns that may decide whether a pending row is sent.
-func (f *filterQuestions) askForCondition() {
-	q := Question{Key: "where", Text: "Does your publisher send only those undelivered rows that meet a condition? Join several with AND."}
-	var columns []rowstore.Column
-	var likely []string
-	add := func(c rowstore.Column, evidence string, conditions []string, best string) {
-		columns, q.Evidence = append(columns, c), append(q.Evidence, evidence)
-		for _, condition := range conditions {
-			q.Choices = append(q.Choices, Choice{Answer: yamltext.Quote(condition)})
-		}
-		likely = append(likely, best)
-	}
-	t, overtaken := f.mapping, f.profile.overtaken()
-	selected := f.profile.pending // the rows that are known to meet the likely conditions
-	for _, c := range f.table.Columns {
-		unmapped := slices.ContainsFunc(f.unmapped, func(x rowstore.Column) bool { return x.Name == c.Name })
-		skipped := f.skippedValues(c, overtaken)
-		switch {
-		case slices.ContainsFunc(f.draft.doubtful, func(x exclusion) bool { return x.Name == c.Name }):
-			conditions, best := f.unsetConditions(c)
-			add(c, f.profile.describeByState(c)+"; a row is never sent if the condition excludes it and nothing resets this column", conditions, best)
-		case len(skipped) > 0 && (unmapped || slices.Contains([]string{t.Type, t.AggregateType, f.draft.report.Target.Topic}, c.Name)):
-			conditions, _ := f.stateConditions(c)
-			if !f.isState(c) {
-				conditions = nil
-			}
-			add(c, f.profile.describeByState(c)+"; newer rows were delivered first", append(conditions, f.compare(c, "<>", skipped...)), undecided)
-		case !unmapped, f.profile.empty(c), t.Status == nil && slices.Contains(f.draft.considered[c.Name], "status.column") && f.draft.report.asksForMarker():
-		case f.isState(c) && !f.mirrorsMarker(c):
-			conditions, best := f.stateConditions(c)
-			add(c, f.profile.describeByState(c), conditions, best)
-			selected = selected.Where(func(r sample.Row) bool { return best == "" || f.compare(c, "=", r.Status(c.Name)) == best })
-		case f.table.InPredicate(c) && len(f.draft.considered[c.Name]) == 0 && !f.isState(c) && !f.isBookkeeping(c):
-			add(c, f.profile.describeByState(c)+"; the condition of a partial index refers to it", nil, undecided)
-		}
-	}
-	limit := f.attemptsLimit(overtaken)
-	if len(limit.conditions) > 0 {
-		add(limit.column, limit.evidence, limit.conditions, limit.best)
-		if limit.best != "" {
-			selected = f.evidence.unattempted(selected)
-		}
-	}
-	if q.routine = len(columns) == 0; q.routine {
-		if !f.draft.confirms() {
-			return
-		}
-		q.Evidence = []string{"the table shows none; compare your publisher's query, which may limit the attempts, the event type or the age"}
-	}
-	if conditions := slices.DeleteFunc(likely, func(s string) bool { return s == "" }); !slices.Contains(conditions, undecided) {
-		if q.Default = None; len(conditions) > 0 && (len(selected) > 0 || len(f.profile.pending) == 0) {
-			q.Default, q.Likely = yamltext.Quote(strings.Join(conditions, " AND ")), f.profile.informative() && !limit.guessed
-		}
-		if len(conditions) > 1 && q.Default != None {
-			q.Choices = append(q.Choices, Choice{Answer: q.Default})
-		}
-	}
-	q.Choices = append(q.Choices, Choice{Answer: None, Label: "send all undelivered rows"})
-	f.draft.ask(q, columns...)
 }
 
 // unsetConditions returns the conditions that a lock or failure mark is unset, and that it is unset
@@ -201,7 +151,9 @@ func (f *filterQuestions) mirrorsMarker(c rowstore.Column) bool {
 func (f *filterQuestions) stateConditions(c rowstore.Column) (conditions []string, best string) {
 	values := []string{"true", "false"}
 	pending := countValues(f.profile.pending, c.Name)
-	if !c.Is("truth") {
+	if isNumber(c) && f.isFlag(c) {
+		values = []string{"0", "1"}
+	} else if !c.Is("truth") {
 		values = nil
 		for _, x := range pending {
 			values = append(values, x.value)

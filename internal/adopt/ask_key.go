@@ -8,9 +8,6 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// unmistakableKeys are the column names that cannot denote a routing key or an event's ID.
-var unmistakableKeys = []string{"messagekey", "partitionkey", "recordkey", "kafkakey"}
-
 // mayBeKey reports whether a name can denote an entity whose events belong together.
 func mayBeKey(name string) bool {
 	return keyRole.names(name) || aggregateIDRole.names(name) || nameHas(name, "partition", "group") ||
@@ -33,30 +30,19 @@ func (m *messageQuestions) keyCandidates(current string) []rowstore.Column {
 	})
 }
 
-// askForKey asks unless a column is named as the key and has no rival. An aggregate ID is only the
-// default answer: publishers also use the event's ID, a member of the payload, or no key.
+// askForKey asks if a column or a member of the payload may be the key instead of the mapped column.
+// Publishers also use the event's ID or no key, which the table cannot show.
 func (m *messageQuestions) askForKey(members []member) {
 	t, r := m.mapping, m.draft.report
-	if r.Tasks || !r.HasMessages() || m.draft.facts.Table.Unordered {
+	if !m.publishes() || m.draft.facts.Table.Unordered {
 		return
 	}
 	current := cmp.Or(t.Key, t.AggregateID)
 	columns := m.keyCandidates(current)
-	confirm := m.draft.facts.confirm && !slices.Contains(unmistakableKeys, plain(current))
-	unconfirmed := m.evidence.needsConfirmation() && !keyRole.names(current)
-	members = matchMembers(members, func(x member) bool {
-		return x.isScalar() && ((current == "" || unconfirmed) && (mayBeKey(x.name) || plain(x.name) == "id") || unconfirmed && x.depth == 1 && typeRole.names(x.name))
-	})
-	q := Question{Key: "key", Text: "What does your publisher use as the message key? Events with the same key are delivered in order."}
-	switch {
-	case len(columns)+len(members) > 0, unconfirmed, current == "" && r.Target.RoutingKey != "":
-	case current == "" && len(m.table.Rows) == 0:
-		q.Default, q.Evidence = None, []string{"the table has no rows, so the key may be a member of the payload"}
-	case confirm:
-		q.Default = None
-	default:
-		return
-	}
+	entities := matchMembers(members, func(x member) bool { return x.isScalar() && (mayBeKey(x.name) || plain(x.name) == "id") })
+	members = append(entities, matchMembers(members, func(x member) bool { return x.isScalar() && x.depth == 1 && typeRole.names(x.name) && !mayBeKey(x.name) })...)
+	q := Question{Key: "key", Text: "What does your publisher use as the message key? Events with the same key are delivered in order.",
+		routine: len(columns) == 0 && (current != "" || len(entities) == 0 && r.Target.RoutingKey == "")}
 	if current != "" {
 		if q.Default = yamlValue(current); t.Key == "" {
 			columns = append(m.mappedAs(current), columns...)
@@ -65,8 +51,11 @@ func (m *messageQuestions) askForKey(members []member) {
 	for _, c := range m.mappedAs(t.EventID, t.ID) {
 		q.Choices = append(q.Choices, Choice{Answer: yamlValue(c.Name), Label: "each message has its own key"})
 	}
-	for _, c := range m.mappedAs(r.Target.RoutingKey, t.Type) {
+	for _, c := range m.mappedAs(r.Target.RoutingKey, t.Type, t.AggregateType) {
 		q.Choices = append(q.Choices, Choice{Answer: yamlValue(c.Name), Label: "a failing row holds back all later rows with its value"})
 	}
+	q.offer(columnChoices(slices.Concat(m.mappedAs(t.AggregateID), m.candidates("key", func(c rowstore.Column) bool {
+		return (isNumber(c) || isID(c)) && !m.evidence.holdsDocuments(c)
+	})))...)
 	m.choose(q, columns, members, "no key; the oldest rows go first, but order is not guaranteed")
 }

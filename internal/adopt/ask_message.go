@@ -19,9 +19,7 @@ func (m *messageQuestions) ask() {
 	m.askForTopic()
 	m.askForKey(members)
 	m.askForKeyFormat()
-	m.askForRival("event_id", "Which column holds the ID by which consumers detect duplicates?", eventIDRole, func(c rowstore.Column) bool {
-		return isID(c) && m.profile.distinct(c) == m.table.Rows.CountPresent(c.Name)
-	})
+	m.askForEventID()
 	m.askForRival("aggregate_type", "Which column holds the type of the entity?", aggregateTypeRole, m.isLabel)
 	m.askForCreationTime()
 	m.askForHeaderObject()
@@ -56,7 +54,9 @@ func (m *messageQuestions) withChoices(q Question, columns []rowstore.Column, me
 	for _, c := range columns {
 		q.Evidence = append(q.Evidence, m.profile.describe(c))
 	}
-	q.Choices = slices.Concat(columnChoices(columns), q.Choices)
+	further := q.Choices
+	q.Choices = nil
+	q.offer(append(columnChoices(columns), further...)...)
 	for _, x := range members[:min(len(members), shownValues)] {
 		q.Evidence = append(q.Evidence, x.describe())
 		q.Choices = append(q.Choices, Choice{Answer: yamlValue(rowstore.SQL(x.sql))})
@@ -67,10 +67,10 @@ func (m *messageQuestions) withChoices(q Question, columns []rowstore.Column, me
 	return q
 }
 
-// candidates returns the unmapped columns that match and have values of their own.
+// candidates returns the columns without a role that match and have values of their own.
 func (m *messageQuestions) candidates(key string, match func(rowstore.Column) bool) []rowstore.Column {
 	current := m.table.Column(settingOf(key).scalar(m.mapping))
-	return filter(m.unmapped, func(c rowstore.Column) bool {
+	return filter(m.withoutRole(), func(c rowstore.Column) bool {
 		return m.draft.facts.selects(c.Name) && !m.profile.empty(c) && !m.isBookkeeping(c) && !m.profile.repeats(c, current) && match(c)
 	})
 }
@@ -81,6 +81,24 @@ func (m *messageQuestions) askForRival(key, text string, r role, fits func(rowst
 	if rivals := m.candidates(key, func(c rowstore.Column) bool { return r.names(c.Name) && fits(c) }); current != "" && len(rivals) > 0 {
 		m.choose(Question{Key: key, Text: text, Default: yamlValue(current)}, rivals, nil, "")
 	}
+}
+
+// askForEventID asks if a column has the name of an event ID, or is unique in a table without one.
+func (m *messageQuestions) askForEventID() {
+	t := m.mapping
+	fitting := m.candidates("event_id", func(c rowstore.Column) bool {
+		return isID(c) && !m.evidence.holdsDocuments(c) && m.profile.distinct(c) == m.table.Rows.CountPresent(c.Name)
+	})
+	derived := t.EventID == "" && isNumber(m.table.Column(t.ID)) && m.publishes()
+	rivals := filter(fitting, func(c rowstore.Column) bool { return t.EventID != "" && eventIDRole.names(c.Name) || derived && c.Unique })
+	q := Question{Key: "event_id", Text: "Which column holds the ID by which consumers detect duplicates?", Choices: columnChoices(fitting), routine: len(rivals) == 0}
+	none := ""
+	if t.EventID != "" {
+		q.Default = yamlValue(t.EventID)
+	} else if none = "derive it from " + t.ID; len(rivals) == 1 {
+		q.Default = yamlValue(rivals[0].Name)
+	}
+	m.choose(q, rivals, nil, none)
 }
 
 // isLabel reports whether a column may hold a name such as an event type.
@@ -120,34 +138,56 @@ func (m *messageQuestions) askForType(members []member) {
 	if current.Name == "" {
 		none = "messages have no type"
 	}
+	q.offer(columnChoices(m.candidates("type", m.isLabel))...)
 	m.choose(q, rivals, members, none)
 }
 
-// askForEnvelope asks for the payload if its documents appear to wrap the message body, or lack
-// the event type, which a publisher may add by wrapping them.
+// askForEnvelope asks for the payload if its documents are empty or appear to wrap the message
+// body, or if another column may hold the body.
 func (m *messageQuestions) askForEnvelope(members []member) {
 	bodies := matchMembers(members, func(x member) bool {
 		return x.depth == 1 && x.nested && x.universal && payloadRole.nameScore(x.name) >= vagueName
 	})
-	rivals := m.candidates("payload", func(c rowstore.Column) bool {
-		return payloadRole.names(c.Name) && isLarge(c) && !m.table.AllMatch(c, labelValue)
+	fitting := m.candidates("payload", func(c rowstore.Column) bool {
+		return m.evidence.holdsDocuments(c) || isLarge(c) && !m.table.AllMatch(c, labelValue) && !m.table.AllMatch(c, uuidValue)
 	})
+	rivals := filter(fitting, func(c rowstore.Column) bool { return payloadRole.names(c.Name) })
 	t := m.mapping
 	q := Question{Key: "payload", Text: "What does your publisher send as the message body?", Default: yamlValue(t.Payload)}
-	if c := m.table.Column(t.Payload); c.Name != "" && !m.evidence.isBody(c) {
+	if t.Payload == "" || m.draft.report.Tasks {
+		return
+	}
+	c := m.table.Column(t.Payload)
+	filled := filter(fitting, func(other rowstore.Column) bool { return m.evidence.holdsDocuments(other) && !m.evidence.holdsEmptyDocuments(other) })
+	parts := m.mappedAs(cmp.Or(t.EventID, t.ID), t.Type, t.AggregateType, t.AggregateID, t.CreatedAt, t.Payload)
+	switch {
+	case len(filled) > 0 && m.evidence.holdsEmptyDocuments(c):
+		q.Default, q.Likely, q.Evidence = yamlValue(filled[0].Name), len(filled) == 1, []string{"the documents in " + c.Name + " are empty"}
+		q.Choices = columnChoices(slices.Concat(fitting, []rowstore.Column{c}))
+		m.draft.ask(m.withChoices(q, filled, nil, ""), append(filled, c)...)
+		return
+	case c.Name != "" && !m.evidence.isBody(c):
 		q.Evidence = []string{"the name and the values of " + c.Name + " do not both indicate a message body"}
-		parts := slices.Concat(m.mappedAs(cmp.Or(t.EventID, t.ID), t.Type, t.AggregateType, t.AggregateID, t.CreatedAt, t.Payload), m.content())
-		if object := m.evidence.objectSQL(parts); object != "" {
+		if object := m.evidence.objectSQL(append(parts, m.content()...)); object != "" {
 			q.Choices = []Choice{{Answer: yamlValue(object), Label: "a template for an object of the columns: edit its members"}}
 		}
-	} else if m.mayBeWrapped(members) {
-		parts := slices.Concat(m.mappedAs(cmp.Or(t.EventID, t.ID), t.Type, t.AggregateType, t.AggregateID, t.CreatedAt), m.mappedAs(t.Payload))
-		q.Evidence = []string{"the documents in " + t.Payload + " do not contain the event type"}
+	case len(members) > 0 && memberName.MatchString(c.Name) && !c.Is("bytes"):
 		q.Choices = []Choice{{Answer: yamlValue(m.evidence.objectSQL(parts)), Label: "a template for an envelope: edit its members"}}
 	}
-	if t.Payload != "" && (len(bodies)+len(rivals)+len(q.Evidence) > 0 || m.draft.facts.confirm) && !m.draft.report.Tasks {
-		m.choose(q, rivals, bodies, "")
+	q.routine = len(bodies)+len(rivals)+len(q.Evidence) == 0
+	q.offer(columnChoices(fitting)...)
+	m.choose(q, rivals, bodies, "")
+}
+
+var emptyDocument = regexp.MustCompile(`^\s*(?:\{\s*\}|\[\s*\]|null)\s*$`)
+
+// holdsEmptyDocuments reports whether a column has documents, and none of them has content.
+func (e *evidence) holdsEmptyDocuments(c rowstore.Column) bool {
+	if !sample.IsJSON(c) {
+		return e.table.AllMatch(c, emptyDocument)
 	}
+	documents := e.table.Documents(c)
+	return len(documents) > 0 && !slices.ContainsFunc(documents, func(d sample.Document) bool { return d == nil || len(d) > 0 })
 }
 
 // isBody reports whether both the name and the values of a column indicate a message body.
@@ -157,13 +197,6 @@ func (e *evidence) isBody(c rowstore.Column) bool {
 	}
 	identifiers := isNumber(c) || e.table.AllMatch(c, uuidValue) || len(e.table.Rows) >= minEvidence && e.table.AllMatch(c, labelValue)
 	return payloadRole.names(c.Name) && (c.Is("bytes") || !identifiers)
-}
-
-// mayBeWrapped reports whether the table stores an event type beside documents that have none.
-func (m *messageQuestions) mayBeWrapped(members []member) bool {
-	payload := m.table.Column(m.mapping.Payload)
-	return m.evidence.needsConfirmation() && len(members) > 0 && m.mapping.Type != "" && memberName.MatchString(payload.Name) && !payload.Is("bytes") &&
-		!slices.ContainsFunc(members, func(x member) bool { return x.depth == 1 && x.universal && typeRole.names(x.name) && x.name != "name" })
 }
 
 // askForCreationTime asks for a time by which the oldest rows can go first, if none was recognized.
@@ -186,8 +219,8 @@ func (m *messageQuestions) askForHeaderObject() {
 	m.askForRival("headers", "Which column holds the message headers?", headersRole, isLarge)
 }
 
-// askForHeaders asks about every remaining column that has data of its own, which consumers would
-// no longer receive if the publisher sends it.
+// askForHeaders offers every remaining column that has data of its own. It asks if a name is usual
+// for a header, or if the publisher may translate a target.
 func (m *messageQuestions) askForHeaders() {
 	columns := filter(m.content(), func(c rowstore.Column) bool {
 		return !slices.ContainsFunc(m.draft.considered[c.Name], func(key string) bool {
@@ -196,20 +229,19 @@ func (m *messageQuestions) askForHeaders() {
 	})
 	t, known := m.mapping, m.mapping.HeaderColumns
 	var described []string // mapped columns, which a publisher may send under its own header names
-	if m.evidence.needsConfirmation() && m.draft.report.HasMessages() && t.Headers == "" && !m.draft.report.Tasks {
+	if m.publishes() && t.Headers == "" {
 		for _, c := range m.mappedAs(t.Type, cmp.Or(t.EventID, t.ID)) {
 			described = append(described, c.Name)
 		}
 	}
 	q := Question{Key: "header_columns", Text: "Which columns does your publisher send as headers? Rename one with HEADER=COLUMN."}
-	if m.renamedTargets(&q); len(columns)+len(described)+len(q.Evidence) == 0 && !m.draft.confirms() {
-		return
-	}
+	m.renamedTargets(&q)
+	q.routine = len(q.Evidence) == 0 && (m.publishes() || len(columns) == 0) // only messages have assumptions
 	var all, context []string
 	for _, c := range columns {
 		q.Evidence, all = append(q.Evidence, m.profile.describe(c)), append(all, c.Name)
 		if headerName.MatchString(c.Name) {
-			context = append(context, c.Name)
+			context, q.routine = append(context, c.Name), false
 		}
 	}
 	none := Choice{Answer: None, Label: "only Outrider's own headers"}
@@ -219,9 +251,13 @@ func (m *messageQuestions) askForHeaders() {
 	if q.Default = none.Answer; len(context) > 0 {
 		q.Default = flowList(slices.Concat(known, context)...)
 	}
-	for _, names := range [][]string{context, all, described} {
-		if choice := (Choice{Answer: flowList(slices.Concat(known, names)...)}); len(names) > 0 && !slices.Contains(q.Choices, choice) {
-			q.Choices = append(q.Choices, choice)
+	lists := [][]string{context, all, described}
+	for _, c := range m.content() {
+		lists = append(lists, []string{c.Name})
+	}
+	for _, names := range lists {
+		if len(names) > 0 {
+			q.offer(Choice{Answer: flowList(slices.Concat(known, names)...)})
 		}
 	}
 	if q.Choices = append(q.Choices, none); len(described) > 0 {

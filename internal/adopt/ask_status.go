@@ -54,10 +54,15 @@ func (si *statusInference) askForPending(s *rowstore.Status, assumed bool, evide
 		si.offerRetriedRows(&q, s)
 	}
 	q.routine = !assumed && len(q.Choices) == initial
-	if !q.routine || si.draft.confirms() {
-		q.Likely = q.Likely || !q.routine && q.Default != "" && len(q.Choices) == initial && len(si.table.RowsWith(s.Column, s.Pending)) > 0
-		si.draft.ask(q)
+	q.Likely = q.Likely || !q.routine && q.Default != "" && len(q.Choices) == initial && len(si.table.RowsWith(s.Column, s.Pending)) > 0
+	if s.Pending != "" && s.Published != "" && s.Failed != "" {
+		q.offer(si.retriedChoice(s))
 	}
+	si.draft.ask(q)
+}
+
+func (si *statusInference) retriedChoice(s *rowstore.Status) Choice {
+	return Choice{Answer: si.pendingWith(s, s.Failed), Label: "failed rows are retried", inFile: "also remove status.failed"}
 }
 
 // pendingWith returns the pending list with further values.
@@ -93,24 +98,18 @@ func (si *statusInference) offerRetriedRows(q *Question, s *rowstore.Status) {
 	if len(others) > 1 {
 		q.Choices = append(q.Choices, Choice{Answer: si.pendingWith(s, others...)})
 	}
-	if !isFailure(s.Failed) && (s.Failed == "" || !si.draft.confirms()) {
+	if !isFailure(s.Failed) { // none, a code, or a word such as DEAD
 		return
 	}
 	failed := si.table.RowsWith(s.Column, s.Failed)
-	retried := Choice{Answer: si.pendingWith(s, s.Failed), Label: "failed rows are retried", inFile: "also remove status.failed"}
+	retried := si.retriedChoice(s)
 	switch n := len(si.evidence.awaitingRetry(failed)); {
-	case !isFailure(s.Failed): // a code, or a word such as DEAD
-		q.Choices = append(q.Choices, retried)
-		return
 	case n > 0:
 		q.Default, q.Likely = retried.Answer, true
 		q.Evidence = append(q.Evidence, si.evidence.retryTimeColumn()+" is in the future in "+countRows(int64(n))+" in status "+s.Failed)
 	case len(failed) > 0 && !si.retriesHaveAnotherStatus(s) && si.mayRetry(failed):
 		q.Default = ""
 	case len(failed) == 0, si.retriesHaveAnotherStatus(s), !si.evidence.needsConfirmation():
-		if si.draft.confirms() {
-			q.Choices = append(q.Choices, retried)
-		}
 		return
 	}
 	q.Choices = append(q.Choices, retried)

@@ -25,7 +25,8 @@ func (f *filterQuestions) askForWrites() {
 	q := Question{Key: "on_delivery", Text: "Does your publisher set other columns when it has sent a row?"}
 	var columns []rowstore.Column
 	all, likely := map[string]string{}, map[string]string{}
-	for _, w := range slices.Concat(f.unmappedWrites(), f.resets(), f.releasedLeases()) {
+	unmapped := f.unmappedWrites()
+	for _, w := range slices.Concat(unmapped, f.resets(), f.releasedLeases()) {
 		columns, q.Evidence = append(columns, w.column), append(q.Evidence, f.profile.describeByState(w.column))
 		if w.value == "" {
 			continue
@@ -42,21 +43,19 @@ func (f *filterQuestions) askForWrites() {
 		q.Choices = append(q.Choices, Choice{Answer: flowMap(all)})
 	}
 	if len(all) == 0 {
-		q.Text += " Write {COLUMN: VALUE}."
-	} else if len(likely) == len(columns) {
+		q.Text += ` Write {COLUMN: VALUE}, where VALUE can be "NULL" or {sql: "..."}.`
+	}
+	if len(likely) > 0 && !slices.ContainsFunc(unmapped, func(w deliveryWrite) bool { return likely[w.column.Name] == "" }) {
 		q.Default = flowMap(likely)
 	}
-	if q.routine = len(columns) == 0; q.routine {
-		q.Default, q.Evidence = None, []string{`the table shows none; a publisher may clear a column with "NULL", or set one with {sql: "..."}`}
-	}
-	if q.Choices = append(q.Choices, Choice{Answer: None, Label: "leave them unchanged"}); !q.routine || f.draft.confirms() {
-		f.draft.ask(q, columns...)
-	}
+	q.routine = len(unmapped)+len(likely) == 0
+	q.offer(Choice{Answer: None, Label: "leave them unchanged"})
+	f.draft.ask(q, columns...)
 }
 
 // releasedLeases returns the unmapped columns of a claim that are set only in undelivered rows.
 func (f *filterQuestions) releasedLeases() (writes []deliveryWrite) {
-	if !f.draft.confirms() || len(f.profile.delivered) == 0 {
+	if !f.publishes() || len(f.profile.delivered) == 0 {
 		return nil
 	}
 	for _, c := range f.unmapped {
@@ -86,7 +85,7 @@ func (f *filterQuestions) unmappedWrites() (writes []deliveryWrite) {
 // The relay leaves them unchanged then.
 func (f *filterQuestions) resets() (writes []deliveryWrite) {
 	t, p := f.mapping, f.profile
-	if !f.evidence.needsConfirmation() || len(p.delivered) == 0 || f.draft.report.Tasks || !f.draft.report.HasMessages() {
+	if !f.evidence.needsConfirmation() || len(p.delivered) == 0 || !f.publishes() {
 		return nil
 	}
 	var first int64 // the attempts of a row that was sent at once

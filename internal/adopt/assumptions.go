@@ -3,6 +3,7 @@ package adopt
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/rowstore"
@@ -16,11 +17,29 @@ type Assumption struct {
 	Text string `json:"text"`
 	// Value is the key's current value in YAML, or None.
 	Value string `json:"value"`
+	// Choices are the usual values of the key.
+	Choices []Choice `json:"choices,omitempty"`
+
+	question Question // zero if the key has no routine question
 }
 
 // Question returns the question with which a user can change the assumption.
 func (a Assumption) Question() Question {
-	return Question{Key: a.Key, Text: "Enter the value of " + a.Key + " as in a configuration file.", Evidence: []string{"assumed: " + a.Text}, Default: a.Value}
+	return Question{Key: a.Key, Text: cmp.Or(a.question.Text, "Enter the value of "+a.Key+" as in a configuration file."),
+		Evidence: append([]string{"assumed: " + a.Text}, a.question.Evidence...), Choices: a.Choices, Default: a.Value}
+}
+
+func (d *draft) assume(key, text, value string) Assumption {
+	q := d.routine[key]
+	return Assumption{Key: key, Text: text, Value: value, Choices: q.Choices, question: q}
+}
+
+// unmappedCandidates names the columns that a routine question leaves out of the mapping, or returns "".
+func (in *inference) unmappedCandidates(key string) string {
+	mapped := mappedColumns(in.mapping, in.table.Columns)
+	return alternatives(filter(in.table.Columns, func(c rowstore.Column) bool {
+		return !mapped[c.Name] && slices.Contains(in.draft.considered[c.Name], key)
+	}))
 }
 
 // assumptions lists what a publisher decides in code, except for the keys that are known or asked.
@@ -31,36 +50,57 @@ func (in *inference) assumptions() (list []Assumption) {
 	}
 	add := func(key, text string) {
 		if text != "" && in.draft.open(key) {
-			list = append(list, Assumption{key, text, cmp.Or(settingOf(key).format(t), None)})
+			list = append(list, in.draft.assume(key, text, cmp.Or(settingOf(key).format(t), None)))
 		}
 	}
 	if key := cmp.Or(t.Key, t.AggregateID); key != "" && !t.Unordered {
-		add("key", "the message key is "+yamlValue(key))
+		if in.draft.open("key") { // the aggregate ID is the key, although key has no value
+			list = append(list, in.draft.assume("key", "the message key is "+yamlValue(key), yamlValue(key)))
+		}
+	} else {
+		add("key", "messages have no key")
 	}
 	if format := in.report.likelyKeyFormat(); in.report.keyFormatVaries() && in.draft.open(keyFormatKey) {
-		list = append(list, Assumption{keyFormatKey, "a Kafka destination sends the key as " + format, format})
+		list = append(list, in.draft.assume(keyFormatKey, "a Kafka destination sends the key as "+format, format))
 	}
 	add("order", in.assumedOrder()+"; the relay sends oldest first, and cannot send newest first or by priority")
 	if t.Payload != "" {
 		add("payload", "the body is "+t.Payload+", unchanged and without an envelope")
 	}
-	add("header_columns", "consumers need no headers other than Outrider's own and those in the mapping")
+	if t.EventID == "" && isNumber(in.table.Column(t.ID)) {
+		add("event_id", "no column holds an event ID, so the relay derives one from "+t.ID)
+	}
+	headers := "consumers need no headers other than Outrider's own and those in the mapping"
+	if names := in.unmappedCandidates("header_columns"); names != "" {
+		headers += "; they do not receive " + names
+	}
+	add("header_columns", headers)
 	if s := t.Status; s != nil && s.Failed != "" {
 		add("status.pending", "rows in status "+s.Failed+" are not retried")
 	}
-	if len(in.evidence.counters) > 0 {
-		add("where", "every pending row is sent, however high its "+in.evidence.counters[0]+" is")
-	} else {
-		add("where", "every pending row is sent")
-	}
+	add("where", in.assumedCondition())
 	if t.CreatedAt != "" {
 		add("min_age", "rows are sent at once, because the application does not send them itself after the commit")
 	}
 	add("on_delivery", in.assumedWrites())
 	if in.mayDeleteRows() {
-		list = append(list, Assumption{"delivered", "sent rows are marked and kept, although no sampled row is marked; if your publisher deletes them, set delivered: delete", "mark"})
+		list = append(list, in.draft.assume("delivered", "sent rows are marked and kept, although no sampled row is marked; if your publisher deletes them, set delivered: delete", "mark"))
 	}
 	return append(list, in.assumedRoles()...)
+}
+
+func (in *inference) assumedCondition() string {
+	text, where := "every pending row is sent", in.mapping.Where
+	if where != "" {
+		text = "every pending row that meets the query's condition is sent"
+	}
+	if counters := in.evidence.counters; len(counters) > 0 && !mentions(where, counters[0]) {
+		text += ", however high its " + counters[0] + " is"
+	}
+	if names := in.unmappedCandidates("where"); names != "" {
+		text += "; nothing depends on " + names
+	}
+	return text
 }
 
 func (in *inference) assumedOrder() string {
@@ -129,7 +169,7 @@ func (in *inference) assumedRoles() (list []Assumption) {
 		{"headers", t.Headers, "the members of %s are sent as headers"},
 	} {
 		if x.column != "" && in.draft.open(x.key) && !in.draft.facts.Exact {
-			list = append(list, Assumption{x.key, fmt.Sprintf(x.text, x.column), cmp.Or(settingOf(x.key).format(t), yamlValue(x.column))})
+			list = append(list, in.draft.assume(x.key, fmt.Sprintf(x.text, x.column), cmp.Or(settingOf(x.key).format(t), yamlValue(x.column))))
 		}
 	}
 	return list

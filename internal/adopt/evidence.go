@@ -48,8 +48,8 @@ func (e *evidence) conventional() bool {
 		e.columnFor(statusRole) != "" && plain(e.columnFor(sentTimeRole)) == "publishedat" && len(e.counters) > 0
 }
 
-// needsConfirmation reports whether adopt asks about the decisions that publishers make in code,
-// instead of listing them as assumptions. The questions need rows for their choices and evidence.
+// needsConfirmation reports whether failed rows, failure marks and missing delivered rows raise
+// questions. In a conventional table, they have their usual meaning.
 func (e *evidence) needsConfirmation() bool {
 	return len(e.table.Rows) >= minEvidence && !e.conventional()
 }

@@ -3,10 +3,13 @@ package adopt
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // orderDoubt returns why a numeric column may not increase in insertion order, or "".
@@ -23,6 +26,33 @@ func (e *evidence) orderDoubt(column string, counted []string) string {
 // outOfOrder returns evidence that a column's values are not assigned in order, or "".
 func (e *evidence) outOfOrder(column string, counted []string) string {
 	return cmp.Or(e.table.SequenceBlocks(column), e.contradictedByTime(column, slices.Contains(counted, column)))
+}
+
+// randomUUID matches the values and the defaults of version 4 UUIDs.
+var randomUUID = regexp.MustCompile(`(?i)^[0-9a-f]{8}-?[0-9a-f]{4}-?4[0-9a-f]{3}-?[89ab][0-9a-f]{3}-?[0-9a-f]{12}$|gen_random_uuid|uuid_generate_v4|uuidv4`)
+
+// randomOrder returns evidence that the values of a text, binary or UUID column are random, or "".
+func (e *evidence) randomOrder(c rowstore.Column) string {
+	if !isID(c) {
+		return ""
+	}
+	created := cmp.Or(e.mapping.CreatedAt, e.columnFor(createdRole))
+	rows := e.table.Rows.Where(func(r sample.Row) bool { _, ok := r.Seconds(created); return ok && c.Name != created })
+	slices.SortFunc(rows, func(a, b sample.Row) int { return strings.Compare(a[c.Name], b[c.Name]) })
+	inverted := 0
+	for i := 1; i < len(rows); i++ {
+		before, _ := rows[i-1].Seconds(created)
+		if after, _ := rows[i].Seconds(created); after < before {
+			inverted++
+		}
+	}
+	switch pairs := len(rows) - 1; {
+	case inverted > 1 && 4*inverted > pairs:
+		return fmt.Sprintf("%s contradicts the order of %s in %d of %d pairs of consecutive rows", created, c.Name, inverted, pairs)
+	case e.table.AllMatch(c, randomUUID), len(e.table.Rows) == 0 && randomUUID.MatchString(e.table.Default(c.Name)):
+		return c.Name + " holds random UUIDs"
+	}
+	return ""
 }
 
 // contradictedByTime returns evidence that ordering by a column reverses events of a key, or "".

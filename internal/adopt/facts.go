@@ -22,9 +22,9 @@ type Facts struct {
 	// Selected lists the columns that the publisher reads. If it is not nil, no other column is
 	// considered as part of a message.
 	Selected []string
-	// Filtered means that Table has the publisher's whole pending condition, so no other column
-	// decides whether a row is sent.
-	Filtered bool
+	// Partial lists the keys of which Table may have only a part, such as the where of a publisher
+	// that also filters in code. They are still asked for if the rows raise a question.
+	Partial []string
 	// Exact means that Table is the whole mapping. Only the ID, the time zone, the time unit,
 	// large objects and missing status values are inferred.
 	Exact bool
@@ -41,23 +41,18 @@ type Facts struct {
 
 	clientZone  string // the time zone that a JDBC URL names
 	needsTopic  bool   // the destination takes its target from the header topic
-	confirm     bool   // what only the publisher's code decides is asked for, not assumed
 	notKafka    bool   // the destination is known, and is not Kafka
 	keyFormat   string // the answer for keyFormatKey
 	partitioner string // that matches the library's Kafka client
 }
 
-var (
-	// filterKeys decide which rows are pending, in addition to the status.
-	filterKeys = []string{"where", "except", "expires_at", "min_age", "available_at"}
-	// environmentKeys depend on the installation, so even exact facts can omit them.
-	environmentKeys = []string{"id", "zone", "unit", "large_objects", "status.pending", "status.published"}
-)
+// environmentKeys depend on the installation, so even exact facts can omit them.
+var environmentKeys = []string{"id", "zone", "unit", "large_objects", "status.pending", "status.published"}
 
 // knows reports whether a key has a known value, or is known to have none.
 func (f *Facts) knows(key string) bool {
-	return slices.Contains(f.None, key) || key == keyFormatKey && f.keyFormat != "" || settingOf(key).format(&f.Table) != "" ||
-		f.Exact && !slices.Contains(environmentKeys, key) || f.Filtered && slices.Contains(filterKeys, key)
+	return slices.Contains(f.None, key) || key == keyFormatKey && f.keyFormat != "" ||
+		settingOf(key).format(&f.Table) != "" && !slices.Contains(f.Partial, key) || f.Exact && !slices.Contains(environmentKeys, key)
 }
 
 // clone returns a copy whose mapping can be changed independently.
@@ -68,7 +63,7 @@ func (f *Facts) clone() Facts {
 		status := *t.Status
 		t.Status = &status
 	}
-	for _, list := range []*[]string{&c.None, &t.Order, &t.HeaderColumns, &t.Except, &t.AlsoPending, &t.IgnoreStatus} {
+	for _, list := range []*[]string{&c.None, &c.Partial, &t.Order, &t.HeaderColumns, &t.Except, &t.AlsoPending, &t.IgnoreStatus} {
 		*list = slices.Clone(*list)
 	}
 	t.OnDelivery = maps.Clone(t.OnDelivery)

@@ -165,6 +165,11 @@ func (rv *review) findOrder() {
 		}
 		return
 	}
+	if evidence := rv.evidence.randomOrder(rv.table.Column(t.Order[0])); evidence != "" {
+		rv.add("random-order", "events are ordered by random values, so events with the same key are delivered out of order", evidence,
+			"set order to an auto-increment column, a per-aggregate version or the creation time")
+		return
+	}
 	evidence := ""
 	if n := rv.db.Number(`select count(*) from (select k, o from ` + rv.table.Subquery(rv.db.Value(key)+" as k, "+rv.db.Quote(t.Order[0])+" as o") + ` group by k, o having count(*) > 1) x`); n > 0 {
 		if _, ok := rowstore.Expression(key); ok {

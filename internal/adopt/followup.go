@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -74,9 +73,6 @@ func (r *Report) dropDefaultCondition() {
 
 // trialAnswers returns the default, the choices, and None, which skips a question without choices.
 func trialAnswers(q Question) (answers []string) {
-	if q.routine {
-		return []string{q.Default}
-	}
 	if q.Default != "" {
 		answers = append(answers, q.Default)
 	}
@@ -107,16 +103,11 @@ func (r *Report) try(key, answer string) *Report {
 func (f *followUps) collect(previous, next *Report, condition string, rejected bool) {
 	r := f.report
 	for _, q := range next.questions {
-		routine := slices.IndexFunc(r.questions, func(known Question) bool { return known.Key == q.Key && known.routine })
 		switch {
-		case routine >= 0 && !q.routine && !rejected && r.canDecline(q):
-			q.Default = cmp.Or(q.Default, r.questions[routine].Default)
-			r.questions[routine] = q.inferredWith(condition)
-			r.markAsked(next.Columns, q.Key)
 		case r.asks(q.Key), previous.asks(q.Key):
 		case rejected, !r.canDecline(q):
 			text := "with " + condition + ", also answer: " + q.Text
-			r.Assumptions = append(slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return a.Text == text }), Assumption{q.Key, text, None})
+			r.Assumptions = append(slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return a.Text == text }), Assumption{Key: q.Key, Text: text, Value: None, Choices: q.Choices})
 		default:
 			r.questions = append(r.questions, q.inferredWith(condition))
 			r.markAsked(next.Columns, q.Key)
@@ -124,7 +115,8 @@ func (f *followUps) collect(previous, next *Report, condition string, rejected b
 	}
 	for _, a := range next.Assumptions {
 		if !r.asks(a.Key) && !slices.ContainsFunc(r.Assumptions, func(known Assumption) bool { return known.Key == a.Key }) {
-			r.Assumptions = append(r.Assumptions, Assumption{a.Key, "with " + condition + ", " + a.Text, a.Value})
+			a.Text = "with " + condition + ", " + a.Text
+			r.Assumptions = append(r.Assumptions, a)
 		}
 	}
 }
@@ -137,7 +129,7 @@ func (q Question) inferredWith(condition string) Question {
 // canDecline reports whether the mapping stays valid if a question does not apply.
 func (r *Report) canDecline(q Question) bool {
 	switch q.Key {
-	case "event_id", "aggregate_type", "status.publishing": // the file does not accept None for them
+	case "aggregate_type", "status.publishing": // the file does not accept None for them
 		return false
 	case "status.failed":
 		return r.Table.Status != nil || r.asks("status.column")

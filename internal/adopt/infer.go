@@ -32,7 +32,7 @@ func newInference(r *Report) *inference {
 		used[name] = true
 	}
 	return &inference{subject: e.subject, evidence: e, picker: newPicker(e, used), report: r,
-		draft: &draft{report: r, facts: &r.facts, reasons: r.facts.clone().Why, considered: map[string][]string{}}}
+		draft: &draft{report: r, facts: &r.facts, reasons: r.facts.clone().Why, considered: map[string][]string{}, routine: map[string]Question{}}}
 }
 
 // run infers the roles in an order that lets the most distinctive ones pick their columns first.
@@ -200,7 +200,8 @@ func (in *inference) inferExcept(statusFails bool) {
 	for _, x := range findExclusions(in.picker, statusFails, in.report.marksClaims() || slices.ContainsFunc(in.mapping.AlsoPending, IsClaimedStatus)) {
 		// A publisher can leave a lock or a failure mark set, and still retry the row.
 		transient := x.claim || nameHas(x.Name, "fail") && in.evidence.needsConfirmation()
-		if transient && x.usable() && !in.draft.facts.Exact {
+		untested := slices.Contains(in.draft.facts.Partial, "except") // by the publisher's query
+		if (transient || untested) && x.usable() && !in.draft.facts.Exact {
 			in.draft.doubtful = append(in.draft.doubtful, x)
 			continue
 		}

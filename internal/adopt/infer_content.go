@@ -222,6 +222,7 @@ func (in *inference) askForPayload(doubt string, columns []rowstore.Column) {
 		return (!mapped[c.Name] || c.Name == in.mapping.AggregateID) && (isText(c) || isNumber(c) || c.Is("uuid")) && !in.neverWritten(c) &&
 			!nameHas(c.Name, "sent", "time", "error", "retry", "attempt")
 	})
+	q.offer(columnChoices(filter(data, in.evidence.holdsDocuments))...)
 	if object := in.evidence.objectSQL(data); object != "" {
 		q.Choices = append(q.Choices, Choice{Answer: yamlValue(object), Label: "an object of the remaining columns"})
 	}

@@ -51,11 +51,7 @@ func (r *Report) keyFormatVaries() bool {
 }
 
 func (m *messageQuestions) askForKeyFormat() {
-	r := m.draft.report
-	if !m.draft.confirms() || !r.keyFormatVaries() {
-		return
-	}
-	m.draft.ask(Question{Key: keyFormatKey, Text: "How does your publisher serialize the key for Kafka?", Default: r.likelyKeyFormat(), routine: true,
+	m.draft.ask(Question{Key: keyFormatKey, Text: "How does your publisher serialize the key for Kafka?", routine: true,
 		Evidence: []string{"another format changes the key's bytes and its partition"},
 		Choices: []Choice{
 			{Answer: kafkakey.Text, Label: "as StringSerializer or UUIDSerializer; also if there is no key"},
@@ -73,11 +69,8 @@ func (f *Facts) setKeyFormat(answer string) error {
 	return nil
 }
 
-// KeyFormatLines returns the open question or the answer for key_format as lines of a Kafka destination.
+// KeyFormatLines returns the answer for key_format as lines of a Kafka destination.
 func (r *Report) KeyFormatLines() []Line {
-	if i := slices.IndexFunc(r.questions, func(q Question) bool { return q.Key == keyFormatKey }); i >= 0 {
-		return []Line{r.questions[i].line()}
-	}
 	if r.facts.keyFormat == "" {
 		return nil
 	}

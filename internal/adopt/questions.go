@@ -31,7 +31,7 @@ type Question struct {
 	// Likely is true if the sampled rows support Default.
 	Likely bool `json:"likely,omitempty"`
 
-	routine bool // no column or row prompted the question
+	routine bool // no column or row raises the question, so the inferred mapping is assumed
 }
 
 // Choice is a possible answer to a question.
@@ -70,6 +70,7 @@ func (r *Report) factsWith(key, answer string) (Facts, error) {
 		return Facts{}, fmt.Errorf("invalid answer for %s: %w", key, err)
 	}
 	facts.Why[key] = yourAnswer
+	facts.Partial = slices.DeleteFunc(facts.Partial, func(partial string) bool { return partial == key })
 	if key == "where" {
 		r.keepMarker(&facts)
 	}
@@ -83,7 +84,7 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 	for len(r.questions) > 0 {
 		q, answer := r.questions[0], r.questions[0].Default
 		switch q.Key {
-		case "key", "header_columns", "on_delivery", "where", "min_age", keyFormatKey:
+		case "key", "header_columns", "on_delivery", "where", "event_id":
 			answer = cmp.Or(answer, None)
 		case "payload", "status.pending":
 			answer = cmp.Or(answer, settingOf(q.Key).format(&r.Table))
@@ -135,17 +136,6 @@ func (r *Report) ConsiderDestination(url string) error {
 	if r.Configured() || r.Tasks || !facts.needsTopic && !facts.notKafka {
 		return nil
 	}
-	return r.revise(facts)
-}
-
-// ConfirmMessage also asks for what only the publisher's code decides, if the report has any question:
-// the rows that it selects, the columns that it writes, the body, and the key and its format.
-func (r *Report) ConfirmMessage() error {
-	if len(r.questions) == 0 || r.Tasks {
-		return nil
-	}
-	facts := r.facts.clone()
-	facts.confirm = true
 	return r.revise(facts)
 }
 

@@ -101,11 +101,6 @@ func (c *adoptCmd) Run(a *app) error {
 	if err := r.ConsiderDestination(c.To); err != nil {
 		return drivers.Explain(err)
 	}
-	if d != nil || !c.Preview && !c.Check {
-		if err := r.ConfirmMessage(); err != nil {
-			return drivers.Explain(err)
-		}
-	}
 	if d != nil {
 		d.complete(r, func(t rowstore.Table) error { return rowstore.Check(a.ctx, db, dialect, t) })
 	}

@@ -80,6 +80,15 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 	}
 	for _, x := range r.Assumptions {
 		fmt.Fprintf(w, "#   %s (%s)\n", adopt.Comment(x.Text), x.Key)
+		var others []string
+		for _, choice := range x.Choices {
+			if choice.Answer != x.Value {
+				others = append(others, choice.Answer)
+			}
+		}
+		if len(others) > 0 {
+			fmt.Fprintf(w, "#     or: %s\n", adopt.Comment(strings.Join(others, " | ")))
+		}
 	}
 }
 

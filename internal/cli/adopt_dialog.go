@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -71,9 +72,11 @@ func (d *dialog) prompt(label string, accept func(answer string) error) bool {
 func (d *dialog) bindPlaceholders(q *pollquery.Query) {
 	for open := q.Placeholders(); len(open) > 0; open = q.Placeholders() {
 		fmt.Fprintln(d.out)
-		d.printf("Which value does the publisher pass in %s?", open[0].Condition)
+		name := cmp.Or(open[0].Column, "value")
+		d.printf("The query has a placeholder in: %s", open[0].Condition)
+		d.printf("Which value does the publisher pass?")
 		d.printf("  Write it in SQL, such as 'PENDING', 5 or current_timestamp. Write a time relative to current_timestamp.")
-		if !d.prompt(open[0].Name, q.Bind) {
+		if !d.prompt(name, q.Bind) {
 			return
 		}
 	}
@@ -141,7 +144,7 @@ func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Tabl
 	}
 	if d.mentionQuery && slices.Contains([]string{"status.pending", "where", "min_age"}, q.Key) {
 		d.mentionQuery = false
-		d.printf("  To answer all questions about the selected rows at once, run adopt with --query and your publisher's SELECT statement.")
+		d.printf("  To derive the selected rows and their order, run adopt with --query and your publisher's SELECT statement.")
 	}
 	label := q.Key
 	for i, choice := range q.Choices {

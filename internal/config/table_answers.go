@@ -7,6 +7,7 @@ const noValue = "(none)"
 
 // optionalAnswers describes the keys of a mapping that adopt can ask for and that accept noValue.
 var optionalAnswers = map[string]string{
+	"event_id":       "the column that holds the event ID",
 	"type":           "the column that holds the event type",
 	"topic":          "the column that holds the topic",
 	"key":            "the column that holds the message key",

@@ -25,7 +25,10 @@ type translation struct {
 // Facts returns what the query shows about the publisher. guess is the report that was inferred
 // without the query. All placeholders must have values.
 func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
-	tr := &translation{Query: q, guess: guess.Table, facts: adopt.Facts{Filtered: guess.Preset == "", Why: map[string]string{}}}
+	tr := &translation{Query: q, guess: guess.Table, facts: adopt.Facts{Why: map[string]string{}}}
+	if guess.Preset == "" { // a publisher can also filter rows in code
+		tr.facts.Partial = []string{"where", "except"}
+	}
 	if q.deletes {
 		tr.facts.Table.Delivered, tr.facts.Why["delivered"] = "delete", "the query deletes the rows that it takes"
 	}
@@ -44,6 +47,7 @@ func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
 	tr.translateClaim()
 	tr.translateOrder()
 	tr.protectWhere()
+	tr.reportUnused()
 	return tr.facts
 }
 
@@ -154,7 +158,22 @@ func reads(conditions []tokens, column string) bool {
 	return slices.Concat(conditions...).hasName(column)
 }
 
-// translateOrder maps the ascending columns of ORDER BY that do not change, and reports the other terms.
+// reportUnused reports the expressions of the select list, and the assignments that no key expresses.
+func (tr *translation) reportUnused() {
+	t, unused := tr.facts.Table, slices.Clone(tr.computed)
+	for i, name := range tr.assigned {
+		if name != t.ClaimedAt && name != t.ClaimedBy && (name != statusColumn(t) || t.Status.Publishing == "") {
+			unused = append(unused, "set "+name+" = "+tr.values[i].String())
+		}
+	}
+	if len(unused) > 0 {
+		tr.report("query-unused", "parts of the query were not used for the mapping", strings.Join(unused, "; "),
+			"if an expression is part of the message, map it with {sql: ...}; if a sent row must keep an assigned value, add it to on_delivery")
+	}
+}
+
+// translateOrder maps the leading columns of ORDER BY that are ascending and do not change. It
+// reports the other terms: those after an unusable one only break its ties.
 func (tr *translation) translateOrder() {
 	g := tr.guess
 	var columns, terms, unsupported []string
@@ -163,9 +182,10 @@ func (tr *translation) translateOrder() {
 		switch column := tr.table.column(term.before("asc", "desc", "nulls")); {
 		case column != nil && len(columns) == 0 && column.Name != g.ID && (column.Name == g.Key || column.Name == g.AggregateID || column.Name == g.AggregateType):
 			// It is equal for all events of a key.
+		case slices.Contains(columns, g.ID): // later terms cannot matter
 		case column == nil || term.index("desc") >= 0 || !tr.canOrder(column):
 			unsupported = append(unsupported, term.String())
-		case !slices.Contains(columns, g.ID): // later terms cannot matter
+		case len(unsupported) == 0:
 			columns = appendNew(columns, column.Name)
 		}
 	}
@@ -177,7 +197,7 @@ func (tr *translation) translateOrder() {
 		tr.facts.Table.Order, tr.facts.Why["order"] = columns, fromQuery+clause
 	}
 	if len(unsupported) > 0 {
-		tr.report("query-order", "the relay cannot sort by "+strings.Join(unsupported, ", ")+", so it sends a backlog in a different order than the publisher", clause,
+		tr.report("query-order", "the relay cannot sort by "+strings.Join(unsupported, ", ")+", so it ignores the rest of the clause, and sends a backlog in a different order than the publisher", clause,
 			"verify that no consumer depends on it; order takes only ascending columns that do not change and are not priorities")
 	}
 }

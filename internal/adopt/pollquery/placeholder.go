@@ -15,6 +15,8 @@ type Placeholder struct {
 	Name string
 	// Condition is the comparison that contains it.
 	Condition string
+	// Column is the first column of that comparison, or "".
+	Column string
 }
 
 func (t token) isPlaceholder() bool { return t.kind == placeholder }
@@ -23,9 +25,13 @@ func (t token) isPlaceholder() bool { return t.kind == placeholder }
 func (q *Query) Placeholders() (list []Placeholder) {
 	for _, condition := range q.conditions {
 		for _, comparison := range condition.comparisons() {
+			p := Placeholder{Condition: comparison.String()}
+			if i := slices.IndexFunc(comparison, func(t token) bool { return q.table.column(tokens{t}) != nil }); i >= 0 {
+				p.Column = comparison[i].value
+			}
 			for _, t := range comparison {
-				if t.isPlaceholder() {
-					list = append(list, Placeholder{Name: t.source, Condition: comparison.String()})
+				if p.Name = t.source; t.isPlaceholder() {
+					list = append(list, p)
 				}
 			}
 		}

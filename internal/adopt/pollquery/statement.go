@@ -30,6 +30,7 @@ type Query struct {
 	selects    bool     // it returns rows, and not an aggregate of them
 	assigned   []string // the columns of SET
 	values     []tokens // their new values
+	computed   []string // the items of select lists that are not columns
 }
 
 const sqlHint = "pass the SQL that the database receives, as shown by the application's SQL log or by adopt without --query"
@@ -98,6 +99,11 @@ func (q *Query) read(ts tokens, ctes map[string]tokens) error {
 	}
 	q.batched = q.batched || c.batched
 	q.deletes = q.deletes || ts[0].is("delete")
+	for _, item := range c.selected.split(",") {
+		if item.has("(", "case", "||", "->", "->>", "#>", "#>>") {
+			q.computed = append(q.computed, item.String())
+		}
+	}
 	for _, assignment := range c.set.split(",") {
 		if target := assignment.before("="); len(target) > 0 {
 			if column := q.table.column(target[len(target)-1:]); column != nil {
