@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
@@ -138,11 +139,21 @@ func (r *Report) checkReads(key string, answered *rowstore.Table) error {
 // answerValue is an answer parsed as YAML.
 type answerValue struct{ node ast.Node }
 
+// These limits on an answer precede the YAML parser, whose time and memory grow with the square of the depth.
+const maxAnswerBytes, maxAnswerTokens = 16 << 10, 1000
+
 func parseAnswer(key, answer string) (answerValue, error) {
+	if len(answer) > maxAnswerBytes {
+		return answerValue{}, fmt.Errorf("it has more than %d bytes; set this key in the configuration file", maxAnswerBytes)
+	}
 	if _, err := strconv.Unquote(answer); key == "where" && err != nil {
 		answer = yamltext.Quote(answer)
 	}
-	file, err := parser.ParseBytes([]byte(answer), 0)
+	tokens := lexer.Tokenize(answer)
+	if len(tokens) > maxAnswerTokens {
+		return answerValue{}, fmt.Errorf("it has more than %d values and delimiters; set this key in the configuration file", maxAnswerTokens)
+	}
+	file, err := parser.Parse(tokens, 0)
 	if err != nil || len(file.Docs) != 1 || file.Docs[0].Body == nil {
 		return answerValue{}, errors.New("write the value as in a configuration file")
 	}

@@ -60,11 +60,14 @@ func tokenize(name string, vocabulary map[string]string) (tokens []string) {
 	return tokens
 }
 
+// longestWord exceeds the length of every word in a vocabulary.
+const longestWord = 20
+
 // segment splits words that were run together, preferring longer ones.
 func segment(word string, vocabulary map[string]string) []string {
 	suffixes := map[int][]string{len(word): nil} // tokens by starting position
 	for start := len(word) - 1; start >= 0; start-- {
-		for end := start + 1; end <= len(word); end++ {
+		for end := start + 1; end <= min(len(word), start+longestWord); end++ {
 			if rest, ok := suffixes[end]; ok && vocabulary[word[start:end]] != "" {
 				suffixes[start] = append([]string{vocabulary[word[start:end]]}, rest...)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/adopt/pollquery"
 	"github.com/outrider-dev/outrider/internal/adopt/statements"
+	"github.com/outrider-dev/outrider/internal/text/textfile"
 )
 
 const maxQueryFile = 256 << 10
@@ -31,7 +32,7 @@ func (c *adoptCmd) readQuery(a *app, db *sql.DB, dialect outrider.Dialect, d *di
 		if err != nil {
 			return nil, err
 		}
-		text = string(data)
+		text = string(textfile.Decode(data))
 	}
 	table, err := pollquery.ReadTable(a.ctx, db, dialect, c.Table)
 	if err != nil {

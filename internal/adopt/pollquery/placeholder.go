@@ -44,7 +44,7 @@ func (q *Query) Placeholders() (list []Placeholder) {
 func (q *Query) Bind(value string) error {
 	replacement, err := tokenize(value, q.table.Dialect)
 	switch {
-	case err != nil || len(replacement) == 0 || !replacement.isBalanced() || replacement.has(";") || slices.ContainsFunc(replacement, token.isPlaceholder):
+	case err != nil || replacement.checkSize() != nil || len(replacement) == 0 || !replacement.isBalanced() || replacement.has(";") || slices.ContainsFunc(replacement, token.isPlaceholder):
 		return errors.New("expected a SQL value, such as 'PENDING', 5 or current_timestamp")
 	case len(replacement) == 1 && replacement[0].kind == word && !replacement[0].is("true", "false", "null") && !isNow(replacement):
 		return fmt.Errorf("text needs single quotes: '%s'", replacement[0].source)

@@ -26,7 +26,7 @@ const (
 )
 
 // openTable creates a table in SQLite. Tests of the reader give it any dialect, because the reader uses no database.
-func openTable(t *testing.T, definition string) (*sql.DB, Table) {
+func openTable(t testing.TB, definition string) (*sql.DB, Table) {
 	t.Helper()
 	db, err := sql.Open("sqlite", filepath.Join(t.TempDir(), "shop.db"))
 	if err != nil {
@@ -68,6 +68,11 @@ var statementForms = []string{
 	"Hibernate: \n    select o1_0.id, o1_0.created_at as at from outbox o1_0 where o1_0.status = 'NEW' order by 2",
 	"2024-05-01 10:00:00.1 DEBUG 7 --- [it's-1] org.hibernate.SQL : /* poll */ select * from outbox where status = 'NEW' order by created_at",
 	"==>  Preparing: SELECT * FROM outbox WHERE status = 'NEW' ORDER BY created_at",
+	"\x1b[35m[Hibernate]\x1b[0m \x1b[34mselect\x1b[0m * from outbox \x1b[34mwhere\x1b[0m status = \x1b[36m'NEW'\x1b[0m order by created_at",
+	"DEBUG (0.001) select * from outbox where status = 'NEW' order by created_at; args=('NEW',); alias=default",
+	`<select id="poll" resultType="Row">select * from outbox where <![CDATA[status = 'NEW']]> order by created_at limit #{n}</select>`,
+	"-- poll\rselect `id` from outbox\rwhere status = 'NEW' order by created_at",
+	"select `id` from \"outbox\" where status = 'NEW' order by created_at",
 	"-- was: select 1\nselect * from outbox where status = 'NEW' order by created_at",
 	"delete from outbox where ctid in (select ctid from outbox where status = 'NEW' order by created_at limit 1) returning payload",
 	"delete from outbox using (select id from outbox where status = 'NEW' order by created_at limit 5) q where q.id = outbox.id returning outbox.*",
@@ -94,12 +99,28 @@ func TestStatementForms(t *testing.T) {
 	}
 }
 
+func TestEscapesAndQuotes(t *testing.T) {
+	t.Parallel()
+	_, table := openTable(t, statusTable)
+	for sql, want := range map[string]string{
+		"select * from outbox where retry_count &lt; 5":    "retry_count < 5",
+		"select * from outbox where saga = '&lt;'":         "saga = '&lt;'",
+		"select `id` from \"outbox\" where \"saga\" = 'A'": "`saga` = 'A'",
+		"select `id` from outbox where saga = \"A\"":       `saga = "A"`,
+	} {
+		if q, err := parse(sql, table); err != nil || q.Condition() != want {
+			t.Errorf("%s: got %+v, %v", sql, q, err)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	_, table := openTable(t, statusTable)
 	for sql, want := range map[string]string{
 		" -- nothing\n;": "is empty",
 		"status = 'NEW'": "must be a SELECT",
+		`select * from outbox <where><if test="a">id = 1</if></where>`: "MyBatis template",
 		"select * from outbox; drop table outbox":                       "several statements",
 		"select * from outbox where status = 'NEW":                      "unclosed",
 		"select * from outbox where a) or (b":                           "unbalanced",
@@ -131,6 +152,9 @@ func TestPlaceholders(t *testing.T) {
 	}
 	if err := q.RequireValues(); err == nil || !strings.HasSuffix(err.Error(), "status in(?,?); saga = :s; event_type = :s; priority<$1; retry_count = @p0") {
 		t.Errorf("got %v", err)
+	}
+	if p := q.Placeholders(); p[0].Column != "status" || p[2].Column != "saga" {
+		t.Errorf("the placeholders are %+v", p)
 	}
 	for _, bad := range []string{"", "NEW", "'NEW", "1; select 2", "1) or (1", "?", "pg_sleep(9)"} {
 		if q.Bind(bad) == nil {
@@ -196,7 +220,9 @@ func TestFacts(t *testing.T) {
 			"where (status = 'NEW' and saga = 'X') or (status = 'PROCESSING' and locked_at < now() - interval '2 minutes')": "pending: NEW|publishing: PROCESSING|claimed_at: locked_at|stuck_after: 2m0s|where: saga = 'X'",
 			"where status = 'NEW' or (status = 'FAILED' and locked_at < now() - interval '2 minutes')":                      "pending: [NEW, FAILED]|!stuck_after",
 			"where published_at is null":                                                                                    "published_at: published_at|!status|!where",
-			"where status = 'NEW' order by priority desc, created_at":                                                       "order: [created_at]|finding query-order",
+			"where status = 'NEW' order by priority desc, created_at":                                                       "!order|finding query-order",
+			"where status = 'NEW' order by created_at, priority desc, id": "order: [created_at]|finding query-order",
+			"where status = 'NEW' order by id, priority desc": "order: [id]|!finding query",
 			"where status = 'NEW' order by priority, next_retry_at":                                                         "!order|finding query-order",
 			"where status = 'NEW' order by id desc":                                                                         "!order|finding query-order",
 			"o where o.status = 'NEW' and exists (select 1 from orders r where r.id = o.aggregate_id)":                      `where: exists (select 1 from orders r where r.id = "outbox".aggregate_id)`,
@@ -204,9 +230,9 @@ func TestFacts(t *testing.T) {
 		claimTable: {
 			"where status = 'NEW' order by 1": "order: [id]|!finding query-order",
 			"where status = 'NEW' order by 9": "finding query-order",
-			"UPDATE outbox set status = 'PROCESSING' where id in (select id from outbox where status = 'NEW' limit 5)":  "publishing: PROCESSING|!claimed_by",
-			"UPDATE outbox set status = 'PROCESSING', updated_at = now(), began = now(), pod = $1 where status = 'NEW'": "publishing: PROCESSING|claimed_at: began|claimed_by: pod",
-			"UPDATE outbox set status = 'SENT', began = now() where status = 'NEW' returning *":                         "!publishing|!claimed_at",
+			"UPDATE outbox set status = 'PROCESSING' where id in (select id from outbox where status = 'NEW' limit 5)":  "publishing: PROCESSING|!claimed_by|!finding query",
+			"UPDATE outbox set status = 'PROCESSING', updated_at = now(), began = now(), pod = $1 where status = 'NEW'": "publishing: PROCESSING|claimed_at: began|claimed_by: pod|finding query-unused",
+			"UPDATE outbox set status = 'SENT', began = now() where status = 'NEW' returning *":                         "!publishing|!claimed_at|finding query-unused",
 		},
 		keylessTable: {
 			"where not shipped order by created_at":                             "column: shipped|pending: false|published: true|order: [created_at]|!ask status",
@@ -246,6 +272,58 @@ func TestFacts(t *testing.T) {
 	}
 }
 
+func inferWithQuery(t *testing.T, definition, sql string) *adopt.Report {
+	t.Helper()
+	db, table := openTable(t, definition)
+	guess, err := adopt.Infer(t.Context(), db, outrider.SQLite, "outbox", adopt.Facts{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	q, err := parse(sql, table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := adopt.Infer(t.Context(), db, outrider.SQLite, "outbox", q.Facts(guess))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestTieBreakerIsNotTheOrder(t *testing.T) {
+	t.Parallel()
+	const table = `create table outbox (id text primary key, aggregate_id text, payload text, status text, next_attempt_at timestamp, created_at timestamp);
+		insert into outbox select column1, 'k', '{}', 'PENDING', null, datetime('now', -column2 || ' seconds')
+			from (values ('d', 9), ('b', 8), ('e', 7), ('a', 6), ('f', 5), ('c', 4))`
+	for order, want := range map[string]string{"next_attempt_at, id": "order: [created_at]", "id": "finding random-order"} {
+		if got := summarize(inferWithQuery(t, table, "select * from outbox where status = 'PENDING' order by "+order)); !slices.Contains(got, want) {
+			t.Errorf("order by %s: want %s in %q", order, want, got)
+		}
+	}
+}
+
+func TestQueryKeepsQuestionsAboutOtherColumns(t *testing.T) {
+	t.Parallel()
+	const table = `create table outbox (id integer primary key, aggregate_id text, channel text, region text, payload text, status text);
+		insert into outbox select column1, 'a', iif(column1 % 2, 'KAFKA', 'SEARCH'), 'eu', '{}', iif(column1 < 5, 'SENT', 'PENDING')
+			from (values (1), (2), (3), (4), (5), (6))`
+	for condition, want := range map[string]string{
+		"":                                         `"channel = 'KAFKA'"`,
+		" and (region = 'eu' or aggregate_id = 1)": `"(region = 'eu' or aggregate_id = 1) AND channel = 'KAFKA'"`,
+		" and channel = 'KAFKA'":                   "",
+	} {
+		r, got := inferWithQuery(t, table, "select * from outbox where status = 'PENDING'"+condition), ""
+		for _, q := range r.Questions() {
+			if q.Key == "where" {
+				got = strings.ReplaceAll(q.Choices[0].Answer, `\"`, "")
+			}
+		}
+		if got != want {
+			t.Errorf("%q: the first choice for where is %q, want %q", condition, got, want)
+		}
+	}
+}
+
 func TestFactsKeepTheFilterOfALibrary(t *testing.T) {
 	t.Parallel()
 	_, table := openTable(t, statusTable)
@@ -255,8 +333,8 @@ func TestFactsKeepTheFilterOfALibrary(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Without Filtered and Where, the library supplies its own condition.
-		if facts := q.Facts(guess); facts.Filtered || facts.Table.Where != want {
+		// Without Where, the library supplies its own condition.
+		if facts := q.Facts(guess); len(facts.Partial) > 0 || facts.Table.Where != want {
 			t.Errorf("%q: %+v", condition, facts)
 		}
 	}

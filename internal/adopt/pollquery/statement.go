@@ -9,10 +9,10 @@
 package pollquery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,16 +31,27 @@ type Query struct {
 	assigned   []string // the columns of SET
 	values     []tokens // their new values
 	computed   []string // the items of select lists that are not columns
+
+	queries int             // statements and subqueries that were read
+	seen    map[string]bool // the text of each condition
 }
 
 const sqlHint = "pass the SQL that the database receives, as shown by the application's SQL log or by adopt without --query"
 
 // Parse reads a SELECT statement, or an UPDATE or DELETE statement that claims rows.
 func Parse(sql string, table Table) (*Query, error) {
-	all, err := tokenize(cutLogPrefix(sql, table.Dialect), table.Dialect)
+	if len(sql) > maxBytes {
+		return nil, limitError(maxBytes, "bytes")
+	}
+	sql, err := unpaste(sql, table.Dialect)
 	if err != nil {
 		return nil, err
 	}
+	all, err := tokenize(sql, table.Dialect)
+	if err = cmp.Or(err, all.checkSize()); err != nil {
+		return nil, err
+	}
+	readANSIQuotes(all, table)
 	if !all.isBalanced() {
 		return nil, errors.New("the query has unbalanced parentheses")
 	}
@@ -52,7 +63,7 @@ func Parse(sql string, table Table) (*Query, error) {
 		return nil, outrider.WithHint(errors.New("the query has several statements"), "pass only the statement that selects the pending rows")
 	}
 	main, _ := cutWith(statements[0].unwrap(), nil)
-	q := &Query{table: table, selects: main.has("returning") || main.at(0).is("select") && !main.before("from").has("count", "min", "max")}
+	q := &Query{table: table, seen: map[string]bool{}, selects: main.has("returning") || main.at(0).is("select") && !main.before("from").has("count", "min", "max")}
 	if err := q.read(statements[0], nil); err != nil {
 		return nil, err
 	}
@@ -88,6 +99,9 @@ func joinConditions(conditions []tokens) string {
 
 // read adds a statement or subquery. ctes has the WITH queries that it can refer to.
 func (q *Query) read(ts tokens, ctes map[string]tokens) error {
+	if q.queries++; q.queries > maxQueries {
+		return limitError(maxQueries, "subqueries")
+	}
 	ts, ctes = cutWith(ts.unwrap(), ctes)
 	c, err := splitClauses(ts)
 	if err != nil {
@@ -119,8 +133,9 @@ func (q *Query) read(ts tokens, ctes map[string]tokens) error {
 	if len(q.order) > 0 { // a subquery has chosen the batch
 		return nil
 	}
+	items := q.selectList(c)
 	for _, term := range c.order.split(",") {
-		if term, err = q.unqualify(q.resolvePosition(term, c), from.aliases); err != nil {
+		if term, err = q.unqualify(resolvePosition(term, items), from.aliases); err != nil {
 			return err
 		}
 		q.order = append(q.order, term)
@@ -129,12 +144,18 @@ func (q *Query) read(ts tokens, ctes map[string]tokens) error {
 }
 
 // resolvePosition replaces the number in a term such as ORDER BY 1 with that item of the select list.
-func (q *Query) resolvePosition(term tokens, c clauses) tokens {
+// The item must be short, like a column, because any number of terms can refer to it.
+func resolvePosition(term tokens, items []tokens) tokens {
+	const maxItem = 16 // tokens
 	position, err := strconv.Atoi(term.before("asc", "desc", "nulls").String())
-	if err != nil {
+	if err != nil || position < 1 || position > len(items) || len(items[position-1]) > maxItem {
 		return term
 	}
-	var items []tokens
+	return slices.Concat(items[position-1], term[1:])
+}
+
+// selectList returns the known items of a select list, without aliases and with * expanded.
+func (q *Query) selectList(c clauses) (items []tokens) {
 	for _, item := range c.selected.split(",") {
 		if !item.at(len(item) - 1).is("*") {
 			items = append(items, item.before("as"))
@@ -147,22 +168,7 @@ func (q *Query) resolvePosition(term tokens, c clauses) tokens {
 			items = append(items, tokens{{kind: quotedName, source: q.table.quote(column.Name), value: column.Name}})
 		}
 	}
-	if position < 1 || position > len(items) {
-		return term
-	}
-	return slices.Concat(items[position-1], term[1:])
-}
-
-// logPrefix matches the start of a log line, such as "Hibernate: ", and the start of its statement.
-var logPrefix = regexp.MustCompile(`(?i)^\s*[^\n]*?(?::|\]|\s-)\s+((?:select|update|delete|with)\s|/\*)`)
-
-// cutLogPrefix removes the text that a logger has written before a statement.
-func cutLogPrefix(sql string, dialect outrider.Dialect) string {
-	ts, _ := tokenize(sql, dialect) // the first token suffices
-	if match := logPrefix.FindStringSubmatchIndex(sql); match != nil && !ts.at(0).is("select", "update", "delete", "with", "insert", "from", "(") {
-		return sql[match[2]:]
-	}
-	return sql
+	return items
 }
 
 func (q *Query) readCondition(condition tokens, from sources, ctes map[string]tokens) error {
@@ -177,8 +183,8 @@ func (q *Query) readCondition(condition tokens, from sources, ctes map[string]to
 	if len(sides) == 2 && len(sides[0]) == 1 && sides[0].String() == sides[1].String() && sides[0][0].kind != placeholder && (from.count > 1 || sides[0][0].kind == number) {
 		return nil // the join with the batch, or 1 = 1
 	}
-	if !slices.ContainsFunc(q.conditions, func(c tokens) bool { return c.String() == condition.String() }) {
-		q.conditions = append(q.conditions, condition)
+	if text := condition.String(); !q.seen[text] {
+		q.conditions, q.seen[text] = append(q.conditions, condition), true
 	}
 	return q.checkCondition(condition)
 }
@@ -228,6 +234,7 @@ func (q *Query) batchSubquery(condition tokens, ctes map[string]tokens) tokens {
 // unqualify removes the aliases before column names. Within a subquery it replaces them with the
 // table's name, because an unqualified column could belong to the subquery's table.
 func (q *Query) unqualify(ts tokens, aliases []string) (out tokens, err error) {
+	hasSubquery := ts.has("select")
 	for i := 0; i < len(ts); i++ {
 		parts := ts[i:].qualifiedName()
 		last := len(parts) - 1
@@ -240,7 +247,7 @@ func (q *Query) unqualify(ts tokens, aliases []string) (out tokens, err error) {
 			return nil, outrider.WithHint(fmt.Errorf("the query uses %s, but table %s has no column %s", ts[i:i+2*last+1], q.table.Name, name.value),
 				"if this is JPQL or another query language, "+sqlHint)
 		}
-		if name.spaced = ts[i].spaced; ts.has("select") {
+		if name.spaced = ts[i].spaced; hasSubquery {
 			out = append(out, token{kind: quotedName, source: q.table.quote(q.table.Name), value: q.table.Name, spaced: name.spaced}, token{kind: symbol, source: "."})
 			name.spaced = false
 		}
@@ -269,7 +276,7 @@ func cutWith(ts tokens, outer map[string]tokens) (statement tokens, ctes map[str
 // Normalize returns a statement without comments and line breaks, and reports whether it reads or
 // writes rows of the table. The statement can be truncated.
 func Normalize(sql string, table Table) (string, bool) {
-	ts, _ := tokenize(sql, table.Dialect) // the tokens before an error suffice
+	ts, _ := tokenize(sql[:min(len(sql), maxBytes)], table.Dialect) // the tokens before an error suffice
 	for i, t := range ts {                // a digest has a space after each token, and writes CURRENT_TIMESTAMP as NOW
 		ts[i].spaced = t.spaced && !t.is(".", ",", ")") && !ts.at(i-1).is(".", "(")
 		if table.Dialect == outrider.MySQL && t.source == "NOW" && !ts.at(i+1).is("(") {
@@ -288,9 +295,10 @@ func (ts tokens) mentions(table Table) bool {
 	return false
 }
 
-// qualifiedName returns the parts of the name at the start of the tokens.
+// qualifiedName returns the parts of the name at the start of the tokens. The longest valid name is
+// DATABASE.SCHEMA.TABLE.COLUMN.
 func (ts tokens) qualifiedName() (parts []string) {
-	for i := 0; ts.at(i).isName(); i += 2 {
+	for i := 0; ts.at(i).isName() && len(parts) < 4; i += 2 {
 		if parts = append(parts, ts[i].value); !ts.at(i + 1).is(".") {
 			break
 		}

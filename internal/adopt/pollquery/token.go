@@ -36,7 +36,7 @@ func (t token) isName() bool { return t.kind == word || t.kind == quotedName }
 
 var (
 	// placeholders have the forms of drivers, MyBatis, Spring expressions, psycopg and MySQL digests.
-	placeholders = regexp.MustCompile(`^(?:\?\d*|[$:@][\pL\d_]+|:?[#$]\{[^}]*\}|%s\b|%\(\w+\)s|\.\.\.)`)
+	placeholders = regexp.MustCompile(`^(?:\?\d*|[$:@][\pL\d_]+|:?[#$]\{[^{}]*\}|%s\b|%\(\w+\)s|\.\.\.)`)
 	numbers      = regexp.MustCompile(`^\d+(?:\.\d+)?\b`)
 	operators    = regexp.MustCompile(`^(?:::|<=>|<=|>=|<>|!=|==|=>|->>|->|#>>|#>|@>|<@|@@|\?[|&]|\|\||&&)`)
 
@@ -48,7 +48,8 @@ var (
 func tokenize(sql string, dialect outrider.Dialect) (list tokens, err error) {
 	for spaced := false; sql != ""; {
 		if rest := strings.TrimLeft(sql, "\ufeff\u00a0"); rest != sql {
-			sql = " " + rest
+			sql, spaced = rest, true
+			continue
 		}
 		first, err := sqldb.FirstToken(dialect, sql)
 		t := token{kind: symbol, source: first.Text, spaced: spaced}
@@ -70,7 +71,10 @@ func tokenize(sql string, dialect outrider.Dialect) (list tokens, err error) {
 			t.kind, t.source = number, numbers.FindString(sql)
 		case first.IsWord():
 			t.kind = word
-			t.source, _, _ = strings.Cut(t.source, "\u00a0") // web pages put it between words
+			if words := strings.ReplaceAll(t.source, "\u00a0", " "); words != t.source { // web pages put it between words
+				sql = words + sql[len(t.source):]
+				continue
+			}
 		}
 		sql, spaced, t.value = sql[len(t.source):], false, unquote(t)
 		switch last := len(list) - 1; {
