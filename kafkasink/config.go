@@ -70,6 +70,11 @@ type Config struct {
 	// one partition until a batch is full and then to another, in all three.
 	Partitioner string
 
+	// PartitionHeader names an event header that holds the number of the partition. Partitioner
+	// applies if it is missing, empty or -1. Any other value that is not a partition number rejects
+	// the message. It cannot be combined with an Encoder. Default: none.
+	PartitionHeader string
+
 	// KeyFormat is how the key of an event becomes the key of its record:
 	//
 	//	text   the key unchanged
@@ -232,6 +237,9 @@ func (c Config) validate() error {
 	case c.KeyFormat == kafkakey.None && c.Tombstones != nil:
 		bad("KeyFormat", "is none, but Tombstones need a key")
 	}
+	if c.PartitionHeader != "" && c.Encoder != nil {
+		bad("PartitionHeader", "cannot be combined with Encoder, which chooses the partition")
+	}
 	if _, err := url.Parse(c.Source); err != nil {
 		bad("Source", "is %q; expected a URI", c.Source)
 	}
@@ -285,11 +293,11 @@ type perTopic struct{ *Config }
 // ForTopic implements kgo.Partitioner.
 func (p perTopic) ForTopic(topic string) kgo.TopicPartitioner {
 	byKey := partitioners[p.of(topic).Partitioner]().ForTopic(topic)
-	if p.Encoder != nil {
-		return pinning{byKey}
-	}
 	if p.KeyFormat == kafkakey.None {
 		return byEventKey{pinning{byKey}}
+	}
+	if p.Encoder != nil || p.PartitionHeader != "" {
+		return pinning{byKey}
 	}
 	return byKey
 }

@@ -92,7 +92,7 @@ func (b *buffers) copyHeaders(headers []Header) []kgo.RecordHeader {
 	return slices.Clip(b.headers[len(b.headers)-len(headers):])
 }
 
-// refuseEncoded reports a message whose record could not be built, or whose Encoder chose a
+// refuseEncoded reports a message whose record could not be built, or that is pinned to a
 // partition that does not exist.
 func (s *Sink) refuseEncoded(sl *slot, topic *topicInfo) (refused bool) {
 	switch {

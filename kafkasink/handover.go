@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -48,6 +49,23 @@ func (c *call) buildRecords() {
 		c.encode()
 	} else {
 		c.layOut()
+	}
+	if name := c.s.cfg.PartitionHeader; name != "" {
+		for i := range c.slots {
+			c.slots[i].pinByHeader(name)
+		}
+	}
+}
+
+// pinByHeader sends a message to the partition that one of its headers names.
+func (sl *slot) pinByHeader(name string) {
+	value := sl.message().Headers[name]
+	if value == "" || value == "-1" {
+		return
+	}
+	n, err := strconv.ParseUint(value, 10, 31)
+	if sl.pinned, sl.pin = err == nil, int(n); err != nil {
+		sl.invalid = fmt.Errorf("header %s is not a partition number", name)
 	}
 }
 

@@ -96,7 +96,7 @@ func (r *reader) Render(ctx context.Context, m *sink.Message) (readback.Message,
 	return message, nil
 }
 
-// record builds a message's record as Publish does. pinned is the partition that an Encoder chose.
+// record builds a message's record as Publish does. pinned is the partition that an Encoder or a header chose.
 func (s *Sink) record(m *sink.Message) (_ *kgo.Record, pinned int32, _ error) {
 	c := &call{s: s, b: sink.Batch{Messages: []sink.Message{*m}}, buffers: &buffers{bytes: []byte{}}}
 	c.take(c, 1)

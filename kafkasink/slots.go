@@ -31,7 +31,7 @@ type slot struct {
 	id        string       // the event's, which outlives the call
 	key       string       // the event's, which an Encoder may send in another form
 	invalid   error        // why the record could not be built
-	pinned    bool         // the Encoder chose the partition pin
+	pinned    bool         // the Encoder or PartitionHeader chose the partition pin
 	pin       int
 }
 

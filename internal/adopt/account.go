@@ -38,6 +38,7 @@ func accountForColumns(e *evidence, d *draft) []ColumnUse {
 	a.unmapped = slices.DeleteFunc(slices.Clone(a.table.Columns), func(c rowstore.Column) bool { return a.mapped[c.Name] || d.facts.Ignored[c.Name] != "" })
 	(&messageQuestions{a}).askForRequiredTopic()
 	if !d.facts.Exact {
+		(&messageQuestions{a}).askForPartition()
 		(&filterQuestions{a}).ask()
 		(&messageQuestions{a}).ask()
 	}

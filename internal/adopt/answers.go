@@ -27,6 +27,8 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 	switch {
 	case key == keyFormatKey:
 		return f.setKeyFormat(answer)
+	case key == partitionKey:
+		return f.setPartitionColumn(answer, table)
 	case s.key == "":
 		return errors.New("the mapping has no such key")
 	case answer == "", answer == None && (slices.Contains(requiredKeys, key) || key == "topic" && f.needsTopic):

@@ -63,6 +63,9 @@ func (in *inference) assumptions() (list []Assumption) {
 	if format := in.report.likelyKeyFormat(); in.report.keyFormatVaries() && in.draft.open(keyFormatKey) {
 		list = append(list, in.draft.assume(keyFormatKey, "a Kafka destination sends the key as "+format, format))
 	}
+	if names := in.unmappedCandidates(partitionKey); names != "" {
+		add(partitionKey, "the Kafka partition does not depend on "+names)
+	}
 	add("order", in.assumedOrder()+"; the relay sends oldest first, and cannot send newest first or by priority")
 	if t.Payload != "" {
 		add("payload", "the body is "+t.Payload+", unchanged and without an envelope")

@@ -43,6 +43,7 @@ type Facts struct {
 	needsTopic  bool   // the destination takes its target from the header topic
 	notKafka    bool   // the destination is known, and is not Kafka
 	keyFormat   string // the answer for keyFormatKey
+	partitionColumn string // the answer for partitionKey
 	partitioner string // that matches the library's Kafka client
 }
 
@@ -51,7 +52,7 @@ var environmentKeys = []string{"id", "zone", "unit", "large_objects", "status.pe
 
 // knows reports whether a key has a known value, or is known to have none.
 func (f *Facts) knows(key string) bool {
-	return slices.Contains(f.None, key) || key == keyFormatKey && f.keyFormat != "" ||
+	return slices.Contains(f.None, key) || key == keyFormatKey && f.keyFormat != "" || key == partitionKey && f.partitionColumn != "" ||
 		settingOf(key).format(&f.Table) != "" && !slices.Contains(f.Partial, key) || f.Exact && !slices.Contains(environmentKeys, key)
 }
 

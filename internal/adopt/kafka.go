@@ -15,16 +15,16 @@ import (
 // An empty field stands for the default.
 type KafkaSettings struct{ KeyFormat, Partitioner string }
 
-// KafkaSettings returns the settings for a Kafka destination, other than KeyFormatLines.
+// KafkaSettings returns the settings for a Kafka destination, other than KafkaLines.
 func (r *Report) KafkaSettings() KafkaSettings {
 	settings := KafkaSettings{Partitioner: r.facts.partitioner}
-	if len(r.KeyFormatLines()) == 0 {
+	if r.facts.keyFormat == "" {
 		settings.KeyFormat = r.likelyKeyFormat()
 	}
 	return settings
 }
 
-// keyFormatKey is the only question whose answer belongs to the destination.
+// keyFormatKey belongs to the destination, not to the mapping.
 const keyFormatKey = "key_format"
 
 var integerValue = regexp.MustCompile(`^-?\d+$`)
@@ -69,12 +69,20 @@ func (f *Facts) setKeyFormat(answer string) error {
 	return nil
 }
 
-// KeyFormatLines returns the answer for key_format as lines of a Kafka destination.
-func (r *Report) KeyFormatLines() []Line {
-	if r.facts.keyFormat == "" {
-		return nil
+// KafkaLines returns the open questions and the answers that belong to a Kafka destination.
+func (r *Report) KafkaLines() (lines []Line) {
+	if r.facts.keyFormat != "" {
+		lines = append(lines, Line{Key: keyFormatKey, Value: r.facts.keyFormat, Why: yourAnswer})
 	}
-	return []Line{{Key: keyFormatKey, Value: r.facts.keyFormat, Why: yourAnswer}}
+	if r.facts.partitionColumn != "" {
+		lines = append(lines, Line{Key: partitionKey, Value: r.facts.partitionColumn, Why: yourAnswer})
+	}
+	for _, q := range r.questions {
+		if q.Key == partitionKey {
+			lines = append(lines, q.line())
+		}
+	}
+	return lines
 }
 
 // ResolveKafkaFindings removes the findings that a destination with KafkaSettings resolves.
@@ -103,7 +111,7 @@ func holdsUUID(c *rowstore.Column) bool {
 func (rv *review) findBinaryKey() {
 	c := rv.report.binaryKey()
 	switch {
-	case c == nil, rv.evidence.configured, len(rv.report.KeyFormatLines()) > 0:
+	case c == nil, rv.evidence.configured, rv.report.facts.keyFormat != "":
 	case holdsUUID(c):
 		rv.add("uuid-key", "the relay sends this binary key as the text of a UUID", c.Name+" has type "+c.Type,
 			"if your publisher sends the 16 bytes to Kafka, set key_format: bytes in the Kafka destination")

@@ -84,7 +84,7 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 	for len(r.questions) > 0 {
 		q, answer := r.questions[0], r.questions[0].Default
 		switch q.Key {
-		case "key", "header_columns", "on_delivery", "where", "event_id":
+		case "key", "header_columns", "on_delivery", "where", "event_id", partitionKey:
 			answer = cmp.Or(answer, None)
 		case "payload", "status.pending":
 			answer = cmp.Or(answer, settingOf(q.Key).format(&r.Table))

@@ -28,9 +28,9 @@ func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) 
 		section, err = config.DestinationSection(to, kafka.KeyFormat, kafka.Partitioner)
 		if section.Destination.Kafka != nil {
 			const block = "    kafka:\n"
-			var keyFormat strings.Builder
-			adopt.WriteLines(&keyFormat, "    ", r.KeyFormatLines())
-			section.Text = strings.Replace(section.Text, block, block+keyFormat.String(), 1)
+			var lines strings.Builder
+			adopt.WriteLines(&lines, "    ", r.KafkaLines())
+			section.Text = strings.Replace(section.Text, block, block+lines.String(), 1)
 			r.ResolveKafkaFindings()
 		}
 		if template := r.Target.TemplateFor(to); template != "" && section.Destination.To != nil && !strings.Contains(to, "{header.") {
@@ -65,8 +65,8 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 		fmt.Fprintln(w, "# No payload column was recognized. Set payload, uncomment the mapping and add it to a source.")
 		r.WriteMapping(w, "# ")
 	}
-	if lines := r.KeyFormatLines(); c.To == "" && len(lines) > 0 {
-		fmt.Fprintln(w, "# If the destination is Kafka, add this key to its kafka block:")
+	if lines := r.KafkaLines(); c.To == "" && len(lines) > 0 {
+		fmt.Fprintln(w, "# If the destination is Kafka, add this to its kafka block:")
 		adopt.WriteLines(w, "# ", lines)
 	}
 	for _, v := range section.Variables {

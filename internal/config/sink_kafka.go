@@ -36,6 +36,11 @@ type Kafka struct {
 	// and Debezium, `fnv` with Sarama, and `crc32` with the default of librdkafka.
 	Partitioner string `yaml:"partitioner" default:"java" enum:"java|fnv|crc32"`
 
+	// Event header that holds the number of the partition, such as an item of `table.header_columns`.
+	// `partitioner` applies if it is missing, empty or -1. An event with any other value that is not
+	// a partition number becomes FAILED.
+	PartitionHeader string `yaml:"partition_header" means:"partitioner applies"`
+
 	// Serialization of the record key. `bytes` decodes the hexadecimal or UUID text of a binary column.
 	// `int64` and `int32` match Kafka's LongSerializer and IntegerSerializer. `none` sends no key, but
 	// keeps the events of a key in order on one partition. An event whose key cannot be converted becomes FAILED.
@@ -118,6 +123,12 @@ func (c *Kafka) check(k *checker, path string, d *Destination) {
 	k.topicCreation(path+".create_topics", c.CreateTopics)
 	k.tls(path+".tls", c.TLS)
 	k.debezium(path+".debezium", d)
+	if c.PartitionHeader == noValue { // an answer to adopt
+		c.PartitionHeader = ""
+	}
+	if c.PartitionHeader != "" && c.Debezium != nil {
+		k.bad(path+".partition_header", "cannot be combined with debezium; use debezium.fields with place: partition")
+	}
 	switch key := path + ".key_format"; {
 	case !k.sound(key):
 	case c.KeyFormat != kafkakey.Text && c.Debezium != nil:

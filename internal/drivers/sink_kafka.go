@@ -34,7 +34,7 @@ func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (_ sink.S
 	cfg := kafkasink.Config{
 		Brokers: c.Brokers, ClientID: c.ClientID, Topics: d.Rules(), Compression: c.Compression,
 		Linger: c.Linger, DeliveryTimeout: c.DeliveryTimeout, MaxMessageBytes: int(c.MaxMessageBytes),
-		TopicRefresh: c.TopicRefresh, Partitioner: c.Partitioner, KeyFormat: c.KeyFormat, Timestamp: c.Timestamp,
+		TopicRefresh: c.TopicRefresh, Partitioner: c.Partitioner, PartitionHeader: c.PartitionHeader, KeyFormat: c.KeyFormat, Timestamp: c.Timestamp,
 		Format: c.Format, Source: c.Source, Tombstones: c.Tombstones, TLS: TLS(c.TLS), Logger: log,
 	}
 	if t := c.CreateTopics; t != nil {
