@@ -177,7 +177,10 @@ func (v verifyView) write(w io.Writer) {
 	if v.MessagesSkipped != "" {
 		compared = "none: " + v.MessagesSkipped
 	}
-	table(w, append(counts, []string{"messages compared", compared})...)
+	if counts = append(counts, []string{"messages compared", compared}); n.Ordered > 0 {
+		counts = append(counts, []string{"order compared", plural(n.Ordered, "pair of messages", "pairs of messages")})
+	}
+	table(w, counts...)
 	writeVerifyFindings(w, "DIFFERENCE", v.Differences)
 	writeVerifyFindings(w, "UNDECIDED", v.Undecided)
 	fmt.Fprintln(w)

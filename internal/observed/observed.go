@@ -34,6 +34,8 @@ type Filter struct {
 type Content struct {
 	// Record has no ID if the ID would be derived from a numeric row ID.
 	Record outrider.Record
+	// SortKey compares as bytes in the order in which a relay sends the rows of a key.
+	SortKey string
 	// Large reports that the payload exceeds 1 MiB and was not read.
 	Large bool
 	// Err is the reason why the row cannot be read and would be marked FAILED.

@@ -36,6 +36,17 @@ func (e *evidence) compareMessages(ctx context.Context, c *messages.Comparison, 
 	for _, id := range result.Found {
 		byID[id].sent = true
 	}
+	for _, ids := range result.Sequences {
+		rows := make([]*history, len(ids))
+		for i, id := range ids {
+			rows[i] = byID[id]
+		}
+		e.sequences = append(e.sequences, rows)
+	}
+	r.note("The relay would finish rows without sending them, because match excludes them. If the publisher does other work for them, exclude them with table.where instead",
+		len(filter(e.rows, func(h *history) bool {
+			return !h.sent && (h.pending != nil || e.expectsMessage(h)) && h.content.Err == nil && c.Excludes(&h.content.Record)
+		})))
 	for _, d := range result.Differences {
 		// A publisher that leaves no trace in the table may not have reached the rows yet.
 		r.add(d.Kind != messages.Missing || e.table.Delivered != "note", nil, e.shown.difference(d))

@@ -34,6 +34,8 @@ type evidence struct {
 	internalRows int
 	// rows are compared. all also has the witnesses.
 	rows, all []*history
+	// sequences has the sent rows of each key, in the order in which their messages arrived.
+	sequences [][]*history
 	// volatile has the columns that the relay writes, and those that were seen to change.
 	volatile map[string]bool
 }
@@ -151,6 +153,7 @@ func (e *evidence) longestExpectedWait() time.Duration {
 // judgeRows compares the rows and the written columns.
 func (e *evidence) judgeRows(r *Report) {
 	r.Counts = e.counts()
+	e.judgeOrder(r)
 	r.note("Not compared, because the row belongs to a listener of the application and the mapping leaves it alone", e.internalRows)
 	if !e.judgeCompletion(r) {
 		e.judgePassedOver(r)

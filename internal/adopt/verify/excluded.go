@@ -37,6 +37,10 @@ func (e *evidence) judgeExcluded(r *Report) {
 		case rows[0].searched && reason.key == "table.expires_at":
 			r.note("The publisher marks expired rows without sending them, and the relay would leave them unchanged", len(rows))
 			continue
+		case rows[0].searched && !reason.transient && (reason.key == "table.where" || reason.key == "table.except"):
+			r.note("The publisher finishes rows that "+reason.key+" excludes, and no message was found for them, such as row "+rows[0].id+
+				". The relay would leave them pending, so another program must continue to process them", len(rows))
+			continue
 		default: // a cleanup job also deletes rows
 			f.What = "the publisher finishes rows that the mapping would leave alone"
 			established = slices.ContainsFunc(rows, func(h *history) bool { return !h.deleted })

@@ -38,6 +38,8 @@ type Counts struct {
 	Unfinished int `json:"unfinished"`
 	// Messages is the number of rows whose message was found and compared.
 	Messages int `json:"messages"`
+	// Ordered is the number of pairs of consecutive messages of a key whose order was compared.
+	Ordered int `json:"ordered_pairs"`
 }
 
 // Finding is one way in which the mapping and the publisher differ, or may differ.

@@ -220,7 +220,7 @@ func (v *verification) judgeCoverage(e *evidence, r *Report) {
 	if r.Counts.Finished > 0 && len(unseen) > 0 {
 		r.note("The relay would not send rows whose status the mapping does not name, such as "+e.shown.assignment(unseen[0].last, e.statusColumn()), len(unseen))
 	}
-	if !e.table.Unordered && !e.table.Workers {
+	if !e.table.Unordered && !e.table.Workers && r.Counts.Ordered == 0 {
 		r.Notes = append(r.Notes, "The order of delivery was not compared. Check table.order against the publisher's query.")
 	}
 	w := v.watcher

@@ -217,7 +217,7 @@ func (o *Observer) read(q sqldb.Querier, ids []any, content bool) (found []obser
 			continue
 		}
 		omitDerivedID(m, record)
-		rows[i].Content = observed.Content{Record: record.Record, Large: record.Large, Err: record.Unreadable}
+		rows[i].Content = observed.Content{Record: record.Record, SortKey: string(record.Key), Large: record.Large, Err: record.Unreadable}
 		found = append(found, rows[i])
 	}
 	return found, err

@@ -119,7 +119,7 @@ func (a adviser) fixMissing() Fix {
 	if len(a.compared) == 0 {
 		return Fix{Key: a.routeKey, Advice: "no message was found for any row; check the target, the broker's address and table.payload"}
 	}
-	return Fix{Key: "table.where", Advice: "the publisher finished these rows, but their messages were not found; exclude them with table.where or match"}
+	return Fix{Key: "table.where", Advice: "the publisher finished these rows, but their messages were not found; exclude them with table.where"}
 }
 
 func (a adviser) fixTarget() Fix {
@@ -189,7 +189,8 @@ func (a adviser) fixPartition() Fix {
 	}
 	switch names := slices.Sorted(maps.Keys(fitting)); len(names) {
 	case 0:
-		return Fix{Key: a.keys.Partitioner, Advice: "no available partitioner chooses the publisher's partitions; let consumers catch up before you switch"}
+		return Fix{Key: a.keys.Partitioner, Advice: "no available partitioner chooses the publisher's partitions; if a column holds the partition, " +
+			"add it to table.header_columns and set kafka.partition_header; otherwise, let consumers catch up before you switch"}
 	case 1:
 		return Fix{Key: a.keys.Partitioner, Value: names[0]}
 	default:

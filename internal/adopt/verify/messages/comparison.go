@@ -123,6 +123,9 @@ func (c *Comparison) Add(row Row) bool {
 	return true
 }
 
+// Excludes reports whether the destination's match rejects a record.
+func (c *Comparison) Excludes(r *outrider.Record) bool { return !c.destination.Match.Match(r) }
+
 // OmitConstants keeps the publisher's keys, bodies and header values out of suggested settings.
 func (c *Comparison) OmitConstants() { c.noConstants = true }
 
@@ -146,6 +149,7 @@ func (c *Comparison) Compare(ctx context.Context) (Report, error) {
 	}
 	report := summarize(all, differ, newAdviser(c.destination, all, c.noConstants))
 	report.Read, report.Notes, report.Ambiguous = search.read, search.notes, countAmbiguous(all)
+	report.Sequences = sequences(all)
 	if report.Counted = c.window.complete(); report.Counted {
 		report.Copies = search.matcher.copies()
 		report.Unexplained, err = c.window.unexplained(ctx, logs, all, differ)
@@ -163,7 +167,7 @@ func (c *Comparison) expect(ctx context.Context, row *Row) (*expected, error) {
 	if isRejected { // the publisher's message can still be recognized by the payload
 		message = readback.Message{Body: row.Record.Payload, Partition: readback.NoPartition}
 	}
-	return newExpected(row, message, !c.destination.Match.Match(&row.Record), rejected), nil
+	return newExpected(row, message, c.Excludes(&row.Record), rejected), nil
 }
 
 func (c *Comparison) render(ctx context.Context, r *outrider.Record) (readback.Message, error) {

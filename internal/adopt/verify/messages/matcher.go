@@ -55,6 +55,7 @@ type matcher struct {
 
 	resemblance resemblance // for the evidence targetKey
 
+	offered int // messages so far
 	keptBytes int
 	overflow  bool // a message with a clue was dropped
 }
@@ -160,7 +161,8 @@ func messageClues(o *observed) []clue {
 
 // offer keeps a copy of a message if it may belong to a row.
 func (m *matcher) offer(o *observed) {
-	o.body = digestOf(o.Body)
+	m.offered++
+	o.body, o.arrival = digestOf(o.Body), m.offered
 	clues := slices.DeleteFunc(messageClues(o), func(c clue) bool {
 		kept, wanted := m.kept[c]
 		// Other producers can share a key without limit, so this evidence must not use up the memory.

@@ -45,6 +45,8 @@ type observed struct {
 	readback.Message
 	body  digest
 	words []string // see sharedWords
+	// arrival increases with the position in a partition or stream.
+	arrival int
 	// taken means that the message has been assigned to a row.
 	taken bool
 	// repeats means that it has the target, key and body of some row's message. It is therefore

@@ -29,6 +29,9 @@ type Report struct {
 	// Found has the Record.Row of each row whose message was found.
 	Found []string
 
+	// Sequences has those rows by key, in the order in which their messages arrived.
+	Sequences [][]string
+
 	// Ambiguous is the number of compared rows whose message cannot be told apart from another row's.
 	Ambiguous int
 
