@@ -34,9 +34,18 @@ func New(o *state.Outbox, survey *tablecheck.Survey, rowSecurity *tablecheck.Row
 // the state of rows that others have deleted or finished, so that no key waits for them, and it
 // releases the rows that another publisher has left claimed.
 func (s *Service) Maintain(ctx context.Context) error {
-	o := s.o
 	s.maintaining.Lock()
 	defer s.maintaining.Unlock()
+	// A changed column explains why a repair fails, but does not always prevent it.
+	mismatch, err := s.survey.CheckColumns(ctx), s.repair(ctx)
+	if mismatch != nil {
+		return fmt.Errorf("rowstore: %w", mismatch)
+	}
+	return err
+}
+
+func (s *Service) repair(ctx context.Context) error {
+	o := s.o
 	// Rows hidden by row security must not be mistaken for deleted rows.
 	if err := s.rowSecurity.Check(ctx); err != nil {
 		return fmt.Errorf("rowstore: maintain: %w", err)

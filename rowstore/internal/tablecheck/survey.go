@@ -24,7 +24,8 @@ func ScanPause(took time.Duration) time.Duration { return min(49*took, time.Minu
 type Survey struct {
 	o         *state.Outbox
 	latest    atomic.Pointer[Unmapped]
-	orderSkip atomic.Bool // from the last claim; false in a process that runs no relay
+	misread   atomic.Pointer[error] // from the last CheckColumns
+	orderSkip atomic.Bool           // from the last claim; false in a process that runs no relay
 
 	mu       sync.Mutex // serializes searches and guards the rest
 	next     time.Time  // of the next search
@@ -86,6 +87,9 @@ func (s *Survey) Run(ctx context.Context) error {
 
 // Latest returns the result of the last Run, for a claim. The first claim waits for one.
 func (s *Survey) Latest(ctx context.Context, orderSkip bool) (*Unmapped, error) {
+	if err := s.misread.Load(); err != nil {
+		return nil, *err
+	}
 	s.orderSkip.Store(orderSkip)
 	if u := s.latest.Load(); u != nil {
 		return s.effective(u), nil
@@ -97,6 +101,9 @@ func (s *Survey) Latest(ctx context.Context, orderSkip bool) (*Unmapped, error) 
 // TaskWarnings runs the same checks as Run for a task worker, and returns the findings. unset is
 // the argument of SortWarning.
 func (s *Survey) TaskWarnings(ctx context.Context, unset string) ([]string, error) {
+	if err := s.CheckColumns(ctx); err != nil {
+		return nil, fmt.Errorf("rowstore: %w", err)
+	}
 	u, err := s.search(ctx)
 	if err != nil {
 		return nil, s.wrap(err)
