@@ -175,10 +175,19 @@ func (r router) topic() {
 	pattern := r.text(option, anyValue)
 	replacement, _ := r.replacement(option, pattern, r.prefix+"route.topic.replacement", "outbox.event.${routedByValue}")
 	if wholeValue.MatchString(pattern) {
-		r.To = placeholder.ReplaceAllLiteralString(replacement, value)
+		parts := placeholder.Split(replacement, -1)
+		for i, part := range parts {
+			parts[i] = literalTarget(part)
+		}
+		r.To = strings.Join(parts, value)
 	} else {
 		r.To, r.Format.TopicRegex, r.Format.TopicReplacement = value, pattern, replacement
 	}
+}
+
+// literalTarget keeps braces in a target's name from being read as fields of a template.
+func literalTarget(name string) string {
+	return strings.NewReplacer("{", "{{", "}", "}}").Replace(name)
 }
 
 var (

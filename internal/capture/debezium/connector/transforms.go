@@ -136,7 +136,7 @@ func (ch *chain) rename(patternOption, replacementOption string) {
 	switch {
 	case !ok:
 	case ch.topics.exact && !(ch.routed && isDeferred(ch.topics.prefix)):
-		constant, err := route.ParseTemplate(ch.topics.prefix)
+		constant, err := route.ParseTemplate(literalTarget(ch.topics.prefix))
 		if err == nil {
 			constant, err = constant.Rewritten(pattern, replacement)
 		}
@@ -144,7 +144,7 @@ func (ch *chain) rename(patternOption, replacementOption string) {
 			ch.refuse(patternOption, "%v", err)
 		}
 		if ch.topics.prefix, _ = constant.Constant(); ch.routed {
-			ch.To = ch.topics.prefix
+			ch.To = literalTarget(ch.topics.prefix)
 		}
 	case ch.Format.TopicRegex != "":
 		ch.refuse(patternOption, "Outrider applies only one regular expression to the topic; combine this one with the earlier one")
