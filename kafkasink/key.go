@@ -35,7 +35,7 @@ func (p byEventKey) Partition(r *kgo.Record, n int) int {
 // withEventKey returns the record that a partitioner receives instead of r.
 func withEventKey(r *kgo.Record) *kgo.Record {
 	if sl, ok := r.Context.(*slot); ok && sl.key != "" {
-		return &kgo.Record{Key: []byte(sl.key)}
+		return &kgo.Record{Key: []byte(sl.key), Context: sl}
 	}
 	return r
 }

@@ -105,3 +105,32 @@ func TestKeyFormatConflicts(t *testing.T) {
 		}
 	}
 }
+
+func TestPartitionHeader(t *testing.T) {
+	t.Parallel()
+	brokers := []string{testdb.Kafka(t)}
+	const partitions = 5
+	byKey := javaPartition("k", partitions)
+	other := (byKey + 1) % partitions
+	for _, keyFormat := range []string{"text", "none"} {
+		topic := newTopic(t, brokers, partitions, nil)
+		s := closeLater(t, open(t, Config{Brokers: brokers, KeyFormat: keyFormat, PartitionHeader: "p"}))
+		var batch []sink.Message
+		for _, x := range [][2]string{{"k", fmt.Sprint(other)}, {"k", ""}, {"k", "-1"}, {"a", "first"}, {"b", "5"}} {
+			m := message(topic, "to "+x[1], x[0])
+			m.Headers = map[string]string{"p": x[1]}
+			batch = append(batch, m)
+		}
+		results := publish(s, batch...)
+		wantDelivered(t, results[:3])
+		want(t, "not a number", results[3], sink.Reject, sink.ClassInvalid)
+		want(t, "no such partition", results[4], sink.Retry, sink.ClassNoTarget)
+		counts := map[int32]int{}
+		for _, r := range read(t, brokers, topic, 3) {
+			counts[r.Partition]++
+		}
+		if counts[other] != 1 || counts[byKey] != 2 {
+			t.Errorf("%s: the records by partition are %v", keyFormat, counts)
+		}
+	}
+}
