@@ -144,7 +144,7 @@ func (u *Reuse) resolve(differing []*state.Row, known firstRows, write Runner) e
 	}
 	if number == old {
 		o.Log.Warn("row ID was delivered earlier with other content and has the same event ID, so a consumer that drops duplicates drops this event",
-			"table", o.Name, "row", row, "hint", "if the row IDs have started again, see docs/guides/adopting.md")
+			"table", o.Name, "row", row, "hint", "if the row IDs have started again, see docs/reference/mappings.md#truncate-the-table")
 		return nil
 	}
 	o.Log.Warn("row IDs have started again; event IDs now come from a new range", "table", o.Name, "row", row)
@@ -152,7 +152,7 @@ func (u *Reuse) resolve(differing []*state.Row, known firstRows, write Runner) e
 		for _, deleteAll := range []func(*state.Tx) error{o.States.DeleteAll, o.Flags.DeleteAll, u.records.deleteAll} {
 			if err := write(deleteAll); err != nil {
 				o.Log.Error("cannot remove the delivery state of the earlier rows, so new rows inherit it", "table", o.Name, "error", err,
-					"hint", "follow the procedure for truncation in docs/guides/adopting.md without truncating again")
+					"hint", "follow the procedure for truncation in docs/reference/mappings.md#truncate-the-table without truncating again")
 			}
 		}
 	}
@@ -220,7 +220,7 @@ func (u *Reuse) ReportBackward(ctx context.Context, r *state.Row) error {
 		if err == nil && len(flags) == 0 && !u.reportedBackward.Swap(true) {
 			o.Log.Warn("row IDs appear to have gone backward; if they were restarted, new events have the event IDs of old ones",
 				"table", o.Name, "row", id, "delivered_row", lowest,
-				"hint", "if the table was truncated, follow the procedure in docs/guides/adopting.md without truncating again")
+				"hint", "if the table was truncated, follow the procedure in docs/reference/mappings.md#truncate-the-table without truncating again")
 		}
 		return err
 	})
@@ -267,7 +267,7 @@ func (u *Reuse) Diagnose(ctx context.Context) (found []store.Finding, err error)
 				Code: "row-ids-reused",
 				Message: fmt.Sprintf("row %s of table %s has another event ID than when it was delivered; "+
 					"rows that reuse the ID of a delivered row count as delivered and are not sent", name, o.Name),
-				Fix: "if the table was truncated, follow the procedure in docs/guides/adopting.md without truncating again",
+				Fix: "if the table was truncated, follow the procedure in docs/reference/mappings.md#truncate-the-table without truncating again",
 			}}, err
 		}
 	}
