@@ -29,6 +29,10 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 		return f.setKeyFormat(answer)
 	case key == partitionKey:
 		return f.setPartitionColumn(answer, table)
+	case key == destinationsKey && answer == None:
+		return nil
+	case key == destinationsKey:
+		return errors.New("add them in the configuration file; see docs/guides/routing.md")
 	case s.key == "":
 		return errors.New("the mapping has no such key")
 	case answer == "", answer == None && (slices.Contains(requiredKeys, key) || key == "topic" && f.needsTopic):

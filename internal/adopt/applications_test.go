@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,9 +24,9 @@ var expectation = regexp.MustCompile(`(?m)^-- (\w+): (.*)\n`)
 // Each file restates the outbox table of a public application, with synthetic rows. Its header
 // credits the source and gives the publisher's behavior, model-labelled from the application's code:
 // the rows that it sends, how it marks them, and the type, key, topic and origin header of row 15.
-// "asks" lists the questions that adopt may ask, in order. An "answer" line answers one of them
-// as a person who knows the publisher would; the others get their default. "to" is the value of --to.
-// "file" lists keys that the written file must require.
+// "asks" lists the questions that adopt may ask, in order. An "answer" line answers one of them, or corrects
+// an assumption, as a person who knows the publisher would; the others get their default. "to" is the value of --to.
+// "file" lists keys that the written file must require or assume.
 func TestApplications(t *testing.T) {
 	for _, kind := range []string{"postgres", "mysql"} {
 		files, err := filepath.Glob("testdata/applications/" + kind + "/*.sql")
@@ -87,6 +88,17 @@ func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file s
 	if asked := answerAll(t, r, answers); asked != want["asks"] {
 		t.Errorf("adopt asks for %q, want %q", asked, want["asks"])
 	}
+	for _, key := range slices.Sorted(maps.Keys(answers)) {
+		if r.facts.Why[key] == yourAnswer {
+			continue
+		}
+		if assumedText(r, key) == "" {
+			t.Errorf("adopt neither asks for nor assumes %s", key)
+		} else if err := r.Answer(key, answers[key]); err != nil {
+			t.Fatal(err)
+		}
+		answerAll(t, r, answers)
+	}
 	for aspect, got := range behavior(t, db, dialect, r) {
 		if want[aspect] != "" && got != want[aspect] {
 			t.Errorf("%s: got %q; the application has %q", aspect, got, want[aspect])
@@ -94,21 +106,12 @@ func checkApplication(t *testing.T, db *sql.DB, dialect outrider.Dialect, file s
 	}
 }
 
-// checkFile requires that the written file asks for some keys, and that it mentions every question
-// of a dialog.
+// checkFile requires that the written file mentions some keys, and every question of a dialog.
 func checkFile(t *testing.T, dialog Report, answers map[string]string, keys []string) {
 	t.Helper()
-	if err := dialog.ConfirmMessage(); err != nil {
-		t.Fatal(err)
-	}
 	file := dialog
 	file.AddFollowUps()
-	for _, key := range keys {
-		if !file.asks(key) {
-			t.Errorf("the file does not require %s", key)
-		}
-	}
-	for _, key := range append(strings.Fields(answerAll(t, &dialog, answers)), "order") {
+	for _, key := range slices.Concat(keys, strings.Fields(answerAll(t, &dialog, answers)), []string{"order"}) {
 		if !file.asks(key) && !file.facts.knows(key) && !slices.ContainsFunc(file.Assumptions, func(a Assumption) bool { return a.Key == key }) {
 			t.Errorf("the file neither requires nor assumes %s", key)
 		}

@@ -66,6 +66,7 @@ func (f *filterQuestions) askForCondition() {
 		case slices.ContainsFunc(f.draft.doubtful, func(x exclusion) bool { return x.Name == c.Name }):
 			conditions, best := f.unsetConditions(c)
 			q.add(c, f.profile.describeByState(c)+"; a row is never sent if the condition excludes it and nothing resets this column", conditions, best)
+			q.routine = false
 		case len(skipped) > 0 && describes:
 			conditions, _ := f.stateConditions(c)
 			if !f.isState(c) {

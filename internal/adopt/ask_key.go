@@ -40,7 +40,9 @@ func (m *messageQuestions) askForKey(members []member) {
 	current := cmp.Or(t.Key, t.AggregateID)
 	columns := m.keyCandidates(current)
 	entities := matchMembers(members, func(x member) bool { return x.isScalar() && (mayBeKey(x.name) || plain(x.name) == "id") })
-	members = append(entities, matchMembers(members, func(x member) bool { return x.isScalar() && x.depth == 1 && typeRole.names(x.name) && !mayBeKey(x.name) })...)
+	members = append(entities, matchMembers(members, func(x member) bool {
+		return x.isScalar() && x.depth == 1 && typeRole.names(x.name) && !mayBeKey(x.name)
+	})...)
 	q := Question{Key: "key", Text: "What does your publisher use as the message key? Events with the same key are delivered in order.",
 		routine: len(columns) == 0 && (current != "" || len(entities) == 0 && r.Target.RoutingKey == "")}
 	if current != "" {

@@ -90,7 +90,9 @@ func (m *messageQuestions) askForEventID() {
 		return isID(c) && !m.evidence.holdsDocuments(c) && m.profile.distinct(c) == m.table.Rows.CountPresent(c.Name)
 	})
 	derived := t.EventID == "" && isNumber(m.table.Column(t.ID)) && m.publishes()
-	rivals := filter(fitting, func(c rowstore.Column) bool { return t.EventID != "" && eventIDRole.names(c.Name) || derived && c.Unique })
+	rivals := filter(fitting, func(c rowstore.Column) bool {
+		return t.EventID != "" && eventIDRole.names(c.Name) || derived && c.Unique
+	})
 	q := Question{Key: "event_id", Text: "Which column holds the ID by which consumers detect duplicates?", Choices: columnChoices(fitting), routine: len(rivals) == 0}
 	none := ""
 	if t.EventID != "" {
@@ -158,7 +160,9 @@ func (m *messageQuestions) askForEnvelope(members []member) {
 		return
 	}
 	c := m.table.Column(t.Payload)
-	filled := filter(fitting, func(other rowstore.Column) bool { return m.evidence.holdsDocuments(other) && !m.evidence.holdsEmptyDocuments(other) })
+	filled := filter(fitting, func(other rowstore.Column) bool {
+		return m.evidence.holdsDocuments(other) && !m.evidence.holdsEmptyDocuments(other)
+	})
 	parts := m.mappedAs(cmp.Or(t.EventID, t.ID), t.Type, t.AggregateType, t.AggregateID, t.CreatedAt, t.Payload)
 	switch {
 	case len(filled) > 0 && m.evidence.holdsEmptyDocuments(c):
@@ -171,7 +175,7 @@ func (m *messageQuestions) askForEnvelope(members []member) {
 		if object := m.evidence.objectSQL(append(parts, m.content()...)); object != "" {
 			q.Choices = []Choice{{Answer: yamlValue(object), Label: "a template for an object of the columns: edit its members"}}
 		}
-	case len(members) > 0 && memberName.MatchString(c.Name) && !c.Is("bytes"):
+	case len(members) > 0 && len(bodies) == 0 && memberName.MatchString(c.Name) && !c.Is("bytes"):
 		q.Choices = []Choice{{Answer: yamlValue(m.evidence.objectSQL(parts)), Label: "a template for an envelope: edit its members"}}
 	}
 	q.routine = len(bodies)+len(rivals)+len(q.Evidence) == 0

@@ -46,7 +46,7 @@ func (si *statusInference) askForPending(s *rowstore.Status, assumed bool, evide
 		q.Choices = []Choice{{Answer: q.Default}}
 	}
 	initial := len(q.Choices)
-	if !assumed && slices.ContainsFunc(si.mapping.AlsoPending, isRetry) && !si.draft.facts.Exact && !si.draft.report.Tasks {
+	if !assumed && slices.ContainsFunc(si.mapping.AlsoPending, isRetry) && !si.draft.facts.knows(q.Key) && !si.draft.facts.Exact && !si.draft.report.Tasks {
 		q.Choices = append(q.Choices, Choice{Answer: yamlValue(s.Pending), Label: "rows in status " + strings.Join(si.mapping.AlsoPending, " or ") + " are not sent"})
 	}
 	if s.Pending != "" && s.Published != "" {
@@ -75,7 +75,7 @@ func (si *statusInference) pendingWith(s *rowstore.Status, values ...string) str
 func (si *statusInference) offerClaimedRows(q *Question, s *rowstore.Status) {
 	facts, r := si.draft.facts, si.draft.report
 	timed := slices.ContainsFunc(si.picker.best(claimedAtRole, ofType(si.table.CanHoldTime)), func(c rowstore.Column) bool { return si.evidence.recordsClaim(c, s, true) })
-	if s.Publishing == "" || timed || si.mapping.ClaimedAt != "" || r.Tasks || !r.HasMessages() || facts.knows("status.publishing") || facts.knows(q.Key) {
+	if s.Publishing == "" || timed || si.mapping.ClaimedAt != "" || r.Tasks || !r.HasMessages() || facts.knows("status.publishing") || !si.draft.open(q.Key) {
 		return
 	}
 	claimed := s.Publishing

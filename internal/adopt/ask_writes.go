@@ -59,7 +59,7 @@ func (f *filterQuestions) releasedLeases() (writes []deliveryWrite) {
 		return nil
 	}
 	for _, c := range f.unmapped {
-		if nameHas(c.Name, "lock", "claim") && c.Null && !c.Generated && f.profile.delivered.CountPresent(c.Name) == 0 && !f.profile.empty(c) {
+		if nameHas(c.Name, "lock", "claim") && c.Null && !c.Generated && f.profile.delivered.CountPresent(c.Name) == 0 && f.profile.distinct(c) > 0 {
 			writes = append(writes, deliveryWrite{c, "NULL", true})
 		}
 	}
@@ -88,13 +88,17 @@ func (f *filterQuestions) resets() (writes []deliveryWrite) {
 	if !f.evidence.needsConfirmation() || len(p.delivered) == 0 || !f.publishes() {
 		return nil
 	}
+	attempts := t.Attempts
+	if attempts == "" && len(f.evidence.counters) > 0 && mentions(t.Where, f.evidence.counters[0]) { // it is unmapped for that reason
+		attempts = f.evidence.counters[0]
+	}
 	var first int64 // the attempts of a row that was sent at once
-	if len(p.fresh) > 0 && p.delivered.CountSet(t.Attempts) == len(p.delivered) {
+	if len(p.fresh) > 0 && p.delivered.CountSet(attempts) == len(p.delivered) {
 		if first = 1; t.AttemptsCount != "claims" {
-			writes = append(writes, deliveryWrite{f.table.Column(t.Attempts), rowstore.SQL(f.db.Identifier(t.Attempts) + " + 1"), true})
+			writes = append(writes, deliveryWrite{f.table.Column(attempts), rowstore.SQL(f.db.Identifier(attempts) + " + 1"), true})
 		}
 	}
-	retried := slices.ContainsFunc(p.delivered, func(r sample.Row) bool { return r.Integer(t.Attempts) > first })
+	retried := slices.ContainsFunc(p.delivered, func(r sample.Row) bool { return r.Integer(attempts) > first })
 	for _, name := range []string{t.Error, t.NextAttempt, t.ClaimedBy, t.ClaimedAt} {
 		c := f.table.Column(name)
 		datesDelivery := name == t.ClaimedAt && t.PublishedAt == "" // retention reads it

@@ -9,6 +9,9 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
+// destinationsKey names an assumption that only the configuration file can change.
+const destinationsKey = "destinations"
+
 // Assumption is a decision that the table can neither confirm nor refute, and that needs no answer.
 type Assumption struct {
 	// Key is the mapping key that changes it.
@@ -82,6 +85,11 @@ func (in *inference) assumptions() (list []Assumption) {
 		add("status.pending", "rows in status "+s.Failed+" are not retried")
 	}
 	add("where", in.assumedCondition())
+	for _, key := range []string{"status.publishing", "status.published", "status.failed"} {
+		if value := settingOf(key).scalar(t); value != "" && in.draft.reasons[key] == unseenValue {
+			add(key, "the application knows the status "+value+", although no sampled row has it")
+		}
+	}
 	if t.CreatedAt != "" {
 		add("min_age", "rows are sent at once, because the application does not send them itself after the commit")
 	}
@@ -89,7 +97,8 @@ func (in *inference) assumptions() (list []Assumption) {
 	if in.mayDeleteRows() {
 		list = append(list, in.draft.assume("delivered", "sent rows are marked and kept, although no sampled row is marked; if your publisher deletes them, set delivered: delete", "mark"))
 	}
-	return append(list, in.assumedRoles()...)
+	return append(append(list, in.assumedRoles()...),
+		in.draft.assume(destinationsKey, "each row is one message to one destination, and your publisher does no other work for it", None))
 }
 
 func (in *inference) assumedCondition() string {

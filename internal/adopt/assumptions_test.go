@@ -41,7 +41,7 @@ func TestNoDeliveredRowSuggestsDeletion(t *testing.T) {
 func TestAssumedOrderCoversMissingKey(t *testing.T) {
 	t.Parallel()
 	db, dialect := open(t, "sqlite")
-	r := inferScript(t, db, dialect, "create table t (id integer primary key, payload text, created_at timestamp, sent_at timestamp)")
+	r := inferScript(t, db, dialect, "create table t (id integer primary key, order_id integer, payload text, created_at timestamp, sent_at timestamp)")
 	if text := assumedText(r, "order"); !strings.Contains(text, "order of id; with key: (none), rows are read in the order of created_at") {
 		t.Errorf("the assumed order is %q", text)
 	}

@@ -14,13 +14,15 @@ type draft struct {
 	facts      *Facts
 	reasons    map[string]string   // the comment for each key
 	considered map[string][]string // by column, the keys for which it is a candidate
-	routine map[string]Question // by key, the questions that nothing raises
+	routine    map[string]Question // by key, the questions that nothing raises
 	doubtful   []exclusion         // columns that exclude rows only if the user confirms it
 	mayRetry   bool                // an open question can make the failed rows pending
 }
 
 // open reports whether a key is still to be inferred.
-func (d *draft) open(key string) bool { return !d.facts.knows(key) && !d.report.asks(key) }
+func (d *draft) open(key string) bool {
+	return (!d.facts.knows(key) || slices.Contains(d.facts.Partial, key)) && !d.report.asks(key)
+}
 
 // explain sets the comment for a key that was inferred.
 func (d *draft) explain(key, why string) {

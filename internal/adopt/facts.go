@@ -22,8 +22,8 @@ type Facts struct {
 	// Selected lists the columns that the publisher reads. If it is not nil, no other column is
 	// considered as part of a message.
 	Selected []string
-	// Partial lists the keys of which Table may have only a part, such as the where of a publisher
-	// that also filters in code. They are still asked for if the rows raise a question.
+	// Partial lists the keys of which Table may have only a part, because a publisher can also filter
+	// in code or have a second query. They are still asked for, or listed as assumptions.
 	Partial []string
 	// Exact means that Table is the whole mapping. Only the ID, the time zone, the time unit,
 	// large objects and missing status values are inferred.
@@ -39,12 +39,12 @@ type Facts struct {
 	Notes     []string
 	Findings  []Finding
 
-	clientZone  string // the time zone that a JDBC URL names
-	needsTopic  bool   // the destination takes its target from the header topic
-	notKafka    bool   // the destination is known, and is not Kafka
-	keyFormat   string // the answer for keyFormatKey
+	clientZone      string // the time zone that a JDBC URL names
+	needsTopic      bool   // the destination takes its target from the header topic
+	notKafka        bool   // the destination is known, and is not Kafka
+	keyFormat       string // the answer for keyFormatKey
 	partitionColumn string // the answer for partitionKey
-	partitioner string // that matches the library's Kafka client
+	partitioner     string // that matches the library's Kafka client
 }
 
 // environmentKeys depend on the installation, so even exact facts can omit them.
@@ -53,7 +53,7 @@ var environmentKeys = []string{"id", "zone", "unit", "large_objects", "status.pe
 // knows reports whether a key has a known value, or is known to have none.
 func (f *Facts) knows(key string) bool {
 	return slices.Contains(f.None, key) || key == keyFormatKey && f.keyFormat != "" || key == partitionKey && f.partitionColumn != "" ||
-		settingOf(key).format(&f.Table) != "" && !slices.Contains(f.Partial, key) || f.Exact && !slices.Contains(environmentKeys, key)
+		settingOf(key).format(&f.Table) != "" || f.Exact && !slices.Contains(environmentKeys, key)
 }
 
 // clone returns a copy whose mapping can be changed independently.

@@ -20,7 +20,7 @@ func (r *Report) AddFollowUps() {
 	f := followUps{report: r, tried: map[string]bool{}}
 	start := *r
 	r.questions, r.Assumptions, r.Columns = slices.Clone(r.questions), slices.Clone(r.Assumptions), slices.Clone(r.Columns)
-	f.explore(&start, nil, true)
+	f.explore(&start, nil, true, false)
 	r.Assumptions = slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return r.asks(a.Key) && !start.asks(a.Key) })
 	r.Lines = mappingLines(&r.Table, r.reasons, r.questions)
 }
@@ -32,8 +32,9 @@ type followUps struct {
 }
 
 // explore tries each choice once. It tries the choices for the marker in every combination.
-// marker holds the answers about the marker that led to state. usual means that all answers were defaults.
-func (f *followUps) explore(state *Report, marker []string, usual bool) {
+// marker holds the answers about the marker that led to state. usual means that all answers were defaults,
+// and unlikely that one of them replaced a default.
+func (f *followUps) explore(state *Report, marker []string, usual, unlikely bool) {
 	if len(state.questions) == 0 {
 		return
 	}
@@ -55,8 +56,9 @@ func (f *followUps) explore(state *Report, marker []string, usual bool) {
 			if !byDefault {
 				next.dropDefaultCondition()
 			}
-			f.collect(state, next, condition, slices.Contains(next.facts.None, "status.column") || slices.Contains(next.facts.None, "published_at"))
-			f.explore(next, nextMarker, byDefault)
+			unlikely := unlikely || q.Default != "" && answer != q.Default
+			f.collect(state, next, condition, unlikely || slices.Contains(next.facts.None, "status.column") || slices.Contains(next.facts.None, "published_at"))
+			f.explore(next, nextMarker, byDefault, unlikely)
 		}
 	}
 }
@@ -99,7 +101,7 @@ func (r *Report) try(key, answer string) *Report {
 }
 
 // collect adds what is new in next. A question becomes an assumption if it follows from rejecting
-// the proposed marker, or if the file could not leave its key without a value.
+// a default or the proposed marker, or if the file could not leave its key without a value.
 func (f *followUps) collect(previous, next *Report, condition string, rejected bool) {
 	r := f.report
 	for _, q := range next.questions {

@@ -59,9 +59,9 @@ func (in *inference) run() {
 	in.inferRemainingPayload()
 	in.inferBinaryContent()
 	in.inferLargeObjects()
-	if column, why := in.chooseOrder(counted); column != "" && in.draft.open("order") {
-		t.Order = []string{column}
-		in.draft.explain("order", why)
+	// A query sorts a whole batch, so a number that is unique within each key takes precedence.
+	if column, why := in.chooseOrder(counted); column != "" && in.draft.open("order") && (len(t.Order) == 0 || in.evidence.uniquePerKey(column) != "") {
+		t.Order, in.draft.reasons["order"] = []string{column}, why
 	}
 	in.takeWritten("version", "optimistic lock; the relay increments it with each update", versionRole, func(c rowstore.Column) bool {
 		return isNumber(c) && !strings.HasPrefix(plain(c.Name), "event") && !strings.HasPrefix(plain(c.Name), "message")

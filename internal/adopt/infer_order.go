@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -23,6 +24,11 @@ func (in *inference) chooseOrder(counted []string) (column, why string) {
 	candidates := versionNames
 	if doubt != "" { // a name such as position is too weak to override a reliable id
 		candidates = slices.Concat(versionNames, sequenceNames)
+	}
+	for _, c := range in.table.Columns {
+		if name := plain(c.Name); (strings.Contains(name, "seq") || strings.Contains(name, "version")) && in.evidence.uniquePerKey(c.Name) != "" {
+			candidates = append(slices.Clip(candidates), name)
+		}
 	}
 	for _, name := range candidates {
 		for _, c := range in.table.Columns {

@@ -140,7 +140,7 @@ func (si *statusInference) assumeValues(s *rowstore.Status, length int, values [
 			si.failedAssumed = remarks["failed"] != "" && !si.draft.facts.knows("status.failed")
 		}
 	}
-	if si.recordsClaims(s, len(values) == 0) {
+	if si.recordsClaims(s, len(values) == 0) && !slices.ContainsFunc(si.draft.facts.Table.AlsoPending, IsClaimedStatus) {
 		guess(&s.Publishing, "publishing")
 	}
 }

@@ -42,7 +42,7 @@ func TestAdoptDialog(t *testing.T) {
 		insert into t values (1, 'a', '{}', true), (2, 'a', '{}', false)`)
 	const question = "Which column does your publisher update"
 
-	out, shown, code := adoptOnTerminal(t, a, "7\nmissing\n1\n"+strings.Repeat("\n", 7), "--to=log:")
+	out, shown, code := adoptOnTerminal(t, a, "7\nmissing\n1\n"+"\n", "--to=log:")
 	for _, want := range []string{question, "shipped may record delivery", "1) shipped", "there is no choice 7", "column missing does not exist", "status.column: shipped"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("the terminal did not show %q:\n%s", want, shown)
@@ -67,7 +67,7 @@ func TestAdoptDialog(t *testing.T) {
 
 	const query = "--query=select * from t where shipped = ? order by id limit ?"
 	out, shown, code = adoptOnTerminal(t, a, "no\nfalse\n", query)
-	if code != exitOK || !strings.Contains(shown, "pass in shipped = ?") || !strings.Contains(shown, "single quotes") || !strings.Contains(out, "the same rows now: 1 row, with ID 2") {
+	if code != exitOK || !strings.Contains(shown, "placeholder in: shipped = ?") || !strings.Contains(shown, "shipped> ") || !strings.Contains(shown, "single quotes") || !strings.Contains(out, "the same rows now: 1 row, with ID 2") {
 		t.Errorf("exit %d:\n%s\n%s", code, out, shown)
 	}
 	if out, shown, code = adoptOnTerminal(t, a, "skip\n", query); code != exitUsage || out != "" || !strings.Contains(shown, "values are unknown") {
@@ -78,9 +78,9 @@ func TestAdoptDialog(t *testing.T) {
 func TestAdoptDialogTakesDefault(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "sqlite", "t", `create table t (id integer primary key, aggregate_id text, payload text); insert into t values (1, 'a', '{}')`)
-	for typed, want := range map[string]string{"\n\n\n\n\n": "delivered: delete", "2\n\n\n\n\n": "delivered: note", "\n\n\n\n\n9\n1\naggregate_id\n\n": "order: [aggregate_id]"} {
+	for typed, want := range map[string]string{"\n\n": "delivered: delete", "2\n\n": "delivered: note", "\n99\n2\naggregate_id\n\n": "order: [aggregate_id]"} {
 		out, shown, code := adoptOnTerminal(t, a, typed)
-		if code != exitOK || !strings.Contains(shown, "delivered [1]> ") || !strings.Contains(shown, "1) the events of a key are sent in the order of id") || !strings.Contains(out, want) {
+		if code != exitOK || !strings.Contains(shown, "delivered [1]> ") || !strings.Contains(shown, "2) the events of a key are sent in the order of id") || !strings.Contains(out, want) {
 			t.Errorf("after %q: exit %d:\n%s\n%s", typed, code, out, shown)
 		}
 	}
@@ -107,6 +107,6 @@ func TestAdoptDialogPrintsTheHintOfAnError(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "mysql", "t", `create table t (id bigint primary key, aggregate_id text, payload text, created_at datetime, published_at datetime);
 		insert into t values (1, 'a', '{}', utc_timestamp() + interval 317 minute, null)`)
-	_, shown, _ := adoptOnTerminal(t, a, strings.Repeat("skip\n", 4)+"Asia/Atlantis\n", "--to=log:")
+	_, shown, _ := adoptOnTerminal(t, a, "Asia/Atlantis\n", "--to=log:")
 	wantOutput(t, shown, `zone "Asia/Atlantis": unknown time zone`, "hint: use UTC or an offset such as +09:00; named zones require the server's time zone tables")
 }

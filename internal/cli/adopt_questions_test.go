@@ -9,18 +9,26 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
-func TestAdoptAsksForKeyFormatAndRequiresUniqueID(t *testing.T) {
+func TestAdoptAsksForKafkaSettingsAndRequiresUniqueID(t *testing.T) {
 	t.Parallel()
-	a := newAdoption(t, "sqlite", "t", `create table t (id integer, aggregate_id integer, payload text); insert into t values (1, 7, '{}')`)
+	a := newAdoption(t, "sqlite", "t", `create table t (id integer, aggregate_id integer, payload text, partition_no integer); insert into t values (1, 7, '{}', 2)`)
 	to := "--to=kafka://" + testdb.Kafka(t) + "/t"
 	out := mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, to)
-	if !strings.Contains(out, "    kafka:\n      key_format: # required: ") || !regexp.MustCompile(`# next: .*create unique index .*outrider migrate up`).MatchString(out) {
+	wantOutput(t, out, "    kafka:\n      partition_header: # required: ", "header_columns: [partition_no]", "(key_format)\n#     or: int64")
+	if !regexp.MustCompile(`# next: .*create unique index .*outrider migrate up`).MatchString(out) {
 		t.Error(out)
 	}
-	out, shown, code := adoptOnTerminal(t, a, "\n\n\n\nlong\n2\n\n", to)
-	if code != exitOK || !strings.Contains(out, "    kafka:\n      key_format: int64 ") || !strings.Contains(shown, "expected one of text") || strings.Count(shown, "--query") != 1 {
-		t.Errorf("exit %d:\n%s\n%s", code, out, shown)
-	}
+	out, shown, _ := adoptOnTerminal(t, a, "\n1\nkey_format\nlong\n2\n\n", to)
+	wantOutput(t, out+shown, "    kafka:\n      key_format: int64 ", "partition_header: partition_no", "header_columns: [partition_no]", "expected one of text")
+}
+
+func TestAdoptWithoutTerminalWritesAFileThatRuns(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, "sqlite", "t", `create table t (id integer primary key, aggregate_id text, event_type text, payload text, published_at timestamp, remark text);
+		insert into t select column1, 'a', 'Visited', '{"n":1}', null, 'visit ' || column1 from (values (1), (2), (3), (4), (5), (6))`)
+	out := mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to=log:")
+	wantOutput(t, out, "they do not receive remark (header_columns)")
+	mustRun(t, "migrate", "up", "-c", writeConfig(t, out))
 }
 
 func TestAdoptQuestionsLeadToTheRightRows(t *testing.T) {
@@ -31,7 +39,7 @@ func TestAdoptQuestionsLeadToTheRightRows(t *testing.T) {
 	if err := json.Unmarshal([]byte(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--output=json")), &view); err != nil {
 		t.Fatal(err)
 	}
-	if len(view.Questions) != 7 || view.Questions[1].Default != `"saga_status = 'CREATED'"` || len(view.Columns) != 6 || view.Columns[4].Why != "where, on_delivery" {
+	if len(view.Questions) != 2 || view.Questions[0].Default != `"saga_status = 'CREATED'"` || len(view.Columns) != 6 || view.Columns[4].Why != "where, on_delivery" {
 		t.Fatalf("%+v\n%+v", view.Questions, view.Columns)
 	}
 	setenv(t, "OUTRIDER_DSN", a.dsn)

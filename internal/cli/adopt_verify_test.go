@@ -45,8 +45,13 @@ type verifyCase struct {
 	edit func(r *kgo.Record, customer string)
 	// source is added to the source, and config to the configuration file.
 	source, config string
-	// want has "NAME KEY VALUE" for each difference.
+	// want has "NAME KEY VALUE" for each difference, and note is a part of a note.
 	want []string
+	note string
+	// sends restricts the finished rows that have a message. match is that of the destination.
+	sends, match string
+	// oneKey gives all rows the same key, and distinct creation times.
+	oneKey bool
 }
 
 // oldSystem is an application and the publisher that Outrider replaces.
@@ -94,6 +99,9 @@ func (s *oldSystem) configFile(t *testing.T, dsn string) string {
 	if s.producer != nil {
 		destination = fmt.Sprintf("kafka: {brokers: [%q]}, to: %s", testdb.Kafka(t), s.topic)
 	}
+	if s.match != "" {
+		destination += fmt.Sprintf(", match: %q", s.match)
+	}
 	return writeConfig(t, fmt.Sprintf("sources: [{name: shop, %s, table: {%s}}]\ndestinations: [{name: events, from: earliest, %s}]\n%s\n",
 		source+s.source, strings.NewReplacer(s.replace...).Replace(verifiedMapping)+s.mapping, destination, s.config))
 }
@@ -117,7 +125,11 @@ func (s *oldSystem) insert(count int) error {
 		if n%5 == 0 {
 			deadline = "PAST"
 		}
-		rows = append(rows, fmt.Sprintf(`('%s', 'o%d', 'c%d', '%s', '{"ref":"%s","card":"secret-%d"}', 'NEW', 'CREATED', %s, NOW)`, id, n, n, kind, id, n, deadline))
+		key, created := n, "NOW"
+		if s.oneKey {
+			key, created = 0, fmt.Sprintf("timestamp NOW + interval '%d microseconds'", n)
+		}
+		rows = append(rows, fmt.Sprintf(`('%s', 'o%d', 'c%d', '%s', '{"ref":"%s","card":"secret-%d"}', 'NEW', 'CREATED', %s, %s)`, id, key, n, kind, id, n, deadline, created))
 	}
 	_, err := s.db.Exec(s.sql(`insert into orders_out (id, order_id, customer, kind, body, status, saga, deadline, created_at) values ` + strings.Join(rows, ", ")))
 	return err
@@ -127,7 +139,7 @@ func (s *oldSystem) insert(count int) error {
 func (s *oldSystem) publish() error {
 	where := ` where status = 'NEW' and ` + cmp.Or(s.where, `1 = 1`)
 	if s.producer != nil {
-		rows, err := s.db.Query(s.sql(`select order_id, customer, body from orders_out` + where))
+		rows, err := s.db.Query(s.sql(`select order_id, customer, body from orders_out` + where + ` and ` + cmp.Or(s.sends, `1 = 1`) + ` order by created_at`))
 		if err != nil {
 			return err
 		}
@@ -207,6 +219,9 @@ func (c verifyCase) check(t *testing.T, kind string) {
 	if !slices.Equal(got, c.want) || agreed != (code == exitOK) || agreed && c.edit != nil && r.Counts.Messages == 0 {
 		t.Errorf("exit %d with %q, want %q:\n%s", code, got, c.want, out)
 	}
+	if !strings.Contains(strings.Join(r.Notes, " "), c.note) || c.oneKey && r.Counts.Ordered == 0 {
+		t.Errorf("want the note %q, and an order that was compared if there is one key:\n%s", c.note, out)
+	}
 	if c.config != "" && strings.Contains(out, "secret-") {
 		t.Errorf("a masked field is shown:\n%s", out)
 	}
@@ -267,6 +282,23 @@ func TestVerifyMessages(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			c.check(t, []string{"postgres", "mysql"}[i%2])
+		})
+	}
+}
+
+func TestVerifyOrderAndUnsentRows(t *testing.T) {
+	t.Parallel()
+	const orders = `kind = 'order'`
+	for _, c := range []verifyCase{
+		{name: "same order", oneKey: true, mapping: `, order: [created_at]`},
+		{name: "random order", oneKey: true, mapping: `, order: [id]`, want: []string{"order table.order [created_at]"}},
+		{name: "left to another program", sends: orders, mapping: `, where: "` + orders + `"`, note: "another program must continue to process them"},
+		{name: "finished unsent", sends: orders, mapping: `, header_columns: [kind]`, match: "header.kind:order", note: "would finish rows without sending them"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			c.edit = func(*kgo.Record, string) {}
+			c.check(t, "postgres")
 		})
 	}
 }

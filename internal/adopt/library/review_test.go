@@ -39,11 +39,11 @@ func TestConfiguredMappingOfSharedTable(t *testing.T) {
 func TestFactsOverrideTheLibrary(t *testing.T) {
 	t.Parallel()
 	s := openModulith(t)
-	report, err := adopt.Infer(t.Context(), s.db, s.dialect, "event_publication", adopt.Facts{Filtered: true, Table: rowstore.Table{Where: "tenant = 't'", Key: "tenant"}})
+	report, err := adopt.Infer(t.Context(), s.db, s.dialect, "event_publication", adopt.Facts{Table: rowstore.Table{Where: "tenant = 't'", Key: "tenant"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := report.Table; got.Where != "tenant = 't'" || got.Key != "tenant" || got.MinAge != 0 || got.Payload != "serialized_event" {
+	if got := report.Table; got.Where != "tenant = 't'" || got.Key != "tenant" || got.Payload != "serialized_event" {
 		t.Errorf("the mapping is %+v", got)
 	}
 	if questions := report.Questions(); len(questions) != 1 || questions[0].Key != "topic" {

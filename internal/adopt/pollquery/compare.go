@@ -61,7 +61,8 @@ func (q *Query) Compare(ctx context.Context, pool *sql.DB, r *adopt.Report) *Com
 			r.Table.Where, "convert the current time to "+r.Table.Zone+" in where")
 	}
 	for _, question := range r.Questions() {
-		if question.Key == "published_at" || strings.HasPrefix(question.Key, "status.") {
+		onlyExtends := question.Key == "status.pending" && r.Table.Status != nil && r.Table.Status.Pending != ""
+		if question.Key == "published_at" || strings.HasPrefix(question.Key, "status.") && !onlyExtends {
 			report("query-unchecked", unchecked, question.Key+" is required", "complete the file, and "+again)
 			return nil
 		}

@@ -26,8 +26,8 @@ type translation struct {
 // without the query. All placeholders must have values.
 func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
 	tr := &translation{Query: q, guess: guess.Table, facts: adopt.Facts{Why: map[string]string{}}}
-	if guess.Preset == "" { // a publisher can also filter rows in code
-		tr.facts.Partial = []string{"where", "except"}
+	if guess.Preset == "" {
+		tr.facts.Partial = []string{"status.pending", "where", "except", "order"}
 	}
 	if q.deletes {
 		tr.facts.Table.Delivered, tr.facts.Why["delivered"] = "delete", "the query deletes the rows that it takes"

@@ -52,7 +52,9 @@ func TestWorkIsProportionalToLength(t *testing.T) {
 	for _, statement := range []func(n int) string{
 		conjunction,
 		func(n int) string { return pollStart + strings.Repeat("a.", n) + "b" },
-		func(n int) string { return "select " + strings.Repeat("*, ", n) + "id from outbox order by " + strings.Repeat("1, ", n) + "1" },
+		func(n int) string {
+			return "select " + strings.Repeat("*, ", n) + "id from outbox order by " + strings.Repeat("1, ", n) + "1"
+		},
 	} {
 		work := func(n int) float64 {
 			sql := statement(n)

@@ -120,7 +120,7 @@ func TestRefusals(t *testing.T) {
 	for sql, want := range map[string]string{
 		" -- nothing\n;": "is empty",
 		"status = 'NEW'": "must be a SELECT",
-		`select * from outbox <where><if test="a">id = 1</if></where>`: "MyBatis template",
+		`select * from outbox <where><if test="a">id = 1</if></where>`:  "MyBatis template",
 		"select * from outbox; drop table outbox":                       "several statements",
 		"select * from outbox where status = 'NEW":                      "unclosed",
 		"select * from outbox where a) or (b":                           "unbalanced",
@@ -186,6 +186,25 @@ func summarize(r *adopt.Report) (items []string) {
 	return items
 }
 
+// keepQuery answers that the publisher selects no other rows than its query does.
+func keepQuery(t *testing.T, r *adopt.Report) {
+	t.Helper()
+	for _, key := range []string{"status.pending", "where"} {
+		for _, q := range r.Questions() {
+			if q.Key != key || len(q.Choices) == 0 {
+				continue
+			}
+			choice := q.Choices[0]
+			if key == "where" {
+				choice = q.Choices[len(q.Choices)-1]
+			}
+			if err := r.Answer(key, choice.Answer); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
 func TestFacts(t *testing.T) {
 	t.Parallel()
 	// Each case has the end of a query, and lines of its summary. No line may begin with a text after !.
@@ -194,6 +213,7 @@ func TestFacts(t *testing.T) {
 			"where status = 'NEW' order by created_at, id":                                                                  "pending: NEW|published: SENT|order: [created_at]|created_at: created_at|attempts: retry_count|!where|!except|!finding query",
 			"where status in ('FAILED', 'NEW') order by aggregate_id, id":                                                   "pending: [NEW, FAILED]|order: [id]|!failed",
 			"where status = any(array['NEW'::text, 'RETRY']) or 'AGAIN' = status":                                           "pending: [NEW, RETRY, AGAIN]|!where",
+			`where status = cast('NEW'::text as "public"."state")`:                                                          "pending: NEW|!where",
 			"where status <> 'SENT'":                                                                                        "pending: [NEW, FAILED]|!where",
 			"where lower(status) = 'new'":                                                                                   "column: status|where: lower(status) = 'new'",
 			"where status = 'NEW' and event_type = 'A' and (saga = 'X' or hidden)":                                          "type: event_type|where: event_type = 'A' and (saga = 'X' or hidden)",
@@ -221,8 +241,8 @@ func TestFacts(t *testing.T) {
 			"where status = 'NEW' or (status = 'FAILED' and locked_at < now() - interval '2 minutes')":                      "pending: [NEW, FAILED]|!stuck_after",
 			"where published_at is null":                                                                                    "published_at: published_at|!status|!where",
 			"where status = 'NEW' order by priority desc, created_at":                                                       "!order|finding query-order",
-			"where status = 'NEW' order by created_at, priority desc, id": "order: [created_at]|finding query-order",
-			"where status = 'NEW' order by id, priority desc": "order: [id]|!finding query",
+			"where status = 'NEW' order by created_at, priority desc, id":                                                   "order: [created_at]|finding query-order",
+			"where status = 'NEW' order by id, priority desc":                                                               "order: [id]|!finding query",
 			"where status = 'NEW' order by priority, next_retry_at":                                                         "!order|finding query-order",
 			"where status = 'NEW' order by id desc":                                                                         "!order|finding query-order",
 			"o where o.status = 'NEW' and exists (select 1 from orders r where r.id = o.aggregate_id)":                      `where: exists (select 1 from orders r where r.id = "outbox".aggregate_id)`,
@@ -261,6 +281,7 @@ func TestFacts(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", sql, err)
 			}
+			keepQuery(t, r)
 			got := summarize(r)
 			for item := range strings.SplitSeq(want, "|") {
 				prefix, absent := strings.CutPrefix(item, "!")
@@ -302,13 +323,33 @@ func TestTieBreakerIsNotTheOrder(t *testing.T) {
 	}
 }
 
+func TestQueryDoesNotOverrideTheRows(t *testing.T) {
+	t.Parallel()
+	const table = `create table outbox (id text primary key, aggregate_id text, aggregate_sequence integer, payload text, status text, created_at timestamp,
+			unique (aggregate_id, aggregate_sequence));
+		insert into outbox values ('c', 'k', 1, '{}', 'SENT', '2024-01-01'), ('a', 'k', 2, '{}', 'FAILED', '2024-01-02'), ('b', 'k', 3, '{}', 'NEW', '2024-01-03')`
+	got := summarize(inferWithQuery(t, table, "select * from outbox where status = 'NEW' order by created_at"))
+	if !slices.Contains(got, "order: [aggregate_sequence]") || !slices.Contains(got, "ask status.pending") { // another job may retry the failed row
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestQueryKeepsQuestionAboutCountedDelivery(t *testing.T) {
+	t.Parallel()
+	const table = `create table outbox (id integer primary key, aggregate_id text, payload text, attempts integer, sent_at timestamp);
+		insert into outbox select column1, 'k', '{}', column1 < 5, iif(column1 < 5, current_timestamp, null) from (values (1), (2), (3), (4), (5), (6))`
+	if got := summarize(inferWithQuery(t, table, "select * from outbox where sent_at is null and attempts < 20")); !slices.Contains(got, "ask on_delivery") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestQueryKeepsQuestionsAboutOtherColumns(t *testing.T) {
 	t.Parallel()
 	const table = `create table outbox (id integer primary key, aggregate_id text, channel text, region text, payload text, status text);
 		insert into outbox select column1, 'a', iif(column1 % 2, 'KAFKA', 'SEARCH'), 'eu', '{}', iif(column1 < 5, 'SENT', 'PENDING')
 			from (values (1), (2), (3), (4), (5), (6))`
 	for condition, want := range map[string]string{
-		"":                                         `"channel = 'KAFKA'"`,
+		"": `"channel = 'KAFKA'"`,
 		" and (region = 'eu' or aggregate_id = 1)": `"(region = 'eu' or aggregate_id = 1) AND channel = 'KAFKA'"`,
 		" and channel = 'KAFKA'":                   "",
 	} {

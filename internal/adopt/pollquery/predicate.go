@@ -155,10 +155,13 @@ func uncast(ts tokens) tokens {
 	notType := func(t token) bool {
 		return !t.isName() && !t.is(".", "[", "]", "::") || t.is("and", "or", "is", "at", "in", "like")
 	}
-	if len(typeName) == 0 || slices.ContainsFunc(typeName, notType) || typeName[0].is(lossyTypes...) || len(value.unwrap()) == len(value) && len(value.outer()) > 1 {
+	if len(typeName) == 0 || slices.ContainsFunc(typeName, notType) || typeName[0].is(lossyTypes...) {
 		return ts
 	}
-	return uncast(value)
+	if inner := uncast(value); len(value.unwrap()) < len(value) || len(inner.outer()) <= 1 {
+		return inner
+	}
+	return ts // the cast applies only to the last operand
 }
 
 // timeTest compares a column with the current time minus an age.

@@ -277,7 +277,7 @@ func cutWith(ts tokens, outer map[string]tokens) (statement tokens, ctes map[str
 // writes rows of the table. The statement can be truncated.
 func Normalize(sql string, table Table) (string, bool) {
 	ts, _ := tokenize(sql[:min(len(sql), maxBytes)], table.Dialect) // the tokens before an error suffice
-	for i, t := range ts {                // a digest has a space after each token, and writes CURRENT_TIMESTAMP as NOW
+	for i, t := range ts {                                          // a digest has a space after each token, and writes CURRENT_TIMESTAMP as NOW
 		ts[i].spaced = t.spaced && !t.is(".", ",", ")") && !ts.at(i-1).is(".", "(")
 		if table.Dialect == outrider.MySQL && t.source == "NOW" && !ts.at(i+1).is("(") {
 			ts[i].source = "CURRENT_TIMESTAMP"

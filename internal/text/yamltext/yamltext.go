@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	plainForm = regexp.MustCompile(`^=?[A-Za-z][A-Za-z0-9_.=/-]*$`)
+	plainForm = regexp.MustCompile(`^=?_*[A-Za-z][A-Za-z0-9_.=/-]*$`)
 	// keywords are not strings in YAML 1.2 or, for other tools that read the file, in YAML 1.1.
 	keywords = []string{"true", "false", "yes", "no", "on", "off", "null", "y", "n"}
 )

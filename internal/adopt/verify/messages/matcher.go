@@ -55,7 +55,7 @@ type matcher struct {
 
 	resemblance resemblance // for the evidence targetKey
 
-	offered int // messages so far
+	offered   int // messages so far
 	keptBytes int
 	overflow  bool // a message with a clue was dropped
 }

@@ -1,7 +1,7 @@
 -- source: https://github.com/andy221166/atlas
 -- publisher: Sends PENDING rows to their destination. FAILED is final.
 -- table: outbox_message
--- asks: status.pending on_delivery payload header_columns
+-- asks: status.pending
 -- sends: 14 15
 -- marks: status=PROCESSED
 -- type: Placed

@@ -1,7 +1,6 @@
 -- source: https://github.com/limhyejinimagine/card_application
 -- publisher: Sends NEW rows. The type is the topic.
 -- table: outbox_event
--- asks: payload key header_columns
 -- sends: 13 14 15
 -- marks: status=SENT
 -- type: Placed

@@ -1,7 +1,7 @@
 -- source: https://github.com/kkyuny/concert_service
 -- publisher: Sends INIT rows without a key.
 -- table: payment_outbox
--- asks: on_delivery key header_columns
+-- asks: on_delivery
 -- sends: 13 14 15
 -- marks: status=PUBLISHED
 create table payment_outbox (id bigint auto_increment primary key, message varchar(255), status varchar(255), create_date

@@ -1,7 +1,7 @@
 -- source: https://github.com/JiheeOh/concertReserv
 -- publisher: Sends INIT rows. It builds the message from payment_id, and never writes the message column.
 -- table: payment_outbox
--- asks: where payload key header_columns
+-- asks: payload key
 -- sends: 13 14 15
 -- marks: status=COMPLETED
 -- answer: payload: {sql: "json_object('n', cast(right(payment_id, 2) as unsigned))"}

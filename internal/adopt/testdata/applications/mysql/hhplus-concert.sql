@@ -1,7 +1,7 @@
 -- source: https://github.com/smileboy0014/hhplus-concert
 -- publisher: Sends INIT rows with fewer than three retries. The key is the reservation ID in the payload.
 -- table: outbox
--- asks: where on_delivery payload key header_columns
+-- asks: on_delivery key
 -- answer: where: retry_count < 3
 -- answer: key: {sql: "json_unquote(json_extract(payload, '$.reservationInfo.reservationId'))"}
 -- sends: 14 15

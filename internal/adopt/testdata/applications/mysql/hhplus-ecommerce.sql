@@ -1,7 +1,7 @@
 -- source: https://github.com/jaydenchuljinlee/hhplus-ecommerce
 -- publisher: Sends INIT rows, and FAILED rows up to a limit, and sets PUBLISH. The consumer sets SUCCESS. The envelope is not compared.
 -- table: outbox_event
--- asks: status.pending status.published where payload topic key header_columns
+-- asks: status.pending status.published where topic key header_columns
 -- answer: status.pending: [INIT, FAILED]
 -- answer: status.published: PUBLISH
 -- answer: where: status = 'INIT' or retry_cnt <= 3

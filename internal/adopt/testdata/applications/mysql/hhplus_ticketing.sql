@@ -1,10 +1,9 @@
 -- source: https://github.com/jameskim9509/hhplus_ticketing
 -- publisher: Sends INIT rows that are five minutes old. It serializes the key with LongSerializer.
 -- table: outbox
--- asks: key header_columns
--- file: status.pending where min_age on_delivery key_format
+-- asks: key
+-- file: where min_age on_delivery key_format
 -- answer: key: key_name
--- answer: min_age: 5m
 -- answer: key_format: int64
 -- marks: status=PUBLISHED
 -- key: 100

@@ -1,7 +1,7 @@
 -- source: https://github.com/anelivaldes-tw/message-relay
 -- publisher: Sends an object of the columns while sent is 0. state belongs to the order. The body is simplified.
 -- table: Outboxes
--- asks: status.column where on_delivery payload key header_columns
+-- asks: status.column where on_delivery payload key
 -- answer: status.column: sent
 -- answer: payload: {sql: "json_object('state', state, 'n', orderTotal)"}
 -- sends: 13 14 15

@@ -1,7 +1,7 @@
 -- source: https://github.com/alekseishmidko/nest-outbox
 -- publisher: Claims pending and failed rows that are due. Only dead_letter is final.
 -- table: outbox_events
--- asks: status.pending where on_delivery payload key header_columns
+-- asks: status.pending where on_delivery
 -- sends: 13 14 15
 -- marks: status=processed
 -- type: Placed

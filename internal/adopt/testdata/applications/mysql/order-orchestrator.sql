@@ -1,7 +1,6 @@
 -- source: https://github.com/mauriciob-dev/order-orchestrator
 -- publisher: Handles rows without a processing time.
 -- table: OutboxEvent
--- asks: payload key header_columns
 -- sends: 13 14 15
 -- marks: processedAt
 -- type: Placed

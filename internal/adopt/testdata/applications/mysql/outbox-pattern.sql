@@ -1,7 +1,7 @@
 -- source: https://github.com/dochiri0916/outbox-pattern
 -- publisher: Handles PENDING rows. FAILED is final.
 -- table: outbox_event
--- asks: status.pending payload key header_columns
+-- asks: status.pending
 -- sends: 14 15
 -- marks: status=COMPLETED
 -- type: Placed

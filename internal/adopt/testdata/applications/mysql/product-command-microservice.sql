@@ -1,7 +1,7 @@
 -- source: https://github.com/tamitkumar/product-command-microservice
 -- publisher: The key is the event type in the payload, not aggregate_id.
 -- table: product_outbox
--- asks: type key header_columns
+-- asks: type
 -- answer: key: {sql: "json_unquote(json_extract(payload, '$.event_type'))"}
 -- sends: 13 14 15
 -- marks: processed=true

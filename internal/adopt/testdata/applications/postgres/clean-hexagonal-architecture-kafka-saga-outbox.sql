@@ -1,7 +1,7 @@
 -- source: https://github.com/alicanli1995/clean-hexagonal-architecture-kafka-saga-outbox
 -- publisher: Sends rows whose outbox status is STARTED, keyed by saga.
 -- table: payment_outbox
--- asks: status.pending where on_delivery payload key header_columns
+-- asks: status.pending where on_delivery key
 -- sends: 14 15
 -- marks: outbox_status=COMPLETED
 -- type: Placed

@@ -1,7 +1,6 @@
 -- source: https://github.com/tfsantosbr/dotnet-outbox-inbox-pattern
 -- publisher: Sends unpublished rows to their destination, with their headers.
 -- table: outbox_messages
--- asks: on_delivery payload key
 -- sends: 13 14 15
 -- marks: published_on_utc
 -- type: Placed

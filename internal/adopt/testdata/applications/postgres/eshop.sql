@@ -1,7 +1,7 @@
 -- source: https://github.com/dotnet/eShop
 -- publisher: Sends state 0, and sets 1 while sending, 2 on success and 3 on failure.
 -- table: IntegrationEventLog
--- asks: status.pending status.published payload status.failed key header_columns
+-- asks: status.pending status.published status.failed key
 -- sends: 14 15
 -- marks: State=2
 -- type: Placed

@@ -1,7 +1,7 @@
 -- source: https://github.com/PacktPublishing/Event-Driven-Architecture-in-Golang
 -- publisher: Sends unpublished rows to their subject, with their metadata. sent_at is set on insert.
 -- table: outbox
--- asks: topic key created_at
+-- asks: topic created_at
 -- sends: 13 14 15
 -- marks: published_at
 -- type: Placed

@@ -1,7 +1,7 @@
 -- source: https://github.com/ibras0696/fastapi-order-management
 -- publisher: Sends due PENDING and PROCESSING rows, without a key and without a limit on attempts.
 -- table: outbox_events
--- asks: status.pending where on_delivery payload key header_columns
+-- asks: status.pending
 -- answer: key: (none)
 -- answer: on_delivery: {last_error: "NULL"}
 -- sends: 13 14 15

@@ -1,7 +1,6 @@
 -- source: https://github.com/wjojf/go-fx-production-app
 -- publisher: Sends rows whose flag is false.
 -- table: outbox
--- asks: payload key header_columns
 -- sends: 13 14 15
 -- marks: is_published=true
 -- type: Placed

@@ -1,7 +1,7 @@
 -- source: https://github.com/BRUNEXX13/ledger-service
 -- publisher: Sends rows in status 0 without a key, and deletes them. locked_at stays set after a failure, and the row is retried.
 -- table: tb_outbox_event
--- asks: status.pending status.published where payload key header_columns
+-- asks: status.pending status.published where
 -- answer: status.published: (none)
 -- answer: where: (none)
 -- answer: key: (none)

@@ -1,7 +1,7 @@
 -- source: https://github.com/Lemao81/outbox-pattern
 -- publisher: Builds the body from the order, sends it without a key, and deletes the row. The orders table is simplified.
 -- table: outbox
--- asks: delivered payload key header_columns
+-- asks: delivered payload
 -- answer: payload: {sql: "(select json_build_object('n', o.total)::text from lemao_orders o where o.id = entity_id)"}
 -- answer: key: (none)
 -- sends: 9 10 11 12 13 14 15

@@ -1,7 +1,7 @@
 -- source: https://github.com/rafaelslopes1/outbox-pattern-example
 -- publisher: Builds the body from the columns, and sends rows with fewer than 5 failures without a key. amount is the row's number.
 -- table: outbox_events
--- asks: where on_delivery payload key header_columns
+-- asks: where payload key
 -- answer: on_delivery: (none)
 -- answer: where: "failureCount" < 5
 -- answer: payload: {sql: "json_build_object('orderId', \"orderId\", 'n', amount)"}

@@ -1,7 +1,7 @@
 -- source: https://github.com/Zehelein/pg-transactional-outbox
 -- publisher: Handles rows that are neither processed nor abandoned, in order within each segment.
 -- table: outbox
--- asks: payload key
+-- asks: key
 -- sends: 14 15
 -- marks: processed_at
 -- type: Placed

@@ -1,7 +1,7 @@
 -- source: https://github.com/nickolayArbuzov/pixverse
 -- publisher: Sends unprocessed rows with their routing key.
 -- table: outbox
--- asks: payload key header_columns
+-- asks: key
 -- sends: 13 14 15
 -- marks: processed=true
 -- type: Placed

@@ -2,7 +2,7 @@
 -- publisher: Sends active rows to their topic, keyed by order, and then clears active and sets updated_at.
 -- table: outbox_events
 -- file: on_delivery payload key
--- asks: status.column status.pending status.published on_delivery key header_columns
+-- asks: status.column status.pending status.published on_delivery key
 -- sends: 13 14 15
 -- marks: active=false
 -- key: 15

@@ -1,7 +1,6 @@
 -- source: https://github.com/kgrzybek/sample-dotnet-core-cqrs-api
 -- publisher: Dispatches rows without a processing date. The original runs on SQL Server.
 -- table: OutboxMessages
--- asks: payload key header_columns
 -- sends: 13 14 15
 -- marks: ProcessedDate
 -- type: Placed

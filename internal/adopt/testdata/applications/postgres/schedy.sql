@@ -1,7 +1,7 @@
 -- source: https://github.com/yyykkk32093/schedy
 -- publisher: Dispatches due PENDING rows by routing key. FAILED is final.
 -- table: outbox_events
--- asks: status.pending payload type key header_columns
+-- asks: status.pending type
 -- sends: 14 15
 -- marks: status=PUBLISHED
 -- type: Placed

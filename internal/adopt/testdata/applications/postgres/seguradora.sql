@@ -1,7 +1,7 @@
 -- source: https://github.com/Gabriiel-luccas/seguradora
 -- publisher: Sends PENDING rows whose flag_sent is false. A reply changes SENT to RECEIVED.
 -- table: outbox_events
--- asks: status.pending status.published where on_delivery payload key header_columns
+-- asks: status.pending status.published on_delivery key
 -- file: where min_age on_delivery key_format
 -- answer: status.published: SENT
 -- answer: key: quote_id

@@ -1,7 +1,7 @@
 -- source: https://github.com/k1networth/servicedesk-lite
 -- publisher: Claims pending rows that are due, keyed by aggregate. It wraps the payload in an envelope, which is not modeled here.
 -- table: outbox
--- asks: status.pending on_delivery payload key header_columns
+-- asks: status.pending on_delivery
 -- sends: 14 15
 -- marks: status=sent
 -- type: Placed

@@ -1,7 +1,7 @@
 -- source: https://github.com/KHolodilin/spring-transactional-outbox-kafka
 -- publisher: Sends every status below 100, keyed by customer. 2 is a retry, and 110 is sent.
 -- table: outbox_events
--- asks: status.pending where payload key header_columns
+-- asks: status.pending where key
 -- sends: 13 14 15
 -- marks: status=110
 -- type: Placed

@@ -1,7 +1,7 @@
 -- source: https://github.com/dakcope/task-manager
 -- publisher: Sends due NEW rows to the queue in routing_key, without a key, and clears last_error.
 -- table: outbox_events
--- asks: where on_delivery key header_columns
+-- asks: key
 -- answer: on_delivery: {last_error: "NULL"}
 -- sends: 14 15
 -- marks: status=SENT

@@ -1,7 +1,7 @@
 -- source: https://github.com/Singh-Devesh37/transactional-outbox
 -- publisher: Sends PENDING rows, and never polls RETRY rows.
 -- table: outbox_event
--- asks: status.pending where on_delivery payload key header_columns
+-- asks: status.pending on_delivery
 -- file: status.pending where min_age on_delivery
 -- answer: status.pending: PENDING
 -- answer: key: {sql: "aggregate_type || ':' || aggregate_id"}

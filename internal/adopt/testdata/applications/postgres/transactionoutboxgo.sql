@@ -1,7 +1,7 @@
 -- source: https://github.com/alonso-machado/TransactionOutboxGo
 -- publisher: Sends NEW and RETRYING rows that are due.
 -- table: order_outbox
--- asks: status.pending where on_delivery payload topic key header_columns
+-- asks: status.pending topic
 -- sends: 13 14 15
 -- marks: status=PUBLISHED
 -- type: Placed

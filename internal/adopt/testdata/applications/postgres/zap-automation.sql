@@ -3,7 +3,7 @@
 -- table: TaskRunOut
 -- to: kafka://localhost:9092/zap-task-events-2
 -- file: payload key
--- asks: delivered payload key header_columns
+-- asks: delivered payload key
 -- marks: nothing
 -- key: (none)
 -- answer: payload: {sql: "json_build_object('n', substr(\"taskRunId\", 5)::int)::text"}
