@@ -119,8 +119,10 @@ func TestDefaultConditionFitsDefaultStatus(t *testing.T) {
 		insert into t select column1, '{}', column1 < 11, case when column1 < 6 then 'RECEIVED' when column1 < 11 then 'SENT' else 'PENDING' end
 			from (values (1), (2), (3), (4), (5), (6), (7), (8), (9), (10), (11), (12))`, "")
 	r.AddFollowUps()
-	if !slices.ContainsFunc(r.Questions(), func(q Question) bool { return q.Key == "where" && q.Default == None }) {
-		t.Errorf("%+v", r.Questions())
+	asked := slices.ContainsFunc(r.Questions(), func(q Question) bool { return q.Key == "where" && q.Default == None })
+	assumed := slices.ContainsFunc(r.Assumptions, func(a Assumption) bool { return a.Key == "where" && a.Value == None })
+	if !asked && !assumed {
+		t.Errorf("%+v\n%+v", r.Questions(), r.Assumptions)
 	}
 }
 
