@@ -65,7 +65,7 @@ func TestAdoptionWithReadOnlyRole(t *testing.T) {
 				}
 			}
 			verify(mapping, 1, "the key differs", "key_format: int64", "the header recipient differs")
-			corrected := strings.NewReplacer("key_format: text", "key_format: int64", "header_columns: (none)", "header_columns: [recipient]").Replace(mapping)
+			corrected := strings.NewReplacer("    kafka:\n", "    kafka:\n      key_format: int64\n", "    table:\n", "    table:\n      header_columns: [recipient]\n").Replace(mapping)
 			verify(corrected, 0, "The compared rows and messages agree.", "The order of delivery was not compared.")
 		})
 	}

@@ -47,9 +47,6 @@ func (s *shop) adopt(table string, answers settings, args ...string) mapping {
 	given := settings{}
 	for _, q := range report.Questions {
 		key := "table." + q.Key
-		if q.Key == "key_format" {
-			key = "kafka." + q.Key
-		}
 		answer, known := answers[key]
 		if !known {
 			s.Fatalf("adopt asked for %s", key)

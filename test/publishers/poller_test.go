@@ -15,7 +15,7 @@ func TestJPAPoller(t *testing.T) {
 	stop := s.placeOrders()
 	s.awaitMore(60, sent)
 
-	m := s.adopt("outbox_message", settings{"table.key": "customer_id", "table.header_columns": "", "table.payload": "payload", "table.on_delivery": "", "kafka.key_format": "text"}, "--to", "kafka://"+testdb.Kafka(t)+"/"+s.prefix+".placed",
+	m := s.adopt("outbox_message", settings{"table.key": "customer_id", "table.header_columns": "", "table.payload": "payload", "table.on_delivery": ""}, "--to", "kafka://"+testdb.Kafka(t)+"/"+s.prefix+".placed",
 		"--query", "select * from outbox_message where status = 'READY' and channel = 'KAFKA' order by id limit 100")
 	m = m.corrected() // neither the table nor the query shows the second topic or the header
 	m.verify()
