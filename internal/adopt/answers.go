@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -25,6 +27,12 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 	switch {
 	case key == keyFormatKey:
 		return f.setKeyFormat(answer)
+	case key == partitionKey:
+		return f.setPartitionColumn(answer, table)
+	case key == destinationsKey && answer == None:
+		return nil
+	case key == destinationsKey:
+		return errors.New("add them in the configuration file; see docs/guides/routing.md")
 	case s.key == "":
 		return errors.New("the mapping has no such key")
 	case answer == "", answer == None && (slices.Contains(requiredKeys, key) || key == "topic" && f.needsTopic):
@@ -137,11 +145,21 @@ func (r *Report) checkReads(key string, answered *rowstore.Table) error {
 // answerValue is an answer parsed as YAML.
 type answerValue struct{ node ast.Node }
 
+// These limits on an answer precede the YAML parser, whose time and memory grow with the square of the depth.
+const maxAnswerBytes, maxAnswerTokens = 16 << 10, 1000
+
 func parseAnswer(key, answer string) (answerValue, error) {
-	if _, err := strconv.Unquote(answer); key == "where" && err != nil {
-		answer = strconv.Quote(answer)
+	if len(answer) > maxAnswerBytes {
+		return answerValue{}, fmt.Errorf("it has more than %d bytes; set this key in the configuration file", maxAnswerBytes)
 	}
-	file, err := parser.ParseBytes([]byte(answer), 0)
+	if _, err := strconv.Unquote(answer); key == "where" && err != nil {
+		answer = yamltext.Quote(answer)
+	}
+	tokens := lexer.Tokenize(answer)
+	if len(tokens) > maxAnswerTokens {
+		return answerValue{}, fmt.Errorf("it has more than %d values and delimiters; set this key in the configuration file", maxAnswerTokens)
+	}
+	file, err := parser.Parse(tokens, 0)
 	if err != nil || len(file.Docs) != 1 || file.Docs[0].Body == nil {
 		return answerValue{}, errors.New("write the value as in a configuration file")
 	}
@@ -151,7 +169,7 @@ func parseAnswer(key, answer string) (answerValue, error) {
 // text returns a scalar, an expression, or a header that has an expression.
 func (v answerValue) text() (string, error) {
 	if scalar, ok := v.node.(ast.ScalarNode); ok && scalar.GetToken().Value != "" {
-		return scalar.GetToken().Value, nil
+		return yamltext.Unescape(scalar.GetToken().Value), nil
 	}
 	switch fields, _ := v.assignments(); { // after an error, there are no fields
 	case fields["sql"] == "":

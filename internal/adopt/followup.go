@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -21,7 +20,7 @@ func (r *Report) AddFollowUps() {
 	f := followUps{report: r, tried: map[string]bool{}}
 	start := *r
 	r.questions, r.Assumptions, r.Columns = slices.Clone(r.questions), slices.Clone(r.Assumptions), slices.Clone(r.Columns)
-	f.explore(&start, nil, true)
+	f.explore(&start, nil, true, false)
 	r.Assumptions = slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return r.asks(a.Key) && !start.asks(a.Key) })
 	r.Lines = mappingLines(&r.Table, r.reasons, r.questions)
 }
@@ -33,8 +32,9 @@ type followUps struct {
 }
 
 // explore tries each choice once. It tries the choices for the marker in every combination.
-// marker holds the answers about the marker that led to state. usual means that all answers were defaults.
-func (f *followUps) explore(state *Report, marker []string, usual bool) {
+// marker holds the answers about the marker that led to state. usual means that all answers were defaults,
+// and unlikely that one of them replaced a default.
+func (f *followUps) explore(state *Report, marker []string, usual, unlikely bool) {
 	if len(state.questions) == 0 {
 		return
 	}
@@ -56,8 +56,9 @@ func (f *followUps) explore(state *Report, marker []string, usual bool) {
 			if !byDefault {
 				next.dropDefaultCondition()
 			}
-			f.collect(state, next, condition, slices.Contains(next.facts.None, "status.column") || slices.Contains(next.facts.None, "published_at"))
-			f.explore(next, nextMarker, byDefault)
+			unlikely := unlikely || q.Default != "" && answer != q.Default
+			f.collect(state, next, condition, unlikely || slices.Contains(next.facts.None, "status.column") || slices.Contains(next.facts.None, "published_at"))
+			f.explore(next, nextMarker, byDefault, unlikely)
 		}
 	}
 }
@@ -74,9 +75,6 @@ func (r *Report) dropDefaultCondition() {
 
 // trialAnswers returns the default, the choices, and None, which skips a question without choices.
 func trialAnswers(q Question) (answers []string) {
-	if q.routine {
-		return []string{q.Default}
-	}
 	if q.Default != "" {
 		answers = append(answers, q.Default)
 	}
@@ -103,20 +101,15 @@ func (r *Report) try(key, answer string) *Report {
 }
 
 // collect adds what is new in next. A question becomes an assumption if it follows from rejecting
-// the proposed marker, or if the file could not leave its key without a value.
+// a default or the proposed marker, or if the file could not leave its key without a value.
 func (f *followUps) collect(previous, next *Report, condition string, rejected bool) {
 	r := f.report
 	for _, q := range next.questions {
-		routine := slices.IndexFunc(r.questions, func(known Question) bool { return known.Key == q.Key && known.routine })
 		switch {
-		case routine >= 0 && !q.routine && !rejected && r.canDecline(q):
-			q.Default = cmp.Or(q.Default, r.questions[routine].Default)
-			r.questions[routine] = q.inferredWith(condition)
-			r.markAsked(next.Columns, q.Key)
 		case r.asks(q.Key), previous.asks(q.Key):
 		case rejected, !r.canDecline(q):
 			text := "with " + condition + ", also answer: " + q.Text
-			r.Assumptions = append(slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return a.Text == text }), Assumption{q.Key, text, None})
+			r.Assumptions = append(slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return a.Text == text }), Assumption{Key: q.Key, Text: text, Value: None, Choices: q.Choices})
 		default:
 			r.questions = append(r.questions, q.inferredWith(condition))
 			r.markAsked(next.Columns, q.Key)
@@ -124,7 +117,8 @@ func (f *followUps) collect(previous, next *Report, condition string, rejected b
 	}
 	for _, a := range next.Assumptions {
 		if !r.asks(a.Key) && !slices.ContainsFunc(r.Assumptions, func(known Assumption) bool { return known.Key == a.Key }) {
-			r.Assumptions = append(r.Assumptions, Assumption{a.Key, "with " + condition + ", " + a.Text, a.Value})
+			a.Text = "with " + condition + ", " + a.Text
+			r.Assumptions = append(r.Assumptions, a)
 		}
 	}
 }
@@ -137,7 +131,7 @@ func (q Question) inferredWith(condition string) Question {
 // canDecline reports whether the mapping stays valid if a question does not apply.
 func (r *Report) canDecline(q Question) bool {
 	switch q.Key {
-	case "event_id", "aggregate_type", "status.publishing": // the file does not accept None for them
+	case "aggregate_type", "status.publishing": // the file does not accept None for them
 		return false
 	case "status.failed":
 		return r.Table.Status != nil || r.asks("status.column")

@@ -32,7 +32,7 @@ func newInference(r *Report) *inference {
 		used[name] = true
 	}
 	return &inference{subject: e.subject, evidence: e, picker: newPicker(e, used), report: r,
-		draft: &draft{report: r, facts: &r.facts, reasons: r.facts.clone().Why, considered: map[string][]string{}}}
+		draft: &draft{report: r, facts: &r.facts, reasons: r.facts.clone().Why, considered: map[string][]string{}, routine: map[string]Question{}}}
 }
 
 // run infers the roles in an order that lets the most distinctive ones pick their columns first.
@@ -59,9 +59,9 @@ func (in *inference) run() {
 	in.inferRemainingPayload()
 	in.inferBinaryContent()
 	in.inferLargeObjects()
-	if column, why := in.chooseOrder(counted); column != "" && in.draft.open("order") {
-		t.Order = []string{column}
-		in.draft.explain("order", why)
+	// A query sorts a whole batch, so a number that is unique within each key takes precedence.
+	if column, why := in.chooseOrder(counted); column != "" && in.draft.open("order") && (len(t.Order) == 0 || in.evidence.uniquePerKey(column) != "") {
+		t.Order, in.draft.reasons["order"] = []string{column}, why
 	}
 	in.takeWritten("version", "optimistic lock; the relay increments it with each update", versionRole, func(c rowstore.Column) bool {
 		return isNumber(c) && !strings.HasPrefix(plain(c.Name), "event") && !strings.HasPrefix(plain(c.Name), "message")
@@ -200,7 +200,8 @@ func (in *inference) inferExcept(statusFails bool) {
 	for _, x := range findExclusions(in.picker, statusFails, in.report.marksClaims() || slices.ContainsFunc(in.mapping.AlsoPending, IsClaimedStatus)) {
 		// A publisher can leave a lock or a failure mark set, and still retry the row.
 		transient := x.claim || nameHas(x.Name, "fail") && in.evidence.needsConfirmation()
-		if transient && x.usable() && !in.draft.facts.Exact {
+		untested := slices.Contains(in.draft.facts.Partial, "except") // by the publisher's query
+		if (transient || untested) && x.usable() && !in.draft.facts.Exact {
 			in.draft.doubtful = append(in.draft.doubtful, x)
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 )
 
 const (
@@ -27,9 +28,9 @@ func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) 
 		section, err = config.DestinationSection(to, kafka.KeyFormat, kafka.Partitioner)
 		if section.Destination.Kafka != nil {
 			const block = "    kafka:\n"
-			var keyFormat strings.Builder
-			adopt.WriteLines(&keyFormat, "    ", r.KeyFormatLines())
-			section.Text = strings.Replace(section.Text, block, block+keyFormat.String(), 1)
+			var lines strings.Builder
+			adopt.WriteLines(&lines, "    ", r.KafkaLines())
+			section.Text = strings.Replace(section.Text, block, block+lines.String(), 1)
 			r.ResolveKafkaFindings()
 		}
 		if template := r.Target.TemplateFor(to); template != "" && section.Destination.To != nil && !strings.Contains(to, "{header.") {
@@ -64,8 +65,8 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 		fmt.Fprintln(w, "# No payload column was recognized. Set payload, uncomment the mapping and add it to a source.")
 		r.WriteMapping(w, "# ")
 	}
-	if lines := r.KeyFormatLines(); c.To == "" && len(lines) > 0 {
-		fmt.Fprintln(w, "# If the destination is Kafka, add this key to its kafka block:")
+	if lines := r.KafkaLines(); c.To == "" && len(lines) > 0 {
+		fmt.Fprintln(w, "# If the destination is Kafka, add this to its kafka block:")
 		adopt.WriteLines(w, "# ", lines)
 	}
 	for _, v := range section.Variables {
@@ -79,6 +80,15 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 	}
 	for _, x := range r.Assumptions {
 		fmt.Fprintf(w, "#   %s (%s)\n", adopt.Comment(x.Text), x.Key)
+		var others []string
+		for _, choice := range x.Choices {
+			if choice.Answer != x.Value {
+				others = append(others, choice.Answer)
+			}
+		}
+		if len(others) > 0 {
+			fmt.Fprintf(w, "#     or: %s\n", adopt.Comment(strings.Join(others, " | ")))
+		}
 	}
 }
 
@@ -86,7 +96,7 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 // DSN itself, unless that has a secret.
 func (c *adoptCmd) adoptedAddress(src config.Source, complete bool) string {
 	if src.SQLite != nil {
-		return fmt.Sprintf("path: %q", src.SQLite.Path)
+		return "path: " + yamltext.Quote(string(src.SQLite.Path))
 	}
 	if dsn, ok := config.PublicDSN(src); ok && complete {
 		return "dsn: " + dsn

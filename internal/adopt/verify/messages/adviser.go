@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sinkkit/kafkakey"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -95,7 +96,7 @@ func (a adviser) source(samples []sample, same func(a, b []byte) bool) (column, 
 func (a adviser) setting(samples []sample, same func(a, b []byte) bool) string {
 	switch column, sql := a.source(samples, same); {
 	case column != "":
-		return yamlText(column)
+		return yamltext.Value(column)
 	case sql != "":
 		return expression(sql)
 	}
@@ -118,7 +119,7 @@ func (a adviser) fixMissing() Fix {
 	if len(a.compared) == 0 {
 		return Fix{Key: a.routeKey, Advice: "no message was found for any row; check the target, the broker's address and table.payload"}
 	}
-	return Fix{Key: "table.where", Advice: "the publisher finished these rows, but their messages were not found; exclude them with table.where or match"}
+	return Fix{Key: "table.where", Advice: "the publisher finished these rows, but their messages were not found; exclude them with table.where"}
 }
 
 func (a adviser) fixTarget() Fix {
@@ -131,10 +132,10 @@ func (a adviser) fixTarget() Fix {
 		if !isConstant {
 			constant = string(samples[0].value)
 		}
-		return Fix{Key: "to", Value: yamlText(escapeBraces(constant))}
+		return Fix{Key: "to", Value: yamltext.Value(escapeBraces(constant))}
 	}
 	if template, ok := findTemplate(samples); ok {
-		return Fix{Key: "to", Value: yamlText(template)}
+		return Fix{Key: "to", Value: yamltext.Value(template)}
 	}
 	if value := a.setting(samples, sameBytes); value != "" {
 		return Fix{Key: "table.topic", Value: value, Advice: `also set to: "{header.topic}"`}
@@ -188,7 +189,8 @@ func (a adviser) fixPartition() Fix {
 	}
 	switch names := slices.Sorted(maps.Keys(fitting)); len(names) {
 	case 0:
-		return Fix{Key: a.keys.Partitioner, Advice: "no available partitioner chooses the publisher's partitions; let consumers catch up before you switch"}
+		return Fix{Key: a.keys.Partitioner, Advice: "no available partitioner chooses the publisher's partitions; if a column holds the partition, " +
+			"add it to table.header_columns and set kafka.partition_header; otherwise, let consumers catch up before you switch"}
 	case 1:
 		return Fix{Key: a.keys.Partitioner, Value: names[0]}
 	default:
@@ -232,7 +234,7 @@ func (a adviser) fixTombstones() Fix {
 	case slices.ContainsFunc(types, func(name string) bool { return other[name] || !plainScalar.MatchString(name) }):
 		return Fix{Key: a.keys.Tombstones}
 	}
-	return Fix{Key: a.keys.Tombstones, Value: yamlText("type:" + strings.Join(types, ","))}
+	return Fix{Key: a.keys.Tombstones, Value: yamltext.Value("type:" + strings.Join(types, ","))}
 }
 
 // headerKeys are the keys of the table block that supply Outrider's own headers.
@@ -271,9 +273,9 @@ func (a adviser) fixHeader(name string, rows []*expected) Fix {
 	case key != "":
 		return Fix{Key: "table." + key, Value: a.setting(samples, sameBytes)}
 	case column == name:
-		return Fix{Key: "table.header_columns", Value: yamlText(name)}
+		return Fix{Key: "table.header_columns", Value: yamltext.Value(name)}
 	case column != "":
-		return Fix{Key: "table.header_columns", Value: yamlText(name + "=" + column)}
+		return Fix{Key: "table.header_columns", Value: yamltext.Value(name + "=" + column)}
 	case sql != "":
 		return Fix{Key: "table.header_columns", Value: headerExpression(name, sql)}
 	}
