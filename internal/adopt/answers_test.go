@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -26,6 +27,7 @@ func FuzzAnswer(f *testing.F) {
 	}
 	table := &sample.Table{Columns: []rowstore.Column{{Name: "a"}, {Name: "b"}}}
 	f.Fuzz(func(t *testing.T, index uint8, answer string) {
+		testkit.LimitCost(t)
 		s := settings[int(index)%len(settings)]
 		first, second := (&Facts{}).clone(), (&Facts{}).clone()
 		if first.set(s.key, answer, table) != nil || s.format(&first.Table) == "" || len(answer) > maxAnswerTokens/4 {

@@ -35,11 +35,11 @@ func TestManualExamplesAreValid(t *testing.T) {
 				example = ""
 			}
 			example += b.Code
-			file := example
+			file := strings.ReplaceAll(example, "mysql: {dsn: {env: OUTRIDER_DSN}}", "mysql: {dsn: {env: MYSQL_DSN}}") // adopt uses one name for both
 			if !strings.Contains(file, "sources:") {
 				file += "sources: [{name: shop, postgres: {dsn: {env: OUTRIDER_DB}}}]\n"
 			}
-			if !strings.Contains(file, "destinations:") {
+			if !strings.Contains(file, "destinations:") && !strings.Contains(file, "workers:") {
 				file += "destinations: [{name: orders, log: {}, from: earliest}]\n"
 			}
 			c, err := Parse("outrider.yaml", []byte(file), lookup)

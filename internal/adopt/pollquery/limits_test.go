@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const pollStart = "select * from outbox where "
@@ -82,6 +83,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(sql)
 	}
 	f.Fuzz(func(t *testing.T, sql string) {
+		testkit.LimitCost(t)
 		Normalize(sql, table)
 		q, err := parse(sql, table)
 		if err != nil {
