@@ -5,6 +5,15 @@ import (
 	"testing"
 )
 
+func TestAdviceForAHandlersException(t *testing.T) {
+	t.Parallel()
+	var c Cause
+	c.Class, c.Error = "refused", "the endpoint returned 500 Internal Server Error"
+	if got := causeAdvice(c).Text; !strings.HasPrefix(got, "The handler has failed") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestAdviceForDeferredTask(t *testing.T) {
 	t.Parallel()
 	for message, want := range map[string]string{
