@@ -87,6 +87,8 @@ func (m *messageQuestions) askForTopic() {
 	columns, members, likely := m.topicSources()
 	if likely == "" {
 		likely = None
+		// The condition explains the columns that it tests.
+		columns = filter(columns, func(c rowstore.Column) bool { return !mentions(m.mapping.Where, c.Name) })
 	}
 	if len(columns)+len(members) > 0 {
 		m.choose(Question{Key: "topic", Text: `Does each row name its topic or queue? If so, also use to: "{header.topic}" in the destination.`, Default: likely},

@@ -27,7 +27,7 @@ var vocabulary = synonyms(
 	"sent done handled delivered processed published relayed forwarded completed complete exported dispatched transmitted finished finalized produced synced",
 	"send handle deliver process publish relay forward export dispatch sync", "sending publishing publication handling transmission",
 	"delivery", "processing", "completion finish", "pending unsent unpublished unprocessed undelivered",
-	"attempt attempts try tries", "attempted", "retry retries retried", "count cnt counter num number no times", "current total",
+	"attempt attempts try tries", "attempted tried", "retry retries retried", "count cnt counter num number no times", "current total",
 	"error errors err exception", "fail failed failure failures", "reason cause", "last latest", "next",
 	"available visible", "schedule scheduled due", "after from", "until expires expire expiry expiration deadline", "not", "before",
 	"delay delayed backoff", "run execute execution executions", "start started", "enqueue",
