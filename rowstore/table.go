@@ -97,7 +97,7 @@ type Table struct {
 	Except []string `yaml:"except" means:"none"`
 
 	// SQL condition that a row must meet to be pending, such as `saga_status = 'CREATED'`. Other
-	// rows are not sent or changed, and do not block their key.
+	// rows are not sent or marked, and do not block their key. Retention deletes those that are finished.
 	Where string `yaml:"where" means:"none"`
 
 	// Column with a deadline. A row that is still pending after that time is counted as expired,

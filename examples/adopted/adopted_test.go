@@ -254,6 +254,7 @@ func (e *example) publishOld(mark bool) (sent int) {
 func TestEvents(t *testing.T) {
 	e := open(t, "events", "shop-events", "postgres")
 	e.command("migrate", "up")
+	e.command("cleanup", "run", "--dry-run")
 	e.run()
 	const n = 300
 	for i := range n {

@@ -88,6 +88,7 @@ func TestWebsites(t *testing.T) {
 	e := &example{DB: db, t: t}
 	e.configure("websites")
 	e.command("migrate", "up")
+	e.command("cleanup", "run", "--dry-run")
 	e.run()
 	e.exec(`insert into ` + table + ` (id, website_id, status, attempt_count, created_at, version)
 		values (uuid_to_bin(uuid()), uuid_to_bin('0198c0de-0000-7000-8000-000000000007'), 'PENDING', 0, now(6), 0)`)

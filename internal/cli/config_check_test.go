@@ -33,6 +33,15 @@ func TestCommandsRefuseTheSameConfiguration(t *testing.T) {
 	}
 }
 
+func TestValidateSaysThatRetentionIgnoresWhere(t *testing.T) {
+	t.Parallel()
+	file, _ := writeCheckedConfig(t, `table: {name: outbox, payload: body, published_at: sent_at, where: "channel = 'KAFKA'"}, retention: {published: 7d}`, "- {name: orders, log: {}}")
+	const want = "deleted after 7 days, without an archive; this includes the finished rows that table.where excludes"
+	if _, stdout, stderr := runWithInput(t, "", "config", "validate", "-c", file); !strings.Contains(stdout, want) {
+		t.Errorf("got %s%s\nwant %s", stdout, stderr, want)
+	}
+}
+
 func TestCommandsWarnAboutShortRetention(t *testing.T) {
 	t.Parallel()
 	file, _ := writeCheckedConfig(t, "retention: {published: 6m, discarded: 30d}", "- {name: orders, log: {}}")

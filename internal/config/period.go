@@ -43,6 +43,9 @@ func (s *Source) Periods() (periods []Period) {
 	if r.Archive != nil {
 		deleted = " are archived and deleted after %s"
 	}
+	if s.Table != nil && s.Table.Where != "" {
+		deleted += "; this includes the finished rows that table.where excludes"
+	}
 	add("published", r.Published, "published events"+deleted)
 	add("discarded", r.Discarded, "discarded events"+deleted)
 	add("payloads", r.Payloads, "payloads of finished events are erased after %s")

@@ -42,7 +42,7 @@ func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
 			library, _ := tokenize(guess.Table.Where, q.table.Dialect) // the mapping's check reports invalid SQL
 			tr.where = append(library.conjuncts(), tr.where...)
 		}
-		tr.facts.Table.Where, tr.facts.Why["where"] = joinConditions(tr.where), "from the query; other rows are not sent or changed"
+		tr.facts.Table.Where, tr.facts.Why["where"] = joinConditions(tr.where), "from the query; other rows are not sent, but retention deletes those that are finished"
 	}
 	tr.translateClaim()
 	tr.translateOrder()
