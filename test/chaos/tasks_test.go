@@ -155,9 +155,12 @@ func crashWorkers(t *testing.T, dialect outrider.Dialect, dsn string, p plan) {
 		return n
 	}
 	const ticks = `select count(*) from outbox_tasks where task_type = 'Tick'`
+	const interrupted = `select count(*) from outbox_tasks where attempts > 1`
 
+	// A kill can find its worker idle or still starting, so the rounds continue until one has interrupted a task.
 	kills := [2]func(){startWorker(t, dsn), startWorker(t, dsn)}
-	for round := range p.kills {
+	round := 0
+	for ; round < p.kills || round < 10*p.kills && number(interrupted) == 0; round++ {
 		await(t, patience, "an occurrence", func() bool { return number(ticks) > round })
 		batch := make([]outrider.Task, p.events)
 		for i := range batch {
@@ -175,7 +178,7 @@ func crashWorkers(t *testing.T, dialect outrider.Dialect, dsn string, p plan) {
 	kills[1]()
 
 	for query, want := range map[string]int{
-		`select count(*) from outbox_tasks where task_type = 'Sync' and status = 'DONE'`:                                    p.kills * p.events,
+		`select count(*) from outbox_tasks where task_type = 'Sync' and status = 'DONE'`:                                    round * p.events,
 		`select count(*) from outbox_tasks t where status = 'DONE' and id not in (select task from effects)`:                0,
 		`select count(*) - count(distinct task) from effects`:                                                               0,
 		`select max(running) from effects where group_key <> ''`:                                                            groupLimit,
@@ -187,5 +190,5 @@ func crashWorkers(t *testing.T, dialect outrider.Dialect, dsn string, p plan) {
 			t.Errorf("got %d, want %d: %s", got, want, query)
 		}
 	}
-	t.Logf("%d kills interrupted %d tasks; %d occurrences", p.kills, number(`select count(*) from outbox_tasks where attempts > 1`), number(ticks))
+	t.Logf("%d kills interrupted %d tasks; %d occurrences", round, number(interrupted), number(ticks))
 }
