@@ -202,17 +202,19 @@ func TestSeparateChangesDoNotFailARow(t *testing.T) {
 	table := db.createPrices(t, "prices")
 	table.PublishedAt = "sent_at"
 	db.exec(t, `insert into prices (item, payload) values ('a', '0')`)
+	// Without a later finished row, the second round looks like a restart of the IDs, which deletes the counts.
+	db.exec(t, `insert into prices (item, payload, sent_at) values ('b', '0', now())`)
 	var calls atomic.Int64
 	sk := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result {
 		if calls.Add(1)%4 != 0 {
-			db.exec(t, `update prices set payload = payload || '1'`)
+			db.exec(t, `update prices set payload = payload || '1' where item = 'a'`)
 		}
 		return memsink.Deliver
 	}})
 	for range 2 {
-		db.exec(t, `update prices set sent_at = null`)
+		db.exec(t, `update prices set sent_at = null where item = 'a'`)
 		stop := relays(t, db.open(t, table), sk)
-		db.until(t, "it is published", `select sent_at is not null from prices`)
+		db.until(t, "it is published", `select sent_at is not null from prices where item = 'a'`)
 		stop()
 	}
 	if sk.Len() != 8 {
