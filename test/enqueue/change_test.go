@@ -179,7 +179,8 @@ func documentedChanges(t *testing.T, db taskTable) map[string]func() (bool, erro
 	run := func(query string, args ...any) (bool, error) {
 		if db.Dialect() == outrider.MySQL {
 			var id int64
-			if err := db.app.QueryRow(block("unique-task")[0], "T", "k").Scan(&id); err != nil {
+			lookup := doctest.Statements(doctest.SQL(t, "docs/guides/plain-sql.md", "unique-task"))[0]
+			if err := db.app.QueryRow(lookup, "T", "k").Scan(&id); err != nil {
 				return false, err
 			}
 			args = append(args, id)
