@@ -2,6 +2,7 @@ package ops_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -207,7 +208,9 @@ func TestCleanupKeepsAnEventUntilItsRedriveHasTheOutcome(t *testing.T) {
 			}
 		}})
 		f.check(err)
-		_, _ = runner.RunOperation(ctx, op.ID)
+		if _, err := runner.RunOperation(ctx, op.ID); !errors.Is(err, context.Canceled) {
+			f.Fatalf("the run ended with %v, want it to be canceled", err)
+		}
 		equal(f, "released", f.count("outbox_operation_items where state = 'released'"), 1)
 
 		cleaner := f.cleaner(f.store, ops.Config{})

@@ -38,6 +38,11 @@ func Key(text string) string {
 	return strconv.Quote(text)
 }
 
+// LiteralTarget keeps the braces in a target's name from being read as fields of a template.
+func LiteralTarget(name string) string {
+	return strings.NewReplacer("{", "{{", "}", "}}").Replace(name)
+}
+
 // Escape protects ${ from expansion.
 func Escape(text string) string { return strings.ReplaceAll(text, "${", "$${") }
 

@@ -132,7 +132,7 @@ func (a adviser) fixTarget() Fix {
 		if !isConstant {
 			constant = string(samples[0].value)
 		}
-		return Fix{Key: "to", Value: yamltext.Value(escapeBraces(constant))}
+		return Fix{Key: "to", Value: yamltext.Value(yamltext.LiteralTarget(constant))}
 	}
 	if template, ok := findTemplate(samples); ok {
 		return Fix{Key: "to", Value: yamltext.Value(template)}
@@ -142,8 +142,6 @@ func (a adviser) fixTarget() Fix {
 	}
 	return Fix{Key: "routes", Advice: "the publisher uses several targets"}
 }
-
-func escapeBraces(text string) string { return strings.NewReplacer("{", "{{", "}", "}}").Replace(text) }
 
 // findTemplate returns a template with one field that yields every sample's target.
 func findTemplate(samples []sample) (string, bool) {
@@ -157,7 +155,7 @@ func findTemplate(samples []sample) (string, bool) {
 			placeholder := "{" + field + filter + "}"
 			value := expand(placeholder, first)
 			before, after, found := strings.Cut(string(samples[0].value), value)
-			template := escapeBraces(before) + placeholder + escapeBraces(after)
+			template := yamltext.LiteralTarget(before) + placeholder + yamltext.LiteralTarget(after)
 			if value != "" && found && !slices.ContainsFunc(samples, func(s sample) bool { return expand(template, &s.row.Record) != string(s.value) }) {
 				return template, true
 			}

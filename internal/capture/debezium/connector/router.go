@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 )
 
 // router converts the options of the event router, which all have a prefix.
@@ -177,17 +178,12 @@ func (r router) topic() {
 	if wholeValue.MatchString(pattern) {
 		parts := placeholder.Split(replacement, -1)
 		for i, part := range parts {
-			parts[i] = literalTarget(part)
+			parts[i] = yamltext.LiteralTarget(part)
 		}
 		r.To = strings.Join(parts, value)
 	} else {
 		r.To, r.Format.TopicRegex, r.Format.TopicReplacement = value, pattern, replacement
 	}
-}
-
-// literalTarget keeps braces in a target's name from being read as fields of a template.
-func literalTarget(name string) string {
-	return strings.NewReplacer("{", "{{", "}", "}}").Replace(name)
 }
 
 var (

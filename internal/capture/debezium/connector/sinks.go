@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -190,13 +191,13 @@ func (s serverSink) rabbitMQ() {
 	}
 	s.add("rabbitmq:", "  urls: ["+quote(address)+"]")
 	s.login("connection.username", "connection.password")
-	key, origin := literalTarget(s.deferred(s.prefix+"routingKey", "")), s.choice(s.prefix+"routingKey.source", "static", "topic", "key")
+	key, origin := yamltext.LiteralTarget(s.deferred(s.prefix+"routingKey", "")), s.choice(s.prefix+"routingKey.source", "static", "topic", "key")
 	if origin == "topic" || s.flag(s.prefix+"routingKeyFromTopicName", false) {
 		key = s.To
 	} else if origin == "key" {
 		key = "{key}"
 	}
-	s.To = cmp.Or(literalTarget(s.deferred(s.prefix+"exchange", "")), s.To) + "/" + key
+	s.To = cmp.Or(yamltext.LiteralTarget(s.deferred(s.prefix+"exchange", "")), s.To) + "/" + key
 	if option := s.prefix + "autoCreateRoutingKey"; s.isSet(option, "false") {
 		s.differs(option, "Outrider does not create queues")
 	}

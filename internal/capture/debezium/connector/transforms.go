@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -140,7 +141,7 @@ func (ch *chain) rename(patternOption, replacementOption string) {
 	switch {
 	case !ok:
 	case ch.topics.exact && !(ch.routed && isDeferred(ch.topics.prefix)):
-		constant, err := route.ParseTemplate(literalTarget(ch.topics.prefix))
+		constant, err := route.ParseTemplate(yamltext.LiteralTarget(ch.topics.prefix))
 		if err == nil {
 			constant, err = constant.Rewritten(pattern, replacement)
 		}
@@ -148,7 +149,7 @@ func (ch *chain) rename(patternOption, replacementOption string) {
 			ch.refuse(patternOption, "%v", err)
 		}
 		if ch.topics.prefix, _ = constant.Constant(); ch.routed {
-			ch.To = literalTarget(ch.topics.prefix)
+			ch.To = yamltext.LiteralTarget(ch.topics.prefix)
 		}
 	case ch.Format.TopicRegex != "":
 		ch.refuse(patternOption, "Outrider applies only one regular expression to the topic; combine this one with the earlier one")
