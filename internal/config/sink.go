@@ -122,6 +122,7 @@ func (d Destination) DeadLetters() Destination {
 		d.Kafka = new(*d.Kafka)
 		d.Kafka.Debezium, d.Kafka.Tombstones = nil, nil
 		d.Kafka.KeyFormat = kafkakey.Text // the event may have failed because its key cannot be converted
+		d.Kafka.PartitionHeader = ""      // or because of its partition, which the other topic need not have
 	}
 	return d
 }
