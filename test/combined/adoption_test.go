@@ -87,6 +87,7 @@ func (d *deployment) startPublisher(topic string) {
 	received := consumeKafka(t, topic, broker)
 	producer, err := kgo.NewClient(broker, kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))
 	check(t, err)
+	check(t, d.db.insertShopRow(t.Context(), 1))
 	var publisher sync.WaitGroup
 	t.Cleanup(func() { publisher.Wait(); producer.Close() })
 	publisher.Go(func() {
@@ -105,15 +106,25 @@ func (d *deployment) startPublisher(topic string) {
 	})
 }
 
-// publish inserts a row, leaves it pending for a moment, sends it and marks it.
-// The body is unique on the shared broker, because verification also searches other topics.
+// publish leaves row n pending for a moment and sends it. It inserts the next row before it marks this one,
+// so that adopt always finds a pending row on which to compare the query with the mapping.
 func (db *database) publish(ctx context.Context, producer *kgo.Client, n uint64) error {
-	connection, payload := db.connections[superuser], fmt.Sprintf(`{"shop": %q, "order": %d, "email": %q}`, db.name(), n, email)
 	now := map[string]string{"postgres": "now()", "mysql": "utc_timestamp(6)"}[db.Dialect]
-	_, inserted := connection.ExecContext(ctx, fmt.Sprintf("insert into shop_outbox (aggregate_id, payload, channel, recipient) values (%d, '%s', 'web', '%s')", n, payload, email))
 	ctxtime.Sleep(ctx, 150*time.Millisecond)
-	sent := producer.ProduceSync(ctx, &kgo.Record{Key: binary.BigEndian.AppendUint64(nil, n), Value: []byte(payload),
+	sent := producer.ProduceSync(ctx, &kgo.Record{Key: binary.BigEndian.AppendUint64(nil, n), Value: []byte(db.shopPayload(n)),
 		Headers: []kgo.RecordHeader{{Key: "recipient", Value: []byte(email)}}}).FirstErr()
-	_, marked := connection.ExecContext(ctx, "update shop_outbox set status = 'PUBLISHED', published_at = "+now+" where status = 'PENDING'")
-	return cmp.Or(inserted, sent, marked)
+	inserted := db.insertShopRow(ctx, n+1)
+	_, marked := db.connections[superuser].ExecContext(ctx, fmt.Sprintf("update shop_outbox set status = 'PUBLISHED', published_at = %s where aggregate_id = %d", now, n))
+	return cmp.Or(sent, inserted, marked)
+}
+
+func (db *database) insertShopRow(ctx context.Context, n uint64) error {
+	_, err := db.connections[superuser].ExecContext(ctx,
+		fmt.Sprintf("insert into shop_outbox (aggregate_id, payload, channel, recipient) values (%d, '%s', 'web', '%s')", n, db.shopPayload(n), email))
+	return err
+}
+
+// shopPayload is unique on the shared broker, because verification also searches other topics.
+func (db *database) shopPayload(n uint64) string {
+	return fmt.Sprintf(`{"shop": %q, "order": %d, "email": %q}`, db.name(), n, email)
 }
