@@ -128,6 +128,24 @@ func (c *copiedTable) awaitIDs(destination string, n int) (messages []logged) {
 	return messages
 }
 
+// awaitPublished waits until the relay has recorded n deliveries, which is later than their arrival.
+func (c *copiedTable) awaitPublished(destination string, n int) {
+	c.t.Helper()
+	await(c.t, func() error {
+		listed := decode[eventList](c.t, c.run(superuser, "list", "--destination", destination, "-o", "json")).Entries
+		published := 0
+		for _, a := range listed {
+			if a.State == "PUBLISHED" {
+				published++
+			}
+		}
+		if published != n {
+			return fmt.Errorf("want %d PUBLISHED events for %s, got %+v", n, destination, listed)
+		}
+		return nil
+	})
+}
+
 func countIDs(messages []logged) map[string]int {
 	counts := map[string]int{}
 	for _, m := range messages {

@@ -59,6 +59,8 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 				}
 			}
 			c.awaitFailedCopies(1)
+			c.awaitPublished("orders", 13)
+			c.awaitPublished("billing", 7)
 
 			words := func(command string) []string { return strings.Fields(strings.ReplaceAll(command, "'", "")) }
 			next := func(output string) string {

@@ -147,6 +147,8 @@ func TestOperatingASecondDestination(t *testing.T) {
 			kill := c.start(grants.Relay)
 			id := c.awaitIDs("second", 1)[0].ID
 			c.awaitIDs("first", 1)
+			c.awaitPublished("first", 1)
+			c.awaitPublished("second", 1)
 
 			wantText(t, c.run(grants.Viewer, "status"), "source shop\n", "first", "source shop.copies", "second")
 			wantText(t, c.run(grants.Viewer, "list", "--destination", "second", "--state", "published"), "second")
@@ -173,6 +175,7 @@ func TestOperatingASecondDestination(t *testing.T) {
 			wantText(t, c.run(grants.Viewer, "list", "--destination", "second", "--state", "pending"), "PENDING")
 			c.run(grants.Operator, "resume", "second")
 			c.awaitIDs("second", 2)
+			c.awaitPublished("second", 2)
 
 			preview := decode[struct{ Token string }](t, c.run(grants.Operator, "replay", "--destination", "second", "--all", "--dry-run", "-o", "json"))
 			c.run(grants.Operator, "replay", "--source", "shop.copies", "--token", preview.Token, "--reason", "test")
