@@ -134,7 +134,7 @@ func (a *awsRelay) waitThroughFaults() {
 }
 
 func (a *awsRelay) pauseAndReload() {
-	a.run(superuser, "pause", "orders", "--reason", "moving")
+	awaitPause(a.t, func() string { return a.run(superuser, "pause", "orders", "--reason", "moving") })
 	a.add("later")
 	a.route("moved.fifo")
 	await(a.t, func() error {

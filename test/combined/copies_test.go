@@ -166,10 +166,13 @@ func TestOperatingASecondDestination(t *testing.T) {
 				}
 			}
 
-			remote := c.command("pause", "second", "--server", fmt.Sprintf("http://127.0.0.1:%d", port))
-			remote.Env = append(remote.Env, "OUTRIDER_TOKEN="+token)
-			out, _ := remote.CombinedOutput() // the output shows an error
-			wantText(t, string(out), "destination second", "paused")
+			out := awaitPause(t, func() string {
+				remote := c.command("pause", "second", "--server", fmt.Sprintf("http://127.0.0.1:%d", port))
+				remote.Env = append(remote.Env, "OUTRIDER_TOKEN="+token)
+				out, _ := remote.CombinedOutput() // the output shows an error
+				return string(out)
+			})
+			wantText(t, out, "destination second", "paused")
 			c.db.exec(grants.App, insertOrder, "two", "a")
 			c.awaitIDs("first", 2)
 			wantText(t, c.run(grants.Viewer, "list", "--destination", "second", "--state", "pending"), "PENDING")

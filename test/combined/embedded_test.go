@@ -54,7 +54,7 @@ func TestEmbedded(t *testing.T) {
 			e.add("first")
 			e.awaitEffects(1)
 
-			e.operate("pause", "orders", "--reason", "maintenance")
+			awaitPause(t, func() string { return e.operate("pause", "orders", "--reason", "maintenance") })
 			e.add("second")
 			e.add("rejected")
 			e.awaitListed("pending", 2)

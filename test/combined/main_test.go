@@ -2,7 +2,9 @@ package combined
 
 import (
 	"context"
+	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -78,4 +80,17 @@ func await(t *testing.T, attempt func() error) {
 			t.Fatalf("after %v: %v", patience, err)
 		}
 	}
+}
+
+// awaitPause repeats a pause command until the running process confirms it, and returns the last output.
+// The command waits only five seconds for that, and then succeeds with a warning.
+func awaitPause(t *testing.T, pause func() string) (output string) {
+	t.Helper()
+	await(t, func() error {
+		if output = pause(); !strings.Contains(output, "\nconfirmed by ") || strings.Contains(output, "warning: relay ") {
+			return errors.New(output)
+		}
+		return nil
+	})
+	return output
 }

@@ -143,7 +143,7 @@ func (s *pubSubScenario) redriveInOrder() {
 		}
 		return nil
 	})
-	s.run(grants.Operator, "pause", "pubsub", "--reason", "one request")
+	awaitPause(s.t, func() string { return s.run(grants.Operator, "pause", "pubsub", "--reason", "one request") })
 	for _, ref := range []string{"item-1", "item-2", "item-3"} {
 		s.db.enqueue(event{ref: ref, key: "cart", eventType: placed})
 	}
@@ -165,7 +165,7 @@ func (s *pubSubScenario) redriveInOrder() {
 
 // pauseAndReload moves the destination to another server while an event waits.
 func (s *pubSubScenario) pauseAndReload() {
-	s.remote(access.Operator, "pause", "pubsub", "--reason", "move").want(s.t, 0)
+	awaitPause(s.t, func() string { return s.remote(access.Operator, "pause", "pubsub", "--reason", "move").want(s.t, 0) })
 	s.db.enqueue(event{ref: "moved-1", key: "moved-1", eventType: shipped})
 	previous := s.server
 	s.server = s.startPubSub()

@@ -191,7 +191,9 @@ func (s *scenario) correctFilter() {
 
 // pauseRunningRelay checks that nothing is sent once pause has reported success.
 func (s *scenario) pauseRunningRelay() {
-	s.remote(access.Operator, "pause", "orders", "--reason", "maintenance").want(s.t, 0)
+	awaitPause(s.t, func() string {
+		return s.remote(access.Operator, "pause", "orders", "--reason", "maintenance").want(s.t, 0)
+	})
 	s.enqueue(newEvent("plain-2"), "PENDING")
 	s.expect(s.want)
 	s.wantReceipts("plain-2", 0)
