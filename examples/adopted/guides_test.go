@@ -34,6 +34,7 @@ func (e *example) configure(folder string, replacements ...string) {
 	text := doctest.Read(e.t, "examples/adopted/"+folder+"/outrider.yaml").Text
 	text = regexp.MustCompile(`(?m)^ +blackouts:\n.*\n`).ReplaceAllString(text, "")
 	text = strings.NewReplacer(append(replacements, ":9477", ":0", ":9478", ":0")...).Replace(text)
+	text += "relay: {settle_timeout: 1m}\n" // the tests require a clean shutdown
 	e.config = filepath.Join(e.t.TempDir(), "outrider.yaml")
 	if err := os.WriteFile(e.config, []byte(text), 0o600); err != nil {
 		e.t.Fatal(err)

@@ -70,7 +70,7 @@ func drawSettings(r *rand.Rand, dir string) *settings {
 func (s *settings) healed() string { return filepath.Join(s.Dir, "healed") }
 
 func (s *settings) run(ctx context.Context, name string, st store.Store, ttl, grace time.Duration, log *slog.Logger) error {
-	c := relay.Config{Name: name, Store: st, Logger: log, LeaseTTL: ttl, Grace: grace, MaxStarts: aimed,
+	c := relay.Config{Name: name, Store: st, Logger: log, LeaseTTL: ttl, Grace: grace, MaxStarts: aimed, SettleTimeout: patience / 2,
 		MaxRecords: s.MaxRecords, MaxBytes: s.MaxBytes, KeyShare: s.KeyShare, InFlightClaims: s.InFlightClaims,
 		MaxExceptions: s.MaxExceptions, MaintainEvery: 300 * time.Millisecond, SweepEvery: time.Second}
 	for _, d := range s.Destinations {

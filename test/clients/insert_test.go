@@ -156,7 +156,7 @@ func consumeEvents(t *testing.T, db database) (next func(*testing.T) string) {
 	}
 	t.Cleanup(func() { _ = s.Close() })
 	sink := memsink.New(memsink.Config{})
-	r, err := relay.New(relay.Config{Store: s, Gate: relay.NewGate(), Logger: slog.New(slog.DiscardHandler), LeaseTTL: time.Minute,
+	r, err := relay.New(relay.Config{Store: s, Gate: relay.NewGate(), Logger: slog.New(slog.DiscardHandler), LeaseTTL: time.Minute, SettleTimeout: time.Minute,
 		Destinations: []relay.Destination{{Name: "main", Sink: sink, FromEarliest: true}}})
 	if err != nil {
 		t.Fatal(err)

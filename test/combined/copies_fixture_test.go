@@ -56,7 +56,7 @@ func (c *copiedTable) copyDatabase() string {
 // configure writes a file for each role. A destination is a name, optionally followed by a comma and further keys.
 func (c *copiedTable) configure(destinations ...string) {
 	for _, role := range append(roles, superuser) {
-		text := fmt.Sprintf("listen: \"off\"\nrelay: {grace: 2s}\n%s\nsources:\n  - name: shop\n    %s: {dsn: %q%s}\n    table: {name: shop_outbox, %s}\n    %s\ndestinations:\n",
+		text := fmt.Sprintf("listen: \"off\"\nrelay: {grace: 2s, settle_timeout: 1m}\n%s\nsources:\n  - name: shop\n    %s: {dsn: %q%s}\n    table: {name: shop_outbox, %s}\n    %s\ndestinations:\n",
 			c.top, c.db.Dialect, c.db.dsn(role), c.schema, c.mapping, c.source)
 		for _, d := range destinations {
 			name, _, _ := strings.Cut(d, ",")

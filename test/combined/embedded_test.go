@@ -121,7 +121,7 @@ func (e *embedded) configuration() []byte {
 	if e.runsTasks() {
 		period = "tasks: {done: 1s}"
 	}
-	return fmt.Appendf(nil, "metrics: {sample_every: 1s}\nsources: [{name: shop, %s, retention: {%s, every: 1s, max_latency: unlimited}}]", database, period)
+	return fmt.Appendf(nil, "relay: {settle_timeout: 1m}\nmetrics: {sample_every: 1s}\nsources: [{name: shop, %s, retention: {%s, every: 1s, max_latency: unlimited}}]", database, period)
 }
 
 // runService runs a service until the test ends. Its log must not show a missing privilege.

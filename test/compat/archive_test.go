@@ -18,7 +18,7 @@ func archiving(archive string) string {
 	if archive != "" {
 		archive = "retention: {published: 1s, busy_percent: 100, max_latency: unlimited, archive: {" + archive + "}}"
 	}
-	return "\nsources:\n  - name: native\n    DATABASE\n    " + archive + "\ndestinations: [{name: native, WEBHOOK}]\n"
+	return "\nrelay: {settle_timeout: 1m}\nsources:\n  - name: native\n    DATABASE\n    " + archive + "\ndestinations: [{name: native, WEBHOOK}]\n"
 }
 
 // Both before and after a migration, the current build reads the release's archives,

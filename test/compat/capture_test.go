@@ -12,6 +12,7 @@ import (
 )
 
 const capturing = `
+relay: {settle_timeout: 1m}
 sources:
   - name: native
     DATABASE

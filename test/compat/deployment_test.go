@@ -38,7 +38,7 @@ type deployment struct {
 
 // bothTables is the default configuration. See configure for its placeholders.
 const bothTables = `
-relay: {grace: 5s}
+relay: {grace: 5s, settle_timeout: 1m}
 sources:
   - name: native
     DATABASE

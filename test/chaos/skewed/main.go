@@ -62,7 +62,7 @@ func run() error {
 	}
 	defer st.Close() //nolint:errcheck // the process ends
 	r, err := relay.New(relay.Config{
-		Name: spec.Name, Store: st, Logger: log, LeaseTTL: spec.TTL, Grace: spec.Grace,
+		Name: spec.Name, Store: st, Logger: log, LeaseTTL: spec.TTL, Grace: spec.Grace, SettleTimeout: time.Minute,
 		MaxRecords: 20, MaxRecordsInFlight: spec.MaxRecordsInFlight,
 		Destinations: []relay.Destination{{
 			Name: "broker", Sink: &wire{spec: spec}, FromEarliest: true,
