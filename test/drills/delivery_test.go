@@ -3,6 +3,7 @@ package drills
 import "slices"
 
 func relayDown(d *drill) {
+	d.grace = "1s" // the drill waits for a takeover
 	d.enqueue(placed, "a")
 	d.startDelivery()
 	d.wantDelivered("1")
@@ -51,6 +52,7 @@ func relayBehind(d *drill) {
 
 // duplicates has the receiver get one copy because of a crash, and another from a replay.
 func duplicates(d *drill) {
+	d.grace = "1s" // the drill waits for a takeover
 	d.receiver.respond(noResponse, "1")
 	d.enqueue(placed, "a")
 	d.startDelivery()

@@ -45,13 +45,14 @@ type drill struct {
 
 	// writeConfig applies changes to these settings.
 	dsn, listen, metricsEvery, sampleEvery, destination, retry, retention string
-	name, from, worker                                                    string
+	name, from, worker, grace                                             string
 }
 
 func newDrill(t *testing.T, table string, procedure []string) *drill {
 	t.Helper()
 	d := &drill{terminal: newTerminal(t, procedure), receiver: newReceiver(t), listen: "off", metricsEvery: "15s",
 		sampleEvery: "1s", name: "orders", from: "from: earliest, ", retry: "immediate: 0, max_attempts: 1"}
+	d.grace = "10s" // also limits a renewal, whose timeout would become part of the diagnosis
 	d.dialect, d.kind, _ = strings.Cut(table, "-")
 	if d.httpWorker = d.kind == "workers"; d.httpWorker {
 		d.kind = "tasks"
@@ -127,13 +128,13 @@ func (d *drill) writeConfig() {
 	d.writeFile("outrider.yaml", fmt.Sprintf(`
 listen: %s
 metrics: {database_every: %s, sample_every: %s}
-relay: {due_poll: 100ms, soft_timeout: 1s}
+relay: {due_poll: 100ms, soft_timeout: 1s, grace: %s}
 %s
 sources:
 - name: shop
   operations: {lease_ttl: 2s}
   %s
-`, d.listen, d.metricsEvery, d.sampleEvery, delivery, source))
+`, d.listen, d.metricsEvery, d.sampleEvery, d.grace, delivery, source))
 }
 
 // startDelivery starts a relay or, for tasks, a worker.
