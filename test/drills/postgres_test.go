@@ -72,8 +72,9 @@ func oldTransaction(d *drill) {
 	fix := d.doctor().prints("WARNING old-transaction", "'report'").find(`select pg_terminate_backend\(\d+\)`)
 	d.exec("%s", fix)
 	d.until("the session ends", func() bool {
-		_, err := tx.Exec("select 1")
-		return err != nil
+		var sessions int
+		d.check(d.db.QueryRow("select count(*) from pg_stat_activity where datname = current_database() and application_name = 'report'").Scan(&sessions))
+		return sessions == 0
 	})
 	d.doctor().omits("old-transaction")
 	d.enqueue(placed, "a")
