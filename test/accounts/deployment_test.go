@@ -206,8 +206,29 @@ func (d *deployment) startRelay() {
 			return fmt.Errorf("the relay has not started:\n%v", log)
 		}
 		d.console = url[1]
-		return nil
+		return d.checkLeases()
 	})
+}
+
+// checkLeases returns an error until the relay holds a lease for each destination. It logs its start before that.
+func (d *deployment) checkLeases() error {
+	if d.Kind == tasks {
+		return nil
+	}
+	document, held := d.get("/api/v1/status"), map[string]bool{}
+	for _, source := range decode[statusReport](d.t, document).Sources {
+		for _, reported := range source.Destinations {
+			for _, lease := range reported.Leases {
+				held[reported.Name] = held[reported.Name] || lease.Held
+			}
+		}
+	}
+	for _, configured := range d.Destinations {
+		if !held[configured.Name] {
+			return fmt.Errorf("the relay has no lease for %s:\n%s", configured.Name, document)
+		}
+	}
+	return nil
 }
 
 // result is the outcome of a command.

@@ -65,6 +65,7 @@ type statusReport struct {
 		Destinations []struct {
 			Name                     string
 			Pending, Waiting, Failed count
+			Leases                   []struct{ Held bool }
 		}
 		Reasons []reason
 	}
