@@ -127,7 +127,9 @@ func startRelay(t *testing.T, dsn, name string, to *receiver) (stop func()) {
 	logger := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	s, err := mystore.OpenStream(t.Context(), mystore.Config{DSN: dsn, Logger: logger})
 	check(t, err)
-	r, err := relay.New(relay.Config{Store: s, Name: name, Logger: logger, Gate: relay.NewGate(), LeaseTTL: time.Minute, SettleTimeout: time.Minute,
+	// The grace also limits a renewal. After a timeout, the other relay could take over and repeat events.
+	r, err := relay.New(relay.Config{Store: s, Name: name, Logger: logger, Gate: relay.NewGate(),
+		LeaseTTL: time.Minute, Grace: 4 * time.Second, SettleTimeout: time.Minute,
 		Destinations: []relay.Destination{{Name: destination, Sink: to, FromEarliest: true}}})
 	check(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
