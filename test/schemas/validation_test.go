@@ -28,7 +28,7 @@ func enforce(t *testing.T, database string) {
 	d.start()
 	d.await("schema versions", "JSONOrder 1 3 1 1 0", "/lines/0/quantity: expected integer", "JSONOrder 2 1 0 0 1", "not known yet")
 	d.await("show 5", "PUBLISHED")
-	d.expect("show 4", "PENDING")
+	d.await("show 4", "PENDING") // it is claimed during each retry of row 3
 	d.expect("failures", "data schema:")
 	d.expect("schema test schemas/JSONOrder/1.json", "1 1 /lines/0/quantity", "4 events tested, 1 invalid", "exit 1")
 	d.expect("schema test schemas/AvroOrder/1.avsc --type JSONOrder --limit 3", "3 events tested, 0 invalid", "exit 0")
