@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -23,10 +24,21 @@ import (
 // TestMain makes a classifier of the test's binary where it is started as one.
 func TestMain(m *testing.M) {
 	if os.Getenv("CLASSIFY") != "" {
+		http.DefaultClient.Transport = stamping{}
 		main()
 		return
 	}
 	os.Exit(m.Run())
+}
+
+// stamping adds the process ID and the time to each request. Arrival times do not show the rate,
+// because a server that stalls then receives many requests at once.
+type stamping struct{}
+
+func (stamping) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Stamp", fmt.Sprint(os.Getpid(), time.Now().UnixNano()))
+	return http.DefaultTransport.RoundTrip(r)
 }
 
 // api is one that fails, hangs, dies and asks for patience.
@@ -37,6 +49,8 @@ type api struct {
 	again int               // calls for what was answered before
 	done  map[string]bool
 	wrong []string
+
+	callers map[int]bool // by process ID
 }
 
 // category is what a site is; every eighth is nothing.
@@ -49,7 +63,12 @@ func category(site string) string {
 func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	site, key := r.FormValue("site"), r.Header.Get("Idempotency-Key")
 	a.mu.Lock()
-	a.calls = append(a.calls, time.Now())
+	var pid int
+	var sent int64
+	if _, err := fmt.Sscan(r.Header.Get("Stamp"), &pid, &sent); err != nil {
+		a.wrong = append(a.wrong, fmt.Sprintf("the request for %s has no stamp: %v", site, err))
+	}
+	a.calls, a.callers[pid] = append(a.calls, time.Unix(0, sent)), true
 	if is := a.keys[site]; key == "" || is != "" && is != key {
 		a.wrong = append(a.wrong, fmt.Sprintf("%s is asked for with key %q, and before with %q", site, key, is))
 	}
@@ -77,6 +96,12 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond)
 		fmt.Fprint(w, category(site))
 	}
+}
+
+func (a *api) wasCalledBy(i *instance) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.callers[i.Process.Pid]
 }
 
 // instance is one process that works on the tasks.
@@ -122,18 +147,25 @@ func classify(t *testing.T, flags []string, sites, kills int, rate float64) {
 	}
 	defer a.db.Close()
 	addAll(t, a, sites)
-	asked := &api{keys: map[string]string{}, done: map[string]bool{}}
+	asked := &api{keys: map[string]string{}, done: map[string]bool{}, callers: map[int]bool{}}
 	server := httptest.NewServer(asked)
 	defer server.Close()
 
 	args := append([]string{"--db", dsn, "--api", server.URL, "--rate", fmt.Sprint(rate), "--timeout", "500ms", "--lease", "3s", "--rest", "100ms", "--attempts", "100"}, flags...)
 	instances := []*instance{start(t, args...), start(t, args...), start(t, args...)}
 	defer func() {
+		// An instance that has made no call can still be starting, which SIGTERM ends with an error.
+		starting := map[*instance]bool{}
 		for _, i := range instances {
-			_ = i.Process.Signal(syscall.SIGTERM)
+			if asked.wasCalledBy(i) {
+				_ = i.Process.Signal(syscall.SIGTERM)
+			} else {
+				starting[i] = true
+				_ = i.Process.Kill()
+			}
 		}
 		for _, i := range instances {
-			if err := <-i.over; err != nil {
+			if err := <-i.over; err != nil && (!starting[i] || i.ProcessState.Exited()) {
 				t.Errorf("the end of an instance: %v\n%s", err, i.out.String())
 			}
 		}
@@ -258,6 +290,7 @@ func (a *api) check(t *testing.T, rate float64, instances int) {
 	for _, w := range a.wrong {
 		t.Error(w)
 	}
+	slices.SortFunc(a.calls, time.Time.Compare)
 	late := 5 * instances
 	for i := range a.calls {
 		for _, n := range []int{late + int(rate)/2, late + int(rate), len(a.calls) - 1} {
