@@ -173,14 +173,13 @@ func notBlocked(t testing.TB, s *pgstore.Store, db *sql.DB) {
 }
 
 // LSE-09: with every connection of the pool taken, sends that hang and all
-// processors busy, leases are renewed beyond the time at which they would have
-// expired, and stay where they are.
+// processors busy, leases are renewed and stay where they are.
 func TestRenewalNeedsNoPool(t *testing.T) {
 	admin, db := open(t, pgstore.Config{})
 	a, b := named(t, dsnOf(admin), "busy"), named(t, dsnOf(admin), "idle")
 	sk, stuck, release := hanging()
 	var lost atomic.Int64
-	cfg := relay.Config{Name: "busy", LeaseTTL: 6 * time.Second, Grace: 2 * time.Second, Destinations: patient(),
+	cfg := relay.Config{Name: "busy", LeaseTTL: time.Minute, Grace: 6 * time.Second, Destinations: patient(),
 		Hooks: relay.Hooks{LeaseLost: func(string) { lost.Add(1) }, Fenced: func(string) { lost.Add(1) }}}
 	_, stopA := relaying(t, a, sk, cfg)
 	held := func(name string) (lanes int, leases string, sure bool) {
@@ -210,20 +209,25 @@ func TestRenewalNeedsNoPool(t *testing.T) {
 	idle := burn()
 	t.Cleanup(idle)
 	_, before, _ := held("busy")
-	var expiry time.Time
-	if err := db.QueryRow(`select max(expires_at) from outbox_leases`).Scan(&expiry); err != nil {
-		t.Fatal(err)
-	}
-	until(t, "leases to be older than they live", func() bool {
-		var over bool
-		if err := db.QueryRow(`select clock_timestamp() > $1`, expiry).Scan(&over); err != nil {
+	for range 2 {
+		// A renewal extends a lease that has less than two thirds of its TTL left.
+		var expiry time.Time
+		if err := db.QueryRow(`update outbox_leases set expires_at = now() + interval '30 seconds'
+			where owner = 'busy' returning expires_at`).Scan(&expiry); err != nil {
 			t.Fatal(err)
 		}
-		if _, now, sure := held("busy"); now != before || !sure {
-			t.Fatalf("leases held by a relay that is busy: %q, all valid: %v; before: %q", now, sure, before)
-		}
-		return over
-	})
+		until(t, "the leases to be renewed", func() bool {
+			var renewed bool
+			if err := db.QueryRow(`select not exists (select from outbox_leases where owner = 'busy' and expires_at <= $1)`,
+				expiry).Scan(&renewed); err != nil {
+				t.Fatal(err)
+			}
+			if _, now, sure := held("busy"); now != before || !sure {
+				t.Fatalf("leases held by a relay that is busy: %q, all valid: %v; before: %q", now, sure, before)
+			}
+			return renewed
+		})
+	}
 	idle()
 	free()
 	release()
