@@ -87,12 +87,12 @@ func Setting(ctx context.Context, s *Store, name string) (value string, err erro
 	return value, err
 }
 
-// MeetNoMore has leases that are to be joined wait no longer for each other.
-func MeetNoMore(s store.Session) {
+// SetMergeDeadline sets the time until which leases that are to be merged wait for each other.
+func SetMergeDeadline(s store.Session, deadline time.Time) {
 	ses := s.(*session)
 	for _, l := range ses.leases.All() {
 		l.mu.Lock()
-		l.pos.stopUntil = time.Time{}
+		l.pos.stopUntil = deadline
 		l.mu.Unlock()
 	}
 }

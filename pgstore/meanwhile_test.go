@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -227,12 +228,13 @@ func TestMergeBehindALookAhead(t *testing.T) {
 	claim(b)
 	x.add(keyIn(a.Lanes))
 	merge()
+	pgstore.SetMergeDeadline(x.ses, time.Now().Add(time.Hour))
 	slow := x.hand(claim(a)) // up to the place where they meet
 	x.lease = b
 	claim(b)
 	x.add(keyIn(b.Lanes))
 	claim(b) // is stopped there
-	pgstore.MeetNoMore(x.ses)
+	pgstore.SetMergeDeadline(x.ses, time.Time{})
 	claim(a) // finds nothing, and looks ahead
 	x.settle(slow, delivered)
 	joined, ok := merge()
