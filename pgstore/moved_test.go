@@ -1,6 +1,7 @@
 package pgstore_test
 
 import (
+	"database/sql"
 	"strings"
 	"testing"
 	"time"
@@ -29,13 +30,20 @@ func TestClusterChangesUnderARelay(t *testing.T) {
 	if err := db.QueryRow(`select system_identifier from outbox_source`).Scan(&system); err != nil {
 		t.Fatal(err)
 	}
-	tx, err := db.Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
+	// The relay locks these tables in another order, so waiting for them could deadlock.
+	var tx *sql.Tx
+	until(t, "the table locks", func() bool {
+		var err error
+		if tx, err = db.Begin(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err = tx.Exec(`lock table outbox_leases, outbox_events, outbox_source in access exclusive mode nowait`); err != nil {
+			_ = tx.Rollback()
+		}
+		return err == nil
+	})
 	defer tx.Rollback() // nothing to roll back after the commit
 	for _, query := range []string{
-		`lock table outbox_leases, outbox_events, outbox_source in access exclusive mode`,
 		`update outbox_source set system_identifier = '1'`,
 		`insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values ('thing', 'a', 'T', '{}')`,
 		`select pg_terminate_backend(pid, 10000) from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()`,
