@@ -21,7 +21,7 @@ import (
 // ready when it holds all lanes that the others leave it.
 func relaying(t testing.TB, s store.Store, sk sink.Sink, cfg relay.Config) (r *relay.Relay, stop func()) {
 	t.Helper()
-	cfg.Store, cfg.Gate = s, relay.NewGate()
+	cfg.Store, cfg.Gate, cfg.SettleTimeout = s, relay.NewGate(), time.Minute
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
