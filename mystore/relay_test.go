@@ -27,7 +27,7 @@ func relaying(t testing.TB, s store.Store, sk *memsink.Sink, cfg relay.Config) (
 	t.Helper()
 	cfg.Store, cfg.Gate, cfg.Logger = s, relay.NewGate(), slog.New(slog.DiscardHandler)
 	cfg.Destinations = []relay.Destination{{Name: "main", Sink: sk}}
-	cfg.LeaseTTL, cfg.Grace = time.Minute, 10*time.Second
+	cfg.LeaseTTL, cfg.Grace, cfg.SettleTimeout = time.Minute, 10*time.Second, time.Minute
 	r, err := relay.New(cfg)
 	if err != nil {
 		t.Fatal(err)
