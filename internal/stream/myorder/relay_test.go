@@ -32,7 +32,7 @@ func (o *outbox) startRelay(to *memsink.Sink, log *hintLog) (stop func() error) 
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	s, err := mystore.OpenStream(o.t.Context(), mystore.Config{DSN: o.dsn, Logger: logger})
 	o.must(err)
-	r, err := relay.New(relay.Config{Store: s, Logger: logger, Gate: relay.NewGate(), LeaseTTL: time.Minute,
+	r, err := relay.New(relay.Config{Store: s, Logger: logger, Gate: relay.NewGate(), LeaseTTL: time.Minute, SettleTimeout: time.Minute,
 		Destinations: []relay.Destination{{Name: "main", Sink: to, FromEarliest: true}}})
 	o.must(err)
 	ctx, cancel := context.WithCancel(o.t.Context())
