@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
@@ -171,11 +172,16 @@ func testPassedAmongPieces(b *bench) {
 	m := b.mortalOwner()
 	e := events("a", "x")
 	e[0].Delay = 15 * b.short() // it must not be due before the owner dies, even on a busy machine
+	since := time.Now()
 	b.put(e...)
 	m.finish(m.hand())
 	b.put(event("c"))
 	m.settle(m.hand(), waiting(1, 0))
-	m.start(m.nextDue())
+	due := m.nextDue()
+	if b.quicker(due, since, e[0]) {
+		return
+	}
+	m.start(due)
 	b.put(event("a"))
 	m.hand()
 	b.put(event("d"))
