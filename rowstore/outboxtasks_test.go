@@ -125,7 +125,7 @@ func TestUniqueTasks(t *testing.T) {
 		var writers sync.WaitGroup
 		for i := range 20 {
 			writers.Go(func() {
-				err := inTx(db.DB, func(tx *sql.Tx) error {
+				write := func(tx *sql.Tx) error {
 					n, err := o.AddTasks(context.Background(), tx, outrider.Task{Type: "site", Unique: "many"})
 					if err != nil {
 						return err
@@ -137,11 +137,15 @@ func TestUniqueTasks(t *testing.T) {
 					defer mu.Unlock()
 					added += n
 					return nil
-				})
+				}
+				err := inTx(db.DB, write)
+				for mysqlDeadlock(err) { // the only survivor can be a writer that rolls back
+					err = inTx(db.DB, write)
+				}
 				mu.Lock()
 				defer mu.Unlock()
 				if err != nil && !errors.Is(err, errRollBack) {
-					failed++ // as a deadlock, where one that was waited for is rolled back
+					failed++
 				}
 			})
 		}
