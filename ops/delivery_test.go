@@ -148,11 +148,16 @@ func (l *ledgerFixture) settled() {
 	l.until("all events are settled", func() bool { return len(l.list("state:published,excluded,failed,discarded")) == l.added })
 }
 
-func (l *ledgerFixture) list(where string) []ops.Event {
+// list reads all pages, because a slow search ends a page early.
+func (l *ledgerFixture) list(where string) (events []ops.Event) {
 	l.Helper()
-	page, err := l.service.Events(l.Context(), ops.EventsRequest{Where: where, Limit: 1000})
-	l.check(err)
-	return page.Events
+	for r := (ops.EventsRequest{Where: where, Limit: 1000}); ; {
+		page, err := l.service.Events(l.Context(), r)
+		l.check(err)
+		if events, r.Cursor = append(events, page.Events...), page.Next; r.Cursor == "" {
+			return events
+		}
+	}
 }
 
 // account checks that all queries agree about an event, and returns what they report.
