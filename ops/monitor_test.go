@@ -130,6 +130,12 @@ func TestPublishedCountOmitsFilteredEvents(t *testing.T) {
 		stopRelay := f.background(func(ctx context.Context) { _ = r.Run(ctx) })
 		stopRecorder := f.background(func(ctx context.Context) { recorder.Run(ctx, r.Health) })
 		l.settled()
+		// A recorder writes no last sample if it is stopped while it starts, or if the write is slow.
+		f.until("the delivery is recorded", func() bool {
+			series, err := l.service.Series(f.Context(), ops.SeriesRequest{})
+			f.check(err)
+			return series.Total.Published != nil && *series.Total.Published > 0
+		})
 		stopRelay()
 		stopRecorder()
 		series, err := l.service.Series(f.Context(), ops.SeriesRequest{})
