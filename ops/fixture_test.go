@@ -180,6 +180,16 @@ func (f *fixture) background(run func(context.Context)) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
+// steadyRelay is for tests that need the relay to count as alive throughout.
+// With the default Grace, a renewal that takes a second ends its connection.
+func (f *fixture) steadyRelay(c relay.Config) *relay.Relay {
+	f.Helper()
+	c.LeaseTTL, c.Grace = time.Minute, 15*time.Second
+	r, err := relay.New(c)
+	f.check(err)
+	return r
+}
+
 // enqueue adds events whose aggregate IDs count up from 0.
 func (f *fixture) enqueue(n int) {
 	f.Helper()

@@ -25,9 +25,8 @@ func (f *fixture) pauseService(log *slog.Logger) *ops.Service {
 
 // namedRelay runs a relay for "main". It follows the pauses of s, unless s is nil.
 func (f *fixture) namedRelay(name string, s *ops.Service) (r *relay.Relay, stop func()) {
-	r, err := relay.New(relay.Config{Name: name, Store: f.store, Logger: slog.New(slog.DiscardHandler),
+	r = f.steadyRelay(relay.Config{Name: name, Store: f.store, Logger: slog.New(slog.DiscardHandler),
 		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{}), FromEarliest: true}}})
-	f.check(err)
 	return r, f.background(func(ctx context.Context) {
 		if s != nil {
 			defer s.FollowRelayPauses(ctx, r)()
