@@ -74,7 +74,7 @@ func (a *adoption) configure(t *testing.T) string {
 	setenv(t, "OUTRIDER_DSN", a.dsn)
 	source := answerLikely(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table))
 	t.Log(source)
-	return writeConfig(t, "listen: \"off\"\n"+source+"destinations: [{name: out, log: {}, from: earliest}]\n")
+	return writeConfig(t, patientShutdown+"listen: \"off\"\n"+source+"destinations: [{name: out, log: {}, from: earliest}]\n")
 }
 
 // deliver runs a relay until no row matches the condition, and returns the delivered payloads.

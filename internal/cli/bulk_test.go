@@ -55,7 +55,7 @@ func relayOver(t *testing.T, dsn string, decide func(context.Context, sink.Messa
 		}
 		return "events", nil
 	}
-	r, err := relay.New(relay.Config{Store: st, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{
+	r, err := relay.New(relay.Config{Store: st, Logger: slog.New(slog.DiscardHandler), SettleTimeout: time.Minute, Destinations: []relay.Destination{
 		{Name: "orders", Sink: orders, FromEarliest: true}, {Name: "audit", Sink: audit, To: to, FromEarliest: true},
 	}})
 	if err != nil {

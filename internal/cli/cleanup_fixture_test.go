@@ -184,7 +184,7 @@ func (r *retentionDB) config(t *testing.T, retention string) string {
 		retention = strings.Replace(retention, "ARCHIVE", fmt.Sprintf("archive: {dir: %q}", r.archiveDir), 1)
 		retention = "retention: {every: 1s, max_latency: unlimited, " + retention + "}"
 	}
-	return writeConfig(t, fmt.Sprintf(`
+	return writeConfig(t, patientShutdown+fmt.Sprintf(`
 listen: 127.0.0.1:0
 metrics: {database_every: 1s}
 destinations: [%s]

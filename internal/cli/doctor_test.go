@@ -56,7 +56,7 @@ func (r *retentionDB) ownerConfig(t *testing.T, sourceKeys string) string {
 	if path, ok := strings.CutPrefix(r.owner, "sqlite:"); ok {
 		database = fmt.Sprintf("sqlite: {path: %q}", path)
 	}
-	return writeConfig(t, fmt.Sprintf("listen: 127.0.0.1:0\ndestinations: [%s]\nsources:\n- name: shop\n  %s\n  %s\n", r.destinations, database, sourceKeys))
+	return writeConfig(t, patientShutdown+fmt.Sprintf("listen: 127.0.0.1:0\ndestinations: [%s]\nsources:\n- name: shop\n  %s\n  %s\n", r.destinations, database, sourceKeys))
 }
 
 func TestDoctorNative(t *testing.T) {

@@ -33,6 +33,9 @@ import (
 // limit is when a test has hung. It measures nothing.
 const limit = 2 * time.Minute
 
+// patientShutdown keeps a slow database from changing the exit code of a relay that is stopped.
+const patientShutdown = "relay: {settle_timeout: 1m}\n"
+
 // process is the program, running.
 type process struct {
 	cmd   *exec.Cmd

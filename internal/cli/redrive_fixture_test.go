@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
@@ -65,7 +66,7 @@ func (r *redriveDB) startRelay() {
 	r.check(err)
 	st, err := drivers.OpenStore(r.t.Context(), c.Sources[0], log)
 	r.check(err)
-	engine, err := relay.New(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
+	engine, err := relay.New(relay.Config{Store: st, Logger: log, SettleTimeout: time.Minute, Destinations: []relay.Destination{
 		{Name: "orders", Sink: memsink.New(memsink.Config{Decide: r.receive}), FromEarliest: true},
 	}})
 	r.check(err)

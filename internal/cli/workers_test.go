@@ -39,7 +39,7 @@ func newWorkerSetup(t *testing.T, dsn, source, top string) *workerSetup {
 		database = fmt.Sprintf("sqlite: {path: %q}", path)
 	}
 	_, token := adminToken(t)
-	s.text = fmt.Sprintf(`listen: 127.0.0.1:0
+	s.text = patientShutdown + fmt.Sprintf(`listen: 127.0.0.1:0
 metrics: {database_every: 1s, sample_every: 1s}
 admin: {listen: "127.0.0.1:0", %s}
 sources: [{name: shop, %s, retention: {every: 1s, busy_percent: 100, max_latency: unlimited, tasks: {done: 1s}}, %s}]
