@@ -67,7 +67,8 @@ func rejectAll(t *testing.T, s *ops.Service, events int) {
 	reject := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New("invalid schema")}
 	}})
-	r := must(relay.New(relay.Config{Store: s.Config().Store, Logger: quiet, Destinations: []relay.Destination{{Name: "orders", Sink: reject, FromEarliest: true}}}))
+	r := must(relay.New(relay.Config{Store: s.Config().Store, Logger: quiet, SettleTimeout: time.Minute,
+		Destinations: []relay.Destination{{Name: "orders", Sink: reject, FromEarliest: true}}}))
 	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer stop()
 	done := make(chan error, 1)
