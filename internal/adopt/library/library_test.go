@@ -160,7 +160,8 @@ func startRelay(t *testing.T, source config.Source) *memsink.Sink {
 	}
 	t.Cleanup(func() { st.Close() })
 	received := memsink.New(memsink.Config{})
-	r, err := relay.New(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{{Name: "out", Sink: received, FromEarliest: true}}})
+	r, err := relay.New(relay.Config{Store: st, Logger: log, SettleTimeout: time.Minute,
+		Destinations: []relay.Destination{{Name: "out", Sink: received, FromEarliest: true}}})
 	if err != nil {
 		t.Fatal(err)
 	}
