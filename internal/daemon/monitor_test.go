@@ -34,7 +34,7 @@ func startMonitored(t *testing.T, yaml string) *monitoredDaemon {
 	t.Helper()
 	m := &monitoredDaemon{t: t, dir: t.TempDir()}
 	up(t, "sqlite:"+filepath.Join(m.dir, "outbox.db"))
-	c := load(t, strings.ReplaceAll(yaml, "DIR", m.dir))
+	c := load(t, "relay: {settle_timeout: 1m}\n"+strings.ReplaceAll(yaml, "DIR", m.dir))
 	warnings, err := os.Create(filepath.Join(m.dir, "warnings"))
 	m.check(err)
 	m.db, _, err = drivers.OpenDB(c.Sources[0])
