@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -70,13 +71,17 @@ func TestResponses(t *testing.T) {
 			t.Parallel()
 			// The tested request reuses a connection, and another task follows it.
 			q := newQueue(t, "Good", "Tested", "Good")
+			timeout := "1m"
+			if slices.Contains([]string{"hangs", "hangs in the body", "endless body"}, name) {
+				timeout = "3s"
+			}
 			var calls atomic.Int32
 			q.start(q.serve(func(w http.ResponseWriter, r *http.Request) {
 				if r.Header.Get("Outrider-Type") == "Tested" {
 					calls.Add(1)
 					test.handler(w, r)
 				}
-			}), "timeout: 3s, retry_delay: 1h")
+			}), "retry_delay: 1h, timeout: "+timeout)
 			q.await(1, `task_type = 'Tested' and `+test.want)
 			q.await(2, `task_type = 'Good' and status = 'DONE'`)
 			if n := calls.Load(); n != 1 {
