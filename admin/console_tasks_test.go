@@ -44,8 +44,9 @@ func newTaskOperator(t *testing.T) operator {
 func TestConsoleShowsTasks(t *testing.T) {
 	t.Parallel()
 	o := newTaskOperator(t)
+	// The overview omits the summary if its queries are slow.
+	o.until("the summary of the tasks", func() bool { return strings.Contains(o.see("/", ""), "Tasks: 1 failed, 0 retrying") })
 	for path, texts := range map[string][]string{
-		"/":                      {"Tasks: 1 failed, 0 retrying"},
 		"/?tasks=1":              {"Recurring tasks", "&lt;nightly&gt;", "every 24h", "Overdue"},
 		"/tasks?state=published": {">Queued</a>", ">Retrying</a>", ">Canceled</a>", `<td class="wide">1</td>`},
 		"/event?id=3&tasks=1":    {">Running<", "2 of 5", "&lt;web&gt;", "&lt;b&gt;busy\nat main</pre>", "Malformed lines"},
