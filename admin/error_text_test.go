@@ -236,6 +236,9 @@ func (o quotingOutbox) requestAll(h *Handler, token, method string) map[string]s
 	return responses
 }
 
+// operationID is random text, which can contain a match of personalText.
+var operationID = regexp.MustCompile(`\bop-[a-z2-7]{16}\b`)
+
 func wantMasked(t *testing.T, token string, responses map[string]string) {
 	t.Helper()
 	for line, body := range responses {
@@ -244,6 +247,7 @@ func wantMasked(t *testing.T, token string, responses map[string]string) {
 			_ = json.Unmarshal([]byte(body), &edit) // an error response has no payload
 			body += string(edit.Payload)
 		}
+		body = operationID.ReplaceAllString(body, "op-")
 		if at := personalText.FindStringIndex(body); at != nil {
 			t.Errorf("%s shows the masked value to %s: %s", line, token, body[max(0, at[0]-150):at[1]])
 		}
