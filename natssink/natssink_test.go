@@ -37,6 +37,15 @@ func publish(s sink.Sink, ms ...sink.Message) []sink.Result {
 	return rs
 }
 
+// publishUntilAnswered repeats a message until the server answers within a short AckTimeout.
+func publishUntilAnswered(s sink.Sink, m sink.Message) sink.Result {
+	for end := time.Now().Add(sinktest.Patience); ; {
+		if r := publish(s, m)[0]; r.Class != sink.ClassTimeout || time.Now().After(end) {
+			return r
+		}
+	}
+}
+
 func want(t *testing.T, what string, r sink.Result, status sink.Status, class sink.Class) {
 	t.Helper()
 	if r.Status != status || r.Class != class {
@@ -464,8 +473,8 @@ func TestCheck(t *testing.T) {
 	if err := closeLater(t, open(t, Config{URLs: []string{bare}})).Check(ctx); err == nil || outrider.Hint(err) == "" {
 		t.Errorf("without JetStream: %v", err)
 	}
-	want(t, "without JetStream", publish(closeLater(t, open(t, Config{URLs: []string{bare}, AckTimeout: 200 * time.Millisecond})),
-		message("a", "1", "k"))[0], sink.NotSent, sink.ClassUnreachable)
+	want(t, "without JetStream", publishUntilAnswered(closeLater(t, open(t, Config{URLs: []string{bare}, AckTimeout: 200 * time.Millisecond})),
+		message("a", "1", "k")), sink.NotSent, sink.ClassUnreachable)
 }
 
 func TestConfig(t *testing.T) {

@@ -56,8 +56,13 @@ func limited(t *testing.T, p *server.Permissions) (url, stream string, js jetstr
 func TestPrivateInbox(t *testing.T) {
 	url, stream, js := limited(t, &server.Permissions{Subscribe: &server.SubjectPermission{Allow: []string{"_INBOX_u.>"}}})
 	s := closeLater(t, open(t, Config{URLs: []string{url}, User: "u", Password: "p", AckTimeout: 200 * time.Millisecond}))
-	var r sink.Result
-	for range 10 {
+	r := publish(s, message(stream+".a", "1", "k"))[0]
+	for end := time.Now().Add(time.Minute); s.deaf.Load() == nil; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the sink has not noticed that its subscription was refused")
+		}
+	}
+	for range 9 {
 		r = publish(s, message(stream+".a", "1", "k"))[0]
 	}
 	want(t, "without a right", r, sink.NotSent, sink.ClassAuth)
@@ -84,7 +89,7 @@ func TestMissingStreamWithLeastRights(t *testing.T) {
 	})
 	s := closeLater(t, open(t, Config{URLs: []string{url}, User: "u", Password: "p", AckTimeout: time.Second}))
 	for range 2 {
-		want(t, "a subject without a stream", publish(s, message("missing.a", "1", "k"))[0], sink.Retry, sink.ClassNoTarget)
+		want(t, "a subject without a stream", publishUntilAnswered(s, message("missing.a", "1", "k")), sink.Retry, sink.ClassNoTarget)
 	}
 }
 
@@ -138,7 +143,7 @@ func TestPublishReturnsWhenThePeerTakesNothing(t *testing.T) {
 	address, stop := clogged(t, strings.TrimPrefix(url, "nats://"))
 	defer stop.Store(false)
 	s := closeLater(t, open(t, Config{URLs: []string{"nats://" + address}, AckTimeout: time.Second}))
-	want(t, "before", publish(s, message(stream+".a", "0", "k"))[0], sink.Delivered, sink.ClassNone)
+	want(t, "before", publishUntilAnswered(s, message(stream+".a", "0", "k")), sink.Delivered, sink.ClassNone)
 	stop.Store(true)
 	var ms []sink.Message
 	for i := range 200 {

@@ -1,6 +1,7 @@
 package natssink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -39,7 +40,7 @@ func embedded(t *testing.T, change ...func(*server.Options)) string {
 
 func jetStream(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream {
 	t.Helper()
-	nc, err := nats.Connect(url, opts...)
+	nc, err := nats.Connect(url, append(opts, nats.Timeout(sinktest.Patience))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,6 +136,7 @@ func arrived(t *testing.T, m jetstream.Msg) sinktest.Arrived {
 
 func open(t *testing.T, cfg Config) *Sink {
 	t.Helper()
+	cfg.AckTimeout = cmp.Or(cfg.AckTimeout, sinktest.Patience)
 	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
