@@ -1,6 +1,7 @@
 package redissink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -33,6 +34,7 @@ func publish(t *testing.T, s *Sink, ms []sink.Message) []sink.Result {
 
 func opened(t *testing.T, cfg Config) *Sink {
 	t.Helper()
+	cfg.Timeout = cmp.Or(cfg.Timeout, sinktest.Patience)
 	s := open(t, cfg)
 	t.Cleanup(func() { _ = s.Close(context.WithoutCancel(t.Context())) })
 	return s

@@ -16,7 +16,11 @@ func TestTLS(t *testing.T) {
 	a := testtls.NewAuthority(t)
 	secure := faults.NewTLSProxy(t, address, a.Server("redis.test")).Addr()
 	for what, c := range a.Clients("redis.test") {
-		r := publish(t, opened(t, Config{Addresses: []string{secure}, TLS: c.TLS, Timeout: 2 * time.Second}), messages(to, 1))[0]
+		cfg := Config{Addresses: []string{secure}, TLS: c.TLS}
+		if !c.OK {
+			cfg.Timeout = 2 * time.Second
+		}
+		r := publish(t, opened(t, cfg), messages(to, 1))[0]
 		if c.OK && r.Status != sink.Delivered || !c.OK && (r.Status == sink.Delivered || r.Class != sink.ClassUnreachable) {
 			t.Errorf("%s: %v %q %v", what, r.Status, r.Class, r.Err)
 		}
