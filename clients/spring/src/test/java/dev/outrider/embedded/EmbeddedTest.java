@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
@@ -97,9 +98,11 @@ class EmbeddedTest extends Applications {
           + " status varchar(20) not null default 'PENDING', attempts int not null default 0, attempted_at timestamp(6) null)");
       var application = application(db.dataSource(), "outrider.embedded.file=" + file, "outrider.embedded.console=127.0.0.1:0").withBean(OwnTable.class);
       application.run(one -> application.run(two -> {
-        for (int i = 0; i < 30; i++) {
-          db.jdbc().update("insert into jobs (site) values (?)", "site-" + i);
-        }
+        var sites = new AtomicInteger();
+        until(() -> { // the second application can take all rows while the first is slow
+          db.jdbc().update("insert into jobs (site) values (?)", "site-" + sites.incrementAndGet());
+          return sites.get() >= 30 && !one.getBean(OwnTable.class).done.isEmpty();
+        });
         until(() -> db.jdbc().queryForList("select 1 from jobs where status <> 'COMPLETED'").isEmpty());
         assertThat(one.getBean(OwnTable.class).done).isNotEmpty().doesNotContainAnyElementsOf(two.getBean(OwnTable.class).done);
       }));
