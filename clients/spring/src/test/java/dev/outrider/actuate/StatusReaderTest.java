@@ -120,8 +120,9 @@ class StatusReaderTest {
 
     whileRunning(config, () -> assertStatus(tables, "jobs", 1, Double.NaN, true));
 
-    TableStatus stopped = StatusReader.read(tables, NO_TIMEOUT).get("jobs");
-    assertThat(stopped.get(BACKLOG)).isNaN();
+    // A relay omits its last sample if the database is slow. The previous one then has to expire.
+    TableStatus stopped = await().atMost(Duration.ofMinutes(2)).pollDelay(Duration.ZERO)
+        .until(() -> StatusReader.read(tables, NO_TIMEOUT).get("jobs"), status -> Double.isNaN(status.get(BACKLOG)));
     assertThat(stopped.get(LAST_SEEN)).isLessThan(3600);
     assertThat(stopped.reasons()).anyMatch(reason -> reason.contains("no running relay"));
   }
