@@ -61,7 +61,7 @@ func opened(t testing.TB, db *sql.DB, name string) map[string]bool {
 		select concat(l.mode, ' on ', coalesce(l.relation::regclass::text, l.locktype), ' of ', l.virtualtransaction)
 		from pg_locks l join pg_stat_activity a using (pid)
 		where a.datname = current_database() and a.application_name = $1
-		  and l.locktype <> 'advisory' or not l.granted and l.locktype = 'advisory'`, name)
+		  and (l.locktype <> 'advisory' or not l.granted)`, name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,9 +136,10 @@ func TestNothingIsOpenWhileSending(t *testing.T) {
 		return over
 	})
 	notBlocked(t, admin, db)
-	if h := r.Health().Destinations[0]; h.InFlight != 2 || h.Lanes != 64 {
-		t.Errorf("while two sends hang: %+v", h)
-	}
+	until(t, "only the two sends that hang to be in flight", func() bool {
+		h := r.Health().Destinations[0]
+		return h.InFlight == 2 && h.Lanes == 64
+	})
 	release()
 	arrive(t, sk, len(others)+2, "of the sends that hung")
 	stop()
