@@ -58,6 +58,8 @@ func harness(cfg memstore.Config, set bool) storetest.Harness {
 		}
 		if set {
 			out.Advance = clock.Advance
+		} else {
+			out.Expire = func(_ testing.TB, ttl time.Duration) { memstore.Expire(s, ttl) }
 		}
 		t.Cleanup(func() {
 			if m := s.Misuse(); len(m) > 0 {
