@@ -27,6 +27,7 @@ const (
 type awaiter struct {
 	*child
 	daemon *daemon.Supervisor
+	events *recorder
 	tables []*drivers.Service // those of tasks first, because a task can publish an event
 	// earlier has the rows that earlier tests have left.
 	earlier map[rowKey]bool
@@ -93,10 +94,7 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 	if !settled && len(remaining) == 0 {
 		a.out.send("remaining", "the handlers keep adding tasks")
 	}
-	if n := a.out.events.Swap(0); r.Begin && n > 0 {
-		a.log.Warn("events from before this test now count as delivered, although no broker has received them", "events", n,
-			"hint", "unless tests have written them, replay them and give the tests their own database")
-	}
+	a.events.endWait(r.Begin, remaining)
 	failed := map[rowKey]string{}
 	err := a.find(ctx, "state:failed", failed)
 	for kind, rows := range map[string]map[rowKey]string{"remaining": remaining, "failure": failed} {

@@ -89,8 +89,9 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	go func() { defer stop(); c.readRequests(awaits) }()
 
 	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
+	events := &recorder{out: c.out, log: c.log}
 	if s.Mode == modeTest {
-		options.Stdout = writerFunc(c.out.sendEvent)
+		options.Stdout = writerFunc(events.record)
 	}
 	if s.CreateTables {
 		payload := outrider.PayloadBytea
@@ -117,7 +118,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 		}
 		relay := c.config.Relay
 		c.out.send("ready", fmt.Sprint((max(0, relay.SoftTimeout) + relay.SettleTimeout).Milliseconds()))
-		(&awaiter{child: c, daemon: supervisor, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
+		(&awaiter{child: c, daemon: supervisor, events: events, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
 	}()
 	return supervisor.Run(ctx)
 }

@@ -1,20 +1,16 @@
 package embedded
 
 import (
-	"encoding/base64"
-	"encoding/json"
 	"io"
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 )
 
 // output writes the child's messages. Each is one line: a kind, a space and text.
 type output struct {
-	mu     sync.Mutex
-	w      io.Writer
-	events atomic.Int64 // sent since the last wait of a test
+	mu sync.Mutex
+	w  io.Writer
 }
 
 // send writes one message for each line of text. It ignores errors, because the child ends with its input.
@@ -31,20 +27,6 @@ func (o *output) send(kind, text string) {
 type writerFunc func(text string)
 
 func (f writerFunc) Write(p []byte) (int, error) { f(string(p)); return len(p), nil }
-
-// sendEvent passes on a line of a log destination. It always encodes the payload, which the parent's JSON parser could alter.
-func (o *output) sendEvent(line string) {
-	var event map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(line), &event); err == nil && event["payload"] != nil {
-		event["payload_base64"] = []byte(`"` + base64.StdEncoding.EncodeToString(event["payload"]) + `"`)
-		delete(event, "payload")
-		if text, err := json.Marshal(event); err == nil {
-			line = string(text)
-		}
-	}
-	o.events.Add(1)
-	o.send("sent", line)
-}
 
 // logger writes each record as a message whose kind is its level. The parent's log adds the time.
 func (o *output) logger(level string, redact func(string) string) *slog.Logger {

@@ -13,6 +13,8 @@ import dev.outrider.task.TaskOutcome;
 import java.math.BigDecimal;
 import java.time.Duration;
 import java.util.List;
+import java.util.regex.Pattern;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -97,7 +99,11 @@ class DeliveryTest {
     delivery.end();
     transaction.executeWithoutResult(status -> outbox.publish("order", 7, new Charged(BigDecimal.ONE, 1)));
     delivery.begin();
-    assertThat(log).contains("events from before this test", "events=2");
+    // Each event that a slow relay sends after the test has begun gets its own warning.
+    var warning = Pattern.compile("events from before this test.* events=(\\d+)");
+    Awaitility.await().atMost(Duration.ofMinutes(2))
+        .until(() -> warning.matcher(log.getAll()).results().mapToInt(match -> Integer.parseInt(match.group(1))).sum() == 2);
+    assertThat(delivery.await().events()).isEmpty();
   }
 
   private void enqueue(Task task) {
