@@ -142,6 +142,22 @@ func TestComparisonNamesThePartitioner(t *testing.T) {
 	expectDifferences(t, java, p.name, rows, "partition 6 kafka.partitioner crc32")
 }
 
+func TestComparisonFollowsThePartitionHeader(t *testing.T) {
+	t.Parallel()
+	p := newOldProducer(t, []string{""}, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	byKey, byHeader := openComparison(t, p.destination("")), openComparison(t, p.destination("partition_header: partition_no"))
+	rows := orderRows(p.name)
+	partitionOf := func(r messages.Row) int32 { // never the one that the key selects
+		return int32(kgo.StickyKeyPartitioner(nil).ForTopic(p.name).Partition(&kgo.Record{Key: []byte(r.Record.Key)}, 3)+1) % 3
+	}
+	for i := range rows {
+		rows[i].Record.Headers = map[string]string{"partition_no": fmt.Sprint(partitionOf(rows[i]))}
+	}
+	p.send(rows, func(r messages.Row, k *kgo.Record) { k.Partition = partitionOf(r) })
+	expectDifferences(t, byHeader, p.name, rows)
+	expectDifferences(t, byKey, p.name, rows, "partition 12 kafka.partitioner")
+}
+
 func TestComparisonIgnoresDuplicatesAndOtherProducers(t *testing.T) {
 	t.Parallel()
 	p := newOldProducer(t, []string{""})
