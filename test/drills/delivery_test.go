@@ -37,7 +37,7 @@ func relayBehind(d *drill) {
 	d.destination = d.receiver.destination(1) + ", sla: {max_age: 1s}"
 	d.enqueue(placed, numbers(backlog)...)
 	d.startDelivery()
-	d.awaitOutput("status", "(?s)rate limit.*64 of 64.*BREACHED")
+	d.awaitOutput("status", "(?s)rate limit of 1 .*64 of 64.*BREACHED")
 
 	d.status().prints("SLA of 1.*s BREACHED", "rate limit of 1 requests per second")
 	advice := d.doctor().find(fixOf("delivery-failing") + `.*max_per_second.*\(see (outrider [^)]+)\)`)
