@@ -22,7 +22,7 @@ func diagnoseFailed(d *drill) *process {
 func poisonDiscarded(d *drill) {
 	failFirstEvent(d, http.StatusUnprocessableEntity)
 
-	diagnoseFailed(d).choose("^ +show").prints("rejected by the receiver").choose("^to discard it")
+	diagnoseFailed(d).choose("^ +show").prints("rejected by the receiver").choose("^to (?:discard|cancel) it")
 	d.wantDelivered("2 3", "4")
 	d.awaitState("discarded", 1)
 	d.run("outrider audit list").prints("skip by oncall", "malformed payload")
