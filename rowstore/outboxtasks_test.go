@@ -150,7 +150,7 @@ func TestUniqueTasks(t *testing.T) {
 			})
 		}
 		writers.Wait()
-		if added != 1 || failed > 0 && db.dialect != outrider.MySQL {
+		if added != 1 || failed > 0 {
 			t.Errorf("%d of 20 transactions have added it, %d failed", added, failed)
 		}
 	}, "Postgres", "MySQL")
