@@ -1,4 +1,4 @@
-// Package ctxtime has a wait that ends early when a context ends.
+// Package ctxtime has a wait that ends early when a context ends, and the time limits that test builds raise.
 package ctxtime
 
 import (

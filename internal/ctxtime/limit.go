@@ -1,0 +1,16 @@
+package ctxtime
+
+import "time"
+
+// minLimit is empty except in test builds, where the linker sets it to a duration; see scripts/program.
+var minLimit string
+
+// Limit returns d, a fixed time limit of a few seconds for a request. Test builds raise such limits to a
+// common minimum, so that an overloaded machine does not look like a server that hangs.
+func Limit(d time.Duration) time.Duration {
+	if minLimit == "" {
+		return d
+	}
+	minimum, _ := time.ParseDuration(minLimit) // an invalid value raises nothing
+	return max(d, minimum)
+}
