@@ -233,6 +233,7 @@ func testReleaseInHand(b *bench) {
 
 // A lease that is not renewed is taken over; until then it is not.
 func testExpiry(b *bench) {
+	b.timed("a lease that expires")
 	one := b.joinAs(terms{ttl: b.short()}).takeAll()
 	b.put(spread(10, 5)...)
 	c := one.hand()

@@ -84,6 +84,9 @@ func (b *bench) join() *member {
 func (b *bench) joinMortal() *member {
 	b.t.Helper()
 	if b.caps.LiveTakeOver || b.Expire == nil {
+		if !b.caps.LiveTakeOver {
+			b.timed("a lease that expires")
+		}
 		return b.joinAs(b.mortal())
 	}
 	b.mortals++

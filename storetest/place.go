@@ -169,6 +169,7 @@ func testPassedAtDeath(b *bench) {
 // So it does while what was in hand at an earlier death is sent again: what is
 // due may have to wait for that.
 func testPassedAmongPieces(b *bench) {
+	b.timed("an event that must not be due yet")
 	m := b.mortalOwner()
 	e := events("a", "x")
 	e[0].Delay = 15 * b.short() // it must not be due before the owner dies, even on a busy machine
@@ -289,6 +290,7 @@ func testDelayedForgotten(b *bench) {
 // A delayed event is in a page in hand when one of its key in front of it fails,
 // and gets through when it is tried again. Then the owner dies.
 func testDelayedBehindHead(b *bench) {
+	b.timed("an event that must not be due yet")
 	m := b.mortalOwner()
 	e := events("a", "a", "b")
 	e[1].Delay = 5 * b.short()

@@ -160,6 +160,7 @@ func (b *bench) retireExpired(r store.Retirer) {
 
 // An owner that has expired is fenced off, and whoever had joined is told.
 func testRetireFences(b *bench) {
+	b.timed("a lease that expires")
 	r := b.retirer()
 	one, two := b.joinAs(terms{ttl: b.short()}).takeAll(), b.join()
 	b.put(spread(10, 5)...)
@@ -186,6 +187,7 @@ func testRetireFences(b *bench) {
 
 // So is one that has yet to find out what became of its last commit.
 func testRetireFencesUnsure(b *bench) {
+	b.timed("a lease that expires")
 	r := b.retirer()
 	if b.LoseAnswer == nil {
 		b.t.Skip("answers cannot be lost")

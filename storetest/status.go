@@ -159,6 +159,7 @@ func testStatusOfTheDeadBesideTheLiving(b *bench) {
 // So does one that was not heard of for as long as its leases live. One that
 // left is not shown, and its leases are free since no time at all.
 func testStatusOfTheExpired(b *bench) {
+	b.timed("a lease that expires")
 	m := b.joinAs(terms{ttl: b.short()}).takeAll()
 	b.until("the lease expires", func() bool {
 		l, r := b.status()

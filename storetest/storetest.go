@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -174,6 +175,14 @@ func (b *bench) short() time.Duration {
 		return 10 * time.Second
 	}
 	return b.harness.Short
+}
+
+// timed declares that the test's subject is time, if the store uses the real clock.
+func (b *bench) timed(subject string) {
+	b.t.Helper()
+	if b.Advance == nil {
+		testkit.Timed(b.t, subject)
+	}
 }
 
 // pause lets a little time pass.
