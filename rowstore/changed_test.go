@@ -7,9 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -48,15 +48,18 @@ var deliveryModes = map[string]func(*rowstore.Table){
 func awaitSettled(t *testing.T, s store.Store) {
 	t.Helper()
 	unsettled := store.ScanParams{States: []store.State{store.Pending, store.InHand, store.Waiting, store.Failed}}
-	for end, calm := time.Now().Add(time.Minute), 0; calm < 2; time.Sleep(5 * time.Millisecond) {
-		page, err := s.(store.Scanner).Scan(t.Context(), unsettled)
-		if err != nil || time.Now().After(end) {
-			t.Fatalf("unsettled: %+v, error %v", page.Events, err)
+	testkit.Eventually(t, func() error {
+		for range 2 { // one scan can miss an event that changes its state
+			page, err := s.(store.Scanner).Scan(t.Context(), unsettled)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(page.Events) > 0 {
+				return fmt.Errorf("unsettled: %+v", page.Events)
+			}
 		}
-		if calm++; len(page.Events) > 0 {
-			calm = 0
-		}
-	}
+		return nil
+	})
 }
 
 func TestRowChangedDuringDeliveryIsSentAgain(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -168,11 +169,12 @@ func (m *mapping) try(t *testing.T) {
 		}
 		db.exec(t, m.insert(i, key, columns))
 	}
-	for end := time.Now().Add(time.Minute); sk.Len() < n; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d of %d came: %+v of %v", sk.Len(), n, m.table, m.types)
+	testkit.Eventually(t, func() error {
+		if got := sk.Len(); got < n {
+			return fmt.Errorf("%d of %d came: %+v of %v", got, n, m.table, m.types)
 		}
-	}
+		return nil
+	})
 	got := map[string][]string{}
 	for _, x := range sk.Messages() {
 		if m.table.HeaderColumns != nil && x.Headers["by"] != "acme" {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -242,6 +243,7 @@ func TestNever(t *testing.T) {
 // A row that takes long is not taken for one of a publisher that has died, even if nothing
 // in the table says whose it is. One that nobody knows of is.
 func TestSlowIsNotStuck(t *testing.T) {
+	testkit.Timed(t, "a send that exceeds StuckAfter")
 	db := onPostgres(t)
 	db.exec(t, jobsDDL)
 	db.exec(t, `insert into jobs (key, payload, status, since) values ('a', 1, 'PENDING', null), ('b', 2, 'PUBLISHING', now() - interval '1 hour')`)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -233,6 +234,7 @@ func TestCompleteInATransaction(t *testing.T) {
 
 // However many workers take tasks, they begin no closer than the rate says, and miss no turn.
 func TestSharedRate(t *testing.T) {
+	testkit.Timed(t, "a rate")
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		const n, every = 30, 50 * time.Millisecond
 		add(t, o, db, n, slices.Repeat([]outrider.Task{{Type: "site"}}, n)...)

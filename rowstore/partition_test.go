@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -166,9 +167,7 @@ func TestPartitionDropRechecksAndYields(t *testing.T) {
 		go func() { result <- m.Drop(t.Context(), s, nil) }()
 		waiting := db.byDialect(`select count(*) from pg_locks where relation = 'monthly'::regclass and not granted`,
 			`select count(*) from information_schema.processlist where db = database() and info like 'lock tables%'`, ``)
-		for len(result) == 0 && db.text(t, waiting) == "0" {
-			time.Sleep(5 * time.Millisecond)
-		}
+		testkit.Until(t, "Drop to wait or return", func() bool { return len(result) > 0 || db.text(t, waiting) != "0" })
 		noError(t, late.Commit())
 		if err := <-result; !errors.Is(err, store.ErrSegmentChanged) {
 			t.Errorf("drop returned %v", err)

@@ -3,12 +3,14 @@ package rowstore_test
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -50,15 +52,12 @@ func withRelayRole(t *testing.T) (db *database, role string) {
 // awaitResult calls f until its error matches want, which may be nil.
 func awaitResult(t *testing.T, want error, f func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		err := f()
-		if errors.Is(err, want) {
-			return
+	testkit.Eventually(t, func() error {
+		if err := f(); !errors.Is(err, want) {
+			return fmt.Errorf("error = %v, want %v", err, want) //nolint:errorlint // either can be nil
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("error = %v, want %v", err, want)
-		}
-	}
+		return nil
+	})
 }
 
 func TestRowSecurityPolicies(t *testing.T) {

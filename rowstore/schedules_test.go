@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -320,13 +321,10 @@ func TestSchedulesWaitForTheMigration(t *testing.T) {
 		if _, err := migrate.Up(t.Context(), db.DB, options); err != nil {
 			t.Fatal(err)
 		}
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-			if _, err := q.RunSchedules(t.Context(), p); err == nil {
-				break
-			} else if time.Now().After(deadline) {
-				t.Fatal(err)
-			}
-		}
+		testkit.Eventually(t, func() error {
+			_, err := q.RunSchedules(t.Context(), p)
+			return err
+		})
 		db.makeDue(t, 1)
 		runSchedules(t, q, p, 1)
 	})

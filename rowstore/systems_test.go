@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -43,12 +45,12 @@ var ordersDDL = map[outrider.Dialect]string{
 // relays runs one over a table until the test ends, or stop.
 func relays(t testing.TB, s store.Store, sk sink.Sink, change ...func(*relay.Config)) (stop func()) {
 	t.Helper()
-	cfg := relay.Config{Store: s, Gate: relay.NewGate(), Logger: slog.New(slog.DiscardHandler), LeaseTTL: time.Minute, Grace: 10 * time.Second,
-		SettleTimeout: time.Minute, MaintainEvery: 100 * time.Millisecond, Destinations: []relay.Destination{{Name: "main", Sink: sk, FromEarliest: true}}}
+	cfg := relay.Config{Store: s, Gate: relay.NewGate(), Logger: slog.New(slog.DiscardHandler), Grace: 10 * time.Second,
+		MaintainEvery: 100 * time.Millisecond, Destinations: []relay.Destination{{Name: "main", Sink: sk, FromEarliest: true}}}
 	for _, f := range change {
 		f(&cfg)
 	}
-	r, err := relay.New(cfg)
+	r, err := relay.New(patient.Relay(cfg))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,18 +69,13 @@ func relays(t testing.TB, s store.Store, sk sink.Sink, change ...func(*relay.Con
 
 func (db *database) until(t testing.TB, what, query string) {
 	t.Helper()
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(5 * time.Millisecond) {
+	testkit.Until(t, what+" ("+query+")", func() bool {
 		var is sql.NullBool
 		if err := db.QueryRowContext(context.Background(), query).Scan(&is); err != nil {
 			t.Fatalf("%s: %v", query, err)
 		}
-		if is.Bool {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("it never happened: %s (%s)", what, query)
-		}
-	}
+		return is.Bool
+	})
 }
 
 func (db *database) text(t testing.TB, query string) (s string) {
@@ -149,7 +146,7 @@ func eventsIn(zone string) rowstore.Table {
 		Name: "outbox_events", Order: []string{"created_at"}, AggregateType: "aggregate_type", AggregateID: "aggregate_id", Type: "event_type", Key: "event_key",
 		Payload: "payload", CreatedAt: "created_at", PublishedAt: "published_at", Zone: zone,
 		Status: &rowstore.Status{Publishing: "PUBLISHING", Failed: "FAILED"}, Attempts: "retry_count", Error: "last_error",
-		ClaimedBy: "locked_by", ClaimedAt: "locked_at", StuckAfter: 2 * time.Second,
+		ClaimedBy: "locked_by", ClaimedAt: "locked_at", StuckAfter: 50 * time.Second,
 	}
 }
 

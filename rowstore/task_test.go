@@ -15,6 +15,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -502,6 +503,7 @@ func TestErrorsThatAColumnCannotHold(t *testing.T) {
 // Workers die with tasks in hand, and come back: each task is done, by one at a time, and what
 // a dead one still had to say changes nothing.
 func TestWorkersDie(t *testing.T) {
+	testkit.Timed(t, "claims that expire on the real clock")
 	onWebsites(t, func(t *testing.T, db *database) {
 		const n = 100
 		for range n {

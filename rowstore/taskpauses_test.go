@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -30,14 +31,6 @@ func TestGoWorkerFollowsPauses(t *testing.T) {
 		running.Go(func() { worker.Run(ctx) })
 		defer running.Wait()
 		defer stop()
-		await := func(what string, done func() bool) {
-			t.Helper()
-			for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
-				if time.Now().After(deadline) {
-					t.Fatalf("timed out waiting until %s", what)
-				}
-			}
-		}
 		reports := func() []pauses.Report {
 			reports, err := pauses.Table{DB: db.DB, Dialect: db.dialect, Name: "outbox_tasks"}.Reports(t.Context())
 			if err != nil {
@@ -53,20 +46,20 @@ func TestGoWorkerFollowsPauses(t *testing.T) {
 		}
 
 		add(t, o, db, 1, outrider.Task{Type: "mail"})
-		await("a task runs without the ops tables", func() bool { return ran.Load() == 1 })
+		testkit.Until(t, "a task runs without the ops tables", func() bool { return ran.Load() == 1 })
 		if _, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Ops}); err != nil {
 			t.Fatal(err)
 		}
 		pause(`destination`)
-		await("the worker confirms the pause", applied(1))
+		testkit.Until(t, "the worker confirms the pause", applied(1))
 		add(t, o, db, 1, outrider.Task{Type: "mail"})
 		pause(`'another'`) // its confirmation shows that the worker has had time for the task
-		await("the worker reads the pauses again", applied(2))
+		testkit.Until(t, "the worker reads the pauses again", applied(2))
 		if ran.Load() != 1 {
 			t.Error("a task ran during the pause")
 		}
 		db.exec(t, `delete from outbox_pauses where destination <> 'another'`)
-		await("the worker resumes", func() bool { return ran.Load() == 2 })
+		testkit.Until(t, "the worker resumes", func() bool { return ran.Load() == 2 })
 		stop()
 		running.Wait()
 		if left := reports(); len(left) != 0 {

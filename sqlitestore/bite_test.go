@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -122,18 +123,13 @@ func TestTakeOverOfAPartFencesTheRest(t *testing.T) {
 	}
 	sqlitestore.Kill(old)
 	heir := join(t, s, time.Hour)
-	for end := time.Now().Add(time.Minute); ; { // the grace passes
+	testkit.Until(t, "the takeover after the grace", func() bool {
 		got, err := heir.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: 8})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(got) > 0 {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("nothing can be taken over")
-		}
-	}
+		return len(got) > 0
+	})
 	err := old.Commit(t.Context(), store.CommitParams{Lease: l, Settle: []store.Settlement{{Claim: c, Outcomes: []store.Outcome{{State: store.Published}}}}})
 	if !errors.Is(err, store.ErrFenced) {
 		t.Errorf("settled under a lease of which lanes were taken over: %v, want ErrFenced", err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sink"
@@ -60,7 +61,7 @@ func TestDeletingEvents(t *testing.T) {
 		del()
 	}
 	total := perKey * (keys + 1)
-	until(t, "all but the failed ones, and what is behind one, to be deleted", func() bool {
+	testkit.Until(t, "all but the failed ones, and what is behind one, to be deleted", func() bool {
 		del()
 		return deleted == total-(perKey-20)-1
 	})
@@ -74,7 +75,7 @@ func TestDeletingEvents(t *testing.T) {
 	if n, err := s.(store.Operator).Retry(t.Context(), store.Target{Rows: failed}); n != 2 || err != nil {
 		t.Fatalf("retried %d, %v", n, err)
 	}
-	until(t, "all to be deleted", func() bool {
+	testkit.Until(t, "all to be deleted", func() bool {
 		del()
 		return deleted == total
 	})

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sink"
@@ -42,19 +44,6 @@ func (l *logged) text() string {
 
 func (l *logged) count(text string) int { return strings.Count(l.text(), text) }
 
-// untilLimit bounds waiting for what has to happen.
-const untilLimit = 2 * time.Minute
-
-// until waits for what has to happen.
-func until(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(untilLimit); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", untilLimit, what)
-		}
-	}
-}
-
 // running is a relay at work on a store.
 type running struct {
 	*relay.Relay
@@ -69,9 +58,8 @@ func relaying(t *testing.T, s store.Store, sk sink.Sink, cfg relay.Config) *runn
 	out := &running{}
 	cfg.Store, cfg.Logger, cfg.Gate = s, slog.New(slog.NewTextHandler(&out.log, nil)), relay.NewGate()
 	cfg.Destinations = []relay.Destination{{Name: "main", Sink: sk, FromEarliest: true}}
-	cfg.SettleTimeout = time.Minute
 	cfg.Hooks.StoreError = func(string, string) { out.tries.Add(1) }
-	r, err := relay.New(cfg)
+	r, err := relay.New(patient.Relay(cfg))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +99,7 @@ var limited = diskFull{
 var small = diskFull{
 	dir: smallDisk,
 	fill: func(t *testing.T, _ store.Store, db *testDB) func() {
-		until(t, "the log is written into the file", func() bool {
+		testkit.Until(t, "the log is written into the file", func() bool {
 			var busy, n, m int
 			return db.QueryRow(`pragma wal_checkpoint(truncate)`).Scan(&busy, &n, &m) == nil && busy == 0
 		})
@@ -173,12 +161,12 @@ func relayOnAFullDisk(t *testing.T, disk diskFull) {
 	r := relaying(t, s, sk, relay.Config{MaxRecords: 10, LeaseTTL: 10 * time.Minute, Grace: 10 * time.Minute})
 	select {
 	case <-reached:
-	case <-time.After(untilLimit):
+	case <-time.After(testkit.Patience):
 		t.Fatal("nothing was sent")
 	}
 	free := disk.fill(t, s, db)
 	close(full)
-	until(t, "it has tried several times", func() bool { return r.tries.Load() >= 5 })
+	testkit.Until(t, "it has tried several times", func() bool { return r.tries.Load() >= 5 })
 	if h := r.Health(); !strings.Contains(h.StoreHint, "disk is full") {
 		t.Errorf("health: %+v", h)
 	}
@@ -189,7 +177,7 @@ func relayOnAFullDisk(t *testing.T, disk diskFull) {
 		t.Errorf("said %d times that the disk is full, %d times that it is not:\n%s", off, on, r.log.text())
 	}
 	free()
-	wait, cancel := context.WithTimeout(context.Background(), untilLimit)
+	wait, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	if err := sk.Wait(wait, n); err != nil {
 		t.Fatal(err)

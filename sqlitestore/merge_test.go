@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -147,7 +148,7 @@ func TestMergeBehindAPageThatWasPassed(t *testing.T) {
 		p.Lease = l
 		done <- ses.Commit(ctx, p)
 	}()
-	until(t, "the commit to wait for the database", func() bool { return sqlitestore.Writes(ses, l) })
+	testkit.Until(t, "the commit to wait for the database", func() bool { return sqlitestore.Writes(ses, l) })
 	fresh(l, 0)
 	if err := locked.Rollback(); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/relay"
@@ -83,21 +84,21 @@ func testFileReplaced(t *testing.T, opened func(*testing.T, *testDB) (_ store.St
 			add()
 			sk := memsink.New(memsink.Config{})
 			r := relaying(t, s, sk, relay.Config{LeaseTTL: 10 * time.Minute, Grace: 3 * time.Second})
-			wait, cancel := context.WithTimeout(context.Background(), untilLimit)
+			wait, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 			defer cancel()
 			if err := sk.Wait(wait, 1); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "it is at work", func() bool { return r.Health().Ready() })
+			testkit.Until(t, "it is at work", func() bool { return r.Health().Ready() })
 			path := filepath.Join(filepath.Dir(db.path), "other")
 			c.do(t, db, path)
-			until(t, "it is not ready", func() bool { h := r.Health(); return !h.Ready() && h.Stuck })
+			testkit.Until(t, "it is not ready", func() bool { h := r.Health(); return !h.Ready() && h.Stuck })
 			if h := r.Health(); !h.Starved || !strings.Contains(h.StoreError, c.text) || !strings.Contains(h.StoreHint, c.hint) {
 				t.Errorf("health: %+v", h)
 			}
 			add() // to the file that the application has open, too
 			tries := r.tries.Load()
-			until(t, "it has asked again", func() bool { return r.tries.Load() > tries+1 })
+			testkit.Until(t, "it has asked again", func() bool { return r.tries.Load() > tries+1 })
 			if n := sk.Len(); n != 1 {
 				t.Errorf("%d messages were sent", n)
 			}
@@ -105,7 +106,7 @@ func testFileReplaced(t *testing.T, opened func(*testing.T, *testDB) (_ store.St
 				if err := os.Rename(path, db.path); err != nil {
 					t.Fatal(err)
 				}
-				until(t, "it is ready", func() bool { return r.Health().Ready() })
+				testkit.Until(t, "it is ready", func() bool { return r.Health().Ready() })
 				if err := sk.Wait(wait, 2); err != nil {
 					t.Fatal(err)
 				}
