@@ -15,6 +15,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/mystore"
@@ -27,8 +28,8 @@ func relaying(t testing.TB, s store.Store, sk *memsink.Sink, cfg relay.Config) (
 	t.Helper()
 	cfg.Store, cfg.Gate, cfg.Logger = s, relay.NewGate(), slog.New(slog.DiscardHandler)
 	cfg.Destinations = []relay.Destination{{Name: "main", Sink: sk}}
-	cfg.LeaseTTL, cfg.Grace, cfg.SettleTimeout = time.Minute, 10*time.Second, time.Minute
-	r, err := relay.New(cfg)
+	cfg.Grace = 10 * time.Second
+	r, err := relay.New(patient.Relay(cfg))
 	if err != nil {
 		t.Fatal(err)
 	}

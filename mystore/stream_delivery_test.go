@@ -261,6 +261,7 @@ func TestStreamResolvesLostCommitResponse(t *testing.T) {
 }
 
 func TestStreamCommitTakesOneRoundTrip(t *testing.T) {
+	testkit.Timed(t, "exact round trips, to which the liveness probe adds after two seconds of silence")
 	t.Parallel()
 	onEachStream(t, func(t *testing.T, db *testDB) {
 		s, proxy := db.openThroughProxy(t)

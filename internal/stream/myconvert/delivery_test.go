@@ -19,6 +19,8 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/stream/myconvert"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -53,7 +55,7 @@ func (o *outbox) run(s store.Store, sinks map[string]*memsink.Sink) (stop func()
 		cfg.Destinations = append(cfg.Destinations, relay.Destination{Name: name, Sink: to, FromEarliest: name != "first",
 			Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}})
 	}
-	r := must(relay.New(cfg))
+	r := must(relay.New(patient.Relay(cfg)))
 	ctx, cancel := context.WithCancel(o.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -126,9 +128,9 @@ func (o *outbox) populate(s layoutStore) (commit func() error) {
 	o.exec(`insert into outbox_events (aggregate_type, aggregate_id, event_type, available_at) values ('a', 'later', 'later-1', (unix_timestamp() + 3600) * 1000000)`)
 	o.add("later-2", "done-1")
 	stop := o.run(s, map[string]*memsink.Sink{"first": memsink.New(memsink.Config{Decide: faulty})})
-	until(o.t, "the events have failed", func() bool { return o.value(`select count(*) from outbox_exceptions where attempts > 0`) == "5" })
+	testkit.Until(o.t, "the events have failed", func() bool { return o.value(`select count(*) from outbox_exceptions where attempts > 0`) == "5" })
 	must(s.Skip(ctx, store.Target{Key: "skip"}))
-	until(o.t, "the others are delivered", func() bool { return o.value(`select count(*) from outbox_events where state = 'PUBLISHED'`) == "8" })
+	testkit.Until(o.t, "the others are delivered", func() bool { return o.value(`select count(*) from outbox_events where state = 'PUBLISHED'`) == "8" })
 	stop()
 	edit := o.row("edit-1")
 	must(s.Apply(ctx, store.ApplyParams{Action: store.Replay, Destination: "first", Rows: []string{o.row("replay-1"), o.row("-replay"), edit},
@@ -234,16 +236,16 @@ func TestConversionUnderLoad(t *testing.T) {
 		sinks := map[string]*memsink.Sink{"first": to}
 		o.run(o.open(), sinks)
 		o.run(o.open(), sinks)
-		until(t, "the row layout delivers", func() bool { return to.Len() > 200 })
+		testkit.Until(t, "the row layout delivers", func() bool { return to.Len() > 200 })
 		if got := must(o.convert("first")); got.Unsettled != 0 {
 			t.Errorf("conversion: %+v", got)
 		}
 		converted := to.Len()
 		o.run(o.open(), sinks) // the other relays keep running
-		until(t, "the stream layout delivers", func() bool { return to.Len() > converted+200 })
+		testkit.Until(t, "the stream layout delivers", func() bool { return to.Len() > converted+200 })
 		stopped.Store(true)
 		writers.Wait()
-		until(t, "all events are delivered", func() bool { return to.Len() >= int(written.Load()) })
+		testkit.Until(t, "all events are delivered", func() bool { return to.Len() >= int(written.Load()) })
 
 		next, last := map[string]int{}, map[string]outrider.Sequence{}
 		for i, m := range to.Messages() {

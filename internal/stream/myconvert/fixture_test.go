@@ -1,7 +1,6 @@
 package myconvert_test
 
 import (
-	"context"
 	"database/sql"
 	"fmt"
 	"strings"
@@ -80,17 +79,4 @@ func (o *outbox) layout() migrate.Layout { return must(migrate.ReadLayout(o.t.Co
 
 func (o *outbox) convert(destinations ...string) (migrate.Conversion, error) {
 	return migrate.Convert(o.t.Context(), o.DB, migrate.ConvertOptions{Destinations: destinations, SettleTimeout: time.Minute})
-}
-
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for !done() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("timed out waiting until %s", what)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -30,12 +31,8 @@ func TestBatchJobAmongOtherWriters(t *testing.T) {
 			t.Helper()
 			began := time.Now()
 			for got := 0; got < n; {
-				o.until(what+" arrived", func() bool {
-					time.Sleep(time.Duration(got) * time.Microsecond) // Messages copies the list
-					before := got
-					got = len(to.Messages())
-					return got > before
-				})
+				testkit.Until(t, what+" to arrive", func() bool { return to.Len() > got })
+				got = to.Len()
 			}
 			t.Logf("%s arrived in %v", what, time.Since(began))
 		}
@@ -95,10 +92,10 @@ func TestCommitDuringAPollOfManyGaps(t *testing.T) {
 		for _, conn := range open {
 			committed := o.background(conn, "do sleep(0.02); commit")
 			var ids []int64
-			o.until("the commit is seen", func() bool {
+			// There is no pause between the polls, so that the commit happens during one.
+			for end := time.Now().Add(testkit.Patience); len(ids) == 0 && time.Now().Before(end); {
 				ids = o.drain()
-				return len(ids) > 0
-			})
+			}
 			if committed(); len(ids) != 2 || ids[0] > ids[1] {
 				t.Fatalf("read the rows %v", ids)
 			}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -13,7 +14,7 @@ func TestStatementWithAFourByteCharacter(t *testing.T) {
 	o := newOutbox(t, testdb.MySQL(t))
 	g := o.newGate()
 	wait := o.background(o.session(), insertInto+"values ('a', 'k', '\U0001F600'), ('a', 'k', "+g.pass+")")
-	o.until("the statement waits", func() bool {
+	testkit.Until(o.t, "the statement waits", func() bool {
 		return o.number(`select count(*) from performance_schema.threads where processlist_db = database() and processlist_state = 'User lock'`) > 0
 	})
 	o.must(myorder.CheckProcess(o.q))

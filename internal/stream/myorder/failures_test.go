@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -53,7 +54,7 @@ func TestSequencersThatAdvanceAtOnce(t *testing.T) {
 		}
 		go func() { writers.Wait(); close(done) }()
 		defer sequencers.Wait()
-		o.until("all events have been read", func() bool { o.drain(); return len(o.read) >= 4*35 })
+		testkit.Until(o.t, "all events have been read", func() bool { o.drain(); return len(o.read) >= 4*35 })
 		sequencers.Wait()
 		o.closeGaps(0)
 		o.wantComplete()
@@ -79,7 +80,7 @@ func TestAmbiguousCommit(t *testing.T) {
 			if end, err := o.seq.Advance(t.Context()); err == nil || end != before {
 				t.Fatalf("the end moved from %d to %d; error %v", before, end, err)
 			}
-			o.until("the write has committed", func() bool { return o.number("select end_position from outbox_stream") > before })
+			testkit.Until(o.t, "the write has committed", func() bool { return o.number("select end_position from outbox_stream") > before })
 		}
 		first := o.exec(insertOne)
 		loseWrite()

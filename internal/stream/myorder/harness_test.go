@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -181,18 +180,9 @@ func (o *outbox) number(query string, args ...any) (n int64) {
 
 func (o *outbox) database() string { return testdb.DatabaseName(o.t, o.dsn) }
 
-func (o *outbox) until(what string, condition func() bool) {
-	o.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			o.t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
-
 func (o *outbox) untilState(state string) {
 	o.t.Helper()
-	o.until("a session is in the state "+state, func() bool {
+	testkit.Until(o.t, "a session is in the state "+state, func() bool {
 		return o.number(`select count(*) from information_schema.processlist where db = database() and state like ?`, state) > 0
 	})
 }
@@ -284,7 +274,7 @@ func (o *outbox) wantOpen(ids ...int64) {
 // closeGaps waits until n gaps are left.
 func (o *outbox) closeGaps(n int) {
 	o.t.Helper()
-	o.until(fmt.Sprintf("%d gaps are left", n), func() bool {
+	testkit.Until(o.t, fmt.Sprintf("%d gaps are left", n), func() bool {
 		o.drain()
 		o.must(o.seq.Retire(o.t.Context()))
 		return o.seq.View().Gaps() == n

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // prefetchedIDs is a Prefetch that keeps the IDs of the rows that its poll has sequenced.
@@ -26,6 +27,7 @@ func (p *prefetchedIDs) Sequenced(after, upTo int64) {
 }
 
 func TestPrefetchReceivesOnlyEventsWithCommittedPositions(t *testing.T) {
+	testkit.Timed(t, "exact round trips, to which the liveness probe adds after two seconds of silence")
 	eachServer(t, func(t *testing.T, o *outbox) {
 		proxy := o.proxied()
 		first := o.exec(insertOne)

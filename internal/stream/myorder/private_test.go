@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -109,7 +110,7 @@ func testCrash(s *privateServer, o *outbox) {
 	restart := func() {
 		s.Kill()
 		s.start()
-		o.until("the sequencer has reconnected", func() bool { return o.seq.Check(o.t.Context()) == nil })
+		testkit.Until(o.t, "the sequencer has reconnected", func() bool { return o.seq.Check(o.t.Context()) == nil })
 	}
 	o.begin()
 	prepared := o.run(o.session(), "xa start 'x'", insertOne, "xa end 'x'", "xa prepare 'x'")
@@ -118,7 +119,7 @@ func testCrash(s *privateServer, o *outbox) {
 	o.begin() // the server may allocate this ID again
 	restart()
 	o.wantNext(o.exec(insertOne))
-	o.until("only the prepared transaction has a gap", func() bool {
+	testkit.Until(o.t, "only the prepared transaction has a gap", func() bool {
 		o.closeGaps(1)
 		return !o.seq.View().Pending(prepared - 1)
 	})
@@ -159,7 +160,7 @@ func testReplication(source, replica *privateServer, o *outbox) {
 	}
 	r.exec(fmt.Sprintf(source.Either("set global gtid_purged = '+%s'", "set global gtid_slave_pos = '%s'"), executed), from, "start replica")
 	replicated := func(id int64) {
-		r.until("the row has been replicated", func() bool { return r.number("select count(*) from outbox_events where id = ?", id) == 1 })
+		testkit.Until(r.t, "the row has been replicated", func() bool { return r.number("select count(*) from outbox_events where id = ?", id) == 1 })
 	}
 	slow, late := o.begin()
 	rolledBack := o.hole()
@@ -197,7 +198,7 @@ func testGroupReplication(s *privateServer, o *outbox) {
 	o.exec("set global group_replication_single_primary_mode = on", "set global group_replication_communication_stack = 'MYSQL'",
 		fmt.Sprintf("set global group_replication_local_address = '127.0.0.1:%d'", s.Port), "set global group_replication_bootstrap_group = on",
 		"start group_replication user = 'root'")
-	o.until("the member is the primary", func() bool { return o.number("select @@read_only") == 0 })
+	testkit.Until(o.t, "the member is the primary", func() bool { return o.number("select @@read_only") == 0 })
 	o.hole()
 	o.closeGaps(0)
 	o.wantWarning()

@@ -10,9 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/relay"
@@ -32,8 +33,8 @@ func (o *outbox) startRelay(to *memsink.Sink, log *hintLog) (stop func() error) 
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	s, err := mystore.OpenStream(o.t.Context(), mystore.Config{DSN: o.dsn, Logger: logger})
 	o.must(err)
-	r, err := relay.New(relay.Config{Store: s, Logger: logger, Gate: relay.NewGate(), LeaseTTL: time.Minute, SettleTimeout: time.Minute,
-		Destinations: []relay.Destination{{Name: "main", Sink: to, FromEarliest: true}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: s, Logger: logger, Gate: relay.NewGate(),
+		Destinations: []relay.Destination{{Name: "main", Sink: to, FromEarliest: true}}}))
 	o.must(err)
 	ctx, cancel := context.WithCancel(o.t.Context())
 	done := make(chan error, 1)
@@ -51,19 +52,19 @@ func TestRelayReportsATruncateAndResumesAfterRebase(t *testing.T) {
 		to, log := memsink.New(memsink.Config{}), &hintLog{}
 		stop := o.startRelay(to, log)
 		o.insertTypes("a", "b")
-		o.until("the first events have been settled", func() bool {
+		testkit.Until(o.t, "the first events have been settled", func() bool {
 			return o.number("select coalesce(max(base), 0) from outbox_stream_leases") >= 2<<myorder.Shift
 		})
 		o.exec("truncate outbox_events")
 		o.insertTypes("c", "d", "e")
-		o.until("the relay has logged the hint", log.found.Load)
+		testkit.Until(o.t, "the relay has logged the hint", log.found.Load)
 		o.must(stop())
 
 		_, err := myorder.Rebase(t.Context(), o.db, false)
 		o.must(err)
 		o.insertTypes("f")
 		stop = o.startRelay(to, log)
-		o.until("all events have arrived", func() bool { return len(to.Messages()) >= 6 })
+		testkit.Until(o.t, "all events have arrived", func() bool { return len(to.Messages()) >= 6 })
 		o.must(stop())
 		var types []string
 		ids := map[string]bool{}

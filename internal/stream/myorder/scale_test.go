@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func containsAll(text string, parts ...string) bool {
@@ -30,6 +31,7 @@ func (o *outbox) poll() myorder.Progress {
 }
 
 func TestRoundTripsOfAPoll(t *testing.T) {
+	testkit.Timed(t, "exact round trips, to which the liveness probe adds after two seconds of silence")
 	eachServer(t, func(t *testing.T, o *outbox) {
 		proxy := o.proxied()
 		o.wantNext(o.exec(insertOne))
@@ -147,11 +149,13 @@ func TestFirstStartOnATableWithManyOldHoles(t *testing.T) {
 		o.seq = myorder.New(o.db, myorder.Config{})
 		defer o.seq.Close()
 		began := time.Now()
-		o.until("all rows have a position", func() bool {
-			_, err := o.seq.Advance(t.Context())
-			o.must(err)
-			return o.seq.View().High > late
-		})
+		for high := int64(0); high <= late; high = o.seq.View().High {
+			testkit.Until(t, "more rows to have a position", func() bool {
+				_, err := o.seq.Advance(t.Context())
+				o.must(err)
+				return o.seq.View().High > high
+			})
+		}
 		writes := o.number("select version from outbox_stream")
 		t.Logf("%d rows: %v, %d writes", count, time.Since(began), writes)
 		if writes > int64(count/1000) {

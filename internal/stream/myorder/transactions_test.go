@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestLateEventPrecedesTheNewRowsOfItsSnapshot(t *testing.T) {
@@ -86,7 +87,7 @@ func TestOpenTransactionsAndLongQueriesKeepOnlyTheirOwnGaps(t *testing.T) {
 		slow, late := o.begin()
 		adjacent := o.hole()
 		o.closeGaps(1)
-		o.until("only the open transaction has a gap", func() bool {
+		testkit.Until(o.t, "only the open transaction has a gap", func() bool {
 			o.must(o.seq.Retire(t.Context()))
 			return !o.seq.View().Pending(before) && !o.seq.View().Pending(adjacent)
 		})
@@ -129,7 +130,7 @@ func TestPreparedXA(t *testing.T) {
 				var id int64
 				o.must(tx.QueryRowContext(t.Context(), "select connection_id()").Scan(&id))
 				sqldb.DiscardConn(tx)
-				o.until("the session has ended", func() bool {
+				testkit.Until(o.t, "the session has ended", func() bool {
 					return o.number(`select count(*) from information_schema.processlist where id = ?`, id) == 0
 				})
 				tx = o.session()
@@ -138,7 +139,7 @@ func TestPreparedXA(t *testing.T) {
 			o.hole()
 			o.closeGaps(1)
 			o.wantOpen(late)
-			o.until("the transaction has committed", func() bool { // the server detaches it asynchronously
+			testkit.Until(o.t, "the transaction has committed", func() bool { // the server detaches it asynchronously
 				_, err := tx.ExecContext(t.Context(), "xa commit "+xid)
 				return err == nil
 			})
@@ -186,7 +187,7 @@ func (o *outbox) wantReservedID(g gate, start func() (wait func())) {
 	o.wantOpen(reserved)
 	g.open()
 	wait()
-	o.until("the reserved ID has been read", func() bool { return slices.Contains(o.drain(), reserved) })
+	testkit.Until(o.t, "the reserved ID has been read", func() bool { return slices.Contains(o.drain(), reserved) })
 	o.closeGaps(0)
 	o.wantComplete()
 }
@@ -250,7 +251,7 @@ func TestStatementBlockedBeforeItsFirstRow(t *testing.T) {
 		first, writer := lock(), o.session()
 		o.run(writer, "set innodb_lock_wait_timeout = 120")
 		wait := o.background(writer, insertOne)
-		o.until("the INSERT has its ID", func() bool {
+		testkit.Until(o.t, "the INSERT has its ID", func() bool {
 			var name, definition string
 			o.must(o.q.Row([]any{&name, &definition}, "show create table outbox_events"))
 			return containsAll(definition, fmt.Sprint("AUTO_INCREMENT=", blocked+1))
@@ -273,7 +274,7 @@ func TestRetireKeepsACommittedRowBetweenTwoRollbacks(t *testing.T) {
 		o.run(rolledBack, insertOne, "rollback", insertOne)
 		o.drain()
 		o.run(slow, "commit")
-		o.until("the rollbacks are closed", func() bool {
+		testkit.Until(o.t, "the rollbacks are closed", func() bool {
 			o.must(o.seq.Retire(t.Context()))
 			return !o.seq.View().Pending(late-1) && !o.seq.View().Pending(late+1)
 		})
