@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
@@ -37,11 +39,11 @@ func startRelay(t *testing.T, maxAttempts int, status func(payload string) int) 
 	s := open(t, Config{Allow: loopback})
 	r := relayed{T: t, store: memstore.New(memstore.Config{})}
 	var err error
-	r.relay, err = relay.New(relay.Config{Store: r.store, Logger: slog.New(slog.DiscardHandler), DuePoll: 10 * time.Millisecond, Destinations: []relay.Destination{{
+	r.relay, err = relay.New(patient.Relay(relay.Config{Store: r.store, Logger: slog.New(slog.DiscardHandler), DuePoll: 10 * time.Millisecond, Destinations: []relay.Destination{{
 		Name: "hook", Sink: s, FromEarliest: true, To: func(*outrider.Record) (string, error) { return server.URL, nil },
 		Retry:   relay.Retry{Immediate: -1, Base: 10 * time.Millisecond, Cap: 20 * time.Millisecond, MaxAttempts: maxAttempts},
 		Breaker: relay.Breaker{Base: 10 * time.Millisecond, Cap: 20 * time.Millisecond},
-	}}})
+	}}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,11 +76,7 @@ func (r relayed) failed() []store.Entry {
 
 func (r relayed) until(what string, done func(relay.DestinationHealth) bool) {
 	r.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(r.relay.Health().Destinations[0]); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	testkit.Until(r, what, func() bool { return done(r.relay.Health().Destinations[0]) })
 }
 
 func TestRefusedEventFailsWhileOthersAreDelivered(t *testing.T) {

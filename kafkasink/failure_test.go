@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
 )
@@ -45,13 +46,13 @@ func TestFailureIsNoticedAtOnce(t *testing.T) {
 	answers := cl.answers.Load()
 	first := start(s, nil, poisoned)
 	<-first.accepted
-	until(t, "the refusal", func() bool { return refused.Hits() > 0 && cl.answers.Load() > answers })
+	testkit.Until(t, "the refusal", func() bool { return refused.Hits() > 0 && cl.answers.Load() > answers })
 	if cl.failing.Load() == 0 {
 		// The client's line is written a moment after its hook.
-		until(t, "the client to notice", func() bool { return cl.failing.Load() > 0 })
+		testkit.Until(t, "the client to notice", func() bool { return cl.failing.Load() > 0 })
 	}
 	second := start(s, nil, message(topic, "behind", "a"))
-	until(t, "the next call to wait or to be accepted", func() bool {
+	testkit.Until(t, "the next call to wait or to be accepted", func() bool {
 		select {
 		case <-second.accepted:
 			return true
@@ -102,7 +103,7 @@ func TestFence(t *testing.T) {
 		t.Error("nothing has become of the record")
 	}
 	s.mu.Unlock()
-	until(t, "the client's replacement", func() bool {
+	testkit.Until(t, "the client's replacement", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return s.client != cl
@@ -133,6 +134,7 @@ func (c *tellsClose) Close() error {
 // A partition whose leader is silent holds up its own keys and no others; what
 // is reported Unknown is not sent a second time while it may yet arrive.
 func TestSilentLeader(t *testing.T) {
+	testkit.Timed(t, "one leader exceeds DeliveryTimeout and the other does not")
 	cluster, brokers := fake(t)
 	topic := newTopic(t, brokers, 2, nil)
 	for p := range int32(2) {
@@ -165,7 +167,7 @@ func TestSilentLeader(t *testing.T) {
 	want(t, "again", rs[0], sink.NotSent, sink.ClassHeld)
 	want(t, "to the other", rs[1], sink.Delivered, sink.ClassNone)
 	release()
-	until(t, "the silent leader", func() bool { return publish(s, message(topic, "3", keys[0]))[0].Status == sink.Delivered })
+	testkit.Until(t, "the silent leader", func() bool { return publish(s, message(topic, "3", keys[0]))[0].Status == sink.Delivered })
 	// 1 to 6, and 3 a second time.
 	if n := len(read(t, brokers, topic, 7)); n != 7 {
 		t.Errorf("%d records are in the topic, want 7", n)
@@ -213,7 +215,7 @@ func TestNoAfterLostAnswerIsUnknown(t *testing.T) {
 	wantDelivered(t, publish(s, message(topic, "1", "a")))
 	release := network.Stall(t)
 	c := start(s, nil, message(topic, "2", "a"))
-	until(t, "its arrival", func() bool { return cluster.PartitionInfo(topic, 0).HighWatermark == 2 })
+	testkit.Until(t, "its arrival", func() bool { return cluster.PartitionInfo(topic, 0).HighWatermark == 2 })
 	cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.TopicAuthorizationFailed, Count: 1})
 	mend := network.Break(t)
 	release()
@@ -326,7 +328,7 @@ func TestRenewalWaitsForCallsUnderWay(t *testing.T) {
 	<-first.accepted
 	old.renew.Store(true)
 	second := start(s, nil, message(topic, "3", "a"))
-	until(t, "the second call's turn", func() bool {
+	testkit.Until(t, "the second call's turn", func() bool {
 		select {
 		case <-first.done: // too early: it was cut off
 			return true

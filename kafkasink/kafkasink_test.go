@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
@@ -106,17 +107,6 @@ func closeLater(t *testing.T, s *Sink) *Sink {
 		}
 	})
 	return s
-}
-
-// until waits for a condition.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for limit := time.Now().Add(sinktest.Patience); !ok(); {
-		if time.Now().After(limit) {
-			t.Fatalf("waited for %s for %v", what, sinktest.Patience)
-		}
-		<-time.After(time.Millisecond)
-	}
 }
 
 func TestRecord(t *testing.T) {
@@ -251,7 +241,7 @@ func TestLimitIsRaised(t *testing.T) {
 	m.Payload = make([]byte, 6000)
 	want(t, "over the limit", publish(s, m)[0], sink.Reject, sink.ClassOversize)
 	setLimit(t, brokers, topic, 10000)
-	until(t, "the new limit", func() bool { return publish(s, m)[0].Status == sink.Delivered })
+	testkit.Until(t, "the new limit", func() bool { return publish(s, m)[0].Status == sink.Delivered })
 }
 
 // A missing topic is answered at once, is not made, does not hold up another,
@@ -270,7 +260,7 @@ func TestMissingTopic(t *testing.T) {
 	if err := cluster.CreateTopic("later", 1, nil); err != nil { // fails if it is there
 		t.Fatal(err)
 	}
-	until(t, "the new topic", func() bool { return publish(s, message("later", "4", "a"))[0].Status == sink.Delivered })
+	testkit.Until(t, "the new topic", func() bool { return publish(s, message("later", "4", "a"))[0].Status == sink.Delivered })
 }
 
 // A topic that is deleted under way is answered at once too, and one that is
@@ -283,7 +273,7 @@ func TestTopicIsDeletedAndMadeAgain(t *testing.T) {
 	if err := cluster.DeleteTopic(topic); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the end of the topic", func() bool {
+	testkit.Until(t, "the end of the topic", func() bool {
 		rs := publish(s, message(topic, "3", "a"), message(other, "4", "b"))
 		if rs[0].Status == sink.Delivered || rs[0].Status == sink.Reject {
 			t.Fatalf("to the deleted topic: %v %q %v", rs[0].Status, rs[0].Class, rs[0].Err)
@@ -293,7 +283,7 @@ func TestTopicIsDeletedAndMadeAgain(t *testing.T) {
 	if err := cluster.CreateTopic(topic, 1, nil); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the new topic", func() bool { return publish(s, message(topic, "5", "a"))[0].Status == sink.Delivered })
+	testkit.Until(t, "the new topic", func() bool { return publish(s, message(topic, "5", "a"))[0].Status == sink.Delivered })
 }
 
 func TestTopicNames(t *testing.T) {

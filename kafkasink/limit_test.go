@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -24,7 +25,7 @@ func TestRetryUsesRaisedLimit(t *testing.T) {
 
 	setLimit(t, brokers, topic, 10000)
 	other := closeLater(t, open(t, Config{Brokers: brokers, TopicRefresh: time.Millisecond}))
-	until(t, "the broker applies the limit", func() bool { return publish(other, m)[0].Status == sink.Delivered })
+	testkit.Until(t, "the broker applies the limit", func() bool { return publish(other, m)[0].Status == sink.Delivered })
 
 	want(t, "first retry", settle(t, s, m)[m.ID], sink.Delivered, sink.ClassNone)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
@@ -32,7 +33,7 @@ func unsignedJWT(lifetime time.Duration) string {
 
 func untilDelivered(t *testing.T, s *Sink, topic string) {
 	t.Helper()
-	until(t, "delivery", func() bool {
+	testkit.Until(t, "delivery", func() bool {
 		r := publish(s, message(topic, "1", "k"))[0]
 		if r.Status != sink.Delivered && r.Status != sink.NotSent {
 			t.Fatalf("%v: %v", r.Status, r.Err)
@@ -67,6 +68,7 @@ func TestCredentialRotation(t *testing.T) {
 
 // The token provider fails while the broker requires reauthentication, and then recovers.
 func TestTokenExpiresWhileConnected(t *testing.T) {
+	testkit.Timed(t, "a token that expires")
 	broker, _, _ := testdb.KafkaSASL(t)
 	topic := newTopic(t, []string{testdb.Kafka(t)}, 1, nil)
 	var down atomic.Bool
@@ -83,12 +85,12 @@ func TestTokenExpiresWhileConnected(t *testing.T) {
 		r = publish(s, message(topic, "1", "k"))[0]
 		return r.Status == sink.Delivered
 	}
-	until(t, "the first delivery", delivered)
+	testkit.Until(t, "the first delivery", delivered)
 	down.Store(true)
-	until(t, "the provider's error", func() bool { return !delivered() && errors.Is(r.Err, faults.ErrSecret) })
+	testkit.Until(t, "the provider's error", func() bool { return !delivered() && errors.Is(r.Err, faults.ErrSecret) })
 	want(t, "without a token", r, sink.NotSent, sink.ClassAuth)
 	down.Store(false)
-	until(t, "recovery", delivered)
+	testkit.Until(t, "recovery", delivered)
 }
 
 // mockMSK returns brokers that accept IAM logins of one session in eu-west-1. They do not verify the signature.

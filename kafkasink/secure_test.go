@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 	"github.com/outrider-dev/outrider/sink"
@@ -150,7 +151,7 @@ func TestPasswordIsMended(t *testing.T) {
 	s := closeLater(t, open(t, Config{Brokers: []string{broker}, SASL: &SASL{Mechanism: "SCRAM-SHA-256", User: user, Password: "the one"}}))
 	want(t, "with another password", publish(s, message(topic, "1", "k"))[0], sink.NotSent, sink.ClassAuth)
 	set("the one")
-	until(t, "the broker to let it in", func() bool { return publish(s, message(topic, "1", "k"))[0].Status == sink.Delivered })
+	testkit.Until(t, "the broker to let it in", func() bool { return publish(s, message(topic, "1", "k"))[0].Status == sink.Delivered })
 	t.Cleanup(func() {
 		cl := plainClient(t, plain)
 		defer cl.Close()

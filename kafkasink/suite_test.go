@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
@@ -72,7 +73,7 @@ func makeTopic(t testing.TB, brokers []string, name string, partitions int32, co
 		t.Fatal(err)
 	}
 	// A broker with much to do may say for a while that it does not know it.
-	until(t, "the new topic", func() bool {
+	testkit.Until(t, "the new topic", func() bool {
 		ends, err := adm.ListEndOffsets(ctx, name)
 		return err == nil && ends.Error() == nil && len(ends[name]) == int(partitions)
 	})
@@ -147,6 +148,7 @@ func env(t *testing.T, brokers []string, timestamp string) sinktest.Env {
 		Open: func(t *testing.T) sink.Sink {
 			timeout := sinktest.Patience
 			if strings.HasSuffix(t.Name(), "/Unreachable") || strings.HasSuffix(t.Name(), "/Outage") {
+				testkit.Timed(t, "DeliveryTimeout during an outage")
 				timeout = 3 * time.Second // they wait for it
 			}
 			return open(t, Config{Brokers: brokers, DeliveryTimeout: timeout, Timestamp: timestamp, dial: network.Dial})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
@@ -87,7 +88,7 @@ func TestWrongClockOfARealBroker(t *testing.T) {
 	if _, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: setting}}, topic); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the record to be taken", func() bool {
+	testkit.Until(t, "the record to be taken", func() bool {
 		return publish(s, message(topic, strconv.Itoa(n), "k"))[0].Status == sink.Delivered
 	})
 }

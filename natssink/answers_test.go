@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
@@ -17,7 +18,7 @@ import (
 // though it is called a copy: of a try that the other replicas may yet get, or never.
 func TestCopyOfWhatNoStreamHolds(t *testing.T) {
 	url := embedded(t)
-	nc, err := nats.Connect(url)
+	nc, err := nats.Connect(url, nats.Timeout(sinktest.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,15 +53,13 @@ func TestCopyThatNobodyWants(t *testing.T) {
 			})
 			s := closeLater(t, open(t, Config{URLs: []string{url}}))
 			want(t, "the first", publish(s, message(stream+".a", "1", "k"))[0], sink.Delivered, sink.ClassNone)
-			for end := time.Now().Add(sinktest.Patience); ; time.Sleep(10 * time.Millisecond) {
+			testkit.Until(t, "the delivery of a copy", func() bool {
 				r := publish(s, message(stream+".a", "1", "k"))[0]
-				if r.Status == sink.Delivered {
-					return
-				}
-				if r.Status != sink.Unknown || time.Now().After(end) {
+				if r.Status != sink.Delivered && r.Status != sink.Unknown {
 					t.Fatalf("a copy: %+v", r)
 				}
-			}
+				return r.Status == sink.Delivered
+			})
 		})
 	}
 }

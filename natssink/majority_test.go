@@ -21,7 +21,7 @@ import (
 // is an outage, and no fault of a message.
 func TestMajorityLost(t *testing.T) {
 	servers := cluster(t, 3)
-	nc, err := nats.Connect(servers[0].ClientURL())
+	nc, err := nats.Connect(servers[0].ClientURL(), nats.Timeout(sinktest.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestMajorityLost(t *testing.T) {
 // once.
 func TestNobodyTakesSome(t *testing.T) {
 	url := embedded(t, func(o *server.Options) { o.JetStream = false })
-	nc, err := nats.Connect(url)
+	nc, err := nats.Connect(url, nats.Timeout(sinktest.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}

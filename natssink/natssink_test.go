@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
@@ -57,11 +58,7 @@ func want(t *testing.T, what string, r sink.Result, status sink.Status, class si
 // first two attempts the library has forgotten it.
 func tried(t *testing.T, s *Sink) *Sink {
 	t.Helper()
-	for end := time.Now().Add(sinktest.Patience); s.down.Load() == nil; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("nobody has refused it")
-		}
-	}
+	testkit.Until(t, "a refusal", func() bool { return s.down.Load() != nil })
 	return s
 }
 
@@ -246,7 +243,7 @@ func TestOverTheStreamsLimit(t *testing.T) {
 // A subscriber that answers is no stream, whatever it says.
 func TestPlainSubscriberIsNoStream(t *testing.T) {
 	url := embedded(t)
-	nc, err := nats.Connect(url)
+	nc, err := nats.Connect(url, nats.Timeout(sinktest.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,7 +265,7 @@ func TestPlainSubscriberIsNoStream(t *testing.T) {
 
 func TestNoAcknowledgementInTime(t *testing.T) {
 	url := embedded(t)
-	nc, err := nats.Connect(url)
+	nc, err := nats.Connect(url, nats.Timeout(sinktest.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -288,7 +285,7 @@ func TestNoAcknowledgementInTime(t *testing.T) {
 
 func TestLostConnectionIsUnknown(t *testing.T) {
 	url := embedded(t)
-	nc, err := nats.Connect(url)
+	nc, err := nats.Connect(url, nats.Timeout(sinktest.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -434,15 +431,13 @@ func TestNoServerAtFirstCostsNothing(t *testing.T) {
 		t.Errorf("with no server: %+v", r)
 	}
 	there.Store(true)
-	for end := time.Now().Add(sinktest.Patience); ; time.Sleep(10 * time.Millisecond) {
+	testkit.Until(t, "a delivery", func() bool {
 		r := publish()
-		if r.Status == sink.Delivered {
-			return
-		}
-		if r.Status == sink.Reject || time.Now().After(end) {
+		if r.Status == sink.Reject {
 			t.Fatalf("once there is one: %+v", r)
 		}
-	}
+		return r.Status == sink.Delivered
+	})
 }
 
 func rules(t *testing.T, subjects ...string) (rs route.Rules) {

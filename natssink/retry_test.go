@@ -4,11 +4,11 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
@@ -101,13 +101,11 @@ func TestRetryUsesRaisedLimit(t *testing.T) {
 	if err := srv.ReloadOptions(raised); err != nil {
 		t.Fatal(err)
 	}
-	for limit := time.Now().Add(sinktest.Patience); ; time.Sleep(10 * time.Millisecond) {
+	testkit.Until(t, "a delivery", func() bool {
 		r := publish(s, m)[0]
-		if r.Status == sink.Delivered {
-			return
-		}
-		if r.Status == sink.Reject || time.Now().After(limit) {
+		if r.Status == sink.Reject {
 			t.Fatalf("got %v %q (%v), want delivered", r.Status, r.Class, r.Err)
 		}
-	}
+		return r.Status == sink.Delivered
+	})
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 // goesOn waits until the sink gets something through again.
 func goesOn(t *testing.T, s *Sink, stream string) {
 	t.Helper()
-	var last sink.Result
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if last = publish(s, message(stream+".a", "2", "other"))[0]; last.Status == sink.Delivered {
-			return
+	testkit.Eventually(t, func() error {
+		if r := publish(s, message(stream+".a", "2", "other"))[0]; r.Status != sink.Delivered {
+			return fmt.Errorf("nothing is delivered: %+v", r)
 		}
-	}
-	t.Errorf("nothing gets through any more: %v %q %v", last.Status, last.Class, last.Err)
+		return nil
+	})
 }
 
 // A subject that is too long for a server's line is refused by itself; it, and whatever
@@ -57,11 +57,7 @@ func TestPrivateInbox(t *testing.T) {
 	url, stream, js := limited(t, &server.Permissions{Subscribe: &server.SubjectPermission{Allow: []string{"_INBOX_u.>"}}})
 	s := closeLater(t, open(t, Config{URLs: []string{url}, User: "u", Password: "p", AckTimeout: 200 * time.Millisecond}))
 	r := publish(s, message(stream+".a", "1", "k"))[0]
-	for end := time.Now().Add(time.Minute); s.deaf.Load() == nil; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the sink has not noticed that its subscription was refused")
-		}
-	}
+	testkit.Until(t, "the sink to notice that its subscription was refused", func() bool { return s.deaf.Load() != nil })
 	for range 9 {
 		r = publish(s, message(stream+".a", "1", "k"))[0]
 	}

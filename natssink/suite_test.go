@@ -45,7 +45,7 @@ func jetStream(t *testing.T, url string, opts ...nats.Option) jetstream.JetStrea
 		t.Fatal(err)
 	}
 	t.Cleanup(nc.Close)
-	js, err := jetstream.New(nc)
+	js, err := jetstream.New(nc, jetstream.WithDefaultTimeout(sinktest.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,11 +24,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/pubsubtest"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
-	"github.com/outrider-dev/outrider/sinktest"
 )
 
 type tokenFunc func(context.Context) (*auth.Token, error)
@@ -74,15 +74,13 @@ func isSignedBy(token, keyID string) bool {
 // awaitDelivery publishes until a message is delivered. No failure may use an attempt.
 func awaitDelivery(t *testing.T, s *Sink) {
 	t.Helper()
-	for deadline := time.Now().Add(sinktest.Patience); ; time.Sleep(10 * time.Millisecond) {
+	testkit.Until(t, "a delivery", func() bool {
 		r := publish(t, s, message("k", "x"))[0]
-		if r.Status == sink.Delivered {
-			return
-		}
-		if r.Status != sink.NotSent || time.Now().After(deadline) {
+		if r.Status != sink.Delivered && r.Status != sink.NotSent {
 			t.Fatalf("%v %q: %v", r.Status, r.Class, r.Err)
 		}
-	}
+		return r.Status == sink.Delivered
+	})
 }
 
 func TestTokenFailureUsesNoAttempt(t *testing.T) {

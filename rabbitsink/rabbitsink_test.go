@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
@@ -175,11 +175,7 @@ func TestBlocked(t *testing.T) {
 	}
 	alarms <- amqp.Blocking{}
 	close(alarms)
-	for limit := time.Now().Add(sinktest.Patience); s.link.blocked.Load() != nil; {
-		if time.Now().After(limit) {
-			t.Fatal("the alarm's end was not heard")
-		}
-	}
+	testkit.Until(t, "the end of the alarm", func() bool { return s.link.blocked.Load() == nil })
 }
 
 func TestConfig(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
@@ -57,20 +58,17 @@ func (a *admin) queue(p place, args amqp.Table) {
 // read gives what a place's queue holds once it is n messages, and puts it back.
 func (a *admin) read(t *testing.T, to string, n int) []sinktest.Arrived {
 	t.Helper()
-	limit := time.Now().Add(sinktest.Patience)
-	for {
+	testkit.Eventually(t, func() error {
 		q, err := a.ch.QueueDeclarePassive(to, false, false, false, false, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n = max(n, q.Messages); q.Messages >= n {
-			break
+		if q.Messages < n {
+			return fmt.Errorf("%s holds %d messages, want %d", to, q.Messages, n)
 		}
-		if time.Now().After(limit) {
-			t.Fatalf("%s holds %d messages, want %d", to, q.Messages, n)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		n = q.Messages
+		return nil
+	})
 	var out []sinktest.Arrived
 	var last uint64
 	for _, d := range a.consume(t, to, n) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
@@ -56,8 +57,11 @@ func TestWhatIsInTheWay(t *testing.T) {
 	}
 	s := opened(t, Config{Addresses: []string{address}})
 	want(t, "to what is no stream", publish(t, s, messages(taken, 1))[0], sink.Retry, sink.ClassNoTarget)
-	want(t, "without a replica", publish(t, opened(t, Config{Addresses: []string{address}, Replicas: 1, Timeout: 200 * time.Millisecond}), messages(stream(t, c), 1))[0],
-		sink.Unknown, sink.ClassTimeout)
+	t.Run("WithoutReplica", func(t *testing.T) {
+		testkit.Timed(t, "the timeout of a write that no replica confirms")
+		want(t, "without a replica", publish(t, opened(t, Config{Addresses: []string{address}, Replicas: 1, Timeout: 200 * time.Millisecond}), messages(stream(t, c), 1))[0],
+			sink.Unknown, sink.ClassTimeout)
+	})
 	want(t, "with a wrong password", publish(t, opened(t, Config{Addresses: []string{address}, User: "nobody", Password: "x"}), messages("x", 1))[0],
 		sink.NotSent, sink.ClassAuth)
 	want(t, "where nobody listens", publish(t, opened(t, Config{Addresses: []string{"127.0.0.1:1"}}), messages("x", 1))[0],

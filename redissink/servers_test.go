@@ -13,9 +13,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
-	"github.com/outrider-dev/outrider/sinktest"
 )
 
 // start runs a server of the test's own, with further arguments, until the test ends.
@@ -28,17 +28,8 @@ func start(t *testing.T, port int, args ...string) (*exec.Cmd, *redis.Client) {
 	}
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	c := connect(t, fmt.Sprint("127.0.0.1:", port))
-	until(t, "the server answers", func() bool { return c.Ping(t.Context()).Err() == nil })
+	testkit.Until(t, "the server answers", func() bool { return c.Ping(t.Context()).Err() == nil })
 	return cmd, c
-}
-
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for limit := time.Now().Add(sinktest.Patience); !is(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatalf("it never happened: %s", what)
-		}
-	}
 }
 
 // A server whose memory is full refuses, and nothing is lost; one that makes room by deleting
@@ -78,7 +69,7 @@ func TestCluster(t *testing.T) {
 	if err := c.ClusterAddSlotsRange(t.Context(), 0, 16383).Err(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the cluster is whole", func() bool { return strings.Contains(c.ClusterInfo(t.Context()).Val(), "cluster_state:ok") })
+	testkit.Until(t, "the cluster is whole", func() bool { return strings.Contains(c.ClusterInfo(t.Context()).Val(), "cluster_state:ok") })
 	s := opened(t, Config{Addresses: []string{c.Options().Addr}, Cluster: true})
 	if err := s.Check(t.Context()); err != nil {
 		t.Fatal(err)
@@ -98,7 +89,7 @@ func TestSentinel(t *testing.T) {
 	first, second, watch := testdb.AssignedPort(t), testdb.AssignedPort(t), testdb.AssignedPort(t)
 	master, _ := start(t, first)
 	_, replica := start(t, second, "--replicaof", fmt.Sprint("127.0.0.1 ", first))
-	until(t, "the replica has caught up", func() bool {
+	testkit.Until(t, "the replica has caught up", func() bool {
 		return strings.Contains(replica.Info(t.Context(), "replication").Val(), "master_link_status:up")
 	})
 	conf := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -107,7 +98,7 @@ func TestSentinel(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, sentinel := start(t, watch, conf, "--sentinel")
-	until(t, "the sentinel knows the replica", func() bool {
+	testkit.Until(t, "the sentinel knows the replica", func() bool {
 		return strings.Contains(sentinel.Info(t.Context(), "sentinel").Val(), "slaves=1")
 	})
 	s := opened(t, Config{Addresses: []string{sentinel.Options().Addr}, Master: "shop", Replicas: 1})
@@ -123,7 +114,7 @@ func TestSentinel(t *testing.T) {
 	}
 	s = opened(t, Config{Addresses: []string{sentinel.Options().Addr}, Master: "shop", Timeout: time.Second})
 	left := messages("a", 100)
-	until(t, "all have arrived", func() bool {
+	testkit.Until(t, "all have arrived", func() bool {
 		var again []sink.Message
 		for i, r := range publish(t, s, left) {
 			if r.Status != sink.Delivered {

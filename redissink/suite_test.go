@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
@@ -16,7 +17,7 @@ import (
 
 func connect(t *testing.T, address string) *redis.Client {
 	t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: address})
+	c := redis.NewClient(&redis.Options{Addr: address, DialTimeout: testkit.Patience, ReadTimeout: testkit.Patience})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -31,28 +32,28 @@ func stream(t *testing.T, c *redis.Client) string {
 
 func read(t *testing.T, c *redis.Client, stream string, n int) []sinktest.Arrived {
 	t.Helper()
-	limit := time.Now().Add(sinktest.Patience)
-	for {
-		entries, err := c.XRange(t.Context(), stream, "-", "+").Result()
-		if err != nil || time.Now().After(limit) {
-			t.Fatalf("%s holds %d entries, want %d: %v", stream, len(entries), n, err)
+	var entries []redis.XMessage
+	testkit.Eventually(t, func() (err error) {
+		if entries, err = c.XRange(t.Context(), stream, "-", "+").Result(); err != nil {
+			t.Fatal(err)
 		}
 		if len(entries) < n {
-			continue
+			return fmt.Errorf("%s holds %d entries, want %d", stream, len(entries), n)
 		}
-		out := make([]sinktest.Arrived, len(entries))
-		for i, e := range entries {
-			h := map[string]string{}
-			for name, v := range e.Values {
-				h[name] = v.(string)
-			}
-			out[i] = sinktest.Arrived{Place: stream, ID: h["id"], Payload: []byte(h["payload"]), Headers: h}
-			out[i].Key, out[i].HasKey = h["key"]
-			delete(h, "key")
-			delete(h, "payload")
+		return nil
+	})
+	out := make([]sinktest.Arrived, len(entries))
+	for i, e := range entries {
+		h := map[string]string{}
+		for name, v := range e.Values {
+			h[name] = v.(string)
 		}
-		return out
+		out[i] = sinktest.Arrived{Place: stream, ID: h["id"], Payload: []byte(h["payload"]), Headers: h}
+		out[i].Key, out[i].HasKey = h["key"]
+		delete(h, "key")
+		delete(h, "payload")
 	}
+	return out
 }
 
 func open(t *testing.T, cfg Config) *Sink {

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sink"
@@ -95,14 +96,14 @@ func TestSuite(t *testing.T) {
 				return func() { a.change(func() { a.away = false }) }
 			},
 			Read: func(t *testing.T, place string, n int) []sinktest.Arrived {
-				for until := time.Now().Add(sinktest.Patience); ; time.Sleep(time.Millisecond) {
+				var got []sinktest.Arrived
+				testkit.Until(t, fmt.Sprintf("%d messages in %s", n, place), func() bool {
 					a.mu.Lock()
-					got := append([]sinktest.Arrived(nil), a.handled[place]...)
-					a.mu.Unlock()
-					if len(got) >= n || time.Now().After(until) {
-						return got
-					}
-				}
+					defer a.mu.Unlock()
+					got = append([]sinktest.Arrived(nil), a.handled[place]...)
+					return len(got) >= n
+				})
+				return got
 			},
 		}
 	}})
