@@ -2,9 +2,9 @@ package migrate_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -69,9 +69,10 @@ func TestMySQLMigrationLetsInsertsPassAnOpenTransaction(t *testing.T) {
 			_, err := migrate.Up(t.Context(), db, my)
 			done <- err
 		}()
-		for waiting := false; !waiting && len(done) == 0; time.Sleep(10 * time.Millisecond) {
+		testkit.Until(t, "the migration to wait or end", func() (waiting bool) {
 			must(db.QueryRowContext(t.Context(), "select count(*) > 0 from information_schema.processlist where db = database() and state like '%metadata lock'").Scan(&waiting))
-		}
+			return waiting || len(done) > 0
+		})
 		mustExec(t, db, insert)
 		must(tx.Commit())
 		must(<-done)

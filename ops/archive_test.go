@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -156,7 +157,7 @@ func TestKillAtEachStepLosesNothing(t *testing.T) {
 			equal(f, step+": outcome", f.history(survivor)[0].Outcome, ops.Interrupted)
 		}
 		f.background(survivor.Run)
-		f.until("the run completes", func() bool { return f.history(survivor)[0].Outcome == ops.Completed })
+		testkit.Until(f, "the run completes", func() bool { return f.history(survivor)[0].Outcome == ops.Completed })
 		equal(f, "events", f.count("outbox_events"), 0)
 		f.requireNoLoss(dir, "end")
 	})

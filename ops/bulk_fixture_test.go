@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -119,8 +121,8 @@ func (b *bulkFixture) startRelay(destinations []relay.Destination) {
 		destinations[i].Sink, destinations[i].FromEarliest = b.sink, true
 	}
 	const poll = 20 * time.Millisecond
-	r, err := relay.New(relay.Config{Store: b.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,
-		Destinations: destinations})
+	r, err := relay.New(patient.Relay(relay.Config{Store: b.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,
+		Destinations: destinations}))
 	b.check(err)
 	b.background(func(ctx context.Context) { _ = r.Run(ctx) })
 }
@@ -200,7 +202,7 @@ func (b *bulkFixture) addFailed(n, keys int) {
 
 func (b *bulkFixture) await(state store.State, n int) {
 	b.Helper()
-	b.until(fmt.Sprintf("%d events are %s", n, state), func() bool { return b.inState(state) == n })
+	testkit.Until(b, fmt.Sprintf("%d events are %s", n, state), func() bool { return b.inState(state) == n })
 }
 
 func (b *bulkFixture) inState(state store.State) (n int) {

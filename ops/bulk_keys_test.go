@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
@@ -46,7 +47,7 @@ func TestKeyIsBlockedOnlyIfAnEventWaits(t *testing.T) {
 		equal(f, "blocked keys", status().BlockedKeys.N, 0)
 		equal(f, "oldest blocked", status().OldestBlocked, 0)
 		b.add(2, 1)
-		f.until("one key is blocked", func() bool {
+		testkit.Until(f, "one key is blocked", func() bool {
 			s := status()
 			return s.BlockedKeys.N == 1 && s.OldestBlocked > 0
 		})

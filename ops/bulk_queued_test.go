@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -112,7 +113,7 @@ func TestScheduledEventsInAdoptedTables(t *testing.T) {
 			b := &bulkFixture{fixture: f, table: "adopted", events: store.Store(s).(bulkStore)}
 			b.service = b.newService(ops.ServiceConfig{})
 			b.startRelay([]relay.Destination{{Name: "main"}})
-			f.until("the third row is sent", func() bool { return len(b.sink.Messages()) == 1 })
+			testkit.Until(f, "the third row is sent", func() bool { return len(b.sink.Messages()) == 1 })
 
 			skipped, err := b.skip("1")
 			f.check(err)
@@ -124,7 +125,7 @@ func TestScheduledEventsInAdoptedTables(t *testing.T) {
 				return
 			}
 			f.check(err)
-			f.until("the second row is sent", func() bool { return len(b.sink.Messages()) == 2 })
+			testkit.Until(f, "the second row is sent", func() bool { return len(b.sink.Messages()) == 2 })
 			equal(f, "its payload", string(b.sink.Messages()[1].Payload), "2")
 		})
 	}

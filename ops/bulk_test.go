@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -143,7 +144,7 @@ func TestBulkStoredPolicyRequiresApproval(t *testing.T) {
 		b, ctx := newBulk(f, "outbox_events"), f.Context()
 		b.addFailed(3, 3)
 		f.background(b.runner(b.newService(ops.ServiceConfig{Policy: &ops.OperationPolicy{ApprovalAbove: 2}})).Run)
-		f.until("the policy is stored", func() bool { return f.count("outbox_operation_policies") == 1 })
+		testkit.Until(f, "the policy is stored", func() bool { return f.count("outbox_operation_policies") == 1 })
 		equal(f, "approval without a configuration", b.preview(redriveAll).NeedsApproval, true)
 
 		b.service = b.newService(ops.ServiceConfig{Policy: &ops.OperationPolicy{MaxReplays: 1}})
@@ -157,7 +158,7 @@ func TestBulkStoredPolicyRequiresApproval(t *testing.T) {
 		b.runTo(op.ID, ops.OperationAwaitingApproval, ops.OperationProgress{Queued: 3})
 
 		equal(f, "approver", b.must(b.service.ApproveOperation(ctx, bulkApprover, op)).ApprovedBy, "approver")
-		f.until("the background runner finishes", func() bool { return b.must(b.service.GetOperation(ctx, op)).State.Finished() })
+		testkit.Until(f, "the background runner finishes", func() bool { return b.must(b.service.GetOperation(ctx, op)).State.Finished() })
 		b.drain(3)
 		equal(f, "ineligible", fmt.Sprint(b.preview(replayAll).Ineligible), "[{quarantined: the replay limit of 1 is reached 3}]")
 	})
@@ -215,7 +216,7 @@ func TestCleanupKeepsAnEventUntilItsRedriveHasTheOutcome(t *testing.T) {
 
 		cleaner := f.cleaner(f.store, ops.Config{})
 		otherJob := f.cleaner(f.store, ops.Config{Job: "without operations"})
-		f.until("the event expires", func() bool {
+		testkit.Until(f, "the event expires", func() bool {
 			r, err := otherJob.RunOnce(f.Context(), ops.RunOptions{DryRun: true})
 			f.check(err)
 			return r.Deleted == 1

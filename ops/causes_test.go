@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -156,7 +157,7 @@ func TestErrorRetriedInMemoryIsACause(t *testing.T) {
 		o := newOutage(f, "outbox_events", true)
 		o.answer(sink.Retry, sink.ClassThrottled, status+responseBody)
 		o.add(60, 60) // too many keys to defer, so they stay claimed
-		f.until("the cause is recorded", func() bool {
+		testkit.Until(f, "the cause is recorded", func() bool {
 			causes := o.causes().Causes
 			return len(causes) > 0 && causes[0].InFlight > 0
 		})
@@ -171,7 +172,7 @@ func TestErrorRetriedInMemoryIsACause(t *testing.T) {
 		equal(f, "samples with the response body", f.count("outbox_samples where measurements like '%ann@%'"), 0)
 
 		o.result.Store(&memsink.Deliver)
-		f.until("the events are delivered", func() bool {
+		testkit.Until(f, "the events are delivered", func() bool {
 			_, err := o.service.RetryWaiting(f.Context(), bulkRequester, ops.RetryWaitingRequest{})
 			f.check(err)
 			return o.inState(store.Published) == 60
@@ -186,7 +187,7 @@ func TestUnrecordedCauseIsUnknown(t *testing.T) {
 	o := newOutage(f, "outbox_events", false)
 	o.answer(sink.NotSent, sink.ClassUnreachable, "connection refused")
 	o.add(2000, 2000)
-	f.until("the cause is reported as unknown", func() bool { return len(o.causes().Unknown) == 1 })
+	testkit.Until(f, "the cause is reported as unknown", func() bool { return len(o.causes().Unknown) == 1 })
 	unknown, _ := o.finding("cause-unknown")
 	o.wantText(unknown.Message, "a relay does not record them")
 	late, _ := o.finding("sla-exceeded")
@@ -204,7 +205,7 @@ func TestUnansweredEventsDoNotCallForMoreRelays(t *testing.T) {
 	f.enqueue(3)
 	defer f.recordedRelay(o.service, unresponsiveSink{memsink.New(memsink.Config{})})()
 	o.await(store.InHand, 3)
-	f.until("doctor blames the destination", func() bool {
+	testkit.Until(f, "doctor blames the destination", func() bool {
 		late, _ := o.finding("sla-exceeded")
 		equal(f, "advises more relays", strings.Contains(late.Fix, "add relays"), false)
 		return strings.Contains(late.Fix, "rows are in flight")

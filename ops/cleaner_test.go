@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
@@ -73,7 +74,7 @@ func TestCompetingDaemonsShareOneSchedule(t *testing.T) {
 			f.background(f.cleaner(f.store, ops.Config{}).Run)
 		}
 		c := f.cleaner(f.store, ops.Config{})
-		f.until("a run completes", func() bool { return !f.status(c).LastCompletedAt.IsZero() })
+		testkit.Until(f, "a run completes", func() bool { return !f.status(c).LastCompletedAt.IsZero() })
 		f.run(c, nil) // the daemons are idle
 		runs := f.history(c)
 		equal(f, "runs", len(runs), 2)
@@ -81,15 +82,16 @@ func TestCompetingDaemonsShareOneSchedule(t *testing.T) {
 		equal(f, "manual", runs[1].Manual, false)
 
 		f.background(f.cleaner(f.store, ops.Config{Policy: ops.Policy{Interval: 10 * time.Millisecond}}).Run)
-		f.until("runs repeat", func() bool { return len(f.history(c)) > 4 })
+		testkit.Until(f, "runs repeat", func() bool { return len(f.history(c)) > 4 })
 	})
 }
 
 func TestLeaseIsRenewedDuringSlowStep(t *testing.T) {
+	testkit.Timed(t, "the renewal of a lease on the real clock")
 	eachDatabase(t, func(f *fixture) {
 		f.run(f.cleaner(hookedStore{f.store, at("list", 1, func() error {
 			f.expireLease()
-			f.until("the lease is renewed", func() bool { return f.count(`outbox_cleanup_jobs where expires_at > 1`) == 1 })
+			testkit.Until(f, "the lease is renewed", func() bool { return f.count(`outbox_cleanup_jobs where expires_at > 1`) == 1 })
 			return nil
 		})}, ops.Config{LeaseTTL: time.Second}), nil)
 	})
@@ -187,7 +189,7 @@ func TestPauseStopsTrimmingButNotPartitionCreation(t *testing.T) {
 		c := f.cleaner(s, ops.Config{})
 		f.check(c.Pause(f.Context(), "", ""))
 		stop := f.background(c.Run)
-		f.until("Trim is called", func() bool { return s.calls.Load() > 0 })
+		testkit.Until(f, "Trim is called", func() bool { return s.calls.Load() > 0 })
 		stop()
 		f.check(c.Resume(f.Context()))
 		equal(f, "trimmed", f.run(c, nil).Trimmed, 12)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -135,17 +137,17 @@ func (l *ledgerFixture) relay(omitted string, done func()) {
 		l.received <- m.AggregateID
 		return memsink.Deliver
 	}})
-	r, err := relay.New(relay.Config{Store: l.events, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{
+	r, err := relay.New(patient.Relay(relay.Config{Store: l.events, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{
 		Name: "main", Sink: out, FromEarliest: true, Match: func(r *outrider.Record) bool { return r.Type != omitted },
 		Retry: relay.Retry{Base: time.Millisecond, MaxAttempts: 2},
-	}}})
+	}}}))
 	l.check(err)
 	defer l.background(func(ctx context.Context) { _ = r.Run(ctx) })()
 	done()
 }
 
 func (l *ledgerFixture) settled() {
-	l.until("all events are settled", func() bool { return len(l.list("state:published,excluded,failed,discarded")) == l.added })
+	testkit.Until(l, "all events are settled", func() bool { return len(l.list("state:published,excluded,failed,discarded")) == l.added })
 }
 
 // list reads all pages, because a slow search ends a page early.
@@ -193,7 +195,7 @@ func (l *ledgerFixture) perform(r ops.PreviewRequest) (ops.Preview, ops.Operatio
 	l.check(err)
 	op, err := l.service.StartOperation(l.Context(), bulkRequester, ops.StartRequest{Token: p.Token, Reason: "test"})
 	l.check(err)
-	runner, err := ops.NewRunner(l.service, ops.RunnerConfig{})
+	runner, err := ops.NewRunner(l.service, ops.RunnerConfig{LeaseTTL: time.Hour})
 	l.check(err)
 	op, err = runner.RunOperation(l.Context(), op.ID)
 	l.check(err)
@@ -243,7 +245,7 @@ func TestArchiveKeepsDeliveriesAndCleanupRemovesTheirRecords(t *testing.T) {
 		l.wantAccounts(accountConfirmed, accountFiltered)
 
 		cleaner := l.cleaner(l.events, ops.Config{Job: l.table, Policy: ops.Policy{Archive: l.archive}})
-		l.until("cleanup deletes the events", func() bool {
+		testkit.Until(l, "cleanup deletes the events", func() bool {
 			l.run(cleaner, nil)
 			return l.count(l.table) == 0
 		})
@@ -333,7 +335,7 @@ func TestMaintenanceRemovesOnlyTheRecordsOfDeletedRows(t *testing.T) {
 	l := newLedger(open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db")), "text")
 	l.add(slices.Repeat([]string{"Placed"}, events)...)
 	l.relay("Placed", func() {
-		l.until("all events are settled", func() bool { return l.count("adopted where status = 'PENDING'") == 0 })
+		testkit.Until(l, "all events are settled", func() bool { return l.count("adopted where status = 'PENDING'") == 0 })
 	})
 	l.exec(`delete from adopted where aggregate_id like '%7'`)
 	l.check(l.events.(store.Maintainer).Maintain(l.Context()))

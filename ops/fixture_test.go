@@ -16,6 +16,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -161,17 +162,6 @@ func (f *fixture) count(from string) (n int64) {
 	return n
 }
 
-func (f *fixture) until(what string, done func() bool) {
-	f.Helper()
-	pause := 10 * time.Millisecond
-	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(pause) {
-		pause = min(2*pause, 200*time.Millisecond)
-		if time.Now().After(deadline) {
-			f.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
-
 func (f *fixture) background(run func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(f.Context())
 	var wg sync.WaitGroup
@@ -184,8 +174,8 @@ func (f *fixture) background(run func(context.Context)) (stop func()) {
 // With the default Grace, a renewal that takes a second ends its connection.
 func (f *fixture) steadyRelay(c relay.Config) *relay.Relay {
 	f.Helper()
-	c.LeaseTTL, c.Grace = time.Minute, 15*time.Second
-	r, err := relay.New(c)
+	c.Grace = 15 * time.Second
+	r, err := relay.New(patient.Relay(c))
 	f.check(err)
 	return r
 }
@@ -205,8 +195,8 @@ func (f *fixture) enqueue(n int) {
 func (f *fixture) publish() {
 	f.Helper()
 	f.enqueue(expired)
-	r, err := relay.New(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler),
-		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{}), FromEarliest: true}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler),
+		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{}), FromEarliest: true}}}))
 	f.check(err)
 	defer f.background(func(ctx context.Context) { _ = r.Run(ctx) })()
 	f.untilExpired(time.Second)
@@ -215,7 +205,7 @@ func (f *fixture) publish() {
 func (f *fixture) untilExpired(period time.Duration) {
 	f.Helper()
 	c := f.cleaner(f.store, ops.Config{Policy: ops.Policy{Published: period, Batch: store.MaxRows}})
-	f.until("all events expire", func() bool {
+	testkit.Until(f, "all events expire", func() bool {
 		r, err := c.RunOnce(f.Context(), ops.RunOptions{DryRun: true})
 		f.check(err)
 		return r.Deleted == f.count("outbox_events")

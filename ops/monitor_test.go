@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -28,8 +30,8 @@ func (f *fixture) recordedRelay(s *ops.Service, to sink.Sink) (stop func()) {
 	f.Helper()
 	recorder, err := ops.NewRecorder(s, ops.RecorderConfig{Interval: 50 * time.Millisecond})
 	f.check(err)
-	r, err := relay.New(relay.Config{Store: f.store, Logger: slog.New(slog.NewTextHandler(f.Output(), nil)), Hooks: recorder.Hooks(relay.Hooks{}),
-		Destinations: []relay.Destination{{Name: "main", Sink: to, FromEarliest: true}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: f.store, Logger: slog.New(slog.NewTextHandler(f.Output(), nil)), Hooks: recorder.Hooks(relay.Hooks{}),
+		Destinations: []relay.Destination{{Name: "main", Sink: to, FromEarliest: true}}}))
 	f.check(err)
 	stopRelay := f.background(func(ctx context.Context) { _ = r.Run(ctx) })
 	stopRecorder := f.background(func(ctx context.Context) { recorder.Run(ctx, r.Health) })
@@ -52,21 +54,21 @@ func TestMonitorCoversAllRelays(t *testing.T) {
 		}
 		writer := f.monitored(ops.SLA{Destination: "main", MaxAge: time.Hour})
 		stopFirst, stopSecond := f.recordedRelay(writer, to), f.recordedRelay(writer, to)
-		f.until("both relays report", func() bool { b := breakers(); return len(b) == 1 && b[0].Relays == 2 })
+		testkit.Until(f, "both relays report", func() bool { b := breakers(); return len(b) == 1 && b[0].Relays == 2 })
 		equal(f, "expired samples", f.count("outbox_samples where recorder = 1"), 0)
 
 		f.enqueue(100)
-		f.until("the events are delivered", func() bool { return to.Len() >= 100 })
-		f.until("the events are recorded", func() bool { return *series(ops.SeriesRequest{}).Total.Published >= 100 })
+		testkit.Until(f, "the events are delivered", func() bool { return to.Len() >= 100 })
+		testkit.Until(f, "the events are recorded", func() bool { return *series(ops.SeriesRequest{}).Total.Published >= 100 })
 		to.Break(errors.New("broker is down"))
 		f.enqueue(100)
-		f.until("a breaker opens", func() bool {
+		testkit.Until(f, "a breaker opens", func() bool {
 			b := breakers()
 			return len(b) == 1 && b[0].State == "open" && strings.Contains(b[0].Error, "broker is down")
 		})
 		stopFirst()
 		stopSecond()
-		f.until("stopped relays have no breakers", func() bool { return len(breakers()) == 0 })
+		testkit.Until(f, "stopped relays have no breakers", func() bool { return len(breakers()) == 0 })
 
 		for _, window := range []float64{900, 86400} {
 			s := series(ops.SeriesRequest{Destination: "main", WindowSeconds: window})
@@ -99,7 +101,7 @@ func TestMonitorAgesByType(t *testing.T) {
 		strict, lenient := limits(time.Nanosecond, time.Hour), limits(time.Hour, time.Nanosecond)
 		f.enqueue(3)
 		defer f.recordedRelay(strict, unresponsiveSink{memsink.New(memsink.Config{})})()
-		f.until("an event is PUBLISHING", func() bool {
+		testkit.Until(f, "an event is PUBLISHING", func() bool {
 			status, err := f.store.Status(f.Context())
 			f.check(err)
 			v, err := strict.Vitals(f.Context(), status)
@@ -122,16 +124,16 @@ func TestPublishedCountOmitsFilteredEvents(t *testing.T) {
 		l.add("Placed", "Placed", "Paid")
 		recorder, err := ops.NewRecorder(l.service, ops.RecorderConfig{Interval: 50 * time.Millisecond})
 		f.check(err)
-		r, err := relay.New(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler), Hooks: recorder.Hooks(relay.Hooks{}),
+		r, err := relay.New(patient.Relay(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler), Hooks: recorder.Hooks(relay.Hooks{}),
 			Destinations: []relay.Destination{{
 				Name: "main", Sink: memsink.New(memsink.Config{}), FromEarliest: true, Match: func(r *outrider.Record) bool { return r.Type == "Paid" },
-			}}})
+			}}}))
 		f.check(err)
 		stopRelay := f.background(func(ctx context.Context) { _ = r.Run(ctx) })
 		stopRecorder := f.background(func(ctx context.Context) { recorder.Run(ctx, r.Health) })
 		l.settled()
 		// A recorder writes no last sample if it is stopped while it starts, or if the write is slow.
-		f.until("the delivery is recorded", func() bool {
+		testkit.Until(f, "the delivery is recorded", func() bool {
 			series, err := l.service.Series(f.Context(), ops.SeriesRequest{})
 			f.check(err)
 			return series.Total.Published != nil && *series.Total.Published > 0

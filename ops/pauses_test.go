@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -47,12 +48,12 @@ func TestPauseNamesRelaysThatDoNotFollowIt(t *testing.T) {
 		following, _ := f.namedRelay("shared", s)
 		twin, stopTwin := f.namedRelay("shared", nil)
 		old, stopOld := f.namedRelay("old", nil)
-		f.until("the relays run", func() bool { return following.Health().Running && twin.Health().Running && old.Health().Running })
+		testkit.Until(f, "the relays run", func() bool { return following.Health().Running && twin.Health().Running && old.Health().Running })
 
 		result, err := s.PauseDestination(f.Context(), pauser, ops.PauseRequest{Destination: "main"})
 		f.check(err)
 		equal(f, "confirmed", result.Confirmation.Confirmed, false)
-		f.until("one relay confirms", func() bool { return len(f.confirmation(s).ConfirmedBy) == 1 })
+		testkit.Until(f, "one relay confirms", func() bool { return len(f.confirmation(s).ConfirmedBy) == 1 })
 		doubts := strings.Join(f.confirmation(s).Doubts(), "\n")
 		equal(f, doubts, strings.Count(doubts, "relay old has not confirmed")+strings.Count(doubts, "relay shared has not confirmed"), 2)
 
@@ -64,7 +65,7 @@ func TestPauseNamesRelaysThatDoNotFollowIt(t *testing.T) {
 
 		stopTwin()
 		stopOld()
-		f.until("the pause is confirmed", func() bool { return f.confirmation(s).Confirmed })
+		testkit.Until(f, "the pause is confirmed", func() bool { return f.confirmation(s).Confirmed })
 	})
 }
 
@@ -80,15 +81,15 @@ func TestPauseBeforeTheFirstStart(t *testing.T) {
 
 		f.exec(`alter table outbox_pauses rename column reason to unreadable`)
 		r, _ := f.namedRelay("first", s)
-		f.until("the read fails", func() bool { return log.contains("nothing is sent until") })
+		testkit.Until(f, "the read fails", func() bool { return log.contains("nothing is sent until") })
 		equal(f, "running before the pauses are known", r.Health().Running, false)
 		f.exec(`alter table outbox_pauses rename column unreadable to reason`)
-		f.until("the relay confirms", func() bool { return len(f.confirmation(s).ConfirmedBy) == 1 && r.Health().Destinations[0].Leases > 0 })
+		testkit.Until(f, "the relay confirms", func() bool { return len(f.confirmation(s).ConfirmedBy) == 1 && r.Health().Destinations[0].Leases > 0 })
 		equal(f, "delivered", r.Health().Destinations[0].Delivered, 0)
 
 		_, err = s.ResumeDestination(f.Context(), pauser, ops.PauseRequest{Destination: "main"})
 		f.check(err)
-		f.until("the backlog is sent", func() bool { return r.Health().Destinations[0].Delivered == 3 })
+		testkit.Until(f, "the backlog is sent", func() bool { return r.Health().Destinations[0].Delivered == 3 })
 	})
 }
 

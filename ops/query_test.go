@@ -8,8 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -44,7 +47,7 @@ func newQueryFixture(f *fixture) queryFixture {
 	r := f.steadyRelay(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler),
 		Destinations: []relay.Destination{{Name: "main", Sink: out, FromEarliest: true, Match: match}}})
 	stop := f.background(func(ctx context.Context) { _ = r.Run(ctx) })
-	f.until("the events are settled", func() bool { return q.rows("state:published,failed,excluded") == "12347" })
+	testkit.Until(f, "the events are settled", func() bool { return q.rows("state:published,failed,excluded") == "12347" })
 	equal(f, "reason with a relay", q.explain("5").Reasons[0].Code, "blocked")
 	stop()
 	return q
@@ -187,14 +190,14 @@ func (q queryFixture) checkTrace() {
 	q.check(err)
 	op, err := q.service.StartOperation(q.Context(), actor, ops.StartRequest{Token: preview.Token, Reason: "repaired"})
 	q.check(err)
-	r, err := relay.New(relay.Config{Store: q.store, Logger: slog.New(slog.DiscardHandler),
-		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{})}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: q.store, Logger: slog.New(slog.DiscardHandler),
+		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{})}}}))
 	q.check(err)
-	runner, err := ops.NewRunner(q.service, ops.RunnerConfig{})
+	runner, err := ops.NewRunner(q.service, ops.RunnerConfig{LeaseTTL: time.Hour})
 	q.check(err)
 	defer q.background(func(ctx context.Context) { _ = r.Run(ctx) })()
 	defer q.background(func(ctx context.Context) { _, _ = runner.RunOperation(ctx, op.ID) })()
-	q.until("the event is redriven", func() bool { return q.rows("row:4 state:published") == "4" })
+	testkit.Until(q, "the event is redriven", func() bool { return q.rows("row:4 state:published") == "4" })
 
 	traces, err := q.service.Trace(q.Context(), ops.DiagnosisRequest{ID: "4"})
 	q.check(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -32,7 +33,7 @@ func TestRetentionChangesAreAudited(t *testing.T) {
 			}
 			relays.Wait()
 		})
-		f.until("the change is recorded", func() bool { return f.count(entries) > 1 })
+		testkit.Until(f, "the change is recorded", func() bool { return f.count(entries) > 1 })
 		f.run(withPeriod(6*time.Minute), nil)
 		stop()
 		equal(f, "entries after the change", f.count(entries), 2)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -59,7 +60,7 @@ func TestRetentionRemovesErrorText(t *testing.T) {
 				b := newBulk(f, c.table)
 				b.discardAfterEdit()
 				cleaner := f.cleaner(b.events.(store.Retainer), ops.Config{Job: c.table, Policy: c.policy})
-				f.until("the event expires", func() bool {
+				testkit.Until(f, "the event expires", func() bool {
 					r := f.run(cleaner, nil)
 					return r.Erased+r.Deleted > 0
 				})
@@ -76,7 +77,7 @@ func TestRunnerRemovesErrorTextOfDeletedEvents(t *testing.T) {
 		b.discardAfterEdit()
 		f.exec(`delete from adopted where id = 1`)
 		stop := f.background(func(ctx context.Context) { b.runner(b.service).Run(ctx) })
-		f.until("the copies are removed", func() bool {
+		testkit.Until(f, "the copies are removed", func() bool {
 			return f.count(`outbox_operation_items where error like '%mismatch%'`) == 1 && f.count(`outbox_operations where payload is not null`) == 0
 		})
 		stop()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -67,7 +68,7 @@ func TestRunResumesAtCheckpointAfterCrash(t *testing.T) {
 		crash()
 		c := f.cleaner(tasks, ops.Config{})
 		stop := f.background(c.Run)
-		f.until("the run completes", func() bool { return f.history(c)[0].Outcome == ops.Completed })
+		testkit.Until(f, "the run completes", func() bool { return f.history(c)[0].Outcome == ops.Completed })
 		stop()
 		r := f.history(c)[0]
 		equal(f, "resumed", r.Resumed, true)
@@ -146,7 +147,7 @@ func TestEditedPayloadIsErasedWithItsEvent(t *testing.T) {
 		}
 		sent, waiting := b.perform(edit("id:1"), 1), b.start(edit("id:2"), ops.StartRequest{})
 		c := f.cleaner(f.store, ops.Config{Policy: ops.Policy{Published: time.Hour, Payloads: time.Second}})
-		f.until("the payload is erased", func() bool { return f.run(c, nil).Erased == 1 })
+		testkit.Until(f, "the payload is erased", func() bool { return f.run(c, nil).Erased == 1 })
 
 		_, err := b.service.OperationPayload(f.Context(), ops.OperationRequest{ID: sent.ID})
 		b.wantError(err, ops.ErrNotFound, "no payload")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -136,7 +137,7 @@ func TestCancelSelectionOfRunningTasks(t *testing.T) {
 		}
 		op := b.start(ops.PreviewRequest{Verb: ops.VerbDiscard, Where: "state:running,queued"}, ops.StartRequest{})
 		stop := f.background(b.runner(b.service).Run)
-		f.until("two cancellations are requested", func() bool {
+		testkit.Until(f, "two cancellations are requested", func() bool {
 			return b.must(b.service.GetOperation(f.Context(), op)).Progress == ops.OperationProgress{Released: 2, Succeeded: 1}
 		})
 		stop()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -24,8 +26,8 @@ func (l *ledgerFixture) respond(status int, done func()) {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, MayHaveArrived: status >= 500, Err: fmt.Errorf("the endpoint returned %d", status)}
 	}})
 	const poll = 20 * time.Millisecond
-	r, err := relay.New(relay.Config{Store: l.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,
-		Destinations: []relay.Destination{{Name: "main", Sink: out, FromEarliest: true}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: l.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,
+		Destinations: []relay.Destination{{Name: "main", Sink: out, FromEarliest: true}}}))
 	l.check(err)
 	defer l.background(func(ctx context.Context) { _ = r.Run(ctx) })()
 	done()
@@ -62,7 +64,7 @@ func (l *ledgerFixture) wantProgress(r ops.PreviewRequest, want ops.OperationPro
 
 func (l *ledgerFixture) archiveAll() {
 	cleaner := l.cleaner(l.events, ops.Config{Job: l.table, Policy: ops.Policy{Archive: l.archive}})
-	l.until("cleanup deletes the events", func() bool {
+	testkit.Until(l, "cleanup deletes the events", func() bool {
 		l.run(cleaner, nil)
 		return l.count(l.table) == 0
 	})
@@ -171,14 +173,14 @@ func TestItemFinishedByAnotherProgramDoesNotSucceed(t *testing.T) {
 		f.check(err)
 		_, err = l.service.StartOperation(f.Context(), bulkRequester, ops.StartRequest{Token: p.Token, Reason: "test"})
 		f.check(err)
-		runner, err := ops.NewRunner(l.service, ops.RunnerConfig{})
+		runner, err := ops.NewRunner(l.service, ops.RunnerConfig{LeaseTTL: time.Hour})
 		f.check(err)
 		defer l.background(func(ctx context.Context) { _, _ = runner.RunOperation(ctx, p.Token) })()
-		f.until("both are released", func() bool { return l.count("adopted where status = 'PENDING'") == 2 })
+		testkit.Until(f, "both are released", func() bool { return l.count("adopted where status = 'PENDING'") == 2 })
 		f.exec(`update adopted set status = 'PUBLISHED' where id = 1`)
 		f.exec(`delete from adopted where id = 2`)
 		var op ops.Operation
-		f.until("the operation is done", func() bool {
+		testkit.Until(f, "the operation is done", func() bool {
 			op, err = l.service.GetOperation(f.Context(), ops.OperationRequest{ID: p.Token})
 			f.check(err)
 			return op.State == ops.OperationDone

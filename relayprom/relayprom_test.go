@@ -14,6 +14,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -80,8 +81,8 @@ func TestMetricsOfARelay(t *testing.T) {
 		if err := reg.Register(m); err != nil {
 			t.Fatal(err)
 		}
-		r, err := relay.New(relay.Config{Store: st, Hooks: m.Hooks(), Gate: relay.NewGate(),
-			Destinations: []relay.Destination{{Name: "out", Sink: s, FromEarliest: true}}})
+		r, err := relay.New(patient.Relay(relay.Config{Store: st, Hooks: m.Hooks(), Gate: relay.NewGate(),
+			Destinations: []relay.Destination{{Name: "out", Sink: s, FromEarliest: true}}}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -184,8 +185,8 @@ func TestCountersBeginAtZero(t *testing.T) {
 	if err := reg.Register(m); err != nil {
 		t.Fatal(err)
 	}
-	r, err := relay.New(relay.Config{Store: memstore.New(memstore.Config{}), Hooks: m.Hooks(), Gate: relay.NewGate(),
-		Destinations: []relay.Destination{{Name: "out", Sink: memsink.New(memsink.Config{})}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: memstore.New(memstore.Config{}), Hooks: m.Hooks(), Gate: relay.NewGate(),
+		Destinations: []relay.Destination{{Name: "out", Sink: memsink.New(memsink.Config{})}}}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -43,9 +44,9 @@ func TestMetricsOfTrouble(t *testing.T) {
 		if err := reg.Register(m); err != nil {
 			t.Fatal(err)
 		}
-		r, err := relay.New(relay.Config{Store: st, Hooks: m.Hooks(), Gate: relay.NewGate(), SoftTimeout: -1,
+		r, err := relay.New(patient.Relay(relay.Config{Store: st, Hooks: m.Hooks(), Gate: relay.NewGate(), SoftTimeout: -1,
 			Destinations: []relay.Destination{{Name: "out", Sink: s, FromEarliest: true,
-				Retry: relay.Retry{Immediate: -1, Base: time.Hour}}}})
+				Retry: relay.Retry{Immediate: -1, Base: time.Hour}}}}))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -177,16 +177,15 @@ func TestBounded(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 	db.SetMaxIdleConns(0) // a session tells what it has read when it ends
-	for read := 0; ; time.Sleep(10 * time.Millisecond) {
+	var read int
+	testkit.Until(t, "the statistics of the table", func() bool {
 		if err := db.QueryRowContext(t.Context(), `select coalesce(seq_tup_read, 0) + coalesce(idx_tup_fetch, 0) from pg_stat_user_tables where relname = 't'`).Scan(&read); err != nil {
 			t.Fatal(err)
 		}
-		if read >= count {
-			t.Fatalf("%d rows were read", read)
-		}
-		if read > 0 {
-			return
-		}
+		return read > 0
+	})
+	if read >= count {
+		t.Fatalf("%d rows were read", read)
 	}
 }
 

@@ -12,12 +12,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -80,12 +81,12 @@ func (c scenario) run(t *testing.T, s server) {
 		t.Fatalf("%d rows are due, want %d: %+v", preview.Due, len(c.messages), preview)
 	}
 	received := startRelay(t, source)
-	var state string
-	for deadline := time.Now().Add(time.Minute); received.Len() < len(c.messages) || state != c.want; time.Sleep(10 * time.Millisecond) {
-		if state = s.values(t, c.state); time.Now().After(deadline) {
-			t.Fatalf("%d messages were sent, and the table has %q; want %d and %q", received.Len(), state, len(c.messages), c.want)
+	testkit.Eventually(t, func() error {
+		if state := s.values(t, c.state); received.Len() < len(c.messages) || state != c.want {
+			return fmt.Errorf("%d messages were sent, and the table has %q; want %d and %q", received.Len(), state, len(c.messages), c.want)
 		}
-	}
+		return nil
+	})
 	c.compare(t, received.Messages())
 }
 
@@ -160,8 +161,8 @@ func startRelay(t *testing.T, source config.Source) *memsink.Sink {
 	}
 	t.Cleanup(func() { st.Close() })
 	received := memsink.New(memsink.Config{})
-	r, err := relay.New(relay.Config{Store: st, Logger: log, SettleTimeout: time.Minute,
-		Destinations: []relay.Destination{{Name: "out", Sink: received, FromEarliest: true}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log,
+		Destinations: []relay.Destination{{Name: "out", Sink: received, FromEarliest: true}}}))
 	if err != nil {
 		t.Fatal(err)
 	}

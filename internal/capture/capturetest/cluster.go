@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -92,7 +93,7 @@ func (c *Cluster) Start() {
 	c.server = c.command("postgres", "--log_min_messages=fatal")
 	c.server.Stderr = c.t.Output()
 	Check(c.t, c.server.Start())
-	Await(c.t, "PostgreSQL to start", func() bool {
+	testkit.Until(c.t, "PostgreSQL to start", func() bool {
 		status, err := os.ReadFile(filepath.Join(c.data, "postmaster.pid"))
 		return err == nil && strings.Contains(string(status), "\nready")
 	})

@@ -3,7 +3,8 @@ package capturetest
 import (
 	"database/sql"
 	"testing"
-	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // DB fails the test on any error.
@@ -42,19 +43,9 @@ func (db DB) Text(query string) string {
 // Await repeats a query until it returns true.
 func (db DB) Await(query string) {
 	db.t.Helper()
-	Await(db.t, query, func() (holds bool) {
+	testkit.Until(db.t, query, func() (holds bool) {
 		return db.QueryRowContext(db.t.Context(), query).Scan(&holds) == nil && holds
 	})
-}
-
-// Await polls a condition.
-func Await(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); !holds(); <-time.After(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("still waiting for: %s", what)
-		}
-	}
 }
 
 // Check fails the test if err is not nil.

@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/internal/capture/pgcdc"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestLog(t *testing.T) {
@@ -104,7 +105,7 @@ func idleOutbox(f *fixture) {
 	}
 	before := f.status().CapturedUntil
 	f.run()
-	capturetest.Await(f.t, "the slot to release the log", func() bool {
+	testkit.Until(f.t, "the slot to release the log", func() bool {
 		f.Run(`checkpoint`) // logs a restart point, as the server does every 15 seconds
 		s := f.status()
 		return s.Slot.RetainedBytes < 1<<20 && s.CapturedUntil.After(before)

@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/capture/header"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -257,6 +258,7 @@ func TestReplacedMySQLTable(t *testing.T) {
 
 // The role's limits are below the duration of each step, which a trigger prolongs.
 func TestRoleTimeouts(t *testing.T) {
+	testkit.Timed(t, "the timeouts of a role")
 	t.Parallel()
 	cluster := capturetest.NewCluster(t)
 	for _, mode := range []capture.Mode{capture.Log, capture.Trigger} {
