@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
@@ -91,6 +92,7 @@ func TestPiecesComeOneAtATime(t *testing.T) {
 
 // Renewal moves the time at which a lease expires.
 func TestRenewalProlongs(t *testing.T) {
+	testkit.Timed(t, "the renewal of a lease on the real clock")
 	s, db := open(t, pgstore.Config{})
 	ses, err := s.Join(t.Context(), store.JoinParams{Relay: "relay", TTL: time.Second, Grace: time.Second,
 		Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
@@ -110,7 +112,7 @@ func TestRenewalProlongs(t *testing.T) {
 		return at
 	}
 	first := expires()
-	until(t, "the lease to be prolonged", func() bool {
+	testkit.Until(t, "the lease to be prolonged", func() bool {
 		if _, err := ses.Renew(t.Context(), leases); err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +143,7 @@ func TestRebaseKeepsWritersOut(t *testing.T) {
 		r, err := s.Rebase(t.Context(), false)
 		done <- answer{r, err}
 	}()
-	until(t, "the rebase to wait for the writer", func() bool {
+	testkit.Until(t, "the rebase to wait for the writer", func() bool {
 		select {
 		case a := <-done:
 			t.Fatalf("a rebase went on beside an open writer: %+v, %v", a.RebaseReport, a.err)
@@ -231,20 +233,19 @@ func TestDoorbellPollsWhileOthersAreOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	rung(t, s)
-	var looks int
 	var last time.Time
-	until(t, "a hundred looks beside an open transaction", func() bool {
-		var at time.Time
-		err := db.QueryRowContext(t.Context(), `select coalesce(max(query_start), '-infinity'::timestamptz + interval '0') from pg_stat_activity
-			where datname = current_database() and query like 'select pg_snapshot_xmin%'`).Scan(&at)
-		if err != nil {
-			return false // nobody has looked yet
-		}
-		if at.After(last) {
-			looks, last = looks+1, at
-		}
-		return looks > 100
-	})
+	for range 101 {
+		testkit.Until(t, "another poll beside an open transaction", func() bool {
+			var at time.Time
+			err := db.QueryRowContext(t.Context(), `select coalesce(max(query_start), '-infinity'::timestamptz + interval '0') from pg_stat_activity
+				where datname = current_database() and query like 'select pg_snapshot_xmin%'`).Scan(&at)
+			if err != nil || !at.After(last) { // the scan fails before the first poll
+				return false
+			}
+			last = at
+			return true
+		})
+	}
 }
 
 // A held key that is being drained stops at a failure: what comes behind it comes
@@ -307,7 +308,7 @@ func TestOperatorComesBeforeADueClaim(t *testing.T) {
 		c, err := p.Claim(t.Context(), store.ClaimParams{Lease: p.lease, Kind: store.Due, MaxRecords: 10, MaxBytes: 1 << 20})
 		done <- answer{c, err}
 	}()
-	until(t, "the claim to wait for the operator", func() (waits bool) {
+	testkit.Until(t, "the claim to wait for the operator", func() (waits bool) {
 		err := db.QueryRowContext(t.Context(), `select exists (select from pg_locks where not granted and pid in
 			(select pid from pg_stat_activity where datname = current_database()))`).Scan(&waits)
 		if err != nil {

@@ -432,12 +432,7 @@ func TestSkipBesideDueClaim(t *testing.T) {
 		}
 		done <- err
 	}()
-	for waiting := 0; waiting == 0; {
-		if err := x.db.QueryRowContext(x.ctx, `select count(*) from pg_stat_activity
-			where datname = current_database() and wait_event_type = 'Lock'`).Scan(&waiting); err != nil {
-			t.Fatal(err)
-		}
-	}
+	x.awaitLocks(1)
 	if n, err := x.store.Skip(x.ctx, store.Target{ID: "1"}); n != 1 || err != nil {
 		t.Fatal(n, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"maps"
 	"runtime"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -44,9 +46,9 @@ func hanging() (sk *memsink.Sink, stuck *atomic.Int64, release func()) {
 	return sk, stuck, sync.OnceFunc(func() { close(gate) })
 }
 
-// patient has sends that hang cut by nothing but the test, and settled without
+// uncut has sends that hang cut by nothing but the test, and settled without
 // soon.
-func patient() []relay.Destination {
+func uncut() []relay.Destination {
 	return []relay.Destination{{PublishTimeout: time.Hour, SlowAfter: 50 * time.Millisecond}}
 }
 
@@ -86,21 +88,16 @@ func nothingStays(t testing.TB, db *sql.DB, name string) {
 	t.Helper()
 	for range 5 {
 		left := opened(t, db, name)
-		deadline := time.Now().Add(30 * time.Second)
-		for len(left) > 0 {
-			now := opened(t, db, name)
-			for what := range left {
-				if !now[what] {
-					delete(left, what)
-				}
+		testkit.Eventually(t, func() error {
+			if len(left) > 0 {
+				now := opened(t, db, name)
+				maps.DeleteFunc(left, func(what string, _ bool) bool { return !now[what] })
 			}
-			if time.Now().After(deadline) {
-				for what := range left {
-					t.Errorf("stays while the sink works: %s", what)
-				}
-				t.FailNow()
+			if len(left) > 0 {
+				return fmt.Errorf("still open while the sink works: %v", left)
 			}
-		}
+			return nil
+		})
 	}
 }
 
@@ -111,11 +108,11 @@ func TestNothingIsOpenWhileSending(t *testing.T) {
 	admin, db := open(t, pgstore.Config{})
 	s := named(t, dsnOf(admin), "hanging")
 	sk, stuck, release := hanging()
-	r, stop := relaying(t, s, sk, relay.Config{LeaseTTL: time.Minute, Grace: 400 * time.Millisecond, Destinations: patient()})
+	r, stop := relaying(t, s, sk, relay.Config{Grace: 400 * time.Millisecond, Destinations: uncut()})
 	t.Cleanup(release)
 	insert(t, db, "slow-1", "1")
 	insert(t, db, "slow-2", "2")
-	until(t, "two sends to hang", func() bool { return stuck.Load() == 2 })
+	testkit.Until(t, "two sends to hang", func() bool { return stuck.Load() == 2 })
 	var others []string
 	for i := range 50 {
 		others = append(others, fmt.Sprintf("other-%d", i))
@@ -127,7 +124,7 @@ func TestNothingIsOpenWhileSending(t *testing.T) {
 	if err := db.QueryRow(`select clock_timestamp() + interval '1 second'`).Scan(&began); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "sends to hang for longer than the grace", func() bool {
+	testkit.Until(t, "sends to hang for longer than the grace", func() bool {
 		nothingStays(t, db, "hanging")
 		var over bool
 		if err := db.QueryRow(`select clock_timestamp() > $1`, began).Scan(&over); err != nil {
@@ -136,7 +133,7 @@ func TestNothingIsOpenWhileSending(t *testing.T) {
 		return over
 	})
 	notBlocked(t, admin, db)
-	until(t, "only the two sends that hang to be in flight", func() bool {
+	testkit.Until(t, "only the two sends that hang to be in flight", func() bool {
 		h := r.Health().Destinations[0]
 		return h.InFlight == 2 && h.Lanes == 64
 	})
@@ -151,7 +148,7 @@ func TestNothingIsOpenWhileSending(t *testing.T) {
 // notBlocked does what others do with leases that somebody holds.
 func notBlocked(t testing.TB, s *pgstore.Store, db *sql.DB) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	ses, err := s.Join(ctx, store.JoinParams{Relay: "other", TTL: time.Minute, Grace: time.Second,
 		Destinations: []store.Destination{{Name: "main"}}})
@@ -167,7 +164,7 @@ func notBlocked(t testing.TB, s *pgstore.Store, db *sql.DB) {
 		t.Error(err)
 	}
 	// A renewal may have the row for an instant.
-	until(t, "a lock on the leases' rows", func() bool {
+	testkit.Until(t, "a lock on the leases' rows", func() bool {
 		_, err := db.ExecContext(ctx, `select from outbox_leases for update nowait`)
 		return err == nil
 	})
@@ -180,7 +177,7 @@ func TestRenewalNeedsNoPool(t *testing.T) {
 	a, b := named(t, dsnOf(admin), "busy"), named(t, dsnOf(admin), "idle")
 	sk, stuck, release := hanging()
 	var lost atomic.Int64
-	cfg := relay.Config{Name: "busy", LeaseTTL: time.Minute, Grace: 6 * time.Second, Destinations: patient(),
+	cfg := relay.Config{Name: "busy", LeaseTTL: time.Minute, Grace: 6 * time.Second, Destinations: uncut(),
 		Hooks: relay.Hooks{LeaseLost: func(string) { lost.Add(1) }, Fenced: func(string) { lost.Add(1) }}}
 	_, stopA := relaying(t, a, sk, cfg)
 	held := func(name string) (lanes int, leases string, sure bool) {
@@ -194,17 +191,17 @@ func TestRenewalNeedsNoPool(t *testing.T) {
 		return lanes, leases, sure
 	}
 	lanes := func(name string) int { n, _, _ := held(name); return n }
-	until(t, "all lanes to be held", func() bool { return lanes("busy") == 64 })
-	cfg.Name, cfg.Destinations = "idle", patient()
+	testkit.Until(t, "all lanes to be held", func() bool { return lanes("busy") == 64 })
+	cfg.Name, cfg.Destinations = "idle", uncut()
 	_, stopB := relaying(t, b, sk, cfg)
-	until(t, "lanes to be shared", func() bool { return lanes("busy") == 32 && lanes("idle") == 32 })
+	testkit.Until(t, "lanes to be shared", func() bool { return lanes("busy") == 32 && lanes("idle") == 32 })
 	t.Cleanup(release)
 
 	const slow = 20
 	for i := range slow {
 		insert(t, db, fmt.Sprintf("slow-%d", i), fmt.Sprint(i))
 	}
-	until(t, "sends to hang", func() bool { return stuck.Load() == slow })
+	testkit.Until(t, "sends to hang", func() bool { return stuck.Load() == slow })
 	free := pgstore.Occupy(t, a)
 	t.Cleanup(free)
 	idle := burn()
@@ -217,7 +214,7 @@ func TestRenewalNeedsNoPool(t *testing.T) {
 			where owner = 'busy' returning expires_at`).Scan(&expiry); err != nil {
 			t.Fatal(err)
 		}
-		until(t, "the leases to be renewed", func() bool {
+		testkit.Until(t, "the leases to be renewed", func() bool {
 			var renewed bool
 			if err := db.QueryRow(`select not exists (select from outbox_leases where owner = 'busy' and expires_at <= $1)`,
 				expiry).Scan(&renewed); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
@@ -55,7 +56,7 @@ func TestColumnsWrittenByHand(t *testing.T) {
 	if err := h.s.Maintain(h.ctx); err != nil {
 		t.Errorf("maintain: %v", err)
 	}
-	h.ses, err = h.s.Join(h.ctx, store.JoinParams{Relay: "next", TTL: 1e10, Grace: 1e9, Destinations: []store.Destination{{Name: "d"}}})
+	h.ses, err = h.s.Join(h.ctx, store.JoinParams{Relay: "next", TTL: time.Hour, Grace: 1e9, Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatalf("the next relay cannot join: %v", err)
 	}

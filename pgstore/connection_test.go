@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -48,6 +49,7 @@ func TestInspectRunsNoWorker(t *testing.T) {
 }
 
 func TestRebaseOutlastsTransactionTimeout(t *testing.T) {
+	testkit.Timed(t, "transaction_timeout")
 	ctx := t.Context()
 	s, db := open(t, pgstore.Config{})
 	var supported bool

@@ -3,9 +3,10 @@ package pgstore_test
 import (
 	"database/sql"
 	"errors"
+	"fmt"
 	"testing"
-	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -44,16 +45,17 @@ func rolledBack(t *testing.T, db *sql.DB) (xid string) {
 // anew acquires lanes after a crash, when the session has noticed.
 func (p *person) anew(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	testkit.Eventually(t, func() error {
 		got, err := p.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: 64})
-		if err == nil && len(got) == 1 {
-			p.lease = got[0]
-			return
+		if err != nil {
+			return err
 		}
-		if time.Now().After(end) {
-			t.Fatalf("no lanes after the crash: %v, %v", got, err)
+		if len(got) != 1 {
+			return fmt.Errorf("acquired %v after the crash, want one lease", got)
 		}
-	}
+		p.lease = got[0]
+		return nil
+	})
 }
 
 // Where an idle lease stands is known to its relay alone, and rests on
@@ -71,16 +73,11 @@ func TestServerCrashUnderAnIdleLease(t *testing.T) {
 	p.claim(store.ClaimParams{}) // nothing: the lease moves on past it
 	crash(t, db, xid, "a2")
 	var lost []int64
-	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	testkit.Eventually(t, func() error {
 		r, err := p.Renew(t.Context(), []store.Lease{p.lease})
-		if err == nil {
-			lost = r.Lost
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
+		lost = r.Lost
+		return err
+	})
 	if len(lost) != 1 || lost[0] != p.lease.ID {
 		t.Fatalf("after the crash leases %v are lost, want %d", lost, p.lease.ID)
 	}
@@ -113,10 +110,13 @@ func TestServerCrashUnderAClaim(t *testing.T) {
 				params = store.CommitParams{Lease: p.lease, Settle: settle(store.Outcome{State: store.Published})}
 			}
 			crash(t, db, rolledBack(t, db), "a2")
-			err := p.Commit(t.Context(), params)
-			for end := time.Now().Add(time.Minute); err != nil && !errors.Is(err, store.ErrFenced) && time.Now().Before(end); {
-				err = p.Commit(t.Context(), params) // a connection that has ended
-			}
+			var err error
+			testkit.Eventually(t, func() error {
+				if err = p.Commit(t.Context(), params); errors.Is(err, store.ErrFenced) {
+					return nil
+				}
+				return err // a connection that has ended
+			})
 			if !errors.Is(err, store.ErrFenced) {
 				t.Errorf("a commit of before the crash: %v", err)
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -33,6 +34,9 @@ func TestDelayedEventMovesNothingOfItsKey(t *testing.T) {
 		"SkippedBefore": {givenUp: true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if at.slow {
+				testkit.Timed(t, "only one of the sends exceeds SlowAfter")
+			}
 			t.Parallel()
 			s, db := open(t, pgstore.Config{})
 			var claimed, settled, failed atomic.Int64
@@ -82,7 +86,7 @@ func TestDelayedEventMovesNothingOfItsKey(t *testing.T) {
 			}})
 			reach := func(what string, n *atomic.Int64, want int64) {
 				t.Helper()
-				until(t, what, func() bool { return n.Load() >= want })
+				testkit.Until(t, what, func() bool { return n.Load() >= want })
 			}
 
 			before := int64(0)
@@ -101,7 +105,7 @@ func TestDelayedEventMovesNothingOfItsKey(t *testing.T) {
 				execAll(t, db, `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload, event_key, available_at)
 					values ('thing', '1', 'Happened', 'outside', 'a', clock_timestamp() + interval '1 h')`)
 				// An event that is already due when the relay reads it would be in its key's order.
-				until(t, "the delivery state row of the delayed event", func() bool {
+				testkit.Until(t, "the delivery state row of the delayed event", func() bool {
 					var scheduled bool
 					return db.QueryRow(`select state = 'SCHEDULED' from outbox_exceptions`).Scan(&scheduled) == nil && scheduled
 				})

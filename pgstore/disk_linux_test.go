@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -52,7 +53,7 @@ func TestRelayOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	gate.open()
-	until(t, "a relay that is not ready", func() bool { h := r.Health(); return !h.Ready() && h.Stuck })
+	testkit.Until(t, "a relay that is not ready", func() bool { h := r.Health(); return !h.Ready() && h.Stuck })
 	if h := r.Health(); !strings.Contains(h.StoreError, "53100") || !strings.Contains(h.StoreHint, "disk is full: free some space") || sk.Len() == n {
 		t.Errorf("%d messages were sent; health: %+v", sk.Len(), h)
 	}
@@ -63,7 +64,7 @@ func TestRelayOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	arrive(t, sk, n, "when there was room")
-	until(t, "a relay that is well", func() bool { return r.Health().StoreError == "" })
+	testkit.Until(t, "a relay that is well", func() bool { return r.Health().StoreError == "" })
 	stop()
 	// A page's worth of room may let a commit through before the next one fails.
 	if off, on := log.count("disk is full: free some space"), log.count("store recovered"); off == 0 || on != off {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
 )
@@ -55,7 +56,7 @@ func listening(t testing.TB, db *sql.DB, dsn, by string) (so func() int64) {
 		if _, err := db.Exec(`notify outrider_events, 'asked'`); err != nil {
 			t.Fatal(err)
 		}
-		until(t, "the notification behind all others", func() bool { return asked.Load() > before })
+		testkit.Until(t, "the notification behind all others", func() bool { return asked.Load() > before })
 		return n.Load()
 	}
 }
@@ -63,7 +64,7 @@ func listening(t testing.TB, db *sql.DB, dsn, by string) (so func() int64) {
 // flagged waits for the doorbell's flag.
 func flagged(t testing.TB, db *sql.DB, up bool) {
 	t.Helper()
-	until(t, "the flag", func() bool {
+	testkit.Until(t, "the flag", func() bool {
 		var is bool
 		if err := db.QueryRow(`select last_value = 2 from outbox_doorbell`).Scan(&is); err != nil {
 			t.Fatal(err)
@@ -194,7 +195,7 @@ func TestDoorbellOfWhoLooksWakesOthers(t *testing.T) {
 	}
 	flagged(t, db, false)
 	// The flag is seen at once, the notification when the relay's statement has ended.
-	until(t, "the relay's notification", func() bool { return notified() > 0 })
+	testkit.Until(t, "the relay's notification", func() bool { return notified() > 0 })
 	if got := notified(); got != 1 {
 		t.Errorf("%d notifications, want the relay's", got)
 	}
@@ -238,7 +239,7 @@ func TestDoorbellLeavesAFullQueueAlone(t *testing.T) {
 	if _, err := db.Exec(`update usage set of_queue = 0.1`); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "a notification now that there is room", func() bool {
+	testkit.Until(t, "a notification now that there is room", func() bool {
 		flagged(t, db, true) // it may just be going down
 		if _, err := db.Exec(oneEvent); err != nil {
 			t.Fatal(err)

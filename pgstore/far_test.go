@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -49,7 +50,7 @@ func TestTransactionIDsGetADigitMore(t *testing.T) {
 		`insert into outbox_events (tx_id, aggregate_type, aggregate_id, event_type) select '999', 'a', g::text, 'T' from generate_series(301, 800) g`,
 		`insert into outbox_leases (destination, lanes, base, hi) values ('main', -1, '990:990:', 1)`)
 	p := joined(t, s, 64)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	c, err := p.Claim(ctx, store.ClaimParams{Lease: p.lease, MaxRecords: 100, MaxBytes: 1 << 20})
 	if err != nil || len(c.Records) != 100 {
@@ -138,7 +139,7 @@ func TestRebaseWhereAFarIDWasNotSettled(t *testing.T) {
 			defer pgstore.Kill(ses)
 			next := c.events + 1 // ids are given out from here on, the far one's successor among them
 			after, l := []int{}, acquire(t, ses)
-			until(t, "the far event and its successors", func() bool {
+			testkit.Until(t, "the far event and its successors", func() bool {
 				after = append(after, serve(t, ses, l, 1000, published)...)
 				return slices.Contains(after, next) && slices.Contains(after, next+1)
 			})

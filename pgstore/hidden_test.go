@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -20,12 +21,12 @@ func TestRowSecurityHidesNothing(t *testing.T) {
 	owner, db := open(t, pgstore.Config{})
 	s, role := asRole(t, owner, db)
 	sk := memsink.New(memsink.Config{})
-	r, _ := relaying(t, s, sk, relay.Config{LeaseTTL: time.Minute, Grace: 3 * time.Second})
+	r, _ := relaying(t, s, sk, relay.Config{Grace: 3 * time.Second})
 	insert(t, db, "a", "before")
 	arrive(t, sk, 1, "before")
 	execAll(t, db, `alter table outbox_events enable row level security`)
 	insert(t, db, "a", "one", "two", "three")
-	until(t, "the relay says so", func() bool { return r.Health().StoreHint != "" })
+	testkit.Until(t, "the relay says so", func() bool { return r.Health().StoreHint != "" })
 	execAll(t, db, `alter role `+role+` bypassrls`)
 	insert(t, db, "a", "after")
 	arrive(t, sk, 5, "all")
@@ -91,10 +92,10 @@ func TestFewBesideManyOfOtherLanes(t *testing.T) {
 	s, db := open(t, pgstore.Config{})
 	pgstore.Reach(s, 100)
 	sk := memsink.New(memsink.Config{})
-	cfg := relay.Config{LeaseTTL: time.Minute, Grace: time.Second, MaxRecords: 50}
+	cfg := relay.Config{Grace: time.Second, MaxRecords: 50}
 	a, _ := relaying(t, s, sk, cfg)
 	b, _ := relaying(t, s, sk, cfg)
-	until(t, "both have lanes", func() bool {
+	testkit.Until(t, "both have lanes", func() bool {
 		x, y := a.Health(), b.Health()
 		return len(x.Destinations) == 1 && len(y.Destinations) == 1 && x.Destinations[0].Lanes == 32 && y.Destinations[0].Lanes == 32
 	})

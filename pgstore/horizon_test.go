@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/pgstore"
 )
@@ -28,7 +29,7 @@ func TestOldTransactionIsSeen(t *testing.T) {
 	}
 	none := func(what string) {
 		t.Helper()
-		until(t, "no old transaction "+what, func() bool { age, _ := oldest(); return age == 0 })
+		testkit.Until(t, "no old transaction "+what, func() bool { age, _ := oldest(); return age == 0 })
 	}
 	none("to begin with")
 
@@ -47,7 +48,7 @@ func TestOldTransactionIsSeen(t *testing.T) {
 	none("while one is open that holds nothing")
 	run(`rollback; begin isolation level repeatable read; select 'secret'`)
 	var since time.Duration
-	until(t, "the snapshot to be seen to grow older", func() bool {
+	testkit.Until(t, "the snapshot to be seen to grow older", func() bool {
 		age, warnings := oldest()
 		if age == 0 || warnings != "" {
 			t.Fatalf("of a snapshot: age %v, warnings %q", age, warnings)

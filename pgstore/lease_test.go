@@ -37,14 +37,12 @@ func joined(t testing.TB, s *pgstore.Store, lanes int) *person {
 	}
 	t.Cleanup(func() { _ = ses.Leave(context.Background()) })
 	p := &person{t: t, Session: ses}
-	for end := time.Now().Add(time.Minute); p.lease.Lanes == 0; { // the grace passes
-		if time.Now().After(end) {
-			t.Fatal("no lanes can be acquired")
-		}
+	testkit.Until(t, "lanes after the grace", func() bool {
 		if leases := p.acquire(lanes); len(leases) > 0 {
 			p.lease = leases[0]
 		}
-	}
+		return p.lease.Lanes != 0
+	})
 	return p
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
@@ -107,13 +108,15 @@ func (h *handler) pump(o store.Outcome, share int) (keys []string) {
 // blocked waits until n sessions of the database wait for a lock.
 func (h *handler) blocked(n int) {
 	h.t.Helper()
-	for waiting := -1; waiting < n; {
+	testkit.Until(h.t, fmt.Sprintf("%d sessions to wait for a lock", n), func() bool {
+		var waiting int
 		err := h.db.QueryRowContext(h.ctx, `select count(*) from pg_stat_activity
 			where datname = current_database() and wait_event_type = 'Lock'`).Scan(&waiting)
 		if err != nil {
-			h.t.Fatalf("%d sessions wait for a lock, %d are to: %v", waiting, n, err)
+			h.t.Fatal(err)
 		}
-	}
+		return waiting >= n
+	})
 }
 
 // lock holds what a statement locks until release is called.
@@ -169,9 +172,8 @@ func TestLateWriteIsNotTakenForAnother(t *testing.T) {
 	if err := <-marked; err == nil {
 		t.Fatal("the mark was answered")
 	}
-	for proxy.Refused() == 0 && h.ctx.Err() == nil { // nor must the client's request to cancel get through
-		time.Sleep(time.Millisecond)
-	}
+	// The client's cancel request must not reach the server either.
+	testkit.Until(t, "the refusal of the cancel request", func() bool { return proxy.Refused() > 0 })
 	proxy.SetDown(false)
 	settled := make(chan error, 1)
 	go func() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -230,22 +231,19 @@ func TestSequenceSetBackUnderARelay(t *testing.T) {
 	r, _ := relaying(t, s, sk, relay.Config{MaintainEvery: 50 * time.Millisecond})
 	fill(1000)
 	arrive(t, sk, 1000, "before")
-	for seen := 0; seen < 1000; time.Sleep(10 * time.Millisecond) { // by maintenance, and not by a thousand only
-		if err := db.QueryRow(`select seen_id from outbox_source`).Scan(&seen); err != nil || ctx.Err() != nil {
-			t.Fatal(err, ctx.Err())
-		}
-	}
+	untilTrue(t, db, "maintenance to record the highest ID", `select seen_id >= 1000 from outbox_source`)
 	for _, q := range []string{`delete from outbox_events`, `alter sequence outbox_events_id_seq restart with 1`} {
 		if _, err := db.ExecContext(ctx, q); err != nil {
 			t.Fatal(err)
 		}
 	}
 	fill(5)
-	for end := time.Now().Add(time.Minute); !strings.Contains(r.Health().MaintainError, "outbox_events_id_seq went back"); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("it says %q", r.Health().MaintainError)
+	testkit.Eventually(t, func() error {
+		if got := r.Health().MaintainError; !strings.Contains(got, "outbox_events_id_seq went back") {
+			return fmt.Errorf("the maintenance error is %q", got)
 		}
-	}
+		return nil
+	})
 	fill(1995)
 	arrive(t, sk, 3000, "since the sequence was set back")
 	ids := map[string]bool{}
@@ -290,7 +288,7 @@ func TestSequencesGoOnWhenTheClockIsSetBack(t *testing.T) {
 func readEverything(t *testing.T, s *pgstore.Store) int {
 	t.Helper()
 	ctx := context.Background()
-	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: 1e10, Grace: 1e9, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: 1e9, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -355,12 +353,12 @@ func TestMaintainBuriesDeadRelays(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A server process notices the end of its connection a little later.
-	deadline := time.Now().Add(time.Minute)
-	for got := names(); got != "late owner"; got = names() {
-		if time.Now().After(deadline) {
-			t.Fatalf("left: %s", got)
+	testkit.Eventually(t, func() error {
+		if got := names(); got != "late owner" {
+			return fmt.Errorf("left: %s", got)
 		}
-	}
+		return nil
+	})
 	acquire(t, sessions["late"])
 	if got := names(); got != "late" {
 		t.Errorf("once its lease is taken over: %s", got)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -19,10 +20,10 @@ import (
 func TestClusterChangesUnderARelay(t *testing.T) {
 	s, db := open(t, pgstore.Config{})
 	sk := memsink.New(memsink.Config{})
-	r, _ := relaying(t, s, sk, relay.Config{LeaseTTL: 2 * time.Second, Grace: 500 * time.Millisecond})
+	r, _ := relaying(t, s, sk, relay.Config{Grace: 500 * time.Millisecond})
 	insert(t, db, "a", "before")
 	arrive(t, sk, 1, "before")
-	until(t, "it is settled", func() bool {
+	testkit.Until(t, "it is settled", func() bool {
 		st, err := s.Status(t.Context())
 		return err == nil && st.Destinations[0].Publishing.N+st.Destinations[0].Pending.N == 0
 	})
@@ -32,7 +33,7 @@ func TestClusterChangesUnderARelay(t *testing.T) {
 	}
 	// The relay locks these tables in another order, so waiting for them could deadlock.
 	var tx *sql.Tx
-	until(t, "the table locks", func() bool {
+	testkit.Until(t, "the table locks", func() bool {
 		var err error
 		if tx, err = db.Begin(); err != nil {
 			t.Fatal(err)
@@ -55,7 +56,7 @@ func TestClusterChangesUnderARelay(t *testing.T) {
 	if err := tx.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the relay says that this is another cluster", func() bool {
+	testkit.Until(t, "the relay says that this is another cluster", func() bool {
 		h := r.Health()
 		return strings.Contains(h.StoreError, "another cluster") && strings.Contains(h.StoreHint, "rebase") && h.Starved
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -52,7 +53,7 @@ func TestNothingWaitsForAPoll(t *testing.T) {
 			}
 			arrive := func(what string) {
 				t.Helper()
-				until(t, fmt.Sprintf("%s: %d of %d events", what, n-hanging, n), func() bool { return sk.Len() >= n-hanging })
+				testkit.Until(t, fmt.Sprintf("%s: %d of %d events", what, n-hanging, n), func() bool { return sk.Len() >= n-hanging })
 			}
 			for range 3 {
 				add("a", "a", "a", "b", "a", "b", "c", "a", "a", "c", "d", "a")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -53,19 +54,13 @@ func TestWhatAnotherReadingFoundProvesNothing(t *testing.T) {
 		b.Queue(`select pg_advisory_xact_lock(hashtextextended('partition race', 0))`)
 		got <- s.log.read(ctx, &b)
 	}()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		var waits bool
+	testkit.Until(t, "the read to wait for the lock", func() (waits bool) {
 		if err := s.pool.QueryRow(ctx, `select exists (select from pg_locks where locktype = 'advisory' and not granted
 			and database = (select oid from pg_database where datname = current_database()))`).Scan(&waits); err != nil {
 			t.Fatal(err)
 		}
-		if waits {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("the reading does not wait")
-		}
-	}
+		return waits
+	})
 	execPool(t, s, attachAll)
 	if err := s.log.read(ctx, &pgx.Batch{}); !errors.Is(err, errReadAgain) {
 		t.Fatalf("the other reading: %v", err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -76,13 +77,13 @@ func inOrder(t testing.TB, sk *memsink.Sink, n int) {
 // saysMissing waits until the relay says what is missing.
 func saysMissing(t testing.TB, r *relay.Relay, want string) {
 	t.Helper()
-	until(t, "the relay to say: "+want, func() bool { return strings.Contains(fmt.Sprintf("%+v", r.Health()), want) })
+	testkit.Until(t, "the relay to say: "+want, func() bool { return strings.Contains(fmt.Sprintf("%+v", r.Health()), want) })
 }
 
 // untilTrue waits until the database answers yes.
 func untilTrue(t testing.TB, db *sql.DB, what, query string) {
 	t.Helper()
-	until(t, what, func() (yes bool) {
+	testkit.Until(t, what, func() (yes bool) {
 		if err := db.QueryRow(query).Scan(&yes); err != nil {
 			t.Fatal(err)
 		}
@@ -214,7 +215,7 @@ func TestPartitionMissingForEachReading(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			s, db := twoPartitions(t, pgstore.Config{}, 30)
-			p := store.JoinParams{Relay: "a", TTL: time.Second, Grace: time.Millisecond, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}}
+			p := store.JoinParams{Relay: "a", TTL: time.Hour, Grace: time.Millisecond, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}}
 			ses, err := s.Join(ctx, p)
 			if err != nil {
 				t.Fatal(err)

@@ -229,9 +229,7 @@ func TestDoorbellPollsThroughPooler(t *testing.T) {
 	}
 	before := signals.Load()
 	insert(t, o.db, "k", "1")
-	for tick := time.Tick(10 * time.Millisecond); signals.Load() == before && ctx.Err() == nil; {
-		<-tick
-	}
+	testkit.Until(t, "a signal", func() bool { return signals.Load() != before || ctx.Err() != nil })
 	if ctx.Err() != nil {
 		t.Error("the event was not signaled")
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -218,7 +219,7 @@ func TestSweepAfterRebase(t *testing.T) {
 		where locktype = 'advisory' and database = (select oid from pg_database where datname = current_database()) and pid <> pg_backend_pid()`); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "a rebase", func() bool { // the server takes a moment to end them
+	testkit.Until(t, "a rebase", func() bool { // the server takes a moment to end them
 		_, err := s.Rebase(ctx, false)
 		return err == nil
 	})

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -117,7 +118,7 @@ func refusedWhileRunning(t *testing.T, c refusal) {
 	r, stop := relaying(t, s, sk, relay.Config{Logger: slog.New(slog.NewTextHandler(log, nil)), LeaseTTL: 10 * time.Minute, Grace: 3 * time.Second, MaxRecords: 10})
 	add(0, first)
 	arrive(t, sk, first, "before")
-	until(t, "it is at work", func() bool { return r.Health().Ready() })
+	testkit.Until(t, "it is at work", func() bool { return r.Health().Ready() })
 	add(first, n)
 	gate.wait(t) // some are in hand
 	do(c.cause...)
@@ -125,15 +126,15 @@ func refusedWhileRunning(t *testing.T, c refusal) {
 		do(`select pg_terminate_backend(pid) from pg_stat_activity where usename = 'ROLE'`)
 	}
 	gate.open()
-	until(t, "it is not ready", func() bool { h := r.Health(); return !h.Ready() && h.Stuck && strings.Contains(h.StoreHint, c.hint) })
+	testkit.Until(t, "it is not ready", func() bool { h := r.Health(); return !h.Ready() && h.Stuck && strings.Contains(h.StoreHint, c.hint) })
 	if h := r.Health(); !strings.Contains(h.StoreError, c.state) {
 		t.Errorf("health: %+v", h)
 	}
 	do(c.mend...)
-	until(t, "it is ready", func() bool { return r.Health().Ready() })
+	testkit.Until(t, "it is ready", func() bool { return r.Health().Ready() })
 	add(n, n+keys)
 	arrive(t, sk, n+keys, "when the cause was gone")
-	until(t, "all is well", func() bool { return r.Health().StoreError == "" })
+	testkit.Until(t, "all is well", func() bool { return r.Health().StoreError == "" })
 	stop()
 	// Maintenance reports its own error, if it happens to run during the refusal.
 	delivery := regexp.MustCompile(`.*store maintenance.*`).ReplaceAllString(log.text(), "")

@@ -85,12 +85,8 @@ func TestRejoinBesideCommit(t *testing.T) {
 		p.Lease = lease
 		done <- ses.Commit(ctx, p)
 	}()
-	for waiting := 0; waiting == 0; {
-		if err := db.QueryRowContext(ctx, `select count(*) from pg_stat_activity
-			where datname = current_database() and wait_event_type = 'Lock'`).Scan(&waiting); err != nil {
-			t.Fatal(err)
-		}
-	}
+	untilTrue(t, db, "a session to wait for a lock", `select count(*) > 0 from pg_stat_activity
+		where datname = current_database() and wait_event_type = 'Lock'`)
 	add("a")
 	fresh := claim(store.Fresh, 1)
 	if err := tx.Commit(); err != nil {
@@ -171,12 +167,8 @@ func TestHoldBesideClaim(t *testing.T) {
 	go func() {
 		done <- commit(settle(first, store.Outcome{State: store.Waiting, Attempts: 1, Class: "refused"}))
 	}()
-	for waiting := 0; waiting == 0; {
-		if err := db.QueryRowContext(ctx, `select count(*) from pg_stat_activity
-			where datname = current_database() and wait_event_type = 'Lock'`).Scan(&waiting); err != nil {
-			t.Fatal(err)
-		}
-	}
+	untilTrue(t, db, "a session to wait for a lock", `select count(*) > 0 from pg_stat_activity
+		where datname = current_database() and wait_event_type = 'Lock'`)
 	if _, err := db.Exec(oneEvent); err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -21,18 +22,18 @@ import (
 // ready when it holds all lanes that the others leave it.
 func relaying(t testing.TB, s store.Store, sk sink.Sink, cfg relay.Config) (r *relay.Relay, stop func()) {
 	t.Helper()
-	cfg.Store, cfg.Gate, cfg.SettleTimeout = s, relay.NewGate(), time.Minute
+	cfg.Store, cfg.Gate = s, relay.NewGate()
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Grace == 0 {
-		cfg.LeaseTTL, cfg.Grace = time.Minute, time.Minute
+		cfg.Grace = time.Minute
 	}
 	if cfg.Destinations == nil {
 		cfg.Destinations = []relay.Destination{{}}
 	}
 	cfg.Destinations[0].Name, cfg.Destinations[0].Sink, cfg.Destinations[0].FromEarliest = "main", sk, true
-	r, err := relay.New(cfg)
+	r, err := relay.New(patient.Relay(cfg))
 	if err != nil {
 		t.Fatal(err)
 	}

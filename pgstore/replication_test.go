@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -138,7 +139,7 @@ func TestLogicalReplicationSwitchOver(t *testing.T) {
 	sk := memsink.New(memsink.Config{})
 	_, stop := relaying(t, pub.store, sk, relay.Config{})
 	pub.deliver(t, sk)
-	until(t, "a partition is added", func() bool { return pub.store.Maintain(t.Context()) == nil && len(partitions(t, pub.db)) > 1 })
+	testkit.Until(t, "a partition is added", func() bool { return pub.store.Maintain(t.Context()) == nil && len(partitions(t, pub.db)) > 1 })
 	execAll(t, pub.db, `select setval('outbox_events_id_seq', 1500)`) // in a partition that the subscriber lacks
 	pub.deliver(t, sk)
 	stop()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -90,12 +91,12 @@ func TestRetentionWithRelayAndWriters(t *testing.T) {
 	relaying(t, s, sk, relay.Config{MaxRecords: 10, KeyShare: 2})
 	wait, _ := h.run(t, 6, 40)
 	removed := 0
-	until(t, "the oldest partition to be dropped", func() bool {
+	testkit.Until(t, "the oldest partition to be dropped", func() bool {
 		removed += cleanUp(t, cleaner, immediately).events
 		return partitions(t, db)[0] != "FOR VALUES FROM (MINVALUE) TO ('1600')"
 	})
 	wait()
-	until(t, "all events to be removed", func() bool {
+	testkit.Until(t, "all events to be removed", func() bool {
 		removed += cleanUp(t, cleaner, immediately).events
 		return removed == total(h.want)
 	})

@@ -234,7 +234,7 @@ func standBy(t *testing.T, dsn string) {
 			}
 		}
 	}()
-	until(t, "the standby's feedback", func() bool {
+	testkit.Until(t, "the standby's feedback", func() bool {
 		var held bool
 		err := watcher.QueryRow(context.Background(), `select exists (select from pg_stat_replication where application_name = $1 and backend_xmin is not null)`, t.Name()).Scan(&held)
 		return err == nil && held

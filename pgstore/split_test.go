@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -164,7 +165,7 @@ func TestSplitBesideACopyOfTheDatabase(t *testing.T) {
 	}
 	_, server := open(t, pgstore.Config{})
 	name := testdb.DatabaseName(t, dsn)
-	until(t, "the server to see the last connection end", func() bool {
+	testkit.Until(t, "the server to see the last connection end", func() bool {
 		_, err := server.Exec(`create database "` + name + `_twin" template "` + name + `"`)
 		if err != nil && !strings.Contains(err.Error(), "being accessed by other users") {
 			t.Fatal(err)

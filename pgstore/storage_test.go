@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -60,7 +61,7 @@ func TestStorageIsTold(t *testing.T) {
 	run(`insert into outbox_exceptions (destination, id, lane, event_key, event_id, event_type, state, created_at)
 		select 'd', g, 0, '', gen_random_uuid(), 'T', 'FAILED', now() from generate_series(1, 500) g`)
 	run(`delete from outbox_exceptions`)
-	until(t, "dead rows to be told", func() bool {
+	testkit.Until(t, "dead rows to be told", func() bool {
 		run(`select 1`) // PostgreSQL 14 does not report the statistics of an idle session
 		got, _ := told()
 		return got.DeadRows >= 500

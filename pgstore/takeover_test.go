@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -13,7 +14,7 @@ import (
 // waits holds until a session of an application waits for a lock.
 func waits(t testing.TB, db *sql.DB, name string) {
 	t.Helper()
-	until(t, name+" to wait for a lock", func() bool {
+	testkit.Until(t, name+" to wait for a lock", func() bool {
 		var n int
 		if err := db.QueryRow(`select count(*) from pg_stat_activity where datname = current_database()
 			and application_name = $1 and wait_event_type = 'Lock'`, name).Scan(&n); err != nil {
@@ -196,7 +197,7 @@ func TestHaltedTakeOver(t *testing.T) {
 // over at once.
 func knowsDead(t testing.TB, p *person) {
 	t.Helper()
-	until(t, "a relay to look dead", func() bool {
+	testkit.Until(t, "a relay to look dead", func() bool {
 		if _, err := p.Renew(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -176,7 +177,7 @@ func TestReconnectBesideAnAcquire(t *testing.T) {
 		l, _ := ses.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: 64})
 		got <- l
 	}()
-	until(t, "it to wait", func() bool {
+	testkit.Until(t, "it to wait", func() bool {
 		var n int
 		return db.QueryRowContext(t.Context(), `select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`).Scan(&n) == nil && n > 0
 	})
@@ -184,7 +185,7 @@ func TestReconnectBesideAnAcquire(t *testing.T) {
 		where l.locktype = 'advisory' and l.granted and l.objsubid = 1 and (l.classid::bigint << 32 | l.objid::bigint) = r.lock`); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "it to renew", func() bool { _, err := ses.Renew(t.Context(), nil); return err == nil })
+	testkit.Until(t, "it to renew", func() bool { _, err := ses.Renew(t.Context(), nil); return err == nil })
 	if err := tx.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +195,7 @@ func TestReconnectBesideAnAcquire(t *testing.T) {
 	if len(l) == 1 && len(r.Lost) == 0 {
 		return
 	}
-	until(t, "somebody to have the lanes", func() bool { return len(p.acquire(64)) == 1 })
+	testkit.Until(t, "somebody to have the lanes", func() bool { return len(p.acquire(64)) == 1 })
 }
 
 // A claim is forgotten while the next one is read: what it held comes again.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
@@ -67,7 +68,7 @@ func TestDoorbell(t *testing.T) {
 	c := rung(t, s)
 	asleep := func() {
 		t.Helper()
-		until(t, "the flag to be raised", func() bool {
+		testkit.Until(t, "the flag to be raised", func() bool {
 			var up bool
 			if err := db.QueryRow(`select last_value = 2 from outbox_doorbell`).Scan(&up); err != nil {
 				t.Fatal(err)
@@ -104,17 +105,5 @@ func TestDoorbell(t *testing.T) {
 	_, err = s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Second})
 	if err == nil || !strings.Contains(outrider.Hint(err), "migrate doorbell on") {
 		t.Errorf("join without the trigger: %v, hint %q", err, outrider.Hint(err))
-	}
-}
-
-// until waits for a condition.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatal("waited in vain for " + what)
-		}
-		<-time.After(time.Millisecond) // the pace of looking
 	}
 }
