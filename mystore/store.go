@@ -1,6 +1,12 @@
-// Package mystore keeps an outbox on MySQL 8.0 and MariaDB 10.6 or newer, in its own
-// table or in one that a team has already. Package rowstore does the work; here is what is
-// MySQL's: connections, their settings, and errors.
+// Package mystore provides the stores for MySQL 8.0 and MariaDB 10.6 or newer.
+//
+// Outrider's own table has one of two layouts, which applications write with the same INSERT:
+//
+//   - The row layout, which is the default, records delivery in each event's row and has one destination. Use [Open].
+//   - The stream layout records a position for each destination, and needs the PROCESS privilege. Use [OpenStream].
+//
+// [OpenTable] opens an adopted table or a table of tasks. Package rowstore implements these and the row layout.
+// docs/databases/mysql.md compares the layouts.
 package mystore
 
 import (
