@@ -1,0 +1,41 @@
+package layout
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+)
+
+var releaseHeading = regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+) \(\d{4}-\d\d-\d\d, commit [0-9a-f]{7}\)$`)
+
+// The clients' manifests, and the examples and pages that name a package, have the version of the newest release.
+func TestClientVersionsAgreeWithChangelog(t *testing.T) {
+	t.Parallel()
+	newest := releaseHeading.FindStringSubmatch(doctest.Read(t, "CHANGELOG.md").Text)
+	if newest == nil {
+		t.Fatal("CHANGELOG.md has no release")
+	}
+	sources := files(t, regexp.MustCompile(`^(clients|docs|examples|README).*\.(md|json|toml|xml|kts)$`).MatchString)
+	const version = `(\d+\.\d+\.\d+)`
+	for _, pattern := range []string{
+		`"name": "@outrider-dev/client",\s+"version": "` + version,             // package.json and its lock file
+		`outrider-dev-[\w-]+-` + version + `\.tgz`,                             // npm tarballs
+		`name = "outrider[\w-]*"\nversion = "` + version,                       // pyproject.toml
+		`<artifactId>outrider-spring[\w-]+</artifactId>\s+<version>` + version, // Maven
+		`io\.github\.outrider-dev:[\w-]+:` + version,                           // Gradle
+	} {
+		reference, found := regexp.MustCompile(pattern), false
+		for name, text := range sources {
+			for _, m := range reference.FindAllStringSubmatch(text, -1) {
+				found = true
+				if m[1] != newest[1] {
+					t.Errorf("%s has %q, but the newest release is %s", name, m[0], newest[1])
+				}
+			}
+		}
+		if !found {
+			t.Errorf("no file matches %s", pattern)
+		}
+	}
+}
