@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -135,7 +136,7 @@ func (a *Archive) Write(ctx context.Context, events Events) (string, error) {
 		err = a.writeManifest(ctx, m)
 	}
 	if err != nil {
-		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
+		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(3*time.Second))
 		defer cancel()
 		_ = a.storage.remove(cleanup, m) // data without a manifest is no archive
 		return "", fmt.Errorf("write archive %s: %w", m.Name, err)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // partBytes is the upload buffer. S3 allows 10,000 parts, or 156 GiB per archive.
@@ -84,7 +86,7 @@ func (u *upload) abort(ctx context.Context) {
 	if u.id == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(3*time.Second))
 	defer cancel()
 	_ = u.core.AbortMultipartUpload(ctx, u.bucket, u.key, u.id) // the permission is optional, and readers never see the parts
 }

@@ -6,13 +6,14 @@ import (
 	"net/http"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // Cancel asks the endpoint to stop the handler of a task, with a signed OPTIONS request. It returns nil
 // if the endpoint has signaled that handler, and waits for at most three seconds. Behind a load
 // balancer, the request can reach a process that is not running the task.
 func (s *TaskSink) Cancel(ctx context.Context, task *outrider.Record) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(probeTimeout))
 	defer cancel()
 	req, err := s.signedOptions(ctx, task, "outrider-cancel", task.ID)
 	if err != nil {

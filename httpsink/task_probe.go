@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 const (
@@ -40,7 +41,7 @@ func (s *TaskSink) HandledTypes(ctx context.Context, task *outrider.Record) ([]s
 
 // probe returns the body of the endpoint's response. subject is the request header Outrider-Probe, or empty.
 func (s *TaskSink) probe(ctx context.Context, task *outrider.Record, subject string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(probeTimeout))
 	defer cancel()
 	req, err := s.probeRequest(ctx, task)
 	if err != nil {

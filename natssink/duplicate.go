@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -66,7 +67,7 @@ func (c *call) handleDuplicate(e event) {
 // wasRemoved reports whether a message left its stream other than by being
 // consumed. An error means that this cannot be determined.
 func (c *call) wasRemoved(name string, seq uint64) (bool, error) {
-	ctx, cancel := context.WithTimeout(c.ctx, lookupTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, ctxtime.Limit(lookupTimeout))
 	defer cancel()
 	l, known := c.duplicates.streams[name]
 	if !known {

@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
@@ -66,7 +67,7 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 	}
 	p.Ineligible = visibleReasons(ctx, p.Ineligible)
 	if p.Token == "" {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(finishTimeout))
 		defer cancel()
 		_ = o.db.Retention.TrimOperation(ctx, s.id) // otherwise it is trimmed after draftLifetime
 	}

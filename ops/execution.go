@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
@@ -107,7 +108,7 @@ func (e *execution) cleanWithLease(ctx context.Context) error {
 // finish records the outcome of a run that ended with err, and returns the error to report.
 func (e *execution) finish(ctx context.Context, err error) error {
 	canceled := ctx.Err()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(finishTimeout))
 	defer cancel()
 	if errors.Is(err, opsdb.ErrRefused) {
 		err = e.explainRefusal(ctx)

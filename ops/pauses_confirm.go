@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/pauses"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -167,7 +168,7 @@ func (p process) unconfirmed() UnconfirmedProcess {
 
 // awaitConfirmation waits briefly for the running processes to confirm the pause of a destination.
 func (p *Pauses) awaitConfirmation(ctx context.Context, destination string) *PauseConfirmation {
-	for deadline := time.Now().Add(confirmWait); ; {
+	for deadline := time.Now().Add(ctxtime.Limit(confirmWait)); ; {
 		list, err := p.PausedDestinations(ctx)
 		if err != nil {
 			return &PauseConfirmation{Unknown: "it is unknown which relays and workers follow the pause: " + p.cfg.Redact(err.Error())}

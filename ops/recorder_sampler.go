@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
@@ -52,7 +53,7 @@ func (s *sampler) run(ctx context.Context) error {
 	// Writes outlive ctx briefly, so that a shutdown loses no counts.
 	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastSampleTimeout, cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(ctxtime.Limit(lastSampleTimeout), cancel) })()
 	for wait := min(s.interval, time.Second); s.awaitSample(ctx, wait) == nil; {
 		started := time.Now()
 		destinations := s.readBacklogs(ctx)

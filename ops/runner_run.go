@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
@@ -94,7 +95,7 @@ func (r *operationRun) releaseLease(ctx context.Context) {
 	if r.op == nil || !r.op.state().Runnable() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(finishTimeout))
 	defer cancel()
 	_ = r.update(ctx, "", "", (*storedOperation).Disown)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 	"github.com/outrider-dev/outrider/secret"
 )
@@ -59,7 +60,7 @@ func (c *connector) current(ctx context.Context) (redis.UniversalClient, error) 
 func (c *connector) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := c.cfg.dial(ctx, network, address)
 	if err == nil && c.tls != nil { // the library encrypts only connections that it dials itself
-		limited, cancel := context.WithTimeout(ctx, dialTimeout)
+		limited, cancel := context.WithTimeout(ctx, ctxtime.Limit(dialTimeout))
 		defer cancel()
 		conn, err = c.tls.Handshake(limited, conn, address)
 	}

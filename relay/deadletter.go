@@ -16,6 +16,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture/header"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/sink"
@@ -85,7 +86,7 @@ func (p *deadLetterPublisher) publish(sendCtx context.Context, settlements []sto
 		return
 	}
 	began := p.relay.now()
-	ctx, cancel := context.WithTimeout(sendCtx, deadLetterTimeout)
+	ctx, cancel := context.WithTimeout(sendCtx, ctxtime.Limit(deadLetterTimeout))
 	defer cancel()
 	go p.relay.renewer.cancelAtExpiry(ctx, cancel)
 	for rest := all; len(rest) > 0; {

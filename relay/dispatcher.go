@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -129,7 +130,7 @@ func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 	r, dest := d.relay, d.dest
 	timeout := dest.PublishTimeout
 	if c.claim.claim.Exclusive {
-		timeout = min(timeout, recoveryTimeout)
+		timeout = min(timeout, ctxtime.Limit(recoveryTimeout))
 	}
 	msgs, h := c.msgs, c.open(d.knownFailures)
 	c.began, c.deliveredBefore = now, dest.availability.delivered()

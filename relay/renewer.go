@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -110,7 +111,7 @@ func (m *membership) renewOnce(ctx context.Context) {
 	r := &m.relay.renewer
 	leases := m.leases()
 	from := m.relay.now()
-	rctx, cancel := context.WithTimeout(ctx, m.renewTimeout())
+	rctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(m.renewTimeout()))
 	a, err := m.sess.Renew(rctx, leases)
 	cancel()
 	if ctx.Err() != nil || m.releasing.Load() {
@@ -143,7 +144,7 @@ func (m *membership) renewOnce(ctx context.Context) {
 // rejoin registers again after renewals have failed for so long that the leases have expired.
 // It then tries the old session once more, because keeping it preserves the claims.
 func (m *membership) rejoin(ctx context.Context) {
-	jctx, cancel := context.WithTimeout(ctx, m.renewTimeout())
+	jctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(m.renewTimeout()))
 	defer cancel()
 	sess, err := m.relay.join(jctx, true)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -88,7 +89,7 @@ func within(d time.Duration, f func()) bool {
 
 // abandon closes a session that is no longer used, if possible.
 func (r *Relay) abandon(sess store.Session) {
-	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.Grace)
+	ctx, cancel := context.WithTimeout(context.Background(), ctxtime.Limit(r.cfg.Grace))
 	defer cancel()
 	_ = sess.Leave(ctx)
 }

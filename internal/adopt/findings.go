@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -94,7 +95,7 @@ func (rv *review) run() error {
 		return err
 	}
 	if rv.db.Canceled > 0 {
-		evidence := fmt.Sprintf("queries canceled after %[2]v: %[1]d", rv.db.Canceled, sample.Timeout)
+		evidence := fmt.Sprintf("queries canceled after %[2]v: %[1]d", rv.db.Canceled, ctxtime.Limit(sample.Timeout))
 		if rv.db.Canceled >= sample.MaxCanceled {
 			evidence += "; the remaining queries were skipped"
 		}

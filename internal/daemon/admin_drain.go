@@ -46,7 +46,7 @@ func (d *drainer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (d *drainer) drain(ctx context.Context) error {
 	close(d.draining)
 	defer close(d.drained)
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(drainTimeout))
 	defer cancel()
 	for d.active.Load() > 0 && ctx.Err() == nil {
 		ctxtime.Sleep(ctx, watchEvery)

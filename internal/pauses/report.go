@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -195,7 +196,7 @@ func (r *reporter) withdraw(ctx context.Context) {
 	if r.writtenAt == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(withdrawTimeout))
 	defer cancel()
 	t := r.table
 	if _, err := t.DB.ExecContext(ctx, t.bind(`delete from outbox_samples where table_name = ? and tier = ? and recorder = ?`), t.Name, reportTier, r.id); err != nil {

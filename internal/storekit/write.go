@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -131,7 +132,7 @@ func (w *Write) ResolveMove(ctx context.Context, err error, timeout time.Duratio
 	if !errors.Is(err, ErrAmbiguous) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(timeout))
 	defer cancel()
 	switch resolveErr := resolve(ctx); {
 	case errors.Is(resolveErr, store.ErrFenced):

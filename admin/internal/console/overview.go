@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -75,7 +76,7 @@ type taskSummary struct {
 
 // loadTaskSummary returns nil if no worker has polled for tasks.
 func loadTaskSummary(ctx context.Context, v *view) *taskSummary {
-	ctx, cancel := context.WithTimeout(ctx, otherSourceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(otherSourceTimeout))
 	defer cancel()
 	var o ops.Overview
 	s, err := v.Site.Service(ctx, v.Source, true)
@@ -120,7 +121,7 @@ func sourceStates(ctx context.Context, site *web.Site) []sourceState {
 	if len(names) == 1 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, otherSourceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(otherSourceTimeout))
 	defer cancel()
 	states := make([]sourceState, len(names))
 	var all sync.WaitGroup

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -30,7 +31,7 @@ func (s *Site) Reload(ctx context.Context) error {
 
 // auditReload only logs its failures, because a reload may be the fix for an unreachable database.
 func (s *Site) auditReload(ctx context.Context, outcome string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(auditTimeout))
 	defer cancel()
 	by := CallerOf(ctx).Actor()
 	s.Logger.InfoContext(ctx, "reload requested", "principal", by.Name, "address", by.Origin, "outcome", outcome)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -78,12 +79,13 @@ func (d *DB) Query(query string, f func(*sql.Rows) error) error {
 	if d.Canceled >= MaxCanceled && readsRows {
 		return nil
 	}
+	timeout := ctxtime.Limit(Timeout)
 	if d.Dialect == outrider.MySQL { // the server continues a query after the client cancels it. MariaDB reads the first comment, MySQL the second
-		query = strings.Replace(query, "select", fmt.Sprintf("/*M! set statement max_statement_time=%.0f for */ select /*+ max_execution_time(%d) */", Timeout.Seconds(), Timeout.Milliseconds()), 1)
+		query = strings.Replace(query, "select", fmt.Sprintf("/*M! set statement max_statement_time=%.0f for */ select /*+ max_execution_time(%d) */", timeout.Seconds(), timeout.Milliseconds()), 1)
 	}
 	began := time.Now()
 	err := d.read(d.Context, query, f)
-	if err != nil && d.Context.Err() == nil && time.Since(began) >= Timeout {
+	if err != nil && d.Context.Err() == nil && time.Since(began) >= timeout {
 		d.Canceled++
 		return nil
 	}
@@ -95,7 +97,7 @@ func (d *DB) Query(query string, f func(*sql.Rows) error) error {
 
 // read repeats a query once if it fails before its first row, as concurrent DDL can cause.
 func (d *DB) read(ctx context.Context, query string, f func(*sql.Rows) error) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(Timeout)+time.Second)
 	defer cancel()
 	started := false
 	scan := func(rows *sql.Rows) error {

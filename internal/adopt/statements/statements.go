@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/pollquery"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -47,7 +48,7 @@ type Statistics struct {
 
 // Read returns the statistics of a table, or nil for SQLite, which keeps none.
 func Read(ctx context.Context, db *sql.DB, table pollquery.Table) *Statistics {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(timeout))
 	defer cancel()
 	s := &Statistics{Statements: []Statement{}}
 	var query string

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 )
@@ -106,7 +107,7 @@ const (
 
 // disconnect also works after ctx has ended. The server rolls back what is unfinished.
 func disconnect(ctx context.Context, conn *pgconn.PgConn) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.Limit(time.Second))
 	defer cancel()
 	_ = conn.Close(ctx) // the socket is closed in any case
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
@@ -57,7 +58,7 @@ func (b *breaker) wait(ctx context.Context) time.Duration {
 	if wait > 0 || connected || b.probe == nil {
 		return wait
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(probeTimeout))
 	defer cancel()
 	err := b.probe(ctx)
 

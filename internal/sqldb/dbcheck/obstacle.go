@@ -61,10 +61,10 @@ func (s Server) probe(ctx context.Context, table string) error {
 	if pool := s.DB.Stats(); pool.MaxOpenConnections > 0 && pool.InUse >= pool.MaxOpenConnections {
 		return nil // it would wait for the pool, not for the server
 	}
-	limited, cancel := context.WithTimeout(ctx, probeTimeout)
+	limited, cancel := context.WithTimeout(ctx, ctxtime.Limit(probeTimeout))
 	defer cancel()
 	if err := s.DB.PingContext(limited); err != nil && limited.Err() != nil && ctx.Err() == nil {
-		return outrider.WithHint(&Obstacle{Unreachable, fmt.Sprintf("the database server did not respond within %v", probeTimeout), true},
+		return outrider.WithHint(&Obstacle{Unreachable, fmt.Sprintf("the database server did not respond within %v", ctxtime.Limit(probeTimeout)), true},
 			"check that the server is running and can be reached; relays and workers reconnect automatically")
 	}
 	err := s.CheckLocks(limited, table)

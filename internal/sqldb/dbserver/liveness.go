@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/secret"
 )
 
@@ -72,7 +73,7 @@ func (t *Tracker) stalled() (*Link, time.Duration) {
 	}
 	for l := range t.links {
 		if l.admitted() && l.waited() >= maxSilence {
-			return l, max(minProbeTimeout, 3*t.loginTime)
+			return l, max(ctxtime.Limit(minProbeTimeout), 3*t.loginTime)
 		}
 	}
 	return nil, 0

@@ -40,7 +40,7 @@ func (b *backend) write(ctx context.Context, db *sqldb.DB, f func(logstore.Tx) e
 	began := time.Now()
 	for backoff := 5 * time.Millisecond; ; backoff += 5 * time.Millisecond {
 		err := b.writeOnce(ctx, db, f)
-		if !db.IsLockConflict(err) || time.Since(began) > retryPeriod || !ctxtime.Sleep(ctx, rand.N(backoff)) {
+		if !db.IsLockConflict(err) || time.Since(began) > ctxtime.Limit(retryPeriod) || !ctxtime.Sleep(ctx, rand.N(backoff)) {
 			return db.Explain(err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
@@ -35,7 +36,7 @@ func (s *isolation) recheck(ctx context.Context) {
 		return
 	}
 	// The application may have locked an isolated row; other tasks must not wait for it.
-	ctx, cancel := context.WithTimeout(ctx, recheckInterval/2)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(recheckInterval/2))
 	defer cancel()
 	err := o.Reconciler.All(ctx, o.Background)
 	if err == nil {
