@@ -2,6 +2,7 @@
 
 GO ?= go
 # What to test, and more flags for go test: make test PKG=./store/... ARGS='-run Claim -v'
+# Without PKG, make test runs the core tests of test/core.txt instead.
 # Packages start in this order, so the longest come first.
 PKG ?= ./test/chaos ./pgstore ./test/compat ./internal/cli ./rowstore ./test/... ./internal/daemon ./internal/capture/pgcdc \
 	./mystore ./sqlitestore ./kafkasink ./migrate ./ops ./bench/... ./examples/... ./relay ./...
@@ -11,11 +12,19 @@ TIMEOUT ?= $(if $(OUTRIDER_TEST_FULL),2h,45m)
 
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
-CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false'
-CHECKS_IN_GO = check test test-full test-go test-race lint-go test-env test-short test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash failover ledger model bite race
+CHECK_GOFLAGS = -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-l -dwarf=false' $(PATIENT)
+# The demo and the core tests share a build without optimization, which takes little more than half the time.
+QUICK_GOFLAGS = -buildvcs=false -trimpath '-gcflags=all=-N -l -dwarf=false' $(PATIENT)
+# Test builds raise the product's short time limits (ctxtime.Limit), except in the packages whose subject is time.
+MODULE = github.com/outrider-dev/outrider
+MIN_LIMIT = 15s
+PATIENT := -ldflags=-X=$(MODULE)/internal/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep '^[a-z]' test/timed.txt))
+CHECKS_IN_GO = check test-all test-stall test-go test-race lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
-drills accounts crash failover ledger model bite: export CGO_ENABLED := 0
+$(CHECKS_IN_GO): export OUTRIDER_TEST_MIN_LIMIT := $(MIN_LIMIT)
+demo test-core test-short: export GOFLAGS := $(OWN_GOFLAGS) $(QUICK_GOFLAGS)
+demo test-core test-short drills accounts crash failover ledger model bite: export CGO_ENABLED := 0
 # The compiler, the linker and the linter spend much of their time on garbage collection unless their heaps can grow.
 compile lint-go: export GOGC := 400
 
@@ -25,25 +34,56 @@ test-full drills crash failover ledger model sizes race test-aws test-capture te
 
 .DEFAULT_GOAL := help
 
-EVERYDAY = check test test-full test-short lint fmt test-clients test-browser servers servers-down
+EVERYDAY = demo test test-ci check test-short lint fmt test-clients test-browser servers servers-down
 
 .PHONY: help
 help:
 	@describe() { for name; do printf '  %-21s %s\n' $$name "$$(sed -n "s/^$$name:.*## //p" Makefile)"; done; }; \
 		echo 'Everyday targets:'; describe $(EVERYDAY); \
-		echo; echo 'Other targets (CONTRIBUTING.md says when to run them):'; \
+		echo; echo 'Other targets (test/README.md says when to run them):'; \
 		describe $$(sed -n 's/^\([a-z-]*\):.*## .*/\1/p' Makefile | grep -vx $(EVERYDAY:%=-e %) | sort)
 
 .PHONY: check
 check: fmt-check ## lint and test what the current change affects: make check BASE=HEAD~1
 	@scripts/check $(BASE)
 
+.PHONY: demo
+demo: ## build the program and run its demo, without servers: make demo ARGS='--for 10s'
+	@echo 'Building Outrider. On two cores, this takes about 5 minutes the first time, and then a few seconds.'
+	@$(BUILD_DEMO)
+	@bin/demo/outrider demo $(ARGS)
+
+# The linker flags replace those of PATIENT, so the demo has the production limits.
+BUILD_DEMO = GOGC=400 $(GO) build -ldflags='-s -w' -o bin/demo/outrider ./cmd/outrider
+CORE = $(filter file,$(origin PKG))
+
 .PHONY: test
-test: fmt-check ## run lint, and every kind of check in its short form, on real servers
-	@scripts/report run $(SUBMAKE) test-phases
+test: $(if $(CORE),test-core,test-all) ## run the core tests on PostgreSQL, MySQL and Kafka; with PKG, lint and test those packages
+
+.PHONY: test-ci
+test-ci: test ## run make test, and then lint and every other check in its short form
+	+@$(if $(CORE),$(SUBMAKE) test-all)
 
 .PHONY: test-full
-test-full: test ## run every check on every variant
+test-full: test-ci ## run every check of test-ci on every variant
+
+.PHONY: test-core
+test-core:
+	@scripts/test-core servers "$(BUILD_DEMO)" -timeout=$(TIMEOUT) $(ARGS)
+
+.PHONY: test-short
+test-short: ## run the core tests that need no server; with PKG, such tests of those packages
+	@$(if $(CORE),scripts/test-core none "$(BUILD_DEMO)" -timeout=$(TIMEOUT) $(ARGS),\
+		env $$(env | sed -n 's/^\(OUTRIDER_TEST_[A-Z0-9_]*\)=.*/-u \1/p') CI= $(GO) test -short -timeout=$(TIMEOUT) $(ARGS) $(PKG))
+
+.PHONY: test-all
+test-all: fmt-check
+	@$(if $(EVERYTHING),echo 'Running lint and all checks on optimized code. On two cores this takes about 25 minutes; 45 the first time.')
+	@scripts/report run $(SUBMAKE) test-phases
+
+.PHONY: test-stall
+test-stall: install-all compile ## run the Go tests while the servers are paused at seeded times: make test-stall SEED=2
+	@eval "$$(scripts/servers env)" && scripts/stall $(or $(SEED),1) scripts/test stall $(GO_TEST)
 
 SUBMAKE = $(MAKE) --no-print-directory
 # Runs targets one at a time, also within make -j.
@@ -238,12 +278,6 @@ test-helm: ## install and upgrade the Helm chart on a temporary kube-apiserver (
 race: servers ## run all tests with the race detector
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=1 OUTRIDER_TEST_REQUIRE=1 $(GO) test -race \
 		-gcflags=modernc.org/sqlite/lib=-race=false -timeout=1h $(ARGS) $(PKG)
-
-# Without the addresses, whatever needs a server skips itself.
-.PHONY: test-short
-test-short: ## run the quick tests, without servers
-	env $$(env | sed -n 's/^\(OUTRIDER_TEST_[A-Z_]*\)=.*/-u \1/p') CI= \
-		$(GO) test -short -timeout=$(TIMEOUT) $(ARGS) $(PKG)
 
 # Random walks over the store seam: a bounded number is part of the tests, this is the long run.
 .PHONY: model

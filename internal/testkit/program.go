@@ -8,9 +8,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // Program returns the path of the outrider binary: OUTRIDER_BIN, or else a build of the working tree.
+// The build has the time limits of the calling test; see ctxtime.Limit.
 // Call it before starting a timeout, because the build can take minutes.
 func Program(t testing.TB) string {
 	t.Helper()
@@ -32,6 +35,9 @@ var program = sync.OnceValues(func() (string, error) {
 	var stderr strings.Builder
 	build := exec.Command(filepath.Join(filepath.Dir(string(goMod)), "scripts", "program"))
 	build.Stderr = &stderr
+	if ctxtime.Limit(0) == 0 {
+		build.Env = append(os.Environ(), "OUTRIDER_TEST_MIN_LIMIT=")
+	}
 	path, err := build.Output()
 	if err != nil {
 		return "", fmt.Errorf("%w\n%s", err, &stderr)
