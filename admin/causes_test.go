@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -26,8 +28,8 @@ func TestCurrentCauseInConsoleAndAPI(t *testing.T) {
 		}
 		return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget, Err: errors.New(status)}
 	}})
-	r := must(relay.New(relay.Config{Store: s.Config().Store, Logger: quiet, DuePoll: 20 * time.Millisecond, Destinations: []relay.Destination{
-		{Name: "orders", Sink: to, Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}}}}))
+	r := must(relay.New(patient.Relay(relay.Config{Store: s.Config().Store, Logger: quiet, DuePoll: 20 * time.Millisecond, Destinations: []relay.Destination{
+		{Name: "orders", Sink: to, Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}}}})))
 	var running sync.WaitGroup
 	running.Go(func() { _ = r.Run(t.Context()) })
 	t.Cleanup(running.Wait)
@@ -35,7 +37,7 @@ func TestCurrentCauseInConsoleAndAPI(t *testing.T) {
 		values ('order', 'a', 'Placed', '{}'), ('order', 'b', 'Placed', '{}')`))
 	o := operator{T: t, console: newHandler(Config{Sources: []Source{SourceOf(s)}, Access: roleTokens()})}
 	awaitWaiting := func() {
-		o.until("two events wait", func() bool {
+		testkit.Until(o, "two events wait", func() bool {
 			causes := must(s.Causes(t.Context(), ops.CausesRequest{})).Causes
 			return len(causes) == 1 && causes[0].Waiting == 2
 		})
@@ -59,6 +61,6 @@ func TestCurrentCauseInConsoleAndAPI(t *testing.T) {
 
 	repaired.Store(true)
 	o.submit("operator", "/actions/retry-waiting", "subject=orders&class=no_target", "retries are queued")
-	o.until("the events are delivered", func() bool { return to.Len() == 2 })
+	testkit.Until(o, "the events are delivered", func() bool { return to.Len() == 2 })
 	request{line: "GET /audit", token: "viewer"}.want(t, o.console, http.StatusOK, "state:waiting")
 }

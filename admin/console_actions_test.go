@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -24,22 +24,10 @@ type operator struct {
 	console http.Handler
 }
 
-func (o operator) until(what string, done func() bool) {
-	o.Helper()
-	deadline := time.After(2 * time.Minute)
-	for tick := time.Tick(100 * time.Millisecond); !done(); {
-		select {
-		case <-tick:
-		case <-deadline:
-			o.Fatal("timed out waiting for", what)
-		}
-	}
-}
-
 // rows waits until n events match a filter, and returns them.
 func (o operator) rows(where string, n int) (found []ops.Event) {
 	o.Helper()
-	o.until(where, func() bool {
+	testkit.Until(o, where, func() bool {
 		found = must(o.events.Events(o.Context(), ops.EventsRequest{Where: where})).Events
 		return len(found) == n
 	})
@@ -50,7 +38,7 @@ func (o operator) rows(where string, n int) (found []ops.Event) {
 func (o operator) delivered(key string, n int) sink.Message {
 	o.Helper()
 	var messages []sink.Message
-	o.until("a message of "+key, func() bool {
+	testkit.Until(o, "a message of "+key, func() bool {
 		messages = slices.DeleteFunc(o.sink.Messages(), func(m sink.Message) bool { return m.Key != key })
 		return len(messages) == n
 	})
@@ -86,7 +74,7 @@ func (o operator) complete(form string) {
 	if must(o.events.GetOperation(o.Context(), id)).State == ops.OperationAwaitingApproval { // earlier requests count too
 		must(o.events.ApproveOperation(o.Context(), ops.Actor{Name: "approver"}, id))
 	}
-	o.until(form, func() bool { return must(o.events.GetOperation(o.Context(), id)).State.Finished() })
+	testkit.Until(o, form, func() bool { return must(o.events.GetOperation(o.Context(), id)).State.Finished() })
 }
 
 func TestConsoleOnEachDatabase(t *testing.T) {

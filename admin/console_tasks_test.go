@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -45,7 +46,7 @@ func TestConsoleShowsTasks(t *testing.T) {
 	t.Parallel()
 	o := newTaskOperator(t)
 	// The overview omits the summary if its queries are slow.
-	o.until("the summary of the tasks", func() bool { return strings.Contains(o.see("/", ""), "Tasks: 1 failed, 0 retrying") })
+	testkit.Until(o, "the summary of the tasks", func() bool { return strings.Contains(o.see("/", ""), "Tasks: 1 failed, 0 retrying") })
 	for path, texts := range map[string][]string{
 		"/?tasks=1":              {"Recurring tasks", "&lt;nightly&gt;", "every 24h", "Overdue"},
 		"/tasks?state=published": {">Queued</a>", ">Retrying</a>", ">Canceled</a>", `<td class="wide">1</td>`},

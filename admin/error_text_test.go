@@ -18,6 +18,8 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/web"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -125,15 +127,6 @@ func quoteTarget(_ context.Context, m sink.Message) sink.Result {
 	return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Receipt: m.To, Err: errors.New("the endpoint returned 404 Not Found: cannot POST " + m.To)}
 }
 
-func waitUntil(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timed out waiting until " + what)
-		}
-	}
-}
-
 func newQuotingOutbox(t *testing.T) quotingOutbox {
 	t.Helper()
 	ctx, by := t.Context(), ops.Actor{Name: "owner"}
@@ -155,12 +148,12 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: errors.New("connection refused for " + string(m.Payload))}
 	}})
 	recorder := must(ops.NewRecorder(s, ops.RecorderConfig{Interval: time.Second}))
-	r := must(relay.New(relay.Config{Store: events, Logger: quiet, Hooks: recorder.Hooks(relay.Hooks{}), Destinations: []relay.Destination{
+	r := must(relay.New(patient.Relay(relay.Config{Store: events, Logger: quiet, Hooks: recorder.Hooks(relay.Hooks{}), Destinations: []relay.Destination{
 		{Name: "orders", Sink: memsink.New(memsink.Config{Decide: quoteRequest}), FromEarliest: true}, {Name: "down", Sink: down, FromEarliest: true},
-	}}))
+	}})))
 	running.Go(func() { recorder.Run(ctx, r.Health) })
 	running.Go(func() { _ = r.Run(ctx) })
-	waitUntil(t, "the errors are recorded", func() bool {
+	testkit.Until(t, "the errors are recorded", func() bool {
 		failed := must(s.Events(ctx, ops.EventsRequest{Where: "destination:orders state:failed,waiting error:zuzanna"})).Events
 		breakers := must(s.Breakers(ctx)).Destinations
 		attempted := must(o.tasks.Events(ctx, ops.EventsRequest{Where: "state:published,failed,waiting"})).Events
@@ -171,7 +164,7 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 	must(db.ExecContext(ctx, `update outbox_tasks set errors = ?`, string(earlier)+"\n{"+personal+" teapot\n"))
 	cleaner := must(ops.NewCleaner(tasks.(store.Retainer), ops.Config{DB: db, Dialect: outrider.SQLite, Job: "outbox_tasks", Logger: quiet,
 		Policy: ops.Policy{Published: time.Second, Archive: failingArchive{}}}))
-	waitUntil(t, "cleanup fails", func() bool {
+	testkit.Until(t, "cleanup fails", func() bool {
 		_, err := cleaner.RunOnce(ctx, ops.RunOptions{})
 		return errors.Is(err, ops.ErrArchive)
 	})
@@ -381,7 +374,7 @@ func TestVerdictShowsNoMoreOfARerouteThanItsOperation(t *testing.T) {
 	ctx, by, s := t.Context(), ops.Actor{Name: "owner"}, failedOutbox(t, true, order("1", "{}"))
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
-	r := must(relay.New(relay.Config{Store: s.Config().Store, Logger: quiet, Destinations: []relay.Destination{{Name: "orders", Sink: memsink.New(memsink.Config{})}}}))
+	r := must(relay.New(patient.Relay(relay.Config{Store: s.Config().Store, Logger: quiet, Destinations: []relay.Destination{{Name: "orders", Sink: memsink.New(memsink.Config{})}}})))
 	running.Go(func() { _ = r.Run(ctx) })
 	id := must(s.Preview(ctx, by, ops.PreviewRequest{Verb: ops.VerbReroute, All: true, Target: target})).Token
 	must(s.StartOperation(ctx, by, ops.StartRequest{Token: id, Reason: "test"}))

@@ -12,10 +12,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
@@ -67,17 +68,16 @@ func rejectAll(t *testing.T, s *ops.Service, events int) {
 	reject := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New("invalid schema")}
 	}})
-	r := must(relay.New(relay.Config{Store: s.Config().Store, Logger: quiet, SettleTimeout: time.Minute,
-		Destinations: []relay.Destination{{Name: "orders", Sink: reject, FromEarliest: true}}}))
-	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	r := must(relay.New(patient.Relay(relay.Config{Store: s.Config().Store, Logger: quiet,
+		Destinations: []relay.Destination{{Name: "orders", Sink: reject, FromEarliest: true}}})))
+	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan error, 1)
 	go func() { done <- r.Run(ctx) }()
-	for range time.Tick(10 * time.Millisecond) {
-		if d := must(s.Status(ctx, ops.StatusRequest{})).Destinations; len(d) > 0 && d[0].Failed.N == int64(events) {
-			break
-		}
-	}
+	testkit.Until(t, "the events to fail", func() bool {
+		d := must(s.Status(ctx, ops.StatusRequest{})).Destinations
+		return len(d) > 0 && d[0].Failed.N == int64(events)
+	})
 	stop()
 	if err := <-done; err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -104,8 +105,8 @@ func newLiveOutbox(t *testing.T, dialect outrider.Dialect, dsn string, more ...m
 		Doctor: ops.DoctorConfig{Destinations: []ops.DoctorDestination{{Name: "orders", Open: func() (sink.Sink, error) { return o.sink, nil }}}},
 	}))
 	recorder := must(ops.NewRecorder(o.events, ops.RecorderConfig{Interval: 2 * time.Second}))
-	r := must(relay.New(relay.Config{Store: events, Logger: quiet, Hooks: recorder.Hooks(relay.Hooks{}),
-		Destinations: []relay.Destination{{Name: "orders", Sink: o.sink, FromEarliest: true}}}))
+	r := must(relay.New(patient.Relay(relay.Config{Store: events, Logger: quiet, Hooks: recorder.Hooks(relay.Hooks{}),
+		Destinations: []relay.Destination{{Name: "orders", Sink: o.sink, FromEarliest: true}}})))
 	running.Go(func() { recorder.Run(t.Context(), r.Health) })
 	running.Go(func() { must(ops.NewRunner(o.events, ops.RunnerConfig{Poll: fixturePoll})).Run(t.Context()) })
 	running.Go(func() {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // flakyProvider serves discovery. Its other endpoints return status, unless that is 0.
@@ -74,7 +75,7 @@ func TestProviderOutageIsNotAFailedSignIn(t *testing.T) {
 	callback("code=1").want(t, h, http.StatusUnauthorized, "did not accept")
 	p.status.Store(0)
 	// The library can briefly share the result of a download that has ended.
-	waitUntil(t, "the token is accepted", func() bool { return request{token: p.jwt("outrider")}.to(h).Code != http.StatusServiceUnavailable })
+	testkit.Until(t, "the token is accepted", func() bool { return request{token: p.jwt("outrider")}.to(h).Code != http.StatusServiceUnavailable })
 	request{token: p.jwt("outrider")}.want(t, h, http.StatusOK, "oncall@example.com")
 	for range 9 {
 		request{token: p.jwt("other")}.want(t, h, http.StatusUnauthorized, "audience")

@@ -17,7 +17,7 @@ func TestBackoff(t *testing.T) {
 	t.Parallel()
 	url, db := sqlite(t)
 	started := make(chan struct{})
-	c := service.Config{Database: url, YAML: []byte("relay: {settle_timeout: 1m}"), Worker: service.Worker{Backoff: task.Backoff{Base: -time.Second}},
+	c := service.Config{Database: url, Worker: service.Worker{Backoff: task.Backoff{Base: -time.Second}},
 		Tasks: map[string]task.Type{"Mail": {Do: func(context.Context, *store.Task) error {
 			close(started)
 			return errors.New("failed")

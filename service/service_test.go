@@ -20,6 +20,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/service"
@@ -42,7 +44,7 @@ func receive[T any](t *testing.T, from <-chan T) (value T) {
 	t.Helper()
 	select {
 	case value = <-from:
-	case <-time.After(2 * time.Minute):
+	case <-time.After(testkit.Patience):
 		t.Fatal("timed out")
 	}
 	return value
@@ -61,6 +63,9 @@ func sqlite(t *testing.T) (string, *sql.DB) {
 func open(t *testing.T, c service.Config) *service.Service {
 	t.Helper()
 	c.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	if c.File == "" {
+		c.YAML = []byte(patient.YAML(string(c.YAML)))
+	}
 	svc, err := service.New(t.Context(), c)
 	check(t, err)
 	t.Cleanup(func() { check(t, svc.Close()) })
@@ -164,11 +169,11 @@ func TestFileConfiguresGoDestinationsAndWorkers(t *testing.T) {
 	t.Parallel()
 	url, db := sqlite(t)
 	file := filepath.Join(filepath.Dir(strings.TrimPrefix(url, "sqlite:")), "outrider.yaml")
-	check(t, os.WriteFile(file, []byte(`
+	check(t, os.WriteFile(file, []byte(patient.YAML(`
 sources: [{name: shop, sqlite: {path: shop.db}}]
 destinations: [{name: index, to: live, dead_letter: dead, retry: {max_attempts: 1}}]
 workers: [{name: tasks, retry_delay: 10ms, poll: 10ms}]
-`), 0o600))
+`)), 0o600))
 	letters, attempts := make(chan string, 1), make(chan int, 2)
 	svc := open(t, service.Config{
 		File: file,
@@ -199,7 +204,7 @@ func TestInterruptedTaskUsesNoAttempt(t *testing.T) {
 	t.Parallel()
 	url, db := sqlite(t)
 	started := make(chan struct{})
-	svc := open(t, service.Config{Database: url, YAML: []byte("relay: {soft_timeout: 1ms, settle_timeout: 1m}"), Worker: service.Worker{Timeout: time.Hour},
+	svc := open(t, service.Config{Database: url, YAML: []byte("relay: {soft_timeout: 1ms}"), Worker: service.Worker{Timeout: time.Hour},
 		Tasks: map[string]task.Type{"Slow": {MaxAttempts: 1, Do: func(ctx context.Context, _ *store.Task) error {
 			close(started)
 			<-ctx.Done()
@@ -262,7 +267,7 @@ func TestSecretsAreNotLogged(t *testing.T) {
 	defer lines.Close()
 	svc, err := service.New(t.Context(), service.Config{
 		Database: url, Logger: slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelError})),
-		YAML:  []byte("admin: {oidc: {issuer: 'https://id.invalid', client_id: a, client_secret: " + password + ", redirect_url: 'https://shop.invalid/login/callback'}, grants: [{user: kim}]}"),
+		YAML:  []byte(patient.YAML("admin: {oidc: {issuer: 'https://id.invalid', client_id: a, client_secret: " + password + ", redirect_url: 'https://shop.invalid/login/callback'}, grants: [{user: kim}]}")),
 		Tasks: map[string]task.Type{"Mail": {Do: func(context.Context, *store.Task) error { return task.Reject(errors.New("refused " + password)) }}},
 	})
 	check(t, err)

@@ -82,15 +82,7 @@ func (e *example) exec(query string, args ...any) {
 // published waits until a table has so many rows for which that is noted.
 func (e *example) published(table string, want int) {
 	e.t.Helper()
-	ctx, cancel := context.WithTimeout(e.t.Context(), 2*time.Minute)
-	defer cancel()
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
-	for n := -1; n != want; <-look.C {
-		if err := e.QueryRowContext(ctx, `select count(*) from `+table+` where status = 'PUBLISHED' and published_at is not null and retry_count = 0`).Scan(&n); err != nil {
-			e.t.Fatalf("%d of %d events in %s are published: %v", n, want, table, err)
-		}
-	}
+	e.awaitRows(want, table+` where status = 'PUBLISHED' and published_at is not null and retry_count = 0`)
 }
 
 // command runs the program until it ends, and run until the test does.

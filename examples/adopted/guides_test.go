@@ -10,9 +10,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -34,26 +35,24 @@ func (e *example) configure(folder string, replacements ...string) {
 	text := doctest.Read(e.t, "examples/adopted/"+folder+"/outrider.yaml").Text
 	text = regexp.MustCompile(`(?m)^ +blackouts:\n.*\n`).ReplaceAllString(text, "")
 	text = strings.NewReplacer(append(replacements, ":9477", ":0", ":9478", ":0")...).Replace(text)
-	text += "relay: {settle_timeout: 1m}\n" // the tests require a clean shutdown
 	e.config = filepath.Join(e.t.TempDir(), "outrider.yaml")
-	if err := os.WriteFile(e.config, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(e.config, []byte(patient.YAML(text)), 0o600); err != nil {
 		e.t.Fatal(err)
 	}
 }
 
 func (e *example) awaitRows(want int, from string) {
 	e.t.Helper()
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
-	for deadline := time.Now().Add(2 * time.Minute); ; <-ticker.C {
+	testkit.Eventually(e.t, func() error {
 		var n int
-		err := e.QueryRowContext(e.t.Context(), "select count(*) from "+from).Scan(&n)
-		if err == nil && n == want {
-			return
-		} else if err != nil || time.Now().After(deadline) {
-			e.t.Fatalf("%s has %d rows, want %d: %v", from, n, want, err)
+		if err := e.QueryRowContext(e.t.Context(), "select count(*) from "+from).Scan(&n); err != nil {
+			e.t.Fatalf("%s: %v", from, err)
 		}
-	}
+		if n != want {
+			return fmt.Errorf("%s has %d rows, want %d", from, n, want)
+		}
+		return nil
+	})
 }
 
 // expire ages a table's finished rows, and requires retention to delete them.

@@ -75,6 +75,7 @@ func counts(t *testing.T, publish func(id string, payload []byte), consume func(
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- consume(ctx, b) }()
+		// The pauses of testkit.Until grow, so the consumer would finish before it is stopped.
 		for n := 0; n < till; time.Sleep(5 * time.Millisecond) {
 			if n, _ = handled(); time.Now().After(end) {
 				t.Fatalf("%d of %d orders were handled", n, till)

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -23,15 +23,6 @@ func TestMain(m *testing.M) {
 		return
 	}
 	os.Exit(m.Run())
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 func TestService(t *testing.T) {
@@ -60,12 +51,12 @@ func TestService(t *testing.T) {
 		return response.StatusCode
 	}
 
-	await(t, "the order", func() bool { return status("POST", "/orders/42", "") == http.StatusCreated })
-	await(t, "the event", func() bool {
+	testkit.Until(t, "the order", func() bool { return status("POST", "/orders/42", "") == http.StatusCreated })
+	testkit.Until(t, "the event", func() bool {
 		text, _ := os.ReadFile(events)
 		return strings.Contains(string(text), "OrderPlaced")
 	})
-	await(t, "the invoice", func() bool {
+	testkit.Until(t, "the invoice", func() bool {
 		var n int
 		check(t, db.QueryRow(`select invoices from orders`).Scan(&n))
 		return n == 1

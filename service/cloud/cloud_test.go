@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/service/cloud"
@@ -24,7 +25,7 @@ func TestEnable(t *testing.T) {
 	sts := httptest.NewServer(http.NotFoundHandler())
 	defer sts.Close()
 	file := filepath.Join(t.TempDir(), "outrider.yaml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, `
+	if err := os.WriteFile(file, []byte(patient.YAML(fmt.Sprintf(`
 sources:
   - name: shop
     postgres:
@@ -34,7 +35,7 @@ sources:
         secret_access_key: test-key
         region: eu-west-1
         assume_role: {arn: "arn:aws:iam::123456789012:role/relay", endpoint: "%s"}
-destinations: [{name: orders, log: {}}]`, sts.Listener.Addr(), sts.URL), 0o600); err != nil {
+destinations: [{name: orders, log: {}}]`, sts.Listener.Addr(), sts.URL))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if !enabled {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -22,16 +22,18 @@ func TestWebsites(t *testing.T) {
 		(unhex(repeat('a1', 16)), unhex(repeat('b1', 16)), 'PENDING', 0, null, null, now(6), 0), (unhex(repeat('a2', 16)), unhex(repeat('b2', 16)), 'COMPLETED', 1, now(6), null, now(6), 2)`); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var out strings.Builder
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx, []string{"--db", dsn, "--every", "1ms"}, &out) }()
-	for n := 0; n < 2 && ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+	testkit.Until(t, "both rows to be COMPLETED", func() bool {
+		var n int
 		if err := db.QueryRowContext(ctx, `select count(*) from website_category_classification_outbox where status = 'COMPLETED'`).Scan(&n); err != nil {
 			t.Fatal(err)
 		}
-	}
+		return n >= 2
+	})
 	cancel()
 	if err := <-ended; err != nil {
 		t.Fatal(err)
