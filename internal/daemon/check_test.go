@@ -9,6 +9,8 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -29,9 +31,9 @@ func migrateSets(t *testing.T, src config.Source, sets ...migrate.Set) {
 
 func TestValidationAndWorkersStartTogether(t *testing.T) {
 	t.Parallel()
-	c := load(t, strings.ReplaceAll("sources: [{name: s, sqlite: {path: DIR/shop.db}, schemas: {dir: DIR}, retention: {published: 6m}}]\n", "DIR", t.TempDir())+
+	c := load(t, patient.YAML(strings.ReplaceAll("sources: [{name: s, sqlite: {path: DIR/shop.db}, schemas: {dir: DIR}, retention: {published: 6m}}]\n", "DIR", t.TempDir())+
 		"destinations: [{name: a, log: {}, validate: enforce}]\nlisten: 127.0.0.1:0\n"+
-		"workers: [{name: w, url: '"+newMockServices(t).http+"', http: {allow: [127.0.0.1/32]}}]")
+		"workers: [{name: w, url: '"+newMockServices(t).http+"', http: {allow: [127.0.0.1/32]}}]"))
 	migrateSets(t, c.Sources[0], migrate.Stream, migrate.Tasks, migrate.Ops)
 	var log lines
 	d, err := New(t.Context(), Options{Config: c, Stdout: io.Discard, Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -39,7 +41,7 @@ func TestValidationAndWorkersStartTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	serve(t, d)
-	until(t, "the relay and the worker are ready", func() bool { return d.Ready().Ready })
+	testkit.Until(t, "the relay and the worker are ready", func() bool { return d.Ready().Ready })
 	if !slices.ContainsFunc(strings.Split(log.String(), "\n"), func(line string) bool {
 		return strings.Contains(line, "level=WARN") && strings.Contains(line, "deleted after 6 minutes")
 	}) {

@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/migrate"
@@ -104,7 +105,7 @@ func TestRelayTakesDefaults(t *testing.T) {
 	rc := relayConfig(c.Relay, slog.Default())
 	rc.Store = memstore.New(memstore.Config{})
 	rc.Destinations = []relay.Destination{relayDestination(c.Destinations[0], map[string]sink.Sink{"d": k})}
-	if _, err := relay.New(rc); err != nil {
+	if _, err := relay.New(patient.Relay(rc)); err != nil {
 		t.Error(err)
 	}
 }

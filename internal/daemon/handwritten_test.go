@@ -3,7 +3,7 @@ package daemon
 import (
 	"context"
 	"database/sql"
-	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"path/filepath"
@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/kafkasink"
 	"github.com/outrider-dev/outrider/memsink"
@@ -155,8 +157,8 @@ func handWritten(t *testing.T, s store.Store, db *sql.DB, kind string, k sink.Si
 	const odd, plain = 9, outrider.Lanes
 
 	ctx, cancel := context.WithCancel(t.Context())
-	r, err := relay.New(relay.Config{Store: s, Logger: slog.New(slog.DiscardHandler), LeaseTTL: time.Minute, Grace: time.Minute, Gate: relay.NewGate(),
-		Destinations: []relay.Destination{{Name: "main", Sink: k, FromEarliest: true, To: func(*outrider.Record) (string, error) { return topic, nil }}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: s, Logger: slog.New(slog.DiscardHandler), Grace: time.Minute, Gate: relay.NewGate(),
+		Destinations: []relay.Destination{{Name: "main", Sink: k, FromEarliest: true, To: func(*outrider.Record) (string, error) { return topic, nil }}}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,31 +198,27 @@ func handWritten(t *testing.T, s store.Store, db *sql.DB, kind string, k sink.Si
 }
 
 // ended waits until so many events are published or FAILED.
-func ended(t *testing.T, s store.Store, n int) []store.Entry {
+func ended(t *testing.T, s store.Store, n int) (entries []store.Entry) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for {
-		p, err := s.(store.Inspector).List(ctx, store.ListParams{Limit: 1000})
-		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	testkit.Eventually(t, func() error {
+		p, err := s.(store.Inspector).List(t.Context(), store.ListParams{Limit: 1000})
+		if err != nil {
 			t.Fatal(err)
 		}
-		left := n
-		for _, e := range p.Entries {
+		entries = p.Entries
+		left, unpublished := n, []string{}
+		for _, e := range entries {
 			if e.State == store.Published || e.State == store.Failed {
 				left--
 			}
-		}
-		if left == 0 {
-			return p.Entries
-		}
-		if ctx.Err() != nil {
-			for _, e := range p.Entries {
-				if e.State != store.Published {
-					t.Logf("%q of key %.20q is %v, %q %q", e.Type, e.Key, e.State, e.Reason, e.Message)
-				}
+			if e.State != store.Published {
+				unpublished = append(unpublished, fmt.Sprintf("%q of key %.20q is %v, %q %q", e.Type, e.Key, e.State, e.Reason, e.Message))
 			}
-			t.Fatalf("%d of %d have not ended", left, n)
 		}
-	}
+		if left != 0 {
+			return fmt.Errorf("%d of %d have not ended:\n%s", left, n, strings.Join(unpublished, "\n"))
+		}
+		return nil
+	})
+	return entries
 }

@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 )
 
 // What an endpoint refuses for good arrives where the configuration wants its dead letters.
@@ -27,16 +30,16 @@ func TestDeadLetterOfAnEndpoint(t *testing.T) {
 	db := "sqlite:" + filepath.Join(t.TempDir(), "outbox.db")
 	up(t, db)
 	id := add(t, db)
-	d, err := New(t.Context(), Options{Stdout: io.Discard, Logger: slog.New(slog.DiscardHandler), Config: load(t, fmt.Sprintf(`
+	d, err := New(t.Context(), Options{Stdout: io.Discard, Logger: slog.New(slog.DiscardHandler), Config: load(t, patient.YAML(fmt.Sprintf(`
 listen: "off"
 sources: [{name: shop, sqlite: {path: %q}}]
 destinations:
-  - {name: calls, from: earliest, http: {allow: [127.0.0.1/32]}, to: %q, dead_letter: %q}`, db[len("sqlite:"):], server.URL+"/{aggregate_type}s", server.URL+"/dead"))})
+  - {name: calls, from: earliest, http: {allow: [127.0.0.1/32]}, to: %q, dead_letter: %q}`, db[len("sqlite:"):], server.URL+"/{aggregate_type}s", server.URL+"/dead")))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	serve(t, d)
-	until(t, "the letter arrives", func() bool {
+	testkit.Until(t, "the letter arrives", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return len(calls["/dead"]) > 0

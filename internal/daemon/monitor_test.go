@@ -16,7 +16,9 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/inbox"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relayprom"
@@ -34,7 +36,7 @@ func startMonitored(t *testing.T, yaml string) *monitoredDaemon {
 	t.Helper()
 	m := &monitoredDaemon{t: t, dir: t.TempDir()}
 	up(t, "sqlite:"+filepath.Join(m.dir, "outbox.db"))
-	c := load(t, "relay: {settle_timeout: 1m}\n"+strings.ReplaceAll(yaml, "DIR", m.dir))
+	c := load(t, patient.YAML(strings.ReplaceAll(yaml, "DIR", m.dir)))
 	warnings, err := os.Create(filepath.Join(m.dir, "warnings"))
 	m.check(err)
 	m.db, _, err = drivers.OpenDB(c.Sources[0])
@@ -94,12 +96,12 @@ destinations:
   - {name: paid, log: {}, from: earliest, match: "type:Paid", routes: [{match: "type:None", to: x}]}`)
 	m := d.monitors[0]
 	waitForGauge := func(want string) {
-		until(t, want, func() bool { return slices.Contains(shown(t, m.gauges), want) })
+		testkit.Until(t, want, func() bool { return slices.Contains(shown(t, m.gauges), want) })
 	}
 	waitForGauge("outrider_sla_max_age_seconds{destination=all,event_type=Paid,source=s} 30")
 	waitForGauge("outrider_sla_max_age_seconds{destination=paid,event_type=other,source=s} 300")
 	waitForGauge("outrider_bulk_operation_remaining{source=s,verb=redrive} 0")
-	until(t, "the matching destination delivers a heartbeat", func() bool {
+	testkit.Until(t, "the matching destination delivers a heartbeat", func() bool {
 		series := shown(t, m.heartbeat.delivered)
 		return len(series) == 1 && !strings.HasSuffix(series[0], " 0")
 	})
@@ -112,12 +114,12 @@ destinations:
 	d.check(err)
 	defer service.Close()
 	d.enqueue("Paid", sampledTrace)
-	until(t, "samples are recorded without a restart", func() bool {
+	testkit.Until(t, "samples are recorded without a restart", func() bool {
 		series, err := service.Series(t.Context(), ops.SeriesRequest{})
 		d.check(err)
 		return series.Total.P50Seconds != nil
 	})
-	until(t, "the event without a route fails", func() bool {
+	testkit.Until(t, "the event without a route fails", func() bool {
 		return slices.Contains(shown(t, m.source.gauges), "outrider_failed_events{destination=paid,event_type=other,source=s} 1")
 	})
 	d.checkMetricsAreDocumented()
@@ -126,7 +128,7 @@ destinations:
 	d.check(err)
 	d.check(errorOf(service.PauseDestination(t.Context(), oncall, ops.PauseRequest{Destination: "paid", Reason: "maintenance"})))
 	waitForGauge("outrider_destination_paused{destination=paid,source=s} 1")
-	until(t, "the relay pauses", func() bool { return m.redactedHealth().Destinations[1].Paused })
+	testkit.Until(t, "the relay pauses", func() bool { return m.redactedHealth().Destinations[1].Paused })
 	d.check(errorOf(service.StartOperation(t.Context(), oncall, ops.StartRequest{Token: preview.Token, Reason: "route added"})))
 	waitForGauge("outrider_bulk_operation_remaining{source=s,verb=redrive} 1")
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/drivers/cloud"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -90,7 +91,7 @@ func startAndStop(t *testing.T, c *config.Config, table string, warnings []confi
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- d.Run(ctx) }()
-	until(t, "each source has started or failed", func() bool { return d.announced.Load() || len(ended) > 0 })
+	testkit.Until(t, "each source has started or failed", func() bool { return d.announced.Load() || len(ended) > 0 })
 	for _, s := range d.sources {
 		_, failure := s.stands()
 		err = errors.Join(err, failure)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 )
 
@@ -65,7 +66,7 @@ func (r *rotation) verify(send func()) {
 	r.t.Helper()
 	for _, name := range []string{"old-value", "new-value"} {
 		r.rotate(name)
-		until(r.t, "the server receives "+name, func() bool {
+		testkit.Until(r.t, "the server receives "+name, func() bool {
 			send()
 			return r.last.Load() == name+" "+name+" "+name
 		})

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestEventOverTheWorkLimitDoesNotStopOthers(t *testing.T) {
@@ -38,12 +39,12 @@ destinations:
 		}
 	}
 	send("first-key", 1)
-	until(t, "the schema is loaded", received("first-key"))
+	testkit.Until(t, "the schema is loaded", received("first-key"))
 	send("deep-key", 60)
 	send("later-key", 1)
-	until(t, "the later event is delivered", received("later-key"))
+	testkit.Until(t, "the later event is delivered", received("later-key"))
 	if strings.Contains(d.file("strict"), "deep-key") || !strings.Contains(d.file("lenient"), "deep-key") {
 		t.Errorf("only warn must deliver the event\nenforce: %s\nwarn: %s", d.file("strict"), d.file("lenient"))
 	}
-	until(t, "both destinations log the cause", func() bool { return strings.Count(d.file("warnings"), "exceeds the work limit") >= 2 })
+	testkit.Until(t, "both destinations log the cause", func() bool { return strings.Count(d.file("warnings"), "exceeds the work limit") >= 2 })
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -66,15 +67,16 @@ func TestSecureDestinations(t *testing.T) {
 				}
 				return
 			}
-			for end := time.Now().Add(30 * time.Second); ; { // the server has to be heard first
+			testkit.Eventually(t, func() error { // the server has to be heard first
 				err := check(time.Second)
-				if strings.Contains(outrider.Hint(err), c.hint) {
-					return
+				if err == nil {
+					t.Fatalf("the check succeeded, want the hint %q", c.hint)
 				}
-				if err == nil || time.Now().After(end) {
-					t.Fatalf("%v, hint %q, want %q in it", err, outrider.Hint(err), c.hint)
+				if !strings.Contains(outrider.Hint(err), c.hint) {
+					return fmt.Errorf("%w, hint %q, want %q in it", err, outrider.Hint(err), c.hint)
 				}
-			}
+				return nil
+			})
 		})
 	}
 }

@@ -11,11 +11,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 )
 
 // lines is a log that may be read while it is written.
@@ -34,15 +35,6 @@ func (l *lines) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
-}
-
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(2 * time.Minute); !is(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("it never happened: " + what)
-		}
-	}
 }
 
 // serve runs a daemon until the test ends.
@@ -90,14 +82,14 @@ func TestSourceAwayAtTheStart(t *testing.T) {
 	up(t, "sqlite:"+here)
 	first := add(t, "sqlite:"+here)
 	var said lines
-	d, err := New(t.Context(), Options{Stdout: os.Stderr, Logger: slog.New(slog.NewTextHandler(&said, nil)), Config: load(t, fmt.Sprintf(`
+	d, err := New(t.Context(), Options{Stdout: os.Stderr, Logger: slog.New(slog.NewTextHandler(&said, nil)), Config: load(t, patient.YAML(fmt.Sprintf(`
 listen: 127.0.0.1:0
 sources:
   - {name: late, sqlite: {path: %q}}
   - {name: here, sqlite: {path: %q}}
 destinations:
   - {name: a, source: here, from: earliest, log: {file: %q}}
-  - {name: b, source: late, from: earliest, log: {file: %q}}`, late, here, filepath.Join(dir, "a.log"), filepath.Join(dir, "b.log")))})
+  - {name: b, source: late, from: earliest, log: {file: %q}}`, late, here, filepath.Join(dir, "a.log"), filepath.Join(dir, "b.log"))))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,8 +100,8 @@ destinations:
 			return bytes.Contains(b, []byte(id))
 		}
 	}
-	until(t, "the event of the source that is there is sent", got("a.log", first))
-	until(t, "it is said", func() bool {
+	testkit.Until(t, "the event of the source that is there is sent", got("a.log", first))
+	testkit.Until(t, "it is said", func() bool {
 		return strings.Contains(said.String(), "source is unavailable and will be retried") && strings.Contains(said.String(), "msg=relaying")
 	})
 	if r := d.Ready(); r.Ready || !r.Sources[1].Ready || !strings.Contains(strings.Join(r.Sources[0].Reasons, ""), "outrider migrate up") {
@@ -118,9 +110,9 @@ destinations:
 
 	up(t, "sqlite:"+late)
 	second := add(t, "sqlite:"+late)
-	until(t, "the event of the one that came late is sent", got("b.log", second))
-	until(t, "all are ready", func() bool { return d.Ready().Ready })
-	until(t, "its figures are there", func() bool {
+	testkit.Until(t, "the event of the one that came late is sent", got("b.log", second))
+	testkit.Until(t, "all are ready", func() bool { return d.Ready().Ready })
+	testkit.Until(t, "its figures are there", func() bool {
 		return slices.ContainsFunc(shown(t, d.sources[0].gauges), func(s string) bool { return strings.HasPrefix(s, "outrider_pending_events{destination=b") })
 	})
 }

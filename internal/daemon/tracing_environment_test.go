@@ -12,6 +12,8 @@ import (
 
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // exportWith delivers one event with further tracing settings, and stops the relay, which flushes its spans.
@@ -39,7 +41,7 @@ tracing: {endpoint: "`+server.URL+path+`"`+settings+`}
 sources: [{name: s, sqlite: {path: DIR/outbox.db}}]
 destinations: [{name: orders, log: {file: DIR/delivered}, from: earliest}]`)
 		d.enqueue("Paid", sampledTrace)
-		until(t, "the trace context is forwarded", func() bool { return strings.Contains(d.file("delivered"), sampledTrace) })
+		testkit.Until(t, "the trace context is forwarded", func() bool { return strings.Contains(d.file("delivered"), sampledTrace) })
 	})
 	if len(exports) == 0 {
 		return nil

@@ -10,6 +10,8 @@ import (
 
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 const (
@@ -42,7 +44,7 @@ func TestTracingExportsLinkedSpans(t *testing.T) {
 	d.enqueue("Unsampled", unsampledTrace)
 	d.enqueue("Untraced", "")
 	d.enqueue("Paid", sampledTrace)
-	until(t, "a span arrives", func() bool { return len(spans) > 0 })
+	testkit.Until(t, "a span arrives", func() bool { return len(spans) > 0 })
 	span := <-spans
 	if span.GetName() != "send orders" || len(span.GetParentSpanId()) > 0 || len(span.GetLinks()) != 1 {
 		t.Fatalf("unexpected span %v", span)
@@ -67,9 +69,9 @@ func TestTracingFailureDoesNotAffectDelivery(t *testing.T) {
 		http.Error(w, "unknown key "+r.Header.Get("Api-Key"), http.StatusUnauthorized)
 	})
 	d.enqueue("Placed", sampledTrace)
-	until(t, "the failure is logged", func() bool { return strings.Contains(d.file("warnings"), "cannot export spans") })
+	testkit.Until(t, "the failure is logged", func() bool { return strings.Contains(d.file("warnings"), "cannot export spans") })
 	d.enqueue("Paid", sampledTrace)
-	until(t, "delivery continues", func() bool { return strings.Contains(d.file("delivered"), "Paid") })
+	testkit.Until(t, "delivery continues", func() bool { return strings.Contains(d.file("delivered"), "Paid") })
 	if warnings := d.file("warnings"); strings.Contains(warnings, "s3cr3t") {
 		t.Errorf("the log contains a secret: %s", warnings)
 	}

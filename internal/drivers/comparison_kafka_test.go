@@ -2,6 +2,7 @@ package drivers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -47,15 +49,14 @@ func newOldProducer(t *testing.T, suffixes []string, options ...kgo.Opt) oldProd
 	if _, err := admin.CreateTopics(t.Context(), 3, 1, nil, topics...); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	testkit.Eventually(t, func() error {
 		ends, err := admin.ListEndOffsets(t.Context(), topics...)
-		if err == nil && ends.Error() == nil && len(ends) == len(topics) {
-			return p
+		if err == nil && len(ends) != len(topics) {
+			err = fmt.Errorf("%d of %d topics exist", len(ends), len(topics))
 		}
-		if time.Now().After(deadline) {
-			t.Fatal(err, ends.Error())
-		}
-	}
+		return errors.Join(err, ends.Error())
+	})
+	return p
 }
 
 // send publishes each row with its key and payload, and no ID. edit can change the record.

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // answerProbe responds to a probe with a status and a body, and passes tasks to next.
@@ -32,7 +34,7 @@ func TestProbedRefusalHoldsOnlyItsInstance(t *testing.T) {
 			var requests atomic.Int32
 			old, _ := q.start(q.serve(answerProbe(test.probe, "Old\n", refuseFirst(test.task, &requests))), "retry_delay: 1h, max_attempts: 1")
 			q.await(1, `task_type = 'Old' and status = 'DONE'`)
-			q.until("the type is held", func() bool { return old.Held("New") > 0 })
+			testkit.Until(q, "the type is held", func() bool { return old.Held("New") > 0 })
 			if d := old.Health().Destinations[0]; d.Circuit != "open" || !strings.Contains(d.Error, strconv.Itoa(test.task)) {
 				t.Errorf("the refusal is not reported: %+v", d)
 			}

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func (q queue) count(where string) (n int) {
@@ -31,7 +33,7 @@ func TestGatewayTimeoutUsesAnAttempt(t *testing.T) {
 	q := newQueue(t, "A")
 	var requests atomic.Int32
 	q.start(q.serve(refuseFirst(504, &requests)), "retry_delay: 10ms, max_attempts: 3")
-	q.until("the task fails or repeats", func() bool { return requests.Load() > 3 || q.count(`status = 'FAILED'`) == 1 })
+	testkit.Until(q, "the task fails or repeats", func() bool { return requests.Load() > 3 || q.count(`status = 'FAILED'`) == 1 })
 	if n := requests.Load(); n != 3 {
 		t.Errorf("got %d requests, want 3", n)
 	}
@@ -43,7 +45,7 @@ func TestOneTaskIsNoOutage(t *testing.T) {
 	var requests atomic.Int32
 	pool, _ := q.start(q.serve(refuseFirst(503, &requests)), "retry_delay: 1h, max_attempts: 1")
 	for n := range int32(5) {
-		q.until("the request", func() bool { return requests.Load() > n && q.count(`status = 'PENDING'`) == 1 })
+		testkit.Until(q, "the request", func() bool { return requests.Load() > n && q.count(`status = 'PENDING'`) == 1 })
 		if q.count(`attempts = 0 and available_at - claimed_at > 3599e6`) != 1 {
 			t.Fatalf("refusal %d shortened the retry delay, or used an attempt", n+1)
 		}
@@ -63,15 +65,15 @@ func TestRefusedTaskFailsWhileOthersComplete(t *testing.T) {
 			q := newQueue(t, "A")
 			var requests atomic.Int32
 			q.start(q.serve(refuseFirst(status, &requests)), "retry_delay: 10ms, max_attempts: 2")
-			q.until("the task fails", func() bool {
-				seen := requests.Load()
-				if seen > 50 {
-					t.Fatal("the task repeats without limit")
+			failed := fmt.Sprintf(`status = 'FAILED' and attempts = 2 and error like '%%returned %d%%'`, status)
+			// Other tasks must complete between the refusals, so this loop has no pauses.
+			for began := time.Now(); q.count(failed) != 1; {
+				if n := requests.Load(); n > 50 || time.Since(began) > testkit.Patience {
+					t.Fatalf("the task has not failed after %d requests", n)
 				}
 				q.add("A")
 				q.await(0, `id > 1 and status <> 'DONE'`)
-				return q.count(fmt.Sprintf(`status = 'FAILED' and attempts = 2 and error like '%%returned %d%%'`, status)) == 1
-			})
+			}
 		})
 	}
 }
@@ -99,7 +101,7 @@ func TestRejectedCredentialsAndWrongURLsAreAnOutage(t *testing.T) {
 					w.WriteHeader(status)
 				}
 			}), "retry_delay: 10ms, max_attempts: 1")
-			q.until("the outage", func() bool {
+			testkit.Until(q, "the outage", func() bool {
 				if q.count(`status = 'FAILED'`) > 0 {
 					t.Fatal("a task failed")
 				}

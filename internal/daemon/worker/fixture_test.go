@@ -19,6 +19,8 @@ import (
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -73,11 +75,11 @@ func (q queue) serve(handler http.HandlerFunc) (url string) {
 
 // start runs a worker for each of the settings. They are named w0, w1 and so on.
 func (q queue) start(url string, settings ...string) (pool *worker.Pool, stop func()) {
-	text := "relay: {soft_timeout: 10ms, settle_timeout: 1m}\nsources: [{name: s, sqlite: {path: x}}]\nworkers:\n"
+	text := "relay: {soft_timeout: 10ms}\nsources: [{name: s, sqlite: {path: x}}]\nworkers:\n"
 	for i, s := range settings {
 		text += fmt.Sprintf("- {name: w%d, url: %q, http: {allow: [127.0.0.1/32]}, poll: 20ms, %s}\n", i, url, s)
 	}
-	file, err := config.Parse("f", []byte(text), os.LookupEnv)
+	file, err := config.Parse("f", []byte(patient.YAML(text)), os.LookupEnv)
 	q.must(err)
 	c := worker.Config{Relay: file.Relay, Logger: slog.New(slog.NewTextHandler(q.Output(), nil)), Ended: func(string, *store.Task, store.Outcome, time.Duration) {}}
 	for _, w := range file.Workers {
@@ -98,19 +100,10 @@ func (q queue) start(url string, settings ...string) (pool *worker.Pool, stop fu
 	return pool, stop
 }
 
-func (q queue) until(what string, condition func() bool) {
-	q.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			q.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // await waits until the given number of tasks match a condition.
 func (q queue) await(want int, where string) {
 	q.Helper()
-	q.until(where, func() bool {
+	testkit.Until(q, where, func() bool {
 		var n int
 		q.must(q.db.QueryRow(`select count(*) from outbox_tasks where ` + where).Scan(&n))
 		return n == want

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -25,7 +26,7 @@ func TestHoldIsSharedAndEndedByRetry(t *testing.T) {
 		}
 	})
 	q.start(url, "concurrency: 1")
-	q.until("the type is held", func() bool { return q.held("A") > time.Minute })
+	testkit.Until(q, "the type is held", func() bool { return q.held("A") > time.Minute })
 
 	raised.Store(true)
 	q.start(url, "concurrency: 1") // this instance has seen no refusal

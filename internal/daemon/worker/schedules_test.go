@@ -6,11 +6,13 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func (q queue) awaitSchedules(want int, where string) {
 	q.Helper()
-	q.until(where, func() bool {
+	testkit.Until(q, where, func() bool {
 		var n int
 		q.must(q.db.QueryRow(`select count(*) from outbox_task_schedules where ` + where).Scan(&n))
 		return n == want

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestThrottlingHoldsOnlyItsGroup(t *testing.T) {
@@ -61,10 +63,10 @@ func TestCancellationWaitsForTheEndpoint(t *testing.T) {
 		}
 	})
 	q.start(url, "timeout: 5m")
-	q.until("the task runs", func() bool { return running.Load() != nil })
+	testkit.Until(q, "the task runs", func() bool { return running.Load() != nil })
 	_, err := q.db.Exec(`update outbox_tasks set cancel_requested_at = 1`)
 	q.must(err)
-	q.until("the request is repeated", func() bool { return asked.Load() == 2 })
+	testkit.Until(q, "the request is repeated", func() bool { return asked.Load() == 2 })
 	q.await(1, `status = 'RUNNING'`)
 	close(release)
 	q.await(1, `status = 'DISCARDED' and error like '%canceled%stopped%'`)

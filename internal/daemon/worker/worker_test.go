@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func respond(code int, headers ...string) http.HandlerFunc {
@@ -73,6 +75,7 @@ func TestResponses(t *testing.T) {
 			q := newQueue(t, "Good", "Tested", "Good")
 			timeout := "1m"
 			if slices.Contains([]string{"hangs", "hangs in the body", "endless body"}, name) {
+				testkit.Timed(t, "a request times out")
 				timeout = "3s"
 			}
 			var calls atomic.Int32
@@ -128,7 +131,7 @@ func TestDeploymentFailsNoTask(t *testing.T) {
 			t.Cleanup(server.Close)
 			// On a loaded machine, a probe can end before the proxy closes its connection.
 			pool, _ := q.start(server.URL, "retry_delay: 10ms, max_attempts: 2")
-			q.until("a long outage", func() bool { return pool.Health().Destinations[0].Down > 2*time.Second })
+			testkit.Until(q, "a long outage", func() bool { return pool.Health().Destinations[0].Down > 2*time.Second })
 			if !pool.Health().Ready() {
 				t.Error("the outage affects readiness")
 			}
@@ -147,7 +150,7 @@ func TestStoppedApplicationUsesNoAttempt(t *testing.T) {
 	q.await(1, `status = 'DONE'`)
 	server.Close()
 	q.add("A", "A")
-	q.until("the outage", func() bool { return pool.Health().Destinations[0].Circuit == "open" })
+	testkit.Until(q, "the outage", func() bool { return pool.Health().Destinations[0].Circuit == "open" })
 	stop()
 	q.await(2, `status = 'PENDING' and attempts = 0`)
 }
@@ -155,7 +158,7 @@ func TestStoppedApplicationUsesNoAttempt(t *testing.T) {
 func TestShutdownUsesNoAttempt(t *testing.T) {
 	q := newQueue(t, "A")
 	pool, stop := q.start(q.serve(hang), "timeout: 1h, max_attempts: 1")
-	q.until("the request", func() bool { return pool.Health().Destinations[0].InFlight == 1 })
+	testkit.Until(q, "the request", func() bool { return pool.Health().Destinations[0].InFlight == 1 })
 	stop()
 	q.await(1, `status = 'PENDING' and attempts = 0`)
 }
