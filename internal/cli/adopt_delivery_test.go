@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -74,7 +75,7 @@ func (a *adoption) configure(t *testing.T) string {
 	setenv(t, "OUTRIDER_DSN", a.dsn)
 	source := answerLikely(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table))
 	t.Log(source)
-	return writeConfig(t, patientShutdown+"listen: \"off\"\n"+source+"destinations: [{name: out, log: {}, from: earliest}]\n")
+	return writeConfig(t, "listen: \"off\"\n"+source+"destinations: [{name: out, log: {}, from: earliest}]\n")
 }
 
 // deliver runs a relay until no row matches the condition, and returns the delivered payloads.
@@ -86,7 +87,7 @@ func (a *adoption) deliver(t *testing.T, file, undelivered string) string {
 	}
 	defer out.Close()
 	p := startTo(t, out, nil, "run", "-c", file)
-	until(t, "no row has "+undelivered, func() bool {
+	testkit.Until(t, "no row has "+undelivered, func() bool {
 		return a.value(t, "select count(*) from "+a.table+" where "+undelivered) == "0"
 	})
 	p.signal(t, syscall.SIGTERM)

@@ -89,7 +89,7 @@ func TestAdoptToDeliversUnknownAndFutureTimes(t *testing.T) {
 	file := writeConfig(t, "listen: \"off\"\n"+mustRun(t, "adopt", "--db", a.dsn, "--table", "t", "--to", "log:"+events))
 	mustRun(t, "migrate", "up", "-c", file)
 	p := start(t, "run", "-c", file)
-	until(t, "both rows are sent", func() bool { return a.value(t, `select count(sent_at) from t`) == "2" })
+	testkit.Until(t, "both rows are sent", func() bool { return a.value(t, `select count(sent_at) from t`) == "2" })
 	p.signal(t, syscall.SIGTERM)
 	if code := p.end(t); code != exitOK || !strings.Contains(p.said(), "in the future") {
 		t.Errorf("exit %d:\n%s", code, p.said())

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -44,7 +45,7 @@ func TestAdoptTasksLacksOnlyTheURL(t *testing.T) {
 	}
 	mustRun(t, "migrate", "up", "-c", file)
 	p := start(t, "run", "-c", file)
-	until(t, "the task is completed", func() bool { return a.value(t, "select status from "+a.table) == "COMPLETED" })
+	testkit.Until(t, "the task is completed", func() bool { return a.value(t, "select status from "+a.table) == "COMPLETED" })
 	p.signal(t, syscall.SIGTERM)
 	if code := p.end(t); code != exitOK || calls.Load() != 1 {
 		t.Errorf("exit %d after %d calls:\n%s", code, calls.Load(), p.said())

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // What adopt writes is a source that serves the table: a team's own publisher is
@@ -51,7 +53,7 @@ func TestAdopt(t *testing.T) {
 	}
 	defer lines.Close()
 	p := startTo(t, lines, nil, "run", "-c", file)
-	until(t, "all are published", func() bool {
+	testkit.Until(t, "all are published", func() bool {
 		var n int
 		if err := db.QueryRow(`select count(*) from shop_events where status = 'PUBLISHED' and published_at is not null`).Scan(&n); err != nil {
 			t.Fatal(err)

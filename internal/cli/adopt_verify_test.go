@@ -52,6 +52,8 @@ type verifyCase struct {
 	sends, match string
 	// oneKey gives all rows the same key, and distinct creation times.
 	oneKey bool
+	// staysOpen means that the mapping does not recognize a finished row.
+	staysOpen bool
 }
 
 // oldSystem is an application and the publisher that Outrider replaces.
@@ -83,7 +85,7 @@ func newOldSystem(t *testing.T, kind string, c verifyCase) *oldSystem {
 	if _, err := admin.CreateTopics(t.Context(), 2, 1, nil, topics...); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the topics have leaders", func() bool {
+	testkit.Until(t, "the topics have leaders", func() bool {
 		ends, err := admin.ListEndOffsets(t.Context(), topics...)
 		return err == nil && ends.Error() == nil && len(ends) == len(topics)
 	})
@@ -196,12 +198,13 @@ func runVerify(t *testing.T, file string, flags ...string) (code int, out string
 
 func (c verifyCase) check(t *testing.T, kind string) {
 	t.Helper()
+	patience := "--patience=1m"
+	if c.where != "" || c.staysOpen {
+		testkit.Timed(t, "rows stay open for longer than --patience")
+		patience = "--patience=3s"
+	}
 	s := newOldSystem(t, kind, c)
 	stop := s.run(t)
-	patience := "--patience=3s"
-	if len(c.want) == 0 && c.where == "" { // no row stays open, so the command does not wait for it
-		patience = "--patience=1m"
-	}
 	// A deleting publisher can remove a row before it is read.
 	ignore := fmt.Sprint("--ignore-unexplained=", strings.HasPrefix(c.finish, "delete"))
 	code, out := runVerify(t, s.configFile(t, s.dsn), "--rows=40", patience, ignore, "--output=json")
@@ -275,8 +278,8 @@ func TestVerifyMessages(t *testing.T) {
 		{name: "topic", edit: func(r *kgo.Record, _ string) { r.Topic += "-other" }, want: []string{"target to TOPIC-other"}},
 		{name: "narrow filter", edit: unchanged, mapping: `, where: "kind = 'order'"`, fast: true, want: []string{"not-selected table.where"}},
 		{name: "missing filter", edit: unchanged, where: `kind = 'order'`, want: []string{`passed-over table.where "kind = 'order'"`}},
-		{name: "published value", edit: unchanged, replace: []string{"SENT", "DONE"}, want: []string{"delivery-mark table.status.published SENT"}},
-		{name: "unmapped status", edit: unchanged, replace: []string{statusMapping, ""},
+		{name: "published value", edit: unchanged, staysOpen: true, replace: []string{"SENT", "DONE"}, want: []string{"delivery-mark table.status.published SENT"}},
+		{name: "unmapped status", edit: unchanged, staysOpen: true, replace: []string{statusMapping, ""},
 			want: []string{"delivery-mark table.status"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -348,7 +351,7 @@ func TestVerifyWithoutPublisher(t *testing.T) {
 	const state = `select concat((select count(*) from information_schema.tables where table_schema = database()), group_concat(status, sent_at is null order by id)) from orders_out`
 	before := s.value(t, state)
 	p := start(t, "adopt", "--verify", "-c", s.configFile(t, s.dsn))
-	until(t, "the watch has begun", func() bool { return strings.Contains(p.said(), "Watching") })
+	testkit.Until(t, "the watch has begun", func() bool { return strings.Contains(p.said(), "Watching") })
 	p.signal(t, os.Interrupt)
 	if code := p.end(t); code != exitFailed {
 		t.Errorf("exit %d after Ctrl-C:\n%s", code, p.said())
@@ -373,7 +376,7 @@ func TestVerifyNoticesRelay(t *testing.T) {
 		}
 	}()
 	s.run(t)
-	until(t, "the relay delivers", func() bool { return s.value(t, `select count(sent_at) from orders_out`) != "0" })
+	testkit.Until(t, "the relay delivers", func() bool { return s.value(t, `select count(sent_at) from orders_out`) != "0" })
 	if code, out := runVerify(t, file, "--rows=5", "--duration=1s"); code != exitFailed || !strings.Contains(out, "Outrider itself") {
 		t.Errorf("exit %d:\n%s", code, out)
 	}

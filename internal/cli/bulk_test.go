@@ -11,12 +11,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -55,26 +55,22 @@ func relayOver(t *testing.T, dsn string, decide func(context.Context, sink.Messa
 		}
 		return "events", nil
 	}
-	r, err := relay.New(relay.Config{Store: st, Logger: slog.New(slog.DiscardHandler), SettleTimeout: time.Minute, Destinations: []relay.Destination{
+	r, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{
 		{Name: "orders", Sink: orders, FromEarliest: true}, {Name: "audit", Sink: audit, To: to, FromEarliest: true},
-	}})
+	}}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
-	for end := time.Now().Add(limit); !done(orders, audit); {
-		if time.Now().After(end) {
-			t.Errorf("the relay does not come to its end")
-			break
+	defer func() {
+		stop()
+		if err := <-ended; err != nil {
+			t.Error(err)
 		}
-		time.Sleep(100 * time.Millisecond) // between two looks
-	}
-	stop()
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
+	}()
+	testkit.Until(t, "the relay to finish", func() bool { return done(orders, audit) })
 }
 
 // failed is how many FAILED events there are, by destination.

@@ -15,6 +15,8 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/sink"
@@ -38,8 +40,8 @@ func addWaiting(t *testing.T, r *retentionDB) {
 	missing := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result {
 		return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget, Err: errors.New("no such topic")}
 	}})
-	engine, err := relay.New(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
-		{Name: "orders", Sink: missing, FromEarliest: true, Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}}}})
+	engine, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
+		{Name: "orders", Sink: missing, FromEarliest: true, Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}}}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +50,7 @@ func addWaiting(t *testing.T, r *retentionDB) {
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { _ = engine.Run(ctx) })
-	until(t, "three events wait", func() bool { return strings.Contains(mustRun(t, "status", "--db", r.owner), "3 events failing") })
+	testkit.Until(t, "three events wait", func() bool { return strings.Contains(mustRun(t, "status", "--db", r.owner), "3 events failing") })
 }
 
 // followFailures runs the command that failures suggests, twice.
@@ -111,7 +113,7 @@ sources: [{name: shop, sqlite: {path: %q}}]
 destinations: [{name: orders, log: {}}]
 workers: [{name: mail, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: 1h}]
 admin: {listen: "127.0.0.1:0"}`, strings.TrimPrefix(r.owner, "sqlite:"), app.URL)))
-	until(t, "status names the error of the task", func() bool {
+	testkit.Until(t, "status names the error of the task", func() bool {
 		_, out, _ := runWithInput(t, "", "status", "--server", server)
 		return strings.Contains(out, "1 task failing") && strings.Contains(out, "next: outrider failures --server "+server+" --tasks")
 	})

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
@@ -184,7 +186,7 @@ func (r *retentionDB) config(t *testing.T, retention string) string {
 		retention = strings.Replace(retention, "ARCHIVE", fmt.Sprintf("archive: {dir: %q}", r.archiveDir), 1)
 		retention = "retention: {every: 1s, max_latency: unlimited, " + retention + "}"
 	}
-	return writeConfig(t, patientShutdown+fmt.Sprintf(`
+	return writeConfig(t, fmt.Sprintf(`
 listen: 127.0.0.1:0
 metrics: {database_every: 1s}
 destinations: [%s]
@@ -201,13 +203,15 @@ func (r *retentionDB) publish(t *testing.T, n int) {
 	t.Helper()
 	enqueue(t, r.owner, n)
 	p := startRetentionRelay(t, r.config(t, ""))
+	p.waitForMetric(t, "events_total", float64(n))
+	ctxtime.Sleep(t.Context(), time.Second) // saves the dry runs that would find nothing
 	waitForExpiry(t, r.config(t, "published: 1s"), n)
 	p.stop(t)
 }
 
 func waitForExpiry(t *testing.T, file string, rows int) {
 	t.Helper()
-	until(t, "the rows expire", func() bool {
+	testkit.Until(t, "the rows expire", func() bool {
 		return cleanupJSON(t, "run", "--dry-run", "-c", file).Runs[0].Deleted == int64(rows)
 	})
 }
@@ -292,5 +296,5 @@ func (p retentionRelay) metric(t *testing.T, name string) (sum float64) {
 
 func (p retentionRelay) waitForMetric(t *testing.T, name string, atLeast float64) {
 	t.Helper()
-	until(t, fmt.Sprint(name, " reaches ", atLeast), func() bool { return p.metric(t, name) >= atLeast })
+	testkit.Until(t, fmt.Sprint(name, " reaches ", atLeast), func() bool { return p.metric(t, name) >= atLeast })
 }

@@ -196,6 +196,7 @@ func TestCleanupOfTasksAndInbox(t *testing.T) {
 }
 
 func TestCleanupKilledWhileArchiving(t *testing.T) {
+	testkit.Timed(t, "a killed cleanup's lease expires")
 	t.Parallel()
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		const events = 400
@@ -203,7 +204,7 @@ func TestCleanupKilledWhileArchiving(t *testing.T) {
 		r.publish(t, events)
 		// Small, paced batches keep the archive open long enough to kill the relay.
 		p := startRetentionRelay(t, r.config(t, "published: 1s, batch_size: 2, busy_percent: 10, lease_ttl: 1s, ARCHIVE"))
-		until(t, "the archive is being written", func() bool {
+		testkit.Until(t, "the archive is being written", func() bool {
 			files, err := filepath.Glob(filepath.Join(r.archiveDir, "shop", "*"))
 			return err == nil && len(files) > 0
 		})

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestWatch(t *testing.T) {
@@ -30,16 +32,16 @@ func TestWatch(t *testing.T) {
 		p := retentionRelay{process: start(t, "run", "--watch", "-c", file)}
 		p.url = "http://" + p.wait(t, `msg=relaying .*address=(\S+)`)
 
-		for _, invalid := range []string{writeConfig(t, "sources: ["), configFor("missing/log")} {
+		for _, invalid := range []string{writeVerbatim(t, "sources: ["), configFor("missing/log")} {
 			replace(invalid)
 			p.wait(t, "reload failed")
 		}
 		total := 10
 		enqueue(t, r.owner, total)
-		until(t, "the old configuration delivers", func() bool { return sentTo("old") == total })
+		testkit.Until(t, "the old configuration delivers", func() bool { return sentTo("old") == total })
 
 		replace(configFor("new"))
-		until(t, "the new configuration delivers", func() bool {
+		testkit.Until(t, "the new configuration delivers", func() bool {
 			enqueue(t, r.owner, 5)
 			total += 5
 			if code, _ := get(t, p.url+"/healthz"); code != http.StatusOK {
@@ -47,7 +49,7 @@ func TestWatch(t *testing.T) {
 			}
 			return sentTo("new") > 0
 		})
-		until(t, "all events are sent", func() bool { return sentTo("old")+sentTo("new") >= total })
+		testkit.Until(t, "all events are sent", func() bool { return sentTo("old")+sentTo("new") >= total })
 		p.stop(t)
 		if got := sentTo("old") + sentTo("new"); got != total {
 			t.Errorf("sent %d events, want %d", got, total)

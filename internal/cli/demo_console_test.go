@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // startDemo returns the address of a demo's console. The demo must end without losses.
@@ -43,6 +45,7 @@ func startDemo(t *testing.T) string {
 }
 
 func TestDemoConsole(t *testing.T) {
+	testkit.Timed(t, "the demo")
 	t.Parallel()
 	console := startDemo(t)
 	defer http.DefaultClient.CloseIdleConnections()
@@ -60,10 +63,10 @@ func TestDemoConsole(t *testing.T) {
 	}
 	await := func(path, pattern string) (match string) {
 		t.Helper()
-		t.Logf("waiting for %s on %s", pattern, path)
-		for tick := time.Tick(250 * time.Millisecond); match == ""; <-tick {
+		testkit.Until(t, pattern+" on "+path, func() bool {
 			match = regexp.MustCompile(pattern).FindString(read(http.Get(console + path)))
-		}
+			return match != ""
+		})
 		return match
 	}
 	await("/failures", "tax rates are missing")

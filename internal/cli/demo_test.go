@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/cli/demo"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // The relay is killed, the broker stopped, the way made slow and a message
 // poisoned, and the broker is down when the shop closes: nothing is lost, out of order, or sent though it was rolled back.
 func TestDemo(t *testing.T) {
+	testkit.Timed(t, "the demo")
 	t.Setenv(asProgram, "1") // for the relay and the operator's commands
 	var out, log bytes.Buffer
 	code := Run(t.Context(), []string{

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // One command on a database that has nothing: it says that it makes the tables,
@@ -33,7 +34,7 @@ func TestDev(t *testing.T) {
 		_ = write.Close()
 	}()
 	// Enqueued once there are tables, which a second dev would not make again.
-	until(t, "the tables exist", func() bool {
+	testkit.Until(t, "the tables exist", func() bool {
 		return Run(ctx, []string{"status", "--db", dsn}, strings.NewReader(""), io.Discard, io.Discard) == exitOK
 	})
 	enqueue(t, dsn, 1)
@@ -78,7 +79,7 @@ func TestDevAndInitRunTasks(t *testing.T) {
 	if _, err := db.ExecContext(t.Context(), insertTask); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the task has run", func() bool { return len(types) > 0 })
+	testkit.Until(t, "the task has run", func() bool { return len(types) > 0 })
 	if dev.signal(t, os.Interrupt); dev.end(t) != exitOK {
 		t.Errorf("dev has failed:\n%s", dev.said())
 	}

@@ -71,7 +71,7 @@ func TestDoctorsRemedyForRepeatingIDs(t *testing.T) {
 				r.exec(t, "delete from shop where id = 2")
 				r.exec(t, "insert into shop (id, payload) values (2, '{}')")
 			}
-			until(t, "the old ID and two new ones are sent", func() bool {
+			testkit.Until(t, "the old ID and two new ones are sent", func() bool {
 				sent, _ := os.ReadFile(output) // it may not exist yet
 				ids := slices.Compact(slices.Sorted(slices.Values(uuids.FindAllString(string(sent), -1))))
 				return len(ids) == 3 && slices.Contains(ids, before)

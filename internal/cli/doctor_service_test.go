@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -96,7 +97,7 @@ destinations:
 - {name: hook, http: {allow: [127.0.0.1/32]}, to: %q, from: earliest, breaker: {unknowns: 1}}
 - {name: late, log: {}}`, strings.TrimPrefix(r.owner, "sqlite:"), server.URL))
 	defer startRetentionRelay(t, file).stop(t)
-	until(t, "the breaker is reported", func() bool { return strings.Contains(fmt.Sprint(doctorFindings(t, "--db", r.owner)), "breaker-open") })
+	testkit.Until(t, "the breaker is reported", func() bool { return strings.Contains(fmt.Sprint(doctorFindings(t, "--db", r.owner)), "breaker-open") })
 	mustRun(t, "pause", "late", "--reason", "maintenance", "-c", file)
 	wantFindings(t, "events-excluded destination-paused", "-c", file)
 }
@@ -110,7 +111,7 @@ func TestDoctorByServer(t *testing.T) {
 	name := archivePayload(t, file, []byte("{}"))
 	defer startRetentionRelay(t, file).stop(t)
 	server := "--server=http://" + address
-	until(t, "the archive is listed", func() bool {
+	testkit.Until(t, "the archive is listed", func() bool {
 		_, out, _ := runWithInput(t, "", "archive", "list", server)
 		return strings.Contains(out, name)
 	})

@@ -56,7 +56,7 @@ func (r *retentionDB) ownerConfig(t *testing.T, sourceKeys string) string {
 	if path, ok := strings.CutPrefix(r.owner, "sqlite:"); ok {
 		database = fmt.Sprintf("sqlite: {path: %q}", path)
 	}
-	return writeConfig(t, patientShutdown+fmt.Sprintf("listen: 127.0.0.1:0\ndestinations: [%s]\nsources:\n- name: shop\n  %s\n  %s\n", r.destinations, database, sourceKeys))
+	return writeConfig(t, fmt.Sprintf("listen: 127.0.0.1:0\ndestinations: [%s]\nsources:\n- name: shop\n  %s\n  %s\n", r.destinations, database, sourceKeys))
 }
 
 func TestDoctorNative(t *testing.T) {
@@ -68,8 +68,8 @@ func TestDoctorNative(t *testing.T) {
 		r.destinations = `{name: orders, log: {}, routes: [{match: "type:OrderPlaced", to: x}], from: earliest, sla: {max_age: 1h}}`
 		file := r.ownerConfig(t, "retention: {every: 1s, busy_percent: 50, max_latency: 1m, published: 7d, tasks: {done: 7d}}")
 		p := startRetentionRelay(t, file)
-		until(t, "cleanup completes", func() bool { return r.count(t, "outbox_cleanup_jobs where completed_at > 0") == 2 })
-		until(t, "the lanes are held", func() bool { return strings.Contains(mustRun(t, "status", "-c", file), "64 of 64") })
+		testkit.Until(t, "cleanup completes", func() bool { return r.count(t, "outbox_cleanup_jobs where completed_at > 0") == 2 })
+		testkit.Until(t, "the lanes are held", func() bool { return strings.Contains(mustRun(t, "status", "-c", file), "64 of 64") })
 		for _, args := range [][]string{{"-c", file}, {"--db", r.owner}, {"--tasks", "-c", file}, {"--tasks", "--db", r.owner}} {
 			if findings := doctorFindings(t, args...); len(findings) > 0 {
 				t.Errorf("healthy, %v: %+v", args, findings)
@@ -77,7 +77,7 @@ func TestDoctorNative(t *testing.T) {
 		}
 		const insert = "insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values "
 		r.exec(t, insert+"('order', '1', 'Unroutable', '{}'), ('order', '1', 'OrderPlaced', '{}')")
-		until(t, "the event fails", func() bool { return r.count(t, r.stateTable("exceptions")+" where state = 'FAILED'") == 1 })
+		testkit.Until(t, "the event fails", func() bool { return r.count(t, r.stateTable("exceptions")+" where state = 'FAILED'") == 1 })
 		r.destinations = `{name: other, log: {}}`
 		wantFindings(t, "failed-events destination-unserved", "-c", r.ownerConfig(t, ""))
 		p.stop(t)
@@ -171,7 +171,7 @@ func TestDoctorReportsARenamedDestination(t *testing.T) {
 		wantFindings(t, "-config-invalid", "-c", file)
 
 		relay := startRetentionRelay(t, file)
-		until(t, "the row is delivered", func() bool { return strings.Contains(mustRun(t, "list", "-c", file), "PUBLISHED") })
+		testkit.Until(t, "the row is delivered", func() bool { return strings.Contains(mustRun(t, "list", "-c", file), "PUBLISHED") })
 		relay.stop(t)
 		wantFindings(t, "-config-invalid", "-c", file)
 		r.destinations = "{name: renamed, log: {}}"
@@ -266,7 +266,7 @@ func TestDoctorExitCodes(t *testing.T) {
 		{[]string{"--db", r.owner, "--ignore", "Relay_Stopped, retention-unset,ops-tables-missing"}, 0, 0, 0, "OK - no problems found | critical=0 warning=0"},
 		{[]string{"--db", r.owner}, 0, 1, 1, "WARNING - relay-stopped"},
 		{[]string{"--db", "sqlite:" + absent}, 1, 1, 2, "CRITICAL - database-unreachable"},
-		{[]string{"-c", writeConfig(t, "sorces: []")}, 1, 1, 2, "CRITICAL - config-invalid"},
+		{[]string{"-c", writeVerbatim(t, "sorces: []")}, 1, 1, 2, "CRITICAL - config-invalid"},
 		{[]string{"--db", r.owner, "--ignore", "typo"}, 2, 2, 3, "UNKNOWN - unknown finding code"},
 	} {
 		wantFailure(t, tc.text, "", append([]string{"doctor"}, tc.args...)...)

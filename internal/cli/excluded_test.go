@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -53,11 +53,12 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 	}
 	relayUntil := func(file, state string, n int) {
 		p := start(t, "run", "-c", file)
-		for deadline := time.Now().Add(limit); listed(file, state) != n; time.Sleep(200 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("want %d %s:\n%s", n, state, p.said())
+		testkit.Eventually(t, func() error {
+			if listed(file, state) != n {
+				return fmt.Errorf("want %d %s:\n%s", n, state, p.said())
 			}
-		}
+			return nil
+		})
 		p.signal(t, os.Interrupt)
 		p.end(t)
 	}

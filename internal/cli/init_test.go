@@ -66,8 +66,8 @@ func TestConfigExplain(t *testing.T) {
 	t.Parallel()
 	setenv(t, "TEST_LEVEL", "debug")
 	setenv(t, "TEST_TTL", "")
-	secret := writeConfig(t, "postgres://app:hunter2@localhost/shop")
-	file := writeConfig(t, `log: {level: "${TEST_LEVEL}"}
+	secret := writeVerbatim(t, "postgres://app:hunter2@localhost/shop")
+	file := writeVerbatim(t, `log: {level: "${TEST_LEVEL}"}
 relay: {lease_ttl: "${TEST_TTL:-20s}"}
 sources:
 - name: shop

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestMaskingRulesApplyToTheLog(t *testing.T) {
@@ -32,7 +34,7 @@ workers: [{name: mail, url: %[2]q, http: {allow: [127.0.0.1/32]}}]
 	db.exec(t, `insert into outbox_tasks (task_type, payload) values ('mail', `+payload+`)`)
 
 	p := startRetentionRelay(t, file)
-	until(t, "both failures are logged", func() bool {
+	testkit.Until(t, "both failures are logged", func() bool {
 		return strings.Contains(p.said(), "event marked FAILED") && strings.Contains(p.said(), "task marked FAILED")
 	})
 	p.stop(t)

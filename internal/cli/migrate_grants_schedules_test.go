@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestGrantsForSchedules(t *testing.T) {
@@ -39,7 +40,7 @@ func TestGrantsForSchedules(t *testing.T) {
 		}
 
 		p := startRetentionRelay(t, file)
-		until(t, "both schedules have run", func() bool { return g.count(t, "outbox_task_schedules where last_at is not null") == 2 })
+		testkit.Until(t, "both schedules have run", func() bool { return g.count(t, "outbox_task_schedules where last_at is not null") == 2 })
 		p.stop(t)
 		g.wantNoDenial(p.said())
 	})

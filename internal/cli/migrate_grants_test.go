@@ -126,7 +126,7 @@ func (g *grantedDB) wantDenied(role grants.Role, statement string) {
 func (g *grantedDB) operate(withOps bool) {
 	viewer, operator := g.as(grants.Viewer, ""), g.as(grants.Operator, "")
 	p := startRetentionRelay(g.t, g.as(grants.Relay, "").on[1])
-	until(g.t, "three events fail", func() bool { return strings.Count(viewer.run(exitOK, "list", "--state", "failed"), "no_target") == 3 })
+	testkit.Until(g.t, "three events fail", func() bool { return strings.Count(viewer.run(exitOK, "list", "--state", "failed"), "no_target") == 3 })
 	g.run(viewer, "status", "show 2", "explain 2", "failures", "migrate status")
 	viewer.expect(exitFailed, "denied", "skip", "2")
 	g.run(operator, "skip 2")
@@ -215,7 +215,7 @@ func (g *grantedDB) runTask() {
 	type taskStore interface {
 		Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
 	}
-	tasks, err := st.(taskStore).Tasks(t.Context(), "mail", time.Second)
+	tasks, err := st.(taskStore).Tasks(t.Context(), "mail", time.Minute)
 	g.check(err)
 	worker, err := task.New(task.Config{Tasks: tasks, SharedRate: 100, Do: func(context.Context, *store.Task) error { return nil }})
 	g.check(err)
@@ -224,11 +224,11 @@ func (g *grantedDB) runTask() {
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { worker.Run(ctx) })
-	until(t, "the task is done", func() bool { return g.count(t, "outbox_tasks where status = 'DONE'") == 1 })
-	until(t, "the worker reports itself", func() bool { return g.count(t, "outbox_samples where tier = 2") == 1 })
+	testkit.Until(t, "the task is done", func() bool { return g.count(t, "outbox_tasks where status = 'DONE'") == 1 })
+	testkit.Until(t, "the worker reports itself", func() bool { return g.count(t, "outbox_samples where tier = 2") == 1 })
 	cancel()
 	running.Wait()
-	until(t, "the worker removes its report", func() bool { return g.count(t, "outbox_samples where tier = 2") == 0 })
+	testkit.Until(t, "the worker removes its report", func() bool { return g.count(t, "outbox_samples where tier = 2") == 0 })
 }
 
 func TestGrantsForTasksAndInbox(t *testing.T) {

@@ -35,7 +35,7 @@ func TestAddingADestinationOnMySQL(t *testing.T) {
 			enqueue(t, g.dsn(grants.App), 4)
 			viewer, running := g.as(grants.Viewer, ""), g.as(grants.Relay, "")
 			p := retentionRelay{process: start(t, "run", "--watch", "-c", running.on[1])}
-			until(t, "three events fail", func() bool { return strings.Count(viewer.run(exitOK, "list", "--state", "failed"), "no_target") == 3 })
+			testkit.Until(t, "three events fail", func() bool { return strings.Count(viewer.run(exitOK, "list", "--state", "failed"), "no_target") == 3 })
 			operator := g.as(grants.Operator, "")
 			redrive := operator.token("redrive", "--where", "id:3", "--reroute", "elsewhere")
 			g.run(operator, "pause orders --reason test", "redrive --token "+redrive+" --reason test --detach")
@@ -61,13 +61,13 @@ func TestAddingADestinationOnMySQL(t *testing.T) {
 			g.apply(append(owner.on, "--with", "ops,tasks,inbox"), users...)
 			p.wait(t, "(continuing on the stream layout)")
 			g.check(os.Rename(relay.on[1], running.on[1]))
-			until(t, "audit has all events", func() bool { return delivered() == 4 })
+			testkit.Until(t, "audit has all events", func() bool { return delivered() == 4 })
 
 			viewer, operator = g.as(grants.Viewer, ""), g.as(grants.Operator, "")
 			viewer.expect(exitOK, "paused", "status")
 			g.run(viewer, "show 2", "explain 2", "failures", "migrate status", "status --tasks", "ops list")
 			g.run(operator, "resume orders", "skip 2")
-			until(t, "the redrive from before the conversion succeeds", func() bool {
+			testkit.Until(t, "the redrive from before the conversion succeeds", func() bool {
 				op := operator.operation(redrive)
 				if op.State == ops.OperationPaused { // after repeated errors during a slow conversion
 					g.run(operator, "ops resume "+redrive+" --reason converted --detach")
@@ -104,7 +104,7 @@ func TestWatchedFileGetsADestinationBeforeTheConversion(t *testing.T) {
 	g.check(os.Rename(g.as(grants.Owner, "").on[1], running.on[1]))
 	p.wait(t, "reload failed")
 	running.expect(exitOK, "to start a new destination, reload or restart them", "migrate", "up")
-	until(t, "audit has all events", func() bool { return delivered() == 2 })
+	testkit.Until(t, "audit has all events", func() bool { return delivered() == 2 })
 	p.stop(t)
 }
 
@@ -133,7 +133,7 @@ func TestCaptureIntoAMySQLStream(t *testing.T) {
 	mustRun(t, "migrate", "up", "-c", file)
 	p := startRetentionRelay(t, file)
 	r.exec(t, `insert into orders values (2, 'a', '2')`)
-	until(t, "both destinations have both rows", func() bool {
+	testkit.Until(t, "both destinations have both rows", func() bool {
 		return delivered() == 2 && strings.Count(mustRun(t, "list", "-c", file, "--state", "published"), "PUBLISHED") == 4
 	})
 	p.stop(t)

@@ -36,7 +36,7 @@ func TestTruncate(t *testing.T) {
 			enqueue(t, dsn, 1)
 			log := filepath.Join(t.TempDir(), "events")
 			relay := start(t, "dev", "--db", dsn, "--to", "log:"+log)
-			until(t, "the event is delivered", func() bool {
+			testkit.Until(t, "the event is delivered", func() bool {
 				text, _ := os.ReadFile(log) // the relay creates it
 				return strings.Count(string(text), "\n") == 1
 			})
@@ -110,7 +110,7 @@ func TestTruncateWhileWorkersRun(t *testing.T) {
 		s.status.Store(http.StatusUnprocessableEntity) // retention keeps FAILED tasks
 		for range 2 {
 			db.exec(t, "insert into outbox_tasks (task_type, unique_key) values ('mail', 'same')")
-			until(t, "the worker has run the task", func() bool { return db.count(t, "outbox_tasks where status = 'FAILED'") == 1 })
+			testkit.Until(t, "the worker has run the task", func() bool { return db.count(t, "outbox_tasks where status = 'FAILED'") == 1 })
 			mustRun(t, "migrate", "truncate", "--yes", "-c", s.file)
 			db.wantCount(t, "outbox_tasks", 0)
 		}
@@ -192,7 +192,7 @@ func TestAllSetsAndTruncateWithApplicationTable(t *testing.T) {
 				}
 				mustRun(t, "migrate", "status", "--set", "all", "-c", file)
 				relay := start(t, "run", "-c", file)
-				until(t, "the new row is delivered", func() bool {
+				testkit.Until(t, "the new row is delivered", func() bool {
 					text, _ := os.ReadFile(log) // the relay creates it
 					return strings.Contains(string(text), fmt.Sprint("order-", id+1))
 				})

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -161,21 +160,5 @@ func TestSilentDatabase(t *testing.T) {
 	}()
 	if code, said := tell(t, "status", "--db", "postgres://u@"+l.Addr().String()+"/x?sslmode=disable"); code != exitFailed || !strings.Contains(said, "hint:") {
 		t.Errorf("exit %d: %s", code, said)
-	}
-}
-
-// until waits for what takes a moment.
-func until(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for end := time.Now().Add(limit); ; {
-		began := time.Now()
-		if cond() {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("after %v still waiting for: %s", limit, what)
-		}
-		// A condition that runs a command would otherwise keep a core busy.
-		time.Sleep(min(25*time.Millisecond+10*time.Since(began), 400*time.Millisecond))
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 func (p retentionRelay) waitUntilPaused(t *testing.T) {
 	t.Helper()
-	until(t, "the relay pauses", func() bool {
+	testkit.Until(t, "the relay pauses", func() bool {
 		_, body := get(t, p.url+"/readyz")
 		return strings.Contains(body, "destination orders is paused")
 	})
@@ -41,7 +41,7 @@ func TestPause(t *testing.T) {
 		}
 
 		mustRun(t, "resume", "orders", "--db", r.owner)
-		until(t, "all events are sent", func() bool { return sent() == 40 })
+		testkit.Until(t, "all events are sent", func() bool { return sent() == 40 })
 		r.wantCount(t, "outbox_audit", 2)
 		first.stop(t)
 		second.stop(t)
@@ -66,7 +66,7 @@ func TestPauseNamesARelayThatCannotReadIt(t *testing.T) {
 			r.migrate(t, "ops")
 			r.grant(t, "select, insert, delete", "outbox_samples")
 			p := startRetentionRelay(t, r.config(t, ""))
-			until(t, "the version is recorded", func() bool {
+			testkit.Until(t, "the version is recorded", func() bool {
 				return strings.Contains(mustRun(t, "status", "--db", r.owner), "version "+version()+": relay ")
 			})
 			const doubt = "has not confirmed the pause and may still be sending: its role cannot read outbox_pauses"
@@ -75,7 +75,7 @@ func TestPauseNamesARelayThatCannotReadIt(t *testing.T) {
 			wantTexts(t, call(t, nil, "doctor", "--db", r.owner), "pause-unconfirmed", doubt, "outrider resume orders --db ")
 
 			r.grant(t, "select", "outbox_pauses")
-			until(t, "the relay confirms", func() bool {
+			testkit.Until(t, "the relay confirms", func() bool {
 				return strings.Contains(mustRun(t, "pause", "orders", "--db", r.owner), "was already paused\nconfirmed by relay ")
 			})
 			p.stop(t)

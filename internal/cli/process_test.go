@@ -27,14 +27,13 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // limit is when a test has hung. It measures nothing.
-const limit = 2 * time.Minute
-
-// patientShutdown keeps a slow database from changing the exit code of a relay that is stopped.
-const patientShutdown = "relay: {settle_timeout: 1m}\n"
+const limit = testkit.Patience
 
 // process is the program, running.
 type process struct {
@@ -209,7 +208,13 @@ func judge(t *testing.T, got map[string][]int, count int) {
 	}
 }
 
+// writeConfig writes a configuration file with the patient profile.
 func writeConfig(t *testing.T, text string) string {
+	t.Helper()
+	return writeVerbatim(t, patient.YAML(text))
+}
+
+func writeVerbatim(t *testing.T, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "outrider.yaml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -310,7 +315,7 @@ func checkEndpoint(t *testing.T, address string) {
 		t.Errorf("/healthz: %d %s", code, body)
 	}
 	var body string
-	until(t, "a delivery at /readyz", func() bool { // the broker has it before the relay knows
+	testkit.Until(t, "a delivery at /readyz", func() bool { // the broker has it before the relay knows
 		var code int
 		code, body = get(t, "http://"+address+"/readyz")
 		var ready daemon.Readiness

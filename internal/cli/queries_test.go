@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -103,11 +104,11 @@ func TestTailLate(t *testing.T) {
 		return strings.Count(string(text), key)
 	}
 	p := startTo(t, out, nil, "tail", "--interval", "100ms", "--db", r.owner)
-	until(t, "the higher row is printed", func() bool { return printed("early-key") > 0 })
+	testkit.Until(t, "the higher row is printed", func() bool { return printed("early-key") > 0 })
 	if err := tx.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the lower row is printed", func() bool { return printed("late-key") > 0 })
+	testkit.Until(t, "the lower row is printed", func() bool { return printed("late-key") > 0 })
 	p.signal(t, os.Interrupt)
 	if code := p.end(t); code != exitOK || printed("-key") != 2 {
 		t.Fatalf("exit %d after %d events:\n%s", code, printed("-key"), p.said())

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -66,9 +66,9 @@ func (r *redriveDB) startRelay() {
 	r.check(err)
 	st, err := drivers.OpenStore(r.t.Context(), c.Sources[0], log)
 	r.check(err)
-	engine, err := relay.New(relay.Config{Store: st, Logger: log, SettleTimeout: time.Minute, Destinations: []relay.Destination{
+	engine, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
 		{Name: "orders", Sink: memsink.New(memsink.Config{Decide: r.receive}), FromEarliest: true},
-	}})
+	}}))
 	r.check(err)
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var running sync.WaitGroup
@@ -118,7 +118,7 @@ func (r *redriveDB) fail(n int) {
 		rows[i] = fmt.Sprintf("('order', 'k%d', 'OrderPlaced', '%[1]d')", r.added)
 	}
 	r.exec(r.t, "insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values "+strings.Join(rows, ","))
-	until(r.t, "the events fail", func() bool { return r.failed() == want })
+	testkit.Until(r.t, "the events fail", func() bool { return r.failed() == want })
 	r.reject(false)
 }
 

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -58,6 +59,7 @@ func TestUnarchive(t *testing.T) {
 // The destination keeps rejecting, so an event that was redriven twice would be
 // sent twice. The relay is not killed, and therefore adds no duplicates.
 func TestKillRedrive(t *testing.T) {
+	testkit.Timed(t, "a killed runner's lease expires")
 	t.Parallel()
 	onRedriveDatabases(t, func(t *testing.T, r *redriveDB) {
 		const events = 60
@@ -68,7 +70,7 @@ func TestKillRedrive(t *testing.T) {
 		command := []string{"redrive", "--token", token, "--reason", "crash test"}
 		for _, sent := range []int{1, events / 2} {
 			p := start(t, slices.Concat(command, r.on)...)
-			until(t, "the redrive advances", func() bool { return len(r.attempts()) >= sent })
+			testkit.Until(t, "the redrive advances", func() bool { return len(r.attempts()) >= sent })
 			p.signal(t, syscall.SIGKILL)
 			p.end(t)
 			if op := r.operation(token); sent == 1 && op.Progress.Queued == 0 {
@@ -127,7 +129,7 @@ func TestApproval(t *testing.T) {
 	relaxed := r.configure("", "")
 	r.run(exitRefused, "skip", "4")
 	defer startRetentionRelay(t, relaxed).stop(t)
-	until(t, "the daemon saves the policy", func() bool { return r.count(t, "outbox_audit where action = 'policy.set'") == 2 })
+	testkit.Until(t, "the daemon saves the policy", func() bool { return r.count(t, "outbox_audit where action = 'policy.set'") == 2 })
 	r.run(exitOK, "skip", "4")
 }
 
@@ -143,7 +145,7 @@ func TestDaemonRunsOperations(t *testing.T) {
 	r.run(exitOK, "discard", "--token", tasks, "--reason", "x", "--detach", "--tasks")
 
 	defer startRetentionRelay(t, r.config(t, "")).stop(t)
-	until(t, "both operations succeed", func() bool {
+	testkit.Until(t, "both operations succeed", func() bool {
 		return r.operation(events).Progress.Succeeded == 2 && r.count(t, "outbox_tasks where status = 'DISCARDED'") == 1
 	})
 }

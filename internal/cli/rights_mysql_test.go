@@ -77,7 +77,7 @@ destinations:
 - {name: orders, log: {file: %q}, routes: [{match: "aggregate_id:key-0", to: x}], from: earliest}
 `, as("relay"), file)))
 	operator := as("operator")
-	waitUntil(t, func() bool {
+	testkit.Until(t, "nine events to fail", func() bool {
 		return strings.Count(mustRun(t, "list", "--db", operator, "--state", "failed"), "no_target") == 9
 	})
 	for _, args := range [][]string{{"status"}, {"show", "3"}, {"migrate", "status"}, {"retry", "3"}, {"skip", "4"}} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -160,10 +161,10 @@ destinations:
 	p.wait(t, "msg=(relaying)")
 	r.grant(t, lookBlock)
 	// 20 of the 50 have a place to go, the others fail.
-	waitUntil(t, func() bool {
+	testkit.Until(t, "30 events to fail", func() bool {
 		return strings.Count(mustRun(t, "list", "--db", operator, "--state", "failed"), "no_target") == 30
 	})
-	waitUntil(t, func() bool { return len(lines(t, file)) == 20 })
+	testkit.Until(t, "20 deliveries", func() bool { return len(lines(t, file)) == 20 })
 	for _, args := range [][]string{{"status"}, {"list"}, {"show", "3"}, {"migrate", "status"}} {
 		mustRun(t, append(args, "--db", operator)...)
 	}
@@ -221,7 +222,7 @@ func TestRightsOfMaintenance(t *testing.T) {
 	if size() <= 1<<20 {
 		t.Fatal("the table is small already")
 	}
-	waitUntil(t, func() bool {
+	testkit.Until(t, "the table to shrink", func() bool {
 		if err := st.Maintain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -285,12 +286,6 @@ destinations: [{name: orders, log: {}}]
 	if tried != 28 {
 		t.Errorf("%d grants were tried", tried)
 	}
-}
-
-// waitUntil asks again and again.
-func waitUntil(t *testing.T, done func() bool) {
-	t.Helper()
-	until(t, "the condition", done)
 }
 
 func lines(t *testing.T, file string) []string {

@@ -11,7 +11,9 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 )
 
 func TestSecretFilesRotateWithoutRestart(t *testing.T) {
@@ -37,11 +39,11 @@ func (g *grantedDB) rotate(mapping string) {
 	dsn := strings.Replace(g.dsn(grants.Relay), g.admin.Host, proxy.Addr(), 1)
 	write("dsn", dsn)
 	write("token", "Bearer 1")
-	write("outrider.yaml", fmt.Sprintf(`
+	write("outrider.yaml", patient.YAML(fmt.Sprintf(`
 listen: 127.0.0.1:0
 sources: [{name: shop, %s: {dsn: {file: dsn}}%s}]
 destinations: [{name: orders, from: earliest, to: %q, http: {allow: [127.0.0.1/32], headers: [{name: Authorization, value: {file: token}}]}}]`,
-		g.dialect, mapping, endpoint.URL))
+		g.dialect, mapping, endpoint.URL)))
 	file := filepath.Join(dir, "outrider.yaml")
 	g.exec(t, "create table orders (id bigint primary key, body text)")
 	g.migrate(t, "stream", "rows")
@@ -49,7 +51,7 @@ destinations: [{name: orders, from: earliest, to: %q, http: {allow: [127.0.0.1/3
 	p := startRetentionRelay(t, file)
 	row := 0
 	deliverWith := func(token string) {
-		until(t, "a delivery with "+token, func() bool {
+		testkit.Until(t, "a delivery with "+token, func() bool {
 			row++
 			g.exec(t, fmt.Sprintf("insert into orders values (%d, '{}')", row))
 			g.exec(t, "insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values ('order', '1', 'Placed', '{}')")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -81,7 +82,7 @@ sources: [{name: shop, postgres: {dsn: %q, schema: Own}, table: {name: outbox_ev
 destinations: [{name: out, log: {}}]`, dsn))
 	}
 	relay := start(t, "run", "-c", file(dsn))
-	until(t, "the row is delivered", func() bool { return db.count(t, "changes where status = 'PUBLISHED'") == 1 })
+	testkit.Until(t, "the row is delivered", func() bool { return db.count(t, "changes where status = 'PUBLISHED'") == 1 })
 	relay.signal(t, os.Interrupt)
 	relay.end(t)
 

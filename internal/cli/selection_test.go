@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -30,7 +31,7 @@ func TestUnselectedRowsAreExplainedAndDiscarded(t *testing.T) {
 		insert into sagas (id, created_at) values (4, unixepoch() * 1000);
 		insert into sagas (id, status) values (6, 'FAILED')`)
 	p := startRetentionRelay(t, file)
-	until(t, "the due row is sent", func() bool { return r.count(t, "sagas where status = 'PUBLISHED'") == 1 })
+	testkit.Until(t, "the due row is sent", func() bool { return r.count(t, "sagas where status = 'PUBLISHED'") == 1 })
 	p.stop(t)
 
 	for row, want := range map[string]struct{ state, reason, code string }{
@@ -77,7 +78,7 @@ func TestArchiveReplayFailsOnlyUnselectedRow(t *testing.T) {
 	r.exec(t, `with recursive n(i) as (select 1 union all select i + 1 from n where i < 6)
 		insert into sagas (id, status, saga) select i, 'PUBLISHED', case i when 4 then 'STARTED' else 'CREATED' end from n`)
 	p := startRetentionRelay(t, file)
-	until(t, "the rows are archived", func() bool { return r.count(t, "sagas") == 0 })
+	testkit.Until(t, "the rows are archived", func() bool { return r.count(t, "sagas") == 0 })
 	p.stop(t)
 	defer startRetentionRelay(t, r.config(t, "")).stop(t)
 

@@ -12,7 +12,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 	"github.com/outrider-dev/outrider/memsink"
@@ -87,7 +89,7 @@ func TestServer(t *testing.T) {
 	wantFailure(t, exitUsage, "requires a database connection", "migrate", "up", "--server", server)
 	setenv(t, "OUTRIDER_TOKEN", "")
 	wantFailure(t, exitFailed, "OUTRIDER_TOKEN", "status")
-	mustRun(t, "status", "--token-file", writeConfig(t, "\uFEFF"+credential.Token+"\r\n"))
+	mustRun(t, "status", "--token-file", writeVerbatim(t, "\uFEFF"+credential.Token+"\r\n"))
 
 	console.signal(t, syscall.SIGTERM)
 	if code := console.end(t); code != exitOK || strings.Contains(console.said(), credential.Token) {
@@ -102,7 +104,7 @@ func TestServerReload(t *testing.T) {
 	file := writeConfig(t, text)
 	setenv(t, "OUTRIDER_SERVER", startServer(t, "run", "-c", file))
 	setRole := func(role string) {
-		if err := os.WriteFile(file, []byte(strings.Replace(text, "role: admin", "role: "+role, 1)), 0o600); err != nil {
+		if err := os.WriteFile(file, []byte(patient.YAML(strings.Replace(text, "role: admin", "role: "+role, 1))), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -149,7 +151,7 @@ func TestConsoleOutage(t *testing.T) {
 	server := startServer(t, "console", "--db", dsn.String(), "--listen", "127.0.0.1:0")
 	for _, want := range []int{503, 200, 503, 200} {
 		proxy.SetDown(want == 503)
-		until(t, fmt.Sprint("status ", want), func() bool {
+		testkit.Until(t, fmt.Sprint("status ", want), func() bool {
 			status, _ := get(t, server+"/api/v1/events")
 			return status == want
 		})

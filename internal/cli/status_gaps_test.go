@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -23,9 +24,9 @@ func TestCommandsNameTheGapLimit(t *testing.T) {
 	r := newRetentionDB(t, "mysql-stream")
 	file := r.ownerConfig(t, "")
 	defer startRetentionRelay(t, file).stop(t)
-	until(t, "the lanes are held", func() bool { return strings.Contains(mustRun(t, "status", "-c", file), "64 of 64") })
+	testkit.Until(t, "the lanes are held", func() bool { return strings.Contains(mustRun(t, "status", "-c", file), "64 of 64") })
 	r.exec(t, "insert into outbox_events (aggregate_type, aggregate_id, event_type, available_at) values ('a', 'k', 'OrderPlaced', 4000000000000000)")
-	until(t, "the event has a position", func() bool { return r.count(t, "outbox_stream where high = 1") == 1 })
+	testkit.Until(t, "the event has a position", func() bool { return r.count(t, "outbox_stream where high = 1") == 1 })
 	r.exec(t, "update outbox_stream set warning = 'new events are not delivered, because of gaps: end the transactions'")
 	wantFindings(t, "gap-limit gaps-open", "-c", file)
 	wantOutput(t, mustRun(t, "explain", "1", "-c", file), "limit of open gaps", "outrider doctor")

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // The relay's role has only the documented privileges, and status has no configuration file.
@@ -28,15 +29,13 @@ destinations:
   - {name: orders, log: {}, from: earliest, routes: [{match: "type:Paid", to: x}],
      sla: {max_age: 1h, event_types: [{type: Paid, max_age: 1s}]}}`))
 		defer relay.stop(t)
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(400 * time.Millisecond) {
+		testkit.Eventually(t, func() error {
 			out := mustRun(t, "status", "--db", r.owner)
-			if strings.Contains(out, "orders, type Paid: SLA of 1s BREACHED") && strings.Contains(out, "met; no event is waiting") {
-				break
+			if !strings.Contains(out, "orders, type Paid: SLA of 1s BREACHED") || !strings.Contains(out, "met; no event is waiting") {
+				return fmt.Errorf("status does not show the SLAs:\n%s", out)
 			}
-			if time.Now().After(deadline) {
-				t.Fatalf("status does not show the SLAs:\n%s", out)
-			}
-		}
+			return nil
+		})
 		mustRun(t, "pause", "orders", "--reason", "broker upgrade", "--db", r.owner)
 		if out := mustRun(t, "status", "--db", r.owner); !strings.Contains(out, "(broker upgrade)") || !strings.Contains(out, "resume it: outrider resume orders") {
 			t.Errorf("status does not show the pause:\n%s", out)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -19,6 +20,7 @@ import (
 // The old relay loses its database while its first request is in flight. The
 // response arrives after the new relay has taken over.
 func TestNoRequestAfterTakeover(t *testing.T) {
+	testkit.Timed(t, "a takeover after the grace period")
 	t.Parallel()
 	for driver, database := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL} {
 		t.Run(driver, func(t *testing.T) {
@@ -50,7 +52,7 @@ func TestNoRequestAfterTakeover(t *testing.T) {
 			}))
 			t.Cleanup(endpoint.Close)
 			runUntil := func(dsn, path string, reached <-chan struct{}) *process {
-				p := start(t, "run", "-c", writeConfig(t, fmt.Sprintf(`
+				p := start(t, "run", "-c", writeVerbatim(t, fmt.Sprintf(`
 listen: 127.0.0.1:0
 relay: {soft_timeout: 1s, settle_timeout: 1s}
 sources: [{name: shop, %s: {dsn: %q}}]

@@ -1,14 +1,16 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/creack/pty"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // screen is a terminal with the program in it.
@@ -34,21 +36,19 @@ func (s *screen) press(key, said string) {
 
 func (s *screen) wait(said string) {
 	s.t.Helper()
-	for end := time.Now().Add(limit); ; time.Sleep(10 * time.Millisecond) {
+	testkit.Eventually(s.t, func() error {
 		s.mu.Lock()
-		text := s.seen.String()
-		s.mu.Unlock()
-		if strings.Contains(text, said) {
-			return
+		defer s.mu.Unlock()
+		if text := s.seen.String(); !strings.Contains(text, said) {
+			return fmt.Errorf("the board never said %q:\n%s", said, text[max(0, len(text)-4000):])
 		}
-		if time.Now().After(end) {
-			s.t.Fatalf("the board never said %q:\n%s", said, text[max(0, len(text)-4000):])
-		}
-	}
+		return nil
+	})
 }
 
 // Each key of the demonstration does what the board says it does, in a terminal.
 func TestDemoKeys(t *testing.T) {
+	testkit.Timed(t, "the demo")
 	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {

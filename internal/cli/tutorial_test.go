@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 )
 
 // The tutorial's blocks run in order and have the results that it describes.
@@ -63,7 +65,7 @@ func (r *tutorialReader) follow(t *testing.T, b doctest.Block) {
 		runManualSQL(t, r.dsn, b)
 	case "yaml":
 		r.config += strings.Replace(b.Code, r.sourceLine(t, "postgres"), r.sourceLine(t, r.dialect), 1)
-		if err := os.WriteFile(filepath.Join(r.dir, "outrider.yaml"), []byte(r.config), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(r.dir, "outrider.yaml"), []byte(patient.YAML(r.config)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	default:
@@ -104,7 +106,7 @@ func (r *tutorialReader) command(t *testing.T, line string) {
 func (r *tutorialReader) expect(t *testing.T, id, states, types string) {
 	t.Helper()
 	r.checked = append(r.checked, id)
-	waitUntil(t, func() bool {
+	testkit.Until(t, "the states "+states, func() bool {
 		var list struct{ Entries []struct{ State string } }
 		if err := json.Unmarshal([]byte(mustRun(t, "list", "-o", "json")), &list); err != nil {
 			t.Fatal(err)

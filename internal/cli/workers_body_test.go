@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestTaskBodyWithoutPayloadColumn(t *testing.T) {
@@ -37,7 +39,7 @@ workers: [{name: classify, url: %q, http: {allow: [127.0.0.1/32]}}]`, strings.Tr
 			db.exec(t, `insert into jobs (id, site, status) values (7, 'site-1', 'PENDING')`)
 			mustRun(t, "migrate", "up", "-c", file)
 			p := startRetentionRelay(t, file)
-			until(t, "the task has run", func() bool { return received.Load() != nil })
+			testkit.Until(t, "the task has run", func() bool { return received.Load() != nil })
 			p.stop(t)
 			if body := *received.Load(); !regexp.MustCompile(want).Match(body) {
 				t.Errorf("the body is %s, want %s", body, want)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func TestDeferredTaskIsVisible(t *testing.T) {
@@ -22,7 +24,7 @@ workers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: 1h}]
 	mustRun(t, "migrate", "up", "-c", file)
 	a.exec(t, "insert into outbox_tasks (task_type, created_at) values ('A', now() - interval '1 day')")
 	p := start(t, "run", "-c", file)
-	until(t, "the task is deferred", func() bool { return a.value(t, "select count(*) from outbox_tasks where available_at > now()") == "1" })
+	testkit.Until(t, "the task is deferred", func() bool { return a.value(t, "select count(*) from outbox_tasks where available_at > now()") == "1" })
 	p.signal(t, syscall.SIGTERM)
 	p.end(t)
 

@@ -39,7 +39,7 @@ func newWorkerSetup(t *testing.T, dsn, source, top string) *workerSetup {
 		database = fmt.Sprintf("sqlite: {path: %q}", path)
 	}
 	_, token := adminToken(t)
-	s.text = patientShutdown + fmt.Sprintf(`listen: 127.0.0.1:0
+	s.text = fmt.Sprintf(`listen: 127.0.0.1:0
 metrics: {database_every: 1s, sample_every: 1s}
 admin: {listen: "127.0.0.1:0", %s}
 sources: [{name: shop, %s, retention: {every: 1s, busy_percent: 100, max_latency: unlimited, tasks: {done: 1s}}, %s}]
@@ -58,7 +58,7 @@ func (s *workerSetup) expect(t *testing.T, command, want string) {
 
 func (s *workerSetup) await(t *testing.T, from string, want int) {
 	t.Helper()
-	until(t, from, func() bool { return s.count(t, from) == want })
+	testkit.Until(t, from, func() bool { return s.count(t, from) == want })
 }
 
 // operate takes one task through a failure, a pause, a reload, a retry and retention.
