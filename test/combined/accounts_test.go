@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -166,9 +167,7 @@ func (d *deployment) list() []account {
 // event whose account has changed.
 func (d *deployment) expect(want states) {
 	d.t.Helper()
-	var listed []account
-	await(d.t, func() error {
-		listed = d.list()
+	reached := func(listed []account) error {
 		got := states{}
 		var problems []error
 		for _, a := range listed {
@@ -183,6 +182,19 @@ func (d *deployment) expect(want states) {
 			problems = append(problems, fmt.Errorf("the states are %v, want %v", got, want))
 		}
 		return errors.Join(problems...)
+	}
+	var listed []account
+	testkit.Eventually(d.t, func() error {
+		// The relay's API has open connections, so it is much cheaper to poll than the command.
+		page, err := d.fetch(d.adminURL()+"/api/v1/events?limit=1000", d.tokens[access.Viewer])
+		if err != nil {
+			return err
+		}
+		if err := reached(decode[eventList](d.t, page).accounts()); err != nil {
+			return err
+		}
+		listed = d.list()
+		return reached(listed)
 	})
 
 	d.sameAccounts("list --server", listed, decode[eventList](d.t, d.remote(access.Viewer, "list", "-o", "json", "--limit", "1000").want(d.t, 0)).accounts())

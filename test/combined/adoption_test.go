@@ -98,7 +98,7 @@ func (d *deployment) startPublisher(topic string) {
 			}
 		}
 	})
-	await(t, func() error {
+	testkit.Eventually(t, func() error {
 		if n := len(received()); n < 10 {
 			return fmt.Errorf("the publisher has sent %d messages", n)
 		}

@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/awstest"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -45,7 +47,7 @@ func TestSQSAndSNS(t *testing.T) {
 }
 
 func (a *awsRelay) route(target string) {
-	a.writeFile(string(superuser)+".yaml", fmt.Sprintf(`listen: "off"
+	a.writeFile(string(superuser)+".yaml", patient.YAML(fmt.Sprintf(`listen: "off"
 sources: [{name: shop, %s: {dsn: %q}}]
 destinations:
   - name: orders
@@ -55,7 +57,7 @@ destinations:
     from: earliest
     retry: {max_attempts: 1}
     breaker: {cap: 1s}
-`, a.db.Dialect, a.db.dsn(superuser), a.service, awstest.Region, awstest.Account, a.mock.URL, awstest.AccessKey, awstest.SecretKey, target))
+`, a.db.Dialect, a.db.dsn(superuser), a.service, awstest.Region, awstest.Account, a.mock.URL, awstest.AccessKey, awstest.SecretKey, target)))
 }
 
 func (a *awsRelay) add(ref string) {
@@ -64,7 +66,7 @@ func (a *awsRelay) add(ref string) {
 
 func (a *awsRelay) awaitBodies(target, want string) {
 	a.t.Helper()
-	await(a.t, func() error {
+	testkit.Eventually(a.t, func() error {
 		var bodies []string
 		for _, m := range a.mock.Messages(target) {
 			bodies = append(bodies, m.Body)
@@ -78,7 +80,7 @@ func (a *awsRelay) awaitBodies(target, want string) {
 
 func (a *awsRelay) awaitOutput(text string, args ...string) {
 	a.t.Helper()
-	await(a.t, func() error {
+	testkit.Eventually(a.t, func() error {
 		if r := a.local(superuser, args...); !strings.Contains(r.stdout, text) {
 			return fmt.Errorf("want %q in %v", text, r)
 		}
@@ -137,7 +139,7 @@ func (a *awsRelay) pauseAndReload() {
 	awaitPause(a.t, func() string { return a.run(superuser, "pause", "orders", "--reason", "moving") })
 	a.add("later")
 	a.route("moved.fifo")
-	await(a.t, func() error {
+	testkit.Eventually(a.t, func() error {
 		if !strings.Contains(a.relayLog(), "reloaded") {
 			return fmt.Errorf("the relay has not reloaded")
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // dueAfterBackoff matches 10 hours with 10% to 50% of jitter.
@@ -28,7 +29,7 @@ func TestTaskBackoff(t *testing.T) {
 			s.startRelay()
 			s.reloadBackoff("{base: 10h, cap: 20h}")
 			s.db.enqueue(newEvent("lost-1"))
-			await(t, func() error {
+			testkit.Eventually(t, func() error {
 				if waiting := s.get(access.Viewer, "/api/v1/events?where=state:waiting"); !strings.Contains(waiting, "lost-1") {
 					return fmt.Errorf("the task does not wait: %s", waiting)
 				}
@@ -46,7 +47,7 @@ func TestTaskBackoff(t *testing.T) {
 
 			s.webhook.repair()
 			s.run(grants.Operator, "retry", row)
-			await(t, func() error {
+			testkit.Eventually(t, func() error {
 				if received := s.webhook.ledger("/tasks"); received.count("lost-1", accepted) != 1 {
 					return fmt.Errorf("retry did not end the backoff: %v", received)
 				}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -56,7 +57,7 @@ func (c *copiedTable) copyDatabase() string {
 // configure writes a file for each role. A destination is a name, optionally followed by a comma and further keys.
 func (c *copiedTable) configure(destinations ...string) {
 	for _, role := range append(roles, superuser) {
-		text := fmt.Sprintf("listen: \"off\"\nrelay: {grace: 2s, settle_timeout: 1m}\n%s\nsources:\n  - name: shop\n    %s: {dsn: %q%s}\n    table: {name: shop_outbox, %s}\n    %s\ndestinations:\n",
+		text := fmt.Sprintf("listen: \"off\"\nrelay: {grace: 2s}\n%s\nsources:\n  - name: shop\n    %s: {dsn: %q%s}\n    table: {name: shop_outbox, %s}\n    %s\ndestinations:\n",
 			c.top, c.db.Dialect, c.db.dsn(role), c.schema, c.mapping, c.source)
 		for _, d := range destinations {
 			name, _, _ := strings.Cut(d, ",")
@@ -65,7 +66,7 @@ func (c *copiedTable) configure(destinations ...string) {
 			}
 			text += "  - {name: " + d + "}\n"
 		}
-		c.writeFile(string(role)+".yaml", text)
+		c.writeFile(string(role)+".yaml", patient.YAML(text))
 	}
 }
 
@@ -118,7 +119,7 @@ func (c *copiedTable) received(destination string) (messages []logged) {
 // awaitIDs waits until a destination has received at least n different events.
 func (c *copiedTable) awaitIDs(destination string, n int) (messages []logged) {
 	c.t.Helper()
-	await(c.t, func() error {
+	testkit.Eventually(c.t, func() error {
 		messages = c.received(destination)
 		if got := len(countIDs(messages)); got < n {
 			return fmt.Errorf("%s has received %d of %d events", destination, got, n)
@@ -131,7 +132,7 @@ func (c *copiedTable) awaitIDs(destination string, n int) (messages []logged) {
 // awaitPublished waits until the relay has recorded n deliveries, which is later than their arrival.
 func (c *copiedTable) awaitPublished(destination string, n int) {
 	c.t.Helper()
-	await(c.t, func() error {
+	testkit.Eventually(c.t, func() error {
 		listed := decode[eventList](c.t, c.run(superuser, "list", "--destination", destination, "-o", "json")).Entries
 		published := 0
 		for _, a := range listed {

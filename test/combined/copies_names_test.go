@@ -17,7 +17,7 @@ import (
 
 func (c *copiedTable) awaitFailedCopies(n int) {
 	c.t.Helper()
-	await(c.t, func() error {
+	testkit.Eventually(c.t, func() error {
 		if out := c.run(superuser, "list", "--state", "failed", "--source", "shop.copies"); strings.Count(out, "FAILED") != n {
 			return fmt.Errorf("want %d FAILED copies:\n%s", n, out)
 		}
@@ -107,7 +107,7 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 
 			c.source = "retention: {published: 1s, archive: {dir: archives}}"
 			c.configure(destinations...)
-			await(t, func() error {
+			testkit.Eventually(t, func() error {
 				if out := run("cleanup run" + local); c.copyCount("1 = 1") > 0 {
 					return fmt.Errorf("the copies are not archived: %s", out)
 				}

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	orderMapping = "status: {publishing: BUSY, failed: FAILED}, claimed_at: claimed_at, stuck_after: 2s, published_at: published_at, created_at: created_at, " +
+	orderMapping = "status: {publishing: BUSY, failed: FAILED}, claimed_at: claimed_at, published_at: published_at, created_at: created_at, " +
 		"aggregate_id: aggregate_id, key: event_key, type: event_type, payload: payload"
 	orderColumns = eventColumns + ", status varchar(20) not null default 'PENDING'"
 	insertOrder  = "insert into shop_outbox (aggregate_id, event_key, event_type, payload) values ('%v', '%v', 'Placed', '{\"email\": \"" + email + "\"}')"
@@ -89,7 +89,8 @@ func TestSecondDestinationUnderLoad(t *testing.T) {
 			kill, stop := c.start("deployed"), c.write()
 			c.awaitIDs("first", 20)
 
-			c.configure("second, from: earliest", fmt.Sprintf("down, to: %q, http: {allow: [127.0.0.1/32]}", down.URL), "first")
+			destinations := []string{"second, from: earliest", fmt.Sprintf("down, to: %q, http: {allow: [127.0.0.1/32]}", down.URL), "first"}
+			c.configure(destinations...)
 			wantText(t, c.local(superuser, "doctor").String(), "schema-missing")
 			c.local(superuser, "migrate", "status").want(t, 3)
 			wantText(t, c.run(superuser, "migrate", "up"), "installed trigger", "destination first maintains the delivery status")
@@ -102,6 +103,9 @@ func TestSecondDestinationUnderLoad(t *testing.T) {
 				}
 			}
 			kill()
+			c.mapping += ", stuck_after: 2s" // expires the claims of the killed relay
+			c.configure(destinations...)
+			deploy()
 			c.start("deployed")
 			c.awaitIDs("second", len(c.received("second"))+20)
 
@@ -182,7 +186,7 @@ func TestOperatingASecondDestination(t *testing.T) {
 
 			preview := decode[struct{ Token string }](t, c.run(grants.Operator, "replay", "--destination", "second", "--all", "--dry-run", "-o", "json"))
 			c.run(grants.Operator, "replay", "--source", "shop.copies", "--token", preview.Token, "--reason", "test")
-			await(t, func() error {
+			testkit.Eventually(t, func() error {
 				if first, second := len(c.received("first")), len(c.received("second")); first != 2 || second != 4 {
 					return fmt.Errorf("after a replay for second, the destinations have %d and %d messages", first, second)
 				}
@@ -190,7 +194,7 @@ func TestOperatingASecondDestination(t *testing.T) {
 			})
 			c.source = "retention: {published: 1d, payloads: 1s}"
 			c.configure("first", "second")
-			await(t, func() error {
+			testkit.Eventually(t, func() error {
 				if r := c.local(grants.Operator, "cleanup", "run"); !strings.Contains(c.run(grants.Viewer, "show", id, "--source", "shop.copies"), "erased") {
 					return errors.New("the copy's payload is not erased: " + r.String())
 				}

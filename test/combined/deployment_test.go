@@ -17,6 +17,8 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 )
@@ -94,7 +96,7 @@ func (d *deployment) writeConfigurations() {
 	for _, role := range roles {
 		s := d.settings
 		s.DSN = d.db.dsn(role)
-		d.writeFile(string(role)+".yaml", string(s.render(d.t)))
+		d.writeFile(string(role)+".yaml", patient.YAML(string(s.render(d.t))))
 	}
 }
 
@@ -226,7 +228,7 @@ func (d *deployment) startRelay() {
 	check(d.t, err)
 	defer log.Close()
 	relay := d.command("run", "-c", "relay.yaml")
-	relay.Stdout, relay.Stderr, relay.WaitDelay = log, log, patience
+	relay.Stdout, relay.Stderr, relay.WaitDelay = log, log, testkit.Patience
 	relay.Cancel = func() error { return relay.Process.Signal(os.Interrupt) }
 	check(d.t, relay.Start())
 	d.t.Cleanup(func() {
@@ -238,7 +240,7 @@ func (d *deployment) startRelay() {
 			d.t.Logf("relay:\n%s", d.relayLog())
 		}
 	})
-	await(d.t, func() error {
+	testkit.Eventually(d.t, func() error {
 		if _, err := d.fetch(d.metricsURL("/readyz"), ""); err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/sink"
@@ -121,7 +122,7 @@ func (e *embedded) configuration() []byte {
 	if e.runsTasks() {
 		period = "tasks: {done: 1s}"
 	}
-	return fmt.Appendf(nil, "relay: {settle_timeout: 1m}\nmetrics: {sample_every: 1s}\nsources: [{name: shop, %s, retention: {%s, every: 1s, max_latency: unlimited}}]", database, period)
+	return fmt.Appendf(nil, "metrics: {sample_every: 1s}\nsources: [{name: shop, %s, retention: {%s, every: 1s, max_latency: unlimited}}]", database, period)
 }
 
 // runService runs a service until the test ends. Its log must not show a missing privilege.
@@ -129,6 +130,9 @@ func runService(d *deployment, c service.Config) *service.Service {
 	log, err := os.Create(d.path("relay.log"))
 	check(d.t, err)
 	c.Logger = slog.New(slog.NewTextHandler(log, nil))
+	if c.File == "" {
+		c.YAML = []byte(patient.YAML(string(c.YAML)))
+	}
 	svc, err := service.New(d.t.Context(), c)
 	check(d.t, err)
 	stopped := make(chan error)
@@ -189,7 +193,7 @@ func (e *embedded) awaitEffects(want int) { e.t.Helper(); e.awaitCount("effects"
 
 func (e *embedded) awaitCount(table string, want int) {
 	e.t.Helper()
-	await(e.t, func() error {
+	testkit.Eventually(e.t, func() error {
 		var got int
 		if check(e.t, e.db.connect(superuser).QueryRow("select count(*) from "+table).Scan(&got)); got != want {
 			return fmt.Errorf("%s has %d rows, want %d", table, got, want)
@@ -200,7 +204,7 @@ func (e *embedded) awaitCount(table string, want int) {
 
 func (e *embedded) awaitListed(state string, want int) {
 	e.t.Helper()
-	await(e.t, func() error {
+	testkit.Eventually(e.t, func() error {
 		page, err := e.fetch(e.console+"/api/v1/events?where=state:"+state, e.token)
 		check(e.t, err)
 		if got := len(decode[struct{ Events []struct{} }](e.t, page).Events); got != want {
@@ -230,7 +234,7 @@ func TestEmbeddedFileWithTheRelayRole(t *testing.T) {
 	s := &scenario{deployment: newDeployment(t, variant{Kind: triggerCapture, Dialect: "postgres", Archive: "table"}), want: states{}}
 	runService(s.deployment, service.Config{File: s.path(string(grants.Relay) + ".yaml")})
 	s.db.enqueue(newEvent("plain-1"))
-	await(t, func() error {
+	testkit.Eventually(t, func() error {
 		if s.ledgerOf("orders").count("plain-1", accepted) == 0 {
 			return errors.New("the webhook has not received the event")
 		}

@@ -51,14 +51,14 @@ func (s *scenario) enqueueLate(e event) {
 	before := s.lateRows()
 	overtaking := event{ref: fmt.Sprint("overtaking-", len(s.want)), eventType: heartbeat}
 	s.db.enqueue(overtaking)
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		if s.ledgerOf("file").count(overtaking.ref, accepted) == 0 {
 			return fmt.Errorf("the open transaction of %s delays a later event", e.ref)
 		}
 		return nil
 	})
 	check(s.t, tx.Commit())
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		if s.lateRows() == before {
 			return fmt.Errorf("%s has no row in outbox_stream_late", e.ref)
 		}

@@ -6,16 +6,13 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/cli"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // asProgram is the variable that makes the test binary act as outrider.
 const asProgram = "OUTRIDER_TEST_AS_PROGRAM"
-
-// patience limits waits that normally take a few seconds.
-const patience = 2 * time.Minute
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
@@ -66,27 +63,11 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// await repeats attempt until it returns nil, and fails the test with its last error otherwise.
-func await(t *testing.T, attempt func() error) {
-	t.Helper()
-	pause := 50 * time.Millisecond
-	for deadline := time.Now().Add(patience); ; time.Sleep(pause) {
-		pause = min(2*pause, time.Second)
-		err := attempt()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("after %v: %v", patience, err)
-		}
-	}
-}
-
 // awaitPause repeats a pause command until the running process confirms it, and returns the last output.
 // The command waits only five seconds for that, and then succeeds with a warning.
 func awaitPause(t *testing.T, pause func() string) (output string) {
 	t.Helper()
-	await(t, func() error {
+	testkit.Eventually(t, func() error {
 		if output = pause(); !strings.Contains(output, "\nconfirmed by ") || strings.Contains(output, "warning: relay ") {
 			return errors.New(output)
 		}

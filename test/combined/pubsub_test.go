@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/pubsubtest"
 )
 
@@ -70,7 +71,7 @@ func (s *pubSubScenario) editConfigurations(from, to string) {
 // awaitTopic waits until a topic has exactly these events, in this order.
 func (s *pubSubScenario) awaitTopic(topic string, want ...string) {
 	s.t.Helper()
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		var got []string
 		for _, body := range readPubSub(s.server, topic)() {
 			if ref := referenceIn(body); ref != "" {
@@ -86,7 +87,7 @@ func (s *pubSubScenario) awaitTopic(topic string, want ...string) {
 
 func (s *pubSubScenario) awaitOutput(want string, args ...string) {
 	s.t.Helper()
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		if r := s.local(grants.Viewer, args...); !strings.Contains(r.stdout, want) {
 			return fmt.Errorf("want %q in %v", want, r)
 		}

@@ -117,7 +117,7 @@ func (s *scenario) startPaused() {
 
 // finishFirstCleanup performs the run that is due on a new database. A relay that tried it before
 // its destinations had joined would otherwise try again during a later step, and delete that step's events.
-func (s *scenario) finishFirstCleanup() { await(s.t, s.runCleanup) }
+func (s *scenario) finishFirstCleanup() { testkit.Eventually(s.t, s.runCleanup) }
 
 func (s *scenario) runCleanup() error {
 	if r := s.local(grants.Operator, "cleanup", "run"); r.code != 0 {
@@ -238,7 +238,7 @@ func (s *scenario) redrive() {
 
 // cleanUp archives and deletes all events. The archive must have a true account of each.
 func (s *scenario) cleanUp() {
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		if err := s.runCleanup(); err != nil {
 			return err
 		}
@@ -304,7 +304,7 @@ func (s *scenario) checkHealth() {
 	if s.settings.Kind == native {
 		s.db.enqueueTask(newEvent("mail-1"))
 	}
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		metrics, err := s.fetch(s.metricsURL("/metrics"), "")
 		switch {
 		case err != nil:

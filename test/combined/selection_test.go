@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // selectionColumns are those of where, expires_at and on_delivery in the adopted table.
@@ -25,7 +26,7 @@ func (s *scenario) selectRows() {
 		s.db.exec(grants.App, insert, row[0], placed, newEvent(row[0]).payload(), row[1])
 	}
 	s.enqueue(event{ref: "later-1", key: "k", eventType: placed}, "PUBLISHED")
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		if s.ledgerOf("orders").count("later-1", accepted) == 0 {
 			return errors.New("rows that are not selected block their key")
 		}
@@ -46,7 +47,7 @@ func (s *scenario) selectRows() {
 			s.t.Errorf("want %q in:\n%s", want, report)
 		}
 	}
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		metrics, err := s.fetch(s.metricsURL("/metrics"), "")
 		if err == nil && !oneExpired.MatchString(metrics) {
 			err = fmt.Errorf("the metrics do not count the expired row:\n%s", metrics)
@@ -89,7 +90,7 @@ func (s *scenario) rejectCompletion() {
 	}
 	s.db.exec(grants.App, "insert into shop_outbox (aggregate_type, aggregate_id, event_key, event_type, payload, step) values ('order', 'step-1', 'step-1', '%s', '%s', '%s')",
 		placed, `{"ref": "ref:step-1"}`, email)
-	await(s.t, func() error {
+	testkit.Eventually(s.t, func() error {
 		if status := s.run(grants.Viewer, "status"); !strings.Contains(status, "completion_rejected") {
 			return fmt.Errorf("status does not report the row:\n%s", status)
 		}

@@ -44,7 +44,7 @@ func TestTaskSteering(t *testing.T) {
 			}
 			changed(outbox.CancelTask(t.Context(), app, placed, "canceled-1"))
 			changed(outbox.MoveTask(t.Context(), app, placed, "moved-1", outrider.Due{}))
-			await(t, func() error {
+			testkit.Eventually(t, func() error {
 				if got := s.webhook.ledger("/tasks"); got.count("moved-1", accepted) != 1 || got.count("recurring-1", accepted) < 2 || got.count("canceled-1", accepted) > 0 {
 					return fmt.Errorf("the endpoint has received %v", got)
 				}

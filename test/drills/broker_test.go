@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -69,7 +70,7 @@ func createTopic(d *drill, topic string) *kgo.Client {
 		_, err := admin.DeleteTopic(context.WithoutCancel(d.t.Context()), topic)
 		d.check(err)
 	})
-	d.until("the topic has a leader", func() bool {
+	testkit.Until(d.t, "the topic has a leader", func() bool {
 		offsets, err := admin.ListEndOffsets(d.t.Context(), topic)
 		return err == nil && len(offsets) > 0 && offsets.Error() == nil
 	})
@@ -79,7 +80,7 @@ func createTopic(d *drill, topic string) *kgo.Client {
 
 func wantRecords(d *drill, consumer *kgo.Client, want ...string) {
 	d.t.Helper()
-	ctx, cancel := context.WithTimeout(d.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(d.t.Context(), testkit.Patience)
 	defer cancel()
 	var got []string
 	for len(got) < len(want) && ctx.Err() == nil {

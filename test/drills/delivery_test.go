@@ -1,6 +1,10 @@
 package drills
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
+)
 
 func relayDown(d *drill) {
 	d.grace = "1s" // the drill waits for a takeover
@@ -19,12 +23,12 @@ func relayDown(d *drill) {
 
 func destinationPaused(d *drill) {
 	d.startDelivery()
-	d.awaitOutput("status", "64 of 64")
+	d.awaitLanes()
 	d.relay.stop()
 	d.run("outrider pause orders --reason upgrade")
 	d.enqueue(placed, "a", "a")
 	d.startDelivery()
-	d.awaitOutput("status", "64 of 64")
+	d.awaitLanes()
 
 	status := d.status().prints(`paused by oncall \(upgrade\)`)
 	d.wantPayloads(d.receiver.accepted())
@@ -56,7 +60,7 @@ func duplicates(d *drill) {
 	d.receiver.respond(noResponse, "1")
 	d.enqueue(placed, "a")
 	d.startDelivery()
-	d.until("the event is in flight", func() bool { return len(d.receiver.accepted()) == 1 })
+	testkit.Until(d.t, "the event is in flight", func() bool { return len(d.receiver.accepted()) == 1 })
 	d.relay.kill()
 	d.receiver.repair()
 	d.startDelivery()

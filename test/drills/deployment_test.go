@@ -13,8 +13,11 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sqlitestore"
@@ -45,13 +48,13 @@ type drill struct {
 
 	// writeConfig applies changes to these settings.
 	dsn, listen, metricsEvery, sampleEvery, destination, retry, retention string
-	name, from, worker, grace                                             string
+	name, from, worker, grace, operationLease                             string
 }
 
 func newDrill(t *testing.T, table string, procedure []string) *drill {
 	t.Helper()
 	d := &drill{terminal: newTerminal(t, procedure), receiver: newReceiver(t), listen: "off", metricsEvery: "15s",
-		sampleEvery: "1s", name: "orders", from: "from: earliest, ", retry: "immediate: 0, max_attempts: 1"}
+		sampleEvery: "1s", name: "orders", from: "from: earliest, ", retry: "immediate: 0, max_attempts: 1", operationLease: "1m"}
 	d.grace = "10s" // also limits a renewal, whose timeout would become part of the diagnosis
 	d.dialect, d.kind, _ = strings.Cut(table, "-")
 	if d.httpWorker = d.kind == "workers"; d.httpWorker {
@@ -125,16 +128,16 @@ func (d *drill) writeConfig() {
 		}
 		delivery = fmt.Sprintf("workers: [{name: orders, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: %s, poll: 100ms, %s}]", d.receiver.url, delay, d.worker)
 	}
-	d.writeFile("outrider.yaml", fmt.Sprintf(`
+	d.writeFile("outrider.yaml", patient.YAML(fmt.Sprintf(`
 listen: %s
 metrics: {database_every: %s, sample_every: %s}
-relay: {due_poll: 100ms, soft_timeout: 1s, grace: %s}
 %s
 sources:
 - name: shop
-  operations: {lease_ttl: 2s}
+  operations: {lease_ttl: %s}
   %s
-`, d.listen, d.metricsEvery, d.sampleEvery, d.grace, delivery, source))
+relay: {due_poll: 100ms, soft_timeout: 1s, grace: %s}
+`, d.listen, d.metricsEvery, d.sampleEvery, delivery, d.operationLease, source, d.grace)))
 }
 
 // startDelivery starts a relay or, for tasks, a worker.
@@ -227,22 +230,45 @@ func (d *drill) awaitOutput(command, pattern string) {
 	d.awaitMatches(command, pattern, func(n int) bool { return n > 0 })
 }
 
+// awaitLanes waits until the last relay that was started holds all lanes. It runs no command while the relay starts.
+func (d *drill) awaitLanes() {
+	d.t.Helper()
+	testkit.Until(d.t, "the relay to start", func() bool { return strings.Contains(d.relay.output(), "relaying") })
+	d.awaitOutput("status", "64 of 64")
+}
+
+// awaitState is awaitListed for a longer wait. It polls on open connections first, which is much cheaper than a command.
 func (d *drill) awaitState(state string, want int) {
+	d.t.Helper()
+	if d.kind != "tasks" {
+		c, err := config.Load(d.path("outrider.yaml"))
+		d.check(err)
+		service, err := drivers.OpenService(d.t.Context(), c, c.Sources[0], slog.New(slog.DiscardHandler))
+		d.check(err)
+		defer service.Close()
+		testkit.Eventually(d.t, func() error {
+			page, err := service.Events(d.t.Context(), ops.EventsRequest{Where: "state:" + state, Limit: 1000})
+			if err == nil && len(page.Events) != want {
+				return fmt.Errorf("want %d %s events, got %+v", want, state, page.Events)
+			}
+			return err
+		})
+	}
+	d.awaitListed(state, want)
+}
+
+func (d *drill) awaitListed(state string, want int) {
 	d.t.Helper()
 	d.awaitMatches("list -o json --limit 1000 --state "+state, `"row":`, func(n int) bool { return n == want })
 }
 
 func (d *drill) awaitMatches(command, pattern string, accept func(matches int) bool) {
 	d.t.Helper()
-	var output string
-	defer func() {
-		if d.t.Failed() {
-			d.t.Logf("last output:\n%s", output)
-		}
-	}()
 	expression := regexp.MustCompile(pattern)
-	d.until(fmt.Sprintf("%s has the expected matches of %s", command, pattern), func() (ok bool) {
-		output, ok = d.query(command)
-		return ok && accept(len(expression.FindAllString(output, -1)))
+	testkit.Eventually(d.t, func() error {
+		if output, ok := d.query(command); !ok || !accept(len(expression.FindAllString(output, -1))) {
+			return fmt.Errorf("%s lacks the expected matches of %s:\n%s", command, pattern, output)
+		}
+		return nil
 	})
 }

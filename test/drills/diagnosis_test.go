@@ -108,7 +108,7 @@ func destinationRenamed(d *drill) {
 
 func databaseReadOnly(d *drill) {
 	d.startDelivery()
-	d.awaitOutput("status", "64 of 64")
+	d.awaitLanes()
 	d.relay.stop()
 	d.enqueue(placed, "a")
 	var name string
@@ -123,7 +123,7 @@ func relaysDiffer(d *drill) {
 	outdated.respondToAll(http.StatusNotFound)
 	d.retry, d.destination = longBackoff, outdated.destination(0)
 	d.startDelivery()
-	d.awaitOutput("status", "64 of 64")
+	d.awaitLanes()
 	d.enqueue(placed, "a")
 	d.awaitState("waiting", 1)
 	d.destination = d.receiver.destination(0)
@@ -214,7 +214,7 @@ func zoneWrong(d *drill) {
 
 func statementsFail(d *drill) {
 	d.startDelivery()
-	d.awaitOutput("status", "64 of 64")
+	d.awaitLanes()
 	d.exec("create trigger broken before update on shop_outbox begin insert into missing values (1); end")
 	d.enqueue(placed, "a")
 

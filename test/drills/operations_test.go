@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"regexp"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 func replayFromTable(d *drill) {
@@ -62,7 +64,7 @@ func wrongRedrive(d *drill) {
 	previewFailures(d, failed)
 	d.receiver.repair()
 	mistake := d.start("outrider redrive --token TOKEN --rate 1/s --reason 'clear the alert'")
-	d.until("an event is redriven", func() bool { return len(d.receiver.accepted()) > 0 })
+	testkit.Until(d.t, "an event is redriven", func() bool { return len(d.receiver.accepted()) > 0 })
 
 	d.step().prints("redrive.start by oncall", "clear the alert", `type:Order\*`, "1 to 60").captures("OPERATION", `operation: +(\S+)`)
 	d.step().prints("canceled")
@@ -88,10 +90,12 @@ func redrivePaused(d *drill) {
 
 // The handler keeps rejecting, so a task that was released twice would run twice.
 func redriveKilled(d *drill) {
+	testkit.Timed(d.t, "a killed runner's lease expires")
 	const failed = 40
+	d.operationLease = "2s"
 	previewFailures(d, failed)
 	redrive := d.start("outrider redrive --token TOKEN --rate 8/s --max-failure-percent 100 --reason outage")
-	d.until("a task is redriven", func() bool { return len(d.receiver.attempts()) > failed })
+	testkit.Until(d.t, "a task is redriven", func() bool { return len(d.receiver.attempts()) > failed })
 	redrive.kill()
 	d.awaitOutput("ops show "+d.values["TOKEN"], "runner: +none") // the lease has expired
 

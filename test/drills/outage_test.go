@@ -3,6 +3,8 @@ package drills
 import (
 	"net/http"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // Retry policies.
@@ -49,7 +51,7 @@ func constant401(d *drill) {
 
 func constant503(d *drill) {
 	failAll(d, http.StatusServiceUnavailable, shortBackoff)
-	d.until("the log names the response", func() bool { return strings.Contains(d.relay.output(), "returned 503") })
+	testkit.Until(d.t, "the log names the response", func() bool { return strings.Contains(d.relay.output(), "returned 503") })
 	d.awaitOutput("explain 31", "failing since .*returned 503")
 	d.awaitOutput("top --once", "failing since .*returned 503")
 

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -16,7 +17,7 @@ func timePartitionMissing(d *drill) {
 		primary key (id, created_at)) partition by range (created_at)`, adoptedColumns)
 	d.exec("create table shop_outbox_old partition of shop_outbox for values from (current_date - 3) to (current_date - 2)")
 	d.startDelivery()
-	d.awaitOutput("status", "64 of 64")
+	d.awaitLanes()
 	insert := d.insertStatement(placed, "a")
 	if _, err := d.db.Exec(insert); err == nil {
 		d.t.Fatal("an insert succeeded without a partition")
@@ -71,7 +72,7 @@ func oldTransaction(d *drill) {
 
 	fix := d.doctor().prints("WARNING old-transaction", "'report'").find(`select pg_terminate_backend\(\d+\)`)
 	d.exec("%s", fix)
-	d.until("the session ends", func() bool {
+	testkit.Until(d.t, "the session ends", func() bool {
 		var sessions int
 		d.check(d.db.QueryRow("select count(*) from pg_stat_activity where datname = current_database() and application_name = 'report'").Scan(&sessions))
 		return sessions == 0
@@ -100,7 +101,7 @@ func clockSkew(d *drill) {
 
 	d.doctor().prints("WARNING clock-skew", `clock is [12]m\d+s behind`)
 	setClockOffset(d, "0")
-	d.awaitOutput("status", "64 of 64") // the step has expired the lease
+	d.awaitLanes() // the step has expired the lease
 	d.doctor().omits("clock-skew")
 	d.enqueue(shipped, "a")
 	d.wantDelivered("1 2")
@@ -134,14 +135,14 @@ func metricsStale(d *drill) {
 	role := useOwnRole(d)
 	d.listen, d.metricsEvery = fmt.Sprint("127.0.0.1:", testdb.AssignedPort(d.t)), "4s"
 	d.startDelivery()
-	d.until("the backlog is exported", func() bool { return exportsBacklog(d) })
+	testkit.Until(d.t, "the backlog is exported", func() bool { return exportsBacklog(d) })
 	d.exec("revoke select on outbox_held_keys from %s", role)
-	d.until("the relay logs the cause and omits the backlog", func() bool {
+	testkit.Until(d.t, "the relay logs the cause and omits the backlog", func() bool {
 		return strings.Contains(d.relay.output(), "cannot collect database metrics") && !exportsBacklog(d)
 	})
 
 	fix := d.doctor().prints("CRITICAL privileges-missing").find(`(?i)grant select on .*?` + role + `"?`)
 	d.exec("%s", fix)
 	d.status().prints(`^orders `)
-	d.until("the backlog is exported again", func() bool { return exportsBacklog(d) })
+	testkit.Until(d.t, "the backlog is exported again", func() bool { return exportsBacklog(d) })
 }

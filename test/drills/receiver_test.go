@@ -15,6 +15,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -151,8 +152,8 @@ func (r *receiver) sentBy(operation string) []string {
 func (d *drill) wantDelivered(keys ...string) {
 	d.t.Helper()
 	all := strings.Fields(strings.Join(keys, " "))
-	d.until(fmt.Sprint("the receiver has ", all), func() bool { return len(d.receiver.accepted()) >= len(all) })
-	d.awaitState("published", len(all))
+	testkit.Until(d.t, fmt.Sprint("the receiver has ", all), func() bool { return len(d.receiver.accepted()) >= len(all) })
+	d.awaitListed("published", len(all))
 	d.wantPayloads(d.receiver.accepted(), all...)
 	for _, key := range keys {
 		want := strings.Fields(key)

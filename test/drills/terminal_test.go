@@ -7,13 +7,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/text/shell"
 )
-
-// patience limits waits that normally take a few seconds.
-const patience = 90 * time.Second
 
 const (
 	exitFailed  = 1
@@ -48,17 +45,6 @@ func (term *terminal) check(err error) {
 	term.t.Helper()
 	if err != nil {
 		term.t.Fatal(err)
-	}
-}
-
-func (term *terminal) until(what string, condition func() bool) {
-	term.t.Helper()
-	tick := time.NewTicker(300 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !condition(); <-tick.C {
-		if time.Now().After(deadline) {
-			term.t.Fatalf("timed out waiting until %s", what)
-		}
 	}
 }
 
@@ -122,7 +108,7 @@ func (term *terminal) startExactly(command string) *process {
 	log, err := os.CreateTemp(term.dir, "output")
 	term.check(err)
 	defer log.Close()
-	ctx, cancel := context.WithTimeout(term.t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(term.t.Context(), 2*testkit.Patience)
 	p := &process{term: term, cmd: exec.CommandContext(ctx, "sh", "-c", "exec "+command), log: log.Name()}
 	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = term.dir, log, log
 	p.cmd.Env = []string{"PATH=" + term.dir, "OUTRIDER_CONFIG=outrider.yaml", "OUTRIDER_ACTOR=oncall", "GOGC=" + os.Getenv("GOGC")}

@@ -3,7 +3,7 @@
 {{define "process"}}
 listen: 127.0.0.1:{{.MetricsPort}}
 log: {level: info, format: json}
-relay: {poll_max: 500ms, soft_timeout: 5s, settle_timeout: 1m, lease_ttl: 60s, grace: 20s}
+relay: {poll_max: 500ms, soft_timeout: 5s, grace: 20s}
 metrics: {event_types: [OrderPlaced], database_every: 5s, sample_every: 5s}
 tracing:
   endpoint: {{.Services}}
