@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // The JSON types of this package are written out, instead of imported, so that they also fix the field names.
@@ -81,7 +83,7 @@ func (h *history) list() (accounts []account, unsettled error) {
 	for _, table := range h.tables() {
 		events := decode[struct{ Events []listed }](h.t, h.get("/api/v1/events"+table+"&limit=1000")).Events
 		stuck := func(e listed) bool {
-			return e.State == "FAILED" || e.State == "WAITING" && e.DueIn > patience.Seconds()
+			return e.State == "FAILED" || e.State == "WAITING" && e.DueIn > testkit.Patience.Seconds()
 		}
 		for _, e := range events {
 			a := h.identify(e.account)
@@ -99,7 +101,7 @@ func (h *history) list() (accounts []account, unsettled error) {
 }
 
 func (h *history) settle() (accounts []account) {
-	await(h.t, func() (err error) {
+	testkit.Eventually(h.t, func() (err error) {
 		accounts, err = h.list()
 		for _, d := range h.Destinations {
 			for _, p := range h.events {

@@ -20,6 +20,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -160,7 +162,7 @@ func (d *deployment) writeConfig() {
 		var text bytes.Buffer
 		d.Retention = retention
 		check(d.t, configTemplate.Execute(&text, d.settings))
-		d.writeFile(name, text.Bytes())
+		d.writeFile(name, []byte(patient.YAML(text.String())))
 	}
 }
 
@@ -198,7 +200,7 @@ func (d *deployment) startRelay() {
 			d.t.Errorf("the relay exited with code %d:\n%v", code, log)
 		}
 	})
-	await(d.t, func() error {
+	testkit.Eventually(d.t, func() error {
 		url := consoleURL.FindStringSubmatch(log.String())
 		if len(exited) > 0 {
 			d.t.Fatalf("the relay exited:\n%v", log)

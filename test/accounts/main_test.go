@@ -6,14 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
-
-// patience limits waits that normally take less than a second.
-const patience = time.Minute
 
 // Kinds of source.
 const (
@@ -77,22 +73,6 @@ func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// await repeats attempt until it returns nil, and fails the test with its last error otherwise.
-func await(t *testing.T, attempt func() error) {
-	t.Helper()
-	pause := 150 * time.Millisecond
-	for deadline := time.Now().Add(patience); ; pause = min(2*pause, time.Second) {
-		time.Sleep(pause)
-		err := attempt()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("after %v: %v", patience, err)
-		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -43,7 +44,7 @@ func operate(d *deployment, lose func(object string)) {
 	r := d.start()
 	d.Run(`insert into app (k, body) values (repeat('x', 3000), '1'), ('a', '2')`)
 	d.awaitDelivery(2)
-	capturetest.Await(d.t, "a FAILED event", func() bool { return strings.Contains(d.output("list --state failed"), "invalid") })
+	testkit.Until(d.t, "a FAILED event", func() bool { return strings.Contains(d.output("list --state failed"), "invalid") })
 	d.expect("show 2", "the key exceeds 2048 bytes")
 	d.awaitPage("http://"+r.address+"/metrics", `outrider_capture_active{source="shop"} 1`)
 	d.expect("status", "app: active")

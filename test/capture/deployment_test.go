@@ -23,6 +23,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -57,7 +59,7 @@ type deployment struct {
 const configuration = `
 listen: ${LISTEN:-off}
 metrics: {database_every: 1s}
-relay: {name: "${CAPTURE_TEST_RELAY:-cli}", lease_ttl: 3s, max_starts: 100}
+relay: {name: "${CAPTURE_TEST_RELAY:-cli}", max_starts: 100, %s}
 sources:
   - name: shop
     %s: {dsn: "%s"}
@@ -67,7 +69,10 @@ destinations:
   - {name: events, log: {file: events.jsonl}}
 `
 
-func deploy(t *testing.T, dsn, mode string) *deployment {
+// shortLease is for a test that waits until a lease or a replication connection expires.
+const shortLease = "lease_ttl: 3s"
+
+func deploy(t *testing.T, dsn, mode string, relaySettings ...string) *deployment {
 	t.Helper()
 	d := &deployment{t: t, dir: t.TempDir(), relays: map[string]*relay{}}
 	if strings.HasPrefix(dsn, "mysql:") {
@@ -75,14 +80,15 @@ func deploy(t *testing.T, dsn, mode string) *deployment {
 	} else {
 		d.DB = capturetest.Open(t, "pgx", dsn)
 	}
-	d.configure(dsn, mode)
+	d.configure(dsn, mode, relaySettings...)
 	d.Run(`create table app (id serial primary key, k text, body text)`)
 	return d
 }
 
-func (d *deployment) configure(dsn, mode string) {
+func (d *deployment) configure(dsn, mode string, relaySettings ...string) {
 	kind, _, _ := strings.Cut(dsn, ":")
-	check(d.t, os.WriteFile(d.path("outrider.yaml"), fmt.Appendf(nil, configuration, kind, dsn, mode), 0o600))
+	text := fmt.Sprintf(configuration, strings.Join(relaySettings, ", "), kind, dsn, mode)
+	check(d.t, os.WriteFile(d.path("outrider.yaml"), []byte(patient.YAML(text)), 0o600))
 }
 
 func (d *deployment) path(name string) string { return filepath.Join(d.dir, name) }
@@ -129,7 +135,7 @@ func (r *relay) kill() {
 // capturing waits until a running relay other than except holds the slot.
 func (d *deployment) capturing(except *relay) (r *relay) {
 	d.t.Helper()
-	capturetest.Await(d.t, "a relay to capture", func() bool {
+	testkit.Until(d.t, "a relay to capture", func() bool {
 		var owner string
 		err := d.QueryRow(`select owner from outbox_capture join pg_replication_slots on slot_name = object_name where active`).Scan(&owner)
 		r = d.relays[owner]
@@ -165,7 +171,7 @@ func (d *deployment) console() string {
 
 func (d *deployment) awaitPage(url, text string) {
 	d.t.Helper()
-	capturetest.Await(d.t, url+" "+text, func() bool {
+	testkit.Until(d.t, url+" "+text, func() bool {
 		response, err := http.Get(url)
 		if err != nil {
 			return false
@@ -180,7 +186,7 @@ func (d *deployment) awaitPage(url, text string) {
 func (d *deployment) awaitDelivery(total int) {
 	d.t.Helper()
 	last, delivered, offset := map[string]int{}, 0, 0
-	capturetest.Await(d.t, fmt.Sprint(total, " deliveries"), func() bool {
+	testkit.Until(d.t, fmt.Sprint(total, " deliveries"), func() bool {
 		text, _ := os.ReadFile(d.path("events.jsonl")) // a relay will create it
 		for line := range bytes.Lines(text[offset : bytes.LastIndexByte(text, '\n')+1]) {
 			offset += len(line)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // load runs concurrent writers that number the events of each key, and delete them in
@@ -66,8 +67,9 @@ func (d *deployment) verify() {
 }
 
 func TestKillsAndRestarts(t *testing.T) {
+	testkit.Timed(t, "a frozen relay loses its slot")
 	cluster := capturetest.NewCluster(t, "wal_writer_delay = 200ms")
-	d := deploy(t, cluster.DSN("postgres"), "log")
+	d := deploy(t, cluster.DSN("postgres"), "log", shortLease)
 	d.expect("migrate up", "exit 0")
 	stop := d.load()
 	d.start()
@@ -96,6 +98,7 @@ func TestKillsAndRestarts(t *testing.T) {
 }
 
 func TestPromotion(t *testing.T) {
+	testkit.Timed(t, "a failover")
 	primary := capturetest.NewCluster(t)
 	settings := []string{"hot_standby_feedback = on"}
 	old := capturetest.Open(t, "pgx", primary.DSN("postgres"))
@@ -105,7 +108,7 @@ func TestPromotion(t *testing.T) {
 	}
 	standby := primary.Standby(settings...)
 	replica := capturetest.Open(t, "pgx", standby.DSN("postgres"))
-	d := deploy(t, "postgres://postgres@"+primary.Address()+","+standby.Address()+"/postgres?sslmode=disable&target_session_attrs=read-write", "log")
+	d := deploy(t, "postgres://postgres@"+primary.Address()+","+standby.Address()+"/postgres?sslmode=disable&target_session_attrs=read-write", "log", shortLease)
 	d.expect("migrate up", "exit 0")
 	d.expect("doctor", "capture-no-failover")
 	promote := func() {

@@ -9,14 +9,16 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // The new cluster has a slot of the old name, and its WAL position is lower than the checkpoint.
 func TestMoveToAnotherCluster(t *testing.T) {
+	testkit.Timed(t, "a killed relay's lease expires in another cluster")
 	t.Parallel()
 	from, to := capturetest.NewCluster(t), capturetest.NewCluster(t)
-	d := deploy(t, from.DSN("postgres"), "log")
+	d := deploy(t, from.DSN("postgres"), "log", shortLease)
 	d.Run(`select pg_switch_wal()`, `insert into app (k, body) values ('a', '1')`)
 	d.expect("migrate up", "exit 0")
 	r := d.start()

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -156,8 +158,8 @@ func consumeEvents(t *testing.T, db database) (next func(*testing.T) string) {
 	}
 	t.Cleanup(func() { _ = s.Close() })
 	sink := memsink.New(memsink.Config{})
-	r, err := relay.New(relay.Config{Store: s, Gate: relay.NewGate(), Logger: slog.New(slog.DiscardHandler), LeaseTTL: time.Minute, SettleTimeout: time.Minute,
-		Destinations: []relay.Destination{{Name: "main", Sink: sink, FromEarliest: true}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: s, Gate: relay.NewGate(), Logger: slog.New(slog.DiscardHandler),
+		Destinations: []relay.Destination{{Name: "main", Sink: sink, FromEarliest: true}}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,11 +172,7 @@ func consumeEvents(t *testing.T, db database) (next func(*testing.T) string) {
 	})
 	seen := 0
 	return func(t *testing.T) string {
-		for deadline := time.Now().Add(time.Minute); len(sink.Messages()) == seen; time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("no event was delivered")
-			}
-		}
+		testkit.Until(t, "an event", func() bool { return len(sink.Messages()) > seen })
 		seen++
 		return string(sink.Messages()[seen-1].Payload)
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/capture/debezium/connector"
 	"github.com/outrider-dev/outrider/internal/cli"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -105,7 +107,7 @@ func (p *pipeline) refused(message, input string, args ...string) {
 func (p *pipeline) convert(settings string, flags ...string) string {
 	p.t.Helper()
 	args := append([]string{"import", "debezium", "-", "--db", p.dsn, "--worker", workerFile(p.t, "")}, flags...)
-	return writeFile(p.t, "outrider.yaml", p.outrider(settings, args...)+"listen: off\n")
+	return writeFile(p.t, "outrider.yaml", patient.YAML(p.outrider(settings, args...)+"listen: off\n"))
 }
 
 func (p *pipeline) run(file string) process {
@@ -131,7 +133,7 @@ func (p *pipeline) awaitStreaming() {
 	if p.mysql { // the test waits for the record of an existing row instead
 		return
 	}
-	capturetest.Await(p.t, "the sender to stream", func() bool {
+	testkit.Until(p.t, "the sender to stream", func() bool {
 		p.checkSender()
 		return p.Text(`select bool_or(state in ('catchup', 'streaming'))`+slots) == "true"
 	})

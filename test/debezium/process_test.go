@@ -18,6 +18,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/cli"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -93,7 +94,7 @@ func startConnect(t testing.TB, jvmOptions ...string) *connect {
 	c := &connect{url: fmt.Sprint("http://127.0.0.1:", testdb.AssignedPort(t))}
 	c.process = start(t, "java", append(jvmOptions, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", jars+"/*",
 		"org.apache.kafka.connect.cli.ConnectStandalone", workerFile(t, c.url))...)
-	capturetest.Await(t, "Kafka Connect to start", func() bool {
+	testkit.Until(t, "Kafka Connect to start", func() bool {
 		_, err := c.request(http.MethodGet, "", "")
 		return err == nil
 	})

@@ -18,6 +18,8 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -52,12 +54,20 @@ func deploy(t testing.TB, dir string, database func(testing.TB) string) *deploym
 		d.must(err)
 	}
 	file, port := filepath.Join(t.TempDir(), "outrider.yaml"), testdb.AssignedPort(t)
-	d.must(os.WriteFile(file, append(text, "listen: 127.0.0.1:0\n"...), 0o600))
 	d.address = fmt.Sprint("127.0.0.1:", port)
 	d.env = []string{"OUTRIDER_DB=" + d.dsn, fmt.Sprint("PORT=", port), "WEBHOOK_SECRET=whsec_" + strings.Repeat("c2Vj", 8)}
 	d.env = append(d.env, "PATH="+pathWithoutGo())
 	d.config = file
+	d.configure(append(text, "listen: 127.0.0.1:0\n"...))
 	return d
+}
+
+// configure writes the file for outrider run. Benchmarks measure the production settings.
+func (d *deployment) configure(text []byte) {
+	if _, benchmark := d.TB.(*testing.B); !benchmark {
+		text = []byte(patient.YAML(string(text)))
+	}
+	d.must(os.WriteFile(d.config, text, 0o600))
 }
 
 // pathWithoutGo removes the toolchain, unless it shares its directory with the system's programs.
@@ -135,7 +145,7 @@ func (d *deployment) migrate(args ...string) {
 func (d *deployment) startApplication(program string, args ...string) process {
 	d.Helper()
 	p := d.start(program, args...)
-	d.until("the application listens", func() bool {
+	testkit.Until(d, "the application listens", func() bool {
 		select {
 		case <-p.exited:
 			d.Fatal("the application exited")
@@ -169,15 +179,6 @@ func (d *deployment) requiresSignature(path string) {
 		"webhook-signature", "v1,"+strings.Repeat("A", 43)+"=")
 }
 
-func (d *deployment) until(what string, condition func() bool) {
-	d.Helper()
-	for deadline := time.Now().Add(8 * time.Minute); !condition(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			d.Fatalf("timed out: %s", what)
-		}
-	}
-}
-
 func (d *deployment) exec(statement string) {
 	d.Helper()
 	_, err := d.db.Exec(statement)
@@ -192,7 +193,7 @@ func (d *deployment) count(from string) (n int) {
 
 func (d *deployment) await(atLeast int, from string) {
 	d.Helper()
-	d.until(from, func() bool { return d.count(from) >= atLeast })
+	testkit.Until(d, from, func() bool { return d.count(from) >= atLeast })
 }
 
 func (d *deployment) expect(want int, from string) {

@@ -65,7 +65,7 @@ func BenchmarkEmbeddedChild(b *testing.B) {
 		d.exec(fmt.Sprintf(`insert into outbox_events (aggregate_type, aggregate_id, event_type, payload)
 			select 'order', (n %% 1000)::text, 'Placed', repeat('1', 8192)::bytea from generate_series(1, %d) n`, events))
 		began, sent = time.Now(), sent+events
-		d.until("Kafka has the events", func() bool {
+		d.measureUntil("Kafka has the events", func() bool {
 			ends, err := kafka.ListEndOffsets(b.Context(), topic)
 			return err == nil && ends[topic][0].Offset >= sent
 		})
@@ -97,7 +97,7 @@ func BenchmarkEmbeddedTasks(b *testing.B) {
 		for round := 1; round <= 2; round++ { // the first warms up the JVM
 			d.exec("insert into outbox_tasks (task_type, payload) values " + strings.Repeat(`, ('Classify', '{"websiteId":0}')`, tasks)[1:])
 			began = time.Now()
-			d.await(round*tasks, "outbox_tasks where status = 'DONE'")
+			d.measureUntil("the tasks are done", func() bool { return d.count("outbox_tasks where status = 'DONE'") >= round*tasks })
 		}
 		return tasks / time.Since(began).Seconds()
 	}
@@ -108,4 +108,14 @@ func BenchmarkEmbeddedTasks(b *testing.B) {
 		b.Logf("%.0f and %.0f tasks/s", embedded, separate)
 	}
 	b.ReportMetric(median(ratios), "ratio")
+}
+
+// measureUntil polls at a fixed rate, because the growing pauses of testkit.Until would distort a measurement.
+func (d *deployment) measureUntil(what string, condition func() bool) {
+	d.Helper()
+	for deadline := time.Now().Add(8 * time.Minute); !condition(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			d.Fatalf("timed out: %s", what)
+		}
+	}
 }

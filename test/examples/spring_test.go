@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -50,7 +51,7 @@ func (d *deployment) startSpring(args ...string) process {
 // child returns the process that an application has started.
 func (d *deployment) child(app process) (child *os.Process) {
 	d.Helper()
-	d.until("the application has a child", func() bool {
+	testkit.Until(d, "the application has a child", func() bool {
 		lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", app.Process.Pid))
 		d.must(err)
 		for _, list := range lists {
@@ -102,7 +103,7 @@ func (c *classifier) killDuringCall(d *deployment, start, kill func()) {
 	c.during[call] = kill
 	c.mu.Unlock()
 	start()
-	d.until("the kill", func() bool {
+	testkit.Until(d, "the kill", func() bool {
 		calls, _ := c.totals()
 		return calls >= call
 	})
@@ -143,7 +144,7 @@ func TestSpringMovesToASeparateRelay(t *testing.T) {
 	d, api := deployWebsites(t)
 	listen := fmt.Sprint("--outrider.tasks.listen=127.0.0.1:", testdb.AssignedPort(t))
 	text := d.output("java", d.javaArguments("--outrider.print-config", listen, "--outrider.worker.retry-delay=100ms")...)
-	d.must(os.WriteFile(d.config, text, 0o600))
+	d.configure(text)
 
 	app := d.startSpring("--outrider.embedded.enabled=false", listen, "--outrider.tasks.secrets=${WEBHOOK_SECRET}")
 	relay := d.outrider("run")
@@ -185,7 +186,7 @@ func (d *deployment) classifyThroughCrashes(api *classifier, existing int, tasks
 	posted.Add(1)
 	child = d.child(app)
 	api.killDuringCall(d, func() { defer posted.Done(); d.addWebsites(sites/2, sites) }, func() { posted.Wait(); app.kill() })
-	d.until("the child ends with the application", func() bool {
+	testkit.Until(d, "the child ends with the application", func() bool {
 		state, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", child.Pid))
 		return err != nil || strings.Contains(string(state), ") Z ")
 	})
@@ -226,7 +227,7 @@ func TestSpringMovesADestination(t *testing.T) {
 	const noConsumer, order = "--spring.kafka.listener.auto-startup=false", "insert into outbox_events (aggregate_type, aggregate_id, event_type) values ('order', '1', 'Placed')"
 	d := deploySpring(t, "orders", testdb.Postgres)
 	kafka, topic := d.createTopic()
-	d.must(os.WriteFile(d.config, d.output("java", d.javaArguments("--outrider.print-config")...), 0o600))
+	d.configure(d.output("java", d.javaArguments("--outrider.print-config")...))
 	d.migrate()
 	messages := func() int {
 		ends, err := kafka.ListEndOffsets(t.Context(), topic)
@@ -237,7 +238,7 @@ func TestSpringMovesADestination(t *testing.T) {
 	for i, start := range []func() process{child, separate, child} {
 		d.exec(order)
 		relay := start()
-		d.until("Kafka has the event", func() bool { return messages() > i })
+		testkit.Until(d, "Kafka has the event", func() bool { return messages() > i })
 		d.must(relay.Process.Signal(syscall.SIGTERM))
 		if <-relay.exited; messages() != i+1 {
 			t.Fatalf("%d messages for %d events", messages(), i+1)
@@ -279,7 +280,7 @@ func TestSpringOrders(t *testing.T) {
 	ends, err := kafka.ListEndOffsets(t.Context(), topic)
 	d.must(err)
 	messages := ends[topic][0].Offset
-	d.until("the consumer has read every message", func() bool {
+	testkit.Until(d, "the consumer has read every message", func() bool {
 		offsets, err := kafka.FetchOffsets(t.Context(), topic)
 		return err == nil && offsets[topic][0].At >= messages
 	})

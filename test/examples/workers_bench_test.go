@@ -43,7 +43,7 @@ func (t taskBench) drain(n int, start func() (stop func())) (times []time.Time) 
 		insert into outbox_tasks (task_type, payload) select 'A', repeat('1', 1024)::bytea from generate_series(1, %d);
 		analyze outbox_tasks`, n))
 	defer start()()
-	t.until("all requests arrive", func() bool { return len(t.arrivals) >= n })
+	t.measureUntil("all requests arrive", func() bool { return len(t.arrivals) >= n })
 	t.await(n, "outbox_tasks where status = 'DONE'")
 	for range n {
 		times = append(times, <-t.arrivals)

@@ -21,6 +21,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -83,7 +84,7 @@ func run(t *testing.T, dsn string, events int, seed uint64) {
 
 	q := sqldb.New(pool, outrider.MySQL, sqldb.Options{}).With(t.Context())
 	var order myorder.Status
-	for count, progressed := 0, time.Now(); time.Since(progressed) < time.Minute; time.Sleep(50 * time.Millisecond) {
+	for count, progressed := 0, time.Now(); time.Since(progressed) < testkit.Patience; time.Sleep(50 * time.Millisecond) {
 		if n := received.count(); n != count {
 			count, progressed = n, time.Now()
 		}
@@ -128,9 +129,9 @@ func startRelay(t *testing.T, dsn, name string, to *receiver) (stop func()) {
 	s, err := mystore.OpenStream(t.Context(), mystore.Config{DSN: dsn, Logger: logger})
 	check(t, err)
 	// The grace also limits a renewal. After a timeout, the other relay could take over and repeat events.
-	r, err := relay.New(relay.Config{Store: s, Name: name, Logger: logger, Gate: relay.NewGate(),
-		LeaseTTL: time.Minute, Grace: 4 * time.Second, SettleTimeout: time.Minute,
-		Destinations: []relay.Destination{{Name: destination, Sink: to, FromEarliest: true}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: s, Name: name, Logger: logger, Gate: relay.NewGate(),
+		Grace:        4 * time.Second,
+		Destinations: []relay.Destination{{Name: destination, Sink: to, FromEarliest: true}}}))
 	check(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)

@@ -19,6 +19,7 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -179,7 +180,7 @@ func (p *project) enqueue() {
 // checkDelivery checks that all sets are current, and that a relay delivers the event of enqueue.
 func (p *project) checkDelivery() {
 	p.Helper()
-	p.write("outrider.yaml", "listen: 127.0.0.1:0\nsources: [{name: shop, "+p.source+"}]\ndestinations: [{name: log, log: {}, from: earliest}]\n")
+	p.write("outrider.yaml", patient.YAML("listen: 127.0.0.1:0\nsources: [{name: shop, "+p.source+"}]\ndestinations: [{name: log, log: {}, from: earliest}]\n"))
 	status := p.run(os.Getenv("OUTRIDER_BIN"), "migrate", "status", "--set", "all", "-c", "outrider.yaml")
 	if strings.Count(status, "(latest)") != 4 || strings.Contains(status, "drift") {
 		p.Fatalf("migrate status:\n%s", status)

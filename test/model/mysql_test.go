@@ -85,11 +85,7 @@ func (m *mysqlDB) kill(t testing.TB, _ store.Session, name string) {
 	}
 	m.exec(t, `kill ?`, id.Int64)
 	// KILL only sets a flag. The connection's thread releases the lock later.
-	for deadline := time.Now().Add(time.Minute); m.lockHolder(t, name) == id; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("the killed connection of %s still holds its lock", name)
-		}
-	}
+	testkit.Until(t, "the killed connection of "+name+" to release its lock", func() bool { return m.lockHolder(t, name) != id })
 }
 
 // lockHolder returns the ID of the connection that holds a session's lock, if any.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -95,7 +96,7 @@ func (m mapping) with(changes settings) mapping {
 func (m mapping) file() string {
 	m.shop.Helper()
 	name := filepath.Join(m.shop.TempDir(), "outrider.yaml")
-	m.shop.must(os.WriteFile(name, []byte(m.text), 0o600))
+	m.shop.must(os.WriteFile(name, []byte(patient.YAML(m.text)), 0o600))
 	return name
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -54,7 +55,7 @@ func TestSpringModulith(t *testing.T) {
 	m.with(settings{"table.min_age": "2s"}).run()
 	s.awaitMore(300, externalized+" and completion_date is not null")
 	stop()
-	s.until("the relay has sent everything", func() bool { return s.count(externalized+" and completion_date is null") == 0 })
+	testkit.Until(s, "the relay has sent everything", func() bool { return s.count(externalized+" and completion_date is null") == 0 })
 
 	s.expectEverything(modulithMessages(s), false) // the externalizer sends from several threads
 	s.must(s.db.QueryRow(versions, switchedAt).Scan(&after))

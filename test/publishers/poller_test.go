@@ -3,6 +3,7 @@ package publishers
 import (
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -33,7 +34,7 @@ func TestJPAPoller(t *testing.T) {
 	m.run()
 	s.awaitMore(300, sent)
 	stop()
-	s.until("the relay has sent everything", func() bool { return s.count(waiting) == 0 })
+	testkit.Until(s, "the relay has sent everything", func() bool { return s.count(waiting) == 0 })
 
 	s.expectEverything(pollerMessages(s), true)
 	if mail := "outbox_message where channel = 'EMAIL'"; s.count(mail) == 0 || s.count(mail+" and (status <> 'READY' or sent_at is not null)") > 0 {

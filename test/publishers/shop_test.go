@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -79,15 +80,6 @@ func (s *shop) must(err error) {
 	}
 }
 
-func (s *shop) until(what string, condition func() bool) {
-	s.Helper()
-	for deadline := time.Now().Add(5 * time.Minute); !condition(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.Fatalf("timed out: %s", what)
-		}
-	}
-}
-
 func (s *shop) count(from string) (n int) {
 	s.Helper()
 	s.must(s.db.QueryRow("select count(*) from " + from).Scan(&n))
@@ -98,7 +90,7 @@ func (s *shop) count(from string) (n int) {
 func (s *shop) awaitMore(n int, from string) {
 	s.Helper()
 	want := s.count(from) + n
-	s.until(from, func() bool { return s.count(from) >= want })
+	testkit.Until(s, from, func() bool { return s.count(from) >= want })
 }
 
 // process is a running program. The end of its output is logged if the test fails.
@@ -151,7 +143,7 @@ func (s *shop) deploy(module string, args ...string) *instance {
 		"-jar", module + "/target/" + module + ".jar", fmt.Sprint("--server.port=", port), "--topic=" + s.prefix,
 		"--spring.kafka.bootstrap-servers=" + testdb.Kafka(s.T), "--spring.datasource.url=jdbc:" + driver + "://" + u.Host + u.Path,
 		"--spring.datasource.username=" + u.User.Username(), "--spring.datasource.password=" + password}, args...)...)
-	s.until(module+" listens", func() bool {
+	testkit.Until(s, module+" listens", func() bool {
 		select {
 		case <-app.exited:
 			s.Fatal(module, " exited")

@@ -18,6 +18,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -47,8 +49,8 @@ func deploy(t *testing.T, source, destination string) *deployment {
 	t.Chdir(dir)
 	t.Setenv("OUTRIDER_CONFIG", "outrider.yaml")
 	d := &deployment{t: t, address: fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t))}
-	d.write("outrider.yaml", fmt.Sprintf("listen: %s\nsources: [{name: shop, %s}]\ndestinations: [{name: out, from: earliest, retry: {max_attempts: 1}, %s}]\n",
-		d.address, source, destination))
+	d.write("outrider.yaml", patient.YAML(fmt.Sprintf("listen: %s\nsources: [{name: shop, %s}]\ndestinations: [{name: out, from: earliest, retry: {max_attempts: 1}, %s}]\n",
+		d.address, source, destination)))
 	c, err := config.Load("outrider.yaml")
 	check(t, err)
 	d.expect("migrate up", "exit 0")
@@ -103,13 +105,12 @@ func (d *deployment) expect(command string, wants ...string) string {
 
 func (d *deployment) await(command string, wants ...string) {
 	d.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		if got := d.output(command); containsAll(got, wants) {
-			return
-		} else if time.Now().After(deadline) {
-			d.t.Fatalf("%s:\n got %s\nwant %q", command, got, wants)
+	testkit.Eventually(d.t, func() error {
+		if got := d.output(command); !containsAll(got, wants) {
+			return fmt.Errorf("%s:\n got %s\nwant %q", command, got, wants)
 		}
-	}
+		return nil
+	})
 }
 
 func (d *deployment) expectMetric(pattern string) {
