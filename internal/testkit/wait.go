@@ -26,7 +26,7 @@ func Eventually(t testing.TB, attempt func() error) {
 		if waited > Patience {
 			t.Fatalf("after %v: %v", Patience, err)
 		}
-		time.Sleep(min(time.Second, max(2*time.Millisecond, waited/8, 2*time.Since(before)))) //nolint:forbidigo // the one polling loop of the tests
+		time.Sleep(min(time.Second, max(2*time.Millisecond, waited/8, 4*time.Since(before)))) //nolint:forbidigo // the one polling loop of the tests
 	}
 }
 

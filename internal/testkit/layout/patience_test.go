@@ -83,9 +83,10 @@ func TestDaemonsInTestsArePatient(t *testing.T) {
 	}
 }
 
+// A loop without pauses drives the work itself, and is not a wait.
 func TestNoTestHasItsOwnPollingLoop(t *testing.T) {
 	t.Parallel()
-	loop := regexp.MustCompile(`for \w+ := time\.Now\(\)\.Add\(`)
+	loop := regexp.MustCompile(`(?s)for \w+ := time\.Now\(\)\.Add\(.*(time\.Sleep\(|<-\w+\.C\b|<-time\.After\()`)
 	for _, c := range patientCode(t) {
 		if loop.MatchString(c.text) {
 			t.Errorf("%s:%d: wait with testkit.Until or testkit.Eventually instead of a loop with a deadline", c.file, c.line)

@@ -22,8 +22,8 @@ func Relay(c relay.Config) relay.Config {
 	return c
 }
 
-// relayKey matches the start of the top-level relay mapping: up to its brace, or up to its first key.
-var relayKey = regexp.MustCompile(`(?m)^relay: *(?:\{|(?:#.*)?\n( +))`)
+// relayKey matches the top-level relay mapping. The groups are its indentation, unless it has braces, and its keys.
+var relayKey = regexp.MustCompile(`(?m)^relay: *(?:\{|(?:#.*)?\n( +))(.*(?:\n +.*)*)`)
 
 // YAML returns the text of a configuration file with the profile. If the file has no relay key, one is appended.
 func YAML(text string) string {
@@ -35,9 +35,9 @@ func YAML(text string) string {
 	if at[2] >= 0 {
 		separator = "\n" + text[at[2]:at[3]]
 	}
-	before, after := text[:at[1]], text[at[1]:]
+	before, after := text[:at[4]], text[at[4]:]
 	for _, key := range []string{"lease_ttl: ", "settle_timeout: "} {
-		if !strings.Contains(after, key) {
+		if !strings.Contains(text[at[4]:at[5]], key) {
 			before += key + limit.String() + separator
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // Each test gets a database of its own, and it is gone afterwards even with a session, a prepared
@@ -155,16 +157,10 @@ func replicate(t *testing.T, dsn, slot string) {
 	}
 	go conn.Exec(context.Background(), "START_REPLICATION SLOT "+slot+" LOGICAL 0/0 (proto_version '1', publication_names 'none')") //nolint:errcheck // ended by the clean-up
 	watcher := connect(t, dsn)
-	for deadline := time.Now().Add(limit); ; time.Sleep(10 * time.Millisecond) {
-		var active bool
+	testkit.Until(t, "the replication slot to become active", func() (active bool) {
 		if err := watcher.QueryRow(t.Context(), "SELECT active FROM pg_replication_slots WHERE slot_name = $1", slot).Scan(&active); err != nil {
 			t.Fatal(err)
 		}
-		if active {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the replication slot never became active")
-		}
-	}
+		return active
+	})
 }
